@@ -53,6 +53,7 @@ class Site(Checks):
         self.name = f"/site{number}"
         self.keeps = number % 4 < 2
         self.victims, self.lives = {}, 0
+        self.life = rig.OFTEN_KILLED
         self.commands = self.settled_rows = 0
         self.said_before = self.log_before = 0
         self.due = self.gate = None
@@ -62,7 +63,7 @@ class Site(Checks):
     def words(self):
         return [f"uri={self.farm.broker.uri()}", f"client_id=s{self.number}",
                 f"source={self.name}", "run_dir=none",
-                "reconnect_base_ms=10", "reconnect_cap_ms=100",
+                "reconnect_base_ms=10", "reconnect_cap_ms=100", *self.life,
                 f"ack_delay_ms={self.random.choice((1, 50, 1000))}",
                 f"keep_s={3600 if self.keeps else 0}", "lease_ms=1000"]
 
@@ -142,6 +143,7 @@ class Site(Checks):
     def finish(self):
         """A life without a kill; then all has arrived and all is done."""
         self.end_all()
+        self.life = rig.LAST_LIFE
         self.start_all(work=False)
         self.wait_ready()
         settled, end = 0, time.monotonic() + STUCK_S

@@ -42,11 +42,11 @@ class Commands:
 
 
 class Kill(rig.Case):
-    def firmware(self, broker, work, gap_us=0):
+    def firmware(self, broker, work, gap_us=0, life=rig.OFTEN_KILLED):
         return self.keep(rig.Process(self.folder, "gateway", [
             rig.GATEWAY, self.db_path, f"uri={broker.uri()}",
             "client_id=gateway", "run_dir=none", "reconnect_base_ms=10",
-            "reconnect_cap_ms=100", "commands=gw/cmd",
+            "reconnect_cap_ms=100", "commands=gw/cmd", *life,
             "reply_topics=gw/reply", f"work={work}", f"gap_us={gap_us}"]))
 
     def subscribe_commands(self, broker):
@@ -68,7 +68,7 @@ class Kill(rig.Case):
 
     def settle(self, broker, cloud, sub):
         """A life without a kill, until all that is left is done."""
-        firmware = self.firmware(broker, 0)
+        firmware = self.firmware(broker, 0, life=rig.LAST_LIFE)
         own = self.database()
 
         def done():

@@ -37,10 +37,10 @@ class Promises(rig.Case):
                 own.rows("SELECT n, id FROM state")}
 
     def relay_all(self, *words):
-        """A life that ends in order when all is settled; what has arrived."""
+        """A life that ends in order when all has left; what has arrived."""
         relay = self.firmware(*words)
         own = self.database()
-        own.wait_settled()
+        own.wait_drained()
         self.assertEqual(relay.end(), 0)
         own.connection.close()
         self.client.barrier()
@@ -118,7 +118,8 @@ class Promises(rig.Case):
     def commit_and_die(self, uri, *words):
         """The last number that it told before it was killed."""
         firmware = self.firmware("work=4000000000", "gap_us=300",
-                                 "reconnect_base_ms=10", *words, uri=uri)
+                                 "reconnect_base_ms=10", *rig.OFTEN_KILLED,
+                                 *words, uri=uri)
         firmware.wait_out("committed ", self.random.randint(1, 20))
         firmware.kill()
         return int(firmware.out().split("committed ")[-1].split()[0])
@@ -126,7 +127,7 @@ class Promises(rig.Case):
     def judge_lives(self, told):
         """(told and not arrived, what differs from the state), after a life
         that delivers."""
-        arrived = self.relay_all("reconnect_base_ms=10")
+        arrived = self.relay_all("reconnect_base_ms=10", *rig.LAST_LIFE)
         return ({str(n + 1) for n in range(told)} -
                 {payload for _, payload in arrived},
                 arrived ^ self.state(self.database()))
@@ -138,6 +139,22 @@ class Promises(rig.Case):
             told = max(told, self.commit_and_die(uri))
         self.assertEqual(self.judge_lives(told), (set(), set()))
         proof.say("T2_real", TRIALS, (rig.SEED, rig.SEED))
+
+    def test_T2_message_in_flight_at_each_crash_is_late_and_not_lost(self):
+        """It is set aside as what may have killed, with its key behind it."""
+        mute = self.fake_broker("noack=1")
+        told = self.commit_and_die(rig.nowhere())
+        own = self.database()
+        own.run("INSERT INTO state VALUES (-1, randomblob(16))")
+        own.run("INSERT INTO outbox(topic, payload, id)"
+                " SELECT 't', '-1', id FROM state WHERE n = -1")
+        while own.counts()["held"] == 0:
+            self.assertLess(self.lives, 20)
+            sent = mute.log().count("< PUBLISH")
+            firmware = self.firmware(*rig.OFTEN_KILLED, uri=mute.uri())
+            mute.wait_log("< PUBLISH", sent + 1)
+            firmware.kill()
+        self.assertEqual(self.judge_lives(told), (set(), set()))
 
     def test_T2_state_committed_without_its_message_is_noticed(self):
         """The control: a firmware that is killed between the two."""

@@ -36,6 +36,12 @@ SEED = int(os.environ.get("POSTBAG_SEED") or random.SystemRandom()
 WAIT_S = 30
 GATEWAY = os.environ.get("POSTBAG_GATEWAY")
 COMMAND = os.environ.get("POSTBAG_COMMAND")
+# A message that is in flight at five kills in a row is set aside as what may
+# have killed, with its key behind it, for minutes (DESIGN.md, "A message that
+# kills the process").  Options of the lives that are killed, and of the one
+# that shall deliver it:
+OFTEN_KILLED = ("retry_base_ms=10", "retry_cap_ms=100")
+LAST_LIFE = (*OFTEN_KILLED, "stable_ms=100")
 
 
 def need(*tools):
@@ -384,6 +390,12 @@ class Database:
             now = self.counts()
             return now["settled"] == now["put"] and now
         return wait_long(settled, "all is settled", self.counts, seconds)
+
+    def wait_drained(self):
+        """Until each row put is settled, and none is held."""
+        self.wait_settled()
+        wait_long(lambda: self.counts()["held"] == 0, "none is held",
+                  self.counts)
 
     def id_of(self, payload):
         """Text form of the id under which a payload waits or stands."""
