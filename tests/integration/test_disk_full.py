@@ -14,6 +14,7 @@ import sys
 import tempfile
 import time
 
+import proof
 import rig
 
 KIB = 1024
@@ -239,6 +240,7 @@ class DiskFull(rig.Case):
             firmware.wait_for("committed", 5)
         own.connection.close()
         self.check({"ENOSPC", "EFULL"})
+        proof.say("F15_run", len(STEPS))
 
     def test_ext4_of_1_kib_blocks_runs_out_of_room(self):
         self.run_out("ext4-1024")
@@ -270,6 +272,7 @@ class DiskFull(rig.Case):
                 if not runs:
                     self.assertTrue(self.firmware(ALL).starts())
         self.check({"ENOSPC", "EFULL"})
+        proof.say("F15_start", 2 * len(STEPS))
 
     def test_ext4_of_1_kib_blocks_is_full_at_the_start(self):
         self.start_without_room("ext4-1024")

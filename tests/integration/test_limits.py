@@ -3,6 +3,7 @@
 it; nothing else is stopped by it."""
 import sqlite3
 
+import proof
 import rig
 
 LIMIT = 300
@@ -77,6 +78,7 @@ class Limits(rig.Case):
         self.assertGreater(refused, 0)
         own.wait_settled()
         self.assert_sound(own)
+        proof.say("F26_reject", refused)
 
     def test_outbox_that_drops_the_oldest_keeps_the_newest(self):
         broker = self.broker()
@@ -107,6 +109,7 @@ class Limits(rig.Case):
             own.rows("SELECT lo, hi, n, reason FROM outbox_lost"),
             [(2, LIMIT - 49, LIMIT - 50, "limit")])
         self.assertEqual(own.counts()["dropped"], LIMIT - 50)
+        proof.say("F26_drop", LIMIT - 50)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "stages"))
 import proof  # noqa: E402
 
-proof.wanted = lambda: {"F1_one": "the first", "F2_two": "the second"}
+proof.wanted = lambda is_long=True: {"F1_one": "the first",
+                                     "F2_two": "the second"}
 GOOD = ["proof: F1_one trials=100 seeds=1..50",
         "proof: F1_one trials=50 seeds=51..60",
         "control: F1_one lie hits=3 trials=20",

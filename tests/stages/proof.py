@@ -98,12 +98,13 @@ def rows_of(lines):
     return rows
 
 
-def wanted():
-    """{row: what it is about}, in order."""
+def wanted(is_long=True):
+    """{row: what it is about}, in order: of --prove, or of --full."""
     with open(os.path.join(HERE, "rows"), encoding="utf-8") as file:
         words = [line.split(None, 1) for line in file
                  if line.strip() and not line.startswith("#")]
-    return {row: what.strip() for row, what in words}
+    return {row.rstrip("*"): what.strip() for row, what in words
+            if is_long or not row.endswith("*")}
 
 
 def blind(rows):
@@ -113,9 +114,9 @@ def blind(rows):
             for name, (hits, trials) in of.controls.items() if hits == 0]
 
 
-def missing(rows):
+def missing(rows, is_long=True):
     return [f"{row}: nothing was shown: {what}"
-            for row, what in wanted().items()
+            for row, what in wanted(is_long).items()
             if row not in rows or rows[row].trials == 0]
 
 
@@ -126,9 +127,9 @@ def unknown(rows):
 
 # ---- tables -----------------------------------------------------------------
 
-def cells(rows):
+def cells(rows, is_long=True):
     """Those of the file `rows`, in its order."""
-    for name, what in wanted().items():
+    for name, what in wanted(is_long).items():
         row = rows.get(name, Row())
         yield (name, what, str(row.trials), row.seed_text(),
                "0" if row.trials else "not shown", row.bound(),
@@ -136,7 +137,8 @@ def cells(rows):
 
 
 def print_table(rows):
-    for row, _, trials, seeds, failures, bound, controls, _ in cells(rows):
+    for row, _, trials, seeds, failures, bound, controls, _ in cells(
+            rows, is_long=False):
         print(f"{row:<24} {trials:>9} trials, failures {failures}, "
               f"3/n {bound:>7}, seeds {seeds}, controls {controls}")
 
@@ -158,7 +160,7 @@ def table(paths):
     lines = [line for path in paths for line in read(path)[0]]
     rows = rows_of(said(lines))
     print_table(rows)
-    return complain(blind(rows) + missing(rows) + unknown(rows))
+    return complain(blind(rows) + missing(rows, is_long=False) + unknown(rows))
 
 
 # ---- results that are kept --------------------------------------------------

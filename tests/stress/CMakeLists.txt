@@ -2,7 +2,8 @@
 # Races that show only at full speed.
 function(add_wal_reset name)
   add_executable(${name} wal_reset.c instant.c late_checkpoint.c ${ARGN})
-  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/src)
+  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/src
+    ${PROJECT_SOURCE_DIR}/tests/support)
   target_link_libraries(${name} PRIVATE postbag_linux postbag postbag_build
     Threads::Threads)
 endfunction()

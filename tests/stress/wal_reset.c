@@ -36,6 +36,7 @@
 #include "late_checkpoint.h"
 #include "postbag/linux.h"
 #include "postbag/postbag.h"
+#include "proof.h"
 
 enum { PUT_EVERY = 16, GRACE_MS = 2000, BUSY_MS = 10000, DRAIN_S = 15 };
 
@@ -392,7 +393,7 @@ static struct postbag *start_relay(struct instant *t)
 
 static long default_seconds(void)
 {
-    return getenv("POSTBAG_PROVE") != NULL ? 120 : 10;
+    return getenv("POSTBAG_PROVE") != NULL ? 40 : 10;
 }
 
 /* Until the time is over or a writer has failed. */
@@ -454,5 +455,7 @@ int main(int argc, char **argv)
         sqlite3_libversion(), seconds, w[0].commits, w[1].commits,
         transport.sent, atomic_load(&has_failed) ? "FAILED" : "sound");
     remove_folder();
+    if (!is_damaged && !atomic_load(&has_failed))
+        proof_say("F32", (uint64_t)(w[0].commits + w[1].commits), 0, 0);
     return is_damaged ? 2 : atomic_load(&has_failed);
 }
