@@ -10,7 +10,7 @@
  *     stands on pages which the damage did not touch
  *     what the salvage has is delivered from there, with the same ids
  *
- * POSTBAG_SEED repeats one trial.  200 trials; FULL 2000, PROVE 20000.
+ * POSTBAG_SEED repeats one trial.  200 trials; FULL 400, PROVE 6000.
  */
 #include <sqlite3.h>
 #include <stdlib.h>

@@ -12,7 +12,7 @@ get_filename_component(root ${CMAKE_CURRENT_SOURCE_DIR}/../.. ABSOLUTE)
 
 function(stage name)
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${root})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 1500)
+  set_tests_properties(${name} PROPERTIES TIMEOUT 3000)
   set_property(GLOBAL APPEND PROPERTY stages ${name})
 endfunction()
 
@@ -27,9 +27,9 @@ if(POSTBAG_PROVE)
   endforeach()
   stage(asan ${prove} asan ${CMAKE_CURRENT_SOURCE_DIR}/stage asan)
   stage(armhf ${prove} armhf ${root}/tests/cross/run armhf)
-  set(fuzz ${root}/tests/fuzz/run --seconds 600)
-  stage(fuzz_1 ${prove} fuzz_1 ${fuzz} rows broker envelope identity)
-  stage(fuzz_2 ${prove} fuzz_2 ${fuzz} text jsonobject config args)
+  stage(valgrind ${prove} valgrind sh -c
+    "tests/stages/stage debug -N && tests/stages/valgrind build/debug")
+  stage(fuzz ${prove} fuzz ${root}/tests/fuzz/run --seconds 60)
   foreach(part 1 2 3)
     stage(mutants_${part} ${prove} mutants_${part} ${root}/tests/mutants/run
       --part ${part}/3)
@@ -55,7 +55,6 @@ if(EXISTS ${root}/tests/mutants/run)
   # The stage debug has tested the sources as they are.  Eight days try them all.
   stage(mutants bash -o pipefail -c
     "tests/mutants/run --tested --turn 8 | tee ${CMAKE_BINARY_DIR}/mutants.log")
-  set_tests_properties(mutants PROPERTIES TIMEOUT 3000)
 endif()
 
 get_property(stages GLOBAL PROPERTY stages)

@@ -38,8 +38,9 @@ foreach(name engine_outages sender_coalesce sender_revive sender_settle
 endforeach()
 # More than a second of a processor.  They try the same on every CPU, again and
 # again: on an emulated one only with --prove.
-foreach(name coalesce_store detach housekeeper inbox_keep limit_drops lost_store
-        no_statement no_statement_inbox no_statement_salvage sender_bound
+foreach(name coalesce_store detach housekeeper inbox_keep lane limit_drops
+        lost_store no_statement no_statement_inbox no_statement_salvage
+        sender_bound
         sender_expire sender_keys sender_lanes sender_mixed sender_profile
         sender_seen sender_throttle sender_trial sender_trial_held verify)
   if(TEST unit_test_${name})
