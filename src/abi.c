@@ -20,3 +20,15 @@ int postbag__adopt(void *to, size_t size, const void *from)
     memcpy(to, &size, sizeof(size));
     return POSTBAG_OK;
 }
+
+int postbag__hand_out(void *to, const void *from, size_t size)
+{
+    size_t theirs;
+
+    memcpy(&theirs, to, sizeof(theirs));
+    if (theirs < sizeof(theirs) || theirs > size)
+        return POSTBAG_EVERSION;
+    memcpy(to, from, theirs);
+    memcpy(to, &theirs, sizeof(theirs));
+    return POSTBAG_OK;
+}

@@ -15,6 +15,9 @@
  *         struct_size was not set.
  */
 POSTBAG_CHECK int postbag__adopt(void *to, size_t size, const void *from);
+/* The other way: as much of our result as the caller's struct_size has room
+ * for.  EVERSION: that was not set, or asks for more than we know. */
+POSTBAG_CHECK int postbag__hand_out(void *to, const void *from, size_t size);
 
 /* Does a port have this OPTIONAL member, which older ones end before? */
 #define POSTBAG__PORT_HAS(p, member) \

@@ -82,6 +82,8 @@ static int open_db(
         return postbag__fail(&a->db.fault, err, "the port has no boot id");
     err = postbag__db_open_backed(&a->db, c->port, c->db_path,
         c->writable ? DB_WRITE : DB_READ, DB_FULL, c->busy_ms);
+    if (err == POSTBAG_EIO && !c->writable)
+        err = postbag__db_open_copy(&a->db, c->db_path, 0);
     return err == POSTBAG_OK ? postbag__schema_check(&a->db) : err;
 }
 
@@ -128,19 +130,13 @@ const struct postbag_fault *postbag_admin_fault(const struct postbag_admin *a)
 
 /* ---- look ---- */
 
-/* Copy a result to a caller who knows less, or more, of it than we do. */
-static int hand_out(
-    struct postbag_admin *a, void *out, void *full, size_t full_size)
+int postbag__admin_hand_out(
+    struct postbag_admin *a, void *out, const void *full, size_t size)
 {
-    size_t size;
-
-    memcpy(&size, out, sizeof(size));
-    if (size < sizeof(size) || size > full_size)
-        return postbag__fail(&a->db.fault, POSTBAG_EVERSION,
-            "admin: struct_size is not of this library");
-    memcpy(full, &size, sizeof(size));
-    memcpy(out, full, size);
-    return POSTBAG_OK;
+    if (postbag__hand_out(out, full, size) == POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(&a->db.fault, POSTBAG_EVERSION,
+        "admin: struct_size is not of this library");
 }
 
 static int read_room(struct postbag_admin *a, struct postbag_database *out)
@@ -169,7 +165,9 @@ int postbag_admin_database(
     if (err == POSTBAG_OK)
         err = read_room(a, &full);
     postbag__rollback(&a->db);
-    return err == POSTBAG_OK ? hand_out(a, out, &full, sizeof(full)) : err;
+    return err == POSTBAG_OK
+               ? postbag__admin_hand_out(a, out, &full, sizeof(full))
+               : err;
 }
 
 int postbag_admin_status(
@@ -184,7 +182,9 @@ int postbag_admin_status(
     now = postbag__moment_now(a->port, a->boot);
     err = postbag__status_read(&a->db, postbag__admin_dest(dest), &now, &full);
     postbag__rollback(&a->db);
-    return err == POSTBAG_OK ? hand_out(a, out, &full, sizeof(full)) : err;
+    return err == POSTBAG_OK
+               ? postbag__admin_hand_out(a, out, &full, sizeof(full))
+               : err;
 }
 
 int postbag_admin_destinations(struct postbag_admin *a,

@@ -22,6 +22,9 @@ struct postbag_admin {
 /* EVERSION, EINVAL: why says so. */
 POSTBAG_CHECK int postbag__admin_adopt(struct postbag_admin_config *to,
     const struct postbag_admin_config *from, struct postbag_fault *why);
+/* postbag__hand_out, and the fault. */
+POSTBAG_CHECK int postbag__admin_hand_out(
+    struct postbag_admin *a, void *out, const void *full, size_t size);
 /* NULL is main. */
 const char *postbag__admin_dest(const char *dest);
 /* ESTATE: opened to look only. */

@@ -8,6 +8,7 @@
 #include "error.h"
 #include "lease.h"
 #include "mem.h"
+#include "postbag/care.h"
 #include "schema.h"
 
 int postbag_admin_dest_add(
@@ -72,4 +73,15 @@ int postbag_admin_dest_remove(struct postbag_admin *a, const char *name)
         err = postbag__dest_remove(&a->db, name);
     unlock(a, locks);
     return err;
+}
+
+int postbag_admin_pause(
+    struct postbag_admin *a, const char *dest, unsigned is_paused)
+{
+    int err = postbag__admin_writable(a);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__dest_pause(
+        &a->db, postbag__admin_dest(dest), is_paused != 0);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Floor 4.  The public face for tools, continued: one command, and what was
- * dropped.  The caller's thread.
+ * Floor 4.  The public face for tools, continued: one command, what was
+ * dropped, and figures by lane and consumer.  The caller's thread.
  */
 #include "abi.h"
 #include "admin.h"
@@ -9,6 +9,8 @@
 #include "inspect_store.h"
 #include "postbag/inspect.h"
 #include "schema.h"
+#include "stats_store.h"
+#include "status_store.h"
 
 int postbag_admin_inbox_show(struct postbag_admin *a, int64_t arrival,
     const void *id, size_t id_len,
@@ -47,4 +49,32 @@ int postbag_admin_lost_list(struct postbag_admin *a,
         err = postbag__list_lost(&a->db, &f, each, ctx);
     postbag__rollback(&a->db);
     return err;
+}
+
+int postbag_admin_backlog(
+    struct postbag_admin *a, const char *dest, struct postbag_backlog *out)
+{
+    const struct moment now = postbag__moment_now(a->port, a->boot);
+    struct postbag_status status = {0};
+    struct postbag_backlog full = {0};
+    int err = postbag__pin(&a->db);
+
+    if (err != POSTBAG_OK)
+        return err;
+    dest = postbag__admin_dest(dest);
+    err = postbag__status_read(&a->db, dest, &now, &status);
+    if (err == POSTBAG_OK)
+        err = postbag__backlog_read(&a->db, dest, &status, &full);
+    postbag__rollback(&a->db);
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__admin_hand_out(a, out, &full, sizeof(full));
+}
+
+int postbag_admin_consumers(struct postbag_admin *a,
+    int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx)
+{
+    const struct moment now = postbag__moment_now(a->port, a->boot);
+
+    return postbag__consumers_read(&a->db, &now, each, ctx);
 }

@@ -34,6 +34,15 @@ static int begin_to_read(struct db *db)
     return err;
 }
 
+static int read_as_copy(struct db *db, const char *path)
+{
+    int err;
+
+    postbag__db_close(db);
+    err = postbag__db_open_copy(db, path, 1);
+    return err == POSTBAG_OK ? begin_to_read(db) : err;
+}
+
 static int open_from(struct db *db, const char *path, unsigned *without_wal)
 {
     int err = POSTBAG_OK;
@@ -43,6 +52,8 @@ static int open_from(struct db *db, const char *path, unsigned *without_wal)
         err = postbag__db_open_damaged(db, path, is_frozen);
         if (err == POSTBAG_OK)
             err = begin_to_read(db);
+        if (err == POSTBAG_EIO && !is_frozen)
+            err = read_as_copy(db, path);
         if (err == POSTBAG_OK || err == POSTBAG_ENOMEM)
             break;
         if (is_frozen == 0)

@@ -115,6 +115,7 @@ static int check_texts(
         {"identity", c->identity},
         {"reply_topics", c->reply_topics},
         {"profile", c->profile},
+        {"health_topic", c->health_topic},
     };
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
@@ -150,6 +151,9 @@ int postbag__config_copy(struct postbag_config *out,
     if (!postbag__filters_are_valid(out->reply_topics))
         return postbag__fail(why, POSTBAG_EINVAL,
             "option reply_topics is not a list of MQTT topic filters");
+    if (strpbrk(out->health_topic, "+#") != NULL)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option health_topic is a topic, without + and #");
     out->db_path = postbag__copy(raw.db_path);
     if (out->db_path == NULL)
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for options");

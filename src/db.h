@@ -60,6 +60,12 @@ POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
  * leave the WAL out, where it or its index keeps the file from being read. */
 POSTBAG_CHECK int postbag__db_open_damaged(
     struct db *db, const char *path, int is_frozen);
+/* After DB_READ, or the above (is_damaged), has failed with EIO and is closed.
+ * Is it a copy without its -shm, in a place where none can be made (read-only
+ * media)?  Then nobody has it open, and it is read without locks, its WAL
+ * included.  Else the error stays. */
+POSTBAG_CHECK int postbag__db_open_copy(
+    struct db *db, const char *path, int is_damaged);
 void postbag__db_close(struct db *db);
 /* May a statement write to the schema and to tables of modules?  A connection
  * of ours begins with no (1). */
@@ -88,6 +94,8 @@ int postbag__db_checkpoint_is_sound(int version);
 int postbag__db_library_version(void);
 const char *postbag__db_library_name(void); /* as "3.40.1" */
 
+/* Is the database in WAL mode, by its header? */
+int postbag__db_says_wal(struct db *db);
 /* Size of the -wal file; 0 before the first read of the connection. */
 POSTBAG_CHECK int postbag__wal_bytes(struct db *db, int64_t *out);
 
@@ -193,11 +201,9 @@ POSTBAG_CHECK int postbag__shm_back(
     struct db *db, const struct postbag_port *port, int64_t frames);
 
 /* Between the parts of this file's implementation (db*.c).  shm_forget: undo
- * shm_back if SQLite did not come to use it.  says_wal: is the database in WAL
- * mode, by its header?  db_fault: record in db->fault what
- * SQLite's rc means, and return our error; OK for OK, ROW and DONE. */
+ * shm_back if SQLite did not come to use it.  db_fault: record in db->fault
+ * what SQLite's rc means, and return our error; OK for OK, ROW and DONE. */
 void postbag__shm_forget(struct db *db);
-int postbag__db_says_wal(struct db *db);
 int postbag__db_fault(struct db *db, int rc);
 /* The same of the connection's last call, whoever made it. */
 int postbag__db_last(struct db *db);

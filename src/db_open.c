@@ -268,9 +268,9 @@ static char *uri_of(const char *path, const char *query)
     return uri == NULL ? NULL : sqlite3_mprintf("%z%s", uri, query);
 }
 
-static int open_damaged(struct db *db, const char *path, int is_frozen)
+static int open_uri(struct db *db, const char *path, const char *query)
 {
-    char *uri = uri_of(path, is_frozen ? "?immutable=1" : "?mode=ro");
+    char *uri = uri_of(path, query);
     int rc = SQLITE_NOMEM;
 
     if (uri != NULL)
@@ -278,6 +278,17 @@ static int open_damaged(struct db *db, const char *path, int is_frozen)
             SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, NULL);
     sqlite3_free(uri);
     return postbag__db_fault(db, rc);
+}
+
+static int bear_damage(struct db *db)
+{
+    (void)sqlite3_extended_result_codes(db->handle, 1);
+    (void)sqlite3_db_config(
+        db->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, (int *)NULL);
+    /* so that a file that is too short, or a line of the schema that is wrong,
+       does not hide the rest */
+    return postbag__exec(db, "PRAGMA trusted_schema=OFF;PRAGMA mmap_size=0;"
+                             "PRAGMA writable_schema=ON");
 }
 
 int postbag__db_open_damaged(struct db *db, const char *path, int is_frozen)
@@ -288,16 +299,60 @@ int postbag__db_open_damaged(struct db *db, const char *path, int is_frozen)
     db->owned = 1;
     err = postbag__db_library_check(&db->fault);
     if (err == POSTBAG_OK)
-        err = open_damaged(db, path, is_frozen);
+        err = open_uri(db, path, is_frozen ? "?immutable=1" : "?mode=ro");
     if (err != POSTBAG_OK)
         return give_up(db, NULL, path, err);
-    (void)sqlite3_extended_result_codes(db->handle, 1);
+    err = bear_damage(db);
+    return err == POSTBAG_OK ? err : give_up(db, NULL, path, err);
+}
+
+/* Beside the file itself, wherever a link to it stands.  In doubt: no. */
+static int lacks(struct db *db, const char *end)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    char *path = sqlite3_mprintf("%s%s", postbag__db_path(db), end);
+    int is_there = 1;
+    int rc = SQLITE_NOMEM;
+
+    if (path != NULL)
+        rc = vfs->xAccess(vfs, path, SQLITE_ACCESS_EXISTS, &is_there);
+    sqlite3_free(path);
+    return rc == SQLITE_OK && !is_there;
+}
+
+/* How a copy is read; NULL: it is none.  In the locking mode EXCLUSIVE SQLite
+ * keeps the index of a WAL in its own memory. */
+static const char *query_of_copy(const char *path)
+{
+    struct db look = {.owned = 1};
+    const char *query = NULL;
+
+    if (open_uri(&look, path, "?immutable=1") == POSTBAG_OK &&
+        postbag__db_says_wal(&look) && lacks(&look, "-shm"))
+        query = lacks(&look, "-wal") ? "?immutable=1" : "?vfs=unix-none";
+    postbag__db_close(&look);
+    return query;
+}
+
+int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
+{
+    int cause = db->fault.cause & 0xff;
+    const char *query = NULL;
+    int err;
+
+    if (cause == SQLITE_CANTOPEN || cause == SQLITE_READONLY)
+        query = query_of_copy(path);
+    if (query == NULL)
+        return POSTBAG_EIO;
+    err = open_uri(db, path, query);
+    if (err != POSTBAG_OK)
+        return give_up(db, NULL, path, err);
     (void)sqlite3_db_config(
         db->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, (int *)NULL);
-    /* so that a file that is too short, or a line of the schema that is wrong,
-       does not hide the rest */
-    err = postbag__exec(db, "PRAGMA trusted_schema=OFF;PRAGMA mmap_size=0;"
-                            "PRAGMA writable_schema=ON");
+    err = postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE");
+    if (err == POSTBAG_OK)
+        err = is_damaged ? bear_damage(db)
+                         : configure(db, NULL, DB_READ, DB_FULL);
     return err == POSTBAG_OK ? err : give_up(db, NULL, path, err);
 }
 

@@ -76,7 +76,7 @@ void postbag__shm_forget(struct db *db)
 int postbag__db_says_wal(struct db *db)
 {
     unsigned char header[20] = {0};
-    sqlite3_file *file = file_of(db);
+    sqlite3_file *file = postbag__db_file(db);
 
     return file != NULL &&
            file->pMethods->xRead(file, header, sizeof(header), 0) ==

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Adding and removing a destination are FULL commits: programs rely on them.
+ * What is done to a destination is a FULL commit: programs rely on it.
  * Engine thread or a tool's, each on its own connection.
  */
 #include "dest_store.h"
@@ -141,4 +141,17 @@ int postbag__dest_remove(struct db *db, const char *name)
     int err = postbag__begin(db, DB_FULL);
 
     return err == POSTBAG_OK ? end(db, drop(db, name)) : err;
+}
+
+int postbag__dest_pause(struct db *db, const char *name, int is_paused)
+{
+    const char *sql = is_paused
+                          ? "UPDATE outbox_dest SET paused = 1 WHERE name = ?1"
+                          : "UPDATE outbox_dest SET paused = 0 WHERE name = ?1";
+    int err = postbag__begin(db, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__schema_find_dest(db, name);
+    return end(db, err == POSTBAG_OK ? run_all_for(db, &sql, 1, name) : err);
 }

@@ -26,4 +26,9 @@ POSTBAG_CHECK int postbag__dest_add(
  * the last one. */
 POSTBAG_CHECK int postbag__dest_remove(struct db *db, const char *name);
 
+/* Pause a destination, or let it go on.  A transaction of its own.  ENOTFOUND.
+ */
+POSTBAG_CHECK int postbag__dest_pause(
+    struct db *db, const char *name, int is_paused);
+
 #endif

@@ -79,7 +79,7 @@ static void bind_clocks(const struct detach *d, struct stmt *s, int64_t now_us)
     postbag__bind_blob(s, 3, d->lease->boot, sizeof(d->lease->boot));
     postbag__bind_i64(s, 4, now_us / 1000);
     postbag__bind_i64(s, 5, port->wall_ms(port->ctx));
-    postbag__bind_i64(s, 6, POSTBAG__CLOCK_IS_SET_MS);
+    postbag__bind_i64(s, 6, POSTBAG_CLOCK_IS_SET_MS);
 }
 
 /* 1: d->other is the first; 0: there is none.  now_us 0: sql needs no clock */

@@ -38,6 +38,22 @@ static void complain(
             postbag_error_text(err));
 }
 
+/* What could not be read is tried again and again, so it is no longer so when
+ * it was not met for a while. */
+static int is_damaged(const struct engine *e, int64_t now_us)
+{
+    return e->damage_us != 0 && now_us - e->damage_us < TELL_DAMAGE_US;
+}
+
+static const char *stalled(const struct engine *e, int64_t now_us)
+{
+    if (e->has_moved)
+        return "replaced";
+    if (is_damaged(e, now_us))
+        return "corrupt";
+    return postbag__standstill_name(&e->standstill);
+}
+
 /* ---- mailbox and links ---- */
 
 /* The first error.  While the storage does not take what became of a row, the
@@ -52,6 +68,7 @@ static int drain(struct engine *e, int64_t now_us, int is_end)
     while (e->has_letter || postbag__mailbox_take(&e->mailbox, &e->letter)) {
         int err = postbag__sender_settle(&e->sender, &e->letter, now_us);
 
+        postbag__health_settle(&e->health, &e->letter, now_us);
         e->has_letter = postbag__sender_may_settle_later(err) && !is_end;
         if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
             e->sender.retry_us = now_us + TROUBLE_US;
@@ -115,6 +132,8 @@ static int step_outbound(struct engine *e, int64_t now_us)
 
     if (!e->has_letter) /* the broker is waited for, not the database */
         why = postbag__sender_gives_up(&e->sender, now_us);
+    if (why == NULL)
+        why = postbag__health_gives_up(&e->health, now_us);
     if (why != NULL) {
         end = e->sender.is_confused ? SUSPICION_NO_ROWS : SUSPICION_SILENCE;
         postbag__link_fail(&e->outbound, now_us, why);
@@ -167,6 +186,7 @@ static void stop_links(struct engine *e, int64_t now_us)
 
 static void lose(struct engine *e, int64_t now_us)
 {
+    e->outbound.owes_will = 0; /* the destination is served */
     stop_links(e, now_us);
     postbag__sender_abandon(&e->sender);
     postbag__lease_lose(&e->lease, now_us);
@@ -183,6 +203,7 @@ static int take_office(struct engine *e, int64_t now_us)
         postbag__lease_lose(&e->lease, now_us);
         return err;
     }
+    postbag__engine_note_office(e, now_us);
     postbag__detach_begin(&e->detach, now_us);
     postbag__link_start(&e->outbound, now_us);
     if (e->receiver != NULL)
@@ -226,6 +247,7 @@ static int serve(struct engine *e, int64_t now_us)
     if (err == POSTBAG_EFENCED)
         return err;
     if (!e->is_draining) {
+        postbag__health_step(&e->health, now_us, stalled(e, now_us));
         err = worse(err, postbag__sender_sweep(&e->sender, now_us));
         err = worse(err, postbag__sender_fill(&e->sender, now_us));
     }
@@ -298,82 +320,6 @@ static void watch_writes(struct engine *e, int64_t now_us, int err, int wrote)
     }
 }
 
-static const char *link_name(const struct link *l)
-{
-    switch (l->state) {
-    case LINK_OFF:
-        return "off";
-    case LINK_WAITING:
-        return "down";
-    case LINK_CONNECTING:
-        return "connecting";
-    case LINK_UP:
-        return "up";
-    }
-    return "?";
-}
-
-/* Without its subscriptions a connection brings nothing. */
-static const char *inbound_name(const struct link *l)
-{
-    return l->state == LINK_UP && l->suback_us != 0 ? "subscribing"
-                                                    : link_name(l);
-}
-
-/* What could not be read is tried again and again, so it is no longer so when
- * it was not met for a while. */
-static int is_damaged(const struct engine *e, int64_t now_us)
-{
-    return e->damage_us != 0 && now_us - e->damage_us < TELL_DAMAGE_US;
-}
-
-static const char *stalled(const struct engine *e, int64_t now_us)
-{
-    if (e->has_moved)
-        return "replaced";
-    if (is_damaged(e, now_us))
-        return "corrupt";
-    return postbag__standstill_name(&e->standstill);
-}
-
-static void report(struct engine *e, int64_t now_us)
-{
-    struct receiver_counts counts = {0};
-    const struct link *out = &e->outbound;
-    struct live_facts facts = {
-        .is_owner = e->lease.is_owner,
-        .is_held_full = e->sender.bound.is_reached,
-        .link = link_name(out),
-        .inbound = inbound_name(&e->inbound),
-        .error = out->state == LINK_UP ? "" : out->error,
-        .stalled = stalled(e, now_us),
-        .link_attempts = out->failures,
-        .in_flight = e->sender.window.used,
-        .delivered = e->sender.delivered,
-        .last_puback_ms = e->sender.last_puback_ms,
-        .put_seq = e->sender.newest,
-        .wal_frames = e->housekeeper.frames,
-        .bulk_rate = e->sender.options.bulk_rate,
-        .bulk_bytes_rate = e->sender.options.bulk_bytes_rate,
-        .pace_all = e->sender.options.pace_all,
-        .server = out->state == LINK_UP ? out->info.server + 1 : 0,
-        /* also while it is down: they may be the reason */
-        .own_certificate_end_s = out->info.own_certificate_end_s,
-        .server_certificate_end_s = out->info.server_certificate_end_s,
-    };
-
-    if (!e->lease.is_owner)
-        return; /* the file is the owner's */
-    if (out->state == LINK_WAITING)
-        facts.next_try_ms = postbag__link_deadline(out) / 1000;
-    if (e->receiver != NULL)
-        postbag__receiver_counts(e->receiver, &counts);
-    facts.accepted = counts.accepted;
-    facts.duplicates = counts.duplicates;
-    facts.nacks = counts.nacks;
-    postbag__live_step(&e->live, &e->log, now_us, &facts);
-}
-
 static int64_t earlier(int64_t a, int64_t b)
 {
     return a < b ? a : b;
@@ -401,6 +347,7 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     at = earlier(at, postbag__detach_deadline(&e->detach));
     if (e->is_draining)
         return at; /* nothing is sent, and a stop has its own patience */
+    at = earlier(at, postbag__health_deadline(&e->health));
     return earlier(at, postbag__sender_deadline(&e->sender, now_us));
 }
 
@@ -429,7 +376,7 @@ int postbag__engine_step(
     int house;
 
     if (is_gone) {
-        report(e, now_us);
+        postbag__engine_report(e, now_us, stalled(e, now_us));
         *next_us_out = e->moved_us;
         return POSTBAG_ESTORAGE;
     }
@@ -453,7 +400,7 @@ int postbag__engine_step(
     complain(e, now_us, "keep house", house);
     complain(e, now_us, "see how full the outbox is",
         postbag__alarm_step(&e->alarm, now_us, changed));
-    report(e, now_us);
+    postbag__engine_report(e, now_us, stalled(e, now_us));
     *next_us_out = next_deadline(e, now_us);
     if (err == POSTBAG_EBUSY)
         *next_us_out = now_us + AGAIN_US; /* what is overdue, too */
@@ -479,7 +426,8 @@ void postbag__engine_shut(struct engine *e)
     e->over_us = 0;
     postbag__engine_tell(e, now_us);
     e->live.next_us = 0;
-    report(e, now_us); /* as the owner, which we are no longer then */
+    /* as the owner, which we are no longer then */
+    postbag__engine_report(e, now_us, stalled(e, now_us));
     if (e->lease.is_owner) {
         err = postbag__sender_release(&e->sender);
         postbag__witness_step(&e->witness, now_us, e->sender.newest, 1);

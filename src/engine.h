@@ -13,6 +13,7 @@
 #include "alarm.h"
 #include "consumers.h"
 #include "detach.h"
+#include "health.h"
 #include "housekeeper.h"
 #include "live.h"
 #include "order.h"
@@ -40,6 +41,7 @@ struct engine {
     struct detach detach;
     struct housekeeper housekeeper;
     struct live live;
+    struct health health;
     struct alarm alarm;
     struct watch watch;
     struct file_witness witness;
@@ -73,8 +75,6 @@ POSTBAG_CHECK int postbag__engine_open(struct engine *e,
     struct postbag_fault *why);
 void postbag__engine_close(struct engine *e);
 /* reasons: what ended the last wait; all bits if unknown. */
-/* Of engine_tell.c. */
-void postbag__engine_tell(struct engine *e, int64_t now_us);
 POSTBAG_CHECK int postbag__engine_step(
     struct engine *e, unsigned reasons, int64_t *next_us_out);
 /* Nothing is in flight and nothing unsaved. */
@@ -82,6 +82,14 @@ int postbag__engine_is_drained(const struct engine *e);
 /* Save what can be saved, disconnect, give the lease back. */
 void postbag__engine_shut(struct engine *e);
 
+/* Of engine_tell.c. */
+void postbag__engine_tell(struct engine *e, int64_t now_us);
+/* Of engine_report.c: bring the meter and the live state up to date.  stalled:
+ * why nothing can be saved; "": it can. */
+void postbag__engine_report(
+    struct engine *e, int64_t now_us, const char *stalled);
+/* The destination has become ours. */
+void postbag__engine_note_office(struct engine *e, int64_t now_us);
 /* Between the engine's own files.  take: what does not fit option profile, or
  * any broker, is refused before the file is touched.  open: store that profile;
  * without the option the destination's holds for us, too. */

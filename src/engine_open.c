@@ -151,12 +151,15 @@ static void init_links(struct engine *e)
         .start_jitter_ms = c->start_jitter_ms,
         .first_server_s = c->first_server_s,
         .ack_timeout_ms = c->ack_timeout_ms,
+        .will_payload = HEALTH_WILL,
     };
 
     set_events(e);
+    o.will_topic = c->health_topic[0] == '\0' ? NULL : c->health_topic;
     postbag__link_init(
         &e->outbound, e->port, &e->log, c->transport, &e->outbound_events, &o);
     o.name = "inbound";
+    o.will_topic = NULL;
     o.session_expiry_s = c->session_expiry_s;
     o.receive_max = 16; /* bounds the burst of a redelivery */
     postbag__link_init(
@@ -353,6 +356,7 @@ static int open_sender(struct engine *e)
                 .pace_all = c->pace_all,
                 .notes_times = c->keep_s != 0 || c->keep_rows != 0,
                 .stable_ms = c->stable_ms,
+                .log_attempts = c->log_attempts,
                 .profile = e->profile,
             },
     };
@@ -380,6 +384,9 @@ static int open_duties(struct engine *e)
     int err = postbag__lease_open(
         &e->lease, &e->db, &e->shared, &e->log, c->dest, c->lease_ms);
 
+    e->health = (struct health){.sender = &e->sender,
+        .topic = c->health_topic,
+        .interval_s = c->health_interval_s};
     postbag__detach_init(&e->detach, &e->db, &e->lease, &e->log, &detach);
     if (err == POSTBAG_OK)
         err = postbag__housekeeper_open(

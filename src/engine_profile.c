@@ -58,10 +58,25 @@ static int check_rivals(struct engine *e)
         " would end each for the other");
 }
 
+static int check_health(struct engine *e)
+{
+    const struct profile_subject m = {
+        .topic = e->config->health_topic, .retain = 1};
+    struct postbag_fault why;
+
+    if (m.topic[0] == '\0' ||
+        postbag__profile_check(e->profile, &m, &why) == POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(
+        &e->db.fault, POSTBAG_EINVAL, "option health_topic: %s", why.text);
+}
+
 static int check_profile(struct engine *e)
 {
     int err = check_window(e, e->profile);
 
+    if (err == POSTBAG_OK)
+        err = check_health(e);
     if (err == POSTBAG_OK)
         err = check_transport(e, e->config->transport, e->profile);
     if (err == POSTBAG_OK)

@@ -223,6 +223,19 @@ static int put_off(
     return err;
 }
 
+/* A sender's clock that was never set, or is ahead of ours, says nothing. */
+static void measure(struct handling *h, const struct inbox_row *row)
+{
+    struct moment now = postbag__moment_now(h->port, h->boot);
+    struct meter *m = &h->shared->meter;
+
+    postbag__meter_observe(
+        &m->command_received_to_done, postbag__moment_age_ms(&row->came, &now));
+    if (row->sent_ms >= POSTBAG_CLOCK_IS_SET_MS && row->sent_ms <= now.wall_ms)
+        postbag__meter_observe(
+            &m->command_sent_to_done, now.wall_ms - row->sent_ms);
+}
+
 static int mark_done(struct handling *h, const struct inbox_row *row)
 {
     struct inbox_now at = postbag__handling_now(h);
@@ -234,6 +247,8 @@ static int mark_done(struct handling *h, const struct inbox_row *row)
     hook(h, "handle.committed");
     if (err == POSTBAG_OK)
         h->charged = 0;
+    if (err == POSTBAG_OK && h->shared != NULL)
+        measure(h, row);
     return err;
 }
 

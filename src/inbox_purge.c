@@ -34,9 +34,9 @@ static void bind(
     postbag__bind_i64(s, 2, r->to);
     postbag__bind_blob(s, 3, p->now.boot, sizeof(p->now.boot));
     postbag__bind_i64(s, 4, p->now.mono_ms);
-    postbag__bind_i64(s, 5, wall_ms < POSTBAG__CLOCK_IS_SET_MS ? 0 : wall_ms);
+    postbag__bind_i64(s, 5, wall_ms < POSTBAG_CLOCK_IS_SET_MS ? 0 : wall_ms);
     postbag__bind_i64(s, 6, p->keep_ms);
-    postbag__bind_i64(s, 7, POSTBAG__CLOCK_IS_SET_MS);
+    postbag__bind_i64(s, 7, POSTBAG_CLOCK_IS_SET_MS);
 }
 
 /* The first number of a SELECT, then it is over. */

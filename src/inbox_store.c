@@ -18,6 +18,11 @@
     " THEN json_extract(headers, '$." name "') END"
 #define TRACE \
     HEADER("traceparent") "," HEADER("tracestate") "," HEADER("correlationid")
+/* Of the attribute time, if that begins as RFC 3339 does. */
+#define SENT_MS \
+    " (SELECT CAST(round((julianday(upper(t)) - 2440587.5) * 86400000) AS " \
+    "INT)" \
+    "  FROM (SELECT" HEADER("time") " AS t) WHERE t LIKE '____-__-__T%')"
 
 /* Of i, the consumer ?1's. */
 #define IS_FIRST \
@@ -30,7 +35,7 @@
     "arrival, attempts, source, id, topic, payload, content_type," \
     " key, response_topic, correlation_data, headers, received_ms," TRACE \
     ", key_version, previous_version, expires_ms, boot, " \
-    "mono_ms," POSTBAG__INBOX_DAMAGE
+    "mono_ms," SENT_MS "," POSTBAG__INBOX_DAMAGE
 
 static const char *const sql[INBOX_STATEMENTS] = {
     /* No row comes back when the id is there with other content. */
@@ -164,6 +169,7 @@ static void load_age(struct stmt *s, struct inbox_row *row)
     const void *boot = postbag__col_bytes(s, 18, &len);
 
     row->expires_ms = postbag__col_i64(s, 17);
+    row->sent_ms = postbag__col_i64(s, 20);
     row->came.wall_ms = postbag__col_i64(s, 11);
     if (len != sizeof(row->came.boot))
         return;
@@ -189,7 +195,7 @@ static void load(struct stmt *s, const char *consumer, struct inbox_row *row)
     memset(row, 0, sizeof(*row));
     row->arrival = postbag__col_i64(s, 0);
     c->consumer = consumer;
-    postbag__inbox_damage_read(s, 20, &row->damage);
+    postbag__inbox_damage_read(s, 21, &row->damage);
     if (row->damage.text[0] != '\0')
         return;
     row->attempts = postbag__col_i64(s, 1);

@@ -101,6 +101,7 @@ struct inbox_row {
     int64_t attempts; /* so far */
     int is_tried;     /* and this one is charged ahead, by postbag__inbox_try */
     int64_t expires_ms; /* how long it was valid when it came; 0: for ever */
+    int64_t sent_ms;    /* by its sender's clock; 0: not said */
     struct moment came;
     struct inbox_damage damage; /* if so, of the command only the consumer */
     struct postbag_command command;

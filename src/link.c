@@ -8,7 +8,6 @@
 #include "backoff.h"
 
 enum { SLOW_MS = 60000, STEP_MS = 60000, LEAVE_US = 5000000 };
-enum { DAY_S = 86400, WARN_DAYS = 30 };
 
 void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
@@ -179,6 +178,8 @@ static void back_off(struct link *l, int64_t now_us)
     int is_elsewhere = l->verdict == LINK_OTHER_SERVER;
     int was_stable = is_stable(l, now_us);
 
+    l->ends++;
+    l->refusals += l->error_code == POSTBAG_EREFUSED;
     /* else two devices of one id would throw each other out for ever */
     if (was_stable && !is_taken)
         l->failures = 0;
@@ -216,6 +217,8 @@ static void connect_now(struct link *l, int64_t now_us)
         .max_packet = l->options.max_packet,
         .timeout_ms = l->options.connect_timeout_ms,
         .server = l->server,
+        .will_topic = l->options.will_topic,
+        .will_payload = l->options.will_payload,
     };
     int err;
 
@@ -279,25 +282,8 @@ static enum link_change take_lost(struct link *l, int64_t now_us)
     return LINK_WENT_DOWN;
 }
 
-static void tell_end(const struct link *l, const char *whose, int64_t end_s)
-{
-    int64_t left_s = end_s - l->port->wall_ms(l->port->ctx) / 1000;
-
-    if (end_s == 0 || left_s > (int64_t)WARN_DAYS * DAY_S)
-        return;
-    if (left_s <= 0)
-        postbag__log(l->log, POSTBAG_LOG_ERROR, POSTBAG_OK,
-            "%s link: %s certificate has expired", l->options.name, whose);
-    else
-        postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "%s link: %s certificate expires in %ld days", l->options.name,
-            whose, (long)(left_s / DAY_S));
-}
-
 static enum link_change take_up(struct link *l, int64_t now_us)
 {
-    char server[24] = "";
-
     l->info = l->up_info;
     l->state = LINK_UP;
     l->server = l->info.server;
@@ -307,15 +293,9 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->proved = 0;
     l->was_used = 0;
     l->has_learned = 0;
-    if (l->server != 0)
-        (void)snprintf(server, sizeof(server), ", server %lu",
-            (unsigned long)l->server + 1);
-    postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-        "%s link: connected (MQTT %s%s%s)", l->options.name,
-        l->info.mqtt_version >= 5 ? "5" : "3.1.1",
-        l->info.session_present ? ", session kept" : "", server);
-    tell_end(l, "our", l->info.own_certificate_end_s);
-    tell_end(l, "the broker's", l->info.server_certificate_end_s);
+    l->owes_will = l->options.will_topic != NULL;
+    l->connects++;
+    postbag__link_tell_up(l);
     return LINK_CAME_UP;
 }
 
@@ -405,7 +385,7 @@ static void take_renewal(struct link *l, int64_t now_us)
 
 void postbag__link_leave(struct link *l, int64_t now_us)
 {
-    l->transport->ops->disconnect(l->transport, 0);
+    l->transport->ops->disconnect(l->transport, l->owes_will);
     if (is_stable(l, now_us))
         l->failures = 0;
     if (!l->is_renewing) {
@@ -474,6 +454,7 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why)
 {
     if (l->state != LINK_CONNECTING && l->state != LINK_UP)
         return;
+    l->timeouts++;
     set_error(l, POSTBAG_ELINK, why);
     hang_up(l);
     back_off(l, now_us);
@@ -493,6 +474,6 @@ void postbag__link_ease(struct link *l, int64_t now_us, uint32_t failures)
 void postbag__link_stop(struct link *l)
 {
     if (l->state == LINK_UP || l->state == LINK_CONNECTING)
-        l->transport->ops->disconnect(l->transport, 0);
+        l->transport->ops->disconnect(l->transport, l->owes_will);
     l->state = LINK_OFF;
 }

@@ -28,6 +28,7 @@ struct link_options {
     uint32_t connect_timeout_ms, reconnect_base_ms, reconnect_cap_ms;
     uint32_t stable_ms, start_jitter_ms, session_expiry_s, receive_max;
     uint32_t max_packet, first_server_s, ack_timeout_ms;
+    const char *will_topic, *will_payload; /* NULL: none */
 };
 
 struct link {
@@ -55,6 +56,9 @@ struct link {
     unsigned seen_arrivals; /* when that was set */
     int proved;             /* a PUBACK or all SUBACKs came since then */
     int was_used;           /* a message or a SUBSCRIBE was sent since then */
+    unsigned owes_will;     /* leave without a DISCONNECT, so that it is sent */
+    /* ever: came up; failed; of these by the broker's word, and by ours */
+    uint32_t connects, ends, refusals, timeouts;
     struct postbag_link info;
     enum link_verdict verdict; /* of the last failure */
     char error[280];           /* of the last failure */
@@ -93,8 +97,11 @@ void postbag__link_leave(struct link *l, int64_t now_us);
 /* It came up: ask for these filters, and expect the broker's answer. */
 void postbag__link_subscribe(
     struct link *l, int64_t now_us, const char *const *filters, size_t count);
-/* End it for good, with a DISCONNECT. */
+/* End it for good, with a DISCONNECT unless it owes its will. */
 void postbag__link_stop(struct link *l);
+
+/* Of link_tell.c: what the log hears when it has come up. */
+void postbag__link_tell_up(const struct link *l);
 
 /* Events, any thread. */
 void postbag__link_note_up(

@@ -45,36 +45,60 @@ static void describe(struct live *l, const struct live_facts *f)
 {
     (void)snprintf(l->text, sizeof(l->text),
         "boot=%s\nrole=%s\nlink=%s\nlink_attempts=%lu\nnext_try_ms=%lld\n"
-        "in_flight=%lu\nlast_puback_ms=%lld\ndelivered=%lu\nput_seq=%lld\n"
+        "last_puback_ms=%lld\nput_seq=%lld\n"
         "rate_delivered_milli=%lld\nerror=%s\ninbound=%s\nwal_frames=%lld\n"
-        "accepted=%lu\nduplicates=%lu\nnacks=%lu\nserver=%lu\n"
+        "server=%lu\n"
         "own_certificate_end_s=%lld\nserver_certificate_end_s=%lld\n"
         "held_full=%d\nstalled=%s\n"
         "bulk_rate=%lu\nbulk_bytes_rate=%lu\npace_all=%lu\n",
         l->boot, f->is_owner ? "owner" : "standby", f->link,
         (unsigned long)f->link_attempts, (long long)f->next_try_ms,
-        (unsigned long)f->in_flight, (long long)f->last_puback_ms,
-        (unsigned long)f->delivered, (long long)f->put_seq,
+        (long long)f->last_puback_ms, (long long)f->put_seq,
         (long long)l->rate_milli, f->error, f->inbound,
-        (long long)f->wal_frames, (unsigned long)f->accepted,
-        (unsigned long)f->duplicates, (unsigned long)f->nacks,
-        (unsigned long)f->server, (long long)f->own_certificate_end_s,
+        (long long)f->wal_frames, (unsigned long)f->server,
+        (long long)f->own_certificate_end_s,
         (long long)f->server_certificate_end_s, f->is_held_full != 0,
         f->stalled, (unsigned long)f->bulk_rate,
         (unsigned long)f->bulk_bytes_rate, (unsigned long)f->pace_all);
 }
 
+static void append(
+    struct live *l, const char *before, uint64_t number, const char *behind)
+{
+    size_t len = strlen(l->text);
+
+    (void)snprintf(l->text + len, sizeof(l->text) - len, "%s%llu%s", before,
+        (unsigned long long)number, behind);
+}
+
+static void append_histogram(
+    struct live *l, const char *before, const struct postbag_histogram *h)
+{
+    append(l, before, h->sum_ms, "");
+    for (int i = 0; i < POSTBAG_BUCKETS; i++)
+        append(l, " ", h->buckets[i], i == POSTBAG_BUCKETS - 1 ? "\n" : "");
+}
+
+static void describe_stats(struct live *l, const struct postbag_stats *s)
+{
+#define NUMBER(name, meaning) append(l, #name "=", s->name, "\n");
+#define HISTOGRAM(name, meaning) append_histogram(l, #name "=", &s->name);
+    POSTBAG_STATS_MAP(NUMBER)
+    POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
+}
+
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     const struct live_facts *facts)
 {
-    char file[1390];
+    char file[LIVE_BYTES + 32];
     int len;
     int err;
 
     if (l->is_off || now_us < l->next_us)
         return;
-    measure_rate(l, now_us, facts->delivered);
+    measure_rate(l, now_us, facts->stats.delivered);
     describe(l, facts);
+    describe_stats(l, &facts->stats);
     if (strcmp(l->text, l->last) == 0)
         return;
     len = snprintf(file, sizeof(file), "mono_ms=%lld\n%s",

@@ -4,8 +4,6 @@
 
 #include <string.h>
 
-#include "postbag/port.h"
-
 struct moment postbag__moment_at(
     const struct postbag_port *port, const uint8_t boot[16], int64_t now_us)
 {
@@ -25,9 +23,9 @@ struct moment postbag__moment_now(
 int64_t postbag__moment_wall_ms(
     const struct moment *then, const struct moment *now)
 {
-    if (then->wall_ms >= POSTBAG__CLOCK_IS_SET_MS)
+    if (then->wall_ms >= POSTBAG_CLOCK_IS_SET_MS)
         return then->wall_ms;
-    if (now->wall_ms < POSTBAG__CLOCK_IS_SET_MS || then->mono_ms <= 0 ||
+    if (now->wall_ms < POSTBAG_CLOCK_IS_SET_MS || then->mono_ms <= 0 ||
         then->mono_ms > now->mono_ms ||
         memcmp(then->boot, now->boot, sizeof(now->boot)) != 0)
         return 0;
@@ -42,8 +40,8 @@ static int64_t later(int64_t a, int64_t b)
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now)
 {
-    int64_t by_wall = then->wall_ms >= POSTBAG__CLOCK_IS_SET_MS &&
-                              now->wall_ms >= POSTBAG__CLOCK_IS_SET_MS
+    int64_t by_wall = then->wall_ms >= POSTBAG_CLOCK_IS_SET_MS &&
+                              now->wall_ms >= POSTBAG_CLOCK_IS_SET_MS
                           ? now->wall_ms - then->wall_ms
                           : 0;
 

@@ -5,10 +5,7 @@
 
 #include <stdint.h>
 
-/* 2024-01-01: a wall clock before it was never set. */
-#define POSTBAG__CLOCK_IS_SET_MS INT64_C(1704067200000)
-
-struct postbag_port;
+#include "postbag/port.h"
 
 struct moment {
     int64_t wall_ms;

@@ -27,6 +27,8 @@ static const struct stmt_plan plan[] = {
     {offsetof(struct outbox_store, fetch),
         "SELECT " ROW_COLUMNS " FROM outbox WHERE seq = ?1"},
     {offsetof(struct outbox_store, newest), "SELECT max(seq) FROM outbox"},
+    {offsetof(struct outbox_store, paused),
+        "SELECT 1 FROM outbox_dest WHERE name = ?1 AND paused"},
     {offsetof(struct outbox_store, save),
         "UPDATE outbox_cursor SET acked = ?3, sent_hi = max(sent_hi, ?4),"
         " settled_rows = settled_rows + ?5,"
@@ -68,6 +70,16 @@ int postbag__outbox_newest(struct outbox_store *o, int64_t *out)
     *out = postbag__col_i64(&o->newest, 0);
     postbag__reset(&o->newest);
     return POSTBAG_OK;
+}
+
+int postbag__outbox_is_paused(struct outbox_store *o)
+{
+    int found;
+
+    postbag__bind_text(&o->paused, 1, o->dest);
+    found = postbag__row(&o->paused);
+    postbag__reset(&o->paused);
+    return found;
 }
 
 static struct stmt *scan_of(struct outbox_store *o, int lane)

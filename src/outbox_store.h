@@ -9,7 +9,8 @@
 struct outbox_store {
     struct db *db;
     const char *dest; /* borrowed */
-    struct stmt scan_bulk, scan_urgent, fetch, newest, save, release, note_ack;
+    struct stmt scan_bulk, scan_urgent, fetch, newest, paused;
+    struct stmt save, release, note_ack;
 };
 
 /* A row as the scan sees it. */
@@ -27,6 +28,8 @@ void postbag__outbox_close(struct outbox_store *o);
 
 /* Newest seq ever given; 0 for none. */
 POSTBAG_CHECK int postbag__outbox_newest(struct outbox_store *o, int64_t *out);
+/* Has an operator paused the destination?  1, 0, or an error. */
+POSTBAG_CHECK int postbag__outbox_is_paused(struct outbox_store *o);
 /* Rows of a lane behind seq `after`, in order, at most `limit`: begin, then
  * next until it returns 0; negative is an error.  After 0 or an error the
  * statement is reset; a caller that stops early calls scan_end. */

@@ -250,6 +250,16 @@ uint32_t postbag_late_s(const struct postbag *p)
     return late_s > 0 ? (uint32_t)late_s : 0;
 }
 
+int postbag_stats(const struct postbag *p, struct postbag_stats *out)
+{
+    struct postbag_stats full = {0};
+
+    if (p == NULL || out == NULL)
+        return POSTBAG_EINVAL;
+    postbag__meter_read(&p->engine.shared.meter, &full);
+    return postbag__hand_out(out, &full, sizeof(full));
+}
+
 /* Has a stop come to its end: nothing in flight, or no patience left? */
 static int has_stopped(struct postbag *p)
 {

@@ -70,7 +70,7 @@ static int prepare_expired(struct db *db, struct stmt *s, const struct purge *p,
     postbag__bind_blob(s, 4, now->boot, sizeof(now->boot));
     postbag__bind_i64(s, 5, now->mono_ms);
     postbag__bind_i64(s, 6, p->keep_ms);
-    postbag__bind_i64(s, 7, POSTBAG__CLOCK_IS_SET_MS);
+    postbag__bind_i64(s, 7, POSTBAG_CLOCK_IS_SET_MS);
     postbag__bind_i64(s, 8, now->wall_ms);
     return POSTBAG_OK;
 }

@@ -126,19 +126,33 @@ int postbag__row_read(
     return POSTBAG_OK;
 }
 
-int64_t postbag__row_put_ms(const struct row *r, const struct moment *now)
+static struct moment put_at(const struct row *r)
 {
     struct moment then = {.wall_ms = r->created_ms, .mono_ms = r->mono_ms};
 
     memcpy(then.boot, r->boot, sizeof(then.boot));
+    return then;
+}
+
+int64_t postbag__row_put_ms(const struct row *r, const struct moment *now)
+{
+    struct moment then = put_at(r);
+
     return postbag__moment_wall_ms(&then, now);
+}
+
+int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now)
+{
+    struct moment then = put_at(r);
+
+    return postbag__moment_age_ms(&then, now);
 }
 
 static int64_t age_ms(const struct row *r, const struct moment *now)
 {
     if (r->mono_ms > 0 && memcmp(r->boot, now->boot, sizeof(r->boot)) == 0)
         return now->mono_ms - r->mono_ms;
-    if (r->created_ms < POSTBAG__CLOCK_IS_SET_MS)
+    if (r->created_ms < POSTBAG_CLOCK_IS_SET_MS)
         return 0;
     return now->wall_ms - r->created_ms;
 }
@@ -159,7 +173,7 @@ static int has_age(const struct row *r, const struct moment *now)
 {
     return r->mono_ms > 0 &&
            (memcmp(r->boot, now->boot, sizeof(r->boot)) == 0 ||
-               r->created_ms >= POSTBAG__CLOCK_IS_SET_MS);
+               r->created_ms >= POSTBAG_CLOCK_IS_SET_MS);
 }
 
 int64_t postbag__row_over_in_ms(

@@ -40,6 +40,8 @@ void postbag__row_read_age(struct stmt *s, int first, struct row *out);
 /* The wall clock when the row was put, as well as it is known now; 0: it is
  * not. */
 int64_t postbag__row_put_ms(const struct row *r, const struct moment *now);
+/* How long ago that was, at least. */
+int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now);
 
 /*
  * What is left of the row's TTL in ms, 0 if it is over; INT64_MAX: it has

@@ -58,6 +58,7 @@ static const char *const cursors[] = {
     " SELECT seq, dest, " ROW_COLUMNS " FROM outbox_held WHERE seq > " PUT,
     "UPDATE outbox_dest SET epoch = max(epoch, 0) + 1, owner = NULL,"
     " boot = NULL, lease_until = NULL, profile = NULL, archived = 0,"
+    " paused = (paused = 1),"
     " first_seq = max(1, min(first_seq, 1 + " PUT "))",
     "CREATE TEMP TABLE lanes AS SELECT d.name, l.column1 AS lane,"
     "  max(d.first_seq - 1, min(ifnull(c.acked, 0), " PUT ")) AS acked,"

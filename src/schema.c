@@ -32,7 +32,7 @@ static const char *const outbox_tables[] = {
     " owner BLOB, boot BLOB, lease_until INTEGER,"
     " first_seq INTEGER NOT NULL DEFAULT 1,"
     " archived INTEGER NOT NULL DEFAULT 0,"
-    " profile TEXT"
+    " profile TEXT, paused INTEGER NOT NULL DEFAULT 0"
     ") STRICT, WITHOUT ROWID",
 
     /* one row a lane; the counters stand beside the cursor so that settling

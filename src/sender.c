@@ -94,12 +94,31 @@ struct due postbag__sender_due_now(const struct sender *s, int64_t now_us)
     return now;
 }
 
+/* After the newest seq, and as if paused where it fails: what was put after a
+ * pause is not known before the pause is. */
+static int look_at_pause(struct sender *s)
+{
+    int is_paused = postbag__outbox_is_paused(s->outbox);
+
+    s->may_be_paused = is_paused != 0;
+    if (is_paused < 0)
+        return is_paused;
+    if (is_paused != s->is_paused)
+        postbag__log(s->log, POSTBAG_LOG_NOTICE, POSTBAG_OK, "%s",
+            is_paused ? "paused: nothing is sent until postbag resume"
+                      : "resumed");
+    s->is_paused = is_paused;
+    return POSTBAG_OK;
+}
+
 int postbag__sender_look(struct sender *s)
 {
     const struct postbag_port *port = s->shared->port;
     struct due now = postbag__sender_due_now(s, port->mono_us(port->ctx));
     int err = postbag__outbox_newest(s->outbox, &s->newest);
 
+    if (err == POSTBAG_OK)
+        err = look_at_pause(s);
     if (err == POSTBAG_OK)
         err = postbag__held_stats(s->held, &s->held_stats);
     if (err == POSTBAG_OK)
@@ -454,13 +473,15 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
             at, s->unsaved_us + (int64_t)s->options.ack_delay_ms * 1000);
     if (s->link->state != LINK_UP || s->link->is_leaving)
         return at;
+    if (s->window.used > 0)
+        at = earlier(at, postbag__patience_deadline(
+                             &s->patience, postbag__sender_ack_timeout_us(s)));
+    if (postbag__sender_holds_back(s))
+        return at;
     if (not_before > now_us)
         at = earlier(at, not_before);
     else if (s->again)
         return now_us;
-    if (s->window.used > 0)
-        at = earlier(at, postbag__patience_deadline(
-                             &s->patience, postbag__sender_ack_timeout_us(s)));
     if (s->paced_us != INT64_MAX)
         at = earlier(at, later(s->paced_us, not_before));
     if (s->held_due_ms != INT64_MAX)

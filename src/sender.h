@@ -37,7 +37,7 @@ struct sender_options {
     uint32_t retry_base_ms, retry_cap_ms, max_attempts;
     uint32_t held_max_rows, held_max_bytes, held_max_per_key;
     uint32_t dead_max_rows, dead_max_bytes, dead_requeue_s;
-    uint32_t skip_sync_before_send, stable_ms;
+    uint32_t skip_sync_before_send, stable_ms, log_attempts;
     uint32_t lane_share, bulk_rate, bulk_bytes_rate, pace_all;
     int notes_times; /* delivered rows are kept: say since when */
     const struct postbag_profile *profile;
@@ -93,7 +93,7 @@ struct sender {
     int may_trim; /* since they were trimmed the cursor passed dead ones */
     uint32_t newly_over;    /* dropped, their ttl_ms being over; not told yet */
     uint32_t newly_damaged; /* dropped, being damaged; not told yet */
-    uint32_t delivered;     /* since start, for the live state */
+    uint32_t delivered;     /* since start */
     int64_t last_puback_ms; /* wall */
 
     struct chooser chooser;              /* whose turn it is */
@@ -107,6 +107,9 @@ struct sender {
     int is_held_back;   /* a held row that is due found no room */
     unsigned held_last; /* bit i: what lane i sent last was a held row */
     int must_look;      /* the last look failed */
+    int is_paused;      /* by an operator, as last read ... */
+    int may_be_paused;  /* ... or it could not be read */
+    int gives_way;      /* to a frame that goes alone */
 };
 
 POSTBAG_CHECK int postbag__sender_init(struct sender *s);
@@ -141,6 +144,12 @@ POSTBAG_CHECK int postbag__sender_settle(
     struct sender *s, const struct settled *letter, int64_t now_us);
 /* Send what the window allows. */
 POSTBAG_CHECK int postbag__sender_fill(struct sender *s, int64_t now_us);
+/* No row is sent for now, whatever the link and the window are. */
+int postbag__sender_holds_back(const struct sender *s);
+/* Send a frame that is no row, while nothing is in flight.  Errors as of a
+ * transport's send; EINVAL also for what the broker is known not to take. */
+POSTBAG_CHECK int postbag__sender_send_aside(
+    struct sender *s, const struct postbag_frame *frame, uint32_t token);
 /* Drop what became too old, whether the link is up or not: at the head of each
  * lane, and what is held. */
 POSTBAG_CHECK int postbag__sender_sweep(struct sender *s, int64_t now_us);
@@ -169,6 +178,14 @@ POSTBAG_CHECK int postbag__sender_send(
     struct sender *s, const struct turn *t, struct entry *e);
 POSTBAG_CHECK int postbag__sender_send_held(
     struct sender *s, const struct turn *t, const struct row *row);
+/* An attempt has its outcome, and its row is still where it was: count it, and
+ * tell it if that is asked for. */
+void postbag__sender_note_attempt(struct sender *s, const struct slot *slot,
+    const struct settled *letter, int64_t now_us);
+/* A row was given up with this error: count it, and keep it for the log. */
+void postbag__sender_note_dead(struct sender *s, const char *error);
+/* How the error of a row begins that the broker has refused. */
+#define SENDER_REFUSED "refused: "
 /* The link is down: give back what was reserved and not sent. */
 POSTBAG_CHECK int postbag__sender_take_back(struct sender *s);
 /* Between the sender's own files: allow sending up to seq (one write if the

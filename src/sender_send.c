@@ -107,16 +107,6 @@ static int make_durable(struct sender *s, int64_t seq)
     return err;
 }
 
-/* EINVAL: this row can never be sent, db->fault says why. */
-static int build(struct sender *s, const struct turn *t, const struct row *row,
-    struct postbag_frame *frame)
-{
-    struct moment now = postbag__moment_at(s->shared->port, s->boot, t->now_us);
-
-    return postbag__envelope_build(
-        s->envelope, row, s->link->info.mqtt_version, &now, frame);
-}
-
 /* What the broker does not take.  A row that was put before the profile held
  * may break its rules; a broker hangs up on such a message. */
 static int check_frame(
@@ -142,7 +132,7 @@ static void charge(struct sender *s, const struct turn *t, size_t packet)
     postbag__bucket_take(&s->pace_bytes, (uint32_t)packet, t->now_us);
 }
 
-/* EAGAIN, ELINK, EFULL: not now.  EINVAL: never. */
+/* EAGAIN, ELINK, EFULL: not now.  EINVAL: never, db->fault says why. */
 static int send_row(
     struct sender *s, const struct turn *t, const struct row *row, int is_held)
 {
@@ -151,7 +141,9 @@ static int send_row(
     struct slot *slot;
     uint32_t token;
     size_t packet;
-    int err = build(s, t, row, &frame);
+    struct moment now = postbag__moment_at(s->shared->port, s->boot, t->now_us);
+    int err = postbag__envelope_build(
+        s->envelope, row, s->link->info.mqtt_version, &now, &frame);
 
     if (err != POSTBAG_OK)
         return err;
@@ -171,6 +163,8 @@ static int send_row(
         postbag__patience_restart(&s->patience, t->now_us);
     s->is_in_the_way = 0;
     slot->seq = row->seq;
+    slot->sent_us = t->now_us;
+    slot->waited_ms = postbag__row_waited_ms(row, &now);
     slot->lane = (uint8_t)t->lane;
     slot->is_held = (uint8_t)is_held;
     slot->bytes = postbag__row_bytes(row);
@@ -182,6 +176,7 @@ static int send_row(
     if (err == POSTBAG_OK) {
         s->turned_down_us = 0;
         charge(s, t, packet);
+        s->shared->meter.sent++;
     } else {
         postbag__window_give_back(&s->window, slot);
     }
@@ -205,6 +200,16 @@ static int is_for_later(struct sender *s, const struct turn *t, int err)
         s->turned_down_us = t->now_us;
     s->retry_us = t->now_us + 10000;
     return 1;
+}
+
+int postbag__sender_send_aside(
+    struct sender *s, const struct postbag_frame *frame, uint32_t token)
+{
+    struct postbag_transport *transport = s->link->transport;
+    int err = check_frame(s, frame, postbag__frame_size(frame));
+
+    return err == POSTBAG_OK ? transport->ops->send(transport, frame, token)
+                             : err;
 }
 
 /* ---- a row of the log ---- */

@@ -77,12 +77,6 @@ int postbag__sender_trim_dead(struct sender *s)
     return POSTBAG_OK;
 }
 
-static void note_dead(struct sender *s, const char *error)
-{
-    s->newly_dead++;
-    (void)snprintf(s->last_dead, sizeof(s->last_dead), "%s", error);
-}
-
 static int names_suspect(const char *error)
 {
     return error != NULL &&
@@ -111,7 +105,7 @@ static int hold(struct sender *s, int lane, struct entry *e, const char *state,
     if (err != POSTBAG_OK)
         return err;
     if (is_dead)
-        note_dead(s, error);
+        postbag__sender_note_dead(s, error);
     postbag__lane_settle(&s->lanes[lane], e, OUTCOME_HELD);
     postbag__sender_note_gain(s);
     return POSTBAG_OK;
@@ -187,7 +181,7 @@ int postbag__sender_bury(
     err = finish(s, err);
     if (err != POSTBAG_OK)
         return err;
-    note_dead(s, error);
+    postbag__sender_note_dead(s, error);
     s->may_trim = 1; /* the cursor has passed it long ago */
     return POSTBAG_OK;
 }
@@ -252,7 +246,8 @@ struct why {
 
 static void describe(struct why *out, const struct settled *letter)
 {
-    (void)snprintf(out->text, sizeof(out->text), "refused: %s (0x%02x)%s%s",
+    (void)snprintf(out->text, sizeof(out->text),
+        SENDER_REFUSED "%s (0x%02x)%s%s",
         postbag_reason_text(letter->reason, 0),
         (unsigned)letter->reason & 0xffu, letter->text[0] == '\0' ? "" : ": ",
         letter->text);
@@ -382,6 +377,7 @@ static void note_answer(struct sender *s, struct slot *slot,
     if (slot->is_answered)
         return;
     slot->is_answered = 1;
+    postbag__sender_note_attempt(s, slot, letter, now_us);
     if (letter->err == POSTBAG_OK || letter->err == POSTBAG_EREFUSED)
         postbag__trial_answered(
             &s->trial, slot->is_held ? TRIAL_HELD : slot->lane, slot->seq);

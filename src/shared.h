@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Floor 0.  What an engine shares with the writers of its process: the fair
- * gate before SQLite's write lock, the wake-up, and how far commits are known
- * to be on disk.
+ * gate before SQLite's write lock, the wake-up, how far commits are known to
+ * be on disk, and what is counted.
  */
 #ifndef POSTBAG_SRC_SHARED_H
 #define POSTBAG_SRC_SHARED_H
@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "meter.h"
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
@@ -21,6 +22,7 @@ struct shared {
        synchronous=FULL returned after it.  32 bits, because some targets have
        no 64-bit atomics; compared modulo 2^32 (see postbag__is_durable). */
     atomic_uint durable;
+    struct meter meter;
 };
 
 /* Everything up to seq is on disk: the lease was taken by a FULL commit after

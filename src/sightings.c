@@ -13,7 +13,7 @@ static int64_t since_ms(const struct moment *at, const struct moment *now)
 {
     if (is_of_boot(at, now))
         return now->mono_ms - at->mono_ms;
-    if (at->wall_ms < POSTBAG__CLOCK_IS_SET_MS || now->wall_ms < at->wall_ms)
+    if (at->wall_ms < POSTBAG_CLOCK_IS_SET_MS || now->wall_ms < at->wall_ms)
         return 0;
     return now->wall_ms - at->wall_ms;
 }

@@ -51,8 +51,8 @@ static int read_lease(struct db *db, const char *dest, const struct moment *now,
     const void *bytes;
     size_t len;
     int err = postbag__prepare(db, &s,
-        "SELECT epoch, owner, boot, lease_until, profile FROM outbox_dest"
-        " WHERE name = ?1");
+        "SELECT epoch, owner, boot, lease_until, profile, paused <> 0"
+        " FROM outbox_dest WHERE name = ?1");
 
     if (err != POSTBAG_OK)
         return err;
@@ -65,6 +65,7 @@ static int read_lease(struct db *db, const char *dest, const struct moment *now,
         goto out;
     err = POSTBAG_OK;
     copy_profile(out, &s, 4);
+    out->paused = postbag__col_i64(&s, 5);
     out->epoch = postbag__col_i64(&s, 0);
     bytes = postbag__col_bytes(&s, 1, &len);
     if (len == 0)
@@ -421,6 +422,17 @@ static int read_slowest(struct db *db, const char *sql, char out[65])
     return err == 1 ? POSTBAG_OK : err;
 }
 
+static int read_wal(struct db *db, struct postbag_database *out)
+{
+    enum { FRAME_HEADER = 24 };
+    int64_t frames = 0;
+    int err = postbag__wal_frames(db, &frames);
+
+    out->is_wal = postbag__db_says_wal(db);
+    out->wal_used_bytes = frames * (out->page_bytes + FRAME_HEADER);
+    return err == POSTBAG_OK ? postbag__wal_bytes(db, &out->wal_bytes) : err;
+}
+
 #define SLOWEST_BY(column) \
     "SELECT dest FROM outbox_cursor GROUP BY dest ORDER BY sum(" column \
     "), dest LIMIT 1"
@@ -444,7 +456,9 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(db, "main.freelist_count", &free_pages);
     if (err == POSTBAG_OK)
-        err = postbag__wal_bytes(db, &out->wal_bytes);
+        err = postbag__db_pragma(db, "main.auto_vacuum", &out->auto_vacuum);
+    if (err == POSTBAG_OK)
+        err = read_wal(db, out);
     if (err == POSTBAG_OK)
         err = read_inbox(db, out);
     if (err == POSTBAG_OK)

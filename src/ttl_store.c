@@ -13,7 +13,7 @@
 #define UNSTAMPED \
     "ttl_ms IS NOT NULL AND (mono_ms IS NULL OR created_ms < 1704067200000)"
 
-_Static_assert(POSTBAG__CLOCK_IS_SET_MS == 1704067200000, "as in UNSTAMPED");
+_Static_assert(POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in UNSTAMPED");
 
 int postbag__ttl_create(struct db *db)
 {

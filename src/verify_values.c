@@ -37,6 +37,7 @@ static const struct never dest[] = {
     {"lease_until", "lease_until < 0"},
     {"first_seq", "first_seq NOT BETWEEN 1 AND 1 + " VERIFY_PUT},
     {"archived", "archived NOT BETWEEN 0 AND " VERIFY_PUT},
+    {"paused", "paused NOT IN (0, 1)"},
 };
 
 static const struct never cursor[] = {

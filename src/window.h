@@ -11,11 +11,16 @@
 
 #include "postbag/postbag.h"
 
+/* The token of no slot: a window has fewer. */
+#define WINDOW_NO_SLOT 0xffffu
+
 struct slot {
     int64_t seq;
-    uint64_t nth;    /* send of its connection, from 1 */
-    uint32_t bytes;  /* of the row */
-    uint32_t packet; /* bytes of the whole PUBLISH */
+    uint64_t nth; /* send of its connection, from 1 */
+    int64_t sent_us;
+    int64_t waited_ms; /* from its put until then */
+    uint32_t bytes;    /* of the row */
+    uint32_t packet;   /* bytes of the whole PUBLISH */
     uint32_t generation;
     uint8_t used;
     uint8_t lane;

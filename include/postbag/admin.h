@@ -24,8 +24,7 @@ extern "C" {
 
 struct postbag_admin;
 
-/* struct_size of a struct that a call fills is yours to set, too: no more
- * than that is written. */
+/* Set struct_size also where a call fills a struct: no more is written. */
 
 /* For postbag_admin_open, and for what needs no admin. */
 struct postbag_admin_config {
@@ -58,7 +57,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init(
     struct postbag_fault *why);
 
 /**
- * Open a database that has an outbox; never creates one.
+ * Open an outbox that is there; to look only, also a copy on read-only media.
  * @param out  yours: postbag_admin_close
  * @param why  may be NULL; filled on failure
  * @return POSTBAG_OK, EINVAL, EVERSION, ESCHEMA (no outbox, or one of another
@@ -162,6 +161,8 @@ struct postbag_database {
     int64_t inbox_max_rows;
     int64_t inbox_max_bytes;
     int64_t inbox_forgotten;
+    int64_t wal_used_bytes; /* of wal_bytes: written since it last began anew */
+    int64_t is_wal, auto_vacuum; /* PRAGMA journal_mode is wal; auto_vacuum */
 };
 
 /**
@@ -240,6 +241,7 @@ struct postbag_status {
     /* Pending or held, in flight when the relay crashed and not answered since:
        perhaps what made it crash. */
     int64_t on_trial;
+    int64_t paused; /* 1: by postbag_admin_pause (care.h) */
 };
 
 /**

@@ -214,6 +214,20 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
     const struct postbag_salvage *how, struct postbag_salvaged *out,
     struct postbag_fault *why);
 
+/**
+ * Have the relay of a destination send no messages, or go on.  It holds over
+ * restarts, and from the step on in which the relay sees the commit; what is in
+ * flight is settled.  All else goes on: connections, commands, health, puts and
+ * their limits, ttl_ms, and detach_after_s of other destinations.
+ * @param dest       NULL: "main"
+ * @param is_paused  0: resume
+ * @return POSTBAG_OK, ENOTFOUND (no such destination), ESTATE (opened to look
+ *         only)
+ * Blocks: on SQLite, with an fsync.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_pause(
+    struct postbag_admin *a, const char *dest, unsigned is_paused);
+
 #ifdef __cplusplus
 }
 #endif

@@ -189,6 +189,14 @@
     X(STR, profile, "", 0, 32, "", \
         "the broker's rules (any, aws, iothub, eventgrid, thingsboard), kept " \
         "in the database and checked for every writer; none: what the " \
-        "database has")
+        "database has") \
+    X(STR, health_topic, "", 0, 255, "", \
+        "where the relay tells how it is, retained; its last will goes " \
+        "there, too, in the place of will_topic; none: nowhere") \
+    X(U32, health_interval_s, 300, 5, 86400, "s", \
+        "it does so often, and when something of note changes") \
+    X(U32, log_attempts, 0, 0, 1, "", \
+        "1: a line of level debug for each attempt to send, with the " \
+        "message's id and traceparent")
 
 #endif

@@ -24,6 +24,9 @@ struct postbag_gate;
 struct postbag_thread;
 struct postbag_lock;
 
+/* 2024-01-01: a wall clock before it was never set. */
+#define POSTBAG_CLOCK_IS_SET_MS INT64_C(1704067200000)
+
 /* What ended a wait; bits. */
 enum postbag_wake_reason {
     POSTBAG_WOKEN = 1,       /* wake() was called */

@@ -103,6 +103,9 @@ struct postbag_connect {
     uint32_t max_packet;       /* largest packet we take; 0: any */
     uint32_t timeout_ms;       /* a hint; the engine has its own watchdog */
     uint32_t server; /* which of the transport's servers, modulo their number */
+    /* A last will, retained, in the place of any of the transport's own; NULL:
+       none.  Borrowed until disconnect. */
+    const char *will_topic, *will_payload;
 };
 
 struct postbag_transport;

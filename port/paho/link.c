@@ -360,14 +360,14 @@ static void fill_common(MQTTAsync_connectOptions *o, struct paho *t,
     o->context = t;
 }
 
-static MQTTAsync_willOptions will_options(const struct paho *t)
+static MQTTAsync_willOptions will_options(
+    const char *topic, const char *payload, int is_retained)
 {
-    const char *payload = t->config.will_payload;
     MQTTAsync_willOptions will = MQTTAsync_willOptions_initializer;
-    will.topicName = t->config.will_topic;
+    will.topicName = topic;
     will.payload.data = payload != NULL ? payload : "";
     will.payload.len = payload != NULL ? (int)strlen(payload) : 0;
-    will.retained = t->config.will_retain != 0;
+    will.retained = is_retained;
     will.qos = 1;
     return will;
 }
@@ -382,9 +382,15 @@ struct connect_parts {
 static int fill_will(
     MQTTAsync_connectOptions *o, struct paho *t, struct connect_parts *parts)
 {
+    if (t->wish.will_topic != NULL) {
+        parts->will = will_options(t->wish.will_topic, t->wish.will_payload, 1);
+        o->will = &parts->will;
+        return POSTBAG_OK;
+    }
     if (t->config.will_topic == NULL)
         return POSTBAG_OK;
-    parts->will = will_options(t);
+    parts->will = will_options(t->config.will_topic, t->config.will_payload,
+        t->config.will_retain != 0);
     o->will = &parts->will;
     if (t->config.will_delay_s == 0)
         return POSTBAG_OK;

@@ -33,13 +33,14 @@ static void list_options(
 }
 
 /* code is one that list_options gave to getopt_long. */
-static const struct flag *flag_of(int code)
+static const struct flag *flag_of(const struct command *command, int code)
 {
     int i = 0;
 
     if (code >= LONG_ONLY)
         return &flags[code - LONG_ONLY];
-    while (i < flag_count - 1 && flags[i].letter != code)
+    while (i < flag_count - 1 &&
+           (flags[i].letter != code || !flag_is_of(&flags[i], command)))
         i++;
     return &flags[i];
 }
@@ -59,6 +60,21 @@ static int set_number(int64_t *field, const struct flag *f, const char *text)
             (long long)f->min, text);
     return cli_complain(CLI_USAGE, "--%s must be %lld to %lld, not \"%s\"",
         f->name, (long long)f->min, (long long)f->max, text);
+}
+
+static int set_span(int64_t *field, const struct flag *f, const char *text)
+{
+    static const int64_t seconds[] = {1, 60, 3600, 86400};
+    char *end;
+    int64_t n = strtoll(text, &end, 10);
+    int unit = *end == '\0' ? 0 : flag_value("s, m, h, d", end);
+
+    if (unit < 0 || n < f->min || n > f->max)
+        return cli_complain(CLI_USAGE,
+            "--%s must be a span as 90s, 5m, 2h or 7d, not \"%s\"", f->name,
+            text);
+    *field = n * seconds[unit];
+    return 0;
 }
 
 static int set_text(const char **field, const struct flag *f,
@@ -85,6 +101,8 @@ static int set_flag(struct args *out, const struct flag *f,
         return 0;
     case FLAG_TEXT:
         return set_text((const char **)(void *)field, f, command, text);
+    case FLAG_SPAN:
+        return set_span((int64_t *)(void *)field, f, text);
     case FLAG_NUMBER:
     default:
         return set_number((int64_t *)(void *)field, f, text);
@@ -125,8 +143,9 @@ int args_parse(
             argc, argv, letters, longs, NULL);
         if (code == -1)
             break;
-        bad = code == '?' ? CLI_USAGE
-                          : set_flag(out, flag_of(code), command, optarg);
+        bad = code == '?'
+                  ? CLI_USAGE
+                  : set_flag(out, flag_of(command, code), command, optarg);
     }
     if (bad || out->help)
         return bad;

@@ -20,11 +20,13 @@ struct args {
     const char *message, *file, *profile;
     const char *key, *type, *content_type, *headers, *coalesce;
     const char *state, *topic, *consumer, *payload, *reason;
-    const char *id, *from, *to, *salvage;
+    const char *id, *from, *to, *salvage, *out;
     int64_t max_payload, wait_ms, prepare;
     int64_t priority, ttl_ms, key_version;
     int64_t limit, after, seq, arrival;
-    int no_color, retain, all, yes, options, once, help;
+    int64_t warn_age_s, crit_age_s, warn_dead, crit_dead, warn_wal, crit_wal;
+    int64_t offline_s, interval_ms, count;
+    int no_color, retain, all, yes, options, once, lines, follow, help;
 };
 
 struct command;

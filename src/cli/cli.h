@@ -18,12 +18,17 @@ enum exit_code {
     CLI_UNKNOWN = 7  /* the storage failed: whether it was done */
 };
 
+/* But those of check are a contract with Nagios and its kin. */
+enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
+
 /* One line to stderr that says what is wrong, and the exit code. */
 #if defined(__GNUC__)
 __attribute__((format(printf, 2, 3)))
 #endif
 int cli_complain(int exit_code, const char *format, ...);
-/* The same for errno. */
+/* What that line said last. */
+const char *cli_last_complaint(void);
+/* Such a line for errno. */
 int cli_errno(int exit_code, const char *what);
 /* The same for a fault of the library. */
 int cli_fail(const char *what, const struct postbag_fault *fault);
@@ -55,12 +60,19 @@ void cli_message(struct detail *d, const struct postbag_row *row);
 
 /* What verify finds, in the form that args ask for; as JSON it is a member of
  * the object that is open, or without a name the whole. */
-int cli_check(const struct args *args, struct json *j, const char *name);
+int cli_findings(const struct args *args, struct json *j, const char *name);
 
 /* The commands; each returns an exit code. */
 int cli_init(const struct args *args);
 int cli_put(const struct args *args);
 int cli_status(const struct args *args);
+int cli_check(const struct args *args);
+int cli_top(const struct args *args);
+int cli_metrics(const struct args *args);
+int cli_pause(const struct args *args);
+int cli_resume(const struct args *args);
+int cli_migrate(const struct args *args);
+int cli_tail(const struct args *args);
 int cli_ls(const struct args *args);
 int cli_show(const struct args *args);
 int cli_lost_ls(const struct args *args);
@@ -80,6 +92,7 @@ int cli_replay(const struct args *args);
 int cli_vacuum(const struct args *args);
 int cli_verify(const struct args *args);
 int cli_doctor(const struct args *args);
+int cli_salvage(const struct args *args);
 int cli_relay(const struct args *args);
 int cli_completion(const struct args *args);
 int cli_manual(const struct args *args);

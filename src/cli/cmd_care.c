@@ -11,6 +11,7 @@
 #include "hex.h"
 #include "postbag/care.h"
 #include "postbag/linux.h"
+#include "progress.h"
 #include "when.h"
 
 /* ---- archive ----------------------------------------------------------- */
@@ -76,8 +77,12 @@ static int archive_to(
     };
     int64_t count = 0;
     int64_t gone = 0;
-    int err = postbag_admin_archive(a, &archive, &count, &gone);
+    int err;
 
+    if (x->to != stdout)
+        progress_begin("archive");
+    err = postbag_admin_archive(a, &archive, &count, &gone);
+    progress_end();
     if (gone > 0)
         (void)cli_complain(CLI_OK,
             "%lld rows were deleted before they could be archived: keep them"
@@ -194,9 +199,11 @@ int cli_vacuum(const struct args *args)
 
     if (code != CLI_OK)
         return code;
+    progress_begin("vacuum");
     if (postbag_admin_vacuum(&config, &before, &after, &why) != POSTBAG_OK)
         return cli_complain(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
             "%s: %s", config.db_path, why.text);
+    progress_end();
     (void)printf("%lld bytes (%s) before, %lld (%s) after\n", (long long)before,
         words_bytes(&was, before), (long long)after, words_bytes(&is, after));
     return CLI_OK;

@@ -5,6 +5,7 @@
 
 #include "cli.h"
 #include "out.h"
+#include "postbag/care.h"
 
 enum { NAME_SIZE = 65 };
 
@@ -134,4 +135,30 @@ int cli_dest_remove(const struct args *args)
     code = remove_dest(a, args->words[1]);
     postbag_admin_close(a);
     return code;
+}
+
+static int set_paused(const struct args *args, unsigned is_paused)
+{
+    struct postbag_admin *a;
+    int code = cli_open(&a, args, 1);
+
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_pause(a, args->dest, is_paused) == POSTBAG_OK)
+        (void)puts(is_paused ? "paused" : "resumed");
+    else
+        code = cli_undone(
+            "nothing changed", "postbag status tells", postbag_admin_fault(a));
+    postbag_admin_close(a);
+    return code;
+}
+
+int cli_pause(const struct args *args)
+{
+    return set_paused(args, 1);
+}
+
+int cli_resume(const struct args *args)
+{
+    return set_paused(args, 0);
 }

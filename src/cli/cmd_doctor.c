@@ -1,34 +1,165 @@
 /* SPDX-License-Identifier: MIT */
-/* The command doctor: what is wrong, and what can be saved. */
-#include <errno.h>
-#include <stdio.h>
+/* The command doctor: what a database stands on, and then what verify finds. */
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#include "cli.h"
-#include "live.h"
-#include "out.h"
+#include "config.h"
+#include "databases.h"
 #include "postbag/care.h"
+#include "probe.h"
+#include "report.h"
+#include "when.h"
 
-/* ---- look -------------------------------------------------------------- */
+enum { CONNECT_TIMEOUT_MS = 10000 };
 
-/* Of a database that cannot be opened there is nothing to tell here. */
-static int read_files(const struct args *args, struct postbag_database *d)
+struct doctor {
+    struct survey survey;
+    struct storage_probe storage;
+    struct broker_probe brokers[SURVEY_DESTS];
+    int is_refused; /* by the broker of --config, or no way leads there */
+};
+
+/* ---- finding out ------------------------------------------------------- */
+
+static void ask_relay(const struct report *r, struct broker_probe *out)
 {
-    const struct postbag_admin_config config = cli_config(args, 0);
-    struct postbag_admin *admin;
-    int err = postbag_admin_open(&admin, &config, NULL);
+    const struct postbag_stats *s = &r->live.stats;
+    const char *why = r->live.error[0] == '\0' ? r->live.link : r->live.error;
 
-    if (err == POSTBAG_OK)
-        err = postbag_admin_database(admin, d);
-    postbag_admin_close(admin);
-    return err;
+    if (r->relay == RELAY_STOPPED)
+        why = "not asked: no relay runs (see --config)";
+    else if (!r->live.is_known)
+        why = "not asked: no state of its relay (see --run-dir)";
+    else if (s->connected)
+        out->link = (struct postbag_link){.mqtt_version = s->mqtt_version,
+            .receive_max = s->receive_max,
+            .max_packet = s->max_packet,
+            .keepalive_s = s->keepalive_s,
+            .own_certificate_end_s = r->live.own_certificate_end_s,
+            .server_certificate_end_s = r->live.server_certificate_end_s};
+    (void)snprintf(out->error, sizeof(out->error), "%s", why);
 }
 
-static int look_plain(const struct args *args)
+/* Never beside a relay that may run: it would be thrown out. */
+static void ask_broker(struct doctor *d, const struct config *c)
 {
-    struct postbag_database d = {.struct_size = sizeof(d)};
+    const struct report *r = &d->survey.dests[0];
+    uint32_t ms = c->engine.connect_timeout_ms;
+
+    if (r->relay == RELAY_STOPPED)
+        probe_broker(&c->mqtt, ms == 0 ? CONNECT_TIMEOUT_MS : ms, d->brokers);
+    else if (!r->live.is_known)
+        return;
+    d->is_refused = d->brokers[0].link.mqtt_version == 0;
+}
+
+static int examine(struct doctor *d, const struct args *args)
+{
+    int code = survey_take(&d->survey, args);
+
+    survey_end(&d->survey);
+    if (code != CLI_OK)
+        return code;
+    probe_storage(args->words[0], &d->storage);
+    for (int i = 0; i < d->survey.count; i++)
+        ask_relay(&d->survey.dests[i], &d->brokers[i]);
+    return CLI_OK;
+}
+
+/* The configuration says which destination it is, and where its state is. */
+static int examine_configured(struct doctor *d, const struct args *args)
+{
+    static struct config read;
+    static struct config c;
+    static struct args its;
+    int code = config_read(&read, args->config);
+
+    if (code == CLI_OK)
+        code = databases_pick(&read, args->words[0], &c);
+    its = *args;
+    its.dest = c.engine.dest == NULL ? "main" : c.engine.dest;
+    if (its.run_dir == NULL)
+        its.run_dir = c.engine.run_dir;
+    if (code == CLI_OK)
+        code = examine(d, &its);
+    if (code == CLI_OK)
+        ask_broker(d, &c);
+    config_wipe(&read);
+    config_wipe(&c);
+    return code;
+}
+
+/* ---- for people -------------------------------------------------------- */
+
+static void files_plain(const struct postbag_database *d)
+{
+    struct words room;
+    struct words least;
+
+    (void)printf("schema %lld, %lld bytes (%lld free) in pages of %lld,"
+                 " WAL %lld bytes\n",
+        (long long)d->schema_version, (long long)d->db_bytes,
+        (long long)d->free_bytes, (long long)d->page_bytes,
+        (long long)d->wal_bytes);
+    (void)printf("pragmas: journal_mode %s; auto_vacuum %s\n",
+        d->is_wal ? "wal" : "is NOT wal: a relay sets it",
+        d->auto_vacuum == 0 ? "none" : "is on, and writes more to flash");
+    if (d->room_bytes >= 0)
+        (void)printf("disk: %s of room, min_free_bytes %s%s\n",
+            words_bytes(&room, d->room_bytes),
+            words_bytes(&least, d->min_free_bytes),
+            d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
+}
+
+static const char *why_not(const struct storage_probe *s)
+{
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
+    return s->cause == 0 ? NULL : strerror(s->cause);
+}
+
+static void machine_plain(const struct storage_probe *s)
+{
+    static const char *const kept[] = {"not synchronized", "synchronized"};
+    struct words w;
+
+    if (s->is_in_ram)
+        (void)puts("fsync: of no use: in RAM (tmpfs) a power cut takes ALL");
+    else if (s->cause != 0)
+        (void)printf("fsync: not measured: %s\n", why_not(s));
+    else
+        (void)printf("fsync: %.2f ms, which each commit with synchronous=FULL"
+                     " pays\n",
+            (double)s->sync_us / 1000);
+    (void)printf("clock: %s, %s\n", words_time(&w, when_wall_ms()),
+        when_is_set() ? kept[when_is_synchronized()]
+                      : "NOT SET: certificates are refused");
+}
+
+static void limit_plain(const char *name, uint32_t value)
+{
+    if (value != 0)
+        (void)printf(", %s %lu", name, (unsigned long)value);
+}
+
+static void broker_plain(const char *dest, const struct broker_probe *b)
+{
+    (void)fputs("broker of ", stdout);
+    out_plain(stdout, dest, strlen(dest));
+    (void)fputs(": ", stdout);
+    if (b->link.mqtt_version == 0)
+        out_plain(stdout, b->error, strlen(b->error));
+    else
+        (void)fputs(
+            b->link.mqtt_version == 5 ? "MQTT 5" : "MQTT 3.1.1", stdout);
+    limit_plain("Receive Maximum", b->link.receive_max);
+    limit_plain("Maximum Packet Size", b->link.max_packet);
+    limit_plain("Server Keep Alive", b->link.keepalive_s);
+    (void)fputc('\n', stdout);
+    certificate_plain("ours", b->link.own_certificate_end_s);
+    certificate_plain("the broker's", b->link.server_certificate_end_s);
+}
+
+static int tell_plain(const struct doctor *d, const struct args *args)
+{
     struct json unused = {.to = stdout, .is_first = 1};
     unsigned has_bug;
     const char *version = postbag_sqlite_version(&has_bug);
@@ -37,241 +168,90 @@ static int look_plain(const struct args *args)
         has_bug ? ": has the WAL-reset bug; let nothing but the relay make"
                   " checkpoints"
                 : "");
-    if (read_files(args, &d) == POSTBAG_OK)
-        (void)printf("schema %lld, %lld bytes (%lld free) in pages of %lld,"
-                     " WAL %lld bytes\n",
-            (long long)d.schema_version, (long long)d.db_bytes,
-            (long long)d.free_bytes, (long long)d.page_bytes,
-            (long long)d.wal_bytes);
-    return cli_check(args, &unused, NULL);
+    if (d->survey.has_database)
+        files_plain(&d->survey.database);
+    machine_plain(&d->storage);
+    for (int i = 0; i < d->survey.count; i++)
+        broker_plain(d->survey.dests[i].dest, &d->brokers[i]);
+    return cli_findings(args, &unused, NULL);
 }
 
-static int look_json(const struct args *args)
+/* ---- for programs ------------------------------------------------------ */
+
+static void files_json(struct json *j, const struct survey *s)
 {
-    struct postbag_database d = {.struct_size = sizeof(d)};
+    const struct postbag_database *d = &s->database;
+
+    j->is_unknown = !s->has_database;
+    json_number(j, "schema", d->schema_version);
+    json_number(j, "page_bytes", d->page_bytes);
+    json_number(j, "db_bytes", d->db_bytes);
+    json_number(j, "free_bytes", d->free_bytes);
+    json_number(j, "wal_bytes", d->wal_bytes);
+    json_number(j, "journal_mode_wal", d->is_wal);
+    json_number(j, "auto_vacuum", d->auto_vacuum);
+    json_maybe(j, "room_bytes", d->room_bytes, d->room_bytes >= 0);
+    j->is_unknown = 0;
+}
+
+static void broker_json(
+    struct json *j, const char *dest, const struct broker_probe *b)
+{
+    const struct postbag_link *l = &b->link;
+
+    json_open(j, NULL, '{');
+    json_text(j, "dest", dest);
+    json_text(j, "error", l->mqtt_version == 0 ? b->error : NULL);
+    json_maybe(j, "mqtt_version", l->mqtt_version, l->mqtt_version != 0);
+    json_maybe(j, "receive_max", l->receive_max, l->receive_max != 0);
+    json_maybe(j, "max_packet", l->max_packet, l->max_packet != 0);
+    json_maybe(j, "keepalive_s", l->keepalive_s, l->keepalive_s != 0);
+    json_time(j, "own_certificate_end", l->own_certificate_end_s * 1000);
+    json_time(j, "server_certificate_end", l->server_certificate_end_s * 1000);
+    json_close(j, '}');
+}
+
+static int tell_json(const struct doctor *d, const struct args *args)
+{
     struct json j = {.to = stdout, .is_first = 1};
     unsigned has_bug;
-    const char *version = postbag_sqlite_version(&has_bug);
-    int is_read = read_files(args, &d) == POSTBAG_OK;
     int code;
 
     json_open(&j, NULL, '{');
-    json_text(&j, "sqlite", version);
+    json_text(&j, "sqlite", postbag_sqlite_version(&has_bug));
     json_bool(&j, "wal_reset_bug", has_bug != 0);
-    json_maybe(&j, "schema", d.schema_version, is_read);
-    json_maybe(&j, "page_bytes", d.page_bytes, is_read);
-    json_maybe(&j, "db_bytes", d.db_bytes, is_read);
-    json_maybe(&j, "free_bytes", d.free_bytes, is_read);
-    json_maybe(&j, "wal_bytes", d.wal_bytes, is_read);
-    code = cli_check(args, &j, "verify");
+    files_json(&j, &d->survey);
+    json_bool(&j, "in_ram", d->storage.is_in_ram);
+    json_maybe(&j, "fsync_us", d->storage.sync_us, d->storage.cause == 0);
+    json_text(&j, "fsync_error", why_not(&d->storage));
+    json_bool(&j, "clock_set", when_is_set());
+    json_bool(&j, "clock_synchronized", when_is_synchronized());
+    json_open(&j, "brokers", '[');
+    for (int i = 0; i < d->survey.count; i++)
+        broker_json(&j, d->survey.dests[i].dest, &d->brokers[i]);
+    json_close(&j, ']');
+    code = cli_findings(args, &j, "verify");
     json_close(&j, '}');
     (void)fputc('\n', stdout);
     return code;
 }
 
-/* ---- salvage ----------------------------------------------------------- */
-
-static int table_plain(void *ctx, const char *name, int64_t rows,
-    int64_t damaged, int64_t holes, const char *why)
-{
-    (void)ctx;
-    out_plain(stdout, name, strlen(name));
-    (void)printf(": %lld rows", (long long)rows);
-    if (damaged != 0)
-        (void)printf(", %lld damaged", (long long)damaged);
-    if (holes != 0)
-        (void)printf(", %lld holes", (long long)holes);
-    if (why != NULL) {
-        (void)fputs(" (", stdout);
-        out_plain(stdout, why, strlen(why));
-        (void)fputc(')', stdout);
-    }
-    (void)fputc('\n', stdout);
-    return 0;
-}
-
-static int lost_plain(void *ctx, const char *table, int64_t lo, int64_t hi)
-{
-    (void)ctx;
-    (void)fputs("  lost of ", stdout);
-    out_plain(stdout, table, strlen(table));
-    if (lo == 0 && hi == 0)
-        (void)puts(": some rows");
-    else if (hi == INT64_MAX)
-        (void)printf(": from %lld on, how many is unknown\n", (long long)lo);
-    else
-        (void)printf(": rows %lld to %lld\n", (long long)lo, (long long)hi);
-    return 0;
-}
-
-static int left_out_plain(
-    void *ctx, const char *kind, const char *name, const char *why)
-{
-    (void)ctx;
-    (void)printf("left out: %s ", kind);
-    out_plain(stdout, name, strlen(name));
-    (void)fputs(": ", stdout);
-    out_plain(stdout, why, strlen(why));
-    (void)fputc('\n', stdout);
-    return 0;
-}
-
-/* Each is an object in one list, in the order in which it is found. */
-static int table_json(void *ctx, const char *name, int64_t rows,
-    int64_t damaged, int64_t holes, const char *why)
-{
-    json_open(ctx, NULL, '{');
-    json_text(ctx, "table", name);
-    json_number(ctx, "rows", rows);
-    json_number(ctx, "damaged", damaged);
-    json_number(ctx, "holes", holes);
-    json_text(ctx, "why", why);
-    json_close(ctx, '}');
-    return 0;
-}
-
-static int lost_json(void *ctx, const char *table, int64_t lo, int64_t hi)
-{
-    json_open(ctx, NULL, '{');
-    json_text(ctx, "lost", table);
-    json_number(ctx, "from", lo);
-    json_maybe(ctx, "to", hi, hi != INT64_MAX);
-    json_close(ctx, '}');
-    return 0;
-}
-
-static int left_out_json(
-    void *ctx, const char *kind, const char *name, const char *why)
-{
-    json_open(ctx, NULL, '{');
-    json_text(ctx, "left_out", name);
-    json_text(ctx, "kind", kind);
-    json_text(ctx, "why", why);
-    json_close(ctx, '}');
-    return 0;
-}
-
-static int is_whole(const struct postbag_salvaged *s)
-{
-    return s->damaged == 0 && s->holes == 0 && s->left_out == 0 &&
-           !s->without_wal;
-}
-
-static void sum_plain(const struct postbag_salvaged *s)
-{
-    if (s->without_wal)
-        (void)puts("read without its WAL: what was committed last is missing");
-    (void)printf("salvaged: %lld messages to be sent, %lld held or dead, %lld"
-                 " commands; %lld rows in all\n",
-        (long long)s->messages, (long long)s->held, (long long)s->commands,
-        (long long)s->rows);
-    if (s->damaged > 0)
-        (void)printf("%lld damaged row%s left out; of the outbox, lost ls of"
-                     " the new database names them\n",
-            (long long)s->damaged, s->damaged == 1 ? " is" : "s are");
-    (void)puts(is_whole(s) ? "nothing is lost" : "not all could be read");
-}
-
-static void sum_json(struct json *j, const struct postbag_salvaged *s)
-{
-    json_number(j, "messages", s->messages);
-    json_number(j, "held", s->held);
-    json_number(j, "commands", s->commands);
-    json_number(j, "rows", s->rows);
-    json_number(j, "damaged", s->damaged);
-    json_number(j, "holes", s->holes);
-    json_number(j, "left_out", s->left_out);
-    json_bool(j, "without_wal", s->without_wal != 0);
-    json_bool(j, "whole", is_whole(s));
-}
-
-static int salvage_plain(const struct postbag_admin_config *config,
-    const char *to, struct postbag_salvaged *s, struct postbag_fault *why)
-{
-    const struct postbag_salvage how = {.struct_size = sizeof(how),
-        .to = to,
-        .table = table_plain,
-        .lost = lost_plain,
-        .left_out = left_out_plain};
-    int err = postbag_admin_salvage(config, &how, s, why);
-
-    if (err == POSTBAG_OK)
-        sum_plain(s);
-    return err;
-}
-
-static int salvage_json(const struct postbag_admin_config *config,
-    const char *to, struct postbag_salvaged *s, struct postbag_fault *why)
-{
-    struct json j = {.to = stdout, .is_first = 1};
-    const struct postbag_salvage how = {.struct_size = sizeof(how),
-        .to = to,
-        .ctx = &j,
-        .table = table_json,
-        .lost = lost_json,
-        .left_out = left_out_json};
-    int err;
-
-    json_open(&j, NULL, '{');
-    json_open(&j, "found", '[');
-    err = postbag_admin_salvage(config, &how, s, why);
-    json_close(&j, ']');
-    if (err == POSTBAG_OK)
-        sum_json(&j, s);
-    else
-        json_text(&j, "error", why->text);
-    json_close(&j, '}');
-    (void)fputc('\n', stdout);
-    return err;
-}
-
-/* Half a salvage would look like a whole one. */
-static void remove_half(const char *to)
-{
-    static const char *const ends[] = {"", "-wal", "-shm", "-journal"};
-    char path[4096];
-
-    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
-        (void)snprintf(path, sizeof(path), "%s%s", to, ends[i]);
-        (void)unlink(path);
-    }
-}
-
-static int salvage(const struct args *args)
-{
-    const struct postbag_admin_config config = cli_config(args, 0);
-    struct postbag_salvaged s = {.struct_size = sizeof(s)};
-    struct postbag_fault why = {0};
-    struct stat there;
-    int code;
-    int err;
-
-    if (lstat(args->salvage, &there) == 0)
-        return cli_complain(CLI_ERROR, "%s: is there already", args->salvage);
-    if (errno != ENOENT)
-        return cli_errno(CLI_ERROR, args->salvage);
-    if (live_any_relay(config.db_path) == RELAY_RUNS)
-        (void)cli_complain(CLI_OK,
-            "%s: a relay runs: what it sends meanwhile waits in %s once more;"
-            " stop it and salvage again",
-            config.db_path, args->salvage);
-    err = args->format == FORMAT_TABLE
-              ? salvage_plain(&config, args->salvage, &s, &why)
-              : salvage_json(&config, args->salvage, &s, &why);
-    if (err == POSTBAG_OK)
-        return is_whole(&s) ? CLI_OK : CLI_UNSOUND;
-    remove_half(args->salvage);
-    code = cli_fail(config.db_path, &why);
-    return err == POSTBAG_ECORRUPT ? CLI_UNSOUND : code;
-}
-
 int cli_doctor(const struct args *args)
 {
+    static struct doctor d;
     int code = cli_find(args);
 
     if (code != CLI_OK)
         return code;
     if (args->salvage != NULL)
-        return salvage(args);
-    return args->format == FORMAT_TABLE ? look_plain(args) : look_json(args);
+        return cli_salvage(args);
+    code =
+        args->config == NULL ? examine(&d, args) : examine_configured(&d, args);
+    if (code != CLI_OK)
+        return code;
+    code = args->format == FORMAT_TABLE ? tell_plain(&d, args)
+                                        : tell_json(&d, args);
+    if (code == CLI_OK && d.is_refused)
+        return cli_complain(CLI_REFUSED, "%s", d.brokers[0].error);
+    return code;
 }

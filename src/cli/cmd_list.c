@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that list: ls, dead ls, inbox ls. */
+/* Commands that list: ls, tail, dead ls, lost ls, inbox ls. */
+#include <poll.h>
 #include <string.h>
 
 #include "cli.h"
@@ -100,6 +101,85 @@ int cli_ls(const struct args *args)
 int cli_dead_ls(const struct args *args)
 {
     return list_rows(args, POSTBAG_ROW_DEAD);
+}
+
+/* ---- the newest messages ----------------------------------------------- */
+
+enum { TAIL_ROWS = 10, TAIL_PAGE = 64, TAIL_LOOK_MS = 100 };
+
+struct tail {
+    const struct args *args;
+    struct rows rows;
+    struct postbag_row_filter filter;
+    int64_t begun;  /* the newest seq at the start */
+    int64_t missed; /* since then, not told yet */
+    int read;       /* of this page */
+};
+
+/* The log is dense, so a gap tells what is not there. */
+static int add_new_row(void *ctx, const struct postbag_row *row)
+{
+    struct tail *t = ctx;
+    const char *prefix = t->args->topic == NULL ? "" : t->args->topic;
+    int64_t last =
+        t->filter.after_seq > t->begun ? t->filter.after_seq : t->begun;
+
+    t->missed += row->seq > last ? row->seq - last - 1 : 0;
+    t->filter.after_seq = row->seq;
+    t->read++;
+    if (strncmp(row->topic, prefix, strlen(prefix)) != 0)
+        return 0;
+    return add_row(&t->rows, row);
+}
+
+/* In pages, written between two transactions: a reader that stalls must not
+ * keep the WAL from being reset. */
+static int follow(struct tail *t, struct postbag_admin *a)
+{
+    for (;;) {
+        int err;
+
+        t->read = 0;
+        t->missed = 0;
+        err = postbag_admin_list(a, &t->filter, add_new_row, t);
+        if (err != POSTBAG_OK || fflush(stdout) != 0)
+            return err;
+        if (t->missed > 0)
+            (void)cli_complain(CLI_OK,
+                "%lld not shown: gone already, or for another destination",
+                (long long)t->missed);
+        if (!t->args->follow &&
+            (t->read < TAIL_PAGE || t->filter.after_seq >= t->begun))
+            return POSTBAG_OK;
+        if (t->read < TAIL_PAGE)
+            (void)poll(NULL, 0, TAIL_LOOK_MS);
+    }
+}
+
+int cli_tail(const struct args *args)
+{
+    static char page[TAIL_PAGE * 1024];
+    int64_t back = args->limit == 0 ? TAIL_ROWS : args->limit;
+    struct postbag_status s = {.struct_size = sizeof(s)};
+    struct tail t = {.args = args,
+        .filter = {.struct_size = sizeof(t.filter),
+            .dest = args->dest,
+            .limit = TAIL_PAGE}};
+    struct postbag_admin *a;
+    int code;
+    int err;
+
+    if (args->follow && args->format == FORMAT_JSON)
+        return cli_complain(CLI_USAGE, "an array has an end: with -f -o jsonl");
+    code = cli_open(&a, args, 0);
+    if (code != CLI_OK)
+        return code;
+    (void)setvbuf(stdout, page, _IOFBF, sizeof(page));
+    rows_begin(&t.rows, args, row_columns, ROW_COLUMNS);
+    err = postbag_admin_status(a, args->dest, &s);
+    t.begun = s.put;
+    t.filter.after_seq = s.put > back ? s.put - back : 0;
+    return finish(&t.rows, a, args, err == POSTBAG_OK ? follow(&t, a) : err);
 }
 
 /* ---- what was dropped ------------------------------------------------- */

@@ -110,22 +110,24 @@ static void put_flag(const struct flag *f, const struct command *c)
     (void)printf("\n\n");
 }
 
-static void put_exit(int code)
+static void put_exit(const struct exit_row *rows, int code)
 {
     char term[4];
 
     (void)snprintf(term, sizeof(term), "%d", code);
     put_term(term);
-    put_text(exit_rows[code].help);
+    put_text(rows[code].help);
     (void)printf("\n\n");
 }
 
 static void put_exits(const struct command *c)
 {
     put_section("EXIT STATUS");
-    for (int i = 0; i < EXITS; i++)
+    for (int i = 0; c->exits == NULL && i < CHECK_EXITS; i++)
+        put_exit(check_exit_rows, i);
+    for (int i = 0; c->exits != NULL && i < EXITS; i++)
         if (i <= CLI_USAGE || strchr(c->exits, '0' + i) != NULL)
-            put_exit(i);
+            put_exit(exit_rows, i);
 }
 
 static void put_command_page(const struct command *c)
@@ -194,7 +196,7 @@ static void put_first_page(void)
                " escaped.  Payloads are shown only if asked for.");
     put_section("EXIT STATUS");
     for (int i = 0; i < EXITS; i++)
-        put_exit(i);
+        put_exit(exit_rows, i);
     put_section("ENVIRONMENT");
     put_term("NO_COLOR");
     (void)puts("If it is set and not empty: no colours, as with *--no-color*."

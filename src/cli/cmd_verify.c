@@ -6,6 +6,7 @@
 #include "cli.h"
 #include "out.h"
 #include "postbag/care.h"
+#include "progress.h"
 
 struct check {
     struct json json;
@@ -16,6 +17,7 @@ struct check {
 
 static void count_finding(struct check *c, const char *check)
 {
+    progress_end();
     c->findings++;
     c->is_damaged |= strcmp(check, "file") == 0;
 }
@@ -42,6 +44,7 @@ static int ledger_plain(
     void *ctx, const char *dest, const struct postbag_status *s)
 {
     (void)ctx;
+    progress_end();
     out_plain(stdout, dest, strlen(dest));
     (void)printf(": %lld put", (long long)s->put);
     if (s->replayed != 0)
@@ -150,8 +153,11 @@ static int verify_plain(struct subject *u, struct check *c)
         .ledger = ledger_plain,
         .dropped = dropped_plain,
     };
-    int err = find_all(u, &v);
+    int err;
 
+    progress_begin("verify");
+    err = find_all(u, &v);
+    progress_end();
     if (err == POSTBAG_OK && c->findings == 0)
         (void)puts("sound");
     return err;
@@ -180,7 +186,7 @@ static int verify_json(struct subject *u, struct check *c, const char *name)
     return POSTBAG_OK;
 }
 
-int cli_check(const struct args *args, struct json *j, const char *name)
+int cli_findings(const struct args *args, struct json *j, const char *name)
 {
     const struct postbag_admin_config config = cli_config(args, 0);
     struct check c = {.json = *j};
@@ -212,7 +218,7 @@ int cli_check(const struct args *args, struct json *j, const char *name)
 int cli_verify(const struct args *args)
 {
     struct json j = {.to = stdout, .is_first = 1};
-    int code = cli_check(args, &j, NULL);
+    int code = cli_findings(args, &j, NULL);
 
     if (args->format != FORMAT_TABLE && (code == CLI_OK || code == CLI_UNSOUND))
         (void)fputc('\n', stdout);

@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that change the database: init, put, dead requeue, dead
+/* Commands that change the database: init, migrate, dead requeue, dead
  * discard, purge. */
-#include <errno.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "cli.h"
 #include "postbag/linux.h"
 #include "postbag/prepare.h"
-
-/* The largest that max_payload can allow, and one byte to see that there is
- * more.  Pages that are not written cost nothing. */
-static char payload_buffer[16777216 + 1];
+#include "postbag/stats.h"
+#include "progress.h"
 
 static int set_profile(const struct args *args)
 {
@@ -50,140 +46,24 @@ int cli_init(const struct args *args)
     return args->profile == NULL ? CLI_OK : set_profile(args);
 }
 
-/* ---- put --------------------------------------------------------------- */
-
-static int read_stream(FILE *from, const char *name, size_t *len_out)
+int cli_migrate(const struct args *args)
 {
-    *len_out = fread(payload_buffer, 1, sizeof(payload_buffer), from);
-    if (ferror(from))
-        return cli_errno(CLI_ERROR, name);
-    if (*len_out == sizeof(payload_buffer))
-        return cli_complain(
-            CLI_ERROR, "%s: larger than any payload can be", name);
-    return CLI_OK;
-}
-
-static int read_file(const char *path, size_t *len_out)
-{
-    FILE *file = fopen(path, "rbe");
-    int code;
-
-    if (file == NULL)
-        return cli_errno(errno == ENOENT ? CLI_NOT_FOUND : CLI_ERROR, path);
-    code = read_stream(file, path, len_out);
-    (void)fclose(file);
-    return code;
-}
-
-static int read_payload(const struct args *args, struct postbag_message *m)
-{
-    const char *dash = args->words[2];
-    int sources =
-        (args->message != NULL) + (args->file != NULL) + (dash != NULL);
-    int code;
-
-    if (sources != 1 || (dash != NULL && strcmp(dash, "-") != 0))
-        return cli_complain(CLI_USAGE,
-            "give the payload once: -m TEXT, -f FILE or - (standard input)");
-    if (args->message != NULL) {
-        m->payload = args->message;
-        m->payload_len = strlen(args->message);
-        m->is_text = 1;
-        return CLI_OK;
-    }
-    if (args->file != NULL && strcmp(args->file, "-") == 0)
-        dash = args->file;
-    code = dash != NULL ? read_stream(stdin, "standard input", &m->payload_len)
-                        : read_file(args->file, &m->payload_len);
-    m->payload = payload_buffer;
-    return code;
-}
-
-/* Not zeros: its COMMIT was reached. */
-static int is_id(const struct postbag_id *id)
-{
-    static const struct postbag_id none;
-
-    return memcmp(id, &none, sizeof(none)) != 0;
-}
-
-static int tell_unknown(
-    const struct postbag_fault *why, const struct postbag_id *id)
-{
-    char text[37];
-
-    postbag_id_format(id, text);
-    return cli_complain(CLI_UNKNOWN,
-        "unknown whether it was queued: %s; put it again with --id %s: it is"
-        " queued once; postbag show tells whether it is there",
-        why->text, text);
-}
-
-/* The command line is right and the message is not: no wrong usage. */
-static int refuse(struct postbag_admin *a, const struct args *args,
-    const struct postbag_id *id)
-{
-    const struct postbag_fault *why = postbag_admin_fault(a);
-    struct postbag_status s = {.struct_size = sizeof(s)};
-
-    if (why->code == POSTBAG_EIO && is_id(id))
-        return tell_unknown(why, id);
-    if (why->code != POSTBAG_EINVAL)
-        return cli_fail("not queued", why);
-    (void)cli_complain(CLI_ERROR, "not queued: %s", why->text);
-    return args->dest != NULL &&
-                   postbag_admin_status(a, args->dest, &s) == POSTBAG_ENOTFOUND
-               ? CLI_NOT_FOUND
-               : CLI_ERROR;
-}
-
-static int read_id(
-    const struct args *args, struct postbag_message *m, struct postbag_id *id)
-{
-    if (args->id == NULL)
-        return CLI_OK;
-    if (postbag_id_parse(id, args->id) != POSTBAG_OK)
-        return cli_complain(CLI_USAGE, "\"%s\" is not an id", args->id);
-    m->id = id;
-    return CLI_OK;
-}
-
-int cli_put(const struct args *args)
-{
-    struct postbag_message m = {
-        .struct_size = sizeof(m),
-        .topic = args->words[1],
-        .key = args->key,
-        .key_version = args->key_version,
-        .type = args->type,
-        .content_type = args->content_type,
-        .headers = args->headers,
-        .dest = args->dest,
-        .coalesce = args->coalesce,
-        .ttl_ms = args->ttl_ms,
-        .priority = (unsigned)args->priority,
-        .retain = args->retain != 0,
-    };
+    const struct postbag_admin_config config = cli_config(args, 0);
+    struct postbag_fault why = {0};
     struct postbag_admin *a;
-    struct postbag_id given;
-    struct postbag_id id = {{0}};
-    char text[37];
-    int code = read_id(args, &m, &given);
+    int code = cli_find(args);
+    int found;
 
-    if (code == CLI_OK)
-        code = read_payload(args, &m);
-    if (code == CLI_OK)
-        code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_put(a, &m, &id) == POSTBAG_OK) {
-        postbag_id_format(&id, text);
-        (void)puts(text);
-    } else {
-        code = refuse(a, args, &id);
-    }
+    found = postbag_admin_open(&a, &config, &why);
     postbag_admin_close(a);
-    return code;
+    if ((found == POSTBAG_ESCHEMA ? postbag_admin_init(&config, 0, &why)
+                                  : found) != POSTBAG_OK)
+        return cli_fail(config.db_path, &why);
+    (void)printf("schema %d: %s\n", POSTBAG_SCHEMA_VERSION,
+        found == POSTBAG_OK ? "nothing to do" : "migrated");
+    return CLI_OK;
 }
 
 /* ---- repair ------------------------------------------------------------ */
@@ -238,6 +118,27 @@ int cli_dead_discard(const struct args *args)
     return code;
 }
 
+/* In parts, to tell how far it is.  How many there are is a guess for the bar
+ * alone, which does without it. */
+static int purge(struct postbag_admin *a, int64_t *count)
+{
+    enum { PART = 8192 };
+    struct postbag_backlog b = {.struct_size = sizeof(b)};
+    int is_known = postbag_admin_backlog(a, NULL, &b) == POSTBAG_OK;
+    int64_t deleted;
+    int err;
+
+    progress_begin("purge");
+    do {
+        progress_set(*count, is_known ? b.purge_lag : 0);
+        deleted = 0;
+        err = postbag_admin_purge(a, PART, &deleted);
+        *count += deleted;
+    } while (err == POSTBAG_OK && deleted >= PART);
+    progress_end();
+    return err;
+}
+
 int cli_purge(const struct args *args)
 {
     struct postbag_admin *a;
@@ -249,7 +150,7 @@ int cli_purge(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_purge(a, 0, &count) != POSTBAG_OK)
+    if (purge(a, &count) != POSTBAG_OK)
         code = cli_undone("stopped", "the same again deletes the rest",
             postbag_admin_fault(a));
     (void)printf("%lld deleted\n", (long long)count);

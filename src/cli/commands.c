@@ -16,7 +16,7 @@ const struct command commands[] = {
         "--dest says for which destination --profile is; else main.",
         cli_init},
     {"put", "DB TOPIC [-]", 2, 3,
-        " message file key key-version priority type content-type headers"
+        " message file lines key key-version priority type content-type headers"
         " coalesce retain ttl dest id wait ",
         "347", "postbag put gw.db plant/door -m open --key door7",
         "Queue a message and print its id.\n"
@@ -27,11 +27,32 @@ const struct command commands[] = {
     {"status", "DB", 1, 1, PRINT "dest run-dir ", "34",
         "postbag status gw.db -o json",
         "What waits, since when, how fast it drains.", cli_status},
+    {"check", "DB", 1, 1,
+        PRINT "dest run-dir warn-age crit-age warn-dead crit-dead warn-wal"
+              " crit-wal offline ",
+        NULL, "postbag check gw.db --warn-age 5m --crit-age 1h",
+        "Is all well?  For Nagios and its kin.\n"
+        "Of age, the dead, connection, WAL, lease, limits and damage.\n"
+        "Ends with 0 ok, 1 warning, 2 critical or 3 unknown.\n"
+        "A SPAN is seconds, or as 90s, 5m, 2h, 7d.",
+        cli_check},
+    {"top", "DB", 1, 1, " no-color wait dest run-dir interval count ", "34",
+        "postbag top gw.db --interval 500 --count 3",
+        "Watch it work, until q or Ctrl-C.\n"
+        "Destinations, rates, latency and the newest messages.",
+        cli_top},
+    {"metrics", "DB", 1, 1, " dest run-dir out wait ", "34",
+        "postbag metrics gw.db --out postbag.prom",
+        "Print all figures for Prometheus.\n"
+        "With --out for the textfile collector of its node exporter.",
+        cli_metrics},
     {"relay", "--config FILE", 0, 0, " config once options ", "345",
         "postbag relay --config gw.ini",
         "Send what is queued, until SIGTERM or SIGINT.\n"
         "At the start it waits for a locked database as long as it takes.\n"
         "A second relay of the same destination stands by.\n"
+        "With a * in option db: for each database that fits it; %n in other\n"
+        "options is what the * stands for.\n"
         "SIGUSR1: the network is back, try now; SIGUSR2: it is gone, wait for\n"
         "SIGUSR1 (but not for longer than reconnect_cap_ms).\n"
         "SIGHUP: read the configuration anew, which a wrong one does not\n"
@@ -39,9 +60,21 @@ const struct command commands[] = {
         "--once waits for the broker as long as it takes; it ends with 5 when\n"
         "the broker, or its profile, refuses us or a message.",
         cli_relay},
+    {"pause", "DB", 1, 1, " dest wait ", "347", "postbag pause gw.db",
+        "Send nothing until resume, also after a restart.\n"
+        "Puts, limits and commands go on; what is in flight is settled.",
+        cli_pause},
+    {"resume", "DB", 1, 1, " dest wait ", "347", "postbag resume gw.db",
+        "Go on after a pause.", cli_resume},
     {"ls", "DB", 1, 1, LIST "dest state topic limit after ", "34",
         "postbag ls gw.db --state retry", "List messages, oldest first.",
         cli_ls},
+    {"tail", "DB", 1, 1, LIST "dest topic limit follow ", "34",
+        "postbag tail gw.db --limit 20",
+        "List the newest messages; with -f those that come.\n"
+        "Each once, in the state that it has then.  A relay may purge some\n"
+        "before they are seen (option keep_s): standard error says how many.",
+        cli_tail},
     {"show", "DB ID-or-SEQ", 2, 2, PRINT "dest payload ", "34",
         "postbag show gw.db 42 --payload text", "Show one message.", cli_show},
     {"dead ls", "DB", 1, 1, LIST "dest topic limit after ", "34",
@@ -126,15 +159,22 @@ const struct command commands[] = {
         "Changes nothing; beside a running relay and on a copy, too.\n"
         "One line for each thing that is wrong; ends with 6 if there is one.",
         cli_verify},
-    {"doctor", "DB", 1, 1, PRINT "salvage wait ", "346",
+    {"doctor", "DB", 1, 1, PRINT "salvage config run-dir ", "3456",
         "postbag doctor gw.db --salvage new.db",
         "What verify checks, and more; salvage.\n"
-        "It tells of the SQLite library and the files, too.\n"
+        "It tells of SQLite, pragmas, disk, fsync, clock, and the broker's\n"
+        "limits and certificates, as its relay knows them or --config finds.\n"
         "With --salvage OUT: make a new database of what can be read of a\n"
         "damaged one, row by row, the application's tables, too.  DB is not\n"
         "written; nothing should have it open.  OUT must not exist.\n"
-        "Ends with 6 if something is wrong, or was lost.",
+        "Ends with 6 if the database is wrong, or some was lost; with 5 if\n"
+        "the broker of --config does not take us.",
         cli_doctor},
+    {"migrate", "DB", 1, 1, " wait ", "34", "postbag migrate gw.db",
+        "Bring the tables up to this version.\n"
+        "In one transaction; a relay does the same when it starts.\n"
+        "Newer tables are refused, and stay as they are.",
+        cli_migrate},
     {"completion", "SHELL", 1, 1, " ", "", "source <(postbag completion bash)",
         "Print what completes command lines.\n"
         "Shells: " SHELLS ".\n"
@@ -179,4 +219,12 @@ const struct exit_row exit_rows[EXITS] = {
     [CLI_UNKNOWN] = {"unknown",
         "the storage failed, and nobody knows whether it was done: the line on"
         " standard error says what tells"},
+};
+
+const struct exit_row check_exit_rows[CHECK_EXITS] = {
+    [CHECK_OK] = {"ok", "nothing was found"},
+    [CHECK_WARNING] = {"warning", "somebody should look"},
+    [CHECK_CRITICAL] = {"critical", "messages do not leave, or are refused"},
+    [CHECK_UNKNOWN] = {"unknown",
+        "wrong usage, or the database or the relay's state cannot be read"},
 };

@@ -13,8 +13,9 @@ struct command {
     const char *name;  /* one word or two */
     const char *words; /* for the usage line; DB is a file, SHELL of SHELLS */
     int min_words, max_words;
-    const char *flags;   /* names of its options, each between blanks */
-    const char *exits;   /* digits: how it can end but for 0, 1 and 2 */
+    const char *flags; /* names of its options, each between blanks */
+    const char *exits; /* digits: how it can end but for 0, 1 and 2; NULL: with
+                          an enum check_code */
     const char *example; /* for a shell */
     const char *help;    /* the first line says it in short */
     int (*run)(const struct args *args);
@@ -43,5 +44,7 @@ struct exit_row {
 
 enum { EXITS = 8 };
 extern const struct exit_row exit_rows[EXITS];
+enum { CHECK_EXITS = 4 };
+extern const struct exit_row check_exit_rows[CHECK_EXITS];
 
 #endif

@@ -170,6 +170,17 @@ static void check_required(struct reading *r)
     }
 }
 
+static void check_will(struct reading *r)
+{
+    const char *health = r->out->engine.health_topic;
+
+    if (r->code == CLI_OK && health != NULL && health[0] != '\0' &&
+        r->out->mqtt.will_topic != NULL)
+        r->code = cli_complain(CLI_USAGE,
+            "%s: a connection has one will: health_topic or will_topic",
+            r->path);
+}
+
 static void check_mode(struct reading *r)
 {
     struct stat info;
@@ -223,11 +234,59 @@ int config_read(struct config *out, const char *path)
         refuse(&r, "neither [section] nor key = value");
     }
     check_required(&r);
+    check_will(&r);
     check_mode(&r);
     check_files(&r);
     (void)fclose(r.file);
     return r.code;
 }
+
+/* ---- for one database of several --------------------------------------- */
+
+/* 0: there is no room. */
+static int append(struct config *c, const char *text, size_t len)
+{
+    if (len > sizeof(c->texts) - c->used)
+        return 0;
+    memcpy(c->texts + c->used, text, len);
+    c->used += len;
+    return 1;
+}
+
+static int fill_in(
+    struct config *c, const struct option_row *o, const char *name)
+{
+    const char *mark = strcmp(o->name, "db") == 0 ? "*" : "%n";
+    const char **field = field_of(c, o);
+    const char *text = *field;
+    const char *at;
+    int fits = 1;
+
+    if (text == NULL)
+        return 1;
+    *field = c->texts + c->used;
+    while (
+        name[0] != '\0' && !is_secret(o) && (at = strstr(text, mark)) != NULL) {
+        fits &= append(c, text, (size_t)(at - text));
+        fits &= append(c, name, strlen(name));
+        text = at + strlen(mark);
+    }
+    return fits & append(c, text, strlen(text) + 1);
+}
+
+int config_for(const struct config *c, const char *name, struct config *out)
+{
+    out->engine = c->engine;
+    out->mqtt = c->mqtt;
+    out->used = 0;
+    for (int i = 0; i < OPTION_COUNT; i++)
+        if (option_rows[i].is_text && !fill_in(out, &option_rows[i], name))
+            return cli_complain(
+                CLI_USAGE, "%s: too much text altogether", name);
+    return CLI_OK;
+}
+
+/* ---- two of them ------------------------------------------------------- */
 
 static int is_same_text(const char *a, const char *b)
 {

@@ -17,6 +17,10 @@ struct config {
  * that names file, line and key, and an exit code. */
 int config_read(struct config *out, const char *path);
 
+/* A copy with this name for the * of db and each %n of the others, but for
+ * passwords (databases.h); "": as it is.  An exit code. */
+int config_for(const struct config *c, const char *name, struct config *out);
+
 /* Do both say the same? */
 int config_is_same(const struct config *a, const struct config *b);
 

@@ -15,6 +15,7 @@ const struct flag flags[] = {
 #define SWITCH(name) FLAG_SWITCH, offsetof(struct args, name), 0, 0
 #define TEXT(name) FLAG_TEXT, offsetof(struct args, name), 0, 0
 #define NUMBER(name) FLAG_NUMBER, offsetof(struct args, name)
+#define SPAN(name) FLAG_SPAN, offsetof(struct args, name), 1, INT32_MAX
     {"output", 'o', TEXT(output),
         {"FORMAT", "table, json, jsonl", "how to print"}},
     {"no-color", 0, SWITCH(no_color),
@@ -32,6 +33,8 @@ const struct flag flags[] = {
         {"NAME", POSTBAG_PROFILES, "the broker's rules"}},
     {"message", 'm', TEXT(message), {"TEXT", NULL, "the payload"}},
     {"file", 'f', TEXT(file), {"FILE", NULL, "the payload is in FILE"}},
+    {"lines", 0, SWITCH(lines),
+        {"", NULL, "each line of standard input, or FILE, is a message"}},
     {"key", 0, TEXT(key), {"KEY", NULL, "messages of one key leave in order"}},
     {"key-version", 0, NUMBER(key_version), 1, INT64_MAX,
         {"N", NULL, "so that consumers see gaps"}},
@@ -86,6 +89,25 @@ const struct flag flags[] = {
         {"", NULL,
             "end when all has been sent; waits for the broker as long as it"
             " takes"}},
+    {"follow", 'f', SWITCH(follow), {"", NULL, "go on with those that come"}},
+    {"interval", 0, NUMBER(interval_ms), 10, 3600000,
+        {"MS", NULL, "between two looks; else 1000"}},
+    {"count", 0, NUMBER(count), 1, INT64_MAX,
+        {"N", NULL, "end after so many looks"}},
+    {"out", 0, TEXT(out), {"FILE", NULL, "replace this file, in one step"}},
+    {"warn-age", 0, SPAN(warn_age_s),
+        {"SPAN", NULL, "warn when a message has waited so long; else 5m"}},
+    {"crit-age", 0, SPAN(crit_age_s), {"SPAN", NULL, "critical; else 1h"}},
+    {"warn-dead", 0, NUMBER(warn_dead), 1, UINT32_MAX,
+        {"N", NULL, "warn at so many dead messages or commands; else 1"}},
+    {"crit-dead", 0, NUMBER(crit_dead), 1, UINT32_MAX,
+        {"N", NULL, "critical; else 100"}},
+    {"warn-wal", 0, NUMBER(warn_wal), 1, UINT32_MAX,
+        {"BYTES", NULL, "warn when the WAL holds so much; else 16 MiB"}},
+    {"crit-wal", 0, NUMBER(crit_wal), 1, UINT32_MAX,
+        {"BYTES", NULL, "critical; else 64 MiB"}},
+    {"offline", 0, SPAN(offline_s),
+        {"SPAN", NULL, "so long without a connection is fine; else none is"}},
     {"help", 'h', SWITCH(help), {"", NULL, "this text"}},
 };
 const int flag_count = sizeof(flags) / sizeof(flags[0]);
@@ -102,6 +124,12 @@ static const struct meaning {
     {"put", "id",
         {"ID", NULL, "of an attempt before, or yours; else a new one"}},
     {"status", "dest", {"NAME", NULL, "only this destination; else all"}},
+    {"check", "dest", {"NAME", NULL, "only this destination; else all"}},
+    {"top", "dest", {"NAME", NULL, "only this destination; else all"}},
+    {"metrics", "dest", {"NAME", NULL, "only this destination; else all"}},
+    {"tail", "limit", {"N", NULL, "begin so many before the end; else 10"}},
+    {"doctor", "config",
+        {"FILE", NULL, "a relay's: connect to its broker, if none runs"}},
     {"dest add", "from",
         {"WHERE", "now, oldest", "what waits for it; else now"}},
     {"inbox ls", "state",

@@ -8,7 +8,8 @@
 
 #include "commands.h"
 
-enum flag_kind { FLAG_SWITCH, FLAG_TEXT, FLAG_NUMBER };
+/* SPAN: a number of seconds, which may be given in larger units. */
+enum flag_kind { FLAG_SWITCH, FLAG_TEXT, FLAG_NUMBER, FLAG_SPAN };
 
 /* What an option is to a command. */
 struct flag_use {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See help.h.  What it prints fits a screen of 24 lines of 80 columns. */
+/* See help.h.  That of a command fits a screen of 24 lines of 80 columns. */
 #include "help.h"
 
 #include <string.h>

@@ -37,13 +37,8 @@ static const struct {
     TEXT("stalled", stalled),
     NUMBER("link_attempts", link_attempts),
     NUMBER("next_try_ms", next_try_ms),
-    NUMBER("in_flight", in_flight),
     NUMBER("last_puback_ms", last_puback_ms),
     NUMBER("rate_delivered_milli", rate_milli),
-    NUMBER("wal_frames", wal_frames),
-    NUMBER("accepted", accepted),
-    NUMBER("duplicates", duplicates),
-    NUMBER("nacks", nacks),
     NUMBER("server", server),
     NUMBER("held_full", held_full),
     NUMBER("bulk_rate", bulk_rate),
@@ -53,8 +48,41 @@ static const struct {
     NUMBER("server_certificate_end_s", server_certificate_end_s),
 };
 
+static const struct {
+    const char *key;
+    size_t offset;
+    int is_histogram;
+} figures[] = {
+#define FIGURE(name, meaning) {#name, offsetof(struct live, stats.name), 0},
+#define HISTOGRAM(name, meaning) {#name, offsetof(struct live, stats.name), 1},
+    POSTBAG_STATS_MAP(FIGURE) POSTBAG_HISTOGRAM_MAP(HISTOGRAM)};
+
+static void take_histogram(struct postbag_histogram *out, const char *value)
+{
+    char *rest;
+
+    out->sum_ms = strtoull(value, &rest, 10);
+    for (int i = 0; i < POSTBAG_BUCKETS; i++)
+        out->buckets[i] = (uint32_t)strtoul(rest, &rest, 10);
+}
+
+static void take_figure(struct live *out, const char *key, const char *value)
+{
+    for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++) {
+        void *field = (char *)out + figures[i].offset;
+
+        if (strcmp(key, figures[i].key) != 0)
+            continue;
+        if (figures[i].is_histogram)
+            take_histogram(field, value);
+        else
+            *(uint32_t *)field = (uint32_t)strtoul(value, NULL, 10);
+    }
+}
+
 static void take(struct live *out, const char *key, const char *value)
 {
+    take_figure(out, key, value);
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         char *field = (char *)out + fields[i].offset;
 
@@ -80,7 +108,7 @@ static int is_this_boot(const char *text)
 void live_read(struct live *out, const char *path)
 {
     FILE *file = fopen(path, "re");
-    char line[256];
+    char line[512];
     int is_owner = 0;
 
     *out = (struct live){0};

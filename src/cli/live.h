@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-#include "postbag/admin.h"
+#include "postbag/stats.h"
 
 enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 
@@ -18,13 +18,13 @@ struct live {
     char inbound[16]; /* also "off" */
     char error[280];  /* why the link is down */
     char stalled[16]; /* why nothing can be saved; "": it can */
-    int64_t link_attempts, next_try_ms, in_flight, last_puback_ms;
+    int64_t link_attempts, next_try_ms, last_puback_ms;
     int64_t rate_milli; /* delivered per 1000 s */
-    int64_t wal_frames, accepted, duplicates, nacks;
-    int64_t server;    /* 1 is the first; 0: not up */
-    int64_t held_full; /* no more may be held */
+    int64_t server;     /* 1 is the first; 0: not up */
+    int64_t held_full;  /* no more may be held */
     int64_t bulk_rate, bulk_bytes_rate, pace_all;            /* the options */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
+    struct postbag_stats stats;
 };
 
 /* Without a file, or with one that cannot be read, is_known is 0. */

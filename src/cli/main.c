@@ -17,21 +17,28 @@
 #include "help.h"
 #include "out.h"
 #include "postbag/linux.h"
+#include "progress.h"
 
 static const char *running = "postbag";
+static char complaint[512];
 
 int cli_complain(int exit_code, const char *format, ...)
 {
-    char text[512];
     va_list args;
 
     va_start(args, format);
-    (void)vsnprintf(text, sizeof(text), format, args);
+    (void)vsnprintf(complaint, sizeof(complaint), format, args);
     va_end(args);
+    progress_end();
     (void)fprintf(stderr, "%s: ", running);
-    out_plain(stderr, text, strlen(text));
+    out_plain(stderr, complaint, strlen(complaint));
     (void)fputc('\n', stderr);
     return exit_code;
+}
+
+const char *cli_last_complaint(void)
+{
+    return complaint;
 }
 
 int cli_errno(int exit_code, const char *what)
@@ -195,7 +202,7 @@ static int run(
     argv[0] = name; /* getopt's messages begin with it */
     code = wants_help ? CLI_OK : args_parse(&args, command, argc, argv);
     if (code != 0)
-        return code;
+        return command->exits == NULL ? CHECK_UNKNOWN : code;
     if (wants_help || args.help)
         help_command(command);
     else

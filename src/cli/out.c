@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "flags.h"
+
 /* ---- escaping ---- */
 
 /* Length of the UTF-8 character at s, and its number; 0: it is none (also an
@@ -175,12 +177,11 @@ const char *out_color(int has_color, const char *state)
 {
     if (!has_color)
         return "";
-    if (strcmp(state, "dead") == 0)
+    if (flag_value("dead, down, no relay, stalled", state) >= 0)
         return "\033[31m";
-    if (strcmp(state, "published") == 0 || strcmp(state, "done") == 0)
+    if (flag_value("published, done, up", state) >= 0)
         return "\033[32m";
-    if (strcmp(state, "pending") == 0 || strcmp(state, "sending") == 0 ||
-        strcmp(state, "due") == 0)
+    if (flag_value("pending, sending, due", state) >= 0)
         return "";
     return "\033[33m";
 }

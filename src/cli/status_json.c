@@ -3,14 +3,13 @@
 #include "hex.h"
 #include "report.h"
 
-void report_database_json(struct report *r)
+static void database_json(struct json *j, const struct survey *s)
 {
-    const struct postbag_database *d = &r->database;
-    struct json *j = &r->json;
+    const struct postbag_database *d = &s->database;
 
     json_open(j, "database", '{');
-    json_text(j, "path", r->args->words[0]);
-    j->is_unknown = !r->has_database;
+    json_text(j, "path", s->args->words[0]);
+    j->is_unknown = !s->has_database;
     json_number(j, "schema_version", d->schema_version);
     json_number(j, "max_payload", d->max_payload);
     json_number(j, "max_rows", d->max_rows);
@@ -27,6 +26,7 @@ void report_database_json(struct report *r)
     json_number(j, "db_bytes", d->db_bytes);
     json_number(j, "free_bytes", d->free_bytes);
     json_number(j, "wal_bytes", d->wal_bytes);
+    json_number(j, "wal_used_bytes", d->wal_used_bytes);
     json_close(j, '}');
     json_open(j, "inbox", '{');
     json_number(j, "due", d->inbox_due);
@@ -96,7 +96,7 @@ static void relay_json(struct json *j, const struct report *r)
         is_known ? l->own_certificate_end_s * 1000 : 0);
     json_time(j, "server_certificate_end",
         is_known ? l->server_certificate_end_s * 1000 : 0);
-    json_maybe(j, "in_flight", l->in_flight, is_known);
+    json_maybe(j, "in_flight", l->stats.in_flight, is_known);
     json_maybe(j, "held_full", l->held_full, is_known);
     json_maybe(j, "bulk_rate", l->bulk_rate, is_known);
     json_maybe(j, "bulk_bytes_rate", l->bulk_bytes_rate, is_known);
@@ -105,15 +105,14 @@ static void relay_json(struct json *j, const struct report *r)
         j, "stalled", is_known && l->stalled[0] != '\0' ? l->stalled : NULL);
     json_time(j, "last_puback", l->last_puback_ms);
     json_text(j, "inbound", is_known ? l->inbound : NULL);
-    json_maybe(j, "inbound_accepted", l->accepted, is_known);
-    json_maybe(j, "inbound_duplicates", l->duplicates, is_known);
-    json_maybe(j, "inbound_nacks", l->nacks, is_known);
+    json_maybe(j, "inbound_accepted", l->stats.accepted, is_known);
+    json_maybe(j, "inbound_duplicates", l->stats.duplicates, is_known);
+    json_maybe(j, "inbound_nacks", l->stats.nacks, is_known);
 }
 
-void report_dest_json(struct report *r)
+static void dest_json(struct json *j, const struct report *r)
 {
     const struct postbag_status *s = &r->status;
-    struct json *j = &r->json;
     int64_t drain = report_drain_rate(r);
     int64_t empty = report_empty_in_ms(r);
 
@@ -121,6 +120,7 @@ void report_dest_json(struct report *r)
     json_text(j, "dest", r->dest);
     json_text(j, "profile", s->profile[0] == '\0' ? NULL : s->profile);
     j->is_unknown = !r->has_status;
+    json_number(j, "paused", s->paused);
     ledger_json(j, s);
     json_time(j, "oldest", s->oldest_ms);
     json_maybe(j, "oldest_age_ms", s->oldest_age_ms, s->oldest_ms != 0);
@@ -130,4 +130,19 @@ void report_dest_json(struct report *r)
     json_maybe(j, "empty_in_ms", empty, r->has_status && empty >= 0);
     relay_json(j, r);
     json_close(j, '}');
+}
+
+void survey_json(const struct survey *s)
+{
+    struct json j = {.to = stdout, .is_first = 1};
+
+    json_open(&j, NULL, '{');
+    database_json(&j, s);
+    json_open(&j, "destinations", '[');
+    for (int i = 0; i < s->count; i++)
+        dest_json(&j, &s->dests[i]);
+    json_close(&j, ']');
+    json_text(&j, "damage", s->damage[0] == '\0' ? NULL : s->damage);
+    json_close(&j, '}');
+    (void)fputc('\n', stdout);
 }

@@ -2,8 +2,8 @@
 /* The command status for people. */
 #include <string.h>
 
-#include "postbag/linux.h"
 #include "report.h"
+#include "when.h"
 
 static void name(const char *what)
 {
@@ -66,16 +66,16 @@ static void forgotten_plain(const struct postbag_database *d)
         (long long)d->inbox_forgotten);
 }
 
-void report_database_plain(const struct report *r)
+static void database_plain(const struct survey *s)
 {
-    const struct postbag_database *d = &r->database;
+    const struct postbag_database *d = &s->database;
     struct words size;
     struct words unused;
     struct words wal;
 
     name("database");
-    out_plain(stdout, r->args->words[0], strlen(r->args->words[0]));
-    if (!r->has_database) {
+    out_plain(stdout, s->args->words[0], strlen(s->args->words[0]));
+    if (!s->has_database) {
         (void)puts("; what is in it is unknown: it is damaged");
         return;
     }
@@ -203,10 +203,9 @@ static void pace_plain(const struct report *r)
     (void)fputs(" at most\n", stdout);
 }
 
-static void certificate_plain(const char *whose, int64_t end_s)
+void certificate_plain(const char *whose, int64_t end_s)
 {
-    const struct postbag_port *port = postbag_linux_port();
-    int64_t left_ms = end_s * 1000 - port->wall_ms(port->ctx);
+    int64_t left_ms = end_s * 1000 - when_wall_ms();
     struct words at;
     struct words w;
 
@@ -222,7 +221,6 @@ static void certificate_plain(const char *whose, int64_t end_s)
 
 static void link_plain(const struct report *r)
 {
-    const struct postbag_port *port = postbag_linux_port();
     const struct live *l = &r->live;
     struct words w;
 
@@ -242,7 +240,7 @@ static void link_plain(const struct report *r)
         out_plain(stdout, l->error, strlen(l->error));
     }
     if (report_link_is_known(r) && l->next_try_ms != 0) {
-        int64_t left = l->next_try_ms - port->mono_us(port->ctx) / 1000;
+        int64_t left = l->next_try_ms - when_boot_ms();
 
         (void)printf("; next try in %s", words_span(&w, left < 0 ? 0 : left));
     }
@@ -251,15 +249,15 @@ static void link_plain(const struct report *r)
         return;
     name("last PUBACK");
     (void)printf("%s; %lld in flight\n", words_time(&w, l->last_puback_ms),
-        (long long)(report_link_is_known(r) ? l->in_flight : 0));
+        (long long)(report_link_is_known(r) ? l->stats.in_flight : 0));
     if (report_link_is_known(r) && strcmp(l->inbound, "off") != 0) {
         name("inbound");
         (void)printf("%s; %lld accepted, %lld duplicates, %lld refused\n",
             strcmp(l->inbound, "subscribing") == 0
                 ? "connected, not subscribed yet"
                 : l->inbound,
-            (long long)l->accepted, (long long)l->duplicates,
-            (long long)l->nacks);
+            (long long)l->stats.accepted, (long long)l->stats.duplicates,
+            (long long)l->stats.nacks);
     }
     if (report_link_is_known(r)) {
         certificate_plain("ours", l->own_certificate_end_s);
@@ -312,7 +310,7 @@ static void lease_plain(const struct report *r)
     (void)printf(", epoch %lld\n", (long long)s->epoch);
 }
 
-void report_dest_plain(const struct report *r)
+static void dest_plain(const struct report *r)
 {
     (void)fputc('\n', stdout);
     name("destination");
@@ -322,6 +320,10 @@ void report_dest_plain(const struct report *r)
         name("profile");
         out_plain(stdout, r->status.profile, strlen(r->status.profile));
         (void)fputc('\n', stdout);
+    }
+    if (r->status.paused) {
+        name("PAUSED");
+        (void)puts("nothing is sent until postbag resume");
     }
     if (r->has_status) {
         ledger_plain(r);
@@ -334,4 +336,11 @@ void report_dest_plain(const struct report *r)
     lease_plain(r);
     stalled_plain(r);
     link_plain(r);
+}
+
+void survey_plain(const struct survey *s)
+{
+    database_plain(s);
+    for (int i = 0; i < s->count; i++)
+        dest_plain(&s->dests[i]);
 }

@@ -4,7 +4,11 @@
 #include "when.h"
 
 #include <stddef.h>
+#include <sys/timex.h>
 #include <time.h>
+
+#include "postbag/linux.h"
+#include "postbag/port.h"
 
 /* Exactly so many digits, and no more than most; -1: something else. */
 static int take_number(const char **at, int digits, int most)
@@ -119,4 +123,33 @@ int when_read(const char *text, int64_t *ms)
     if (take_time(&text, ms) != 0 || take_offset(&text, ms) != 0)
         return -1;
     return *text == '\0' ? 0 : -1;
+}
+
+/* ---- the clocks -------------------------------------------------------- */
+
+int64_t when_wall_ms(void)
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    return port->wall_ms(port->ctx);
+}
+
+int64_t when_boot_ms(void)
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    return port->mono_us(port->ctx) / 1000;
+}
+
+int when_is_set(void)
+{
+    return when_wall_ms() >= POSTBAG_CLOCK_IS_SET_MS;
+}
+
+int when_is_synchronized(void)
+{
+    struct timex question = {.status = STA_UNSYNC};
+
+    (void)adjtimex(&question); /* where it fails, that stands */
+    return (question.status & STA_UNSYNC) == 0;
 }

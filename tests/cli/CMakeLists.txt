@@ -5,8 +5,9 @@ if(NOT TARGET postbag_cli)
 endif()
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
-set(tests agree commands completion config dest doctor manual output relay
-  relay_locked relay_once relay_service shells status)
+set(tests agree check commands completion config copy dest doctor
+  doctor_probes health manual metrics operate output relay relay_locked
+  relay_once relay_service relay_several shells status watch)
 # It preloads, which goes with no sanitizer.
 if(NOT POSTBAG_SANITIZE)
   list(APPEND tests outcome)

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: MIT
 """Runs the command, and a broker for it, in a folder that is removed."""
+import glob
 import json
 import os
+import pty
 import pwd
 import re
+import select
 import shutil
+import signal
 import socket
 import sqlite3
 import subprocess
@@ -19,11 +23,13 @@ DEADLINE_S = 20
 
 OK, ERROR, USAGE, NOT_FOUND, LOCKED, REFUSED, UNSOUND, UNKNOWN = range(8)
 
-COMMANDS = ["init", "put", "status", "relay", "ls", "show", "dead ls",
+COMMANDS = ["init", "put", "status", "check", "top", "metrics", "relay",
+            "pause", "resume", "ls", "tail", "show", "dead ls",
             "dead show", "dead requeue", "dead discard", "lost ls", "dest ls",
             "dest add", "dest remove", "inbox ls", "inbox show",
             "inbox requeue", "inbox discard", "purge", "archive", "replay",
-            "vacuum", "verify", "doctor", "completion", "manual", "version"]
+            "vacuum", "verify", "doctor", "migrate", "completion", "manual",
+            "version"]
 
 
 def need(*tools):
@@ -63,6 +69,40 @@ def wait_for(condition, what):
         if time.monotonic() > end:
             raise AssertionError("never happened: " + what)
         time.sleep(0.02)
+
+
+class Terminal:
+    """The command in the background, on a terminal of its own."""
+
+    def __init__(self, args):
+        self.ours, self.theirs = pty.openpty()
+        self.text = ""
+        self.process = subprocess.Popen(
+            [POSTBAG, *args], stdin=self.theirs, stdout=self.theirs,
+            stderr=self.theirs, env={**os.environ, "NO_COLOR": ""})
+
+    def shows(self, pattern):
+        """Waits until it has."""
+        def found():
+            if select.select([self.ours], [], [], 0)[0]:
+                self.text += os.read(self.ours, 65536).decode()
+            return re.search(pattern, self.text)
+        try:
+            return wait_for(found, pattern)
+        except AssertionError as error:
+            raise AssertionError(f"{error} in {self.text[-900:]!r}") from None
+
+    def end(self):
+        """Its exit code; what it writes until then is read."""
+        wait_for(lambda: self.shows("") and self.process.poll() is not None,
+                 "its end")
+        return self.process.returncode
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+        os.close(self.ours)
+        os.close(self.theirs)
 
 
 class CliTest(unittest.TestCase):
@@ -125,6 +165,24 @@ class CliTest(unittest.TestCase):
             return rows
         finally:
             db.close()
+
+    def put_many(self, count):
+        self.sql("INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
+                 f" (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {count})"
+                 " SELECT 't/' || i, 'x' FROM n")
+
+    def spoil_table(self, table):
+        """Its first page."""
+        (page,), = self.sql("PRAGMA wal_checkpoint(TRUNCATE)", "SELECT rootpage"
+                            f" FROM sqlite_schema WHERE name = '{table}'")
+        with open(self.db, "r+b") as file:
+            file.seek((page - 1) * 4096)
+            file.write(bytes(4096))
+
+    def at_terminal(self, *args):
+        terminal = Terminal(args)
+        self.addCleanup(terminal.close)
+        return terminal
 
     def status(self):
         report = self.json("status", self.db, "--run-dir", self.run_dir)
@@ -210,10 +268,31 @@ class RelayCase(CliTest):
         super().setUp()
         self.init()
 
-    def broker(self, *lines):
-        broker = Broker(self.folder, *(lines or ["allow_anonymous true"]))
+    def broker(self, *lines, port=None):
+        broker = Broker(self.folder, *(lines or ["allow_anonymous true"]),
+                        port=port)
         self.addCleanup(broker.stop)
         return broker
+
+    def strict_broker(self):
+        """It takes what is below gw/ only."""
+        acl = self.write("acl", "topic readwrite gw/#\n")
+        return self.broker("allow_anonymous true", f"acl_file {acl}")
+
+    def nowhere(self):
+        """A port that refuses, and that no broker of another test gets."""
+        bound = socket.socket()
+        self.addCleanup(bound.close)
+        bound.bind(("127.0.0.1", 0))
+        return bound.getsockname()[1]
+
+    def rewrite_state(self, relay, **values):
+        """The relay stands still, and its live state says this."""
+        relay.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, relay.process.pid, os.WSTOPPED)
+        path, = glob.glob(self.run_dir + "/*.state")
+        with open(path, "a", encoding="utf-8") as file:
+            file.writelines(f"{key}={value}\n" for key, value in values.items())
 
     def config(self, port, client="gw", more="", base_ms=50):
         text = CONFIG.format(db=self.db, run_dir=self.run_dir, port=port,

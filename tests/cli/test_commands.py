@@ -35,7 +35,9 @@ class Usage(CliTest):
     def test_usage_help_fits_a_screen_and_succeeds(self):
         for command in [[]] + [name.split() for name in COMMANDS]:
             text = self.ok(*command, "--help")
-            self.assertLessEqual(text.count("\n"), 24, command)
+            # the list of all has a line for each
+            self.assertLessEqual(text.count("\n"), 24 if command else 30,
+                                 command)
             self.assertLessEqual(max(map(len, text.split("\n"))), 80, command)
             self.assertIn("Usage: postbag", text)
 

@@ -136,7 +136,8 @@ class Manual(CliTest):
                 ["bash", "-o", "pipefail", "-c", example], cwd=self.folder,
                 env={**os.environ, "PATH": path}, capture_output=True,
                 timeout=DEADLINE_S, check=False)
-            self.assertNotIn(result.returncode, (USAGE, 126, 127),
+            wrong = 3 if command == "check" else USAGE
+            self.assertNotIn(result.returncode, (wrong, 126, 127),
                              (example, result.stderr))
 
 

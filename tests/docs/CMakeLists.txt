@@ -18,11 +18,12 @@ docs_test(docs_selftest selftest.py)
 find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
 set(support ${PROJECT_SOURCE_DIR}/tests/support)
 set(pythonpath ${support}:${PROJECT_SOURCE_DIR}/tests/cli)
-foreach(name brokers guides)
+foreach(name brokers guides tour)
   add_test(NAME docs_${name} COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
-set_tests_properties(docs_brokers docs_guides PROPERTIES TIMEOUT 300 ENVIRONMENT
+set_tests_properties(docs_brokers docs_guides docs_tour PROPERTIES
+  TIMEOUT 300 ENVIRONMENT
   "PYTHONPATH=${pythonpath};POSTBAG=$<TARGET_FILE:postbag_cli>;MOSQUITTO=${MOSQUITTO}")
 
 # It is installed for tests/run --full.

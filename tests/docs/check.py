@@ -57,6 +57,9 @@ RUN_ELSEWHERE = {
     "./boards/host/demo": "board_host_demo",
     "cmake --preset debug && cmake --build build/debug\nmosquitto_sub":
         "board_host_quickstart",
+    "tests/support/install.sh demo": "the build, as the tests make it",
+    "postbag init gateway.db\necho": "docs_tour",
+    "postbag top gateway.db": "docs_tour",
     "sqlite3 -cmd": "examples_run",
     "mosquitto_pub -V 5 -q 1": "integration_commands",
     "cmake -S . -B build/release": "package_stage_static",

@@ -45,7 +45,7 @@ SPOILT = [
     (check.described_tables_exist, "src/FORMAT.md", "### Table `outbox_lost`",
      "### Table `outbox_last`"),
     (check.meta_is_described, "src/FORMAT.md", "| `stream` |", "| stream |"),
-    (check.live_state_is_described, "src/FORMAT.md", "| `in_flight` |",
+    (check.live_state_is_described, "src/FORMAT.md", "| `put_seq` |",
      "| `in_fright` |"),
     (check.links_resolve, "README.md", "(src/DESIGN.md)", "(src/DESIGNS.md)"),
     (check.links_resolve, "README.md", "(#brokers)", "(#brokerage)"),

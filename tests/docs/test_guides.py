@@ -47,7 +47,7 @@ def literals(source):
 def warnings_of(sources):
     """The texts of all calls that warn; not those that are an error's."""
     for source in sources:
-        for call in re.findall(r"\b(?:postbag__log(?:_fault)?|say)\((.*?)\);",
+        for call in re.findall(r"\b(?:postbag__log(?:_fault)?|(?:journal_)?say)\((.*?)\);",
                                source, re.DOTALL):
             text = literals(call)
             if re.search("POSTBAG_LOG_(WARNING|ERROR)", call) and len(

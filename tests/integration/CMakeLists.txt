@@ -36,7 +36,7 @@ set(tests backlog broker_life brokers claims coalesce commands commands_accept
   commands_handlers commands_kill commands_pull commands_slow commands_storage
   basics copies damage destinations disk_full ends envelope fleet identity ids
   lanes limits links messages netns network order others outages plain_sql
-  promises refusals slow_link takeover tls ttl writers)
+  promises refusals slow_link takeover tls trace ttl writers)
 # It is installed for tests/run --full.
 find_program(POSTBAG_RABBITMQ rabbitmq-server PATHS /usr/lib/rabbitmq/bin)
 if(POSTBAG_RABBITMQ OR "$ENV{POSTBAG_FULL}" STREQUAL "1")
@@ -48,9 +48,9 @@ endif()
 if(NOT POSTBAG_SANITIZE)
   list(APPEND tests clock cloudevents fsync soak)
 endif()
-# Three nodes need a minute to boot.
+# Three nodes need a minute to boot; Prometheus is installed for --full.
 if("$ENV{POSTBAG_FULL}" STREQUAL "1")
-  list(APPEND tests rabbitmq_cluster)
+  list(APPEND tests prometheus rabbitmq_cluster)
 endif()
 foreach(name ${tests})
   postbag_add_process_test(integration_${name}

@@ -8,7 +8,8 @@
 #   demo   build the libraries, the command and the demo, and run them
 #   test   what tests/run needs
 #   full   what tests/run --full needs on top (clang, cross compilers, qemu,
-#          RabbitMQ, PostgreSQL, node and npm, Go, Doxygen, other shells)
+#          RabbitMQ, PostgreSQL, node and npm, Go, Doxygen, other shells,
+#          Prometheus)
 #
 # --no-install only lists what is missing and fails if anything is.  Used by
 # tests/run, .ci/run and the demo; apt-get with sudo if you are not root.
@@ -24,7 +25,8 @@ full=(clang-14 clang-tidy-14 libclang-rt-14-dev llvm-14 valgrind
     gcc-aarch64-linux-gnu
     gcc-arm-linux-gnueabihf libc6-dev-arm64-cross libc6-dev-armhf-cross
     qemu-user-static rabbitmq-server make postgresql python3-psycopg2 zsh fish
-    golang-go golang-github-mattn-go-sqlite3-dev doxygen)
+    golang-go golang-github-mattn-go-sqlite3-dev doxygen prometheus
+    prometheus-node-exporter)
 # Debian's, unless they are there from elsewhere.
 command -v node >/dev/null || full+=(nodejs)
 command -v npm >/dev/null || full+=(npm)

@@ -103,7 +103,7 @@ static void take_all(void)
 {
     static const char *const headers[] = {"admin", "care", "claim", "error",
         "inspect", "linux", "options", "paho", "port", "postbag", "prepare",
-        "pressure", "profile", "pull", "slow", "transport", "versions",
+        "pressure", "profile", "pull", "slow", "stats", "transport", "versions",
         "watchdog"};
 
     if (count != 0)

@@ -21,12 +21,12 @@ extern const struct life life_relay_upkeep, life_versions;
 extern const struct life life_init, life_init_bare, life_admin_open,
     life_admin_open_writable, life_destinations, life_database, life_status,
     life_list, life_show, life_inbox_list, life_inbox_show, life_lost_list,
-    life_live_path, life_verify;
+    life_backlog, life_consumers, life_live_path, life_verify;
 /* lives_repair.c */
-extern const struct life life_set_profile, life_dest_add, life_dest_remove,
-    life_admin_put, life_requeue, life_discard, life_replay, life_archive,
-    life_purge, life_inbox_requeue, life_inbox_discard, life_vacuum,
-    life_prepare, life_prepare_new;
+extern const struct life life_set_profile, life_resume, life_dest_add,
+    life_dest_remove, life_admin_put, life_requeue, life_discard, life_replay,
+    life_archive, life_purge, life_inbox_requeue, life_inbox_discard,
+    life_vacuum, life_prepare, life_prepare_new;
 /* lives_salvage.c */
 extern const struct life life_salvage;
 /* lives_texts.c */

@@ -7,6 +7,7 @@
 #include "postbag/care.h"
 #include "postbag/inspect.h"
 #include "postbag/prepare.h"
+#include "postbag/stats.h"
 #include "scene.h"
 
 /* ---- making and opening ------------------------------------------------- */
@@ -219,6 +220,24 @@ static int lost_list(struct torture *t)
     return CALL(t, postbag_admin_lost_list, t->a, &f, count_lost, t);
 }
 
+static int backlog(struct torture *t)
+{
+    struct postbag_backlog b = {.struct_size = sizeof(b)};
+
+    return CALL(t, postbag_admin_backlog, t->a, NULL, &b);
+}
+
+static int check_consumer(void *ctx, const struct postbag_consumer *c)
+{
+    EXPECT((struct torture *)ctx, c->name[0] != '\0', "a consumer of no name");
+    return 0;
+}
+
+static int consumers(struct torture *t)
+{
+    return CALL(t, postbag_admin_consumers, t->a, check_consumer, t);
+}
+
 static int live_path(struct torture *t)
 {
     char path[300];
@@ -296,5 +315,7 @@ LOOK(show);
 LOOK(inbox_list);
 LOOK(inbox_show);
 LOOK(lost_list);
+LOOK(backlog);
+LOOK(consumers);
 LOOK(live_path);
 LOOK(verify);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "postbag/slow.h"
+#include "postbag/stats.h"
 #include "postbag/versions.h"
 #include "postbag/watchdog.h"
 #include "scene.h"
@@ -64,8 +65,10 @@ static void set_up_relay(struct torture *t)
 static int act_relay(struct torture *t)
 {
     int err = scene_run_ms(t, LONG_MS);
+    struct postbag_stats stats = {.struct_size = sizeof(stats)};
     int stopped;
 
+    EXPECT(t, CALL(t, postbag_stats, t->p, &stats) == POSTBAG_OK, "no stats");
     NOTE(t, postbag_wake, t->p);
     NOTE(t, postbag_link_hint, t->p, 1);
     NOTE(t, postbag_late_s, t->p);

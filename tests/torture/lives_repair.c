@@ -75,6 +75,26 @@ static int set_profile(struct torture *t)
 CHANGE(set_profile,
     "SELECT count(*) FROM sqlite_schema WHERE sql LIKE '%eventgrid%'", 0, 1);
 
+static int resume(struct torture *t)
+{
+    return CALL(t, postbag_admin_pause, t->a, NULL, 0);
+}
+
+static void set_up_paused(struct torture *t)
+{
+    scene_admin(t);
+    EXPECT(t, postbag_admin_pause(t->a, NULL, 1) == POSTBAG_OK, "no pause");
+}
+
+const struct life life_resume = {.name = "resume",
+    .base = STAGE_FURNISHED,
+    .set_up = set_up_paused,
+    .act = act_change,
+    .check = check_change,
+    .detail = &(const struct change){.make = resume,
+        .query = "SELECT sum(paused) FROM outbox_dest",
+        .before = 1}};
+
 static int dest_add(struct torture *t)
 {
     return CALL(t, postbag_admin_dest_add, t->a, "more", POSTBAG_FROM_OLDEST);

@@ -35,6 +35,8 @@ static void set_up_upkeep(struct torture *t)
     scene_app(t);
     stage_run(t->app, tidied);
     scene_transports(t, 0);
+    t->config.health_topic = "health";
+    t->config.log_attempts = 1;
     t->config.keep_s = 3;
     t->config.keep_rows = 2;
     t->config.max_attempts = 3;

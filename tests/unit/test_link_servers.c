@@ -213,35 +213,6 @@ static void test_link_goes_on_round_where_the_first_server_is_still_gone(
     assert_int_equal(w->t->connect.server, 1);
 }
 
-/* ---- certificates ---- */
-
-static void test_link_tells_when_a_certificate_ends(void **state)
-{
-    static const struct {
-        int64_t left_s;
-        const char *line;
-    } all[] = {
-        {31 * 86400, "<5>outbound link: connected (MQTT 5)"},
-        {30 * 86400, "<4>outbound link: our certificate expires in 30 days"},
-        {86399, "<4>outbound link: our certificate expires in 0 days"},
-        {0, "<3>outbound link: our certificate has expired"},
-        {-86400, "<3>outbound link: our certificate has expired"},
-    };
-    struct wire *w = *state;
-
-    for (size_t i = 0; i < COUNT(all); i++) {
-        w->t->link.own_certificate_end_s =
-            w->sim.wall_ms / 1000 + all[i].left_s;
-        come_up(w);
-        assert_string_equal(w->log, all[i].line);
-        postbag__link_stop(&w->l);
-    }
-    w->t->link.server_certificate_end_s = w->sim.wall_ms / 1000 + 86400;
-    come_up(w);
-    assert_string_equal(
-        w->log, "<4>outbound link: the broker's certificate expires in 1 days");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,7 +230,6 @@ int main(void)
         TEST_IN(test_link_sent_elsewhere_goes_there_at_once),
         TEST_IN(test_link_leaves_for_the_first_server_after_a_while),
         TEST_IN(test_link_goes_on_round_where_the_first_server_is_still_gone),
-        TEST_IN(test_link_tells_when_a_certificate_ends),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -65,7 +65,7 @@ static unsigned writes(const struct world *w)
 
 static const char *content(const struct world *w)
 {
-    static char text[2000];
+    static char text[4000];
     FILE *f = fopen(w->live.path, "r");
     size_t len;
 
@@ -90,14 +90,15 @@ static void test_live_file_tells_every_fact(void **state)
         .stalled = "full",
         .link_attempts = 1,
         .next_try_ms = 2,
-        .in_flight = 3,
+        .stats.in_flight = 3,
         .last_puback_ms = 4,
-        .delivered = 5,
+        .stats.delivered = 5,
         .put_seq = 6,
         .wal_frames = 7,
-        .accepted = 8,
-        .duplicates = 9,
-        .nacks = 10,
+        .stats.accepted = 8,
+        .stats.duplicates = 9,
+        .stats.nacks = 10,
+        .stats.put_to_puback = {16, {0, 2}},
         .server = 11,
         .bulk_rate = 14,
         .bulk_bytes_rate = 15,
@@ -107,15 +108,18 @@ static void test_live_file_tells_every_fact(void **state)
         .is_held_full = 1,
     };
     step(w);
-    assert_string_equal(content(w),
+    assert_has(content(w),
         "mono_ms=60000\nboot=01010101010101010101010101010101\nrole=owner\n"
-        "link=down\nlink_attempts=1\nnext_try_ms=2\nin_flight=3\n"
-        "last_puback_ms=4\ndelivered=5\nput_seq=6\nrate_delivered_milli=-1\n"
-        "error=refused\ninbound=connecting\nwal_frames=7\naccepted=8\n"
-        "duplicates=9\nnacks=10\nserver=11\nown_certificate_end_s=12\n"
+        "link=down\nlink_attempts=1\nnext_try_ms=2\n"
+        "last_puback_ms=4\nput_seq=6\nrate_delivered_milli=-1\n"
+        "error=refused\ninbound=connecting\nwal_frames=7\n"
+        "server=11\nown_certificate_end_s=12\n"
         "server_certificate_end_s=13\n"
         "held_full=1\nstalled=full\nbulk_rate=14\nbulk_bytes_rate=15\n"
-        "pace_all=1\n");
+        "pace_all=1\nsent=0\ndelivered=5\n");
+    assert_has(content(w), "\nin_flight=3\n");
+    assert_has(content(w), "\naccepted=8\nduplicates=9\nconflicts=0\nnacks=10\n"
+                           "put_to_puback=16 0 2 0 0 0 0 0 0 0 0 0 0\n");
 }
 
 static void test_live_role_without_office_is_standby(void **state)
@@ -129,7 +133,7 @@ static void test_live_role_without_office_is_standby(void **state)
 
 static void test_live_largest_facts_fit(void **state)
 {
-    char error[200]; /* as long as a fault's text */
+    char error[280]; /* as long as a link's */
     struct world *w = *state;
 
     memset(error, 'e', sizeof(error) - 1);
@@ -141,14 +145,9 @@ static void test_live_largest_facts_fit(void **state)
         .stalled = "replaced",
         .link_attempts = UINT32_MAX,
         .next_try_ms = INT64_MIN,
-        .in_flight = UINT32_MAX,
         .last_puback_ms = INT64_MIN,
-        .delivered = UINT32_MAX,
         .put_seq = INT64_MIN,
         .wal_frames = INT64_MIN,
-        .accepted = UINT32_MAX,
-        .duplicates = UINT32_MAX,
-        .nacks = UINT32_MAX,
         .server = UINT32_MAX,
         .bulk_rate = UINT32_MAX,
         .bulk_bytes_rate = UINT32_MAX,
@@ -157,9 +156,11 @@ static void test_live_largest_facts_fit(void **state)
         .server_certificate_end_s = INT64_MIN,
         .is_held_full = 1,
     };
+    memset(&w->facts.stats, 0xff, sizeof(w->facts.stats));
+    w->facts.stats.command_sent_to_done.buckets[POSTBAG_BUCKETS - 1]--;
     w->live.rate_milli = INT64_MIN;
     step(w);
-    assert_has(content(w), "\npace_all=4294967295\n");
+    assert_has(content(w), " 4294967294\n");
 }
 
 /* 50 messages in 10 s are 5 a second, also where the counter wraps. */
@@ -167,10 +168,10 @@ static void test_live_rate_is_that_of_the_last_ten_seconds(void **state)
 {
     struct world *w = *state;
 
-    w->facts.delivered = UINT32_MAX - 10;
+    w->facts.stats.delivered = UINT32_MAX - 10;
     step(w);
     sim_pass_ms(&w->sim, 10000);
-    w->facts.delivered += 50;
+    w->facts.stats.delivered += 50;
     step(w);
     assert_has(content(w), "\nrate_delivered_milli=5000\n");
 }
@@ -180,7 +181,7 @@ static void test_live_rate_of_a_silent_relay_falls_to_zero(void **state)
     struct world *w = *state;
 
     step(w);
-    w->facts.delivered = 50;
+    w->facts.stats.delivered = 50;
     sim_pass_ms(&w->sim, 10000);
     step(w);
     sim_pass_ms(&w->sim, 10000);
@@ -210,7 +211,7 @@ static void test_live_facts_that_change_are_written_once_a_second(void **state)
     struct world *w = *state;
 
     for (int i = 0; i < 1000; i++) {
-        w->facts.delivered++;
+        w->facts.stats.delivered++;
         step(w);
         sim_pass_ms(&w->sim, 10);
     }
@@ -254,7 +255,7 @@ static void test_live_error_is_told_once_and_leaves_a_minute_of_rest(
 
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
     for (int i = 0; i < 60; i++) {
-        w->facts.delivered++;
+        w->facts.stats.delivered++;
         step(w);
         sim_pass_ms(&w->sim, 999);
     }

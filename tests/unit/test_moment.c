@@ -19,7 +19,7 @@ static struct moment moment(int boot, int64_t mono_ms, int64_t wall_ms)
 
 static void test_moment_then_as_known_now(void **state)
 {
-    static const int64_t set = POSTBAG__CLOCK_IS_SET_MS;
+    static const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
         const char *what;
         struct moment then, now;
@@ -79,7 +79,7 @@ static void test_moment_now_is_what_the_port_says(void **state)
 /* What no clock can know for sure does not count. */
 static void test_moment_age_is_at_least_what_is_known(void **state)
 {
-    const int64_t set = POSTBAG__CLOCK_IS_SET_MS;
+    const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
         const char *what;
         struct moment then, now;

@@ -253,7 +253,7 @@ static void test_row_ttl_is_whole_where_no_clock_knows_the_age(void **state)
         {PUT_MS, 60000},      /* not set now */
         {60000, PUT_MS},      /* not set then */
         {INT64_MIN, PUT_MS},  /* nonsense */
-        {POSTBAG__CLOCK_IS_SET_MS - 1, PUT_MS},
+        {POSTBAG_CLOCK_IS_SET_MS - 1, PUT_MS},
     };
 
     (void)state;

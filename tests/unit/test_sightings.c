@@ -139,7 +139,7 @@ static void test_sightings_of_another_boot_count_by_a_clock_set_at_both_ends(
         int64_t then, now, age;
     } all[] = {
         {day_of_2026, day_of_2026 + 7000, 7000},
-        {POSTBAG__CLOCK_IS_SET_MS - 1, day_of_2026, 0},
+        {POSTBAG_CLOCK_IS_SET_MS - 1, day_of_2026, 0},
         {day_of_2026, 5000, 0},
         {day_of_2026, day_of_2026 - 1, 0},
     };

@@ -65,6 +65,9 @@ if(TARGET postbag_cli)
   set(unit ${PROJECT_BINARY_DIR}/postbag-relay@.service)
   configure_file(${CMAKE_CURRENT_LIST_DIR}/../systemd/postbag-relay@.service.in
     ${unit} @ONLY)
+  install(FILES ${CMAKE_CURRENT_LIST_DIR}/../prometheus/postbag.rules.yml
+    ${CMAKE_CURRENT_LIST_DIR}/../grafana/postbag.json
+    DESTINATION ${CMAKE_INSTALL_DATADIR}/postbag)
   if(POSTBAG_SYSTEMD_UNIT_DIR)
     install(FILES ${unit} DESTINATION ${POSTBAG_SYSTEMD_UNIT_DIR})
   endif()

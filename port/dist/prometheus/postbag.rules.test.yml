@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: MIT
+# promtool test rules: each alert fires for the database "bad", and only for it.
+rule_files: [postbag.rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'postbag_oldest_age_seconds{db="bad"}'
+        values: 0+120x40
+      - series: 'postbag_oldest_age_seconds{db="good"}'
+        values: 60x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagOldestTooOld
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: A message has waited for longer than its objective of 15 minutes
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_pending_messages{db="bad",lane="0"}'
+        values: 0+500x40
+      - series: 'postbag_pending_messages{db="good",lane="0"}'
+        values: 30000-500x40
+      - series: 'postbag_connected{db="bad"}'
+        values: 1x40
+      - series: 'postbag_connected{db="good"}'
+        values: 1x40
+      - series: 'postbag_pending_messages{db="offline",lane="0"}'
+        values: 0+500x40
+      - series: 'postbag_connected{db="offline"}'
+        values: 0x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagBacklogGrowing
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: More is put than drained, though the link is up
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_dead_messages{db="bad"}'
+        values: 1x40
+      - series: 'postbag_dead_messages{db="good"}'
+        values: 0x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagDeadLetters
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: Messages were given up
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_inbox_commands{db="bad",consumer="c",state="dead"}'
+        values: 1x40
+      - series: 'postbag_inbox_commands{db="good",consumer="c",state="dead"}'
+        values: 0x40
+      - series: 'postbag_inbox_commands{db="bad",consumer="c",state="done"}'
+        values: 5x40
+      - series: 'postbag_inbox_commands{db="good",consumer="c",state="done"}'
+        values: 5x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagInboxQuarantine
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: Commands were given up
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_connected{db="bad"}'
+        values: 0x40
+      - series: 'postbag_connected{db="good"}'
+        values: 1x34 0x5
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagNotConnected
+        exp_alerts:
+          - exp_labels: {db: bad, severity: critical}
+            exp_annotations:
+              summary: There is no connection to the broker, or no relay
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_wal_used_bytes{db="bad"}'
+        values: 0+1000000x40
+      - series: 'postbag_wal_used_bytes{db="good"}'
+        values: 1000000x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagWalLarge
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: Checkpoints do not get through
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_lease_takeover_age_seconds{db="bad"}'
+        values: _x35 0+60x5
+      - series: 'postbag_lease_takeover_age_seconds{db="good"}'
+        values: 0+60x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagLeaseTakeover
+        exp_alerts:
+          - exp_labels: {db: bad, severity: info}
+            exp_annotations:
+              summary: A relay died or stood still, and was replaced
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_fill_ratio{db="bad"}'
+        values: 0.9x40
+      - series: 'postbag_fill_ratio{db="good"}'
+        values: 0.5x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagPressure
+        exp_alerts:
+          - exp_labels: {db: bad, severity: critical}
+            exp_annotations:
+              summary: Puts are refused soon, or are already
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_stalled{db="bad"}'
+        values: 1x40
+      - series: 'postbag_stalled{db="good"}'
+        values: 0x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagStalled
+        exp_alerts:
+          - exp_labels: {db: bad, severity: critical}
+            exp_annotations:
+              summary: The database is locked, full, failing or damaged
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_clock_timestamp_seconds{db="bad"}'
+        values: 0x40
+      - series: 'postbag_clock_timestamp_seconds{db="good"}'
+        values: 0+60x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagMetricsStale
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: These figures are old, or the clock is wrong
+
+  - interval: 1m
+    input_series:
+      - {series: postbag_attempts_total, values: 0+240x10}
+      - {series: postbag_put_to_puback_seconds_count, values: 0+60x10}
+      - {series: 'postbag_refused_total{reason="denied"}', values: 0+120x10}
+      - {series: postbag_unanswered_total, values: 0+60x10}
+    promql_expr_test:
+      - expr: sum(postbag:attempts_per_message:ratio_rate5m)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 4}]
+      - expr: sum(postbag:failures_per_attempt:ratio_rate5m)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0.75}]

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: MIT
+# Rules for what `postbag metrics` prints.  What each alert means and what to do:
+# src/OPERATIONS.md, "Alerts".  The bounds are for a device that is always
+# online: set those of the age and of the connection to your own objective.
+groups:
+  - name: postbag
+    rules:
+      - record: postbag:attempts_per_message:ratio_rate5m
+        expr: >-
+          rate(postbag_attempts_total[5m])
+          / (rate(postbag_put_to_puback_seconds_count[5m]) > 0)
+      - record: postbag:failures_per_attempt:ratio_rate5m
+        expr: >-
+          (sum without (reason) (rate(postbag_refused_total[5m]))
+          + rate(postbag_unanswered_total[5m]))
+          / (rate(postbag_attempts_total[5m]) > 0)
+
+      - alert: PostbagOldestTooOld
+        expr: postbag_oldest_age_seconds > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A message has waited for longer than its objective of 15 minutes
+
+      - alert: PostbagBacklogGrowing
+        expr: >-
+          sum without (lane) (deriv(postbag_pending_messages[10m])) > 0
+          and sum without (lane) (postbag_pending_messages) > 1000
+          and postbag_connected == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: More is put than drained, though the link is up
+
+      - alert: PostbagDeadLetters
+        expr: postbag_dead_messages > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Messages were given up
+
+      - alert: PostbagInboxQuarantine
+        expr: >-
+          sum without (consumer, state) (postbag_inbox_commands{state="dead"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Commands were given up
+
+      - alert: PostbagNotConnected
+        expr: postbag_connected == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: There is no connection to the broker, or no relay
+
+      - alert: PostbagWalLarge
+        expr: postbag_wal_used_bytes > 16 * 1024 * 1024
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Checkpoints do not get through
+
+      - alert: PostbagLeaseTakeover
+        expr: postbag_lease_takeover_age_seconds < 900
+        labels: {severity: info}
+        annotations:
+          summary: A relay died or stood still, and was replaced
+
+      - alert: PostbagPressure
+        expr: postbag_fill_ratio >= 0.8
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Puts are refused soon, or are already
+
+      - alert: PostbagStalled
+        expr: postbag_stalled == 1 or postbag_damaged == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The database is locked, full, failing or damaged
+
+      - alert: PostbagMetricsStale
+        expr: abs(time() - postbag_clock_timestamp_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: These figures are old, or the clock is wrong

@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: MIT */
+/* The command put. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli.h"
+#include "postbag/transport.h"
+
+/* The largest that max_payload can allow, and one byte to see that there is
+ * more.  Pages that are not written cost nothing. */
+static char payload_buffer[16777216 + 1];
+
+/* ---- one message ------------------------------------------------------- */
+
+/* Not zeros: its COMMIT was reached. */
+static int is_id(const struct postbag_id *id)
+{
+    static const struct postbag_id none;
+
+    return memcmp(id, &none, sizeof(none)) != 0;
+}
+
+static int tell_unknown(
+    const struct postbag_fault *why, const struct postbag_id *id)
+{
+    char text[37];
+
+    postbag_id_format(id, text);
+    return cli_complain(CLI_UNKNOWN,
+        "unknown whether it was queued: %s; put it again with --id %s: it is"
+        " queued once; postbag show tells whether it is there",
+        why->text, text);
+}
+
+/* The command line is right and the message is not: no wrong usage. */
+static int refuse(struct postbag_admin *a, const struct args *args,
+    const struct postbag_id *id)
+{
+    const struct postbag_fault *why = postbag_admin_fault(a);
+    struct postbag_status s = {.struct_size = sizeof(s)};
+
+    if (why->code == POSTBAG_EIO && is_id(id))
+        return tell_unknown(why, id);
+    if (why->code != POSTBAG_EINVAL)
+        return cli_fail("not queued", why);
+    (void)cli_complain(CLI_ERROR, "not queued: %s", why->text);
+    return args->dest != NULL &&
+                   postbag_admin_status(a, args->dest, &s) == POSTBAG_ENOTFOUND
+               ? CLI_NOT_FOUND
+               : CLI_ERROR;
+}
+
+static int put(struct postbag_admin *a, const struct args *args,
+    const struct postbag_message *m)
+{
+    struct postbag_id id = {{0}};
+    char text[37];
+
+    if (postbag_admin_put(a, m, &id) != POSTBAG_OK)
+        return refuse(a, args, &id);
+    postbag_id_format(&id, text);
+    (void)puts(text);
+    return fflush(stdout) == 0 ? CLI_OK : cli_errno(CLI_ERROR, "output");
+}
+
+/* ---- where payloads come from ------------------------------------------ */
+
+struct source {
+    FILE *from; /* NULL: the command line */
+    const char *name;
+};
+
+static int open_source(struct source *s, const struct args *args)
+{
+    const char *dash = args->words[2];
+    int given = (args->message != NULL) + (args->file != NULL) + (dash != NULL);
+
+    if (given > 1 || (given == 0 && !args->lines) ||
+        (dash != NULL && strcmp(dash, "-") != 0))
+        return cli_complain(CLI_USAGE,
+            "give the payload once: -m TEXT, -f FILE or - (standard input)");
+    if (args->lines &&
+        (args->message != NULL || args->id != NULL || args->key_version != 0))
+        return cli_complain(CLI_USAGE,
+            "-m, --id and --key-version are of one message: not with --lines");
+    if (args->message != NULL)
+        return CLI_OK;
+    if (args->file == NULL || strcmp(args->file, "-") == 0)
+        *s = (struct source){stdin, "standard input"};
+    else
+        *s = (struct source){fopen(args->file, "rbe"), args->file};
+    if (s->from == NULL)
+        return cli_errno(errno == ENOENT ? CLI_NOT_FOUND : CLI_ERROR, s->name);
+    return CLI_OK;
+}
+
+/* Up to the byte `end`, which may be EOF. */
+static int read_payload(struct source *s, int end, struct postbag_message *m)
+{
+    size_t len = 0;
+    int c;
+
+    while (
+        len < sizeof(payload_buffer) && (c = getc(s->from)) != EOF && c != end)
+        payload_buffer[len++] = (char)c;
+    m->payload = payload_buffer;
+    m->payload_len = len;
+    if (ferror(s->from))
+        return cli_errno(CLI_ERROR, s->name);
+    if (len == sizeof(payload_buffer))
+        return cli_complain(
+            CLI_ERROR, "%s: larger than any payload can be", s->name);
+    return CLI_OK;
+}
+
+/* Each is committed as it comes: a pipe may be silent for hours.  An empty line
+ * is none, since an empty message that is retained deletes its topic's. */
+static int put_lines(struct postbag_admin *a, const struct args *args,
+    struct source *s, struct postbag_message *m)
+{
+    for (long long line = 1; !feof(s->from); line++) {
+        int code = read_payload(s, '\n', m);
+
+        if (m->payload_len > 0 && payload_buffer[m->payload_len - 1] == '\r')
+            m->payload_len--;
+        m->is_text = postbag_is_mqtt_text(m->payload, m->payload_len) != 0;
+        if (code == CLI_OK && m->payload_len > 0)
+            code = put(a, args, m);
+        if (code != CLI_OK)
+            return cli_complain(
+                code, "stopped at line %lld; those before it are queued", line);
+    }
+    return CLI_OK;
+}
+
+static int put_from(
+    const struct args *args, struct source *s, struct postbag_message *m)
+{
+    struct postbag_admin *a = NULL;
+    int code = CLI_OK;
+
+    if (s->from != NULL && !args->lines)
+        code = read_payload(s, EOF, m);
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 1);
+    if (code == CLI_OK)
+        code = args->lines ? put_lines(a, args, s, m) : put(a, args, m);
+    postbag_admin_close(a);
+    return code;
+}
+
+/* ---- the command ------------------------------------------------------- */
+
+static int read_id(
+    const struct args *args, struct postbag_message *m, struct postbag_id *id)
+{
+    if (args->id == NULL)
+        return CLI_OK;
+    if (postbag_id_parse(id, args->id) != POSTBAG_OK)
+        return cli_complain(CLI_USAGE, "\"%s\" is not an id", args->id);
+    m->id = id;
+    return CLI_OK;
+}
+
+int cli_put(const struct args *args)
+{
+    struct postbag_message m = {
+        .struct_size = sizeof(m),
+        .topic = args->words[1],
+        .payload = args->message,
+        .payload_len = args->message == NULL ? 0 : strlen(args->message),
+        .is_text = args->message != NULL,
+        .key = args->key,
+        .key_version = args->key_version,
+        .type = args->type,
+        .content_type = args->content_type,
+        .headers = args->headers,
+        .dest = args->dest,
+        .coalesce = args->coalesce,
+        .ttl_ms = args->ttl_ms,
+        .priority = (unsigned)args->priority,
+        .retain = args->retain != 0,
+    };
+    struct source source = {0};
+    struct postbag_id given;
+    int code = read_id(args, &m, &given);
+
+    if (code == CLI_OK)
+        code = open_source(&source, args);
+    if (code == CLI_OK)
+        code = put_from(args, &source, &m);
+    if (source.from != NULL)
+        (void)fclose(source.from);
+    return code;
+}

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: MIT */
+/* See served.h. */
+#include "served.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "journal.h"
+#include "postbag/linux.h"
+
+enum { GRACE_MS = 5000 };
+
+static void say(const struct served *d, int level, const char *text)
+{
+    journal_say(level, d->name, text);
+}
+
+/* Any thread. */
+static void log_line(void *ctx, const struct postbag_log_line *line)
+{
+    struct served *d = ctx;
+
+    if (line->code == POSTBAG_EREFUSED)
+        atomic_store(&d->is_refused, 1);
+    if (line->level <= POSTBAG_LOG_NOTICE || d->config.engine.log_attempts)
+        say(d, line->level, line->text);
+}
+
+/* ---- once -------------------------------------------------------------- */
+
+static int look(struct served *d, struct postbag_status *out)
+{
+    memset(out, 0, sizeof(*out));
+    out->struct_size = sizeof(*out);
+    if (postbag_admin_status(d->admin, d->config.engine.dest, out) !=
+        POSTBAG_OK)
+        return cli_fail("status", postbag_admin_fault(d->admin));
+    return CLI_OK;
+}
+
+static int count_untried(void *ctx, const struct postbag_row *row)
+{
+    int *count = ctx;
+
+    *count += row->attempts == 0;
+    return 0;
+}
+
+/* Was each held row tried since it was last requeued?  What the broker
+ * refused then waits for its backoff, and is not waited for here. */
+static int held_rows_were_tried(struct served *d, int *out)
+{
+    const struct postbag_row_filter filter = {
+        .struct_size = sizeof(filter),
+        .dest = d->config.engine.dest,
+        .state = POSTBAG_ROW_RETRY,
+    };
+    int untried = 0;
+    int err = postbag_admin_list(d->admin, &filter, count_untried, &untried);
+
+    *out = untried == 0;
+    if (err != POSTBAG_OK)
+        return cli_fail("held messages", postbag_admin_fault(d->admin));
+    return CLI_OK;
+}
+
+/* How many of them, and the command that lists them. */
+static void say_which(
+    struct served *d, int64_t count, const char *state, const char *command)
+{
+    const struct postbag_config *c = &d->config.engine;
+    char text[512];
+
+    if (count == 0)
+        return;
+    (void)snprintf(text, sizeof(text),
+        "%lld message%s %s: see postbag %s %s%s%s", (long long)count,
+        count == 1 ? " is" : "s are", state, command, c->db_path,
+        c->dest == NULL ? "" : " --dest ", c->dest == NULL ? "" : c->dest);
+    say(d, POSTBAG_LOG_WARNING, text);
+}
+
+static int report_refusal(struct served *d, const struct postbag_status *s)
+{
+    say_which(d, s->dead - d->dead_before, "dead", "dead ls");
+    say_which(d, s->held, "held", "ls");
+    say_which(d, s->pending, "not sent", "ls");
+    return CLI_REFUSED;
+}
+
+int served_outcome(struct served *d)
+{
+    struct postbag_status s;
+    int tried = 0;
+    int code = look(d, &s);
+
+    if (code == CLI_OK)
+        code = held_rows_were_tried(d, &tried);
+    if (code != CLI_OK)
+        return code;
+    if (atomic_load(&d->is_refused))
+        return report_refusal(d, &s);
+    if (s.pending == 0 && tried)
+        return s.held > 0 || s.dead > d->dead_before ? report_refusal(d, &s)
+                                                     : CLI_OK;
+    if (s.paused)
+        return cli_complain(CLI_ERROR, "%s: paused: see postbag resume",
+            d->config.engine.db_path);
+    return SERVED_NOT_YET;
+}
+
+/* ---- start and stop ---------------------------------------------------- */
+
+static int open_engine(struct served *d)
+{
+    struct postbag_config *c = &d->config.engine;
+    struct postbag_fault why = {0};
+    int err = postbag_paho_new(&c->transport, &d->config.mqtt, &why);
+
+    if (err != POSTBAG_OK)
+        return cli_fail(d->args->config, &why);
+    c->port = postbag_linux_port();
+    c->log = log_line;
+    c->log_ctx = d;
+    err = postbag_open(&d->postbag, c, &why);
+    if (err == POSTBAG_EBUSY)
+        return CLI_LOCKED;
+    return err == POSTBAG_OK ? CLI_OK : cli_fail(c->db_path, &why);
+}
+
+/* After the engine, which may have made the tables. */
+static int open_admin(struct served *d)
+{
+    const struct args args = {.words = {d->config.engine.db_path}};
+    struct postbag_status s = {0};
+    int code = cli_open(&d->admin, &args, 0);
+
+    if (code == CLI_OK)
+        code = look(d, &s);
+    d->dead_before = s.dead;
+    return code;
+}
+
+static void close_all(struct served *d)
+{
+    postbag_admin_close(d->admin);
+    postbag_close(d->postbag);
+    d->admin = NULL;
+    d->postbag = NULL;
+}
+
+int served_start(struct served *d)
+{
+    int code = open_engine(d);
+
+    if (code == CLI_OK && d->args->once)
+        code = open_admin(d);
+    if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
+        code = cli_complain(CLI_ERROR, "the relay's thread does not start");
+    if (code == CLI_OK)
+        say(d, POSTBAG_LOG_NOTICE, "relaying");
+    else
+        close_all(d);
+    return code;
+}
+
+void served_stop(struct served *d)
+{
+    if (d->postbag == NULL)
+        return;
+    if (postbag_stop(d->postbag, GRACE_MS) != POSTBAG_OK)
+        say(d, POSTBAG_LOG_WARNING,
+            "stopped with messages in flight; they are sent again");
+    say(d, POSTBAG_LOG_NOTICE, "stopped");
+    close_all(d);
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Floor 3.  How the relay is, as a retained message: nobody can scrape a device
+ * behind NAT.  FORMAT.md, "Health", has what it says.
+ *
+ * It passes the outbox by: it costs no flash, waits behind no backlog, and
+ * needs no room on the disk.  It goes alone, while rows give way: so it takes
+ * no slot of the Receive Maximum, and where a broker hangs up on it no row is
+ * suspected.  One that fails is tried less and less often, so that rows flow
+ * in between.  Engine thread.
+ */
+#ifndef POSTBAG_SRC_HEALTH_H
+#define POSTBAG_SRC_HEALTH_H
+
+#include "sender.h"
+
+#define HEALTH_WILL "{\"state\":\"offline\"}"
+
+/* What is told without waiting for the interval. */
+struct health_news {
+    uint32_t connects; /* a will may have been sent between two */
+    int is_paused, has_held;
+    int64_t dead;
+    const char *stalled; /* as in the live state; lives for ever */
+};
+
+/* Fill the first three; zeros for the rest. */
+struct health {
+    struct sender *sender;
+    const char *topic; /* "": off */
+    uint32_t interval_s;
+
+    struct health_news told;
+    int64_t due_us;    /* the next one, also without news */
+    int64_t rest_us;   /* none before */
+    int64_t answer_us; /* one is in flight, at most until then; 0: none is */
+    uint32_t failures; /* in a row */
+};
+
+/* Before rows are sent, no transaction open: have them give way, and send, as
+ * far as it is time. */
+void postbag__health_step(
+    struct health *h, int64_t now_us, const char *stalled);
+/* Any letter; it takes its own. */
+void postbag__health_settle(
+    struct health *h, const struct settled *letter, int64_t now_us);
+/* Why the connection must end; NULL: it must not. */
+const char *postbag__health_gives_up(const struct health *h, int64_t now_us);
+int64_t postbag__health_deadline(const struct health *h);
+
+#endif

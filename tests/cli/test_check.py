@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: MIT
+"""postbag check: each finding, its grade, and the line that Nagios reads."""
+import json
+import re
+import sqlite3
+import subprocess
+import unittest
+
+from harness import POSTBAG, RelayCase, wait_for
+
+STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
+QUICK = "[postbag]\nmax_attempts = 1\nreconnect_cap_ms = 200\n"
+
+
+class Check(RelayCase):
+    def check(self, *args):
+        return self.run_cli("check", self.db, "--run-dir", self.run_dir, *args)
+
+    def found(self, *args):
+        result = self.check("-o", "json", *args)
+        report = json.loads(result.out)
+        self.assertEqual(report["state"], STATES[result.returncode])
+        return {one["check"]: one["state"] for one in report["findings"]}
+
+    def becomes(self, **findings):
+        wait_for(lambda: self.found() == findings, str(findings))
+
+    def test_check_follows_a_broker_that_refuses_breaks_and_heals(self):
+        broker = self.strict_broker()
+        self.relay(broker.port, more=QUICK)
+        self.becomes()
+        self.assertRegex(self.check().out, r"^POSTBAG OK \| pending=0 age=0s;"
+                         r"299;3599 dead=0;0;99 wal=\d+B;16777215;67108863\n$")
+        self.put("other", "x")
+        self.becomes(dead="WARNING")
+        self.assertEqual(self.found("--crit-dead", "1"), {"dead": "CRITICAL"})
+        self.assertEqual(self.found("--warn-dead", "2"), {})
+        broker.stop()
+        self.becomes(dead="WARNING", connection="CRITICAL")
+        self.assertEqual(self.found("--offline", "1h"), {"dead": "WARNING"})
+        self.at_terminal("check", self.db, "--run-dir", self.run_dir).shows(
+            r"\x1b\[31mPOSTBAG CRITICAL.*not connected.*; main: dead")
+        self.broker(port=broker.port)
+        self.ok("dead", "requeue", self.db, "--all")
+        self.becomes()
+
+    def test_check_of_age_takes_spans(self):
+        self.sql("INSERT INTO outbox(topic, payload, created_ms)"
+                 " VALUES ('t', '', (strftime('%s') - 7200) * 1000)")
+        for args, state in (((), "CRITICAL"), (("--crit-age", "3h"), "WARNING"),
+                            (("--warn-age", "110m"), "WARNING"),
+                            (("--warn-age", "1d"), None),
+                            (("--crit-age", "7000"), "CRITICAL")):
+            self.assertEqual(self.found(*args).get("age"), state, args)
+
+    def test_check_of_the_wal_is_of_what_is_in_use(self):
+        own = sqlite3.connect(self.db, isolation_level=None)
+        self.addCleanup(own.close)
+        own.execute("CREATE TABLE big AS SELECT randomblob(2000000)")
+        bounds = ("--warn-wal", "1000000", "--crit-wal", "9000000")
+        self.assertEqual(self.found(*bounds)["wal"], "WARNING")
+        own.executescript("PRAGMA wal_checkpoint; CREATE TABLE small(x)")
+        self.assertNotIn("wal", self.found(*bounds))
+
+    def test_check_of_the_lease(self):
+        self.assertEqual(self.found(), {"lease": "CRITICAL"})
+        port = self.broker().port
+        first = self.relay(port)
+        self.becomes()
+        self.assertEqual(self.found("--run-dir", self.folder),
+                         {"connection": "UNKNOWN"})
+        first.kill()
+        self.relay(port)
+        self.becomes(lease="WARNING")
+
+    def test_check_of_limits_pause_and_commands(self):
+        self.ok("pause", self.db)
+        self.relay(self.broker().port, more="[postbag]\nmax_rows = 8\n")
+        self.becomes(paused="WARNING")
+        self.put_many(6)
+        self.assertEqual(self.found()["pressure"], "WARNING")
+        self.put_many(1)
+        self.sql("INSERT INTO inbox(consumer, id, state, received_ms)"
+                 " VALUES ('c', '1', 'dead', 1)")
+        self.becomes(paused="WARNING", pressure="CRITICAL", inbox="WARNING")
+
+    def test_check_words_of_a_broker_are_no_figures(self):
+        relay = self.relay(self.broker().port)
+        self.becomes()
+        self.rewrite_state(relay, connected=0, error="no|x=1", stalled="full")
+        text, _ = self.check().out.split("|")
+        self.assertIn(r"(no\x7cx=1); main: stalled (full)", text)
+
+    def test_check_of_damage_is_critical(self):
+        self.spoil_table("outbox_cursor")
+        self.assertEqual(self.found()["database"], "CRITICAL")
+
+    def test_check_that_cannot_look_is_unknown(self):
+        for span in ("5x", "m", "0", "-1", "1.5h", "99999999999999999999d"):
+            self.refused(3, "must be a span", "check", self.db, "--offline",
+                         span)
+        self.refused(3, "something is missing", "check")
+        result = self.check("--dest", "nope")
+        self.assertEqual(result.returncode, 3)
+        self.assertRegex(result.out, "^POSTBAG UNKNOWN: [^|]*no destination")
+
+    def test_check_manual_has_its_own_exit_codes(self):
+        page = self.run_manual("postbag-check.1")
+        self.assertTrue(re.search(r"\*1\*\s+somebody should look", page), page)
+
+    @staticmethod
+    def run_manual(page):
+        return subprocess.check_output([POSTBAG, "manual", page], text=True)
+
+
+if __name__ == "__main__":
+    unittest.main()

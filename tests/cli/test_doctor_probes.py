@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: MIT
+"""What postbag doctor finds out of storage, clock and broker."""
+import os
+import socket
+import subprocess
+import tempfile
+import unittest
+
+from harness import NOT_FOUND, REFUSED, USAGE, RelayCase
+
+CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..",
+                            "support", "certificates.sh")
+LIMITS = ("allow_anonymous true", "max_inflight_messages 7",
+          "max_packet_size 5000")
+TOLD = "broker of main: MQTT 5, Receive Maximum 7, Maximum Packet Size 5000"
+
+
+class Probes(RelayCase):
+    def test_doctor_measures_the_storage_and_leaves_nothing(self):
+        before = sorted(os.listdir(self.folder))
+        report = self.json("doctor", self.db)
+        self.assertGreaterEqual(report["fsync_us"], 0)
+        self.assertGreater(report["room_bytes"], 0)
+        self.assertTrue(report["clock_set"])
+        self.assertIn("no relay runs", report["brokers"][0]["error"])
+        self.assertEqual(sorted(os.listdir(self.folder)), before)
+
+    def test_doctor_names_what_a_database_should_not_stand_on(self):
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+            self.db = folder + "/gw.db"
+            self.sql("PRAGMA auto_vacuum = 1", "CREATE TABLE theirs(x)")
+            self.init()
+            self.sql("PRAGMA journal_mode = DELETE", "UPDATE outbox_meta SET"
+                     " value = 1 << 50 WHERE key = 'min_free_bytes'")
+            self.assertRegex(self.run_cli("doctor", self.db).out,
+                             "NOT wal.*auto_vacuum is on.*\n.*FULL\n.*in RAM")
+
+    def test_doctor_asks_the_broker_but_throws_no_relay_out(self):
+        port = self.broker(*LIMITS).port
+        config = self.config(port)
+        self.assertIn(TOLD, self.ok("doctor", self.db, "-c", config))
+        relay = self.relay(port)
+        self.wait_for_status(link="up")
+        self.assertIn(TOLD, self.ok("doctor", self.db, "-c", config))
+        self.assertIn("see --run-dir", self.ok(
+            "doctor", self.db, "-c", config, "--run-dir", self.folder))
+        self.put("t", "x")
+        self.wait_for_status(delivered=1)
+        self.assertEqual(relay.log_text().count("connected"), 1)
+
+    def test_doctor_tells_when_certificates_end(self):
+        subprocess.run([CERTIFICATES], cwd=self.folder, check=True,
+                       capture_output=True)
+        port = self.broker(
+            "allow_anonymous true", f"certfile {self.folder}/server.pem",
+            f"keyfile {self.folder}/server.key").port
+        config = self.write("tls.ini", (
+            f"[postbag]\ndb = {self.db}\n[mqtt]\nuri = ssl://localhost:{port}\n"
+            f"ca_file = {self.folder}/ca.pem\nclient_id = gw\n"
+            "mqtt_version = 4\n"))
+        self.assertRegex(self.ok("doctor", self.db, "-c", config),
+                         "MQTT 3.1.1\ncertificate +the broker's, ends 2")
+        broker, = self.json("doctor", self.db, "-c", config)["brokers"]
+        self.assertEqual((broker["error"], broker["mqtt_version"]), (None, 4))
+
+    def test_doctor_says_why_there_is_no_connection(self):
+        mute = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(mute.close)
+        for word, port, more in (
+                ("authorized", self.broker("allow_anonymous false").port, ""),
+                ("connection", self.nowhere(), ""),
+                ("ssl://", 1, "ca_file = ca.pem\n"),
+                ("connection", mute.getsockname()[1],
+                 "[postbag]\nconnect_timeout_ms = 100\ndest = main\n")):
+            self.refused(REFUSED, word, "doctor", self.db, "-c",
+                         self.config(port, more=more))
+
+    def test_doctor_takes_no_configuration_of_another_database(self):
+        other = self.write("other.db", "")
+        self.refused(USAGE, "not for", "doctor", other, "-c", self.config(1))
+        self.refused(NOT_FOUND, "no.ini", "doctor", self.db, "-c", "no.ini")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: MIT
+"""pause and resume, put --lines, migrate."""
+import subprocess
+import unittest
+
+from harness import ERROR, NOT_FOUND, POSTBAG, USAGE, RelayCase, wait_for
+
+
+class Pause(RelayCase):
+    def test_paused_destination_waits_with_its_link_up(self):
+        relay = self.relay(self.broker().port)
+        self.assertEqual(self.ok("pause", self.db), "paused\n")
+        self.put("t", "x")
+        wait_for(lambda: "paused" in relay.log_text(), "the relay has seen it")
+        self.wait_for_status(link="up", paused=1, pending=1, sending=0)
+        self.assertIn("PAUSED", self.ok("status", self.db))
+        self.assertEqual(self.ok("resume", self.db), "resumed\n")
+        self.wait_for_status(paused=0, delivered=1)
+
+    def test_once_does_not_wait_for_a_resume(self):
+        self.ok("pause", self.db)
+        self.put("t", "x")
+        result = self.once(self.config(self.nowhere()))
+        self.assertEqual(result.returncode, ERROR)
+        self.assertIn("see postbag resume", result.err)
+
+    def test_pause_outlives_a_salvage(self):
+        self.ok("pause", self.db)
+        self.ok("doctor", self.db, "--salvage", self.path("new.db"))
+        self.assertIn("PAUSED", self.ok("status", self.path("new.db")))
+
+    def test_pause_of_what_is_not_there(self):
+        self.refused(NOT_FOUND, "destination", "pause", self.db, "--dest", "x")
+        self.refused(NOT_FOUND, "no.db", "resume", self.path("no.db"))
+
+
+class Lines(RelayCase):
+    def payloads(self):
+        return [row[0] for row in self.sql("SELECT payload FROM outbox")]
+
+    def test_each_line_is_a_message(self):
+        ids = self.ok("put", self.db, "t", "--lines", stdin=b"a\n\nb\r\n\xff")
+        self.ok("put", self.db, "t", "--lines", "-f", self.write("f", "c\n"))
+        self.assertEqual(len(set(ids.split())), 3)
+        self.assertEqual(self.payloads(), ["a", "b", b"\xff", "c"])
+
+    def test_line_is_committed_before_the_next_has_come(self):
+        with subprocess.Popen([POSTBAG, "put", self.db, "t", "--lines"],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              bufsize=0) as process:
+            process.stdin.write(b"a\n")
+            self.assertEqual(len(process.stdout.readline()), 37)
+            self.assertEqual(self.payloads(), ["a"])
+
+    def test_line_that_is_refused_is_named_and_ends_it(self):
+        self.refused(ERROR, "stopped at line 2", "put", self.db, "t", "--lines",
+                     stdin=b"a\n" + b"x" * 70000 + b"\nb\n")
+        self.refused(ERROR, "stopped at line 1", "put", self.db, "t", "--lines",
+                     "-f", self.folder)
+        self.assertEqual(self.payloads(), ["a"])
+
+    def test_lines_share_no_id_and_no_version(self):
+        for args in (["-m", "x"], ["--key-version", "1"],
+                     ["--id", self.put("t", "x")]):
+            self.refused(USAGE, "not with --lines", "put", self.db, "t",
+                         "--lines", *args)
+
+
+class Migrate(RelayCase):
+    def test_migrate_brings_tables_up_once(self):
+        self.db = self.path("app.db")
+        self.refused(NOT_FOUND, "app.db", "migrate", self.db)
+        self.sql("CREATE TABLE theirs AS SELECT 7")
+        self.assertEqual(self.ok("migrate", self.db), "schema 1: migrated\n")
+        self.assertIn("nothing to do", self.ok("migrate", self.db))
+        self.assertEqual(self.sql("SELECT * FROM theirs"), [(7,)])
+
+    def test_migrate_never_goes_down(self):
+        self.sql("UPDATE outbox_meta SET value = 9"
+                 " WHERE key = 'schema_version'")
+        for _ in range(2):
+            self.refused(ERROR, "schema version 9", "migrate", self.db)
+
+
+if __name__ == "__main__":
+    unittest.main()

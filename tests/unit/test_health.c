@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: MIT */
+/* The health message: when it leaves, and that rows never suffer for it. */
+#include "relay.h"
+#include "unit.h"
+
+static struct relay *up(void **state, int auto_settle)
+{
+    struct bench *b = *state;
+
+    b->r.options.health_topic = "h";
+    b->r.options.health_interval_s = 60;
+    b->r.out->auto_settle = auto_settle;
+    relay_run_ms(bench_up(b), 1);
+    return &b->r;
+}
+
+static void test_health_is_off_unless_it_has_a_topic(void **state)
+{
+    struct relay *r = bench_up(*state);
+
+    relay_run_ms(r, 600000);
+    assert_int_equal(r->out->count, 0);
+    assert_null(r->out->connect.will_topic);
+}
+
+static void test_health_leaves_at_its_interval_without_a_commit(void **state)
+{
+    struct relay *r = up(state, 1);
+    uint32_t commits = r->e.db.commits;
+
+    assert_true(r->out->sent[0].retain);
+    assert_has(r->out->sent[0].payload, "{\"state\":\"online\",");
+    relay_idle_ms(r, 600100);
+    assert_int_equal(fake_count(r->out, "h"), 11);
+    assert_int_equal(r->e.db.commits, commits);
+}
+
+static void test_health_news_are_told_soon_but_not_each(void **state)
+{
+    struct relay *r = up(state, 1);
+
+    r->out->refuse_topic = "bad1";
+    r->out->refuse_reason = 0x90;
+    for (int i = 0; i < 12; i++) {
+        relay_put(r, "bad", 1);
+        relay_run_ms(r, 1000);
+    }
+    assert_int_equal(fake_count(r->out, "h"), 3);
+}
+
+static void test_health_is_told_on_each_new_connection(void **state)
+{
+    struct relay *r = up(state, 1);
+
+    fake_lose(r->out, POSTBAG_ELINK, 0);
+    relay_run_ms(r, 6000);
+    assert_string_equal(fake_topics(r->out, 0), "h h");
+}
+
+static void test_health_goes_alone_and_before_a_backlog(void **state)
+{
+    struct relay *r = up(state, 1);
+    size_t count;
+
+    relay_run_ms(r, 59000);
+    r->out->auto_settle = 0;
+    relay_put(r, "t", 500);
+    relay_run_ms(r, 2000);
+    count = r->out->count;
+    fake_settle(r->out, 1, 0);
+    relay_run_ms(r, 10);
+    assert_int_equal(r->out->count, count);
+    fake_settle_all(r->out, 0);
+    relay_run_ms(r, 10);
+    assert_string_equal(fake_topics(r->out, count), "h");
+    fake_settle_all(r->out, 0);
+    relay_run_ms(r, 10);
+    assert_int_equal(r->out->in_flight, 63);
+}
+
+static void test_health_that_is_refused_is_tried_less_often(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.out->refuse_topic = "h";
+    b->r.out->refuse_reason = 0x87;
+    relay_run_ms(up(state, 1), 3600000);
+    assert_int_equal(fake_count(b->r.out, "h"), 9);
+    assert_has(b->r.log, "not taken: not authorized; again in 2560 s");
+}
+
+static void test_health_that_is_never_answered_lets_rows_pass(void **state)
+{
+    struct relay *r = up(state, 0);
+
+    relay_put(r, "t", 2);
+    r->out->auto_settle = 1;
+    relay_run_ms(r, 35000);
+    assert_has(r->log, "no PUBACK in time for the health message");
+    assert_string_equal(fake_topics(r->out, 0), "h t1 t2");
+}
+
+static void test_health_that_is_too_large_lets_rows_pass(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.envelope = "raw";
+    b->r.out->link.max_packet = 100;
+    relay_put(&b->r, "t", 1);
+    assert_string_equal(fake_topics(up(state, 1)->out, 0), "t1");
+}
+
+static void test_health_orderly_end_has_the_will_sent(void **state)
+{
+    struct relay *r = up(state, 1);
+
+    assert_string_equal(r->out->connect.will_topic, "h");
+    postbag__engine_shut(&r->e);
+    assert_int_equal(r->out->aborts, 1);
+}
+
+static void test_health_of_who_was_replaced_is_not_offline(void **state)
+{
+    struct relay *r = up(state, 1);
+
+    sql_run(r->world->t.app, "UPDATE outbox_dest SET epoch = epoch + 1");
+    relay_put(r, "t", 1);
+    relay_step(r);
+    assert_int_equal(r->out->disconnects, 1);
+    assert_int_equal(r->out->aborts, 0);
+}
+
+static void test_health_topic_that_cannot_be_is_refused(void **state)
+{
+    struct relay *r = &((struct bench *)*state)->r;
+    struct postbag_fault why;
+
+    r->options.health_topic = "gw/health";
+    r->options.profile = "thingsboard";
+    assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
+    assert_has(why.text, "option health_topic: ");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_health_is_off_unless_it_has_a_topic),
+        BENCH(test_health_leaves_at_its_interval_without_a_commit),
+        BENCH(test_health_news_are_told_soon_but_not_each),
+        BENCH(test_health_is_told_on_each_new_connection),
+        BENCH(test_health_goes_alone_and_before_a_backlog),
+        BENCH(test_health_that_is_refused_is_tried_less_often),
+        BENCH(test_health_that_is_never_answered_lets_rows_pass),
+        BENCH(test_health_that_is_too_large_lets_rows_pass),
+        BENCH(test_health_orderly_end_has_the_will_sent),
+        BENCH(test_health_of_who_was_replaced_is_not_offline),
+        BENCH(test_health_topic_that_cannot_be_is_refused),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: MIT */
+/* A destination that an operator has paused. */
+#include "bench_admin.h"
+#include "postbag/care.h"
+
+static void set_paused(struct bench *b, unsigned is_paused)
+{
+    struct postbag_admin *a = open_admin(b);
+
+    assert_ok(postbag_admin_pause(a, NULL, is_paused));
+    assert_int_equal(postbag_admin_pause(a, "x", 1), POSTBAG_ENOTFOUND);
+    postbag_admin_close(a);
+}
+
+static void test_pause_settles_what_flies_and_sends_no_more(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    relay_put(r, "a", 2);
+    relay_step(r);
+    set_paused(b, 1);
+    relay_put(r, "b", 2);
+    fake_settle(r->out, 0, 0);
+    fake_settle(r->out, 1, 0x87); /* due again, in the pause */
+    r->out->auto_settle = 1;
+    r->steps = 0;
+    relay_run_ms(r, 600000);
+    assert_in_range(r->steps, 1, 600);
+    assert_string_equal(fake_topics(r->out, 0), "a1 a2");
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 1);
+    set_paused(b, 0);
+    relay_run_ms(r, 1000);
+    assert_string_equal(fake_topics(r->out, 2), "a2 b1 b2");
+    assert_has(r->log, "resumed");
+}
+
+static void test_pause_holds_for_a_relay_that_starts_later(void **state)
+{
+    struct bench *b = *state;
+
+    set_paused(b, 1);
+    relay_put(&b->r, "a", 1);
+    relay_run_ms(bench_up(b), 5000);
+    assert_int_equal(b->r.out->count, 0);
+    assert_has(b->r.log, "paused");
+}
+
+static void test_pause_where_it_cannot_be_read_nothing_leaves(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    sql_run(b->w.t.app, "ALTER TABLE outbox_dest RENAME paused TO away");
+    relay_put(r, "a", 1);
+    relay_run_ms(r, 2000);
+    assert_int_equal(r->out->count, 0);
+    sql_run(b->w.t.app, "ALTER TABLE outbox_dest RENAME away TO paused");
+    relay_run_ms(r, 2000);
+    assert_int_equal(r->out->count, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_pause_settles_what_flies_and_sends_no_more),
+        BENCH(test_pause_holds_for_a_relay_that_starts_later),
+        BENCH(test_pause_where_it_cannot_be_read_nothing_leaves),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
