@@ -344,6 +344,7 @@ int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
         query = query_of_copy(path);
     if (query == NULL)
         return POSTBAG_EIO;
+    db->fault = (struct postbag_fault){0};
     err = open_uri(db, path, query);
     if (err != POSTBAG_OK)
         return give_up(db, NULL, path, err);

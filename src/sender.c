@@ -231,6 +231,12 @@ static int64_t unsaved_rows(const struct sender *s)
     return rows;
 }
 
+/* Nothing is in flight, and nothing will be for long. */
+static int rests(const struct sender *s)
+{
+    return s->is_idle || (s->is_paused && s->window.used == 0);
+}
+
 /* Rows may be sent up to here: two windows ahead, so that the next save comes
  * before the reservation is used up.  While nothing is sent, no further than
  * rows are dropped. */
@@ -239,7 +245,7 @@ static int64_t reservation(
 {
     int64_t from = wanted > l->acked ? wanted : l->acked;
 
-    return s->is_idle ? from : from + 2 * (int64_t)s->options.window;
+    return rests(s) ? from : from + 2 * (int64_t)s->options.window;
 }
 
 static int note_time(struct sender *s, int i)
@@ -402,7 +408,7 @@ int postbag__sender_save(struct sender *s, int64_t now_us, int force)
     if (postbag__trial_owes(&s->trial) ||
         (s->unsaved_us != 0 && (force || is_due(s, now_us))))
         err = save_all(s, -1, 0);
-    if (err == POSTBAG_OK && s->is_idle)
+    if (err == POSTBAG_OK && rests(s))
         err = postbag__sender_take_back(s);
     return err == POSTBAG_OK ? postbag__sender_trim_dead(s) : err;
 }

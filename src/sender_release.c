@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Floor 3.  While the link is down, rows may be dropped that were reserved and
- * not sent, so the reservation is lowered to what was sent.
+ * Floor 3.  While the link is down, or the destination paused, rows may be
+ * dropped that were reserved and not sent, so the reservation is lowered to
+ * what was sent.
  */
 #include "sender.h"
 

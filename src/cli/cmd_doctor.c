@@ -165,8 +165,8 @@ static int tell_plain(const struct doctor *d, const struct args *args)
     const char *version = postbag_sqlite_version(&has_bug);
 
     (void)printf("SQLite %s%s\n", version,
-        has_bug ? ": has the WAL-reset bug; let nothing but the relay make"
-                  " checkpoints"
+        has_bug ? ": has the WAL-reset bug, which a relay that runs works"
+                  " around, for all writers"
                 : "");
     if (d->survey.has_database)
         files_plain(&d->survey.database);

@@ -153,6 +153,12 @@ static double relay_up(const struct report *r)
     return r->relay == RELAY_UNKNOWN ? -1 : r->relay == RELAY_RUNS;
 }
 
+/* Then it cannot be told that the link is down. */
+static double is_missing(const struct report *r)
+{
+    return r->relay != RELAY_STOPPED && !r->live.is_known;
+}
+
 static double connected(const struct report *r)
 {
     if (r->relay == RELAY_STOPPED)
@@ -190,6 +196,8 @@ static void put_rule(struct metrics *m, const char *name, const char *help,
 static void put_relays(struct metrics *m)
 {
     put_rule(m, "relay_up", "Whether a relay owns it", relay_up);
+    put_rule(m, "relay_state_missing",
+        "Whether a relay may run whose state is not in --run-dir", is_missing);
     put_rule(m, "connected", "Whether it has a connection", connected);
     put_rule(
         m, "stalled", "Whether the storage keeps it from sending", stalled);

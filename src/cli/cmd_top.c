@@ -27,7 +27,7 @@ static void put_head(const struct survey *s)
     if (s->damage[0] != '\0')
         (void)fputs(
             "\nDAMAGED: figures are missing; run postbag doctor", stdout);
-    (void)printf("\nfile %s, WAL %s, %lld %% full; commands: %lld due,"
+    (void)printf("\nfile %s, WAL in use %s, %lld %% full; commands: %lld due,"
                  " %lld done, %lld dead\n\n",
         words_bytes(&a, d->db_bytes), words_bytes(&b, d->wal_used_bytes),
         (long long)(survey_fill(s) / 10), (long long)d->inbox_due,
@@ -83,7 +83,8 @@ static void put_latency(const struct postbag_stats *s)
     if (s->delivered == 0)
         return;
     mean_ms = (int64_t)(s->put_to_puback.sum_ms / s->delivered);
-    (void)printf("; means: %.2f attempts, ", (double)s->sent / s->delivered);
+    (void)printf(
+        "; per delivery: %.2f attempts, ", (double)s->sent / s->delivered);
     if (mean_ms < 1000)
         (void)printf("%lld ms to PUBACK", (long long)mean_ms);
     else

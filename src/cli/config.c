@@ -127,6 +127,13 @@ static int is_secret(const struct option_row *o)
            strstr(o->name, "_file") == NULL;
 }
 
+static const char *where_it_belongs(const char *name)
+{
+    if (option_find("postbag", name) != NULL)
+        return ", but in [postbag]";
+    return option_find("mqtt", name) != NULL ? ", but in [mqtt]" : "";
+}
+
 /* inih wants 1 for success; errors are kept in r. */
 static int take(
     void *user, const char *section, const char *name, const char *value)
@@ -137,7 +144,8 @@ static int take(
     if (r->code != CLI_OK)
         return 1;
     if (o == NULL) {
-        refuse(r, "there is no key \"%s\" in [%s]", name, section);
+        refuse(r, "there is no key \"%s\" in [%s]%s", name, section,
+            where_it_belongs(name));
         return 1;
     }
     if (r->seen[o - option_rows]) {

@@ -58,6 +58,8 @@ int64_t report_empty_in_ms(const struct report *r)
 
     if (r->status.pending == 0)
         return 0;
+    if (r->status.paused)
+        return -1;
     if (report_drain_rate(r) < 0 || r->status.put_rate_milli < 0 || gain <= 0)
         return -1;
     return r->status.pending * 1000000 / gain;

@@ -81,8 +81,9 @@ static void database_plain(const struct survey *s)
     }
     (void)printf(", schema %lld\n", (long long)d->schema_version);
     name("storage");
-    (void)printf("%s, %s of it free; WAL %s\n", words_bytes(&size, d->db_bytes),
-        words_bytes(&unused, d->free_bytes), words_bytes(&wal, d->wal_bytes));
+    (void)printf("%s, %s of it unused; WAL file %s\n",
+        words_bytes(&size, d->db_bytes), words_bytes(&unused, d->free_bytes),
+        words_bytes(&wal, d->wal_bytes));
     room_plain(d);
     name("inbox");
     (void)printf("%lld due, %lld deferred, %lld done, %lld dead"

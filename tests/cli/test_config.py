@@ -26,7 +26,7 @@ class Config(CliTest):
     def test_config_unknown_keys_and_sections_are_named(self):
         self.refuses(':2: there is no key "windov" in [postbag]',
                      "[postbag]\nwindov = 3\n")
-        self.refuses(':2: there is no key "window" in [mqtt]',
+        self.refuses(':2: there is no key "window" in [mqtt], but in [postbag]',
                      "[mqtt]\nwindow = 3\n")
         self.refuses(':4: there is no key "uri" in [inbound]',
                      "[postbag]\ndb = x\n[inbound]\nuri = y\n")

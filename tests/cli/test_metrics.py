@@ -44,7 +44,9 @@ class Metrics(RelayCase):
                    "dead_messages main": 1, "connected main": 1,
                    "put_to_puback_seconds_bucket main 300": 2,
                    "put_to_puback_seconds_count main": 2})
-        self.assertNotIn("connected{", self.ok("metrics", self.db))
+        blind = self.ok("metrics", self.db)
+        self.assertNotIn("connected{", blind)
+        self.assertRegex(blind, r"relay_state_missing\{.* 1\n")
         relay.kill()
         self.assertNotIn("attempts_total main", self.metrics())
         self.relay(port)

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
 """README's "Watch it work", typed into a shell line by line: each is repeated
-until it shows what its comment says."""
+until it shows what its comment says, in the place of the pauses."""
 import contextlib
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -45,7 +46,7 @@ class Tour(harness.CliTest):
         script, = pages.blocks(readme, "python")
         subprocess.run([sys.executable, "-c", script], cwd=self.folder,
                        check=True)
-        for line in steps.splitlines():
+        for line in re.sub(r"; sleep \d", "", steps).splitlines():
             command, _, shown = line.partition("  # ")
             harness.wait_for(lambda: shown in self.type(command), line)
             if "-HUP" in command:  # a person is slower than the broker

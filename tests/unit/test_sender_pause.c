@@ -30,6 +30,9 @@ static void test_pause_settles_what_flies_and_sends_no_more(void **state)
     assert_string_equal(fake_topics(r->out, 0), "a1 a2");
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 1);
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT state FROM outbox_status ORDER BY seq"),
+        "published retry pending pending");
     set_paused(b, 0);
     relay_run_ms(r, 1000);
     assert_string_equal(fake_topics(r->out, 2), "a2 b1 b2");

@@ -167,3 +167,17 @@ tests:
       - expr: sum(postbag:failures_per_attempt:ratio_rate5m)
         eval_time: 10m
         exp_samples: [{labels: '{}', value: 0.75}]
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_relay_state_missing{db="bad"}'
+        values: 1x40
+      - series: 'postbag_relay_state_missing{db="good"}'
+        values: 0x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagStateMissing
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: The state of a relay is not found, so an outage would not be

@@ -85,3 +85,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: These figures are old, or the clock is wrong
+
+      - alert: PostbagStateMissing
+        expr: postbag_relay_state_missing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The state of a relay is not found, so an outage would not be
