@@ -61,7 +61,7 @@ POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
 POSTBAG_CHECK int postbag__db_open_damaged(
     struct db *db, const char *path, int is_frozen);
 /* After DB_READ, or the above (is_damaged), has failed with EIO and is closed.
- * Is it a copy without its -shm, in a place where none can be made (read-only
+ * Is it a copy without its -shm or -wal, where none can be made (read-only
  * media)?  Then nobody has it open, and it is read without locks, its WAL
  * included.  Else the error stays. */
 POSTBAG_CHECK int postbag__db_open_copy(

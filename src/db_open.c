@@ -328,8 +328,12 @@ static const char *query_of_copy(const char *path)
     const char *query = NULL;
 
     if (open_uri(&look, path, "?immutable=1") == POSTBAG_OK &&
-        postbag__db_says_wal(&look) && lacks(&look, "-shm"))
-        query = lacks(&look, "-wal") ? "?immutable=1" : "?vfs=unix-none";
+        postbag__db_says_wal(&look)) {
+        if (lacks(&look, "-wal"))
+            query = "?immutable=1";
+        else if (lacks(&look, "-shm"))
+            query = "?vfs=unix-none";
+    }
     postbag__db_close(&look);
     return query;
 }

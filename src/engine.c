@@ -105,6 +105,8 @@ static int outbound_down(
     uint32_t in_flight = e->sender.window.used;
     int err = drain(e, now_us, 1);
 
+    if (e->health.cut == e->outbound.generation)
+        end = SUSPICION_NO_ROWS;
     if (end == SUSPICION_BLAME && in_flight > 0)
         postbag__log(&e->log, POSTBAG_LOG_WARNING, e->outbound.error_code,
             "the reason may be one of the %lu messages in flight",
@@ -132,7 +134,7 @@ static int step_outbound(struct engine *e, int64_t now_us)
 
     if (!e->has_letter) /* the broker is waited for, not the database */
         why = postbag__sender_gives_up(&e->sender, now_us);
-    if (why == NULL)
+    if (why == NULL && !e->has_letter)
         why = postbag__health_gives_up(&e->health, now_us);
     if (why != NULL) {
         end = e->sender.is_confused ? SUSPICION_NO_ROWS : SUSPICION_SILENCE;

@@ -93,6 +93,8 @@ static void publish(struct health *h, int64_t now_us)
         return;
     }
     h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
+    h->behind = h->sender->window.used > 0 ? h->sender->window.sends : 0;
+    h->sender->aside = 1;
     h->due_us = now_us + (int64_t)h->interval_s * 1000000;
 }
 
@@ -103,6 +105,9 @@ void postbag__health_settle(
     if (letter->token != WINDOW_NO_SLOT)
         return;
     h->answer_us = 0;
+    h->sender->aside = 0;
+    if (letter->err == POSTBAG_ELINK)
+        h->cut = h->sender->link->generation;
     h->rest_us = now_us + REST_US;
     if (letter->err == POSTBAG_OK)
         h->failures = 0;
@@ -119,6 +124,12 @@ static int is_on(const struct health *h)
     const struct link *l = h->sender->link;
 
     return h->topic[0] != '\0' && l->state == LINK_UP && !l->is_leaving;
+}
+
+/* Not beside a suspect, which must be alone to be found out. */
+static int has_room(const struct sender *s)
+{
+    return s->aside == 0 && s->window.used < (s->is_alone ? 1 : s->allowed);
 }
 
 static int is_same(const struct health_news *a, const struct health_news *b)
@@ -149,27 +160,34 @@ static int64_t next_us(const struct health *h)
 
 void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
 {
-    struct sender *s = h->sender;
-
     if (!is_on(h))
         return;
     take_news(h, stalled);
-    if (h->answer_us == 0 && now_us >= next_us(h) && s->window.used == 0)
+    if (now_us >= next_us(h) && has_room(h->sender))
         publish(h, now_us);
-    s->gives_way = h->answer_us != 0 || now_us >= next_us(h);
 }
 
-const char *postbag__health_gives_up(const struct health *h, int64_t now_us)
+/* On a slow link the rows before it take their time, and have a watch of their
+ * own. */
+const char *postbag__health_gives_up(struct health *h, int64_t now_us)
 {
-    if (h->answer_us == 0 || now_us < h->answer_us)
+    const struct window *w = &h->sender->window;
+
+    if (h->answer_us == 0)
+        return NULL;
+    if (h->behind != 0)
+        h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
+    if (w->used == 0 || postbag__window_oldest(w) > h->behind)
+        h->behind = 0;
+    if (now_us < h->answer_us)
         return NULL;
     return "no PUBACK in time for the health message";
 }
 
-/* While rows give way their PUBACKs wake us. */
+/* Without room, a PUBACK wakes us. */
 int64_t postbag__health_deadline(const struct health *h)
 {
     if (h->answer_us != 0)
         return h->answer_us;
-    return is_on(h) && !h->sender->gives_way ? next_us(h) : INT64_MAX;
+    return is_on(h) && has_room(h->sender) ? next_us(h) : INT64_MAX;
 }

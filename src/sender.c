@@ -482,7 +482,7 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
     if (s->window.used > 0)
         at = earlier(at, postbag__patience_deadline(
                              &s->patience, postbag__sender_ack_timeout_us(s)));
-    if (postbag__sender_holds_back(s))
+    if (s->may_be_paused)
         return at;
     if (not_before > now_us)
         at = earlier(at, not_before);

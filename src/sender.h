@@ -109,7 +109,7 @@ struct sender {
     int must_look;      /* the last look failed */
     int is_paused;      /* by an operator, as last read ... */
     int may_be_paused;  /* ... or it could not be read */
-    int gives_way;      /* to a frame that goes alone */
+    uint32_t aside;     /* frames in flight that are no rows: they take room */
 };
 
 POSTBAG_CHECK int postbag__sender_init(struct sender *s);
@@ -144,9 +144,7 @@ POSTBAG_CHECK int postbag__sender_settle(
     struct sender *s, const struct settled *letter, int64_t now_us);
 /* Send what the window allows. */
 POSTBAG_CHECK int postbag__sender_fill(struct sender *s, int64_t now_us);
-/* No row is sent for now, whatever the link and the window are. */
-int postbag__sender_holds_back(const struct sender *s);
-/* Send a frame that is no row, while nothing is in flight.  Errors as of a
+/* Send a frame that is no row, where there is room for it.  Errors as of a
  * transport's send; EINVAL also for what the broker is known not to take. */
 POSTBAG_CHECK int postbag__sender_send_aside(
     struct sender *s, const struct postbag_frame *frame, uint32_t token);

@@ -331,11 +331,6 @@ static int plan_held(struct sender *s, const struct round *r)
     return err;
 }
 
-int postbag__sender_holds_back(const struct sender *s)
-{
-    return s->may_be_paused || s->gives_way;
-}
-
 int postbag__sender_fill(struct sender *s, int64_t now_us)
 {
     struct round r = {.now_us = now_us};
@@ -344,7 +339,7 @@ int postbag__sender_fill(struct sender *s, int64_t now_us)
     if (s->link->state != LINK_UP || s->link->is_leaving ||
         now_us < s->retry_us || now_us < s->pause_us)
         return POSTBAG_OK;
-    if (postbag__sender_holds_back(s))
+    if (s->may_be_paused)
         return POSTBAG_OK;
     s->again = 0;
     s->paced_us = INT64_MAX;

@@ -40,6 +40,7 @@ static int has_room(struct sender *s, const struct turn *t, uint32_t bytes)
 
     if (leaves_room(t) && slots > 1)
         slots--;
+    slots -= s->aside;
     if (is_free && s->window.used < slots &&
         has_bytes(s, t, s->window.bytes + bytes, s->options.window_bytes))
         return 1;

@@ -213,28 +213,46 @@ static int prepare_lane(
     return POSTBAG_OK;
 }
 
+static int take_oldest(
+    struct stmt *s, const struct moment *now, struct postbag_status *out)
+{
+    int err = postbag__row(s);
+    int64_t age = err == 1 ? postbag__row_age_ms(s, 0, now) : 0;
+
+    if (err == 1 && (out->oldest_ms == 0 || age > out->oldest_age_ms)) {
+        out->oldest_ms = postbag__col_i64(s, 0);
+        out->oldest_age_ms = age;
+    }
+    postbag__finalize(s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 static int read_oldest(struct db *db, const char *dest, int lane,
     const struct moment *now, struct postbag_status *out)
 {
     struct stmt s;
-    int64_t age;
     int err = prepare_lane(
         db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT), dest, lane);
 
     if (err != POSTBAG_OK)
         return err;
     postbag__bind_i64(&s, 3, LOOK_ROWS);
-    err = postbag__row(&s);
-    if (err == 1) {
-        age = postbag__row_age_ms(&s, 0, now);
-        if (out->oldest_ms == 0 || age > out->oldest_age_ms) {
-            out->oldest_ms = postbag__col_i64(&s, 0);
-            out->oldest_age_ms = age;
-        }
-        err = POSTBAG_OK;
-    }
-    postbag__finalize(&s);
-    return err;
+    return take_oldest(&s, now, out);
+}
+
+/* What is sent once more has not waited since its put. */
+static int read_oldest_held(struct db *db, const char *dest,
+    const struct moment *now, struct postbag_status *out)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "SELECT created_ms, boot, mono_ms FROM outbox_held WHERE dest = ?1"
+        " AND state <> 'dead' AND NOT replay ORDER BY seq LIMIT 1");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    return take_oldest(&s, now, out);
 }
 
 static int read_reserved(
@@ -337,6 +355,8 @@ int postbag__status_read(struct db *db, const char *dest,
         if (err == POSTBAG_OK)
             err = read_reserved(db, dest, lane, out);
     }
+    if (err == POSTBAG_OK && out->held > 0)
+        err = read_oldest_held(db, dest, now, out);
     if (err == POSTBAG_OK)
         err = read_rate(db, now, out);
     out->ledger_gap = out->put + out->replayed -

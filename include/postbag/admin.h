@@ -218,9 +218,9 @@ struct postbag_status {
     int64_t held_retry;   /* refused, waiting for another try */
     int64_t held_behind;  /* waiting behind such a row of their key */
     int64_t held_suspect; /* perhaps what kills the link */
-    /* The oldest pending row.  The age is by the monotonic clock where the
-       row was written in this boot by postbag_put, else by the wall clock.
-       Both 0: none is pending (of the next 10,000 rows none is ours). */
+    /* The oldest pending or held row.  The age is by the monotonic clock where
+       postbag_put wrote it in this boot, else by the wall clock.  Both 0: there
+       is none (of the next 10,000 rows none is ours). */
     int64_t oldest_ms;
     int64_t oldest_age_ms;
     /* Rows put per 1000 s, over at least the last 10 s; -1: unknown */

@@ -41,7 +41,7 @@ struct check {
     int64_t pending, oldest_s, most_dead; /* of the worst destination */
     const char *dest;                     /* at hand */
     enum grade worst;
-    struct finding found[4 + 6 * SURVEY_DESTS]; /* one of each check */
+    struct finding found[5 + 6 * SURVEY_DESTS]; /* one of each check */
     int count;
 };
 
@@ -144,6 +144,8 @@ static void check_all(struct check *c)
         (long long)(survey_fill(s) / 10));
     find(c, grade_of(d->inbox_dead, &c->dead), "inbox", "dead commands: %lld",
         (long long)d->inbox_dead);
+    if (s->has_more)
+        find(c, UNKNOWN, "destinations", "%s", cli_last_complaint());
     for (int i = 0; i < s->count; i++)
         check_dest(c, &s->dests[i]);
 }

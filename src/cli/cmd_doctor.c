@@ -9,8 +9,6 @@
 #include "report.h"
 #include "when.h"
 
-enum { CONNECT_TIMEOUT_MS = 10000 };
-
 struct doctor {
     struct survey survey;
     struct storage_probe storage;
@@ -43,10 +41,9 @@ static void ask_relay(const struct report *r, struct broker_probe *out)
 static void ask_broker(struct doctor *d, const struct config *c)
 {
     const struct report *r = &d->survey.dests[0];
-    uint32_t ms = c->engine.connect_timeout_ms;
 
     if (r->relay == RELAY_STOPPED)
-        probe_broker(&c->mqtt, ms == 0 ? CONNECT_TIMEOUT_MS : ms, d->brokers);
+        probe_broker(c, d->brokers);
     else if (!r->live.is_known)
         return;
     d->is_refused = d->brokers[0].link.mqtt_version == 0;

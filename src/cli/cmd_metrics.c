@@ -46,7 +46,7 @@ static const struct series {
 #define ALSO NULL, NULL
 #define REASON(word) "reason=\"" #word "\""
 #define STATE(word) "state=\"" #word "\""
-    {"oldest_age_seconds", "How long the oldest pending message has waited",
+    {"oldest_age_seconds", "How long the oldest pending or held one has waited",
         NULL, STATUS(oldest_age_ms, 1000)},
     {"put_total", "Messages ever put into the database", NULL, STATUS(put, 1)},
     {"published_total", "Messages ever acknowledged by the broker", NULL,
@@ -362,6 +362,16 @@ static int gather(struct metrics *m, const struct args *args)
     return code;
 }
 
+/* Or one of the files beside it. */
+static int is_the_database(const char *db, const char *path)
+{
+    char real[PATH_MAX];
+    size_t len = strlen(db);
+
+    return realpath(path, real) != NULL && strncmp(real, db, len) == 0 &&
+           strchr("-", real[len]) != NULL;
+}
+
 /* The collector reads what ends in .prom, at any time.  No fsync: after a power
  * cut there are newer figures. */
 static int replace(struct metrics *m, const char *path)
@@ -373,6 +383,8 @@ static int replace(struct metrics *m, const char *path)
 
     if (lstat(path, &there) == 0 && !S_ISREG(there.st_mode))
         return cli_complain(CLI_ERROR, "%s: is not a file", path);
+    if (is_the_database(m->x.db, path))
+        return cli_complain(CLI_USAGE, "%s: is of the database", path);
     (void)snprintf(fresh, sizeof(fresh), "%s.%ld", path, (long)getpid());
     (void)unlink(fresh); /* of one that was killed */
     to = fopen(fresh, "wxe");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The command put. */
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -61,7 +62,8 @@ static int put(struct postbag_admin *a, const struct args *args,
         return refuse(a, args, &id);
     postbag_id_format(&id, text);
     (void)puts(text);
-    return fflush(stdout) == 0 ? CLI_OK : cli_errno(CLI_ERROR, "output");
+    (void)fflush(stdout); /* if nobody reads ids, that is told at the end */
+    return CLI_OK;
 }
 
 /* ---- where payloads come from ------------------------------------------ */
@@ -119,6 +121,7 @@ static int read_payload(struct source *s, int end, struct postbag_message *m)
 static int put_lines(struct postbag_admin *a, const struct args *args,
     struct source *s, struct postbag_message *m)
 {
+    (void)signal(SIGPIPE, SIG_IGN);
     for (long long line = 1; !feof(s->from); line++) {
         int code = read_payload(s, '\n', m);
 

@@ -32,8 +32,8 @@ struct relay {
     struct plan plans[2]; /* the other one is for a reload */
     struct plan *plan;
     struct served served[DATABASES_MOST];
-    int count;   /* of them that run */
-    int failed;  /* exit code of one that does not */
+    int codes[DATABASES_MOST]; /* of their starts; CLI_LOCKED: it is tried on */
+    int count;
     int signals; /* a descriptor */
     int must_reload, must_end;
     int is_silent; /* it was told why the watchdog hears nothing */
@@ -159,44 +159,52 @@ static int read_plan(struct relay *r, struct plan *out)
                           : code;
 }
 
-/* A migration of the application may run, and takes as long as it takes. */
-static int start_patiently(struct relay *r, struct served *d)
+static int count_of(const struct relay *r, int code)
 {
-    int code = served_start(d);
+    int count = 0;
 
-    if (code == CLI_LOCKED)
-        journal_say(POSTBAG_LOG_WARNING, d->name,
-            "another process keeps the database locked: waiting for it");
-    while (code == CLI_LOCKED && !wait_for_signal(r, LOCKED_LOOK_MS))
-        code = served_start(d);
-    return code;
+    for (int i = 0; i < r->count; i++)
+        count += r->codes[i] == code;
+    return count;
 }
 
-static void start_one(struct relay *r, const char *name)
+static void start_one(struct relay *r, int i)
 {
-    struct served *d = &r->served[r->count];
-    int code = config_for(&r->plan->config, name, &d->config);
+    struct served *d = &r->served[i];
 
     d->args = r->args;
-    d->name = name;
-    if (code == CLI_OK)
-        code = start_patiently(r, d);
-    if (code == CLI_OK) {
-        r->count++;
-        return;
-    }
-    config_wipe(&d->config);
-    if (!r->must_end)
-        r->failed = code;
+    d->name = r->plan->databases.names[i];
+    r->codes[i] = config_for(&r->plan->config, d->name, &d->config);
+    if (r->codes[i] == CLI_OK)
+        r->codes[i] = served_start(d);
+    if (r->codes[i] == CLI_LOCKED)
+        journal_say(POSTBAG_LOG_WARNING, d->name,
+            "another process keeps the database locked: waiting for it");
 }
 
-/* One that cannot be served has said why, and keeps no other from it. */
+/* A migration of the application may run, and takes as long as it takes: each
+ * wait tries those again that were locked.  As wait_for_signal. */
+static int wait_and_retry(struct relay *r, int timeout_ms)
+{
+    if (wait_for_signal(
+            r, count_of(r, CLI_LOCKED) > 0 ? LOCKED_LOOK_MS : timeout_ms))
+        return 1;
+    for (int i = 0; i < r->count; i++)
+        if (r->codes[i] == CLI_LOCKED)
+            r->codes[i] = served_start(&r->served[i]);
+    return 0;
+}
+
+/* Until one runs.  One that cannot has said why, and keeps no other from it. */
 static int start(struct relay *r)
 {
-    r->failed = CLI_OK;
-    for (int i = 0; i < r->plan->databases.count && !r->must_end; i++)
-        start_one(r, r->plan->databases.names[i]);
-    return r->count > 0 ? CLI_OK : r->failed;
+    r->count = r->plan->databases.count;
+    for (int i = 0; i < r->count; i++)
+        start_one(r, i);
+    while (count_of(r, CLI_OK) == 0 && count_of(r, CLI_LOCKED) > 0)
+        if (wait_and_retry(r, -1))
+            return CLI_OK;
+    return count_of(r, CLI_OK) > 0 ? CLI_OK : r->codes[0];
 }
 
 static void stop(struct relay *r)
@@ -219,6 +227,7 @@ static struct plan *other_plan(struct relay *r)
 /* The new configuration cannot be used, which its own message says. */
 static int go_back(struct relay *r, struct plan *old)
 {
+    stop(r);
     r->plan = old;
     say(POSTBAG_LOG_ERROR, "going on with the old configuration");
     return start(r);
@@ -239,7 +248,7 @@ static int restart(struct relay *r, struct plan *next)
 
 static int runs_already(const struct relay *r, const struct plan *next)
 {
-    return r->failed == CLI_OK &&
+    return count_of(r, CLI_OK) == r->count &&
            config_is_same(&next->config, &r->plan->config) &&
            memcmp(next->databases.names, r->plan->databases.names,
                sizeof(next->databases.names)) == 0;
@@ -267,15 +276,22 @@ static int reload(struct relay *r)
 
 /* ---- until the end ----------------------------------------------------- */
 
+static int outcome_of(struct relay *r, int i)
+{
+    if (r->codes[i] == CLI_OK)
+        return served_outcome(&r->served[i]);
+    return r->codes[i] == CLI_LOCKED ? SERVED_NOT_YET : r->codes[i];
+}
+
 static int wait_till_sent(struct relay *r)
 {
-    int first = r->failed;
+    int first = CLI_OK;
 
     for (int i = 0; i < r->count; i++) {
         int code;
 
-        while ((code = served_outcome(&r->served[i])) == SERVED_NOT_YET)
-            if (wait_for_signal(r, ONCE_LOOK_MS))
+        while ((code = outcome_of(r, i)) == SERVED_NOT_YET)
+            if (wait_and_retry(r, ONCE_LOOK_MS))
                 return CLI_ERROR;
         if (first == CLI_OK)
             first = code;
@@ -288,7 +304,7 @@ static int wait_for_end(struct relay *r)
     int interval_ms = notify_watchdog_ms();
     int code = CLI_OK;
 
-    while (code == CLI_OK && !r->must_end && !wait_for_signal(r, interval_ms)) {
+    while (code == CLI_OK && !r->must_end && !wait_and_retry(r, interval_ms)) {
         if (r->must_reload)
             code = reload(r);
         feed_watchdog(r, interval_ms);

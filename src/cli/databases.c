@@ -28,6 +28,7 @@ static int check_pattern(const struct config *c, const char *star)
     return CLI_OK;
 }
 
+/* One that is locked or damaged may have one: its engine finds out. */
 static int has_outbox(const char *path)
 {
     const struct args args = {.words = {path}};
@@ -37,7 +38,7 @@ static int has_outbox(const char *path)
     int err = postbag_admin_open(&a, &config, &why);
 
     postbag_admin_close(a);
-    if (err == POSTBAG_OK)
+    if (err != POSTBAG_ESCHEMA)
         return 1;
     return cli_complain(0, "%s: left out: %s", path, why.text);
 }

@@ -136,12 +136,17 @@ static void try_once(struct postbag_transport *t, struct call *c,
 }
 
 /* A name may have several addresses, and each attempt takes the next. */
-static void try_some(
-    struct postbag_transport *t, struct call *c, uint32_t timeout_ms)
+static void try_some(struct postbag_transport *t, struct call *c,
+    const struct postbag_config *of)
 {
-    enum { TRIES = 3 };
-    struct postbag_connect wish = {.timeout_ms = timeout_ms};
+    enum { TRIES = 3, TIMEOUT_MS = 10000 };
+    struct postbag_connect wish = {
+        .timeout_ms = TIMEOUT_MS, .will_payload = "{\"state\":\"offline\"}"};
 
+    if (of->connect_timeout_ms != 0)
+        wish.timeout_ms = of->connect_timeout_ms;
+    if (of->health_topic != NULL && of->health_topic[0] != '\0')
+        wish.will_topic = of->health_topic;
     do {
         wish.generation++;
         try_once(t, c, &wish);
@@ -149,24 +154,20 @@ static void try_some(
              c->err != POSTBAG_EREFUSED && c->err != POSTBAG_OK);
 }
 
-void probe_broker(const struct postbag_paho_config *config, uint32_t timeout_ms,
-    struct broker_probe *out)
+void probe_broker(const struct config *config, struct broker_probe *out)
 {
     const struct postbag_port *port = postbag_linux_port();
-    struct postbag_paho_config plain = *config;
     struct postbag_fault why = {0};
     struct postbag_transport *t;
     struct call c = {.out = out};
 
     *out = (struct broker_probe){.error = "no descriptor to wait on"};
-    plain.will_topic = plain.will_payload = NULL;
-    plain.will_retain = plain.will_delay_s = 0;
-    if (postbag_paho_new(&t, &plain, &why) != POSTBAG_OK) {
+    if (postbag_paho_new(&t, &config->mqtt, &why) != POSTBAG_OK) {
         (void)snprintf(out->error, sizeof(out->error), "%s", why.text);
         return;
     }
     if (port->wake_new(port->ctx, &c.answer) == POSTBAG_OK) {
-        try_some(t, &c, timeout_ms);
+        try_some(t, &c, &config->engine);
         port->wake_free(port->ctx, c.answer);
     }
     t->ops->destroy(t);

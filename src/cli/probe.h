@@ -3,7 +3,7 @@
 #ifndef POSTBAG_CLI_PROBE_H
 #define POSTBAG_CLI_PROBE_H
 
-#include "postbag/paho.h"
+#include "config.h"
 #include "postbag/transport.h"
 
 struct storage_probe {
@@ -20,9 +20,8 @@ struct broker_probe {
     char error[280];
 };
 
-/* Connect to its first server, and leave; without a will.  The broker throws
- * out whoever has that client id. */
-void probe_broker(const struct postbag_paho_config *config, uint32_t timeout_ms,
-    struct broker_probe *out);
+/* Connect to its first server as its relay would, and leave in order.  The
+ * broker throws out whoever has that client id. */
+void probe_broker(const struct config *config, struct broker_probe *out);
 
 #endif

@@ -121,7 +121,8 @@ static int add_dest(void *ctx, const char *dest)
     struct survey *s = ctx;
     struct report *r = s->dests + s->count;
 
-    if (s->count == SURVEY_DESTS)
+    s->has_more = s->count == SURVEY_DESTS;
+    if (s->has_more)
         return cli_complain(
             1, "more than %d destinations: see --dest", SURVEY_DESTS);
     s->count++;

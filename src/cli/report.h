@@ -27,7 +27,7 @@ struct survey {
     int has_database; /* else it cannot be read */
     char damage[280]; /* what was said of it; "": all could be read */
     struct report dests[SURVEY_DESTS];
-    int count;
+    int count, has_more;
 };
 
 /* Of args->words[0], and of args->dest or all.  What damage hides is unknown,

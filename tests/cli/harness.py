@@ -59,9 +59,9 @@ def options_in(text):
             for line in unfolded.split("\n") if re.match("  .{0,4}--", line)]
 
 
-def wait_for(condition, what):
+def wait_for(condition, what, seconds=DEADLINE_S):
     """What condition() gives, once it is true."""
-    end = time.monotonic() + DEADLINE_S
+    end = time.monotonic() + seconds
     while True:
         value = condition()
         if value:

@@ -53,6 +53,18 @@ class Check(RelayCase):
                             (("--crit-age", "7000"), "CRITICAL")):
             self.assertEqual(self.found(*args).get("age"), state, args)
 
+    def test_check_of_age_is_of_held_messages_too(self):
+        self.sql("INSERT INTO outbox(topic, payload, created_ms)"
+                 " VALUES ('other', '', (strftime('%s') - 7200) * 1000)")
+        self.relay(self.strict_broker().port)
+        self.wait_for_status(link="up", pending=0, held=1)
+        self.assertEqual(self.found(), {"age": "CRITICAL"})
+
+    def test_check_of_more_destinations_than_it_sees_is_unknown(self):
+        for number in range(16):
+            self.ok("dest", "add", self.db, f"d{number}")
+        self.assertEqual(self.found()["destinations"], "UNKNOWN")
+
     def test_check_of_the_wal_is_of_what_is_in_use(self):
         own = sqlite3.connect(self.db, isolation_level=None)
         self.addCleanup(own.close)

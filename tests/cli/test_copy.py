@@ -60,6 +60,10 @@ class Copy(CliTest):
         self.pull("")
         self.assert_read(1)
 
+    def test_copy_with_an_index_of_no_wal(self):
+        self.pull("", "-shm")
+        self.assert_read(1)
+
     def test_what_may_be_in_use_is_not_read_without_locks(self):
         self.pull("", "-wal", "-shm")
         for end in ("-shm", ""):

@@ -69,6 +69,8 @@ class Probes(RelayCase):
         for word, port, more in (
                 ("authorized", self.broker("allow_anonymous false").port, ""),
                 ("connection", self.nowhere(), ""),
+                ("retain", self.broker(*LIMITS, "retain_available false").port,
+                 "[postbag]\nhealth_topic = h\n"),
                 ("ssl://", 1, "ca_file = ca.pem\n"),
                 ("connection", mute.getsockname()[1],
                  "[postbag]\nconnect_timeout_ms = 100\ndest = main\n")):

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import unittest
 
-from harness import ERROR, NOT_FOUND, POSTBAG, RelayCase, wait_for
+from harness import ERROR, NOT_FOUND, POSTBAG, USAGE, RelayCase, wait_for
 
 
 class Metrics(RelayCase):
@@ -99,6 +99,10 @@ class Metrics(RelayCase):
         self.assertEqual(os.listdir(self.path("out")), ["postbag.prom"])
 
     def test_metrics_mistakes_are_named(self):
+        for end in ("", "-wal"):
+            self.refused(USAGE, "of the database", "metrics", self.db, "--out",
+                         self.db + end)
+        self.ok("metrics", self.db, "--out", self.write("gw.db.prom", ""))
         self.refused(ERROR, "not a file", "metrics", self.db, "--out",
                      self.folder)
         self.refused(ERROR, "no/x", "metrics", self.db, "--out",

@@ -51,6 +51,9 @@ class Lines(RelayCase):
             process.stdin.write(b"a\n")
             self.assertEqual(len(process.stdout.readline()), 37)
             self.assertEqual(self.payloads(), ["a"])
+            process.stdout.close()  # the rest is put, whoever reads the ids
+            process.stdin.write(b"b\nc\n")
+        self.assertEqual(self.payloads(), ["a", "b", "c"])
 
     def test_line_that_is_refused_is_named_and_ends_it(self):
         self.refused(ERROR, "stopped at line 2", "put", self.db, "t", "--lines",

@@ -2,9 +2,11 @@
 """One relay for all databases that fit a pattern; and its log."""
 import os
 import signal
+import sqlite3
 import unittest
 
-from harness import NOT_FOUND, OK, USAGE, Relay, RelayCase, wait_for
+from harness import (DEADLINE_S, ERROR, NOT_FOUND, OK, USAGE, Relay, RelayCase,
+                     wait_for)
 
 
 class Several(RelayCase):
@@ -49,6 +51,24 @@ class Several(RelayCase):
                                        "[postbag]\ndest = cloud\n"))
         self.assertEqual(result.returncode, NOT_FOUND, result.err)
         self.db = self.path("app-b.db")
+        self.assertEqual(self.status()["delivered"], 1)
+
+    def test_locked_one_is_waited_for_and_a_damaged_one_fails_once(self):
+        self.make("b")
+        self.make("a")
+        self.write("app-c.db", "no database" * 100)
+        own = sqlite3.connect(self.db, isolation_level=None)
+        own.execute("BEGIN IMMEDIATE")
+        self.pattern()
+        config = self.config(self.broker().port, "gw-%n",
+                             "[postbag]\nmax_rows = 99\n")
+        relay = Relay(config, self.path("log"), "--once")
+        self.addCleanup(relay.kill)
+        wait_for(lambda: "b: relaying" in relay.log_text(), "b is served", 60)
+        self.delivered("b")
+        own.close()
+        self.assertEqual(relay.process.wait(DEADLINE_S), ERROR)
+        self.db = self.path("app-a.db")
         self.assertEqual(self.status()["delivered"], 1)
 
     def test_patterns_that_cannot_work_are_refused(self):

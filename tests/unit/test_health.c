@@ -57,25 +57,52 @@ static void test_health_is_told_on_each_new_connection(void **state)
     assert_string_equal(fake_topics(r->out, 0), "h h");
 }
 
-static void test_health_goes_alone_and_before_a_backlog(void **state)
+static void test_health_takes_the_next_slot_and_no_more(void **state)
 {
-    struct relay *r = up(state, 1);
-    size_t count;
+    struct bench *b = *state;
+    struct relay *r;
 
+    b->r.out->link.receive_max = 1;
+    r = up(state, 1);
     relay_run_ms(r, 59000);
     r->out->auto_settle = 0;
     relay_put(r, "t", 500);
-    relay_run_ms(r, 2000);
-    count = r->out->count;
+    for (int i = 0; i < 3; i++) {
+        relay_run_ms(r, 2000);
+        fake_settle_all(r->out, 0);
+    }
+    assert_string_equal(fake_topics(r->out, 0), "h t1 h t2");
+    assert_int_equal(r->out->most_in_flight, 1);
+}
+
+static void test_health_waits_behind_a_large_row_on_a_slow_link(void **state)
+{
+    struct relay *r = up(state, 1);
+
+    r->out->auto_settle = 0;
+    r->out->is_transferring = 1;
+    r->out->takes = 100;
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 200000);
     fake_settle(r->out, 1, 0);
-    relay_run_ms(r, 10);
-    assert_int_equal(r->out->count, count);
-    fake_settle_all(r->out, 0);
-    relay_run_ms(r, 10);
-    assert_string_equal(fake_topics(r->out, count), "h");
-    fake_settle_all(r->out, 0);
-    relay_run_ms(r, 10);
-    assert_int_equal(r->out->in_flight, 63);
+    relay_run_ms(r, 29000);
+    assert_string_equal(fake_topics(r->out, 0), "h t1 h");
+    assert_int_equal(r->out->disconnects, 0);
+}
+
+static void test_health_that_ends_a_connection_blames_no_row(void **state)
+{
+    struct relay *r = up(state, 0);
+
+    relay_put(r, "t", 1);
+    relay_step(r);
+    fake_lose(r->out, POSTBAG_EREFUSED, 0x90);
+    relay_step(r);
+    assert_null(strstr(r->log, "the reason may be one of"));
+    relay_run_ms(r, 3000);
+    fake_lose(r->out, POSTBAG_EREFUSED, 0x90);
+    relay_step(r);
+    assert_has(r->log, "the reason may be one of");
 }
 
 static void test_health_that_is_refused_is_tried_less_often(void **state)
@@ -95,6 +122,8 @@ static void test_health_that_is_never_answered_lets_rows_pass(void **state)
 
     relay_put(r, "t", 2);
     r->out->auto_settle = 1;
+    relay_step(r);
+    assert_string_equal(fake_topics(r->out, 0), "h t1 t2");
     relay_run_ms(r, 35000);
     assert_has(r->log, "no PUBACK in time for the health message");
     assert_string_equal(fake_topics(r->out, 0), "h t1 t2");
@@ -148,7 +177,9 @@ int main(void)
         BENCH(test_health_leaves_at_its_interval_without_a_commit),
         BENCH(test_health_news_are_told_soon_but_not_each),
         BENCH(test_health_is_told_on_each_new_connection),
-        BENCH(test_health_goes_alone_and_before_a_backlog),
+        BENCH(test_health_takes_the_next_slot_and_no_more),
+        BENCH(test_health_waits_behind_a_large_row_on_a_slow_link),
+        BENCH(test_health_that_ends_a_connection_blames_no_row),
         BENCH(test_health_that_is_refused_is_tried_less_often),
         BENCH(test_health_that_is_never_answered_lets_rows_pass),
         BENCH(test_health_that_is_too_large_lets_rows_pass),
