@@ -30,9 +30,10 @@ if(POSTBAG_PROVE)
   stage(valgrind ${prove} valgrind sh -c
     "tests/stages/stage debug -N && tests/stages/valgrind build/debug")
   stage(fuzz ${prove} fuzz ${root}/tests/fuzz/run --seconds 60)
+  # That the sources pass as they are, tests/run shows.
   foreach(part 1 2 3)
     stage(mutants_${part} ${prove} mutants_${part} ${root}/tests/mutants/run
-      --part ${part}/3)
+      --tested --part ${part}/3)
   endforeach()
   return()
 endif()
