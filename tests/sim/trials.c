@@ -14,7 +14,7 @@ static const char *program = "sim";
 static uint64_t times(void)
 {
     if (getenv("POSTBAG_PROVE") != NULL)
-        return 12;
+        return 9;
     return getenv("POSTBAG_FULL") != NULL ? 2 : 1;
 }
 

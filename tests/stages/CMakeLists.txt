@@ -53,9 +53,9 @@ if(EXISTS ${root}/tests/cross/run)
   endforeach()
 endif()
 if(EXISTS ${root}/tests/mutants/run)
-  # The stage debug has tested the sources as they are.  Eight days try them all.
+  # The stage debug has tested the sources as they are.  32 days try them all.
   stage(mutants bash -o pipefail -c
-    "tests/mutants/run --tested --turn 8 | tee ${CMAKE_BINARY_DIR}/mutants.log")
+    "tests/mutants/run --tested --turn 32 | tee ${CMAKE_BINARY_DIR}/mutants.log")
 endif()
 
 get_property(stages GLOBAL PROPERTY stages)

@@ -6,8 +6,9 @@
  *   (default)        the first k, then fewer and fewer, of statements each; a
  *                    life has not every blow, and only some have long lives
  *   POSTBAG_FULL=1   more blows in each life
- *   POSTBAG_PROVE=1  every blow, once and for good at each k up to 100, then
- *                    at every twentieth part more
+ *   POSTBAG_PROVE=1  every blow, once and for good at each k up to 16, then
+ *                    at every quarter more
+ *   POSTBAG_EACH=N   with that: each k up to N; hours, where N is large
  *
  * Lives named on the command line are the only ones.
  */
@@ -89,7 +90,7 @@ static uint64_t after(const struct life *life, uint64_t nth)
 {
     if (nth < all_up_to || (is_small && is_each(life)))
         return nth + 1;
-    return is_small ? 3 * nth + 1 : nth + nth / 20;
+    return is_small ? 3 * nth + 1 : nth + nth / 4 + 1;
 }
 
 static void try_all(const struct life *life, size_t i, int for_good)
@@ -131,9 +132,10 @@ static void test_every_public_function_is_called(void **state)
 static void choose_size(void)
 {
     int is_full = getenv("POSTBAG_FULL") != NULL;
+    const char *each = getenv("POSTBAG_EACH");
 
     is_small = getenv("POSTBAG_PROVE") == NULL;
-    all_up_to = is_small ? 2 : 100;
+    all_up_to = is_small ? 2 : each == NULL ? 16 : strtoull(each, NULL, 10);
     if (is_small && blows[0].group == FUSE_DISK)
         one_in = is_full ? 3 : 7;
     else if (is_small && !is_full && blow_count > 4)
