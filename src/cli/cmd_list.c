@@ -136,6 +136,8 @@ static int add_new_row(void *ctx, const struct postbag_row *row)
  * keep the WAL from being reset. */
 static int follow(struct tail *t, struct postbag_admin *a)
 {
+    struct pollfd reader = {.fd = fileno(stdout)};
+
     for (;;) {
         int err;
 
@@ -151,8 +153,8 @@ static int follow(struct tail *t, struct postbag_admin *a)
         if (!t->args->follow &&
             (t->read < TAIL_PAGE || t->filter.after_seq >= t->begun))
             return POSTBAG_OK;
-        if (t->read < TAIL_PAGE)
-            (void)poll(NULL, 0, TAIL_LOOK_MS);
+        if (t->read < TAIL_PAGE && poll(&reader, 1, TAIL_LOOK_MS) > 0)
+            return POSTBAG_OK; /* it has gone */
     }
 }
 

@@ -71,6 +71,17 @@ def wait_for(condition, what, seconds=DEADLINE_S):
         time.sleep(0.02)
 
 
+def end(process):
+    """In order if that is quick: one that is killed counts no branches."""
+    process.terminate()
+    process.send_signal(signal.SIGCONT)
+    try:
+        process.wait(2)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        process.wait()
+
+
 class Terminal:
     """The command in the background, on a terminal of its own."""
 
@@ -99,8 +110,7 @@ class Terminal:
         return self.process.returncode
 
     def close(self):
-        self.process.kill()
-        self.process.wait()
+        end(self.process)
         os.close(self.ours)
         os.close(self.theirs)
 
@@ -245,6 +255,9 @@ class Relay:
         self.process.terminate()
         return self.process.wait(DEADLINE_S)
 
+    def close(self):
+        end(self.process)
+
     def kill(self):
         if self.process.poll() is None:
             self.process.kill()
@@ -289,7 +302,7 @@ class RelayCase(CliTest):
     def rewrite_state(self, relay, **values):
         """The relay stands still, and its live state says this."""
         relay.process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, relay.process.pid, os.WSTOPPED)
+        os.waitid(os.P_PID, relay.process.pid, os.WSTOPPED | os.WNOWAIT)
         path, = glob.glob(self.run_dir + "/*.state")
         with open(path, "a", encoding="utf-8") as file:
             file.writelines(f"{key}={value}\n" for key, value in values.items())
@@ -302,7 +315,7 @@ class RelayCase(CliTest):
     def relay(self, port, client="gw", **more):
         relay = Relay(self.config(port, client, **more),
                       self.path(client + ".log"))
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         return relay
 
     def wait_for_status(self, **wanted):

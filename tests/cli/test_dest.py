@@ -86,7 +86,7 @@ class Destinations(CliTest):
         port = self.broker()
         relay = Relay(self.config("cloud", port, "dest_from = oldest"),
                       self.path("log"))
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         wait_for(lambda: ["cloud", 0] in self.list(), "cloud is added")
         wait_for(lambda: "owns destination cloud" in relay.log_text(),
                  "it is owned")

@@ -125,7 +125,7 @@ class Bytes(CliTest):
         with subprocess.Popen(
                 [POSTBAG, "relay", "--once", "--config", config],
                 stderr=subprocess.PIPE) as process:
-            self.assertIn(b"relaying", process.stderr.readline())
+            process.stderr.readline()  # of whichever thread is first
             process.terminate()
             process.stderr.read()
         self.assertEqual(process.returncode, ERROR)

@@ -42,7 +42,7 @@ class RelayTest(RelayCase):
         self.write("gw.ini", text.replace("[mqtt]", "keep_s = 600\n[mqtt]"),
                    0o600)
         relay = Relay(config, self.path("gw.log"))
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         self.wait_for_status(delivered=3, pending=0)
         self.refused(LOCKED, "somebody has the database open", "vacuum",
                      self.db, "--wait", "50")
@@ -149,7 +149,7 @@ class RelayTest(RelayCase):
                 f"uri = ssl://localhost:{free_port()},ssl://localhost:{port}")
         self.write("gw.ini", text, 0o600)
         relay = Relay(config, self.path("gw.log"))
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         status = self.wait_for_status(link="up", server=2)
         self.assertIsNone(status["own_certificate_end"])
         self.assertRegex(status["server_certificate_end"], r"^20\d\d-.*Z$")

@@ -81,7 +81,7 @@ class RelayOnce(RelayCase):
         self.put("t", "x")
         relay = Relay(self.config(broker.port), self.path("once.log"),
                       "--once")
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         wait_for(lambda: relay.log_text().count("next try in") > 2, "retries")
         self.addCleanup(Broker(self.folder, "allow_anonymous true",
                                port=broker.port).stop)

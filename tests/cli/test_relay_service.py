@@ -37,7 +37,7 @@ class ServiceCase(RelayCase):
         self.addCleanup(manager.socket.close)
         relay = Relay(config or self.config(self.broker().port),
                       self.path("gw.log"), env=manager.env)
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         return relay
 
 

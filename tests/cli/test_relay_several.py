@@ -63,7 +63,7 @@ class Several(RelayCase):
         config = self.config(self.broker().port, "gw-%n",
                              "[postbag]\nmax_rows = 99\n")
         relay = Relay(config, self.path("log"), "--once")
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         wait_for(lambda: "b: relaying" in relay.log_text(), "b is served", 60)
         self.delivered("b")
         own.close()
@@ -91,7 +91,7 @@ class Log(RelayCase):
     def test_flood_of_lines_is_cut_and_counted(self):
         relay = Relay(self.config(self.nowhere()), self.path("log"),
                       env={"NOTIFY_SOCKET": self.path("deaf")})
-        self.addCleanup(relay.kill)
+        self.addCleanup(relay.close)
         wait_for(lambda: "relaying" in relay.log_text(), "it runs")
 
         def is_cut():

@@ -33,6 +33,8 @@ class Top(RelayCase):
         screen.shows("main +paused")
         self.rewrite_state(relay, stalled="full", put_to_puback=90000)
         screen.shows("main +stalled(?s:.*)1 m 30 s to PUBACK")
+        os.write(screen.ours, b"q")
+        self.assertEqual(screen.end(), OK)
         self.assertNotIn("secret", screen.text)
 
     def test_top_leaves_the_terminal_as_it_was(self):
@@ -70,13 +72,17 @@ class Tail(RelayCase):
     def test_tail_follows_and_says_what_it_missed(self):
         self.ok("dest", "add", self.db, "cloud")
         self.put("first", "x")
-        screen = self.at_terminal("tail", self.db, "-f", "-o", "csv")
-        screen.shows("first")
-        self.put("theirs", "x", "--dest", "cloud")
-        self.put_many(100)
-        screen.shows("t/100")
-        self.assertEqual(screen.text.count(",t/"), 100)
-        self.assertIn("1 not shown", screen.text)
+        with subprocess.Popen([POSTBAG, "tail", self.db, "-f", "-o", "jsonl"],
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True) as tail:
+            self.assertIn("first", tail.stdout.readline())
+            self.put("theirs", "x", "--dest", "cloud")
+            self.put_many(100)
+            for number in range(1, 101):
+                self.assertIn(f'"t/{number}"', tail.stdout.readline())
+            tail.stdout.close()  # which ends it, though nothing more comes
+            self.assertIn("1 not shown", tail.stderr.read())
+        self.assertEqual(tail.returncode, OK)
 
     def test_tail_mistakes_are_named(self):
         self.refused(USAGE, "jsonl", "tail", self.db, "-f", "-o", "json")
@@ -106,10 +112,12 @@ class Progress(RelayCase):
         self.assertEqual(screen.end(), OK)
 
     def test_long_work_has_a_bar_that_is_wiped(self):
-        self.put_many(9000)
-        self.sql(SETTLE.format(9000))
-        self.slowed(r"archive \[\.*#\.*\] \d+ s", "9000 archived", "archive",
+        self.put_many(3)
+        self.sql(SETTLE.format(3))
+        self.slowed(r"archive \[\.*#\.*\] \d+ s", "3 archived", "archive",
                     "--to", self.path("a.jsonl"))
+        self.put_many(8997)
+        self.sql(SETTLE.format(9000))
         self.slowed(r"purge \[\.+\] 0 %", "8960 deleted", "purge", "--yes")
         self.slowed(r"vacuum \[", r"\d+ bytes", "vacuum")
 

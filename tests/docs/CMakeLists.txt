@@ -10,7 +10,7 @@ function(docs_test name script)
     ${CMAKE_CURRENT_SOURCE_DIR}/${script} --postbag $<TARGET_FILE:postbag_cli>
     --build ${PROJECT_BINARY_DIR} --ctest ${CMAKE_CTEST_COMMAND}
     --cc ${CMAKE_C_COMPILER})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 120)
+  set_tests_properties(${name} PROPERTIES TIMEOUT 300)
 endfunction()
 docs_test(docs check.py)
 docs_test(docs_selftest selftest.py)

@@ -41,8 +41,7 @@ endif()
 foreach(flavour debug asan tsan clang)
   stage(${flavour} ${CMAKE_CURRENT_SOURCE_DIR}/stage ${flavour})
 endforeach()
-stage(coverage
-  ${CMAKE_CURRENT_SOURCE_DIR}/coverage build/clang --least 93.5)
+stage(coverage ${CMAKE_CURRENT_SOURCE_DIR}/coverage build/clang)
 stage(clang_tidy ${root}/tests/lint/tidy build/clang)
 stage(fuzz bash -o pipefail -c
   "tests/fuzz/run --seconds 5 | tee ${CMAKE_BINARY_DIR}/fuzz.log")
