@@ -324,6 +324,23 @@ static void test_handling_slow_that_failed_in_vain_kills_nothing(void **state)
     expect_error(w, "discarded");
 }
 
+/* Unlike a done one it keeps its payload: only its state tells. */
+static void reject_elsewhere(struct inbox_world *w)
+{
+    temp_db_run(&w->t,
+        "UPDATE inbox SET state = 'dead', error = 'no', processed_ms = 1");
+}
+
+static void test_handling_slow_of_a_command_that_died_is_in_vain(void **state)
+{
+    struct inbox_world *w = *state;
+
+    slow.meanwhile = reject_elsewhere;
+    world_deliver(w, "1", NULL);
+    assert_int_equal(world_run_one(w), 1);
+    assert_int_equal(script.ran, 0);
+}
+
 /* As another process with the same consumer does. */
 static void handle_in_another_worker(struct inbox_world *w)
 {
@@ -442,6 +459,7 @@ int main(void)
         SLOW(test_handling_slow_begun_in_time_is_brought_to_its_end),
         SLOW(test_handling_slow_of_a_discarded_command_is_in_vain),
         SLOW(test_handling_slow_that_failed_in_vain_kills_nothing),
+        SLOW(test_handling_slow_of_a_command_that_died_is_in_vain),
         SLOW(test_handling_slow_in_two_workers_has_one_effect),
         SLOW(test_handling_slow_lets_a_requeued_elder_go_first),
         SLOW(test_handling_slow_killer_is_dead_after_max_attempts),
