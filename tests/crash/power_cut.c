@@ -281,6 +281,9 @@ void power_cut_prove(const char *row, power_cut_scene play, unsigned share)
     uint64_t first = first_seed();
     uint64_t last = play_until(&sum, play, images_of(share), first);
 
+    /* some scenes are of two kinds, by turns, and one alone may be this long */
+    if (last == first)
+        last = play_until(&sum, play, 0, first + 1);
     print_message("%s: %llu images, %.0f in a second\n", row,
         (unsigned long long)sum.images,
         (double)sum.images / (seconds() - begun + 0.001));
@@ -291,13 +294,17 @@ void power_cut_control(const char *row, const char *name, power_cut_scene play,
     enum finding expected)
 {
     struct power_cut sum = {.goes_on = 1};
-    uint64_t hits;
+    uint64_t first = first_seed();
+    uint64_t hits = 0;
 
     is_quiet = 1;
-    (void)play_until(&sum, play, 1, first_seed());
+    /* where few images show it, a scene may by chance have none */
+    for (uint64_t seed = first; seed < first + 8 && hits == 0; seed++) {
+        (void)play_until(&sum, play, 0, seed);
+        hits = expected == FINDINGS ? sum.images - sum.found[SOUND]
+                                    : sum.found[expected];
+    }
     is_quiet = 0;
-    hits = expected == FINDINGS ? sum.images - sum.found[SOUND]
-                                : sum.found[expected];
     proof_control(row, name, hits, sum.images);
     if (hits == 0)
         fail_msg("%s found nothing", name);
