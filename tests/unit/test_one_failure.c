@@ -6,6 +6,7 @@
 #include "failing_sql.h"
 #include "inbox_purge.h"
 #include "inbox_versions.h"
+#include "postbag/prepare.h"
 #include "relay.h"
 
 enum { DENIED = 0x87 };
@@ -139,9 +140,29 @@ static void test_purge_of_the_inbox_is_whole_or_not_at_all(void **state)
     assert_int_equal(stored(w), 5 + INBOX_KEEP_NEWEST);
 }
 
+/* ---- files that are laid out ---- */
+
+/* Clearing up fails, too, for there is no such table. */
+static void test_prepare_tells_the_first_of_two_errors(void **state)
+{
+    struct tempdb t;
+    struct sim_port sim;
+    const struct postbag_admin_config c = {
+        .struct_size = sizeof(c), .db_path = t.path, .port = &sim.port};
+
+    (void)state;
+    tempdb_make(&t);
+    sim_port_init(&sim);
+    fail_with = POSTBAG_ENOMEM;
+    fails_in = "IF NOT EXISTS outbox_filler";
+    assert_int_equal(postbag_prepare(&c, 1 << 20, 0, NULL), POSTBAG_ENOMEM);
+    tempdb_remove(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_prepare_tells_the_first_of_two_errors),
         BENCH(test_sweep_that_fails_ends_its_transaction),
         cmocka_unit_test_setup_teardown(
             test_command_whose_follower_cannot_go_on_is_not_taken, set_up,
