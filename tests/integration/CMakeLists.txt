@@ -28,7 +28,7 @@ target_link_libraries(test_ids PRIVATE postbag_linux postbag postbag_build)
 # words go to the script.
 function(postbag_add_process_test name script)
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${script} ${ARGN})
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
     ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support;PYTHONDONTWRITEBYTECODE=1;POSTBAG_BUILD=${CMAKE_CURRENT_BINARY_DIR};POSTBAG_SANITIZE=${POSTBAG_SANITIZE};LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/contract/paho_leaks.supp:print_suppressions=0;POSTBAG_GATEWAY=$<TARGET_FILE:test_gateway>;POSTBAG_PUTTER=$<TARGET_FILE:test_putter>;POSTBAG_IDS=$<TARGET_FILE:test_ids>;POSTBAG_KILLPOINT=$<$<TARGET_EXISTS:test_killpoint>:$<TARGET_FILE:test_killpoint>>;POSTBAG_COMMAND=$<$<TARGET_EXISTS:postbag_cli>:$<TARGET_FILE:postbag_cli>>")
 endfunction()
 

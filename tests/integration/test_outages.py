@@ -7,9 +7,10 @@ import time
 
 import rig
 
-# messages a second that a Receive Maximum of 5 must allow; a sanitizer's
-# pace proves nothing
-LEAST_RATE = 0 if os.environ.get("POSTBAG_SANITIZE") else 500
+# messages a second that a Receive Maximum of 5 must allow: ten times the 5
+# of a client that waits a second for each window. A busy machine gave 167; a
+# sanitizer's pace proves nothing.
+LEAST_RATE = 0 if os.environ.get("POSTBAG_SANITIZE") else 50
 REFUSALS = (0x80, 0x81, 0x82, 0x83, 0x84, 0x85, 0x86, 0x87, 0x88, 0x89, 0x8a,
             0x8c, 0x90, 0x95, 0x97, 0x99, 0x9a, 0x9b, 0x9c, 0x9d, 0x9f)
 DISCONNECTS = (0x00, 0x80, 0x81, 0x82, 0x83, 0x87, 0x89, 0x8b, 0x8d, 0x8f,

@@ -277,13 +277,14 @@ class Order(Promises):
         self.addCleanup(proxy.close)
         words = (proxy.uri(), *QUICK, "ack_timeout_ms=2000", "max_attempts=2",
                  "retry_base_ms=10", "retry_cap_ms=20", "window=64")
+        # before the first connection: its end is drawn when it is accepted
+        proxy.faults = Faults(
+            drop_ack=0.02, late_ack=0.1, double_ack=0.1, reorder_ms=5,
+            end="rst", end_after=(5000, 30000))
         relays = [self.gateway(*words, name="relay0"),
                   self.gateway(*words, name="relay1")]
         own, committed = self.database(), []
         for turn in range(self.ROUNDS):
-            proxy.faults = Faults(
-                drop_ack=0.02, late_ack=0.1, double_ack=0.1, reorder_ms=5,
-                end="rst", end_after=(5000, 30000))
             more = range(len(committed), len(committed) + self.PUT)
             self.put(own, more, keys=self.KEYS)
             committed += map(str, more)
@@ -293,7 +294,7 @@ class Order(Promises):
             relays[0].kill()
             relays = [relays[1],
                       self.gateway(*words, name=f"relay{turn + 2}")]
-            proxy.heal()
+        proxy.heal()
         self.assertEqual(own.wait_settled()["delivered"], len(committed))
         self.wait_arrived(sub, committed)
         again = arrivals.check(self, committed, sub.messages())
