@@ -102,6 +102,13 @@ static int is_an_answer(int err)
     return err == POSTBAG_ENOTFOUND || err == POSTBAG_EAGAIN;
 }
 
+/* A commit that the WAL's index had no room or memory for may hold: EIO. */
+static int is_expected(const struct blow *blow, int err)
+{
+    return blow->expect == 0 || err == blow->expect ||
+           (err == POSTBAG_EIO && strncmp(blow->name, "SHM ", 4) == 0);
+}
+
 int torture_end(struct torture *t, const char *function, int err)
 {
     const struct blow *blow = fuse_blow();
@@ -119,9 +126,8 @@ int torture_end(struct torture *t, const char *function, int err)
         return err;
     EXPECT(t, fuse_struck() > 0, "%s returned %s, and nothing had failed",
         function, postbag_error_name(err));
-    EXPECT(t, blow->expect == 0 || err == blow->expect,
-        "%s returned %s instead of %s", function, postbag_error_name(err),
-        postbag_error_name(blow->expect));
+    EXPECT(t, is_expected(blow, err), "%s returned %s instead of %s", function,
+        postbag_error_name(err), postbag_error_name(blow->expect));
     return err;
 }
 
