@@ -20,3 +20,13 @@ uint32_t postbag__backoff_ms(
 
     return floor_ms + (uint32_t)(((uint64_t)random * span) >> 32);
 }
+
+int64_t postbag__lock_pause_us(int64_t quiet_us)
+{
+    enum { LEAST_US = 2 * 1000, MOST_US = 250 * 1000 };
+    int64_t pause_us = quiet_us / 8;
+
+    if (pause_us < LEAST_US)
+        return LEAST_US;
+    return pause_us < MOST_US ? pause_us : MOST_US;
+}

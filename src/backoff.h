@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Floor 0.  Full-jitter exponential backoff, pure. */
+/* Floor 0.  How long to wait before the next try; pure. */
 #ifndef POSTBAG_SRC_BACKOFF_H
 #define POSTBAG_SRC_BACKOFF_H
 
@@ -12,5 +12,13 @@
  */
 uint32_t postbag__backoff_ms(
     uint32_t failures, uint32_t base_ms, uint32_t cap_ms, uint32_t random);
+
+/*
+ * The pause before a write lock that was refused is asked for again, when the
+ * last commit of anybody is quiet_us ago.  A lock that changes hands is soon
+ * free for an instant (2 ms); one that is kept is not worth the wake-ups (an
+ * eighth of that time, up to 250 ms), and its commit wakes us.
+ */
+int64_t postbag__lock_pause_us(int64_t quiet_us);
 
 #endif

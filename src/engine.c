@@ -4,9 +4,10 @@
 
 #include <assert.h>
 
+#include "backoff.h"
 #include "mem.h"
 
-enum { AGAIN_US = 2 * 1000, TROUBLE_US = 500 * 1000 };
+enum { TROUBLE_US = 500 * 1000 };
 enum { TELL_US = 10 * 1000000, MOVED_US = 10 * 1000000 };
 /* Damage does not mend: it is told, and its pages are tried, less often. */
 enum { TELL_DAMAGE_US = 60 * 1000000, DAMAGED_US = 5 * 1000000 };
@@ -124,18 +125,25 @@ static int may_leave(const struct engine *e, int64_t now_us)
            (e->sender.window.used == 0 || now_us >= e->outbound.next_us);
 }
 
+/* Why the broker is no longer waited for; NULL: it is, or the database. */
+static const char *gives_up(struct engine *e, int64_t now_us)
+{
+    const char *why;
+
+    if (e->has_letter)
+        return NULL;
+    why = postbag__sender_gives_up(&e->sender, now_us);
+    return why != NULL ? why : postbag__health_gives_up(&e->health, now_us);
+}
+
 static int step_outbound(struct engine *e, int64_t now_us)
 {
     enum link_change change = LINK_SAME;
     int err = drain(e, now_us, 0);
-    const char *why = NULL;
+    const char *why = gives_up(e, now_us);
     int down = POSTBAG_OK;
     enum suspicion_end end;
 
-    if (!e->has_letter) /* the broker is waited for, not the database */
-        why = postbag__sender_gives_up(&e->sender, now_us);
-    if (why == NULL && !e->has_letter)
-        why = postbag__health_gives_up(&e->health, now_us);
     if (why != NULL) {
         end = e->sender.is_confused ? SUSPICION_NO_ROWS : SUSPICION_SILENCE;
         postbag__link_fail(&e->outbound, now_us, why);
@@ -397,6 +405,8 @@ int postbag__engine_step(
         e->refused_us = postbag__receiver_tell(e->receiver, now_us);
     changed |= e->db.commits != e->commits;
     e->commits = e->db.commits;
+    if (changed)
+        e->changed_us = now_us;
     postbag__housekeeper_note_damage(&e->housekeeper, is_damaged(e, now_us));
     house = postbag__housekeeper_step(&e->housekeeper, now_us, changed);
     complain(e, now_us, "keep house", house);
@@ -404,8 +414,8 @@ int postbag__engine_step(
         postbag__alarm_step(&e->alarm, now_us, changed));
     postbag__engine_report(e, now_us, stalled(e, now_us));
     *next_us_out = next_deadline(e, now_us);
-    if (err == POSTBAG_EBUSY)
-        *next_us_out = now_us + AGAIN_US; /* what is overdue, too */
+    if (err == POSTBAG_EBUSY) /* what is overdue waits, too */
+        *next_us_out = now_us + postbag__lock_pause_us(now_us - e->changed_us);
     else if (err == POSTBAG_ECORRUPT)
         *next_us_out = after_damage(e, now_us, *next_us_out, has_sent);
     else if (err != POSTBAG_OK && err != POSTBAG_EFENCED)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backoff.h"
 #include "error.h"
 #include "mem.h"
 
@@ -12,7 +13,7 @@ enum {
     GATE_MS = 50,
     CONTEND_US = 5 * 1000 * 1000,
     AGEING_US = 5 * 1000 * 1000,
-    RETRY_US = 2 * 1000,
+    BETWEEN_US = 2 * 1000, /* two purges: others have the write lock */
     TROUBLE_US = 1000 * 1000,
     PURGE_ROWS = 256,
     SHM_FRAMES = 4062, /* what the -shm file has room for at open */
@@ -112,6 +113,14 @@ void postbag__housekeeper_note_damage(struct housekeeper *h, int is_damaged)
 void postbag__housekeeper_note_full(struct housekeeper *h)
 {
     h->is_tight = 1;
+}
+
+/* What failed is due again in a while, not at once: so no step spins. */
+static int64_t again_at(const struct housekeeper *h, int64_t now_us, int err)
+{
+    if (err != POSTBAG_EBUSY)
+        return now_us + TROUBLE_US;
+    return now_us + postbag__lock_pause_us(now_us - h->changed_us);
 }
 
 /* ---- checkpoints ---- */
@@ -260,23 +269,15 @@ static int see_wal(struct housekeeper *h)
     return postbag__db_grow_ahead(&h->own, h->page_size);
 }
 
-/* What failed is due again in a while, not at once: so no step spins. */
 static int look_at_wal(struct housekeeper *h, int64_t now_us)
 {
     int err = see_wal(h);
 
-    if (err == POSTBAG_OK) {
-        if (now_us < h->checkpoint_us)
-            return POSTBAG_OK;
-        h->checkpoint_us = 0;
-        if (!is_due(h))
-            return POSTBAG_OK;
+    if (err == POSTBAG_OK && now_us < h->checkpoint_us)
+        return POSTBAG_OK;
+    if (err == POSTBAG_OK && is_due(h))
         err = checkpoint(h);
-    }
-    if (err == POSTBAG_EBUSY)
-        h->checkpoint_us = now_us + RETRY_US;
-    else if (err != POSTBAG_OK)
-        h->checkpoint_us = now_us + TROUBLE_US;
+    h->checkpoint_us = err == POSTBAG_OK ? 0 : again_at(h, now_us, err);
     return err;
 }
 
@@ -366,7 +367,7 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
         return POSTBAG_OK;
     err = purge_some(h);
     if (err != POSTBAG_OK) {
-        h->purge_us = now_us + (err == POSTBAG_EBUSY ? RETRY_US : TROUBLE_US);
+        h->purge_us = again_at(h, now_us, err);
         h->is_tight |= err == POSTBAG_ENOSPC;
         return err;
     }
@@ -374,10 +375,19 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
         h->purge.more && h->settled > PURGE_ROWS ? h->settled - PURGE_ROWS : 0;
     h->purge_us = 0;
     if (h->purge.more)
-        h->purge_us = now_us + RETRY_US;
+        h->purge_us = now_us + BETWEEN_US;
     else if (h->purge.keep_ms != 0)
         h->purge_us = now_us + AGEING_US;
     return POSTBAG_OK;
+}
+
+static int keep_inbox(struct housekeeper *h, int64_t now_us, int did_change)
+{
+    int err = postbag__inbox_keep_step(&h->inbox, now_us, did_change);
+
+    if (err != POSTBAG_OK)
+        h->inbox.next_us = again_at(h, now_us, err);
+    return err;
 }
 
 /* ---- steps ---- */
@@ -409,6 +419,8 @@ int postbag__housekeeper_step(
 {
     int err = POSTBAG_OK;
 
+    if (did_change)
+        h->changed_us = now_us;
     if (h->lock == NULL)
         err = contend(h, now_us);
     if (err != POSTBAG_OK || h->lock == NULL)
@@ -420,8 +432,7 @@ int postbag__housekeeper_step(
     if (did_change || h->counted < 0)
         err = first_error(err, count_settled(h));
     err = first_error(err, purge_if_due(h, now_us));
-    err = first_error(
-        err, postbag__inbox_keep_step(&h->inbox, now_us, did_change));
+    err = first_error(err, keep_inbox(h, now_us, did_change));
     return err == POSTBAG_EBUSY ? POSTBAG_OK : err;
 }
 

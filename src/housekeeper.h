@@ -39,9 +39,10 @@ struct housekeeper {
     int64_t frames;     /* in the WAL when last looked at */
     int64_t shm_frames; /* that the -shm file has room for */
     int64_t page_size;
-    int is_damaged;  /* nothing is deleted: it might free what others use */
-    int is_tight;    /* the disk was full, and no checkpoint has run since */
-    int64_t look_us; /* contend for the lock, or look at the WAL again */
+    int is_damaged;     /* nothing is deleted: it might free what others use */
+    int is_tight;       /* the disk was full, and no checkpoint has run since */
+    int64_t look_us;    /* contend for the lock, or look at the WAL again */
+    int64_t changed_us; /* when the database was written last */
     int64_t checkpoint_us; /* not before, after a failure */
     int64_t purge_us;      /* purge again */
     struct stmt counts;    /* rows settled by all relays ... */

@@ -7,8 +7,7 @@
 enum {
     GATE_MS = 50,
     ROWS = 64,
-    RETRY_US = 2 * 1000,
-    TROUBLE_US = 1000 * 1000,
+    BETWEEN_US = 2 * 1000,
     EVERY_US = 10 * 1000 * 1000,
     TELL_US = 60 * 1000 * 1000,
     FULL_US = 1000 * 1000 /* at its bounds: likely to pass them */
@@ -56,7 +55,7 @@ static void plan(
     k->is_due = is_over;
     k->next_us = now_us + (is_full ? FULL_US : EVERY_US);
     if (goes_on)
-        k->next_us = now_us + RETRY_US;
+        k->next_us = now_us + BETWEEN_US;
 }
 
 /* At the gate. */
@@ -92,8 +91,6 @@ static int sweep_if_due(struct inbox_keep *k, int64_t now_us)
         err = sweep(k, now_us);
         postbag__gate_leave(k->shared);
     }
-    if (err != POSTBAG_OK)
-        k->next_us = now_us + (err == POSTBAG_EBUSY ? RETRY_US : TROUBLE_US);
     return err;
 }
 

@@ -30,7 +30,7 @@ struct inbox_keep {
 };
 
 /* Do what is due, in transactions of its own.  did_change: the database was
- * written since the last step.  EBUSY: it tries again. */
+ * written since the last step.  After an error the caller sets next_us. */
 POSTBAG_CHECK int postbag__inbox_keep_step(
     struct inbox_keep *k, int64_t now_us, int did_change);
 int64_t postbag__inbox_keep_deadline(const struct inbox_keep *k);

@@ -87,6 +87,7 @@ static void keep_line(void *ctx, const struct postbag_log_line *line)
     if (line->code == 0)
         return;
     t->log_errors++;
+    t->has_logged_unknown_commit |= strstr(line->text, UNKNOWN_COMMIT) != NULL;
     (void)snprintf(t->log, sizeof(t->log), "%s", line->text);
 }
 
@@ -242,25 +243,14 @@ int scene_sql(struct torture *t, const char *sql)
                : APP_FAILED;
 }
 
-/* A lock is asked for every 2 ms, however long it is held. */
-static int64_t most_steps(int64_t ms)
-{
-    const struct blow *blow = fuse_blow();
-    int is_locked = blow != NULL && (blow->expect == POSTBAG_EBUSY ||
-                                        blow->code == POSTBAG_EBUSY);
-
-    return MOST_STEPS + (is_locked ? ms / 2 : 0);
-}
-
 int scene_run_ms(struct torture *t, int64_t ms)
 {
     int64_t end_us = t->sim.mono_us + ms * 1000;
     int64_t next_us = 0;
     int first = POSTBAG_OK;
-    int64_t most = most_steps(ms);
     int i;
 
-    for (i = 0; i < most && (next_us < end_us || t->sim.is_woken); i++) {
+    for (i = 0; i < MOST_STEPS && (next_us < end_us || t->sim.is_woken); i++) {
         int err;
 
         t->sim.is_woken = 0;
@@ -277,6 +267,6 @@ int scene_run_ms(struct torture *t, int64_t ms)
         if (!t->sim.is_woken && next_us > t->sim.mono_us)
             sim_pass_ms(&t->sim, (next_us - t->sim.mono_us + 999) / 1000);
     }
-    EXPECT(t, i < most, "the engine spins: %s", t->log);
+    EXPECT(t, i < MOST_STEPS, "the engine spins: %s", t->log);
     return first;
 }

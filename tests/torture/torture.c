@@ -102,11 +102,17 @@ static int is_an_answer(int err)
     return err == POSTBAG_ENOTFOUND || err == POSTBAG_EAGAIN;
 }
 
-/* A commit that the WAL's index had no room or memory for may hold: EIO. */
-static int is_expected(const struct blow *blow, int err)
+/* A commit that the WAL's index had no room or memory for may hold: that is
+ * EIO, and is said. */
+static int is_unknown_commit(
+    const struct torture *t, const char *function, int err)
 {
-    return blow->expect == 0 || err == blow->expect ||
-           (err == POSTBAG_EIO && strncmp(blow->name, "SHM ", 4) == 0);
+    const struct postbag_fault *fault = fault_of(t, function);
+
+    if (err != POSTBAG_EIO)
+        return 0;
+    return fault == NULL ? t->has_logged_unknown_commit
+                         : strstr(fault->text, UNKNOWN_COMMIT) != NULL;
 }
 
 int torture_end(struct torture *t, const char *function, int err)
@@ -126,8 +132,11 @@ int torture_end(struct torture *t, const char *function, int err)
         return err;
     EXPECT(t, fuse_struck() > 0, "%s returned %s, and nothing had failed",
         function, postbag_error_name(err));
-    EXPECT(t, is_expected(blow, err), "%s returned %s instead of %s", function,
-        postbag_error_name(err), postbag_error_name(blow->expect));
+    EXPECT(t,
+        blow->expect == 0 || err == blow->expect ||
+            is_unknown_commit(t, function, err),
+        "%s returned %s instead of %s", function, postbag_error_name(err),
+        postbag_error_name(blow->expect));
     return err;
 }
 

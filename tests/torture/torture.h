@@ -27,6 +27,8 @@
 #include "sim_port.h"
 #include "stage.h"
 
+#define UNKNOWN_COMMIT "whether it holds is unknown"
+
 enum { IDS = 4, DELIVERIES = 512 };
 
 /* A frame that left. */
@@ -49,7 +51,8 @@ struct torture {
     unsigned destroyed; /* transports */
     struct postbag_fault why;
     unsigned log_errors; /* lines of the log that tell an error */
-    char log[300];       /* the last of them */
+    int has_logged_unknown_commit;
+    char log[300]; /* the last of them */
     enum stage_base base;
     int is_ending;
     int is_again;   /* this act is the one after a failed one */

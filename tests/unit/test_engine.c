@@ -371,6 +371,25 @@ static void test_engine_behind_a_lasting_lock_says_that_it_stalls(void **state)
     assert_has(live_state(r), "stalled=\n");
 }
 
+static void test_engine_asks_for_a_kept_lock_less_and_less_often(void **state)
+{
+    struct bench *b = *state;
+    struct sqlite3 *other = tempdb_connect(&b->w.t);
+    struct relay *r = bench_up(b);
+
+    r->out->auto_settle = 1;
+    relay_put(r, "t", 1000);
+    sql_run(other, "BEGIN IMMEDIATE");
+    r->steps = 0;
+    relay_run_ms(r, 20 * 1000);
+    assert_in_range(r->steps, 80, 150);
+    sql_run(other, "INSERT INTO outbox(topic, payload) VALUES ('t', '');"
+                   "COMMIT; BEGIN IMMEDIATE");
+    relay_step(r);
+    assert_int_equal(r->next_us - b->w.sim.mono_us, 2000);
+    (void)sqlite3_close(other);
+}
+
 /* ---- a failing port ---- */
 
 static void test_engine_without_a_turn_at_the_gate_waits(void **state)
@@ -383,7 +402,7 @@ static void test_engine_without_a_turn_at_the_gate_waits(void **state)
     relay_run_ms(r, 500);
     assert_int_equal(r->out->count, 0);
     b->w.sim.fails[SIM_GATE_ENTER] = 0;
-    relay_idle_ms(r, 10);
+    relay_idle_ms(r, 500 / 8 + 10);
     assert_int_equal(r->out->count, 2);
     assert_int_equal(r->errors, 0);
 }
@@ -440,6 +459,7 @@ int main(void)
         BENCH(test_engine_tells_a_lasting_error_now_and_then),
         BENCH(test_engine_tells_that_its_file_was_replaced),
         BENCH(test_engine_behind_a_lasting_lock_says_that_it_stalls),
+        BENCH(test_engine_asks_for_a_kept_lock_less_and_less_often),
         BENCH(test_engine_without_a_turn_at_the_gate_waits),
         BENCH(test_engine_without_randomness_goes_on),
         BENCH(test_engine_that_cannot_write_its_live_state_relays),
