@@ -10,6 +10,8 @@ else()
 endif()
 
 option(BUILD_SHARED_LIBS "Build shared libraries" OFF)
+option(POSTBAG_STATIC "Link programs statically, with all that they need" OFF)
+set(POSTBAG_SQLITE_SOURCE "" CACHE FILEPATH "sqlite3.c to build instead of the system's SQLite")
 option(POSTBAG_WITH_PAHO "Build the transport over Eclipse Paho MQTT C" ON)
 option(POSTBAG_WITH_TLS "Use Paho's TLS variant" ON)
 option(POSTBAG_TOOLS "Build the command postbag" ${POSTBAG_TOP_LEVEL})
@@ -65,6 +67,7 @@ endfunction()
 
 include(port/dist/cmake/postbagDeps.cmake)
 postbag_find_threads()
+include(port/dist/cmake/linking.cmake)
 postbag_find_sqlite()
 
 add_subdirectory(src)

@@ -261,7 +261,7 @@ static int delete_sums(struct db *db, struct purge *p)
 
 int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
 {
-    int64_t end;
+    int64_t end = 0;
     int64_t limit;
     int err = find_end(db, &end);
 

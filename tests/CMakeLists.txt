@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
-find_library(CMOCKA_LIBRARY cmocka REQUIRED)
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 # One program per source file: tests/unit/test_<file>.c.  Unit tests may see
 # the internal headers of src/.
 function(postbag_add_test name source)
+  find_library(CMOCKA_LIBRARY cmocka REQUIRED)
   add_executable(${name} ${source})
   target_include_directories(${name} PRIVATE
     ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests/support)
@@ -20,7 +20,7 @@ endfunction()
 # A test's label is its folder: tests/stages/stage selects by it.
 set(POSTBAG_TEST_FOLDERS
   unit cli port contract integration consumers lint docs package crash fuzz
-  sim stress torture
+  sim stress torture cross
   CACHE STRING "Folders of tests/ that are built")
 foreach(dir ${POSTBAG_TEST_FOLDERS})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)

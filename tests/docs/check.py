@@ -29,6 +29,8 @@ PAGES = ("README.md", "CHANGELOG.md", "src/README.md", "src/DESIGN.md",
          "boards/host/examples/README.md", "port/README.md",
          "port/paho/README.md", "src/CONCEPTS.md", "port/paho/BROKERS.md",
          "boards/README.md", "boards/host/README.md",
+         "boards/beaglebone/README.md", "boards/x86-gateway/README.md",
+         "boards/visionfive2/README.md",
          "boards/raspberrypi/README.md", "tests/sim/README.md",
          "src/OPERATIONS.md", "src/SECURITY.md", "src/PRODUCTION.md")
 TEST_NAME = re.compile(
@@ -68,7 +70,7 @@ RUN_ELSEWHERE = {
     "postbag doctor gateway.db --salvage": "cli_doctor",
     "sqlite3 gateway.db": "statements_compile",
     '{"specversion":"1.0"': "a sample, with dots in it",
-    "objcopy --localize-symbol": "a way out that no build here needs",
+    "objcopy --localize-symbol": "tests/cross/run static",
     "tests/run": "the tests themselves",
     "cmake --preset debug && cmake --build build/debug\nctest":
         "the tests themselves",
@@ -77,7 +79,7 @@ RUN_ELSEWHERE = {
     "postbag_example_relay tcp": "integration_examples",
     "mosquitto_sub -V 5 -t 'gw/#' -F '%t %p %P'\npython3":
         "integration_examples",
-    "sudo apt-get install gcc-aarch64-linux-gnu": "tests/cross, by --full",
+    "board=raspberrypi cpu=arm64": "tests/cross, by --full",
     "ctest --test-dir build/debug -R '^sim_'": "the tests themselves",
     '#include "port_contract.h"': "a pattern, with a NAME to replace",
 }

@@ -7,9 +7,9 @@
 #
 #   demo   build the libraries, the command and the demo, and run them
 #   test   what tests/run needs
-#   full   what tests/run --full needs on top (clang, cross compilers, qemu,
-#          RabbitMQ, PostgreSQL, node and npm, Go, Doxygen, other shells,
-#          Prometheus)
+#   full   what tests/run --full needs on top (clang, RabbitMQ, PostgreSQL,
+#          node and npm, Go, Doxygen, other shells, Prometheus)
+#   CPU    a name in boards/cpus: its cross compiler, and qemu
 #
 # --no-install only lists what is missing and fails if anything is.  Used by
 # tests/run, .ci/run and the demo; apt-get with sudo if you are not root.
@@ -22,9 +22,7 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd)
 full=(clang-14 clang-tidy-14 libclang-rt-14-dev llvm-14 valgrind
-    gcc-aarch64-linux-gnu
-    gcc-arm-linux-gnueabihf libc6-dev-arm64-cross libc6-dev-armhf-cross
-    qemu-user-static rabbitmq-server make postgresql python3-psycopg2 zsh fish
+    rabbitmq-server make postgresql python3-psycopg2 zsh fish
     golang-go golang-github-mattn-go-sqlite3-dev doxygen prometheus
     prometheus-node-exporter)
 # Debian's, unless they are there from elsewhere.
@@ -32,7 +30,7 @@ command -v node >/dev/null || full+=(nodejs)
 command -v npm >/dev/null || full+=(npm)
 
 usage() {
-    echo "usage: install.sh [--no-install] demo|test|full ..." >&2
+    echo "usage: install.sh [--no-install] demo|test|full|CPU ..." >&2
     exit 2
 }
 
@@ -44,7 +42,12 @@ for word; do
     demo) wanted+=("${demo[@]}") ;;
     test) wanted+=("${test[@]}") ;;
     full) wanted+=("${full[@]}") ;;
-    *) usage ;;
+    *)
+        compiler=$(awk -v cpu="$word" '$1 == cpu { print $2 }' \
+            "$(dirname "$0")/../../boards/cpus")
+        [ -n "$compiler" ] || usage
+        wanted+=("gcc-$compiler" "libc6-dev-$word-cross" qemu-user-static)
+        ;;
     esac
 done
 [ ${#wanted[@]} -gt 0 ] || usage
