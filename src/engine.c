@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "backoff.h"
+#include "error.h"
 #include "mem.h"
 
 enum { TROUBLE_US = 500 * 1000 };
@@ -232,15 +233,9 @@ static int step_lease(struct engine *e, int64_t now_us)
     return err;
 }
 
-/* The database being busy for one duty does not keep the next from trying. */
-static int worse(int a, int b)
-{
-    return a == POSTBAG_OK || a == POSTBAG_EBUSY ? (b == POSTBAG_OK ? a : b)
-                                                 : a;
-}
-
 static int serve(struct engine *e, int64_t now_us)
 {
+    struct worst worst = {.last = &e->db.fault};
     int err = step_lease(e, now_us);
 
     if (err != POSTBAG_OK)
@@ -252,19 +247,20 @@ static int serve(struct engine *e, int64_t now_us)
         return err;
     }
     assert(!postbag__in_transaction(&e->db));
-    err = step_outbound(e, now_us);
+    postbag__worst_note(&worst, step_outbound(e, now_us));
     step_inbound(e, now_us);
-    if (err == POSTBAG_EFENCED)
-        return err;
+    if (worst.err == POSTBAG_EFENCED)
+        return worst.err;
     if (!e->is_draining) {
         postbag__health_step(&e->health, now_us, stalled(e, now_us));
-        err = worse(err, postbag__sender_sweep(&e->sender, now_us));
-        err = worse(err, postbag__sender_fill(&e->sender, now_us));
+        postbag__worst_note(&worst, postbag__sender_sweep(&e->sender, now_us));
+        postbag__worst_note(&worst, postbag__sender_fill(&e->sender, now_us));
     }
-    err = worse(err, postbag__sender_save(&e->sender, now_us, e->is_draining));
-    err = worse(err, postbag__detach_step(&e->detach, now_us));
+    postbag__worst_note(
+        &worst, postbag__sender_save(&e->sender, now_us, e->is_draining));
+    postbag__worst_note(&worst, postbag__detach_step(&e->detach, now_us));
     postbag__witness_step(&e->witness, now_us, e->sender.newest, 0);
-    return err;
+    return postbag__worst(&worst);
 }
 
 /* ---- the step ---- */

@@ -61,3 +61,20 @@ int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from)
         *why = *from;
     return from->code;
 }
+
+void postbag__worst_note(struct worst *w, int err)
+{
+    int is_mild = w->err == POSTBAG_OK || w->err == POSTBAG_EBUSY;
+
+    if (err == POSTBAG_EFENCED || (err < 0 && is_mild)) {
+        w->err = err;
+        w->kept = *w->last;
+    }
+}
+
+int postbag__worst(const struct worst *w)
+{
+    if (w->err != POSTBAG_OK)
+        *w->last = w->kept;
+    return w->err;
+}

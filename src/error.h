@@ -14,4 +14,19 @@ int postbag__fail(struct postbag_fault *why, int code, const char *format, ...);
 /* Copy a fault to *why (may be NULL) and return its code. */
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
 
+/*
+ * Of several duties, where the error of one does not keep the next from trying
+ * and from overwriting its fault: the error that matters, with its words.  That
+ * is EFENCED, else the first that is not EBUSY.
+ */
+struct worst {
+    struct postbag_fault *last; /* where each leaves its fault */
+    struct postbag_fault kept;
+    int err;
+};
+/* What is not negative is no error. */
+void postbag__worst_note(struct worst *w, int err);
+/* That error; its fault is in *last again. */
+int postbag__worst(const struct worst *w);
+
 #endif

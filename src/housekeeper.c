@@ -409,14 +409,10 @@ static int contend(struct housekeeper *h, int64_t now_us)
     return err == POSTBAG_EBUSY ? POSTBAG_OK : err;
 }
 
-static int first_error(int a, int b)
-{
-    return a == POSTBAG_OK || a == POSTBAG_EBUSY ? b : a;
-}
-
 int postbag__housekeeper_step(
     struct housekeeper *h, int64_t now_us, int did_change)
 {
+    struct worst worst = {.last = &h->db->fault};
     int err = POSTBAG_OK;
 
     if (did_change)
@@ -426,14 +422,14 @@ int postbag__housekeeper_step(
     if (err != POSTBAG_OK || h->lock == NULL)
         return err;
     if (did_change || h->is_tight || h->checkpoint_us != 0)
-        err = look_at_wal(h, now_us);
+        postbag__worst_note(&worst, look_at_wal(h, now_us));
     if (did_change || (h->room_us != 0 && now_us >= h->room_us))
-        err = first_error(err, guard_room(h, now_us));
+        postbag__worst_note(&worst, guard_room(h, now_us));
     if (did_change || h->counted < 0)
-        err = first_error(err, count_settled(h));
-    err = first_error(err, purge_if_due(h, now_us));
-    err = first_error(err, keep_inbox(h, now_us, did_change));
-    return err == POSTBAG_EBUSY ? POSTBAG_OK : err;
+        postbag__worst_note(&worst, count_settled(h));
+    postbag__worst_note(&worst, purge_if_due(h, now_us));
+    postbag__worst_note(&worst, keep_inbox(h, now_us, did_change));
+    return worst.err == POSTBAG_EBUSY ? POSTBAG_OK : postbag__worst(&worst);
 }
 
 int64_t postbag__housekeeper_deadline(const struct housekeeper *h)

@@ -24,12 +24,12 @@ struct pass {
     uint8_t stays[KEY_BUCKETS / 8]; /* of them: a row waits for long */
 };
 
-/* One step's passes, and the first error of one. */
+/* One step's passes, and their errors. */
 struct round {
     struct pass passes[POSTBAG__LANES];
     int64_t now_us;
     int was_held_time; /* and so has_held of each */
-    int err;
+    struct worst worst;
 };
 
 /* ---- looking ahead ---- */
@@ -247,18 +247,11 @@ static int try_next(struct sender *s, const struct turn *t, struct pass *p)
 
 /* ---- in turn ---- */
 
-/* That the lease is lost matters more than what came before. */
-static void note_error(struct round *r, int err)
-{
-    if (err == POSTBAG_EFENCED || (err < 0 && r->err == POSTBAG_OK))
-        r->err = err;
-}
-
 static void begin(struct sender *s, struct round *r)
 {
     r->was_held_time = s->held_due_ms <= r->now_us / 1000 || s->is_held_back;
     for (int i = 0; i < POSTBAG__LANES; i++) {
-        note_error(r, postbag__sender_scan(s, i));
+        postbag__worst_note(&r->worst, postbag__sender_scan(s, i));
         r->passes[i].has_held = r->was_held_time;
     }
 }
@@ -293,10 +286,10 @@ static void take_turns(struct sender *s, struct round *r)
     unsigned waiting;
     int fate = FATE_GO_ON;
 
-    while (fate != FATE_OVER && r->err != POSTBAG_EFENCED &&
+    while (fate != FATE_OVER && r->worst.err != POSTBAG_EFENCED &&
            (waiting = waiting_lanes(s, r)) != 0) {
         fate = take_turn(s, r, waiting);
-        note_error(r, fate);
+        postbag__worst_note(&r->worst, fate);
     }
 }
 
@@ -333,7 +326,7 @@ static int plan_held(struct sender *s, const struct round *r)
 
 int postbag__sender_fill(struct sender *s, int64_t now_us)
 {
-    struct round r = {.now_us = now_us};
+    struct round r = {.now_us = now_us, .worst.last = &s->db->fault};
     int err;
 
     if (s->link->state != LINK_UP || s->link->is_leaving ||
@@ -346,9 +339,9 @@ int postbag__sender_fill(struct sender *s, int64_t now_us)
     err = postbag__lease_verify(s->lease, now_us);
     if (err != POSTBAG_OK)
         return err;
-    note_error(&r, postbag__sender_revive(s, now_us));
+    postbag__worst_note(&r.worst, postbag__sender_revive(s, now_us));
     go_round(s, &r);
     if (r.was_held_time)
-        note_error(&r, plan_held(s, &r));
-    return r.err;
+        postbag__worst_note(&r.worst, plan_held(s, &r));
+    return postbag__worst(&r.worst);
 }

@@ -118,9 +118,27 @@ static void test_pass_copies_the_whole_fault(void **state)
     assert_int_equal(postbag__pass(NULL, &from), POSTBAG_EIO);
 }
 
+static void test_error_worst_keeps_the_words_of_its_error(void **state)
+{
+    struct postbag_fault last = {0};
+    struct worst w = {.last = &last};
+
+    (void)state;
+    postbag__worst_note(&w, 1);
+    assert_int_equal(postbag__worst(&w), POSTBAG_OK);
+    postbag__worst_note(&w, postbag__fail(&last, POSTBAG_EBUSY, "locked"));
+    postbag__worst_note(&w, postbag__fail(&last, POSTBAG_EIO, "unknown"));
+    postbag__worst_note(&w, postbag__fail(&last, POSTBAG_ENOSPC, "full"));
+    assert_int_equal(postbag__worst(&w), POSTBAG_EIO);
+    assert_string_equal(last.text, "unknown");
+    postbag__worst_note(&w, POSTBAG_EFENCED);
+    assert_int_equal(postbag__worst(&w), POSTBAG_EFENCED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_error_worst_keeps_the_words_of_its_error),
         cmocka_unit_test(test_error_codes_keep_their_values),
         cmocka_unit_test(test_error_each_code_has_a_text_of_its_own),
         cmocka_unit_test(test_error_unknown_code_is_named_so),

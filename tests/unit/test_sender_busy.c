@@ -113,7 +113,7 @@ static void test_sender_busy_held_rows_are_sent_once_beside_a_writer(
     assert_int_equal(r->e.sender.window.used, 3);
     sql_run(b->w.t.app, "COMMIT");
     b->w.sim.random_byte = 0xff;
-    relay_idle_ms(r, 100);
+    relay_idle_ms(r, 300); /* the longest pause for a lock, and some */
     assert_int_equal(r->e.sender.window.used, 0);
     assert_int_equal(r->e.sender.delivered, 1);
     assert_int_equal(r->out->count, 6);

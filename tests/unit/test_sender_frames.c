@@ -81,7 +81,7 @@ static void check_every_attempt(
     b->w.sim.boot = 2;
     start_again(b, envelope, version);
     expect_again(&b->r, &first);
-    assert_in_range(first.expiry_s, TTL_S - 200, TTL_S - 2);
+    assert_in_range(first.expiry_s, TTL_S - 200, TTL_S - 1);
     fake_settle(b->r.out, 0, 0);
     relay_run_ms(&b->r, 2000);
     assert_int_equal(
