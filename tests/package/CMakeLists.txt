@@ -46,7 +46,10 @@ if(TARGET postbag_cli)
     ${PROJECT_BINARY_DIR}/postbag-relay@.service
     ${PROJECT_SOURCE_DIR}/port/dist/openwrt/postbag.init
     $<TARGET_FILE:postbag_cli>)
-  set_tests_properties(package_services PROPERTIES SKIP_RETURN_CODE 77)
+  package_test(boards ${Python3_EXECUTABLE} -B ${here}/test_boards.py
+    ${PROJECT_BINARY_DIR}/postbag-relay@.service $<TARGET_FILE:postbag_cli>)
+  set_tests_properties(package_services package_boards PROPERTIES
+    SKIP_RETURN_CODE 77)
 endif()
 package_test(add_subdirectory ${here}/consume add_subdirectory
   ${PROJECT_SOURCE_DIR} ${work}/add_subdirectory)
