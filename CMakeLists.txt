@@ -18,6 +18,7 @@ option(POSTBAG_TOOLS "Build the command postbag" ${POSTBAG_TOP_LEVEL})
 option(POSTBAG_BOARDS "Build the demo firmware of boards/host" ${POSTBAG_TOP_LEVEL})
 option(POSTBAG_TESTS "Build the tests" ${POSTBAG_TOP_LEVEL})
 option(POSTBAG_INSTALL "Make install rules" ${POSTBAG_TOP_LEVEL})
+option(POSTBAG_HARDEN "Stack protector, fortified libc calls, RELRO, PIE" OFF)
 option(POSTBAG_WERROR "Warnings are errors" OFF)
 set(POSTBAG_SANITIZE "" CACHE STRING "Sanitizers, as address,undefined or thread")
 
@@ -46,6 +47,9 @@ if(POSTBAG_SANITIZE)
   target_compile_options(postbag_build INTERFACE
     -fsanitize=${POSTBAG_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   target_link_options(postbag_build INTERFACE -fsanitize=${POSTBAG_SANITIZE})
+endif()
+if(POSTBAG_HARDEN)
+  include(port/dist/cmake/harden.cmake)
 endif()
 
 # What our libraries have in common.

@@ -25,6 +25,7 @@ from pages import FENCE, section  # noqa: E402
 
 ROOT = options.ROOT
 PAGES = ("README.md", "CHANGELOG.md", "src/README.md", "src/DESIGN.md",
+         "port/dist/README.md",
          "src/FORMAT.md", "tests/README.md", "tests/consumers/README.md",
          "boards/host/examples/README.md", "port/README.md",
          "port/paho/README.md", "src/CONCEPTS.md", "port/paho/BROKERS.md",
@@ -60,6 +61,12 @@ RUN_ELSEWHERE = {
     "cmake --preset debug && cmake --build build/debug\nmosquitto_sub":
         "board_host_quickstart",
     "tests/support/install.sh demo": "the build, as the tests make it",
+    "tests/support/install.sh debs": "tests/run --prove packages",
+    "cp /usr/share/doc/postbag-relay": "tests/run --prove packages",
+    "/usr/share/doc/libpostbag-dev": "tests/run --prove packages",
+    "bitbake-layers": "Debian has no BitBake",
+    "make BR2_EXTERNAL": "Debian has no Buildroot",
+    "tests/package/abi.py --renew": "it would change the sources",
     "postbag init gateway.db\necho": "docs_tour",
     "postbag top gateway.db": "docs_tour",
     "sqlite3 -cmd": "examples_run",

@@ -51,9 +51,18 @@ if(TARGET postbag_cli)
   set_tests_properties(package_services package_boards PROPERTIES
     SKIP_RETURN_CODE 77)
 endif()
-package_test(add_subdirectory ${here}/consume add_subdirectory
-  ${PROJECT_SOURCE_DIR} ${work}/add_subdirectory)
+foreach(way add_subdirectory fetch_content)
+  package_test(${way} ${here}/consume ${way} ${PROJECT_SOURCE_DIR}
+    ${work}/${way})
+endforeach()
 package_test(symbols ${Python3_EXECUTABLE} ${here}/symbols.py ${CMAKE_NM}
   ${CMAKE_READELF} ${work}/shared)
-set_tests_properties(package_symbols PROPERTIES
+package_test(hardening ${Python3_EXECUTABLE} ${here}/hardening.py
+  ${work}/shared)
+set_tests_properties(package_symbols package_hardening PROPERTIES
   FIXTURES_REQUIRED package_shared)
+package_test(abi ${Python3_EXECUTABLE} ${here}/abi.py)
+package_test(abi_controls ${Python3_EXECUTABLE} -B ${here}/test_abi.py)
+package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
+  ${PROJECT_VERSION})
+set_tests_properties(package_abi package_recipes PROPERTIES SKIP_RETURN_CODE 77)

@@ -38,6 +38,7 @@ if(POSTBAG_PROVE)
   stage(valgrind ${prove} valgrind sh -c
     "tests/stages/stage debug -N && tests/stages/valgrind build/debug")
   stage(fuzz ${prove} fuzz ${root}/tests/fuzz/run --seconds 60)
+  stage(packages ${prove} packages ${root}/tests/package/debian)
   # That the sources pass as they are, tests/run shows.
   foreach(part 1 2 3)
     stage(mutants_${part} ${prove} mutants_${part} ${root}/tests/mutants/run
@@ -50,6 +51,8 @@ foreach(flavour debug asan tsan clang)
   stage(${flavour} ${CMAKE_CURRENT_SOURCE_DIR}/stage ${flavour})
 endforeach()
 stage(coverage ${CMAKE_CURRENT_SOURCE_DIR}/coverage build/clang)
+stage(debs sh -c "port/dist/debs \"$0\" && tests/package/test_debs.py \"$0\""
+  ${CMAKE_BINARY_DIR}/debs)
 stage(clang_tidy ${root}/tests/lint/tidy build/clang)
 stage(fuzz bash -o pipefail -c
   "tests/fuzz/run --seconds 5 | tee ${CMAKE_BINARY_DIR}/fuzz.log")

@@ -9,6 +9,8 @@
 #   test   what tests/run needs
 #   full   what tests/run --full needs on top (clang, RabbitMQ, PostgreSQL,
 #          node and npm, Go, Doxygen, other shells, Prometheus)
+#   debs   what port/dist/debs needs
+#   prove  what tests/run --prove needs on top of all these
 #   CPU    a name in boards/cpus: its cross compiler, and qemu
 #
 # --no-install only lists what is missing and fails if anything is.  Used by
@@ -20,17 +22,19 @@ demo=(gcc libc6-dev cmake ninja-build pkg-config python3 openssl sqlite3
     mosquitto mosquitto-clients)
 test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
-    python3-paho-mqtt scdoc mandoc systemd)
+    python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
 full=(clang-14 clang-tidy-14 libclang-rt-14-dev llvm-14 valgrind
-    rabbitmq-server make postgresql python3-psycopg2 zsh fish
+    rabbitmq-server postgresql python3-psycopg2 zsh fish
     golang-go golang-github-mattn-go-sqlite3-dev doxygen prometheus
     prometheus-node-exporter)
+debs=("${demo[@]}" build-essential debhelper scdoc)
+prove=(lintian debootstrap systemd-container)
 # Debian's, unless they are there from elsewhere.
 command -v node >/dev/null || full+=(nodejs)
 command -v npm >/dev/null || full+=(npm)
 
 usage() {
-    echo "usage: install.sh [--no-install] demo|test|full|CPU ..." >&2
+    echo "usage: install.sh [--no-install] demo|test|full|debs|prove|CPU ..." >&2
     exit 2
 }
 
@@ -42,6 +46,8 @@ for word; do
     demo) wanted+=("${demo[@]}") ;;
     test) wanted+=("${test[@]}") ;;
     full) wanted+=("${full[@]}") ;;
+    debs) wanted+=("${debs[@]}") ;;
+    prove) wanted+=("${prove[@]}") ;;
     *)
         compiler=$(awk -v cpu="$word" '$1 == cpu { print $2 }' \
             "$(dirname "$0")/../../boards/cpus")

@@ -1,0 +1,44 @@
+################################################################################
+#
+# postbag
+#
+################################################################################
+
+# SPDX-License-Identifier: MIT
+
+# The sources are those of the checkout that this tree lies in.
+POSTBAG_VERSION = 0.1.0
+POSTBAG_SITE = $(BR2_EXTERNAL_POSTBAG_PATH)/../../..
+POSTBAG_SITE_METHOD = local
+POSTBAG_OVERRIDE_SRCDIR_RSYNC_EXCLUSIONS = --exclude /build
+POSTBAG_LICENSE = MIT
+POSTBAG_LICENSE_FILES = LICENSE
+POSTBAG_INSTALL_STAGING = YES
+POSTBAG_SUPPORTS_IN_SOURCE_BUILD = NO
+POSTBAG_DEPENDENCIES = paho-mqtt-c sqlite util-linux
+POSTBAG_CONF_OPTS = -DPOSTBAG_BOARDS=OFF -DPOSTBAG_TESTS=OFF
+
+# Not in Config.in: what selects SQLite cannot depend on one of its options.
+ifeq ($(BR_BUILDING)$(BR2_PACKAGE_POSTBAG)$(BR2_PACKAGE_SQLITE_NO_SYNC),yyy)
+$(error With BR2_PACKAGE_SQLITE_NO_SYNC a power cut loses Postbag's messages)
+endif
+
+ifeq ($(BR2_PACKAGE_POSTBAG_TLS),y)
+POSTBAG_DEPENDENCIES += openssl
+POSTBAG_CONF_OPTS += -DPOSTBAG_WITH_TLS=ON
+else
+POSTBAG_CONF_OPTS += -DPOSTBAG_WITH_TLS=OFF
+endif
+
+ifeq ($(BR2_PACKAGE_POSTBAG_TOOLS),y)
+POSTBAG_DEPENDENCIES += inih
+POSTBAG_CONF_OPTS += -DPOSTBAG_TOOLS=ON
+else
+POSTBAG_CONF_OPTS += -DPOSTBAG_TOOLS=OFF
+endif
+
+ifeq ($(BR2_INIT_SYSTEMD),y)
+POSTBAG_CONF_OPTS += -DPOSTBAG_SYSTEMD_UNIT_DIR=lib/systemd/system
+endif
+
+$(eval $(cmake-package))

@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: MIT
+SUMMARY = "Transactional outbox and inbox for gateways: SQLite and MQTT"
+SECTION = "libs"
+LICENSE = "MIT"
+LIC_FILES_CHKSUM = "file://LICENSE;md5=7981965b8354521a4eb0f3eab0b282ee"
+
+DEPENDS = "paho-mqtt-c sqlite3 util-linux-libuuid"
+
+# The sources are those of the checkout that this layer lies in, so that
+# pinning the layer pins them.
+FILESEXTRAPATHS:prepend := "${THISDIR}/../../../../../..:"
+SRC_URI = "\
+    file://CMakeLists.txt;subdir=${BP} \
+    file://LICENSE;subdir=${BP} \
+    file://include;subdir=${BP} \
+    file://port;subdir=${BP} \
+    file://src;subdir=${BP} \
+"
+
+inherit cmake systemd
+
+PACKAGECONFIG ??= "tls tools"
+PACKAGECONFIG[tls] = "-DPOSTBAG_WITH_TLS=ON,-DPOSTBAG_WITH_TLS=OFF,openssl"
+PACKAGECONFIG[tools] = "-DPOSTBAG_TOOLS=ON,-DPOSTBAG_TOOLS=OFF,libinih"
+
+EXTRA_OECMAKE = "\
+    -DBUILD_SHARED_LIBS=ON \
+    -DPOSTBAG_BOARDS=OFF \
+    -DPOSTBAG_TESTS=OFF \
+    -DPOSTBAG_SYSTEMD_UNIT_DIR=${systemd_system_unitdir} \
+"
+
+do_install:append() {
+	if ${@bb.utils.contains('PACKAGECONFIG', 'tools', 'true', 'false', d)}; then
+		install -d ${D}${sysconfdir}/postbag
+	fi
+}
+
+PACKAGE_BEFORE_PN = "${PN}-tools ${PN}-relay"
+FILES:${PN}-tools = "${bindir}/postbag ${datadir}/postbag"
+FILES:${PN}-relay = "${systemd_system_unitdir} ${sysconfdir}/postbag"
+RDEPENDS:${PN}-relay = "${PN}-tools"
+
+# A template: the image enables an instance for each of its configurations.
+SYSTEMD_PACKAGES = "${@bb.utils.contains('PACKAGECONFIG', 'tools', '${PN}-relay', '', d)}"
+SYSTEMD_SERVICE:${PN}-relay = "postbag-relay@.service"
+SYSTEMD_AUTO_ENABLE:${PN}-relay = "disable"
