@@ -54,7 +54,7 @@ class Row:
 
     def bound(self):
         """95 % sure that it fails less often than this."""
-        return f"{3 / self.trials:.1e}" if self.trials else "-"
+        return f"{min(1, 3 / self.trials):.1e}" if self.trials else "-"
 
     def control_text(self):
         return " ".join(f"{name} {hits}/{trials}" for name, (hits, trials)
