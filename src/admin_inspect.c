@@ -65,6 +65,8 @@ int postbag_admin_backlog(
     err = postbag__status_read(&a->db, dest, &now, &status);
     if (err == POSTBAG_OK)
         err = postbag__backlog_read(&a->db, dest, &status, &full);
+    if (err == POSTBAG_OK)
+        err = postbag__urgent_age_read(&a->db, dest, &now, &full.urgent_age_ms);
     postbag__rollback(&a->db);
     if (err != POSTBAG_OK)
         return err;

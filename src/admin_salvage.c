@@ -43,6 +43,26 @@ static int read_as_copy(struct db *db, const char *path)
     return err == POSTBAG_OK ? begin_to_read(db) : err;
 }
 
+/* The new database gets our tables, and other columns do not fit into them.  A
+ * version that cannot be read, or that no update can have left, is damage. */
+static int refuse_other_version(struct db *db)
+{
+    struct postbag_schema found;
+    int64_t was_updated;
+
+    if (postbag__schema_read(db, &found) != POSTBAG_OK || found.version < 1 ||
+        found.version == found.known)
+        return POSTBAG_OK;
+    if (found.version > found.known &&
+        postbag__query_i64(db,
+            "SELECT 1 FROM outbox_meta WHERE key = 'schema_oldest'",
+            &was_updated) != POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+        "the outbox has schema version %lld: salvage it with that version",
+        (long long)found.version);
+}
+
 static int open_from(struct db *db, const char *path, unsigned *without_wal)
 {
     int err = POSTBAG_OK;
@@ -59,7 +79,7 @@ static int open_from(struct db *db, const char *path, unsigned *without_wal)
         if (is_frozen == 0)
             postbag__db_close(db);
     }
-    return err;
+    return err == POSTBAG_OK ? refuse_other_version(db) : err;
 }
 
 static int check_new(

@@ -212,5 +212,9 @@ int postbag__db_last(struct db *db);
  * lasts while *denied is not 0, and let nothing commit.  denied is borrowed
  * until close. */
 void postbag__deny_transactions(struct db *db, const int *denied);
+/* Newer versions of SQLite read all of a STRICT table to which a column is
+ * added, by PRAGMA quick_check, under the write lock.  Of a nullable column
+ * without a default that proves nothing.  Not beside the function above. */
+void postbag__skip_table_checks(struct db *db, int is_on);
 
 #endif

@@ -98,6 +98,8 @@ int postbag__db_fault(struct db *db, int rc)
         err = POSTBAG_ENOSPC;
         text = "storage is full, or a quota of it";
     }
+    if (extended == SQLITE_IOERR_GETTEMPPATH) /* a read-only root */
+        text = "no folder for temporary files: set SQLITE_TMPDIR";
     /* of our triggers: who reads a fault knows whose it is */
     if (strncmp(text, ours, strlen(ours)) == 0)
         text += strlen(ours);

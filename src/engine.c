@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "backfill.h"
 #include "backoff.h"
 #include "error.h"
 #include "mem.h"
@@ -270,6 +271,7 @@ static int look(struct engine *e, int64_t now_us, unsigned reasons)
     int changed = 0;
     int err = postbag__watch_step(&e->watch, now_us, reasons, &changed);
 
+    postbag__engine_follow_schedule(e, now_us);
     if (err == POSTBAG_OK && (changed || e->sender.must_look))
         err = postbag__sender_look(&e->sender);
     if (err == POSTBAG_OK)
@@ -340,6 +342,7 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     at = earlier(at, postbag__housekeeper_deadline(&e->housekeeper));
     at = earlier(at, postbag__live_deadline(&e->live, now_us));
     at = earlier(at, postbag__alarm_deadline(&e->alarm));
+    at = earlier(at, e->backfill_us);
     if (e->sender.newly_dead != 0 || e->sender.overflowed != 0)
         at = earlier(at, e->dead_us);
     if (e->sender.newly_over != 0)
@@ -399,6 +402,8 @@ int postbag__engine_step(
     postbag__engine_tell(e, now_us);
     if (e->receiver != NULL)
         e->refused_us = postbag__receiver_tell(e->receiver, now_us);
+    complain(e, now_us, "fill the new version's columns",
+        postbag__backfill_step(&e->db, &e->shared, now_us, &e->backfill_us));
     changed |= e->db.commits != e->commits;
     e->commits = e->db.commits;
     if (changed)

@@ -18,6 +18,7 @@
 #include "live.h"
 #include "order.h"
 #include "receiver.h"
+#include "schedule.h"
 #include "sender.h"
 #include "standstill.h"
 #include "watch.h"
@@ -38,6 +39,7 @@ struct engine {
     struct envelope envelope;
     struct lease lease;
     struct sender sender;
+    struct schedule schedule;
     struct detach detach;
     struct housekeeper housekeeper;
     struct live live;
@@ -63,11 +65,12 @@ struct engine {
     int64_t told_us;
     int64_t damage_us; /* when damage was met last; 0: never */
     int64_t damage_pause_us;
-    int64_t dead_us;    /* do not tell of dead messages before */
-    int64_t over_us;    /* nor of those whose ttl_ms was over */
-    int64_t refused_us; /* more to tell of commands no handler will see */
-    int64_t moved_us;   /* look again whether the file is still there */
-    int has_moved;      /* it is not: nothing is sent */
+    int64_t dead_us;     /* do not tell of dead messages before */
+    int64_t over_us;     /* nor of those whose ttl_ms was over */
+    int64_t refused_us;  /* more to tell of commands no handler will see */
+    int64_t backfill_us; /* the next batch of a migration */
+    int64_t moved_us;    /* look again whether the file is still there */
+    int has_moved;       /* it is not: nothing is sent */
     struct standstill standstill;
 };
 
@@ -83,6 +86,8 @@ int postbag__engine_is_drained(const struct engine *e);
 /* Save what can be saved, disconnect, give the lease back. */
 void postbag__engine_shut(struct engine *e);
 
+/* Of engine_bulk.c. */
+void postbag__engine_follow_schedule(struct engine *e, int64_t now_us);
 /* Of engine_tell.c. */
 void postbag__engine_tell(struct engine *e, int64_t now_us);
 /* Of engine_report.c: bring the meter and the live state up to date.  stalled:

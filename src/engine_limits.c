@@ -93,6 +93,20 @@ static int set_inbox(struct engine *e)
     return POSTBAG_OK;
 }
 
+/* Not refused: who spares the flash on purpose still outlives a crash.  That
+ * the file system cannot be looked at is told by those who need its room. */
+static void warn_of_ram(const struct engine *e)
+{
+    const struct postbag_port *port = e->port;
+    struct postbag_room room = {0};
+
+    if (port->room != NULL &&
+        port->room(port->ctx, postbag__db_path(&e->db), &room) == POSTBAG_OK &&
+        room.is_in_ram)
+        postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_ESTORAGE,
+            "the database is in RAM (tmpfs): a reboot takes all that waits");
+}
+
 int postbag__engine_open_limits(struct engine *e)
 {
     const struct limit_options options = {.max_rows = e->config->max_rows,
@@ -104,6 +118,7 @@ int postbag__engine_open_limits(struct engine *e)
 
     if (err != POSTBAG_OK)
         return err;
+    warn_of_ram(e);
     tell_number(e, "max_rows", was.max_rows, now.max_rows);
     tell_number(e, "max_bytes", was.max_bytes, now.max_bytes);
     tell(e, "overflow", policy(&was), policy(&now));

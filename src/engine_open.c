@@ -436,6 +436,9 @@ int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     if (err == POSTBAG_OK)
         err = check_inbox(e);
     if (err == POSTBAG_OK)
+        err = postbag__schedule_read(
+            &e->schedule, config->bulk_hours, &e->db.fault);
+    if (err == POSTBAG_OK)
         err = postbag__engine_take_profile(e);
     if (err == POSTBAG_OK)
         err = postbag__engine_check_limits(e);

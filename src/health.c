@@ -57,10 +57,11 @@ static size_t describe(
     (void)snprintf(out, size,
         "{\"state\":\"online\",\"dest\":\"%s\",\"time\":\"%s\","
         "\"interval_s\":%lu,\"paused\":%s,\"stalled\":\"%s\",\"held\":%lld,"
-        "\"dead\":%lld,%s}",
+        "\"dead\":%lld,%s%s}",
         s->outbox->dest, at, (unsigned long)h->interval_s,
         s->is_paused ? "true" : "false", h->told.stalled,
-        (long long)s->held_stats.live, (long long)s->held_stats.dead, ledger);
+        (long long)s->held_stats.live, (long long)s->held_stats.dead, ledger,
+        s->bulk_waits ? ",\"bulk_waits\":true" : "");
     return strlen(out);
 }
 
@@ -136,6 +137,7 @@ static int is_same(const struct health_news *a, const struct health_news *b)
 {
     return a->connects == b->connects && a->is_paused == b->is_paused &&
            a->has_held == b->has_held && a->dead == b->dead &&
+           a->bulk_waits == b->bulk_waits &&
            strcmp(a->stalled, b->stalled) == 0;
 }
 
@@ -144,6 +146,7 @@ static void take_news(struct health *h, const char *stalled)
     const struct sender *s = h->sender;
     const struct health_news news = {.connects = s->link->connects,
         .is_paused = s->is_paused,
+        .bulk_waits = s->bulk_waits,
         .has_held = s->held_stats.live > 0,
         .dead = s->held_stats.dead,
         .stalled = stalled};

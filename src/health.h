@@ -19,7 +19,7 @@
 /* What is told without waiting for the interval. */
 struct health_news {
     uint32_t connects; /* a will may have been sent between two */
-    int is_paused, has_held;
+    int is_paused, bulk_waits, has_held;
     int64_t dead;
     const char *stalled; /* as in the live state; lives for ever */
 };

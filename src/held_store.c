@@ -486,7 +486,7 @@ int postbag__held_next_due(
     int err = POSTBAG_OK;
 
     *out = INT64_MAX;
-    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+    for (int i = now->first_lane; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = next_due(h, i, now, out);
     return err;
 }

@@ -22,6 +22,7 @@ struct due {
     const uint8_t *boot; /* 16 bytes */
     int64_t ms;
     int64_t furthest_ms; /* of a now: what is later has come, see moment.h */
+    int first_lane;      /* of a now: nothing of lower lanes is due next */
 };
 
 struct held_stats {

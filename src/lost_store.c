@@ -25,7 +25,7 @@
     " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
     " AND " LOSSES " > 1000 ORDER BY hi, lo, reason LIMIT 1"
 #define SUM_UP_SURPLUS \
-    " INSERT INTO outbox_lost" \
+    " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)" \
     "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms" SURPLUS DROP_MERGE ";" \
     " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)" \
     "  = (SELECT dest, hi, lo, reason, exact" SURPLUS ");"

@@ -13,6 +13,7 @@
 #include "engine.h"
 #include "error.h"
 #include "mem.h"
+#include "postbag/bulk.h"
 #include "postbag/versions.h"
 #include "postbag/watchdog.h"
 #include "writer.h"
@@ -387,6 +388,14 @@ void postbag_link_hint(struct postbag *p, int is_up)
         return;
     postbag__link_note_hint(&p->engine.outbound, is_up);
     postbag__link_note_hint(&p->engine.inbound, is_up);
+    postbag_wake(p);
+}
+
+void postbag_allow_bulk(struct postbag *p, int is_allowed, uint32_t for_s)
+{
+    if (p == NULL)
+        return;
+    postbag__schedule_overrule(&p->engine.schedule, is_allowed, for_s);
     postbag_wake(p);
 }
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The tables of version 1 and the frame that brings an older database up.
- * Creation is the migration from nothing to 1.  Our version stands in
- * outbox_meta, because user_version is the application's.
+ * The tables of version 1.  Once it is released they do not change here: what
+ * comes later is a line of migrations.c.
  */
 #include "schema.h"
 
@@ -205,7 +204,7 @@ static int write_check_trigger(struct db *db, uint32_t max_payload)
     return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
 }
 
-static int create_v1(struct db *db)
+int postbag__schema_create(struct db *db)
 {
     int err = POSTBAG__EXEC_ALL(db, outbox_tables);
 
@@ -228,98 +227,6 @@ static int create_v1(struct db *db)
     return err == POSTBAG_OK ? postbag__schema_add_dest(db, "main") : err;
 }
 
-/* migrations[n] brings version n to n + 1 */
-static int (*const migrations[POSTBAG_SCHEMA_VERSION])(struct db *db) = {
-    create_v1,
-};
-
-/* The version of a database that is being made of another one. */
-#define UNFINISHED "'unfinished'"
-
-int postbag__schema_check_finished(struct db *db)
-{
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.outbox_meta"
-        " WHERE key = 'schema_version' AND value = " UNFINISHED,
-        &n);
-
-    if (err == POSTBAG_OK && n > 0)
-        err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-            "a salvage that did not end has left this: delete it, and salvage"
-            " again");
-    return err;
-}
-
-/* There is no version that is a number. */
-static int miss_version(struct db *db)
-{
-    int err = postbag__schema_check_finished(db);
-
-    return err == POSTBAG_OK ? postbag__fail(&db->fault, POSTBAG_ECORRUPT,
-                                   "outbox_meta has no schema_version")
-                             : err;
-}
-
-/* 0: no outbox here. */
-static int read_version(struct db *db, int64_t *version)
-{
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.sqlite_schema"
-        " WHERE type = 'table' AND name = 'outbox_meta'",
-        &n);
-
-    *version = 0;
-    if (err != POSTBAG_OK || n == 0)
-        return err;
-    err = postbag__query_i64(db,
-        "SELECT ifnull((SELECT value FROM main.outbox_meta"
-        "  WHERE key = 'schema_version' AND typeof(value) = 'integer'), 0)",
-        version);
-    return err == POSTBAG_OK && *version < 1 ? miss_version(db) : err;
-}
-
-/* A table of the application that has one of our names. */
-static int check_names_free(struct db *db)
-{
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.sqlite_schema WHERE name IN ('outbox',"
-        " 'outbox_dest', 'outbox_cursor', 'outbox_held', 'outbox_acks',"
-        " 'outbox_late', 'outbox_lost', 'outbox_seen', 'outbox_sum',"
-        " 'outbox_status', 'inbox',"
-        " 'inbox_key', 'inbox_sum')",
-        &n);
-
-    if (err == POSTBAG_OK && n > 0)
-        err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-            "the database has a table named as one of Postbag's"
-            " (outbox*, inbox*) that Postbag did not make");
-    return err;
-}
-
-static int refuse_version(struct db *db, int64_t version)
-{
-    if (version == POSTBAG_SCHEMA_VERSION)
-        return POSTBAG_OK;
-    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-        "the outbox has schema version %lld; this library knows up to %d",
-        (long long)version, POSTBAG_SCHEMA_VERSION);
-}
-
-static int migrate(struct db *db)
-{
-    int64_t version;
-    int err = read_version(db, &version);
-
-    if (err == POSTBAG_OK && version == 0)
-        err = check_names_free(db);
-    for (; err == POSTBAG_OK && version < POSTBAG_SCHEMA_VERSION; version++)
-        err = migrations[version](db);
-    return err == POSTBAG_OK ? refuse_version(db, version) : err;
-}
-
 int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)
 {
     int64_t now;
@@ -337,107 +244,6 @@ int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)
     err = postbag__run(&s);
     postbag__finalize(&s);
     return err == POSTBAG_OK ? write_check_trigger(db, max_payload) : err;
-}
-
-/* When all of it is still in the WAL alone. */
-static int grow_ahead(struct db *db)
-{
-    int64_t page_size;
-    int err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
-
-    return err == POSTBAG_OK ? postbag__db_grow_ahead(db, page_size) : err;
-}
-
-/* The end of a transaction. */
-static int settle(struct db *db, int err)
-{
-    if (err == POSTBAG_OK)
-        return postbag__commit(db);
-    postbag__rollback(db);
-    return err;
-}
-
-/* In one transaction with the tables: never is there one without it. */
-int postbag__schema_begin(struct db *db)
-{
-    int err = postbag__begin(db, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = migrate(db);
-    if (err == POSTBAG_OK)
-        err = postbag__exec(db, "UPDATE outbox_meta SET value = " UNFINISHED
-                                " WHERE key = 'schema_version'");
-    err = settle(db, err);
-    return err == POSTBAG_OK ? grow_ahead(db) : err;
-}
-
-int postbag__schema_finish(struct db *db)
-{
-    char sql[100];
-    int err = postbag__begin(db, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    (void)snprintf(sql, sizeof(sql),
-        "UPDATE outbox_meta SET value = %d WHERE key = 'schema_version'",
-        POSTBAG_SCHEMA_VERSION);
-    return settle(db, postbag__exec(db, sql));
-}
-
-int postbag__schema_ensure(struct db *db, uint32_t max_payload)
-{
-    int64_t limit = 0;
-    int64_t version = 0;
-    int err = read_version(db, &version);
-
-    /* the usual open writes nothing */
-    if (err == POSTBAG_OK && version == POSTBAG_SCHEMA_VERSION)
-        err = postbag__query_i64(db,
-            "SELECT value FROM outbox_meta WHERE key = 'max_payload'", &limit);
-    if (err != POSTBAG_OK ||
-        (version == POSTBAG_SCHEMA_VERSION &&
-            (max_payload == 0 || limit == (int64_t)max_payload)))
-        return err;
-    err = postbag__begin(db, DB_FULL);
-    if (err != POSTBAG_OK)
-        return err;
-    err = migrate(db);
-    if (err == POSTBAG_OK && max_payload != 0)
-        err = postbag__schema_set_max_payload(db, max_payload);
-    err = settle(db, err);
-    return err == POSTBAG_OK && version == 0 ? grow_ahead(db) : err;
-}
-
-/* There is no outbox, or a part of one. */
-static int miss_outbox(struct db *db)
-{
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.sqlite_schema"
-        " WHERE type = 'table'"
-        "  AND name IN ('outbox_dest', 'outbox_cursor', 'outbox_held')",
-        &n);
-
-    if (err != POSTBAG_OK)
-        return err;
-    if (n == 3)
-        return postbag__fail(
-            &db->fault, POSTBAG_ECORRUPT, "table outbox_meta is missing");
-    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-        "no outbox in the connection's main database"
-        " (it must be the file of the application's own tables,"
-        " not an attached one); postbag init makes it");
-}
-
-int postbag__schema_check(struct db *db)
-{
-    int64_t version;
-    int err = read_version(db, &version);
-
-    if (err == POSTBAG_OK && version == 0)
-        err = miss_outbox(db);
-    return err == POSTBAG_OK ? refuse_version(db, version) : err;
 }
 
 int postbag__schema_find_dest(struct db *db, const char *dest)

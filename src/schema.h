@@ -4,6 +4,7 @@
 #define POSTBAG_SRC_SCHEMA_H
 
 #include "db.h"
+#include "postbag/upgrade.h"
 
 enum { POSTBAG__MAX_PAYLOAD_DEFAULT = 65536 };
 
@@ -57,7 +58,7 @@ enum { POSTBAG__MAX_PAYLOAD_DEFAULT = 65536 };
     " || ']*'"
 
 /* Bring the database to POSTBAG_SCHEMA_VERSION: create what is missing,
- * migrate what is older, leave every table that is not ours alone.
+ * expand what is older, leave every table that is not ours alone.
  * max_payload 0 keeps what the database has.  One transaction. */
 POSTBAG_CHECK int postbag__schema_ensure(struct db *db, uint32_t max_payload);
 
@@ -73,8 +74,19 @@ POSTBAG_CHECK int postbag__schema_check_finished(struct db *db);
 POSTBAG_CHECK int postbag__schema_set_max_payload(
     struct db *db, uint32_t max_payload);
 
-/* Is an outbox of our version in "main"?  OK or ESCHEMA. */
+/* Is an outbox that we may use in "main"?  OK or ESCHEMA. */
 POSTBAG_CHECK int postbag__schema_check(struct db *db);
+
+/* Of such a one. */
+POSTBAG_CHECK int postbag__schema_read(
+    struct db *db, struct postbag_schema *out);
+/* Set a key of outbox_meta, a literal.  In a transaction of the caller. */
+POSTBAG_CHECK int postbag__schema_note(
+    struct db *db, const char *key, int64_t value);
+/* The last step of the migrations after `from` up to `to`, which is then the
+ * oldest version that may use the tables.  One transaction. */
+POSTBAG_CHECK int postbag__schema_contract(
+    struct db *db, int64_t from, int64_t to);
 
 /* Is there a destination of that name?  OK or ENOTFOUND. */
 POSTBAG_CHECK int postbag__schema_find_dest(struct db *db, const char *dest);
@@ -83,7 +95,8 @@ POSTBAG_CHECK int postbag__schema_find_dest(struct db *db, const char *dest);
  * the oldest row still stored.  In a transaction of the caller. */
 POSTBAG_CHECK int postbag__schema_add_dest(struct db *db, const char *dest);
 
-/* Of schema_inbox.c, for the migration to version 1. */
+/* The migration to version 1, and its part in schema_inbox.c. */
+POSTBAG_CHECK int postbag__schema_create(struct db *db);
 POSTBAG_CHECK int postbag__schema_create_inbox(struct db *db);
 
 #endif

@@ -88,6 +88,7 @@ struct due postbag__sender_due_now(const struct sender *s, int64_t now_us)
 {
     struct due now = {.boot = s->boot,
         .ms = now_us / 1000,
+        .first_lane = s->bulk_waits,
         .furthest_ms = postbag__moment_furthest(
             now_us / 1000, (int64_t)s->options.retry_cap_ms + STEP_MS)};
 
@@ -231,12 +232,6 @@ static int64_t unsaved_rows(const struct sender *s)
     return rows;
 }
 
-/* Nothing is in flight, and nothing will be for long. */
-static int rests(const struct sender *s)
-{
-    return s->is_idle || (s->is_paused && s->window.used == 0);
-}
-
 /* Rows may be sent up to here: two windows ahead, so that the next save comes
  * before the reservation is used up.  While nothing is sent, no further than
  * rows are dropped. */
@@ -245,7 +240,8 @@ static int64_t reservation(
 {
     int64_t from = wanted > l->acked ? wanted : l->acked;
 
-    return rests(s) ? from : from + 2 * (int64_t)s->options.window;
+    return postbag__sender_rests(s, l) ? from
+                                       : from + 2 * (int64_t)s->options.window;
 }
 
 static int note_time(struct sender *s, int i)
@@ -408,7 +404,7 @@ int postbag__sender_save(struct sender *s, int64_t now_us, int force)
     if (postbag__trial_owes(&s->trial) ||
         (s->unsaved_us != 0 && (force || is_due(s, now_us))))
         err = save_all(s, -1, 0);
-    if (err == POSTBAG_OK && rests(s))
+    if (err == POSTBAG_OK)
         err = postbag__sender_take_back(s);
     return err == POSTBAG_OK ? postbag__sender_trim_dead(s) : err;
 }

@@ -109,6 +109,7 @@ struct sender {
     int must_look;      /* the last look failed */
     int is_paused;      /* by an operator, as last read ... */
     int may_be_paused;  /* ... or it could not be read */
+    int bulk_waits;     /* for its window: lane 0 sends nothing */
     uint32_t aside;     /* frames in flight that are no rows: they take room */
 };
 
@@ -184,7 +185,9 @@ void postbag__sender_note_attempt(struct sender *s, const struct slot *slot,
 void postbag__sender_note_dead(struct sender *s, const char *error);
 /* How the error of a row begins that the broker has refused. */
 #define SENDER_REFUSED "refused: "
-/* The link is down: give back what was reserved and not sent. */
+/* Will this lane send nothing for long? */
+int postbag__sender_rests(const struct sender *s, const struct lane *l);
+/* Give back what such lanes have reserved and not sent. */
 POSTBAG_CHECK int postbag__sender_take_back(struct sender *s);
 /* Between the sender's own files: allow sending up to seq (one write if the
  * reservation is used up); start the clock of the lazy save. */

@@ -254,6 +254,10 @@ static void begin(struct sender *s, struct round *r)
         postbag__worst_note(&r->worst, postbag__sender_scan(s, i));
         r->passes[i].has_held = r->was_held_time;
     }
+    if (s->bulk_waits) {
+        r->passes[0].is_over = 1;
+        r->passes[0].has_held = 0;
+    }
 }
 
 static unsigned waiting_lanes(struct sender *s, struct round *r)

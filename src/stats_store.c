@@ -49,6 +49,31 @@ int postbag__backlog_read(struct db *db, const char *dest,
     return err;
 }
 
+/* The first of the log in each urgent lane, and the first held one. */
+static const char urgent_sql[] =
+    "SELECT created_ms, boot, mono_ms, seq FROM outbox WHERE seq IN (SELECT"
+    "  (SELECT min(seq) FROM outbox o WHERE priority = c.lane AND priority > 0"
+    "   AND seq > c.acked AND ifnull(o.dest = ?1, 1))"
+    "  FROM outbox_cursor c WHERE c.dest = ?1 AND lane > 0)"
+    " UNION ALL SELECT created_ms, boot, mono_ms, seq FROM outbox_held"
+    "  WHERE dest = ?1 AND priority > 0 AND state <> 'dead' AND NOT replay"
+    " ORDER BY seq LIMIT 1";
+
+int postbag__urgent_age_read(
+    struct db *db, const char *dest, const struct moment *now, int64_t *out)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s, urgent_sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    err = postbag__row(&s);
+    *out = err == 1 ? postbag__row_age_ms(&s, 0, now) : 0;
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 static const char consumers_sql[] =
     "SELECT c.*, received_ms, boot, mono_ms FROM (SELECT consumer,"
     "  sum(state = 'due'), sum(state = 'deferred'), sum(state = 'done'),"

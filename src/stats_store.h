@@ -15,5 +15,8 @@ POSTBAG_CHECK int postbag__backlog_read(struct db *db, const char *dest,
 POSTBAG_CHECK int postbag__consumers_read(struct db *db,
     const struct moment *now,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
+/* urgent_age_ms of struct postbag_backlog. */
+POSTBAG_CHECK int postbag__urgent_age_read(
+    struct db *db, const char *dest, const struct moment *now, int64_t *out);
 
 #endif

@@ -41,6 +41,21 @@ static int set_options(struct db *model, struct db *db)
     return of_model(model, db, err);
 }
 
+/* As far contracted as db.  Of newer tables only the names can be judged. */
+static int set_version(struct db *model, struct db *db, int *is_newer_out)
+{
+    struct postbag_schema found;
+    int err = postbag__schema_read(db, &found);
+
+    if (err != POSTBAG_OK)
+        return err;
+    *is_newer_out = found.version > found.known;
+    if (*is_newer_out || found.oldest <= 1)
+        return POSTBAG_OK;
+    return of_model(
+        model, db, postbag__schema_contract(model, 1, found.oldest));
+}
+
 static int copy_dest(struct db *model, struct db *db, const char *dest)
 {
     const struct postbag_profile *profile;
@@ -118,32 +133,35 @@ static int compare_all(const struct postbag_verify *v, struct db *wanted_in,
 
 int postbag__verify_schema(struct db *db, const struct postbag_verify *v)
 {
+    static const char has_name[] = "SELECT ?3 NOT NULL FROM main.sqlite_schema"
+                                   " WHERE type = ?1 AND name = ?2";
     struct db model;
+    int is_newer = 0;
     int err = postbag__db_open(&model, ":memory:", DB_SCRATCH, DB_NORMAL, 0);
 
     err = of_model(&model, db, err);
     if (err == POSTBAG_OK)
         err = set_options(&model, db);
     if (err == POSTBAG_OK)
+        err = set_version(&model, db, &is_newer);
+    if (err == POSTBAG_OK)
         err = copy_dests(&model, db, v);
     model.fault.code = POSTBAG_OK;
     if (err == POSTBAG_OK)
         err = compare_all(v, &model,
             "SELECT type, name, sql FROM sqlite_schema WHERE sql NOT NULL", db,
-            "SELECT sql = ?3 FROM main.sqlite_schema"
-            " WHERE type = ?1 AND name = ?2",
+            is_newer ? has_name
+                     : "SELECT sql = ?3 FROM main.sqlite_schema"
+                       " WHERE type = ?1 AND name = ?2",
             "is missing");
     /* a trigger of ours that ought to be gone refuses messages */
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK && !is_newer)
         err = compare_all(v, db,
             "SELECT type, name, sql FROM main.sqlite_schema"
             " WHERE type = 'trigger' AND tbl_name = 'outbox'"
             "  AND substr(name, 1, 7) = 'outbox_'"
             "  AND name <> '" POSTBAG__ROOM_GUARD "'",
-            &model,
-            "SELECT ?3 NOT NULL FROM sqlite_schema"
-            " WHERE type = ?1 AND name = ?2",
-            "ought to be gone");
+            &model, has_name, "ought to be gone");
     if (err != POSTBAG_OK && model.fault.code == err)
         err = of_model(&model, db, err);
     postbag__db_close(&model);

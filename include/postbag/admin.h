@@ -48,7 +48,7 @@ struct postbag_admin_config {
  *                     0: what the database has, 65536 in a new one
  * @param why          may be NULL; filled on failure
  * @return POSTBAG_OK, EINVAL, EVERSION, ESTORAGE (network file system, no
- *         WAL, UTF-16), ESCHEMA (newer version, or tables of those names that
+ *         WAL, UTF-16), ESCHEMA (too new, or tables of those names that
  *         are not ours), ESQLITE
  * Thread: any.  Blocks: on SQLite, with an fsync.
  */

@@ -197,6 +197,11 @@
         "it does so often, and when something of note changes") \
     X(U32, log_attempts, 0, 0, 1, "", \
         "1: a line of level debug for each attempt to send, with the " \
-        "message's id and traceparent")
+        "message's id and traceparent") \
+    X(STR, bulk_hours, "always", 1, 95, "", \
+        "when bulk (priority 0) is sent: always, never (but for " \
+        "postbag_allow_bulk), or up to 8 times of day in UTC, as " \
+        "22:00-06:00,12:00-12:15; while the clock is not set, the first of " \
+        "them begins 5 minutes after boot")
 
 #endif

@@ -38,6 +38,7 @@ struct postbag_room {
     int64_t free_bytes;
     int64_t size_bytes; /* of the whole file system */
     int64_t free_files; /* that can still be made (inodes); -1: no limit */
+    int is_in_ram;      /* 1: known not to outlive the power (tmpfs, ramfs) */
 };
 
 /* The table that a port fills. */

@@ -151,7 +151,7 @@ struct postbag_writer_config { /* for postbag_writer_open */
  * connection is changed: no hook, no pragma.
  * @param why  may be NULL; filled on failure
  * @return POSTBAG_OK, EINVAL, EVERSION, EBUSY, EIO, ENOSPC, ENOMEM, ESTATE (no
- *         busy timeout), ESCHEMA (no outbox in "main", or another version),
+ *         busy timeout), ESCHEMA (no outbox in "main", or see upgrade.h),
  *         ECORRUPT (it has lost its version), ESTORAGE (not WAL; UTF-16),
  *         ESQLITE (older than 3.37; single-threaded build; not the SQLite
  *         library that Postbag runs on)
@@ -301,7 +301,7 @@ struct postbag_config { /* for postbag_open */
  *         profile that it breaks), ENOTFOUND (there is no such destination,
  *         and option dest_from is not set), EVERSION, ENOMEM,
  *         EBUSY, EIO, ENOSPC, ECORRUPT, ESTORAGE (network file system, no
- *         WAL, UTF-16), ESCHEMA (newer version), ESQLITE.
+ *         WAL, UTF-16), ESCHEMA (too new: upgrade.h), ESQLITE.
  *         On failure the transports are destroyed.
  * Thread: any.  Blocks: on SQLite; recovery of a long WAL takes its time.
  */

@@ -45,7 +45,9 @@ extern "C" {
     X(accepted, "commands stored") \
     X(duplicates, "commands that came again") \
     X(conflicts, "ids of commands that came again with other content") \
-    X(nacks, "commands that could not be stored and were not acknowledged")
+    X(nacks, "commands that could not be stored and were not acknowledged") \
+    X(bulk_waits, "1: the window for bulk is closed (bulk.h)") \
+    X(bulk_began_s, "seconds since boot at which it last opened; 0: never")
 
 /* X(name, meaning): likewise its histograms. */
 #define POSTBAG_HISTOGRAM_MAP(X) \
@@ -104,6 +106,8 @@ struct postbag_backlog {
        priority 0: what a purge has left, or must leave (keep_s, keep_rows,
        slower destinations, up to 255 of the newest). */
     int64_t purge_lag;
+    /* oldest_age_ms of struct postbag_status, but of priorities 1 to 3 */
+    int64_t urgent_age_ms;
 };
 
 /**

@@ -3,21 +3,24 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
+#include <sys/vfs.h>
 
 #include "linux_port.h"
 
+#define TMPFS 0x01021994u
+#define RAMFS 0x858458F6u
+
 /* 0 or errno. */
-static int look(const char *path, struct statvfs *fs)
+static int look(const char *path, struct statfs *fs)
 {
-    while (statvfs(path, fs) != 0)
+    while (statfs(path, fs) != 0)
         if (errno != EINTR)
             return errno;
     return 0;
 }
 
 /* The file need not be there yet. */
-static int look_at_folder(const char *path, struct statvfs *fs)
+static int look_at_folder(const char *path, struct statfs *fs)
 {
     char folder[PATH_MAX];
     const char *slash = strrchr(path, '/');
@@ -33,7 +36,7 @@ static int look_at_folder(const char *path, struct statvfs *fs)
 
 int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
 {
-    struct statvfs fs;
+    struct statfs fs;
     int cause = look(path, &fs);
 
     (void)ctx;
@@ -45,6 +48,8 @@ int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
        itself */
     out->free_bytes = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
     out->size_bytes = (int64_t)fs.f_blocks * (int64_t)fs.f_frsize;
-    out->free_files = fs.f_files == 0 ? -1 : (int64_t)fs.f_favail;
+    out->free_files = fs.f_files == 0 ? -1 : (int64_t)fs.f_ffree;
+    out->is_in_ram =
+        (uint32_t)fs.f_type == TMPFS || (uint32_t)fs.f_type == RAMFS;
     return POSTBAG_OK;
 }

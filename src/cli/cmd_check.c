@@ -40,6 +40,7 @@ struct check {
     struct bounds age, dead, wal;
     int64_t pending, oldest_s, most_dead; /* of the worst destination */
     const char *dest;                     /* at hand */
+    int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     struct finding found[5 + 6 * SURVEY_DESTS]; /* one of each check */
     int count;
@@ -81,16 +82,16 @@ static void raise_to(int64_t *most, int64_t value)
         *most = value;
 }
 
-static void check_ledger(struct check *c, const struct postbag_status *s)
+static void check_ledger(struct check *c, const struct report *r)
 {
+    const struct postbag_status *s = &r->status;
     struct words w;
 
     raise_to(&c->pending, s->pending);
-    raise_to(&c->oldest_s, s->oldest_age_ms / 1000);
+    raise_to(&c->oldest_s, r->due_age_ms / 1000);
     raise_to(&c->most_dead, s->dead);
-    find(c, grade_of(s->oldest_age_ms / 1000, &c->age), "age",
-        "the oldest message has waited for %s",
-        words_span(&w, s->oldest_age_ms));
+    find(c, grade_of(r->due_age_ms / 1000, &c->age), "age",
+        "the oldest message has waited for %s", words_span(&w, r->due_age_ms));
     find(c, grade_of(s->dead, &c->dead), "dead", "dead messages: %lld",
         (long long)s->dead);
     if (s->paused)
@@ -126,7 +127,8 @@ static void check_dest(struct check *c, const struct report *r)
             report_run_dir(r));
     else
         check_live(c, &r->live);
-    check_ledger(c, &r->status);
+    check_ledger(c, r);
+    c->bulk_waits |= report_bulk_waits(r);
 }
 
 static void check_all(struct check *c)
@@ -188,6 +190,8 @@ static void tell_plain(const struct check *c)
         }
         put_text(c->found[i].text);
     }
+    if (c->bulk_waits)
+        (void)fputs(" (bulk waits for its window)", stdout);
     if (c->survey.has_database) {
         (void)printf(" | pending=%lld", (long long)c->pending);
         put_figure("age", c->oldest_s, "s", &c->age);

@@ -48,6 +48,10 @@ static const struct series {
 #define STATE(word) "state=\"" #word "\""
     {"oldest_age_seconds", "How long the oldest pending or held one has waited",
         NULL, STATUS(oldest_age_ms, 1000)},
+    {"due_age_seconds", "The oldest one's age, less its wait for a window",
+        NULL, offsetof(struct report, due_age_ms), OF_STATUS, 1000},
+    {"bulk_waits", "Whether the window for bulk is closed", NULL,
+        STATS(bulk_waits)},
     {"put_total", "Messages ever put into the database", NULL, STATUS(put, 1)},
     {"published_total", "Messages ever acknowledged by the broker", NULL,
         STATUS(delivered, 1)},

@@ -7,6 +7,7 @@
 #include "postbag/linux.h"
 #include "postbag/prepare.h"
 #include "postbag/stats.h"
+#include "postbag/upgrade.h"
 #include "progress.h"
 
 static int set_profile(const struct args *args)
@@ -46,6 +47,28 @@ int cli_init(const struct args *args)
     return args->profile == NULL ? CLI_OK : set_profile(args);
 }
 
+static int tell_schema(const struct args *args, const char *done)
+{
+    struct postbag_schema s = {.struct_size = sizeof(s)};
+    struct postbag_admin *a;
+    int code = cli_open(&a, args, 0);
+
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_schema(a, &s) == POSTBAG_OK)
+        (void)printf("schema %lld: %s\n", (long long)s.version, done);
+    else
+        code = cli_fail(args->words[0], postbag_admin_fault(a));
+    postbag_admin_close(a);
+    if (s.filled < s.version)
+        (void)puts(
+            "the backfill has not ended: a relay of that version does it");
+    if (s.oldest < s.version)
+        (void)printf("programs of schema %lld can use it, until --contract\n",
+            (long long)s.oldest);
+    return code;
+}
+
 int cli_migrate(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 0);
@@ -56,14 +79,18 @@ int cli_migrate(const struct args *args)
 
     if (code != CLI_OK)
         return code;
+    if (args->contract)
+        return postbag_admin_contract(&config, &why) == POSTBAG_OK
+                   ? tell_schema(
+                         args, "closed to versions before this program's")
+                   : cli_fail(config.db_path, &why);
     found = postbag_admin_open(&a, &config, &why);
     postbag_admin_close(a);
     if ((found == POSTBAG_ESCHEMA ? postbag_admin_init(&config, 0, &why)
                                   : found) != POSTBAG_OK)
         return cli_fail(config.db_path, &why);
-    (void)printf("schema %d: %s\n", POSTBAG_SCHEMA_VERSION,
-        found == POSTBAG_OK ? "nothing to do" : "migrated");
-    return CLI_OK;
+    return tell_schema(
+        args, found == POSTBAG_OK ? "nothing to do" : "migrated");
 }
 
 /* ---- repair ------------------------------------------------------------ */

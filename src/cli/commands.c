@@ -170,10 +170,11 @@ const struct command commands[] = {
         "Ends with 6 if the database is wrong, or some was lost; with 5 if\n"
         "the broker of --config does not take us.",
         cli_doctor},
-    {"migrate", "DB", 1, 1, " wait ", "34", "postbag migrate gw.db",
+    {"migrate", "DB", 1, 1, " contract wait ", "34", "postbag migrate gw.db",
         "Bring the tables up to this version.\n"
         "In one transaction; a relay does the same when it starts.\n"
-        "Newer tables are refused, and stay as they are.",
+        "Older versions can use them until --contract, for which nobody else\n"
+        "may have the database open.  Newer tables stay as they are.",
         cli_migrate},
     {"completion", "SHELL", 1, 1, " ", "", "source <(postbag completion bash)",
         "Print what completes command lines.\n"

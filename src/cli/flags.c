@@ -85,6 +85,8 @@ const struct flag flags[] = {
     {"config", 'c', TEXT(config), {"FILE", NULL, "the configuration"}},
     {"options", 0, SWITCH(options),
         {"", NULL, "print what may stand in the configuration (Markdown)"}},
+    {"contract", 0, SWITCH(contract),
+        {"", NULL, "end the update: no way back to older versions"}},
     {"once", 0, SWITCH(once),
         {"", NULL,
             "end when all has been sent; waits for the broker as long as it"

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "when.h"
+
 static const char default_run_dir[] = "/run/postbag";
 
 const char *report_lease_name(int lease)
@@ -47,6 +49,11 @@ const char *report_link_name(const struct report *r)
     return r->live.is_known ? r->live.link : "unknown";
 }
 
+int report_bulk_waits(const struct report *r)
+{
+    return report_link_is_known(r) && r->live.stats.bulk_waits;
+}
+
 int64_t report_drain_rate(const struct report *r)
 {
     return report_link_is_known(r) ? r->live.rate_milli : -1;
@@ -58,7 +65,7 @@ int64_t report_empty_in_ms(const struct report *r)
 
     if (r->status.pending == 0)
         return 0;
-    if (r->status.paused)
+    if (r->status.paused || report_bulk_waits(r))
         return -1;
     if (report_drain_rate(r) < 0 || r->status.put_rate_milli < 0 || gain <= 0)
         return -1;
@@ -97,6 +104,33 @@ int survey_note(struct survey *s, int err)
     return note(s, err, postbag_admin_fault(s->admin));
 }
 
+/* Bulk is due from when its window opens.  What a whole window has left behind
+ * stays due after it: the window is too short, or the link was down. */
+static int64_t bulk_due_ms(const struct report *r)
+{
+    const struct postbag_stats *s = &r->live.stats;
+    int64_t age_ms = r->status.oldest_age_ms;
+    int64_t opened_ms = when_boot_ms() - (int64_t)s->bulk_began_s * 1000;
+
+    if (s->bulk_began_s != 0 && opened_ms < age_ms)
+        return opened_ms;
+    return s->bulk_waits ? 0 : age_ms;
+}
+
+static int read_due_age(struct survey *s, struct report *r)
+{
+    struct postbag_backlog b = {.struct_size = sizeof(b)};
+    int64_t bulk_ms = bulk_due_ms(r);
+    int err;
+
+    r->due_age_ms = r->status.oldest_age_ms;
+    if (!report_link_is_known(r) || bulk_ms == r->due_age_ms)
+        return POSTBAG_OK;
+    err = postbag_admin_backlog(s->admin, r->dest, &b);
+    r->due_age_ms = b.urgent_age_ms > bulk_ms ? b.urgent_age_ms : bulk_ms;
+    return err;
+}
+
 static int read_dest(struct survey *s, struct report *r)
 {
     char path[512];
@@ -112,6 +146,8 @@ static int read_dest(struct survey *s, struct report *r)
     live_read(&r->live, path);
     err = postbag_admin_status(s->admin, r->dest, &r->status);
     r->has_status = err == POSTBAG_OK;
+    if (r->has_status)
+        err = read_due_age(s, r);
     return survey_note(s, err);
 }
 

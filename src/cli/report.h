@@ -13,7 +13,8 @@ struct report {
     const struct args *args;
     char dest[65];
     struct postbag_status status;
-    int has_status; /* else it cannot be read */
+    int has_status;     /* else it cannot be read */
+    int64_t due_age_ms; /* of the oldest, less its wait for a window */
     struct live live;
     int relay; /* enum relay_life */
 };
@@ -43,6 +44,8 @@ const char *report_run_dir(const struct report *r);
 /* The file of a relay that was killed says what was. */
 int report_link_is_known(const struct report *r);
 const char *report_link_name(const struct report *r);
+/* A relay runs, and says that the window for bulk is closed. */
+int report_bulk_waits(const struct report *r);
 /* Per 1000 s; -1: not known. */
 int64_t report_drain_rate(const struct report *r);
 /* Till nothing is pending if both rates stay; -1: not known, or never. */

@@ -7,6 +7,7 @@
 
 #include "journal.h"
 #include "postbag/linux.h"
+#include "postbag/stats.h"
 
 enum { GRACE_MS = 5000 };
 
@@ -38,27 +39,51 @@ static int look(struct served *d, struct postbag_status *out)
     return CLI_OK;
 }
 
+/* What --once does not wait for: bulk, while its window is closed. */
+static int look_at_window(
+    struct served *d, unsigned *waits_out, int *only_bulk_out)
+{
+    struct postbag_stats stats = {.struct_size = sizeof(stats)};
+    struct postbag_backlog b = {.struct_size = sizeof(b)};
+
+    if (postbag_stats(d->postbag, &stats) != POSTBAG_OK)
+        return cli_complain(CLI_ERROR, "the relay's figures cannot be read");
+    *waits_out = stats.bulk_waits;
+    if (!stats.bulk_waits)
+        return CLI_OK;
+    if (postbag_admin_backlog(d->admin, d->config.engine.dest, &b) !=
+        POSTBAG_OK)
+        return cli_fail("status", postbag_admin_fault(d->admin));
+    *only_bulk_out = b.rows[1] + b.rows[2] + b.rows[3] == 0;
+    return CLI_OK;
+}
+
+struct untried {
+    unsigned bulk_waits;
+    int count;
+};
+
 static int count_untried(void *ctx, const struct postbag_row *row)
 {
-    int *count = ctx;
+    struct untried *u = ctx;
 
-    *count += row->attempts == 0;
+    u->count += row->attempts == 0 && (row->priority > 0 || !u->bulk_waits);
     return 0;
 }
 
 /* Was each held row tried since it was last requeued?  What the broker
  * refused then waits for its backoff, and is not waited for here. */
-static int held_rows_were_tried(struct served *d, int *out)
+static int held_rows_were_tried(struct served *d, unsigned bulk_waits, int *out)
 {
     const struct postbag_row_filter filter = {
         .struct_size = sizeof(filter),
         .dest = d->config.engine.dest,
         .state = POSTBAG_ROW_RETRY,
     };
-    int untried = 0;
+    struct untried untried = {.bulk_waits = bulk_waits};
     int err = postbag_admin_list(d->admin, &filter, count_untried, &untried);
 
-    *out = untried == 0;
+    *out = untried.count == 0;
     if (err != POSTBAG_OK)
         return cli_fail("held messages", postbag_admin_fault(d->admin));
     return CLI_OK;
@@ -92,15 +117,19 @@ int served_outcome(struct served *d)
 {
     struct postbag_status s;
     int tried = 0;
-    int code = look(d, &s);
+    unsigned bulk_waits = 0;
+    int only_bulk = 0;
+    int code = look_at_window(d, &bulk_waits, &only_bulk);
 
     if (code == CLI_OK)
-        code = held_rows_were_tried(d, &tried);
+        code = look(d, &s);
+    if (code == CLI_OK)
+        code = held_rows_were_tried(d, bulk_waits, &tried);
     if (code != CLI_OK)
         return code;
     if (atomic_load(&d->is_refused))
         return report_refusal(d, &s);
-    if (s.pending == 0 && tried)
+    if ((s.pending == 0 || only_bulk) && tried)
         return s.held > 0 || s.dead > d->dead_before ? report_refusal(d, &s)
                                                      : CLI_OK;
     if (s.paused)

@@ -98,6 +98,7 @@ static void relay_json(struct json *j, const struct report *r)
         is_known ? l->server_certificate_end_s * 1000 : 0);
     json_maybe(j, "in_flight", l->stats.in_flight, is_known);
     json_maybe(j, "held_full", l->held_full, is_known);
+    json_maybe(j, "bulk_waits", l->stats.bulk_waits, is_known);
     json_maybe(j, "bulk_rate", l->bulk_rate, is_known);
     json_maybe(j, "bulk_bytes_rate", l->bulk_bytes_rate, is_known);
     json_maybe(j, "pace_all", l->pace_all, is_known);
@@ -124,6 +125,7 @@ static void dest_json(struct json *j, const struct report *r)
     ledger_json(j, s);
     json_time(j, "oldest", s->oldest_ms);
     json_maybe(j, "oldest_age_ms", s->oldest_age_ms, s->oldest_ms != 0);
+    json_maybe(j, "due_age_ms", r->due_age_ms, s->oldest_ms != 0);
     json_maybe(j, "put_per_1000s", s->put_rate_milli, s->put_rate_milli >= 0);
     j->is_unknown = 0;
     json_maybe(j, "drain_per_1000s", drain, drain >= 0);

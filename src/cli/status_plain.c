@@ -326,6 +326,10 @@ static void dest_plain(const struct report *r)
         name("PAUSED");
         (void)puts("nothing is sent until postbag resume");
     }
+    if (report_bulk_waits(r)) {
+        name("bulk");
+        (void)puts("waits for its window; urgent messages do not");
+    }
     if (r->has_status) {
         ledger_plain(r);
         rates_plain(r);

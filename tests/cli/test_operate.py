@@ -78,6 +78,17 @@ class Migrate(RelayCase):
         self.assertIn("nothing to do", self.ok("migrate", self.db))
         self.assertEqual(self.sql("SELECT * FROM theirs"), [(7,)])
 
+    def test_migrate_leaves_the_update_of_a_later_version_alone(self):
+        self.sql("REPLACE INTO outbox_meta VALUES ('schema_version', 9),"
+                 " ('schema_oldest', 1), ('schema_filled', 1)",
+                 "ALTER TABLE outbox ADD later INTEGER")
+        for more in ([], ["--contract"]):
+            self.assertRegex(self.ok("migrate", self.db, *more),
+                             "schema 9: .*\nthe backfill .*\n.* schema 1 can")
+        self.ok("verify", self.db)
+        self.refused(ERROR, "salvage it with that version", "doctor", self.db,
+                     "--salvage", self.path("new.db"))
+
     def test_migrate_never_goes_down(self):
         self.sql("UPDATE outbox_meta SET value = 9"
                  " WHERE key = 'schema_version'")

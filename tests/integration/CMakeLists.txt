@@ -56,6 +56,25 @@ foreach(name ${tests})
   postbag_add_process_test(integration_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
+# Firmware and command of the version after this one: the same objects, but for
+# one, which only a static library lets another stand in for.
+if(TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT POSTBAG_SANITIZE)
+  postbag_import(postbag::inih ini.h inih)
+  foreach(program test_gateway postbag_cli)
+    add_executable(${program}_next ${support}/next_migrations.c
+      $<TARGET_OBJECTS:${program}>)
+    target_include_directories(${program}_next PRIVATE ${PROJECT_SOURCE_DIR}/src)
+    get_target_property(libraries ${program} LINK_LIBRARIES)
+    target_link_libraries(${program}_next PRIVATE ${libraries})
+  endforeach()
+  foreach(name days upgrade)
+    postbag_add_process_test(integration_${name}
+      ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+  endforeach()
+  set_property(TEST integration_upgrade APPEND PROPERTY ENVIRONMENT
+    "POSTBAG_NEXT_GATEWAY=$<TARGET_FILE:test_gateway_next>"
+    "POSTBAG_NEXT_COMMAND=$<TARGET_FILE:postbag_cli_next>")
+endif()
 # boards/host/examples.  Node's package is that of consumers_node, and compiled
 # by whichever comes first.
 if(TARGET postbag_example_relay AND TARGET postbag_cli AND NOT POSTBAG_SANITIZE)

@@ -276,6 +276,21 @@ class Clock(rig.Case):
             self.assertTrue(before - 0.5 < put_at < after + 0.5,
                             (before, put_at, after))
 
+    def test_window_for_bulk_follows_a_clock_that_is_set(self):
+        broker = self.broker()
+        sub = self.subscriber(broker)
+        self.set_clock("@2030-01-01 12:00:00")
+        self.relay(broker.uri(), "bulk_hours=02:00-03:00", "poll_ms=1000",
+                   "work=1").wait_out("worked")
+        own = self.database()
+        own.run("INSERT INTO outbox(topic, payload, priority)"
+                " VALUES ('t', 'alarm', 1)")
+        rig.wait_for(lambda: own.counts()["delivered"], "a PUBACK")
+        sub.wait_payload("alarm")
+        self.assertEqual(sub.payloads(), ["alarm"])
+        self.set_clock("@2030-01-02 02:30:00")
+        sub.wait_payload("1")
+
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "openssl", "stdbuf")

@@ -447,13 +447,14 @@ class Case(unittest.TestCase):
     def subscriber(self, broker, **options):
         return self.keep(Subscriber(self.folder, broker, **options))
 
-    def gateway(self, uri, *words, name="gateway", prefix=(), env=None):
+    def gateway(self, uri, *words, name="gateway", prefix=(), env=None,
+                program=GATEWAY):
         """Ready, but perhaps not connected, when this returns."""
         run_dir = os.path.join(self.folder, "run")
         os.makedirs(run_dir, exist_ok=True)
         process = self.keep(Process(
             self.folder, name,
-            [*prefix, GATEWAY, self.db_path,
+            [*prefix, program, self.db_path,
              f"uri={uri}", f"client_id={name}", f"run_dir={run_dir}",
              "reconnect_base_ms=100", "reconnect_cap_ms=1000", *words], env))
         process.wait_out("thread ")

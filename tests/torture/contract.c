@@ -101,10 +101,10 @@ static void take_header(const char *header)
 
 static void take_all(void)
 {
-    static const char *const headers[] = {"admin", "care", "claim", "error",
-        "inspect", "linux", "options", "paho", "port", "postbag", "prepare",
-        "pressure", "profile", "pull", "slow", "stats", "transport", "versions",
-        "watchdog"};
+    static const char *const headers[] = {"admin", "bulk", "care", "claim",
+        "error", "inspect", "linux", "options", "paho", "port", "postbag",
+        "prepare", "pressure", "profile", "pull", "slow", "stats", "transport",
+        "upgrade", "versions", "watchdog"};
 
     if (count != 0)
         return;

@@ -8,6 +8,7 @@
 #include "postbag/inspect.h"
 #include "postbag/prepare.h"
 #include "postbag/stats.h"
+#include "postbag/upgrade.h"
 #include "scene.h"
 
 /* ---- making and opening ------------------------------------------------- */
@@ -227,6 +228,13 @@ static int backlog(struct torture *t)
     return CALL(t, postbag_admin_backlog, t->a, NULL, &b);
 }
 
+static int schema(struct torture *t)
+{
+    struct postbag_schema s = {.struct_size = sizeof(s)};
+
+    return CALL(t, postbag_admin_schema, t->a, &s);
+}
+
 static int check_consumer(void *ctx, const struct postbag_consumer *c)
 {
     EXPECT((struct torture *)ctx, c->name[0] != '\0', "a consumer of no name");
@@ -319,3 +327,4 @@ LOOK(backlog);
 LOOK(consumers);
 LOOK(live_path);
 LOOK(verify);
+LOOK(schema);

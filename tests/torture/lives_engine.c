@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "postbag/bulk.h"
 #include "postbag/slow.h"
 #include "postbag/stats.h"
 #include "postbag/versions.h"
@@ -71,6 +72,7 @@ static int act_relay(struct torture *t)
     EXPECT(t, CALL(t, postbag_stats, t->p, &stats) == POSTBAG_OK, "no stats");
     NOTE(t, postbag_wake, t->p);
     NOTE(t, postbag_link_hint, t->p, 1);
+    NOTE(t, postbag_allow_bulk, t->p, 1, 1);
     NOTE(t, postbag_late_s, t->p);
     NOTE(t, postbag_reconnect, t->p);
     if (err == POSTBAG_OK)

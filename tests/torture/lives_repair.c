@@ -9,6 +9,7 @@
 
 #include "postbag/care.h"
 #include "postbag/prepare.h"
+#include "postbag/upgrade.h"
 #include "scene.h"
 
 struct change {
@@ -283,6 +284,14 @@ static int vacuum(struct torture *t)
     return CALL(t, postbag_admin_vacuum, &c, &before, &after, &t->why);
 }
 
+static int contract(struct torture *t)
+{
+    struct postbag_admin_config c;
+
+    scene_admin_config(t, &c);
+    return CALL(t, postbag_admin_contract, &c, &t->why);
+}
+
 static int prepare(struct torture *t)
 {
     struct postbag_admin_config c;
@@ -304,6 +313,15 @@ const struct life life_vacuum = {.name = "vacuum",
     .flags = LIFE_ALONE,
     .detail = &(const struct change){
         .make = vacuum, .query = rows_of_all, .before = 1305, .after = 1305}};
+
+const struct life life_contract = {.name = "contract",
+    .base = STAGE_FURNISHED,
+    .set_up = set_up_alone,
+    .act = act_change,
+    .check = check_change,
+    .flags = LIFE_ALONE,
+    .detail = &(const struct change){
+        .make = contract, .query = rows_of_all, .before = 1305, .after = 1305}};
 
 const struct life life_prepare = {.name = "prepare",
     .base = STAGE_FURNISHED,

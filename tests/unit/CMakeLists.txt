@@ -22,9 +22,15 @@ foreach(source ${unit_tests})
   get_filename_component(name ${source} NAME_WE)
   postbag_add_test(unit_${name} ${source} postbag_unit_support)
 endforeach()
+# They are of the version after this one.
+foreach(program admin_upgrade backfill migrations)
+  if(TARGET unit_test_${program})
+    target_sources(unit_test_${program} PRIVATE ../support/next_migrations.c)
+  endif()
+endforeach()
 # They make any statement fail.
 foreach(program no_statement no_statement_inbox no_statement_salvage
-    one_failure sender_look)
+    one_failure sender_look admin_upgrade backfill)
   if(TARGET unit_test_${program})
     postbag_wrap_sql(unit_test_${program})
   endif()

@@ -126,9 +126,18 @@ static void test_engine_limits_of_the_inbox_stay_till_others_are_given(
     assert_null(strstr(b->r.log, "of the database"));
 }
 
+static void test_limits_database_in_ram_is_warned_of(void **state)
+{
+    struct bench *b = *state;
+
+    b->w.sim.room.is_in_ram = 1;
+    assert_has(bench_up(b)->log, "is in RAM");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        BENCH(test_limits_database_in_ram_is_warned_of),
         BENCH(test_engine_limits_of_the_options_hold),
         BENCH(test_engine_limits_not_given_stay),
         BENCH(test_engine_limits_tell_what_changes),

@@ -119,6 +119,7 @@ static void test_live_file_tells_every_fact(void **state)
         "pace_all=1\nsent=0\ndelivered=5\n");
     assert_has(content(w), "\nin_flight=3\n");
     assert_has(content(w), "\naccepted=8\nduplicates=9\nconflicts=0\nnacks=10\n"
+                           "bulk_waits=0\nbulk_began_s=0\n"
                            "put_to_puback=16 0 2 0 0 0 0 0 0 0 0 0 0\n");
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The public handle and its two links: what it is told reaches both. */
 #include "desk.h"
+#include "postbag/bulk.h"
+#include "postbag/stats.h"
 
 #include "live_path.h"
 
@@ -219,9 +221,27 @@ static void test_postbag_inbound_link_goes_back_to_the_first_server(
     assert_int_equal(d->in->subscribes, 2);
 }
 
+static void test_postbag_firmware_overrules_the_hours_of_bulk(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_stats s = {.struct_size = sizeof(s)};
+
+    add_inbound(d);
+    d->c.bulk_hours = "never";
+    open_with_commands(d);
+    postbag_allow_bulk(NULL, 1, 10);
+    postbag_allow_bulk(d->p, 1, 10);
+    for (unsigned waits = 0; waits <= 1; waits++) {
+        step_ms(d, 9000);
+        assert_ok(postbag_stats(d->p, &s));
+        assert_int_equal(s.bulk_waits, waits);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST_IN(test_postbag_firmware_overrules_the_hours_of_bulk),
         TEST_IN(test_postbag_failed_subscription_is_tried_again),
         TEST_IN(test_postbag_live_state_tells_a_link_without_its_subscriptions),
         TEST_IN(test_postbag_subscription_without_an_answer_is_left),

@@ -4,9 +4,9 @@ rule_files: [postbag.rules.yml]
 tests:
   - interval: 1m
     input_series:
-      - series: 'postbag_oldest_age_seconds{db="bad"}'
+      - series: 'postbag_due_age_seconds{db="bad"}'
         values: 0+120x40
-      - series: 'postbag_oldest_age_seconds{db="good"}'
+      - series: 'postbag_due_age_seconds{db="good"}'
         values: 60x40
     alert_rule_test:
       - eval_time: 40m
@@ -25,6 +25,12 @@ tests:
       - series: 'postbag_connected{db="bad"}'
         values: 1x40
       - series: 'postbag_connected{db="good"}'
+        values: 1x40
+      - series: 'postbag_pending_messages{db="closed",lane="0"}'
+        values: 0+500x40
+      - series: 'postbag_connected{db="closed"}'
+        values: 1x40
+      - series: 'postbag_bulk_waits{db="closed"}'
         values: 1x40
       - series: 'postbag_pending_messages{db="offline",lane="0"}'
         values: 0+500x40

@@ -16,7 +16,7 @@ groups:
           / (rate(postbag_attempts_total[5m]) > 0)
 
       - alert: PostbagOldestTooOld
-        expr: postbag_oldest_age_seconds > 900
+        expr: postbag_due_age_seconds > 900
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -27,6 +27,7 @@ groups:
           sum without (lane) (deriv(postbag_pending_messages[10m])) > 0
           and sum without (lane) (postbag_pending_messages) > 1000
           and postbag_connected == 1
+          unless postbag_bulk_waits == 1
         for: 15m
         labels: {severity: warning}
         annotations:
