@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* FILL: "The NAME port: what it builds on."  In a port of your own this header
- * becomes include/postbag/NAME.h and the function postbag_NAME_port. */
+ * becomes port_NAME.h and the function postbag_NAME_port. */
 #ifndef POSTBAG_TEMPLATE_H
 #define POSTBAG_TEMPLATE_H
 

@@ -88,7 +88,7 @@ RUN_ELSEWHERE = {
         "integration_examples",
     "board=raspberrypi cpu=arm64": "tests/cross, by --full",
     "ctest --test-dir build/debug -R '^sim_'": "the tests themselves",
-    '#include "port_contract.h"': "a pattern, with a NAME to replace",
+    '#include "port_NAME.h"': "port_template_recipe",
 }
 C_HEAD = """#include <sqlite3.h>
 #include <stddef.h>

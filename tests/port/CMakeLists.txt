@@ -17,3 +17,8 @@ target_sources(port_linux_storage PRIVATE contract_support.c)
 target_include_directories(port_linux_storage PRIVATE ${PROJECT_SOURCE_DIR}/port/linux)
 
 postbag_add_test(port_template test_template_port.c postbag_template)
+if(NOT POSTBAG_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+  find_package(Python3 COMPONENTS Interpreter REQUIRED)
+  add_test(NAME port_template_recipe COMMAND ${Python3_EXECUTABLE}
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_template_recipe.py ${CMAKE_C_COMPILER})
+endif()

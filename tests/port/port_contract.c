@@ -7,7 +7,12 @@
 
 int port_contract_run(const struct postbag_port *under_test)
 {
+    int failed;
+
     port = under_test;
-    return run_time_contract() + run_wake_contract() + run_watch_contract() +
-           run_gate_contract() + run_thread_contract() + run_file_contract();
+    failed = run_time_contract();
+    if (failed != 0)
+        return failed; /* the others wait by this clock */
+    return run_wake_contract() + run_watch_contract() + run_gate_contract() +
+           run_thread_contract() + run_file_contract();
 }
