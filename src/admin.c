@@ -65,8 +65,8 @@ int postbag_admin_init(const struct postbag_admin_config *config,
             err == POSTBAG_ESTORAGE ? "a network file system cannot hold an"
                                       " outbox"
                                     : "the file system cannot be looked at");
-    err = postbag__db_open_backed(
-        &db, c.port, c.db_path, DB_CREATE, DB_FULL, c.busy_ms);
+    err = postbag__db_open_backed(&db, c.port, c.db_path,
+        DB_CREATE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
     if (err == POSTBAG_OK)
         err = postbag__schema_ensure(&db, max_payload);
     postbag__db_close(&db);
@@ -81,7 +81,8 @@ static int open_db(
     if (err != POSTBAG_OK)
         return postbag__fail(&a->db.fault, err, "the port has no boot id");
     err = postbag__db_open_backed(&a->db, c->port, c->db_path,
-        c->writable ? DB_WRITE : DB_READ, DB_FULL, c->busy_ms);
+        (c->writable ? DB_WRITE : DB_READ) | POSTBAG__TRAITS(c), DB_FULL,
+        c->busy_ms);
     if (err == POSTBAG_EIO && !c->writable)
         err = postbag__db_open_copy(&a->db, c->db_path, 0);
     return err == POSTBAG_OK ? postbag__schema_check(&a->db) : err;
@@ -470,8 +471,8 @@ int postbag_admin_purge(
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__db_open(
-        &second, postbag__db_path(&a->db), DB_WRITE, DB_NORMAL, a->db.busy_ms);
+    err = postbag__db_open(&second, postbag__db_path(&a->db),
+        DB_WRITE | a->db.traits, DB_NORMAL, a->db.busy_ms);
     if (err == POSTBAG_OK)
         err =
             purge_all(a, &second, max_rows > 0 ? max_rows : INT64_MAX, &count);

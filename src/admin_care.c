@@ -255,7 +255,8 @@ int postbag_admin_vacuum(const struct postbag_admin_config *config,
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__db_open(&db, c.db_path, DB_ALONE, DB_FULL, c.busy_ms);
+    err = postbag__db_open(
+        &db, c.db_path, DB_ALONE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
     if (err == POSTBAG_OK)
         err = vacuum(&db, &before, &after);
     if (err == POSTBAG_EBUSY)

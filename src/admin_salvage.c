@@ -63,18 +63,21 @@ static int refuse_other_version(struct db *db)
         (long long)found.version);
 }
 
-static int open_from(struct db *db, const char *path, unsigned *without_wal)
+static int open_from(
+    struct db *db, const struct postbag_admin_config *c, unsigned *without_wal)
 {
+    const char *path = c->db_path;
     int err = POSTBAG_OK;
 
     for (int is_frozen = 0; is_frozen <= 1; is_frozen++) {
         *without_wal = (unsigned)is_frozen;
-        err = postbag__db_open_damaged(db, path, is_frozen);
+        err = postbag__db_open_damaged(db, path, POSTBAG__TRAITS(c), is_frozen);
         if (err == POSTBAG_OK)
             err = begin_to_read(db);
         if (err == POSTBAG_EIO && !is_frozen)
             err = read_as_copy(db, path);
-        if (err == POSTBAG_OK || err == POSTBAG_ENOMEM)
+        /* locked is not damaged: without its WAL the newest would be lost */
+        if (err == POSTBAG_OK || err == POSTBAG_ENOMEM || err == POSTBAG_EBUSY)
             break;
         if (is_frozen == 0)
             postbag__db_close(db);
@@ -104,8 +107,8 @@ static int open_to(struct db *db, const struct postbag_admin_config *c,
     const struct postbag_salvage *how)
 {
     int64_t n = 0;
-    int err = postbag__db_open_backed(
-        db, c->port, how->to, DB_CREATE, DB_FULL, c->busy_ms);
+    int err = postbag__db_open_backed(db, c->port, how->to,
+        DB_CREATE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 
     if (err == POSTBAG_OK)
         err = postbag__query_i64(db, "SELECT count(*) FROM sqlite_schema", &n);
@@ -140,7 +143,7 @@ static int salvage(const struct postbag_admin_config *c,
     struct db from = {0};
     struct db to = {0};
     struct salvage s = {.from = &from, .to = &to, .how = how, .out = out};
-    int err = open_from(&from, c->db_path, &out->without_wal);
+    int err = open_from(&from, c, &out->without_wal);
 
     s.now_ms = c->port->wall_ms(c->port->ctx);
     if (err != POSTBAG_OK) {

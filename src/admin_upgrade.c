@@ -38,7 +38,8 @@ int postbag_admin_contract(
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__db_open(&db, c.db_path, DB_ALONE, DB_FULL, c.busy_ms);
+    err = postbag__db_open(
+        &db, c.db_path, DB_ALONE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
     if (err == POSTBAG_OK)
         err = contract(&db);
     if (err == POSTBAG_EBUSY)

@@ -29,6 +29,7 @@ struct db {
     struct sqlite3_stmt *rollback; /* ready: it needs no memory then */
     int owned;                     /* close it; else it is the application's */
     enum db_sync sync;
+    unsigned traits;  /* enum db_trait */
     uint32_t busy_ms; /* longest wait for another process's lock */
     uint32_t random;  /* jitter of the waits */
     uint32_t commits; /* of this connection through us */
@@ -46,20 +47,35 @@ struct stmt {
  * DB_SCRATCH: ":memory:", to be thrown away. */
 enum db_open_mode { DB_READ, DB_WRITE, DB_CREATE, DB_ALONE, DB_SCRATCH };
 
+/* What the storage asks of every connection to a database; bits beside those of
+ * a mode. */
+enum db_trait {
+    DB_SINGLE = 0x10, /* option single_process */
+    DB_PADDED = 0x20, /* option sector_padding */
+    DB_TRAITS = DB_SINGLE | DB_PADDED
+};
+unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding);
+/* Of the configuration of an engine or an admin. */
+#define POSTBAG__TRAITS(c) \
+    postbag__db_traits((c)->single_process, (c)->sector_padding)
+/* Has a borrowed connection these?  ESTORAGE says how it gets them. */
+POSTBAG_CHECK int postbag__db_demand_traits(struct db *db, unsigned traits);
+
 /* Open a connection of ours: WAL (refused if it cannot be), no
- * autocheckpoint, small cache.  A closed struct db is fine for close. */
+ * autocheckpoint, small cache.  A closed struct db is fine for close.
+ * how: a mode, and the traits of the database. */
 POSTBAG_CHECK int postbag__db_open(struct db *db, const char *path,
-    enum db_open_mode mode, enum db_sync sync, uint32_t busy_ms);
+    unsigned how, enum db_sync sync, uint32_t busy_ms);
 /* The same for the first connection of a process, with room on the disk for
  * what SQLite maps: see postbag__shm_back. */
 POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
-    const struct postbag_port *port, const char *path, enum db_open_mode mode,
+    const struct postbag_port *port, const char *path, unsigned how,
     enum db_sync sync, uint32_t busy_ms);
 /* Read only what may be damaged, of which nothing is checked here; the file is
  * not written, nor its WAL copied back at the end.  is_frozen: take no lock and
  * leave the WAL out, where it or its index keeps the file from being read. */
 POSTBAG_CHECK int postbag__db_open_damaged(
-    struct db *db, const char *path, int is_frozen);
+    struct db *db, const char *path, unsigned traits, int is_frozen);
 /* After DB_READ, or the above (is_damaged), has failed with EIO and is closed.
  * Is it a copy without its -shm or -wal, where none can be made (read-only
  * media)?  Then nobody has it open, and it is read without locks, its WAL
@@ -207,6 +223,14 @@ void postbag__shm_forget(struct db *db);
 int postbag__db_fault(struct db *db, int rc);
 /* The same of the connection's last call, whoever made it. */
 int postbag__db_last(struct db *db);
+/* Make db->handle, with db->traits; to be closed also after an error.  A reader
+ * leaves file and WAL as they are; query: of a URI, or NULL. */
+int postbag__db_connect(
+    struct db *db, const char *path, enum db_open_mode mode);
+int postbag__db_connect_reader(
+    struct db *db, const char *path, const char *query);
+/* Fill db->traits of a handle that the application made. */
+void postbag__db_learn_traits(struct db *db, const char *vfs_name);
 
 /* Deny BEGIN, COMMIT, ROLLBACK, SAVEPOINT, ATTACH and a PRAGMA that sets what
  * lasts while *denied is not 0, and let nothing commit.  denied is borrowed

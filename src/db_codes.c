@@ -100,6 +100,9 @@ int postbag__db_fault(struct db *db, int rc)
     }
     if (extended == SQLITE_IOERR_GETTEMPPATH) /* a read-only root */
         text = "no folder for temporary files: set SQLITE_TMPDIR";
+    if (err == POSTBAG_EIO && extended == SQLITE_IOERR_SHMMAP)
+        text = "the -shm file cannot be mapped: storage without mmap needs"
+               " option single_process";
     /* of our triggers: who reads a fault knows whose it is */
     if (strncmp(text, ours, strlen(ours)) == 0)
         text += strlen(ours);

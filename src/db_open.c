@@ -127,6 +127,26 @@ static int enter_wal(struct db *db, const struct postbag_port *port)
     return err == POSTBAG_OK ? set_wal(db) : err;
 }
 
+/* The lock that the first read would take, then room for the index: beside a
+ * process that has the database to itself no -shm is made. */
+static int join_wal(struct db *db, const struct postbag_port *port)
+{
+    sqlite3_file *file = postbag__db_file(db);
+    int tries = 0;
+    int rc;
+    int err;
+
+    do {
+        rc = file->pMethods->xLock(file, SQLITE_LOCK_SHARED);
+    } while (rc == SQLITE_BUSY && wait_for_lock(db, tries++));
+    err = postbag__db_fault(db, rc);
+    if (err == POSTBAG_EBUSY)
+        return postbag__fail(&db->fault, err,
+            "database is locked: another process has it open, and one of"
+            " the two wants it alone (option single_process, a vacuum)");
+    return err == POSTBAG_OK ? postbag__shm_back(db, port, 0) : err;
+}
+
 void postbag__db_defend(struct db *db, int is_on)
 {
     (void)sqlite3_db_config(
@@ -149,7 +169,7 @@ static int configure(struct db *db, const struct postbag_port *port,
                            : POSTBAG_OK;
     /* before the first read, which may have to make the index anew */
     if (err == POSTBAG_OK && port != NULL && postbag__db_says_wal(db))
-        err = postbag__shm_back(db, port, 0);
+        err = join_wal(db, port);
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA trusted_schema=OFF;"
                                 "PRAGMA cache_size=-64;"
@@ -206,100 +226,53 @@ static int give_up(
     return err;
 }
 
-/* A path is a path, also where SQLite is built to take "file:..." for a URI. */
-static int open_plain(struct db *db, const char *path, int flags)
-{
-    const char *here = strncmp(path, "file:", 5) == 0 ? "./" : "";
-    char *plain = sqlite3_mprintf("%s%s", here, path);
-    int rc = SQLITE_NOMEM;
-
-    if (plain != NULL)
-        rc = sqlite3_open_v2(
-            plain, &db->handle, flags | SQLITE_OPEN_NOMUTEX, NULL);
-    sqlite3_free(plain);
-    return rc;
-}
-
 int postbag__db_open_backed(struct db *db, const struct postbag_port *port,
-    const char *path, enum db_open_mode mode, enum db_sync sync,
-    uint32_t busy_ms)
+    const char *path, unsigned how, enum db_sync sync, uint32_t busy_ms)
 {
-    static const int flags[] = {
-        [DB_READ] = SQLITE_OPEN_READONLY,
-        [DB_WRITE] = SQLITE_OPEN_READWRITE,
-        [DB_CREATE] = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE,
-        [DB_ALONE] = SQLITE_OPEN_READWRITE,
-        [DB_SCRATCH] = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE,
-    };
-    int rc;
+    enum db_open_mode mode = (enum db_open_mode)(how & ~(unsigned)DB_TRAITS);
     int err;
 
     memset(db, 0, sizeof(*db));
     db->owned = 1;
+    db->traits = how & DB_TRAITS;
     db->busy_ms = busy_ms;
     sqlite3_randomness(sizeof(db->random), &db->random);
     err = postbag__db_library_check(&db->fault);
     if (err != POSTBAG_OK)
         return err;
-    rc = open_plain(db, path, flags[mode]);
-    err = postbag__db_fault(db, rc);
+    err = postbag__db_connect(db, path, mode);
     if (err == POSTBAG_OK)
         err = configure(db, port, mode, sync);
     return err == POSTBAG_OK ? err : give_up(db, port, path, err);
 }
 
-int postbag__db_open(struct db *db, const char *path, enum db_open_mode mode,
+int postbag__db_open(struct db *db, const char *path, unsigned how,
     enum db_sync sync, uint32_t busy_ms)
 {
-    return postbag__db_open_backed(db, NULL, path, mode, sync, busy_ms);
-}
-
-/* The path as a URI: what means something there stands as its number. */
-static char *uri_of(const char *path, const char *query)
-{
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyz"
-                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
-    char *uri = sqlite3_mprintf("file:%s", path[0] == '/' ? "" : "./");
-
-    for (; uri != NULL && *path != '\0'; path++)
-        uri = strchr(plain, *path) != NULL
-                  ? sqlite3_mprintf("%z%c", uri, *path)
-                  : sqlite3_mprintf("%z%%%02x", uri, (unsigned char)*path);
-    return uri == NULL ? NULL : sqlite3_mprintf("%z%s", uri, query);
-}
-
-static int open_uri(struct db *db, const char *path, const char *query)
-{
-    char *uri = uri_of(path, query);
-    int rc = SQLITE_NOMEM;
-
-    if (uri != NULL)
-        rc = sqlite3_open_v2(uri, &db->handle,
-            SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, NULL);
-    sqlite3_free(uri);
-    return postbag__db_fault(db, rc);
+    return postbag__db_open_backed(db, NULL, path, how, sync, busy_ms);
 }
 
 static int bear_damage(struct db *db)
 {
     (void)sqlite3_extended_result_codes(db->handle, 1);
-    (void)sqlite3_db_config(
-        db->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, (int *)NULL);
     /* so that a file that is too short, or a line of the schema that is wrong,
        does not hide the rest */
     return postbag__exec(db, "PRAGMA trusted_schema=OFF;PRAGMA mmap_size=0;"
                              "PRAGMA writable_schema=ON");
 }
 
-int postbag__db_open_damaged(struct db *db, const char *path, int is_frozen)
+int postbag__db_open_damaged(
+    struct db *db, const char *path, unsigned traits, int is_frozen)
 {
     int err;
 
     memset(db, 0, sizeof(*db));
+    db->traits = traits;
     db->owned = 1;
     err = postbag__db_library_check(&db->fault);
     if (err == POSTBAG_OK)
-        err = open_uri(db, path, is_frozen ? "?immutable=1" : "?mode=ro");
+        err = postbag__db_connect_reader(
+            db, path, is_frozen ? "?immutable=1" : "");
     if (err != POSTBAG_OK)
         return give_up(db, NULL, path, err);
     err = bear_damage(db);
@@ -327,7 +300,7 @@ static const char *query_of_copy(const char *path)
     struct db look = {.owned = 1};
     const char *query = NULL;
 
-    if (open_uri(&look, path, "?immutable=1") == POSTBAG_OK &&
+    if (postbag__db_connect_reader(&look, path, "?immutable=1") == POSTBAG_OK &&
         postbag__db_says_wal(&look)) {
         if (lacks(&look, "-wal"))
             query = "?immutable=1";
@@ -349,11 +322,10 @@ int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
     if (query == NULL)
         return POSTBAG_EIO;
     db->fault = (struct postbag_fault){0};
-    err = open_uri(db, path, query);
+    db->traits = 0;
+    err = postbag__db_connect_reader(db, path, query);
     if (err != POSTBAG_OK)
         return give_up(db, NULL, path, err);
-    (void)sqlite3_db_config(
-        db->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, (int *)NULL);
     err = postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE");
     if (err == POSTBAG_OK)
         err = is_damaged ? bear_damage(db)
@@ -408,13 +380,10 @@ int postbag__db_has_moved(struct db *db)
 
 /* Two copies of SQLite in one process break each other's file locks.  A
  * connection of another copy has a VFS that is not in our list. */
-static int check_same_library(struct db *db)
+static int check_same_library(struct db *db, const sqlite3_vfs *theirs)
 {
-    sqlite3_vfs *theirs = NULL;
     sqlite3_vfs *ours = sqlite3_vfs_find(NULL);
 
-    (void)sqlite3_file_control(
-        db->handle, "main", SQLITE_FCNTL_VFS_POINTER, &theirs);
     while (ours != NULL && ours != theirs)
         ours = ours->pNext;
     if (theirs != NULL && ours == theirs)
@@ -431,16 +400,20 @@ static int check_is_wal(struct db *db)
 
 int postbag__db_borrow(struct db *db, struct sqlite3 *handle)
 {
+    sqlite3_vfs *vfs = NULL;
     int err;
 
     memset(db, 0, sizeof(*db));
     db->handle = handle;
     db->sync = DB_FULL;
     err = postbag__db_library_check(&db->fault);
+    (void)sqlite3_file_control(handle, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
     if (err == POSTBAG_OK)
-        err = check_same_library(db);
-    if (err == POSTBAG_OK)
-        err = check_is_wal(db);
+        err = check_same_library(db, vfs);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__db_learn_traits(db, vfs->zName);
+    err = check_is_wal(db);
     if (err == POSTBAG_OK)
         err = check_encoding(db);
     return err;

@@ -57,7 +57,8 @@ int postbag__shm_back(
     int regions = 1 + (int)(frames / REGION_FRAMES);
     int err = POSTBAG_OK;
 
-    if (file == NULL || !POSTBAG__PORT_HAS(port, reserve_pages))
+    if (file == NULL || (db->traits & DB_SINGLE) != 0 ||
+        !POSTBAG__PORT_HAS(port, reserve_pages))
         return POSTBAG_OK;
     for (int i = 0; i < regions && err == POSTBAG_OK; i++)
         err = back(db, port, file, i);

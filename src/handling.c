@@ -55,8 +55,9 @@ int postbag__handling_open(
     int err;
 
     h->shared = shared;
-    err = postbag__db_open(
-        &h->db, db_path, DB_WRITE, DB_FULL, HANDLING_LOCK_WAIT_MS);
+    err = postbag__db_open(&h->db, db_path,
+        DB_WRITE | postbag__shared_traits(shared), DB_FULL,
+        HANDLING_LOCK_WAIT_MS);
     /* here the application's own triggers and views run, which may call what
        SQLite does not let an untrusted schema call, as json_object */
     if (err == POSTBAG_OK)

@@ -39,6 +39,7 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     struct shared *shared, const struct log *log, const char *db_path,
     const struct housekeeper_options *options)
 {
+    unsigned how = DB_WRITE | db->traits;
     int err;
 
     memset(h, 0, sizeof(*h));
@@ -64,14 +65,14 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
         .log = log,
         .boot = h->boot,
         .options = options->inbox};
-    err = postbag__db_open(&h->own, db_path, DB_WRITE, DB_NORMAL, 0);
+    err = postbag__db_open(&h->own, db_path, how, DB_NORMAL, 0);
     if (err == POSTBAG_OK)
         err =
             postbag__query_i64(&h->own, "PRAGMA main.page_size", &h->page_size);
     if (err != POSTBAG_OK)
         return postbag__pass(&db->fault, &h->own.fault);
     if (!h->is_sound)
-        err = postbag__db_open(&h->pins, db_path, DB_WRITE, DB_NORMAL, 0);
+        err = postbag__db_open(&h->pins, db_path, how, DB_NORMAL, 0);
     if (err != POSTBAG_OK)
         return postbag__pass(&db->fault, &h->pins.fault);
     err = postbag__prepare(

@@ -192,8 +192,8 @@ static int lay_out_alone(const struct postbag_admin_config *c, int64_t db_bytes,
     int64_t wal_bytes, struct postbag_fault *why)
 {
     struct layout l = {.is_begun = 0};
-    int err =
-        postbag__db_open(&l.db, c->db_path, DB_ALONE, DB_FULL, c->busy_ms);
+    int err = postbag__db_open(
+        &l.db, c->db_path, DB_ALONE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 
     if (err == POSTBAG_OK)
         err = lay_out(&l, c, db_bytes, wal_bytes);
@@ -225,8 +225,8 @@ int postbag_prepare(const struct postbag_admin_config *config, int64_t db_bytes,
             &c, db_bytes, wal_bytes == 0 ? WAL_BYTES : wal_bytes, why);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__db_open_backed(
-        &shm, c.port, c.db_path, DB_WRITE, DB_FULL, c.busy_ms);
+    err = postbag__db_open_backed(&shm, c.port, c.db_path,
+        DB_WRITE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
     postbag__db_close(&shm);
     return err == POSTBAG_OK ? err : postbag__pass(why, &shm.fault);
 }

@@ -91,8 +91,9 @@ static int start(struct receiver *r)
 
     if (err != POSTBAG_OK)
         return postbag__fail(&r->db.fault, err, "the port has no boot id");
-    err = postbag__db_open(
-        &r->db, r->config.db_path, DB_WRITE, DB_FULL, r->config.accept_ms);
+    err = postbag__db_open(&r->db, r->config.db_path,
+        DB_WRITE | postbag__shared_traits(r->config.shared), DB_FULL,
+        r->config.accept_ms);
     if (err != POSTBAG_OK)
         return err;
     postbag__inbox_open(&r->inbox, &r->db);

@@ -30,6 +30,11 @@ int postbag__is_durable(struct shared *s, int64_t seq)
     return !is_ahead(mine, atomic_load(&s->durable));
 }
 
+unsigned postbag__shared_traits(const struct shared *s)
+{
+    return s == NULL ? 0 : s->traits;
+}
+
 int postbag__gate_enter(struct shared *s, uint32_t wait_ms)
 {
     int64_t until;

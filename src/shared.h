@@ -23,6 +23,7 @@ struct shared {
        no 64-bit atomics; compared modulo 2^32 (see postbag__is_durable). */
     atomic_uint durable;
     struct meter meter;
+    unsigned traits; /* that each connection must have: enum db_trait */
 };
 
 /* Everything up to seq is on disk: the lease was taken by a FULL commit after
@@ -33,6 +34,9 @@ void postbag__note_durable(struct shared *s, int64_t seq);
 /* Is the row known to be on disk?  seq must be within 2^31 of the truth,
  * which it is: it is newer than the cursor. */
 int postbag__is_durable(struct shared *s, int64_t seq);
+
+/* s->traits; none without an engine (NULL). */
+unsigned postbag__shared_traits(const struct shared *s);
 
 /* The gate, if there is one.  OK or EBUSY. */
 POSTBAG_CHECK int postbag__gate_enter(struct shared *s, uint32_t wait_ms);

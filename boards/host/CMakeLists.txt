@@ -15,6 +15,10 @@ add_executable(postbag_quickstart examples/quickstart.c)
 target_link_libraries(postbag_quickstart PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)
 
+add_executable(postbag_example_mainloop examples/mainloop.c)
+target_link_libraries(postbag_example_mainloop PRIVATE
+  postbag::paho postbag::linux postbag::postbag postbag_build)
+
 # Plain SQL from C, and a relay for programs in other languages; those are run
 # by tests/integration/test_examples.py.
 add_executable(postbag_example_relay examples/relay.c)

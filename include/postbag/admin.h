@@ -15,6 +15,7 @@
 #ifndef POSTBAG_ADMIN_H
 #define POSTBAG_ADMIN_H
 
+#include "postbag/admin_config.h"
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
@@ -25,19 +26,6 @@ extern "C" {
 struct postbag_admin;
 
 /* Set struct_size also where a call fills a struct: no more is written. */
-
-/* For postbag_admin_open, and for what needs no admin. */
-struct postbag_admin_config {
-    size_t struct_size;
-    /* path of the application's database, never a URI; copied */
-    const char *db_path;
-    /* borrowed until postbag_admin_close */
-    const struct postbag_port *port;
-    /* 0: only look; 1: change things, too */
-    unsigned writable;
-    /* longest wait for a lock; 0: 5000 ms */
-    uint32_t busy_ms;
-};
 
 /**
  * Create the tables in a database, and the database if there is none; bring

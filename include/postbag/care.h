@@ -204,9 +204,10 @@ struct postbag_salvage {
  * @param out     may be NULL
  * @param why     may be NULL; filled on failure
  * @return POSTBAG_OK, EINVAL (`to` is there already), EVERSION, ECORRUPT (not
- *         even its schema can be read), ESTORAGE, ENOSPC, EIO, ENOMEM, or what
- *         a callback returned; then what there is at `to` is of no use: delete
- *         it.  ESCHEMA: no outbox, or tables of another version than ours
+ *         even its schema can be read), ESTORAGE, ENOSPC, EIO, ENOMEM, EBUSY
+ *         (another process has it to itself), or what a callback returned;
+ *         then what there is at `to` is of no use: delete it.  ESCHEMA: no
+ *         outbox, or tables of another version than ours
  * Thread: any.  Blocks: on SQLite, for as long as all is read and written.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(

@@ -202,6 +202,14 @@
         "when bulk (priority 0) is sent: always, never (but for " \
         "postbag_allow_bulk), or up to 8 times of day in UTC, as " \
         "22:00-06:00,12:00-12:15; while the clock is not set, the first of " \
-        "them begins 5 minutes after boot")
+        "them begins 5 minutes after boot") \
+    X(U32, single_process, 0, 0, 1, "", \
+        "1: no -shm file and no mmap, and no other process can open the " \
+        "database meanwhile; open your own connections with the VFS " \
+        "unix-excl") \
+    X(U32, sector_padding, 0, 0, 1, "", \
+        "1: for storage where a power cut spoils the whole sector that is " \
+        "written (SD cards): a synced commit fills its last one; open your " \
+        "own connections as file:PATH?psow=0")
 
 #endif

@@ -152,9 +152,9 @@ struct postbag_writer_config { /* for postbag_writer_open */
  * @param why  may be NULL; filled on failure
  * @return POSTBAG_OK, EINVAL, EVERSION, EBUSY, EIO, ENOSPC, ENOMEM, ESTATE (no
  *         busy timeout), ESCHEMA (no outbox in "main", or see upgrade.h),
- *         ECORRUPT (it has lost its version), ESTORAGE (not WAL; UTF-16),
- *         ESQLITE (older than 3.37; single-threaded build; not the SQLite
- *         library that Postbag runs on)
+ *         ECORRUPT (it has lost its version), ESTORAGE (not WAL; UTF-16; not
+ *         opened as the engine's single_process or sector_padding asks),
+ *         ESQLITE (older than 3.37; no threads; not the one Postbag runs on)
  * Thread: the one that uses the connection.  Blocks: on SQLite only.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,

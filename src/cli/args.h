@@ -28,6 +28,7 @@ struct args {
     int64_t offline_s, interval_ms, count;
     int no_color, retain, all, yes, options, once, lines, follow, help;
     int contract;
+    int single_process, sector_padding;
 };
 
 struct command;

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "cli.h"
-#include "postbag/linux.h"
 #include "postbag/prepare.h"
 #include "postbag/stats.h"
 #include "postbag/upgrade.h"
@@ -26,12 +25,7 @@ static int set_profile(const struct args *args)
 
 int cli_init(const struct args *args)
 {
-    const struct postbag_admin_config config = {
-        .struct_size = sizeof(config),
-        .db_path = args->words[0],
-        .port = postbag_linux_port(),
-        .busy_ms = (uint32_t)args->wait_ms,
-    };
+    const struct postbag_admin_config config = cli_config(args, 1);
     struct postbag_fault why = {0};
 
     if (args->dest != NULL && args->profile == NULL)

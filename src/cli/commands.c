@@ -6,23 +6,23 @@
 
 #include "cli.h"
 
-#define PRINT " output no-color wait "
+#define OPEN " wait single-process sector-padding "
+#define PRINT " output no-color" OPEN
 #define LIST PRINT "csv "
 
 const struct command commands[] = {
-    {"init", "DB", 1, 1, " max-payload prepare profile dest wait ", "347",
+    {"init", "DB", 1, 1, " max-payload prepare profile dest" OPEN, "347",
         "postbag init gw.db --profile aws",
         "Create the outbox in a database, new or old.\n"
         "--dest says for which destination --profile is; else main.",
         cli_init},
     {"put", "DB TOPIC [-]", 2, 3,
         " message file lines key key-version priority type content-type headers"
-        " coalesce retain ttl dest id wait ",
+        " coalesce retain ttl dest id" OPEN,
         "347", "postbag put gw.db plant/door -m open --key door7",
         "Queue a message and print its id.\n"
-        "The payload comes from -m, -f, or with - from standard input.\n"
-        "What is stored under --id is not put twice: after a 7, which says the"
-        " id.",
+        "- reads standard input.  After a 7, repeat with the --id that it"
+        " names.",
         cli_put},
     {"status", "DB", 1, 1, PRINT "dest run-dir ", "34",
         "postbag status gw.db -o json",
@@ -36,12 +36,12 @@ const struct command commands[] = {
         "Ends with 0 ok, 1 warning, 2 critical or 3 unknown.\n"
         "A SPAN is seconds, or as 90s, 5m, 2h, 7d.",
         cli_check},
-    {"top", "DB", 1, 1, " no-color wait dest run-dir interval count ", "34",
+    {"top", "DB", 1, 1, OPEN "no-color dest run-dir interval count ", "34",
         "postbag top gw.db --interval 500 --count 3",
         "Watch it work, until q or Ctrl-C.\n"
         "Destinations, rates, latency and the newest messages.",
         cli_top},
-    {"metrics", "DB", 1, 1, " dest run-dir out wait ", "34",
+    {"metrics", "DB", 1, 1, " dest run-dir out" OPEN, "34",
         "postbag metrics gw.db --out postbag.prom",
         "Print all figures for Prometheus.\n"
         "With --out for the textfile collector of its node exporter.",
@@ -60,11 +60,11 @@ const struct command commands[] = {
         "--once waits for the broker as long as it takes; it ends with 5 when\n"
         "the broker, or its profile, refuses us or a message.",
         cli_relay},
-    {"pause", "DB", 1, 1, " dest wait ", "347", "postbag pause gw.db",
+    {"pause", "DB", 1, 1, " dest" OPEN, "347", "postbag pause gw.db",
         "Send nothing until resume, also after a restart.\n"
         "Puts, limits and commands go on; what is in flight is settled.",
         cli_pause},
-    {"resume", "DB", 1, 1, " dest wait ", "347", "postbag resume gw.db",
+    {"resume", "DB", 1, 1, " dest" OPEN, "347", "postbag resume gw.db",
         "Go on after a pause.", cli_resume},
     {"ls", "DB", 1, 1, LIST "dest state topic limit after ", "34",
         "postbag ls gw.db --state retry", "List messages, oldest first.",
@@ -83,13 +83,13 @@ const struct command commands[] = {
     {"dead show", "DB ID-or-SEQ", 2, 2, PRINT "dest payload ", "34",
         "postbag dead show gw.db 42 --payload hex",
         "Show one message, as show does.", cli_show},
-    {"dead requeue", "DB", 1, 1, " dest id seq all wait ", "347",
+    {"dead requeue", "DB", 1, 1, " dest id seq all" OPEN, "347",
         "postbag dead requeue gw.db --all",
         "Send dead messages again: --id, --seq or --all.\n"
         "With --id or --seq also one that waits for another try: at once.\n"
         "One whose ttl is over is dropped instead; outbox_lost names it.",
         cli_dead_requeue},
-    {"dead discard", "DB", 1, 1, " dest id seq yes wait ", "347",
+    {"dead discard", "DB", 1, 1, " dest id seq yes" OPEN, "347",
         "postbag dead discard gw.db --seq 42 --yes",
         "Drop a held or dead message for good: --id or --seq.\n"
         "Those behind it go on in the order of their key.",
@@ -102,13 +102,13 @@ const struct command commands[] = {
         cli_lost_ls},
     {"dest ls", "DB", 1, 1, LIST, "34", "postbag dest ls gw.db",
         "List the destinations, and what waits for each.", cli_dest_ls},
-    {"dest add", "DB NAME", 2, 2, " from wait ", "347",
+    {"dest add", "DB NAME", 2, 2, " from" OPEN, "347",
         "postbag dest add gw.db cloud --from oldest",
         "Add a destination: messages for all wait for it, too.\n"
         "Those put from now on, or also the oldest that are stored.\n"
         "It needs a relay of its own (option dest).",
         cli_dest_add},
-    {"dest remove", "DB NAME", 2, 2, " yes wait ", "347",
+    {"dest remove", "DB NAME", 2, 2, " yes" OPEN, "347",
         "postbag dest remove gw.db cloud --yes",
         "Remove a destination, and all that waits for it.\n"
         "Its relay must not run.",
@@ -119,29 +119,29 @@ const struct command commands[] = {
     {"inbox show", "DB [ARRIVAL]", 1, 2, PRINT "id payload ", "34",
         "postbag inbox show gw.db 3 --payload text",
         "Show one command, or with --id those of a name.", cli_inbox_show},
-    {"inbox requeue", "DB", 1, 1, " id arrival all consumer wait ", "347",
+    {"inbox requeue", "DB", 1, 1, " id arrival all consumer" OPEN, "347",
         "postbag inbox requeue gw.db --all --consumer doors",
         "Handle dead commands again: --id, --arrival or --all.\n"
         "With --id or --arrival also one that waits for another try: at once.",
         cli_inbox_requeue},
-    {"inbox discard", "DB", 1, 1, " id arrival all consumer yes wait ", "347",
+    {"inbox discard", "DB", 1, 1, " id arrival all consumer yes" OPEN, "347",
         "postbag inbox discard gw.db --arrival 3 --yes",
         "Give up dead commands: --id, --arrival or --all.\n"
         "With --id or --arrival also one that is not dead yet.\n"
         "A redelivery is still known as a duplicate.",
         cli_inbox_discard},
-    {"purge", "DB", 1, 1, " yes wait ", "347", "postbag purge gw.db --yes",
+    {"purge", "DB", 1, 1, " yes" OPEN, "347", "postbag purge gw.db --yes",
         "Delete what was delivered.\n"
         "Also what the relay's options keep_s and keep_rows would still keep.",
         cli_purge},
-    {"archive", "DB --to FILE", 1, 1, " dest to wait ", "347",
+    {"archive", "DB --to FILE", 1, 1, " dest to" OPEN, "347",
         "postbag archive gw.db --to sent.jsonl",
         "Append to a file what was delivered, as JSON lines.\n"
         "It begins where the last archive ended.\n"
         "--to - writes to standard output.  A purge does not wait for it:\n"
         "archive more often than rows are kept (keep_s, keep_rows).",
         cli_archive},
-    {"replay", "DB --from SEQ", 1, 1, " dest from to limit wait ", "347",
+    {"replay", "DB --from SEQ", 1, 1, " dest from to limit" OPEN, "347",
         "postbag replay gw.db --from 2026-11-30 --to 2026-12-01",
         "Send delivered messages once more.\n"
         "Those that are still stored (the relay's options keep_s, keep_rows),\n"
@@ -149,7 +149,7 @@ const struct command commands[] = {
         " once.\n"
         "A time is RFC 3339 (2026-11-30T08:15:00.5+01:00), or a date, in UTC.",
         cli_replay},
-    {"vacuum", "DB", 1, 1, " wait ", "34", "postbag vacuum gw.db",
+    {"vacuum", "DB", 1, 1, OPEN, "34", "postbag vacuum gw.db",
         "Give free space back, offline.\n"
         "Nothing may have the database open.\n"
         "Needs free space, up to twice the size of the database.",
@@ -170,7 +170,7 @@ const struct command commands[] = {
         "Ends with 6 if the database is wrong, or some was lost; with 5 if\n"
         "the broker of --config does not take us.",
         cli_doctor},
-    {"migrate", "DB", 1, 1, " contract wait ", "34", "postbag migrate gw.db",
+    {"migrate", "DB", 1, 1, " contract" OPEN, "34", "postbag migrate gw.db",
         "Bring the tables up to this version.\n"
         "In one transaction; a relay does the same when it starts.\n"
         "Older versions can use them until --contract, for which nobody else\n"

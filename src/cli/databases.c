@@ -29,9 +29,10 @@ static int check_pattern(const struct config *c, const char *star)
 }
 
 /* One that is locked or damaged may have one: its engine finds out. */
-static int has_outbox(const char *path)
+static int has_outbox(const struct config *c, const char *path)
 {
-    const struct args args = {.words = {path}};
+    const struct args args = {
+        .words = {path}, .single_process = c->engine.single_process != 0};
     const struct postbag_admin_config config = cli_config(&args, 0);
     struct postbag_fault why = {0};
     struct postbag_admin *a;
@@ -43,8 +44,9 @@ static int has_outbox(const char *path)
     return cli_complain(0, "%s: left out: %s", path, why.text);
 }
 
-static void add(struct databases *out, const char *pattern, const char *path)
+static void add(struct databases *out, const struct config *c, const char *path)
 {
+    const char *pattern = c->engine.db_path;
     size_t before = strcspn(pattern, "*");
     size_t len = strlen(path) + 1 - strlen(pattern);
 
@@ -52,7 +54,7 @@ static void add(struct databases *out, const char *pattern, const char *path)
         (void)cli_complain(CLI_OK,
             "%s: left out: a * stands for 1 to %d bytes, %d times at most",
             path, DATABASE_NAME - 1, DATABASES_MOST);
-    else if (has_outbox(path))
+    else if (has_outbox(c, path))
         memcpy(out->names[out->count++], path + before, len);
 }
 
@@ -71,7 +73,7 @@ int databases_find(const struct config *c, struct databases *out)
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no ~ is looked up */
     if (glob(pattern, GLOB_NOESCAPE, NULL, &found) == 0)
         for (size_t i = 0; i < found.gl_pathc; i++)
-            add(out, pattern, found.gl_pathv[i]);
+            add(out, c, found.gl_pathv[i]);
     globfree(&found);
     if (out->count == 0)
         return cli_complain(CLI_NOT_FOUND, "%s: no outbox fits", pattern);

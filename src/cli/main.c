@@ -69,7 +69,9 @@ int cli_fail(const char *what, const struct postbag_fault *fault)
 {
     if (fault->code == POSTBAG_EBUSY)
         return cli_complain(CLI_LOCKED,
-            "%s: locked by another process for too long (see --wait)", what);
+            "%s: locked by another process for too long (see --wait), or for"
+            " good (option single_process)",
+            what);
     return cli_complain(exit_of(fault->code), "%s: %s", what, fault->text);
 }
 
@@ -111,6 +113,8 @@ struct postbag_admin_config cli_config(
         .port = postbag_linux_port(),
         .writable = writable,
         .busy_ms = (uint32_t)args->wait_ms,
+        .single_process = (uint32_t)args->single_process,
+        .sector_padding = (uint32_t)args->sector_padding,
     };
 
     return config;

@@ -160,7 +160,8 @@ static int open_engine(struct served *d)
 /* After the engine, which may have made the tables. */
 static int open_admin(struct served *d)
 {
-    const struct args args = {.words = {d->config.engine.db_path}};
+    const struct args args = {.words = {d->config.engine.db_path},
+        .single_process = d->config.engine.single_process != 0};
     struct postbag_status s = {0};
     int code = cli_open(&d->admin, &args, 0);
 

@@ -42,11 +42,13 @@ class Commands:
 
 
 class Kill(rig.Case):
+    WORDS = ()  # more options of each life
+
     def firmware(self, broker, work, gap_us=0, life=rig.OFTEN_KILLED):
         return self.keep(rig.Process(self.folder, "gateway", [
             rig.GATEWAY, self.db_path, f"uri={broker.uri()}",
             "client_id=gateway", "run_dir=none", "reconnect_base_ms=10",
-            "reconnect_cap_ms=100", "commands=gw/cmd", *life,
+            "reconnect_cap_ms=100", "commands=gw/cmd", *life, *self.WORDS,
             "reply_topics=gw/reply", f"work={work}", f"gap_us={gap_us}"]))
 
     def subscribe_commands(self, broker):

@@ -46,7 +46,7 @@ endif()
 # tracer (strace), and needs more and more memory.  What npm brings is asked for
 # once.
 if(NOT POSTBAG_SANITIZE)
-  list(APPEND tests clock cloudevents fsync soak)
+  list(APPEND tests clock cloudevents fsync single_process soak)
 endif()
 # Three nodes need a minute to boot; Prometheus is installed for --full.
 if("$ENV{POSTBAG_FULL}" STREQUAL "1")
@@ -87,6 +87,11 @@ if(TARGET postbag_example_relay AND TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
     RESOURCE_LOCK better_sqlite3)
   set_tests_properties(integration_examples_node integration_examples_go
     PROPERTIES TIMEOUT 600 COST 500)
+endif()
+if(TARGET postbag_example_mainloop)
+  postbag_add_process_test(integration_mainloop
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_mainloop.py
+    $<TARGET_FILE:postbag_example_mainloop>)
 endif()
 # A minute or more, in the long form: they come first.
 set_tests_properties(integration_commands_kill integration_disk_full

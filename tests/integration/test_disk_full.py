@@ -337,6 +337,34 @@ class DiskFull(rig.Case):
         self.assertNotIn("3 ENOSPC", firmware.err())
         self.assert_sound(own)
 
+    def test_single_process_starts_and_drains_with_no_room_at_all(self):
+        self.set_up("tmpfs")
+        run(rig.COMMAND, "init", self.db_path, "--prepare", "4194304",
+            "--single-process")
+        self.volume.fill(0)
+        self.assertFalse(self.firmware().starts())  # no room for its -shm
+        self.assertTrue(self.firmware("single_process=1").starts())
+        self.sub.wait_payload("200")
+        self.assertEqual(self.lives[-1].fails(), 0)
+        self.volume.empty()
+        self.check(set())
+
+    def test_single_process_runs_out_of_room(self):
+        self.set_up("ext4-1024")
+        firmware = self.firmware(ALL, "single_process=1",
+                                 "checkpoint_frames=100000")
+        self.assertTrue(firmware.starts())
+        self.sub.wait_payload("1")
+        self.broker.pause()
+        self.volume.fill(0)
+        firmware.wait_for("refused")
+        committed, _ = self.told()
+        self.broker.resume()
+        rig.wait_for(lambda: committed <= {n for n, _ in self.arrived()},
+                     "it drains with no room at all")
+        self.volume.empty()
+        self.check({"ENOSPC", "EFULL"})
+
     def test_no_inode_is_left(self):
         self.set_up("ext4-4096", "-N", "64")
         self.assertTrue(self.firmware().starts())

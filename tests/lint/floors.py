@@ -21,6 +21,7 @@ SAME_FLOOR = {
     "chooser": ["lane"],
     "prepare": ["admin"],
     "db_codes": ["db"],
+    "db_connect": ["db"],
     "dest_store": ["schema", "profile_store"],
     "detach": ["lease"],
     "handling": ["reply", "writer"],
@@ -94,6 +95,7 @@ SAME_FLOOR = {
 
 # Which files see SQLite's header, and which its codes.
 SQLITE_HEADER = ["src/db.c", "src/db_codes.c", "src/db_open.c", "src/db_shm.c",
+                 "src/db_connect.c",
                  "src/db_wal.c"]
 SQLITE_CODES = SQLITE_HEADER
 

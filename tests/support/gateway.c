@@ -45,6 +45,7 @@
 
 #include "deadly.h"
 #include "offspring.h"
+#include "own_connection.h"
 #include "postbag/slow.h"
 #include "pull_one.h"
 #include "trouble.h"
@@ -287,7 +288,7 @@ static void open_writer(struct gateway *g)
     struct postbag_fault why = {0};
     char pragma[64];
 
-    if (sqlite3_open(g->engine.db_path, &g->db) != SQLITE_OK)
+    if (own_connection(&g->engine, &g->db) != SQLITE_OK)
         die("%s: %s", g->engine.db_path, sqlite3_errmsg(g->db));
     sqlite3_busy_timeout(g->db, 5000);
     (void)snprintf(pragma, sizeof(pragma), "PRAGMA synchronous=%s",

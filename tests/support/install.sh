@@ -20,7 +20,7 @@ set -euo pipefail
 demo=(gcc libc6-dev cmake ninja-build pkg-config python3 openssl sqlite3
     libsqlite3-dev libpaho-mqtt-dev libssl-dev uuid-dev libinih-dev
     mosquitto mosquitto-clients)
-test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14
+test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
 full=(clang-14 clang-tidy-14 libclang-rt-14-dev llvm-14 valgrind

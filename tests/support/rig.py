@@ -350,7 +350,7 @@ class Database:
     """A plain SQL client of the gateway's database."""
 
     def __init__(self, path):
-        self.connection = sqlite3.connect(path, timeout=10,
+        self.connection = sqlite3.connect(path, timeout=10, uri=True,
                                           isolation_level=None)
 
     def run(self, sql, *values):
@@ -406,6 +406,8 @@ class Database:
 
 
 class Case(unittest.TestCase):
+    single_process = False  # how the test itself opens the database
+
     def run(self, result=None):
         with tempfile.TemporaryDirectory(prefix="postbag-") as self.folder:
             result = super().run(result)
@@ -429,7 +431,8 @@ class Case(unittest.TestCase):
     def verify(self):
         """The ledger is right, and the tables fit each other."""
         if COMMAND and os.path.exists(self.db_path):
-            done = subprocess.run([COMMAND, "verify", self.db_path],
+            how = ["--single-process"] if self.single_process else []
+            done = subprocess.run([COMMAND, "verify", self.db_path, *how],
                                   capture_output=True, text=True, check=False,
                                   timeout=WAIT_S)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
@@ -461,7 +464,8 @@ class Case(unittest.TestCase):
         return process
 
     def database(self):
-        database = Database(self.db_path)
+        database = Database(f"file:{self.db_path}?vfs=unix-excl"
+                            if self.single_process else self.db_path)
         self.addCleanup(database.connection.close)
         return database
 

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: MIT
+"""The promises with option single_process, judged as in test_kill.py:
+
+    test_single_process.py Kills     kill -9
+    test_single_process.py NoMmap    the same where no file can be mapped
+    test_single_process.py Cuts      ext4 loses its power (test_fs_cut.py)
+
+Nobody can look into the database while the firmware lives."""
+import os
+import re
+import subprocess
+import sys
+import time
+
+import rig
+import test_fs_cut
+import test_kill
+
+DEATHS = 100 if rig.PROVE else 5
+KEYS = 4
+
+
+class Kills(test_kill.Kill):
+    single_process = True
+    WORDS = ("single_process=1", "checkpoint_frames=32")
+
+    def die(self, firmware):
+        firmware.kill()
+
+    def life(self, broker, cloud):
+        """It ends at any moment while messages leave and commands come."""
+        signs = {text: broker.err().count(text) for text in (
+            "Received PUBLISH from gateway ", "Sending CONNACK to gateway-in")}
+        firmware = self.firmware(broker, 4000000000, 10000, rig.LAST_LIFE)
+        for text, before in signs.items():
+            broker.wait_err(text, before + 1)
+        for _ in range(self.random.randint(1, 15)):
+            cloud.send(1)
+            time.sleep(0.01)
+        self.assertTrue(firmware.is_running(), firmware.err()[-2000:])
+        self.die(firmware)
+        self.verify()
+
+    def last_life(self, broker, cloud, sub):
+        """One more message of each key: when these are there, all are.  Returns
+        the numbers that were told to be committed."""
+        firmware = self.firmware(broker, KEYS, life=rig.LAST_LIFE)
+        firmware.wait_out("worked")
+        told = re.findall(r"committed (\d+)", firmware.out())
+        due = {*told[-KEYS:], *(f"c{i + 1}" for i in range(cloud.sent))}
+        rig.wait_long(lambda: due <= set(sub.payloads()), "all arrives",
+                      lambda: len(sub.messages()))
+        with open(f"/proc/{firmware.pid}/maps", encoding="utf-8") as maps:
+            self.assertNotIn(self.db_path, maps.read())
+        self.assertEqual(firmware.end(), 0)
+        return [int(n) for n in told]
+
+    def test_kills_lose_nothing_and_repeat_no_effect(self):
+        broker = self.broker()
+        sub = self.subscriber(broker, topic="gw/+")
+        cloud = test_kill.Commands(self, broker)
+        self.subscribe_commands(broker)
+        for _ in range(DEATHS):
+            self.life(broker, cloud)
+        cloud.finish()
+        told = self.last_life(broker, cloud, sub)
+        self.assertEqual(len(told), len(set(told)), "a commit was undone")
+        self.assertFalse(os.path.exists(self.db_path + "-shm"))
+        own = self.database()
+        put, again = self.check_messages(own, sub, set(told))
+        self.check_commands(own, sub, cloud)
+        own.connection.close()
+        self.verify()
+        print(f"  {DEATHS} deaths, {put} messages, {again} delivered again,"
+              f" {cloud.sent} commands; 0 lost", flush=True)
+
+
+class NoMmap(Kills):
+    """With direct_io FUSE refuses a shared mapping, as JFFS2 does."""
+
+    def setUp(self):
+        super().setUp()
+        below, at = (os.path.join(self.folder, name) for name in ("a", "b"))
+        os.mkdir(below)
+        os.mkdir(at)
+        self.keep(rig.Process(self.folder, "bindfs",
+                              ["bindfs", "-f", "-o", "direct_io", below, at]))
+        rig.wait_for(lambda: os.path.ismount(at), "it is mounted")
+        self.addCleanup(test_fs_cut.run, "umount", at)
+        self.db_path = os.path.join(at, "gw.db")
+
+    def test_without_the_option_the_error_names_it(self):
+        done = subprocess.run([rig.COMMAND, "init", self.db_path], check=False,
+                              capture_output=True, text=True)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("without mmap needs option single_process", done.stderr)
+        test_fs_cut.run(rig.COMMAND, "init", self.db_path, "--single-process")
+        self.verify()
+
+
+class Cuts(Kills):
+    WORDS = (*Kills.WORDS, "sector_padding=1")
+
+    def setUp(self):
+        super().setUp()
+        self.volume = test_fs_cut.Volume(self.folder, "ext4-1024")
+        self.addCleanup(self.volume.remove)
+        self.db_path = os.path.join(self.volume.at, "gw.db")
+
+    def die(self, firmware):
+        firmware.pause()  # without power it would tell nobody anything more
+        self.volume.cut()
+        firmware.kill()
+        self.volume.unmount()
+        self.volume.mount()
+
+    def test_control_firmware_without_syncs_loses_commits(self):
+        def loses():
+            name = f"gateway{time.monotonic_ns()}"
+            firmware = self.gateway(rig.nowhere(), "single_process=1",
+                                    "sync=NORMAL", "work=20", "gap_us=2000",
+                                    name=name)
+            firmware.wait_out("worked")
+            self.die(firmware)
+            own = self.database()
+            kept = own.value("SELECT ifnull(max(seq), 0) FROM outbox")
+            own.connection.close()
+            return kept < int(firmware.out().split()[-2])
+        rig.wait_for(loses, "a cut loses a commit")
+
+
+def need_fuse():
+    rig.need("bindfs")
+    try:
+        os.close(os.open("/dev/fuse", os.O_RDWR))
+    except OSError as error:
+        print(f"skipped: not permitted: FUSE: {error}")
+        sys.exit(77)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
+    if sys.argv[1] != "Kills":
+        rig.need("mkfs.ext4", "mount")
+        test_fs_cut.need_shutdown()
+    if sys.argv[1] == "NoMmap":
+        need_fuse()
+    rig.main()

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/* The application's connection, opened as the engine's options ask. */
+#ifndef POSTBAG_TEST_OWN_CONNECTION_H
+#define POSTBAG_TEST_OWN_CONNECTION_H
+
+#include <sqlite3.h>
+#include <stdio.h>
+
+#include "postbag/postbag.h"
+
+/* SQLite's code. */
+static inline int own_connection(const struct postbag_config *c, sqlite3 **out)
+{
+    char padded[512];
+
+    (void)snprintf(padded, sizeof(padded), "file:%s?psow=0", c->db_path);
+    return sqlite3_open_v2(c->sector_padding ? padded : c->db_path, out,
+        SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI,
+        c->single_process ? "unix-excl" : NULL);
+}
+
+#endif
