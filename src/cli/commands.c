@@ -21,7 +21,7 @@ const struct command commands[] = {
         " coalesce retain ttl dest id" OPEN,
         "347", "postbag put gw.db plant/door -m open --key door7",
         "Queue a message and print its id.\n"
-        "- reads standard input.  After a 7, repeat with the --id that it"
+        "With - from standard input.  After a 7, repeat with the --id it"
         " names.",
         cli_put},
     {"status", "DB", 1, 1, PRINT "dest run-dir ", "34",
