@@ -195,6 +195,7 @@ static void free_config(struct paho *t)
 {
     postbag__paho_servers_free(&t->servers);
     postbag__paho_config_free(&t->config);
+    free(t->properties);
     free(t);
 }
 

@@ -102,7 +102,9 @@ struct paho {
     uint32_t keepalive_s;
 
     /* of the present connection */
-    MQTTAsync handle;             /* NULL while a name is looked up */
+    MQTTAsync handle;         /* NULL while a name is looked up */
+    MQTTProperty *properties; /* of the send that is under way */
+    size_t property_room;
     uint32_t server;              /* which of servers */
     const char *host_name;        /* its host */
     char target_host[HOST_BYTES]; /* the host given to Paho, no brackets */

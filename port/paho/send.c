@@ -14,6 +14,7 @@
  * disconnect, on the engine's.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "paho_transport.h"
@@ -130,11 +131,26 @@ static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
 
 /* ---- properties ---------------------------------------------------------- */
 
-/* A list that grows until something does not fit or memory is out. */
+/* A list that points into the frame.  Paho copies it when it is sent;
+ * MQTTProperties_add would copy it once more, by a heap that books each piece
+ * under one lock for all its threads. */
 struct builder {
     MQTTProperties list;
     int err;
 };
+
+/* Kept for the next one. */
+static int make_room(struct paho *t, const struct postbag_frame *f)
+{
+    enum { NOT_OF_USERS = 5 };
+    size_t room = f->property_count + NOT_OF_USERS;
+    if (room <= t->property_room)
+        return POSTBAG_OK;
+    free(t->properties);
+    t->properties = calloc(room, sizeof(*t->properties));
+    t->property_room = t->properties == NULL ? 0 : room;
+    return t->properties == NULL ? POSTBAG_ENOMEM : POSTBAG_OK;
+}
 
 static MQTTLenString string_of(struct builder *b, const void *bytes, size_t len)
 {
@@ -146,10 +162,15 @@ static MQTTLenString string_of(struct builder *b, const void *bytes, size_t len)
     };
 }
 
-static void add(struct builder *b, const MQTTProperty *p)
+/* bytes: of its value on the wire (MQTT 5, 2.2.2.2). */
+static void add(struct builder *b, const MQTTProperty *p, size_t bytes)
 {
-    if (b->err == POSTBAG_OK && MQTTProperties_add(&b->list, p) != 0)
-        b->err = POSTBAG_ENOMEM;
+    if ((size_t)b->list.length > REMAINING_MAX)
+        b->err = POSTBAG_EINVAL;
+    if (b->err != POSTBAG_OK)
+        return;
+    b->list.array[b->list.count++] = *p;
+    b->list.length += 1 + (int)bytes;
 }
 
 static void add_bytes(
@@ -157,7 +178,7 @@ static void add_bytes(
 {
     MQTTProperty p = {.identifier = id};
     p.value.data = string_of(b, bytes, len);
-    add(b, &p);
+    add(b, &p, 2 + len);
 }
 
 static void add_text(
@@ -172,7 +193,7 @@ static void add_user(struct builder *b, const struct postbag_property *user)
     MQTTProperty p = {.identifier = MQTTPROPERTY_CODE_USER_PROPERTY};
     p.value.data = string_of(b, user->name, strlen(user->name));
     p.value.value = string_of(b, user->value, strlen(user->value));
-    add(b, &p);
+    add(b, &p, 4 + (size_t)p.value.data.len + (size_t)p.value.value.len);
 }
 
 static int build(struct builder *b, const struct postbag_frame *f)
@@ -186,9 +207,9 @@ static int build(struct builder *b, const struct postbag_frame *f)
     expiry.value.integer4 =
         f->expiry_s & 0x80000000u ? 0x7FFFFFFFu : f->expiry_s;
     if (f->is_text)
-        add(b, &is_text);
+        add(b, &is_text, 1);
     if (f->expiry_s > 0)
-        add(b, &expiry);
+        add(b, &expiry, 4);
     add_text(b, MQTTPROPERTY_CODE_CONTENT_TYPE, f->content_type);
     add_text(b, MQTTPROPERTY_CODE_RESPONSE_TOPIC, f->response_topic);
     if (f->correlation_len > 0)
@@ -261,10 +282,12 @@ int postbag__paho_send(struct postbag_transport *base,
     struct paho *t = postbag__paho_of(base);
     struct builder b = {.list = MQTTProperties_initializer};
     struct slot *s = NULL;
-    int err = POSTBAG_OK;
+    int err;
     if (f->retain && t->is_retain_refused)
         return POSTBAG_EINVAL;
-    if (postbag__paho_is_v5(t))
+    err = make_room(t, f);
+    b.list.array = t->properties;
+    if (err == POSTBAG_OK && postbag__paho_is_v5(t))
         err = build(&b, f);
     if (err == POSTBAG_OK)
         err = check_size(t, f, &b.list);
@@ -273,11 +296,9 @@ int postbag__paho_send(struct postbag_transport *base,
     if (err == POSTBAG_OK)
         err = take_slot(t, token, &s);
     if (err != POSTBAG_OK)
-        goto out;
+        return err;
     err = publish(t, f, &b.list, s);
     if (err != POSTBAG_OK)
         (void)give_slot(s); /* no callback comes */
-out:
-    MQTTProperties_free(&b.list);
     return err;
 }
