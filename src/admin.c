@@ -50,29 +50,6 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
 
 /* ---- open and close ---- */
 
-int postbag_admin_init(const struct postbag_admin_config *config,
-    uint32_t max_payload, struct postbag_fault *why)
-{
-    struct postbag_admin_config c;
-    struct db db;
-    int err = postbag__admin_adopt(&c, config, why);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = c.port->storage_check(c.port->ctx, c.db_path);
-    if (err != POSTBAG_OK)
-        return postbag__fail(why, err, "%s: %s", c.db_path,
-            err == POSTBAG_ESTORAGE ? "a network file system cannot hold an"
-                                      " outbox"
-                                    : "the file system cannot be looked at");
-    err = postbag__db_open_backed(&db, c.port, c.db_path,
-        DB_CREATE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
-    if (err == POSTBAG_OK)
-        err = postbag__schema_ensure(&db, max_payload);
-    postbag__db_close(&db);
-    return err == POSTBAG_OK ? err : postbag__pass(why, &db.fault);
-}
-
 static int open_db(
     struct postbag_admin *a, const struct postbag_admin_config *c)
 {

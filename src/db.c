@@ -16,6 +16,7 @@ int postbag__prepare(struct db *db, struct stmt *out, const char *sql)
 {
     out->db = db;
     out->handle = NULL;
+    out->shelved = NULL;
     out->err = postbag__db_fault(
         db, sqlite3_prepare_v3(db->handle, sql, -1, SQLITE_PREPARE_PERSISTENT,
                 &out->handle, NULL));
@@ -26,6 +27,18 @@ void postbag__finalize(struct stmt *s)
 {
     (void)sqlite3_finalize(s->handle);
     s->handle = NULL;
+    s->shelved = NULL;
+}
+
+/* Can it be bound and run?  What is shelved is prepared now. */
+static int is_ready(struct stmt *s)
+{
+    const char *sql = s->shelved;
+
+    if (s->err == POSTBAG_OK && sql != NULL &&
+        postbag__prepare(s->db, s, sql) != POSTBAG_OK)
+        s->shelved = sql;
+    return s->err == POSTBAG_OK;
 }
 
 static struct stmt *stmt_at(void *base, size_t at)
@@ -38,8 +51,13 @@ int postbag__prepare_all(
 {
     int err = POSTBAG_OK;
 
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = postbag__prepare(db, stmt_at(base, plan[i].at), plan[i].sql);
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
+        struct stmt *s = stmt_at(base, plan[i].at);
+
+        err = postbag__prepare(db, s, plan[i].sql);
+        postbag__finalize(s);
+        s->shelved = plan[i].sql;
+    }
     return err;
 }
 
@@ -52,23 +70,26 @@ void postbag__finalize_all(
 
 static void keep(struct stmt *s, int rc)
 {
-    if (s->err == POSTBAG_OK && rc != SQLITE_OK)
+    if (rc != SQLITE_OK)
         s->err = postbag__db_fault(s->db, rc);
 }
 
 void postbag__bind_i64(struct stmt *s, int index, int64_t value)
 {
-    keep(s, sqlite3_bind_int64(s->handle, index, value));
+    if (is_ready(s))
+        keep(s, sqlite3_bind_int64(s->handle, index, value));
 }
 
 void postbag__bind_null(struct stmt *s, int index)
 {
-    keep(s, sqlite3_bind_null(s->handle, index));
+    if (is_ready(s))
+        keep(s, sqlite3_bind_null(s->handle, index));
 }
 
 void postbag__bind_text(struct stmt *s, int index, const char *text)
 {
-    keep(s, sqlite3_bind_text(s->handle, index, text, -1, SQLITE_STATIC));
+    if (is_ready(s))
+        keep(s, sqlite3_bind_text(s->handle, index, text, -1, SQLITE_STATIC));
 }
 
 /* SQLite takes a NULL pointer for NULL, also when the length is 0. */
@@ -80,25 +101,28 @@ static const void *not_null(const void *bytes)
 void postbag__bind_text_n(
     struct stmt *s, int index, const void *text, size_t len)
 {
-    keep(s, sqlite3_bind_text64(s->handle, index, not_null(text), len,
-                SQLITE_STATIC, SQLITE_UTF8));
+    if (is_ready(s))
+        keep(s, sqlite3_bind_text64(s->handle, index, not_null(text), len,
+                    SQLITE_STATIC, SQLITE_UTF8));
 }
 
 void postbag__bind_blob(struct stmt *s, int index, const void *blob, size_t len)
 {
-    keep(s, sqlite3_bind_blob64(
-                s->handle, index, not_null(blob), len, SQLITE_STATIC));
+    if (is_ready(s))
+        keep(s, sqlite3_bind_blob64(
+                    s->handle, index, not_null(blob), len, SQLITE_STATIC));
 }
 
 void postbag__bind_column(struct stmt *s, int index, struct stmt *from, int col)
 {
-    keep(s, sqlite3_bind_value(
-                s->handle, index, sqlite3_column_value(from->handle, col)));
+    if (is_ready(s))
+        keep(s, sqlite3_bind_value(
+                    s->handle, index, sqlite3_column_value(from->handle, col)));
 }
 
 int postbag__row(struct stmt *s)
 {
-    int err = s->err;
+    int err = is_ready(s) ? POSTBAG_OK : s->err;
     int rc;
 
     if (err == POSTBAG_OK) {
@@ -129,7 +153,8 @@ int postbag__run(struct stmt *s)
     do
         err = postbag__row(s);
     while (err == 1);
-    (void)sqlite3_clear_bindings(s->handle);
+    if (s->handle != NULL)
+        (void)sqlite3_clear_bindings(s->handle);
     return err;
 }
 

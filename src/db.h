@@ -39,12 +39,13 @@ struct db {
 struct stmt {
     struct db *db;
     struct sqlite3_stmt *handle;
+    const char *shelved; /* its SQL, while it has no handle yet */
     int err;
 };
 
 /* DB_ALONE: as DB_WRITE, and nobody else in any process: EBUSY if somebody has
  * it open; until it is closed nobody can.
- * DB_SCRATCH: ":memory:", to be thrown away. */
+ * DB_SCRATCH: as DB_CREATE, but not put into WAL mode; as for ":memory:". */
 enum db_open_mode { DB_READ, DB_WRITE, DB_CREATE, DB_ALONE, DB_SCRATCH };
 
 /* What the storage asks of every connection to a database; bits beside those of
@@ -128,6 +129,8 @@ struct stmt_plan {
     size_t at; /* offsetof */
     const char *sql;
 };
+/* Each is tried now, and then shelved until its first use: most are for bad
+ * days, and together they take 400 KiB. */
 POSTBAG_CHECK int postbag__prepare_all(
     struct db *db, void *base, const struct stmt_plan *plan, size_t count);
 void postbag__finalize_all(
@@ -189,8 +192,13 @@ void postbag__rollback(struct db *db);
 POSTBAG_CHECK int postbag__rollback_prepare(struct db *db);
 int postbag__in_transaction(const struct db *db);
 
+/* For a connection that only pins and checkpoints, which needs no tables: give
+ * back their parsed schema and the cache, 300 KiB. */
+POSTBAG_CHECK int postbag__db_slim(struct db *db);
 /* A read transaction that pins its snapshot until postbag__rollback. */
 POSTBAG_CHECK int postbag__pin(struct db *db);
+/* The same without a look at a table, so that it stays slim. */
+POSTBAG_CHECK int postbag__pin_slim(struct db *db);
 /* Make every commit that this connection can see durable: sync the WAL. */
 POSTBAG_CHECK int postbag__sync_wal(struct db *db);
 /* PASSIVE checkpoint.  frames_out: in the WAL; done_out: copied to the file. */
@@ -202,9 +210,10 @@ POSTBAG_CHECK int postbag__wal_truncate(struct db *db);
 /* A checkpoint that makes the file larger needs room on the disk.  Were there
  * none because the WAL has it all, neither could ever shrink or grow again.  So
  * the file gets 256 KiB more than its pages need, in chunks of half as much,
- * which the checkpoints of this connection leave there: what then still fits
+ * which the connection that checkpoints leaves there: what then still fits
  * into the WAL has its place.  As far as there is room. */
-POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, int64_t page_size);
+POSTBAG_CHECK int postbag__db_grow_ahead(
+    struct db *db, struct db *checkpoints, int64_t page_size);
 /* Frames of the WAL's present round, committed or being written; 0 without a
  * WAL.  An estimate: it is read beside running writers. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);

@@ -11,17 +11,32 @@
 
 enum { CHUNK_BYTES = 128 * 1024, AHEAD_BYTES = 2 * CHUNK_BYTES };
 
-int postbag__pin(struct db *db)
+int postbag__db_slim(struct db *db)
+{
+    return postbag__exec(
+        db, "PRAGMA writable_schema=RESET; PRAGMA shrink_memory");
+}
+
+static int pin_by(struct db *db, const char *query)
 {
     int64_t ignored;
     int err = postbag__exec(db, "BEGIN");
 
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(
-            db, "SELECT count(*) FROM outbox_meta", &ignored);
+        err = postbag__query_i64(db, query, &ignored);
     if (err != POSTBAG_OK)
         postbag__rollback(db);
     return err;
+}
+
+int postbag__pin(struct db *db)
+{
+    return pin_by(db, "SELECT count(*) FROM outbox_meta");
+}
+
+int postbag__pin_slim(struct db *db)
+{
+    return pin_by(db, "PRAGMA main.schema_version");
 }
 
 int postbag__sync_wal(struct db *db)
@@ -65,9 +80,10 @@ static void grow(sqlite3_file *file, int64_t bytes)
     (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted);
 }
 
-int postbag__db_grow_ahead(struct db *db, int64_t page_size)
+int postbag__db_grow_ahead(
+    struct db *db, struct db *checkpoints, int64_t page_size)
 {
-    sqlite3_file *file = postbag__db_file(db);
+    sqlite3_file *file = postbag__db_file(checkpoints);
     int64_t pages = 0;
     int err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
 

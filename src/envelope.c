@@ -100,8 +100,9 @@ void postbag__envelope_attributes(const struct envelope *e,
     set_time(row, now, out);
     (void)snprintf(out->sequence, sizeof(out->sequence), "%s-%020lld",
         e->stream, (long long)row->seq);
-    (void)snprintf(out->version, sizeof(out->version), "%lld",
-        (long long)row->key_version);
+    if (row->key_version != 0)
+        (void)snprintf(out->version, sizeof(out->version), "%lld",
+            (long long)row->key_version);
     out->key_version = row->key_version == 0 ? NULL : out->version;
     out->type = row->type == NULL ? default_type : row->type;
     out->replay = row->is_replay ? "true" : NULL;

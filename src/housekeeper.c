@@ -35,11 +35,20 @@ static char *lock_path(const char *db_path)
     return path;
 }
 
+static int open_slim(struct db *engine, struct db *out, const char *db_path)
+{
+    int err =
+        postbag__db_open(out, db_path, DB_WRITE | engine->traits, DB_NORMAL, 0);
+
+    if (err == POSTBAG_OK)
+        err = postbag__db_slim(out);
+    return err == POSTBAG_OK ? err : postbag__pass(&engine->fault, &out->fault);
+}
+
 int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     struct shared *shared, const struct log *log, const char *db_path,
     const struct housekeeper_options *options)
 {
-    unsigned how = DB_WRITE | db->traits;
     int err;
 
     memset(h, 0, sizeof(*h));
@@ -65,16 +74,13 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
         .log = log,
         .boot = h->boot,
         .options = options->inbox};
-    err = postbag__db_open(&h->own, db_path, how, DB_NORMAL, 0);
+    err = postbag__query_i64(db, "PRAGMA main.page_size", &h->page_size);
     if (err == POSTBAG_OK)
-        err =
-            postbag__query_i64(&h->own, "PRAGMA main.page_size", &h->page_size);
+        err = open_slim(db, &h->own, db_path);
+    if (err == POSTBAG_OK && !h->is_sound)
+        err = open_slim(db, &h->pins, db_path);
     if (err != POSTBAG_OK)
-        return postbag__pass(&db->fault, &h->own.fault);
-    if (!h->is_sound)
-        err = postbag__db_open(&h->pins, db_path, how, DB_NORMAL, 0);
-    if (err != POSTBAG_OK)
-        return postbag__pass(&db->fault, &h->pins.fault);
+        return err;
     err = postbag__prepare(
         db, &h->counts, "SELECT sum(settled_rows) FROM main.outbox_cursor");
     return err == POSTBAG_OK ? postbag__room_open(&h->room, db, shared->port)
@@ -134,7 +140,7 @@ static int pin(struct housekeeper *h)
 
     if (h->is_sound || h->is_pinned)
         return POSTBAG_OK;
-    err = postbag__pin(&h->pins);
+    err = postbag__pin_slim(&h->pins);
     h->is_pinned = err == POSTBAG_OK;
     return err;
 }
@@ -173,6 +179,14 @@ static int move_pin(struct housekeeper *h)
     return err == POSTBAG_OK ? pinned : err;
 }
 
+/* Enough frames, or no pin yet, which only a checkpoint can place, or no room
+ * for more frames: those that are there can be used again when copied. */
+static int is_due(const struct housekeeper *h)
+{
+    return h->frames >= (int64_t)h->options.checkpoint_frames ||
+           (!h->is_sound && !h->is_pinned) || (h->is_tight && h->frames > 0);
+}
+
 /*
  * With the write lock in our hand no commit can reset the WAL, so this form
  * is sound on every version.  The lock is the engine connection's; the pin is
@@ -190,7 +204,10 @@ static int locked_checkpoint(struct housekeeper *h)
     err = postbag__begin(h->db, h->db->sync);
     h->db->busy_ms = 0;
     if (err == POSTBAG_OK) {
-        err = move_pin(h);
+        /* whom we have waited for may have begun the WAL anew */
+        err = postbag__wal_frames(h->db, &h->frames);
+        if (err == POSTBAG_OK && is_due(h))
+            err = move_pin(h);
         postbag__rollback(h->db);
     }
     postbag__gate_leave(h->shared);
@@ -207,14 +224,6 @@ static int two_step_checkpoint(struct housekeeper *h)
     if (err != POSTBAG_OK || left == 0)
         return err;
     return locked_checkpoint(h);
-}
-
-/* Enough frames, or no pin yet, which only a checkpoint can place, or no room
- * for more frames: those that are there can be used again when copied. */
-static int is_due(const struct housekeeper *h)
-{
-    return h->frames >= (int64_t)h->options.checkpoint_frames ||
-           (!h->is_sound && !h->is_pinned) || (h->is_tight && h->frames > 0);
 }
 
 /* The -shm file grows with the WAL, and must not meet a full disk; the first
@@ -267,7 +276,7 @@ static int see_wal(struct housekeeper *h)
     if (err != POSTBAG_OK)
         return err;
     back_shm(h);
-    return postbag__db_grow_ahead(&h->own, h->page_size);
+    return postbag__db_grow_ahead(h->db, &h->own, h->page_size);
 }
 
 static int look_at_wal(struct housekeeper *h, int64_t now_us)

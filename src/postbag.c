@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "abi.h"
+#include "burst.h"
 #include "config.h"
 #include "crew.h"
 #include "engine.h"
@@ -27,6 +28,8 @@ struct postbag {
     struct engine engine;
     struct crew *crew;
     struct postbag_thread *thread;
+    struct postbag_wake *nap; /* of that thread; nobody rings it */
+    struct burst burst;
     int is_prepared; /* receiver and workers exist; no more consumers */
     int is_running;
     int is_drained;    /* what postbag_stop answers */
@@ -271,10 +274,22 @@ static int has_stopped(struct postbag *p)
     return p->is_drained || now_us(p) >= p->stop_us;
 }
 
+/* No nap while messages wait for the PUBACKs of others: the link would idle. */
+static unsigned wait_until(struct postbag *p, int64_t until_us)
+{
+    const struct postbag_port *port = p->config.port;
+    const struct sender *s = &p->engine.sender;
+    int64_t begun_us = now_us(p);
+
+    if (postbag__burst_is_on(&p->burst, begun_us, s->newest) &&
+        p->nap != NULL && postbag__sender_keeps_up(s))
+        (void)port->wait(port->ctx, p->nap, begun_us + BURST_NAP_US);
+    return port->wait(port->ctx, p->engine.shared.wake, until_us);
+}
+
 static void run(void *arg)
 {
     struct postbag *p = arg;
-    const struct postbag_port *port = p->config.port;
     unsigned reasons = ALL_REASONS;
 
     while (!has_stopped(p)) {
@@ -286,7 +301,7 @@ static void run(void *arg)
         if (atomic_load(&p->stop) && next_us > now_us(p) + DRAIN_POLL_US)
             next_us = now_us(p) + DRAIN_POLL_US;
         note_due(p, next_us);
-        reasons = port->wait(port->ctx, p->engine.shared.wake, next_us);
+        reasons = wait_until(p, next_us);
     }
     postbag__engine_shut(&p->engine);
     note_due(p, INT64_MAX);
@@ -304,6 +319,9 @@ static void halt(struct postbag *p, uint32_t grace_ms)
         p->config.port->thread_join(p->config.port->ctx, p->thread);
     else
         run(p);
+    if (p->nap != NULL)
+        p->config.port->wake_free(p->config.port->ctx, p->nap);
+    p->nap = NULL;
     p->thread = NULL;
     p->is_running = 0;
 }
@@ -312,9 +330,11 @@ static int start_threads(struct postbag *p)
 {
     const struct postbag_port *port = p->config.port;
     int niceness = (int)p->config.niceness;
-    int err = port->thread_start(
-        port->ctx, &p->thread, "postbag-relay", niceness, run, p);
+    int err = port->wake_new(port->ctx, &p->nap);
 
+    if (err == POSTBAG_OK)
+        err = port->thread_start(
+            port->ctx, &p->thread, "postbag-relay", niceness, run, p);
     if (err != POSTBAG_OK || p->crew == NULL)
         return err;
     return postbag__crew_start(p->crew);

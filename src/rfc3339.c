@@ -2,7 +2,7 @@
 /* Without libc's gmtime, which has state, and for years 1..9999. */
 #include "rfc3339.h"
 
-#include <stdio.h>
+#include <string.h>
 
 enum { DAY_S = 86400 };
 
@@ -37,6 +37,14 @@ static int64_t floor_divide(int64_t a, int64_t b)
     return a / b - (a % b < 0);
 }
 
+/* Over zeroes, from its last digit backwards: snprintf would be a tenth of all
+ * that the engine does for a message. */
+static void put_number(char *last, unsigned n)
+{
+    for (; n > 0; n /= 10)
+        *last-- = (char)('0' + n % 10);
+}
+
 void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
 {
     static const int64_t latest = 253402300799999;   /* the end of 9999 */
@@ -53,8 +61,12 @@ void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
     days = floor_divide(s, DAY_S);
     clock = (unsigned)(s - days * DAY_S);
     d = date_of(days);
-    /* the remainders change nothing; they tell the compiler the widths */
-    (void)snprintf(out, RFC3339_SIZE, "%04u-%02u-%02uT%02u:%02u:%02u.%03uZ",
-        d.year % 10000, d.month % 100, d.day % 100, clock / 3600 % 100,
-        clock / 60 % 60, clock % 60, (unsigned)(ms - s * 1000) % 1000);
+    memcpy(out, "0000-00-00T00:00:00.000Z", RFC3339_SIZE);
+    put_number(out + 3, d.year);
+    put_number(out + 6, d.month);
+    put_number(out + 9, d.day);
+    put_number(out + 12, clock / 3600);
+    put_number(out + 15, clock / 60 % 60);
+    put_number(out + 18, clock % 60);
+    put_number(out + 22, (unsigned)(ms - s * 1000));
 }

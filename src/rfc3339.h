@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-enum { RFC3339_SIZE = 32 };
+enum { RFC3339_SIZE = 25 };
 
 /* "2026-11-29T21:46:30.125Z" */
 void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE]);

@@ -163,7 +163,7 @@ static int grow_ahead(struct db *db)
     int64_t page_size;
     int err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
 
-    return err == POSTBAG_OK ? postbag__db_grow_ahead(db, page_size) : err;
+    return err == POSTBAG_OK ? postbag__db_grow_ahead(db, db, page_size) : err;
 }
 
 /* The end of a transaction. */

@@ -275,6 +275,8 @@ int64_t postbag__sender_ack_timeout_us(const struct sender *s);
 const char *postbag__sender_gives_up(struct sender *s, int64_t now_us);
 /* Rows wait to be sent or settled, or what was settled to be saved. */
 int postbag__sender_has_work(const struct sender *s);
+/* Is all in flight that the log has for us? */
+int postbag__sender_keeps_up(const struct sender *s);
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us);
 
 #endif

@@ -349,3 +349,13 @@ int postbag__sender_fill(struct sender *s, int64_t now_us)
         postbag__worst_note(&r.worst, plan_held(s, &r));
     return postbag__worst(&r.worst);
 }
+
+int postbag__sender_keeps_up(const struct sender *s)
+{
+    uint32_t unsettled = 0;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        unsettled += s->lanes[i].count;
+    return s->link->state == LINK_UP && !s->again &&
+           unsettled <= s->window.used;
+}

@@ -48,10 +48,20 @@ static size_t character(const unsigned char *p, size_t left)
     return n;
 }
 
+/* Most texts are printable ASCII to their end, which keeps every rule. */
+static size_t plain_prefix(const unsigned char *p, size_t len)
+{
+    size_t i = 0;
+
+    while (i < len && p[i] >= ' ' && p[i] <= '~')
+        i++;
+    return i;
+}
+
 int postbag__utf8_is_valid(const char *text, size_t len)
 {
     const unsigned char *p = (const unsigned char *)text;
-    size_t i = 0;
+    size_t i = plain_prefix(p, len);
 
     while (i < len) {
         size_t n = character(p + i, len - i);
@@ -83,9 +93,9 @@ static int is_advised_against(uint32_t code)
 int postbag_is_mqtt_text(const char *text, size_t len)
 {
     const unsigned char *p = (const unsigned char *)text;
-    size_t i = 0;
+    size_t i = plain_prefix(p, len);
 
-    if (!postbag__utf8_is_valid(text, len))
+    if (i < len && !postbag__utf8_is_valid(text + i, len - i))
         return 0;
     while (i < len) {
         size_t n = sequence_length(p[i]);

@@ -27,6 +27,10 @@ struct postbag_admin_config {
     uint32_t single_process;
     /* not 0: as the engine's option of this name */
     uint32_t sector_padding;
+    /* for postbag_admin_init: a new database gets pages of this size, and an
+       old one must have them, else EINVAL; a power of two in 512..65536;
+       0: any, and SQLite's default in a new one */
+    size_t page_bytes;
 };
 
 #ifdef __cplusplus

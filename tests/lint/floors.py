@@ -16,6 +16,7 @@ SAME_FLOOR = {
     "admin_care": ["admin"],
     "admin_dest": ["admin"],
     "admin_inbox": ["admin"],
+    "admin_init": ["admin"],
     "admin_inspect": ["admin"],
     "admin_salvage": ["admin"],
     "chooser": ["lane"],
@@ -94,9 +95,9 @@ SAME_FLOOR = {
 }
 
 # Which files see SQLite's header, and which its codes.
-SQLITE_HEADER = ["src/db.c", "src/db_codes.c", "src/db_open.c", "src/db_shm.c",
-                 "src/db_connect.c",
-                 "src/db_wal.c"]
+SQLITE_HEADER = ["src/db.c", "src/db_codes.c", "src/db_connect.c",
+                 "src/db_open.c", "src/db_shm.c", "src/db_wal.c",
+                 "src/cli/wear.c"]  # which plays a firmware
 SQLITE_CODES = SQLITE_HEADER
 
 # Which file calls a transport's send, on the engine's thread.

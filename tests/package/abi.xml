@@ -14,6 +14,7 @@
     <elf-symbol name='function_postbag_admin_backlog' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_close' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_consumers' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='function_postbag_admin_contract' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_database' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_dest_add' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_dest_remove' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -35,11 +36,13 @@
     <elf-symbol name='function_postbag_admin_replay' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_requeue' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_salvage' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='function_postbag_admin_schema' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_set_profile' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_show' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_status' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_vacuum' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_admin_verify' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='function_postbag_allow_bulk' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_begin' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_close' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='function_postbag_commit' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -120,6 +123,7 @@
     <elf-symbol name='struct_postbag_row_filter' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='struct_postbag_salvage' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='struct_postbag_salvaged' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='struct_postbag_schema' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='struct_postbag_stats' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='struct_postbag_status' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='struct_postbag_transport' size='8' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -236,7 +240,7 @@
       <subrange length='4' type-id='f0981eeb' id='16fe7105'/>
     </array-type-def>
     <type-decl name='long int' size-in-bits='64' id='95e97e5f'/>
-    <class-decl name='postbag_admin_config' size-in-bits='256' is-struct='yes' visibility='default' id='750dcd76'>
+    <class-decl name='postbag_admin_config' size-in-bits='384' is-struct='yes' visibility='default' id='750dcd76'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='struct_size' type-id='b59d7dce' visibility='default'/>
       </data-member>
@@ -251,6 +255,15 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='224'>
         <var-decl name='busy_ms' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='256'>
+        <var-decl name='single_process' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='288'>
+        <var-decl name='sector_padding' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='320'>
+        <var-decl name='page_bytes' type-id='b59d7dce' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='postbag_archive' size-in-bits='320' is-struct='yes' visibility='default' id='06a0463e'>
@@ -270,7 +283,7 @@
         <var-decl name='sync' type-id='b9b212f5' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='postbag_backlog' size-in-bits='640' is-struct='yes' visibility='default' id='5b13d15b'>
+    <class-decl name='postbag_backlog' size-in-bits='704' is-struct='yes' visibility='default' id='5b13d15b'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='struct_size' type-id='b59d7dce' visibility='default'/>
       </data-member>
@@ -282,6 +295,9 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='576'>
         <var-decl name='purge_lag' type-id='9da381c4' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='640'>
+        <var-decl name='urgent_age_ms' type-id='9da381c4' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='postbag_claim' size-in-bits='384' is-struct='yes' visibility='default' id='16749b6c'>
@@ -375,7 +391,7 @@
         <var-decl name='order' type-id='a52f16c3' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='postbag_config' size-in-bits='3136' is-struct='yes' visibility='default' id='1cd7109e'>
+    <class-decl name='postbag_config' size-in-bits='3264' is-struct='yes' visibility='default' id='1cd7109e'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='struct_size' type-id='b59d7dce' visibility='default'/>
       </data-member>
@@ -591,6 +607,15 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='3104'>
         <var-decl name='log_attempts' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='3136'>
+        <var-decl name='bulk_hours' type-id='80f4b756' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='3200'>
+        <var-decl name='single_process' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='3232'>
+        <var-decl name='sector_padding' type-id='8f92235e' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='postbag_connect' size-in-bits='320' is-struct='yes' visibility='default' id='a3922f86'>
@@ -1375,7 +1400,7 @@
         <var-decl name='content_len' type-id='b59d7dce' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='postbag_room' size-in-bits='192' is-struct='yes' visibility='default' id='93bcddf3'>
+    <class-decl name='postbag_room' size-in-bits='256' is-struct='yes' visibility='default' id='93bcddf3'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='free_bytes' type-id='9da381c4' visibility='default'/>
       </data-member>
@@ -1384,6 +1409,9 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='128'>
         <var-decl name='free_files' type-id='9da381c4' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='192'>
+        <var-decl name='is_in_ram' type-id='95e97e5e' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='postbag_row' size-in-bits='1280' is-struct='yes' visibility='default' id='45631414'>
@@ -1520,7 +1548,24 @@
         <var-decl name='without_wal' type-id='f0981eec' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='postbag_stats' size-in-bits='2240' is-struct='yes' visibility='default' id='4ed15703'>
+    <class-decl name='postbag_schema' size-in-bits='320' is-struct='yes' visibility='default' id='574ee70b'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='struct_size' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='64'>
+        <var-decl name='known' type-id='9da381c4' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='128'>
+        <var-decl name='version' type-id='9da381c4' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='192'>
+        <var-decl name='filled' type-id='9da381c4' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='256'>
+        <var-decl name='oldest' type-id='9da381c4' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <class-decl name='postbag_stats' size-in-bits='2304' is-struct='yes' visibility='default' id='4ed15703'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='struct_size' type-id='b59d7dce' visibility='default'/>
       </data-member>
@@ -1610,6 +1655,12 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='2208'>
         <var-decl name='nacks' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='2240'>
+        <var-decl name='bulk_waits' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='2272'>
+        <var-decl name='bulk_began_s' type-id='8f92235e' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='postbag_status' size-in-bits='2432' is-struct='yes' visibility='default' id='8b9a2972'>
@@ -1939,6 +1990,7 @@
     <pointer-type-def type-id='78e6d1f6' size-in-bits='64' id='91ec7450'/>
     <pointer-type-def type-id='61826d75' size-in-bits='64' id='66ae71f1'/>
     <pointer-type-def type-id='d4eaf8c0' size-in-bits='64' id='b0af883a'/>
+    <pointer-type-def type-id='104add1c' size-in-bits='64' id='1b58eb6e'/>
     <pointer-type-def type-id='f3d08c46' size-in-bits='64' id='619f9740'/>
     <pointer-type-def type-id='50ca660a' size-in-bits='64' id='27523e04'/>
     <pointer-type-def type-id='9bfe7f80' size-in-bits='64' id='9513ffaa'/>
@@ -1973,6 +2025,7 @@
     <pointer-type-def type-id='a028fcc8' size-in-bits='64' id='8f1df3b2'/>
     <pointer-type-def type-id='1dde866b' size-in-bits='64' id='c803a1f7'/>
     <pointer-type-def type-id='7d5170c1' size-in-bits='64' id='5b20c2b5'/>
+    <pointer-type-def type-id='c8c77453' size-in-bits='64' id='07cdf627'/>
     <pointer-type-def type-id='16dde102' size-in-bits='64' id='0a3ff97c'/>
     <pointer-type-def type-id='d5733438' size-in-bits='64' id='0c21ff5a'/>
     <pointer-type-def type-id='07ebf944' size-in-bits='64' id='8bdad576'/>
@@ -2075,6 +2128,7 @@
     <pointer-type-def type-id='8f1744a5' size-in-bits='64' id='8f64cba0'/>
     <pointer-type-def type-id='4bcdfbf1' size-in-bits='64' id='d1ef9639'/>
     <pointer-type-def type-id='ea430b8f' size-in-bits='64' id='97e0b527'/>
+    <pointer-type-def type-id='574ee70b' size-in-bits='64' id='54adfdab'/>
     <pointer-type-def type-id='4ed15703' size-in-bits='64' id='f601a0b3'/>
     <pointer-type-def type-id='8b9a2972' size-in-bits='64' id='c8ebec20'/>
     <pointer-type-def type-id='c2aad360' size-in-bits='64' id='d80db3c6'/>
@@ -2103,6 +2157,7 @@
     <pointer-type-def type-id='47599ee5' size-in-bits='64' id='c5593fa9'/>
     <pointer-type-def type-id='36616100' size-in-bits='64' id='158d324a'/>
     <pointer-type-def type-id='35b6eb0d' size-in-bits='64' id='4e10b431'/>
+    <pointer-type-def type-id='9cac9c17' size-in-bits='64' id='74ceb14b'/>
     <pointer-type-def type-id='e4bb4b98' size-in-bits='64' id='4430a192'/>
     <pointer-type-def type-id='b4e4bc4a' size-in-bits='64' id='c90dd674'/>
     <pointer-type-def type-id='1fe769fc' size-in-bits='64' id='773cb9ae'/>
@@ -2151,7 +2206,6 @@
     <var-decl name='function_postbag_admin_inbox_requeue' type-id='98552d55' mangled-name='function_postbag_admin_inbox_requeue' visibility='default' elf-symbol-id='function_postbag_admin_inbox_requeue'/>
     <var-decl name='function_postbag_admin_inbox_discard' type-id='98552d55' mangled-name='function_postbag_admin_inbox_discard' visibility='default' elf-symbol-id='function_postbag_admin_inbox_discard'/>
     <var-decl name='function_postbag_admin_purge' type-id='0a3ff97c' mangled-name='function_postbag_admin_purge' visibility='default' elf-symbol-id='function_postbag_admin_purge'/>
-    <var-decl name='struct_postbag_admin_config' type-id='44ec845c' mangled-name='struct_postbag_admin_config' visibility='default' elf-symbol-id='struct_postbag_admin_config'/>
     <var-decl name='enum_postbag_from' type-id='78f06ed6' mangled-name='enum_postbag_from' visibility='default' elf-symbol-id='enum_postbag_from'/>
     <var-decl name='struct_postbag_database' type-id='28acc36d' mangled-name='struct_postbag_database' visibility='default' elf-symbol-id='struct_postbag_database'/>
     <var-decl name='enum_postbag_lease' type-id='28351c94' mangled-name='enum_postbag_lease' visibility='default' elf-symbol-id='enum_postbag_lease'/>
@@ -2162,6 +2216,8 @@
     <var-decl name='struct_postbag_inbox_row' type-id='e5412703' mangled-name='struct_postbag_inbox_row' visibility='default' elf-symbol-id='struct_postbag_inbox_row'/>
     <var-decl name='struct_postbag_inbox_filter' type-id='2bd3efe7' mangled-name='struct_postbag_inbox_filter' visibility='default' elf-symbol-id='struct_postbag_inbox_filter'/>
     <var-decl name='struct_postbag_inbox_choice' type-id='759416b4' mangled-name='struct_postbag_inbox_choice' visibility='default' elf-symbol-id='struct_postbag_inbox_choice'/>
+    <var-decl name='struct_postbag_admin_config' type-id='44ec845c' mangled-name='struct_postbag_admin_config' visibility='default' elf-symbol-id='struct_postbag_admin_config'/>
+    <var-decl name='function_postbag_allow_bulk' type-id='74ceb14b' mangled-name='function_postbag_allow_bulk' visibility='default' elf-symbol-id='function_postbag_allow_bulk'/>
     <var-decl name='function_postbag_admin_verify' type-id='f4cb6212' mangled-name='function_postbag_admin_verify' visibility='default' elf-symbol-id='function_postbag_admin_verify'/>
     <var-decl name='function_postbag_admin_replay' type-id='61cd750c' mangled-name='function_postbag_admin_replay' visibility='default' elf-symbol-id='function_postbag_admin_replay'/>
     <var-decl name='function_postbag_admin_archive' type-id='5e3f2763' mangled-name='function_postbag_admin_archive' visibility='default' elf-symbol-id='function_postbag_admin_archive'/>
@@ -2255,6 +2311,9 @@
     <var-decl name='struct_postbag_connect' type-id='654f8bbc' mangled-name='struct_postbag_connect' visibility='default' elf-symbol-id='struct_postbag_connect'/>
     <var-decl name='struct_postbag_transport_ops' type-id='4cb69a04' mangled-name='struct_postbag_transport_ops' visibility='default' elf-symbol-id='struct_postbag_transport_ops'/>
     <var-decl name='struct_postbag_transport' type-id='6ae1b1a5' mangled-name='struct_postbag_transport' visibility='default' elf-symbol-id='struct_postbag_transport'/>
+    <var-decl name='function_postbag_admin_schema' type-id='07cdf627' mangled-name='function_postbag_admin_schema' visibility='default' elf-symbol-id='function_postbag_admin_schema'/>
+    <var-decl name='function_postbag_admin_contract' type-id='1b58eb6e' mangled-name='function_postbag_admin_contract' visibility='default' elf-symbol-id='function_postbag_admin_contract'/>
+    <var-decl name='struct_postbag_schema' type-id='54adfdab' mangled-name='struct_postbag_schema' visibility='default' elf-symbol-id='struct_postbag_schema'/>
     <var-decl name='function_postbag_on_versions' type-id='21fbd590' mangled-name='function_postbag_on_versions' visibility='default' elf-symbol-id='function_postbag_on_versions'/>
     <var-decl name='struct_postbag_version_rules' type-id='1e7b6462' mangled-name='struct_postbag_version_rules' visibility='default' elf-symbol-id='struct_postbag_version_rules'/>
     <var-decl name='function_postbag_late_s' type-id='88456cf3' mangled-name='function_postbag_late_s' visibility='default' elf-symbol-id='function_postbag_late_s'/>
@@ -2328,6 +2387,11 @@
       <parameter type-id='08620993'/>
       <parameter type-id='cb785ebf'/>
       <parameter type-id='cb785ebf'/>
+      <parameter type-id='f2b052e2'/>
+      <return type-id='95e97e5e'/>
+    </function-type>
+    <function-type size-in-bits='64' id='104add1c'>
+      <parameter type-id='08620993'/>
       <parameter type-id='f2b052e2'/>
       <return type-id='95e97e5e'/>
     </function-type>
@@ -2550,6 +2614,11 @@
     <function-type size-in-bits='64' id='7d5170c1'>
       <parameter type-id='363c703f'/>
       <parameter type-id='28acc36d'/>
+      <return type-id='95e97e5e'/>
+    </function-type>
+    <function-type size-in-bits='64' id='c8c77453'>
+      <parameter type-id='363c703f'/>
+      <parameter type-id='54adfdab'/>
       <return type-id='95e97e5e'/>
     </function-type>
     <function-type size-in-bits='64' id='07ebf944'>
@@ -2850,6 +2919,12 @@
     <function-type size-in-bits='64' id='35b6eb0d'>
       <parameter type-id='825bcc77'/>
       <parameter type-id='95e97e5e'/>
+      <return type-id='48b5725f'/>
+    </function-type>
+    <function-type size-in-bits='64' id='9cac9c17'>
+      <parameter type-id='825bcc77'/>
+      <parameter type-id='95e97e5e'/>
+      <parameter type-id='8f92235e'/>
       <return type-id='48b5725f'/>
     </function-type>
     <function-type size-in-bits='64' id='e4bb4b98'>

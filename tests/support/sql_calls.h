@@ -35,6 +35,11 @@ static int sql_call(struct db *db, const char *sql, const void *caller);
 
 #define SQL_CALL(db, sql) sql_call((db), (sql), __builtin_return_address(0))
 
+static const char *sql_of(const struct stmt *s)
+{
+    return s->shelved != NULL ? s->shelved : sqlite3_sql(s->handle);
+}
+
 int __wrap_postbag__prepare(struct db *db, struct stmt *out, const char *sql)
 {
     int err = SQL_CALL(db, sql);
@@ -47,7 +52,7 @@ int __wrap_postbag__prepare(struct db *db, struct stmt *out, const char *sql)
 
 int __wrap_postbag__row(struct stmt *s)
 {
-    int err = SQL_CALL(s->db, sqlite3_sql(s->handle));
+    int err = SQL_CALL(s->db, sql_of(s));
 
     if (err == POSTBAG_OK)
         return __real_postbag__row(s);
@@ -57,7 +62,7 @@ int __wrap_postbag__row(struct stmt *s)
 
 int __wrap_postbag__only_row(struct stmt *s)
 {
-    int err = SQL_CALL(s->db, sqlite3_sql(s->handle));
+    int err = SQL_CALL(s->db, sql_of(s));
 
     if (err == POSTBAG_OK)
         return __real_postbag__only_row(s);
@@ -67,7 +72,7 @@ int __wrap_postbag__only_row(struct stmt *s)
 
 int __wrap_postbag__run(struct stmt *s)
 {
-    int err = SQL_CALL(s->db, sqlite3_sql(s->handle));
+    int err = SQL_CALL(s->db, sql_of(s));
 
     if (err == POSTBAG_OK)
         return __real_postbag__run(s);

@@ -153,6 +153,29 @@ struct two {
     struct stmt a, b;
 };
 
+static void test_db_shelved_statement_outlives_a_failed_first_use(void **state)
+{
+    const struct stmt_plan plan = {0, "SELECT ?1 FROM here"};
+    struct desk *d = *state;
+    struct stmt s;
+
+    assert_ok(postbag__exec(&d->db, "CREATE TABLE here(x)"));
+    assert_ok(postbag__prepare_all(&d->db, &s, &plan, 1));
+    assert_null(s.handle);
+    assert_ok(postbag__exec(&d->db, "DROP TABLE here"));
+    postbag__bind_i64(&s, 1, 7);
+    postbag__bind_null(&s, 1);
+    postbag__bind_text(&s, 1, "");
+    postbag__bind_text_n(&s, 1, "", 0);
+    postbag__bind_blob(&s, 1, "", 0);
+    assert_int_equal(postbag__run(&s), POSTBAG_ESCHEMA);
+    assert_ok(postbag__exec(&d->db, "CREATE TABLE here AS SELECT 1"));
+    postbag__bind_i64(&s, 1, 7);
+    assert_int_equal(postbag__row(&s), 1);
+    assert_int_equal(postbag__col_i64(&s, 0), 7);
+    postbag__finalize(&s);
+}
+
 static void test_db_plan_prepares_all_and_frees_what_there_is(void **state)
 {
     struct desk *d = *state;
@@ -309,6 +332,7 @@ int main(void)
         TEST_IN(test_db_bad_sql_is_a_matter_of_the_schema),
         TEST_IN(test_db_query_tells_no_row_from_a_number),
         TEST_IN(test_db_plan_prepares_all_and_frees_what_there_is),
+        TEST_IN(test_db_shelved_statement_outlives_a_failed_first_use),
         TEST_IN(test_db_transaction_takes_the_write_lock_at_once),
         TEST_IN(test_db_begin_sets_how_durable_the_commit_is),
         TEST_IN(test_db_begin_leaves_a_borrowed_connections_level_alone),

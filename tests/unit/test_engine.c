@@ -390,6 +390,18 @@ static void test_engine_asks_for_a_kept_lock_less_and_less_often(void **state)
     (void)sqlite3_close(other);
 }
 
+/* Only then may its thread nap in a burst. */
+static void test_engine_keeps_up_while_no_message_waits(void **state)
+{
+    struct relay *r = bench_up(*state);
+
+    for (int i = 0; i < 2; i++) {
+        relay_put_key(r, "t", "k");
+        relay_step(r);
+        assert_int_equal(postbag__sender_keeps_up(&r->e.sender), i == 0);
+    }
+}
+
 /* ---- a failing port ---- */
 
 static void test_engine_without_a_turn_at_the_gate_waits(void **state)
@@ -459,6 +471,7 @@ int main(void)
         BENCH(test_engine_tells_a_lasting_error_now_and_then),
         BENCH(test_engine_tells_that_its_file_was_replaced),
         BENCH(test_engine_behind_a_lasting_lock_says_that_it_stalls),
+        BENCH(test_engine_keeps_up_while_no_message_waits),
         BENCH(test_engine_asks_for_a_kept_lock_less_and_less_often),
         BENCH(test_engine_without_a_turn_at_the_gate_waits),
         BENCH(test_engine_without_randomness_goes_on),

@@ -161,8 +161,8 @@ static void test_held_looks_for_what_is_due_are_seeks(void **state)
     const struct stmt *const all[] = {&s->h.due, &s->h.next_due};
 
     for (size_t i = 0; i < COUNT(all); i++) {
-        const char *plan = sql_text(s->t.app, "EXPLAIN QUERY PLAN %s",
-            sqlite3_sql((sqlite3_stmt *)(void *)all[i]->handle));
+        const char *plan =
+            sql_text(s->t.app, "EXPLAIN QUERY PLAN %s", all[i]->shelved);
 
         assert_has(plan, "(dest=? AND priority=? AND due_boot=? AND due_ms>?)");
         assert_has(plan, "(dest=? AND priority=? AND due_boot<?)");

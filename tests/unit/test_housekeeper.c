@@ -61,6 +61,31 @@ static void test_housekeeper_bounds_the_wal_under_load(void **state)
     assert_true(b->r.e.housekeeper.is_pinned || b->r.e.housekeeper.is_sound);
 }
 
+static int commit_at_the_gate(void *ctx, enum sim_call call)
+{
+    if (call == SIM_GATE_ENTER)
+        sql_run(ctx, "PRAGMA user_version = 1");
+    return 0;
+}
+
+/* A second checkpoint would cost three fsyncs, and begin the WAL once more. */
+static void test_housekeeper_leaves_a_wal_that_began_anew(void **state)
+{
+    struct bench *b = *state;
+    struct housekeeper *h = &small_wal(b)->e.housekeeper;
+    int64_t frames = 0;
+
+    sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(200000)");
+    assert_ok(postbag__housekeeper_step(h, b->w.sim.mono_us, 1));
+    b->w.sim.decide = commit_at_the_gate;
+    b->w.sim.decide_ctx = b->w.t.app;
+    assert_ok(postbag__housekeeper_step(h, b->w.sim.mono_us, 1));
+    b->w.sim.decide = NULL;
+    sql_run(b->w.t.app, "PRAGMA user_version = 2");
+    assert_ok(postbag__wal_frames(h->db, &frames));
+    assert_int_equal(frames, 2);
+}
+
 static void test_housekeeper_bounds_the_wal_on_a_sound_sqlite(void **state)
 {
     struct bench *b = *state;
@@ -430,6 +455,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_housekeeper_bounds_the_wal_under_load),
+        BENCH(test_housekeeper_leaves_a_wal_that_began_anew),
         BENCH(test_housekeeper_bounds_the_wal_on_a_sound_sqlite),
         BENCH(test_housekeeper_catches_up_after_a_long_reader),
         BENCH(test_housekeeper_grows_the_file_ahead_of_the_wal),

@@ -120,8 +120,8 @@ static void test_outbox_scans_are_seeks(void **state)
     };
 
     for (size_t i = 0; i < COUNT(all); i++) {
-        const char *plan = sql_text(s->t.app, "EXPLAIN QUERY PLAN %s",
-            sqlite3_sql((sqlite3_stmt *)(void *)all[i].s->handle));
+        const char *plan =
+            sql_text(s->t.app, "EXPLAIN QUERY PLAN %s", all[i].s->shelved);
 
         assert_has(plan, all[i].part);
         assert_null(strstr(plan, "TEMP B-TREE"));

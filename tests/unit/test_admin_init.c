@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+/* The page size; all else of postbag_admin_init is in test_admin.c. */
+#include <sys/stat.h>
+
+#include "postbag/linux.h"
+#include "postbag/prepare.h"
+#include "relay.h"
+#include "unit.h"
+
+static void test_admin_init_page_size_is_for_good(void **state)
+{
+    static const size_t wrong[] = {256, 1000, 131072};
+    struct bench *b = *state;
+    char path[400];
+    struct postbag_admin_config c = {.struct_size = sizeof(c),
+        .db_path = path,
+        .port = postbag_linux_port()};
+    struct postbag_fault why;
+    struct stat wal;
+
+    (void)snprintf(path, sizeof(path), "%s/new", b->w.t.folder);
+    for (size_t i = 0; i < COUNT(wrong); i++) {
+        c.page_bytes = wrong[i];
+        assert_int_equal(postbag_admin_init(&c, 0, &why), POSTBAG_EINVAL);
+        assert_has(why.text, "power of two");
+    }
+    c.page_bytes = 1024;
+    assert_ok(postbag_admin_init(&c, 0, &why));
+    assert_ok(postbag_prepare(&c, 2000000, 1000000, &why));
+    c.page_bytes = 4096;
+    assert_int_equal(postbag_admin_init(&c, 0, &why), POSTBAG_EINVAL);
+    assert_has(why.text, "pages of 1024");
+    (void)snprintf(path, sizeof(path), "%s/new-wal", b->w.t.folder);
+    assert_int_equal(stat(path, &wal), 0);
+    assert_true(wal.st_size >= 1000000);
+    c.db_path = b->w.t.folder;
+    assert_int_equal(postbag_admin_init(&c, 0, &why), POSTBAG_EIO);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_admin_init_page_size_is_for_good),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
