@@ -21,7 +21,8 @@ struct args {
     const char *key, *type, *content_type, *headers, *coalesce;
     const char *state, *topic, *consumer, *payload, *reason;
     const char *id, *from, *to, *salvage, *out;
-    int64_t max_payload, wait_ms, prepare;
+    int64_t max_payload, wait_ms, prepare, page_size;
+    int64_t size, per_day, ack_delay_ms;
     int64_t priority, ttl_ms, key_version;
     int64_t limit, after, seq, arrival;
     int64_t warn_age_s, crit_age_s, warn_dead, crit_dead, warn_wal, crit_wal;

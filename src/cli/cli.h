@@ -92,6 +92,7 @@ int cli_replay(const struct args *args);
 int cli_vacuum(const struct args *args);
 int cli_verify(const struct args *args);
 int cli_doctor(const struct args *args);
+int cli_bench(const struct args *args);
 int cli_salvage(const struct args *args);
 int cli_relay(const struct args *args);
 int cli_completion(const struct args *args);

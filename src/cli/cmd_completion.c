@@ -37,6 +37,8 @@ struct completion completion_of_word(const struct command *command)
 
     if (strcmp(command->words, "SHELL") == 0)
         set_list(&c, SHELLS);
+    else if (strcmp(command->words, "DIR") == 0)
+        c.by = BY_FOLDERS;
     else if (strncmp(command->words, "DB", 2) == 0)
         c.by = BY_FILES;
     return c;

@@ -63,6 +63,19 @@ static int tell_schema(const struct args *args, const char *done)
     return code;
 }
 
+static int contract(
+    const struct args *args, const struct postbag_admin_config *config)
+{
+    struct postbag_fault why = {0};
+
+    if (postbag_admin_contract(config, &why) == POSTBAG_OK)
+        return tell_schema(args, "closed to versions before this program's");
+    if (why.code == POSTBAG_EBUSY)
+        return cli_complain(
+            CLI_LOCKED, "%s: %s: stop it first", config->db_path, why.text);
+    return cli_fail(config->db_path, &why);
+}
+
 int cli_migrate(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 0);
@@ -74,10 +87,7 @@ int cli_migrate(const struct args *args)
     if (code != CLI_OK)
         return code;
     if (args->contract)
-        return postbag_admin_contract(&config, &why) == POSTBAG_OK
-                   ? tell_schema(
-                         args, "closed to versions before this program's")
-                   : cli_fail(config.db_path, &why);
+        return contract(args, &config);
     found = postbag_admin_open(&a, &config, &why);
     postbag_admin_close(a);
     if ((found == POSTBAG_ESCHEMA ? postbag_admin_init(&config, 0, &why)

@@ -11,8 +11,8 @@
 #define LIST PRINT "csv "
 
 const struct command commands[] = {
-    {"init", "DB", 1, 1, " max-payload prepare profile dest" OPEN, "347",
-        "postbag init gw.db --profile aws",
+    {"init", "DB", 1, 1, " max-payload page-size prepare profile dest" OPEN,
+        "347", "postbag init gw.db --profile aws",
         "Create the outbox in a database, new or old.\n"
         "--dest says for which destination --profile is; else main.",
         cli_init},
@@ -170,6 +170,14 @@ const struct command commands[] = {
         "Ends with 6 if the database is wrong, or some was lost; with 5 if\n"
         "the broker of --config does not take us.",
         cli_doctor},
+    {"bench", "DIR", 1, 1,
+        " output count size per-day page-size ack-delay single-process "
+        "sector-padding ",
+        "", "postbag bench . --per-day 8640 --count 512",
+        "What messages cost this storage in a year.\n"
+        "A firmware and its relay live in a scratch folder in DIR,\n"
+        "without a broker, and write some 30 MB.",
+        cli_bench},
     {"migrate", "DB", 1, 1, " contract" OPEN, "34", "postbag migrate gw.db",
         "Bring the tables up to this version.\n"
         "In one transaction; a relay does the same when it starts.\n"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "postbag/profile.h"
+#include "wear.h"
 
 #define ROW_STATES \
     "pending, sending, published, dropped, passed, retry, behind, suspect, " \
@@ -29,6 +30,14 @@ const struct flag flags[] = {
         {"", NULL, "for SD cards: commits fill whole sectors"}},
     {"max-payload", 0, NUMBER(max_payload), 1, 16777216,
         {"BYTES", NULL, "largest payload; else 65536"}},
+    {"page-size", 0, NUMBER(page_size), 512, 65536,
+        {"BYTES", NULL, "of a new database, a power of two; else 4096"}},
+    {"size", 0, NUMBER(size), 1, WEAR_MAX_PAYLOAD,
+        {"BYTES", NULL, "of a payload; else 256"}},
+    {"per-day", 0, NUMBER(per_day), 1, 10000000,
+        {"N", NULL, "so many messages a day; else 86400"}},
+    {"ack-delay", 0, NUMBER(ack_delay_ms), 1, 60000,
+        {"MS", NULL, "the relay's option ack_delay_ms"}},
     {"prepare", 0, NUMBER(prepare), 4194304, INT64_MAX,
         {"BYTES", NULL,
             "lay it out in advance, so large, and 4 MiB of WAL; nobody may"
@@ -134,6 +143,7 @@ static const struct meaning {
     {"top", "dest", {"NAME", NULL, "only this destination; else all"}},
     {"metrics", "dest", {"NAME", NULL, "only this destination; else all"}},
     {"tail", "limit", {"N", NULL, "begin so many before the end; else 10"}},
+    {"bench", "count", {"N", NULL, "measure so many commits; else 1024"}},
     {"doctor", "config",
         {"FILE", NULL, "a relay's: connect to its broker, if none runs"}},
     {"dest add", "from",

@@ -113,6 +113,7 @@ struct postbag_admin_config cli_config(
         .port = postbag_linux_port(),
         .writable = writable,
         .busy_ms = (uint32_t)args->wait_ms,
+        .page_bytes = (size_t)args->page_size,
         .single_process = (uint32_t)args->single_process,
         .sector_padding = (uint32_t)args->sector_padding,
     };

@@ -5,7 +5,7 @@ if(NOT TARGET postbag_cli)
 endif()
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
-set(tests agree bulk check commands completion config copy corners dest doctor
+set(tests agree bench bulk check commands completion config copy corners dest doctor
   doctor_probes health manual metrics operate output relay relay_locked
   relay_once relay_service relay_several shells status watch)
 # It preloads, which goes with no sanitizer.

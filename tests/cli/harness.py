@@ -28,8 +28,8 @@ COMMANDS = ["init", "put", "status", "check", "top", "metrics", "relay",
             "dead show", "dead requeue", "dead discard", "lost ls", "dest ls",
             "dest add", "dest remove", "inbox ls", "inbox show",
             "inbox requeue", "inbox discard", "purge", "archive", "replay",
-            "vacuum", "verify", "doctor", "migrate", "completion", "manual",
-            "version"]
+            "vacuum", "verify", "doctor", "bench", "migrate", "completion",
+            "manual", "version"]
 
 
 def need(*tools):

@@ -36,7 +36,7 @@ class Usage(CliTest):
         for command in [[]] + [name.split() for name in COMMANDS]:
             text = self.ok(*command, "--help")
             # the list of all has a line for each
-            self.assertLessEqual(text.count("\n"), 24 if command else 30,
+            self.assertLessEqual(text.count("\n"), 24 if command else 31,
                                  command)
             self.assertLessEqual(max(map(len, text.split("\n"))), 80, command)
             self.assertIn("Usage: postbag", text)
@@ -158,6 +158,16 @@ class InitAndPut(CliTest):
         self.init()
         self.assertEqual(self.sql("SELECT x FROM mine"), [(7,)])
         self.assertEqual(self.status()["put"], 1)
+
+    def test_init_gives_a_new_database_its_page_size(self):
+        self.refused(USAGE, "power of two", "init", self.db, "--page-size",
+                     "1000")
+        self.assertFalse(os.path.exists(self.db))
+        for _ in range(2):
+            self.init("--page-size", "1024")
+        self.refused(USAGE, "pages of 1024", "init", self.db, "--page-size",
+                     "4096")
+        self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
 
     def test_init_limit_is_checked_for_every_writer(self):
         self.init("--max-payload", "10")

@@ -90,6 +90,8 @@ class Completion(CliTest):
     def word_of(self, command):
         if command == "completion":
             return "SHELL"
+        if command == "bench":
+            return "DIR"
         return "" if command in ("relay", "manual", "version") else "DB"
 
     def test_completion_offers_every_command(self):

@@ -7,7 +7,7 @@ import sqlite3
 import unittest
 import uuid
 
-from harness import CliTest, ERROR, NOT_FOUND, UNKNOWN, USAGE
+from harness import CliTest, ERROR, LOCKED, NOT_FOUND, UNKNOWN, USAGE
 
 KILLPOINT = os.environ["POSTBAG_KILLPOINT"]
 # a command's COMMIT is its only fdatasync
@@ -42,6 +42,22 @@ class Outcome(CliTest):
         shutil.copy(self.db, path)
         shutil.copy(self.db + "-wal", path + "-wal")
         return path
+
+    def test_bench_ends_at_a_sync_that_fails_and_clears_up(self):
+        before, failed = sorted(os.listdir(self.folder)), 0
+        for n in range(4, 19):  # SQLite passes over a folder's, and at a close
+            result = self.run_cli("bench", self.folder, "--count", "1", env={
+                **FAILING, "KILLPOINT": f"fdatasync:{n}:fail"})
+            self.assertEqual(result.returncode, ERROR if result.err else 0)
+            self.assertEqual(sorted(os.listdir(self.folder)), before)
+            failed += result.returncode
+        self.assertGreater(failed, 0)
+
+    def test_contract_says_why_it_cannot(self):
+        self.refused(LOCKED, "stop it first", "migrate", self.db, "--contract",
+                     "--wait", "1")
+        self.refused(ERROR, "no outbox", "migrate", self.write("empty", ""),
+                     "--contract")
 
     def count(self, path):
         with sqlite3.connect(path) as db:

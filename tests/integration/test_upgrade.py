@@ -90,7 +90,8 @@ class Upgrade(rig.Case):
         firmware = self.start("new", rig.nowhere())
         self.wait_filled(own)
         own.connection.close()
-        self.command("new", "migrate", "--contract", "--wait", "1", code=4)
+        self.assertIn("stop it first", self.command(
+            "new", "migrate", "--contract", "--wait", "1", code=4))
         self.assertEqual(firmware.end(), 0)
         self.command("new", "migrate", "--contract")
         self.assertIn("knows up to", self.command("old", "init", code=1))
