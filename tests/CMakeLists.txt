@@ -20,7 +20,7 @@ endfunction()
 # A test's label is its folder: tests/stages/stage selects by it.
 set(POSTBAG_TEST_FOLDERS
   unit cli port contract integration consumers lint docs package crash fuzz
-  sim stress torture cross
+  sim stress torture cross bench
   CACHE STRING "Folders of tests/ that are built")
 foreach(dir ${POSTBAG_TEST_FOLDERS})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)

@@ -49,13 +49,13 @@ class Target:
             "-DPOSTBAG_WERROR=ON", "-DPOSTBAG_BOARDS=OFF", "-DPOSTBAG_TESTS=ON",
             f"-DPOSTBAG_TEST_FOLDERS={tests}")
 
-    def build(self):
+    def build(self, tests="cross"):
         """As it is shipped: as its board says, else for size."""
         if self.cpu:
             run("tests/cross/sysroot", self.cpu.name)
         if self.name == "amalgamation":
             run("tests/cross/amalgamation")
-        self.configure(self.folder, "cross",
+        self.configure(self.folder, tests,
                        f"-Cboards/{self.board}/board.cmake" if self.board
                        else "-DCMAKE_BUILD_TYPE=MinSizeRel")
         run("cmake", "--build", self.folder, "-j", JOBS)

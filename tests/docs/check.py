@@ -31,7 +31,7 @@ PAGES = ("README.md", "CHANGELOG.md", "src/README.md", "src/DESIGN.md",
          "port/paho/README.md", "src/CONCEPTS.md", "port/paho/BROKERS.md",
          "boards/README.md", "boards/host/README.md",
          "boards/beaglebone/README.md", "boards/x86-gateway/README.md",
-         "boards/visionfive2/README.md",
+         "boards/visionfive2/README.md", "tests/bench/README.md",
          "boards/raspberrypi/README.md", "tests/sim/README.md",
          "src/OPERATIONS.md", "src/SECURITY.md", "src/PRODUCTION.md")
 TEST_NAME = re.compile(
@@ -79,6 +79,7 @@ RUN_ELSEWHERE = {
     '{"specversion":"1.0"': "a sample, with dots in it",
     "objcopy --localize-symbol": "tests/cross/run static",
     "tests/run": "the tests themselves",
+    "tests/bench/run": "its counted part, by --full",
     "cmake --preset debug && cmake --build build/debug\nctest":
         "the tests themselves",
     "./consumer_sqlite.py": "consumers_sqlite",

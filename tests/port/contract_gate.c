@@ -279,9 +279,9 @@ static void test_thread_started_and_joined_ran_once(void **state)
 
 static void test_thread_started_has_all_signals_blocked(void **state)
 {
-    /* qemu keeps the two highest to itself */
+    /* qemu has none above 62, also where MIPS counts to 127 */
     const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,
-        SIGCHLD, SIGALRM, SIGPIPE, SIGWINCH, SIGRTMIN, SIGRTMAX - 2};
+        SIGCHLD, SIGALRM, SIGPIPE, SIGWINCH, SIGRTMIN, 62};
     struct seen s = {0};
     sigset_t before;
     sigset_t after;

@@ -17,7 +17,7 @@ function(stage name)
   set_property(GLOBAL APPEND PROPERTY stages ${name})
 endfunction()
 
-set(cross ${root}/tests/cross/run ${POSTBAG_CROSS_OPTIONS})
+set(cross ${root}/tests/cross/run ${POSTBAG_NO_INSTALL})
 if(POSTBAG_ARCH_ALONE)
   add_test(NAME cross COMMAND ${cross} ${POSTBAG_ARCH})
   return()
@@ -34,7 +34,7 @@ if(POSTBAG_PROVE)
   endforeach()
   stage(asan ${prove} asan ${CMAKE_CURRENT_SOURCE_DIR}/stage asan)
   stage(armhf ${prove} armhf ${cross} --unit lengthy armhf)
-  stage(cpus ${prove} cpus ${cross} --turn 3 all,amalgamation)
+  stage(cpus ${prove} cpus ${cross} --turn 9 all,amalgamation)
   stage(valgrind ${prove} valgrind sh -c
     "tests/stages/stage debug -N && tests/stages/valgrind build/debug")
   stage(fuzz ${prove} fuzz ${root}/tests/fuzz/run --seconds 60)
@@ -51,12 +51,11 @@ foreach(flavour debug asan tsan clang)
   stage(${flavour} ${CMAKE_CURRENT_SOURCE_DIR}/stage ${flavour})
 endforeach()
 stage(coverage ${CMAKE_CURRENT_SOURCE_DIR}/coverage build/clang)
-stage(debs sh -c "port/dist/debs \"$0\" && tests/package/test_debs.py \"$0\""
-  ${CMAKE_BINARY_DIR}/debs)
 stage(clang_tidy ${root}/tests/lint/tidy build/clang)
 stage(fuzz bash -o pipefail -c
   "tests/fuzz/run --seconds 5 | tee ${CMAKE_BINARY_DIR}/fuzz.log")
-stage(cross ${cross} --turn 4 ${POSTBAG_ARCH},boards,static)
+stage(cross ${cross} --turn 6 ${POSTBAG_ARCH},boards,static)
+stage(bench ${root}/tests/bench/run ${POSTBAG_NO_INSTALL} --only counted)
 if(EXISTS ${root}/tests/mutants/run)
   # The stage debug has tested the sources as they are.  32 days try them all.
   stage(mutants bash -o pipefail -c

@@ -11,6 +11,7 @@
 #          node and npm, Go, Doxygen, other shells, Prometheus)
 #   debs   what port/dist/debs needs
 #   prove  what tests/run --prove needs on top of all these
+#   bench  what tests/bench/run needs on top of demo
 #   CPU    a name in boards/cpus: its cross compiler, and qemu
 #
 # --no-install only lists what is missing and fails if anything is.  Used by
@@ -29,12 +30,13 @@ full=(clang-14 clang-tidy-14 libclang-rt-14-dev llvm-14 valgrind
     prometheus-node-exporter)
 debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(lintian debootstrap systemd-container)
+bench=(valgrind perl strace e2fsprogs mount)
 # Debian's, unless they are there from elsewhere.
-command -v node >/dev/null || full+=(nodejs)
-command -v npm >/dev/null || full+=(npm)
+command -v node >/dev/null || bench+=(nodejs)
+command -v npm >/dev/null || bench+=(npm)
 
 usage() {
-    echo "usage: install.sh [--no-install] demo|test|full|debs|prove|CPU ..." >&2
+    echo "usage: install.sh [--no-install] JOB ... (its head lists them)" >&2
     exit 2
 }
 
@@ -45,9 +47,10 @@ for word; do
     --no-install) install=no ;;
     demo) wanted+=("${demo[@]}") ;;
     test) wanted+=("${test[@]}") ;;
-    full) wanted+=("${full[@]}") ;;
     debs) wanted+=("${debs[@]}") ;;
     prove) wanted+=("${prove[@]}") ;;
+    bench) wanted+=("${bench[@]}") ;;
+    full) wanted+=("${full[@]}" "${bench[@]}") ;;
     *)
         compiler=$(awk -v cpu="$word" '$1 == cpu { print $2 }' \
             "$(dirname "$0")/../../boards/cpus")

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Commit, then have another program publish: child=COMMAND reads a byte for
+ * each message, and says 's' when it is ready or has stored one, 'a' at a
+ * PUBACK.
+ */
+#include <pthread.h>
+#include <semaphore.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "work.h"
+
+static int ends[2];
+static pid_t child;
+static pthread_t listener;
+static sem_t stored;
+
+static void *listen_to_child(void *arg)
+{
+    int status = 0;
+    char said;
+
+    while (read(ends[0], &said, 1) == 1)
+        if (said == 'a')
+            acks_note();
+        else
+            (void)sem_post(&stored);
+    must(waitpid(child, &status, 0) < 0 || status != 0, "the child failed");
+    return arg;
+}
+
+static void start(void)
+{
+    const char *command = text_of("child", "false");
+
+    must(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), "socket");
+    child = fork();
+    if (child == 0)
+        must(dup2(ends[1], 0) < 0 || dup2(ends[1], 1) < 0 ||
+                 execlp("sh", "sh", "-c", command, NULL),
+            command);
+    must(child < 0 || close(ends[1]) || sem_init(&stored, 0, 0) ||
+             pthread_create(&listener, NULL, listen_to_child, NULL) ||
+             sem_wait(&stored),
+        command);
+}
+
+static void hand_over(struct writer *w)
+{
+    (void)w;
+    must(write(ends[0], "m", 1) != 1 || sem_wait(&stored), "child");
+}
+
+static void end(void)
+{
+    must(shutdown(ends[0], SHUT_WR) || pthread_join(listener, NULL), "child");
+}
+
+const struct system system_child = {
+    .name = "child", .start = start, .after = hand_over, .close = end};

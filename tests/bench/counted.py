@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: MIT
+"""Bytes, syncs, instructions, memory: the same however busy the machine is."""
+import re
+
+from lab import KIB, WORK, Row
+from targets import NAMED, run
+
+COMMITS = 2048
+OFFLINE = {"system": "stepped", "offline": 1}
+
+
+def offline(lab, **words):
+    """Commits, with the relay's checkpoints and nothing else of it."""
+    with lab.empty() as folder:
+        return lab.steady(folder, COMMITS, **OFFLINE, **words)
+
+
+def put_bytes(name, alone, both, **bound):
+    return Row(f"file bytes, state + put / state alone, {name}",
+               both.bytes / alone.bytes,
+               f"{both.bytes // COMMITS} B / {alone.bytes // COMMITS} B",
+               **bound)
+
+
+def of_a_put(lab):
+    alone, both = offline(lab, puts=0), offline(lab)
+    yield Row("fsyncs of a commit, with / without a put",
+              both.syncs / alone.syncs,
+              f"{both.syncs / COMMITS:.3f} / {alone.syncs / COMMITS:.3f},"
+              " checkpoints included", most=1.02)
+    yield put_bytes("page 4096", alone, both, most=2.3)
+    alone = offline(lab, puts=0, page=1024)
+    yield put_bytes("page 1024", alone, offline(lab, page=1024), most=3.2,
+                    held_by="rows in a page")
+    yield put_bytes("page 1024, payload 248", alone,
+                    offline(lab, page=1024, payload=248))
+    yield Row("allocations in a put", both.put_allocations / COMMITS,
+              "all of them SQLite's")
+    with lab.backlog(1000000) as folder:
+        late = lab.steady(folder, COMMITS, **OFFLINE)
+    yield Row("put bytes, backlog 1 M / empty", late.bytes / both.bytes,
+              f"{late.bytes // COMMITS} B", least=0.99, most=1.01)
+
+
+def of_a_delivery(lab):
+    kept = lab.drain(20000, system="stepped", keep_rows=1000000)
+    yield Row("bytes to settle a message, batch 64, purge apart",
+              kept.bytes / kept.acks, most=80)
+    purged = lab.drain(20000, system="stepped")
+    yield Row("bytes to settle and purge a message", purged.bytes / purged.acks)
+    for page in (4096, 1024):
+        ours, least, theirs = (
+            lab.worn(COMMITS, system=system, page=page).device_bytes // COMMITS
+            for system in ("stepped", "floor", "textbook"))
+        yield Row(f"device bytes, put to purge / textbook, page {page}",
+                  ours / theirs if theirs else None,
+                  f"{ours} B / {theirs} B; the floor {least} B", most=0.5,
+                  held_by="whole pages")
+
+
+def instructions(lab, folder, **words):
+    """{function: what it and all that it calls has executed}"""
+    lab.work(folder, program=("valgrind", "--tool=callgrind",
+                              "--callgrind-out-file=calls", WORK), **words)
+    text = run("callgrind_annotate", "--inclusive=yes", "--threshold=100",
+               "--auto=no", "calls", cwd=folder).replace(",", "")
+    return {name: int(count) for count, name in reversed(
+        re.findall(r"(?m)^ *(\d+) .*:(postbag_\w+) ", text))}
+
+
+def hot_paths(lab):
+    with lab.empty() as folder:
+        put = instructions(lab, folder, commits=512, **OFFLINE)
+    for name in ("put", "commit", "step"):
+        yield Row(f"instructions of postbag_{name}, one put each",
+                  put[f"postbag_{name}"] / 512)
+    with lab.backlog(4000) as folder:
+        drain = instructions(lab, folder, system="stepped", acks=4000)
+    for name, parts in (("fetch and send", ("sender_fill",)),
+                        ("settle", ("sender_settle", "sender_save")),
+                        ("purge", ("purge",))):
+        yield Row(f"instructions to {name}, for each message",
+                  sum(drain[f"postbag__{part}"] for part in parts) / 4000)
+
+
+def on_armhf(lab):
+    target, = NAMED["armhf"]
+    target.build("bench")
+    sections = re.findall(r"(?m)^\.(text|rodata)\S* +(\d+)", run(
+        target.tool("size"), "-A", *target.libraries()))
+    code, constants = (sum(int(size) for name, size in sections if name == of)
+                       for of in ("text", "rodata"))
+    yield Row("library text, -Os, armhf, KiB", (code + constants) / KIB,
+              f"code {code // KIB}, SQL and other constants {constants // KIB}",
+              most=128, held_by="what the library does")
+    life = {"system": "stepped", "commits": 768, "acks": 768}
+    yield Row("heap of engine + writer with SQLite, armhf, KiB",
+              lab.fresh(program=target.program("bench_work"), **life).heap / KIB,
+              most=1024)
+    yield Row("the same on this machine, KiB", lab.fresh(**life).heap / KIB)
+
+
+def rows(lab):
+    for part in (of_a_put, of_a_delivery, hot_paths, on_armhf):
+        yield from part(lab)

@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: MIT
+"""The same work for all: a reading changes the state in SQLite, durably, and
+its message reaches the broker with QoS 1.
+
+Each peer is a context that gives the words for bench_work.  Those that come
+without a sync are measured as they come, and made to sync.
+"""
+import contextlib
+import functools
+import os
+import shutil
+
+from lab import BUILD, Broker, Table
+from targets import ROOT, run
+
+ATOMIC = "keeps state and message, together"
+APART = "keeps what it stored; one may fall between"
+LOSES = "loses what waits"
+
+
+def plainly(system):
+    return lambda lab, folder: contextlib.nullcontext({"system": system})
+
+
+@contextlib.contextmanager
+def paho(_lab, folder, syncs):
+    os.mkdir(f"{folder}/store")
+    if syncs:
+        run("chattr", "+S", f"{folder}/store")
+    yield {"system": "paho", "store": "store"}
+
+
+@contextlib.contextmanager
+def bridge(lab, folder, syncs):
+    """Its own PUBACK counts as the delivery.  Made to sync it saves once for all
+    that it has read, so the firmware waits for each PUBACK."""
+    local = Broker(lab.folder, "bridge", [
+        "persistence true", f"persistence_location {folder}/", "log_type error",
+        *(("autosave_on_changes true", "autosave_interval 1") * syncs),
+        "max_inflight_messages 64",  # with 0 it forwards nothing
+        "connection up", f"address 127.0.0.1:{lab.broker.port}",
+        "bridge_protocol_version mqttv50", "topic # out 1"])
+    try:
+        yield {"system": "paho", "uri": local.uri(), "lockstep": int(syncs)}
+    finally:
+        local.clean_up()
+
+
+@contextlib.contextmanager
+def mqtt_js(lab, _folder, syncs):
+    home = f"{BUILD}/node"
+    shutil.copytree(f"{ROOT}/tests/bench/node", home, dirs_exist_ok=True)
+    if not os.path.exists(f"{home}/node_modules"):
+        run("npm", "ci", "--ignore-scripts", cwd=home)
+    yield {"system": "child", "child": f"exec node '{home}/publisher.js' "
+           f"{lab.broker.uri()} {'sync' * syncs}"}
+
+
+STORES = (("Paho, file persistence", paho), ("mosquitto bridge", bridge),
+          ("MQTT.js, level store", mqtt_js))
+PEERS = (
+    ("Postbag", ATOMIC, plainly("postbag")),
+    ("textbook outbox", ATOMIC, plainly("textbook")),
+    ("INSERT, publish, wait, UPDATE", ATOMIC, plainly("habit")),
+    *((f"{name}, made to sync", APART, functools.partial(peer, syncs=True))
+      for name, peer in STORES),
+    *((name, LOSES, functools.partial(peer, syncs=False))
+      for name, peer in STORES))
+
+
+def live(lab, folder, **words):
+    # For all alike: a WAL that has its size.
+    lab.work(folder, system="paho", relay=0, puts=0, commits=1000,
+             synchronous="OFF")
+    return lab.steady(folder, lab.size(1024, 256), **words)
+
+
+def rate(lab, peer):
+    with lab.empty() as folder, peer(lab, folder) as words:
+        return live(lab, folder, **words).rate
+
+
+def device_bytes(lab, peer):
+    """In this run a subscriber must get every message, those of the warm-up,
+    too."""
+    inside, stat = lab.device
+    witness = ("mosquitto_sub", *lab.broker.options(), "-t", "gw/#", "-F", "%t",
+               "-i", "witness", "-c")
+    run(*witness, "-x", "600", "-E")
+    with lab.empty(inside) as folder, peer(lab, folder) as words:
+        figures = live(lab, folder, **words, **stat)
+        run(*witness, "-x", "0", "-W", "60", "-C", str(2 * figures.acks))
+    return figures.device_bytes / figures.acks or None
+
+
+def table(lab):
+    """The outboxes are close to each other, and get more rounds."""
+    ours, *others = (functools.partial(rate, lab, peer) for _, _, peer in PEERS)
+    rates = lab.by_turns(ours, *others[:2], rounds=15) \
+        + lab.by_turns(ours, *others[2:], rounds=lab.size(3, 1))[1:]
+    return Table(
+        "Peers", ("system", "at a power cut it", "messages/s", "/ Postbag",
+                  "device bytes a message"),
+        [(name, durability, *both, device_bytes(lab, peer))
+         for (name, durability, peer), both in zip(PEERS, rates)])
+
+
+def plot(lines):
+    """As SVG: two bars for each, pale for those that lose messages."""
+    height = 24 * len(lines) + 64
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="860" height='
+             f'"{height}" font-family="sans-serif" font-size="13">',
+             '<rect width="100%" height="100%" fill="white"/>']
+
+    def text(x, y, words):
+        parts.append(f'<text x="{x:.0f}" y="{y}">{words}</text>')
+    for x, column, title in ((270, 2, "messages a second (more is better)"),
+                             (570, 4, "device bytes each (less is better)")):
+        text(x, 20, title)
+        most = max(line[column] or 1 for line in lines)
+        for i, line in enumerate(lines):
+            width = 220 * (line[column] or 0) / most
+            colour = "#1f6feb" if i == 0 else \
+                "#d0d7de" if line[1] == LOSES else "#57606a"
+            parts.append(f'<rect x="{x}" y="{32 + 24 * i}" height="16" '
+                         f'width="{width:.0f}" fill="{colour}"/>')
+            text(x + width + 5, 45 + 24 * i,
+                 f"{line[column]:,.0f}" if line[column] else "not measured")
+    for i, line in enumerate(lines):
+        text(8, 45 + 24 * i, line[0])
+    text(270, height - 10, f"pale: at a power cut it {LOSES}")
+    return "\n".join([*parts, "</svg>", ""])

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: MIT
+"""Rates and latencies, each against what it cannot beat, by turns."""
+import contextlib
+import pathlib
+import re
+import signal
+import sqlite3
+import time
+
+import rig
+from lab import KIB, POSTBAG, Row
+
+MESSAGES = 8000
+
+
+def drain_rates(lab):
+    def paho(**words):
+        return lambda: lab.fresh(system="flood", acks=MESSAGES, **words).rate
+
+    def ours(shape=None, **words):
+        return lambda: lab.drain(MESSAGES, shape, **words).rate
+
+    def against(theirs, *own):
+        (bare, _), *rates = lab.by_turns(theirs, *(one[1] for one in own))
+        return [Row(f"drain / bare Paho, {name}", ratio,
+                    f"{rate:.0f} / {bare:.0f} a second", least=least)
+                for (name, _, least), (rate, ratio) in zip(own, rates)]
+
+    floor = {"system": "floor"}
+    yield from against(paho(), ("no keys", ours(), 0.9),
+                       ("purge apart", ours(keep_rows=MESSAGES), None),
+                       ("the floor", ours(floor, **floor), None))
+    yield from against(paho(keys=256), ("256 keys", ours({"keys": 256}), 0.9))
+
+
+def backlogs(lab):
+    most = lab.size(5, 1)
+    with lab.backlog(most * 1000000) as large, lab.backlog(1000) as small:
+        def thousand(folder):
+            lab.fill(folder, 1000)
+            return lab.work(folder, acks=1000).rate
+        (few, _), (many, ratio) = lab.by_turns(
+            lambda: thousand(small), lambda: thousand(large), rounds=41)
+    yield Row(f"drain, backlog {most} M / 1 k", ratio,
+              f"{many:.0f} / {few:.0f} a second", least=0.95)
+    with lab.backlog(1000000) as folder:
+        def first_put():
+            figures = lab.work(folder, system="stepped", offline=1, commits=1)
+            return (figures.open_ns + figures.ns) / 1e6
+        (took, _), = lab.by_turns(first_put)
+        large = lab.work(folder, acks=MESSAGES).rss
+    yield Row("open + first put, backlog 1 M, ms", took, most=100)
+    yield Row("RSS, backlog 1 M less 1 k, KiB",
+              (large - lab.drain(1000).rss) / KIB, f"{large // KIB} KiB",
+              most=1023)
+
+
+def commit_p99(lab):
+    """A firmware that commits all the time."""
+    with lab.backlog(1000000) as folder:
+        def p99(**words):
+            return lambda: lab.work(folder, commits=1000,
+                                    **words).commit_p99_ns / 1000
+        (alone, _), (beside, ratio), (paced, paced_ratio), (state, _), \
+            (flooded, _) = lab.by_turns(
+                p99(relay=0), p99(), p99(bulk_rate=100),
+                p99(relay=0, puts=0), p99(system="flood"))
+    yield Row("commit p99, relay at full speed / no relay", ratio,
+              f"{beside:.0f} / {alone:.0f} us", most=1.25,
+              held_by="CPUs and one write lock")
+    yield Row("the same at bulk_rate 100", paced_ratio, f"{paced:.0f} us")
+    yield Row("the same of state alone beside bare Paho", flooded / state,
+              f"{flooded:.0f} / {state:.0f} us")
+
+
+def latency(lab):
+    def p50(**words):
+        return lambda: lab.fresh(commits=200, lockstep=1, pause_us=1000,
+                                 **words).puback_p50_ns / 1000
+    (bare, _), (near, near_ratio), (far, far_ratio), (least, least_ratio) = \
+        lab.by_turns(p50(system="paho"), p50(), p50(processes=1),
+                     p50(system="floor"))
+    yield Row("commit to PUBACK p50 / bare Paho", near_ratio,
+              f"{near:.0f} / {bare:.0f} us", most=1.5)
+    yield Row("the same of the floor", least_ratio, f"{least:.0f} us")
+    yield Row("the same from another process", far_ratio,
+              f"{far:.0f} us, with the relay's fsync")
+
+
+def wake_ups(pid):
+    """So far: of the engine's thread, of the others."""
+    counts = [0, 0]
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        status = (task / "status").read_text()
+        counts["postbag-relay" not in status] += int(
+            re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", status)[1])
+    return counts
+
+
+def system_calls(folder, pid, seconds):
+    strace = rig.Process(folder, "strace", ["strace", "-fc", "-p", str(pid)])
+    strace.wait_err("attached")
+    time.sleep(seconds)
+    strace.signal(signal.SIGINT)
+    strace.popen.wait()
+    return int(strace.err().splitlines()[-1].split()[3])
+
+
+def idle(lab):
+    seconds = lab.size(15, 5)
+    with lab.backlog(1000) as folder, contextlib.ExitStack() as stack:
+        pathlib.Path(folder, "ini").write_text(
+            f"[postbag]\ndb = {folder}/db\nrun_dir = {folder}\n"
+            f"[mqtt]\nuri = {lab.broker.uri()}\nclient_id = idle\n")
+        relay = rig.Process(folder, "relay",
+                            [POSTBAG, "relay", "--config", f"{folder}/ini"])
+        stack.callback(relay.clean_up)
+        db = sqlite3.connect(f"{folder}/db")
+        stack.callback(db.close)
+
+        def counts():
+            return [*wake_ups(relay.pid),
+                    db.execute("PRAGMA data_version").fetchone()[0]]
+        rig.wait_for(lambda: db.execute(
+            "SELECT 1 FROM outbox_cursor WHERE acked = 1000").fetchall(),
+            "all is delivered")
+        time.sleep(2)  # after a write it looks for more for a second
+        before = counts()
+        time.sleep(seconds)
+        ours, others, commits = (a - b for a, b in zip(counts(), before))
+        calls = system_calls(folder, relay.pid, seconds)
+    yield Row("idle: wake-ups of the engine a second", ours / seconds,
+              f"Paho's threads: {others / seconds:.1f}", most=1)
+    yield Row("idle: commits", commits, most=0)
+    yield Row("idle: system calls an hour", calls * 3600 / seconds,
+              "of all threads")
+
+
+def rows(lab):
+    for part in (drain_rates, backlogs, commit_p99, latency, idle):
+        yield from part(lab)
