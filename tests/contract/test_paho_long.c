@@ -5,6 +5,7 @@
  * POSTBAG_FULL=1: 500 connections of each kind and 12,000 bursts.
  */
 #include <dirent.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -206,6 +207,8 @@ static const struct CMUnitTest tests[] = {
 int main(void)
 {
     const char *full = getenv("POSTBAG_FULL");
+    /* else how busy the machine is decides how many become resident */
+    (void)mallopt(M_ARENA_MAX, 1);
     is_full = full != NULL && strcmp(full, "1") == 0;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
