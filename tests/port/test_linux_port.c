@@ -419,11 +419,9 @@ static void test_replace_disk_full_is_enospc(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_table_asked_twice_is_one_without_hook),
-        cmocka_unit_test(test_mono_read_is_boottime),
-        cmocka_unit_test(test_uuid_two_processes_in_one_second_are_distinct),
-        cmocka_unit_test(test_thread_started_is_nice_named_and_small),
+    /* Before the first thread: after a signal's handler, qemu-i386 7.2 leaves a
+       thread with the thread-local storage of the one that was started last. */
+    const struct CMUnitTest signals[] = {
         cmocka_unit_test_setup(
             test_wait_interrupted_by_signals_ends_not_early, catch_alarms),
         cmocka_unit_test_setup(
@@ -431,6 +429,12 @@ int main(void)
         cmocka_unit_test_setup(
             test_random_interrupted_by_signals_is_filled_to_the_end,
             catch_alarms),
+    };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_table_asked_twice_is_one_without_hook),
+        cmocka_unit_test(test_mono_read_is_boottime),
+        cmocka_unit_test(test_uuid_two_processes_in_one_second_are_distinct),
+        cmocka_unit_test(test_thread_started_is_nice_named_and_small),
         cmocka_unit_test(test_gate_queue_is_served_in_order_of_arrival),
         TEST_IN_FOLDER(test_lock_released_is_free_though_a_child_lives),
         TEST_IN_FOLDER(test_lock_released_leaves_a_private_file),
@@ -438,8 +442,11 @@ int main(void)
         TEST_IN_FOLDER(test_replace_write_fails_keeps_the_old_content),
         TEST_IN_FOLDER(test_replace_disk_full_is_enospc),
     };
-    int failed = port_contract_run(postbag_linux_port());
+    int failed;
 
+    port = postbag_linux_port();
+    failed = cmocka_run_group_tests_name("signals", signals, NULL, NULL);
+    failed += port_contract_run(port);
     return failed +
            cmocka_run_group_tests_name("linux port", tests, NULL, NULL);
 }
