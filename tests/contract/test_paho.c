@@ -145,6 +145,26 @@ static void test_paho_send_over_maximum_packet_size_is_einval(void **state)
     assert_int_equal(rig->r.settled, 1);
 }
 
+/* Those 14 bytes, and properties of 2 + 5 + 4 + 7. */
+static void test_paho_send_counts_each_kind_of_property(void **state)
+{
+    const struct postbag_property user = {"a", "b"};
+    struct postbag_frame f = {.topic = "rig/out",
+        .is_text = 1,
+        .expiry_s = 1,
+        .content_type = "t",
+        .properties = &user,
+        .property_count = 1};
+    struct rig *rig = rig_again(state, "maxpacket=32");
+    struct postbag_transport *t;
+    rig_up(rig);
+    t = rig->transport;
+    assert_int_equal(t->ops->send(t, &f, 0), POSTBAG_OK);
+    assert_true(recorder_wait(&rig->r, &rig->r.settled, 1));
+    f.content_type = "tt";
+    assert_int_equal(t->ops->send(t, &f, 1), POSTBAG_EINVAL);
+}
+
 static void test_paho_send_retained_where_refused_is_einval(void **state)
 {
     struct rig *rig = rig_again(state, "retain=0");
@@ -439,6 +459,7 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_connack_limits_are_in_the_link),
     TEST(test_paho_connack_without_limits_leaves_zero),
     TEST(test_paho_connack_qos0_only_is_refused),
+    TEST(test_paho_send_counts_each_kind_of_property),
     TEST(test_paho_send_over_maximum_packet_size_is_einval),
     TEST(test_paho_send_retained_where_refused_is_einval),
     TEST(test_paho_server_keep_alive_is_used_next_time),
