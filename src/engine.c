@@ -406,8 +406,6 @@ int postbag__engine_step(
         postbag__backfill_step(&e->db, &e->shared, now_us, &e->backfill_us));
     changed |= e->db.commits != e->commits;
     e->commits = e->db.commits;
-    if (changed)
-        e->changed_us = now_us;
     postbag__housekeeper_note_damage(&e->housekeeper, is_damaged(e, now_us));
     house = postbag__housekeeper_step(&e->housekeeper, now_us, changed);
     complain(e, now_us, "keep house", house);
@@ -416,7 +414,8 @@ int postbag__engine_step(
     postbag__engine_report(e, now_us, stalled(e, now_us));
     *next_us_out = next_deadline(e, now_us);
     if (err == POSTBAG_EBUSY) /* what is overdue waits, too */
-        *next_us_out = now_us + postbag__lock_pause_us(now_us - e->changed_us);
+        *next_us_out =
+            now_us + postbag__lock_pause_us(now_us - e->housekeeper.changed_us);
     else if (err == POSTBAG_ECORRUPT)
         *next_us_out = after_damage(e, now_us, *next_us_out, has_sent);
     else if (err != POSTBAG_OK && err != POSTBAG_EFENCED)

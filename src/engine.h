@@ -57,11 +57,10 @@ struct engine {
     struct receiver *receiver;         /* NULL: no commands */
     struct order_rules order;          /* of consumers without their own */
     const struct consumers *consumers; /* borrowed */
-    int is_watching;    /* the port sees writes of other processes */
-    int is_draining;    /* postbag_stop: take no new rows */
-    uint32_t commits;   /* of our connection, as last seen */
-    int64_t changed_us; /* when a commit of anybody was seen last */
-    int last_error;     /* told already */
+    int is_watching;  /* the port sees writes of other processes */
+    int is_draining;  /* postbag_stop: take no new rows */
+    uint32_t commits; /* of our connection, as last seen */
+    int last_error;   /* told already */
     int64_t told_us;
     int64_t damage_us; /* when damage was met last; 0: never */
     int64_t damage_pause_us;
