@@ -154,6 +154,14 @@ POSTBAG_CHECK int postbag__only_row(struct stmt *s);
 /* Run to the end, reset, forget the bindings. */
 POSTBAG_CHECK int postbag__run(struct stmt *s);
 void postbag__reset(struct stmt *s);
+/* Does it give one?  1, 0 or an error; and reset. */
+static inline int postbag__has_row(struct stmt *s)
+{
+    int found = postbag__row(s);
+
+    postbag__reset(s);
+    return found;
+}
 int64_t postbag__col_i64(struct stmt *s, int col);
 int postbag__col_is_null(struct stmt *s, int col);
 int postbag__col_is_text(struct stmt *s, int col);
@@ -217,8 +225,6 @@ POSTBAG_CHECK int postbag__db_grow_ahead(
 /* Frames of the WAL's present round, committed or being written; 0 without a
  * WAL.  An estimate: it is read beside running writers. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
-/* Moves when another connection commits; *out is only to be compared. */
-POSTBAG_CHECK int postbag__data_version(struct stmt *pragma, int64_t *out);
 
 /* Give the -shm file its blocks, for a WAL of so many frames: no write of
  * SQLite's to it will raise SIGBUS for want of room.  ENOSPC: there is none. */

@@ -92,17 +92,6 @@ int postbag__db_grow_ahead(
     return err;
 }
 
-int postbag__data_version(struct stmt *pragma, int64_t *out)
-{
-    int err = postbag__only_row(pragma);
-
-    if (err != POSTBAG_OK)
-        return err;
-    *out = postbag__col_i64(pragma, 0);
-    postbag__reset(pragma);
-    return POSTBAG_OK;
-}
-
 int postbag__wal_bytes(struct db *db, int64_t *out)
 {
     sqlite3_file *wal = postbag__db_wal(db);

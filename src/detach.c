@@ -68,7 +68,8 @@ static const char over_age[] =
     "  (SELECT seq FROM outbox WHERE seq > t.acked AND seq <= m.acked"
     "    AND priority = t.lane AND priority > 0 ORDER BY seq LIMIT 1))"
     " WHERE t.dest <> ?1 AND ?2 <= CASE"
-    "  WHEN o.boot IS ?3 AND o.mono_ms > 0 THEN ?4 - o.mono_ms"
+    "  WHEN substr(o.boot, 1, 8) = substr(?3, 1, 8)" /* BOOT_MARK */
+    "   AND o.mono_ms > 0 THEN ?4 - o.mono_ms"
     "  WHEN o.created_ms >= ?6 THEN ?5 - o.created_ms ELSE 0 END"
     " ORDER BY t.dest LIMIT 1";
 

@@ -239,8 +239,10 @@ static int serve(struct engine *e, int64_t now_us)
     struct worst worst = {.last = &e->db.fault};
     int err = step_lease(e, now_us);
 
-    if (err != POSTBAG_OK)
+    if (err != POSTBAG_OK) {
+        postbag__sender_cork(&e->sender, now_us);
         return err;
+    }
     if (!e->lease.is_owner) {
         /* they are off, and only note what they are told */
         (void)postbag__link_step(&e->outbound, now_us);
@@ -252,6 +254,7 @@ static int serve(struct engine *e, int64_t now_us)
     step_inbound(e, now_us);
     if (worst.err == POSTBAG_EFENCED)
         return worst.err;
+    postbag__sender_cork(&e->sender, now_us);
     if (!e->is_draining) {
         postbag__health_step(&e->health, now_us, stalled(e, now_us));
         postbag__worst_note(&worst, postbag__sender_sweep(&e->sender, now_us));
@@ -269,11 +272,13 @@ static int serve(struct engine *e, int64_t now_us)
 static int look(struct engine *e, int64_t now_us, unsigned reasons)
 {
     int changed = 0;
-    int err = postbag__watch_step(&e->watch, now_us, reasons, &changed);
+    int err;
 
     postbag__engine_follow_schedule(e, now_us);
+    err = postbag__watch_step(&e->watch, now_us, reasons, &changed);
     if (err == POSTBAG_OK && (changed || e->sender.must_look))
         err = postbag__sender_look(&e->sender);
+    postbag__watch_let_go(&e->watch);
     if (err == POSTBAG_OK)
         e->sender.must_look = 0;
     if (err != POSTBAG_OK)
@@ -354,6 +359,7 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     at = earlier(at, postbag__link_deadline(&e->outbound));
     at = earlier(at, postbag__link_deadline(&e->inbound));
     at = earlier(at, postbag__detach_deadline(&e->detach));
+    at = earlier(at, postbag__sender_cork_deadline(&e->sender));
     if (e->is_draining)
         return at; /* nothing is sent, and a stop has its own patience */
     at = earlier(at, postbag__health_deadline(&e->health));

@@ -112,6 +112,7 @@ static const struct stmt_plan plan[] = {
     {offsetof(struct held_store, count_dropped),
         "UPDATE outbox_cursor SET dropped = dropped + 1"
         " WHERE dest = ?1 AND lane = ?2"},
+    {offsetof(struct held_store, any), "SELECT 1 FROM outbox_held"},
     {offsetof(struct held_store, stats),
         "SELECT (SELECT max(seq) FROM outbox_held WHERE dest = ?1),"
         " sum(held_rows), sum(held_bytes), sum(dead_rows), sum(dead_bytes)"
@@ -136,8 +137,12 @@ void postbag__held_close(struct held_store *h)
 
 int postbag__held_stats(struct held_store *h, struct held_stats *out)
 {
-    int err;
+    int err = postbag__has_row(&h->any); /* quicker, and mostly enough */
 
+    if (err == 0)
+        memset(out, 0, sizeof(*out));
+    if (err != 1)
+        return err;
     postbag__bind_text(&h->stats, 1, h->dest);
     err = postbag__only_row(&h->stats);
     if (err != POSTBAG_OK)
@@ -153,14 +158,9 @@ int postbag__held_stats(struct held_store *h, struct held_stats *out)
 
 static int has_row(struct held_store *h, struct stmt *s, int64_t seq)
 {
-    int err;
-
     postbag__bind_text(s, 1, h->dest);
     postbag__bind_i64(s, 2, seq);
-    err = postbag__row(s);
-    if (err == 1)
-        postbag__reset(s);
-    return err;
+    return postbag__has_row(s);
 }
 
 #define ANSWERS(question) \

@@ -10,8 +10,8 @@ struct held_store {
     struct db *db;
     const char *dest;        /* borrowed */
     struct lost_store *lost; /* of the same destination; borrowed */
-    struct stmt hold, exists, before, is_refused, due, next_due, fetch, again,
-        postpone, is_suspect, was_turned_down, bury, remove, release,
+    struct stmt any, hold, exists, before, is_refused, due, next_due, fetch,
+        again, postpone, is_suspect, was_turned_down, bury, remove, release,
         oldest_dead, has_old_plans, plan_anew, next_revival, revive,
         count_delivered, count_dropped, stats;
 };

@@ -20,14 +20,18 @@ struct moment postbag__moment_now(
     return postbag__moment_at(port, boot, port->mono_us(port->ctx));
 }
 
+int postbag__moment_is_in(const struct moment *m, const uint8_t boot[BOOT_MARK])
+{
+    return memcmp(m->boot, boot, BOOT_MARK) == 0;
+}
+
 int64_t postbag__moment_wall_ms(
     const struct moment *then, const struct moment *now)
 {
     if (then->wall_ms >= POSTBAG_CLOCK_IS_SET_MS)
         return then->wall_ms;
     if (now->wall_ms < POSTBAG_CLOCK_IS_SET_MS || then->mono_ms <= 0 ||
-        then->mono_ms > now->mono_ms ||
-        memcmp(then->boot, now->boot, sizeof(now->boot)) != 0)
+        then->mono_ms > now->mono_ms || !postbag__moment_is_in(now, then->boot))
         return 0;
     return now->wall_ms - (now->mono_ms - then->mono_ms);
 }
@@ -47,7 +51,7 @@ int64_t postbag__moment_age_ms(
 
     if (then->mono_ms <= 0)
         return later(by_wall, 0);
-    if (memcmp(then->boot, now->boot, sizeof(now->boot)) == 0)
+    if (postbag__moment_is_in(now, then->boot))
         return later(now->mono_ms - then->mono_ms, 0);
     return later(by_wall, now->mono_ms);
 }

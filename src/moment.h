@@ -7,6 +7,10 @@
 
 #include "postbag/port.h"
 
+/* So many bytes of a boot id tell it from others, and a message keeps no more:
+ * with all 16 a page of 1 KiB took two of 256 bytes instead of three. */
+enum { BOOT_MARK = 8 };
+
 struct moment {
     int64_t wall_ms;
     int64_t mono_ms;  /* CLOCK_BOOTTIME; 0: not noted */
@@ -19,6 +23,9 @@ struct moment postbag__moment_now(
     const struct postbag_port *port, const uint8_t boot[16]);
 struct moment postbag__moment_at(
     const struct postbag_port *port, const uint8_t boot[16], int64_t now_us);
+
+int postbag__moment_is_in(
+    const struct moment *m, const uint8_t boot[BOOT_MARK]);
 
 /* The wall clock at `then`, put right by what is known now: if it was not set
  * then, it was as much earlier as CLOCK_BOOTTIME says, in the same boot.

@@ -74,12 +74,8 @@ int postbag__outbox_newest(struct outbox_store *o, int64_t *out)
 
 int postbag__outbox_is_paused(struct outbox_store *o)
 {
-    int found;
-
     postbag__bind_text(&o->paused, 1, o->dest);
-    found = postbag__row(&o->paused);
-    postbag__reset(&o->paused);
-    return found;
+    return postbag__has_row(&o->paused);
 }
 
 static struct stmt *scan_of(struct outbox_store *o, int lane)

@@ -11,6 +11,7 @@
 
 enum {
     LANES = 4,
+    FEW = 8, /* rows of one DELETE */
     /* outbox_acks entries looked at per step and destination */
     ENTRIES = 256
 };
@@ -170,19 +171,31 @@ static int find_next(struct db *db, const struct purge *p, int lane,
     return err;
 }
 
-static int delete_rows(struct db *db, struct purge *p, int lane, int64_t upto)
+/*
+ * A few at a time.  SQLite copies each page that a statement changes, to be
+ * able to undo it, and from 64 KiB on into a temporary file: more bytes, and on
+ * a disk that may be full or read-only.  A row may have a page of 4 KiB to
+ * itself.
+ */
+#define DELETE_FEW(of_lane) \
+    "DELETE FROM outbox WHERE seq > ?1 AND seq <= (SELECT max(seq) FROM" \
+    " (SELECT seq FROM outbox WHERE " IN_RANGE of_lane \
+    " ORDER BY seq LIMIT ?4))" of_lane
+
+static int delete_rows(
+    struct db *db, struct purge *p, int lane, int64_t upto, int64_t count)
 {
-    static const char bulk[] =
-        "DELETE FROM outbox WHERE " IN_RANGE " AND priority = 0";
-    static const char urgent[] = "DELETE FROM outbox WHERE " IN_RANGE IS_URGENT;
+    static const char bulk[] = DELETE_FEW(" AND priority = 0");
+    static const char urgent[] = DELETE_FEW(IS_URGENT);
     struct stmt s;
     int err = prepare_range(db, &s, lane == 0 ? bulk : urgent, p, lane, upto);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__run(&s);
-    if (err == POSTBAG_OK)
-        p->deleted += postbag__changes(db);
+    postbag__bind_i64(&s, 4, FEW);
+    for (; count > 0 && err == POSTBAG_OK; count -= FEW) {
+        err = postbag__row(&s); /* keeps what is bound */
+        if (err == POSTBAG_OK)
+            p->deleted += postbag__changes(db);
+    }
     postbag__finalize(&s);
     return err;
 }
@@ -231,7 +244,7 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
         p->more = 1;
     }
     if (err == POSTBAG_OK && found > 0)
-        err = delete_rows(db, p, lane, limit);
+        err = delete_rows(db, p, lane, limit, found);
     if (err != POSTBAG_OK)
         return err;
     p->from[lane] = limit;

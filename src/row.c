@@ -72,13 +72,13 @@ static int check(struct stmt *s, int first, struct row *out)
         "a row is damaged: its %s cannot be", wrong);
 }
 
-static void read_boot(struct stmt *s, int col, uint8_t out[16])
+static void read_boot(struct stmt *s, int col, uint8_t out[BOOT_MARK])
 {
     size_t len;
     const void *bytes = postbag__col_bytes(s, col, &len);
 
-    if (bytes != NULL && len == 16)
-        memcpy(out, bytes, 16);
+    if (bytes != NULL && len >= BOOT_MARK)
+        memcpy(out, bytes, BOOT_MARK);
 }
 
 void postbag__row_read_age(struct stmt *s, int first, struct row *out)
@@ -130,7 +130,7 @@ static struct moment put_at(const struct row *r)
 {
     struct moment then = {.wall_ms = r->created_ms, .mono_ms = r->mono_ms};
 
-    memcpy(then.boot, r->boot, sizeof(then.boot));
+    memcpy(then.boot, r->boot, sizeof(r->boot));
     return then;
 }
 
@@ -150,7 +150,7 @@ int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now)
 
 static int64_t age_ms(const struct row *r, const struct moment *now)
 {
-    if (r->mono_ms > 0 && memcmp(r->boot, now->boot, sizeof(r->boot)) == 0)
+    if (r->mono_ms > 0 && postbag__moment_is_in(now, r->boot))
         return now->mono_ms - r->mono_ms;
     if (r->created_ms < POSTBAG_CLOCK_IS_SET_MS)
         return 0;
@@ -171,9 +171,8 @@ int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now)
 /* Does age_ms know it? */
 static int has_age(const struct row *r, const struct moment *now)
 {
-    return r->mono_ms > 0 &&
-           (memcmp(r->boot, now->boot, sizeof(r->boot)) == 0 ||
-               r->created_ms >= POSTBAG_CLOCK_IS_SET_MS);
+    return r->mono_ms > 0 && (postbag__moment_is_in(now, r->boot) ||
+                                 r->created_ms >= POSTBAG_CLOCK_IS_SET_MS);
 }
 
 int64_t postbag__row_over_in_ms(
@@ -190,8 +189,8 @@ int64_t postbag__row_age_ms(struct stmt *s, int col, const struct moment *now)
     const void *boot = postbag__col_bytes(s, col + 1, &len);
     int64_t age;
 
-    if (len == sizeof(now->boot) && !postbag__col_is_null(s, col + 2) &&
-        memcmp(boot, now->boot, len) == 0)
+    if (len >= BOOT_MARK && !postbag__col_is_null(s, col + 2) &&
+        postbag__moment_is_in(now, boot))
         age = now->mono_ms - postbag__col_i64(s, col + 2);
     else
         age = now->wall_ms - postbag__col_i64(s, col);

@@ -21,7 +21,7 @@ struct row {
     const void *payload;
     size_t topic_len, payload_len;
     int64_t key_version, ttl_ms, created_ms, mono_ms;
-    uint8_t boot[16]; /* zeros: not written by the C writer */
+    uint8_t boot[BOOT_MARK]; /* zeros: not written by the C writer */
     int priority, retain, is_text;
     int coalesces;  /* it asks for it */
     int is_replay;  /* sent before; an operator sends it again */

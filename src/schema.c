@@ -148,10 +148,11 @@ static const char check_trigger[] =
     "   THEN RAISE(ABORT, 'postbag: topic must not contain + # or NUL')"
     "  WHEN NEW.topic GLOB " POSTBAG__CONTROL_PATTERN
     "   THEN RAISE(ABORT, 'postbag: topic has a control character')"
-    "  WHEN ifnull(NEW.key, '') || ifnull(NEW.type, '')"
+    "  WHEN coalesce(NEW.key, NEW.type, NEW.content_type) IS NOT NULL"
+    "   AND (ifnull(NEW.key, '') || ifnull(NEW.type, '')"
     "    || ifnull(NEW.content_type, '') GLOB " POSTBAG__CONTROL_PATTERN
     "   OR instr(ifnull(NEW.key, '') || ifnull(NEW.type, '')"
-    "    || ifnull(NEW.content_type, ''), char(0))"
+    "    || ifnull(NEW.content_type, ''), char(0)))"
     "   THEN RAISE(ABORT,"
     "    'postbag: key, type or content_type has a control character')"
     "  WHEN typeof(NEW.payload) NOT IN ('text', 'blob')"

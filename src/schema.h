@@ -52,10 +52,9 @@ enum { POSTBAG__MAX_PAYLOAD_DEFAULT = 65536 };
     "coalesce(h.attempts, (SELECT k.attempts" POSTBAG__OF_ROW_LATE \
     ", o.seq <= c.sent_hi AND NOT " POSTBAG__ROW_IS_PASSED ")"
 
-/* A broker may hang up on these, and mosquitto does (MQTT 5, 1.5.4). */
-#define POSTBAG__CONTROL_PATTERN \
-    "'*[' || char(1) || '-' || char(31) || char(127) || '-' || char(159)" \
-    " || ']*'"
+/* A broker may hang up on these, and mosquitto does (MQTT 5, 1.5.4).  It is
+ * *[U+01-U+1F U+7F-U+9F]* in one call: a trigger builds it anew at each put. */
+#define POSTBAG__CONTROL_PATTERN "char(42, 91, 1, 45, 31, 127, 45, 159, 93, 42)"
 
 /* Bring the database to POSTBAG_SCHEMA_VERSION: create what is missing,
  * expand what is older, leave every table that is not ours alone.

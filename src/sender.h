@@ -17,6 +17,7 @@
 
 #include "bound.h"
 #include "bucket.h"
+#include "burst.h"
 #include "chooser.h"
 #include "coalesce_store.h"
 #include "envelope.h"
@@ -41,6 +42,13 @@ struct sender_options {
     uint32_t lane_share, bulk_rate, bulk_bytes_rate, pace_all;
     int notes_times; /* delivered rows are kept: say since when */
     const struct postbag_profile *profile;
+};
+
+struct cork_watch {
+    struct burst pubacks;
+    uint32_t delivered; /* at the last step */
+    int64_t until_us;   /* unless another PUBACK comes */
+    unsigned is_on;     /* as the transport was told */
 };
 
 struct sender {
@@ -76,6 +84,7 @@ struct sender {
     int64_t turned_down_us; /* by the transport, with nothing in flight, again
                                and again since then; 0: it takes sends */
     int again;              /* a pass ended early: there is more to do now */
+    struct cork_watch cork;
     struct suspicion suspicion;
     struct trial trial;
     /* a held row that was turned down without a verdict; seq 0: none */
@@ -143,6 +152,10 @@ int postbag__sender_may_settle_later(int err);
  * again with the same letter.  Others leave the row as it was. */
 POSTBAG_CHECK int postbag__sender_settle(
     struct sender *s, const struct settled *letter, int64_t now_us);
+/* Tell the transport whether it may keep frames back; at each step, and at that
+ * deadline, also where nothing more is sent. */
+void postbag__sender_cork(struct sender *s, int64_t now_us);
+int64_t postbag__sender_cork_deadline(const struct sender *s);
 /* Send what the window allows. */
 POSTBAG_CHECK int postbag__sender_fill(struct sender *s, int64_t now_us);
 /* Send a frame that is no row, where there is room for it.  Errors as of a

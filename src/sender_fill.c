@@ -34,6 +34,14 @@ struct round {
 
 /* ---- looking ahead ---- */
 
+/* A row is in one lane: the others that stand right before it need not look. */
+static void let_others_pass(struct sender *s, int64_t seq)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (s->lanes[i].scanned == seq - 1)
+            postbag__lane_scanned_to(&s->lanes[i], seq);
+}
+
 /* A crash may have come between holding a row and saving the cursor behind
  * it; such a row is settled already. */
 static int take_scanned(
@@ -42,6 +50,7 @@ static int take_scanned(
     struct entry *e = postbag__lane_push(l, row->seq, row->bytes, row->key);
     int err;
 
+    let_others_pass(s, row->seq);
     e->coalesces = row->coalesces ? 1u : 0u;
     if (!row->is_ours) {
         if (row->seq > l->begun)

@@ -50,13 +50,19 @@ int postbag__watch_step(
     } else if (!(reasons & POSTBAG_WOKEN) && now_us < w->next_us) {
         return POSTBAG_OK;
     }
-    err = postbag__data_version(&w->version_pragma, &version);
+    err = postbag__only_row(&w->version_pragma);
     if (err != POSTBAG_OK)
         return err;
+    version = postbag__col_i64(&w->version_pragma, 0);
     *changed_out = version != w->version;
     w->version = version;
     plan(w, now_us, *changed_out && !(reasons & POSTBAG_FILE_CHANGED));
     return POSTBAG_OK;
+}
+
+void postbag__watch_let_go(struct watch *w)
+{
+    postbag__reset(&w->version_pragma);
 }
 
 void postbag__watch_forget(struct watch *w, int64_t at_us)

@@ -26,9 +26,12 @@ POSTBAG_CHECK int postbag__watch_open(
     struct watch *w, struct db *db, uint32_t poll_ms);
 void postbag__watch_close(struct watch *w);
 /* reasons: what ended the last wait (port.h).  *changed_out: 1 if another
- * connection committed since the last call. */
+ * connection committed since the last call.  The snapshot that told it stands
+ * until let_go, so that what is read meanwhile takes no locks of its own; write
+ * nothing before. */
 POSTBAG_CHECK int postbag__watch_step(
     struct watch *w, int64_t now_us, unsigned reasons, int *changed_out);
+void postbag__watch_let_go(struct watch *w);
 /* What was found could not be looked at: it is news again at at_us. */
 void postbag__watch_forget(struct watch *w, int64_t at_us);
 int64_t postbag__watch_deadline(const struct watch *w);

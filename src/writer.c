@@ -11,6 +11,7 @@
 #include "error.h"
 #include "mem.h"
 #include "message.h"
+#include "moment.h"
 #include "topicfilter.h"
 
 enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
@@ -279,7 +280,7 @@ static void bind_message(struct postbag_writer *w,
     bind_positive(s, 12, m->ttl_ms);
     bind_text_or_null(s, 13, m->coalesce);
     postbag__bind_i64(s, 14, port->wall_ms(port->ctx));
-    postbag__bind_blob(s, 15, w->boot, sizeof(w->boot));
+    postbag__bind_blob(s, 15, w->boot, BOOT_MARK);
     postbag__bind_i64(s, 16, port->mono_us(port->ctx) / 1000);
 }
 

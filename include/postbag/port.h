@@ -50,7 +50,7 @@ struct postbag_port {
     int64_t (*wall_ms)(void *ctx);
     /* Time since boot.  Never goes back, counts suspend (CLOCK_BOOTTIME). */
     int64_t (*mono_us)(void *ctx);
-    /* 16 bytes that differ between two boots of this machine. */
+    /* 16 bytes, whose first 8 differ between two boots of this machine. */
     int (*boot_id)(void *ctx, uint8_t out[16]);
     int (*random)(void *ctx, void *buf, size_t len);
     /* A random (version 4) UUID. */

@@ -148,6 +148,12 @@ struct postbag_transport_ops {
        other has the same ops.  Called by postbag_open, which refuses them. */
     int (*is_rival)(const struct postbag_transport *t,
         const struct postbag_transport *other);
+    /* May be NULL.  1: PUBACKs come densely; while one is due, send may keep
+       frames back until it comes, in their order, where that is cheaper.  0, as
+       at first: what was kept leaves now, and nothing more is.  The engine says
+       so in its first step after a millisecond without a PUBACK.  Also called
+       without a connection.  Blocks as send does. */
+    void (*cork)(struct postbag_transport *t, unsigned is_on);
 };
 
 /* First member of every implementation. */

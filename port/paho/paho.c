@@ -152,6 +152,7 @@ static void end(struct paho *t)
     postbag__paho_trace_end(t);
     postbag__paho_tls_end(t);
     postbag__paho_credentials_wipe(t);
+    postbag__paho_cork_clear(t);
     postbag__paho_slots_settle(t);
     postbag__paho_socket_close(t);
     set_state(t, LINK_NONE);
@@ -217,6 +218,7 @@ static const struct postbag_transport_ops ops = {
     .check = postbag__paho_check,
     .transfers = postbag__paho_transfers,
     .is_rival = postbag__paho_is_rival,
+    .cork = postbag__paho_cork,
 };
 
 int postbag_paho_new(struct postbag_transport **out,

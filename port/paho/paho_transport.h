@@ -16,6 +16,7 @@
  *   socket.c   which socket a handle has, and hanging it up
  *   sigpipe.c  writes to dead sockets end nobody
  *   send.c     PUBLISH and what became of it
+ *   cork.c     on a fast link it leaves with the next PUBACK
  *   transfer.c what the peer has taken of it
  *   receive.c  SUBSCRIBE and messages
  *
@@ -51,6 +52,7 @@
 
 struct paho;
 struct addrinfo; /* netdb.h */
+struct parcel;   /* cork.c */
 struct resolver; /* resolve.c */
 struct tls;      /* tls.h */
 
@@ -83,6 +85,23 @@ struct slot {
     struct slot *next; /* in the free list */
 };
 
+/* A message as Paho takes it; all is borrowed. */
+struct publish {
+    struct slot *slot;
+    const char *topic;
+    const void *payload; /* never NULL */
+    size_t payload_len;
+    int retain;
+    MQTTProperties properties;
+};
+
+/* Sends that were accepted, and that Paho does not have yet. */
+struct cork {
+    struct parcel *first, *last;
+    size_t count;
+    unsigned is_flushing; /* a thread gives the first to Paho */
+};
+
 enum link_state {
     LINK_NONE,       /* no attempt, no handle */
     LINK_CONNECTING, /* neither up nor lost was reported */
@@ -100,6 +119,7 @@ struct paho {
     /* what we ask for; a Server Keep Alive below it is kept for the next
        connection, because Paho 1.3.12 does not obey it in this one */
     uint32_t keepalive_s;
+    unsigned is_corked; /* of the engine's thread */
 
     /* of the present connection */
     MQTTAsync handle;         /* NULL while a name is looked up */
@@ -127,6 +147,8 @@ struct paho {
     size_t ungranted;   /* filters whose SUBACK has not come */
     unsigned is_shut;   /* fd was shut down: nothing is handed up any more */
     unsigned is_traced; /* takes part in the trace of socket.c */
+    struct cork cork;
+    size_t used_slots;
     struct slot *free_slots;
     struct slot slots[SLOT_COUNT];
 };
@@ -263,8 +285,19 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);
 void postbag__paho_slots_init(struct paho *t);
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token);
-/* Settle what Paho forgot; after the handle is gone. */
+/* Give it to Paho, now.  After an error no callback comes. */
+int postbag__paho_publish(struct paho *t, const struct publish *m);
+/* Settle what Paho forgot or never had; after the handle is gone. */
 void postbag__paho_slots_settle(struct paho *t);
+
+/* cork.c */
+void postbag__paho_cork(struct postbag_transport *base, unsigned is_on);
+/* As postbag__paho_publish, but a copy may wait for the next flush. */
+int postbag__paho_cork_send(struct paho *t, const struct publish *m);
+/* Give Paho what waits.  The engine's thread, or a callback. */
+void postbag__paho_cork_flush(struct paho *t);
+/* Forget it; after the handle is gone. */
+void postbag__paho_cork_clear(struct paho *t);
 
 /* receive.c */
 int postbag__paho_subscribe(

@@ -49,6 +49,7 @@ static int take_slot(struct paho *t, uint32_t token, struct slot **out)
         t->free_slots = (*out)->next;
         (*out)->token = token;
         (*out)->is_used = 1;
+        t->used_slots++;
     }
     pthread_mutex_unlock(&t->lock);
     return err;
@@ -60,6 +61,7 @@ static uint32_t give_slot(struct slot *s)
     pthread_mutex_lock(&t->lock);
     uint32_t token = s->token;
     s->is_used = 0;
+    t->used_slots--;
     s->next = t->free_slots;
     t->free_slots = s;
     pthread_mutex_unlock(&t->lock);
@@ -70,6 +72,8 @@ static void settle_with(struct slot *s, int err, int reason, const char *text)
 {
     const struct postbag_transport_events *up = s->owner->up;
     up->settled(up->ctx, give_slot(s), err, reason, text);
+    if (err != POSTBAG_ELINK)
+        postbag__paho_cork_flush(s->owner);
 }
 
 static void settle(struct slot *s, int err, int reason)
@@ -258,22 +262,34 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
     return POSTBAG_OK;
 }
 
-static int publish(struct paho *t, const struct postbag_frame *f,
-    const MQTTProperties *p, struct slot *s)
+int postbag__paho_publish(struct paho *t, const struct publish *m)
 {
     MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
-    r.context = s;
+    r.context = m->slot;
     if (postbag__paho_is_v5(t)) {
         r.onSuccess5 = on_acked5;
         r.onFailure5 = on_failed5;
-        r.properties = *p;
+        r.properties = m->properties;
     } else {
         r.onSuccess = on_acked;
         r.onFailure = on_failed;
     }
-    return postbag__paho_error(
-        MQTTAsync_send(t->handle, f->topic, (int)f->payload_len,
-            f->payload_len > 0 ? f->payload : "", 1, f->retain != 0, &r));
+    return postbag__paho_error(MQTTAsync_send(t->handle, m->topic,
+        (int)m->payload_len, m->payload, 1, m->retain, &r));
+}
+
+static int publish(struct paho *t, const struct postbag_frame *f,
+    const MQTTProperties *p, struct slot *s)
+{
+    const struct publish m = {
+        .slot = s,
+        .topic = f->topic,
+        .payload = f->payload_len > 0 ? f->payload : "",
+        .payload_len = f->payload_len,
+        .retain = f->retain != 0,
+        .properties = *p,
+    };
+    return postbag__paho_cork_send(t, &m);
 }
 
 int postbag__paho_send(struct postbag_transport *base,

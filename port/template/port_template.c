@@ -32,8 +32,8 @@ static int boot_id(void *ctx, uint8_t out[16])
 {
     (void)ctx;
     (void)out;
-    /* FILL: 16 bytes that differ between two boots.  Random bytes drawn once
-       at start do, if all processes of one boot get the same ones. */
+    /* FILL: 16 bytes, whose first 8 differ between two boots.  Random bytes
+       drawn once at start do, if all processes of one boot get the same. */
     return POSTBAG_EIO;
 }
 

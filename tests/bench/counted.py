@@ -29,11 +29,8 @@ def of_a_put(lab):
               f"{both.syncs / COMMITS:.3f} / {alone.syncs / COMMITS:.3f},"
               " checkpoints included", most=1.02)
     yield put_bytes("page 4096", alone, both, most=2.3)
-    alone = offline(lab, puts=0, page=1024)
-    yield put_bytes("page 1024", alone, offline(lab, page=1024), most=3.2,
-                    held_by="rows in a page")
-    yield put_bytes("page 1024, payload 248", alone,
-                    offline(lab, page=1024, payload=248))
+    yield put_bytes("page 1024", offline(lab, puts=0, page=1024),
+                    offline(lab, page=1024), most=3.2)
     yield Row("allocations in a put", both.put_allocations / COMMITS,
               "all of them SQLite's")
     with lab.backlog(1000000) as folder:
@@ -83,16 +80,27 @@ def hot_paths(lab):
                   sum(drain[f"postbag__{part}"] for part in parts) / 4000)
 
 
+def text(name, target, *files, **bound):
+    sections = re.findall(r"(?m)^\.(text|rodata)\S* +(\d+)",
+                          run(target.tool("size"), "-A", *files))
+    code, constants = (sum(int(size) for kind, size in sections if kind == of)
+                       for of in ("text", "rodata"))
+    return Row(name, (code + constants) / KIB,
+               f"code {code // KIB}, SQL and other constants {constants // KIB}",
+               **bound)
+
+
 def on_armhf(lab):
     target, = NAMED["armhf"]
     target.build("bench")
-    sections = re.findall(r"(?m)^\.(text|rodata)\S* +(\d+)", run(
-        target.tool("size"), "-A", *target.libraries()))
-    code, constants = (sum(int(size) for name, size in sections if name == of)
-                       for of in ("text", "rodata"))
-    yield Row("library text, -Os, armhf, KiB", (code + constants) / KIB,
-              f"code {code // KIB}, SQL and other constants {constants // KIB}",
-              most=128, held_by="what the library does")
+    yield text("library text, -Os, armhf, KiB", target, *target.libraries(),
+               most=128, held_by="what the library does")
+    linked = f"{lab.folder}/linked.o"
+    run(target.tool("ld"), "-r", "-o", linked,
+        *(f"--require-defined=postbag_{name}"
+          for name in ("open", "put", "paho_new", "linux_port")),
+        "--start-group", *target.libraries(), "--end-group")
+    yield text("of that, linked into a firmware", target, linked)
     life = {"system": "stepped", "commits": 768, "acks": 768}
     yield Row("heap of engine + writer with SQLite, armhf, KiB",
               lab.fresh(program=target.program("bench_work"), **life).heap / KIB,

@@ -23,7 +23,7 @@ target_compile_definitions(postbag_test_rig PUBLIC
   $<$<BOOL:${POSTBAG_WITH_TLS}>:POSTBAG_WITH_TLS>)
 target_link_libraries(postbag_test_rig PUBLIC postbag_paho postbag_test_broker
   postbag_test_contract PRIVATE postbag_build ${CMOCKA_LIBRARY})
-foreach(name paho paho_answers paho_calls paho_check paho_config
+foreach(name paho paho_answers paho_calls paho_check paho_config paho_cork
     paho_contract paho_cuts paho_frames paho_long paho_mosquitto paho_sessions)
   postbag_add_test(test_${name} test_${name}.c postbag_test_rig)
   set_tests_properties(test_${name} PROPERTIES TIMEOUT 300)
@@ -46,6 +46,8 @@ target_link_libraries(test_paho_calls PRIVATE postbag::mqtt)
 foreach(call createWithOptions connect setCallbacks send destroy)
   target_link_options(test_paho_calls PRIVATE LINKER:--wrap=MQTTAsync_${call})
 endforeach()
+target_link_libraries(test_paho_cork PRIVATE postbag::mqtt)
+target_link_options(test_paho_cork PRIVATE LINKER:--wrap=MQTTAsync_send)
 # Their getaddrinfo is the test's, for Paho too.
 foreach(name paho_resolve paho_giving_up)
   postbag_add_test(test_${name} test_${name}.c postbag_test_rig)

@@ -68,6 +68,7 @@ static void test_paho_cut_within_bursts_settles_all(void **state)
         forget_outcomes(rig);
         unsigned losts = rig->r.losts;
         up(rig);
+        rig->transport->ops->cork(rig->transport, i % 5 > 2);
         uint32_t sent = send_burst(rig);
         assert_true(recorder_wait(&rig->r, &rig->r.losts, losts + 1));
         rig_disconnect(rig, i % 3 == 0);
@@ -114,6 +115,7 @@ static void test_paho_abort_within_bursts_settles_all(void **state)
     for (int i = 0; i < cycles; i++) {
         forget_outcomes(rig);
         up(rig);
+        rig->transport->ops->cork(rig->transport, i % 5 > 2);
         uint32_t sent = send_burst(rig);
         assert_int_equal(sent, BURST);
         rig_disconnect(rig, i % 2 == 0);

@@ -61,6 +61,7 @@ SAME_FLOOR = {
     "schema_inbox": ["schema"],
     "sender": ["lease"],
     "sender_coalesce": ["sender"],
+    "sender_cork": ["sender"],
     "sender_expire": ["sender"],
     "sender_leave": ["sender"],
     "sender_fill": ["sender"],

@@ -1789,7 +1789,7 @@
         <var-decl name='subscribed' type-id='76794904' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='postbag_transport_ops' size-in-bits='576' is-struct='yes' visibility='default' id='da092d1e'>
+    <class-decl name='postbag_transport_ops' size-in-bits='640' is-struct='yes' visibility='default' id='da092d1e'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='struct_size' type-id='b59d7dce' visibility='default'/>
       </data-member>
@@ -1816,6 +1816,9 @@
       </data-member>
       <data-member access='public' layout-offset-in-bits='512'>
         <var-decl name='is_rival' type-id='955c2f35' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='576'>
+        <var-decl name='cork' type-id='773cb9ae' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='postbag_verify' size-in-bits='320' is-struct='yes' visibility='default' id='50f44b6d'>

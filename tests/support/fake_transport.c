@@ -288,6 +288,11 @@ static int fake_is_rival(
     return a->client != NULL && a->client == b->client;
 }
 
+static void fake_cork(struct postbag_transport *base, unsigned is_on)
+{
+    self(base)->is_corked = is_on;
+}
+
 static const struct postbag_transport_ops ops = {
     .struct_size = sizeof(ops),
     .connect = fake_connect,
@@ -298,6 +303,7 @@ static const struct postbag_transport_ops ops = {
     .check = fake_check,
     .transfers = fake_transfers,
     .is_rival = fake_is_rival,
+    .cork = fake_cork,
 };
 
 struct fake_transport *fake_transport_new(void)

@@ -70,6 +70,7 @@ struct fake_transport {
     void *on_send_ctx;
 
     /* Record. */
+    unsigned is_corked;
     unsigned connects, disconnects, aborts, subscribes;
     unsigned *destroyed;                   /* counted there; may be NULL */
     const struct postbag_profile *checked; /* the last that was asked for */

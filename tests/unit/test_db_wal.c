@@ -143,23 +143,6 @@ static void test_wal_pin_without_our_tables_leaves_nothing_open(void **state)
     assert_int_equal(postbag__in_transaction(&d->db), 0);
 }
 
-static void test_wal_data_version_moves_with_the_commits_of_others(void **state)
-{
-    struct desk *d = *state;
-    struct stmt s;
-    int64_t first, second, third;
-
-    assert_ok(postbag__prepare(&d->db, &s, "PRAGMA data_version"));
-    assert_ok(postbag__data_version(&s, &first));
-    assert_ok(postbag__exec(&d->db, "UPDATE outbox_dest SET epoch = 9"));
-    assert_ok(postbag__data_version(&s, &second));
-    assert_int_equal(second, first);
-    commit(d, 1);
-    assert_ok(postbag__data_version(&s, &third));
-    assert_int_not_equal(third, first);
-    postbag__finalize(&s);
-}
-
 static void test_wal_sync_works_before_and_after_the_first_read(void **state)
 {
     struct desk *d = *state;
@@ -181,7 +164,6 @@ int main(void)
         TEST_IN(test_wal_checkpoint_copies_up_to_the_oldest_reader),
         TEST_IN(test_wal_pin_holds_its_snapshot),
         TEST_IN(test_wal_pin_without_our_tables_leaves_nothing_open),
-        TEST_IN(test_wal_data_version_moves_with_the_commits_of_others),
         TEST_IN(test_wal_sync_works_before_and_after_the_first_read),
     };
 

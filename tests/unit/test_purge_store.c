@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: MIT */
+#include <sqlite3.h>
+
 #include "purge_steps.h"
 
 static void test_purge_nothing_settled_keeps_all(void **state)
@@ -252,6 +254,37 @@ static void test_purge_sums_below_the_lowest_row_go_but_one(void **state)
     temp_db_close(&t);
 }
 
+static int open_nothing(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
+    int flags, int *flags_out)
+{
+    (void)vfs, (void)name;
+    if (flags_out != NULL)
+        *flags_out = flags;
+    file->pMethods = NULL;
+    return SQLITE_CANTOPEN;
+}
+
+static void test_purge_of_many_pages_needs_no_other_file(void **state)
+{
+    (void)state;
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    const sqlite3_vfs before = *vfs;
+    struct temp_db t;
+
+    temp_db_open(&t);
+    assert_int_equal(
+        postbag__exec(&t.db,
+            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 600)"
+            " INSERT INTO outbox(topic, payload)"
+            " SELECT 't', zeroblob(iif(i < 256, 300, 1024)) FROM n"),
+        POSTBAG_OK);
+    temp_db_settle_all(&t, "main", 600);
+    vfs->xOpen = open_nothing;
+    assert_int_equal(purge_all(&t, 0), 512);
+    vfs->xOpen = before.xOpen;
+    temp_db_close(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +304,7 @@ int main(void)
         cmocka_unit_test(test_purge_pinned_low_end_is_passed_once),
         cmocka_unit_test(test_purge_held_copies_stay),
         cmocka_unit_test(test_purge_sums_below_the_lowest_row_go_but_one),
+        cmocka_unit_test(test_purge_of_many_pages_needs_no_other_file),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

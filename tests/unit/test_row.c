@@ -55,7 +55,7 @@ static void test_row_all_columns_reach_their_fields(void **state)
 {
     struct world *w = *state;
     const struct row *r = &w->row;
-    uint8_t boot[16];
+    uint8_t boot[BOOT_MARK];
 
     memset(boot, 0x11, sizeof(boot));
     assert_ok(read(w, ID ", 'gw/t', x'00ff', 'key', 7, 'type', 'mime', '{}',"
@@ -83,7 +83,7 @@ static void test_row_all_columns_reach_their_fields(void **state)
 
 static void test_row_null_columns_are_null_or_zero(void **state)
 {
-    static const uint8_t zeros[16];
+    static const uint8_t zeros[BOOT_MARK];
     struct world *w = *state;
 
     assert_ok(read(w, ID ", 't', 'p', " NOTHING));
@@ -187,7 +187,7 @@ static void test_row_with_types_that_cannot_be_is_damaged(void **state)
 
 static void test_row_boot_of_a_wrong_size_is_unknown(void **state)
 {
-    static const uint8_t zeros[16];
+    static const uint8_t zeros[BOOT_MARK];
     struct world *w = *state;
 
     assert_ok(read(w, ID ", 't', 'p', NULL, NULL, NULL, NULL, NULL, 0, 0,"

@@ -262,9 +262,27 @@ static void test_fill_random_keys_keep_their_order(void **state)
     }
 }
 
+/* ---- what is read before a send ---- */
+
+static void test_fill_urgent_lanes_look_only_where_bulk_has_a_gap(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    relay_put(r, "t", 2);
+    relay_step(r);
+    assert_null(r->e.outbox.scan_urgent.handle); /* never used */
+    put_sql(b, "topic, payload, priority",
+        "('a', '', 0), ('u', '', 2), ('b', '', 0)");
+    relay_step(r);
+    assert_string_equal(fake_topics(r->out, 0), "t1 t2 u a b");
+    assert_int_equal(sqlite3_txn_state(r->e.db.handle, NULL), SQLITE_TXN_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        BENCH(test_fill_urgent_lanes_look_only_where_bulk_has_a_gap),
         BENCH(test_fill_window_is_never_exceeded),
         BENCH(test_fill_receive_maximum_bounds_the_window),
         BENCH(test_fill_receive_maximum_of_one_still_sends_bulk),

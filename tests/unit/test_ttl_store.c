@@ -81,11 +81,11 @@ static void test_ttl_row_ahead_says_what_its_age_is_told_by(void **state)
     assert_int_equal(postbag__ttl_ahead_next(&w->ttl, 0, &found), 1);
     assert_int_equal(found.row.ttl_ms, 7);
     assert_int_equal(found.row.created_ms, 8);
-    assert_int_equal(found.row.boot[15], 0x16);
+    assert_int_equal(found.row.boot[7], 0x08);
     assert_int_equal(found.row.mono_ms, 9);
     assert_int_equal(postbag__ttl_ahead_next(&w->ttl, 0, &found), 1);
     assert_int_equal(found.row.ttl_ms, 0);
-    assert_int_equal(found.row.boot[15], 0);
+    assert_int_equal(found.row.boot[7], 0);
     assert_int_equal(found.row.mono_ms, 0);
     postbag__ttl_ahead_end(&w->ttl, 0);
 }

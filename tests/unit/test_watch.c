@@ -22,6 +22,7 @@ static int step(struct post *p, unsigned reasons)
     int changed = -1;
 
     assert_ok(postbag__watch_step(&p->w, p->now_us, reasons, &changed));
+    postbag__watch_let_go(&p->w);
     return changed;
 }
 

@@ -220,7 +220,7 @@ static void test_writer_every_field_is_stored(void **state)
             " type, content_type, headers, dest, coalesce, ttl_ms, priority,"
             " retain, created_ms, hex(boot), mono_ms FROM outbox"),
         "plant/1|blob|610062|0012|7|com.example.r|text/x|{\"h\":\"1\"}|main"
-        "|temp|900|2|1|1800000000000|01010101010101010101010101010101|60000");
+        "|temp|900|2|1|1800000000000|0101010101010101|60000");
 }
 
 static void test_writer_least_message_stores_nulls(void **state)

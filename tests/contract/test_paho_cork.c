@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Frames that wait for the next PUBACK.  The linker hands us MQTTAsync_send, so
+ * that we see what Paho has, and can stop or fail the thread that gives it.
+ */
+#include <MQTTAsync.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <unistd.h>
+
+#include "paho_test.h"
+
+#define HANG_S 60
+
+/* Sends count from 1. */
+static atomic_uint sends, fails_at, stops_at;
+static sem_t stopped, goes_on;
+
+int __real_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
+    const void *payload, int qos, int retained, MQTTAsync_responseOptions *r);
+int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
+    const void *payload, int qos, int retained, MQTTAsync_responseOptions *r);
+
+int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
+    const void *payload, int qos, int retained, MQTTAsync_responseOptions *r)
+{
+    unsigned n = ++sends;
+    if (n == fails_at)
+        return MQTTASYNC_FAILURE;
+    if (n == stops_at) {
+        (void)sem_post(&stopped);
+        (void)sem_wait(&goes_on);
+    } else if (stops_at != 0) {
+        return MQTTASYNC_FAILURE; /* it would wait for the one that stands */
+    }
+    return __real_MQTTAsync_send(handle, topic, len, payload, qos, retained, r);
+}
+
+static void cork(struct rig *rig, unsigned is_on)
+{
+    rig->transport->ops->cork(rig->transport, is_on);
+}
+
+/* One has left at once, and has no answer yet; two wait for it. */
+static struct rig *begin(void **state, const char *first)
+{
+    struct rig *rig = rig_fake((const char *const[]){"hold=1", NULL});
+    *state = rig;
+    sends = fails_at = stops_at = 0;
+    (void)alarm(HANG_S);
+    rig_up(rig);
+    cork(rig, 1);
+    for (uint32_t i = 0; i < 3; i++)
+        assert_ok(rig_send(rig, i == 0 ? first : "later", i));
+    assert_int_equal(sends, 1);
+    assert_true(broker_wait(rig->broker, " < PUBLISH", 1));
+    return rig;
+}
+
+static void expect_in_order(struct rig *rig, uint32_t count)
+{
+    assert_true(recorder_wait(&rig->r, &rig->r.settled, count));
+    assert_int_equal(recorder_settled_once(&rig->r, count, POSTBAG_OK), count);
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(rig->r.order[i], i);
+}
+
+static void test_paho_cork_frame_is_copied_and_leaves_with_a_puback(
+    void **state)
+{
+    char text[] = "abc";
+    const struct postbag_property user = {text, text + 1};
+    const struct postbag_frame f = {
+        .topic = text,
+        .payload = text,
+        .payload_len = 2,
+        .content_type = text,
+        .correlation = text,
+        .correlation_len = 1,
+        .properties = &user,
+        .property_count = 1,
+        .expiry_s = 70000,
+        .retain = 1,
+        .is_text = 1,
+    };
+    struct rig *rig = begin(state, "x");
+    assert_ok(rig->transport->ops->send(rig->transport, &f, 3));
+    memset(text, '?', 3);
+    broker_tell(rig->broker, "set hold=");
+    expect_in_order(rig, 4);
+    assert_true(broker_wait(rig->broker,
+        "retain=1 topic=abc len=2 payload=b'ab' 0x01=1 0x02=70000 "
+        "0x03=b'abc' 0x09=b'a' 0x26='abc=bc'",
+        1));
+}
+
+static void test_paho_cork_refusal_is_as_good_as_a_puback(void **state)
+{
+    struct rig *rig = begin(state, "rc=0x87");
+    broker_tell(rig->broker, "set hold=");
+    assert_true(recorder_wait(&rig->r, &rig->r.settled, 3));
+    assert_int_equal(rig->r.outcomes[0].err, POSTBAG_EREFUSED);
+}
+
+static void test_paho_cork_pulled_lets_all_go_without_a_puback(void **state)
+{
+    struct rig *rig = begin(state, "x");
+    cork(rig, 0);
+    assert_int_equal(sends, 3);
+    assert_ok(rig_send(rig, "x", 3));
+    assert_true(broker_wait(rig->broker, " < PUBLISH", 4));
+}
+
+static void test_paho_cork_nobody_overtakes_a_thread_that_flushes(void **state)
+{
+    struct rig *rig = begin(state, "x");
+    stops_at = 2;
+    broker_tell(rig->broker, "set hold=");
+    assert_int_equal(sem_wait(&stopped), 0);
+    cork(rig, 0);
+    int err = rig_send(rig, "x", 3);
+    stops_at = 0;
+    assert_int_equal(sem_post(&goes_on), 0);
+    assert_ok(err);
+    expect_in_order(rig, 4);
+}
+
+static void test_paho_cork_what_paho_does_not_take_ends_the_link(void **state)
+{
+    struct rig *rig = begin(state, "x");
+    fails_at = 2;
+    broker_tell(rig->broker, "set hold=");
+    assert_true(recorder_wait(&rig->r, &rig->r.losts, 1));
+    rig_disconnect(rig, 1);
+    assert_has(rig->r.lost_text, "Paho takes no message");
+    assert_int_equal(sends, 2);
+    assert_int_equal(recorder_settled_once(&rig->r, 3, POSTBAG_ELINK), 2);
+}
+
+static void wait_for_the_test(void *ctx, const struct postbag_frame *f)
+{
+    (void)ctx;
+    (void)f;
+    (void)sem_post(&stopped);
+    (void)sem_wait(&goes_on);
+}
+
+/* Paho reads the PUBACK when the end of the connection is behind it. */
+static void test_paho_cork_last_puback_of_a_dead_link_sends_nothing(
+    void **state)
+{
+    struct rig *rig = begin(state, "x");
+    pthread_mutex_lock(&rig->r.lock);
+    rig->r.on_arrived = wait_for_the_test;
+    pthread_mutex_unlock(&rig->r.lock);
+    broker_tell(rig->broker, "publish0 rig/in x");
+    assert_int_equal(sem_wait(&stopped), 0);
+    broker_tell(rig->broker, "set hold=");
+    assert_true(broker_wait(rig->broker, " > PUBACK", 1));
+    broker_kill(rig->broker);
+    assert_int_equal(sem_post(&goes_on), 0);
+    assert_true(recorder_wait(&rig->r, &rig->r.losts, 1));
+    assert_int_equal(sends, 1);
+}
+
+static void test_paho_cork_what_waits_ends_with_its_connection(void **state)
+{
+    struct rig *rig = begin(state, "x");
+    rig_disconnect(rig, 0);
+    assert_int_equal(recorder_settled_once(&rig->r, 3, POSTBAG_ELINK), 3);
+    cork(rig, 0);
+    broker_tell(rig->broker, "set hold=");
+    rig_up(rig);
+    rig_settle(rig, "x", 3, POSTBAG_OK, 0);
+    assert_int_equal(sends, 2);
+}
+
+static void test_paho_cork_in_and_out_amid_pubacks_keeps_the_order(void **state)
+{
+    struct rig *rig = begin(state, "x");
+    broker_tell(rig->broker, "set hold=");
+    for (uint32_t i = 3; i < 2000; i++) {
+        if (i > 64)
+            assert_true(recorder_wait(&rig->r, &rig->r.settled, i - 64));
+        cork(rig, i % 23 > 4);
+        assert_ok(rig_send(rig, "x", i));
+    }
+    expect_in_order(rig, 2000);
+}
+
+static const struct CMUnitTest tests[] = {
+    TEST(test_paho_cork_frame_is_copied_and_leaves_with_a_puback),
+    TEST(test_paho_cork_refusal_is_as_good_as_a_puback),
+    TEST(test_paho_cork_pulled_lets_all_go_without_a_puback),
+    TEST(test_paho_cork_nobody_overtakes_a_thread_that_flushes),
+    TEST(test_paho_cork_what_paho_does_not_take_ends_the_link),
+    TEST(test_paho_cork_last_puback_of_a_dead_link_sends_nothing),
+    TEST(test_paho_cork_what_waits_ends_with_its_connection),
+    TEST(test_paho_cork_in_and_out_amid_pubacks_keeps_the_order),
+};
+
+int main(void)
+{
+    if (sem_init(&stopped, 0, 0) != 0 || sem_init(&goes_on, 0, 0) != 0)
+        return 1;
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
