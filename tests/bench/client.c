@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See work.h.  MQTTAsync with a window of its user's, as is fastest; the
+ * See work.h.  MQTTAsync with a window of its user's; the
  * packets are those that Postbag sends for the same envelope.
  */
 #include <MQTTAsync.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
@@ -16,7 +17,8 @@
 static MQTTAsync client;
 static MQTTProperties properties = MQTTProperties_initializer;
 static sem_t room, connected;
-static long published;
+static atomic_long published;
+static void (*after_puback)(void);
 
 static void on_connect(void *ctx, MQTTAsync_successData5 *data)
 {
@@ -29,8 +31,10 @@ static void on_puback(void *ctx, MQTTAsync_successData5 *data)
 {
     (void)ctx;
     (void)data;
-    acks_note();
     (void)sem_post(&room);
+    if (after_puback != NULL)
+        after_puback();
+    acks_note();
 }
 
 static void on_failure(void *ctx, MQTTAsync_failureData5 *data)
@@ -116,7 +120,8 @@ void client_publish_row(sqlite3_stmt *s)
 
 void client_wait_for_all(void)
 {
-    (void)acks_wait(published);
+    while (acks_count() < published)
+        (void)acks_wait(published);
 }
 
 void client_close(void)
@@ -140,20 +145,32 @@ const struct system system_paho = {.name = "paho",
 /* ---- a drain without a database: as fast as Paho and the broker can ---- */
 
 static pthread_t flooder;
+static size_t flood_len;
 static atomic_int is_over;
 
-static void *flood(void *arg)
+static void publish_one(void)
 {
     static char payload[65536];
-    size_t len = (size_t)number_of("payload", 256);
 
-    while (!is_over)
-        client_publish(payload, len);
+    if (!is_over)
+        client_publish(payload, flood_len);
+}
+
+/* chained=1: one window, and then each PUBACK's callback sends the next. */
+static void *flood(void *arg)
+{
+    long left = after_puback != NULL ? number_of("window", 64) : LONG_MAX;
+
+    while (!is_over && left-- > 0)
+        publish_one();
     return arg;
 }
 
 static void start_flood(void)
 {
+    flood_len = (size_t)number_of("payload", 256);
+    if (number_of("chained", 0))
+        after_puback = publish_one;
     client_connect();
     must(pthread_create(&flooder, NULL, flood, NULL), "thread");
 }

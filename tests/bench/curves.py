@@ -58,7 +58,7 @@ def wear(lab):
 
 def payloads(lab):
     def line(size):
-        rows = 1000 if size > 4096 else 10000
+        rows = lab.size(10000, 2500) // (10 if size > 4096 else 1)
         ours = lab.drain(rows, {"payload": size})
         bare = lab.fresh(system="flood", acks=rows, payload=size)
         return size, ours.rate, ours.rate * size / MIB, ours.rate / bare.rate
@@ -146,7 +146,7 @@ def memory(lab):
         return count, done.heap / KIB, done.rss / KIB
     return Table("Memory of a relay with Paho",
                  ("after messages", "heap KiB", "most RSS KiB"),
-                 [line(10000), line(lab.size(990000, 50000))])
+                 [line(10000), line(lab.size(990000, 30000))])
 
 
 def tables(lab):

@@ -6,6 +6,7 @@ import functools
 import json
 import os
 import shutil
+import sqlite3
 import statistics
 import tempfile
 
@@ -18,6 +19,7 @@ POSTBAG = f"{BUILD}/bin/postbag"
 KIB, MIB = 1024, 1024 * 1024
 # Commits after which the files have their size, and are written in place.
 WARM = 1280
+PATTERN = 20000
 
 
 @dataclasses.dataclass
@@ -96,8 +98,15 @@ class Lab(contextlib.ExitStack):
         return tempfile.TemporaryDirectory(dir=inside or self.folder)
 
     def fill(self, folder, rows, **shape):
+        """More than a pattern are copies of it, but for their ids: quicker."""
         self.work(folder, relay=0, synchronous="OFF", puts=250,
-                  commits=rows // 250, **shape)
+                  commits=min(rows, PATTERN) // 250, **shape)
+        columns = "topic, payload, key, created_ms, boot, mono_ms"
+        with contextlib.closing(sqlite3.connect(
+                f"{folder}/db", isolation_level=None)) as db:
+            for done in range(PATTERN, rows, PATTERN):
+                db.execute(f"INSERT INTO outbox({columns}) SELECT {columns}"
+                           " FROM outbox LIMIT ?", (min(PATTERN, rows - done),))
 
     @contextlib.contextmanager
     def backlog(self, rows, **shape):

@@ -27,7 +27,7 @@ enum { WRITERS = 8, PAYLOAD = 65536 };
 
 static const struct system *the;
 static long commits, puts_each, keys, writers, is_lockstep;
-static int64_t *commit_ns, *puback_ns;
+static int64_t *begin_ns, *commit_ns, *puback_ns;
 static struct {
     pthread_barrier_t all; /* the writers and main */
     atomic_long commits;
@@ -80,6 +80,7 @@ static void transact(struct writer *w, sqlite3_stmt *update)
     int64_t begun = now_ns();
 
     call(the->begin, w, "BEGIN IMMEDIATE");
+    begin_ns[n] = now_ns() - begun;
     sql_run(update);
     put_all(w, n * puts_each);
     call(the->commit, w, "COMMIT");
@@ -184,9 +185,15 @@ static void measure(void)
     say("commits", tally->commits);
     say("writer_syncs", tally->syncs);
     say("put_allocations", tally->allocations);
+    say("begin_p99_ns", percentile(begin_ns, 99));
     say("commit_p50_ns", percentile(commit_ns, 50));
     say("commit_p99_ns", percentile(commit_ns, 99));
     say("puback_p50_ns", percentile(puback_ns, 50));
+}
+
+static int64_t *one_for_each_commit(void)
+{
+    return shared_memory((size_t)(commits * writers + 1) * sizeof(int64_t));
 }
 
 static void prepare(void)
@@ -200,10 +207,9 @@ static void prepare(void)
     writers = number_of("writers", commits > 0);
     is_lockstep = number_of("lockstep", 0);
     must(writers > WRITERS, "writers");
-    commit_ns =
-        shared_memory((size_t)(commits * writers + 1) * sizeof(int64_t));
-    puback_ns =
-        shared_memory((size_t)(commits * writers + 1) * sizeof(int64_t));
+    begin_ns = one_for_each_commit();
+    commit_ns = one_for_each_commit();
+    puback_ns = one_for_each_commit();
     tally = shared_memory(sizeof(*tally));
     must(pthread_barrierattr_init(&shared) ||
              pthread_barrierattr_setpshared(&shared, PTHREAD_PROCESS_SHARED) ||

@@ -1,36 +1,37 @@
 # SPDX-License-Identifier: MIT
-"""Rates and latencies, each against what it cannot beat, by turns."""
+"""Rates and latencies, each against a bare rival, by turns."""
 import contextlib
+import os
 import pathlib
 import re
 import signal
 import sqlite3
+import statistics
 import time
 
 import rig
-from lab import KIB, POSTBAG, Row
+from lab import KIB, POSTBAG, WORK, Row
 
 MESSAGES = 8000
 
 
 def drain_rates(lab):
-    def paho(**words):
-        return lambda: lab.fresh(system="flood", acks=MESSAGES, **words).rate
+    count = lab.size(MESSAGES, MESSAGES // 2)
 
-    def ours(shape=None, **words):
-        return lambda: lab.drain(MESSAGES, shape, **words).rate
+    def row(name, shape=None, chained=0, least=None, **both):
+        (bare, _), (rate, ratio) = lab.by_turns(
+            lambda: lab.fresh(system="flood", acks=count, chained=chained,
+                              **shape or {}, **both).rate,
+            lambda: lab.drain(count, shape, **both).rate,
+            rounds=15 if least else 9)
+        return Row(f"drain / bare Paho, {name}", ratio,
+                   f"{rate:.0f} / {bare:.0f} a second", least=least)
 
-    def against(theirs, *own):
-        (bare, _), *rates = lab.by_turns(theirs, *(one[1] for one in own))
-        return [Row(f"drain / bare Paho, {name}", ratio,
-                    f"{rate:.0f} / {bare:.0f} a second", least=least)
-                for (name, _, least), (rate, ratio) in zip(own, rates)]
-
-    floor = {"system": "floor"}
-    yield from against(paho(), ("no keys", ours(), 0.9),
-                       ("purge apart", ours(keep_rows=MESSAGES), None),
-                       ("the floor", ours(floor, **floor), None))
-    yield from against(paho(keys=256), ("256 keys", ours({"keys": 256}), 0.9))
+    yield row("no keys", least=0.9)
+    yield row("256 keys", {"keys": 256}, least=0.9)
+    yield row("which sends within its callbacks", chained=1, least=0.9)
+    yield row("both on one CPU", program=(
+        "taskset", "-c", str(min(os.sched_getaffinity(0))), WORK))
 
 
 def backlogs(lab):
@@ -40,7 +41,7 @@ def backlogs(lab):
             lab.fill(folder, 1000)
             return lab.work(folder, acks=1000).rate
         (few, _), (many, ratio) = lab.by_turns(
-            lambda: thousand(small), lambda: thousand(large), rounds=41)
+            lambda: thousand(small), lambda: thousand(large), rounds=101)
     yield Row(f"drain, backlog {most} M / 1 k", ratio,
               f"{many:.0f} / {few:.0f} a second", least=0.95)
     with lab.backlog(1000000) as folder:
@@ -57,20 +58,37 @@ def backlogs(lab):
 
 def commit_p99(lab):
     """A firmware that commits all the time."""
-    with lab.backlog(1000000) as folder:
-        def p99(**words):
-            return lambda: lab.work(folder, commits=1000,
-                                    **words).commit_p99_ns / 1000
-        (alone, _), (beside, ratio), (paced, paced_ratio), (state, _), \
-            (flooded, _) = lab.by_turns(
-                p99(relay=0), p99(), p99(bulk_rate=100),
-                p99(relay=0, puts=0), p99(system="flood"))
-    yield Row("commit p99, relay at full speed / no relay", ratio,
-              f"{beside:.0f} / {alone:.0f} us", most=1.25,
-              held_by="CPUs and one write lock")
-    yield Row("the same at bulk_rate 100", paced_ratio, f"{paced:.0f} us")
-    yield Row("the same of state alone beside bare Paho", flooded / state,
-              f"{flooded:.0f} / {state:.0f} us")
+    pubacks = []  # a relay that starves would score well
+
+    def p99(folder, of="commit", **words):
+        def trial():
+            figures = lab.work(folder, commits=lab.size(1000, 500), **words)
+            if words.get("relay", 1):
+                pubacks.append(figures.rate)
+            return figures[f"{of}_p99_ns"] / 1000
+        return trial
+
+    def floor(relay):
+        with lab.backlog(20000, system="floor") as log:
+            return p99(log, system="floor", relay=relay)()
+
+    def row(name, alone, beside, **bound):
+        pubacks.clear()
+        (quiet, _), (busy, ratio) = lab.by_turns(alone, beside)
+        return Row(name, ratio, f"{busy:.0f} / {quiet:.0f} us, "
+                   f"{statistics.median(pubacks):.0f} PUBACKs a second", **bound)
+
+    with lab.backlog(1000000) as ours:
+        yield row("commit p99, relay at full speed / no relay",
+                  p99(ours, relay=0), p99(ours), most=1.25,
+                  held_by="CPUs and one write lock")
+        yield row("p99 of its BEGIN alone / commit p99, no relay",
+                  p99(ours, relay=0), p99(ours, "begin"))
+        yield row("commit p99, bulk_rate 100 / no relay",
+                  p99(ours, relay=0), p99(ours, bulk_rate=100))
+        yield row("the same of state alone beside bare Paho",
+                  p99(ours, relay=0, puts=0), p99(ours, system="flood"))
+    yield row("the same of the floor", lambda: floor(0), lambda: floor(1))
 
 
 def latency(lab):
@@ -79,7 +97,7 @@ def latency(lab):
                                  **words).puback_p50_ns / 1000
     (bare, _), (near, near_ratio), (far, far_ratio), (least, least_ratio) = \
         lab.by_turns(p50(system="paho"), p50(), p50(processes=1),
-                     p50(system="floor"))
+                     p50(system="floor"), rounds=25)
     yield Row("commit to PUBACK p50 / bare Paho", near_ratio,
               f"{near:.0f} / {bare:.0f} us", most=1.5)
     yield Row("the same of the floor", least_ratio, f"{least:.0f} us")
