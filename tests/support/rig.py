@@ -13,7 +13,6 @@ looks at the database.
 Environment: POSTBAG_GATEWAY and POSTBAG_PUTTER, the programs; POSTBAG_COMMAND,
 the command; POSTBAG_FULL=1, longer runs; POSTBAG_SEED, to repeat a run.
 """
-import contextlib
 import ctypes
 import os
 import random
@@ -185,8 +184,7 @@ class Process:
             raise
 
     def clean_up(self):
-        if self.is_running():
-            self.kill()
+        self.kill()
 
 
 class Broker(Process):
@@ -220,19 +218,21 @@ class Broker(Process):
     def _accepts(self):
         """False if it ended at once: another took its port."""
         def answers():
-            if not self.is_running():
-                return True
-            with contextlib.suppress(OSError):
-                socket.create_connection(("127.0.0.1", self.port)).close()
-                return True
-            return False
-        wait_for(answers, "mosquitto accepts")
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", self.port)) == 0
+        wait_for(lambda: not self.is_running() or answers(), "mosquitto accepts")
         return self.is_running()
+
+    def end(self):
+        """It forgets a SIGTERM that comes before its main loop begins."""
+        self.resume()
+        wait_for(lambda: self.signal(signal.SIGTERM) or not self.is_running(),
+                 "mosquitto ends")
+        return self.popen.wait()
 
     def restart(self):
         """Ends it if it runs; the same port and configuration."""
-        if self.is_running():
-            self.end()
+        self.end()
         super().__init__(self.folder, self.name, self._command())
         if not self._accepts():
             raise AssertionError(f"no mosquitto: {self.err()[-2000:]}")
