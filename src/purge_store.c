@@ -190,6 +190,8 @@ static int delete_rows(
     struct stmt s;
     int err = prepare_range(db, &s, lane == 0 ? bulk : urgent, p, lane, upto);
 
+    if (err != POSTBAG_OK)
+        return err;
     postbag__bind_i64(&s, 4, FEW);
     for (; count > 0 && err == POSTBAG_OK; count -= FEW) {
         err = postbag__row(&s); /* keeps what is bound */
