@@ -52,7 +52,7 @@ def of_a_delivery(lab):
         yield Row(f"device bytes, put to purge / textbook, page {page}",
                   ours / theirs if theirs else None,
                   f"{ours} B / {theirs} B; the floor {least} B", most=0.5,
-                  held_by="whole pages")
+                  held_by="whole pages", own=ours)
 
 
 def instructions(lab, folder, **words):

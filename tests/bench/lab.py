@@ -25,13 +25,19 @@ PATTERN = 20000
 @dataclasses.dataclass
 class Row:
     """A figure; None: it could not be had here.  held_by: what is known to keep
-    it from its bound."""
+    it from its bound.  own: what the budget holds instead, of a ratio to a peer
+    whose count changes with the machine's load."""
     name: str
     value: float
     beside: str = ""
     most: float = None
     least: float = None
     held_by: str = ""
+    own: float = None
+
+    @property
+    def cost(self):
+        return self.own or self.value
 
     def holds(self):
         return self.value is not None \
