@@ -147,8 +147,7 @@ static int take_row(struct walk *w, struct stmt *s, int down, struct stretch *x)
     if (err != 0)
         return err < 0 ? err : POSTBAG_OK;
     postbag__bind_i64(&w->sql.is_there, 1, key);
-    err = postbag__row(&w->sql.is_there);
-    postbag__reset(&w->sql.is_there);
+    err = postbag__has_row(&w->sql.is_there);
     if (err != 1)
         return err < 0 ? err : lose_row(w, key);
     w->t->damaged = damaged;
@@ -352,8 +351,7 @@ static int check_order(struct walk *w, struct stmt *from)
 
     for (int i = 0; i < w->sql.columns; i++)
         postbag__bind_column(&w->sql.is_last, i + 1, from, i);
-    err = postbag__row(&w->sql.is_last);
-    postbag__reset(&w->sql.is_last);
+    err = postbag__has_row(&w->sql.is_last);
     if (err == 0)
         w->is_out_of_order = 1;
     return err < 0 ? err : POSTBAG_OK;
