@@ -2,7 +2,7 @@
 # Debian's cross compiler for POSTBAG_CPU, a name of the file `cpus`.  The
 # toolchain file of a board sets it; without a board say -DPOSTBAG_CPU=s390x.
 # Give -DCMAKE_SYSROOT: a folder that holds the device's libraries;
-# tests/cross/sysroot makes one.
+# tests/package/cross/sysroot makes one.
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES POSTBAG_CPU)
 file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/cpus postbag_cpu REGEX "^${POSTBAG_CPU} ")
 if(NOT postbag_cpu MATCHES "^[^ ]+ +(([^-]+)[^ ]+) +([^ ]+)")

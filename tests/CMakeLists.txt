@@ -1,30 +1,49 @@
 # SPDX-License-Identifier: MIT
+# Labels put a test into a tier (see CMakePresets.json and docs/testing.md):
+#
+#   quick     tests/run, and again under ASan and UBSan in tests/run --full
+#   (none)    tests/run --full
+#   prove     tests/run --prove only
+#   threads   also under TSan in tests/run --full
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
-# One program per source file: tests/unit/test_<file>.c.  Unit tests may see
+set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
+
+# postbag_add_test(NAME SOURCE [LIBRARY ...]): a cmocka program.  It may include
 # the internal headers of src/.
 function(postbag_add_test name source)
   find_library(CMOCKA_LIBRARY cmocka REQUIRED)
   add_executable(${name} ${source})
-  target_include_directories(${name} PRIVATE
-    ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests/support)
+  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/src ${support})
   target_link_libraries(${name} PRIVATE ${ARGN} postbag_linux postbag
     postbag_build ${CMOCKA_LIBRARY} Threads::Threads)
   add_test(NAME ${name} COMMAND ${name})
 endfunction()
-# For support/sql_calls.h.
+
+# postbag_label(LABEL TEST ...), in the folder that added the tests.  A test that
+# this configuration does not have is ignored.
+function(postbag_label label)
+  foreach(name ${ARGN})
+    if(TEST ${name})
+      set_property(TEST ${name} APPEND PROPERTY LABELS ${label})
+    endif()
+  endforeach()
+endfunction()
+
+# Routes the core's SQL calls through support/sql_calls.h, so that they can fail.
 function(postbag_wrap_sql name)
   foreach(call prepare row only_row run exec begin commit query_i64)
     target_link_options(${name} PRIVATE LINKER:--wrap=postbag__${call})
   endforeach()
 endfunction()
-# A test's label is its folder: tests/stages/stage selects by it.
+
+# Each test also has the last part of its folder's path as a label.
 set(POSTBAG_TEST_FOLDERS
-  unit cli port contract integration consumers lint docs package crash fuzz
-  sim stress torture cross bench
+  unit contract/port contract/transport
+  integration integration/cli integration/consumers
+  fault/crash fault/sim fault/stress fault/torture
+  fuzz compat package package/cross bench lint lint/docs
   CACHE STRING "Folders of tests/ that are built")
 foreach(dir ${POSTBAG_TEST_FOLDERS})
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
-    set(CMAKE_DIRECTORY_LABELS ${dir})
-    add_subdirectory(${dir})
-  endif()
+  get_filename_component(CMAKE_DIRECTORY_LABELS ${dir} NAME)
+  add_subdirectory(${dir})
 endforeach()

@@ -10,5 +10,5 @@ set(CMAKE_BUILD_TYPE Release CACHE STRING "")
 set(BUILD_SHARED_LIBS OFF CACHE BOOL "")
 # The uplink leaves the house.
 set(POSTBAG_WITH_TLS ON CACHE BOOL "")
-# Run on the build machine, or under qemu by tests/cross; not shipped.
+# Run on the build machine, or under qemu by tests/package/cross; not shipped.
 set(POSTBAG_TESTS OFF CACHE BOOL "")

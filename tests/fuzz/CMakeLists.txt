@@ -29,7 +29,7 @@ if(POSTBAG_WITH_PAHO)
   postbag_add_fuzz(broker postbag_paho)
   if(TEST fuzz_broker)
     # what is still queued in Paho when a link dies leaks there
-    set(leaks ${PROJECT_SOURCE_DIR}/tests/contract/paho_leaks.supp)
+    set(leaks ${PROJECT_SOURCE_DIR}/tests/contract/transport/paho_leaks.supp)
     set_tests_properties(fuzz_broker PROPERTIES ENVIRONMENT
       "LSAN_OPTIONS=suppressions=${leaks}:print_suppressions=0")
   endif()

@@ -3,8 +3,6 @@
 if(NOT POSTBAG_WITH_PAHO)
   return()
 endif()
-find_package(Python3 COMPONENTS Interpreter REQUIRED)
-set(support ${PROJECT_SOURCE_DIR}/tests/support)
 
 add_executable(test_gateway ${support}/gateway.c ${support}/deadly.c
   ${support}/offspring.c ${support}/pull_one.c ${support}/trouble.c ${support}/words.c)
@@ -28,29 +26,18 @@ target_link_libraries(test_ids PRIVATE postbag_linux postbag postbag_build)
 # words go to the script.
 function(postbag_add_process_test name script)
   add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${script} ${ARGN})
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
-    ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support;PYTHONDONTWRITEBYTECODE=1;POSTBAG_BUILD=${CMAKE_CURRENT_BINARY_DIR};POSTBAG_SANITIZE=${POSTBAG_SANITIZE};LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/contract/paho_leaks.supp:print_suppressions=0;POSTBAG_GATEWAY=$<TARGET_FILE:test_gateway>;POSTBAG_PUTTER=$<TARGET_FILE:test_putter>;POSTBAG_IDS=$<TARGET_FILE:test_ids>;POSTBAG_KILLPOINT=$<$<TARGET_EXISTS:test_killpoint>:$<TARGET_FILE:test_killpoint>>;POSTBAG_COMMAND=$<$<TARGET_EXISTS:postbag_cli>:$<TARGET_FILE:postbag_cli>>")
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1400
+    ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/support;PYTHONDONTWRITEBYTECODE=1;POSTBAG_BUILD=${CMAKE_CURRENT_BINARY_DIR};POSTBAG_SANITIZE=${POSTBAG_SANITIZE};LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/contract/transport/paho_leaks.supp:print_suppressions=0;POSTBAG_GATEWAY=$<TARGET_FILE:test_gateway>;POSTBAG_PUTTER=$<TARGET_FILE:test_putter>;POSTBAG_IDS=$<TARGET_FILE:test_ids>;POSTBAG_KILLPOINT=$<$<TARGET_EXISTS:test_killpoint>:$<TARGET_FILE:test_killpoint>>;POSTBAG_COMMAND=$<$<TARGET_EXISTS:postbag_cli>:$<TARGET_FILE:postbag_cli>>")
 endfunction()
 
-set(tests backlog broker_life brokers claims coalesce commands commands_accept
-  commands_handlers commands_kill commands_pull commands_slow commands_storage
-  basics copies damage destinations disk_full ends envelope fleet identity ids
-  lanes limits links messages netns network order others outages plain_sql
-  promises refusals slow_link takeover tls trace ttl writers)
-# It is installed for tests/run --full.
-find_program(POSTBAG_RABBITMQ rabbitmq-server PATHS /usr/lib/rabbitmq/bin)
-if(POSTBAG_RABBITMQ OR "$ENV{POSTBAG_FULL}" STREQUAL "1")
-  list(APPEND tests commands_rabbitmq rabbitmq)
-endif()
-# A sanitizer's runtime goes neither with LD_PRELOAD (faketime) nor with a
-# tracer (strace), and needs more and more memory.  What npm brings is asked for
-# once.
-if(NOT POSTBAG_SANITIZE)
-  list(APPEND tests clock cloudevents fsync single_process soak)
-endif()
-# Three nodes need a minute to boot; Prometheus is installed for --full.
-if("$ENV{POSTBAG_FULL}" STREQUAL "1")
-  list(APPEND tests prometheus rabbitmq_cluster)
+# Every test_NAME.py here is the test integration_NAME; these need more, below.
+file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
+list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
+list(REMOVE_ITEM tests days upgrade examples mainloop)
+# A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
+# strace, and its memory keeps growing.
+if(POSTBAG_SANITIZE)
+  list(REMOVE_ITEM tests clock cloudevents fsync single_process soak)
 endif()
 foreach(name ${tests})
   postbag_add_process_test(integration_${name}
@@ -97,14 +84,3 @@ endif()
 set_tests_properties(integration_commands_kill integration_disk_full
   integration_outages integration_slow_link integration_ends
   integration_basics PROPERTIES COST 100)
-if("$ENV{POSTBAG_FULL}" STREQUAL "1")
-  # The longest of all.
-  set_tests_properties(integration_rabbitmq_cluster PROPERTIES
-    TIMEOUT 900 COST 2000)
-endif()
-# A section of tests/run --prove may take twenty minutes.
-if("$ENV{POSTBAG_PROVE}" STREQUAL "1")
-  foreach(name ${tests})
-    set_tests_properties(integration_${name} PROPERTIES TIMEOUT 1400 COST 100)
-  endforeach()
-endif()

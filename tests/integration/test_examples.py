@@ -265,8 +265,8 @@ def prepare_node():
     """better-sqlite3, as the consumer in JavaScript has it."""
     rig.need("node", "npm")
     os.environ["POSTBAG_BUILD"] = os.path.join(
-        os.environ["POSTBAG_BUILD"], "..", "consumers")
-    sys.path.insert(0, os.path.join(rig.HERE, "..", "consumers"))
+        os.environ["POSTBAG_BUILD"], "consumers")
+    sys.path.insert(0, os.path.join(rig.HERE, "..", "integration", "consumers"))
     import test_node  # pylint: disable=import-outside-toplevel
     if not (rig.FULL or os.environ.get("CI") == "true"
             or os.path.exists(os.path.join(test_node.FOLDER, "installed"))):

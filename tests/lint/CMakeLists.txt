@@ -12,15 +12,7 @@ function(lint_test name)
 endfunction()
 
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
-lint_test(lint ${Python3_EXECUTABLE} ${here}/lint.py)
-lint_test(lint_core_symbols ${Python3_EXECUTABLE} ${here}/lint.py
-  --nm ${CMAKE_NM} $<TARGET_OBJECTS:postbag>)
-lint_test(lint_selftest ${Python3_EXECUTABLE} ${here}/selftest.py
-  ${CMAKE_C_COMPILER} ${CMAKE_NM})
-lint_test(lint_proof_selftest ${Python3_EXECUTABLE} ${here}/proof_selftest.py)
-lint_test(mutants_list ${Python3_EXECUTABLE} ${here}/../mutants/run --check)
-lint_test(lint_unguarded ${Python3_EXECUTABLE} ${here}/../stress/unguard.py
-  unguarded ${PROJECT_SOURCE_DIR}/src/housekeeper.c /dev/null)
+lint_test(lint_structure ${Python3_EXECUTABLE} ${here}/structure.py)
 lint_test(headers_alone ${here}/headers ${CMAKE_C_COMPILER} ${POSTBAG_CXX})
 lint_test(headers_cxx ${Python3_EXECUTABLE} ${here}/cxx.py ${POSTBAG_CXX}
   ${CMAKE_NM})

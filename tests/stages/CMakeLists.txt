@@ -17,7 +17,7 @@ function(stage name)
   set_property(GLOBAL APPEND PROPERTY stages ${name})
 endfunction()
 
-set(cross ${root}/tests/cross/run ${POSTBAG_NO_INSTALL})
+set(cross ${root}/tests/package/cross/run ${POSTBAG_NO_INSTALL})
 if(POSTBAG_ARCH_ALONE)
   add_test(NAME cross COMMAND ${cross} ${POSTBAG_ARCH})
   return()
@@ -41,7 +41,7 @@ if(POSTBAG_PROVE)
   stage(packages ${prove} packages ${root}/tests/package/debian)
   # That the sources pass as they are, tests/run shows.
   foreach(part 1 2 3)
-    stage(mutants_${part} ${prove} mutants_${part} ${root}/tests/mutants/run
+    stage(mutants_${part} ${prove} mutants_${part} ${root}/tests/fault/mutants/run
       --tested --part ${part}/3)
   endforeach()
   return()
@@ -56,10 +56,10 @@ stage(fuzz bash -o pipefail -c
   "tests/fuzz/run --seconds 5 | tee ${CMAKE_BINARY_DIR}/fuzz.log")
 stage(cross ${cross} --turn 6 ${POSTBAG_ARCH},boards,static)
 stage(bench ${root}/tests/bench/run ${POSTBAG_NO_INSTALL} --only counted)
-if(EXISTS ${root}/tests/mutants/run)
+if(EXISTS ${root}/tests/fault/mutants/run)
   # The stage debug has tested the sources as they are.  32 days try them all.
   stage(mutants bash -o pipefail -c
-    "tests/mutants/run --tested --turn 32 | tee ${CMAKE_BINARY_DIR}/mutants.log")
+    "tests/fault/mutants/run --tested --turn 32 | tee ${CMAKE_BINARY_DIR}/mutants.log")
 endif()
 
 get_property(stages GLOBAL PROPERTY stages)

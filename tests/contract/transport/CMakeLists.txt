@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 # The contract of transports as tests, and brokers to test against.
-set(support ${PROJECT_SOURCE_DIR}/tests/support)
-
 add_library(postbag_test_broker STATIC ${support}/broker.c)
 target_include_directories(postbag_test_broker PUBLIC ${support})
 target_compile_definitions(postbag_test_broker PRIVATE

@@ -4,7 +4,7 @@
 if(POSTBAG_SANITIZE STREQUAL "thread")
   return()
 endif()
-file(GLOB memdisk CONFIGURE_DEPENDS ../support/memdisk*.c)
+file(GLOB memdisk CONFIGURE_DEPENDS ../../support/memdisk*.c)
 add_library(postbag_sim STATIC
   book.c broker.c episode.c firmware.c invariants.c invariants_rows.c look.c
   marks.c operator.c port.c process.c stranger.c trials.c wire.c world.c

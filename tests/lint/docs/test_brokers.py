@@ -5,7 +5,7 @@ profiles and deliver what their sections put: to a mosquitto in the broker's
 place, with TLS where the page has it.  Changed are paths, hosts and ports.
 What the page says of profiles is what src/profile.c has.
 
-Environment: POSTBAG, MOSQUITTO, as for tests/cli."""
+Environment: POSTBAG, MOSQUITTO, as for tests/integration/cli."""
 import math
 import os
 import re

@@ -2,7 +2,7 @@
 /*
  * Do the rules notice?  What is broken here on purpose is not the core, but
  * what it may count on, or what it is told; the core itself is broken by
- * tests/mutants.
+ * tests/fault/mutants.
  */
 #include "unit.h"
 

@@ -12,7 +12,7 @@ import os
 import re
 import sys
 
-ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../.."))
 README = "README.md"
 SECTIONS = (
     # section, header, macro, and what is no option but may stand there
@@ -96,7 +96,7 @@ def findings(text):
             yield f"{README}: there is no part <!-- begin {name} -->"
         elif match.group(2) != make():
             yield (f"{README}: the part {name} is out of date:"
-                   " tests/docs/options.py --write")
+                   " tests/lint/docs/options.py --write")
 
 
 def write():

@@ -3,14 +3,13 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-find_package(Python3 COMPONENTS Interpreter REQUIRED)
 find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
-set(tests agree bench bulk check commands completion config copy corners dest doctor
-  doctor_probes health manual metrics operate output relay relay_locked
-  relay_once relay_service relay_several shells status watch)
-# It preloads, which goes with no sanitizer.
-if(NOT POSTBAG_SANITIZE)
-  list(APPEND tests outcome)
+# Every test_NAME.py here is the test cli_NAME.
+file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
+list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
+# It uses LD_PRELOAD, which a sanitizer does not allow.
+if(POSTBAG_SANITIZE)
+  list(REMOVE_ITEM tests outcome)
 endif()
 foreach(name ${tests})
   add_test(NAME cli_${name} COMMAND ${Python3_EXECUTABLE} -B

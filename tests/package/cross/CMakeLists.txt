@@ -4,7 +4,7 @@ if(NOT POSTBAG_WITH_PAHO)
   return()
 endif()
 add_executable(cross_firmware firmware.c)
-add_executable(cross_ids ../support/ids.c)
+add_executable(cross_ids ../../support/ids.c)
 foreach(program cross_firmware cross_ids)
   target_link_libraries(${program} PRIVATE
     postbag::paho postbag::linux postbag::postbag Threads::Threads postbag_build)

@@ -8,7 +8,7 @@ import unittest
 
 from harness import NOT_FOUND, REFUSED, USAGE, RelayCase
 
-CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..",
+CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..",
                             "support", "certificates.sh")
 LIMITS = ("allow_anonymous true", "max_inflight_messages 7",
           "max_packet_size 5000")

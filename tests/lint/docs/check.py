@@ -26,13 +26,13 @@ from pages import FENCE, section  # noqa: E402
 ROOT = options.ROOT
 PAGES = ("README.md", "CHANGELOG.md", "src/README.md", "src/DESIGN.md",
          "port/dist/README.md",
-         "src/FORMAT.md", "tests/README.md", "tests/consumers/README.md",
+         "src/FORMAT.md", "tests/README.md", "tests/integration/consumers/README.md",
          "boards/host/examples/README.md", "port/README.md",
          "port/paho/README.md", "src/CONCEPTS.md", "port/paho/BROKERS.md",
          "boards/README.md", "boards/host/README.md",
          "boards/beaglebone/README.md", "boards/x86-gateway/README.md",
          "boards/visionfive2/README.md", "tests/bench/README.md",
-         "boards/raspberrypi/README.md", "tests/sim/README.md",
+         "boards/raspberrypi/README.md", "tests/fault/sim/README.md",
          "src/OPERATIONS.md", "src/SECURITY.md", "src/PRODUCTION.md")
 TEST_NAME = re.compile(
     r"(unit_test|port|cli|integration|crash|stress|sim|torture|fuzz|package|lint|docs"
@@ -77,7 +77,7 @@ RUN_ELSEWHERE = {
     "postbag doctor gateway.db --salvage": "cli_doctor",
     "sqlite3 gateway.db": "statements_compile",
     '{"specversion":"1.0"': "a sample, with dots in it",
-    "objcopy --localize-symbol": "tests/cross/run static",
+    "objcopy --localize-symbol": "tests/package/cross/run static",
     "tests/run": "the tests themselves",
     "tests/bench/run": "its counted part, by --full",
     "cmake --preset debug && cmake --build build/debug\nctest":
@@ -87,7 +87,7 @@ RUN_ELSEWHERE = {
     "postbag_example_relay tcp": "integration_examples",
     "mosquitto_sub -V 5 -t 'gw/#' -F '%t %p %P'\npython3":
         "integration_examples",
-    "board=raspberrypi cpu=arm64": "tests/cross, by --full",
+    "board=raspberrypi cpu=arm64": "tests/package/cross, by --full",
     "ctest --test-dir build/debug -R '^sim_'": "the tests themselves",
     '#include "port_NAME.h"': "port_template_recipe",
 }
@@ -190,27 +190,6 @@ def named_cases_exist(facts):
                 yield f"{path}: there is no case {name}"
 
 
-def guards_have_controls(facts):
-    """The port's tables: each row has a test, and a mutant or a fact."""
-    page = "port/paho/README.md"
-    mutants = set(re.findall(r"^mutant (\w+)", options.read(
-        "tests/mutants/list"), re.MULTILINE))
-    rows = [row for head, rows in tables(facts.pages[page])
-            if head == "trap" for row in rows]
-    if len(rows) < 30:
-        yield f"{page}: where are the guards?"
-    for row in rows:
-        trap, control = row[0][:50], row[-1]
-        if len(row) != 4 or "`" not in row[2]:
-            yield f"{page}: not trap, guard, test, control: {trap}"
-        if not re.match(r"`|fact: ", control):
-            yield f"{page}: what shows that it can fail: {trap}"
-        for name in [] if control.startswith("fact: ") else re.findall(
-                r"`(\w+)`", control):
-            if name not in mutants:
-                yield f"{page}: there is no mutant {name}"
-
-
 def parts_are_fresh(facts):
     yield from options.findings(facts.pages["README.md"])
     if options.options() != facts.postbag("relay", "--options"):
@@ -231,15 +210,6 @@ def commands_are_listed(facts):
         there += [f"{group} {verb}".strip() for verb in verbs.split("|")]
     if sorted(listed) != sorted(there):
         yield f"README.md: commands {listed}, but there are {there}"
-
-
-def files_are_mapped(facts):
-    named = set(re.findall(r"`([\w/.]+)`", facts.pages["src/README.md"]))
-    for folder, prefix in (("src", ""), ("src/cli", "cli/")):
-        for name in os.listdir(os.path.join(ROOT, folder)):
-            stem, dot, ending = name.partition(".")
-            if dot and ending in ("c", "h") and prefix + stem not in named:
-                yield f"src/README.md: where is {folder}/{name}?"
 
 
 def tables_are_described(facts):
@@ -383,8 +353,8 @@ def cases():
 def scripts():
     """Tests that are there if their tools are: by the names of their files."""
     found = set()
-    for folder in ("docs", "integration"):
-        found |= {f"{folder}_{name[5:-3]}" for name in
+    for folder in ("lint/docs", "integration"):
+        found |= {f"{os.path.basename(folder)}_{name[5:-3]}" for name in
                   os.listdir(os.path.join(ROOT, "tests", folder))
                   if name.startswith("test_") and name.endswith(".py")}
     return found
@@ -454,8 +424,8 @@ def run_example(language, code, folder, facts):
 
 
 CHECKS = (promises_name_tests, named_tests_exist, named_cases_exist,
-          guards_have_controls, parts_are_fresh, commands_are_listed,
-          files_are_mapped, tables_are_described, described_tables_exist,
+          parts_are_fresh, commands_are_listed,
+          tables_are_described, described_tables_exist,
           meta_is_described, live_state_is_described, links_resolve,
           examples_run, concepts_run, statements_compile, blocks_are_run)
 

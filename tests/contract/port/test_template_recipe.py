@@ -13,7 +13,7 @@ import unittest
 
 CC = sys.argv.pop(1)
 HERE = pathlib.Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
+ROOT = HERE.parents[2]
 TEMPLATE = ROOT / "port/template"
 GUIDE = (ROOT / "port/README.md").read_text()
 MEMBERS = re.findall(r"^    \w+ \(\*(\w+)\)",

@@ -17,7 +17,7 @@ docs_test(docs_selftest selftest.py)
 
 find_program(MOSQUITTO mosquitto PATHS /usr/sbin /usr/local/sbin REQUIRED)
 set(support ${PROJECT_SOURCE_DIR}/tests/support)
-set(pythonpath ${support}:${PROJECT_SOURCE_DIR}/tests/cli)
+set(pythonpath ${support}:${PROJECT_SOURCE_DIR}/tests/integration/cli)
 foreach(name brokers guides tour)
   add_test(NAME docs_${name} COMMAND ${Python3_EXECUTABLE} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)

@@ -5,7 +5,7 @@ order, on a database with a dead message and, before the salvage, a damaged
 one; what the runbook says of log, status and verify is what the sources say,
 and no warning is missing; each line of the checklist has a test or a command.
 
-Environment: POSTBAG, MOSQUITTO, as for tests/cli."""
+Environment: POSTBAG, MOSQUITTO, as for tests/integration/cli."""
 import glob
 import os
 import re

@@ -5,8 +5,7 @@ import glob
 import os
 import subprocess
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
-    os.path.abspath(__file__))))
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../.."))
 JOBS = str(os.cpu_count())
 Cpu = collections.namedtuple("Cpu", "name compiler libraries qemu release")
 with open(f"{ROOT}/boards/cpus", encoding="ascii") as _file:
@@ -49,12 +48,12 @@ class Target:
             "-DPOSTBAG_WERROR=ON", "-DPOSTBAG_BOARDS=OFF", "-DPOSTBAG_TESTS=ON",
             f"-DPOSTBAG_TEST_FOLDERS={tests}")
 
-    def build(self, tests="cross"):
+    def build(self, tests="package/cross"):
         """As it is shipped: as its board says, else for size."""
         if self.cpu:
-            run("tests/cross/sysroot", self.cpu.name)
+            run("tests/package/cross/sysroot", self.cpu.name)
         if self.name == "amalgamation":
-            run("tests/cross/amalgamation")
+            run("tests/package/cross/amalgamation")
         self.configure(self.folder, tests,
                        f"-Cboards/{self.board}/board.cmake" if self.board
                        else "-DCMAKE_BUILD_TYPE=MinSizeRel")

@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: MIT
+# Consumers to be copied, against the relay and mosquitto.  Nothing of theirs
+# is compiled with a sanitizer.
+if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
+  return()
+endif()
+foreach(name sqlite postgresql node)
+  postbag_add_process_test(consumers_${name}
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+endforeach()
+# It compiles better-sqlite3, which integration_examples_node uses too.
+set_tests_properties(consumers_node PROPERTIES RESOURCE_LOCK better_sqlite3)
+postbag_label(prove consumers_postgresql consumers_node)
