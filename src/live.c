@@ -83,8 +83,12 @@ static void describe_stats(struct live *l, const struct postbag_stats *s)
 {
 #define NUMBER(name, meaning) append(l, #name "=", s->name, "\n");
 #define HISTOGRAM(name, meaning) append_histogram(l, #name "=", &s->name);
+#define PROBLEM(name, kind, severity, meaning) \
+    append(l, #name "=", s->name.count, " "); \
+    append(l, "", s->name.last_s, "\n");
     POSTBAG_STATS_MAP(NUMBER)
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
+    POSTBAG_PROBLEM_MAP(PROBLEM)
 }
 
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,

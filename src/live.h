@@ -25,7 +25,10 @@ struct live_facts {
     struct postbag_stats stats;
 };
 
-enum { LIVE_BYTES = 2400 }; /* room for the largest facts */
+/* Room for the largest facts. */
+#define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
+#name "=4294967295 4294967295\n"
+enum { LIVE_BYTES = 2400 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

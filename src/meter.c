@@ -20,6 +20,19 @@ void postbag__meter_observe(struct meter_histogram *h, int64_t ms)
     h->buckets[i]++;
 }
 
+int postbag__meter_count(struct meter_problem *p, int64_t now_us)
+{
+    enum { QUIET_S = 600 };
+    unsigned now_s = (unsigned)(now_us / 1000000);
+
+    p->last_s = now_s;
+    p->count++;
+    if (now_s < p->quiet_s)
+        return 0;
+    p->quiet_s = now_s + QUIET_S;
+    return 1;
+}
+
 /* The high word first, so that a sum is never more than is true. */
 static void read_histogram(
     const struct meter_histogram *h, struct postbag_histogram *out)
@@ -34,6 +47,10 @@ void postbag__meter_read(const struct meter *m, struct postbag_stats *out)
 {
 #define READ_HISTOGRAM(name, meaning) read_histogram(&m->name, &out->name);
 #define READ_NUMBER(name, meaning) out->name = m->name;
+#define READ_PROBLEM(name, kind, severity, meaning) \
+    out->name.count = m->name.count; \
+    out->name.last_s = m->name.last_s;
     POSTBAG_HISTOGRAM_MAP(READ_HISTOGRAM)
     POSTBAG_STATS_MAP(READ_NUMBER)
+    POSTBAG_PROBLEM_MAP(READ_PROBLEM)
 }

@@ -49,7 +49,37 @@ extern "C" {
     X(bulk_waits, "1: the window for bulk is closed (bulk.h)") \
     X(bulk_began_s, "seconds since boot at which it last opened; 0: never")
 
-/* X(name, meaning): likewise its histograms. */
+/* X(name, kind, severity, meaning): what can go wrong in a running relay.  Each
+ * is a struct postbag_problem in struct postbag_stats and a key of the live
+ * state.  New rows go at the end.
+ *   kind      COUNTER: how often it happened; STATE: how many there are now
+ *   severity  what postbag check reports while a STATE is not 0, and for
+ *             POSTBAG_PROBLEM_RECENT_S after a COUNTER rose: OK (nothing),
+ *             WARNING or CRITICAL */
+#define POSTBAG_PROBLEM_MAP(X) \
+    X(no_subscribers, COUNTER, OK, \
+        "Messages that the broker accepted but had no subscriber for") \
+    X(unsolicited, COUNTER, OK, \
+        "Messages dropped because no subscription asked for them") \
+    X(filters_refused, STATE, CRITICAL, \
+        "Topic filters that the broker refused") \
+    X(filters_qos0, STATE, WARNING, \
+        "Topic filters granted at QoS 0 only, which can lose commands") \
+    X(qos0_lost, COUNTER, CRITICAL, \
+        "QoS 0 commands lost because they could not be stored") \
+    X(sessions_lost, COUNTER, WARNING, \
+        "Inbound sessions that the broker lost, with any commands in them") \
+    X(session_shortened, STATE, OK, \
+        "Inbound sessions that the broker keeps for less time than asked")
+
+#define POSTBAG_PROBLEM_RECENT_S 900
+
+struct postbag_problem {
+    uint32_t count;
+    uint32_t last_s; /* of a COUNTER: seconds since boot at which it rose */
+};
+
+/* X(name, meaning): the histograms, likewise. */
 #define POSTBAG_HISTOGRAM_MAP(X) \
     X(put_to_puback, "From the put of a message to its PUBACK of success") \
     X(command_received_to_done, \
@@ -77,8 +107,11 @@ struct postbag_stats {
     size_t struct_size;
 #define POSTBAG_HISTOGRAM_FIELD(name, meaning) struct postbag_histogram name;
 #define POSTBAG_STATS_FIELD(name, meaning) uint32_t name;
+#define POSTBAG_PROBLEM_FIELD(name, kind, severity, meaning) \
+    struct postbag_problem name;
     POSTBAG_HISTOGRAM_MAP(POSTBAG_HISTOGRAM_FIELD)
     POSTBAG_STATS_MAP(POSTBAG_STATS_FIELD)
+    POSTBAG_PROBLEM_MAP(POSTBAG_PROBLEM_FIELD)
 };
 
 /**

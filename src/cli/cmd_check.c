@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "problems.h"
 #include "report.h"
 #include "when.h"
 
@@ -42,7 +43,8 @@ struct check {
     const char *dest;                     /* at hand */
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
-    struct finding found[5 + 6 * SURVEY_DESTS]; /* one of each check */
+    /* one of each check */
+    struct finding found[5 + (6 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -117,6 +119,17 @@ static void check_live(struct check *c, const struct live *l)
             words_span(&w, taken_s * 1000));
 }
 
+static void check_problems(struct check *c, const struct report *r)
+{
+    for (const struct problem *p = problems; p->name != NULL; p++) {
+        char text[PROBLEM_TEXT_BYTES];
+
+        if (problem_is_active(p, r))
+            find(c, p->severity == SEVERITY_CRITICAL ? CRITICAL : WARNING,
+                p->name, "%s", problem_text(p, r, text));
+    }
+}
+
 static void check_dest(struct check *c, const struct report *r)
 {
     c->dest = r->dest;
@@ -127,6 +140,7 @@ static void check_dest(struct check *c, const struct report *r)
             report_run_dir(r));
     else
         check_live(c, &r->live);
+    check_problems(c, r);
     check_ledger(c, r);
     c->bulk_waits |= report_bulk_waits(r);
 }

@@ -12,6 +12,7 @@
 
 #include "exposition.h"
 #include "postbag/care.h"
+#include "problems.h"
 #include "report.h"
 #include "when.h"
 
@@ -213,6 +214,41 @@ static void put_relays(struct metrics *m)
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
 }
 
+static void put_problem_counts(struct metrics *m, const struct problem *p)
+{
+    expose_family(&m->x, p->metric, p->meaning);
+    for (int i = 0; i < m->survey.count; i++) {
+        const struct report *r = turn_to(m, i);
+
+        if (report_link_is_known(r))
+            expose(&m->x, NULL, problem_count(p, r));
+    }
+}
+
+static void put_problem_state(struct metrics *m, const struct problem *p)
+{
+    char labels[96];
+
+    (void)snprintf(labels, sizeof(labels), "problem=\"%s\",severity=\"%s\"",
+        p->name, p->severity == SEVERITY_CRITICAL ? "critical" : "warning");
+    for (int i = 0; i < m->survey.count; i++) {
+        const struct report *r = turn_to(m, i);
+
+        if (report_link_is_known(r))
+            expose(&m->x, labels, problem_is_active(p, r));
+    }
+}
+
+static void put_problems(struct metrics *m)
+{
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        put_problem_counts(m, p);
+    expose_family(&m->x, "problem", "Whether postbag check reports it now");
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        if (p->severity != SEVERITY_OK)
+            put_problem_state(m, p);
+}
+
 /* ---- of lanes and consumers -------------------------------------------- */
 
 /* One number of each backlog, or one for each of its lanes. */
@@ -318,6 +354,7 @@ static void put_all(struct metrics *m, FILE *to)
     put_lanes(m);
     put_table(m);
     put_relays(m);
+    put_problems(m);
     put_consumers(m);
 }
 

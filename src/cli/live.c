@@ -48,17 +48,23 @@ static const struct {
     NUMBER("server_certificate_end_s", server_certificate_end_s),
 };
 
-static const struct {
-    const char *key;
-    size_t offset;
-    int is_histogram;
-} figures[] = {
-#define FIGURE(name, meaning) {#name, offsetof(struct live, stats.name), 0},
-#define HISTOGRAM(name, meaning) {#name, offsetof(struct live, stats.name), 1},
-    POSTBAG_STATS_MAP(FIGURE) POSTBAG_HISTOGRAM_MAP(HISTOGRAM)};
-
-static void take_histogram(struct postbag_histogram *out, const char *value)
+static void take_number(void *field, const char *value)
 {
+    *(uint32_t *)field = (uint32_t)strtoul(value, NULL, 10);
+}
+
+static void take_problem(void *field, const char *value)
+{
+    struct postbag_problem *out = field;
+    char *rest;
+
+    out->count = (uint32_t)strtoul(value, &rest, 10);
+    out->last_s = (uint32_t)strtoul(rest, NULL, 10);
+}
+
+static void take_histogram(void *field, const char *value)
+{
+    struct postbag_histogram *out = field;
     char *rest;
 
     out->sum_ms = strtoull(value, &rest, 10);
@@ -66,17 +72,23 @@ static void take_histogram(struct postbag_histogram *out, const char *value)
         out->buckets[i] = (uint32_t)strtoul(rest, &rest, 10);
 }
 
+static const struct {
+    const char *key;
+    size_t offset;
+    void (*take)(void *field, const char *value);
+} figures[] = {
+#define ROW(name, take) {#name, offsetof(struct live, stats.name), take},
+#define FIGURE(name, meaning) ROW(name, take_number)
+#define HISTOGRAM(name, meaning) ROW(name, take_histogram)
+#define PROBLEM(name, kind, severity, meaning) ROW(name, take_problem)
+    POSTBAG_STATS_MAP(FIGURE) POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
+        POSTBAG_PROBLEM_MAP(PROBLEM)};
+
 static void take_figure(struct live *out, const char *key, const char *value)
 {
     for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++) {
-        void *field = (char *)out + figures[i].offset;
-
-        if (strcmp(key, figures[i].key) != 0)
-            continue;
-        if (figures[i].is_histogram)
-            take_histogram(field, value);
-        else
-            *(uint32_t *)field = (uint32_t)strtoul(value, NULL, 10);
+        if (strcmp(key, figures[i].key) == 0)
+            figures[i].take((char *)out + figures[i].offset, value);
     }
 }
 

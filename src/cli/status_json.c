@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The command status in JSON.  Keys are only ever added. */
 #include "hex.h"
+#include "problems.h"
 #include "report.h"
 
 static void database_json(struct json *j, const struct survey *s)
@@ -109,6 +110,8 @@ static void relay_json(struct json *j, const struct report *r)
     json_maybe(j, "inbound_accepted", l->stats.accepted, is_known);
     json_maybe(j, "inbound_duplicates", l->stats.duplicates, is_known);
     json_maybe(j, "inbound_nacks", l->stats.nacks, is_known);
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        json_maybe(j, p->name, problem_count(p, r), is_known);
 }
 
 static void dest_json(struct json *j, const struct report *r)

@@ -2,6 +2,7 @@
 /* The command status for people. */
 #include <string.h>
 
+#include "problems.h"
 #include "report.h"
 #include "when.h"
 
@@ -291,6 +292,18 @@ static void stalled_plain(const struct report *r)
         }
 }
 
+static void problems_plain(const struct report *r)
+{
+    for (const struct problem *p = problems; p->name != NULL; p++) {
+        char text[PROBLEM_TEXT_BYTES];
+
+        if (problem_count(p, r) == 0)
+            continue;
+        name(problem_is_active(p, r) ? "PROBLEM" : "note");
+        (void)puts(problem_text(p, r, text));
+    }
+}
+
 static void lease_plain(const struct report *r)
 {
     const struct postbag_status *s = &r->status;
@@ -341,6 +354,7 @@ static void dest_plain(const struct report *r)
     lease_plain(r);
     stalled_plain(r);
     link_plain(r);
+    problems_plain(r);
 }
 
 void survey_plain(const struct survey *s)
