@@ -53,6 +53,13 @@ ptrdiff_t postbag__arena_add(struct arena *a, const void *bytes, size_t len)
     return (ptrdiff_t)at;
 }
 
+void postbag__arena_append(struct arena *a, const void *bytes, size_t len)
+{
+    if (a->used > 0)
+        a->used--; /* its NUL */
+    (void)postbag__arena_add(a, bytes, len);
+}
+
 char *postbag__arena_at(const struct arena *a, ptrdiff_t offset)
 {
     return offset == ARENA_NONE ? NULL : a->bytes + offset;

@@ -313,6 +313,7 @@ static int open_stores(struct engine *e)
         err = postbag__ttl_open(&e->ttl, &e->db, c->dest);
     if (err == POSTBAG_OK)
         err = postbag__envelope_open(&e->envelope, &e->db, kind, c->source);
+    e->envelope.profile = e->profile;
     return err;
 }
 

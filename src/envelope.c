@@ -60,6 +60,7 @@ int postbag__envelope_open(struct envelope *e, struct db *db,
     e->db = db;
     e->kind = kind;
     e->source = source;
+    e->profile = postbag_profile_find("any");
     err = read_stream(e);
     if (err == POSTBAG_OK)
         err = postbag__prepare(db, &e->each_header,
@@ -75,6 +76,7 @@ void postbag__envelope_close(struct envelope *e)
     postbag__finalize(&e->structured);
     postbag__finalize(&e->is_json);
     postbag__arena_free(&e->text);
+    postbag__arena_free(&e->topic);
 }
 
 int postbag__envelope_refuse(struct envelope *e, const char *what)
@@ -104,7 +106,8 @@ void postbag__envelope_attributes(const struct envelope *e,
         (void)snprintf(out->version, sizeof(out->version), "%lld",
             (long long)row->key_version);
     out->key_version = row->key_version == 0 ? NULL : out->version;
-    out->type = row->type == NULL ? default_type : row->type;
+    out->type =
+        row->type == NULL || row->type[0] == '\0' ? default_type : row->type;
     out->replay = row->is_replay ? "true" : NULL;
 }
 
@@ -352,20 +355,93 @@ static int check_texts(struct envelope *e, const struct row *row)
         return postbag__envelope_refuse(e,
             "content_type is not UTF-8, has a control character or more than"
             " 65535 bytes");
-    if (e->kind == ENVELOPE_CLOUDEVENTS && is_event(type))
-        return postbag__envelope_refuse(e,
-            "content_type application/cloudevents: the payload is an event"
-            " already, which envelope raw would send");
     return POSTBAG_OK;
+}
+
+/* ---- the id in the topic ---- */
+
+/* What follows the first `level` slashes; NULL if the topic has fewer. */
+static const char *find_query(const char *topic, unsigned level)
+{
+    for (; level > 0 && topic != NULL; level--) {
+        topic = strchr(topic, '/');
+        topic = topic == NULL ? NULL : topic + 1;
+    }
+    return topic != NULL && *topic == '?' ? topic + 1 : topic;
+}
+
+/* A '$' at the start of the name may be percent-encoded. */
+static int has_parameter(const char *query, const char *name)
+{
+    size_t len = strlen(name + 1);
+
+    while (query != NULL) {
+        int is_encoded = strncmp(query, "%24", 3) == 0;
+        int first = is_encoded ? '$' : query[0];
+        const char *rest = query + (is_encoded ? 3 : 1);
+
+        if (first == name[0] && strncmp(rest, name + 1, len) == 0 &&
+            rest[len] == '=')
+            return 1;
+        query = strchr(query, '&');
+        query = query == NULL ? NULL : query + 1;
+    }
+    return 0;
+}
+
+/* An id that the application wrote stays, and so does a topic without room. */
+static int add_id_to_topic(struct envelope *e, const struct row *row,
+    const struct topic_rule *rule, struct postbag_frame *out)
+{
+    const char *query = find_query(row->topic, rule->query_level);
+    const char *separator = query == NULL ? "/" : "";
+    size_t kept = row->topic_len;
+    char id[37];
+    char tail[80];
+    ptrdiff_t at;
+
+    if (has_parameter(query, rule->id_parameter))
+        return POSTBAG_OK;
+    if (query != NULL && query[0] != '\0') {
+        kept -= row->topic[kept - 1] == '/'; /* stays at the end */
+        separator = row->topic[kept - 1] == '&' ? "" : "&";
+    }
+    postbag_id_format(&row->id, id);
+    (void)snprintf(tail, sizeof(tail), "%s%s=%s%s", separator,
+        rule->id_parameter, id, row->topic + kept);
+    if (kept + strlen(tail) > STRING_MAX)
+        return POSTBAG_OK;
+    postbag__arena_reset(&e->topic);
+    at = postbag__arena_add(&e->topic, row->topic, kept);
+    postbag__arena_append(&e->topic, tail, strlen(tail));
+    out->topic = postbag__arena_at(&e->topic, at);
+    return e->topic.err;
+}
+
+/* ---- the frame ---- */
+
+/* Wrapped in an event, it would mean something else.  An empty retained payload
+ * deletes the topic's retained message (MQTT 3.1.1, 3.3.1.3). */
+static int must_stay_bare(const struct row *row, const struct topic_rule *rule)
+{
+    return rule->is_fixed_format || (row->retain && row->payload_len == 0);
 }
 
 static int build(struct envelope *e, const struct row *row,
     unsigned mqtt_version, const struct moment *now, struct postbag_frame *out)
 {
+    const struct topic_rule *rule =
+        postbag__profile_rule(e->profile, row->topic);
+    int makes_event = e->kind == ENVELOPE_CLOUDEVENTS &&
+                      (mqtt_version >= 5 || !must_stay_bare(row, rule));
     int err = check_texts(e, row);
 
     if (err != POSTBAG_OK)
         return err;
+    if (makes_event && row->content_type != NULL && is_event(row->content_type))
+        return postbag__envelope_refuse(e,
+            "content_type application/cloudevents: the payload is an event"
+            " already, which envelope raw would send");
     postbag__arena_reset(&e->text);
     e->count = 0;
     e->has_time = 0;
@@ -382,11 +458,13 @@ static int build(struct envelope *e, const struct row *row,
     out->retain = row->retain != 0;
     out->is_text =
         row->is_text && postbag__utf8_is_valid(row->payload, row->payload_len);
+    if (rule->id_parameter != NULL && e->kind != ENVELOPE_RAW)
+        err = add_id_to_topic(e, row, rule, out);
+    if (err != POSTBAG_OK)
+        return err;
     if (mqtt_version >= 5)
         return build_properties(e, row, now, out);
-    if (e->kind == ENVELOPE_CLOUDEVENTS)
-        return postbag__envelope_json(e, row, now, out);
-    return POSTBAG_OK;
+    return makes_event ? postbag__envelope_json(e, row, now, out) : POSTBAG_OK;
 }
 
 /* The statements here read no table, only the row's own texts: where they are

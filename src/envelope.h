@@ -11,6 +11,7 @@
 #define POSTBAG_SRC_ENVELOPE_H
 
 #include "postbag/transport.h"
+#include "profile.h"
 #include "rfc3339.h"
 #include "row.h"
 
@@ -20,10 +21,12 @@ enum { ENVELOPE_PROPERTIES_MAX = 64 };
 struct envelope {
     struct db *db;
     enum envelope_kind kind;
-    const char *source; /* borrowed */
-    char stream[33];    /* hex id of this log */
+    const char *source;                    /* borrowed */
+    const struct postbag_profile *profile; /* "any" until the owner sets it */
+    char stream[33];                       /* hex id of this log */
     struct stmt each_header, structured, is_json;
     struct arena text;
+    struct arena topic; /* where it is not the row's */
     struct {
         ptrdiff_t name, value;
     } pending[ENVELOPE_PROPERTIES_MAX];

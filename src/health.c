@@ -90,7 +90,9 @@ static void publish(struct health *h, int64_t now_us)
     int err = postbag__sender_send_aside(h->sender, &frame, WINDOW_NO_SLOT);
 
     if (err != POSTBAG_OK) {
-        fail(h, now_us, postbag_error_text(err));
+        fail(h, now_us,
+            err == POSTBAG_EINVAL ? h->sender->db->fault.text
+                                  : postbag_error_text(err));
         return;
     }
     h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);

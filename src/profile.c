@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "error.h"
+#include "topicfilter.h"
 
 static const struct postbag_profile profiles[] = {
     {.name = "any"},
@@ -62,6 +63,48 @@ static const struct postbag_profile profiles[] = {
         .max_inflight = 100,     /* queued for a device that logs in */
     },
 };
+
+/* The first match applies.  Rules without a profile also hold behind a bridge,
+ * where the destination is a local broker. */
+static const struct topic_rule rules[] = {
+    /* Basic Ingest carries the application's own format */
+    {"aws", "$aws/rules/#", .no_retain = 1},
+    {NULL, "$aws/rules/#", .is_fixed_format = 0},
+    /* shadows, jobs, commands, provisioning, streams, Device Defender */
+    {"aws", "$aws/#", .is_fixed_format = 1, .no_retain = 1},
+    {NULL, "$aws/#", .is_fixed_format = 1},
+    /* Azure: twins and method responses; device provisioning */
+    {NULL, "$iothub/#", .is_fixed_format = 1},
+    {NULL, "$dps/#", .is_fixed_format = 1},
+    {"iothub", "devices/+/messages/events/#", .id_parameter = "$.mid",
+        .query_level = 4},
+    {"iothub", "devices/+/modules/+/messages/events/#", .id_parameter = "$.mid",
+        .query_level = 6},
+    {"thingsboard", "#", .is_fixed_format = 1},
+    /* Sparkplug */
+    {NULL, "spAv1.0/#", .is_fixed_format = 1},
+    {NULL, "spBv1.0/#", .is_fixed_format = 1},
+    /* mosquitto's control API */
+    {NULL, "$CONTROL/#", .is_fixed_format = 1},
+};
+
+const struct topic_rule *postbag__profile_rule(
+    const struct postbag_profile *p, const char *topic)
+{
+    static const struct topic_rule ordinary;
+
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        const struct topic_rule *r = &rules[i];
+
+        /* runs for every message: most differ in the first byte */
+        if (r->filter[0] != topic[0] && r->filter[0] != '#')
+            continue;
+        if ((r->profile == NULL || strcmp(r->profile, p->name) == 0) &&
+            postbag__filter_matches(r->filter, topic))
+            return r;
+    }
+    return &ordinary;
+}
 
 const struct postbag_profile *postbag_profile_find(const char *name)
 {
@@ -153,5 +196,9 @@ int postbag__profile_check(const struct postbag_profile *p,
         return postbag__fail(why, POSTBAG_EINVAL,
             "profile %s: message of %zu bytes, max_retained is %lu", p->name,
             m->packet_bytes, (unsigned long)p->max_retained);
+    if (m->retain && postbag__profile_rule(p, m->topic)->no_retain)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "profile %s: a message on a reserved topic must not be retained",
+            p->name);
     return check_topic(p, m->topic, why);
 }

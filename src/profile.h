@@ -15,6 +15,22 @@ struct profile_subject {
     unsigned retain;
 };
 
+/* What a service demands of the messages on some of its topics. */
+struct topic_rule {
+    const char *profile; /* NULL: every one; the topic names the service */
+    const char *filter;
+    unsigned is_fixed_format; /* the payload must not be wrapped */
+    unsigned no_retain;
+    /* The topic ends in a URL query, which starts after `query_level` slashes.
+       The message id goes into this parameter. */
+    const char *id_parameter;
+    unsigned query_level;
+};
+
+/* Never NULL: an ordinary topic has a rule that demands nothing. */
+const struct topic_rule *postbag__profile_rule(
+    const struct postbag_profile *p, const char *topic);
+
 /* OK, or EINVAL with a fault that names profile and rule. */
 POSTBAG_CHECK int postbag__profile_check(const struct postbag_profile *p,
     const struct profile_subject *m, struct postbag_fault *why);

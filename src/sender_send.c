@@ -133,11 +133,26 @@ static void charge(struct sender *s, const struct turn *t, size_t packet)
     postbag__bucket_take(&s->pace_bytes, (uint32_t)packet, t->now_us);
 }
 
+/* Transports give no reason for EINVAL.  Sizes and texts have been checked by
+ * now, which leaves the RETAIN flag as the one thing that a CONNACK forbids. */
+static int publish(
+    struct sender *s, const struct postbag_frame *frame, uint32_t token)
+{
+    struct postbag_transport *transport = s->link->transport;
+    int err = transport->ops->send(transport, frame, token);
+
+    if (err != POSTBAG_EINVAL)
+        return err;
+    return postbag__fail(&s->db->fault, err, "%s",
+        frame->retain && s->link->info.mqtt_version >= 5
+            ? "the broker takes no retained messages (Retain Available 0)"
+            : "malformed: MQTT cannot carry it");
+}
+
 /* EAGAIN, ELINK, EFULL: not now.  EINVAL: never, db->fault says why. */
 static int send_row(
     struct sender *s, const struct turn *t, const struct row *row, int is_held)
 {
-    struct postbag_transport *transport = s->link->transport;
     struct postbag_frame frame;
     struct slot *slot;
     uint32_t token;
@@ -172,7 +187,7 @@ static int send_row(
     slot->packet = (uint32_t)packet;
     s->window.bytes += slot->bytes;
     s->window.packets += slot->packet;
-    err = transport->ops->send(transport, &frame, token);
+    err = publish(s, &frame, token);
     s->link->was_used = 1;
     if (err == POSTBAG_OK) {
         s->turned_down_us = 0;
@@ -181,9 +196,6 @@ static int send_row(
     } else {
         postbag__window_give_back(&s->window, slot);
     }
-    if (err == POSTBAG_EINVAL)
-        (void)postbag__fail(
-            &s->db->fault, err, "malformed: MQTT cannot carry it");
     return err;
 }
 
@@ -206,11 +218,9 @@ static int is_for_later(struct sender *s, const struct turn *t, int err)
 int postbag__sender_send_aside(
     struct sender *s, const struct postbag_frame *frame, uint32_t token)
 {
-    struct postbag_transport *transport = s->link->transport;
     int err = check_frame(s, frame, postbag__frame_size(frame));
 
-    return err == POSTBAG_OK ? transport->ops->send(transport, frame, token)
-                             : err;
+    return err == POSTBAG_OK ? publish(s, frame, token) : err;
 }
 
 /* ---- a row of the log ---- */
