@@ -355,6 +355,8 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     if (err != POSTBAG_OK)
         return err;
     w->newest = postbag__last_rowid(&w->db);
+    if (w->first_put == 0)
+        w->first_put = w->newest;
     if (id_out != NULL)
         *id_out = id;
     return POSTBAG_OK;

@@ -210,6 +210,10 @@
     X(U32, sector_padding, 0, 0, 1, "", \
         "1: for storage where a power cut spoils the whole sector that is " \
         "written (SD cards): a synced commit fills its last one; open your " \
-        "own connections as file:PATH?psow=0")
+        "own connections as file:PATH?psow=0") \
+    X(U32, inbox_loop_limit, 128, 1, 4000000000, "steps", \
+        "how often handlers may answer their own output with more output " \
+        "that comes back as a command, before it is dead as a feedback loop; " \
+        "a step that repeats topic and payload counts as 8")
 
 #endif

@@ -70,7 +70,11 @@ extern "C" {
     X(sessions_lost, COUNTER, WARNING, \
         "Inbound sessions that the broker lost, with any commands in them") \
     X(session_shortened, STATE, OK, \
-        "Inbound sessions that the broker keeps for less time than asked")
+        "Inbound sessions that the broker keeps for less time than asked") \
+    X(commands_expired, COUNTER, OK, \
+        "Commands that expired before they could be handled") \
+    X(feedback_loops, COUNTER, WARNING, \
+        "Commands set aside to end a feedback loop of our own output")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 
