@@ -61,8 +61,6 @@ package_test(hardening ${Python3_EXECUTABLE} ${here}/hardening.py
   ${work}/shared)
 set_tests_properties(package_symbols package_hardening PROPERTIES
   FIXTURES_REQUIRED package_shared)
-package_test(abi ${Python3_EXECUTABLE} ${here}/abi.py)
-package_test(abi_controls ${Python3_EXECUTABLE} -B ${here}/test_abi.py)
 package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
-set_tests_properties(package_abi package_recipes PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)

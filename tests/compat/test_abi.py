@@ -1,58 +1,63 @@
 # SPDX-License-Identifier: MIT
-"""abi.py lets pass what old programs survive, and nothing else."""
+"""Functions, structs and enums are laid out as in the release."""
 import shutil
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import abi
+from release import FROZEN, INCLUDE, RELEASED_INCLUDE
 
 OPTIONS = "    POSTBAG_OPTION_MAP(POSTBAG_FIELD)\n"
 APPENDED = ("postbag.h", OPTIONS, OPTIONS + "const char *later;\n")
 FUNCTION = "POSTBAG_API const char *postbag_error_name(int code);\n"
-COMPATIBLE = {
-    "option appended": [APPENDED],
-    "function added": [("error.h", FUNCTION,
-                        FUNCTION + "POSTBAG_API int postbag_later(void);\n")],
-    "error added": [("error.h", "X(EBUSY,", 'X(ELATER, -199, "") X(EBUSY,')],
-}
-# By what the report must name.
-BREAKING = {
+COMPATIBLE = [
+    APPENDED,
+    ("error.h", FUNCTION, FUNCTION + "int postbag_later(void);\n"),
+    ("error.h", "X(EBUSY,", 'X(ELATER, -199, "") X(EBUSY,'),
+]
+# The edits of each comparison, by what its report must name.
+BREAKING = [{
     "earlier": [("postbag.h", OPTIONS, "const char *earlier;\n" + OPTIONS)],
-    "log_ctx": [APPENDED, ("postbag.h", "void *log_ctx;", "int log_ctx;")],
     "postbag_fault": [("error.h", "text[200];", "text[200]; int later;")],
     "POSTBAG_EBUSY": [("error.h", "EBUSY, -201", "EBUSY, -299")],
     "postbag_error_name": [("error.h", FUNCTION, "")],
+}, {
+    "log_ctx": [APPENDED, ("postbag.h", "void *log_ctx;", "int log_ctx;")],
     "postbag_error_text": [("error.h", "_text(int code", "_text(double code")],
     "cause": [("error.h", "int code; ", "int cause, code;"),
               ("error.h", "int cause;", "")],
-}
+}]
 
 
-class Gate(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.today = abi.describe(abi.INCLUDE)
+@unittest.skipIf(sys.maxsize < 2**32, "the baseline is that of 64-bit CPUs")
+class Abi(unittest.TestCase):
+    baseline = (FROZEN / "abi.xml").read_text(encoding="utf-8")
+
+    def test_current_headers_keep_the_released_abi(self):
+        found = abi.breaks(self.baseline, abi.describe(INCLUDE))
+        self.assertFalse(found, f"\n{found}")
 
     def breaks(self, edits):
+        """What the comparison says of the released headers, so edited."""
         with tempfile.TemporaryDirectory() as work:
-            include = shutil.copytree(abi.INCLUDE, Path(work, "include"))
+            include = shutil.copytree(RELEASED_INCLUDE, Path(work, "include"))
             for name, old, new in edits:
                 path = include / "postbag" / name
                 text = path.read_text(encoding="utf-8")
                 self.assertIn(old, text)
                 path.write_text(text.replace(old, new), encoding="utf-8")
-            return abi.breaks(self.today, abi.describe(include))
+            return abi.breaks(self.baseline, abi.describe(include))
 
     def test_abi_that_grows_passes(self):
-        for what, edits in COMPATIBLE.items():
-            with self.subTest(what):
-                self.assertEqual(self.breaks(edits), "")
+        self.assertEqual(self.breaks(COMPATIBLE), "")
 
     def test_abi_that_breaks_is_named(self):
-        for name, edits in BREAKING.items():
-            with self.subTest(name):
-                self.assertIn(name, self.breaks(edits))
+        for changes in BREAKING:
+            report = self.breaks(sum(changes.values(), []))
+            for name in changes:
+                self.assertIn(name, report)
 
 
 if __name__ == "__main__":

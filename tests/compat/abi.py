@@ -1,42 +1,26 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Does a program that was built for the baseline run with today's libraries?
-
-    abi.py            compare include/ with abi.xml; exit 1 with what breaks it
-    abi.py --renew    make today's the baseline
+"""Compare the ABI of two sets of public headers.
 
 abidiff looks at a probe that has a variable for each public function, struct
 and enum.  The libraries themselves would show it less: error codes, for one,
-travel as int.  That they export just these functions, symbols.py sees to.
+travel as int.
 """
-import re
 import subprocess
-import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "lint"))
-from csource import Source  # noqa: E402
+import headers
 
-INCLUDE = HERE.parent.parent / "include"
-BASELINE = HERE / "abi.xml"
-TYPE = re.compile(r"^(struct|enum) (postbag_\w+) \{", re.MULTILINE)
 ABIDIFF_FAILED = 3  # bits of its exit code; the others tell of changes
 
 
 def probe(include):
-    lines = []
-    for path in sorted(include.glob("postbag/*.h")):
-        text = path.read_text(encoding="utf-8")
-        lines.append(f"#include <postbag/{path.name}>")
-        lines += [f"__typeof__({function.name}) *function_{function.name};"
-                  for function in Source(str(path), text).functions()]
-        lines += [f"{kind} {name} *{kind}_{name};"
-                  for kind, name in TYPE.findall(text)]
-    return "\n".join(lines) + "\n"
+    found = headers.Declarations(include, *headers.paths(include))
+    return "\n".join([
+        *found.includes,
+        *(f"__typeof__({name}) *function_{name};" for name in found.functions),
+        *(f"{kind} {name} *{kind}_{name};" for kind, name in found.types), ""])
 
 
 def describe(include):
@@ -47,9 +31,9 @@ def describe(include):
         subprocess.run(["gcc", "-g", "-shared", "-nostdlib", f"-I{include}",
                         "-o", "probe.so", "probe.c"], cwd=work, check=True)
         return subprocess.check_output(
-            ["abidw", "--no-architecture", "--no-corpus-path", "--no-show-locs",
-             "--no-comp-dir-path", "--type-id-style", "hash", "probe.so"],
-            cwd=work, text=True)
+            ["abidw", "--no-architecture", "--no-corpus-path",
+             "--no-show-locs", "--no-comp-dir-path", "--type-id-style", "hash",
+             "probe.so"], cwd=work, text=True)
 
 
 def members(struct):
@@ -83,23 +67,3 @@ def breaks(old, new):
     if done.returncode < 0 or done.returncode & ABIDIFF_FAILED:
         done.check_returncode()
     return done.stdout if done.returncode != 0 else ""
-
-
-def main(arguments):
-    if arguments not in ([], ["--renew"]):
-        return __doc__
-    if sys.maxsize < 2**32:
-        print("skipped: the baseline is that of CPUs of 64 bits")
-        return 77
-    today = describe(INCLUDE)
-    if arguments:
-        BASELINE.write_text(today, encoding="utf-8")
-        return 0
-    found = breaks(BASELINE.read_text(encoding="utf-8"), today)
-    if found:
-        return f"{found}If that is meant: tests/package/abi.py --renew"
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

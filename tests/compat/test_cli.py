@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: MIT
+"""Scripts written for the released command keep working.
+
+Each list is checked by running the command, never by reading its help.
+Additions pass; what is removed, renamed or retyped fails.
+"""
+import json
+import os
+import re
+from pathlib import Path
+
+import release
+import rig
+
+JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
+              list: "array", dict: "object"}
+
+
+def groups(name):
+    """A frozen list of headings, each followed by indented items."""
+    found = {}
+    for line in release.lines(name):
+        if line.startswith(" "):
+            found[next(reversed(found))].append(line.strip())
+        else:
+            found[line] = []
+    return found
+
+
+def json_keys(value, path=""):
+    """Each "PATH" and "PATH TYPE" in a document.  A null fits every type."""
+    found = {path, *(f"{path or '.'} {name}"
+                     for kind, name in JSON_TYPES.items()
+                     if value is None or type(value) is kind)}
+    if isinstance(value, dict):
+        for key, item in value.items():
+            found |= json_keys(item, f"{path}.{key}")
+    if isinstance(value, list):
+        for item in value:
+            found |= json_keys(item, f"{path}[]")
+    return found
+
+
+def metrics(text):
+    """Each "NAME TYPE", "NAME LABEL" and "NAME LABEL=VALUE"."""
+    found = set(re.findall(r"^# TYPE (.*)", text, re.MULTILINE))
+    for name, labels in re.findall(r"^(\w+)(.*)", text, re.MULTILINE):
+        found.add(name)
+        for label, value in re.findall(r'(\w+)="([^"]*)"', labels):
+            found |= {f"{name} {label}", f"{name} {label}={value}"}
+    return found
+
+
+class Case(release.Case):
+    def assert_kept(self, released, current):
+        gone = [item for item in released if item not in current]
+        self.assertFalse(gone, "released, but now gone or changed")
+
+    def command_line(self, line, env=None):
+        return self.postbag(*(self.db_path if word == "DB" else word
+                              for word in line.split()), env=env)
+
+
+class Input(Case):
+    def accepts(self, words):
+        """The command parses all options before it acts on --help."""
+        return self.postbag(*words.split(), "--help").returncode == 0
+
+    def test_commands_and_flags(self):
+        self.assertFalse(self.accepts("no-such-command"))
+        self.assertFalse(self.accepts("put --no-such-flag"))
+        for command, flags in groups("flags.txt").items():
+            with self.subTest(command):
+                # one call for all, unless that fails
+                if not self.accepts(" ".join([command, *flags])):
+                    self.assertTrue(self.accepts(command), "command is gone")
+                    self.assert_kept(flags, [
+                        flag for flag in flags
+                        if self.accepts(f"{command} {flag}")])
+
+    def test_ini_keys(self):
+        """The first error in the file must be the key added at its end."""
+        path = Path(self.folder, "gw.ini")
+        path.touch(0o600)
+        for column in (1, -1):
+            lines = []
+            for section, keys in groups("ini-keys.txt").items():
+                lines += [section, *(f"{words[0]} = {words[column]}"
+                                     for words in map(str.split, keys))]
+            path.write_text("\n".join([*lines, "no_such_key = 1\n"]), "utf-8")
+            done = self.postbag("relay", "--config", str(path))
+            self.assertEqual(done.returncode, 2, done.stderr)
+            self.assertIn("no_such_key", done.stderr.splitlines()[0])
+
+
+class ExitCodes(Case):
+    def setUp(self):
+        super().setUp()
+        self.copy("states.db")
+        self.ok("init")
+
+    def check(self, situation, env=None):
+        for item in groups("exit-codes.txt")[situation]:
+            code, line = item.split(" ", 1)
+            with self.subTest(line):
+                done = self.command_line(line, env)
+                self.assertEqual(done.returncode, int(code), done.stderr)
+
+    def test_sound_database(self):
+        Path(self.folder, "text").write_text("no database" * 100, "utf-8")
+        self.check("sound")
+
+    def test_locked_database(self):
+        self.database().run("BEGIN IMMEDIATE")
+        self.check("locked")
+
+    def test_unsound_database(self):
+        self.database().run("DROP TRIGGER outbox_frozen")
+        self.check("unsound")
+        self.new_path()
+
+    def test_broker_refuses(self):
+        broker = self.broker(lines=["allow_anonymous false"])
+        os.rename(self.config(broker.uri()), Path(self.folder, "gw.ini"))
+        self.check("refused")
+
+    def test_commit_fails(self):
+        if not os.environ["POSTBAG_KILLPOINT"]:
+            self.skipTest("a sanitizer does not allow LD_PRELOAD")
+        self.database().put("keeps the WAL open")
+        self.check("fdatasync fails", {
+            "LD_PRELOAD": os.environ["POSTBAG_KILLPOINT"],
+            "KILLPOINT": "fdatasync:1:fail"})
+
+
+class Output(Case):
+    def keys_printed_by(self, line):
+        done = self.command_line(line)
+        self.assertTrue(done.stdout, done.stderr)
+        if line.endswith("-o json"):
+            return json_keys(json.loads(done.stdout))
+        return set().union(*(json_keys(json.loads(one))
+                             for one in done.stdout.splitlines()))
+
+    def test_json_keys(self):
+        self.copy("states.db")
+        self.ok("init")
+        for line, keys in groups("json-keys.txt").items():
+            with self.subTest(line):
+                self.assert_kept(keys, self.keys_printed_by(line))
+
+    def test_json_keys_of_a_damaged_database(self):
+        self.copy("reject.db")
+        own = self.database()
+        own.connection.create_collation("unknown", lambda a, b: 0)
+        own.run("CREATE INDEX left_out ON state(n COLLATE unknown)")
+        (page,), = own.rows(
+            "SELECT rootpage FROM sqlite_schema WHERE name = 'outbox'")
+        with open(self.db_path, "r+b") as file:
+            file.seek((page - 1) * 1024)
+            file.write(bytes(1024))
+        for line, keys in groups("json-keys-damaged.txt").items():
+            with self.subTest(line):
+                self.assert_kept(keys, self.keys_printed_by(line))
+        self.new_path()
+
+    def test_csv_columns_keep_their_places(self):
+        self.copy("states.db")
+        self.ok("init")
+        for line, (names,) in groups("csv-columns.txt").items():
+            with self.subTest(line):
+                columns = names.split(",")
+                heading = self.command_line(line).stdout.split("\n")[0]
+                self.assertEqual(heading.split(",")[:len(columns)], columns)
+
+    def start_relay(self):
+        """Returns its health message, once it has sent something."""
+        self.copy("states.db")
+        self.ok("init")
+        broker = self.broker()
+        health = self.subscriber(broker, topic="health")
+        os.mkdir(Path(self.folder, "run"))
+        relay = self.keep(rig.Process(self.folder, "relay", [
+            rig.COMMAND, "relay", "--config",
+            self.config(broker.uri(), health_topic="health")]))
+        message = rig.wait_for(health.payloads, "a health message")[0]
+        rig.wait_for(lambda: self.live_state().get("last_puback_ms", "0")
+                     != "0", "the relay reports a PUBACK")
+        # what it would report of a TLS connection
+        relay.pause()
+        state, = Path(self.folder, "run").glob("*.state")
+        with state.open("a", encoding="utf-8") as file:
+            file.write("own_certificate_end_s=4000000000\n"
+                       "server_certificate_end_s=4000000000\n")
+        return json.loads(message)
+
+    def test_metrics_and_json_keys_of_a_running_relay(self):
+        health = self.start_relay()
+        released = groups("json-keys-relay.txt")
+        self.assert_kept(released.pop("health message"), json_keys(health))
+        for line, keys in released.items():
+            with self.subTest(line):
+                self.assert_kept(keys, self.keys_printed_by(line))
+        self.assert_kept(release.lines("metrics.txt"),
+                         metrics(self.ok("metrics", "--run-dir", "run")))
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "stdbuf")
+    rig.main()

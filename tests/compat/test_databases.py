@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: MIT
+"""Databases that the release wrote are accepted, drained and defined alike.
+
+  schema-1.db     a few messages and a command; max_rows alone
+  states.db       three destinations, messages and commands in every state;
+                  its relay crashed with a message in flight
+  reject.db       full by max_rows and inbox_max_rows, with limits in bytes
+  drop-oldest.db  the same outbox limits with overflow drop_oldest
+  disk-full.db    with the trigger that a relay leaves on a full disk
+  profiles.db     a destination for each broker profile
+  salvaged.db     made from a damaged one by doctor --salvage
+
+wire.json has what the released relay sent from each.
+"""
+import json
+import re
+import sqlite3
+import subprocess
+from contextlib import closing
+
+import release
+import rig
+
+WIRE = json.loads((release.FROZEN / "wire.json").read_text("utf-8"))
+DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
+
+
+def query(path, sql):
+    with closing(sqlite3.connect(f"file:{path}", uri=True)) as db:
+        return db.execute(sql).fetchall()
+
+
+def frozen(name, sql):
+    return query(f"{release.FROZEN / name}?immutable=1", sql)
+
+
+def destinations(name):
+    return frozen(name, "SELECT name, ifnull(profile, 'any') FROM outbox_dest")
+
+
+class Publish:
+    """A line of mosquitto_sub."""
+
+    FORMAT = "%t\t%r\t%F\t%C\t%R\t%D\t%x\t%P"
+    FIELDS = ("topic", "retain", "is_text", "content_type", "response_topic",
+              "correlation_data", "payload")
+
+    def __init__(self, line):
+        *values, properties = line.split("\t")
+        self.payload = bytes.fromhex(values[-1]).decode(errors="replace")
+        # each copy of a database gets a stream id of its own
+        properties = re.sub("(?<=sequence:)[0-9a-f]{32}", "STREAM", properties)
+        # IoT Hub takes what follows its telemetry topic as added properties
+        values[0] = re.sub("(?<=/messages/events/).*", "", values[0])
+        self.fields = dict(zip(self.FIELDS, values),
+                           properties=sorted(properties.split()))
+
+
+class Databases(release.Case):
+    def test_all_frozen_databases_are_covered(self):
+        self.assertEqual(
+            sorted(WIRE), sorted(p.name for p in release.FROZEN.glob("*.db")))
+
+    def test_verify_accepts_them(self):
+        for name in WIRE:
+            with self.subTest(name):
+                self.copy(name)
+                self.ok("verify")
+
+    def drain(self, name, broker, subscriber):
+        """What the relays send from a copy, by destination."""
+        self.copy(name)
+        self.ok("init")
+        sent = {}
+        for dest, profile in destinations(name):
+            self.ok("resume", "--dest", dest)
+            self.ok("dead requeue", "--all", "--dest", dest)
+            first = len(subscriber.messages())
+            self.relay_once(broker.uri(), dest=dest, stable_ms=1,
+                            retry_base_ms=10, retry_cap_ms=10,
+                            mqtt_version=4 if profile == "iothub" else 5)
+            self.publish(broker, "end", name + dest)
+            subscriber.wait_payload(name + dest)
+            sent[dest] = [m.fields for m in subscriber.messages()[first:-1]]
+        return sent
+
+    def test_relay_sends_what_the_release_sent(self):
+        broker = self.broker()
+        subscriber = self.subscriber(broker, kind=Publish,
+                                     login=["--retain-as-published"])
+        for name, expected in WIRE.items():
+            with self.subTest(name):
+                sent = self.drain(name, broker, subscriber)
+                for dest in expected:
+                    self.assertCountEqual(sent[dest], expected[dest], dest)
+                self.assertEqual(query(
+                    self.db_path, "SELECT seq, dest, state FROM outbox_status"
+                    " WHERE state NOT IN ('published', 'dropped', 'passed')"),
+                    [])
+                self.verify()
+
+    def test_stored_commands_are_handled_once(self):
+        self.copy("states.db")
+        self.ok("init")
+        broker = self.broker()
+        gateway = self.gateway(broker.uri(), "commands=cmd",
+                               "inbox_keep_s=315360000")
+        gateway.wait_err("subscribed")
+        for one in ("before", "after"):
+            self.publish(broker, "cmd", "one", "-D", "publish",
+                         "user-property", "id", one)
+        own = self.database()
+        # "before" was done, with one effect, and "gap" was deferred
+        rig.wait_for(lambda: own.value(
+            "SELECT count(*) FROM inbox WHERE state = 'done'"
+            " AND CAST(id AS TEXT) IN ('before', 'gap', 'after')") == 3,
+            "the commands are done")
+        self.assertEqual(gateway.end(), 0)
+        self.assertEqual(own.value("SELECT count(*) FROM effect"), 3)
+
+    def create_like(self, name):
+        """A new database with the settings of a frozen one."""
+        self.new_path()
+        meta = dict(frozen(name, "SELECT key, value FROM outbox_meta"))
+        self.ok("init", "--max-payload", str(meta["max_payload"]))
+        for dest, profile in destinations(name):
+            if dest != "main":
+                self.ok("dest add", dest)
+            if profile != "any":
+                self.ok("init", "--dest", dest, "--profile", profile)
+        if meta["max_rows"] or meta["max_bytes"]:
+            self.gateway(rig.nowhere(), *(
+                f"{key}={meta[key]}" for key in
+                ("max_rows", "max_bytes", "overflow")), name=name).end()
+        if name == "disk-full.db":
+            subprocess.run([release.RELEASED_FIRMWARE, self.db_path, "full"],
+                           capture_output=True, check=True, timeout=rig.WAIT_S)
+
+    def test_ddl_created_today_is_the_released_ddl(self):
+        for name in WIRE:
+            with self.subTest(name):
+                self.create_like(name)
+                old = dict(frozen(name, DDL))
+                new = dict(query(self.db_path, DDL))
+                self.assertEqual(sorted(new), sorted(old))
+                for key, sql in old.items():
+                    self.assertEqual(new[key], sql, key)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
+    rig.main()

@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: MIT
+"""Each released header path, included alone, declares all that it did."""
+import os
+import re
+import subprocess
+import unittest
+
+import headers
+from release import INCLUDE, RELEASED_INCLUDE
+
+PATHS = headers.paths(RELEASED_INCLUDE)
+INCLUDE_GUARD = re.compile(r"POSTBAG_\w+_H")
+VERSION = re.compile(r"POSTBAG_(SCHEMA_)?VERSION.*")
+NUMBER = re.compile(r" (\d+|INT64_C\(\d+\))")
+
+
+def program(old):
+    """C that compiles only if all of these declarations are there."""
+    lines = [*old.includes, "int not_empty;"]
+    lines += [f"__typeof__({name}) *use_{name};"
+              for name in old.functions + old.typedefs]
+    lines += [f"char size_{name}[sizeof({kind} {name})];"
+              for kind, name in old.types]
+    for body in old.enum_bodies:
+        lines.append(f"enum {{{body.replace('POSTBAG_', 'OLD_POSTBAG_')}}};")
+        lines += [f'_Static_assert((long){name} == OLD_{name}, "{name}");'
+                  for name in re.findall(r"POSTBAG_\w+", body)]
+    for name, body in old.macros.items():
+        if not INCLUDE_GUARD.fullmatch(name):
+            lines += [f"#ifndef {name}", f"#error {name} is gone", "#endif"]
+        if NUMBER.fullmatch(body) and not VERSION.fullmatch(name):
+            lines.append(f'_Static_assert({name} == {body}, "{name}");')
+    return "\n".join(lines) + "\n"
+
+
+def errors(source):
+    return subprocess.run(
+        ["gcc", "-std=c11", "-Wall", "-Wextra", "-Wpedantic", "-fsyntax-only",
+         f"-I{INCLUDE}", "-xc", "-"], input=source, text=True, check=False,
+        stderr=subprocess.PIPE).stderr
+
+
+class Headers(unittest.TestCase):
+    def test_each_path_declares_what_it_did_without_a_warning(self):
+        self.assertEqual(len(PATHS), 22)
+        for path in PATHS:
+            with self.subTest(path):
+                old = headers.Declarations(RELEASED_INCLUDE, path)
+                found = errors(program(old))
+                self.assertFalse(found, f"\n{found}")
+
+    def test_missing_declarations_are_noticed(self):
+        old = headers.Declarations(RELEASED_INCLUDE, "stats.h")
+        old.includes = []
+        found = errors(program(old))
+        for name in ("postbag_admin_backlog", "postbag_handler",
+                     "postbag_histogram", "POSTBAG_EBUSY", "POSTBAG_LANES"):
+            self.assertIn(name, found)
+
+    def test_libraries_define_each_released_function(self):
+        defined = subprocess.check_output(
+            ["nm", "--defined-only", "--extern-only",
+             *os.environ["POSTBAG_LIBRARIES"].split(":")], text=True)
+        old = headers.Declarations(RELEASED_INCLUDE, *PATHS)
+        self.assertIn("postbag_put", old.functions)
+        self.assertEqual(set(old.functions) - set(defined.split()), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
