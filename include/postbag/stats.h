@@ -74,7 +74,9 @@ extern "C" {
     X(commands_expired, COUNTER, OK, \
         "Commands that expired before they could be handled") \
     X(feedback_loops, COUNTER, WARNING, \
-        "Commands set aside to end a feedback loop of our own output")
+        "Commands set aside to end a feedback loop of our own output") \
+    X(housekeeping_failing, STATE, CRITICAL, \
+        "Databases whose checkpoints or purges fail (see the log)")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 
