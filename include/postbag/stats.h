@@ -76,7 +76,11 @@ extern "C" {
     X(feedback_loops, COUNTER, WARNING, \
         "Commands set aside to end a feedback loop of our own output") \
     X(housekeeping_failing, STATE, CRITICAL, \
-        "Databases whose checkpoints or purges fail (see the log)")
+        "Databases whose checkpoints or purges fail (see the log)") \
+    X(database_changes, COUNTER, WARNING, \
+        "Restores or other changes of the database under the relay") \
+    X(database_damage, STATE, CRITICAL, \
+        "Repairs of damage since the database was last vacuumed")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 
