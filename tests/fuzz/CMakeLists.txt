@@ -17,6 +17,7 @@ function(postbag_add_fuzz name)
   add_test(NAME fuzz_${name} COMMAND fuzz_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
   set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 300)
+  postbag_label(quick fuzz_${name})
 endfunction()
 
 foreach(name text jsonobject identity envelope)

@@ -84,3 +84,14 @@ endif()
 set_tests_properties(integration_commands_kill integration_disk_full
   integration_outages integration_slow_link integration_ends
   integration_basics PROPERTIES COST 100)
+
+postbag_label(quick integration_backlog integration_basics integration_commands
+  integration_commands_kill integration_fsync integration_lanes
+  integration_limits integration_plain_sql integration_takeover)
+postbag_label(threads integration_commands integration_commands_slow
+  integration_links integration_takeover)
+postbag_label(prove integration_clock integration_cloudevents
+  integration_commands_rabbitmq integration_examples_go
+  integration_examples_node integration_netns integration_network
+  integration_others integration_outages integration_prometheus
+  integration_rabbitmq integration_rabbitmq_cluster integration_soak)

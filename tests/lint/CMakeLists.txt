@@ -3,20 +3,34 @@
 if(POSTBAG_SANITIZE)
   return()
 endif()
-find_package(Python3 COMPONENTS Interpreter REQUIRED)
 find_program(POSTBAG_CXX NAMES c++ g++ clang++ clang++-14)
 
 function(lint_test name)
   add_test(NAME ${name} COMMAND ${ARGN} COMMAND_EXPAND_LISTS)
-  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 120)
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 600)
 endfunction()
 
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
-lint_test(lint_structure ${Python3_EXECUTABLE} ${here}/structure.py)
+set(python ${Python3_EXECUTABLE} -B)
+lint_test(lint_structure ${python} ${here}/structure.py)
+lint_test(lint_licence ${here}/licence)
+lint_test(lint_core_calls ${here}/calls ${CMAKE_NM} core $<TARGET_OBJECTS:postbag>)
 lint_test(headers_alone ${here}/headers ${CMAKE_C_COMPILER} ${POSTBAG_CXX})
-lint_test(headers_cxx ${Python3_EXECUTABLE} ${here}/cxx.py ${POSTBAG_CXX}
-  ${CMAKE_NM})
+lint_test(headers_cxx ${python} ${here}/cxx.py ${POSTBAG_CXX} ${CMAKE_NM})
 lint_test(clang_format ${here}/format)
 if(TARGET postbag_cli)
+  lint_test(lint_other_calls ${here}/calls ${CMAKE_NM} other
+    $<TARGET_OBJECTS:postbag_cli> $<TARGET_OBJECTS:postbag_linux>
+    $<TARGET_OBJECTS:postbag_paho>)
   lint_test(board_conf ${here}/board_conf $<TARGET_FILE:postbag_cli>)
+endif()
+postbag_label(quick lint_structure lint_licence lint_core_calls lint_other_calls
+  headers_alone headers_cxx clang_format board_conf)
+
+lint_test(lint_scripts ${python} ${here}/scripts.py)
+lint_test(lint_selftest ${python} ${here}/test_lint.py)
+lint_test(lint_proof_selftest ${python} ${here}/../prove/proof_selftest.py)
+if(CMAKE_EXPORT_COMPILE_COMMANDS)
+  lint_test(clang_tidy ${here}/tidy ${PROJECT_BINARY_DIR})
+  set_tests_properties(clang_tidy PROPERTIES PROCESSORS 4)
 endif()

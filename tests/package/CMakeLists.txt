@@ -57,10 +57,11 @@ foreach(way add_subdirectory fetch_content)
 endforeach()
 package_test(symbols ${Python3_EXECUTABLE} ${here}/symbols.py ${CMAKE_NM}
   ${CMAKE_READELF} ${work}/shared)
-package_test(hardening ${Python3_EXECUTABLE} ${here}/hardening.py
-  ${work}/shared)
+package_test(hardening ${here}/hardening ${work}/shared)
 set_tests_properties(package_symbols package_hardening PROPERTIES
   FIXTURES_REQUIRED package_shared)
 package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
 set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)
+
+postbag_label(prove package_add_subdirectory)

@@ -41,7 +41,7 @@ class Debs(unittest.TestCase):
         with tempfile.TemporaryDirectory() as root:
             unpack((deb for deb in FOLDER.glob("*.deb")
                     if "-dbgsym_" not in deb.name), root)
-            subprocess.run([HERE / "hardening.py", root], check=True)
+            subprocess.run([HERE / "hardening", root], check=True)
 
     def test_bill_has_each_package(self):
         self.assertEqual(

@@ -7,8 +7,7 @@
 #
 #   demo   build the libraries, the command and the demo, and run them
 #   test   what tests/run needs
-#   full   what tests/run --full needs on top (clang, RabbitMQ, PostgreSQL,
-#          node and npm, Go, Doxygen, other shells, Prometheus)
+#   full   what tests/run --full needs on top
 #   debs   what port/dist/debs needs
 #   prove  what tests/run --prove needs on top of all these
 #   bench  what tests/bench/run needs on top of demo
@@ -24,12 +23,11 @@ demo=(gcc libc6-dev cmake ninja-build pkg-config python3 openssl sqlite3
 test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
-full=(clang-14 clang-tidy-14 libclang-rt-14-dev llvm-14 valgrind
-    rabbitmq-server postgresql python3-psycopg2 zsh fish
-    golang-go golang-github-mattn-go-sqlite3-dev doxygen prometheus
-    prometheus-node-exporter)
+full=(clang-tidy-14 flake8 mypy shellcheck devscripts zsh fish doxygen)
 debs=("${demo[@]}" build-essential debhelper scdoc)
-prove=(lintian debootstrap systemd-container)
+prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
+    python3-psycopg2 golang-go golang-github-mattn-go-sqlite3-dev prometheus
+    prometheus-node-exporter lintian debootstrap systemd-container)
 bench=(valgrind perl strace e2fsprogs mount)
 # Debian's, unless they are there from elsewhere.
 command -v node >/dev/null || bench+=(nodejs)
@@ -50,7 +48,7 @@ for word; do
     debs) wanted+=("${debs[@]}") ;;
     prove) wanted+=("${prove[@]}") ;;
     bench) wanted+=("${bench[@]}") ;;
-    full) wanted+=("${full[@]}" "${bench[@]}") ;;
+    full) wanted+=("${full[@]}") ;;
     *)
         compiler=$(awk -v cpu="$word" '$1 == cpu { print $2 }' \
             "$(dirname "$0")/../../boards/cpus")

@@ -30,8 +30,8 @@ import unittest
 HERE = os.path.dirname(os.path.abspath(__file__))
 FULL = os.environ.get("POSTBAG_FULL") == "1"
 PROVE = os.environ.get("POSTBAG_PROVE") == "1"
-SEED = int(os.environ.get("POSTBAG_SEED") or random.SystemRandom()
-           .randrange(1 << 32))
+SEED = int(os.environ.get("POSTBAG_SEED")
+           or (random.SystemRandom().randrange(1 << 32) if PROVE else 1000003))
 WAIT_S = 30
 GATEWAY = os.environ.get("POSTBAG_GATEWAY")
 COMMAND = os.environ.get("POSTBAG_COMMAND")

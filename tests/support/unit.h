@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -18,6 +19,10 @@
 
 /* A test between the file's own set_up and tear_down. */
 #define TEST_IN(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+/* Cases that take seconds each; tests/run --prove runs them. */
+#define RUN_LONG_TESTS(tests) \
+    (getenv("POSTBAG_FULL") ? cmocka_run_group_tests(tests, NULL, NULL) : 0)
 
 #define assert_ok(call) assert_int_equal(call, POSTBAG_OK)
 #define assert_has(text, part) assert_non_null(strstr(text, part))

@@ -11,7 +11,12 @@ target_include_directories(postbag_unit_support PUBLIC
 target_link_libraries(postbag_unit_support PRIVATE postbag_linux postbag
   postbag_build)
 
-file(GLOB unit_tests CONFIGURE_DEPENDS test_*.c)
+# Every test_NAME.c is the test unit_test_NAME, in the quick tier unless it is
+# listed here.
+set(full_tier no_statement sender_coalesce sender_mixed sender_settle
+  sender_silence sender_throttle sender_trial_deaths)
+set(prove_tier engine_outages no_statement_salvage)
+file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${unit_tests})
   # A race needs two threads: of the others this sanitizer has nothing to say.
   file(STRINGS ${source} threads LIMIT_COUNT 1
@@ -21,6 +26,15 @@ foreach(source ${unit_tests})
   endif()
   get_filename_component(name ${source} NAME_WE)
   postbag_add_test(unit_${name} ${source} postbag_unit_support)
+  string(REGEX REPLACE "^test_" "" module ${name})
+  if(module IN_LIST prove_tier)
+    postbag_label(prove unit_${name})
+  elseif(NOT module IN_LIST full_tier)
+    postbag_label(quick unit_${name})
+  endif()
+  if(threads)
+    postbag_label(threads unit_${name})
+  endif()
 endforeach()
 # They are of the version after this one.
 foreach(program admin_upgrade backfill migrations)
@@ -33,23 +47,5 @@ foreach(program no_statement no_statement_inbox no_statement_salvage
     one_failure sender_look admin_upgrade backfill)
   if(TARGET unit_test_${program})
     postbag_wrap_sql(unit_test_${program})
-  endif()
-endforeach()
-# Days of a simulated clock: seconds of a processor, minutes of an emulated one.
-foreach(name engine_outages sender_coalesce sender_revive sender_settle
-        sender_silence sender_suspect sender_trial_deaths verify_values)
-  if(TEST unit_test_${name})
-    set_tests_properties(unit_test_${name} PROPERTIES LABELS costly)
-  endif()
-endforeach()
-# More than a second of a processor.  They try the same on every CPU, again and
-# again: on an emulated one only with --prove.
-foreach(name coalesce_store detach housekeeper inbox_keep lane limit_drops
-        lost_store no_statement no_statement_inbox no_statement_salvage
-        sender_bound
-        sender_expire sender_keys sender_lanes sender_mixed sender_profile
-        sender_seen sender_throttle sender_trial sender_trial_held verify)
-  if(TEST unit_test_${name})
-    set_tests_properties(unit_test_${name} PROPERTIES LABELS lengthy)
   endif()
 endforeach()

@@ -56,17 +56,8 @@ static int sql_call(struct db *db, const char *sql, const void *caller)
         &db->fault, errors[draw(COUNT(errors))], "it fails on purpose");
 }
 
+#include "seed.h"
 #include "sql_calls.h"
-
-static inline uint64_t first_seed(void)
-{
-    const char *given = getenv("POSTBAG_SEED");
-    uint64_t seed =
-        given == NULL ? (uint64_t)time(NULL) * 1000 : strtoull(given, NULL, 10);
-
-    (void)printf("POSTBAG_SEED=%llu\n", (unsigned long long)seed);
-    return seed;
-}
 
 static inline int lives(int few)
 {
@@ -79,7 +70,7 @@ static inline int lives(int few)
 static inline void run_lives(
     const char *row, int few, void (*live_once)(uint64_t seed))
 {
-    uint64_t seed = first_seed();
+    uint64_t seed = test_seed();
     int count = lives(few);
 
     for (int i = 0; i < count; i++) {

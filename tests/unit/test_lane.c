@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "failing_mem.h"
+#include "seed.h"
 #include "unit.h"
 
 enum { SIZE = 7 }; /* not a power of two */
@@ -311,12 +312,9 @@ static void operate(struct lane *l, struct model *m)
 static void test_lane_does_what_a_plain_array_does(void **state)
 {
     static struct model m;
-    const char *given = getenv("TEST_SEED");
     struct lane *l = *state;
 
-    random_state = given == NULL ? (uint64_t)time(NULL)
-                                 : (uint64_t)strtoull(given, NULL, 10);
-    print_message("TEST_SEED=%llu\n", (unsigned long long)random_state);
+    random_state = test_seed();
     for (int round = 0; round < 100; round++) {
         int64_t acked = below(1000);
 

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "relay.h"
+#include "seed.h"
 #include "sender.h"
 #include "unit.h"
 
@@ -433,14 +434,10 @@ static void drain(struct play *p, struct relay *r)
 
 static void play(struct bench *b, uint32_t max_rows)
 {
-    const char *seed = getenv("POSTBAG_SEED");
-    struct play p = {.b = b,
-        .max_rows = max_rows,
-        .random = seed != NULL ? (unsigned)strtoul(seed, NULL, 10)
-                               : (unsigned)time(NULL)};
+    struct play p = {
+        .b = b, .max_rows = max_rows, .random = (unsigned)test_seed()};
     struct relay *r = &b->r;
 
-    print_message("POSTBAG_SEED=%u\n", p.random);
     start(&p);
     for (int i = 0; i < 600; i++) {
         if (pick(&p, 3) == 0)

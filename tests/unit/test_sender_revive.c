@@ -197,7 +197,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_revive_after_the_time_in_order_with_the_ids),
         BENCH(test_revive_together_one_of_a_key_is_in_flight),
-        BENCH(test_revive_is_once_for_each_row),
         BENCH(test_revive_what_can_never_work_stays_dead),
         BENCH(test_revive_is_off_unless_wanted),
         BENCH(test_revive_counts_from_the_only_attempt),
@@ -205,6 +204,10 @@ int main(void)
         BENCH(test_revive_by_a_clock_that_begins_anew_waits_anew),
         BENCH(test_revive_keeps_to_the_bound),
     };
+    const struct CMUnitTest long_tests[] = {
+        BENCH(test_revive_is_once_for_each_row),
+    };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL) +
+           RUN_LONG_TESTS(long_tests);
 }

@@ -405,7 +405,6 @@ int main(void)
         BENCH(test_silence_of_one_that_fills_the_transport_blocks_nobody),
         BENCH(test_silence_in_the_way_of_two_keys_sets_both_aside),
         BENCH(test_silence_of_one_as_large_as_the_window_blocks_nobody),
-        BENCH(test_silence_for_a_day_of_one_in_flight_charges_nobody),
         BENCH(test_silence_for_hours_of_a_full_window_charges_nobody),
         BENCH(test_silence_of_one_row_alone_suspects_nobody),
         BENCH(test_silence_of_a_broker_for_a_day_suspects_nobody),
@@ -413,9 +412,13 @@ int main(void)
         BENCH(test_silence_of_a_slow_link_suspects_nobody),
         BENCH(test_silence_of_a_broker_that_throttles_suspects_nobody),
         BENCH(test_quota_at_one_message_sets_it_aside_slowly),
+    };
+    const struct CMUnitTest long_tests[] = {
+        BENCH(test_silence_for_a_day_of_one_in_flight_charges_nobody),
         BENCH(test_quota_of_a_connection_suspects_nobody),
         BENCH(test_quota_used_up_for_a_day_charges_nobody),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL) +
+           RUN_LONG_TESTS(long_tests);
 }

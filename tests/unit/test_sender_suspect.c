@@ -189,12 +189,15 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_suspect_one_that_kills_the_link_is_set_aside_then_dead),
         BENCH(test_suspect_followers_of_its_key_wait_behind_it),
-        BENCH(test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing),
         BENCH(test_suspect_isolation_sends_one_at_a_time),
         BENCH(test_suspect_outage_with_one_row_in_flight_charges_nothing),
         BENCH(test_suspect_our_own_hanging_up_suspects_nobody),
         BENCH(test_suspect_flies_alone_on_a_busy_link),
     };
+    const struct CMUnitTest long_tests[] = {
+        BENCH(test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing),
+    };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL) +
+           RUN_LONG_TESTS(long_tests);
 }

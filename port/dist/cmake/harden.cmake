@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # POSTBAG_HARDEN: what makes a fault in memory end the process instead of
-# serving an attacker.  tests/package/hardening.py looks for it in the files.
+# serving an attacker.  tests/package/hardening looks for it in the files.
 include(CheckCCompilerFlag)
 include(CheckPIESupported)
 

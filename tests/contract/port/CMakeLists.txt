@@ -22,3 +22,7 @@ if(NOT POSTBAG_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   add_test(NAME port_template_recipe COMMAND ${Python3_EXECUTABLE}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_template_recipe.py ${CMAKE_C_COMPILER})
 endif()
+
+postbag_label(quick port_linux port_linux_storage port_linux_watch
+  port_template)
+postbag_label(threads port_linux)

@@ -56,3 +56,7 @@ endforeach()
 # What is still queued in Paho when a link dies leaks there, see send.c.
 set_tests_properties(test_paho_cuts test_paho_mosquitto PROPERTIES ENVIRONMENT
   "LSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/paho_leaks.supp:print_suppressions=0")
+
+postbag_label(quick test_paho_contract test_paho_mosquitto test_paho_config)
+postbag_label(threads test_paho_contract test_paho_cork)
+postbag_label(prove test_paho_long)

@@ -18,6 +18,7 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
       postbag_power_cut postbag_unit_support)
     target_include_directories(crash_power_cut_${name} PRIVATE
       ${PROJECT_SOURCE_DIR}/tests/unit)
+    set_tests_properties(crash_power_cut_${name} PROPERTIES PROCESSORS 2)
   endforeach()
   add_library(postbag_damage STATIC damage.c)
   target_include_directories(postbag_damage
@@ -28,6 +29,9 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
     postbag_damage postbag_unit_support)
   target_sources(crash_damage PRIVATE damage_salvage.c)
 endif()
+postbag_label(quick crash_memdisk crash_memdisk_deaths crash_memdisk_sqlite
+  crash_power_cut_schema)
+postbag_label(prove crash_power_cut_keep crash_power_cut_recovery crash_damage)
 # The firmware is killed at random points, by a message and by a command.
 if(NOT POSTBAG_WITH_PAHO)
   return()
@@ -59,3 +63,6 @@ foreach(how ${deaths})
 endforeach()
 set_tests_properties(crash_fs_cut PROPERTIES TIMEOUT 900)
 set_tests_properties(crash_kill PROPERTIES TIMEOUT 600 COST 100)
+
+postbag_label(quick crash_kill)
+postbag_label(prove crash_syscalls crash_sigkill_relay)

@@ -9,6 +9,7 @@
 #include "db.h"
 #include "proof.h"
 #include "quick_heap.h"
+#include "seed.h"
 #include "verify.h"
 
 static const char *const words[FINDINGS] = {
@@ -225,17 +226,6 @@ int power_cut_is_verified(const char *path)
 
 /* ---- many scenes ------------------------------------------------------- */
 
-/* POSTBAG_SEED, or another one each time. */
-static uint64_t first_seed(void)
-{
-    const char *given = getenv("POSTBAG_SEED");
-    uint64_t seed =
-        given != NULL ? strtoull(given, NULL, 10) : (uint64_t)time(NULL);
-
-    print_message("POSTBAG_SEED=%llu\n", (unsigned long long)seed);
-    return seed;
-}
-
 /* Images in all programs together, by hundreds. */
 static uint64_t images_of(unsigned share)
 {
@@ -278,7 +268,7 @@ void power_cut_prove(const char *row, power_cut_scene play, unsigned share)
 {
     struct power_cut sum = {0};
     double begun = seconds();
-    uint64_t first = first_seed();
+    uint64_t first = test_seed();
     uint64_t last = play_until(&sum, play, images_of(share), first);
 
     /* some scenes are of two kinds, by turns, and one alone may be this long */
@@ -294,7 +284,7 @@ void power_cut_control(const char *row, const char *name, power_cut_scene play,
     enum finding expected)
 {
     struct power_cut sum = {.goes_on = 1};
-    uint64_t first = first_seed();
+    uint64_t first = test_seed();
     uint64_t hits = 0;
 
     is_quiet = 1;

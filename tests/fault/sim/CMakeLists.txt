@@ -18,3 +18,6 @@ foreach(name episodes faults controls)
     SIM_SEEDS="${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 COST 300)
 endforeach()
+
+postbag_label(prove sim_faults)
+set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 2)

@@ -19,18 +19,23 @@ foreach(company alone foreign hostile)
   add_stress_test(wal_reset_${company} test_wal_reset ${company})
 endforeach()
 
+postbag_label(quick stress_wal_reset_alone)
+postbag_label(prove stress_wal_reset_foreign)
+
 # Controls: the same with a housekeeper that lacks the guard, linked before
 # the library's own; where SQLite has the bug (3.44.6 is the first without).
-if(NOT "$ENV{POSTBAG_FULL}" STREQUAL "1" OR POSTBAG_SANITIZE OR
+option(POSTBAG_STRESS_CONTROLS "Build the negative controls of the stress tests" OFF)
+if(NOT POSTBAG_STRESS_CONTROLS OR POSTBAG_SANITIZE OR
     BUILD_SHARED_LIBS OR SQLite3_VERSION VERSION_GREATER_EQUAL 3.44.6)
   return()
 endif()
+file(GLOB_RECURSE housekeeper ${PROJECT_SOURCE_DIR}/src/housekeeper.c)
 foreach(variant unguarded unpinned)
   set(spoilt ${CMAKE_CURRENT_BINARY_DIR}/${variant}.c)
   add_custom_command(OUTPUT ${spoilt}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/unguard.py
-      ${variant} ${PROJECT_SOURCE_DIR}/src/housekeeper.c ${spoilt}
-    DEPENDS unguard.py ${PROJECT_SOURCE_DIR}/src/housekeeper.c)
+      ${variant} ${housekeeper} ${spoilt}
+    DEPENDS unguard.py ${housekeeper})
   # what the change leaves unused is no news
   set_source_files_properties(${spoilt} PROPERTIES COMPILE_OPTIONS -w)
   add_wal_reset(test_wal_reset_${variant} ${spoilt})
@@ -43,3 +48,6 @@ add_stress_test(wal_reset_control_unpinned
   hostile)
 set_tests_properties(stress_wal_reset_control_unguarded
   stress_wal_reset_control_unpinned PROPERTIES TIMEOUT 600)
+
+postbag_label(prove stress_wal_reset_control_unguarded
+  stress_wal_reset_control_unpinned)

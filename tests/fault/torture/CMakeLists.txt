@@ -20,6 +20,7 @@ endif()
 function(postbag_add_torture name)
   postbag_add_test(torture_${name} ${name}.c postbag_torture
     postbag_unit_support)
+  set_tests_properties(torture_${name} PROPERTIES PROCESSORS 2)
 endfunction()
 postbag_add_torture(sqlite_memory)
 postbag_add_torture(own_memory)
@@ -31,3 +32,6 @@ postbag_add_torture(disk)
 postbag_add_torture(statements)
 postbag_wrap_sql(torture_statements)
 postbag_add_torture(selftest)
+
+postbag_label(prove torture_busy torture_ports torture_sqlite_memory
+  torture_statements)

@@ -22,3 +22,5 @@ foreach(name ${tests})
       "POSTBAG_KILLPOINT=$<TARGET_FILE:test_killpoint>")
   endif()
 endforeach()
+
+postbag_label(quick cli_commands cli_config cli_status cli_relay_once cli_check)

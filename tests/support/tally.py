@@ -42,13 +42,13 @@ def told(case, lines=12):
 
 
 def tally(path):
-    """Print one file's counts; return (failed, skipped without need)."""
+    """Print one file's counts; return (run, failed, skipped without need)."""
     stage = os.path.basename(os.path.dirname(os.path.abspath(path)))
     try:
         cases = ElementTree.parse(path).getroot().findall("testcase")
     except (OSError, ElementTree.ParseError) as error:
         print(f"{stage}: no result: {error}")
-        return 1, 0
+        return 1, 1, 0
     failed = [case for case in cases if case.get("status") == "fail"]
     skipped = [skip for case in cases for skip in skips(case)]
     print(f"{stage}: {len(cases)} tests, {len(failed)} failed, "
@@ -59,16 +59,16 @@ def tally(path):
         print(f"  failed {case.get('name')}:")
         print("".join(f"    {line}\n" for line in told(case)), end="")
     lacking = [why for _, why in skipped if not why.startswith(FORBIDDEN)]
-    return len(failed), len(lacking)
+    ran = [case for case in cases if case.get("status") in ("run", "fail")]
+    return len(ran), len(failed), len(lacking)
 
 
 def main():
-    counts = [tally(path) for path in sys.argv[1:]]
-    failed = sum(count[0] for count in counts)
-    skipped = sum(count[1] for count in counts)
+    ran, failed, skipped = map(sum, zip(*map(tally, sys.argv[1:])))
     if skipped and os.environ.get("CI") == "true":
         print("CI=true: a test that is skipped for want of a tool is a failure")
-        return 1
+        ran, failed = ran + skipped, failed + skipped
+    print(f"{ran - failed} passed, {failed} failed")
     return 1 if failed else 0
 
 

@@ -121,7 +121,7 @@ def missing(rows, is_long=True):
 
 
 def unknown(rows):
-    return [f"{row}: stands in no line of tests/stages/rows"
+    return [f"{row}: stands in no line of tests/prove/rows"
             for row in rows if row not in wanted()]
 
 

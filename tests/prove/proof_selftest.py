@@ -11,7 +11,7 @@ import unittest.mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "stages"))
+sys.path.insert(0, HERE)
 import proof  # noqa: E402
 
 proof.wanted = lambda is_long=True: {"F1_one": "the first",

@@ -1,0 +1,61 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Run flake8, mypy and shellcheck on the scripts that are not exempt.
+
+    scripts.py [ROOT]
+
+The file `exempt` lists the scripts that are older than this check.  A listed
+script that has moved is recognised by its file name.
+"""
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+FOLDERS = (".ci", "src", "include", "port", "boards", "tests", "docs")
+
+
+def language(path):
+    with open(path, "rb") as file:
+        first = file.readline(100)
+    if path.suffix == ".py" or re.match(rb"#!.*python", first):
+        return "python"
+    if path.suffix == ".sh" or re.match(rb"#!.*\b(ba|da)?sh\b", first):
+        return "shell"
+    return None
+
+
+def new_scripts():
+    lines = Path("tests/lint/exempt").read_text("utf-8").splitlines()
+    exempt = {Path(line) for line in lines if not line.startswith("#")}
+    moved = {path.name for path in exempt if not path.exists()}
+    found = {"python": [], "shell": [], None: []}
+    for folder in FOLDERS:
+        for path in sorted(Path(folder).rglob("*")):
+            if (path.is_file() and "node_modules" not in path.parts
+                    and path not in exempt and path.name not in moved):
+                found[language(path)].append(str(path))
+    return found["python"], found["shell"]
+
+
+def main(root):
+    os.chdir(root)
+    python, shell = new_scripts()
+    source = [path for path in python if not path.startswith("tests/")]
+    checks = [
+        (["flake8"], python),
+        (["mypy", "--strict", "--scripts-are-modules",
+          "--follow-imports=silent", "--cache-dir=/dev/null"], source),
+        (["shellcheck", "--external-sources"], shell),
+    ]
+    failed = False
+    for command, paths in checks:
+        print(f"{command[0]}: {len(paths)} files", flush=True)
+        if paths and subprocess.call(command + paths) != 0:
+            failed = True
+    return int(failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1] if sys.argv[1:] else Path(__file__).parents[2]))

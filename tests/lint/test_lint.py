@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: MIT
+"""Each of our own checks fails on a small bad sample."""
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+
+
+class Checks(unittest.TestCase):
+    def check(self, files, *command):
+        """The exit code and output of a command in a tree of these files."""
+        with tempfile.TemporaryDirectory() as root:
+            for name, text in files.items():
+                Path(root, name).parent.mkdir(parents=True, exist_ok=True)
+                Path(root, name).write_text(text)
+            done = subprocess.run(command, cwd=root, text=True, check=False,
+                                  capture_output=True)
+        return done.returncode, done.stdout + done.stderr
+
+    def assert_finds(self, finding, files, *command):
+        code, output = self.check(files, *command)
+        self.assertEqual(code, 1, output)
+        self.assertIn(finding, output)
+
+    def test_structure(self):
+        send = "void f(void) { t->send(t); }\n"
+        for finding, files in {
+            "SQLite's header": {"src/a.c": "#include <sqlite3.h>\n"},
+            "only port/paho": {"src/a.c": "#include <MQTTAsync.h>\n"},
+            "on a port": {"src/a.c": '#include "postbag/linux.h"\n'},
+            "include root": {"port/x/a.c": '#include "../../src/a.h"\n'},
+            "unsafe": {"port/paho/a.c": "int a = MQTTAsync_reconnect;\n"},
+            "only one file": {"src/a.c": send, "src/b.c": send},
+        }.items():
+            with self.subTest(finding):
+                self.assert_finds(finding, files, HERE / "structure.py", ".")
+
+    def test_calls(self):
+        for call in ("atoi", "socket", "malloc"):
+            with self.subTest(call):
+                text = f"int {call}(); int f(void) {{ return {call}(0); }}\n"
+                self.assert_finds(
+                    f"U {call}", {"a.c": text, "b.c": text}, "sh", "-c",
+                    'cc -w -fno-builtin -c a.c b.c && "$0" nm core a.o b.o',
+                    HERE / "calls")
+
+    def test_hardening(self):
+        self.assert_finds(
+            "no, normal executable", {"a.c": "int main(void) { return 0; }"},
+            "sh", "-c", 'cc -no-pie a.c && "$0" .',
+            HERE.parent / "package/hardening")
+
+    def scripts(self, files, exempt=""):
+        return self.check({**files, "tests/lint/exempt": exempt + "\n#"},
+                          HERE / "scripts.py", ".")
+
+    def test_new_scripts_are_linted(self):
+        code, output = self.scripts({
+            "tests/a.py": "import os\n", "port/b.py": "def f(x):\n    pass\n",
+            "tests/c": "#!/bin/sh\nrm $1\n"}, "tests/other.py")
+        self.assertEqual(code, 1)
+        for finding in ("F401", "no-untyped-def", "SC2086"):
+            self.assertIn(finding, output)
+
+    def test_old_scripts_are_exempt_also_after_a_move(self):
+        code, output = self.scripts(
+            {"tests/a.py": "import os\n", "tests/new/b.py": "import os\n",
+             "tests/untyped.py": "def f(x):\n    pass\n"},
+            "tests/a.py\ntests/old/b.py")
+        self.assertEqual(code, 0, output)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: MIT
+# shellcheck shell=bash
+# Building and testing with the presets of CMakePresets.json.  To be sourced in
+# the root of the repository.
+
+# build PRESET: warnings are errors.
+build() {
+    cmake --preset "$1" -DPOSTBAG_WERROR=ON && cmake --build --preset "$1"
+}
+
+# build_and_test PRESET TEST-PRESET [CTEST-OPTION ...]
+# The results are in build/PRESET/tests.xml.  There are two slots per core, since
+# many tests mostly wait; CPU-bound tests take two (the property PROCESSORS).
+build_and_test() {
+    rm -f "build/$1/tests.xml"
+    build "$1" &&
+        ctest --preset "$2" "${@:3}" -j $((2 * $(nproc))) \
+            --output-junit "$PWD/build/$1/tests.xml"
+}
