@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The PC as a board: the firmware that ./demo runs, and the README's example.
+# The PC as a board: the firmware that ./demo runs, and the examples.
 file(GLOB firmware_sources CONFIGURE_DEPENDS app/*.c)
 list(REMOVE_ITEM firmware_sources ${CMAKE_CURRENT_SOURCE_DIR}/app/count_io.c)
 add_executable(postbag_demo_firmware ${firmware_sources})
@@ -13,6 +13,10 @@ target_link_libraries(postbag_count_io PRIVATE postbag_build ${CMAKE_DL_LIBS})
 
 add_executable(postbag_quickstart examples/quickstart.c)
 target_link_libraries(postbag_quickstart PRIVATE
+  postbag::paho postbag::linux postbag::postbag postbag_build)
+
+add_executable(postbag_example_valve examples/valve.c)
+target_link_libraries(postbag_example_valve PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)
 
 add_executable(postbag_example_mainloop examples/mainloop.c)

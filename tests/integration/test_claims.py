@@ -1,33 +1,22 @@
 # SPDX-License-Identifier: MIT
-"""Claims by plain SQL: the statements of src/FORMAT.md, as they stand there,
+"""Claims by plain SQL: the statements in docs/commands.md,
 from eight processes at once."""
 import hashlib
 import multiprocessing
-import os
-import re
 import sqlite3
 import subprocess
 import time
 
+import pages
 import rig
 
-FORMAT = os.path.join(rig.HERE, "..", "..", "src", "FORMAT.md")
 PROCESSES = 8
 ROUNDS = 100 if rig.FULL else 25
 FORK = multiprocessing.get_context("fork")
 
 
-def recipe():
-    """The statements: claim, finish, what was left."""
-    with open(FORMAT, encoding="utf-8") as file:
-        part = file.read().split("### Claims by plain SQL\n")[1]
-    part = part.split("\n### ")[0]
-    claim, finish, left = re.findall(r"^```sql\n(.*?)^```$", part,
-                                     re.DOTALL | re.MULTILINE)
-    return claim, finish, left
-
-
-CLAIM, FINISH, LEFT = recipe()
+CLAIM, FINISH, LEFT = pages.blocks(pages.section(
+    pages.read("docs/commands.md"), "### Claims by plain SQL"), "sql")
 
 
 class Desk:

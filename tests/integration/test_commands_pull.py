@@ -1,20 +1,18 @@
 # SPDX-License-Identifier: MIT
 """Commands that are pulled: by a firmware that is killed again and again, and
-by plain SQL, with the statements of src/FORMAT.md as they stand there."""
+by plain SQL, with the statements of docs/commands.md as they stand there."""
 import collections
 import json
 import multiprocessing
-import os
-import re
 import sqlite3
 import subprocess
 import time
 import uuid
 
+import pages
 import rig
 import test_commands_kill
 
-FORMAT = os.path.join(rig.HERE, "..", "..", "src", "FORMAT.md")
 FORK = multiprocessing.get_context("fork")
 PULLERS = 4
 KEYS = 5
@@ -31,17 +29,8 @@ class Firmware(test_commands_kill.Commands):
         self.kill_and_compare()
 
 
-def recipe():
-    """The statements: next, reply, done, put off, dead."""
-    with open(FORMAT, encoding="utf-8") as file:
-        part = file.read().split("### Commands by plain SQL\n")[1]
-    part = part.split("\n### ")[0]
-    following, reply, done, put_off, dead = re.findall(
-        r"^```sql\n(.*?)^```$", part, re.DOTALL | re.MULTILINE)
-    return following, reply, done, put_off, dead
-
-
-NEXT, REPLY, DONE, PUT_OFF, DEAD = recipe()
+NEXT, REPLY, DONE, PUT_OFF, DEAD, _ = pages.only_block(
+    "docs/commands.md", "### Commands by plain SQL", "sql").split(";\n")
 
 
 def boot():

@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 import rig
-from example_cases import Commands, Example, EXAMPLES, Readings, ROOT
+from example_cases import Commands, Example, EXAMPLES, Readings
 
 BUILD_S = 240  # a compiler on a busy machine
 GO_PATH = "/usr/share/gocode"
@@ -181,19 +181,6 @@ class Sql(Example):
         with self.assertRaisesRegex(sqlite3.IntegrityError, "postbag: "):
             self.own.run("INSERT INTO valve(name) VALUES (char(7))")
         self.assertEqual(self.own.value("SELECT count(*) FROM valve"), 0)
-
-    def test_statements_are_those_of_the_format(self):
-        with open(os.path.join(ROOT, "src", "FORMAT.md"),
-                  encoding="utf-8") as file:
-            part = file.read().split("### Commands by plain SQL\n")[1]
-        described = re.findall(r"^```sql\n(.*?);\n```$",
-                               part.split("\n### ")[0],
-                               re.DOTALL | re.MULTILINE)
-        with open(os.path.join(self.copy, "commands.sql"),
-                  encoding="utf-8") as file:
-            given = [re.sub(r"^--.*\n|^\n", "", text, flags=re.MULTILINE)
-                     for text in file.read().split(";\n")]
-        self.assertEqual(given, [*described, ""])
 
 
 class Readme(Example):

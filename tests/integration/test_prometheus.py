@@ -109,7 +109,7 @@ class Prometheus(rig.Case):
         self.assertEqual(re.findall(r"alertname: (\w+)", pages.read(TESTS)),
                          alerts)
         self.assertEqual(re.findall(r"(?m)^\| `(Postbag\w+)`",
-                                    pages.read("src/OPERATIONS.md")), alerts)
+                                    pages.read("docs/operations.md")), alerts)
 
 
 if __name__ == "__main__":

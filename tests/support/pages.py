@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""What the documents show: their code blocks, and configurations of them made
-fit for a test."""
+"""Reads sections, tables and code blocks from the Markdown pages."""
 import os
 import re
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
-BROKERS = "port/paho/BROKERS.md"
-FENCE = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+BROKERS = "docs/brokers.md"
+FENCE = re.compile(r"^```([\w ]*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 
 
 def read(path):
@@ -25,6 +24,42 @@ def section(text, heading):
 
 def blocks(text, language):
     return [code for of, code in FENCE.findall(text) if of == language]
+
+
+def table(text, head):
+    """The rows of the one table whose first column has this heading.
+
+    Each row is a list of cells.  The heading row comes first."""
+    found, = re.findall(rf"^\| {head} \|.*\n(?:\|.*\n)+", text, re.MULTILINE)
+    heading, _, *rows = found.splitlines()
+    return [[cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
+            for line in (heading, *rows)]
+
+
+def quoted(text):
+    """Everything that stands in backticks."""
+    return re.findall(r"`([^`]+)`", text)
+
+
+def files(*suffixes, folder="."):
+    """Paths, relative to the root, without build output and hidden files."""
+    for parent, folders, names in os.walk(os.path.join(ROOT, folder)):
+        folders[:] = sorted(
+            name for name in folders
+            if name not in ("build", "node_modules") and name[0] != ".")
+        if "CMakeCache.txt" in names:
+            folders.clear()
+            continue
+        for name in sorted(names):
+            if name.endswith(suffixes):
+                yield os.path.relpath(os.path.join(parent, name), ROOT)
+
+
+def product_source():
+    """All C code of the product, with adjacent string literals joined."""
+    text = "".join(read(path) for folder in ("src", "port")
+                   for path in files(".c", ".h", folder=folder))
+    return re.sub(r'"\s+"', "", text)
 
 
 def only_block(path, heading, language):

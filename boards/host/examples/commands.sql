@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
--- Taking commands in any language: the statements of src/FORMAT.md, "Commands
--- by plain SQL", which says what the parameters are.  A program reads this
--- file and splits it behind each semicolon at the end of a line.
+-- Statements for pulling commands; docs/commands.md explains the parameters.
+-- Split this file at each semicolon that ends a line.
 
 -- next
 SELECT arrival, source, id, topic, payload, content_type, key, key_version,

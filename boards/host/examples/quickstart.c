@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A state change and its message, in one transaction: [URI [DATABASE]] */
+/* Commit a state change with its message.  Arguments: [URI [DATABASE]] */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,8 +7,6 @@
 #include "postbag/linux.h"
 #include "postbag/paho.h"
 #include "postbag/postbag.h"
-
-static struct postbag_fault why;
 
 static void must(int err, const char *text)
 {
@@ -18,74 +16,59 @@ static void must(int err, const char *text)
     exit(1);
 }
 
-/* README: begin */
-static struct postbag *start_relay(const char *uri, const char *path)
+/* Without a log callback, connection errors are invisible. */
+static void log_line(void *ctx, const struct postbag_log_line *line)
 {
-    struct postbag_paho_config broker = {
-        .struct_size = sizeof(broker), .uri = uri, .client_id = "gw1"};
+    (void)ctx;
+    (void)fprintf(stderr, "postbag: %s\n", line->text);
+}
+
+int main(int argc, char **argv)
+{
+    struct postbag_paho_config broker = {.struct_size = sizeof(broker),
+        .uri = argc > 1 ? argv[1] : "tcp://127.0.0.1:1883",
+        .client_id = "gw1"};
     struct postbag_config config = {.struct_size = sizeof(config),
-        .db_path = path,
-        .port = postbag_linux_port()};
-    struct postbag *relay;
-
-    must(postbag_paho_new(&config.transport, &broker, &why), why.text);
-    must(postbag_open(&relay, &config, &why), why.text);
-    must(postbag_start(relay), "start"); /* on a thread of its own */
-    return relay;
-}
-
-/* The application's own connection, and a writer on it. */
-static struct postbag_writer *open_writer(
-    struct postbag *relay, const char *path)
-{
-    struct postbag_writer_config ours = {.struct_size = sizeof(ours),
-        .engine = relay,
-        .port = postbag_linux_port()};
-    struct postbag_writer *w;
-
-    must(sqlite3_open(path, &ours.db), "database");
-    must(sqlite3_busy_timeout(ours.db, 5000), "database");
-    must(sqlite3_exec(ours.db,
-             "PRAGMA synchronous = FULL;"
-             "PRAGMA wal_autocheckpoint = 0;" /* the relay does it */
-             "CREATE TABLE IF NOT EXISTS door(opened_at TEXT)",
-             NULL, NULL, NULL),
-        "table");
-    must(postbag_writer_open(&w, &ours, &why), why.text);
-    return w;
-}
-
-static void open_door(struct postbag_writer *w)
-{
+        .db_path = argc > 2 ? argv[2] : "gateway.db",
+        .source = "/gateways/gw1",
+        .port = postbag_linux_port(),
+        .log = log_line};
+    struct postbag_writer_config app = {
+        .struct_size = sizeof(app), .port = config.port};
     struct postbag_message opened = {.struct_size = sizeof(opened),
         .topic = "gw/gw1/evt/door",
         .payload = "open",
         .payload_len = 4};
+    struct postbag_fault why;
+    struct postbag_writer *w;
 
-    must(postbag_begin(w), "begin");
-    must(sqlite3_exec(postbag_writer_db(w),
-             "INSERT INTO door VALUES (datetime())", NULL, NULL, NULL),
-        "state");
+    /* Create the outbox and start the relay thread. */
+    must(postbag_paho_new(&config.transport, &broker, &why), why.text);
+    must(postbag_open(&app.engine, &config, &why), why.text);
+    must(postbag_start(app.engine), "start");
+
+    /* Open your own connection, and a writer on it. */
+    must(sqlite3_open(config.db_path, &app.db), "open database");
+    must(sqlite3_busy_timeout(app.db, 5000), "busy timeout");
+    must(sqlite3_exec(app.db,
+             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
+             "CREATE TABLE IF NOT EXISTS door(opened_at TEXT)",
+             NULL, NULL, NULL),
+        "create table");
+    must(postbag_writer_open(&w, &app, &why), why.text);
+
+    /* The row and the message are both stored, or neither is. */
+    must(postbag_begin(w), postbag_writer_fault(w)->text);
+    must(sqlite3_exec(
+             app.db, "INSERT INTO door VALUES (datetime())", NULL, NULL, NULL),
+        "insert");
     must(postbag_put(w, &opened, NULL), postbag_writer_fault(w)->text);
     must(postbag_commit(w), postbag_writer_fault(w)->text);
-    /* now both are on disk, or, had the power failed, neither */
-}
-/* README: end */
 
-int main(int argc, char **argv)
-{
-    const char *uri = argc > 1 ? argv[1] : "tcp://127.0.0.1:1883";
-    const char *path = argc > 2 ? argv[2] : "gateway.db";
-    struct postbag *relay = start_relay(uri, path);
-    struct postbag_writer *w = open_writer(relay, path);
-    struct sqlite3 *db = postbag_writer_db(w);
-
-    open_door(w);
-    (void)puts("Enter, or the end of the input, ends");
+    (void)puts("Message queued. Press Enter to quit.");
     (void)getchar();
-    must(postbag_stop(relay, 5000), "stop");
+    must(postbag_stop(app.engine, 5000), "messages still in flight");
     postbag_writer_close(w);
-    postbag_close(relay);
-    (void)sqlite3_close(db);
-    return 0;
+    postbag_close(app.engine);
+    return sqlite3_close(app.db);
 }

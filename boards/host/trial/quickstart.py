@@ -25,6 +25,8 @@ def run(stage):
     assert program.returncode == 0, stage.text("quickstart.log")
     (_, message), = stage.heard_first
     assert message["topic"] == TOPIC and message["payload"] == "open", message
+    source = message["properties"]["user-properties"]["source"]
+    assert source == "/gateways/gw1", source
     db = sqlite3.connect(stage.db)
     rows, = db.execute("SELECT count(*) FROM door").fetchone()
     db.close()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What port/README.md tells the writer of a port, done:
+"""What docs/porting.md tells the writer of a port, done:
 
     test_template_recipe.py COMPILER
 """
@@ -15,7 +15,7 @@ CC = sys.argv.pop(1)
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 TEMPLATE = ROOT / "port/template"
-GUIDE = (ROOT / "port/README.md").read_text()
+GUIDE = (ROOT / "docs/porting.md").read_text()
 MEMBERS = re.findall(r"^    \w+ \(\*(\w+)\)",
                      (ROOT / "include/postbag/port.h").read_text(), re.M)
 

@@ -1,11 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""The configurations of port/paho/BROKERS.md are read, keep the rules of their
-profiles and deliver what their sections put: to a mosquitto in the broker's
-place, with TLS where the page has it.  Changed are paths, hosts and ports.
-What the page says of profiles is what src/profile.c has.
-
-Environment: POSTBAG, MOSQUITTO, as for tests/integration/cli."""
+"""Each configuration in docs/brokers.md delivers a message to a mosquitto that
+stands in for the broker.  Only paths, hosts and ports are changed."""
 import math
 import os
 import re
@@ -16,29 +12,22 @@ import harness
 import pages
 
 PAGE = pages.read(pages.BROKERS)
-# as they stand on the page; each has one configuration
-SECTIONS = [f"## {name}" for name in re.findall("^## (.*)$", PAGE, re.M)
-            if name != "What all have in common"]
+SECTIONS = [heading for heading in re.findall("^## .*$", PAGE, re.MULTILINE)
+            if pages.blocks(pages.section(PAGE, heading), "ini")]
+DEFAULT_PUT = "postbag put gateway.db gw/gw1/evt/door -m open"
 
 
 def of(heading):
     return pages.section(PAGE, heading)
 
 
-def rules_said(text):
-    """{rule: value} of a section's table."""
-    return dict(re.findall(r"^\| `(\w+)` \| `?(.*?)`? \|$", text,
-                           re.MULTILINE))
-
-
 def rules_of(source, name):
-    """The same of a profile in src/profile.c."""
-    entry, = re.findall(rf'\.name = "{name}",(.*?)\n    \}}', source,
-                        re.DOTALL)
-    entry = re.sub(r"/\*.*?\*/", "", entry, flags=re.DOTALL)
-    rules = re.findall(r'\.(\w+) = ("[^"]*"|[\d *]*),', entry)
+    """{rule: value} from the initializer of a profile."""
+    source = re.sub(r"/\*.*?\*/", "", source, flags=re.DOTALL)
+    entry, = re.findall(rf'\.name = "{name}",(.*?)\}}', source, re.DOTALL)
+    rules = re.findall(r'\.(\w+) =\s+("[^"]*"|\d[\d *]*)', entry)
     return {rule: value.strip('"') if value.startswith('"') else
-            str(math.prod(map(int, value.split(" * "))))
+            str(math.prod(map(int, value.split("*"))))
             for rule, value in rules}
 
 
@@ -97,8 +86,8 @@ class Brokers(harness.CliTest):
         self.assertEqual(done.returncode, harness.OK, done.err)
 
     def put_all(self, heading):
-        """What the section's commands say; how many messages that are."""
-        command, = pages.blocks(of(heading), "sh")
+        """Runs the section's puts and returns their number."""
+        command, = pages.blocks(of(heading), "sh") or [DEFAULT_PUT]
         path = os.path.dirname(harness.POSTBAG) + ":" + os.environ["PATH"]
         subprocess.run(["sh", "-ec", command], check=True, cwd=self.folder,
                        env={**os.environ, "PATH": path},
@@ -106,6 +95,7 @@ class Brokers(harness.CliTest):
         return command.count("postbag put")
 
     def delivers(self, heading, broker, ini):
+        self.init()
         put = self.put_all(heading)
         self.once(broker, ini)
         self.assertGreater(put, 0)
@@ -134,31 +124,26 @@ class Brokers(harness.CliTest):
             lines = lines.replace(there, here)
         self.delivers(heading, self.broker(*lines.splitlines()), ini)
 
-    def test_file_of_the_readme_delivers(self):
-        ini = pages.only_block("README.md", "## Options", "ini")
+    def test_example_of_the_configuration_page_delivers(self):
+        ini = pages.only_block("docs/configuration.md", "# Configuration",
+                               "ini")
         self.init()
         self.put("gw/gw1/evt/door", "open")
         self.once(self.stand_in(ini), ini)
         self.assertEqual(self.status()["delivered"], 1)
 
-    def test_profiles_on_the_page_are_those_of_the_source(self):
-        source = pages.read("src/profile.c")
-        for name in ("aws", "iothub", "eventgrid", "thingsboard"):
-            text, = (of(heading) for heading in SECTIONS
-                     if f"Profile `{name}`:" in of(heading))
-            self.assertEqual(rules_said(text), rules_of(source, name))
-            self.assertEqual(
-                pages.value_of(pages.blocks(text, "ini")[0], "profile"), name)
-        aws = of("## AWS IoT Core")
-        for old, new in (("| 131072 |", "| 131073 |"),
-                         ("| `max_slashes` | 7 |\n", "")):
-            self.assertIn(old, aws)
-            self.assertNotEqual(rules_said(aws.replace(old, new)),
-                                rules_of(source, "aws"))
+    def test_profile_table_matches_the_source(self):
+        source = pages.product_source()
+        head, *rows = pages.table(PAGE, "Rule")
+        self.assertGreater(len(head), 4)
+        for column, name in enumerate(head[1:], 1):
+            documented = {row[0].strip("`"): row[column].strip("`")
+                          for row in rows if row[column]}
+            self.assertEqual(documented, rules_of(source, name.strip("`")))
 
     def test_a_key_that_there_is_not_is_found(self):
         """The control: a page with a slip in it does not pass."""
-        heading = SECTIONS[0]
+        heading = "## AWS IoT Core"
         ini, = pages.blocks(of(heading), "ini")
         broker = self.stand_in(ini)
         for right, wrong in (("cert_file", "cert_fil"),

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: MIT */
+/* Apply each command once and reply.  Arguments: URI DATABASE */
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "postbag/linux.h"
+#include "postbag/paho.h"
+#include "postbag/postbag.h"
+
+static void must(int err, const char *text)
+{
+    if (err == 0)
+        return;
+    (void)fprintf(stderr, "error %d: %s\n", err, text);
+    exit(1);
+}
+
+static void log_line(void *ctx, const struct postbag_log_line *line)
+{
+    (void)ctx;
+    (void)fprintf(stderr, "postbag: %s\n", line->text);
+}
+
+static enum postbag_outcome open_valve(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    struct postbag_message done = {
+        .struct_size = sizeof(done), .payload = "done", .payload_len = 4};
+    int err = POSTBAG_OK;
+
+    (void)ctx;
+    if (sqlite3_exec(postbag_writer_db(w),
+            "CREATE TABLE IF NOT EXISTS valve_log(opened_at TEXT);"
+            "INSERT INTO valve_log VALUES (datetime())",
+            NULL, NULL, NULL) != SQLITE_OK)
+        return POSTBAG_RETRY;
+    if (cmd->response_topic != NULL)
+        err = postbag_reply(w, cmd, &done, NULL);
+    if (err == POSTBAG_EREFUSED) /* the topic is not in reply_topics */
+        return POSTBAG_REJECT;
+    return err == POSTBAG_OK ? POSTBAG_DONE : POSTBAG_RETRY;
+}
+
+int main(int argc, char **argv)
+{
+    struct postbag_paho_config broker = {.struct_size = sizeof(broker)};
+    struct postbag_config config = {.struct_size = sizeof(config),
+        .source = "/gateways/gw1",
+        .reply_topics = "gw/gw1/res/#",
+        .port = postbag_linux_port(),
+        .log = log_line};
+    struct postbag_fault why;
+    struct postbag *engine;
+
+    must(argc != 3, "arguments: URI DATABASE");
+    broker.uri = argv[1];
+    config.db_path = argv[2];
+    broker.client_id = "gw1";
+    must(postbag_paho_new(&config.transport, &broker, &why), why.text);
+    broker.client_id = "gw1-commands";
+    must(postbag_paho_new(&config.inbound, &broker, &why), why.text);
+    must(postbag_open(&engine, &config, &why), why.text);
+    must(postbag_on(engine, "valve", "gw/gw1/cmd/valve", open_valve, NULL),
+        "subscribe");
+    must(postbag_start(engine), "start");
+
+    (void)puts("Press Enter to quit.");
+    (void)getchar();
+    must(postbag_stop(engine, 5000), "messages still in flight");
+    postbag_close(engine);
+    return 0;
+}

@@ -1,0 +1,140 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Rewrites the generated parts of the Markdown pages.
+
+    tests/lint/docs/generate.py build/debug/bin/postbag
+
+A part runs from one of these lines to the next <!-- end -->:
+
+    <!-- include PATH -->          a source file, as a code block
+    <!-- options NAME GLOB ... --> a table of these options
+    <!-- commands -->              the help texts of all commands
+"""
+import collections
+import fnmatch
+import os
+import re
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
+import pages  # noqa: E402
+
+PART = re.compile(
+    r"^(<!-- (include|options|commands) (.*?)-->\n).*?^(?=<!-- end -->)",
+    re.DOTALL | re.MULTILINE)
+SHARED_FROM = 4  # a flag that so many commands have is described once
+
+
+def output(*command):
+    return subprocess.run(command, check=True, capture_output=True,
+                          text=True).stdout
+
+
+def table(*rows):
+    lines = ["| " + " | ".join(row) + " |\n" for row in rows]
+    lines.insert(1, "|---" * len(rows[0]) + "|\n")
+    return "".join(lines)
+
+
+def include(path):
+    code = re.sub(r"\A.*SPDX.*\n", "", pages.read(path))
+    return f"```{path.rpartition('.')[2]}\n{code}```\n"
+
+
+def read_options(postbag):
+    """{name: table row}; names outside [postbag] get their section."""
+    options, prefix = {}, ""
+    for line in output(postbag, "relay", "--options").splitlines():
+        if line.startswith("`["):
+            prefix = "" if line == "`[postbag]`" else line.strip("`[]") + "."
+        elif line.startswith("| `"):
+            name, default, limits, meaning = (
+                cell.strip() for cell in line[1:-1].split("|", 3))
+            name = prefix + name.strip("`")
+            options[name] = (f"`{name}`", default, limits.replace("`", ""),
+                             meaning)
+    return options
+
+
+def take_options(unplaced, patterns):
+    rows = []
+    for pattern in patterns:
+        names = fnmatch.filter(unplaced, pattern)
+        if not names:
+            raise ValueError(f"no remaining option matches {pattern}")
+        rows += [unplaced.pop(name) for name in names]
+    return table(("Option", "Default", "Range", "Meaning"), *rows)
+
+
+def read_help(postbag, command):
+    """The usage line, the description and [(flag, meaning)]."""
+    head, description, flags = re.fullmatch(
+        r"(.*?)\n\n(.*?)\n\n( +-.*)",
+        output(postbag, *command.split("-"), "--help"), re.DOTALL).groups()
+    usage = re.match(r"Usage: (.*?)( \[options\])?$", head, re.MULTILINE)[1]
+    flags = re.sub(r"\n {9,}", " ", flags)  # join wrapped lines
+    return (usage, " ".join(description.split()),
+            [flag for flag in re.findall(
+                r"^ +((?:-\w, )?--\S+(?: [A-Z]\S*)?) +(.*)$", flags,
+                re.MULTILINE) if "--help" not in flag[0]])
+
+
+def commands(postbag):
+    helps = [read_help(postbag, command) for command in re.findall(
+        r"^postbag-(.*)\.1$", output(postbag, "manual"), re.MULTILINE)]
+    uses = collections.Counter(flag for *_, flags in helps for flag in flags)
+    shared = {}
+    for (name, meaning), count in uses.most_common():
+        if count >= SHARED_FROM:
+            shared.setdefault(name, meaning)
+    text = "\n## Shared flags\n\n" + table(
+        ("Flag", "Meaning"),
+        *((f"`{name}`", meaning) for name, meaning in shared.items()))
+    text += "\n## Commands\n"
+    for usage, description, flags in helps:
+        description = description.replace("*", r"\*")
+        text += f"\n### `{usage}`\n\n{description}\n"
+        lines = [f"- `{name}`: {meaning}\n" for name, meaning in flags
+                 if shared.get(name) != meaning]
+        others = [f"`{re.search(r'--[a-z-]+', name)[0]}`"
+                  for name, meaning in flags if shared.get(name) == meaning]
+        if others:
+            lines.append(f"- Shared: {', '.join(others)}\n")
+        if lines:
+            text += "\n" + "".join(lines)
+    return text + "\n"
+
+
+def generated(postbag):
+    """{path: new text} of all pages."""
+    unplaced = read_options(postbag)
+    makers = {"include": lambda words: include(*words),
+              "options": lambda words: take_options(unplaced, words),
+              "commands": lambda words: commands(postbag)}
+    texts = {path: PART.sub(
+        lambda part: part[1] + makers[part[2]](part[3].split()),
+        pages.read(path)) for path in pages.files(".md")}
+    if unplaced:
+        raise ValueError(f"add {', '.join(unplaced)} to an"
+                         " <!-- options --> line of docs/configuration.md")
+    return texts
+
+
+def main(postbag):
+    for path, text in generated(postbag).items():
+        if text != pages.read(path):
+            print("updated", path)
+            with open(os.path.join(pages.ROOT, path), "w",
+                      encoding="utf-8") as file:
+                file.write(text)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    try:
+        main(sys.argv[1])
+    except ValueError as error:
+        sys.exit(str(error))

@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: MIT
+"""Checks all Markdown: links, sizes, generated parts, examples and names."""
+import contextlib
+import json
+import os
+import re
+import sqlite3
+import subprocess
+import sys
+import unittest
+
+import generate
+import harness
+import pages
+
+PAGES = {path: pages.read(path) for path in pages.files(".md")}
+MAX_README, MAX_PAGE, MAX_TOTAL = 10_000, 32_000, 250_000  # bytes
+SIZE_EXEMPT = ("src/DESIGN.md", "tests/README.md")
+
+
+def prose(text):
+    return pages.FENCE.sub("", text)
+
+
+def anchors(text):
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).strip().replace(" ", "-")
+            for heading in re.findall(r"^#+ (.*)$", prose(text), re.MULTILINE)}
+
+
+def broken_links(path, text):
+    for target in re.findall(r"\]\((?!https?:)([^)\s]+)\)", prose(text)):
+        name, _, anchor = target.partition("#")
+        other = path
+        if name:
+            other = os.path.normpath(os.path.join(os.path.dirname(path), name))
+        if not os.path.exists(os.path.join(pages.ROOT, other)) or (
+                anchor and anchor not in anchors(pages.read(other))):
+            yield f"{path}: {target}"
+
+
+class Pages(harness.CliTest):
+    maxDiff = None
+
+    def test_links_resolve(self):
+        self.assertEqual([link for path, text in PAGES.items()
+                          for link in broken_links(path, text)], [])
+
+    def test_a_missing_file_or_anchor_is_found(self):
+        text = "[a](LICENSE) [b](LICENCE) [c](#limits) [d](#no-such-heading)"
+        self.assertEqual(list(broken_links("README.md", text)),
+                         ["README.md: LICENCE", "README.md: #no-such-heading"])
+
+    def test_sizes(self):
+        sizes = {path: len(text.encode()) for path, text in PAGES.items()
+                 if path not in SIZE_EXEMPT}
+        self.assertLessEqual(sizes["README.md"], MAX_README)
+        self.assertEqual({path: size for path, size in sizes.items()
+                          if size > MAX_PAGE}, {})
+        self.assertLessEqual(sum(sizes.values()), MAX_TOTAL)
+
+    def test_generated_parts_are_fresh(self):
+        stale = [path for path, text in
+                 generate.generated(harness.POSTBAG).items()
+                 if text != PAGES[path]]
+        self.assertEqual(
+            stale, [], f"run tests/lint/docs/generate.py {harness.POSTBAG}")
+
+    def test_examples_run(self):
+        """Each page gets a new database."""
+        for number, (path, text) in enumerate(PAGES.items()):
+            examples = [block for block in pages.FENCE.findall(text)
+                        if block[0] in ("sql", "python", "c", "json")]
+            if not examples:
+                continue
+            folder = self.path(str(number))
+            os.mkdir(folder)
+            self.db = os.path.join(folder, "gateway.db")
+            self.init()
+            for language, code in examples:
+                with self.subTest(path, code=code[:60]):
+                    getattr(self, f"run_{language}")(code)
+
+    @contextlib.contextmanager
+    def puts_what_it_says(self, code):
+        newest = "SELECT ifnull(max(seq), 0) FROM outbox"
+        (before,), = self.sql(newest)
+        yield
+        (after,), = self.sql(newest)
+        self.assertGreaterEqual(after - before,
+                                code.count("INSERT INTO outbox"))
+
+    def run_sql(self, code):
+        """Statements with parameters are only compiled."""
+        parameters = dict.fromkeys(re.findall(r"[ (]:(\w+)", code))
+        with contextlib.closing(
+                sqlite3.connect(self.db, isolation_level=None)) as db:
+            if parameters:
+                for statement in code.split(";\n")[:-1]:
+                    db.execute("EXPLAIN " + statement, parameters)
+            else:
+                with self.puts_what_it_says(code):
+                    db.executescript(code)
+
+    def run_python(self, code):
+        with self.puts_what_it_says(code):
+            subprocess.run([sys.executable, "-c", code], check=True,
+                           cwd=os.path.dirname(self.db))
+
+    def run_c(self, code):
+        """Only compiled; test_tour.py runs the complete programs."""
+        subprocess.run(
+            [os.environ["CC"], "-std=c11", "-Wall", "-Wextra", "-Werror",
+             "-Wno-unused-function", "-fsyntax-only", "-x", "c", "-I",
+             os.path.join(pages.ROOT, "include"), "-"],
+            input=code, text=True, check=True)
+
+    def run_json(self, code):
+        json.loads(code)
+
+    def test_schema_is_documented(self):
+        self.init()
+        text = PAGES["docs/database-format.md"]
+        sections = dict(re.findall(
+            r"^### (?:Table|View) `(\w+)`\n(.*?)(?=^#|\Z)", text,
+            re.DOTALL | re.MULTILINE))
+        objects = dict(self.sql("SELECT name, type FROM sqlite_schema"
+                                " WHERE name NOT LIKE 'sqlite_%'"))
+        self.assertCountEqual(sections, [
+            name for name in objects if objects[name] in ("table", "view")])
+        missing = [name for name in objects if f"`{name}`" not in text]
+        for table, section in sections.items():
+            names = self.sql(f"SELECT name FROM pragma_table_info('{table}')")
+            if table == "outbox_meta":
+                names += self.sql("SELECT key FROM outbox_meta")
+            missing += [f"{table}.{name}" for name, in names
+                        if f"`{name}`" not in section]
+        self.assertEqual(missing, [])
+
+    def test_quoted_status_and_log_texts_exist(self):
+        source = pages.product_source()
+        text = PAGES["docs/operations.md"]
+        self.assertEqual(
+            [words for head in ("Status text", "Log text")
+             for row in pages.table(text, head)
+             for words in pages.quoted(row[0]) if words not in source], [])
+
+    def test_named_tests_exist(self):
+        """The names after "Tests:"."""
+        # From another folder, or ctest would overwrite the running one's log.
+        self.write("CTestTestfile.cmake",
+                   f'subdirs("{os.environ["BUILD_DIR"]}")\n')
+        listed = subprocess.run([os.environ["CTEST"], "-N"], cwd=self.folder,
+                                check=True, capture_output=True, text=True)
+        named = {name for text in PAGES.values()
+                 for names in re.findall(r"Tests:((?:\s+`\w+`,?)+)", text)
+                 for name in pages.quoted(names)}
+        self.assertTrue(named)
+        self.assertEqual(
+            named - set(re.findall(r"#\d+: (\S+)", listed.stdout)), set())
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
