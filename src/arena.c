@@ -37,20 +37,26 @@ static int make_room(struct arena *a, size_t len)
     return POSTBAG_OK;
 }
 
-ptrdiff_t postbag__arena_add(struct arena *a, const void *bytes, size_t len)
+ptrdiff_t postbag__arena_reserve(struct arena *a, size_t len)
 {
     size_t at = a->used;
 
-    if (bytes == NULL || a->err != POSTBAG_OK)
-        return ARENA_NONE;
-    a->err = make_room(a, len + 1);
+    if (a->err == POSTBAG_OK)
+        a->err = make_room(a, len + 1);
     if (a->err != POSTBAG_OK)
         return ARENA_NONE;
-    if (len > 0)
-        memcpy(a->bytes + at, bytes, len);
     a->bytes[at + len] = '\0';
     a->used = at + len + 1;
     return (ptrdiff_t)at;
+}
+
+ptrdiff_t postbag__arena_add(struct arena *a, const void *bytes, size_t len)
+{
+    ptrdiff_t at = bytes == NULL ? ARENA_NONE : postbag__arena_reserve(a, len);
+
+    if (at != ARENA_NONE && len > 0)
+        memcpy(a->bytes + at, bytes, len);
+    return at;
 }
 
 void postbag__arena_append(struct arena *a, const void *bytes, size_t len)

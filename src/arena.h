@@ -25,6 +25,8 @@ void postbag__arena_free(struct arena *a);
 /* Offset of a copy with a NUL behind it, or ARENA_NONE for NULL bytes or no
  * memory. */
 ptrdiff_t postbag__arena_add(struct arena *a, const void *bytes, size_t len);
+/* The same for len bytes that the caller fills. */
+ptrdiff_t postbag__arena_reserve(struct arena *a, size_t len);
 /* Extend the copy that was added last. */
 void postbag__arena_append(struct arena *a, const void *bytes, size_t len);
 /* NULL for ARENA_NONE.  Until the next add. */

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "db_json5.h"
 #include "error.h"
 #include "message.h"
 #include "utf8.h"
@@ -63,9 +64,13 @@ int postbag__envelope_open(struct envelope *e, struct db *db,
     e->profile = postbag_profile_find("any");
     err = read_stream(e);
     if (err == POSTBAG_OK)
+        err = postbag__json5_register(db);
+    if (err == POSTBAG_OK)
         err = postbag__prepare(db, &e->each_header,
             "SELECT key, " ENVELOPE_HEADER_TEXT
-            ", key IN (" POSTBAG__RESERVED_HEADERS ") FROM json_each(?1)"
+            ", key IN (" POSTBAG__RESERVED_HEADERS
+            "), iif(?2, " ENVELOPE_HEADER_JSON ", NULL)"
+            " FROM json_each(postbag_json(?1))"
             " WHERE " ENVELOPE_HEADER_LEAVES);
     return err == POSTBAG_OK ? postbag__envelope_json_open(e) : err;
 }
@@ -76,6 +81,7 @@ void postbag__envelope_close(struct envelope *e)
     postbag__finalize(&e->structured);
     postbag__finalize(&e->is_json);
     postbag__arena_free(&e->text);
+    postbag__arena_free(&e->renamed);
     postbag__arena_free(&e->topic);
 }
 

@@ -26,7 +26,8 @@ struct envelope {
     char stream[33];                       /* hex id of this log */
     struct stmt each_header, structured, is_json;
     struct arena text;
-    struct arena topic; /* where it is not the row's */
+    struct arena renamed; /* the headers, if some needed a new name */
+    struct arena topic;   /* where it is not the row's */
     struct {
         ptrdiff_t name, value;
     } pending[ENVELOPE_PROPERTIES_MAX];
@@ -57,12 +58,18 @@ POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
 /* Bytes that the frame takes on the wire, at most. */
 size_t postbag__frame_size(const struct postbag_frame *f);
 
-/* ---- between envelope.c and envelope_json.c ---- */
+/* ---- between the files of the envelope ---- */
 
 /* Of the rows of json_each: which headers leave, and as what text. */
 #define ENVELOPE_HEADER_LEAVES "type NOT IN ('null', 'object', 'array')"
 #define ENVELOPE_HEADER_TEXT \
     "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
+
+/* As a JSON value.  The only numbers of CloudEvents are 32-bit integers. */
+#define ENVELOPE_HEADER_JSON \
+    "iif(type IN ('true', 'false')" \
+    " OR type = 'integer' AND value BETWEEN -2147483648 AND 2147483647," \
+    " " ENVELOPE_HEADER_TEXT ", json_quote(CAST(value AS TEXT) || ''))"
 
 /* The attributes of an event that are ours; NULL: it has none. */
 struct attributes {
@@ -81,6 +88,10 @@ POSTBAG_CHECK int postbag__envelope_refuse(
  * writer that went round the trigger, or a damaged file. */
 POSTBAG_CHECK int postbag__envelope_check_headers(
     struct envelope *e, const char *headers);
+
+/* *out: the headers under valid attribute names; until the next call. */
+POSTBAG_CHECK int postbag__envelope_rename(
+    struct envelope *e, const char *headers, const char **out);
 
 /* The statements of the JSON envelope; and the envelope as *out's payload. */
 POSTBAG_CHECK int postbag__envelope_json_open(struct envelope *e);

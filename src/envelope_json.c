@@ -38,7 +38,7 @@ enum {
  * Members that are null are left out, by patching an empty object with them.
  * Names of attributes have letters and digits only.  Headers are taken one by
  * one: a path finds the first member of a name only, and none whose name has
- * an escape in it.  JSON has no number for what is infinite.
+ * an escape in it.
  */
 static const char structured_sql[] =
     "SELECT CASE ?11 WHEN 0 THEN event"
@@ -46,9 +46,8 @@ static const char structured_sql[] =
     " WHEN 2 THEN json_set(event, '$.data', ?12)"
     " ELSE json_set(event, '$.data_base64', ?12) END"
     " FROM (SELECT json_patch("
-    "  json_group_object(key, CASE WHEN type IN ('true', 'false')"
-    "   THEN json(type) WHEN text IN ('Inf', '-Inf') THEN text"
-    "   ELSE value END)"
+    "  json_group_object(key, json(iif(key = 'subject', json_quote(text),"
+    "   " ENVELOPE_HEADER_JSON ")))"
     "   FILTER (WHERE key NOT IN ('baggage', 'response_topic',"
     "    'correlation_data', 'correlation_data_hex')),"
     "  json_patch('{}', json_object('specversion', '1.0', 'id', ?1,"
@@ -64,7 +63,7 @@ static const char structured_sql[] =
     "   'correlationdatahex',"
     "   max(iif(key = 'correlation_data_hex', text, NULL))))) AS event"
     "  FROM (SELECT key, type, value, " ENVELOPE_HEADER_TEXT " AS text"
-    "   FROM json_each(ifnull(?10, '{}'))"
+    "   FROM json_each(postbag_json(ifnull(?10, '{}')))"
     "   WHERE " ENVELOPE_HEADER_LEAVES "))";
 
 int postbag__envelope_json_open(struct envelope *e)
@@ -129,26 +128,54 @@ static int find_form(struct envelope *e, const struct row *row)
     return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
 }
 
-/* Where it is not JSON that must be said. */
+/* Where it is not JSON that must be said.  An empty type is no valid one. */
 static const char *content_type_of(const struct row *row, int form)
 {
-    if (row->content_type != NULL)
+    if (row->content_type != NULL && row->content_type[0] != '\0')
         return row->content_type;
     if (form == DATA_TEXT)
         return "text/plain";
     return form == DATA_BASE64 ? "application/octet-stream" : NULL;
 }
 
+/* What the payload takes in the event, at least.  JSON may lose blanks. */
+static size_t least_size(const struct row *row, int form)
+{
+    const unsigned char *text = row->payload;
+    size_t size = row->payload_len;
+
+    if (form == DATA_BASE64)
+        return postbag__base64_length(size);
+    if (form != DATA_TEXT)
+        return 0;
+    for (size_t i = 0; i < row->payload_len; i++) {
+        if (text[i] < 0x20 || text[i] == '"' || text[i] == '\\')
+            size += strchr("\b\f\n\r\t\"\\", text[i]) != NULL ? 1 : 5;
+    }
+    return size;
+}
+
+/* The encoding can be six times as large as the payload: refuse before it is
+ * made.  The sender checks the finished packet. */
+static int check_size(struct envelope *e, const struct row *row, int form)
+{
+    uint32_t limit = e->profile->max_packet;
+    size_t size = limit == 0 ? 0 : least_size(row, form);
+
+    if (size <= limit)
+        return POSTBAG_OK;
+    return postbag__fail(&e->db->fault, POSTBAG_EINVAL,
+        "profile %s: message of more than %zu bytes, max_packet is %lu",
+        e->profile->name, size, (unsigned long)limit);
+}
+
 static int bind_base64(struct envelope *e, const struct row *row)
 {
-    ptrdiff_t at = postbag__arena_add(&e->text, row->payload, row->payload_len);
-    char *encoded;
+    ptrdiff_t at = postbag__arena_reserve(
+        &e->text, postbag__base64_length(row->payload_len));
+    char *encoded = postbag__arena_at(&e->text, at);
 
-    /* three copies are room for the encoding at any length */
-    (void)postbag__arena_add(&e->text, row->payload, row->payload_len);
-    (void)postbag__arena_add(&e->text, row->payload, row->payload_len);
-    encoded = postbag__arena_at(&e->text, at);
-    if (e->text.err != POSTBAG_OK || encoded == NULL)
+    if (encoded == NULL)
         return POSTBAG_ENOMEM;
     postbag__base64(encoded, row->payload, row->payload_len);
     postbag__bind_text(&e->structured, P_DATA, encoded);
@@ -158,9 +185,10 @@ static int bind_base64(struct envelope *e, const struct row *row)
 static int bind_data(struct envelope *e, const struct row *row)
 {
     int form = find_form(e, row);
+    int err = form < 0 ? form : check_size(e, row, form);
 
-    if (form < 0)
-        return form;
+    if (err != POSTBAG_OK)
+        return err;
     postbag__bind_i64(&e->structured, P_FORM, form);
     postbag__bind_text(
         &e->structured, P_CONTENT_TYPE, content_type_of(row, form));
@@ -199,7 +227,6 @@ static void bind_attributes(
     postbag__bind_text(s, P_SEQUENCE, a->sequence);
     postbag__bind_text(s, P_KEY, row->key);
     postbag__bind_text(s, P_KEY_VERSION, a->key_version);
-    postbag__bind_text(s, P_HEADERS, row->headers);
     postbag__bind_text(s, P_REPLAY, a->replay);
 }
 
@@ -213,6 +240,7 @@ static int read_structured(struct envelope *e, struct postbag_frame *out)
     if (err != POSTBAG_OK)
         return err;
     json = postbag__col_bytes(&e->structured, 0, &len);
+    postbag__arena_reset(&e->text); /* the base64 is in the result now */
     at = postbag__arena_add(&e->text, json, len);
     postbag__reset(&e->structured);
     if (at == ARENA_NONE)
@@ -232,10 +260,14 @@ int postbag__envelope_json(struct envelope *e, const struct row *row,
 {
     struct attributes a;
     char expiry[RFC3339_SIZE];
+    const char *headers = NULL;
     int err = postbag__envelope_check_headers(e, row->headers);
 
+    if (err == POSTBAG_OK)
+        err = postbag__envelope_rename(e, row->headers, &headers);
     if (err != POSTBAG_OK)
         return err;
+    postbag__bind_text(&e->structured, P_HEADERS, headers);
     postbag__envelope_attributes(e, row, now, &a);
     bind_attributes(e, row, &a);
     postbag__bind_text(&e->structured, P_EXPIRY, expiry_of(row, now, expiry));

@@ -70,3 +70,54 @@ void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
     put_number(out + 18, clock % 60);
     put_number(out + 22, (unsigned)(ms - s * 1000));
 }
+
+/* '0' in the pattern stands for a digit, 'T' for either case. */
+static int starts_like(const char *text, const char *pattern)
+{
+    for (; *pattern != '\0'; pattern++, text++) {
+        int is_digit = *text >= '0' && *text <= '9';
+        int is_same = *text == *pattern || (*pattern == 'T' && *text == 't');
+
+        if (*pattern == '0' ? !is_digit : !is_same)
+            return 0;
+    }
+    return 1;
+}
+
+static int two_digits(const char *text)
+{
+    return (text[0] - '0') * 10 + text[1] - '0';
+}
+
+static int is_date(const char *text)
+{
+    static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    int year = two_digits(text) * 100 + two_digits(text + 2);
+    int month = two_digits(text + 5);
+    int day = two_digits(text + 8);
+    int is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+
+    return month >= 1 && month <= 12 && day >= 1 &&
+           day <= days[month - 1] + (month == 2 && is_leap);
+}
+
+static int is_hour_and_minute(const char *text)
+{
+    return starts_like(text, "00:00") && two_digits(text) < 24 &&
+           two_digits(text + 3) < 60;
+}
+
+int postbag__rfc3339_is_valid(const char *text)
+{
+    const char *zone;
+
+    if (!starts_like(text, "0000-00-00T00:00:00") || !is_date(text) ||
+        !is_hour_and_minute(text + 11) || two_digits(text + 17) > 60)
+        return 0;
+    zone = text + 19;
+    if (starts_like(zone, ".0"))
+        zone += 1 + strspn(zone + 1, "0123456789");
+    if (*zone == '+' || *zone == '-')
+        return is_hour_and_minute(zone + 1) && zone[6] == '\0';
+    return strcmp(zone, "Z") == 0 || strcmp(zone, "z") == 0;
+}

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "db_json5.h"
 #include "error.h"
 #include "lost_store.h"
 #include "row.h"
@@ -186,9 +187,11 @@ static int delete_wrong(struct salvage *s, const char *table, const char *when)
 static int delete_all_wrong(struct salvage *s, const char *table)
 {
     char when[VERIFY_NO_MESSAGE];
-    int err =
-        delete_wrong(s, table, "headers NOT NULL AND NOT json_valid(headers)");
+    int err = postbag__json5_register(s->to);
 
+    if (err == POSTBAG_OK)
+        err = delete_wrong(s, table,
+            "headers NOT NULL AND NOT json_valid(postbag_json(headers))");
     postbag__verify_no_message(when);
     return err == POSTBAG_OK ? delete_wrong(s, table, when) : err;
 }

@@ -4,9 +4,12 @@
 
 #include <string.h>
 
+#include "db_json5.h"
+
 static const char trace_sql[] =
     "SELECT id, min(attempts, 1000000),"
-    " iif(json_valid(headers), json_extract(headers, '$.traceparent'), NULL)"
+    " iif(json_valid(postbag_json(headers)),"
+    "  json_extract(postbag_json(headers), '$.traceparent'), NULL)"
     " FROM (SELECT id, attempts, headers FROM outbox_held"
     "  WHERE dest = ?1 AND seq = ?2"
     "  UNION ALL SELECT id, 0, headers FROM outbox WHERE seq = ?2)"
@@ -47,9 +50,11 @@ int postbag__trace_read(
     struct db *db, const char *dest, int64_t seq, struct trace *out)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s, trace_sql);
+    int err = postbag__json5_register(db);
 
     *out = (struct trace){.id = "-", .parent = "-"};
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(db, &s, trace_sql);
     if (err != POSTBAG_OK)
         return err;
     postbag__bind_text(&s, 1, dest);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "db_json5.h"
 #include "lost_store.h"
 #include "schema.h"
 #include "verify.h"
@@ -63,7 +64,7 @@ static const struct never message[] = {
 
 /* What is no JSON ends the query with an error, which is told, too. */
 static const struct never headers[] = {
-    {"headers", "json_type(headers) <> 'object'"},
+    {"headers", "json_type(postbag_json(headers)) <> 'object'"},
 };
 
 static const struct never total[] = {
@@ -237,15 +238,13 @@ void postbag__verify_no_message(char sql[VERIFY_NO_MESSAGE])
 int postbag__verify_values(struct db *db, const struct postbag_verify *v)
 {
     char sql[SQL_SIZE];
-    int err = 0;
+    int err = postbag__json5_register(db);
 
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+    for (size_t i = 0; err == 0 && i < sizeof(tables) / sizeof(*tables); i++) {
         const struct verify_rule rule = {tables[i].check, sql};
 
         write_query(sql, &tables[i]);
         err = postbag__verify_run(db, v, &rule);
-        if (err != 0)
-            break;
     }
     return err;
 }

@@ -121,10 +121,12 @@ static void test_envelope_v4_ttl_becomes_a_date(void **state)
             "text 2027-01-15T08:01:00.125Z"},
         {"topic, payload", "'t', ''", "none"},
         {"topic, payload, ttl_ms", "'t', '', 9223372036854775807", "none"},
-        {"topic, payload, headers", "'t', '', '{\"expirytime\":\"x\"}'",
-            "text x"},
+        {"topic, payload, headers",
+            "'t', '', '{\"expirytime\":\"2030-01-01T00:00:00Z\"}'",
+            "text 2030-01-01T00:00:00Z"},
         {"topic, payload, ttl_ms, headers",
-            "'t', '', 60000, '{\"expirytime\":\"x\"}'", "text x"},
+            "'t', '', 60000, '{\"expirytime\":\"2030-01-01T00:00:00Z\"}'",
+            "text 2030-01-01T00:00:00Z"},
     };
     struct press *p = *state;
 
@@ -168,8 +170,8 @@ static void test_envelope_v4_time_before_the_clock_was_set(void **state)
     assert_string_equal(json(p, "$.time"), "none");
     assert_string_equal(json(p, "$.expirytime"), "none");
     assert_string_equal(json(p, "$.timequality"), "text unset");
-    press_old_row(p, "'t', '', 30000, '{\"time\":\"mine\"}'");
-    assert_string_equal(json(p, "$.time"), "text mine");
+    press_old_row(p, "'t', '', 30000, '{\"time\":\"2026-01-01T00:00:00Z\"}'");
+    assert_string_equal(json(p, "$.time"), "text 2026-01-01T00:00:00Z");
     assert_string_equal(json(p, "$.timequality"), "none");
     press_old_row(p, "'t', '', 30000, '{\"timequality\":\"bad\"}'");
     assert_string_equal(json(p, "$.timequality"), "text bad");
@@ -277,8 +279,8 @@ static void test_envelope_v4_text_that_is_not_utf8_is_refused(void **state)
 static void test_envelope_v4_attributes_of_the_headers_are_texts(void **state)
 {
     static const char *const all[][2] = {
-        {"$.time", "text Inf"},
-        {"$.expirytime", "text true"},
+        {"$.xtime", "text Inf"},
+        {"$.xexpirytime", "true 1"},
         {"$.responsetopic", "text 1.5"},
         {"$.correlationdata", "text -2"},
         {"$.correlationdatahex", "text 12"},

@@ -347,17 +347,26 @@ static void test_verify_page_contents(void **state)
     "UPDATE sqlite_schema SET sql = replace(sql, '" from "', '" to "')" \
     " WHERE name = 'outbox_coalesce'; PRAGMA writable_schema = RESET;"
 
+/* Older versions of SQLite also report the index's wrong number of entries. */
 static void test_verify_rows_that_an_index_misses(void **state)
 {
-    static const struct spoiling all[] = {
-        {REWRITE_INDEX("IS NOT NULL",
-             "IN (0)") "INSERT INTO outbox(topic, payload, coalesce) VALUES "
-                       "('t', 'x', 'c');" REWRITE_INDEX(
-                           "IN (0)", "IS NOT NULL"),
-            " missing from index outbox_coalesce\n", 2},
-    };
+    struct world *w = *state;
+    struct spoiling s = {.finding = " missing from index outbox_coalesce\n"};
+    int64_t reported = 0;
 
-    CHECK_ALL(*state, all);
+    run(w, "BEGIN");
+    run(w, REWRITE_INDEX("IS NOT NULL", "IN (0)"));
+    s.sql =
+        "INSERT INTO outbox(topic, payload, coalesce) VALUES ('t', 'x', 'c')";
+    run(w, s.sql);
+    run(w, REWRITE_INDEX("IN (0)", "IS NOT NULL"));
+    assert_ok(postbag__query_i64(
+        &w->db, "SELECT count(*) FROM pragma_integrity_check", &reported));
+    assert_in_range(reported, 1, 2);
+    s.count = (int)reported;
+    assert_found(w, &s);
+    run(w, "ROLLBACK");
+    assert_sound(w);
 }
 
 /* As a copy has it that no engine has opened. */
