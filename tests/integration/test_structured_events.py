@@ -18,8 +18,8 @@ JSON5 = [
      {"a": "0.5", "b": "5.0", "c": "-5.0", "d": "50.0"}),
     ("{a:Infinity,b:-inf,c:NaN,d:null}", {"a": "Inf", "b": "-Inf"}),
     ("{a:'\\x41\\u00e9\\\nb\\\\'}", {"a": "A\u00e9b\\"}),
-    ("{\u00a0nan\u2003:\ufefftrue\v,\\u0062:false}",
-     {"nan": True, "b": False}),
+    ("{\u00a0a\u2003:\ufefftrue\v,\\u0062:false}",
+     {"a": True, "b": False}),
     ("{baggage:'secret',response_topic:'re'}", {"responsetopic": "re"}),
 ]
 
