@@ -1,16 +1,10 @@
 # SPDX-License-Identifier: MIT
 """A broker that does what mosquitto would not do on demand: whatever it
 answers, nothing is lost and no message is charged for it."""
-import os
 import re
-import time
 
 import rig
 
-# messages a second that a Receive Maximum of 5 must allow: ten times the 5
-# of a client that waits a second for each window. A busy machine gave 167; a
-# sanitizer's pace proves nothing.
-LEAST_RATE = 0 if os.environ.get("POSTBAG_SANITIZE") else 50
 REFUSALS = (0x80, 0x81, 0x82, 0x83, 0x84, 0x85, 0x86, 0x87, 0x88, 0x89, 0x8a,
             0x8c, 0x90, 0x95, 0x97, 0x99, 0x9a, 0x9b, 0x9c, 0x9d, 0x9f)
 DISCONNECTS = (0x00, 0x80, 0x81, 0x82, 0x83, 0x87, 0x89, 0x8b, 0x8d, 0x8f,
@@ -158,22 +152,30 @@ class ReceiveMaximum(ScriptedBroker):
         self.fake.tell("set hold=")
         self.assertEqual(self.own.wait_settled()["delivered"], 41)
 
-    def test_thousand_pending_leave_fast_five_at_a_time(self):
-        self.start("recvmax=5", "ackdelay=1")
+    def test_paho_is_handed_no_more_than_the_receive_maximum(self):
+        """It would queue the rest, and send one window a second."""
+        self.start("recvmax=5", "hold=1")
         self.relay.wait_err("outbound link: connected")
-        rates = []
-        # others have the CPU at times: the best of three counts
-        while len(rates) < 3 and max(rates, default=0) <= LEAST_RATE:
-            begun = time.monotonic()
-            self.own.put_many(1000 * len(rates) + 1, 1000)
-            self.fake.wait_log("> PUBACK", 1000 * (len(rates) + 1))
-            rates.append(1000 / (time.monotonic() - begun))
-            print(f"{rates[-1]:.0f} messages/s, {self.most_in_flight()} in"
-                  " flight", flush=True)
-        self.check_delivered(1000 * len(rates))
+        self.own.put_many(1, 1000)
         # the bulk lane leaves one of the five to urgent messages
+        self.fake.wait_log("< PUBLISH", 4)
+        handed = rig.wait_for(lambda: int(self.live_state().get("sent", 0)),
+                              "the relay reports its attempts")
+        self.assertLessEqual(handed, 4)
+        self.assertEqual(self.fake.log().count("< PUBLISH"), 4)
+
+    def test_thousand_pending_leave_five_at_a_time_without_a_timer(self):
+        """Each of the relay's timers is longer than this test waits for the
+        next message, so it is the PUBACKs that refill the window."""
+        self.start("recvmax=5", "ackdelay=1", words=(
+            "run_dir=none", "poll_ms=60000", "ack_delay_ms=60000",
+            "ack_timeout_ms=600000", "lease_ms=3600000"))
+        self.relay.wait_err("outbound link: connected")
+        self.own.put_many(1, 1000)
+        self.fake.wait_log("> PUBACK", 1000)
+        self.assertEqual(self.relay.end(), 0)
+        self.check_delivered(1000)
         self.assertIn(self.most_in_flight(), (4, 5))
-        self.assertGreater(max(rates), LEAST_RATE)
 
 
 class Links(ScriptedBroker):
