@@ -74,80 +74,10 @@ import time
 import urllib.parse
 import zlib
 
-CONNECT, CONNACK, PUBLISH, PUBACK = 1, 2, 3, 4
-SUBSCRIBE, SUBACK, PINGREQ, PINGRESP, DISCONNECT = 8, 9, 12, 13, 14
-
-
-def varint(number):
-    out = bytearray()
-    while True:
-        number, low = divmod(number, 128)
-        out.append(low | (0x80 if number else 0))
-        if not number:
-            return bytes(out)
-
-
-def text(value):
-    value = value.encode()
-    return struct.pack(">H", len(value)) + value
-
-
-def packet(kind, flags, body):
-    return bytes([kind << 4 | flags]) + varint(len(body)) + body
-
-
-class Reader:
-    """Reads fields off a packet's body."""
-
-    def __init__(self, body):
-        self.body, self.at = body, 0
-
-    def take(self, count):
-        self.at += count
-        if self.at > len(self.body):
-            raise ValueError("packet too short")
-        return self.body[self.at - count:self.at]
-
-    def number(self, count):
-        return int.from_bytes(self.take(count), "big")
-
-    def varint(self):
-        value = shift = 0
-        while True:
-            byte = self.number(1)
-            value |= (byte & 0x7f) << shift
-            shift += 7
-            if not byte & 0x80:
-                return value
-
-    def bytes(self):
-        return self.take(self.number(2))
-
-    def text(self):
-        return self.bytes().decode()
-
-    def rest(self):
-        return self.take(len(self.body) - self.at)
-
-    def properties(self):
-        """As a list of (id, value)."""
-        end = self.varint() + self.at
-        found = []
-        while self.at < end:
-            code = self.varint()
-            if code in (0x01, 0x17, 0x19, 0x24, 0x25, 0x28, 0x29, 0x2a):
-                found.append((code, self.number(1)))
-            elif code in (0x13, 0x21, 0x22, 0x23):
-                found.append((code, self.number(2)))
-            elif code in (0x02, 0x11, 0x18, 0x27):
-                found.append((code, self.number(4)))
-            elif code == 0x26:
-                found.append((code, self.text() + "=" + self.text()))
-            elif code == 0x0b:
-                found.append((code, self.varint()))
-            else:
-                found.append((code, self.bytes()))
-        return found
+sys.dont_write_bytecode = True
+from mqttwire import (  # noqa: E402
+    CONNACK, CONNECT, DISCONNECT, PINGREQ, PINGRESP, PUBACK, PUBLISH, SUBACK,
+    SUBSCRIBE, Reader, packet, text, varint)
 
 
 class Session:
@@ -330,10 +260,9 @@ class Connection:
     def on_publish(self, flags, r):
         self.count += 1
         self.broker.publishes += 1
-        topic = r.text()
-        mid = r.number(2) if flags & 6 else 0
-        given = r.properties() if self.version == 5 else []
-        payload = r.rest()
+        topic, mid, given, payload = r.publish(flags, self.version)
+        given = [(code, "=".join(value) if code == 0x26 else value)
+                 for code, value in given]
         at = [f"at={time.monotonic():.6f}"] if self.setting("times") else []
         self.inflight.add(mid)
         self.log(f"< PUBLISH mid={mid} inflight={len(self.inflight)}",

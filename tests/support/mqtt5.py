@@ -11,59 +11,10 @@ import select
 import socket
 import time
 
-CONNECT, CONNACK, PUBLISH, PUBACK, SUBSCRIBE, SUBACK = 1, 2, 3, 4, 8, 9
-# how long a property's value is; "s": a string, "p": a pair, "v": a varint
-_KINDS = {0x01: 1, 0x02: 4, 0x03: "s", 0x08: "s", 0x09: "s", 0x0b: "v",
-          0x23: 2, 0x26: "p"}
+from mqttwire import (CONNACK, CONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE,
+                      Reader, packet, packets, text)
 
 Message = collections.namedtuple("Message", "topic properties payload")
-
-
-def _text(value):
-    data = value.encode()
-    return len(data).to_bytes(2, "big") + data
-
-
-def _packet(first, body):
-    size, length = len(body), b""
-    while True:
-        length += bytes([size & 0x7f | (0x80 if size > 0x7f else 0)])
-        size >>= 7
-        if not size:
-            return bytes([first]) + length + body
-
-
-def _varint(data, at):
-    value = shift = 0
-    while True:
-        byte = data[at]
-        value |= (byte & 0x7f) << shift
-        at, shift = at + 1, shift + 7
-        if byte < 0x80:
-            return value, at
-
-
-def _string(data, at):
-    end = at + 2 + int.from_bytes(data[at:at + 2], "big")
-    return bytes(data[at + 2:end]), end
-
-
-def _user_properties(data, at, end):
-    """The pairs; the others are passed over."""
-    pairs = {}
-    while at < end:
-        kind, at = _KINDS[data[at]], at + 1
-        if kind == "p":
-            name, at = _string(data, at)
-            value, at = _string(data, at)
-            pairs[name.decode()] = value.decode()
-        elif kind == "s":
-            _, at = _string(data, at)
-        elif kind == "v":
-            _, at = _varint(data, at)
-        else:
-            at += kind
-    return pairs
 
 
 class Client:
@@ -81,15 +32,15 @@ class Client:
         self.socket = socket.create_connection(("127.0.0.1", port), 30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         # clean start, no keep alive, Receive Maximum 65535
-        self.socket.sendall(_packet(CONNECT << 4, _text("MQTT") + b"\5\2\0\0\0"
-                                    + _text(name)))
+        self.socket.sendall(packet(CONNECT, 0, text("MQTT") + b"\5\2\0\0\0"
+                                   + text(name)))
         self._wait(lambda: self.answered[CONNACK])
         if topic is not None:
             self._subscribe(topic)
 
     def _subscribe(self, topic):
-        self.socket.sendall(_packet(SUBSCRIBE << 4 | 2, b"\xff\xff\0"
-                                    + _text(topic) + b"\1"))
+        self.socket.sendall(packet(SUBSCRIBE, 2, b"\xff\xff\0"
+                                   + text(topic) + b"\1"))
         self._wait(lambda: self.answered[SUBACK])
 
     def fileno(self):
@@ -109,13 +60,13 @@ class Client:
         """Waits for nothing."""
         properties = b""
         if response_topic:
-            properties = b"\x08" + _text(response_topic)
+            properties = b"\x08" + text(response_topic)
         self.packet_id = self.packet_id % 65000 + 1
         if self.packet_id in self.unacknowledged:
             raise AssertionError("65000 messages without a PUBACK")
         self.unacknowledged.add(self.packet_id)
-        self.socket.sendall(_packet(
-            PUBLISH << 4 | 2, _text(topic) + self.packet_id.to_bytes(2, "big")
+        self.socket.sendall(packet(
+            PUBLISH, 2, text(topic) + self.packet_id.to_bytes(2, "big")
             + bytes([len(properties)]) + properties + payload.encode()))
 
     def barrier(self):
@@ -129,36 +80,27 @@ class Client:
         if not more:
             raise AssertionError("the broker has hung up")
         self.data += more
-        view, at, answers = self.data, 0, bytearray()
-        while len(view) - at >= 5 or (len(view) - at >= 2
-                                      and view[at + 1] < 0x80):
-            size, body = _varint(view, at + 1)
-            if len(view) < body + size:
-                break
-            answers += self._one(view[at], body, body + size) or b""
-            at = body + size
-        del self.data[:at]
+        answers = b"".join(self._one(first, body) or b""
+                           for first, body, _ in packets(self.data))
         if answers:
             self.socket.sendall(answers)
 
-    def _one(self, first, at, end):
+    def _one(self, first, body):
         """Its answer, if it has one."""
-        kind, data = first >> 4, self.data
+        kind = first >> 4
         if kind == PUBACK:
-            self.unacknowledged.discard(int.from_bytes(data[at:at + 2], "big"))
+            self.unacknowledged.discard(int.from_bytes(body[:2], "big"))
         if kind in (CONNACK, SUBACK):
             # the code of success is the last byte; CONNACK's is the second
-            code = data[at + 1] if kind == CONNACK else data[end - 1] & 0x7e
-            if code:
-                raise AssertionError(f"refused: {bytes(data[at:end])}")
+            if body[1] if kind == CONNACK else body[-1] & 0x7e:
+                raise AssertionError(f"refused: {body}")
             self.answered[kind] += 1
         if kind != PUBLISH:
             return None
-        topic, at = _string(data, at)
-        answer = _packet(PUBACK << 4, data[at:at + 2]) if first & 6 else None
-        size, at = _varint(data, at + 2 if answer else at)
-        message = Message(topic.decode(), _user_properties(data, at, at + size),
-                          bytes(data[at + size:end]).decode())
+        topic, mid, properties, payload = Reader(body).publish(first)
+        answer = packet(PUBACK, 0, mid.to_bytes(2, "big")) if mid else None
+        pairs = dict(value for code, value in properties if code == 0x26)
+        message = Message(topic, pairs, payload.decode())
         if message.topic == self.marker_topic:
             self.marker_seen = int(message.payload)
         else:

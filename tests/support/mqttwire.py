@@ -1,6 +1,88 @@
 # SPDX-License-Identifier: MIT
-"""MQTT packets, as far as a proxy must know them."""
-PUBLISH, PUBACK = 3, 4
+"""Encoding and decoding of MQTT packets, for clients, proxies and mocks."""
+import struct
+
+CONNECT, CONNACK, PUBLISH, PUBACK = 1, 2, 3, 4
+SUBSCRIBE, SUBACK, PINGREQ, PINGRESP, DISCONNECT = 8, 9, 12, 13, 14
+
+
+def varint(number):
+    out = bytearray()
+    while True:
+        number, low = divmod(number, 128)
+        out.append(low | (0x80 if number else 0))
+        if not number:
+            return bytes(out)
+
+
+def text(value):
+    value = value.encode()
+    return struct.pack(">H", len(value)) + value
+
+
+def packet(kind, flags, body):
+    return bytes([kind << 4 | flags]) + varint(len(body)) + body
+
+
+class Reader:
+    """Reads fields off a packet's body."""
+
+    def __init__(self, body, at=0):
+        self.body, self.at = body, at
+
+    def take(self, count):
+        self.at += count
+        if self.at > len(self.body):
+            raise ValueError("packet too short")
+        return self.body[self.at - count:self.at]
+
+    def number(self, count):
+        return int.from_bytes(self.take(count), "big")
+
+    def varint(self):
+        value = shift = 0
+        while True:
+            byte = self.number(1)
+            value |= (byte & 0x7f) << shift
+            shift += 7
+            if not byte & 0x80:
+                return value
+
+    def bytes(self):
+        return self.take(self.number(2))
+
+    def text(self):
+        return self.bytes().decode()
+
+    def rest(self):
+        return self.take(len(self.body) - self.at)
+
+    def properties(self):
+        """As a list of (id, value); a user property's value is a pair."""
+        end = self.varint() + self.at
+        found = []
+        while self.at < end:
+            code = self.varint()
+            if code in (0x01, 0x17, 0x19, 0x24, 0x25, 0x28, 0x29, 0x2a):
+                found.append((code, self.number(1)))
+            elif code in (0x13, 0x21, 0x22, 0x23):
+                found.append((code, self.number(2)))
+            elif code in (0x02, 0x11, 0x18, 0x27):
+                found.append((code, self.number(4)))
+            elif code == 0x26:
+                found.append((code, (self.text(), self.text())))
+            elif code == 0x0b:
+                found.append((code, self.varint()))
+            else:
+                found.append((code, self.bytes()))
+        return found
+
+    def publish(self, flags, version=5):
+        """(topic, packet id or 0, properties, payload) of a PUBLISH."""
+        topic = self.text()
+        mid = self.number(2) if flags & 6 else 0
+        properties = self.properties() if version == 5 else []
+        return topic, mid, properties, self.rest()
 
 
 def packets(data):
@@ -8,23 +90,14 @@ def packets(data):
     there: (first byte, body, all of it)."""
     begin = 0
     try:
-        while True:
-            size = shift = 0
-            at = begin + 1
-            while True:
-                byte = data[at]
-                at += 1
-                size |= (byte & 0x7f) << shift
-                shift += 7
-                if byte < 0x80:
-                    break
-            if len(data) < at + size:
+        while begin < len(data):
+            r = Reader(data, begin + 1)
+            try:
+                body = bytes(r.take(r.varint()))
+            except ValueError:  # the rest has not come yet
                 break
-            yield data[begin], bytes(data[at:at + size]), bytes(
-                data[begin:at + size])
-            begin = at + size
-    except IndexError:  # a part of a head
-        pass
+            yield data[begin], body, bytes(data[begin:r.at])
+            begin = r.at
     finally:
         del data[:begin]
 
@@ -42,12 +115,7 @@ def packet_id(first, body):
 def content(body):
     """(topic, properties, payload) of an MQTT 5 PUBLISH with QoS 1: all but
     its packet id, which is another at each attempt."""
-    topic_end = 2 + int.from_bytes(body[:2], "big")
-    at, size, shift = topic_end + 2, 0, 0
-    while True:
-        size |= (body[at] & 0x7f) << shift
-        shift += 7
-        at += 1
-        if body[at - 1] < 0x80:
-            break
-    return body[2:topic_end], body[at:at + size], body[at + size:]
+    r = Reader(body)
+    topic = r.bytes()
+    r.take(2)
+    return topic, r.take(r.varint()), r.rest()

@@ -14,6 +14,7 @@ Environment: POSTBAG_GATEWAY and POSTBAG_PUTTER, the programs; POSTBAG_COMMAND,
 the command; POSTBAG_FULL=1, longer runs; POSTBAG_SEED, to repeat a run.
 """
 import ctypes
+import functools
 import os
 import random
 import re
@@ -33,8 +34,10 @@ PROVE = os.environ.get("POSTBAG_PROVE") == "1"
 SEED = int(os.environ.get("POSTBAG_SEED")
            or (random.SystemRandom().randrange(1 << 32) if PROVE else 1000003))
 WAIT_S = 30
+POLL_S = 0.005
 GATEWAY = os.environ.get("POSTBAG_GATEWAY")
 COMMAND = os.environ.get("POSTBAG_COMMAND")
+MOSQUITTO = os.environ.get("MOSQUITTO", "mosquitto")
 # A message that is in flight at five kills in a row is set aside as what may
 # have killed, with its key behind it, for minutes (DESIGN.md, "A message that
 # kills the process").  Options of the lives that are killed, and of the one
@@ -70,12 +73,12 @@ def in_own_network(*commands):
     os.execvp("unshare", [*command, sys.executable, *sys.argv])
 
 
-def wait_for(condition, what, seconds=WAIT_S):
+def wait_for(condition, what, seconds=WAIT_S, interval=POLL_S):
     """The condition's first true value; AssertionError at the deadline."""
-    return wait_long(condition, what, lambda: None, seconds)
+    return wait_long(condition, what, lambda: None, seconds, interval)
 
 
-def wait_long(condition, what, progress, seconds=WAIT_S):
+def wait_long(condition, what, progress, seconds=WAIT_S, interval=POLL_S):
     """For long work: the deadline is for standing still, because machines
     differ in how long they take for all."""
     last, end = progress(), time.monotonic() + seconds
@@ -89,7 +92,7 @@ def wait_long(condition, what, progress, seconds=WAIT_S):
                 at = "" if now is None else f"; it stands at {now}"
                 raise AssertionError(f"not within {seconds} s: {what}{at}")
             last, end = now, time.monotonic() + seconds
-        time.sleep(0.005)
+        time.sleep(interval)
 
 
 def free_port():
@@ -98,16 +101,26 @@ def free_port():
         return s.getsockname()[1]
 
 
+def listens(port):
+    with socket.socket() as s:
+        return s.connect_ex(("127.0.0.1", port)) == 0
+
+
 _refusing = []
 
 
-def nowhere():
+def refusing_port():
     """Where nobody listens, nor ever will while this test runs: the broker of
     another test would take our messages for its own."""
-    if not _refusing:
-        _refusing.append(socket.socket())
-        _refusing[0].bind(("127.0.0.1", 0))
-    return f"tcp://127.0.0.1:{_refusing[0].getsockname()[1]}"
+    _refusing.append(socket.socket())
+    _refusing[-1].bind(("127.0.0.1", 0))
+    return _refusing[-1].getsockname()[1]
+
+
+@functools.lru_cache(maxsize=None)
+def nowhere():
+    """The URI of a port that refuses; always the same."""
+    return f"tcp://127.0.0.1:{refusing_port()}"
 
 
 def _die_with_parent():
@@ -201,26 +214,28 @@ class Broker(Process):
                 return
         raise AssertionError(f"no mosquitto: {self.err()[-2000:]}")
 
+    def _settings(self, lines):
+        return [
+            "log_type all",
+            # with 0, for no limit, it hangs up after a refused PUBLISH
+            "max_queued_messages 10000000", "max_inflight_messages 0", *lines,
+            "" if any(line.startswith("allow_anonymous")
+                      for line in lines) else "allow_anonymous true"]
+
     def _write(self, lines):
         with open(self.conf, "w", encoding="utf-8") as file:
-            file.write("\n".join([
-                f"listener {self.port} 127.0.0.1", "log_type all",
-                # with 0, for no limit, it hangs up after a refused PUBLISH
-                "max_queued_messages 10000000", "max_inflight_messages 0",
-                "user root", *lines,
-                "" if any(line.startswith("allow_anonymous")
-                          for line in lines) else "allow_anonymous true",
-                ""]))
+            # as root it would become another user, who cannot read here
+            file.write("\n".join(["user root",
+                                  f"listener {self.port} 127.0.0.1",
+                                  *self._settings(lines), ""]))
 
     def _command(self):
-        return ["mosquitto", "-c", self.conf]
+        return [MOSQUITTO, "-c", self.conf]
 
     def _accepts(self):
         """False if it ended at once: another took its port."""
-        def answers():
-            with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", self.port)) == 0
-        wait_for(lambda: not self.is_running() or answers(), "mosquitto accepts")
+        wait_for(lambda: not self.is_running() or listens(self.port),
+                 "mosquitto accepts")
         return self.is_running()
 
     def end(self):

@@ -4,21 +4,21 @@ import glob
 import json
 import os
 import pty
-import pwd
 import re
 import select
 import shutil
 import signal
-import socket
 import sqlite3
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 
+sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "support"))
+import rig  # noqa: E402
+from rig import MOSQUITTO, free_port, listens, need  # noqa: E402,F401
+
 POSTBAG = os.environ["POSTBAG"]
-MOSQUITTO = os.environ.get("MOSQUITTO", "mosquitto")
 DEADLINE_S = 20
 
 OK, ERROR, USAGE, NOT_FOUND, LOCKED, REFUSED, UNSOUND, UNKNOWN = range(8)
@@ -30,14 +30,6 @@ COMMANDS = ["init", "put", "status", "check", "top", "metrics", "relay",
             "inbox requeue", "inbox discard", "purge", "archive", "replay",
             "vacuum", "verify", "doctor", "bench", "migrate", "completion",
             "manual", "version"]
-
-
-def need(*tools):
-    """Skip the whole file unless the programs are there."""
-    missing = [tool for tool in tools if shutil.which(tool) is None]
-    if missing:
-        print(f"skipped: not installed: {' '.join(missing)}")
-        sys.exit(77)
 
 
 class Option:
@@ -60,15 +52,8 @@ def options_in(text):
 
 
 def wait_for(condition, what, seconds=DEADLINE_S):
-    """What condition() gives, once it is true."""
-    end = time.monotonic() + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > end:
-            raise AssertionError("never happened: " + what)
-        time.sleep(0.02)
+    """Looks less often than rig's: most conditions here run the command."""
+    return rig.wait_for(condition, what, seconds, interval=0.02)
 
 
 def end(process):
@@ -199,41 +184,17 @@ class CliTest(unittest.TestCase):
         return report["destinations"][0]
 
 
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
-
-
-def listens(port):
-    with socket.socket() as s:
-        return s.connect_ex(("127.0.0.1", port)) == 0
-
-
-class Broker:
-    """Mosquitto on a free port of the loopback."""
+class Broker(rig.Broker):
+    """Mosquitto with its own defaults, and these lines."""
 
     def __init__(self, folder, *lines, port=None):
-        self.port = port or free_port()
-        config = os.path.join(folder, "broker.conf")
-        with open(config, "w", encoding="utf-8") as file:
-            # as root it would become another user, who cannot read here
-            user = pwd.getpwuid(os.getuid()).pw_name
-            file.write("\n".join([f"user {user}",
-                                  f"listener {self.port} 127.0.0.1",
-                                  *lines, ""]))
-        self.process = subprocess.Popen(
-            [MOSQUITTO, "-c", config], stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL)
-        try:
-            wait_for(lambda: listens(self.port), "the broker listens")
-        except AssertionError:
-            self.stop()
-            raise
+        super().__init__(folder, lines=lines, port=port)
+
+    def _settings(self, lines):
+        return lines
 
     def stop(self):
-        self.process.terminate()
-        self.process.wait()
+        self.end()
 
 
 class Relay:
@@ -293,11 +254,7 @@ class RelayCase(CliTest):
         return self.broker("allow_anonymous true", f"acl_file {acl}")
 
     def nowhere(self):
-        """A port that refuses, and that no broker of another test gets."""
-        bound = socket.socket()
-        self.addCleanup(bound.close)
-        bound.bind(("127.0.0.1", 0))
-        return bound.getsockname()[1]
+        return rig.refusing_port()
 
     def rewrite_state(self, relay, **values):
         """The relay stands still, and its live state says this."""
