@@ -58,6 +58,18 @@ static int check_rivals(struct engine *e)
         " would end each for the other");
 }
 
+static void log_transport_warning(const struct engine *e)
+{
+    struct postbag_transport *t = e->config->transport;
+    const char *text =
+        t != NULL && t->ops != NULL && POSTBAG__TRANSPORT_HAS(t->ops, warning)
+            ? t->ops->warning(t)
+            : NULL;
+
+    if (text != NULL)
+        postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_OK, "%s", text);
+}
+
 static int check_health(struct engine *e)
 {
     const struct profile_subject m = {
@@ -88,6 +100,7 @@ int postbag__engine_take_profile(struct engine *e)
 {
     int err = check_rivals(e);
 
+    log_transport_warning(e);
     if (err != POSTBAG_OK || e->config->profile[0] == '\0')
         return err;
     err = postbag__profile_named(e->config->profile, &e->profile, &e->db.fault);

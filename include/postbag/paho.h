@@ -7,13 +7,19 @@
  *   the process; set it back if you like, a write of ours to a dead connection
  *   ends nobody.
  * - It has two threads for all its connections, and one mutex that all of them
- *   share.
+ *   share.  Paho 1.3.16 leaks two descriptors each time it starts them, so there
+ *   we keep them running until the last transport is destroyed.  Keep your
+ *   transport rather than make a new one for each attempt.
  * - Its trace (callback and level) is one for the process.  While a transport
  *   of ours connects we use it, since only there Paho tells the socket of a
  *   connection; afterwards the trace is off.  An application that traces Paho
  *   itself must set its trace again after that, and not in between.
- * - Built with PAHO_HIGH_PERFORMANCE, Paho (1.3.12, and the 1.3.13 series so
- *   far) frees memory twice when a write fails.  Use an ordinary build.
+ * - Paho 1.3.12 to 1.3.16 free memory twice when a write fails.  With ssl://
+ *   we prevent that; with tcp:// see postbag_paho_writev.
+ * - Paho holds a whole inbound packet in memory, twice, before we see it.  Only
+ *   MQTT 5 can tell the broker a limit; with 3.1.1, set one in the broker.
+ * - If Paho cannot allocate its copy of an inbound message, it acknowledges
+ *   the message without showing it to us, and the message is lost.
  * - With ssl:// we are told, for the life of the process, of each SSL object
  *   that OpenSSL makes, since Paho hides its own.  We know ours by the spelling
  *   of the address that Paho is given; others are left alone, even those to the
@@ -35,6 +41,8 @@
  */
 #ifndef POSTBAG_PAHO_H
 #define POSTBAG_PAHO_H
+
+#include <sys/uio.h>
 
 #include "postbag/postbag.h"
 #include "postbag/transport.h"
@@ -108,9 +116,10 @@ struct postbag_paho_config {
  * Make a transport for one connection at a time.  Nothing connects yet.
  * The server's name is always checked on ssl:// (there is no switch).
  * mqtt:// and mqtts:// mean the same as tcp:// and ssl://.
- * Refuses when the environment variable http_proxy (https_proxy for ssl://)
- * is set, even if empty and whatever no_proxy says, because Paho 1.3.12 would
- * send MQTT there; this library does not change your environment.
+ * Refuses when Paho would send MQTT to a web proxy: if the environment has
+ * http_proxy (https_proxy for ssl://), even an empty one and whatever no_proxy
+ * says; from Paho 1.3.14 only if PAHO_C_CLIENT_USE_HTTP_PROXY is TRUE as well.
+ * Unset the variable first; this library does not change your environment.
  * @param config  copied
  * @param out     yours: hand it to postbag_open, or call ops->destroy
  * @param why     may be NULL; filled on failure
@@ -119,6 +128,29 @@ struct postbag_paho_config {
  */
 POSTBAG_API POSTBAG_CHECK int postbag_paho_new(struct postbag_transport **out,
     const struct postbag_paho_config *config, struct postbag_fault *why);
+
+/**
+ * The version that the linked Paho reports.  1.3.12 reports "1.3.11".
+ * @param is_high_performance  may be NULL; set to 1 if Paho was built with
+ *                             PAHO_HIGH_PERFORMANCE, else to 0
+ * @return never NULL
+ * Thread: any.  Blocks: no.
+ */
+POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
+
+/**
+ * writev(2), except that a failed write to one of our broker connections shuts
+ * the socket down and reports success.  This avoids Paho's double free over
+ * tcp://, which aborts the process if Paho was built with
+ * PAHO_HIGH_PERFORMANCE; postbag_open warns of that case.  The library replaces
+ * no libc function by itself.  To opt in, define writev in your executable,
+ * with default visibility, as a function that returns what this one returns.
+ * It is not a cancellation point.
+ * @return as writev
+ * Thread: any, and signal handlers.  Blocks: as writev.
+ */
+POSTBAG_API ssize_t postbag_paho_writev(
+    int fd, const struct iovec *parts, int count);
 
 #ifdef __cplusplus
 }

@@ -154,6 +154,9 @@ struct postbag_transport_ops {
        so in its first step after a millisecond without a PUBACK.  Also called
        without a connection.  Blocks as send does. */
     void (*cork)(struct postbag_transport *t, unsigned is_on);
+    /* May be NULL.  A known risk of sending with this transport, as static text,
+       or NULL.  postbag_open logs it as a warning. */
+    const char *(*warning)(struct postbag_transport *t);
 };
 
 /* First member of every implementation. */

@@ -204,18 +204,6 @@ static int check_will(
     return POSTBAG_OK;
 }
 
-/* Paho reads these variables itself and would open an HTTP tunnel; an empty
-   one makes it connect to nowhere, and 1.3.12 does not look at no_proxy. */
-static int check_proxy(unsigned is_tls, struct postbag_fault *why)
-{
-    const char *name = is_tls ? "https_proxy" : "http_proxy";
-    /* who changes the environment beside threads breaks Paho too */
-    if (getenv(name) == NULL) /* NOLINT(concurrency-mt-unsafe) */
-        return POSTBAG_OK;
-    return postbag__paho_refuse(why, POSTBAG_EINVAL,
-        "uri: the environment has %s, and Paho would send MQTT there", name);
-}
-
 /* What MQTT has as text, or what we ask for by name. */
 static int check_texts(
     const struct postbag_paho_config *c, struct postbag_fault *why)
@@ -254,7 +242,7 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
     if (err == POSTBAG_OK)
         err = check_will(c, why);
     if (err == POSTBAG_OK)
-        err = check_proxy(servers->is_tls, why);
+        err = postbag__paho_proxy_check(servers->is_tls, why);
     if (err != POSTBAG_OK)
         return err;
     /* MQTT 3.1.1, 3.1.3.1: only with a clean session */

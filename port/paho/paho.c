@@ -61,7 +61,9 @@ static int begin(struct paho *t)
     postbag__paho_tls_begin(t);
     pthread_mutex_lock(&handles_lock);
     postbag__paho_sigpipe_block(&sigpipe); /* Paho's threads inherit that */
-    int err = make_handle(t);
+    int err = postbag__paho_idle_handle_acquire(t);
+    if (err == POSTBAG_OK)
+        err = make_handle(t);
     if (err == POSTBAG_OK) {
         postbag__paho_trace_begin(t);
         err = postbag__paho_link_begin(t, &t->wish);
@@ -204,6 +206,9 @@ static void destroy_transport(struct postbag_transport *base)
 {
     struct paho *t = postbag__paho_of(base);
     postbag__paho_resolver_free(t->resolver);
+    pthread_mutex_lock(&handles_lock);
+    postbag__paho_idle_handle_release(t);
+    pthread_mutex_unlock(&handles_lock);
     (void)pthread_mutex_destroy(&t->lock);
     free_config(t);
 }
@@ -219,6 +224,7 @@ static const struct postbag_transport_ops ops = {
     .transfers = postbag__paho_transfers,
     .is_rival = postbag__paho_is_rival,
     .cork = postbag__paho_cork,
+    .warning = postbag__paho_write_guard_warning,
 };
 
 int postbag_paho_new(struct postbag_transport **out,

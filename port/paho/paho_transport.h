@@ -2,7 +2,7 @@
 /*
  * What the files of this port share.
  *
- *   config.c   options: ranges, proxy; no Paho in it
+ *   config.c   options: ranges; no Paho in it
  *   uri.c      the option uri: one server or several
  *   check.c    do the options keep the broker's rules?
  *   paho.c     the five functions and the life of a handle
@@ -19,6 +19,8 @@
  *   cork.c     on a fast link it leaves with the next PUBACK
  *   transfer.c what the peer has taken of it
  *   receive.c  SUBSCRIBE and messages
+ *   version.c  Paho's version and kind of build
+ *   idle_handle.c, proxy.c, write_guard.c  one workaround for Paho each
  *
  * One Paho handle lives from connect to disconnect and is never used again:
  * a handle that has lost its connection keeps old acknowledgements, queued
@@ -119,7 +121,8 @@ struct paho {
     /* what we ask for; a Server Keep Alive below it is kept for the next
        connection, because Paho 1.3.12 does not obey it in this one */
     uint32_t keepalive_s;
-    unsigned is_corked; /* of the engine's thread */
+    unsigned is_corked;       /* of the engine's thread */
+    unsigned has_idle_handle; /* see idle_handle.c */
 
     /* of the present connection */
     MQTTAsync handle;         /* NULL while a name is looked up */
@@ -277,6 +280,17 @@ int postbag__paho_socket_ready(struct paho *t);
 /* Nothing leaves on this connection any more, above all no PUBACK. */
 void postbag__paho_socket_shut(struct paho *t);
 void postbag__paho_socket_close(struct paho *t);
+
+/* write_guard.c: mark a socket as one that postbag_paho_writev protects. */
+void postbag__paho_write_guard_mark(int fd);
+const char *postbag__paho_write_guard_warning(struct postbag_transport *base);
+
+/* idle_handle.c: both may be repeated. */
+int postbag__paho_idle_handle_acquire(struct paho *t);
+void postbag__paho_idle_handle_release(struct paho *t);
+
+/* proxy.c: EINVAL if Paho would connect to a proxy instead of the broker. */
+int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
 
 /* transfer.c */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);

@@ -105,6 +105,7 @@ int postbag__paho_socket_find(struct paho *t)
     if (fd < 0)
         return POSTBAG_EPROTO;
     tune(fd);
+    postbag__paho_write_guard_mark(fd);
     pthread_mutex_lock(&t->lock);
     t->fd = fd;
     pthread_mutex_unlock(&t->lock);

@@ -58,6 +58,9 @@ void postbag__paho_tls_note(struct tls *s, const char *text);
 /* tls_hook.c: once per process; OK or ENOMEM. */
 int postbag__paho_tls_hook(void);
 
+/* tls_write_guard.c: call when the handshake is done. */
+void postbag__paho_tls_write_guard(SSL *ssl);
+
 /* tls_files.c: ELINK or ENOMEM, and why names option and file.  clear frees
    what load made, whatever it returned. */
 int postbag__paho_tls_load(struct tls *out, const char *name,

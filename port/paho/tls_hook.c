@@ -144,29 +144,6 @@ static void start(SSL *ssl)
     postbag__paho_tls_note_begun(s);
 }
 
-/*
- * With TLS 1.3 a broker refuses our certificate after our handshake is done, by
- * an alert, and hangs up.  If it was quick, CONNECT cannot be written any more,
- * and Paho gives up without reading the alert.  So the first write after the
- * handshake never fails: if the connection is gone, the next read says so, and
- * why.
- */
-/* NOLINTNEXTLINE(readability-function-size): the type is OpenSSL's */
-static long on_write(BIO *bio, int what, const char *data, size_t len, int i,
-    long l, int result, size_t *written)
-{
-    (void)data;
-    (void)i;
-    (void)l;
-    if (what != (BIO_CB_WRITE | BIO_CB_RETURN))
-        return result;
-    BIO_set_callback_ex(bio, NULL);
-    if (result > 0 || BIO_should_retry(bio))
-        return result;
-    *written = len;
-    return 1;
-}
-
 static void done(const SSL *ssl)
 {
     const unsigned char *alpn = NULL;
@@ -178,7 +155,7 @@ static void done(const SSL *ssl)
     int64_t end = server != NULL ? postbag__paho_tls_end_of(server) : 0;
     X509_free(server);
     SSL_get0_alpn_selected(ssl, &alpn, &alpn_len);
-    BIO_set_callback_ex(SSL_get_wbio(ssl), on_write);
+    postbag__paho_tls_write_guard((SSL *)(uintptr_t)ssl);
     postbag__paho_tls_note_done(s, end, alpn_len > 0);
 }
 

@@ -155,6 +155,19 @@ static void broker_plain(const char *dest, const struct broker_probe *b)
     certificate_plain("the broker's", b->link.server_certificate_end_s);
 }
 
+static void paho_plain(void)
+{
+    unsigned is_high_performance;
+    const char *version = postbag_paho_version(&is_high_performance);
+
+    (void)printf("Paho %s%s\n", version,
+        is_high_performance
+            ? ": built with PAHO_HIGH_PERFORMANCE; this command is safe, but"
+              " over tcp:// a connection reset can abort a program that uses"
+              " the library without postbag_paho_writev"
+            : "");
+}
+
 static int tell_plain(const struct doctor *d, const struct args *args)
 {
     struct json unused = {.to = stdout, .is_first = 1};
@@ -165,6 +178,7 @@ static int tell_plain(const struct doctor *d, const struct args *args)
         has_bug ? ": has the WAL-reset bug, which a relay that runs works"
                   " around, for all writers"
                 : "");
+    paho_plain();
     if (d->survey.has_database)
         files_plain(&d->survey.database);
     machine_plain(&d->storage);
@@ -212,11 +226,14 @@ static int tell_json(const struct doctor *d, const struct args *args)
 {
     struct json j = {.to = stdout, .is_first = 1};
     unsigned has_bug;
+    unsigned is_high_performance;
     int code;
 
     json_open(&j, NULL, '{');
     json_text(&j, "sqlite", postbag_sqlite_version(&has_bug));
     json_bool(&j, "wal_reset_bug", has_bug != 0);
+    json_text(&j, "paho", postbag_paho_version(&is_high_performance));
+    json_bool(&j, "paho_high_performance", is_high_performance != 0);
     files_json(&j, &d->survey);
     json_bool(&j, "in_ram", d->storage.is_in_ram);
     json_maybe(&j, "fsync_us", d->storage.sync_us, d->storage.cause == 0);

@@ -11,6 +11,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "no_proxy.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
 
@@ -162,6 +163,7 @@ void probe_broker(const struct config *config, struct broker_probe *out)
     struct call c = {.out = out};
 
     *out = (struct broker_probe){.error = "no descriptor to wait on"};
+    no_proxy_apply(config->mqtt.uri);
     if (postbag_paho_new(&t, &config->mqtt, &why) != POSTBAG_OK) {
         (void)snprintf(out->error, sizeof(out->error), "%s", why.text);
         return;

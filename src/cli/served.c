@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "journal.h"
+#include "no_proxy.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
 
@@ -144,8 +145,10 @@ static int open_engine(struct served *d)
 {
     struct postbag_config *c = &d->config.engine;
     struct postbag_fault why = {0};
-    int err = postbag_paho_new(&c->transport, &d->config.mqtt, &why);
+    int err;
 
+    no_proxy_apply(d->config.mqtt.uri);
+    err = postbag_paho_new(&c->transport, &d->config.mqtt, &why);
     if (err != POSTBAG_OK)
         return cli_fail(d->args->config, &why);
     c->port = postbag_linux_port();

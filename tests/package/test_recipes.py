@@ -75,6 +75,13 @@ class Yocto(unittest.TestCase):
         for path in (RECIPE, LAYER / "conf/layer.conf"):
             self.assertEqual(strange_lines(read(path)), [])
 
+    def test_layer_turns_pahos_high_performance_build_off(self):
+        text = read(RECIPE.parent.parent / "paho/paho-mqtt-c_%.bbappend")
+        self.assertEqual(strange_lines(text), [])
+        self.assertIn(':append = " -DPAHO_HIGH_PERFORMANCE=OFF"', text)
+        self.assertIn("/recipes-*/*/*.bbappend",
+                      read(LAYER / "conf/layer.conf"))
+
     def test_line_that_is_not_continued_is_noticed(self):
         self.assertTrue(strange_lines(read(RECIPE).replace(" \\\n", "\n", 1)))
 
@@ -128,6 +135,11 @@ class Buildroot(unittest.TestCase):
         done = make("POSTBAG_SITE", OURS, "BR2_PACKAGE_SQLITE_NO_SYNC")
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("power cut", done.stderr)
+
+    def test_package_turns_pahos_high_performance_build_off(self):
+        self.assertEqual(make("PAHO_MQTT_C_CONF_OPTS", OURS).stdout.split(),
+                         ["-DPAHO_HIGH_PERFORMANCE=FALSE"])
+        self.assertEqual(make("PAHO_MQTT_C_CONF_OPTS").stdout.split(), [])
 
     def test_tree_finds_the_sources(self):
         self.assertIn("name: POSTBAG\n", read(TREE / "external.desc"))

@@ -46,6 +46,25 @@ foreach(call createWithOptions connect setCallbacks send destroy)
 endforeach()
 target_link_libraries(test_paho_cork PRIVATE postbag::mqtt)
 target_link_options(test_paho_cork PRIVATE LINKER:--wrap=MQTTAsync_send)
+# The version of Paho is a mock.
+postbag_add_test(test_paho_workarounds test_paho_workarounds.c postbag_test_rig)
+target_sources(test_paho_workarounds PRIVATE resources.c)
+target_link_libraries(test_paho_workarounds PRIVATE postbag_linux)
+target_link_options(test_paho_workarounds PRIVATE
+  LINKER:--wrap=postbag_paho_version)
+if(TARGET postbag_cli)
+  set(cases relay_survives_resets_over_tcp failed_attempts_leak_no_descriptors)
+  if(POSTBAG_WITH_TLS)
+    list(APPEND cases relay_survives_resets_over_tls
+      library_survives_resets_over_tls)
+  endif()
+  foreach(case ${cases})
+    add_test(NAME test_paho_${case} COMMAND ${Python3_EXECUTABLE} -B
+      ${CMAKE_CURRENT_SOURCE_DIR}/test_resets.py Paho.test_${case})
+    set_tests_properties(test_paho_${case} PROPERTIES TIMEOUT 900 ENVIRONMENT
+      "PYTHONPATH=${support};POSTBAG_COMMAND=$<TARGET_FILE:postbag_cli>;POSTBAG_GATEWAY=$<TARGET_FILE:test_gateway>;LSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/paho_leaks.supp:print_suppressions=0")
+  endforeach()
+endif()
 # Their getaddrinfo is the test's, for Paho too.
 foreach(name paho_resolve paho_giving_up)
   postbag_add_test(test_${name} test_${name}.c postbag_test_rig)

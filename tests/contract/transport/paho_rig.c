@@ -48,6 +48,23 @@ struct rig *rig_mosquitto(void **state, const struct broker_options *o)
     return rig;
 }
 
+static struct rig *starter;
+
+static void free_starter(void)
+{
+    rig_free(starter);
+}
+
+void rig_start_paho(void)
+{
+    if (strverscmp(postbag_paho_version(NULL), "1.3.16") < 0)
+        return;
+    starter = rig_fake(NULL);
+    rig_up(starter);
+    rig_disconnect(starter, 0);
+    assert_int_equal(atexit(free_starter), 0);
+}
+
 int rig_set_up(void **state)
 {
     *state = rig_fake(NULL);

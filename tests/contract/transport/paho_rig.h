@@ -25,6 +25,11 @@ struct rig *rig_fake(const char *const settings[]);
 /* A rig around mosquitto, for a test to begin with. */
 struct rig *rig_mosquitto(void **state, const struct broker_options *o);
 
+/* With Paho 1.3.16 a transport that has tried to connect keeps Paho's threads
+   and two descriptors.  This keeps one until the program exits, so that a count
+   taken before a test includes them. */
+void rig_start_paho(void);
+
 /* For cmocka: a rig around a scripted broker without settings; end of any. */
 int rig_set_up(void **state);
 int rig_tear_down(void **state);

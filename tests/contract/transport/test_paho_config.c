@@ -358,24 +358,6 @@ static void test_paho_new_v3_password_alone_is_refused(void **state)
     expect_good(&c);
 }
 
-static void test_paho_new_proxy_in_environment_is_refused(void **state)
-{
-    (void)state;
-    struct postbag_paho_config c = good();
-    setenv("http_proxy", "http://127.0.0.1:9", 1);
-    expect_refused(&c, "uri: the environment has http_proxy");
-    setenv("http_proxy", "", 1);
-    expect_refused(&c, "uri: the environment has http_proxy");
-    unsetenv("http_proxy");
-    setenv("https_proxy", "http://127.0.0.1:9", 1);
-    expect_good(&c);
-#ifdef POSTBAG_WITH_TLS
-    c.uri = "ssl://h";
-    expect_refused(&c, "uri: the environment has https_proxy");
-#endif
-    unsetenv("https_proxy");
-}
-
 struct newer {
     struct postbag_paho_config known;
     uint64_t unknown;
@@ -435,7 +417,6 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test(test_paho_new_password_and_its_file_are_refused),
     cmocka_unit_test(test_paho_new_ssl_uri_is_as_built),
     cmocka_unit_test(test_paho_new_v3_password_alone_is_refused),
-    cmocka_unit_test(test_paho_new_proxy_in_environment_is_refused),
     cmocka_unit_test(test_paho_new_newer_struct_with_zero_tail_is_taken),
     cmocka_unit_test(test_paho_new_newer_struct_with_value_is_eversion),
     cmocka_unit_test(test_paho_new_older_struct_is_taken),

@@ -161,5 +161,6 @@ static const struct CMUnitTest tests[] = {
 int main(void)
 {
     resources_begin();
+    rig_start_paho();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround for Paho 1.3.16: it leaks two descriptors each time it starts.
+ *
+ * Paho starts with the first handle of a process and stops with the last, and
+ * we use a new handle for each attempt.  Each start opens a socket pair that is
+ * never closed.  So one handle that never connects keeps Paho running, from a
+ * transport's first attempt until the last such transport is destroyed.
+ *
+ * Earlier versions get none.  They lack that socket pair, which wakes Paho's
+ * poll, and once running they take a second or two to notice a new connection.
+ *
+ * Call with handles_lock of paho.c held.
+ */
+#include <string.h>
+
+#include "paho_transport.h"
+
+static MQTTAsync idle_handle;
+static unsigned users;
+
+int postbag__paho_idle_handle_acquire(struct paho *t)
+{
+    if (t->has_idle_handle ||
+        strverscmp(postbag_paho_version(NULL), "1.3.16") < 0)
+        return POSTBAG_OK;
+    if (users == 0) {
+        int rc = MQTTAsync_create(&idle_handle, "tcp://127.0.0.1:1", "idle",
+            MQTTCLIENT_PERSISTENCE_NONE, NULL);
+        if (rc != MQTTASYNC_SUCCESS)
+            return postbag__paho_error(rc);
+    }
+    users++;
+    t->has_idle_handle = 1;
+    return POSTBAG_OK;
+}
+
+void postbag__paho_idle_handle_release(struct paho *t)
+{
+    if (t->has_idle_handle && --users == 0)
+        MQTTAsync_destroy(&idle_handle);
+    t->has_idle_handle = 0;
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround for Paho 1.3.12 to 1.3.16: it takes a web proxy from the
+ * environment and would send MQTT there.  No option turns that off, and a
+ * library must not change the environment, so we refuse to start.
+ *
+ * Up to 1.3.13 Paho always uses http_proxy or https_proxy, even an empty one,
+ * and ignores no_proxy.  From 1.3.14 it does so only on request; then it uses
+ * http_proxy for TLS too, and matches no_proxy against the address that we give
+ * it instead of the broker's name.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "paho_transport.h"
+
+#define REQUEST "PAHO_C_CLIENT_USE_HTTP_PROXY"
+
+static const char *variable(const char *name)
+{
+    /* changing the environment beside threads breaks Paho too */
+    return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
+}
+
+static int needs_request(void)
+{
+    const char *version = postbag_paho_version(NULL);
+    return version[0] >= '1' && version[0] <= '9' &&
+           strverscmp(version, "1.3.14") >= 0;
+}
+
+/* The variable that Paho would follow, or NULL. */
+static const char *proxy_variable(unsigned is_tls)
+{
+    const char *name = is_tls ? "https_proxy" : "http_proxy";
+    if (needs_request()) {
+        const char *request = variable(REQUEST);
+        if (request == NULL || strncmp(request, "TRUE", strlen("TRUE")) != 0)
+            return NULL;
+        if (variable(name) == NULL)
+            name = "http_proxy";
+    }
+    return variable(name) != NULL ? name : NULL;
+}
+
+int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why)
+{
+    const char *name = proxy_variable(is_tls);
+    if (name == NULL)
+        return POSTBAG_OK;
+    return postbag__paho_refuse(why, POSTBAG_EINVAL,
+        "uri: the environment has %s, and Paho would send MQTT there; unset %s"
+        " for this program to connect directly",
+        name, needs_request() ? REQUEST : name);
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* Which Paho the process runs with; its headers do not say. */
+#include <string.h>
+
+#include "paho_transport.h"
+
+/* Part of Paho's heap tracking, which PAHO_HIGH_PERFORMANCE leaves out. */
+extern void *Heap_get_info(void) __attribute__((weak, visibility("default")));
+
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static const char *version = "unknown";
+
+/* Once, because Paho rewrites a static table in each call. */
+static void read_version(void)
+{
+    for (const MQTTAsync_nameValue *item = MQTTAsync_getVersionInfo();
+         item->name != NULL; item++) {
+        if (strcmp(item->name, "Version") == 0)
+            version = item->value;
+    }
+}
+
+const char *postbag_paho_version(unsigned *is_high_performance)
+{
+    (void)pthread_once(&once, read_version);
+    if (is_high_performance != NULL)
+        *is_high_performance = Heap_get_info == NULL;
+    return version;
+}

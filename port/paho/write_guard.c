@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround for Paho 1.3.12 to 1.3.16: a double free after a failed write.
+ *
+ * When writing a PUBLISH fails, Paho frees its topic and payload with the
+ * command and again with the session.  A PAHO_HIGH_PERFORMANCE build aborts.
+ * An ordinary build notices, unless the address has been allocated again.
+ *
+ * So Paho must never see a write fail: we shut the socket down, report the
+ * bytes as written, and Paho's next read finds the connection closed.  Nothing
+ * is lost, because only a PUBACK settles a message.
+ *
+ * With TLS, OpenSSL has a callback for this (tls_write_guard.c).  Over plain
+ * TCP, Paho calls writev directly.  A library must not replace that in its
+ * host's process, so the program decides: see postbag_paho_writev in paho.h.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "paho_transport.h"
+
+/* Our sockets are marked in the kernel, with an I/O signal that nobody else
+   would choose and that is never raised without O_ASYNC.  Unlike a table of
+   descriptors this needs no lock and cannot outlive the socket. */
+#define MARK SIGPIPE
+
+/* No system call gets this array: it only asks whose writev the process has. */
+static const struct iovec probe;
+
+void postbag__paho_write_guard_mark(int fd)
+{
+    (void)fcntl(fd, F_SETSIG, MARK);
+}
+
+static int is_ours(int fd)
+{
+    int saved = errno;
+    int mark = fcntl(fd, F_GETSIG);
+    errno = saved;
+    return mark == MARK;
+}
+
+ssize_t postbag_paho_writev(int fd, const struct iovec *parts, int count)
+{
+    if (parts == &probe)
+        return 0;
+    ssize_t written = syscall(SYS_writev, fd, parts, count);
+    if (written >= 0 || errno == EAGAIN || !is_ours(fd))
+        return written;
+    (void)shutdown(fd, SHUT_RDWR);
+    size_t total = 0;
+    for (int i = 0; i < count; i++)
+        total += parts[i].iov_len;
+    return (ssize_t)total;
+}
+
+const char *postbag__paho_write_guard_warning(struct postbag_transport *base)
+{
+    unsigned is_high_performance = 0;
+    (void)postbag_paho_version(&is_high_performance);
+    if (!is_high_performance || postbag__paho_of(base)->is_tls ||
+        writev(-1, &probe, 1) == 0)
+        return NULL;
+    return "Paho was built with PAHO_HIGH_PERFORMANCE: over tcp:// a connection"
+           " reset can abort this process; use ssl://, an ordinary build of"
+           " Paho, or postbag_paho_writev (paho.h)";
+}

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: MIT */
+/* What depends on Paho's version and build, which are a mock here, and the
+   write guard.  test_resets.py has the guard under real resets. */
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "paho_test.h"
+#include "postbag/linux.h"
+#include "resources.h"
+
+#define REQUEST "PAHO_C_CLIENT_USE_HTTP_PROXY"
+
+static const char *mock_version = "1.3.13";
+static unsigned mock_is_high_performance;
+
+const char *__wrap_postbag_paho_version(unsigned *is_high_performance);
+const char *__wrap_postbag_paho_version(unsigned *is_high_performance)
+{
+    if (is_high_performance != NULL)
+        *is_high_performance = mock_is_high_performance;
+    return mock_version;
+}
+
+static int new_transport(
+    struct postbag_transport **t, const char *uri, struct postbag_fault *why)
+{
+    const struct postbag_paho_config config = {
+        .struct_size = sizeof(config), .uri = uri};
+    return postbag_paho_new(t, &config, why);
+}
+
+/* refusal: part of the error text, or NULL for success */
+static void expect_new(const char *uri, const char *refusal)
+{
+    struct postbag_transport *t = NULL;
+    struct postbag_fault why = {0};
+    assert_int_equal(new_transport(&t, uri, &why),
+        refusal == NULL ? POSTBAG_OK : POSTBAG_EINVAL);
+    if (refusal == NULL)
+        t->ops->destroy(t);
+    else
+        assert_non_null(strstr(why.text, refusal));
+}
+
+static void test_paho_proxy_is_refused_with_a_remedy(void **state)
+{
+    (void)state;
+    mock_version = "1.3.13";
+    setenv("http_proxy", "http://127.0.0.1:9", 1);
+    expect_new("tcp://h", "uri: the environment has http_proxy");
+    setenv("http_proxy", "", 1);
+    expect_new("tcp://h", "unset http_proxy");
+    unsetenv("http_proxy");
+    setenv("https_proxy", "http://127.0.0.1:9", 1);
+    expect_new("tcp://h", NULL);
+#ifdef POSTBAG_WITH_TLS
+    expect_new("ssl://h", "uri: the environment has https_proxy");
+#endif
+    unsetenv("https_proxy");
+}
+
+static void test_paho_proxy_counts_only_on_request_from_1_3_14(void **state)
+{
+    (void)state;
+    setenv("http_proxy", "http://127.0.0.1:9", 1);
+    mock_version = "1.3.9";
+    expect_new("tcp://h", "unset http_proxy");
+    mock_version = "unknown";
+    expect_new("tcp://h", "unset http_proxy");
+    mock_version = "1.3.14";
+    expect_new("tcp://h", NULL);
+    setenv(REQUEST, "TRUE", 1);
+    expect_new("tcp://h", "unset " REQUEST);
+#ifdef POSTBAG_WITH_TLS
+    expect_new("ssl://h", "unset " REQUEST);
+#endif
+    unsetenv(REQUEST);
+    unsetenv("http_proxy");
+}
+
+static void count_warning(void *ctx, const struct postbag_log_line *line)
+{
+    if (line->level == POSTBAG_LOG_WARNING &&
+        strstr(line->text, "PAHO_HIGH_PERFORMANCE") != NULL)
+        ++*(unsigned *)ctx;
+}
+
+static unsigned warnings_of_open(struct rig *rig, const char *uri)
+{
+    unsigned warnings = 0;
+    struct postbag *postbag = NULL;
+    struct postbag_config config = {
+        .struct_size = sizeof(config),
+        .db_path = broker_file(rig->broker, "gw.db"),
+        .run_dir = "none",
+        .port = postbag_linux_port(),
+        .log = count_warning,
+        .log_ctx = &warnings,
+    };
+    assert_int_equal(new_transport(&config.transport, uri, NULL), POSTBAG_OK);
+    assert_int_equal(postbag_open(&postbag, &config, NULL), POSTBAG_OK);
+    postbag_close(postbag);
+    return warnings;
+}
+
+static void test_paho_open_warns_of_high_performance_over_tcp(void **state)
+{
+    struct rig *rig = *state = rig_fake(NULL);
+    assert_int_equal(warnings_of_open(rig, rig->config.uri), 0);
+    mock_is_high_performance = 1;
+    assert_int_equal(warnings_of_open(rig, rig->config.uri), 1);
+#ifdef POSTBAG_WITH_TLS
+    assert_int_equal(warnings_of_open(rig, "ssl://127.0.0.1:9"), 0);
+#endif
+    mock_is_high_performance = 0;
+}
+
+static void test_paho_writev_leaves_other_sockets_alone(void **state)
+{
+    char byte = 'x';
+    const struct iovec part = {.iov_base = &byte, .iov_len = 1};
+    int pair[2];
+    *state = rig_fake(NULL);
+    rig_up(*state);
+    (void)signal(SIGPIPE, SIG_IGN);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+    assert_int_equal(postbag_paho_writev(pair[0], &part, 1), 1);
+    assert_int_equal(shutdown(pair[0], SHUT_WR), 0);
+    assert_int_equal(postbag_paho_writev(pair[0], &part, 1), -1);
+    assert_int_equal(errno, EPIPE);
+    (void)close(pair[0]);
+    (void)close(pair[1]);
+    assert_int_equal(postbag_paho_writev(-1, &part, 1), -1);
+    assert_int_equal(errno, EBADF);
+}
+
+static void test_paho_1_3_16_runs_until_the_transport_is_destroyed(void **state)
+{
+    mock_version = "1.3.16";
+    unsigned threads = resources_threads();
+    struct rig *rig = *state = rig_fake(NULL);
+    for (int i = 0; i < 2; i++) {
+        rig_up(rig);
+        rig_settle(rig, "x", (uint32_t)i, POSTBAG_OK, 0);
+        rig_disconnect(rig, 0);
+        assert_int_equal(resources_threads(), threads + 2);
+    }
+    rig->transport->ops->destroy(rig->transport);
+    rig->transport = NULL;
+    assert_true(resources_wait_threads(threads));
+}
+
+static const struct CMUnitTest tests[] = {
+    TEST(test_paho_1_3_16_runs_until_the_transport_is_destroyed),
+    cmocka_unit_test(test_paho_proxy_is_refused_with_a_remedy),
+    cmocka_unit_test(test_paho_proxy_counts_only_on_request_from_1_3_14),
+    TEST(test_paho_open_warns_of_high_performance_over_tcp),
+    TEST(test_paho_writev_leaves_other_sockets_alone),
+};
+
+int main(void)
+{
+    resources_begin();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: MIT
+"""Paho under connection resets and failed attempts, against mosquitto.
+
+An ordinary build of Paho reports a double free in its trace; one built with
+PAHO_HIGH_PERFORMANCE aborts.  POSTBAG_PAHO_LAUNCHER, set by paho_builds, is
+the command (one word per line) that starts a program with another Paho.
+"""
+import os
+import socket
+import subprocess
+
+import faultproxy
+import rig
+
+LONG = rig.FULL or rig.PROVE
+RESETS, ATTEMPTS = (150, 200) if LONG else (10, 10)
+LAUNCHER = os.environ.get("POSTBAG_PAHO_LAUNCHER", "").splitlines()
+TRACE = {"MQTT_C_CLIENT_TRACE": "ON", "MQTT_C_CLIENT_TRACE_LEVEL": "ERROR"}
+DOUBLE_FREE = "Failed to remove heap item"
+OPTIONS = ("reconnect_base_ms=10", "reconnect_cap_ms=10", "run_dir=none",
+           "window=256", *rig.LAST_LIFE)
+BATCH = 300
+
+
+class Paho(rig.Case):
+    def path(self, name):
+        return os.path.join(self.folder, name)
+
+    def relay(self, uri, *mqtt):
+        subprocess.run([rig.COMMAND, "init", self.db_path],
+                       check=True, capture_output=True)
+        with open(self.path("relay.ini"), "w", encoding="utf-8") as file:
+            print("[postbag]", f"db={self.db_path}", *OPTIONS, "[mqtt]",
+                  f"uri={uri}", "client_id=gw", *mqtt, sep="\n", file=file)
+        return self.keep(rig.Process(self.folder, "relay", [
+            *LAUNCHER, rig.COMMAND, "relay", "--config",
+            self.path("relay.ini")], TRACE))
+
+    def library(self, uri, *mqtt):
+        return self.gateway(uri, *OPTIONS, *mqtt, prefix=LAUNCHER, env=TRACE)
+
+    def tls_listener(self, port):
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+             "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=broker",
+             "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "tls.key",
+             "-out", "tls.pem"],
+            cwd=self.folder, check=True, capture_output=True)
+        return (f"listener {port} 127.0.0.1",
+                f"certfile {self.path('tls.pem')}",
+                f"keyfile {self.path('tls.key')}")
+
+    def survive_resets(self, start, scheme):
+        is_tls, tls_port = scheme == "ssl", rig.free_port()
+        broker = self.broker(
+            lines=self.tls_listener(tls_port) if is_tls else ())
+        subscriber = self.subscriber(broker)
+        proxy = faultproxy.Proxy(
+            tls_port if is_tls else broker.port,
+            faultproxy.Faults(end="rst", end_after=(4000, 12000)), rig.SEED,
+            framed=False)
+        self.addCleanup(proxy.close)
+        trust = [f"ca_file={self.path('tls.pem')}"] if is_tls else []
+        sender = start(proxy.uri(scheme), *trust)
+        database = self.database()
+
+        def keep_draining():
+            self.assertTrue(sender.is_running(),
+                            f"died after {proxy.count['rst']} resets")
+            now = database.counts()
+            if now["put"] - now["settled"] < BATCH:
+                database.put_many(now["put"], BATCH, 200)
+            return proxy.count["rst"] >= RESETS
+
+        rig.wait_long(keep_draining, "the resets", lambda: proxy.count["rst"])
+        proxy.heal()
+        database.wait_drained()
+        put = set(range(database.counts()["put"]))
+        rig.wait_for(lambda: set(map(int, subscriber.payloads())) == put,
+                     "every message arrives")
+        self.assertEqual(sender.end(), 0)
+        self.assertIn("Trace Output", sender.out())
+        self.assertEqual(sender.out().count(DOUBLE_FREE), 0)
+        self.assertNotIn("PAHO_HIGH_PERFORMANCE", sender.err())
+        print(f"{proxy.count['rst']} resets, {len(put)} delivered", flush=True)
+
+    def test_relay_survives_resets_over_tcp(self):
+        self.survive_resets(self.relay, "tcp")
+
+    def test_relay_survives_resets_over_tls(self):
+        self.survive_resets(self.relay, "ssl")
+
+    def test_library_survives_resets_over_tls(self):
+        self.survive_resets(self.library, "ssl")
+
+    def test_failed_attempts_leak_no_descriptors(self):
+        counts = []
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            server.settimeout(rig.WAIT_S)
+            relay = self.relay(f"tcp://127.0.0.1:{server.getsockname()[1]}")
+            for _ in range(ATTEMPTS):
+                with server.accept()[0]:
+                    counts.append(len(os.listdir(f"/proc/{relay.pid}/fd")))
+        # minima, because the relay opens files for a moment now and then
+        first, last = min(counts[2:6]), min(counts[-4:])
+        print(f"{ATTEMPTS} attempts: {first}, then {last} descriptors")
+        self.assertLessEqual(last, first)
+
+
+if __name__ == "__main__":
+    rig.main()

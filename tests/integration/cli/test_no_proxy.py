@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: MIT
+"""The command connects directly where the environment asks for no proxy."""
+import unittest
+
+from harness import OK, USAGE, RelayCase
+
+
+class NoProxy(RelayCase):
+    def run_with(self, *args, **variables):
+        return self.run_cli(*args, env={
+            "http_proxy": f"http://127.0.0.1:{self.nowhere()}",
+            "PAHO_C_CLIENT_USE_HTTP_PROXY": "TRUE", **variables})
+
+    def relay_to(self, uri, **variables):
+        config = self.write("uri.ini", f"""[postbag]
+db = {self.db}
+run_dir = none
+[mqtt]
+uri = {uri}
+""", 0o600)
+        return self.run_with("relay", "--once", "-c", config, **variables)
+
+    def test_exempt_broker_gets_the_message(self):
+        port = self.broker().port
+        cases = (("127.0.0.1", {"no_proxy": "example.org, 127.0.0.1"}),
+                 ("127.0.0.1", {"no_proxy": "127.0.0.0/8"}),
+                 ("127.0.0.1", {"no_proxy": "*"}),
+                 ("127.0.0.1", {"http_proxy": ""}),
+                 ("localhost", {"no_proxy": ".LOCALHOST"}))
+        for host, variables in cases:
+            self.put("t", "x")
+            result = self.relay_to(f"tcp://{host}:{port}", **variables)
+            self.assertEqual(result.returncode, OK, result.err)
+        self.assertEqual(self.status()["delivered"], len(cases))
+        result = self.run_with("doctor", self.db, "-c", self.config(port),
+                               no_proxy="127.0.0.1")
+        self.assertIn("broker of main: MQTT 5", result.out)
+
+    def test_other_broker_is_refused_with_a_remedy(self):
+        port = self.nowhere()
+        for uri, no_proxy in (
+                (f"tcp://127.0.0.1:{port}", "0.0.1,127.0.0.2/31,127.0.0.1/"),
+                (f"tcp://localhost:{port}", "host"),
+                (f"tcp://[::1]:{port}", "::2/127"),
+                (f"tcp://localhost:{port},tcp://[::1]:{port}", "localhost")):
+            result = self.relay_to(uri, no_proxy=no_proxy)
+            self.assertEqual(result.returncode, USAGE, result.err)
+            self.assertIn("unset", result.err)
+
+    def test_doctor_names_the_build_of_paho(self):
+        report = self.json("doctor", self.db)
+        self.assertRegex(report["paho"], r"^1\.\d+\.\d+")
+        text = self.ok("doctor", self.db)
+        self.assertIn("Paho " + report["paho"], text)
+        self.assertEqual("PAHO_HIGH_PERFORMANCE" in text,
+                         report["paho_high_performance"])
+
+
+if __name__ == "__main__":
+    unittest.main()
