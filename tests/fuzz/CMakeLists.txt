@@ -3,7 +3,17 @@
 # (clang) the same program looks for more, see tests/fuzz/run.
 option(POSTBAG_FUZZ "Link the fuzz targets with libFuzzer" OFF)
 
+# A corpus is corpus/NAME.tar.gz, and the reproducers of past bugs in corpus/NAME/.
 function(postbag_add_fuzz name)
+  set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
+  set(unpacked ${CMAKE_CURRENT_BINARY_DIR}/corpus/${name})
+  file(REMOVE_RECURSE ${unpacked})
+  file(MAKE_DIRECTORY ${unpacked})
+  execute_process(COMMAND ${CMAKE_COMMAND} -E tar xf ${corpus}.tar.gz
+    WORKING_DIRECTORY ${unpacked})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${corpus}.tar.gz)
+  file(GLOB reproducers LIST_DIRECTORIES true ${corpus})
+
   add_executable(fuzz_${name} fuzz_${name}.c fuzz.c)
   target_include_directories(fuzz_${name} PRIVATE
     ${PROJECT_SOURCE_DIR}/tests/support)
@@ -14,8 +24,7 @@ function(postbag_add_fuzz name)
     return()
   endif()
   target_sources(fuzz_${name} PRIVATE replay.c)
-  add_test(NAME fuzz_${name} COMMAND fuzz_${name}
-    ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
+  add_test(NAME fuzz_${name} COMMAND fuzz_${name} ${unpacked} ${reproducers})
   set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 300)
   postbag_label(quick fuzz_${name})
 endfunction()
