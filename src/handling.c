@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "error.h"
+#include "printable.h"
 #include "reply.h"
 #include "writer.h"
 
@@ -30,6 +31,7 @@ struct outcome {
     int is_free; /* to be tried again, and no attempt is charged */
     struct postbag_fault why;
     const char *status; /* for the sender; NULL: by what it is */
+    int is_silent;      /* the sender is not told */
 };
 
 static void hook(const struct handling *h, const char *point)
@@ -195,6 +197,24 @@ static int tell_sender(
     return err == POSTBAG_OK ? change_row(h, row, o) : err;
 }
 
+/* What follows from a command's death, in the same transaction. */
+static int finish_dead(
+    struct handling *h, const struct inbox_row *row, const struct outcome *o)
+{
+    struct feedback *feedback = &h->inbox.feedback;
+    int64_t first_seq = 0;
+    int err = POSTBAG_OK;
+
+    if (h->reply_dead && !o->is_silent) {
+        err = postbag__feedback_next_seq(feedback, &first_seq);
+        if (err == POSTBAG_OK)
+            err = tell_sender(h, row, o);
+    }
+    return err == POSTBAG_OK
+               ? postbag__feedback_note(feedback, &h->echo, first_seq)
+               : err;
+}
+
 /* A dead row lets later ones of its key pass, so it must be on disk.  A retry
  * time that a power cut takes back only makes the next try earlier. */
 static int put_off(
@@ -209,8 +229,8 @@ static int put_off(
     if (err != POSTBAG_OK)
         return err;
     err = change_row(h, row, o);
-    if (err == POSTBAG_OK && dead && h->reply_dead)
-        err = tell_sender(h, row, o);
+    if (err == POSTBAG_OK && dead)
+        err = finish_dead(h, row, o);
     if (err == POSTBAG_OK)
         err = postbag__commit(&h->db);
     else
@@ -220,6 +240,8 @@ static int put_off(
     if (err == POSTBAG_OK) {
         h->charged = 0;
         tell(h, row, o, dead);
+        if (o->is_silent || strcmp(status_of(o), "expired") == 0)
+            postbag__inbox_count_stale(h->shared, h->echo.is_loop);
     }
     return err;
 }
@@ -237,11 +259,15 @@ static void measure(struct handling *h, const struct inbox_row *row)
             &m->command_sent_to_done, now.wall_ms - row->sent_ms);
 }
 
-static int mark_done(struct handling *h, const struct inbox_row *row)
+/* first_seq: of the messages that the handler put. */
+static int mark_done(
+    struct handling *h, const struct inbox_row *row, int64_t first_seq)
 {
     struct inbox_now at = postbag__handling_now(h);
     int err = postbag__inbox_done(&h->inbox, row->arrival, &at, !row->is_tried);
 
+    if (err == POSTBAG_OK)
+        err = postbag__feedback_note(&h->inbox.feedback, &h->echo, first_seq);
     hook(h, "handle.marked");
     if (err == POSTBAG_OK)
         err = postbag__commit(&h->db);
@@ -306,14 +332,25 @@ static struct outcome call(
     return o;
 }
 
+/* Nothing comes of the row in this transaction. */
+static int give_back(struct handling *h, int err)
+{
+    postbag__inbox_release(&h->inbox);
+    postbag__rollback(&h->db);
+    return err;
+}
+
 /* Call the handler for a row in a transaction, which is over when this
  * returns. */
 static int handle(
     struct handling *h, const struct consumer *who, const struct inbox_row *row)
 {
-    int err = POSTBAG_OK;
     struct outcome o;
+    int64_t first_seq = 0;
+    int err = postbag__feedback_next_seq(&h->inbox.feedback, &first_seq);
 
+    if (err != POSTBAG_OK)
+        return give_back(h, err);
     hook(h, "handle.begun");
     o = call(h, who, row);
     /* from here on the command's texts are gone, but for the consumer's name */
@@ -323,7 +360,7 @@ static int handle(
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
     if (o.is == POSTBAG_DONE) {
-        err = mark_done(h, row);
+        err = mark_done(h, row, first_seq);
         if (err == POSTBAG_OK)
             return err;
         /* what the handler wrote cannot commit (a deferred constraint) */
@@ -341,20 +378,14 @@ static int handle(
 static int bury(
     struct handling *h, struct inbox_row *row, const struct objection *why)
 {
-    struct outcome o = {
-        .is = POSTBAG_REJECT, .is_free = 1, .status = why->status};
+    struct outcome o = {.is = POSTBAG_REJECT,
+        .is_free = 1,
+        .status = why->status,
+        .is_silent = why->status == NULL};
 
     (void)postbag__fail(&o.why, POSTBAG_OK, "%s", why->text);
     postbag__inbox_release(&h->inbox);
     return put_off(h, row, &o);
-}
-
-/* Nothing comes of the row in this transaction. */
-static int give_back(struct handling *h, int err)
-{
-    postbag__inbox_release(&h->inbox);
-    postbag__rollback(&h->db);
-    return err;
 }
 
 /* A slow part that went wrong ends like a handler that did. */
@@ -376,6 +407,25 @@ static int handle_in_two(
     return put_off(h, row, &o);
 }
 
+/* Only one warning: the program may mean it. */
+static int trace(struct handling *h, const struct inbox_row *row)
+{
+    char topic[128];
+    int err =
+        postbag__feedback_trace(&h->inbox.feedback, row->arrival, &h->echo);
+
+    if (h->echo.serial == 0 || h->has_warned_of_echo ||
+        row->command.topic == NULL)
+        return err;
+    h->has_warned_of_echo = 1;
+    postbag__printable(topic, sizeof(topic), row->command.topic);
+    postbag__log(&h->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "consumer %s gets our own output as a command: a handler published to"
+        " %s, which its filter matches",
+        row->command.consumer, topic);
+    return err;
+}
+
 /* In a transaction, which is over when this returns. */
 static int take_next(struct handling *h, const struct consumer *who,
     unsigned char *is_proven, int *did_out)
@@ -386,6 +436,8 @@ static int take_next(struct handling *h, const struct consumer *who,
     int found;
     int err = postbag__inbox_next(&h->inbox, who->name, &at, &row, &found);
 
+    if (err == POSTBAG_OK && found)
+        err = trace(h, &row);
     if (err == POSTBAG_OK && found &&
         postbag__handling_objects(h, &row, &at, &objection)) {
         *did_out = 1;

@@ -35,6 +35,8 @@ struct handling {
     struct postbag_writer *writer;
     uint8_t boot[16];
     struct arena slow; /* the command that a slow part is at */
+    struct echo echo;  /* where the command at hand comes from */
+    int has_warned_of_echo;
     int has_turn;      /* at the gate */
     int denied;        /* a handler runs */
     uint32_t hindered; /* runs in a row that failed by no fault of theirs */
@@ -96,7 +98,7 @@ POSTBAG_CHECK int postbag__handling_forgive(struct handling *h);
 /* Why a row is given up before its handler is called. */
 struct objection {
     const char *text;   /* of the row, or for ever */
-    const char *status; /* for its sender */
+    const char *status; /* for its sender; NULL: no reply */
 };
 /* Is this one?  1: *out says why. */
 int postbag__handling_objects(const struct handling *h,

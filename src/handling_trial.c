@@ -82,10 +82,14 @@ int postbag__handling_objects(const struct handling *h,
     static const struct objection died = {
         DIED ", and it was the last attempt", "failed"};
     static const struct objection expired = {POSTBAG__EXPIRED, "expired"};
+    /* a reply might start the loop again */
+    static const struct objection loop = {POSTBAG__FEEDBACK_LOOP, NULL};
     const struct objection damaged = {row->damage.text, "failed"};
 
     if (row->damage.text[0] != '\0')
         *out = damaged;
+    else if (h->echo.is_loop)
+        *out = loop;
     else if (row->attempts >= (int64_t)h->max_attempts)
         *out = died;
     else if (postbag__inbox_is_expired(row, at))

@@ -7,6 +7,8 @@
  */
 #include "inbox_purge.h"
 
+#include "retained.h"
+
 /* Bound in every statement: ?1 and ?2 the range, ?3 boot, ?4 CLOCK_BOOTTIME,
  * ?5 the wall clock or 0 if it is not set, ?6 how old a row becomes, ?7 from
  * when on a clock is set. */
@@ -127,6 +129,27 @@ static int note_forgotten(struct db *db, int64_t count)
     return err;
 }
 
+static int delete_old(struct db *db, const struct range *r,
+    const struct inbox_purge *p, int64_t *deleted_out)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "DELETE FROM " LOOKED_AT " AND " AGE " > ?6"
+        " RETURNING " POSTBAG__RETAINED_COLUMNS);
+
+    if (err != POSTBAG_OK)
+        return err;
+    bind(&s, r, p);
+    while ((err = postbag__row(&s)) == 1) {
+        ++*deleted_out;
+        err = postbag__retained_note_purged(&s);
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
 /* The oldest, before their time. */
 static int forget(struct db *db, const struct range *r,
     const struct inbox_purge *p, struct inbox_sweep *sweep)
@@ -134,15 +157,19 @@ static int forget(struct db *db, const struct range *r,
     struct stmt s;
     int err = postbag__prepare(db, &s,
         "DELETE FROM main.inbox WHERE arrival IN (SELECT arrival "
-        "FROM " LOOKED_AT " ORDER BY arrival LIMIT ?6) RETURNING " AGE);
+        "FROM " LOOKED_AT " ORDER BY arrival LIMIT ?6)"
+        " RETURNING " POSTBAG__RETAINED_COLUMNS ", " AGE);
 
     if (err != POSTBAG_OK)
         return err;
     bind(&s, r, p);
     postbag__bind_i64(&s, 6, sweep->excess);
     while ((err = postbag__row(&s)) == 1) {
-        int64_t age_ms = postbag__col_i64(&s, 0);
+        int64_t age_ms = postbag__col_i64(&s, RETAINED_COLUMN_COUNT);
 
+        err = postbag__retained_note_purged(&s);
+        if (err != POSTBAG_OK)
+            break;
         if (sweep->forgotten++ == 0 || age_ms < sweep->youngest_ms)
             sweep->youngest_ms = age_ms;
     }
@@ -170,8 +197,7 @@ static int purge_range(struct db *db, const struct range *r,
         " WHERE arrival IN (SELECT arrival FROM " LOOKED_AT " AND " UNDATED ")",
         r, p);
     if (err == POSTBAG_OK)
-        err = run(db, "DELETE FROM " LOOKED_AT " AND " AGE " > ?6", r, p);
-    *deleted_out = postbag__changes(db);
+        err = delete_old(db, r, p, deleted_out);
     sweep->excess -= *deleted_out;
     if (err == POSTBAG_OK && sweep->excess > 0)
         err = forget(db, r, p, sweep);

@@ -8,6 +8,7 @@
 #include "backoff.h"
 #include "error.h"
 #include "order.h"
+#include "shared.h"
 
 /* Which rows are unfinished; literally the condition of the indexes
  * inbox_due and inbox_order. */
@@ -18,11 +19,13 @@
     " THEN json_extract(headers, '$." name "') END"
 #define TRACE \
     HEADER("traceparent") "," HEADER("tracestate") "," HEADER("correlationid")
-/* Of the attribute time, if that begins as RFC 3339 does. */
-#define SENT_MS \
-    " (SELECT CAST(round((julianday(upper(t)) - 2440587.5) * 86400000) AS " \
-    "INT)" \
-    "  FROM (SELECT" HEADER("time") " AS t) WHERE t LIKE '____-__-__T%')"
+/* An attribute that begins as RFC 3339 does, in ms since 1970; else NULL. */
+#define T_MS "CAST(round((julianday(upper(t)) - 2440587.5) * 86400000) AS INT)"
+#define T_IS_TIME "t LIKE '____-__-___%:%'"
+#define TIME_MS(name) \
+    " (SELECT " T_MS " FROM (SELECT" HEADER(name) " AS t) WHERE " T_IS_TIME ")"
+#define SENT_MS TIME_MS("time")
+#define EXPIRY_MS "max(" TIME_MS("expirytime") ", 1)"
 
 /* Of i, the consumer ?1's. */
 #define IS_FIRST \
@@ -35,7 +38,7 @@
     "arrival, attempts, source, id, topic, payload, content_type," \
     " key, response_topic, correlation_data, headers, received_ms," TRACE \
     ", key_version, previous_version, expires_ms, boot, " \
-    "mono_ms," SENT_MS "," POSTBAG__INBOX_DAMAGE
+    "mono_ms," SENT_MS "," POSTBAG__INBOX_DAMAGE "," EXPIRY_MS
 
 static const char *const sql[INBOX_STATEMENTS] = {
     /* No row comes back when the id is there with other content. */
@@ -48,6 +51,14 @@ static const char *const sql[INBOX_STATEMENTS] = {
         " ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)"
         " ON CONFLICT(consumer, source, id) DO UPDATE SET seen = seen + 1"
         " WHERE content_hash IS excluded.content_hash RETURNING seen",
+    [INBOX_STORED] = "SELECT topic, content_hash FROM main.inbox"
+                     " WHERE consumer = ?1 AND source = ?2 AND id = ?3",
+    [INBOX_REPEAT] =
+        "UPDATE main.inbox SET seen = seen + 1, content_hash = ?4, topic = ?5,"
+        " response_topic = iif(topic = ?5 OR state = 'done', response_topic,"
+        "  ?6), correlation_data = iif(topic = ?5 OR state = 'done',"
+        "  correlation_data, ?7)"
+        " WHERE consumer = ?1 AND source = ?2 AND id = ?3",
     [INBOX_NEXT] =
         "SELECT " COLUMNS
         " FROM main.inbox AS i WHERE consumer = ?1 AND " UNFINISHED
@@ -76,12 +87,14 @@ void postbag__inbox_open(struct inbox_store *s, struct db *db)
 {
     memset(s, 0, sizeof(*s));
     s->db = db;
+    s->feedback.db = db;
 }
 
 void postbag__inbox_close(struct inbox_store *s)
 {
     for (size_t i = 0; i < INBOX_STATEMENTS; i++)
         postbag__finalize(&s->stmts[i]);
+    postbag__feedback_close(&s->feedback);
 }
 
 static int use(
@@ -161,6 +174,33 @@ int postbag__inbox_accept(struct inbox_store *s, const struct inbox_arrival *a,
     return err;
 }
 
+int postbag__inbox_stored(
+    struct inbox_store *s, const struct inbox_arrival *a, struct stmt **row)
+{
+    int err = use(s, INBOX_STORED, row);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__inbox_bind_name(*row, a);
+    return postbag__only_row(*row);
+}
+
+int postbag__inbox_repeat(struct inbox_store *s, const struct inbox_arrival *a)
+{
+    struct stmt *repeat;
+    int err = use(s, INBOX_REPEAT, &repeat);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__inbox_bind_name(repeat, a);
+    postbag__bind_blob(repeat, 4, a->content_hash, 32);
+    postbag__bind_text(repeat, 5, a->topic);
+    postbag__bind_text(repeat, 6, a->response_topic);
+    if (a->correlation_len > 0)
+        postbag__bind_blob(repeat, 7, a->correlation, a->correlation_len);
+    return postbag__run(repeat);
+}
+
 /* ---- work -------------------------------------------------------------- */
 
 static void load_age(struct stmt *s, struct inbox_row *row)
@@ -169,6 +209,7 @@ static void load_age(struct stmt *s, struct inbox_row *row)
     const void *boot = postbag__col_bytes(s, 18, &len);
 
     row->expires_ms = postbag__col_i64(s, 17);
+    row->expiry_time_ms = postbag__col_i64(s, 22);
     row->sent_ms = postbag__col_i64(s, 20);
     row->came.wall_ms = postbag__col_i64(s, 11);
     if (len != sizeof(row->came.boot))
@@ -272,10 +313,32 @@ int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now)
 {
     struct moment at = {.wall_ms = now->wall_ms, .mono_ms = now->mono_ms};
+    /* The clock may have been set when it came, and lost in a reboot. */
+    int64_t wall_ms = now->wall_ms >= POSTBAG_CLOCK_IS_SET_MS
+                          ? now->wall_ms
+                          : row->came.wall_ms;
 
+    if (row->expiry_time_ms > 0 && wall_ms >= POSTBAG_CLOCK_IS_SET_MS &&
+        wall_ms >= row->expiry_time_ms)
+        return 1;
     memcpy(at.boot, now->boot, sizeof(at.boot));
     return row->expires_ms > 0 &&
            postbag__moment_age_ms(&row->came, &at) >= row->expires_ms;
+}
+
+void postbag__inbox_count_stale(struct shared *shared, int is_loop)
+{
+    const struct postbag_port *port;
+    struct meter *m;
+
+    if (shared == NULL)
+        return;
+    port = shared->port;
+    m = &shared->meter;
+    (void)postbag__meter_count(
+        is_loop ? &m->feedback_loops : &m->commands_expired,
+        port->mono_us(port->ctx));
+    port->wake(port->ctx, shared->wake);
 }
 
 int postbag__inbox_try(struct inbox_store *s, struct inbox_row *row,

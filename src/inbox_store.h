@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include "db.h"
+#include "feedback.h"
 #include "inbox_damage.h"
 #include "moment.h"
 #include "postbag/port.h"
@@ -33,6 +34,8 @@
 
 enum inbox_statement {
     INBOX_INSERT,
+    INBOX_STORED,
+    INBOX_REPEAT,
     INBOX_NEXT,
     INBOX_AGAIN,
     INBOX_EARLIEST,
@@ -45,6 +48,7 @@ enum inbox_statement {
 struct inbox_store {
     struct db *db;
     struct stmt stmts[INBOX_STATEMENTS];
+    struct feedback feedback;
 };
 
 /* A moment, as deadlines are kept: boot and time since boot. */
@@ -90,6 +94,7 @@ struct inbox_arrival {
     size_t correlation_len;
     const char *headers;
     int64_t expires_ms; /* how long it is valid from now on; 0: for ever */
+    int is_retained;    /* sent by the broker because we subscribed */
     struct inbox_now now;
 };
 
@@ -102,6 +107,7 @@ struct inbox_row {
     int is_tried;     /* and this one is charged ahead, by postbag__inbox_try */
     int64_t expires_ms; /* how long it was valid when it came; 0: for ever */
     int64_t sent_ms;    /* by its sender's clock; 0: not said */
+    int64_t expiry_time_ms; /* attribute expirytime; 0: none */
     struct moment came;
     struct inbox_damage damage; /* if so, of the command only the consumer */
     struct postbag_command command;
@@ -119,6 +125,14 @@ void postbag__inbox_bind_name(struct stmt *s, const struct inbox_arrival *a);
  */
 POSTBAG_CHECK int postbag__inbox_accept(struct inbox_store *s,
     const struct inbox_arrival *a, enum inbox_accepted *out);
+/* After a conflict: *row stands on the topic and the content hash that are
+ * stored under the id.  Reset it. */
+POSTBAG_CHECK int postbag__inbox_stored(
+    struct inbox_store *s, const struct inbox_arrival *a, struct stmt **row);
+/* Count it as a duplicate after all.  If the topic is another, an unfinished
+ * command will be answered where this delivery asks for it. */
+POSTBAG_CHECK int postbag__inbox_repeat(
+    struct inbox_store *s, const struct inbox_arrival *a);
 
 /*
  * The oldest row of a consumer that may be handled now: due, its retry time
@@ -140,11 +154,16 @@ POSTBAG_CHECK int postbag__inbox_try(struct inbox_store *s,
 POSTBAG_CHECK int postbag__inbox_again(
     struct inbox_store *s, struct inbox_row *row, int *found);
 void postbag__inbox_release(struct inbox_store *s);
-/* Did it wait for longer than it was valid?  And why it is dead then. */
+/* Has its Message Expiry Interval passed, or its expirytime by a clock that is
+ * set?  And why it is dead then. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
 #define POSTBAG__EXPIRED \
     "expired: it was valid for a shorter time than it waited"
+/* Count a command that is dead because it expired, or to end a feedback loop.
+ * shared may be NULL. */
+struct shared;
+void postbag__inbox_count_stale(struct shared *shared, int is_loop);
 /* The earliest retry time of a consumer that is still to come in this boot;
  * ENOTFOUND: none. */
 POSTBAG_CHECK int postbag__inbox_earliest(struct inbox_store *s,

@@ -202,6 +202,8 @@ static int open_receiver(struct postbag *p, struct postbag_fault *why)
         .reply_topics = p->config.reply_topics,
         .identity = p->config.identity,
         .no_identity = p->config.no_identity,
+        .health_topic = p->config.health_topic,
+        .loop_limit = p->config.inbox_loop_limit,
     };
 
     c.wakes = postbag__crew_wakes(p->crew, &c.wake_count);

@@ -45,7 +45,7 @@ static int end_own(struct postbag_writer *w, int is_own, int err)
 }
 
 static int bury(struct postbag_writer *w, struct inbox_store *s,
-    const struct inbox_row *row)
+    const struct inbox_row *row, const struct echo *echo)
 {
     struct inbox_now at = now_of(w);
     int is_own;
@@ -57,17 +57,23 @@ static int bury(struct postbag_writer *w, struct inbox_store *s,
         err = postbag__inbox_damage_bury(
             &w->db, row->arrival, &row->damage, at.wall_ms);
     else
-        err = postbag__inbox_dead(s, row->arrival, &at, 0, POSTBAG__EXPIRED);
+        err = postbag__inbox_dead(s, row->arrival, &at, 0,
+            echo->is_loop ? POSTBAG__FEEDBACK_LOOP : POSTBAG__EXPIRED);
+    if (err == POSTBAG_OK)
+        err = postbag__feedback_note(&s->feedback, echo, 0);
     err = end_own(w, is_own, err);
+    if (err == POSTBAG_OK && row->damage.text[0] == '\0')
+        postbag__inbox_count_stale(w->shared, echo->is_loop);
     /* somebody else finished it meanwhile */
     return err == POSTBAG_ENOTFOUND ? POSTBAG_OK : err;
 }
 
-/* The next one; those that are damaged or expired are dead then. */
+/* The next one; those that are damaged, expired or in a loop are dead then. */
 static int find(struct postbag_writer *w, struct inbox_store *s,
     const char *consumer, struct postbag_command *out)
 {
     struct inbox_row row;
+    struct echo echo;
     int found = 1;
     int err = POSTBAG_OK;
 
@@ -75,9 +81,11 @@ static int find(struct postbag_writer *w, struct inbox_store *s,
         struct inbox_now at = now_of(w);
 
         err = postbag__inbox_next(s, consumer, &at, &row, &found);
+        if (err == POSTBAG_OK && found)
+            err = postbag__feedback_trace(&s->feedback, row.arrival, &echo);
         if (err != POSTBAG_OK || !found)
             break;
-        if (row.damage.text[0] == '\0' &&
+        if (row.damage.text[0] == '\0' && !echo.is_loop &&
             !postbag__inbox_is_expired(&row, &at)) {
             *out = row.command;
             err = postbag__command_copy(&w->pulled, out);
@@ -86,7 +94,7 @@ static int find(struct postbag_writer *w, struct inbox_store *s,
                                            "no memory for a command");
         }
         postbag__inbox_release(s);
-        err = bury(w, s, &row);
+        err = bury(w, s, &row, &echo);
     }
     if (err != POSTBAG_OK)
         return err;
@@ -111,6 +119,11 @@ int postbag_inbox_next(
     size = out->struct_size;
     postbag__inbox_open(&store, &w->db);
     err = find(w, &store, consumer, &found);
+    /* Under the write lock, all that is put from now on is the command's
+     * effect, also by plain SQL; without it, only what this writer puts. */
+    w->first_put = 0;
+    if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
+        err = postbag__feedback_next_seq(&store.feedback, &w->first_put);
     postbag__inbox_close(&store);
     if (err != POSTBAG_OK)
         return err;
@@ -125,6 +138,7 @@ int postbag_inbox_done(struct postbag_writer *w, int64_t arrival)
 {
     struct inbox_store store;
     struct inbox_now at;
+    struct echo echo;
     int err;
 
     if (w == NULL)
@@ -134,7 +148,12 @@ int postbag_inbox_done(struct postbag_writer *w, int64_t arrival)
             "a command is done in the open transaction of its effect");
     at = now_of(w);
     postbag__inbox_open(&store, &w->db);
-    err = postbag__inbox_done(&store, arrival, &at, 1);
+    err = postbag__feedback_trace(&store.feedback, arrival, &echo);
+    if (err == POSTBAG_OK)
+        err = postbag__inbox_done(&store, arrival, &at, 1);
+    if (err == POSTBAG_OK)
+        err = postbag__feedback_note(&store.feedback, &echo, w->first_put);
+    w->first_put = 0;
     postbag__inbox_close(&store);
     return err;
 }

@@ -23,6 +23,8 @@
 #include "mem.h"
 #include "printable.h"
 #include "reply.h"
+#include "retained.h"
+#include "rpc.h"
 #include "topicfilter.h"
 #include "utf8.h"
 
@@ -43,8 +45,10 @@ struct receiver {
     struct identifier identifier;
     struct postbag_writer *writer; /* of replies; NULL: none are allowed */
     struct deferral deferral;
+    struct arena response_topic; /* where it is derived from the topic */
     uint8_t boot[16];
     struct stmt fill;
+    int has_warned_of_health;
     int has_refused;
     uint32_t refused_generation;
     atomic_uint accepted;
@@ -96,6 +100,7 @@ static int start(struct receiver *r)
         r->config.accept_ms);
     if (err != POSTBAG_OK)
         return err;
+    r->identifier.max_payload = r->config.max_payload;
     postbag__inbox_open(&r->inbox, &r->db);
     err = postbag__inbox_fill_prepare(&r->db, &r->fill);
     if (err == POSTBAG_OK)
@@ -139,6 +144,7 @@ void postbag__receiver_close(struct receiver *r)
     postbag__finalize(&r->fill);
     postbag__inbox_close(&r->inbox);
     postbag__db_close(&r->db);
+    postbag__arena_free(&r->response_topic);
     postbag__free(r);
 }
 
@@ -180,7 +186,7 @@ static void fill_identity(
     a->id = identity->id;
     a->id_len = identity->id_len;
     a->id_is_text = identity->id_is_text;
-    a->content_hash = identity->content;
+    a->content_hash = identity->stable;
 }
 
 static void fill_payload(const struct receiver *r, struct inbox_arrival *a,
@@ -196,20 +202,35 @@ static void fill_payload(const struct receiver *r, struct inbox_arrival *a,
         f->is_text && postbag__utf8_is_valid(a->payload, a->payload_len);
 }
 
-static void fill_arrival(const struct receiver *r, struct inbox_arrival *a,
+/* An RPC that names no response topic is answered by its request number, if
+ * reply_topics allows that. */
+static const char *response_topic_of(
+    struct receiver *r, const struct postbag_frame *f)
+{
+    const char *topic =
+        postbag__rpc_response_topic(&r->response_topic, f->topic);
+
+    if (f->response_topic == NULL && topic != NULL && r->writer != NULL &&
+        postbag__filters_match(r->config.reply_topics, topic))
+        return topic;
+    return f->response_topic;
+}
+
+static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
     const struct postbag_frame *f, const struct identity *identity)
 {
     memset(a, 0, sizeof(*a));
     fill_identity(a, identity);
-    fill_payload(r, a, f);
     if (!identity->found)
-        a->dead = "no id";
+        a->dead = identity->missing;
+    fill_payload(r, a, f);
     a->topic = f->topic;
     a->content_type = f->content_type;
     a->key = postbag__frame_property(f, "partitionkey");
     a->has_key_version =
         read_number(postbag__frame_property(f, "keyversion"), &a->key_version);
-    a->response_topic = f->response_topic;
+    a->response_topic = response_topic_of(r, f);
+    a->is_retained = f->retain != 0;
     a->correlation = f->correlation;
     a->correlation_len = f->correlation_len;
     a->expires_ms = (int64_t)f->expiry_s * 1000;
@@ -262,9 +283,14 @@ static int store_conflict(struct receiver *r, struct inbox_arrival a,
  * all the same, unless SQLite has rolled back what was accepted with it. */
 static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 {
-    int err =
-        r->writer == NULL ? POSTBAG_OK : postbag__reply_again(r->writer, a);
+    int err;
 
+    /* Nobody waits for the answer to a retained copy; and an answer on the
+     * command's own topic might come back as the next duplicate. */
+    if (r->writer == NULL || a->is_retained || a->response_topic == NULL ||
+        strcmp(a->response_topic, a->topic) == 0)
+        return POSTBAG_OK;
+    err = postbag__reply_again(r->writer, a);
     if (err == POSTBAG_OK)
         return err;
     if (!postbag__in_transaction(&r->db))
@@ -275,6 +301,30 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
     return POSTBAG_OK;
 }
 
+/* The hashes differ.  It is the same command if an earlier release hashed it,
+ * or if only its request number has changed. */
+static int review_conflict(struct receiver *r, const struct inbox_arrival *a,
+    enum inbox_accepted *what)
+{
+    const char *topic;
+    const void *hash;
+    size_t len;
+    struct stmt *stored;
+    int err = postbag__inbox_stored(&r->inbox, a, &stored);
+
+    if (err != POSTBAG_OK)
+        return err;
+    topic = postbag__col_string(stored, 0);
+    hash = postbag__col_bytes(stored, 1, &len);
+    if (!postbag__rpc_is_same_call(topic, a->topic))
+        topic = a->topic;
+    if (len == SHA256_BYTES &&
+        postbag__identity_matches(&r->identifier, topic, hash))
+        *what = INBOX_DUPLICATE;
+    postbag__reset(stored);
+    return *what == INBOX_DUPLICATE ? postbag__inbox_repeat(&r->inbox, a) : err;
+}
+
 static int store_row(struct receiver *r, const struct consumer *who,
     struct inbox_arrival *a, const struct identity *identity, struct tally *t)
 {
@@ -283,6 +333,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
 
     if (err == POSTBAG_OK)
         err = postbag__inbox_accept(&r->inbox, a, &what);
+    if (err == POSTBAG_OK && what == INBOX_CONFLICT)
+        err = review_conflict(r, a, &what);
     if (err != POSTBAG_OK)
         return err;
     switch (what) {
@@ -300,6 +352,44 @@ static int store_row(struct receiver *r, const struct consumer *who,
         return store_conflict(r, *a, identity, t);
     }
     return POSTBAG_OK;
+}
+
+/* A retained command that cannot be handled is not recorded: with other
+ * options it may be. */
+static int store_for(struct receiver *r, const struct consumer *who,
+    struct inbox_arrival a, const struct identity *identity, struct tally *t)
+{
+    int is_known = 0;
+    int err = POSTBAG_OK;
+
+    a.consumer = who->name;
+    if (a.is_retained && a.dead == NULL)
+        err = postbag__retained_note(
+            &r->db, who->name, &r->identifier.event.frame, identity, &is_known);
+    if (err != POSTBAG_OK || is_known) {
+        t->duplicates++;
+        return err;
+    }
+    err = store_row(r, who, &a, identity, t);
+    return err == POSTBAG_OK ? postbag__feedback_register(&r->inbox.feedback,
+                                   who, r->config.loop_limit)
+                             : err;
+}
+
+/* Our own health message and last will are no commands, except for a consumer
+ * that subscribes to exactly that topic. */
+static int is_own_health(const struct receiver *r, const char *topic)
+{
+    return r->config.health_topic != NULL &&
+           strcmp(topic, r->config.health_topic) == 0;
+}
+
+static int is_for(
+    const struct receiver *r, const struct consumer *who, const char *topic)
+{
+    return is_own_health(r, topic)
+               ? strcmp(who->filter, topic) == 0
+               : postbag__filter_matches(who->filter, topic);
 }
 
 /* A frame gets in whole while there is room, be it larger than the limit: it
@@ -330,14 +420,9 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
     struct inbox_fill before;
     int err = postbag__inbox_fill_read(&r->fill, &before);
 
-    for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
-        struct inbox_arrival own = *a;
-
-        if (!postbag__filter_matches(c->list[i].filter, f->topic))
-            continue;
-        own.consumer = c->list[i].name;
-        err = store_row(r, &c->list[i], &own, identity, t);
-    }
+    for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++)
+        if (is_for(r, &c->list[i], f->topic))
+            err = store_for(r, &c->list[i], *a, identity, t);
     return err == POSTBAG_OK ? check_room(r, &before, t) : err;
 }
 
@@ -385,8 +470,9 @@ static int store(
 
     if (err != POSTBAG_OK)
         return err;
+    f = &r->identifier.event.frame;
     fill_arrival(r, &a, f, &identity);
-    if (!make_headers(f, &headers))
+    if (r->response_topic.err != POSTBAG_OK || !make_headers(f, &headers))
         return postbag__fail(
             &r->db.fault, POSTBAG_ENOMEM, "no memory for the headers");
     a.headers = headers;
@@ -408,9 +494,20 @@ static int is_wanted(const struct receiver *r, const struct postbag_frame *f)
     const struct consumers *c = r->config.consumers;
 
     for (size_t i = 0; i < c->count; i++)
-        if (postbag__filter_matches(c->list[i].filter, f->topic))
+        if (is_for(r, &c->list[i], f->topic))
             return 1;
     return 0;
+}
+
+static void warn_of_health(struct receiver *r, const char *topic)
+{
+    if (r->has_warned_of_health || !is_own_health(r, topic))
+        return;
+    r->has_warned_of_health = 1;
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "our own health message comes back as a command and is ignored: a"
+        " consumer's filter matches health_topic %s",
+        r->config.health_topic);
 }
 
 static void count(struct receiver *r, const struct tally *t)
@@ -442,6 +539,7 @@ int postbag__receiver_accept(
         return POSTBAG_ESTATE;
     if (!is_wanted(r, f)) {
         atomic_fetch_add(&r->unmatched, 1);
+        warn_of_health(r, f->topic);
         return POSTBAG_OK;
     }
     err = store(r, f, &tally);

@@ -34,6 +34,8 @@ struct receiver_config {
     const char *reply_topics; /* borrowed until close; NULL or "": none */
     const char *identity;     /* these two: borrowed until close */
     const char *no_identity;
+    const char *health_topic; /* borrowed until close; NULL or "": none */
+    uint32_t loop_limit;      /* the budget of feedback.h; 0: no limit */
 };
 
 /* Rows, not frames: a frame for two consumers counts twice.  nacks and

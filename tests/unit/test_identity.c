@@ -117,6 +117,11 @@ static void test_identity_stands_in_json_payload(void **state)
         {"{\"id\":\"j-1\",\"source\":\"/s\"}", "j-1", "/s"},
         {" \n{\"id\": 17}", "17", ""},
         {"{\"id\":-9223372036854775808}", "-9223372036854775808", ""},
+        {"{\"id\":18446744073709551615}", "18446744073709551615", ""},
+        {"{\"id\": 18446744073709551616 }", "18446744073709551616", ""},
+        {"{\"id\":-9223372036854775809}", "-9223372036854775809", ""},
+        {"\xef\xbb\xbf{\"id\":\"42\"}\r\n\x1a", "42", ""},
+        {"\x1e{\"id\":\"42\"}\n", "42", ""},
         {"{\"source\":5,\"id\":\"\\u00e9\"}", "\xc3\xa9", ""},
         {"{\"id\":\"a\\\\u0000\",\"source\":\"s\\u0000\"}", "a\\u0000", ""},
     };
@@ -130,12 +135,11 @@ static void test_identity_stands_in_json_payload(void **state)
     }
 }
 
-/* 2^64 would be rounded, so that two commands might share one id. */
 static void test_identity_other_payloads_name_none(void **state)
 {
     static const char *const all[] = {"", "open", "{", "{\"id\":}",
         "[{\"id\":1}]", "{\"id\":true}", "{\"id\":null}", "{\"id\":1.5}",
-        "{\"id\":{}}", "{\"id\":18446744073709551616}", "{\"id\":\"\"}",
+        "{\"id\":{}}", "{\"id\":1e30}", "{\"id\":\"\"}",
         "{\"data\":{\"id\":1}}", "{\"id\":1} x", "{\"id\":\"a\\u0000b\"}",
         "{\"id\":\"\\\\\\u0000\"}"};
 
@@ -149,15 +153,18 @@ static void test_identity_other_payloads_name_none(void **state)
     }
 }
 
-static void test_identity_json_with_nul_names_none(void **state)
+static void test_identity_json_ends_at_a_nul(void **state)
 {
     struct postbag_frame f = frame("");
     struct identity i;
 
-    f.payload = "{\"id\":1}\0";
-    f.payload_len = 9;
+    f.payload = "{\"id\":1}\0rest";
+    f.payload_len = 13;
     i = identify(state, &f);
-    assert_int_equal(i.found, 0);
+    expect_text(&i, "1");
+    f.payload = "{\"id\":1\0002}";
+    f.payload_len = 10;
+    assert_int_equal(identify(state, &f).found, 0);
 }
 
 static void test_identity_nameless_frames_differ_by_topic_and_payload(
@@ -440,7 +447,7 @@ int main(void)
         TEST(test_identity_empty_names_are_none),
         TEST(test_identity_stands_in_json_payload),
         TEST(test_identity_other_payloads_name_none),
-        TEST(test_identity_json_with_nul_names_none),
+        TEST(test_identity_json_ends_at_a_nul),
         TEST(test_identity_nameless_frames_differ_by_topic_and_payload),
         TEST(test_identity_over_255_bytes_is_hashed),
         TEST(test_identity_content_covers_topic_payload_and_type),

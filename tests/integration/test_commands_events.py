@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: MIT
+"""Commands from mosquitto: their CloudEvents attributes in binary and
+structured mode, ids in the JSON of other tools, and renumbered RPCs."""
+import datetime
+import json
+import subprocess
+
+import rig
+
+TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+
+
+def in_minutes(minutes, zone_hours=0):
+    zone = datetime.timezone(datetime.timedelta(hours=zone_hours))
+    return (datetime.datetime.now(zone)
+            + datetime.timedelta(minutes=minutes)).isoformat()
+
+
+def event(name, **members):
+    return json.dumps({"specversion": "1.0", "id": name, "source": "/scada",
+                       "type": "open", **members})
+
+
+class Case(rig.Case):
+    def start(self, *options, commands="cmd/#", replies="reply/#"):
+        self.link = self.broker()
+        self.sub = self.subscriber(self.link, topic=replies)
+        self.gateway(self.link.uri(), f"commands={commands}",
+                     f"reply_topics={replies}", "reply_dead=1", *options)
+        self.link.wait_err("Sending SUBACK to gateway-in\n")
+        self.own = self.database()
+
+    def wait_rows(self, columns, *expected):
+        def rows():
+            return self.own.rows(f"SELECT {columns} FROM inbox"
+                                 " ORDER BY arrival")
+        rig.wait_for(lambda: len(rows()) >= len(expected) and not
+                     self.own.rows("SELECT 1 FROM inbox WHERE state = 'due'"),
+                     "the commands are finished")
+        self.assertEqual(rows(), list(expected))
+
+    def wait_replies(self, count):
+        rig.wait_for(lambda: len(self.sub.messages()) >= count,
+                     f"{count} replies", 10)
+        return self.sub.messages()
+
+
+class Binary(Case):
+    def test_expirytime_is_honoured(self):
+        self.start()
+        for name, when in (("late", in_minutes(-10, 5)),
+                           ("fresh", in_minutes(10, -5)),
+                           ("unreadable", "soon")):
+            self.publish(self.link, "cmd/a", "go",
+                         "-D", "publish", "user-property", "id", name,
+                         "-D", "publish", "user-property", "expirytime", when,
+                         "-D", "publish", "response-topic", "reply/a")
+        self.wait_rows("id, state", ("late", "dead"), ("fresh", "done"),
+                       ("unreadable", "done"))
+        self.assertEqual(self.wait_replies(3)[0].property("status"), "expired")
+        rig.wait_for(lambda: self.live_state().get(
+            "commands_expired", "").startswith("1 "), "it is counted")
+
+    def test_data_that_is_an_event_lends_no_attributes(self):
+        self.start()
+        self.publish(self.link, "cmd/a",
+                     event("in", expirytime=in_minutes(-9)),
+                     "-D", "publish", "user-property", "id", "out",
+                     "-D", "publish", "user-property", "specversion", "1.0")
+        self.wait_rows("id, state", ("out", "done"))
+
+
+class Structured311(Case):
+    version = "mqtt_version=4"
+    typed = ()
+
+    def send(self, payload):
+        self.publish(self.link, "cmd/a", payload, *self.typed)
+
+    def attributes(self, reply):
+        members = json.loads(reply.payload)
+        return (reply.topic, members.get("correlationdata"),
+                members.get("traceparent"), members.get("status"))
+
+    def test_members_are_attributes(self):
+        self.start(self.version, "identity=cloudevents")
+        self.send(event("a", partitionkey="valve", keyversion=7,
+                        traceparent=TRACE, responsetopic="reply/a",
+                        correlationdata="c-1", expirytime=in_minutes(10)))
+        self.send(event("b", expirytime="2020-01-01T00:00:00Z",
+                        responsetopic="reply/b", correlationdatahex="632D32"))
+        self.wait_rows("source, id, state, key, key_version",
+                       ("/scada", "a", "done", "valve", 7),
+                       ("/scada", "b", "dead", None, None))
+        self.assertEqual([self.attributes(m) for m in self.wait_replies(2)],
+                         [("reply/a", "c-1", TRACE, None),
+                          ("reply/b", "c-2", None, "expired")])
+
+    def test_retry_with_other_delivery_attributes_is_answered_again(self):
+        self.start(self.version)
+        self.send(event("a", data=1, responsetopic="reply/1"))
+        self.wait_replies(1)
+        self.send(event("a", data=1, responsetopic="reply/2", replay=True,
+                        time=in_minutes(0), traceparent=TRACE))
+        self.assertEqual(self.wait_replies(2)[1].topic, "reply/2")
+        self.send(event("a", data=2, responsetopic="reply/1"))
+        self.wait_rows("seen, error", (2, None), (1, "conflict with a"))
+
+
+class Structured5(Structured311):
+    version = "mqtt_version=5"
+    typed = ("-D", "publish", "content-type", "application/cloudevents+json")
+
+    def attributes(self, reply):
+        return (reply.topic, reply.correlation, reply.property("traceparent"),
+                reply.property("status"))
+
+
+class Ids(Case):
+    def test_id_is_found_or_the_reason_is_given(self):
+        self.start()
+        cases = (
+            (b'\xef\xbb\xbf{"id":"42"}', "42"),
+            (b'{"id":"43"}\0', "43"),
+            (b'{"id":18446744073709551615}', "18446744073709551615"),
+            (b'{"id":"44","limit":NaN}', "no id: the payload is not JSON"),
+            ('{"id":"45"}'.encode("utf-16"),
+             "no id: the payload is UTF-16, not UTF-8"),
+            (b"'{\"id\":46}'", "no id: the payload is JSON within quotes"),
+            (b'{"id":4.7}', "no id: it is neither a string nor an integer"),
+            (b'{"id":""}', "no id: it is empty, or has a NUL character"),
+            (b'{"open":true}', "no id"))
+        for payload, _ in cases:
+            subprocess.run(["mosquitto_pub", "-h", "127.0.0.1", "-p",
+                            str(self.link.port), "-q", "1", "-t", "cmd/a",
+                            "-s"], input=payload, check=True)
+        self.wait_rows("ifnull(error, id)", *((is_,) for _, is_ in cases))
+
+
+class Renumbered(Case):
+    RPC = "v1/devices/me/rpc/"
+    CALL = '{"method":"open","params":{"id":"r1"}}'
+
+    def test_rpc_is_handled_once_and_answered_by_its_new_number(self):
+        self.start("identity=json:$.params.id", "envelope=raw",
+                   "mqtt_version=4", commands=self.RPC + "request/+",
+                   replies=self.RPC + "response/+")
+        self.publish(self.link, self.RPC + "request/9", self.CALL)
+        self.wait_rows("state", ("done",))
+        self.publish(self.link, self.RPC + "request/10", self.CALL)
+        self.assertEqual([(m.topic, m.payload) for m in self.wait_replies(2)],
+                         [(self.RPC + "response/9", "r1"),
+                          (self.RPC + "response/10", "r1")])
+        self.wait_rows("state, seen", ("done", 2))
+
+    def test_other_numbers_in_a_topic_still_conflict(self):
+        self.start()
+        for topic in ("cmd/valve/1", "cmd/valve/2"):
+            self.publish(self.link, topic, '{"id":"a"}')
+        self.wait_rows("error", (None,), ("conflict with a",))
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
+    rig.main()

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: MIT
+"""Our own output comes back from mosquitto as commands: loops end, and
+commands that a program sends to itself on purpose are handled."""
+import subprocess
+
+import rig
+
+
+class Feedback(rig.Case):
+    def start(self, *options, consumer="commands"):
+        self.link = self.broker()
+        self.relay = self.gateway(self.link.uri(), f"{consumer}=gw/1/#",
+                                  "sync=OFF", *options)
+        self.link.wait_err("Sending SUBACK to gateway-in\n")
+        self.own = self.database()
+
+    def handler_puts(self, payload, topics=("gw/1/state",), when="1"):
+        puts = "".join(f"INSERT INTO outbox(topic, payload)"
+                       f" VALUES ('{topic}', {payload});" for topic in topics)
+        self.own.run(f"CREATE TRIGGER answer AFTER INSERT ON effect"
+                     f" WHEN {when} BEGIN {puts} END")
+
+    def runs(self):
+        return self.own.value("SELECT count(*) FROM effect")
+
+    def wait_quiet(self, foreign, most):
+        """Until every message has come back and is finished."""
+        def is_quiet():
+            self.assertLessEqual(self.runs(), most)
+            return self.own.value(
+                "SELECT (SELECT ifnull(max(seq), 0) FROM outbox) + ? ="
+                " (SELECT count(*) FROM inbox WHERE state <> 'due')", foreign)
+        rig.wait_for(is_quiet, "nothing is under way")
+
+    def loop_ends(self, most):
+        self.publish(self.link, "gw/1/cmd", '{"id":"c1"}')
+        self.wait_quiet(1, most)
+        self.assertEqual(self.own.rows(
+            "SELECT DISTINCT substr(error, 1, 13) FROM inbox"
+            " WHERE state = 'dead'"), [("feedback loop",)])
+
+    def check(self):
+        return subprocess.run(
+            [rig.COMMAND, "check", self.db_path, "--run-dir",
+             f"{self.folder}/run"], capture_output=True, text=True,
+            check=False).stdout
+
+    def test_loop_ends_with_a_warning(self):
+        self.start()
+        self.handler_puts("'open'")
+        self.loop_ends(20)
+        self.relay.wait_err("is dead: feedback loop")
+        rig.wait_for(lambda: "feedback loop" in self.check(), "check warns")
+        runs = self.runs()
+        self.publish(self.link, "gw/1/state", "open",
+                     "-D", "publish", "user-property", "id", "c2")
+        self.wait_quiet(2, 40)
+        self.assertEqual(self.runs(), 2 * runs)
+
+    def test_loop_that_doubles_on_3_1_1(self):
+        self.start("mqtt_version=4", "inbox_loop_limit=10")
+        self.handler_puts("'' || NEW.rowid", ("gw/1/a", "gw/1/b"))
+        self.loop_ends(50)
+
+    def test_loop_without_an_envelope(self):
+        self.start("envelope=raw", "no_identity=unprotected")
+        self.handler_puts("'open'")
+        self.loop_ends(20)
+
+    def test_loop_of_pulled_commands(self):
+        self.start("envelope=minimal", consumer="pull")
+        self.handler_puts("'open'")
+        self.loop_ends(20)
+
+    def test_deliberate_commands_to_oneself_are_handled(self):
+        self.start()
+        self.handler_puts("'' || NEW.rowid", when="NEW.rowid < 40")
+        self.own.put("first of a chain", "gw/1/cmd")
+        self.wait_quiet(0, 40)
+        self.own.run("BEGIN")
+        for _ in range(150):
+            self.own.put("the same", "gw/1/cmd")
+        self.own.run("COMMIT")
+        self.wait_quiet(0, 190)
+        self.assertEqual(self.runs(), 190)
+        self.assertNotIn("feedback loop", self.relay.err())
+        self.assertEqual(self.own.rows(
+            "SELECT key FROM outbox_meta WHERE key LIKE 'echo:%'"), [])
+
+    def test_reply_that_comes_back_is_warned_of(self):
+        self.start("reply_topics=gw/#")
+        self.publish(self.link, "gw/1/cmd", '{"id":"c1"}',
+                     "-D", "publish", "response-topic", "gw/1/reply")
+        self.relay.wait_err("gets our own output as a command", seconds=10)
+        self.wait_quiet(1, 2)
+
+    def test_health_is_no_command(self):
+        self.start("health_topic=gw/1/health", "no_identity=hash")
+        self.relay.wait_err("our own health message", seconds=10)
+        self.assertEqual(self.own.rows("SELECT topic FROM inbox"), [])
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub")
+    rig.main()

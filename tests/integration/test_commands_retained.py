@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: MIT
+"""A command that mosquitto retains is handled once, also after the inbox has
+forgotten its id."""
+import rig
+
+
+class Retained(rig.Case):
+    def setUp(self):
+        super().setUp()
+        self.link = self.broker()
+        self.relay = None
+        self.starts = 0
+
+    def restart(self, *options):
+        """Whatever is retained has been handled when this returns."""
+        if self.relay is not None:
+            self.assertEqual(self.relay.end(), 0)
+        self.starts += 1
+        self.relay = self.gateway(self.link.uri(), "commands=cmd/#",
+                                  "inbox_done_max_rows=1000", *options)
+        self.link.wait_err("Sending SUBACK to gateway-in\n", self.starts)
+        self.own = self.database()
+        self.flush()
+
+    def flush(self):
+        """Commands are handled in order: wait for a marker."""
+        marker = f"marker-{self.random.random()}"
+        self.publish(self.link, "cmd/a", f'{{"id":"{marker}"}}')
+        rig.wait_for(lambda: self.own.rows(
+            "SELECT 1 FROM effect WHERE command = ?", marker), "the marker")
+
+    def runs(self):
+        return self.own.value("SELECT count(*) FROM effect"
+                              " WHERE command NOT LIKE 'marker-%'")
+
+    def forget(self):
+        """Push all commands out of the inbox with newer, finished ones."""
+        newest = self.own.value("SELECT max(arrival) FROM inbox")
+        self.own.run(
+            "INSERT INTO inbox(consumer, id, content_hash, state, topic,"
+            " received_ms, processed_ms) WITH RECURSIVE n(i) AS (SELECT 1"
+            " UNION ALL SELECT i + 1 FROM n WHERE i < 1100) SELECT 'app',"
+            " hex(randomblob(8)), randomblob(32), 'done', 'cmd/a',"
+            " unixepoch() * 1000, unixepoch() * 1000 FROM n")
+        self.assertEqual(self.relay.end(), 0)
+        self.relay = self.gateway(rig.nowhere(), "inbox_done_max_rows=1000",
+                                  name="purger")
+        rig.wait_for(lambda: self.own.value("SELECT min(arrival) FROM inbox")
+                     > newest, "the ids are forgotten")
+
+    def once(self, payload, *options):
+        """One is retained before the first start, one while subscribed."""
+        self.publish(self.link, "cmd/b", payload % 1, "-r")
+        self.restart(*options)
+        self.publish(self.link, "cmd/a", payload % 2, "-r")
+        self.flush()
+        self.assertEqual(self.runs(), 2)
+        self.forget()
+        for _ in range(2):
+            self.restart(*options)
+            self.assertEqual(self.runs(), 2)
+
+    def test_with_an_id(self):
+        self.once('{"id":"r%d"}')
+
+    def test_by_its_hash_on_3_1_1(self):
+        self.once("state %d", "no_identity=hash", "mqtt_version=4")
+
+    def test_unprotected(self):
+        self.once("state %d", "no_identity=unprotected")
+
+    def test_desired_state_that_changed_while_offline_is_handled(self):
+        """At QoS 0 the session keeps nothing: only the retained copy tells."""
+        self.restart("no_identity=unprotected")
+        self.publish(self.link, "cmd/a", "on", "-r")
+        self.flush()
+        self.restart("no_identity=unprotected")
+        self.assertEqual(self.runs(), 1)
+        for runs, state in enumerate(("off", "on"), 2):
+            self.assertEqual(self.relay.end(), 0)
+            self.relay = None
+            self.publish(self.link, "cmd/a", state, "-r", "-q", "0")
+            self.link.wait_err("(d0, q0, r1", runs - 1)
+            self.restart("no_identity=unprotected")
+            self.assertEqual(self.runs(), runs)
+
+    def test_is_not_answered_at_every_connect(self):
+        self.restart("reply_topics=reply/#")
+        self.publish(self.link, "cmd/a", '{"id":"r"}', "-r",
+                     "-D", "publish", "response-topic", "reply/a")
+        self.flush()
+        self.restart("reply_topics=reply/#")
+        self.assertEqual(self.own.counts()["put"], 1)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub")
+    rig.main()
