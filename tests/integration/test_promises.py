@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What the ten failure tests ask for (tests/README.md lists them), with real
+"""What the ten failure tests ask for, with real
 processes, mosquitto, and a proxy in between that sees each packet."""
 import collections
 import re

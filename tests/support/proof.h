@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * What a test has shown, in lines that tests/prove/proof.py makes the table of
- * tests/README.md from.  A row's name begins with the fault's number in the
+ * --prove from.  A row's name begins with the fault's number in the
  * matrix (T1 to T10, F11 to F32, S, C), as "F11_put".
  */
 #ifndef POSTBAG_TESTS_PROOF_H

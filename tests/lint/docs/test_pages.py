@@ -15,7 +15,7 @@ import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
 MAX_README, MAX_PAGE, MAX_TOTAL = 10_000, 32_000, 250_000  # bytes
-SIZE_EXEMPT = ("src/DESIGN.md", "tests/README.md")
+SIZE_EXEMPT = ("src/DESIGN.md",)
 
 
 def prose(text):
