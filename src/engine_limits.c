@@ -107,6 +107,19 @@ static void warn_of_ram(const struct engine *e)
             "the database is in RAM (tmpfs): a reboot takes all that waits");
 }
 
+/* The transport buffers a whole packet before we can check its size, so ask the
+ * broker to send no huge one (MQTT 5).  It drops those without telling us, so
+ * the limit is generous: a command that is somewhat too large still arrives and
+ * becomes a dead letter. */
+static void limit_inbound_packets(struct engine *e)
+{
+    enum { HEADROOM = 4 << 20 };
+    uint64_t bytes = 2 * (uint64_t)e->max_payload + HEADROOM;
+
+    e->inbound.options.max_packet = bytes > UINT32_MAX ? 0 : (uint32_t)bytes;
+    e->outbound.options.max_packet = e->inbound.options.max_packet;
+}
+
 int postbag__engine_open_limits(struct engine *e)
 {
     const struct limit_options options = {.max_rows = e->config->max_rows,
@@ -119,6 +132,7 @@ int postbag__engine_open_limits(struct engine *e)
     if (err != POSTBAG_OK)
         return err;
     warn_of_ram(e);
+    limit_inbound_packets(e);
     tell_number(e, "max_rows", was.max_rows, now.max_rows);
     tell_number(e, "max_bytes", was.max_bytes, now.max_bytes);
     tell(e, "overflow", policy(&was), policy(&now));
