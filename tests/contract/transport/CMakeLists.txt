@@ -39,6 +39,7 @@ if(POSTBAG_WITH_TLS)
 endif()
 # Minutes, in the long form: it comes first.
 set_tests_properties(test_paho_long PROPERTIES TIMEOUT 900 COST 1000)
+target_sources(test_paho_long PRIVATE resources.c)
 # Its own calls of Paho go through the test.
 target_link_libraries(test_paho_calls PRIVATE postbag::mqtt)
 foreach(call createWithOptions connect setCallbacks send destroy)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "paho_test.h"
+#include "resources.h"
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define IS_SANITIZED 1
@@ -51,14 +52,17 @@ static unsigned count_descriptors(void)
     return count;
 }
 
+/* Without mapped files: the first use of a rare path maps 64 KiB of code at
+   once, which is more than all cycles together may leak. */
 static long resident_bytes(void)
 {
     long pages = 0;
+    long shared = 0;
     FILE *f = fopen("/proc/self/statm", "re");
     assert_non_null(f);
-    assert_int_equal(fscanf(f, "%*d %ld", &pages), 1);
+    assert_int_equal(fscanf(f, "%*d %ld %ld", &pages, &shared), 2);
     (void)fclose(f);
-    return pages * sysconf(_SC_PAGESIZE);
+    return (pages - shared) * sysconf(_SC_PAGESIZE);
 }
 
 /* One connection that carries a message and is cut. */
@@ -89,6 +93,7 @@ static void run_cycles(
 {
     unsigned count = all_cycles();
     unsigned descriptors = 0;
+    unsigned threads = resources_threads();
     long resident = 0;
     for (unsigned i = 0; i < count; i++) {
         if (i == warm_cycles()) {
@@ -96,6 +101,9 @@ static void run_cycles(
             resident = resident_bytes();
         }
         cycle(rig, i, is_cut_by_broker);
+        /* Paho does not join its threads.  If the next ones started before
+           these are gone, they would get new stacks and malloc arenas. */
+        assert_true(resources_wait_threads(threads));
     }
     long growth = (resident_bytes() - resident) / (long)(count - warm_cycles());
     (void)printf("%u cycles: %u descriptors, %ld bytes resident more a cycle\n",
@@ -210,5 +218,7 @@ int main(void)
     /* else how busy the machine is decides how many become resident */
     (void)mallopt(M_ARENA_MAX, 1);
     is_full = full != NULL && strcmp(full, "1") == 0;
+    resources_begin();
+    rig_start_paho();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
