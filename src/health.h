@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Floor 3.  How the relay is, as a retained message: nobody can scrape a device
- * behind NAT.  FORMAT.md, "Health", has what it says.
+ * behind NAT.  See "Health message" in docs/wire-format.md.
  *
  * It passes the outbox by: it costs no flash, waits behind no backlog, and
  * needs no room on the disk.  It takes the next slot that is free, and holds

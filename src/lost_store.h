@@ -12,7 +12,7 @@
 
 enum { POSTBAG__LOST_MOST = 1000 };
 
-/* All there are, as a list in SQL (FORMAT.md says what they mean). */
+/* All there are, as a list in SQL (see docs/database-format.md). */
 #define POSTBAG__LOST_REASONS \
     "'ttl', 'limit', 'coalesced', 'detached', 'discarded', 'dead_overflow'," \
     " 'damaged'"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Floor 2.  The tables: create, check, migrate.  See FORMAT.md. */
+/* The tables: create, check, migrate.  See docs/database-format.md. */
 #ifndef POSTBAG_SRC_SCHEMA_H
 #define POSTBAG_SRC_SCHEMA_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Floor 3.  What became of attempts and messages, for those who watch: counted,
- * and with option log_attempts a line for each attempt (FORMAT.md, "Attempts").
+ * and with option log_attempts a line for each attempt (docs/operations.md).
  * Nothing here decides anything.
  */
 #include <stdio.h>

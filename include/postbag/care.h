@@ -20,8 +20,8 @@ extern "C" {
 struct postbag_verify {
     size_t struct_size;
     void *ctx;
-    /* Something is wrong.  check: which kind of rule, one word (src/FORMAT.md
-       lists them); dest: NULL if it is of no destination; text: one line with
+    /* Something is wrong.  check: one word for the rule (listed in
+       docs/database-format.md); dest: NULL if none; text: one line with
        the numbers.  Of one rule no more than 10. */
     int (*finding)(
         void *ctx, const char *check, const char *dest, const char *text);

@@ -27,7 +27,7 @@
  * before it, and finish it in a second transaction.  Whoever comes in between
  * is told IN_PROGRESS.  After a crash in between it stays so: only the outside
  * knows whether the effect was had.  So at start, before you take requests,
- * go through what was left (src/FORMAT.md, "Claims by plain SQL"), ask the
+ * go through what was left (docs/commands.md, "Claims by plain SQL"), ask the
  * outside, and finish it.
  */
 #ifndef POSTBAG_CLAIM_H

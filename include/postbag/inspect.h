@@ -49,7 +49,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_show(struct postbag_admin *a,
  * between them.  Texts are borrowed for the call. */
 struct postbag_lost {
     const char *dest;
-    const char *reason; /* ttl, limit, coalesced, ...: src/FORMAT.md has them */
+    const char *reason; /* ttl, limit, ...: see docs/database-format.md */
     int64_t lo;
     int64_t hi;
     int64_t messages; /* so many of them */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The one table of options: struct fields, keys of the configuration file and
- * the table in the README come from here.
+ * docs/configuration.md come from here.
  *
  * X(kind, name, default, min, max, unit, help)
  *   kind U32: a number, 0 = default;  STR: text, NULL = default

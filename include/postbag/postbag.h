@@ -35,7 +35,7 @@ extern "C" {
 #define POSTBAG_VERSION_PATCH 0
 #define POSTBAG_VERSION "0.1.0"
 
-/* The tables of src/FORMAT.md; moves on its own. */
+/* Version of the tables in docs/database-format.md. */
 #define POSTBAG_SCHEMA_VERSION 1
 
 /* "0.1.0", of the library that runs, not of the header. */
@@ -467,8 +467,8 @@ typedef enum postbag_outcome (*postbag_handler)(
  * own row.  Before postbag_start or the first postbag_step.
  * A command needs SQLite's write lock for a moment, and waits for it for
  * inbox_accept_ms at most: no command comes in while your transactions are
- * longer than that and follow each other without a pause.  Figures: Receiving
- * in src/DESIGN.md.
+ * longer than that and follow each other without a pause.  See "Limits" in
+ * docs/commands.md.
  * @param consumer  1..64 bytes, part of the identity of a command; copied
  * @param filter    MQTT topic filter, + and # allowed; copied
  * @param handler   NULL: you pull what was stored and acknowledged (pull.h)

@@ -5,7 +5,7 @@
  * or drops the message, and says nothing about which one it was.
  *
  *   when            who            which rules
- *   a row is put    every writer   topic, size, RETAIN (src/FORMAT.md)
+ *   a row is put    every writer   topic, size, RETAIN (docs/brokers.md)
  *   postbag_open    the engine     window, number of connections
  *   postbag_open    the transport  keep alive, MQTT version, client id
  *   before a send   the engine     topic, size, RETAIN: of rows put before the

@@ -4,7 +4,7 @@
  * on its own connection and thread, in its own transaction, in any process
  * that opens the database.  Their consumer is subscribed by postbag_on without
  * a handler, in the process of the engine.  Other languages do the same by
- * plain SQL: src/FORMAT.md, "Commands by plain SQL".
+ * plain SQL: docs/commands.md, "Commands by plain SQL".
  *
  *     postbag_begin(w);
  *     if (postbag_inbox_next(w, "valve", &cmd) == POSTBAG_OK) {

@@ -34,7 +34,7 @@ extern "C" {
  * or stepped behind an older one of its key that was requeued, meanwhile.  When
  * the handler asks for another try, the slow part runs again, too.  So what it
  * does outside must stand being done twice (Effects outside the database, in
- * src/DESIGN.md); cmd's source and id are the same each time.
+ * docs/commands.md); cmd's source and id are the same each time.
  * @param cmd  valid until you return
  * @return POSTBAG_DONE: go on with the handler.  POSTBAG_RETRY, POSTBAG_REJECT:
  *         as of a handler, which is then not called; each is an attempt, and

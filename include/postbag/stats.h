@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Figures for monitoring.  What a relay has done since it was opened, only it
- * knows: postbag_stats, and for other processes its live state (src/FORMAT.md).
+ * knows: postbag_stats, and for other processes its live state file.
  * What waits, the database knows: postbag_admin_status and
  * postbag_admin_database (admin.h), and the two functions at the end of this.
  * The command postbag metrics prints all of them for Prometheus.

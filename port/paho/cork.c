@@ -6,7 +6,7 @@
  * MQTTAsync_send takes the mutex that Paho's two threads hold for all they do.
  * A third thread that sends sleeps for it at each message, and while it reads
  * the next row the other two have nothing to do.  A callback has that mutex
- * already.  tests/bench/README.md has the figures.
+ * already.  docs/benchmarks.md has the figures.
  *
  * Only the engine's thread adds to the queue.  One thread at a time hands over,
  * and a parcel stays in the queue until Paho has it: so none is overtaken.

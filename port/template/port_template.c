@@ -4,7 +4,7 @@
  * FILL.  It compiles as it lies and fails as it lies: what is not filled
  * returns POSTBAG_EIO, so postbag_open says no instead of relaying badly.
  *
- * postbag/port.h is the contract, README.md one folder up the checklist.  The
+ * postbag/port.h is the contract, docs/porting.md has the checklist.  The
  * members are in the order in which it pays to fill them.
  *
  * FILL: what this port keeps, who calls it, from which threads.

@@ -29,7 +29,7 @@ extern const struct option_row option_rows[OPTION_COUNT];
 /* NULL: there is none. */
 const struct option_row *option_find(const char *section, const char *name);
 
-/* The table in Markdown, for the README. */
+/* The table in Markdown, for docs/configuration.md. */
 void options_print(void);
 
 #endif

@@ -83,7 +83,7 @@ class Versions(rig.Case):
 
 class Group(rig.Case):
     def test_shared_subscription_has_each_message_once(self):
-        """What src/CONCEPTS.md says of consumers that share a stream."""
+        """What docs/brokers.md says of consumers that share a stream."""
         broker = self.broker()
         group = [self.subscriber(broker, name=name,
                                  topic="$share/backend/t/#")

@@ -172,7 +172,7 @@ class RabbitMQ(rig.Case):
         self.assertEqual(own.wait_settled()["delivered"], 2)
 
     def test_relay_with_the_file_of_the_page_delivers(self):
-        """port/paho/BROKERS.md; other paths and port."""
+        """docs/brokers.md; other paths and port."""
         for name, text in (("password", self.node.PASSWORD),
                            ("relay.ini", pages.edited(
                                pages.only_block(pages.BROKERS, "## RabbitMQ",

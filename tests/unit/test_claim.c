@@ -138,7 +138,7 @@ static void test_claim_a_done_row_holds_key_hash_and_result(void **state)
                         " processed_ms >= received_ms, topic, payload"
                         " FROM inbox"),
         "http||a|32|done|1|201|1|NULL|NULL");
-    /* as src/FORMAT.md says, so that others can write it */
+    /* as docs/commands.md says, so that others can write it */
     assert_string_equal(
         sql_text(d->db, "SELECT lower(hex(content_hash)) FROM inbox"),
         "2348f998744212575d85959674f9607ab26f67708a917157472832386337c904");

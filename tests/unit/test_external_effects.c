@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Effects outside the database, which no transaction of ours undoes: the
- * patterns of src/DESIGN.md, each ended at every point and begun again, and
+ * patterns of docs/commands.md, each ended at every point and begun again, and
  * beside each what happens without it.
  */
 #include "inbox_world.h"

@@ -40,8 +40,8 @@ set_property(TARGET SQLite::SQLite3 APPEND PROPERTY INTERFACE_LINK_LIBRARIES m)
 target_link_options(postbag_build INTERFACE
   $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-static>)
 
-# Paho's archive has functions with the names of libuuid's (port/README.md,
-# "Linking Paho statically"): a copy that hides them is linked.
+# Paho's archive has functions with the names of libuuid's (docs/porting.md,
+# "Build options"): a copy that hides them is linked.
 if(POSTBAG_WITH_PAHO)
   postbag_find_paho(${POSTBAG_WITH_TLS})
   get_target_property(archive postbag::mqtt IMPORTED_LOCATION)

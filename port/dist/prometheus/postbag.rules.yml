@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Rules for what `postbag metrics` prints.  What each alert means and what to do:
-# src/OPERATIONS.md, "Alerts".  The bounds are for a device that is always
+# docs/operations.md, "Alerts".  The bounds are for a device that is always
 # online: set those of the age and of the connection to your own objective.
 groups:
   - name: postbag
