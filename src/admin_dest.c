@@ -10,6 +10,7 @@
 #include "mem.h"
 #include "postbag/care.h"
 #include "schema.h"
+#include "side_file.h"
 
 int postbag_admin_dest_add(
     struct postbag_admin *a, const char *name, enum postbag_from from)
@@ -31,14 +32,13 @@ static int lock_one(struct postbag_admin *a, const char *name, int is_second,
 
     if (path == NULL)
         return postbag__fail(&a->db.fault, POSTBAG_ENOMEM, "no memory");
-    err = a->port->lock_file(a->port->ctx, path, lock);
+    err = postbag__side_lock(
+        a->port, postbag__db_path(&a->db), path, lock, &a->db.fault);
     postbag__free(path);
     if (err == POSTBAG_EBUSY)
         return postbag__fail(&a->db.fault, POSTBAG_ESTATE,
             "a relay owns destination %s: stop it first", name);
-    return err == POSTBAG_OK ? err
-                             : postbag__fail(&a->db.fault, err,
-                                   "the lock of the destination cannot be had");
+    return err;
 }
 
 static void unlock(struct postbag_admin *a, struct postbag_lock *locks[2])

@@ -5,6 +5,7 @@
 #include "admin.h"
 #include "error.h"
 #include "schema.h"
+#include "side_file.h"
 
 static int is_page_size(size_t bytes)
 {
@@ -62,12 +63,9 @@ int postbag_admin_init(const struct postbag_admin_config *config,
     if (c.page_bytes != 0 && !is_page_size(c.page_bytes))
         return postbag__fail(why, POSTBAG_EINVAL,
             "the page size must be a power of two in 512..65536");
-    err = c.port->storage_check(c.port->ctx, c.db_path);
+    err = postbag__storage_check(c.port, c.db_path, why);
     if (err != POSTBAG_OK)
-        return postbag__fail(why, err, "%s: %s", c.db_path,
-            err == POSTBAG_ESTORAGE ? "a network file system cannot hold an"
-                                      " outbox"
-                                    : "the file system cannot be looked at");
+        return err;
     err = open_new(&db, &c);
     if (err == POSTBAG_OK && c.page_bytes != 0)
         err = check_page_size(&db, c.page_bytes);

@@ -3,6 +3,7 @@
  * Floor 4.  The public face for tools, continued: out of a damaged database
  * into a new one.  The caller's thread.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "abi.h"
@@ -11,6 +12,7 @@
 #include "postbag/care.h"
 #include "salvage.h"
 #include "schema.h"
+#include "side_file.h"
 
 /* Can it be read at all?  In a transaction, so that it stays as it is.  Of our
  * tables each may be unreadable. */
@@ -89,7 +91,6 @@ static int check_new(
     const struct postbag_port *port, const char *to, struct postbag_fault *why)
 {
     uint64_t id;
-    int err;
 
     if (to == NULL)
         return postbag__fail(why, POSTBAG_EINVAL, "salvage: to is required");
@@ -97,10 +98,7 @@ static int check_new(
         port->file_id(port->ctx, to, &id) == POSTBAG_OK)
         return postbag__fail(
             why, POSTBAG_EINVAL, "salvage: there is a file at %s", to);
-    err = port->storage_check(port->ctx, to);
-    return err == POSTBAG_OK
-               ? err
-               : postbag__fail(why, err, "%s: cannot hold a database", to);
+    return postbag__storage_check(port, to, why);
 }
 
 static int open_to(struct db *db, const struct postbag_admin_config *c,
@@ -136,6 +134,18 @@ static int count(struct db *db, struct postbag_salvaged *out)
                              : err;
 }
 
+/* The new database is to take the place of the old one.  It must be closed. */
+static void inherit_access(const struct postbag_admin_config *c, const char *to)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
+    char path[1024]; /* longer than any that SQLite opens */
+
+    for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+        (void)snprintf(path, sizeof(path), "%s%s", to, suffixes[i]);
+        postbag__side_inherit(c->port, c->db_path, path);
+    }
+}
+
 static int salvage(const struct postbag_admin_config *c,
     const struct postbag_salvage *how, struct postbag_salvaged *out,
     struct postbag_fault *why)
@@ -159,6 +169,8 @@ static int salvage(const struct postbag_admin_config *c,
                 why, to.fault.code == err ? &to.fault : &from.fault);
     }
     postbag__db_close(&to);
+    if (err == POSTBAG_OK)
+        inherit_access(c, how->to);
     postbag__db_close(&from);
     return err;
 }

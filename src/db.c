@@ -5,6 +5,7 @@
  */
 #include "db.h"
 
+#include <errno.h>
 #include <sqlite3.h>
 #include <string.h>
 
@@ -284,14 +285,17 @@ static int judge_commit(struct db *db, int err)
 {
     int is_of_index = err == POSTBAG_ENOMEM ||
                       (err == POSTBAG_ENOSPC && db->fault.cause != SQLITE_FULL);
-    int cause = db->fault.cause;
+    struct postbag_fault first;
 
     if (!is_of_index || postbag__in_transaction(db))
         return err;
+    first = db->fault;
     err = postbag__fail(&db->fault, POSTBAG_EIO,
         "%s while committing: whether it holds is unknown",
         postbag_error_text(err));
-    db->fault.cause = cause;
+    db->fault.cause = first.cause;
+    if (first.code == POSTBAG_ENOSPC)
+        postbag__db_name_file(db, NULL, errno);
     return err;
 }
 

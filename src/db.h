@@ -103,7 +103,7 @@ int postbag__db_has_moved(struct db *db);
  * this SQLite library, WAL, UTF-8. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
 
-/* The SQLite library itself: new enough, built with threads. */
+/* The SQLite library itself: new enough, built with threads and JSON. */
 POSTBAG_CHECK int postbag__db_library_check(struct postbag_fault *why);
 /* Is this SQLite free of the WAL-reset bug (fixed in 3.51.3, 3.50.7,
  * 3.44.6)? */
@@ -215,6 +215,13 @@ POSTBAG_CHECK int postbag__checkpoint(
 /* TRUNCATE checkpoint: give the room of a WAL that is wholly copied back to the
  * file system.  EBUSY: somebody reads from it, or writes. */
 POSTBAG_CHECK int postbag__wal_truncate(struct db *db);
+/* Cut a WAL that is wholly copied down to so many bytes, by a small commit that
+ * restarts it.  It stays as it is if a reader prevents the restart. */
+POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
+/* The size that postbag_prepare has given the WAL; 0: none is recorded. */
+POSTBAG_CHECK int postbag__wal_prepared(struct db *db, int64_t *bytes_out);
+POSTBAG_CHECK int postbag__wal_set_prepared(struct db *db, int64_t bytes);
+enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
 /* A checkpoint that makes the file larger needs room on the disk.  Were there
  * none because the WAL has it all, neither could ever shrink or grow again.  So
  * the file gets 256 KiB more than its pages need, in chunks of half as much,
@@ -236,6 +243,12 @@ POSTBAG_CHECK int postbag__shm_back(
  * what SQLite's rc means, and return our error; OK for OK, ROW and DONE. */
 void postbag__shm_forget(struct db *db);
 int postbag__db_fault(struct db *db, int rc);
+/* The same while it is opened, when SQLite cannot tell its path. */
+int postbag__db_fault_at(struct db *db, int rc, const char *path);
+/* Add to db->fault, a storage error with SQLite's extended code as its cause,
+ * the file that it is about and the system's reason.  errnum: errno as SQLite
+ * left it. */
+void postbag__db_name_file(struct db *db, const char *path, int errnum);
 /* The same of the connection's last call, whoever made it. */
 int postbag__db_last(struct db *db);
 /* Make db->handle, with db->traits; to be closed also after an error.  A reader

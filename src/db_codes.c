@@ -78,9 +78,10 @@ static int is_out_of_room(struct db *db, int extended)
 }
 
 /* Record what the connection just ran into. */
-int postbag__db_fault(struct db *db, int rc)
+int postbag__db_fault_at(struct db *db, int rc, const char *path)
 {
     static const char ours[] = "postbag: ";
+    int errnum = errno;
     int extended = rc;
     const char *text = sqlite3_errstr(rc);
     int err;
@@ -110,7 +111,14 @@ int postbag__db_fault(struct db *db, int rc)
         (void)postbag__fail(&db->fault, err, "%s", text);
         db->fault.cause = extended;
     }
+    if (err == POSTBAG_EIO || err == POSTBAG_ENOSPC)
+        postbag__db_name_file(db, path, errnum);
     return err;
+}
+
+int postbag__db_fault(struct db *db, int rc)
+{
+    return postbag__db_fault_at(db, rc, NULL);
 }
 
 int postbag__db_last(struct db *db)

@@ -46,7 +46,7 @@ static int open_name(
         rc = sqlite3_open_v2(name, &db->handle,
             flags | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, vfs);
     sqlite3_free(name);
-    return postbag__db_fault(db, rc);
+    return postbag__db_fault_at(db, rc, path);
 }
 
 int postbag__db_connect_reader(

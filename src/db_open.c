@@ -5,7 +5,9 @@
  */
 #include "db.h"
 
+#include <errno.h>
 #include <sqlite3.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -27,6 +29,32 @@ const char *postbag__db_library_name(void)
     return sqlite3_libversion();
 }
 
+/* By trying: JSON is a build option, or an extension that is loaded
+ * automatically.  json_each also needs virtual tables. */
+static int check_json(struct postbag_fault *why)
+{
+    static atomic_int has_json;
+    sqlite3 *probe = NULL;
+    int rc;
+
+    if (has_json)
+        return POSTBAG_OK;
+    rc = sqlite3_open_v2(":memory:", &probe, SQLITE_OPEN_READWRITE, NULL);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(probe,
+            "SELECT json_valid(value) FROM json_each('[1]')", NULL, NULL, NULL);
+    (void)sqlite3_close(probe);
+    if (rc == SQLITE_NOMEM)
+        return postbag__fail(why, POSTBAG_ENOMEM, "out of memory");
+    if (rc == SQLITE_ERROR)
+        return postbag__fail(why, POSTBAG_ESQLITE,
+            "SQLite %s lacks the JSON functions: build it without OMIT_JSON and"
+            " OMIT_VIRTUALTABLE (3.37: with ENABLE_JSON1)",
+            sqlite3_libversion());
+    has_json = rc == SQLITE_OK;
+    return POSTBAG_OK;
+}
+
 int postbag__db_library_check(struct postbag_fault *why)
 {
     if (sqlite3_libversion_number() < SQLITE_FLOOR)
@@ -36,7 +64,7 @@ int postbag__db_library_check(struct postbag_fault *why)
     if (sqlite3_threadsafe() == 0)
         return postbag__fail(why, POSTBAG_ESQLITE,
             "this SQLite was built without threads (THREADSAFE=0)");
-    return POSTBAG_OK;
+    return check_json(why);
 }
 
 int postbag__db_checkpoint_is_sound(int version)
@@ -153,6 +181,15 @@ void postbag__db_defend(struct db *db, int is_on)
         db->handle, SQLITE_DBCONFIG_DEFENSIVE, is_on, (int *)NULL);
 }
 
+static int refuse_read_only(struct db *db)
+{
+    (void)postbag__fail(
+        &db->fault, POSTBAG_ESTORAGE, "the database cannot be written");
+    db->fault.cause = SQLITE_READONLY;
+    postbag__db_name_file(db, NULL, 0);
+    return POSTBAG_ESTORAGE;
+}
+
 static int configure(struct db *db, const struct postbag_port *port,
     enum db_open_mode mode, enum db_sync sync)
 {
@@ -182,9 +219,7 @@ static int configure(struct db *db, const struct postbag_port *port,
     if (err != POSTBAG_OK || mode == DB_READ || mode == DB_SCRATCH)
         return err;
     if (sqlite3_db_readonly(db->handle, "main") == 1)
-        return postbag__fail(&db->fault, POSTBAG_ESTORAGE,
-            "the database cannot be written (permissions, or a read-only"
-            " file system)");
+        return refuse_read_only(db);
     err = is_foreign(db, mode, &foreign);
     if (err != POSTBAG_OK || foreign)
         return err;
@@ -212,8 +247,8 @@ static int explain(
         port->room(port->ctx, path, &room) != POSTBAG_OK ||
         room.free_files != 0)
         return err;
-    return postbag__fail(&db->fault, POSTBAG_ENOSPC,
-        "storage is full: no inode is left for another file");
+    return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
+        "storage is full: no inode is left for another file", path, ENOSPC);
 }
 
 /* For a connection that could not be opened. */

@@ -6,6 +6,7 @@
  * one is a SIGBUS, which ends the process.  So the file gets its blocks before
  * SQLite needs them, through SQLite's own handle of it.
  */
+#include <errno.h>
 #include <sqlite3.h>
 #include <string.h>
 
@@ -30,8 +31,9 @@ static sqlite3_file *file_of(struct db *db)
 
 static int no_room(struct db *db)
 {
-    return postbag__fail(&db->fault, POSTBAG_ENOSPC,
-        "storage is full: no room for the -shm file");
+    return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
+        "storage is full: no room for the -shm file", postbag__db_path(db),
+        ENOSPC);
 }
 
 /* What else is wrong with the file SQLite will tell. */

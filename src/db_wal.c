@@ -7,6 +7,7 @@
 #include "db.h"
 
 #include <sqlite3.h>
+#include <stdio.h>
 #include <string.h>
 
 enum { CHUNK_BYTES = 128 * 1024, AHEAD_BYTES = 2 * CHUNK_BYTES };
@@ -63,6 +64,57 @@ int postbag__wal_truncate(struct db *db)
         db->handle, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 
     return postbag__db_fault(db, rc);
+}
+
+static int limit_wal(struct db *db, int64_t bytes)
+{
+    char sql[64];
+
+    (void)snprintf(sql, sizeof(sql), "PRAGMA main.journal_size_limit=%lld",
+        (long long)bytes);
+    return postbag__exec(db, sql);
+}
+
+/* SQLite applies the limit in the commit that restarts the WAL.  It writes no
+ * page whose content stays the same, hence a counter. */
+int postbag__wal_cut(struct db *db, int64_t bytes)
+{
+    int err = limit_wal(db, bytes);
+
+    if (err == POSTBAG_OK)
+        err = postbag__begin(db, DB_NORMAL);
+    if (err == POSTBAG_OK)
+        err = postbag__exec(db,
+            "INSERT INTO main.outbox_meta(key, value) VALUES ('wal_cuts', 1)"
+            " ON CONFLICT(key) DO UPDATE SET value = value + 1");
+    if (err == POSTBAG_OK)
+        err = postbag__commit(db);
+    if (err == POSTBAG_OK)
+        return limit_wal(db, -1);
+    postbag__rollback(db);
+    /* not through postbag__exec, which could overwrite the fault */
+    (void)sqlite3_exec(
+        db->handle, "PRAGMA main.journal_size_limit=-1", NULL, NULL, NULL);
+    return err;
+}
+
+int postbag__wal_prepared(struct db *db, int64_t *bytes_out)
+{
+    return postbag__query_i64(db,
+        "SELECT ifnull((SELECT value FROM main.outbox_meta"
+        " WHERE key = 'wal_prepared_bytes' AND value BETWEEN 1 AND 1e15), 0)",
+        bytes_out);
+}
+
+int postbag__wal_set_prepared(struct db *db, int64_t bytes)
+{
+    char sql[128];
+
+    (void)snprintf(sql, sizeof(sql),
+        "REPLACE INTO main.outbox_meta(key, value)"
+        " VALUES ('wal_prepared_bytes', %lld)",
+        (long long)bytes);
+    return postbag__exec(db, sql);
 }
 
 /* Checkpoints of others cut the file to its pages, so it is asked for its

@@ -11,6 +11,7 @@
 #include "places.h"
 #include "printable.h"
 #include "schema.h"
+#include "side_file.h"
 
 enum { OPEN_BUSY_MS = 5000 };
 
@@ -265,12 +266,10 @@ static int open_dest(struct engine *e)
 static int open_database(struct engine *e)
 {
     const struct postbag_config *c = e->config;
-    int err = e->port->storage_check(e->port->ctx, c->db_path);
+    int err = postbag__storage_check(e->port, c->db_path, &e->db.fault);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&e->db.fault, err,
-            "%s is on a network file system, or its folder is missing: %s",
-            c->db_path, postbag_error_text(err));
+        return err;
     err = postbag__db_open_backed(&e->db, e->port, c->db_path,
         DB_CREATE | e->shared.traits, DB_NORMAL, OPEN_BUSY_MS);
     if (err == POSTBAG_OK)

@@ -55,6 +55,35 @@ int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
     return code;
 }
 
+int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
+    const char *path, int errnum)
+{
+    char head[104];
+    char tail[56] = "";
+    size_t len = strlen(path);
+    size_t room;
+
+    if (why == NULL)
+        return code;
+    (void)snprintf(head, sizeof(head), "%.100s: ", what);
+    if (errnum != 0) {
+        /* The text of a known errno is a constant. */
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe) */
+        (void)snprintf(tail, sizeof(tail), ": %s", strerror(errnum));
+    }
+    room = sizeof(why->text) - 1 - strlen(head) - strlen(tail);
+    if (len <= room) {
+        (void)postbag__fail(why, code, "%s%s%s", head, path, tail);
+    } else {
+        path += len - (room - 3);
+        while (((unsigned char)*path & 0xc0) == 0x80) /* inside a character */
+            path++;
+        (void)postbag__fail(why, code, "%s...%s%s", head, path, tail);
+    }
+    why->cause = errnum;
+    return code;
+}
+
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from)
 {
     if (why != NULL)

@@ -11,6 +11,12 @@ __attribute__((format(printf, 3, 4)))
 #endif
 int postbag__fail(struct postbag_fault *why, int code, const char *format, ...);
 
+/* The same for a file: "what: path: the system's reason", with errnum (0:
+ * unknown) as the cause.  A path that does not fit loses its beginning.  what
+ * may be why->text. */
+int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
+    const char *path, int errnum);
+
 /* Copy a fault to *why (may be NULL) and return its code. */
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
 

@@ -8,6 +8,7 @@
 #include "backoff.h"
 #include "error.h"
 #include "mem.h"
+#include "side_file.h"
 
 enum {
     GATE_MS = 50,
@@ -15,7 +16,10 @@ enum {
     AGEING_US = 5 * 1000 * 1000,
     BETWEEN_US = 2 * 1000, /* two purges: others have the write lock */
     TROUBLE_US = 1000 * 1000,
+    CUT_US = 5 * 1000 * 1000,     /* between two attempts to cut the WAL */
+    FAILING_US = 7 * 1000 * 1000, /* longer than any pause before a retry */
     PURGE_ROWS = 256,
+    FRAME_HEADER = 24,
     SHM_FRAMES = 4062, /* what the -shm file has room for at open */
     SHM_AHEAD_FRAMES = 2000,
     ROOM_US = 1000 * 1000, /* the disk gets free without us */
@@ -76,6 +80,8 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
         .options = options->inbox};
     err = postbag__query_i64(db, "PRAGMA main.page_size", &h->page_size);
     if (err == POSTBAG_OK)
+        err = postbag__wal_prepared(db, &h->wal_prepared);
+    if (err == POSTBAG_OK)
         err = open_slim(db, &h->own, db_path);
     if (err == POSTBAG_OK && !h->is_sound)
         err = open_slim(db, &h->pins, db_path);
@@ -132,6 +138,12 @@ static int64_t again_at(const struct housekeeper *h, int64_t now_us, int err)
 
 /* ---- checkpoints ---- */
 
+/* The engine reports the fault of its own connection. */
+static int pass_on(struct housekeeper *h, const struct db *from, int err)
+{
+    return err == POSTBAG_OK ? err : postbag__pass(&h->db->fault, &from->fault);
+}
+
 /* Keep a snapshot open: while it stands, no foreign checkpoint can finish on
  * this WAL, so none can be caught out by a reset. */
 static int pin(struct housekeeper *h)
@@ -142,7 +154,7 @@ static int pin(struct housekeeper *h)
         return POSTBAG_OK;
     err = postbag__pin_slim(&h->pins);
     h->is_pinned = err == POSTBAG_OK;
-    return err;
+    return pass_on(h, &h->pins, err);
 }
 
 static int run_checkpoint(struct housekeeper *h, int *left_out)
@@ -152,7 +164,8 @@ static int run_checkpoint(struct housekeeper *h, int *left_out)
     int err = postbag__checkpoint(&h->own, &frames, &done);
 
     *left_out = err == POSTBAG_OK ? frames - done : 0;
-    return err;
+    h->frames_left = *left_out;
+    return pass_on(h, &h->own, err);
 }
 
 /*
@@ -240,20 +253,21 @@ static void back_shm(struct housekeeper *h)
 
 /* A WAL that grew while the disk was full gives its room back.  Sound with the
  * bug, too: it has the write lock before it looks, or else, beside the pin,
- * does nothing. */
+ * does nothing.  A prepared WAL keeps its room. */
 static int shrink_wal(struct housekeeper *h)
 {
     int64_t bytes = 0;
-    int err = postbag__wal_bytes(&h->own, &bytes);
+    int err = postbag__wal_bytes(h->db, &bytes);
 
     if (err != POSTBAG_OK || !h->is_tight)
         return err;
-    if (bytes >
-        WAL_IS_LONG * (int64_t)h->options.checkpoint_frames * h->page_size) {
+    if (h->wal_prepared == 0 &&
+        bytes > WAL_IS_LONG * (int64_t)h->options.checkpoint_frames *
+                    h->page_size) {
         err = postbag__gate_enter(h->shared, GATE_MS);
         if (err != POSTBAG_OK)
             return err;
-        err = postbag__wal_truncate(&h->own);
+        err = pass_on(h, &h->own, postbag__wal_truncate(&h->own));
         postbag__gate_leave(h->shared);
     }
     h->is_tight = err != POSTBAG_OK;
@@ -291,20 +305,94 @@ static int look_at_wal(struct housekeeper *h, int64_t now_us)
     return err;
 }
 
+/* ---- a WAL file that stays large after a peak ---- */
+
+/* What an oversized WAL is cut to.  Release 0.1.0 did not record a prepared
+ * size, so the default one is always kept.  postbag_prepare lays out a little
+ * more than it is asked for. */
+static int64_t wal_bytes_to_keep(const struct housekeeper *h)
+{
+    int64_t bytes = WAL_IS_LONG * (int64_t)h->options.checkpoint_frames *
+                    (h->page_size + FRAME_HEADER);
+
+    if (bytes < WAL_PREPARED_DEFAULT_BYTES)
+        bytes = WAL_PREPARED_DEFAULT_BYTES;
+    if (bytes < h->wal_prepared)
+        bytes = h->wal_prepared;
+    return bytes + bytes / 8;
+}
+
+/* Copy the whole WAL under the write lock, then restart it with a commit of our
+ * own.  The gate keeps this process's writers from restarting it first. */
+static int cut_wal(struct housekeeper *h, int64_t bytes)
+{
+    int err = postbag__gate_enter(h->shared, GATE_MS);
+
+    if (err != POSTBAG_OK)
+        return err;
+    h->db->busy_ms = LOCK_WAIT_MS;
+    err = postbag__begin(h->db, h->db->sync);
+    if (err == POSTBAG_OK) {
+        err = move_pin(h);
+        postbag__rollback(h->db);
+    }
+    if (err == POSTBAG_OK && h->frames_left == 0)
+        err = postbag__wal_cut(h->db, bytes);
+    h->db->busy_ms = 0;
+    postbag__gate_leave(h->shared);
+    return err;
+}
+
+/* Growing costs writes to the file system's journal, so a WAL is cut only if it
+ * is clearly too large, and not more often than every CUT_US. */
+static int cut_wal_if_oversized(struct housekeeper *h, int64_t now_us)
+{
+    int64_t keep = wal_bytes_to_keep(h);
+    int64_t bytes = 0;
+    int err = postbag__wal_bytes(h->db, &bytes);
+
+    if (err == POSTBAG_OK && (bytes <= keep + keep / 4 || h->is_damaged)) {
+        h->cut_us = 0;
+        return POSTBAG_OK;
+    }
+    if (err == POSTBAG_OK)
+        err = cut_wal(h, keep);
+    h->cut_us = now_us + (err == POSTBAG_EBUSY ? TROUBLE_US : CUT_US);
+    return err;
+}
+
 /* ---- what is free on the disk ---- */
 
+/* Plain SQL may be using up the last of the room: so wait for the write lock
+ * when the guard is to be set. */
+static int turn_guard(struct housekeeper *h)
+{
+    int err = postbag__gate_enter(h->shared, GATE_MS);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (h->room.guard == 0)
+        h->db->busy_ms = LOCK_WAIT_MS;
+    err = postbag__room_turn_guard(&h->room);
+    h->db->busy_ms = 0;
+    postbag__gate_leave(h->shared);
+    return err;
+}
+
+/* The file system is asked at a limited rate.  A change that comes too soon
+ * after the last look gets its own as soon as that is allowed. */
 static int guard_room(struct housekeeper *h, int64_t now_us)
 {
     int err = postbag__room_guard_is_due(&h->room, now_us);
 
-    if (err == 1) {
-        err = postbag__gate_enter(h->shared, GATE_MS);
-        if (err == POSTBAG_OK) {
-            err = postbag__room_turn_guard(&h->room);
-            postbag__gate_leave(h->shared);
-        }
-    }
-    h->room_us = err != POSTBAG_OK || h->room.guard == 1 ? now_us + ROOM_US : 0;
+    if (err == 1)
+        err = turn_guard(h);
+    if (err != POSTBAG_OK)
+        h->room_us = again_at(h, now_us, err);
+    else if (h->room.guard == 1)
+        h->room_us = now_us + ROOM_US;
+    else
+        h->room_us = postbag__room_next_look(&h->room, now_us);
     return err;
 }
 
@@ -410,17 +498,18 @@ static int contend(struct housekeeper *h, int64_t now_us)
     if (now_us < h->look_us)
         return POSTBAG_OK;
     h->look_us = now_us + CONTEND_US;
-    err = port->lock_file(port->ctx, h->lock_path, &h->lock);
+    err = postbag__side_lock(
+        port, postbag__db_path(h->db), h->lock_path, &h->lock, &h->db->fault);
     if (err == POSTBAG_OK) {
         h->purge_us = now_us;      /* what the last one left */
         h->checkpoint_us = now_us; /* place the pin */
+        h->cut_us = now_us;
         h->inbox.is_due = 1;
     }
     return err == POSTBAG_EBUSY ? POSTBAG_OK : err;
 }
 
-int postbag__housekeeper_step(
-    struct housekeeper *h, int64_t now_us, int did_change)
+static int run_duties(struct housekeeper *h, int64_t now_us, int did_change)
 {
     struct worst worst = {.last = &h->db->fault};
     int err = POSTBAG_OK;
@@ -431,10 +520,12 @@ int postbag__housekeeper_step(
         err = contend(h, now_us);
     if (err != POSTBAG_OK || h->lock == NULL)
         return err;
-    if (did_change || h->is_tight || h->checkpoint_us != 0)
-        postbag__worst_note(&worst, look_at_wal(h, now_us));
     if (did_change || (h->room_us != 0 && now_us >= h->room_us))
         postbag__worst_note(&worst, guard_room(h, now_us));
+    if (did_change || h->is_tight || h->checkpoint_us != 0)
+        postbag__worst_note(&worst, look_at_wal(h, now_us));
+    if (h->cut_us == 0 ? did_change : now_us >= h->cut_us)
+        postbag__worst_note(&worst, cut_wal_if_oversized(h, now_us));
     if (did_change || h->counted < 0)
         postbag__worst_note(&worst, count_settled(h));
     postbag__worst_note(&worst, purge_if_due(h, now_us));
@@ -442,13 +533,28 @@ int postbag__housekeeper_step(
     return worst.err == POSTBAG_EBUSY ? POSTBAG_OK : postbag__worst(&worst);
 }
 
+int postbag__housekeeper_step(
+    struct housekeeper *h, int64_t now_us, int did_change)
+{
+    int err = run_duties(h, now_us, did_change);
+
+    if (err != POSTBAG_OK)
+        h->failing_us = now_us + FAILING_US;
+    else if (now_us >= h->failing_us)
+        h->failing_us = 0;
+    h->shared->meter.housekeeping_failing.count = h->failing_us != 0;
+    return err;
+}
+
 int64_t postbag__housekeeper_deadline(const struct housekeeper *h)
 {
-    int64_t at = INT64_MAX;
+    int64_t at = h->failing_us != 0 ? h->failing_us : INT64_MAX;
 
     if (h->lock == NULL)
-        return h->look_us;
-    if (h->checkpoint_us != 0)
+        return h->look_us < at ? h->look_us : at;
+    if (h->cut_us != 0 && h->cut_us < at)
+        at = h->cut_us;
+    if (h->checkpoint_us != 0 && h->checkpoint_us < at)
         at = h->checkpoint_us;
     if (h->purge_us != 0 && h->purge_us < at && !h->is_damaged)
         at = h->purge_us;

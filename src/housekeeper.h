@@ -39,6 +39,10 @@ struct housekeeper {
     int64_t frames;     /* in the WAL when last looked at */
     int64_t shm_frames; /* that the -shm file has room for */
     int64_t page_size;
+    int64_t wal_prepared; /* bytes, by postbag_prepare; 0: not recorded */
+    int64_t cut_us;       /* measure the WAL file again; 0: at a change */
+    int64_t failing_us;   /* a duty counts as failing until then; 0: none */
+    int frames_left;      /* that the last checkpoint could not copy */
     int is_damaged;     /* nothing is deleted: it might free what others use */
     int is_tight;       /* the disk was full, and no checkpoint has run since */
     int64_t look_us;    /* contend for the lock, or look at the WAL again */

@@ -9,6 +9,7 @@
 #include "error.h"
 #include "mem.h"
 #include "moment.h"
+#include "side_file.h"
 
 enum { GATE_MS = 50 };
 
@@ -194,11 +195,19 @@ static int look(struct lease *l, struct look *out)
 static int try_lock(
     struct lease *l, const char *path, struct postbag_lock **lock)
 {
-    const struct postbag_port *port = l->shared->port;
+    struct postbag_fault why;
+    int err;
 
     if (*lock != NULL)
         return POSTBAG_EBUSY; /* ours already: says nothing new */
-    return port->lock_file(port->ctx, path, lock);
+    err = postbag__side_lock(
+        l->shared->port, postbag__db_path(l->db), path, lock, &why);
+    if (err != POSTBAG_OK && err != POSTBAG_EBUSY && !l->has_warned) {
+        postbag__log_fault(
+            l->log, POSTBAG_LOG_WARNING, "a takeover may be slow", &why);
+        l->has_warned = 1;
+    }
+    return err;
 }
 
 static int keep(struct lease *l, const char *path, struct postbag_lock **lock)

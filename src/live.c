@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "live_path.h"
+#include "side_file.h"
 
 enum { EVERY_US = 1000 * 1000, TROUBLE_US = 60 * 1000 * 1000 };
 enum { RATE_US = 10 * 1000 * 1000 };
@@ -18,6 +19,7 @@ int postbag__live_open(struct live *l, const struct postbag_port *port,
 
     memset(l, 0, sizeof(*l));
     l->port = port;
+    l->db_path = db_path;
     l->rate_milli = -1; /* not measured yet */
     l->is_off = strcmp(run_dir, "none") == 0;
     if (err != POSTBAG_OK || l->is_off)
@@ -91,31 +93,94 @@ static void describe_stats(struct live *l, const struct postbag_stats *s)
     POSTBAG_PROBLEM_MAP(PROBLEM)
 }
 
+static void write_file(struct live *l)
+{
+    l->fault.code = postbag__side_replace(
+        l->port, l->db_path, l->path, l->file, strlen(l->file), &l->fault);
+}
+
+static void run_writer(void *arg)
+{
+    struct live *l = arg;
+    int must_end;
+
+    do {
+        (void)l->port->wait(l->port->ctx, l->wake, INT64_MAX);
+        must_end = l->must_end;
+        if (l->is_writing) {
+            write_file(l);
+            l->is_writing = 0;
+        }
+    } while (!must_end);
+}
+
+void postbag__live_start(struct live *l)
+{
+    const struct postbag_port *port = l->port;
+
+    if (l->is_off || port->thread_start == NULL ||
+        port->wake_new(port->ctx, &l->wake) != POSTBAG_OK)
+        return;
+    l->must_end = 0;
+    if (port->thread_start(port->ctx, &l->writer, "postbag-live", 0, run_writer,
+            l) == POSTBAG_OK)
+        return;
+    l->writer = NULL;
+    port->wake_free(port->ctx, l->wake);
+}
+
+void postbag__live_stop(struct live *l)
+{
+    if (l->writer == NULL)
+        return;
+    l->must_end = 1;
+    l->port->wake(l->port->ctx, l->wake);
+    l->port->thread_join(l->port->ctx, l->writer);
+    l->port->wake_free(l->port->ctx, l->wake);
+    l->writer = NULL;
+}
+
+/* 1: the last write has failed. */
+static int report_failure(struct live *l, const struct log *log, int64_t now_us)
+{
+    if (l->fault.code == POSTBAG_OK)
+        return 0;
+    postbag__log(log, POSTBAG_LOG_WARNING, l->fault.code,
+        "the live state cannot be written to %s: %s", l->path,
+        postbag__side_reason(&l->fault));
+    l->fault.code = POSTBAG_OK;
+    l->last[0] = '\0';
+    l->next_us = now_us + TROUBLE_US;
+    return 1;
+}
+
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     const struct live_facts *facts)
 {
-    char file[LIVE_BYTES + 32];
-    int len;
-    int err;
-
     if (l->is_off || now_us < l->next_us)
+        return;
+    if (l->is_writing) {
+        l->next_us = now_us + EVERY_US;
+        return;
+    }
+    if (report_failure(l, log, now_us))
         return;
     measure_rate(l, now_us, facts->stats.delivered);
     describe(l, facts);
     describe_stats(l, &facts->stats);
     if (strcmp(l->text, l->last) == 0)
         return;
-    len = snprintf(file, sizeof(file), "mono_ms=%lld\n%s",
+    (void)snprintf(l->file, sizeof(l->file), "mono_ms=%lld\n%s",
         (long long)(now_us / 1000), l->text);
-    err = l->port->replace_file(l->port->ctx, l->path, file, (size_t)len);
+    memcpy(l->last, l->text, sizeof(l->last));
     l->next_us = now_us + EVERY_US;
-    if (err == POSTBAG_OK) {
-        memcpy(l->last, l->text, sizeof(l->last));
+    if (l->writer != NULL) {
+        l->is_writing = 1;
+        l->port->wake(l->port->ctx, l->wake);
         return;
     }
-    l->next_us = now_us + TROUBLE_US;
-    postbag__log(log, POSTBAG_LOG_WARNING, err,
-        "the live state cannot be written to %s", l->path);
+    write_file(l);
+    (void)report_failure(l, log, now_us);
 }
 
 /* Whether there is news then, the step will see; it looks at no facts before

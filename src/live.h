@@ -2,10 +2,13 @@
 /*
  * Floor 3.  The live state: what the relay knows and the database does not,
  * as key=value lines in a small file on a RAM disk.  At most once a second,
- * and only if something changed.
+ * and only if something changed.  Where the engine has a thread, the file is
+ * written by another one, so that a file system that hangs stops no delivery.
  */
 #ifndef POSTBAG_SRC_LIVE_H
 #define POSTBAG_SRC_LIVE_H
+
+#include <stdatomic.h>
 
 #include "log.h"
 #include "postbag/port.h"
@@ -32,6 +35,7 @@ enum { LIVE_BYTES = 2400 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;
+    const char *db_path; /* borrowed */
     char path[320];
     char text[LIVE_BYTES], last[LIVE_BYTES];
     char boot[33];
@@ -40,12 +44,22 @@ struct live {
     int64_t rate_us;    /* when that was */
     int64_t rate_milli; /* messages per 1000 s; -1: not measured yet */
     int is_off;
+
+    /* One write.  The writer thread owns these while is_writing is set. */
+    char file[LIVE_BYTES + 32];
+    struct postbag_fault fault; /* code 0: none to report */
+    atomic_int is_writing, must_end;
+    struct postbag_thread *writer; /* NULL: the engine writes */
+    struct postbag_wake *wake;
 };
 
 /* run_dir "none": off.  ETOOBIG: the path is too long. */
 POSTBAG_CHECK int postbag__live_open(struct live *l,
     const struct postbag_port *port, const char *run_dir, const char *db_path,
     const char *dest);
+/* Start the writer thread, if the port gives one; stop it after its write. */
+void postbag__live_start(struct live *l);
+void postbag__live_stop(struct live *l);
 /* Write if due and changed.  An error is told once and then the file is left
  * alone for a minute: a read-only /run is no reason to stop relaying. */
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,

@@ -14,7 +14,7 @@
 enum { OVERFLOW_PAGES = 15, ROWS_A_PAGE = 8, FRAME_HEADER = 24 };
 /* Pages beside those of the rows: the root, the first, the last row's. */
 enum { MORE_PAGES = 32 };
-enum { MIB = 1024 * 1024, WAL_BYTES = 4 * MIB };
+enum { MIB = 1024 * 1024 };
 
 struct layout {
     struct db db;
@@ -167,6 +167,8 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
     if (err != POSTBAG_OK)
         return err;
     err = fill(l, c, db_bytes);
+    if (err == POSTBAG_OK) /* the housekeeper will not cut the WAL below it */
+        err = postbag__wal_set_prepared(&l->db, wal_bytes);
     if (err == POSTBAG_OK)
         return empty(l);
     first = l->db.fault; /* of what led here */
@@ -221,8 +223,8 @@ int postbag_prepare(const struct postbag_admin_config *config, int64_t db_bytes,
             why, POSTBAG_EINVAL, "prepare: a size is negative");
     err = postbag_admin_init(&c, 0, why);
     if (err == POSTBAG_OK)
-        err = lay_out_alone(
-            &c, db_bytes, wal_bytes == 0 ? WAL_BYTES : wal_bytes, why);
+        err = lay_out_alone(&c, db_bytes,
+            wal_bytes == 0 ? WAL_PREPARED_DEFAULT_BYTES : wal_bytes, why);
     if (err != POSTBAG_OK)
         return err;
     err = postbag__db_open_backed(&shm, c.port, c.db_path,

@@ -136,6 +136,11 @@ int postbag__room_guard_is_due(struct room *r, int64_t now_us)
     return is_low(r, r->guard == 1 ? r->min_free_bytes / 8 : 0) != r->guard;
 }
 
+int64_t postbag__room_next_look(const struct room *r, int64_t now_us)
+{
+    return r->next_us - LOOK_US < now_us ? r->next_us : 0;
+}
+
 /* Rows with a boot are of postbag_put, which has asked the file system itself:
  * a trigger that a dead relay left refuses none of them.  db_codes.c knows the
  * text by its beginning. */

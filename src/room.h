@@ -43,6 +43,8 @@ POSTBAG_CHECK int postbag__room_check(struct room *r, int64_t now_us);
 /* For the one that keeps house: looks as above, and 1 if the trigger stands and
  * should not, or does not and should; 0 or an error. */
 POSTBAG_CHECK int postbag__room_guard_is_due(struct room *r, int64_t now_us);
+/* When to look again, if the last look was before now_us; else 0. */
+int64_t postbag__room_next_look(const struct room *r, int64_t now_us);
 /* Then set it up or take it away, in a transaction of its own. */
 POSTBAG_CHECK int postbag__room_turn_guard(struct room *r);
 /* Nobody will look any more: take it away, if it stands. */

@@ -8,6 +8,7 @@
 #include "error.h"
 #include "mem.h"
 #include "sha256.h"
+#include "side_file.h"
 
 static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
@@ -99,8 +100,9 @@ static int read_left(struct file_witness *w, struct witness_note *out)
 {
     char text[WITNESS_NOTE_BYTES + 1];
     size_t len = 0;
-    int err =
-        w->port->read_file(w->port->ctx, w->path, text, sizeof(text) - 1, &len);
+    struct postbag_fault why = {.code = POSTBAG_ECORRUPT};
+    int err = postbag__side_read(
+        w->port, w->path, text, sizeof(text) - 1, &len, &why);
 
     if (err == POSTBAG_OK) {
         text[len] = '\0';
@@ -108,8 +110,8 @@ static int read_left(struct file_witness *w, struct witness_note *out)
     }
     if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
         postbag__log(w->log, POSTBAG_LOG_WARNING, err,
-            "%s cannot be read: a copy of the database would not be seen",
-            w->path);
+            "%s cannot be read (%s): a copy of the database would not be seen",
+            w->path, postbag__side_reason(&why));
     return err == POSTBAG_OK;
 }
 
@@ -220,21 +222,27 @@ void postbag__witness_close(struct file_witness *w)
 
 /* ---- noting ---- */
 
-static int note(struct file_witness *w)
+static int note(struct file_witness *w, const char **reason_out)
 {
+    struct postbag_fault why = {0};
     char text[WITNESS_NOTE_BYTES];
     size_t len = postbag__witness_format(&w->here, text);
     int err = postbag__sync_wal(w->db);
 
     /* else a power cut could make the database older than its witness */
+    *reason_out = w->db->fault.text;
     if (err != POSTBAG_OK)
         return err;
-    return w->port->replace_file(w->port->ctx, w->path, text, len);
+    err = postbag__side_replace(
+        w->port, postbag__db_path(w->db), w->path, text, len, &why);
+    *reason_out = postbag__side_reason(&why);
+    return err;
 }
 
 void postbag__witness_step(
     struct file_witness *w, int64_t now_us, int64_t newest, int force)
 {
+    const char *reason;
     int err;
 
     if (w->path == NULL || newest <= w->here.newest ||
@@ -242,10 +250,11 @@ void postbag__witness_step(
         return;
     w->here.newest = newest;
     w->next_us = now_us + every_us;
-    err = note(w);
+    err = note(w, &reason);
     if (err != POSTBAG_OK && !w->is_silent)
         postbag__log(w->log, POSTBAG_LOG_WARNING, err,
-            "%s cannot be written: a copy of the database would not be seen",
-            w->path);
+            "%s cannot be written (%s): a copy of the database would not be"
+            " seen",
+            w->path, reason);
     w->is_silent = err != POSTBAG_OK;
 }

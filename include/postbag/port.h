@@ -7,7 +7,8 @@
  *
  * Every function gets the table's ctx.  Unless stated otherwise it may be
  * called from any thread and returns POSTBAG_OK or a negative error.
- * Functions marked OPTIONAL may be NULL.
+ * Functions marked OPTIONAL may be NULL.  A function on files that fails may
+ * leave the system's reason in errno; Postbag adds it to the error's text.
  */
 #ifndef POSTBAG_PORT_H
 #define POSTBAG_PORT_H
@@ -123,6 +124,12 @@ struct postbag_port {
     /* OPTIONAL.  What is left on the file system that holds the file at path,
        or would, for a process without privileges. */
     int (*room)(void *ctx, const char *path, struct postbag_room *out);
+    /* OPTIONAL.  Give the file at path the owner and mode of the file `from`,
+       as far as the process may.  path is never a database that is open. */
+    void (*inherit_access)(void *ctx, const char *path, const char *from);
+    /* OPTIONAL.  If the last directory of path is missing, create it for the
+       owner and with the permissions of the file `from`. */
+    void (*make_directory)(void *ctx, const char *path, const char *from);
 };
 
 #ifdef __cplusplus

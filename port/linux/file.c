@@ -15,28 +15,9 @@
 
 #include "linux_port.h"
 
-#define FOLDER_MODE (S_IRWXU | S_IRGRP | S_IXGRP | S_IROTH | S_IXOTH)
 #define FILE_MODE (S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH)
 
 /* All functions here return 0 or errno. */
-
-static int make_folder_of(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    char folder[PATH_MAX];
-    size_t len;
-
-    if (slash == NULL || slash == path)
-        return ENOENT;
-    len = (size_t)(slash - path);
-    if (len >= sizeof(folder))
-        return ENAMETOOLONG;
-    memcpy(folder, path, len);
-    folder[len] = '\0';
-    if (mkdir(folder, FOLDER_MODE) != 0 && errno != EEXIST)
-        return errno;
-    return 0;
-}
 
 static int name_new(char name[PATH_MAX], const char *path)
 {
@@ -57,7 +38,7 @@ static int open_new(const char *path, char name[PATH_MAX], int *fd_out)
         return 0;
     if (errno != ENOENT)
         return errno;
-    cause = make_folder_of(path);
+    cause = postbag__linux_make_parent(path, NULL);
     if (cause == 0)
         cause = name_new(name, path);
     if (cause != 0)
@@ -81,12 +62,16 @@ static int write_all(int fd, const char *at, size_t len)
     return 0;
 }
 
-static int fill(int fd, const void *buf, size_t len)
+/* The new file keeps the owner and mode of the one at path. */
+static int fill(int fd, const char *path, const void *buf, size_t len)
 {
+    struct stat old;
     int cause = write_all(fd, buf, len);
 
     if (cause == 0 && fchmod(fd, FILE_MODE) != 0)
         cause = errno;
+    if (cause == 0 && lstat(path, &old) == 0 && S_ISREG(old.st_mode))
+        postbag__linux_copy_access(fd, &old);
     if (close(fd) != 0 && cause == 0)
         cause = errno;
     return cause;
@@ -102,7 +87,7 @@ int postbag__linux_replace_file(
     (void)ctx;
     if (cause != 0)
         return postbag__linux_error(cause);
-    cause = fill(fd, buf, len);
+    cause = fill(fd, path, buf, len);
     if (cause == 0 && rename(name, path) != 0)
         cause = errno;
     if (cause == 0)

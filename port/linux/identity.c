@@ -11,12 +11,13 @@
 
 #include "linux_port.h"
 
+/* O_NONBLOCK: a FIFO in the file's place must not stop the caller. */
 static int open_to_read(const char *path, int *fd_out)
 {
     int fd;
 
     do
-        fd = open(path, O_RDONLY | O_CLOEXEC);
+        fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     while (fd < 0 && errno == EINTR);
     *fd_out = fd;
     if (fd >= 0)

@@ -57,6 +57,17 @@ void postbag__linux_unlock_file(void *ctx, struct postbag_lock *l);
 int postbag__linux_replace_file(
     void *ctx, const char *path, const void *buf, size_t len);
 
+/* access.c */
+struct stat;
+void postbag__linux_inherit_access(
+    void *ctx, const char *path, const char *from);
+void postbag__linux_make_directory(
+    void *ctx, const char *path, const char *from);
+/* The same for an open file or directory. */
+void postbag__linux_copy_access(int fd, const struct stat *model);
+/* Create the last directory of path; from may be NULL.  0 or errno. */
+int postbag__linux_make_parent(const char *path, const char *from);
+
 /* identity.c */
 int postbag__linux_read_file(
     void *ctx, const char *path, void *buf, size_t size, size_t *len_out);
@@ -72,9 +83,11 @@ int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len);
 /* room.c */
 int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out);
 
-/* The error of ours for an errno that a call on files left. */
+/* The error of ours for an errno that a call on files left.  Sets errno to it
+   again, for the error's text. */
 static inline int postbag__linux_error(int errnum)
 {
+    errno = errnum;
     switch (errnum) {
     case ENOSPC:
     case EDQUOT:

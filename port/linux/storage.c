@@ -61,7 +61,7 @@ static int follow(char path[PATH_MAX])
         folder_len = 0;
     len = snprintf(joined, sizeof(joined), "%.*s%s", folder_len, path, target);
     if (len < 0 || (size_t)len >= sizeof(joined))
-        return POSTBAG_EIO;
+        return postbag__linux_error(ENAMETOOLONG);
     memcpy(path, joined, (size_t)len + 1);
     return 1;
 }
@@ -86,13 +86,13 @@ int postbag__linux_storage_check(void *ctx, const char *path)
 
     (void)ctx;
     if (strlen(path) >= sizeof(real))
-        return POSTBAG_EIO;
+        return postbag__linux_error(ENAMETOOLONG);
     memcpy(real, path, strlen(path) + 1);
     do {
         err = follow(real);
     } while (err == 1 && ++links < MAX_LINKS);
     if (err != 0)
-        return err < 0 ? err : POSTBAG_EIO;
+        return err < 0 ? err : postbag__linux_error(ELOOP);
     if (access(real, F_OK) == 0) {
         err = check_one(real);
         if (err != POSTBAG_OK)

@@ -18,6 +18,7 @@
 #include "options.h"
 #include "postbag/watchdog.h"
 #include "served.h"
+#include "stderr_queue.h"
 
 enum { ONCE_LOOK_MS = 200, LOCKED_LOOK_MS = 200 };
 
@@ -336,7 +337,7 @@ int cli_relay(const struct args *args)
     }
     if (args->config == NULL)
         return cli_complain(CLI_USAGE, "--config FILE is missing");
-    (void)setvbuf(stderr, NULL, _IOLBF, 0); /* a line is one write */
+    stderr_queue_start();
     r.args = args;
     r.signals = -1;
     r.plan = &r.plans[0];
@@ -348,5 +349,6 @@ int cli_relay(const struct args *args)
     config_wipe(&r.plan->config);
     if (r.signals >= 0)
         (void)close(r.signals);
+    stderr_queue_stop();
     return code;
 }

@@ -117,9 +117,20 @@ static int is_this_boot(const char *text)
            strcmp(hex_of(hex, sizeof(hex), boot, sizeof(boot)), text) == 0;
 }
 
+/* O_NONBLOCK, here and below: a FIFO in a file's place must not stop us. */
+static FILE *open_state(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
+
+    if (fd >= 0 && file == NULL)
+        (void)close(fd);
+    return file;
+}
+
 void live_read(struct live *out, const char *path)
 {
-    FILE *file = fopen(path, "re");
+    FILE *file = open_state(path);
     char line[512];
     int is_owner = 0;
 
@@ -152,7 +163,7 @@ static int state_of_lock(const char *db, const char *middle, const char *dest)
     int fd;
 
     (void)snprintf(path, sizeof(path), "%s%s%s", db, middle, dest);
-    fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0)
         return errno == ENOENT ? RELAY_STOPPED : RELAY_UNKNOWN;
     if (fcntl(fd, F_OFD_GETLK, &lock) == 0)

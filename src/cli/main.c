@@ -15,7 +15,7 @@
 #include "cli.h"
 #include "commands.h"
 #include "help.h"
-#include "out.h"
+#include "journal.h"
 #include "postbag/linux.h"
 #include "progress.h"
 
@@ -30,9 +30,7 @@ int cli_complain(int exit_code, const char *format, ...)
     (void)vsnprintf(complaint, sizeof(complaint), format, args);
     va_end(args);
     progress_end();
-    (void)fprintf(stderr, "%s: ", running);
-    out_plain(stderr, complaint, strlen(complaint));
-    (void)fputc('\n', stderr);
+    journal_plain(running, complaint);
     return exit_code;
 }
 

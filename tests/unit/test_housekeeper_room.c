@@ -76,6 +76,37 @@ static void test_housekeeper_room_lets_plain_sql_in_that_the_last_one_kept_out(
     assert_int_equal(plain_put(b), SQLITE_OK);
 }
 
+/* The file system is not asked again so soon, and nothing else happens. */
+static void test_housekeeper_room_looks_again_after_a_quick_change(void **state)
+{
+    struct bench *b = *state;
+
+    (void)bench_up(b);
+    relay_idle_ms(&b->r, 200);
+    assert_int_equal(plain_put(b), SQLITE_OK);
+    relay_step(&b->r);
+    sim_pass_ms(&b->w.sim, 1);
+    b->w.sim.room.free_bytes = 0;
+    assert_int_equal(plain_put(b), SQLITE_OK);
+    relay_step(&b->r);
+    relay_idle_ms(&b->r, 10);
+    assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
+}
+
+static void test_housekeeper_room_guard_follows_a_held_lock_soon(void **state)
+{
+    struct bench *b = *state;
+
+    (void)bench_up(b);
+    relay_idle_ms(&b->r, 200);
+    b->w.sim.room.free_bytes = 0;
+    sql_run(b->w.t.app, "PRAGMA user_version = 1; BEGIN IMMEDIATE");
+    relay_step(&b->r);
+    sql_run(b->w.t.app, "ROLLBACK");
+    relay_idle_ms(&b->r, 5);
+    assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,6 +115,8 @@ int main(void)
         BENCH(test_housekeeper_room_plain_sql_is_taken_when_it_has_ended),
         BENCH(
             test_housekeeper_room_lets_plain_sql_in_that_the_last_one_kept_out),
+        BENCH(test_housekeeper_room_looks_again_after_a_quick_change),
+        BENCH(test_housekeeper_room_guard_follows_a_held_lock_soon),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Give a file or a directory the owner and mode of another file.  Any thread.
+ *
+ * As in SQLite, only root changes an owner or a group: under a system call
+ * filter such as systemd's ~@privileged, even a failing fchown is fatal.
+ * Failures are ignored, since some file systems have no owners.
+ */
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "linux_port.h"
+
+#define READ_ALL (S_IRUSR | S_IRGRP | S_IROTH)
+#define WRITE_ALL (S_IWUSR | S_IWGRP | S_IWOTH)
+#define SEARCH_ALL (S_IXUSR | S_IXGRP | S_IXOTH)
+
+/* Whether the file now belongs to the users that model's mode is meant for. */
+static bool take_owner(int fd, const struct stat *now, const struct stat *model)
+{
+    if (now->st_uid == model->st_uid && now->st_gid == model->st_gid)
+        return true;
+    if (geteuid() == 0)
+        return fchown(fd, model->st_uid, model->st_gid) == 0;
+    return now->st_uid == model->st_uid && (model->st_mode & S_IRGRP) == 0;
+}
+
+void postbag__linux_copy_access(int fd, const struct stat *model)
+{
+    mode_t mode = (model->st_mode & (READ_ALL | WRITE_ALL)) | S_IRUSR | S_IWUSR;
+    struct stat now;
+
+    if (fstat(fd, &now) != 0)
+        return;
+    /* Root must not give away a file that was linked into the directory. */
+    if (!S_ISDIR(now.st_mode) && (!S_ISREG(now.st_mode) || now.st_nlink != 1))
+        return;
+    /* With another owner, the mode alone would shut the model's readers out. */
+    if (!take_owner(fd, &now, model))
+        mode |= now.st_mode & READ_ALL;
+    /* A directory may come to hold files of other users' databases. */
+    if (S_ISDIR(now.st_mode))
+        mode |= SEARCH_ALL | (now.st_mode & S_ISGID);
+    if ((now.st_mode & ~(mode_t)S_IFMT) != mode)
+        (void)fchmod(fd, mode);
+}
+
+static void copy_by_path(const char *path, const char *from, int flags)
+{
+    struct stat model;
+    int fd;
+
+    if (stat(from, &model) != 0)
+        return;
+    fd = open(path,
+        O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | flags);
+    if (fd < 0)
+        return;
+    postbag__linux_copy_access(fd, &model);
+    (void)close(fd);
+}
+
+void postbag__linux_inherit_access(
+    void *ctx, const char *path, const char *from)
+{
+    struct stat now;
+
+    (void)ctx;
+    if (lstat(path, &now) == 0 && S_ISREG(now.st_mode))
+        copy_by_path(path, from, 0);
+}
+
+int postbag__linux_make_parent(const char *path, const char *from)
+{
+    const char *slash = strrchr(path, '/');
+    char parent[PATH_MAX];
+    size_t len;
+
+    if (slash == NULL || slash == path)
+        return ENOENT;
+    len = (size_t)(slash - path);
+    if (len >= sizeof(parent))
+        return ENAMETOOLONG;
+    memcpy(parent, path, len);
+    parent[len] = '\0';
+    if (mkdir(parent, S_IWUSR | READ_ALL | SEARCH_ALL) != 0)
+        return errno == EEXIST ? 0 : errno;
+    if (from != NULL)
+        copy_by_path(parent, from, O_DIRECTORY);
+    return 0;
+}
+
+void postbag__linux_make_directory(
+    void *ctx, const char *path, const char *from)
+{
+    (void)ctx;
+    (void)postbag__linux_make_parent(path, from);
+}

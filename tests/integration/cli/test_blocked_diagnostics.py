@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: MIT
+"""The relay delivers and stops whatever its diagnostics are written to."""
+import contextlib
+import glob
+import os
+import pty
+import select
+import signal
+import socket
+import subprocess
+import termios
+import unittest
+
+from harness import DEADLINE_S, POSTBAG, RelayCase, end, wait_for
+
+DEBUG = "[postbag]\nlog_attempts = 1\n"
+
+
+def fill(fd):
+    os.set_blocking(fd, False)
+    with contextlib.suppress(BlockingIOError):
+        while True:
+            os.write(fd, b"\n" * 4096)
+    os.set_blocking(fd, True)
+
+
+class Blocked(RelayCase):
+    def setUp(self):
+        super().setUp()
+        self.port = self.broker().port
+
+    def closing(self, *fds):
+        for fd in fds:
+            self.addCleanup(os.close, fd)
+        return fds
+
+    def start(self, stderr, more="", env=None):
+        relay = subprocess.Popen(
+            [POSTBAG, "relay", "--config", self.config(self.port, more=more)],
+            stderr=stderr, env={**os.environ, **(env or {})})
+        self.addCleanup(end, relay)
+        return relay
+
+    def delivers(self, count=5):
+        self.put_many(count)
+        self.wait_for_status(pending=0)
+
+    def stops(self, relay):
+        relay.terminate()
+        self.assertEqual(relay.wait(DEADLINE_S), 0)
+
+    def test_full_pipe_with_reloads(self):
+        _, pipe = self.closing(*os.pipe())
+        fill(pipe)
+        relay = self.start(pipe)
+        self.delivers()
+        # this one is refused with a complaint after the engine has stopped
+        epoch = "SELECT epoch FROM outbox_dest"
+        before = self.sql(epoch)
+        self.config(self.port, more="[postbag]\ndest = missing\n")
+        relay.send_signal(signal.SIGHUP)
+        wait_for(lambda: self.sql(epoch) != before, "the relay restarts")
+        self.delivers()
+        self.stops(relay)
+
+    def test_stopped_terminal(self):
+        _, terminal = self.closing(*pty.openpty())
+        termios.tcflow(terminal, termios.TCOOFF)
+        relay = self.start(terminal)
+        self.delivers()
+        self.stops(relay)
+
+    def test_full_journal_and_notify_sockets(self):
+        journal, unread = socket.socketpair()
+        with journal, unread, \
+                socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, \
+                socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as filler:
+            manager.bind(self.path("notify"))
+            filler.connect(self.path("notify"))
+            fill(filler.fileno())
+            fill(journal.fileno())
+            relay = self.start(journal, env={
+                "NOTIFY_SOCKET": self.path("notify"),
+                "WATCHDOG_USEC": "200000"})
+            self.delivers()
+            self.stops(relay)
+
+    def test_dropped_lines_are_counted_when_the_reader_returns(self):
+        reader, pipe = self.closing(*os.pipe())
+        fill(pipe)
+        relay = self.start(pipe, more=DEBUG)
+        self.delivers(3000)
+        text = b""
+
+        def has_read(wanted):
+            nonlocal text
+            while select.select([reader], [], [], 0)[0]:
+                text += os.read(reader, 65536)
+            return wanted in text
+        wait_for(lambda: has_read(b"<7>"), "the queued lines come")
+        relay.terminate()
+        wait_for(lambda: has_read(b"stopped\n"), "the last line comes")
+        self.assertRegex(text, rb"\n<4>\d+ lines were dropped")
+        self.assertRegex(text, rb"\A\n*(<\d>[^<\n]+\n)+\Z")
+
+    def test_fifo_in_place_of_the_witness(self):
+        os.mkfifo(self.db + "-witness")
+        relay = self.start(subprocess.DEVNULL)
+        self.delivers()
+        self.stops(relay)
+
+    def test_fifos_in_place_of_the_live_state_and_the_locks(self):
+        self.put("t", "x")
+        self.once(self.config(self.port))
+        for path in (*glob.glob(self.run_dir + "/*.state"),
+                     *glob.glob(self.db + "-relay*"),
+                     self.db + "-housekeeper"):
+            os.unlink(path)
+            os.mkfifo(path)
+        self.assertEqual(self.status()["pending"], 0)
+        relay = self.start(subprocess.DEVNULL)
+        self.delivers()
+        self.stops(relay)
+
+
+if __name__ == "__main__":
+    unittest.main()

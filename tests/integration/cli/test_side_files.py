@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: MIT
+"""Files beside a database: their owner and mode, and what an error says."""
+import glob
+import json
+import os
+import shutil
+import stat
+import subprocess
+import sys
+import unittest
+
+from harness import DEADLINE_S, POSTBAG, RelayCase, end, wait_for
+
+USER, GROUP = 61001, 61002
+
+
+def access(path):
+    info = os.lstat(path)
+    return info.st_uid, info.st_gid, stat.S_IMODE(info.st_mode)
+
+
+class SideFiles(RelayCase):
+    """The database belongs to a service user; the test is root."""
+
+    def setUp(self):
+        super().setUp()
+        self.put("t", "x")
+        self.port = self.broker().port
+        # the build directory may be closed to other users
+        self.program = shutil.copy(POSTBAG, self.folder)
+        self.ini = self.config(self.port)
+        for path in (self.folder, self.ini):
+            os.chown(path, USER, GROUP)
+        for path in glob.glob(self.db + "*"):
+            os.chown(path, USER, GROUP)
+            os.chmod(path, 0o660)
+
+    def start_as_user(self, *args, **popen):
+        process = subprocess.Popen([self.program, *args], user=USER,
+                                   group=GROUP, extra_groups=[], text=True,
+                                   **popen)
+        self.addCleanup(end, process)
+        return process
+
+    def as_user(self, *args):
+        process = self.start_as_user(*args, stderr=subprocess.PIPE)
+        return process.communicate(timeout=DEADLINE_S)[1]
+
+    def findings(self):
+        result = self.run_cli("check", self.db, "--run-dir", self.run_dir,
+                              "-o", "json")
+        return [each["check"] for each in json.loads(result.out)["findings"]]
+
+    def test_a_run_as_root_leaves_all_files_to_the_owner(self):
+        self.assertEqual(self.once(self.ini).returncode, 0)
+        files = glob.glob(self.db + "-*") + glob.glob(self.run_dir + "/*")
+        for end_of_name in ("-housekeeper", "-relay-main", "-relay2-main",
+                            "-witness", ".state"):
+            self.assertTrue(any(f.endswith(end_of_name) for f in files))
+        self.assertEqual({path: access(path) for path in files},
+                         dict.fromkeys(files, (USER, GROUP, 0o660)))
+        self.assertEqual(access(self.run_dir), (USER, GROUP, 0o771))
+        self.assertNotRegex(
+            self.as_user("relay", "--once", "--config", self.ini), "<[34]>")
+
+    def test_a_run_as_root_repairs_a_lock_file_of_roots(self):
+        lock = self.write("gw.db-housekeeper", "", 0o600)
+        self.once(self.ini)
+        self.assertEqual(access(lock), (USER, GROUP, 0o660))
+
+    def test_a_file_that_is_linked_in_is_not_given_away(self):
+        other = self.write("other", "", 0o600)
+        os.link(other, self.db + "-housekeeper")
+        self.assertEqual(self.once(self.ini).returncode, 0)
+        self.assertEqual(access(other), (0, 0, 0o600))
+
+    def test_locks_of_dest_remove_belong_to_the_owner(self):
+        self.ok("dest", "add", self.db, "other", "--from", "now")
+        self.ok("dest", "remove", self.db, "other", "--yes")
+        self.assertEqual(access(self.db + "-relay-other"),
+                         (USER, GROUP, 0o660))
+
+    def test_a_salvaged_database_belongs_to_the_owner(self):
+        new = self.path("new.db")
+        self.run_cli("doctor", self.db, "--salvage", new)
+        self.assertEqual({access(path) for path in glob.glob(new + "*")},
+                         {(USER, GROUP, 0o660)})
+
+    def test_failing_housekeeping_is_explained_and_is_not_ok(self):
+        lock = self.write("gw.db-housekeeper", "", 0o600)
+        self.write("gw.db-relay2-main", "", 0o600)
+        with open(self.path("log"), "w+", encoding="utf-8") as log:
+            self.start_as_user("relay", "--config", self.ini, stderr=log)
+            self.wait_for_status(link="up", pending=0)
+            self.assertIn("housekeeping_failing", self.findings())
+        with open(self.path("log"), encoding="utf-8") as log:
+            text = log.read()
+        self.assertIn(lock + ": Permission denied", text)
+        self.assertIn(self.db + "-relay2-main: Permission denied", text)
+        os.chown(lock, USER, GROUP)
+        wait_for(lambda: not self.findings(), "check is OK again")
+
+    def test_errors_name_the_file_and_the_reason(self):
+        for suffix in ("", "-wal", "-shm"):
+            for mode in (0o600, 0o644):
+                with self.subTest(suffix=suffix, mode=mode):
+                    path = self.db + suffix
+                    os.chown(path, 0, 0)
+                    os.chmod(path, mode)
+                    said = self.as_user("put", self.db, "t", "-m", "x")
+                    os.chown(path, USER, GROUP)
+                    self.assertIn(path + ": Permission denied", said)
+
+    def test_a_closed_directory_is_not_reported_as_a_missing_file(self):
+        os.mkdir(self.path("closed"), 0o755)
+        db = self.path("closed/gw.db")
+        self.assertIn(db + ": Permission denied", self.as_user("init", db))
+
+    def test_a_missing_directory_is_named_even_with_a_long_path(self):
+        db = self.path("x" * 200 + "/gw.db")
+        self.assertIn("x/gw.db: No such file or directory",
+                      self.as_user("init", db))
+
+    def test_a_failed_write_names_the_wal(self):
+        big = self.write("big", "x" * 60000)
+        self.sql("PRAGMA wal_checkpoint(TRUNCATE)")
+        said = subprocess.run(
+            ["sh", "-c", 'trap "" XFSZ; ulimit -f 80; exec "$@"', "sh",
+             POSTBAG, "put", self.db, "t", "--file", big],
+            capture_output=True, text=True, check=False).stderr
+        self.assertIn(self.db + "-wal: File too large", said)
+
+    def test_unwritable_witness_and_live_state_give_the_reason(self):
+        os.mkdir(self.run_dir, 0o755)
+        os.mkdir(self.db + "-witness")
+        said = self.as_user("relay", "--once", "--config", self.ini)
+        self.assertIn(".state: Permission denied", said)
+        self.assertIn("-witness cannot be read (Is a directory)", said)
+        self.assertIn("-witness cannot be written (Is a directory)", said)
+
+
+if __name__ == "__main__":
+    if os.geteuid() != 0:
+        print("skipped: not permitted: to change the owner of a file")
+        sys.exit(77)
+    unittest.main()
