@@ -78,6 +78,8 @@ static void put_line(const char *prefix, const char *name, const char *text)
 static void put(int level, const char *name, const char *text)
 {
     put_line(prefix_of(level), name, text);
+    if (level < POSTBAG_LOG_DEBUG)
+        stderr_queue_sync();
 }
 
 static void begin_anew(void)
@@ -112,6 +114,7 @@ void journal_plain(const char *name, const char *text)
 {
     (void)pthread_mutex_lock(&lock);
     put_line("", name, text);
+    stderr_queue_sync();
     (void)pthread_mutex_unlock(&lock);
 }
 

@@ -13,6 +13,7 @@
 #include "postbag/linux.h"
 
 enum { BUFFER_BYTES = 128 * 1024, STALLED_US = 1000 * 1000 };
+enum { SYNC_US = 200 * 1000, BUDGET_US = 1000 * 1000, PERIOD_US = 60000000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
@@ -21,8 +22,9 @@ static int filling; /* index of the callers' buffer */
 static size_t used; /* bytes in it */
 static bool must_end;
 static struct postbag_thread *writer;
-static struct postbag_wake *ended;
-static atomic_uint lines_written;
+static struct postbag_wake *progress;
+static atomic_uint unwritten; /* bytes in both buffers */
+static atomic_bool is_behind; /* a wait was in vain, and lines still wait */
 
 /* An error loses the line: there is nowhere to report it. */
 static void write_line(const char *text, size_t len)
@@ -43,6 +45,16 @@ static void write_line(const char *text, size_t len)
     }
 }
 
+static void note_written(size_t len)
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    if (atomic_fetch_sub(&unwritten, (unsigned)len) != len)
+        return;
+    is_behind = false;
+    port->wake(port->ctx, progress);
+}
+
 /* One write for each line, so that other processes' lines do not split it. */
 static void write_lines(const char *text, size_t len)
 {
@@ -51,7 +63,7 @@ static void write_lines(const char *text, size_t len)
         size_t line_len = end == NULL ? len : (size_t)(end - text) + 1;
 
         write_line(text, line_len);
-        lines_written++;
+        note_written(line_len);
         text += line_len;
         len -= line_len;
     }
@@ -77,24 +89,33 @@ static size_t take(const char **text_out)
  * nor stop the process. */
 static void run(void *unused)
 {
-    const struct postbag_port *port = postbag_linux_port();
     const char *text;
     size_t len;
 
     (void)unused;
     while ((len = take(&text)) > 0)
         write_lines(text, len);
-    port->wake(port->ctx, ended);
+}
+
+/* true: all is written. */
+static bool wait_until(int64_t until_us)
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    while (unwritten > 0)
+        if (port->wait(port->ctx, progress, until_us) == 0)
+            return false;
+    return true;
 }
 
 void stderr_queue_start(void)
 {
     const struct postbag_port *port = postbag_linux_port();
 
-    if (port->wake_new(port->ctx, &ended) == POSTBAG_OK &&
+    if (port->wake_new(port->ctx, &progress) == POSTBAG_OK &&
         port->thread_start(port->ctx, &writer, "postbag-log", 0, run, NULL) !=
             POSTBAG_OK)
-        port->wake_free(port->ctx, ended);
+        port->wake_free(port->ctx, progress);
 }
 
 void stderr_queue_stop(void)
@@ -104,20 +125,37 @@ void stderr_queue_stop(void)
 
     if (writer == NULL)
         return;
+    do {
+        before = unwritten;
+    } while (!wait_until(port->mono_us(port->ctx) + STALLED_US) &&
+             unwritten != before);
+    if (unwritten > 0)
+        return; /* the thread ends with the process */
     (void)pthread_mutex_lock(&lock);
     must_end = true;
     (void)pthread_cond_signal(&changed);
     (void)pthread_mutex_unlock(&lock);
-    do {
-        int64_t until_us = port->mono_us(port->ctx) + STALLED_US;
+    port->thread_join(port->ctx, writer);
+    port->wake_free(port->ctx, progress);
+    writer = NULL;
+}
 
-        before = lines_written;
-        if (port->wait(port->ctx, ended, until_us) != 0) {
-            port->thread_join(port->ctx, writer);
-            port->wake_free(port->ctx, ended);
-            writer = NULL;
-        }
-    } while (writer != NULL && lines_written != before);
+void stderr_queue_sync(void)
+{
+    static int64_t period_end_us;
+    static int64_t budget_us;
+    const struct postbag_port *port = postbag_linux_port();
+    int64_t now_us = port->mono_us(port->ctx);
+
+    if (now_us >= period_end_us) {
+        period_end_us = now_us + PERIOD_US;
+        budget_us = BUDGET_US;
+    }
+    if (is_behind || budget_us <= 0)
+        return;
+    is_behind =
+        !wait_until(now_us + (budget_us < SYNC_US ? budget_us : SYNC_US));
+    budget_us -= port->mono_us(port->ctx) - now_us;
 }
 
 bool stderr_queue_add(const char *text, size_t len)
@@ -125,7 +163,7 @@ bool stderr_queue_add(const char *text, size_t len)
     bool fits;
 
     if (writer == NULL) {
-        write_lines(text, len);
+        write_line(text, len);
         return true;
     }
     (void)pthread_mutex_lock(&lock);
@@ -133,6 +171,7 @@ bool stderr_queue_add(const char *text, size_t len)
     if (fits) {
         memcpy(buffers[filling] + used, text, len);
         used += len;
+        unwritten += (unsigned)len;
         (void)pthread_cond_signal(&changed);
     }
     (void)pthread_mutex_unlock(&lock);

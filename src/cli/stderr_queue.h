@@ -18,5 +18,10 @@ void stderr_queue_stop(void);
 /* Add whole lines.  false: there is no room, and they are dropped.  Any
  * thread. */
 bool stderr_queue_add(const char *text, size_t len);
+/* Give the thread a moment to catch up, so that a healthy log has a line before
+ * what follows it happens, a crash included.  Never waits for a thread that has
+ * not caught up since the last call, and at most a second in a minute.  One
+ * thread at a time. */
+void stderr_queue_sync(void);
 
 #endif
