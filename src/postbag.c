@@ -294,6 +294,8 @@ static void run(void *arg)
     struct postbag *p = arg;
     unsigned reasons = ALL_REASONS;
 
+    if (!atomic_load(&p->stop))
+        postbag__live_start(&p->engine.live);
     while (!has_stopped(p)) {
         int64_t next_us;
 
@@ -305,6 +307,7 @@ static void run(void *arg)
         note_due(p, next_us);
         reasons = wait_until(p, next_us);
     }
+    postbag__live_stop(&p->engine.live);
     postbag__engine_shut(&p->engine);
     note_due(p, INT64_MAX);
 }

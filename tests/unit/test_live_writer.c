@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT */
+/* Messages leave while the write of the live state hangs.  Real threads; the
+ * hanging file system is a mock of the port's replace_file. */
+#include <stdatomic.h>
+#include <time.h>
+
+#include "desk.h"
+
+static atomic_int is_hanging, is_released;
+
+static void nap(void)
+{
+    const struct timespec time = {.tv_nsec = 2000000};
+
+    (void)nanosleep(&time, NULL);
+}
+
+static int hang(void *ctx, const char *path, const void *buf, size_t len)
+{
+    while (strstr(path, ".state") != NULL && !is_released) {
+        is_hanging = 1;
+        nap();
+    }
+    return postbag_linux_port()->replace_file(ctx, path, buf, len);
+}
+
+static void test_hanging_live_state_stops_no_delivery(void **state)
+{
+    struct desk *d = *state;
+    int64_t sent;
+
+    d->c.port = &d->port;
+    d->port.replace_file = hang;
+    d->c.run_dir = d->t.folder;
+    open_it(d);
+    assert_ok(postbag_start(d->p));
+    for (int i = 0; i < 5000 && !is_hanging; i++)
+        nap();
+    put(d);
+    for (int i = 0; i < 5000 && cursor(d) == 0; i++)
+        nap();
+    sent = cursor(d);
+    is_released = 1;
+    assert_ok(postbag_stop(d->p, 1000));
+    assert_true(is_hanging);
+    assert_int_equal(sent, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            test_hanging_live_state_stops_no_delivery, set_up, tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
