@@ -122,13 +122,15 @@ static int hand_up(struct wire *wire, int nth, const struct command *c)
         "cmd/fast", "cmd/slow", "cmd/pull"};
     char id[16] = "";
     char key[16] = "";
-    char payload[48] = "";
+    char payload[192] = "";
     struct postbag_property properties[] = {
         {"id", id}, {"source", "cloud"}, {"partitionkey", key}};
     struct postbag_frame f = {
         .topic = topics[c->consumer],
         .payload = payload,
         .dup = c->deliveries > 1,
+        /* some are retained: always seen as such, or first seen live */
+        .retain = nth % 4 == 1 || (nth % 4 == 2 && c->deliveries > 1),
     };
     struct process *before = process_enter(wire->process);
     int err;
@@ -140,8 +142,11 @@ static int hand_up(struct wire *wire, int nth, const struct command *c)
         f.properties = properties;
         f.property_count = c->key == 0 ? 2 : 3;
     } else {
+        /* a structured event, whose trace differs with each delivery */
         (void)snprintf(payload, sizeof(payload),
-            "{\"id\":\"%s\",\"source\":\"cloud\"}", id);
+            "{\"specversion\":\"1.0\",\"id\":\"%s\",\"source\":\"cloud\","
+            "\"tracestate\":\"try=%u\",\"%s\":\"%s\"}",
+            id, c->deliveries, c->key == 0 ? "subject" : "partitionkey", key);
         f.payload_len = strlen(payload);
     }
     err = wire->up->arrived(wire->up->ctx, wire->connect.generation, &f);

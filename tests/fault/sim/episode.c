@@ -236,8 +236,6 @@ static void send_command(struct world *w)
     *c = (struct command){.is_sent = 1,
         .key = (int)luck_below(&w->luck, w->p.keys + 1),
         .consumer = (int)luck_below(&w->luck, CONSUMERS)};
-    if (w->p.mqtt_version < 5)
-        c->key = 0; /* it would be a property */
     say(w, "command c%d", w->book.command_count - 1);
 }
 
