@@ -41,6 +41,7 @@ class Cxx(unittest.TestCase):
         for name, source in headers(self.folder):
             unit.append(f'#include "postbag/{name}"')
             names |= {function.name for function in source.functions()}
+        unit += [f"#undef {name}" for name in names]  # aliases of versions
         unit += [f"auto *const use_{name} = &{name}; const void *volatile"
                  f" of_{name} = reinterpret_cast<const void *>(use_{name});"
                  for name in sorted(names)]
