@@ -62,6 +62,28 @@ class Systemd(unittest.TestCase):
         done = self.exposure()
         self.assertEqual(done.returncode, 0, done.stdout)
 
+    def system_calls(self, names):
+        """With systemd's groups expanded."""
+        calls = set()
+        for name in names:
+            if not name.startswith("@"):
+                calls.add(name)
+                continue
+            lines = self.analyze("syscall-filter", name).stdout.splitlines()
+            calls |= self.system_calls(
+                line.strip() for line in lines[1:] if "#" not in line)
+        return calls
+
+    def test_unit_allows_the_fchown_that_sqlite_calls_as_root(self):
+        allowed = set()
+        for line in self.text.splitlines():
+            key, _, value = line.partition("=")
+            if key == "SystemCallFilter":
+                calls = self.system_calls(value.lstrip("~").split())
+                allowed = (allowed - calls if value.startswith("~")
+                           else allowed | calls)
+        self.assertIn("fchown", allowed)
+
     def test_unit_without_its_walls_is_noticed(self):
         self.install(self.text.replace("CapabilityBoundingSet=\n", ""))
         self.assertNotEqual(self.exposure().returncode, 0)
