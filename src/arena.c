@@ -6,10 +6,13 @@
 
 #include "mem.h"
 
-enum { FIRST_SIZE = 4096 };
+enum { FIRST_SIZE = 4096, KEPT_SIZE = 256 * 1024 };
 
+/* One large message must not keep its memory for ever. */
 void postbag__arena_reset(struct arena *a)
 {
+    if (a->size > KEPT_SIZE && a->used > 0 && a->used < a->size / 4)
+        postbag__arena_free(a);
     a->used = 0;
     a->err = POSTBAG_OK;
 }

@@ -103,6 +103,21 @@ static void test_arena_failed_growth_sticks_until_reset(void **state)
     assert_int_equal(postbag__arena_add(a, "fits", 4), 0);
 }
 
+static void test_arena_gives_a_large_block_back_after_the_peak(void **state)
+{
+    static const char large[1024 * 1024];
+    struct arena *a = *state;
+
+    assert_int_equal(postbag__arena_add(a, large, sizeof(large)), 0);
+    postbag__arena_reset(a);
+    assert_true(a->size > sizeof(large)); /* the next may be as large */
+    assert_int_equal(postbag__arena_add(a, "x", 1), 0);
+    postbag__arena_reset(a);
+    assert_int_equal(postbag__arena_add(a, "y", 1), 0);
+    assert_true(a->size < sizeof(large) / 16);
+    assert_string_equal(postbag__arena_at(a, 0), "y");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -112,6 +127,7 @@ int main(void)
         TEST_IN(test_arena_any_size_has_room_for_its_nul),
         TEST_IN(test_arena_reset_uses_its_block_again),
         TEST_IN(test_arena_failed_growth_sticks_until_reset),
+        TEST_IN(test_arena_gives_a_large_block_back_after_the_peak),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
