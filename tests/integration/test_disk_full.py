@@ -12,7 +12,6 @@ import sqlite3
 import subprocess
 import sys
 import tempfile
-import time
 
 import proof
 import rig
@@ -284,15 +283,26 @@ class DiskFull(rig.Case):
         self.start_without_room("tmpfs")
 
     def put_plainly(self, own):
-        """By plain SQL until it is refused.  The relay must come to look: so
-        the puts are no single burst."""
-        try:
-            while True:
-                own.run("INSERT INTO outbox(topic, payload) VALUES ('gw/sql',"
-                        " zeroblob(2000))")
-                time.sleep(0.005)
-        except sqlite3.IntegrityError as error:
-            self.assertIn("min_free_bytes", str(error))
+        """By plain SQL until the reserve is reached; the next put is refused.
+        The relay sets its guard from another process, so the test waits for
+        it: a writer that goes on can use up the reserve before the relay is
+        scheduled."""
+        put = ("INSERT INTO outbox(topic, payload) VALUES ('gw/sql',"
+               " zeroblob(2000))")
+        reserve = own.value(
+            "SELECT value FROM outbox_meta WHERE key = 'min_free_bytes'")
+        page = own.value("PRAGMA page_size")
+
+        def is_guarded():
+            if self.volume.free() + page * own.value(
+                    "PRAGMA freelist_count") > reserve:
+                with contextlib.suppress(sqlite3.IntegrityError):
+                    own.run(put)
+            return own.value("SELECT count(*) FROM sqlite_schema"
+                             " WHERE name = 'outbox_limit_room'")
+        rig.wait_long(is_guarded, "the guard is set", self.volume.free)
+        with self.assertRaisesRegex(sqlite3.IntegrityError, "min_free_bytes"):
+            own.run(put)
 
     def drain_in_the_room_that_is_left(self, kind):
         """Puts leave some to the relay; nor does it need that, once it is
