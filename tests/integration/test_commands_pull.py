@@ -269,6 +269,13 @@ class PlainSql(rig.Case):
         puller.boot = bytes(16)
         self.assertEqual(puller.next()["id"], "1")
 
+    def test_expirytime_that_has_passed_is_expired(self):
+        for name, year in (("late", 2020), ("fresh", 2999)):
+            self.accept(name)
+            self.own.run("UPDATE inbox SET headers = json_object('expirytime',"
+                         " ? || '-01-01T00:00:00Z') WHERE id = ?", year, name)
+        self.assertEqual(self.puller().next()["id"], "fresh")
+
     def test_dead_ones_let_their_key_go_on(self):
         puller = self.puller()
         self.accept("1", "k")

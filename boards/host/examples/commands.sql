@@ -7,7 +7,11 @@ SELECT arrival, source, id, topic, payload, content_type, key, key_version,
  previous_version, response_topic, correlation_data, headers, attempts,
  ifnull(expires_ms <= CASE WHEN boot IS :boot THEN :mono_ms - mono_ms
   ELSE max(iif(boot IS NULL, 0, :mono_ms), iif(received_ms >= 1704067200000
-   AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END, 0) AS expired
+   AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END, 0)
+ OR ifnull(:now_ms >= 1704067200000 AND :now_ms >= 86400000 * (SELECT
+  julianday(upper(value)) - 2440587.5 FROM json_each(iif(json_valid(headers),
+  headers, NULL)) WHERE key = 'expirytime' AND value LIKE '____-__-___%:%'), 0)
+ AS expired
 FROM inbox AS i
 WHERE consumer = :consumer AND state IN ('due', 'deferred') AND state = 'due'
 AND (due_ms IS NULL OR due_ms <= :mono_ms OR due_ms > :mono_ms + 86400000
