@@ -93,6 +93,7 @@ void postbag__engine_report(
         .link = link_name(out),
         .inbound = inbound_name(&e->inbound),
         .error = out->state == LINK_UP ? "" : out->error,
+        .session_expiry_s = -1,
         .stalled = stalled,
         .link_attempts = out->failures,
         .last_puback_ms = e->sender.last_puback_ms,

@@ -64,6 +64,16 @@ static void describe(struct live *l, const struct live_facts *f)
         (unsigned long)f->bulk_bytes_rate, (unsigned long)f->pace_all);
 }
 
+static void describe_inbound(struct live *l, const struct live_facts *f)
+{
+    size_t len = strlen(l->text);
+
+    (void)snprintf(l->text + len, sizeof(l->text) - len,
+        "inbound_error=%s\ninbound_down_ms=%lld\nsession_expiry_s=%lld\n",
+        f->inbound_error == NULL ? "" : f->inbound_error,
+        (long long)f->inbound_down_ms, (long long)f->session_expiry_s);
+}
+
 static void append(
     struct live *l, const char *before, uint64_t number, const char *behind)
 {
@@ -168,6 +178,7 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     measure_rate(l, now_us, facts->stats.delivered);
     describe(l, facts);
     describe_stats(l, &facts->stats);
+    describe_inbound(l, facts);
     if (strcmp(l->text, l->last) == 0)
         return;
     (void)snprintf(l->file, sizeof(l->file), "mono_ms=%lld\n%s",

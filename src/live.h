@@ -20,6 +20,9 @@ struct live_facts {
     const char *link, *inbound; /* names of states */
     const char *error;          /* of the link; "" for none */
     const char *stalled;        /* why nothing can be saved; "": it can */
+    const char *inbound_error;  /* as error; NULL: none */
+    int64_t inbound_down_ms;    /* not subscribed since; 0: it is, or off */
+    int64_t session_expiry_s;   /* inbound, as granted; -1: unknown */
     uint32_t link_attempts;
     uint32_t bulk_rate, bulk_bytes_rate, pace_all; /* the options */
     uint32_t server; /* of the link that is up; 1 is the first, 0: not up */
@@ -31,7 +34,7 @@ struct live_facts {
 /* Room for the largest facts. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 2400 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum { LIVE_BYTES = 2800 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

@@ -80,7 +80,9 @@ extern "C" {
     X(database_changes, COUNTER, WARNING, \
         "Restores or other changes of the database under the relay") \
     X(database_damage, STATE, CRITICAL, \
-        "Repairs of damage since the database was last vacuumed")
+        "Repairs of damage since the database was last vacuumed") \
+    X(commands_blocked, STATE, WARNING, \
+        "Commands that cannot be stored now and wait, here or at the broker")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

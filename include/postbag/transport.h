@@ -91,7 +91,8 @@ struct postbag_transport_events {
        again; no further message of this connection is handed up. */
     int (*arrived)(
         void *ctx, uint32_t generation, const struct postbag_frame *f);
-    /* The broker granted every filter of subscribe, QoS 1 or more. */
+    /* The broker granted every filter of subscribe, QoS 1 or more; or it has
+       answered every request of update_subscriptions. */
     void (*subscribed)(void *ctx, uint32_t generation);
 };
 
@@ -108,10 +109,24 @@ struct postbag_connect {
     const char *will_topic, *will_payload;
 };
 
+#define POSTBAG_UNANSWERED (-1)
+
+/* One request of update_subscriptions. */
+struct postbag_subscription {
+    const char *filter;
+    unsigned unsubscribe; /* 0: SUBSCRIBE with QoS 1; 1: UNSUBSCRIBE */
+    /* POSTBAG_UNANSWERED until the transport stores the broker's code: the
+       granted QoS, 0x80 or more for a refusal, 0 for an UNSUBACK of 3.1.1. */
+    int reason;
+    void *transport_data; /* for the transport's own use */
+};
+
 struct postbag_transport;
 struct postbag_profile; /* profile.h */
 struct postbag_fault;   /* postbag.h */
 
+/* Grows at its end.  A wrapper that copies another transport's table must set
+ * struct_size to the size of its own copy. */
 struct postbag_transport_ops {
     size_t struct_size;
     /* Begin one attempt.  POSTBAG_OK: up or lost will come.  Else nothing
@@ -157,6 +172,19 @@ struct postbag_transport_ops {
     /* May be NULL.  A known risk of sending with this transport, as static text,
        or NULL.  postbag_open logs it as a warning. */
     const char *(*warning)(struct postbag_transport *t);
+    /* May be NULL; else the engine calls it in place of subscribe.  Send the
+       requests in order and store each answer in the list, then report
+       subscribed.  A refusal does not end the connection.  list is borrowed
+       until then, or until disconnect.  May be called again after subscribed.
+       Without it, filters of earlier runs are not unsubscribed. */
+    int (*update_subscriptions)(struct postbag_transport *t,
+        struct postbag_subscription *list, size_t count);
+    /* May be NULL, which means 1.  The QoS of the message that is being handed
+       up.  Called from within arrived only. */
+    unsigned (*arrived_qos)(struct postbag_transport *t);
+    /* May be NULL.  The Session Expiry Interval in force, in seconds: that of
+       the CONNACK, else the one asked for.  Called after up, for MQTT 5. */
+    uint32_t (*session_expiry)(struct postbag_transport *t);
 };
 
 /* First member of every implementation. */

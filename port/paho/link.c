@@ -151,6 +151,11 @@ static void on_connected(void *ctx, MQTTAsync_successData *d)
     connected(t, &link, 0);
 }
 
+uint32_t postbag__paho_session_expiry(struct postbag_transport *base)
+{
+    return postbag__paho_of(base)->session_expiry_s;
+}
+
 static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
 {
     struct paho *t = ctx;
@@ -165,6 +170,8 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
     };
     keep_assigned_id(t, p);
     t->max_packet = link.max_packet;
+    t->session_expiry_s = number(
+        p, MQTTPROPERTY_CODE_SESSION_EXPIRY_INTERVAL, t->wish.session_expiry_s);
     t->is_retain_refused =
         number(p, MQTTPROPERTY_CODE_RETAIN_AVAILABLE, 1) == 0;
     connected(t, &link, number(p, MQTTPROPERTY_CODE_MAXIMUM_QOS, 2) == 0);

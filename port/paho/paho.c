@@ -225,6 +225,9 @@ static const struct postbag_transport_ops ops = {
     .is_rival = postbag__paho_is_rival,
     .cork = postbag__paho_cork,
     .warning = postbag__paho_write_guard_warning,
+    .update_subscriptions = postbag__paho_update_subscriptions,
+    .arrived_qos = postbag__paho_arrived_qos,
+    .session_expiry = postbag__paho_session_expiry,
 };
 
 int postbag_paho_new(struct postbag_transport **out,

@@ -137,7 +137,10 @@ struct paho {
     uint32_t generation;
     uint32_t max_packet; /* the broker's; 0: any */
     unsigned is_retain_refused;
-    struct tls *tls;       /* NULL: without TLS */
+    uint32_t session_expiry_s;         /* as granted; MQTT 5 */
+    unsigned arrived_qos;              /* of the message being handed up */
+    struct postbag_subscription plain; /* see receive.c */
+    struct tls *tls;                   /* NULL: without TLS */
     struct paho *next_tls; /* of those that connect with TLS, see tls.c */
     uint32_t tls_number;   /* of the attempt, among all of the process */
     /* of the next CONNECT, see credentials.c */
@@ -256,6 +259,7 @@ unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size);
 
 /* link.c: begin one attempt on a handle that was just created. */
 int postbag__paho_link_begin(struct paho *t, const struct postbag_connect *c);
+uint32_t postbag__paho_session_expiry(struct postbag_transport *base);
 /* Hang up and report lost, unless that was done before. */
 void postbag__paho_link_drop(
     struct paho *t, int err, int reason, const char *text);
@@ -316,6 +320,9 @@ void postbag__paho_cork_clear(struct paho *t);
 /* receive.c */
 int postbag__paho_subscribe(
     struct postbag_transport *base, const char *const *filters, size_t count);
+int postbag__paho_update_subscriptions(struct postbag_transport *base,
+    struct postbag_subscription *list, size_t count);
+unsigned postbag__paho_arrived_qos(struct postbag_transport *base);
 int postbag__paho_on_message(
     void *ctx, char *topic, int topic_len, MQTTAsync_message *m);
 

@@ -124,9 +124,15 @@ static int hand_up(
     for (int i = 0; i < m->properties.count; i++)
         take_property(&f, &x, &m->properties.array[i]);
     f.properties = x.users;
+    t->arrived_qos = (unsigned)m->qos;
     int err = t->up->arrived(t->up->ctx, t->generation, &f);
     free(x.block);
     return err;
+}
+
+unsigned postbag__paho_arrived_qos(struct postbag_transport *base)
+{
+    return postbag__paho_of(base)->arrived_qos;
 }
 
 static unsigned is_shut(struct paho *t)
@@ -161,14 +167,22 @@ static void refused(struct paho *t, int reason)
     postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason, text);
 }
 
-/* QoS 0 would lose commands without a trace: as good as a refusal. */
-static void granted(struct paho *t, int qos)
+/* The context of each request is its struct postbag_subscription.  All those of
+   the plain subscribe share t->plain: there, anything less than QoS 1 ends the
+   connection, because it could not be reported otherwise. */
+static void answered(struct postbag_subscription *request, int reason)
 {
-    if (qos < 1) {
-        postbag__paho_link_drop(t, POSTBAG_EREFUSED, qos,
+    struct paho *t = request->transport_data;
+    if (request == &t->plain && reason >= SUBACK_REFUSED) {
+        refused(t, reason);
+        return;
+    }
+    if (request == &t->plain && reason < 1) {
+        postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason,
             "the broker grants a subscription QoS 0 only (0x00)");
         return;
     }
+    request->reason = reason;
     pthread_mutex_lock(&t->lock);
     unsigned is_last = --t->ungranted == 0;
     pthread_mutex_unlock(&t->lock);
@@ -176,64 +190,81 @@ static void granted(struct paho *t, int qos)
         t->up->subscribed(t->up->ctx, t->generation);
 }
 
+/* An UNSUBACK of MQTT 3.1.1 has no code. */
 static void on_granted(void *ctx, MQTTAsync_successData *d)
 {
-    granted(ctx, d->alt.qos);
+    struct postbag_subscription *request = ctx;
+    answered(request, request->unsubscribe ? 0 : d->alt.qos);
 }
 
 static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
 {
-    granted(ctx, (int)d->reasonCode);
+    answered(ctx, (int)d->reasonCode);
 }
 
 /* Other codes: the connection died, which is reported by itself. */
 static void on_refused(void *ctx, MQTTAsync_failureData *d)
 {
     if (d->code >= SUBACK_REFUSED)
-        refused(ctx, d->code);
+        answered(ctx, d->code);
 }
 
 static void on_refused5(void *ctx, MQTTAsync_failureData5 *d)
 {
     if ((int)d->reasonCode >= SUBACK_REFUSED)
-        refused(ctx, (int)d->reasonCode);
+        answered(ctx, (int)d->reasonCode);
 }
 
-static int check_up(struct paho *t)
+static int expect_answers(struct paho *t, size_t count)
 {
     pthread_mutex_lock(&t->lock);
     enum link_state state = t->state;
+    if (state == LINK_UP)
+        t->ungranted = count;
     pthread_mutex_unlock(&t->lock);
     if (state == LINK_UP)
         return POSTBAG_OK;
     return state == LINK_LOST ? POSTBAG_ELINK : POSTBAG_ESTATE;
 }
 
-/* One SUBSCRIBE per filter: Paho reports a refusal within a longer one as
-   success, and leaks its options when the connection dies. */
+/* One packet per filter: Paho reports a refusal within a longer one as success,
+   and leaks its options when the connection dies. */
+static int send_request(
+    struct paho *t, const char *filter, struct postbag_subscription *request)
+{
+    MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
+    r.context = request;
+    if (postbag__paho_is_v5(t)) {
+        r.onSuccess5 = on_granted5;
+        r.onFailure5 = on_refused5;
+    } else {
+        r.onSuccess = on_granted;
+        r.onFailure = on_refused;
+    }
+    return postbag__paho_error(
+        request->unsubscribe ? MQTTAsync_unsubscribe(t->handle, filter, &r)
+                             : MQTTAsync_subscribe(t->handle, filter, 1, &r));
+}
+
 int postbag__paho_subscribe(
     struct postbag_transport *base, const char *const *filters, size_t count)
 {
     struct paho *t = postbag__paho_of(base);
-    int err = check_up(t);
-    if (err != POSTBAG_OK)
-        return err;
-    pthread_mutex_lock(&t->lock);
-    t->ungranted = count;
-    pthread_mutex_unlock(&t->lock);
-    for (size_t i = 0; i < count; i++) {
-        MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
-        r.context = t;
-        if (postbag__paho_is_v5(t)) {
-            r.onSuccess5 = on_granted5;
-            r.onFailure5 = on_refused5;
-        } else {
-            r.onSuccess = on_granted;
-            r.onFailure = on_refused;
-        }
-        int rc = MQTTAsync_subscribe(t->handle, filters[i], 1, &r);
-        if (rc != MQTTASYNC_SUCCESS)
-            return postbag__paho_error(rc);
+    int err = expect_answers(t, count);
+    t->plain.transport_data = t;
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
+        err = send_request(t, filters[i], &t->plain);
+    return err;
+}
+
+int postbag__paho_update_subscriptions(struct postbag_transport *base,
+    struct postbag_subscription *list, size_t count)
+{
+    struct paho *t = postbag__paho_of(base);
+    int err = expect_answers(t, count);
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
+        list[i].transport_data = t;
+        err = send_request(t, list[i].filter, &list[i]);
     }
-    return POSTBAG_OK;
+    return err;
 }

@@ -104,6 +104,7 @@ static void check_live(struct check *c, const struct live *l)
 {
     int64_t now_s = when_boot_ms() / 1000;
     int64_t down_s = now_s - l->stats.since_s;
+    int64_t inbound_down_s = now_s - l->inbound_down_ms / 1000;
     int64_t taken_s = now_s - l->stats.takeover_s;
     struct words w;
 
@@ -111,6 +112,11 @@ static void check_live(struct check *c, const struct live *l)
         find(c, CRITICAL, "connection", "not connected for %s (%s)",
             words_span(&w, down_s * 1000),
             l->error[0] == '\0' ? l->link : l->error);
+    else if (l->inbound_down_ms != 0 &&
+             inbound_down_s >= c->survey.args->offline_s)
+        find(c, CRITICAL, "inbound", "not subscribed to commands for %s (%s)",
+            words_span(&w, inbound_down_s * 1000),
+            l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
     if (l->stalled[0] != '\0')
         find(c, CRITICAL, "stalled", "stalled (%s)", l->stalled);
     if (l->stats.takeovers > 0 && taken_s < TAKEOVER_S)

@@ -171,6 +171,18 @@ static double connected(const struct report *r)
     return r->live.is_known ? (double)r->live.stats.connected : -1;
 }
 
+static double inbound_connected(const struct report *r)
+{
+    if (!report_link_is_known(r) || strcmp(r->live.inbound, "off") == 0)
+        return -1;
+    return strcmp(r->live.inbound, "up") == 0;
+}
+
+static double session_expiry(const struct report *r)
+{
+    return report_link_is_known(r) ? (double)r->live.session_expiry_s : -1;
+}
+
 static double stalled(const struct report *r)
 {
     return report_link_is_known(r) ? r->live.stalled[0] != '\0' : -1;
@@ -204,6 +216,11 @@ static void put_relays(struct metrics *m)
     put_rule(m, "relay_state_missing",
         "Whether a relay may run whose state is not in --run-dir", is_missing);
     put_rule(m, "connected", "Whether it has a connection", connected);
+    put_rule(m, "inbound_connected",
+        "Whether the connection for commands is up and subscribed",
+        inbound_connected);
+    put_rule(m, "inbound_session_expiry_seconds",
+        "How long the broker keeps commands while we are away", session_expiry);
     put_rule(
         m, "stalled", "Whether the storage keeps it from sending", stalled);
     put_rule(m, "lease_takeover_age_seconds",

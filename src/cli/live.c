@@ -35,6 +35,9 @@ static const struct {
     TEXT("inbound", inbound),
     TEXT("error", error),
     TEXT("stalled", stalled),
+    TEXT("inbound_error", inbound_error),
+    NUMBER("inbound_down_ms", inbound_down_ms),
+    NUMBER("session_expiry_s", session_expiry_s),
     NUMBER("link_attempts", link_attempts),
     NUMBER("next_try_ms", next_try_ms),
     NUMBER("last_puback_ms", last_puback_ms),
@@ -134,7 +137,7 @@ void live_read(struct live *out, const char *path)
     char line[512];
     int is_owner = 0;
 
-    *out = (struct live){0};
+    *out = (struct live){.session_expiry_s = -1};
     if (file == NULL)
         return;
     while (fgets(line, sizeof(line), file) != NULL) {

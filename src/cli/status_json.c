@@ -107,6 +107,10 @@ static void relay_json(struct json *j, const struct report *r)
         j, "stalled", is_known && l->stalled[0] != '\0' ? l->stalled : NULL);
     json_time(j, "last_puback", l->last_puback_ms);
     json_text(j, "inbound", is_known ? l->inbound : NULL);
+    json_text(j, "inbound_error",
+        is_known && l->inbound_error[0] != '\0' ? l->inbound_error : NULL);
+    json_maybe(j, "inbound_session_expiry_s", l->session_expiry_s,
+        is_known && l->session_expiry_s >= 0);
     json_maybe(j, "inbound_accepted", l->stats.accepted, is_known);
     json_maybe(j, "inbound_duplicates", l->stats.duplicates, is_known);
     json_maybe(j, "inbound_nacks", l->stats.nacks, is_known);

@@ -221,6 +221,22 @@ void certificate_plain(const char *whose, int64_t end_s)
         (void)puts(" (EXPIRED)");
 }
 
+static void session_plain(const struct live *l)
+{
+    struct words w;
+
+    if (l->inbound_error[0] != '\0') {
+        name("");
+        out_plain(stdout, l->inbound_error, strlen(l->inbound_error));
+        (void)fputc('\n', stdout);
+    }
+    if (l->session_expiry_s >= 0) {
+        name("session");
+        (void)printf("the broker keeps commands for %s\n",
+            words_span(&w, l->session_expiry_s * 1000));
+    }
+}
+
 static void link_plain(const struct report *r)
 {
     const struct live *l = &r->live;
@@ -260,6 +276,7 @@ static void link_plain(const struct report *r)
                 : l->inbound,
             (long long)l->stats.accepted, (long long)l->stats.duplicates,
             (long long)l->stats.nacks);
+        session_plain(l);
     }
     if (report_link_is_known(r)) {
         certificate_plain("ours", l->own_certificate_end_s);

@@ -11,6 +11,7 @@ Settings, at the start or later by a line "set key=value" on standard input
 (an empty value takes the setting back):
 
   CONNACK (MQTT 5)  recvmax=N maxpacket=N keepalive=N maxqos=N retain=0|1
+                    sessionexpiry=S
                     assignedid=ID (%41: the byte 0x41)
   refuse=RC         answer CONNECT with this code and close
   v3only=1          answer MQTT 5 as a broker does that does not know it
@@ -38,6 +39,8 @@ Settings, at the start or later by a line "set key=value" on standard input
                     that reason
   subrefuse=RC      answer SUBSCRIBE with this code
   subsilent=FILTER  never answer SUBSCRIBE of this filter
+  subcut=FILTER     reset the connection at a SUBSCRIBE of this filter
+  unsubcut=1        reset the connection at an UNSUBSCRIBE
   times=1           log at=SECONDS at the end of each PUBLISH
 
 At the start only, TLS with files beside LOG:
@@ -77,7 +80,7 @@ import zlib
 sys.dont_write_bytecode = True
 from mqttwire import (  # noqa: E402
     CONNACK, CONNECT, DISCONNECT, PINGREQ, PINGRESP, PUBACK, PUBLISH, SUBACK,
-    SUBSCRIBE, Reader, packet, text, varint)
+    SUBSCRIBE, UNSUBACK, UNSUBSCRIBE, Reader, packet, text, varint)
 
 
 class Session:
@@ -171,6 +174,7 @@ class Connection:
         handlers = {
             CONNECT: self.on_connect, PUBLISH: self.on_publish,
             PUBACK: self.on_puback, SUBSCRIBE: self.on_subscribe,
+            UNSUBSCRIBE: self.on_unsubscribe,
             PINGREQ: self.on_pingreq, DISCONNECT: self.on_disconnect}
         try:
             while not self.writer.transport.is_closing():
@@ -240,7 +244,7 @@ class Connection:
         for name, code, form in (
                 ("recvmax", 0x21, ">BH"), ("maxpacket", 0x27, ">BI"),
                 ("keepalive", 0x13, ">BH"), ("maxqos", 0x24, ">BB"),
-                ("retain", 0x25, ">BB")):
+                ("retain", 0x25, ">BB"), ("sessionexpiry", 0x11, ">BI")):
             if self.setting(name) is not None:
                 found += struct.pack(form, code, int(self.setting(name), 0))
         if self.setting("assignedid"):
@@ -355,10 +359,24 @@ class Connection:
         topic, options = r.text(), r.number(1)
         code = int(self.setting("subrefuse", str(options & 3)), 0)
         self.log(f"< SUBSCRIBE mid={mid} topic={topic} qos={options & 3}")
+        if topic == self.setting("subcut"):
+            self.reset()
+            return
         if topic == self.setting("subsilent"):
             return
         none = b"\0" if self.version == 5 else b""
         self.send(SUBACK, 0, struct.pack(">H", mid) + none + bytes([code]))
+
+    def on_unsubscribe(self, _, r):
+        mid = r.number(2)
+        if self.version == 5:
+            r.properties()
+        self.log(f"< UNSUBSCRIBE mid={mid} topic={r.text()}")
+        if self.setting("unsubcut"):
+            self.reset()
+            return
+        code = b"\0\0" if self.version == 5 else b""
+        self.send(UNSUBACK, 0, struct.pack(">H", mid) + code)
 
     def on_pingreq(self, _, __):
         self.log("< PINGREQ")
