@@ -9,12 +9,15 @@
 #include <string.h>
 
 #include "late_store.h"
+#include "oversize.h"
 #include "printable.h"
 
 /* What the end of a row's wait needs to know of it. */
 #define WHO_ENDS \
     " RETURNING key, priority, length(CAST(topic AS BLOB))" \
     " + length(CAST(payload AS BLOB)), replay"
+
+#define KEPT_COLUMNS OVERSIZE_ROW_COLUMNS("?10")
 
 /* of one lane */
 #define RETRIES \
@@ -27,7 +30,7 @@ static const struct stmt_plan plan[] = {
         "INSERT INTO outbox_held(dest, seq, state, attempts,"
         " due_boot, due_ms, error, held_ms, dead_ms, deaths, " ROW_COLUMNS
         ") SELECT ?1, seq, ?3, ?4, ?5, ?6, ?7, ?8,"
-        " iif(?3 = 'dead', ?8, NULL), ?9, " ROW_COLUMNS
+        " iif(?3 = 'dead', ?8, NULL), ?9, " KEPT_COLUMNS
         " FROM outbox WHERE seq = ?2"
         " ON CONFLICT(dest, seq) DO NOTHING"},
     {offsetof(struct held_store, exists),
@@ -219,7 +222,14 @@ int postbag__held_hold(
 {
     struct stmt *s = &h->hold;
     struct error clean;
+    /* a row that may still be sent is copied whole */
+    int omitted = strcmp(hold->state, "dead") == 0
+                      ? postbag__oversize_mask(h->db, seq)
+                      : 0;
 
+    if (omitted < 0)
+        return omitted;
+    postbag__bind_i64(s, 10, omitted);
     postbag__bind_text(s, 1, h->dest);
     postbag__bind_i64(s, 2, seq);
     postbag__bind_text(s, 3, hold->state);

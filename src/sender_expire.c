@@ -5,6 +5,7 @@
  * the head is looked at; the rest is seen when it comes to be the head, or to
  * be sent.
  */
+#include "oversize.h"
 #include "sender.h"
 
 enum {
@@ -80,9 +81,10 @@ static int find_last(struct sender *s, int i, int64_t now_us, int64_t *last)
 static int drop_entry(struct sender *s, int i, struct entry *e)
 {
     struct row row;
-    int err = postbag__outbox_fetch(s->outbox, e->seq, &s->row_arena, &row);
+    int err =
+        postbag__fetch_unless_oversize(s->outbox, e->seq, &s->row_arena, &row);
 
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK || err == POSTBAG_EINVAL)
         return postbag__sender_expire(s, i, e);
     if (row.is_damaged)
         return postbag__sender_drop_damaged(s, i, e);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "error.h"
+#include "oversize.h"
 #include "sender.h"
 
 /* ---- may it go now? ---- */
@@ -225,6 +226,15 @@ int postbag__sender_send_aside(
 
 /* ---- a row of the log ---- */
 
+/* It can never be sent; db->fault says why. */
+static int hold_dead(struct sender *s, const struct turn *t, struct entry *e)
+{
+    int err = postbag__sender_hold(s, t->lane, e, "dead", s->db->fault.text);
+
+    s->again = 1;
+    return err == POSTBAG_OK ? FATE_ENDED : err;
+}
+
 static int send_fetched(struct sender *s, const struct turn *t, struct entry *e,
     const struct row *row)
 {
@@ -249,18 +259,17 @@ static int send_fetched(struct sender *s, const struct turn *t, struct entry *e,
     }
     if (is_for_later(s, t, err))
         return FATE_OVER;
-    if (err != POSTBAG_EINVAL)
-        return err;
-    err = postbag__sender_hold(s, t->lane, e, "dead", s->db->fault.text);
-    s->again = 1;
-    return err == POSTBAG_OK ? FATE_ENDED : err;
+    return err == POSTBAG_EINVAL ? hold_dead(s, t, e) : err;
 }
 
 static int send_entry(struct sender *s, const struct turn *t, struct entry *e)
 {
     struct row row;
-    int err = postbag__outbox_fetch(s->outbox, e->seq, &s->row_arena, &row);
+    int err =
+        postbag__fetch_unless_oversize(s->outbox, e->seq, &s->row_arena, &row);
 
+    if (err == POSTBAG_EINVAL)
+        return hold_dead(s, t, e);
     if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
         postbag__lane_settle(&s->lanes[t->lane], e, OUTCOME_GONE);
         return FATE_GONE;

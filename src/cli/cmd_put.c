@@ -97,15 +97,35 @@ static int open_source(struct source *s, const struct args *args)
     return CLI_OK;
 }
 
-/* Up to the byte `end`, which may be EOF. */
-static int read_payload(struct source *s, int end, struct postbag_message *m)
+/* The database's max_payload, and one byte for a line's CR.  If that cannot be
+ * read, the put will report why. */
+static size_t bytes_to_keep(struct postbag_admin *a)
 {
+    struct postbag_database d = {.struct_size = sizeof(d)};
+
+    if (postbag_admin_database(a, &d) != POSTBAG_OK)
+        return sizeof(payload_buffer);
+    return (size_t)d.max_payload + 1;
+}
+
+/* Up to the byte `end`, which may be EOF.  What exceeds max_payload is only
+ * counted.  A short payload is not worth asking for the limit. */
+static int read_payload(struct postbag_admin *a, struct source *s, int end,
+    struct postbag_message *m)
+{
+    enum { SHORT_BYTES = 65536 };
+    size_t keep = SHORT_BYTES;
     size_t len = 0;
     int c;
 
-    while (
-        len < sizeof(payload_buffer) && (c = getc(s->from)) != EOF && c != end)
-        payload_buffer[len++] = (char)c;
+    for (;
+         len < sizeof(payload_buffer) && (c = getc(s->from)) != EOF && c != end;
+         len++) {
+        if (len == SHORT_BYTES)
+            keep = bytes_to_keep(a);
+        if (len < keep)
+            payload_buffer[len] = (char)c;
+    }
     m->payload = payload_buffer;
     m->payload_len = len;
     if (ferror(s->from))
@@ -113,6 +133,11 @@ static int read_payload(struct source *s, int end, struct postbag_message *m)
     if (len == sizeof(payload_buffer))
         return cli_complain(
             CLI_ERROR, "%s: larger than any payload can be", s->name);
+    if (len > keep) {
+        m->payload_len = 0;
+        return cli_complain(
+            CLI_ERROR, "not queued: payload is larger than max_payload");
+    }
     return CLI_OK;
 }
 
@@ -123,7 +148,7 @@ static int put_lines(struct postbag_admin *a, const struct args *args,
 {
     (void)signal(SIGPIPE, SIG_IGN);
     for (long long line = 1; !feof(s->from); line++) {
-        int code = read_payload(s, '\n', m);
+        int code = read_payload(a, s, '\n', m);
 
         if (m->payload_len > 0 && payload_buffer[m->payload_len - 1] == '\r')
             m->payload_len--;
@@ -141,12 +166,10 @@ static int put_from(
     const struct args *args, struct source *s, struct postbag_message *m)
 {
     struct postbag_admin *a = NULL;
-    int code = CLI_OK;
+    int code = cli_open(&a, args, 1);
 
-    if (s->from != NULL && !args->lines)
-        code = read_payload(s, EOF, m);
-    if (code == CLI_OK)
-        code = cli_open(&a, args, 1);
+    if (code == CLI_OK && s->from != NULL && !args->lines)
+        code = read_payload(a, s, EOF, m);
     if (code == CLI_OK)
         code = args->lines ? put_lines(a, args, s, m) : put(a, args, m);
     postbag_admin_close(a);

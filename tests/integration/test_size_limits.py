@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: MIT
+"""Size limits act before the memory is allocated."""
+import os
+import re
+import subprocess
+
+import rig
+
+MIB = 1 << 20
+# A sanitizer's own memory hides the program's.
+MEASURES = not os.environ.get("POSTBAG_SANITIZE")
+
+
+def peak_mib(pid):
+    with open(f"/proc/{pid}/status", encoding="ascii") as file:
+        return int(re.search(r"VmHWM:\s*(\d+)", file.read()).group(1)) / 1024
+
+
+class SizeLimits(rig.Case):
+    def start(self, *options):
+        self.mosquitto = self.broker()
+        self.sub = self.subscriber(self.mosquitto, topic="t")
+        self.relay = self.gateway(self.mosquitto.uri(), *options)
+        self.db = self.database()
+        self.db.put("first")
+        self.db.wait_settled()
+        self.before = peak_mib(self.relay.pid)
+
+    def assert_growth_below(self, mib):
+        if MEASURES:
+            self.assertLess(peak_mib(self.relay.pid) - self.before, mib)
+
+    def test_huge_column_is_never_loaded(self):
+        self.start()
+        columns = {"headers": '{"a":"%s"}', "type": "%s"}
+        trigger = self.db.value(
+            "SELECT sql FROM sqlite_schema WHERE name = 'outbox_check'")
+        self.db.run("BEGIN IMMEDIATE")
+        self.db.run("DROP TRIGGER outbox_check")  # takes them, but slowly
+        for column, form in columns.items():
+            self.db.run(f"INSERT INTO outbox(topic, payload, key, {column})"
+                        " VALUES ('t', 'kept', 'k', ?)",
+                        form % ("x" * 12 * MIB))
+        self.db.run(trigger)
+        self.db.run("COMMIT")
+        self.db.put("next")
+        self.sub.wait_payload("next")
+        self.db.wait_settled()
+        self.assert_growth_below(4)
+        dead = self.db.rows("SELECT state, payload, key, error"
+                            " FROM outbox_held ORDER BY seq")
+        self.assertEqual([row[:3] for row in dead],
+                         2 * [("dead", "kept", "k")])
+        for column, row in zip(columns, dead):
+            self.assertIn(f"column {column} has more than 8388608", row[3])
+
+    def test_payload_above_the_column_limit_is_sent(self):
+        self.gateway(self.broker().uri(), f"max_payload={9 * MIB}")
+        db = self.database()
+        db.run("INSERT INTO outbox(topic, payload)"
+               " VALUES ('t', zeroblob(?))", 9 * MIB)
+        self.assertEqual(db.wait_settled()["delivered"], 1)
+
+    def test_event_too_large_for_the_profile_is_not_built(self):
+        self.gateway(rig.nowhere(), f"max_payload={2 * MIB}").end()
+        self.db = self.database()
+        self.db.put("\x01" * 2 * MIB)  # six bytes each in JSON
+        self.relay = self.gateway(rig.nowhere(), name="idle")
+        self.before = peak_mib(self.relay.pid)
+        self.relay.end()
+        self.relay = self.gateway(self.broker().uri(), "mqtt_version=4",
+                                  "profile=aws", "keepalive_s=30", name="aws")
+        self.db.wait_settled()
+        self.assertRegex(self.db.value("SELECT error FROM outbox_held"),
+                         "profile aws: .* max_packet is 131072")
+        self.assert_growth_below(20)  # two copies of the event are 24
+
+    def test_put_does_not_keep_more_than_max_payload(self):
+        subprocess.run([rig.COMMAND, "init", self.db_path], check=True,
+                       capture_output=True)
+        for how in (["-f", "-"], ["--lines"]):
+            put = self.keep(rig.Process(
+                self.folder, "put" + how[0],
+                [rig.COMMAND, "put", self.db_path, "t", *how],
+                stdin=subprocess.PIPE))
+            put.popen.stdin.write(b"x" * MIB)
+            self.relay, self.before = put, peak_mib(put.pid)
+            put.popen.stdin.write(b"x" * 8 * MIB)
+            self.assert_growth_below(2)
+            put.popen.stdin.close()
+            self.assertEqual(put.popen.wait(), 1)
+            self.assertIn("not queued: payload is larger than max_payload",
+                          put.err())
+        self.assertEqual(self.database().counts()["put"], 0)
+
+    def test_put_takes_a_large_payload_that_is_allowed(self):
+        subprocess.run([rig.COMMAND, "init", self.db_path, "--max-payload",
+                        str(MIB)], check=True, capture_output=True)
+        for how, end in ((["-"], b""), (["--lines"], b"\r\n")):
+            subprocess.run([rig.COMMAND, "put", self.db_path, "t", *how],
+                           input=b"x" * MIB + end, check=True,
+                           capture_output=True)
+        self.assertEqual(
+            self.database().rows("SELECT length(payload) FROM outbox"),
+            2 * [(MIB,)])
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "stdbuf")
+    rig.main()
