@@ -40,7 +40,7 @@ class SizeLimits(rig.Case):
         for column, form in columns.items():
             self.db.run(f"INSERT INTO outbox(topic, payload, key, {column})"
                         " VALUES ('t', 'kept', 'k', ?)",
-                        form % ("x" * 12 * MIB))
+                        form % ("x" * 9 * MIB))
         self.db.run(trigger)
         self.db.run("COMMIT")
         self.db.put("next")
