@@ -104,6 +104,11 @@ static void check_id(const struct postbag_frame *f, enum envelope_kind kind)
 static void check_frame(const struct postbag_frame *f, const struct row *r,
     enum envelope_kind kind, unsigned version)
 {
+    const struct topic_rule *rule =
+        postbag__profile_rule(postbag_profile_find("any"), r->topic);
+
+    if (version == 4 && rule->is_fixed_format)
+        kind = ENVELOPE_RAW;
     MUST(strcmp(f->topic, r->topic) == 0);
     check_texts(f);
     if (version == 4 && kind == ENVELOPE_CLOUDEVENTS)
