@@ -379,14 +379,15 @@ static const char *find_query(const char *topic, unsigned level)
 /* A '$' at the start of the name may be percent-encoded. */
 static int has_parameter(const char *query, const char *name)
 {
-    size_t len = strlen(name + 1);
+    const char *tail = name + 1;
+    size_t len = strlen(tail);
 
     while (query != NULL) {
         int is_encoded = strncmp(query, "%24", 3) == 0;
         int first = is_encoded ? '$' : query[0];
         const char *rest = query + (is_encoded ? 3 : 1);
 
-        if (first == name[0] && strncmp(rest, name + 1, len) == 0 &&
+        if (first == name[0] && strncmp(rest, tail, len) == 0 &&
             rest[len] == '=')
             return 1;
         query = strchr(query, '&');
