@@ -86,12 +86,11 @@ class Guides(harness.CliTest):
         self.assertEqual((status["dead"], status["dropped_discarded"]), (0, 1))
 
     def test_modes_of_files_are_as_the_page_says(self):
-        """And no payload or topic is in those that all may read."""
+        """They have the database's mode and contain no payload or topic."""
         state, = glob.glob(os.path.join(self.run_dir, "*"))
-        for path, mode in ((self.db + "-relay-main", 0o600),
-                           (self.db + "-relay2-main", 0o600),
-                           (self.db + "-housekeeper", 0o600),
-                           (self.db + "-witness", 0o644), (state, 0o644)):
+        mode = os.stat(self.db).st_mode & 0o777
+        for path in (self.db + "-relay-main", self.db + "-relay2-main",
+                     self.db + "-housekeeper", self.db + "-witness", state):
             self.assertEqual(os.stat(path).st_mode & 0o777, mode, path)
             with open(path, encoding="utf-8") as file:
                 text = file.read()
