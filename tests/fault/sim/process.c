@@ -197,8 +197,13 @@ static int open_db(struct process *p)
 static void log_line(void *ctx, const struct postbag_log_line *line)
 {
     struct process *p = ctx;
+    /* The path of the simulated disk differs between two runs of a seed. */
+    const char *path = strstr(line->text, ": /disk");
+    size_t len =
+        path == NULL ? strlen(line->text) : (size_t)(path - line->text);
 
-    say(p->world, "p%d log %d: %s", p->index, line->level, line->text);
+    say(p->world, "p%d log %d: %.*s", p->index, line->level, (int)len,
+        line->text);
 }
 
 static int open_bag(struct process *p)
