@@ -39,6 +39,8 @@ static int act_texts(struct torture *t)
         "what MQTT says is another thing");
     EXPECT(t, NOTE(t, postbag_sqlite_version, NULL)[0] == '3', "no SQLite 3");
     EXPECT(t, NOTE_BARE(t, postbag_linux_port)->uuid != NULL, "no port");
+    EXPECT(t, NOTE_BARE(t, postbag_linux_port_v2)->inherit_access != NULL,
+        "an old port");
     return POSTBAG_OK;
 }
 
@@ -90,6 +92,9 @@ static int act_paho(struct torture *t)
         postbag_error_name(err));
     if (one != NULL)
         one->ops->destroy(one);
+    EXPECT(t, NOTE(t, postbag_paho_version, NULL)[0] == '1', "no Paho 1");
+    EXPECT(t, NOTE(t, postbag_paho_writev, -1, NULL, 0) == -1,
+        "a write to no descriptor succeeds");
     return err;
 }
 

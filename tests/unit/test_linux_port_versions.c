@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+/* A binary of release 0.1.0 that copies the Linux port copies its struct_size
+ * too, so that must not claim more than the binary's struct holds. */
+#include "postbag/linux.h"
+#include "unit.h"
+
+static void test_new_programs_get_the_whole_table(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        postbag_linux_port()->struct_size, sizeof(struct postbag_port));
+}
+
+#undef postbag_linux_port
+
+static void test_old_binaries_get_the_table_of_their_release(void **state)
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    (void)state;
+    assert_int_equal(port->struct_size,
+        offsetof(struct postbag_port, room) + sizeof(port->room));
+    assert_non_null(port->room);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_new_programs_get_the_whole_table),
+        cmocka_unit_test(test_old_binaries_get_the_table_of_their_release),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
