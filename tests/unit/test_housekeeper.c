@@ -436,9 +436,12 @@ static void test_housekeeper_without_a_lock_file_tries_again(void **state)
     relay_run_ms(r, 1000);
     assert_null(r->e.housekeeper.lock);
     assert_has(r->log, "keep house");
+    relay_idle_ms(r, 3000); /* also between two attempts */
+    assert_int_equal(r->e.shared.meter.housekeeping_failing.count, 1);
     b->w.sim.fails[SIM_LOCK_FILE] = 0;
     relay_idle_ms(r, 6000);
     assert_non_null(r->e.housekeeper.lock);
+    assert_int_equal(r->e.shared.meter.housekeeping_failing.count, 0);
 }
 
 static void test_housekeeper_idle_has_no_deadline(void **state)

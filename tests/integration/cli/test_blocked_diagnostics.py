@@ -13,6 +13,7 @@ import unittest
 
 from harness import DEADLINE_S, POSTBAG, RelayCase, end, wait_for
 
+QUICK = "[postbag]\nack_delay_ms = 10\n"
 DEBUG = "[postbag]\nlog_attempts = 1\n"
 
 
@@ -35,9 +36,10 @@ class Blocked(RelayCase):
         return fds
 
     def start(self, stderr, more="", env=None):
-        relay = subprocess.Popen(
-            [POSTBAG, "relay", "--config", self.config(self.port, more=more)],
-            stderr=stderr, env={**os.environ, **(env or {})})
+        config = self.config(self.port, more=QUICK + more)
+        relay = subprocess.Popen([POSTBAG, "relay", "--config", config],
+                                 stderr=stderr,
+                                 env={**os.environ, **(env or {})})
         self.addCleanup(end, relay)
         return relay
 

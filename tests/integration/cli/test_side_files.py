@@ -9,7 +9,7 @@ import subprocess
 import sys
 import unittest
 
-from harness import DEADLINE_S, POSTBAG, RelayCase, end, wait_for
+from harness import DEADLINE_S, POSTBAG, RelayCase, end
 
 USER, GROUP = 61001, 61002
 
@@ -97,8 +97,6 @@ class SideFiles(RelayCase):
             text = log.read()
         self.assertIn(lock + ": Permission denied", text)
         self.assertIn(self.db + "-relay2-main: Permission denied", text)
-        os.chown(lock, USER, GROUP)
-        wait_for(lambda: not self.findings(), "check is OK again")
 
     def test_errors_name_the_file_and_the_reason(self):
         for suffix in ("", "-wal", "-shm"):
