@@ -8,6 +8,7 @@
 #include "archive_store.h"
 #include "error.h"
 #include "postbag/care.h"
+#include "recovery.h"
 #include "replay_store.h"
 #include "schema.h"
 #include "status_store.h"
@@ -239,6 +240,8 @@ static int vacuum(struct db *db, int64_t *before, int64_t *after)
         err = file_bytes(db, before);
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "VACUUM");
+    if (err == POSTBAG_OK) /* it has read every page that is in use */
+        err = postbag__damage_clear(db);
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA main.wal_checkpoint(TRUNCATE)");
     return err == POSTBAG_OK ? file_bytes(db, after) : err;

@@ -3,6 +3,7 @@
 #include "engine.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #include "backfill.h"
 #include "backoff.h"
@@ -14,6 +15,12 @@ enum { TELL_US = 10 * 1000000, MOVED_US = 10 * 1000000 };
 /* Damage does not mend: it is told, and its pages are tried, less often. */
 enum { TELL_DAMAGE_US = 60 * 1000000, DAMAGED_US = 5 * 1000000 };
 
+/* Under the relay, so that it must reload. */
+static int has_changed(const struct engine *e)
+{
+    return e->lease.anchor.change != ANCHOR_SAME;
+}
+
 /* Tell an error once, then again only after a while or when it changes: a full
  * disk must not fill the log too. */
 static void complain(
@@ -21,10 +28,15 @@ static void complain(
 {
     int64_t pause_us = err == POSTBAG_ECORRUPT ? TELL_DAMAGE_US : TELL_US;
 
-    if (err == POSTBAG_OK || err == POSTBAG_EBUSY)
+    if (err == POSTBAG_OK || err == POSTBAG_EBUSY ||
+        (err == POSTBAG_EFENCED && has_changed(e)))
         return;
-    if (err == POSTBAG_ECORRUPT)
+    if (err == POSTBAG_ECORRUPT) {
+        if (e->damage_us == 0)
+            e->live.next_us = 0; /* report it before it is repaired */
         e->damage_us = now_us;
+        postbag__recovery_suspect(&e->recovery, now_us);
+    }
     if (err == e->last_error && now_us - e->told_us < pause_us)
         return;
     e->last_error = err;
@@ -211,16 +223,27 @@ static int take_office(struct engine *e, int64_t now_us)
 {
     int err = postbag__sender_load(&e->sender);
 
+    if (err == POSTBAG_OK)
+        err = postbag__engine_read_damage(e);
     if (err != POSTBAG_OK) {
         postbag__lease_lose(&e->lease, now_us);
         return err;
     }
+    (void)snprintf(e->envelope.stream, sizeof(e->envelope.stream), "%s",
+        e->lease.anchor.stream);
     postbag__engine_note_office(e, now_us);
     postbag__detach_begin(&e->detach, now_us);
     postbag__link_start(&e->outbound, now_us);
     if (e->receiver != NULL)
         postbag__link_start(&e->inbound, now_us);
     return POSTBAG_OK;
+}
+
+static int reload(struct engine *e, int64_t now_us)
+{
+    e->outbound.owes_will = 0; /* we are back in a moment */
+    stop_links(e, now_us);
+    return postbag__engine_reload(e, now_us);
 }
 
 static int step_lease(struct engine *e, int64_t now_us)
@@ -237,8 +260,10 @@ static int step_lease(struct engine *e, int64_t now_us)
 static int serve(struct engine *e, int64_t now_us)
 {
     struct worst worst = {.last = &e->db.fault};
-    int err = step_lease(e, now_us);
+    int err = has_changed(e) ? reload(e, now_us) : POSTBAG_OK;
 
+    if (err == POSTBAG_OK)
+        err = step_lease(e, now_us);
     if (err != POSTBAG_OK) {
         postbag__sender_cork(&e->sender, now_us);
         return err;
@@ -278,6 +303,9 @@ static int look(struct engine *e, int64_t now_us, unsigned reasons)
     err = postbag__watch_step(&e->watch, now_us, reasons, &changed);
     if (err == POSTBAG_OK && (changed || e->sender.must_look))
         err = postbag__sender_look(&e->sender);
+    if (err == POSTBAG_OK && changed &&
+        e->shared.meter.database_damage.count != 0)
+        err = postbag__engine_read_damage(e);
     postbag__watch_let_go(&e->watch);
     if (err == POSTBAG_OK)
         e->sender.must_look = 0;
@@ -348,6 +376,10 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     at = earlier(at, postbag__live_deadline(&e->live, now_us));
     at = earlier(at, postbag__alarm_deadline(&e->alarm));
     at = earlier(at, e->backfill_us);
+    if (e->recovery.due_us != 0)
+        at = earlier(at, e->recovery.due_us);
+    if (has_changed(e))
+        return now_us;
     if (e->sender.newly_dead != 0 || e->sender.overflowed != 0)
         at = earlier(at, e->dead_us);
     if (e->sender.newly_over != 0)
@@ -399,12 +431,14 @@ int postbag__engine_step(
     has_sent = e->sender.window.sends != sends;
     watch_writes(
         e, now_us, err, e->db.commits != commits || !e->lease.is_owner);
-    if (err == POSTBAG_EFENCED)
+    if (err == POSTBAG_EFENCED && !has_changed(e))
         lose(e, now_us);
     else
         complain(e, now_us, "relay", err);
     if (err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(&e->housekeeper);
+    complain(
+        e, now_us, "repair the database", postbag__engine_recover(e, now_us));
     postbag__engine_tell(e, now_us);
     if (e->receiver != NULL)
         e->refused_us = postbag__receiver_tell(e->receiver, now_us);
@@ -426,6 +460,8 @@ int postbag__engine_step(
         *next_us_out = after_damage(e, now_us, *next_us_out, has_sent);
     else if (err != POSTBAG_OK && err != POSTBAG_EFENCED)
         *next_us_out = now_us + TROUBLE_US;
+    if (err == POSTBAG_ECORRUPT && e->recovery.due_us != 0)
+        *next_us_out = earlier(*next_us_out, e->recovery.due_us);
     return err == POSTBAG_OK ? house : err;
 }
 

@@ -18,6 +18,7 @@
 #include "live.h"
 #include "order.h"
 #include "receiver.h"
+#include "recovery.h"
 #include "schedule.h"
 #include "sender.h"
 #include "standstill.h"
@@ -71,6 +72,8 @@ struct engine {
     int64_t moved_us;    /* look again whether the file is still there */
     int has_moved;       /* it is not: nothing is sent */
     struct standstill standstill;
+    struct recovery recovery;
+    int is_reload_told; /* the log says why the relay reloads */
 };
 
 POSTBAG_CHECK int postbag__engine_open(struct engine *e,
@@ -87,6 +90,13 @@ void postbag__engine_shut(struct engine *e);
 
 /* Of engine_bulk.c. */
 void postbag__engine_follow_schedule(struct engine *e, int64_t now_us);
+/* Of engine_recover.c.  reload: the anchor has found a change, and the links
+ * are stopped; forget what is in memory and contend for the lease again.
+ * recover: look for damage and missing rows, if that is due. */
+POSTBAG_CHECK int postbag__engine_reload(struct engine *e, int64_t now_us);
+POSTBAG_CHECK int postbag__engine_recover(struct engine *e, int64_t now_us);
+/* Bring problem state database_damage up to date. */
+POSTBAG_CHECK int postbag__engine_read_damage(struct engine *e);
 /* Of engine_tell.c. */
 void postbag__engine_tell(struct engine *e, int64_t now_us);
 /* Of engine_report.c: bring the meter and the live state up to date.  stalled:

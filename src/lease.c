@@ -49,8 +49,6 @@ static const struct stmt_plan plan[] = {
         " WHERE name = ?1 AND epoch = ?5 AND ifnull(lease_until, 0) = ?6"},
     {offsetof(struct lease, renew), "UPDATE outbox_dest SET lease_until = ?2"
                                     " WHERE name = ?1"},
-    {offsetof(struct lease, check),
-        "SELECT epoch FROM outbox_dest WHERE name = ?1"},
     {offsetof(struct lease, free),
         "UPDATE outbox_dest SET owner = NULL WHERE name = ?1"},
 };
@@ -81,7 +79,9 @@ int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
         err = port->random(port->ctx, l->owner, sizeof(l->owner));
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "no boot id or no random bytes");
-    return postbag__prepare_all(db, l, plan, STATEMENTS);
+    err = postbag__anchor_open(&l->anchor, db, dest);
+    return err == POSTBAG_OK ? postbag__prepare_all(db, l, plan, STATEMENTS)
+                             : err;
 }
 
 static void unlock(struct lease *l, struct postbag_lock **lock)
@@ -103,6 +103,7 @@ void postbag__lease_close(struct lease *l)
         return;
     unlock_both(l);
     unlock(l, &l->standby_lock);
+    postbag__anchor_close(&l->anchor);
     postbag__finalize_all(l, plan, STATEMENTS);
     postbag__free(l->lock_path);
     postbag__free(l->second_path);
@@ -117,17 +118,10 @@ void postbag__lease_close(struct lease *l)
 /* The epoch now; in or outside a transaction. */
 static int check_epoch(struct lease *l)
 {
-    int64_t epoch;
-    int err;
+    int err = postbag__anchor_check(&l->anchor, l->epoch);
 
-    postbag__bind_text(&l->check, 1, l->dest);
-    err = postbag__row(&l->check);
-    if (err < 0)
+    if (err != POSTBAG_OK || l->anchor.epoch == l->epoch)
         return err;
-    epoch = err == 1 ? postbag__col_i64(&l->check, 0) : -1;
-    postbag__reset(&l->check);
-    if (epoch == l->epoch)
-        return POSTBAG_OK;
     return postbag__fail(&l->db->fault, POSTBAG_EFENCED,
         "destination %s belongs to another relay now", l->dest);
 }
@@ -422,6 +416,7 @@ int postbag__lease_verify(struct lease *l, int64_t now_us)
 void postbag__lease_lose(struct lease *l, int64_t now_us)
 {
     l->is_owner = 0;
+    l->anchor.lanes = NULL;
     l->seen_epoch = l->epoch;
     l->unmoved_since_ms = 0;
     l->next_us = now_us + look_us;
@@ -437,6 +432,7 @@ int postbag__lease_free(struct lease *l)
 void postbag__lease_freed(struct lease *l)
 {
     l->is_owner = 0;
+    l->anchor.lanes = NULL;
     l->seen_epoch = -1;
     l->unmoved_since_ms = 0;
     l->next_us = 0;

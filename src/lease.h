@@ -22,6 +22,7 @@
 #ifndef POSTBAG_SRC_LEASE_H
 #define POSTBAG_SRC_LEASE_H
 
+#include "anchor.h"
 #include "db.h"
 #include "log.h"
 #include "shared.h"
@@ -47,7 +48,8 @@ struct lease {
     /* standby: the epoch at the last look (-1: there was none), and since when
        work waits without the cursor moving */
     int64_t seen_epoch, unmoved_since_ms, seen_acked;
-    struct stmt look, take, renew, check, free;
+    struct anchor anchor; /* part of the fence */
+    struct stmt look, take, renew, free;
 };
 
 /* The files one of whose locks the owner of a destination holds; the caller
@@ -75,8 +77,9 @@ void postbag__lease_lose(struct lease *l, int64_t now_us);
 POSTBAG_CHECK int postbag__lease_free(struct lease *l);
 void postbag__lease_freed(struct lease *l);
 
-/* A write transaction that is fenced by the epoch and took its turn at the
- * gate: OK, EBUSY (try again), EFENCED, or an error; then nothing is open. */
+/* A write transaction that is fenced by epoch and anchor and took its turn at
+ * the gate: OK, EBUSY (try again), EFENCED, or an error; then nothing is open.
+ */
 POSTBAG_CHECK int postbag__lease_begin(struct lease *l, enum db_sync sync);
 POSTBAG_CHECK int postbag__lease_commit(struct lease *l);
 void postbag__lease_rollback(struct lease *l);

@@ -26,7 +26,9 @@ static const struct stmt_plan plan[] = {
                      " AND seq > ?1 ORDER BY seq LIMIT ?2"},
     {offsetof(struct outbox_store, fetch),
         "SELECT " ROW_COLUMNS " FROM outbox WHERE seq = ?1"},
-    {offsetof(struct outbox_store, newest), "SELECT max(seq) FROM outbox"},
+    {offsetof(struct outbox_store, skipped),
+        "SELECT 1 FROM (SELECT seq, priority FROM outbox WHERE seq < ?2"
+        " ORDER BY seq DESC LIMIT 1) WHERE seq > ?1 AND priority = 0"},
     {offsetof(struct outbox_store, paused),
         "SELECT 1 FROM outbox_dest WHERE name = ?1 AND paused"},
     {offsetof(struct outbox_store, save),
@@ -59,17 +61,6 @@ int postbag__outbox_open(
 void postbag__outbox_close(struct outbox_store *o)
 {
     postbag__finalize_all(o, plan, STATEMENTS);
-}
-
-int postbag__outbox_newest(struct outbox_store *o, int64_t *out)
-{
-    int err = postbag__only_row(&o->newest);
-
-    if (err != POSTBAG_OK)
-        return err;
-    *out = postbag__col_i64(&o->newest, 0);
-    postbag__reset(&o->newest);
-    return POSTBAG_OK;
 }
 
 int postbag__outbox_is_paused(struct outbox_store *o)
@@ -126,6 +117,20 @@ int postbag__outbox_scan_next(
 void postbag__outbox_scan_end(struct outbox_store *o, int lane)
 {
     postbag__reset(scan_of(o, lane));
+}
+
+int postbag__outbox_check_jump(
+    struct outbox_store *o, int64_t after, int64_t seq)
+{
+    int err;
+
+    postbag__bind_i64(&o->skipped, 1, after);
+    postbag__bind_i64(&o->skipped, 2, seq);
+    err = postbag__has_row(&o->skipped);
+    if (err != 1)
+        return err;
+    return postbag__fail(&o->db->fault, POSTBAG_ECORRUPT,
+        "the log is not in order after row %lld", (long long)after);
 }
 
 int postbag__outbox_fetch(

@@ -9,7 +9,7 @@
 struct outbox_store {
     struct db *db;
     const char *dest; /* borrowed */
-    struct stmt scan_bulk, scan_urgent, fetch, newest, paused;
+    struct stmt scan_bulk, scan_urgent, fetch, paused, skipped;
     struct stmt save, release, note_ack;
 };
 
@@ -26,8 +26,6 @@ POSTBAG_CHECK int postbag__outbox_open(
     struct outbox_store *o, struct db *db, const char *dest);
 void postbag__outbox_close(struct outbox_store *o);
 
-/* Newest seq ever given; 0 for none. */
-POSTBAG_CHECK int postbag__outbox_newest(struct outbox_store *o, int64_t *out);
 /* Has an operator paused the destination?  1, 0, or an error. */
 POSTBAG_CHECK int postbag__outbox_is_paused(struct outbox_store *o);
 /* Rows of a lane behind seq `after`, in order, at most `limit`: begin, then
@@ -38,6 +36,10 @@ void postbag__outbox_scan(
 POSTBAG_CHECK int postbag__outbox_scan_next(
     struct outbox_store *o, int lane, struct scanned *out);
 void postbag__outbox_scan_end(struct outbox_store *o, int lane);
+/* Confirms a jump of the bulk lane's scan from `after` to `seq` by a search from
+ * the far side.  ECORRUPT: a page in the wrong place hides rows between. */
+POSTBAG_CHECK int postbag__outbox_check_jump(
+    struct outbox_store *o, int64_t after, int64_t seq);
 /* The whole row: OK, ENOTFOUND, or an error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     struct outbox_store *o, int64_t seq, struct arena *arena, struct row *out);

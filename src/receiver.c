@@ -448,6 +448,10 @@ static int begin(struct receiver *r)
 
 static int end(struct receiver *r, int err)
 {
+    /* the broker keeps what is not acknowledged, for whoever opens the new file */
+    if (err == POSTBAG_OK && postbag__db_has_moved(&r->db))
+        err = postbag__fail(&r->db.fault, POSTBAG_ESTORAGE,
+            "the database was moved, deleted or replaced");
     if (err == POSTBAG_OK)
         err = postbag__commit(&r->db);
     else

@@ -116,10 +116,12 @@ int postbag__sender_look(struct sender *s)
 {
     const struct postbag_port *port = s->shared->port;
     struct due now = postbag__sender_due_now(s, port->mono_us(port->ctx));
-    int err = postbag__outbox_newest(s->outbox, &s->newest);
+    int err = postbag__anchor_check(&s->lease->anchor, s->lease->epoch);
 
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK) {
+        s->newest = s->lease->anchor.newest;
         err = look_at_pause(s);
+    }
     if (err == POSTBAG_OK)
         err = postbag__held_stats(s->held, &s->held_stats);
     if (err == POSTBAG_OK)
@@ -155,6 +157,7 @@ int postbag__sender_load(struct sender *s)
         if (s->lanes[i].acked > acked)
             acked = s->lanes[i].acked;
     postbag__start_durable(s->shared, acked);
+    s->lease->anchor.lanes = s->lanes;
     err = postbag__sender_plan_revivals(s);
     if (err == POSTBAG_OK)
         err = postbag__sender_look(s);
@@ -285,6 +288,7 @@ static void note_saved(struct sender *s, int i, int64_t wanted)
     int64_t hi = reservation(s, l, wanted);
 
     l->saved = l->acked;
+    s->lease->anchor.settled += l->gain.rows;
     if (hi > l->sent_hi)
         l->sent_hi = hi;
     memset(&l->gain, 0, sizeof(l->gain));

@@ -13,6 +13,8 @@
 #include "sender.h"
 
 enum { KEY_BUCKETS = 1024, HELD_POLL_MS = 200 };
+/* Urgent and replaced rows leave small gaps in the bulk lane all the time. */
+enum { SMALL_JUMP = 4 };
 
 struct pass {
     int is_over;        /* nothing more of this lane in this step */
@@ -95,6 +97,10 @@ int postbag__sender_scan(struct sender *s, int i)
                 "the log is not in order at row %lld", (long long)row.seq);
             break;
         }
+        if (i == 0 && row.seq - l->scanned > SMALL_JUMP)
+            err = postbag__outbox_check_jump(s->outbox, l->scanned, row.seq);
+        if (err < 0)
+            break;
         if (!row.is_ours && row.seq > l->sent_hi) {
             unreserved = row.seq;
             break;

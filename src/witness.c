@@ -59,13 +59,18 @@ static int find_stream(struct file_witness *w)
 static int look_here(struct file_witness *w)
 {
     const char *path = postbag__db_path(w->db);
+    int err;
 
     hash(path, strlen(path), &w->here.path, sizeof(w->here.path));
     find_machine(w);
     if (w->port->file_id(w->port->ctx, path, &w->here.file) != POSTBAG_OK)
         w->here.file = 0;
-    return postbag__query_i64(w->db,
+    err = postbag__query_i64(w->db,
         "SELECT ifnull((SELECT max(seq) FROM outbox), 0)", &w->here.newest);
+    if (err != POSTBAG_ECORRUPT)
+        return err;
+    w->here.newest = INT64_MAX; /* the relay starts, and rebuilds the log */
+    return POSTBAG_OK;
 }
 
 /* ---- what was ---- */
@@ -257,4 +262,27 @@ void postbag__witness_step(
             " seen",
             w->path, reason);
     w->is_silent = err != POSTBAG_OK;
+}
+
+int postbag__witness_recheck(struct file_witness *w, int is_older)
+{
+    int err = w->path == NULL ? POSTBAG_OK : look_here(w);
+    int64_t newest = w->here.newest;
+
+    if (err == POSTBAG_OK && is_older) {
+        err = settle(w, 1);
+        if (err == POSTBAG_OK)
+            tell(w, WITNESS_OLDER);
+    }
+    if (err != POSTBAG_OK || w->path == NULL)
+        return err;
+    err = find_stream(w);
+    if (err == POSTBAG_OK && !is_older)
+        err = compare(w);
+    /* at once: by this note other relays know that the new id is no stranger */
+    w->here.newest = -1;
+    if (err == POSTBAG_OK)
+        postbag__witness_step(w, w->port->mono_us(w->port->ctx),
+            newest == INT64_MAX ? 0 : newest, 1);
+    return err;
 }

@@ -28,6 +28,10 @@ struct file_witness {
  * reads that id.  A witness that cannot be read is none. */
 POSTBAG_CHECK int postbag__witness_open(struct file_witness *w, struct db *db,
     const struct postbag_port *port, const struct log *log);
+/* The same for a database that was changed under the relay.  is_older: it has
+ * the same stream id, but has lost rows that the relay saw. */
+POSTBAG_CHECK int postbag__witness_recheck(
+    struct file_witness *w, int is_older);
 void postbag__witness_close(struct file_witness *w);
 
 /* By the owner of a destination: note how far the log is, when it moved, but

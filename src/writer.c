@@ -314,6 +314,19 @@ static int check_headers(struct postbag_writer *w, const char *headers)
     return err;
 }
 
+/* No relay would ever read a row in a file that was deleted or replaced.  At
+ * most one stat a second. */
+static int check_file(struct postbag_writer *w, int64_t now_us)
+{
+    if (now_us < w->in_place_until_us)
+        return POSTBAG_OK;
+    if (postbag__db_has_moved(&w->db))
+        return postbag__fail(&w->db.fault, POSTBAG_ESTORAGE,
+            "the database was moved, deleted or replaced: open it again");
+    w->in_place_until_us = now_us + 1000000;
+    return POSTBAG_OK;
+}
+
 static int take_id(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *out)
 {
@@ -328,6 +341,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
 {
     struct postbag_message mine;
     struct postbag_id id;
+    int64_t now_us;
     int err =
         m == NULL ? POSTBAG_EINVAL : postbag__adopt(&mine, sizeof(mine), m);
 
@@ -344,7 +358,10 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     err = check_headers(w, mine.headers);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__room_check(&w->gauge.room, w->port->mono_us(w->port->ctx));
+    now_us = w->port->mono_us(w->port->ctx);
+    err = check_file(w, now_us);
+    if (err == POSTBAG_OK)
+        err = postbag__room_check(&w->gauge.room, now_us);
     if (err != POSTBAG_OK)
         return err;
     err = take_id(w, &mine, &id);

@@ -19,7 +19,8 @@ struct postbag_writer {
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
-    int64_t newest;    /* seq of the last put of this transaction */
+    int64_t in_place_until_us; /* the file was seen at its path */
+    int64_t newest;            /* seq of the last put of this transaction */
     int64_t first_put; /* least seq caused by the pulled command; 0: none */
     const char *reply_topics; /* where replies may go; NULL: none are given */
     void *result;             /* of the last claim; NULL: none */

@@ -153,16 +153,18 @@ static void test_engine_tell_unreadable_page_stops_its_lane_only(void **state)
     zero_leaf_of_row(b, 500);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 5000);
+    relay_run_ms(r, 2500); /* before the log is rebuilt */
     assert_int_equal(fake_count(r->out, "alarm"), 1);
     assert_in_range(r->out->count, 300, 510);
     assert_has(live_state(r), "stalled=corrupt\n");
     r->errors = 0;
     steps = r->steps;
     relay_idle_ms(r, 300 * 1000);
-    assert_in_range(r->errors, 1, 6); /* once a minute */
+    assert_int_equal(r->errors, 1); /* that it is rebuilt */
     assert_in_range(r->steps - steps, 10, 400);
-    assert_has(live_state(r), "stalled=corrupt\n");
+    assert_int_equal(fake_count(r->out, "t600"), 1);
+    assert_null(strstr(live_state(r), "stalled=corrupt"));
+    assert_has(live_state(r), "database_damage=1");
 }
 
 /* Two ways to one page: to delete what it has would free it for others. */
@@ -175,7 +177,7 @@ static void test_engine_tell_nothing_is_purged_of_a_damaged_file(void **state)
     zero_leaf_of_row(b, 330);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 60 * 1000);
+    relay_run_ms(r, 2500); /* before the log is rebuilt */
     assert_true(r->out->count > 256);
     assert_true(r->e.housekeeper.is_damaged);
     assert_int_equal(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 1);

@@ -128,19 +128,6 @@ static void test_outbox_scans_are_seeks(void **state)
     }
 }
 
-static void test_outbox_newest_is_the_number_of_rows_ever_put(void **state)
-{
-    struct shelf *s = *state;
-    int64_t newest = -1;
-
-    assert_ok(postbag__outbox_newest(&s->o, &newest));
-    assert_int_equal(newest, 0);
-    put(s);
-    sql_run(s->t.app, "DELETE FROM outbox WHERE seq < 6");
-    assert_ok(postbag__outbox_newest(&s->o, &newest));
-    assert_int_equal(newest, 6);
-}
-
 static void test_outbox_fetch_brings_the_row_or_says_that_it_is_gone(
     void **state)
 {
@@ -224,7 +211,6 @@ int main(void)
         TEST_IN(test_outbox_scan_sees_one_lane_in_order),
         TEST_IN(test_outbox_scan_tells_bytes_and_keys),
         TEST_IN(test_outbox_scans_are_seeks),
-        TEST_IN(test_outbox_newest_is_the_number_of_rows_ever_put),
         TEST_IN(test_outbox_fetch_brings_the_row_or_says_that_it_is_gone),
         TEST_IN(test_outbox_load_starts_the_lanes_at_their_cursors),
         TEST_IN(test_outbox_load_without_all_cursors_is_corrupt),

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: MIT */
+/* Another program changes the database under a running relay.  A real file;
+ * the transport is a mock and the clock is virtual. */
+#include <sqlite3.h>
+#include <stdio.h>
+
+#include "relay.h"
+#include "sound.h"
+#include "unit.h"
+
+enum { SOON_MS = 10000 };
+
+static struct relay *start(struct bench *b)
+{
+    struct relay *r = bench_up(b);
+
+    r->out->auto_settle = 1;
+    return r;
+}
+
+static void deliver(struct relay *r, const char *prefix, int count)
+{
+    size_t sent = r->out->count;
+
+    relay_put(r, prefix, count);
+    relay_run_ms(r, SOON_MS);
+    assert_int_equal(r->out->count, sent + (size_t)count);
+}
+
+static void copy(sqlite3 *to, sqlite3 *from)
+{
+    sqlite3_backup *backup = sqlite3_backup_init(to, "main", from, "main");
+
+    assert_non_null(backup);
+    assert_int_equal(sqlite3_backup_step(backup, -1), SQLITE_DONE);
+    assert_int_equal(sqlite3_backup_finish(backup), SQLITE_OK);
+}
+
+static sqlite3 *back_up(struct bench *b)
+{
+    sqlite3 *backup = NULL;
+
+    assert_int_equal(sqlite3_open(":memory:", &backup), SQLITE_OK);
+    copy(backup, b->w.t.app);
+    return backup;
+}
+
+static void restore(struct bench *b, sqlite3 *backup)
+{
+    copy(b->w.t.app, backup);
+    assert_int_equal(sqlite3_close(backup), SQLITE_OK);
+}
+
+static const char *losses(struct bench *b)
+{
+    return sql_text(b->w.t.app, "SELECT n, reason FROM outbox_lost");
+}
+
+static void test_purge_starts_over_after_a_restore(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+    sqlite3 *backup = back_up(b);
+
+    deliver(r, "a", 1100);
+    restore(b, backup);
+    deliver(r, "b", 1100);
+    assert_true(sql_get(b->w.t.app, "SELECT count(*) FROM outbox") < 512);
+    assert_sound(&b->w.t);
+}
+
+static void test_newer_backup(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+    sqlite3 *older = back_up(b);
+    sqlite3 *newer;
+
+    deliver(r, "a", 20);
+    relay_put(r, "waits", 5);
+    newer = back_up(b);
+    restore(b, older);
+    deliver(r, "b", 30);
+    restore(b, newer);
+    relay_run_ms(r, SOON_MS);
+    assert_int_equal(fake_count(r->out, "waits5"), 1);
+    deliver(r, "c", 3);
+    assert_sound(&b->w.t);
+}
+
+/* The relay's next access is the write of its cursor, without a look. */
+static void test_stale_cursor_is_not_saved_into_a_backup(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+    sqlite3 *backup = back_up(b);
+
+    relay_put(r, "a", 5);
+    relay_run_ms(r, 1);
+    assert_int_equal(r->out->count, 5);
+    restore(b, backup);
+    relay_close(r);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT max(acked) FROM outbox_cursor"), 0);
+}
+
+static void test_limits_are_applied_to_a_backup(void **state)
+{
+    struct bench *b = *state;
+    sqlite3 *backup = back_up(b);
+    struct relay *r;
+
+    b->r.options.max_rows = 500;
+    r = start(b);
+    deliver(r, "a", 5);
+    restore(b, backup);
+    deliver(r, "b", 5);
+    assert_int_equal(
+        sql_get(
+            b->w.t.app, "SELECT value FROM outbox_meta WHERE key = 'max_rows'"),
+        500);
+}
+
+static void test_cursor_moved_back_sends_again(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+
+    deliver(r, "a", 10);
+    sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 7 WHERE lane = 0");
+    relay_run_ms(r, SOON_MS);
+    assert_string_equal(fake_topics(r->out, 10), "a8 a9 a10");
+    assert_sound(&b->w.t);
+}
+
+static void test_cursor_moved_ahead_is_recorded(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+
+    relay_put(r, "a", 10);
+    sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 7 WHERE lane = 0");
+    relay_run_ms(r, SOON_MS);
+    assert_string_equal(fake_topics(r->out, 0), "a8 a9 a10");
+    assert_string_equal(losses(b), "7|discarded");
+    assert_sound(&b->w.t);
+}
+
+static void test_cursor_beyond_the_log_skips_no_later_row(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 1000");
+    relay_open(r = &b->r);
+    r->out->auto_settle = 1;
+    relay_run_ms(r, SOON_MS);
+    deliver(r, "a", 10);
+    assert_sound(&b->w.t);
+}
+
+static void test_deleted_rows_are_recorded(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+
+    relay_put(r, "a", 10);
+    sql_run(b->w.t.app, "DELETE FROM outbox WHERE seq BETWEEN 3 AND 5");
+    relay_run_ms(r, SOON_MS);
+    assert_int_equal(r->out->count, 7);
+    assert_string_equal(losses(b), "3|discarded");
+    assert_has(r->log, "3 messages were deleted");
+    assert_sound(&b->w.t);
+}
+
+static void test_vacuum_and_new_tables_are_no_change(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+
+    deliver(r, "a", 300);
+    sql_run(b->w.t.app, "CREATE TABLE theirs(x); VACUUM");
+    deliver(r, "b", 10);
+    assert_int_equal(r->out->connects, 1);
+}
+
+/* Each sees the other's new stream id, and must not answer with one more. */
+static void test_two_relays_agree_on_the_new_stream(void **state)
+{
+    static struct relay other;
+    struct bench *b = *state;
+    struct relay *r = start(b);
+    sqlite3 *backup;
+
+    relay_init(&other, &b->w);
+    other.options.dest = "other";
+    other.options.dest_from = "oldest";
+    relay_open(&other);
+    other.out->auto_settle = 1;
+    backup = back_up(b);
+    deliver(r, "a", 5);
+    relay_run_ms(&other, SOON_MS);
+    restore(b, backup);
+    for (int i = 0; i < 4; i++) {
+        deliver(r, "b", 1);
+        relay_run_ms(&other, SOON_MS);
+    }
+    assert_int_equal(fake_count(other.out, "b1"), 4);
+    assert_int_equal(r->out->connects, 2);
+    assert_int_equal(other.out->connects, 2);
+    relay_close(&other);
+}
+
+static void test_put_into_a_replaced_file_is_refused(void **state)
+{
+    struct bench *b = *state;
+    const struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .db = b->w.t.app,
+        .port = &b->w.sim.port};
+    const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
+    struct postbag_writer *w;
+
+    assert_ok(postbag_writer_open(&w, &config, NULL));
+    assert_ok(postbag_begin(w));
+    assert_ok(postbag_put(w, &m, NULL));
+    assert_ok(postbag_commit(w));
+    assert_int_equal(remove(b->w.t.path), 0);
+    sim_pass_ms(&b->w.sim, 1000);
+    assert_ok(postbag_begin(w));
+    assert_int_equal(postbag_put(w, &m, NULL), POSTBAG_ESTORAGE);
+    postbag_rollback(w);
+    postbag_writer_close(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_purge_starts_over_after_a_restore),
+        BENCH(test_newer_backup),
+        BENCH(test_stale_cursor_is_not_saved_into_a_backup),
+        BENCH(test_limits_are_applied_to_a_backup),
+        BENCH(test_cursor_moved_back_sends_again),
+        BENCH(test_cursor_moved_ahead_is_recorded),
+        BENCH(test_cursor_beyond_the_log_skips_no_later_row),
+        BENCH(test_deleted_rows_are_recorded),
+        BENCH(test_two_relays_agree_on_the_new_stream),
+        BENCH(test_put_into_a_replaced_file_is_refused),
+        BENCH(test_vacuum_and_new_tables_are_no_change),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
