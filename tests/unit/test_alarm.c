@@ -86,7 +86,8 @@ static void test_alarm_burst_is_looked_at_ten_times_a_second(void **state)
     assert_int_equal(t.count, 0);
     relay_tick(r); /* nothing has changed since */
     relay_idle_ms(r, 110);
-    assert_int_equal(b->w.sim.calls[SIM_ROOM], 1);
+    /* one look by the alarm, one by the guard against a full disk */
+    assert_int_equal(b->w.sim.calls[SIM_ROOM], 2);
     expect(&t, 1, 50);
 }
 
