@@ -9,6 +9,7 @@
 enum statement {
     REGISTER,
     UNREGISTER,
+    IS_OWN,
     COMMAND,
     ECHOES,
     NEXT_SEQ,
@@ -45,6 +46,8 @@ static const char *const sql[FEEDBACK_STATEMENTS] = {
     [UNREGISTER] = "DELETE FROM main.outbox_meta AS m WHERE " CONSUMERS
                    " AND NOT EXISTS (SELECT 1 FROM main.inbox"
                    "  WHERE consumer = substr(m.key, 10))",
+    [IS_OWN] = "SELECT 1 FROM main.outbox_meta WHERE key = 'stream'"
+               " AND lower(hex(value)) = substr(?1, 1, 32)",
     [COMMAND] = "SELECT consumer, topic, payload, id, instr(payload,"
                 " 'specversion') FROM (SELECT consumer, topic, payload,"
                 "  " COMMAND_ID " AS id FROM main.inbox WHERE arrival = ?1"
@@ -147,6 +150,17 @@ static void hash_column(struct stmt *s, int col, uint8_t out[SHA256_BYTES])
 }
 
 /* ---- a command comes back ---------------------------------------------- */
+
+int postbag__feedback_is_own(struct feedback *f, const char *sequence)
+{
+    struct stmt *s;
+    int err = use(f, IS_OWN, &s);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(s, 1, sequence);
+    return postbag__has_row(s);
+}
 
 static int find_echo(struct feedback *f, struct stmt *command, struct echo *out)
 {

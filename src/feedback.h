@@ -37,7 +37,7 @@ enum {
     "feedback loop: handlers keep publishing to a topic that comes back as a" \
     " command; narrow the filter, or raise inbox_loop_limit"
 
-enum { FEEDBACK_STATEMENTS = 11 };
+enum { FEEDBACK_STATEMENTS = 12 };
 
 /* All zero but for db is open. */
 struct feedback {
@@ -59,6 +59,9 @@ void postbag__feedback_close(struct feedback *f);
  * changed. */
 POSTBAG_CHECK int postbag__feedback_register(
     struct feedback *f, const struct consumer *who, uint32_t budget);
+/* Is this `sequence` attribute one of our own stream?  1, 0 or an error. */
+POSTBAG_CHECK int postbag__feedback_is_own(
+    struct feedback *f, const char *sequence);
 /* Look up an unfinished command.  Only reads. */
 POSTBAG_CHECK int postbag__feedback_trace(
     struct feedback *f, int64_t arrival, struct echo *out);

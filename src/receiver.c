@@ -49,6 +49,8 @@ struct receiver {
     uint8_t boot[16];
     struct stmt fill;
     int has_warned_of_health;
+    uint32_t own_count; /* our own messages that came back ... */
+    int64_t own_end_us; /* ... in the period that ends then */
     int has_refused;
     uint32_t refused_generation;
     atomic_uint accepted;
@@ -514,6 +516,34 @@ static void warn_of_health(struct receiver *r, const char *topic)
         r->config.health_topic);
 }
 
+/* A loop that passes through another thread or program cannot be told from
+ * commands that are meant, so it is only reported. */
+static void warn_of_own_output(struct receiver *r)
+{
+    enum { MANY = 256, PERIOD_S = 600 };
+    const struct postbag_port *port = r->config.port;
+    const struct postbag_frame *f = &r->identifier.event.frame;
+    const char *sequence = postbag__frame_property(f, "sequence");
+    char topic[128];
+    int64_t now_us;
+
+    if (sequence == NULL ||
+        postbag__feedback_is_own(&r->inbox.feedback, sequence) != 1)
+        return;
+    now_us = port->mono_us(port->ctx);
+    if (now_us >= r->own_end_us) {
+        r->own_end_us = now_us + (int64_t)PERIOD_S * 1000000;
+        r->own_count = 0;
+    }
+    if (++r->own_count != MANY)
+        return;
+    postbag__printable(topic, sizeof(topic), f->topic);
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "%d of our own messages came back as commands within %d s, the last"
+        " on %s: unless that is intended, it is a feedback loop",
+        MANY, PERIOD_S, topic);
+}
+
 static void count(struct receiver *r, const struct tally *t)
 {
     atomic_fetch_add(&r->accepted, t->accepted);
@@ -550,6 +580,7 @@ int postbag__receiver_accept(
     if (err != POSTBAG_OK)
         return refuse(r, generation, err);
     count(r, &tally);
+    warn_of_own_output(r);
     for (size_t i = 0; tally.accepted > 0 && i < r->config.wake_count; i++)
         port->wake(port->ctx, r->config.wakes[i]);
     return POSTBAG_OK;

@@ -75,6 +75,9 @@ class Feedback(rig.Case):
     def test_deliberate_commands_to_oneself_are_handled(self):
         self.start()
         self.handler_puts("'' || NEW.rowid", when="NEW.rowid < 40")
+        # a message that never came back, long ago
+        self.own.run("INSERT INTO outbox_meta VALUES ('echo', 16630),"
+                     " ('echo:0000000000000000000000000001', x'00')")
         self.own.put("first of a chain", "gw/1/cmd")
         self.wait_quiet(0, 40)
         self.own.run("BEGIN")
@@ -86,6 +89,16 @@ class Feedback(rig.Case):
         self.assertNotIn("feedback loop", self.relay.err())
         self.assertEqual(self.own.rows(
             "SELECT key FROM outbox_meta WHERE key LIKE 'echo:%'"), [])
+
+    def test_flood_from_outside_the_handlers_is_warned_of(self):
+        self.start()
+        self.own.run("BEGIN")
+        for _ in range(256):
+            self.own.put("open", "gw/1/state")
+        self.own.run("COMMIT")
+        self.relay.wait_err("256 of our own messages came back", seconds=10)
+        self.wait_quiet(0, 256)
+        self.assertEqual(self.runs(), 256)
 
     def test_reply_that_comes_back_is_warned_of(self):
         self.start("reply_topics=gw/#")
