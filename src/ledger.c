@@ -151,9 +151,9 @@ static int record_log(struct lost_store *store, const struct deficit *d,
     for (int i = 0; i < gaps->count && err == POSTBAG_OK; i++) {
         struct lost lost = pending_in(&gaps->list[i], d->acked);
 
-        if (lost.n == 0)
+        if (lost.n <= 0)
             continue;
-        lost.bytes = lost.n == all.n ? all.bytes : all.bytes / all.n * lost.n;
+        lost.bytes = lost.n >= all.n ? all.bytes : all.bytes / all.n * lost.n;
         all.bytes -= lost.bytes;
         all.n -= lost.n;
         err = postbag__lost_note(store, &lost, fix->reason, fix->wall_ms);
