@@ -37,6 +37,14 @@ if(POSTBAG_TOP_LEVEL)
   set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 endif()
 
+# Under a prefix of one's own the command finds its libraries by a relative run
+# path.  Distribution packages, under /usr, get none.
+if(BUILD_SHARED_LIBS AND POSTBAG_TOP_LEVEL AND NOT DEFINED CMAKE_INSTALL_RPATH
+    AND NOT CMAKE_INSTALL_PREFIX MATCHES "^/(usr/?)?$")
+  file(RELATIVE_PATH bin_to_lib ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
+  set(CMAKE_INSTALL_RPATH "$ORIGIN/${bin_to_lib};$ORIGIN")
+endif()
+
 # What every target of ours is compiled with; not exported.
 add_library(postbag_build INTERFACE)
 target_compile_features(postbag_build INTERFACE c_std_11)

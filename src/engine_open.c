@@ -289,16 +289,20 @@ static int open_database(struct engine *e)
     return err;
 }
 
-static int open_stores(struct engine *e)
+static int read_envelope(struct engine *e, enum envelope_kind *kind)
+{
+    if (postbag__envelope_kind(e->config->envelope, kind) == POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(&e->db.fault, POSTBAG_EINVAL,
+        "option envelope is %s; it must be cloudevents, minimal or raw",
+        e->config->envelope);
+}
+
+static int open_stores(struct engine *e, enum envelope_kind kind)
 {
     const struct postbag_config *c = e->config;
-    enum envelope_kind kind;
     int err;
 
-    if (postbag__envelope_kind(c->envelope, &kind) != POSTBAG_OK)
-        return postbag__fail(&e->db.fault, POSTBAG_EINVAL,
-            "option envelope is %s; it must be cloudevents, minimal or raw",
-            c->envelope);
     err = postbag__outbox_open(&e->outbox, &e->db, c->dest);
     if (err == POSTBAG_OK)
         err = postbag__lost_open(&e->lost, &e->db, c->dest);
@@ -424,6 +428,7 @@ static void open_watch(struct engine *e)
 int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     const struct consumers *consumers, struct postbag_fault *why)
 {
+    enum envelope_kind envelope;
     int err;
 
     memset(e, 0, sizeof(*e));
@@ -433,7 +438,10 @@ int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     e->log.write = config->log;
     e->log.ctx = config->log_ctx;
     init_links(e);
-    err = check_dest(e);
+    /* All options before the storage: relay --check stops there. */
+    err = read_envelope(e, &envelope);
+    if (err == POSTBAG_OK)
+        err = check_dest(e);
     if (err == POSTBAG_OK)
         err = check_inbox(e);
     if (err == POSTBAG_OK)
@@ -448,7 +456,7 @@ int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     if (err == POSTBAG_OK)
         err = open_database(e);
     if (err == POSTBAG_OK)
-        err = open_stores(e);
+        err = open_stores(e, envelope);
     if (err == POSTBAG_OK)
         err = open_sender(e);
     if (err == POSTBAG_OK)

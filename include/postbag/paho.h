@@ -57,8 +57,8 @@ extern "C" {
         "broker: tcp://host:1883 or ssl://host:8883; or several, separated " \
         "by commas, all of one kind: the first is preferred; required") \
     X(STR, client_id, "", 1, 255, "", \
-        "MQTT client id, one per device and direction; none: the broker " \
-        "assigns one (MQTT 5), good for as long as the process lives") \
+        "MQTT client id, one per device and direction; if not given, the " \
+        "broker assigns one (MQTT 5), good for as long as the process lives") \
     X(STR, username, "", 1, 1023, "", "user name") \
     X(STR, password, "", 1, 65535, "", "password") \
     X(STR, password_file, "", 1, 4095, "", \
@@ -70,7 +70,7 @@ extern "C" {
     X(STR, will_topic, "", 1, 65535, "", \
         "last will: what the broker publishes, QoS 1, when we are gone " \
         "without a word; none: no will") \
-    X(STR, will_payload, "", 1, 65535, "", "its payload; none: empty") \
+    X(STR, will_payload, "", 1, 65535, "", "its payload; empty if not given") \
     X(U32, will_retain, 0, 0, 1, "", "1: retained") \
     X(U32, will_delay_s, 0, 0, 2147483647, "s", \
         "it waits so long for us to come back; MQTT 5 only") \
@@ -115,7 +115,8 @@ struct postbag_paho_config {
 /**
  * Make a transport for one connection at a time.  Nothing connects yet.
  * The server's name is always checked on ssl:// (there is no switch).
- * mqtt:// and mqtts:// mean the same as tcp:// and ssl://.
+ * mqtt:// means tcp://; mqtts://, tls://, mqtt+ssl:// and mqtt+tls:// mean
+ * ssl://.  The scheme may be in any case, and a final / is ignored.
  * Refuses when Paho would send MQTT to a web proxy: if the environment has
  * http_proxy (https_proxy for ssl://), even an empty one and whatever no_proxy
  * says; from Paho 1.3.14 only if PAHO_C_CLIENT_USE_HTTP_PROXY is TRUE as well.

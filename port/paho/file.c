@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "paho_transport.h"
+#include "text.h"
 
 /* Four times the CAs of a distribution. */
 #define FILE_MAX_BYTES 1048576
@@ -82,13 +83,24 @@ int postbag__paho_file_read(struct bytes *out, const char *option,
     return err;
 }
 
-static void strip_line_end(struct bytes *b)
+/* Keeps the file's one line, with its spaces but without a byte order mark and
+   the blank lines around it.  NULL, or why there is no such line. */
+static const char *keep_line(struct bytes *b)
 {
-    if (b->len == 0 || b->data[b->len - 1] != '\n')
-        return;
-    b->data[--b->len] = '\0';
-    if (b->len > 0 && b->data[b->len - 1] == '\r')
-        b->data[--b->len] = '\0';
+    char *text = (char *)b->data;
+    const char *what = text_objection(text, b->len);
+    if (what != NULL)
+        return what;
+    size_t start = text_bom(text, b->len);
+    start += strspn(text + start, "\r\n");
+    size_t len = strcspn(text + start, "\r\n");
+    size_t end = start + len;
+    if (len == 0 || end + text_blanks(text + end, b->len - end) != b->len)
+        return "is not one line of text";
+    memmove(text, text + start, len);
+    explicit_bzero(text + len, b->len - len);
+    b->len = len;
+    return NULL;
 }
 
 int postbag__paho_secret_read(struct bytes *out, const char *option,
@@ -97,13 +109,12 @@ int postbag__paho_secret_read(struct bytes *out, const char *option,
     int err = postbag__paho_file_read(out, option, path, why);
     if (err != POSTBAG_OK)
         return err;
-    strip_line_end(out);
-    /* neither a NUL nor another line end */
-    if (out->len > 0 && strcspn((const char *)out->data, "\r\n") == out->len)
+    const char *what = keep_line(out);
+    if (what == NULL)
         return POSTBAG_OK;
     postbag__paho_bytes_free(out);
     return postbag__paho_refuse(
-        why, POSTBAG_ELINK, "%s: %s: is not one line of text", option, path);
+        why, POSTBAG_ELINK, "%s: %s: %s", option, path, what);
 }
 
 void postbag__paho_bytes_free(struct bytes *b)

@@ -27,7 +27,8 @@ struct tls {
     char name[HOST_BYTES]; /* that the broker's certificate must have */
     unsigned is_address;   /* the name is one */
     X509_STORE *store;     /* whom we trust; empty with a PSK */
-    X509 *certificate;     /* ours; NULL: none */
+    unsigned has_ca_path;
+    X509 *certificate; /* ours; NULL: none */
     STACK_OF(X509) * chain;
     EVP_PKEY *key;
     int64_t own_end_s;
@@ -73,7 +74,7 @@ int64_t postbag__paho_tls_end_of(const X509 *certificate);
 /* The chain was not accepted: code is an X509_V_ERR_ of the certificate at
    depth (0: the broker's own). */
 void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
-    X509 *certificate, const char *name);
+    X509 *certificate, const struct tls *s);
 /* The broker sent this fatal alert. */
 void postbag__paho_tls_alert_text(
     char *out, size_t size, int alert, const struct tls *s);

@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "text.h"
 #include "tls.h"
 
 static int no_memory(struct postbag_fault *why)
@@ -31,6 +32,26 @@ int64_t postbag__paho_tls_end_of(const X509 *certificate)
 }
 
 /* ---- what a PEM file is opened with -------------------------------------- */
+
+/* OpenSSL skips a byte order mark, but reads no lines that end with CR alone. */
+static int read_pem(struct bytes *out, const char *option, const char *path,
+    struct postbag_fault *why)
+{
+    int err = postbag__paho_file_read(out, option, path, why);
+    if (err != POSTBAG_OK)
+        return err;
+    const char *what = text_objection((const char *)out->data, out->len);
+    /* PEM followed by zeros, as read from a flash partition, is fine. */
+    if (what != NULL && memmem(out->data, out->len, "-----BEGIN", 10) == NULL) {
+        postbag__paho_bytes_free(out);
+        return postbag__paho_refuse(why, POSTBAG_ELINK,
+            "%s: %s: %s; it must be in PEM form", option, path, what);
+    }
+    for (size_t i = 0; i < out->len; i++)
+        if (out->data[i] == '\r' && out->data[i + 1] != '\n')
+            out->data[i] = '\n';
+    return POSTBAG_OK;
+}
 
 struct key_question {
     const char *password; /* NULL: there is none */
@@ -89,7 +110,7 @@ static int load_ca_file(
     struct bytes file;
     if (path == NULL)
         return POSTBAG_OK;
-    int err = postbag__paho_file_read(&file, "ca_file", path, why);
+    int err = read_pem(&file, "ca_file", path, why);
     if (err != POSTBAG_OK)
         return err;
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
@@ -113,6 +134,7 @@ static int load_ca_path(
             why, POSTBAG_ELINK, "ca_path: %s: is not a folder", path);
     if (access(path, R_OK | X_OK) != 0)
         return postbag__paho_refuse_file(why, "ca_path", path);
+    s->has_ca_path = 1;
     return X509_STORE_load_path(s->store, path) == 1 ? POSTBAG_OK
                                                      : no_memory(why);
 }
@@ -160,6 +182,14 @@ static int parse_chain(
         "cert_file: %s: a certificate of the chain is damaged", path);
 }
 
+static unsigned is_key_of_a_later_certificate(const struct tls *s)
+{
+    for (int i = 0; i < sk_X509_num(s->chain); i++)
+        if (X509_check_private_key(sk_X509_value(s->chain, i), s->key) == 1)
+            return 1;
+    return 0;
+}
+
 static int parse_key(struct tls *s, BIO *bio, const char *option,
     const char *path, const char *password, struct postbag_fault *why)
 {
@@ -171,10 +201,13 @@ static int parse_key(struct tls *s, BIO *bio, const char *option,
                                 : "is not what key_password opens";
     else if (s->key == NULL)
         what = "holds no private key in PEM form";
-    else if (X509_check_private_key(s->certificate, s->key) != 1)
-        what = "is not the key of the certificate in cert_file";
-    if (what == NULL)
+    else if (X509_check_private_key(s->certificate, s->key) == 1)
         return POSTBAG_OK;
+    else if (is_key_of_a_later_certificate(s))
+        return postbag__paho_refuse(why, POSTBAG_ELINK,
+            "our own certificate must be the first in cert_file");
+    else
+        what = "is not the key of the certificate in cert_file";
     return postbag__paho_refuse(
         why, POSTBAG_ELINK, "%s: %s: %s", option, path, what);
 }
@@ -183,7 +216,7 @@ static int load_chain(
     struct tls *s, const char *path, struct postbag_fault *why)
 {
     struct bytes file;
-    int err = postbag__paho_file_read(&file, "cert_file", path, why);
+    int err = read_pem(&file, "cert_file", path, why);
     if (err != POSTBAG_OK)
         return err;
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
@@ -201,7 +234,7 @@ static int load_key(struct tls *s, const struct postbag_paho_config *c,
     const char *option = c->key_file != NULL ? "key_file" : "cert_file";
     const char *path = c->key_file != NULL ? c->key_file : c->cert_file;
     struct bytes file;
-    int err = postbag__paho_file_read(&file, option, path, why);
+    int err = read_pem(&file, option, path, why);
     if (err != POSTBAG_OK)
         return err;
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);

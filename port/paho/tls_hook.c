@@ -57,7 +57,7 @@ static int on_verify(int is_good, X509_STORE_CTX *ctx)
         return is_good;
     postbag__paho_tls_verify_text(text, sizeof(text),
         X509_STORE_CTX_get_error(ctx), X509_STORE_CTX_get_error_depth(ctx),
-        certificate, s->name);
+        certificate, s);
     postbag__paho_tls_note(s, text);
     return 0;
 }

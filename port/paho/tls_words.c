@@ -109,13 +109,20 @@ static void wrong_name(
         names, name);
 }
 
-static void unknown_ca(char *out, size_t size, X509 *certificate)
+static void unknown_ca(
+    char *out, size_t size, X509 *certificate, const struct tls *s)
 {
     char issuer[NAMES_BYTES];
     name_text(issuer, sizeof(issuer), X509_get_issuer_name(certificate));
-    (void)snprintf(out, size,
-        "the broker's certificate is of an unknown CA: %s; see ca_file",
-        issuer);
+    if (s->has_ca_path)
+        (void)snprintf(out, size,
+            "the broker's certificate is of an unknown CA: %.32s; see ca_path,"
+            " run openssl rehash there",
+            issuer);
+    else
+        (void)snprintf(out, size,
+            "the broker's certificate is of an unknown CA: %s; see ca_file",
+            issuer);
 }
 
 static void not_now(char *out, size_t size, unsigned is_over, const char *who,
@@ -138,14 +145,14 @@ static void not_now(char *out, size_t size, unsigned is_over, const char *who,
 }
 
 void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
-    X509 *certificate, const char *name)
+    X509 *certificate, const struct tls *s)
 {
     char who[NAMES_BYTES + 32];
     whose(who, sizeof(who), depth, certificate);
     switch (code) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
-        wrong_name(out, size, certificate, name);
+        wrong_name(out, size, certificate, s->name);
         return;
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
@@ -153,7 +160,7 @@ void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-        unknown_ca(out, size, certificate);
+        unknown_ca(out, size, certificate, s);
         return;
     case X509_V_ERR_CERT_NOT_YET_VALID:
         not_now(out, size, 0, who, X509_get0_notBefore(certificate));

@@ -7,6 +7,7 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "paho_transport.h"
 
@@ -40,13 +41,17 @@ static const struct scheme {
     {"mqtt://", 0, 1883},
     {"ssl://", 1, 8883},
     {"mqtts://", 1, 8883},
+    {"tls://", 1, 8883},
+    {"mqtt+ssl://", 1, 8883},
+    {"mqtt+tls://", 1, 8883},
 };
 
 static const struct scheme *scheme_of(const struct item *item)
 {
     for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
         size_t len = strlen(schemes[i].prefix);
-        if (item->len >= len && memcmp(item->text, schemes[i].prefix, len) == 0)
+        if (item->len >= len &&
+            strncasecmp(item->text, schemes[i].prefix, len) == 0)
             return &schemes[i];
     }
     return NULL;
@@ -95,6 +100,8 @@ static int take_server(
     size_t skip = strlen(scheme->prefix);
     const char *rest = item->text + skip;
     size_t len = item->len - skip;
+    if (len > 0 && rest[len - 1] == '/')
+        len--; /* an empty path */
     size_t host = len > 0 ? host_len(rest, len) : 0;
     /* for a name like ".example" OpenSSL takes any below it */
     if (host == 0 || host >= sizeof(out->host) || rest[0] == '.')

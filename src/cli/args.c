@@ -2,12 +2,12 @@
 /* See args.h.  getopt_long reads them by the table of flags.h. */
 #include "args.h"
 
-#include <errno.h>
 #include <getopt.h>
-#include <stdlib.h>
+#include <stdio.h>
 
 #include "cli.h"
 #include "flags.h"
+#include "quantity.h"
 
 enum { LONG_ONLY = 256 };
 
@@ -47,34 +47,29 @@ static const struct flag *flag_of(const struct command *command, int code)
 
 static int set_number(int64_t *field, const struct flag *f, const char *text)
 {
-    char *end;
+    static const struct {
+        enum quantity kind;
+        const char *what, *unit;
+    } kinds[] = {
+        [FLAG_NUMBER] = {QUANTITY_COUNT, "a number", ""},
+        [FLAG_MS] = {QUANTITY_MS, "a span", " ms"},
+        [FLAG_SPAN] = {QUANTITY_SECONDS, "a span", " s"},
+        [FLAG_SIZE] = {QUANTITY_BYTES, "a number", " bytes"},
+    };
+    enum quantity kind = kinds[f->kind].kind;
+    char range[64];
 
-    errno = 0;
-    *field = strtoll(text, &end, 10);
-    if (errno == 0 && end != text && *end == '\0' && *field >= f->min &&
+    if (quantity_read(kind, text, field) == 0 && *field >= f->min &&
         *field <= f->max)
         return 0;
-    if (f->max == INT64_MAX)
-        return cli_complain(CLI_USAGE,
-            "--%s must be a number, at least %lld, not \"%s\"", f->name,
-            (long long)f->min, text);
-    return cli_complain(CLI_USAGE, "--%s must be %lld to %lld, not \"%s\"",
-        f->name, (long long)f->min, (long long)f->max, text);
-}
-
-static int set_span(int64_t *field, const struct flag *f, const char *text)
-{
-    static const int64_t seconds[] = {1, 60, 3600, 86400};
-    char *end;
-    int64_t n = strtoll(text, &end, 10);
-    int unit = *end == '\0' ? 0 : flag_value("s, m, h, d", end);
-
-    if (unit < 0 || n < f->min || n > f->max)
-        return cli_complain(CLI_USAGE,
-            "--%s must be a span as 90s, 5m, 2h or 7d, not \"%s\"", f->name,
-            text);
-    *field = n * seconds[unit];
-    return 0;
+    if (f->max > UINT32_MAX)
+        (void)snprintf(range, sizeof(range), "%s, at least %lld",
+            kinds[f->kind].what, (long long)f->min);
+    else
+        (void)snprintf(range, sizeof(range), "%lld to %lld", (long long)f->min,
+            (long long)f->max);
+    return cli_complain(CLI_USAGE, "--%s must be %s%s%s, not \"%s\"", f->name,
+        range, kinds[f->kind].unit, quantity_forms(kind), text);
 }
 
 static int set_text(const char **field, const struct flag *f,
@@ -101,8 +96,9 @@ static int set_flag(struct args *out, const struct flag *f,
         return 0;
     case FLAG_TEXT:
         return set_text((const char **)(void *)field, f, command, text);
+    case FLAG_MS:
     case FLAG_SPAN:
-        return set_span((int64_t *)(void *)field, f, text);
+    case FLAG_SIZE:
     case FLAG_NUMBER:
     default:
         return set_number((int64_t *)(void *)field, f, text);

@@ -16,7 +16,7 @@ struct args {
     int word_count;
     int format;
     const char *output;
-    const char *dest, *run_dir, *config;
+    const char *dest, *run_dir, *config, *uri;
     const char *message, *file, *profile;
     const char *key, *type, *content_type, *headers, *coalesce;
     const char *state, *topic, *consumer, *payload, *reason;
@@ -28,7 +28,7 @@ struct args {
     int64_t warn_age_s, crit_age_s, warn_dead, crit_dead, warn_wal, crit_wal;
     int64_t offline_s, interval_ms, count;
     int no_color, retain, all, yes, options, once, lines, follow, help;
-    int contract;
+    int contract, check;
     int single_process, sector_padding;
 };
 

@@ -127,6 +127,8 @@ int cli_archive(const struct args *args)
 
 /* ---- replay ------------------------------------------------------------ */
 
+#define TIME_FORMS "2026-11-30, 2026-11-30T08:15:00Z or ...+01:00"
+
 /* A row's number, or a time.  -1: neither. */
 static int read_bound(const char *text, int64_t *seq, int64_t *ms)
 {
@@ -143,9 +145,37 @@ static int read_bound(const char *text, int64_t *seq, int64_t *ms)
 static int complain_of_bound(const char *name, const char *text)
 {
     return cli_complain(CLI_USAGE,
-        "%s must be a row's number or a time (2026-11-30,"
-        " 2026-11-30T08:15:00Z or ...+01:00), not \"%s\"",
+        "%s must be a row's number or a time (" TIME_FORMS "), not \"%s\"",
         name, text);
+}
+
+static int stop_at_row(void *ctx, const struct postbag_row *row)
+{
+    (void)ctx;
+    (void)row;
+    return 1;
+}
+
+/* A number far beyond the last row is probably a date (20200101) or a Unix
+ * time.  Taken for a row, it would replay everything or nothing. */
+static int check_seq(struct postbag_admin *a, const struct args *args,
+    const char *name, int64_t seq)
+{
+    enum { SLACK = 1000 };
+    struct postbag_status s = {.struct_size = sizeof(s)};
+    const struct postbag_row_filter later = {.struct_size = sizeof(later),
+        .dest = args->dest,
+        .after_seq = (seq - SLACK) / 2};
+
+    /* Numbers can have gaps, so the count of rows alone does not tell. */
+    if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
+        later.after_seq <= s.put ||
+        postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
+        return CLI_OK;
+    return cli_complain(CLI_USAGE,
+        "%s %lld is far beyond the last row (%lld were put); a time is written"
+        " as " TIME_FORMS,
+        name, (long long)seq, (long long)s.put);
 }
 
 int cli_replay(const struct args *args)
@@ -171,8 +201,14 @@ int cli_replay(const struct args *args)
     if (args->to != NULL && which.to_seq == 0 && which.to_ms == 0)
         which.to_ms = -1;
     code = cli_open(&a, args, 1);
-    if (code != CLI_OK)
+    if (code == CLI_OK)
+        code = check_seq(a, args, "--from", which.from_seq);
+    if (code == CLI_OK)
+        code = check_seq(a, args, "--to", which.to_seq);
+    if (code != CLI_OK) {
+        postbag_admin_close(a);
         return code;
+    }
     if (postbag_admin_replay(a, &which, &count, &next) != POSTBAG_OK)
         code = cli_undone("nothing replayed",
             "replayed in postbag status tells", postbag_admin_fault(a));

@@ -39,7 +39,7 @@ struct completion completion_of_word(const struct command *command)
         set_list(&c, SHELLS);
     else if (strcmp(command->words, "DIR") == 0)
         c.by = BY_FOLDERS;
-    else if (strncmp(command->words, "DB", 2) == 0)
+    else if (strstr(command->words, "DB") != NULL)
         c.by = BY_FILES;
     return c;
 }

@@ -246,8 +246,14 @@ static void put_relay_page(void)
     put_section("DESCRIPTION");
     (void)puts(
         "Lines of *key = value* below *[postbag]* and *[mqtt]*.\n"
-        "A line may have 198 bytes.  In a value a semicolon behind a blank"
-        " begins a comment, while # and quotes are part of it.\n"
+        "A # or ; after a blank begins a comment, but not the # of a topic"
+        " filter.  Quotes around a value are taken off.  An empty value, or"
+        " none for a text without a default, means not given.\n"
+        "In client_id, username, psk_identity, source, passwords, will_payload"
+        " and paths that exist as written, quotes, # and none are part of the"
+        " value, with a warning.\n"
+        "Durations may be written as 500ms, 90s, 5m, 2h or 7d, sizes as 64K or"
+        " 16M, and 0 and 1 as false and true.\n"
         "Unknown keys and wrong values are errors.  A file that holds a"
         " password must be readable to its owner only, and what"
         " password_file, key_file and psk_file name must not be"

@@ -6,11 +6,14 @@
 #include <string.h>
 
 #include "cli.h"
+#include "ids.h"
 #include "postbag/transport.h"
+#include "text_file.h"
 
 /* The largest that max_payload can allow, and one byte to see that there is
  * more.  Pages that are not written cost nothing. */
-static char payload_buffer[16777216 + 1];
+enum { MOST_BYTES = 16777216 + 1, BOM_BYTES = 3 };
+static char payload_buffer[MOST_BYTES + BOM_BYTES];
 
 /* ---- one message ------------------------------------------------------- */
 
@@ -60,6 +63,8 @@ static int put(struct postbag_admin *a, const struct args *args,
 
     if (postbag_admin_put(a, m, &id) != POSTBAG_OK)
         return refuse(a, args, &id);
+    if (m->id != NULL && ids_check_stored(a, m) != CLI_OK)
+        return CLI_ERROR;
     postbag_id_format(&id, text);
     (void)puts(text);
     (void)fflush(stdout); /* if nobody reads ids, that is told at the end */
@@ -97,30 +102,34 @@ static int open_source(struct source *s, const struct args *args)
     return CLI_OK;
 }
 
-/* The database's max_payload, and one byte for a line's CR.  If that cannot be
+/* The database's max_payload, and one byte more.  If that cannot be
  * read, the put will report why. */
 static size_t bytes_to_keep(struct postbag_admin *a)
 {
     struct postbag_database d = {.struct_size = sizeof(d)};
 
     if (postbag_admin_database(a, &d) != POSTBAG_OK)
-        return sizeof(payload_buffer);
+        return MOST_BYTES;
     return (size_t)d.max_payload + 1;
 }
 
-/* Up to the byte `end`, which may be EOF.  What exceeds max_payload is only
+static int refuse_size(void)
+{
+    return cli_complain(
+        CLI_ERROR, "not queued: payload is larger than max_payload");
+}
+
+/* The whole input.  What exceeds max_payload is only
  * counted.  A short payload is not worth asking for the limit. */
-static int read_payload(struct postbag_admin *a, struct source *s, int end,
-    struct postbag_message *m)
+static int read_payload(
+    struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {
     enum { SHORT_BYTES = 65536 };
     size_t keep = SHORT_BYTES;
     size_t len = 0;
     int c;
 
-    for (;
-         len < sizeof(payload_buffer) && (c = getc(s->from)) != EOF && c != end;
-         len++) {
+    for (; len < MOST_BYTES && (c = getc(s->from)) != EOF; len++) {
         if (len == SHORT_BYTES)
             keep = bytes_to_keep(a);
         if (len < keep)
@@ -130,36 +139,45 @@ static int read_payload(struct postbag_admin *a, struct source *s, int end,
     m->payload_len = len;
     if (ferror(s->from))
         return cli_errno(CLI_ERROR, s->name);
-    if (len == sizeof(payload_buffer))
+    if (len == MOST_BYTES)
         return cli_complain(
             CLI_ERROR, "%s: larger than any payload can be", s->name);
     if (len > keep) {
         m->payload_len = 0;
-        return cli_complain(
-            CLI_ERROR, "not queued: payload is larger than max_payload");
+        return refuse_size();
     }
     return CLI_OK;
 }
 
-/* Each is committed as it comes: a pipe may be silent for hours.  An empty line
+/* Each is committed as it comes: a pipe may be silent for hours.  A blank line
  * is none, since an empty message that is retained deletes its topic's. */
 static int put_lines(struct postbag_admin *a, const struct args *args,
     struct source *s, struct postbag_message *m)
 {
-    (void)signal(SIGPIPE, SIG_IGN);
-    for (long long line = 1; !feof(s->from); line++) {
-        int code = read_payload(a, s, '\n', m);
+    struct text_file f = {.from = s->from,
+        .line = payload_buffer,
+        .size = bytes_to_keep(a) + BOM_BYTES};
+    enum text_result result;
+    int code = CLI_OK;
 
-        if (m->payload_len > 0 && payload_buffer[m->payload_len - 1] == '\r')
-            m->payload_len--;
-        m->is_text = postbag_is_mqtt_text(m->payload, m->payload_len) != 0;
-        if (code == CLI_OK && m->payload_len > 0)
+    (void)signal(SIGPIPE, SIG_IGN);
+    while (code == CLI_OK && (result = text_file_next(&f)) != TEXT_END) {
+        m->payload = f.line;
+        m->payload_len = f.len;
+        m->is_text = postbag_is_mqtt_text(f.line, f.len) != 0;
+        if (result == TEXT_REFUSED)
+            return cli_complain(CLI_ERROR, "%s: %s", s->name, f.objection);
+        if (result == TEXT_LINE)
             code = put(a, args, m);
-        if (code != CLI_OK)
-            return cli_complain(
-                code, "stopped at line %lld; those before it are queued", line);
+        else if (result == TEXT_LONG_LINE)
+            code = refuse_size();
+        else
+            code = cli_errno(CLI_ERROR, s->name);
     }
-    return CLI_OK;
+    if (code == CLI_OK)
+        return CLI_OK;
+    return cli_complain(
+        code, "stopped at line %lld; those before it are queued", f.number);
 }
 
 static int put_from(
@@ -169,7 +187,7 @@ static int put_from(
     int code = cli_open(&a, args, 1);
 
     if (code == CLI_OK && s->from != NULL && !args->lines)
-        code = read_payload(a, s, EOF, m);
+        code = read_payload(a, s, m);
     if (code == CLI_OK)
         code = args->lines ? put_lines(a, args, s, m) : put(a, args, m);
     postbag_admin_close(a);
@@ -183,10 +201,8 @@ static int read_id(
 {
     if (args->id == NULL)
         return CLI_OK;
-    if (postbag_id_parse(id, args->id) != POSTBAG_OK)
-        return cli_complain(CLI_USAGE, "\"%s\" is not an id", args->id);
     m->id = id;
-    return CLI_OK;
+    return ids_read(id, args->id);
 }
 
 int cli_put(const struct args *args)

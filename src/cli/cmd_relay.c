@@ -12,6 +12,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "config_check.h"
 #include "databases.h"
 #include "journal.h"
 #include "notify.h"
@@ -154,7 +155,7 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
 
 static int read_plan(struct relay *r, struct plan *out)
 {
-    int code = config_read(&out->config, r->args->config);
+    int code = config_of_args(&out->config, r->args);
 
     return code == CLI_OK ? databases_find(&out->config, &out->databases)
                           : code;
@@ -326,6 +327,18 @@ static int relay(struct relay *r)
     return code;
 }
 
+static int check(struct config *c, const struct args *args)
+{
+    int code = config_of_args(c, args);
+
+    if (code == CLI_OK)
+        code = config_check(c);
+    if (code == CLI_OK)
+        (void)puts("the configuration is valid");
+    config_wipe(c);
+    return code;
+}
+
 int cli_relay(const struct args *args)
 {
     static struct relay r;
@@ -335,8 +348,8 @@ int cli_relay(const struct args *args)
         options_print();
         return CLI_OK;
     }
-    if (args->config == NULL)
-        return cli_complain(CLI_USAGE, "--config FILE is missing");
+    if (args->check)
+        return check(&r.plans[0].config, args);
     stderr_queue_start();
     r.args = args;
     r.signals = -1;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli.h"
+#include "ids.h"
 #include "postbag/prepare.h"
 #include "postbag/stats.h"
 #include "postbag/upgrade.h"
@@ -109,8 +110,8 @@ int cli_dead_requeue(const struct args *args)
 
     if (choices != 1)
         return cli_complain(CLI_USAGE, "say which: --id ID, --seq N or --all");
-    if (args->id != NULL && postbag_id_parse(&id, args->id) != POSTBAG_OK)
-        return cli_complain(CLI_USAGE, "\"%s\" is not an id", args->id);
+    if (args->id != NULL && ids_read(&id, args->id) != CLI_OK)
+        return CLI_USAGE;
     code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
@@ -132,8 +133,8 @@ int cli_dead_discard(const struct args *args)
 
     if ((args->id != NULL) + (args->seq != 0) != 1)
         return cli_complain(CLI_USAGE, "say which: --id ID or --seq N");
-    if (args->id != NULL && postbag_id_parse(&id, args->id) != POSTBAG_OK)
-        return cli_complain(CLI_USAGE, "\"%s\" is not an id", args->id);
+    if (args->id != NULL && ids_read(&id, args->id) != CLI_OK)
+        return CLI_USAGE;
     code = cli_agree(args, "this drops a message for good");
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);

@@ -46,9 +46,10 @@ const struct command commands[] = {
         "Print all figures for Prometheus.\n"
         "With --out for the textfile collector of its node exporter.",
         cli_metrics},
-    {"relay", "--config FILE", 0, 0, " config once options ", "345",
+    {"relay", "[DB]", 0, 1, " config uri check once options ", "345",
         "postbag relay --config gw.ini",
         "Send what is queued, until SIGTERM or SIGINT.\n"
+        "Give --config FILE, or DB and --uri URI for the default options.\n"
         "At the start it waits for a locked database as long as it takes.\n"
         "A second relay of the same destination stands by.\n"
         "With a * in option db: for each database that fits it; %n in other\n"
@@ -57,8 +58,8 @@ const struct command commands[] = {
         "SIGUSR1 (but not for longer than reconnect_cap_ms).\n"
         "SIGHUP: read the configuration anew, which a wrong one does not\n"
         "change, and certificates and passwords.\n"
-        "--once waits for the broker as long as it takes; it ends with 5 when\n"
-        "the broker, or its profile, refuses us or a message.",
+        "--once ends with 5 when the broker or its profile refuses us or a"
+        " message.",
         cli_relay},
     {"pause", "DB", 1, 1, " dest" OPEN, "347", "postbag pause gw.db",
         "Send nothing until resume, also after a restart.\n"

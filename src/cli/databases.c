@@ -14,8 +14,12 @@ static int lacks_name(const char *option)
     return option != NULL && option[0] != '\0' && strstr(option, "%n") == NULL;
 }
 
-static int check_pattern(const struct config *c, const char *star)
+int databases_check(const struct config *c)
 {
+    const char *star = strchr(c->engine.db_path, '*');
+
+    if (star == NULL)
+        return CLI_OK;
     if (star[1] == '\0' || strchr(star + 1, '*') != NULL ||
         strpbrk(c->engine.db_path, "?[") != NULL)
         return cli_complain(CLI_USAGE,
@@ -68,7 +72,7 @@ int databases_find(const struct config *c, struct databases *out)
     out->count = star == NULL;
     if (star == NULL)
         return CLI_OK;
-    if (check_pattern(c, star) != CLI_OK)
+    if (databases_check(c) != CLI_OK)
         return CLI_USAGE;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no ~ is looked up */
     if (glob(pattern, GLOB_NOESCAPE, NULL, &found) == 0)

@@ -17,6 +17,9 @@ struct databases {
     char names[DATABASES_MOST][DATABASE_NAME];
 };
 
+/* May the options be used with the * in db, if it has one?  An exit code. */
+int databases_check(const struct config *c);
+
 /* Those that are there now and have an outbox: a file that only fits is not
  * given one.  An exit code, as of config_read. */
 int databases_find(const struct config *c, struct databases *out);

@@ -8,8 +8,16 @@
 
 #include "commands.h"
 
-/* SPAN: a number of seconds, which may be given in larger units. */
-enum flag_kind { FLAG_SWITCH, FLAG_TEXT, FLAG_NUMBER, FLAG_SPAN };
+/* A bare number is milliseconds for MS, seconds for SPAN and bytes for SIZE;
+ * quantity.h has the other ways to write them. */
+enum flag_kind {
+    FLAG_SWITCH,
+    FLAG_TEXT,
+    FLAG_NUMBER,
+    FLAG_MS,
+    FLAG_SPAN,
+    FLAG_SIZE
+};
 
 /* What an option is to a command. */
 struct flag_use {
@@ -29,7 +37,7 @@ struct flag {
 
 extern const struct flag flags[];
 extern const int flag_count;
-enum { FLAGS_MOST = 64 };
+enum { FLAGS_MOST = 80 };
 
 /* Does the command take it? */
 int flag_is_of(const struct flag *flag, const struct command *command);

@@ -127,8 +127,11 @@ int cli_find(const struct args *args)
         return S_ISREG(s.st_mode) ? CLI_OK
                                   : cli_complain(CLI_ERROR, "%s: is not a file",
                                         args->words[0]);
-    return cli_errno(
-        errno == ENOENT ? CLI_NOT_FOUND : CLI_ERROR, args->words[0]);
+    if (errno != ENOENT)
+        return cli_errno(CLI_ERROR, args->words[0]);
+    return cli_complain(CLI_NOT_FOUND,
+        "%s: No such file or directory; postbag init creates a database",
+        args->words[0]);
 }
 
 int cli_open(
@@ -249,8 +252,12 @@ static int explain(int wants_help, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+    static char version[] = "version";
     int wants_help = take_help(&argc, argv);
 
+    if (argc > 1 &&
+        (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-V") == 0))
+        argv[1] = version;
     for (int i = 0; i < command_count; i++) {
         int words = match(&commands[i], argc, argv);
 

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "postbag/paho.h"
+#include "quantity.h"
 
 #define OPTION_ONE(kind, name, def, min, max, unit, help) +1
 enum {
@@ -26,8 +27,17 @@ struct option_row {
 
 extern const struct option_row option_rows[OPTION_COUNT];
 
-/* NULL: there is none. */
+/* In any case, and with - for _.  NULL: there is none. */
 const struct option_row *option_find(const char *section, const char *name);
+
+/* The option of any section that a mistyped name most resembles, or NULL. */
+const struct option_row *option_nearest(const char *name);
+
+/* How the value of an option that is no text may be written. */
+enum quantity option_quantity(const struct option_row *o);
+
+/* A password itself, not the path of one. */
+int option_is_secret(const struct option_row *o);
 
 /* The table in Markdown, for docs/configuration.md. */
 void options_print(void);

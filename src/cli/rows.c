@@ -94,14 +94,20 @@ static void put_object(struct rows *r, const struct cell *cells)
 /* ---- CSV --------------------------------------------------------------- */
 
 /* RFC 4180, but lines end as others here do, and what controls a terminal is
- * escaped, so that no cell has a line end in it. */
+ * escaped, so that no cell has a line end in it.  What a spreadsheet would take
+ * for a formula gets a leading apostrophe.  Semicolons are quoted, too: in many
+ * locales they would begin a new cell, which could be a formula. */
 static void put_csv_text(const char *text)
 {
-    if (strpbrk(text, "\",") == NULL) {
+    int is_formula = strspn(text + strspn(text, " "), "=+-@") > 0;
+    const char *prefix = is_formula ? "'" : "";
+
+    if (strpbrk(text, "\",;") == NULL) {
+        (void)fputs(prefix, stdout);
         out_plain(stdout, text, strlen(text));
         return;
     }
-    (void)fputc('"', stdout);
+    (void)printf("\"%s", prefix);
     for (;;) {
         size_t len = strcspn(text, "\"");
 

@@ -2,8 +2,11 @@
 /* See served.h. */
 #include "served.h"
 
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "journal.h"
 #include "no_proxy.h"
@@ -141,6 +144,18 @@ int served_outcome(struct served *d)
 
 /* ---- start and stop ---------------------------------------------------- */
 
+/* Services rely on the creation, but a mistyped path looks the same. */
+static void warn_if_created(const struct served *d)
+{
+    char path[PATH_MAX];
+    char text[PATH_MAX + 64];
+
+    if (realpath(d->config.engine.db_path, path) == NULL)
+        return;
+    (void)snprintf(text, sizeof(text), "created a new database: %s", path);
+    say(d, POSTBAG_LOG_WARNING, text);
+}
+
 static int open_engine(struct served *d)
 {
     struct postbag_config *c = &d->config.engine;
@@ -150,14 +165,18 @@ static int open_engine(struct served *d)
     no_proxy_apply(d->config.mqtt.uri);
     err = postbag_paho_new(&c->transport, &d->config.mqtt, &why);
     if (err != POSTBAG_OK)
-        return cli_fail(d->args->config, &why);
+        return config_fail(&d->config, d->config.path, &why);
     c->port = postbag_linux_port();
     c->log = log_line;
     c->log_ctx = d;
+    int is_new = access(c->db_path, F_OK) != 0;
     err = postbag_open(&d->postbag, c, &why);
+    if (is_new)
+        warn_if_created(d);
     if (err == POSTBAG_EBUSY)
         return CLI_LOCKED;
-    return err == POSTBAG_OK ? CLI_OK : cli_fail(c->db_path, &why);
+    return err == POSTBAG_OK ? CLI_OK
+                             : config_fail(&d->config, c->db_path, &why);
 }
 
 /* After the engine, which may have made the tables. */

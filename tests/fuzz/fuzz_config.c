@@ -6,12 +6,14 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "../../src/config.h"
 #include "cli.h"
 #include "fuzz.h"
+#include "ini_line.h"
 #include "options.h"
 #include "postbag/linux.h"
 
@@ -27,13 +29,18 @@ int cli_complain(int exit_code, const char *format, ...)
     va_start(args, format);
     MUST(vsnprintf(text, sizeof(text), format, args) > 0);
     va_end(args);
-    complaints++;
+    complaints += exit_code != CLI_OK; /* warnings do not count */
     return exit_code;
 }
 
 int cli_errno(int exit_code, const char *what)
 {
     return cli_complain(exit_code, "%s", what);
+}
+
+int cli_fail(const char *what, const struct postbag_fault *fault)
+{
+    return cli_complain(CLI_ERROR, "%s: %s", what, fault->text);
 }
 
 /* ---- the target -------------------------------------------------------- */
@@ -72,6 +79,28 @@ static void check_engine(struct config *c)
         postbag__config_free(&copy);
 }
 
+static void check_span(struct span s, const char *line)
+{
+    MUST(s.text >= line && s.text + s.len <= line + strlen(line));
+}
+
+/* The parts of the reader on the input as one line, so that each meets any
+ * text, with or without a valid key before it. */
+static void check_parts(const uint8_t *data, size_t size)
+{
+    char *line = strndup((const char *)data, size < 256 ? size : 256);
+    int is_quoted;
+    int64_t n;
+
+    MUST(line != NULL);
+    check_span(ini_literal(line), line);
+    check_span(ini_value(line, 0, &is_quoted), line);
+    check_span(ini_value(line, 1, &is_quoted), line);
+    for (int kind = QUANTITY_COUNT; kind <= QUANTITY_MQTT_VERSION; kind++)
+        MUST(quantity_read((enum quantity)kind, line, &n) != 0 || n >= 0);
+    free(line);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct config c;
@@ -84,6 +113,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fd = open(path, O_CREAT | O_TRUNC | O_WRONLY | O_CLOEXEC, 0600);
     MUST(fd >= 0 && write(fd, data, size) == (ssize_t)size);
     MUST(close(fd) == 0);
+    check_parts(data, size);
     complaints = 0;
     code = config_read(&c, path);
     MUST(complaints == (code != CLI_OK));

@@ -46,7 +46,6 @@ endforeach()
 # Firmware and command of the version after this one: the same objects, but for
 # one, which only a static library lets another stand in for.
 if(TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT POSTBAG_SANITIZE)
-  postbag_import(postbag::inih ini.h inih)
   foreach(program test_gateway postbag_cli)
     add_executable(${program}_next ${support}/next_migrations.c
       $<TARGET_OBJECTS:${program}>)

@@ -116,14 +116,15 @@ class Buildroot(unittest.TestCase):
         return found
 
     def test_each_choice_selects_what_it_is_built_with(self):
-        for choice, option, needs in (("TLS", "WITH_TLS", "openssl"),
-                                      ("TOOLS", "TOOLS", "inih")):
+        for choice, option, needs in (("TLS", "WITH_TLS", {"openssl"}),
+                                      ("TOOLS", "TOOLS", set())):
             for state, more in (("OFF", ()), ("ON", (f"{OURS}_{choice}",))):
                 symbols = self.configure(*TOOLCHAIN, OURS, *more)
                 self.assertIn(f"-DPOSTBAG_{option}={state}",
                               make("POSTBAG_CONF_OPTS", *symbols).stdout)
                 names = make("POSTBAG_DEPENDENCIES", *symbols).stdout.split()
-                self.assertEqual(needs in names, state == "ON")
+                self.assertEqual(needs & set(names),
+                                 needs if state == "ON" else set())
                 self.assertLessEqual({
                     "BR2_PACKAGE_" + name.upper().replace("-", "_")
                     for name in names}, symbols)

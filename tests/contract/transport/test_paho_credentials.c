@@ -50,11 +50,11 @@ static void test_credentials_file_without_text_is_told(void **state)
     tls_refused(rig, "password_file: ", "secret: is empty", NULL);
     broker_write(rig->broker, "secret", "\n");
     tls_refused(rig, "password_file: ", "secret: is not one line", NULL);
-    broker_write(rig->broker, "secret", "open sesame\n\n");
-    tls_refused(rig, "password_file: ", "secret: is not one line", NULL);
+    broker_write(rig->broker, "secret", "\xFF\xFEo");
+    tls_refused(rig, "password_file: ", "secret: is UTF-16", NULL);
     broker_write(rig->broker, "secret", "open\nsesame\n");
     tls_refused(rig, "password_file: ", "secret: is not one line", NULL);
-    broker_write(rig->broker, "secret", "open sesame\r");
+    broker_write(rig->broker, "secret", "open\rsesame\r");
     tls_refused(rig, "password_file: ", "secret: is not one line", NULL);
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }

@@ -108,7 +108,7 @@ class Check(RelayCase):
         self.assertEqual(self.found()["database"], "CRITICAL")
 
     def test_check_that_cannot_look_is_unknown(self):
-        for span in ("5x", "m", "0", "-1", "1.5h", "99999999999999999999d"):
+        for span in ("5x", "m", "0", "-1", "1.5s", "99999999999999999999d"):
             self.refused(3, "must be a span", "check", self.db, "--offline",
                          span)
         self.refused(3, "something is missing", "check")

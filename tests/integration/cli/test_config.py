@@ -33,7 +33,7 @@ class Config(CliTest):
         self.refuses(':1: there is no key "db" in []', "db = x\n")
 
     def test_config_bad_values_are_named_with_their_range(self):
-        for value in ("0", "15", "1001", "-1", "many", "5 x", "0x10", "",
+        for value in ("0", "15", "1001", "-1", "many", "5 x", "0x10", "1K",
                       "99999999999999999999"):
             self.refuses(":2: window must be a number, 16..1000 messages",
                          f"[postbag]\nwindow = {value}\n")
@@ -47,9 +47,9 @@ class Config(CliTest):
         result = self.run_cli("relay", "--config", path)
         self.assertEqual(result.err.count("\n"), 1)
 
-    def test_config_lines_that_inih_would_cut_or_skip_are_refused(self):
+    def test_config_lines_that_cannot_be_read_are_refused(self):
         self.refuses(":2: the line is longer",
-                     "[postbag]\ndb = /" + "x" * 5000 + "\n")
+                     "[postbag]\ndb = /" + "x" * 200000 + "\n")
         self.refuses(":2: neither [section] nor key = value",
                      "[postbag]\nwindow\n")
 
@@ -79,13 +79,13 @@ class Config(CliTest):
             for mode in (0o640, 0o600):
                 self.write("secret", "x", mode)
                 self.refuses(": client_id: is required when mqtt_version is 4"
-                             if key == "password_file" else f": {key}: needs",
+                             if key == "password_file" else f":5: {key}: needs",
                              text.replace("client_id = x\n", "") +
                              "mqtt_version = 4\n")
 
     def test_config_with_the_path_of_a_password_may_be_read_by_all(self):
         """It is read to its end: what is refused comes after it."""
-        self.refuses(": will_payload: needs will_topic",
+        self.refuses(":7: will_payload: needs will_topic",
                      GOOD.format(db=self.db) +
                      "password_file = pw\nwill_payload = x\n")
 

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * What editors leave in text files.  The transport reads secrets by these
+ * rules, and the command its configuration and put --lines.  They are inline
+ * so that both share them without a symbol in the library's ABI.
+ */
+#ifndef POSTBAG_PAHO_TEXT_H
+#define POSTBAG_PAHO_TEXT_H
+
+#include <stddef.h>
+#include <string.h>
+
+/* The length of prefix if the text begins with it, else 0. */
+static inline size_t text_prefix(
+    const char *text, size_t len, const char *prefix)
+{
+    size_t n = strlen(prefix);
+
+    return len >= n && memcmp(text, prefix, n) == 0 ? n : 0;
+}
+
+/* The length of a UTF-8 byte order mark at the start, else 0. */
+static inline size_t text_bom(const char *text, size_t len)
+{
+    return text_prefix(text, len, "\xEF\xBB\xBF");
+}
+
+/* The length of the blank at the start, else 0: ASCII white space, and the
+ * spaces that come with text copied from web pages and word processors. */
+static inline size_t text_blank(const char *text, size_t len)
+{
+    const unsigned char *u = (const unsigned char *)text;
+
+    if (len == 0)
+        return 0;
+    if (u[0] < 0x80)
+        return u[0] == ' ' || (u[0] >= '\t' && u[0] <= '\r');
+    /* U+2000 to U+200B: typographic and zero-width spaces */
+    if (len >= 3 && u[0] == 0xE2 && u[1] == 0x80 && u[2] >= 0x80 &&
+        u[2] <= 0x8B)
+        return 3;
+    return text_prefix(text, len, "\xC2\xA0") +     /* no-break */
+           text_prefix(text, len, "\xE2\x80\xAF") + /* narrow no-break */
+           text_prefix(text, len, "\xE3\x80\x80") + /* ideographic */
+           text_bom(text, len);
+}
+
+/* The length of all blanks at the start. */
+static inline size_t text_blanks(const char *text, size_t len)
+{
+    size_t at = 0;
+    size_t n;
+
+    while ((n = text_blank(text + at, len - at)) > 0)
+        at += n;
+    return at;
+}
+
+/* Why a file that begins with these bytes cannot be read as text, or NULL. */
+static inline const char *text_objection(const char *start, size_t len)
+{
+    static const char utf16[] = "is UTF-16, save it as UTF-8";
+
+    if (len >= 4 && (memcmp(start, "\xFF\xFE\0\0", 4) == 0 ||
+                        memcmp(start, "\0\0\xFE\xFF", 4) == 0))
+        return "is UTF-32, save it as UTF-8";
+    if (text_prefix(start, len, "\xFF\xFE") > 0 ||
+        text_prefix(start, len, "\xFE\xFF") > 0)
+        return utf16;
+    if (memchr(start, '\0', len) == NULL)
+        return NULL;
+    /* Without a byte order mark: every second byte of ASCII is zero. */
+    int alternates = len >= 4;
+    for (size_t i = 1; i < len && i < 8; i++)
+        alternates &= (start[i] == '\0') != (start[i - 1] == '\0');
+    return alternates ? utf16 : "is no text file";
+}
+
+#endif

@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: MIT
+"""The relay's configuration and secret files as people write them."""
+import os
+import subprocess
+import unittest
+
+from harness import OK, RelayCase, Relay, USAGE, need, wait_for
+
+MQTT = "[mqtt]\nuri = tcp://127.0.0.1:1\n"
+
+
+class Case(RelayCase):
+    def setUp(self):
+        super().setUp()
+        self.head = f"[postbag]\ndb = {self.db}\nrun_dir = none\n"
+
+    def file(self, name, data):
+        with open(self.write(name, "", 0o600), "wb") as file:
+            file.write(data if isinstance(data, bytes) else data.encode())
+        return self.path(name)
+
+    def check(self, data):
+        return self.run_cli("relay", "--check", "-c", self.file("c.ini", data))
+
+    def fails(self, cause, data):
+        result = self.check(data)
+        self.assertEqual(result.returncode, USAGE, result.err)
+        self.assertIn("c.ini" + cause, result.err)
+
+    def delivers(self, data):
+        self.put("t", "x")
+        result = self.once(self.file("c.ini", data))
+        self.assertEqual(result.returncode, OK, result.err)
+        self.assertEqual(self.status()["pending"], 0)
+        return result.err
+
+
+class Configuration(Case):
+    def test_check_writes_nothing_and_names_missing_files(self):
+        text = (self.head + MQTT).replace("gw.db", "new.db")
+        path = self.file("c.ini", text + "password_file = /no/such\n")
+        before = sorted(os.listdir(self.folder))
+        result = self.run_cli("relay", "--check", "-c", path)
+        self.assertEqual(result.returncode, OK, result.err)
+        self.assertIn("new.db is missing", result.err)
+        self.assertIn("password_file: /no/such is missing", result.err)
+        self.assertEqual(sorted(os.listdir(self.folder)), before)
+
+    def test_errors_name_line_key_and_what_is_allowed(self):
+        for line, cause in (
+                ("envelope = plain", "option envelope is plain; it must be"),
+                ("overflow = drop", "option overflow is drop; it must be"),
+                ("keep_s = 1500ms", "keep_s must be a number, 0..31536000 s,"
+                 " or a duration"),
+                ("max_bytes = 4G", "max_bytes must be a number"),
+                ("health_topic = #", "option health_topic is a topic"),
+                ("reply_topics = a, #/b", "option reply_topics is not"),
+                ("uri_ = x", 'there is no key "uri_" in [postbag]; did you'
+                 " mean uri in [mqtt]?")):
+            self.fails(":4: " + cause, f"{self.head}{line}\n{MQTT}")
+
+    def test_other_files_are_named_for_what_they_are(self):
+        self.fails(": is UTF-16", (self.head + MQTT).encode("utf-16"))
+        self.fails(": is too large", "# comment\n" * 200000)
+        self.refused(USAGE, "is no text file", "relay", "-c", self.db)
+        self.refused(USAGE, "is no text file", "relay", "-c", "/dev/zero")
+
+    def test_identities_and_secrets_stay_literal_with_a_warning(self):
+        for key in ("client_id", "username", "password", "will_payload"):
+            for value, how in (('"abc"', "its quotes"), ("none", '"none"'),
+                               ("abc # d", "what looks like a comment"),
+                               ("abc\u00a0", "a no-break")):
+                result = self.check(
+                    f"{self.head}{MQTT}will_topic = w\n{key} = {value}\n")
+                self.assertEqual(result.returncode, OK, result.err)
+                self.assertIn(f":7: warning: {key} is read as written: {how}",
+                              result.err)
+                self.assertNotIn("abc", result.err.replace(self.folder, ""))
+
+    def test_will_topic_none_switches_the_will_off(self):
+        result = self.check(self.head + "health_topic = h\n" + MQTT +
+                            "will_topic = none\nwill_payload = x\n")
+        self.assertEqual((result.returncode, result.err), (OK, ""))
+
+    def test_private_key_in_a_public_cert_file_is_warned_of(self):
+        both = self.write("both.pem", "x", 0o644)
+        path = self.file("c.ini", self.head + MQTT.replace("tcp", "ssl") +
+                         f"cert_file = {both}\n")
+        for command in (("relay", "--check"), ("doctor", self.db)):
+            self.assertIn(f"{both}, its mode is 644",
+                          self.run_cli(*command, "-c", path).err)
+
+
+class Running(Case):
+    def test_relay_without_a_file_and_spellings_of_its_uri(self):
+        port = self.broker().port
+        for uri in (f"tcp://127.0.0.1:{port}", f"MQTT://127.0.0.1:{port}/"):
+            self.put("t", "x")
+            result = self.run_cli("relay", self.db, "--uri", uri, "--once")
+            self.assertEqual(result.returncode, OK, result.err)
+            self.assertEqual(self.status()["pending"], 0)
+        self.ok("relay", self.db, "--uri", "tls://[::1]:8883/", "--check")
+
+    def test_commented_database_is_kept_only_if_it_exists(self):
+        text = (self.head.replace("gw.db", "gw.db  # ours") +
+                f"[mqtt]\nuri = tcp://127.0.0.1:{self.broker().port}\n")
+        self.assertNotIn("warning: db", self.delivers(text))
+        self.db += "  # ours"
+        self.init()
+        self.assertIn("db is read as written", self.delivers(text))
+
+    def test_new_database_is_announced(self):
+        text = (self.head + MQTT).replace("gw.db", "./gw.bd")
+        path = self.file("c.ini", text)
+        warning = "new database: " + os.path.realpath(self.path("gw.bd"))
+        self.assertIn(warning, self.once(path).err)
+        self.assertNotIn(warning, self.once(path).err)
+
+    def test_password_files_with_any_line_end(self):
+        need("mosquitto_passwd")
+        users = self.write("users", "")
+        subprocess.run(["mosquitto_passwd", "-b", users, "gw", " open up "],
+                       check=True, capture_output=True)
+        port = self.broker(f"password_file {users}").port
+        for text in ("\ufeff open up \r\n", " open up \n\n \n", " open up \r"):
+            self.delivers(f"{self.head}[mqtt]\nuri = tcp://127.0.0.1:{port}\n"
+                          "username = gw\n"
+                          f"password_file = {self.file('secret', text)}\n")
+
+    def certificate(self, name):
+        pem, key = self.path(name + ".pem"), self.path(name + ".key")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                        "ec_paramgen_curve:prime256v1", "-nodes", "-subj",
+                        "/CN=" + name, "-keyout", key, "-out", pem],
+                       check=True, capture_output=True)
+        with open(pem, encoding="ascii") as file:
+            return file.read()
+
+    def test_tls_errors_name_the_true_cause(self):
+        need("openssl")
+        own, other = self.certificate("own"), self.certificate("other")
+        os.chmod(self.path("other.key"), 0o644)
+        os.chmod(self.folder, 0o755)
+        port = self.broker("allow_anonymous true",
+                           "certfile " + self.path("other.pem"),
+                           "keyfile " + self.path("other.key")).port
+        chain = self.file("chain.pem", (other + own).replace("\n", "\r"))
+        self.put("t", "x")
+        for lines, cause in (
+                (f"cert_file = {chain}\nkey_file = {self.path('own.key')}",
+                 "our own certificate must be the first in cert_file"),
+                (f"ca_path = {self.folder}", "ca_path, run openssl rehash"),
+                ("ca_file = " + self.file("wide.pem", own.encode("utf-16")),
+                 "is UTF-16")):
+            relay = Relay(self.file("c.ini", (
+                f"{self.head}[mqtt]\nuri = ssl://127.0.0.1:{port}\n{lines}")),
+                self.path("log"))
+            self.addCleanup(relay.close)
+            wait_for(lambda: cause in relay.log_text(), cause)
+            relay.stop()
+
+
+if __name__ == "__main__":
+    unittest.main()
