@@ -76,7 +76,7 @@ class Inputs(CliTest):
     def test_text_stays_text_in_csv(self):
         texts = ["=1*2", "@SUM(1)", "-1", '="a,b"', " =1"]
         for text in texts:
-            self.put(text, "x", "--key", "+" + text)
+            self.ok("put", "-m", "x", "--key", "+" + text, "--", self.db, text)
         self.put("a;=1", "x")
         out = self.ok("ls", self.db, "-o", "csv")
         self.assertIn('"a;=1"', out)
