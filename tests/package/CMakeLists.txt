@@ -60,6 +60,7 @@ package_test(symbols ${Python3_EXECUTABLE} ${here}/symbols.py ${CMAKE_NM}
 package_test(hardening ${here}/hardening ${work}/shared)
 set_tests_properties(package_symbols package_hardening PROPERTIES
   FIXTURES_REQUIRED package_shared)
+package_test(run_path ${Python3_EXECUTABLE} ${here}/test_run_path.py)
 package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
 set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)

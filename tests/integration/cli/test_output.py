@@ -115,8 +115,7 @@ class Bytes(CliTest):
                          [])
         for moment in ("2026", "2026-11", "2026-11-30T", "2026-11-30x08:00Z"):
             self.assertEqual(self.run_cli("replay", self.db, "--from",
-                                          moment).returncode,
-                             OK if moment == "2026" else USAGE, moment)
+                                          moment).returncode, USAGE, moment)
 
     def test_relay_once_ends_when_it_is_told_to(self):
         self.put("t", "x")
@@ -247,11 +246,12 @@ class Configuration(CliTest):
     def test_config_last_line_without_an_end(self):
         self.complains("[postbag]\ndb = x\n[mqtt]\nuri = nonsense",
                        "uri")
-        self.complains("[mqtt]\nuri = " + "x" * 70000, "longer than")
+        self.complains("[mqtt]\nuri = " + "x" * 200000, "longer than")
         self.complains("[mqtt]\nuri = x\n" + "[" * 70000, "longer than")
 
     def test_config_texts_have_their_length(self):
-        self.complains("[postbag]\ndb = " + "\n", "db must have 1..4095")
+        self.complains("[postbag]\ndb = \n", "db is missing")
+        self.complains("[postbag]\ndb = " + "x" * 4096, "db must have 1..4095")
         self.complains("[postbag]\nwindow = x\n", "window must be a number")
         self.complains("[postbag]\nkeep_s = -1\n[nonsense", "keep_s")
 

@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: MIT
+"""Which run path CMake gives the installed command of a shared build."""
+import re
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def run_path(build, prefix):
+    subprocess.run(["cmake", "-S", ROOT, "-B", build, "-DBUILD_SHARED_LIBS=ON",
+                    "-DPOSTBAG_TESTS=OFF", "-DPOSTBAG_BOARDS=OFF",
+                    "-DCMAKE_INSTALL_LIBDIR:PATH=lib64",
+                    "-DCMAKE_INSTALL_PREFIX=" + prefix],
+                   check=True, stdout=subprocess.DEVNULL)
+    script = Path(build, "src/cli/cmake_install.cmake").read_text("utf-8")
+    return re.search(r'NEW_RPATH "(.*)"', script)[1].replace("\\", "")
+
+
+class RunPath(unittest.TestCase):
+    def test_only_a_private_prefix_gets_one(self):
+        with tempfile.TemporaryDirectory() as build:
+            self.assertEqual(run_path(build, "/opt/gw"),
+                             "$ORIGIN/../lib64:$ORIGIN")
+            self.assertEqual(run_path(build, "/usr"), "")
+
+
+if __name__ == "__main__":
+    unittest.main()
