@@ -2,11 +2,11 @@
 /* See config.h.  The syntax is in ini_line.h, the keys are in options.h. */
 #include "config.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/stat.h>
 
 #include "cli.h"
@@ -100,10 +100,13 @@ static void set_text(
             (unsigned long)o->max);
         return;
     }
-    memcpy(c->texts + c->used, value.text, value.len);
-    *(const char **)field_of(c, o) = c->texts + c->used;
-    c->used += value.len;
-    c->texts[c->used++] = '\0';
+    char *text = memcpy(c->texts + c->used, value.text, value.len);
+    text[value.len] = '\0';
+    c->used += value.len + 1;
+    *(const char **)field_of(c, o) = text;
+    if (option_is_keyword(o))
+        for (; *text != '\0'; text++)
+            *text = (char)tolower((unsigned char)*text);
 }
 
 static void refuse_key(struct reading *r, const char *name)

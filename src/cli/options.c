@@ -101,6 +101,18 @@ enum quantity option_quantity(const struct option_row *o)
     return o->max == 1 ? QUANTITY_BOOLEAN : QUANTITY_COUNT;
 }
 
+int option_is_keyword(const struct option_row *o)
+{
+    static const char *const names[] = {"dest_from", "envelope", "overflow",
+        "no_identity", "version_gap", "version_repeat", "version_back",
+        "profile", "bulk_hours"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(o->name, names[i]) == 0)
+            return 1;
+    return 0;
+}
+
 int option_is_secret(const struct option_row *o)
 {
     return strstr(o->name, "password") != NULL &&

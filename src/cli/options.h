@@ -36,6 +36,9 @@ const struct option_row *option_nearest(const char *name);
 /* How the value of an option that is no text may be written. */
 enum quantity option_quantity(const struct option_row *o);
 
+/* Is its value one of a few fixed words, whose case does not matter? */
+int option_is_keyword(const struct option_row *o);
+
 /* A password itself, not the path of one. */
 int option_is_secret(const struct option_row *o);
 

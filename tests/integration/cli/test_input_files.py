@@ -77,6 +77,10 @@ class Configuration(Case):
                               result.err)
                 self.assertNotIn("abc", result.err.replace(self.folder, ""))
 
+    def test_keywords_in_any_case(self):
+        result = self.check(self.head + "envelope = RAW\n" + MQTT)
+        self.assertEqual((result.returncode, result.err), (OK, ""))
+
     def test_will_topic_none_switches_the_will_off(self):
         result = self.check(self.head + "health_topic = h\n" + MQTT +
                             "will_topic = none\nwill_payload = x\n")
