@@ -247,7 +247,7 @@ class Configuration(CliTest):
         self.complains("[postbag]\ndb = x\n[mqtt]\nuri = nonsense",
                        "uri")
         self.complains("[mqtt]\nuri = " + "x" * 200000, "longer than")
-        self.complains("[mqtt]\nuri = x\n" + "[" * 70000, "longer than")
+        self.complains("[mqtt]\nuri = x\n" + "[" * 200000, "longer than")
 
     def test_config_texts_have_their_length(self):
         self.complains("[postbag]\ndb = \n", "db is missing")
