@@ -88,6 +88,14 @@ struct consumer *postbag__consumers_find(struct consumers *c, const char *name)
     return NULL;
 }
 
+int postbag__consumers_match(const struct consumers *c, const char *topic)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (postbag__filter_matches(c->list[i].filter, topic))
+            return 1;
+    return 0;
+}
+
 const char **postbag__consumers_filters(const struct consumers *c)
 {
     const char **filters = postbag__alloc((c->count + 1) * sizeof(*filters));

@@ -37,6 +37,8 @@ POSTBAG_CHECK int postbag__consumers_add(
 size_t postbag__consumers_quick(const struct consumers *c);
 /* NULL: there is none of that name. */
 struct consumer *postbag__consumers_find(struct consumers *c, const char *name);
+/* Does any consumer's filter match this topic? */
+int postbag__consumers_match(const struct consumers *c, const char *topic);
 /* The filters, for a transport's subscribe: count of them, borrowed from the
  * list; the array is yours.  NULL: no memory. */
 const char **postbag__consumers_filters(const struct consumers *c);

@@ -178,22 +178,10 @@ static int step_outbound(struct engine *e, int64_t now_us)
     return err == POSTBAG_OK ? down : err;
 }
 
-static void subscribe(struct engine *e, int64_t now_us)
-{
-    const char **filters = postbag__consumers_filters(e->consumers);
-
-    if (filters != NULL)
-        postbag__link_subscribe(
-            &e->inbound, now_us, filters, e->consumers->count);
-    else
-        postbag__link_fail(&e->inbound, now_us, "no memory to subscribe");
-    postbag__free(filters);
-}
-
 static void step_inbound(struct engine *e, int64_t now_us)
 {
-    if (postbag__link_step(&e->inbound, now_us) == LINK_CAME_UP)
-        subscribe(e, now_us);
+    postbag__session_step(
+        &e->session, postbag__link_step(&e->inbound, now_us), now_us);
     if (e->inbound.is_leaving) /* there is nothing to wait for */
         postbag__link_leave(&e->inbound, now_us);
 }
@@ -386,10 +374,12 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
         at = earlier(at, e->over_us);
     if (e->receiver != NULL)
         at = earlier(at, e->refused_us);
+    at = earlier(at, postbag__qos0_deadline(&e->qos0));
     if (!e->lease.is_owner)
         return at;
     at = earlier(at, postbag__link_deadline(&e->outbound));
     at = earlier(at, postbag__link_deadline(&e->inbound));
+    at = earlier(at, postbag__session_deadline(&e->session));
     at = earlier(at, postbag__detach_deadline(&e->detach));
     at = earlier(at, postbag__sender_cork_deadline(&e->sender));
     if (e->is_draining)
@@ -440,6 +430,7 @@ int postbag__engine_step(
     complain(
         e, now_us, "repair the database", postbag__engine_recover(e, now_us));
     postbag__engine_tell(e, now_us);
+    postbag__qos0_step(&e->qos0, e->receiver, now_us);
     if (e->receiver != NULL)
         e->refused_us = postbag__receiver_tell(e->receiver, now_us);
     complain(e, now_us, "fill the new version's columns",

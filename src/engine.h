@@ -17,10 +17,12 @@
 #include "housekeeper.h"
 #include "live.h"
 #include "order.h"
+#include "qos0_queue.h"
 #include "receiver.h"
 #include "recovery.h"
 #include "schedule.h"
 #include "sender.h"
+#include "session.h"
 #include "standstill.h"
 #include "watch.h"
 #include "witness.h"
@@ -49,6 +51,8 @@ struct engine {
     struct watch watch;
     struct file_witness witness;
     struct link outbound, inbound;
+    struct session session; /* of inbound */
+    struct qos0_queue qos0;
     struct mailbox mailbox;
     struct settled letter; /* the one that is being settled ... */
     int has_letter;        /* ... again, once the database is not busy */

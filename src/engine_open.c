@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "abi.h"
 #include "dest_store.h"
 #include "engine.h"
 #include "error.h"
@@ -14,6 +15,7 @@
 #include "side_file.h"
 
 enum { OPEN_BUSY_MS = 5000 };
+enum { NO_MATCHING_SUBSCRIBERS = 0x10 };
 
 /* ---- events, any thread ---- */
 
@@ -46,6 +48,13 @@ static void outbound_settled(
     struct engine *e = ctx;
     struct settled letter = {.token = token, .err = err, .reason = reason};
 
+    if (err == POSTBAG_OK && reason == NO_MATCHING_SUBSCRIBERS &&
+        postbag__meter_count(
+            &e->shared.meter.no_subscribers, e->port->mono_us(e->port->ctx)))
+        postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "the broker accepts messages that nobody subscribes to (PUBACK"
+            " 0x10), %u so far: they count as delivered",
+            atomic_load(&e->shared.meter.no_subscribers.count));
     if (text != NULL)
         postbag__printable(letter.text, sizeof(letter.text), text);
     if (postbag__mailbox_post(&e->mailbox, &letter) != POSTBAG_OK)
@@ -54,18 +63,32 @@ static void outbound_settled(
     ring(e);
 }
 
-/* Nothing is subscribed on the outbound connection; a broker that sends all
- * the same keeps its message. */
+/* It is acknowledged: hanging up would only interrupt other work. */
+static int drop_unsolicited(struct engine *e, const struct link *l,
+    const struct postbag_frame *f, const char *advice)
+{
+    char topic[80];
+
+    if (postbag__meter_count(
+            &e->shared.meter.unsolicited, e->port->mono_us(e->port->ctx))) {
+        postbag__printable(topic, sizeof(topic), f->topic);
+        postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "%s link: dropped an unsolicited message on %s%s", l->options.name,
+            topic, advice);
+    }
+    ring(e);
+    return POSTBAG_OK;
+}
+
+/* Some services answer a request on the connection that it came from.  That is
+ * never taken for a command: this link may lead to another broker. */
 static int outbound_arrived(
     void *ctx, uint32_t generation, const struct postbag_frame *f)
 {
     struct engine *e = ctx;
 
     (void)generation;
-    (void)f;
-    postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_EPROTO,
-        "outbound link: the broker sends a message that nobody asked for");
-    return POSTBAG_ESTATE;
+    return drop_unsolicited(e, &e->outbound, f, "");
 }
 
 static void inbound_up(
@@ -96,11 +119,29 @@ static void inbound_settled(
     (void)text;
 }
 
+static int accept_command(
+    struct engine *e, uint32_t generation, const struct postbag_frame *f)
+{
+    struct postbag_transport *t = e->inbound.transport;
+    unsigned qos = POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos)
+                       ? t->ops->arrived_qos(t)
+                       : 1;
+    int err = postbag__qos0_accept(&e->qos0, e->receiver, generation, f, qos);
+
+    if (qos > 0)
+        postbag__session_note_command(&e->session, generation, err);
+    return err;
+}
+
 static int inbound_arrived(
     void *ctx, uint32_t generation, const struct postbag_frame *f)
 {
     struct engine *e = ctx;
-    int err = postbag__receiver_accept(e->receiver, generation, f);
+    int err = postbag__consumers_match(e->consumers, f->topic)
+                  ? accept_command(e, generation, f)
+                  : drop_unsolicited(e, &e->inbound, f,
+                        "; if more keep coming, the broker's session has a"
+                        " filter unknown to us: change the client id");
 
     if (err == POSTBAG_OK)
         postbag__link_note_arrived(&e->inbound);
@@ -165,6 +206,10 @@ static void init_links(struct engine *e)
     o.receive_max = 16; /* bounds the burst of a redelivery */
     postbag__link_init(
         &e->inbound, e->port, &e->log, c->inbound, &e->inbound_events, &o);
+    e->session.link = &e->inbound;
+    e->session.lease = &e->lease;
+    e->session.meter = &e->shared.meter;
+    e->session.consumers = e->consumers;
 }
 
 static int open_shared(struct engine *e)
@@ -178,6 +223,9 @@ static int open_shared(struct engine *e)
     err = port->gate_new(port->ctx, &e->shared.gate);
     if (err == POSTBAG_OK)
         err = port->wake_new(port->ctx, &e->shared.wake);
+    if (err == POSTBAG_OK && e->config->inbound != NULL)
+        err = postbag__qos0_open(
+            &e->qos0, &e->shared, &e->log, e->config->inbox_accept_ms);
     if (err != POSTBAG_OK)
         return postbag__fail(
             &e->db.fault, err, "the port gave no gate or no wake");
@@ -482,6 +530,8 @@ void postbag__engine_close(struct engine *e)
 
     postbag__link_stop(&e->outbound);
     postbag__link_stop(&e->inbound);
+    postbag__session_close(&e->session);
+    postbag__qos0_close(&e->qos0, e->receiver);
     postbag__receiver_close(e->receiver);
     postbag__housekeeper_close(&e->housekeeper);
     postbag__lease_close(&e->lease);

@@ -59,6 +59,8 @@ static void meter_inbox(struct engine *e)
     set(&m->duplicates, counts.duplicates);
     set(&m->conflicts, counts.conflicts);
     set(&m->nacks, counts.nacks);
+    set(&m->commands_blocked.count,
+        e->qos0.count + (e->session.refused_generation != 0));
 }
 
 static const char *link_name(const struct link *l)
@@ -79,7 +81,7 @@ static const char *link_name(const struct link *l)
 /* Without its subscriptions a connection brings nothing. */
 static const char *inbound_name(const struct link *l)
 {
-    return l->state == LINK_UP && l->suback_us != 0 ? "subscribing"
+    return l->state == LINK_UP && !l->is_subscribed ? "subscribing"
                                                     : link_name(l);
 }
 
@@ -93,7 +95,9 @@ void postbag__engine_report(
         .link = link_name(out),
         .inbound = inbound_name(&e->inbound),
         .error = out->state == LINK_UP ? "" : out->error,
-        .session_expiry_s = -1,
+        .inbound_error = e->session.down_us == 0 ? "" : e->inbound.error,
+        .inbound_down_ms = e->session.down_us / 1000,
+        .session_expiry_s = e->session.has_expiry ? e->session.granted_s : -1,
         .stalled = stalled,
         .link_attempts = out->failures,
         .last_puback_ms = e->sender.last_puback_ms,

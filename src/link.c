@@ -290,6 +290,7 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->up_us = now_us;
     l->hold_us = 0; /* there is a network */
     l->suback_us = 0;
+    l->is_subscribed = 0;
     l->proved = 0;
     l->was_used = 0;
     l->has_learned = 0;
@@ -329,13 +330,30 @@ void postbag__link_subscribe(
         postbag__link_fail(l, now_us, "the subscription failed");
 }
 
+void postbag__link_update(struct link *l, int64_t now_us,
+    struct postbag_subscription *list, size_t count)
+{
+    if (count == 0) {
+        l->is_subscribed = 1;
+        return;
+    }
+    l->was_used = 1;
+    atomic_store(&l->subscribed_generation, 0);
+    expect_suback(l, now_us);
+    if (l->transport->ops->update_subscriptions(l->transport, list, count) !=
+        POSTBAG_OK)
+        postbag__link_fail(l, now_us, "the subscription failed");
+}
+
 /* A connection without its subscriptions looks well and brings no command. */
 static enum link_change await_suback(struct link *l, int64_t now_us)
 {
     if (atomic_load(&l->subscribed_generation) == l->generation) {
         l->suback_us = 0;
         l->proved = 1; /* there may be no command for weeks */
-        tell(l, "subscribed");
+        if (!l->is_subscribed)
+            tell(l, "subscribed");
+        l->is_subscribed = 1;
         return LINK_SAME;
     }
     if (now_us < l->suback_us)

@@ -53,6 +53,7 @@ struct link {
     int is_leaving;    /* of its own will: take nothing new */
     int is_renewing;   /* for the same server, not for the first */
     int64_t suback_us; /* until then the SUBACK must come; 0: none is due */
+    int is_subscribed; /* the first requests of this connection are answered */
     unsigned seen_arrivals; /* when that was set */
     int proved;             /* a PUBACK or all SUBACKs came since then */
     int was_used;           /* a message or a SUBSCRIBE was sent since then */
@@ -97,6 +98,10 @@ void postbag__link_leave(struct link *l, int64_t now_us);
 /* It came up: ask for these filters, and expect the broker's answer. */
 void postbag__link_subscribe(
     struct link *l, int64_t now_us, const char *const *filters, size_t count);
+/* The same through the transport's update_subscriptions, which it must have.
+ * list is borrowed until suback_us is 0 again or the link is down. */
+void postbag__link_update(struct link *l, int64_t now_us,
+    struct postbag_subscription *list, size_t count);
 /* End it for good, with a DISCONNECT unless it owes its will. */
 void postbag__link_stop(struct link *l);
 

@@ -429,18 +429,17 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
 }
 
 /* The wait for our own threads and the one for other processes share
- * accept_ms. */
-static int begin(struct receiver *r)
+ * wait_ms. */
+static int begin(struct receiver *r, uint32_t wait_ms)
 {
     const struct postbag_port *port = r->config.port;
     int64_t begun_us = port->mono_us(port->ctx);
     int64_t left_ms;
-    int err = postbag__gate_enter(r->config.shared, r->config.accept_ms);
+    int err = postbag__gate_enter(r->config.shared, wait_ms);
 
     if (err != POSTBAG_OK)
         return postbag__fail(&r->db.fault, err, "no turn at the gate");
-    left_ms = (int64_t)r->config.accept_ms -
-              (port->mono_us(port->ctx) - begun_us) / 1000;
+    left_ms = (int64_t)wait_ms - (port->mono_us(port->ctx) - begun_us) / 1000;
     r->db.busy_ms = left_ms > 0 ? (uint32_t)left_ms : 0;
     err = postbag__begin(&r->db, DB_FULL);
     if (err != POSTBAG_OK)
@@ -466,8 +465,8 @@ static int end(struct receiver *r, int err)
     return err;
 }
 
-static int store(
-    struct receiver *r, const struct postbag_frame *f, struct tally *t)
+static int store(struct receiver *r, const struct postbag_frame *f,
+    uint32_t wait_ms, struct tally *t)
 {
     struct identity identity;
     struct inbox_arrival a;
@@ -482,7 +481,7 @@ static int store(
         return postbag__fail(
             &r->db.fault, POSTBAG_ENOMEM, "no memory for the headers");
     a.headers = headers;
-    err = begin(r);
+    err = begin(r, wait_ms);
     if (err == POSTBAG_OK) {
         err = store_all(r, f, &a, &identity, t);
         hook(r, "accept.stored");
@@ -552,7 +551,7 @@ static void count(struct receiver *r, const struct tally *t)
     atomic_fetch_add(&r->dead, t->dead);
 }
 
-static int refuse(struct receiver *r, uint32_t generation, int err)
+int postbag__receiver_refuse(struct receiver *r, uint32_t generation, int err)
 {
     r->has_refused = 1;
     r->refused_generation = generation;
@@ -562,28 +561,38 @@ static int refuse(struct receiver *r, uint32_t generation, int err)
     return err;
 }
 
-int postbag__receiver_accept(
-    struct receiver *r, uint32_t generation, const struct postbag_frame *f)
+int postbag__receiver_store(
+    struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms)
 {
     const struct postbag_port *port = r->config.port;
     struct tally tally = {0};
     int err;
 
-    if (r->has_refused && generation == r->refused_generation)
-        return POSTBAG_ESTATE;
     if (!is_wanted(r, f)) {
         atomic_fetch_add(&r->unmatched, 1);
         warn_of_health(r, f->topic);
         return POSTBAG_OK;
     }
-    err = store(r, f, &tally);
+    err = store(r, f, wait_ms, &tally);
     if (err != POSTBAG_OK)
-        return refuse(r, generation, err);
+        return err;
     count(r, &tally);
     warn_of_own_output(r);
     for (size_t i = 0; tally.accepted > 0 && i < r->config.wake_count; i++)
         port->wake(port->ctx, r->config.wakes[i]);
     return POSTBAG_OK;
+}
+
+int postbag__receiver_accept(
+    struct receiver *r, uint32_t generation, const struct postbag_frame *f)
+{
+    int err;
+
+    if (r->has_refused && generation == r->refused_generation)
+        return POSTBAG_ESTATE;
+    err = postbag__receiver_store(r, f, r->config.accept_ms);
+    return err == POSTBAG_OK ? err
+                             : postbag__receiver_refuse(r, generation, err);
 }
 
 int64_t postbag__receiver_tell(struct receiver *r, int64_t now_us)

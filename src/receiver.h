@@ -63,6 +63,14 @@ POSTBAG_CHECK int postbag__receiver_open(struct receiver **out,
 POSTBAG_CHECK int postbag__receiver_accept(
     struct receiver *r, uint32_t generation, const struct postbag_frame *f);
 
+/* The two halves of accept, for qos0_queue.c, which lets one thread in at a
+ * time.  store waits for wait_ms in place of accept_ms, and a failure has no
+ * effect on later frames.  refuse records that one is not acknowledged, and
+ * returns err. */
+POSTBAG_CHECK int postbag__receiver_store(
+    struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);
+int postbag__receiver_refuse(struct receiver *r, uint32_t generation, int err);
+
 /* Tell the log of commands that no handler will see: the first at once, then
  * how many came together.  Returns when there is more to say; INT64_MAX: no
  * time.  The engine's thread. */

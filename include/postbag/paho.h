@@ -153,6 +153,15 @@ POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
 POSTBAG_API ssize_t postbag_paho_writev(
     int fd, const struct iovec *parts, int count);
 
+/**
+ * Optional: lets the relay count PUBACK 0x10 (no matching subscribers), which
+ * Paho reports as a plain success.  Replace recv (for tcp://) or SSL_read (for
+ * ssl://) in your program and pass on the bytes that each call has read, as the
+ * command postbag does in src/cli/read_hooks.c.
+ * Thread: the one that read.  Blocks: no.
+ */
+POSTBAG_API void postbag_paho_note_read(const void *bytes, size_t len);
+
 #ifdef __cplusplus
 }
 #endif

@@ -296,6 +296,9 @@ void postbag__paho_idle_handle_release(struct paho *t);
 /* proxy.c: EINVAL if Paho would connect to a proxy instead of the broker. */
 int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
 
+/* puback_reason.c: the reason code of a PUBACK of success; in its callback. */
+int postbag__paho_puback_reason(const MQTTAsync_successData5 *d);
+
 /* transfer.c */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);
 

@@ -100,7 +100,7 @@ static void on_acked(void *ctx, MQTTAsync_successData *d)
 
 static void on_acked5(void *ctx, MQTTAsync_successData5 *d)
 {
-    settle(ctx, POSTBAG_OK, (int)d->reasonCode);
+    settle(ctx, POSTBAG_OK, postbag__paho_puback_reason(d));
 }
 
 static void on_failed(void *ctx, MQTTAsync_failureData *d)

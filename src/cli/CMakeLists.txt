@@ -4,7 +4,8 @@ file(GLOB postbag_cli_sources CONFIGURE_DEPENDS *.c)
 add_executable(postbag_cli ${postbag_cli_sources})
 set_target_properties(postbag_cli PROPERTIES OUTPUT_NAME postbag)
 target_link_libraries(postbag_cli PRIVATE postbag::paho postbag::linux
-  postbag::postbag Threads::Threads postbag_build)
+  postbag::postbag Threads::Threads ${CMAKE_DL_LIBS}
+  postbag_build)
 target_include_directories(postbag_cli PRIVATE ${PROJECT_SOURCE_DIR}/port/paho)
 if(NOT POSTBAG_INSTALL)
   return()

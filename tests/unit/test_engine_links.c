@@ -264,9 +264,8 @@ static void test_engine_names_a_message_that_nobody_asked_for(void **state)
     struct relay *r = bench_up(b);
     const struct postbag_transport_events *up = r->out->up;
 
-    assert_true(
-        up->arrived(up->ctx, r->out->connect.generation, &f) != POSTBAG_OK);
-    assert_has(r->log, "outbound link: the broker sends a message that nobody");
+    assert_ok(up->arrived(up->ctx, r->out->connect.generation, &f));
+    assert_has(r->log, "outbound link: dropped an unsolicited message on x");
 }
 
 int main(void)

@@ -235,14 +235,14 @@ static void test_engine_told_of_too_many_settled_sends_says_so(void **state)
     assert_int_equal(r->e.sender.delivered, 0);
 }
 
-static void test_engine_takes_no_message_on_the_outbound_link(void **state)
+static void test_engine_counts_a_message_on_the_outbound_link(void **state)
 {
     const struct postbag_frame f = {.topic = "t"};
     struct bench *b = *state;
     struct relay *r = bench_up(b);
 
-    assert_int_equal(
-        r->out->up->arrived(r->out->up->ctx, 1, &f), POSTBAG_ESTATE);
+    assert_ok(r->out->up->arrived(r->out->up->ctx, 1, &f));
+    assert_int_equal(r->e.shared.meter.unsolicited.count, 1);
 }
 
 int main(void)
@@ -260,7 +260,7 @@ int main(void)
         BENCH(test_engine_open_adds_a_destination_from_now),
         BENCH(test_engine_events_wake_the_thread),
         BENCH(test_engine_told_of_too_many_settled_sends_says_so),
-        BENCH(test_engine_takes_no_message_on_the_outbound_link),
+        BENCH(test_engine_counts_a_message_on_the_outbound_link),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

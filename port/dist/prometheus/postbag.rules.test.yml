@@ -187,3 +187,31 @@ tests:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
               summary: The state of a relay is not found, so an outage would not be
+
+  - interval: 1m
+    input_series:
+      - series: 'postbag_problem{db="bad",problem="qos0_lost",severity="critical"}'
+        values: 1x40
+      - series: 'postbag_problem{db="good",problem="qos0_lost",severity="critical"}'
+        values: 0x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagProblem
+        exp_alerts:
+          - exp_labels: {db: bad, problem: qos0_lost, severity: critical}
+            exp_annotations:
+              summary: Messages or commands are lost or refused; see postbag check
+
+  - interval: 1m
+    input_series:
+      - {series: 'postbag_inbound_connected{db="bad"}', values: 0x40}
+      - {series: 'postbag_connected{db="bad"}', values: 1x40}
+      - {series: 'postbag_inbound_connected{db="good"}', values: 1x40}
+      - {series: 'postbag_connected{db="good"}', values: 1x40}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagNotSubscribed
+        exp_alerts:
+          - exp_labels: {db: bad, severity: critical}
+            exp_annotations:
+              summary: Messages leave, but no command can arrive

@@ -93,3 +93,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The state of a relay is not found, so an outage would not be
+
+      - alert: PostbagProblem
+        expr: postbag_problem == 1
+        for: 2m
+        annotations:
+          summary: Messages or commands are lost or refused; see postbag check
+
+      - alert: PostbagNotSubscribed
+        expr: postbag_inbound_connected == 0 and postbag_connected == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: Messages leave, but no command can arrive

@@ -43,6 +43,19 @@ static void end_others(struct world *w, struct wire *wire)
     }
 }
 
+/* On either link; it must not be refused, which would end the connection. */
+static void send_unsolicited(struct world *w, struct wire *wire)
+{
+    const struct postbag_frame f = {.topic = "jobs/accepted", .payload = ""};
+    struct process *before = process_enter(wire->process);
+    int err = wire->up->arrived(wire->up->ctx, wire->connect.generation, &f);
+
+    process_leave(w, before);
+    happened(w, UNSOLICITED);
+    if (err != POSTBAG_OK)
+        broken(w, "transport", "an unsolicited message ended a connection");
+}
+
 static void answer_connect(struct world *w, struct wire *wire)
 {
     struct postbag_link link = {
@@ -56,6 +69,10 @@ static void answer_connect(struct world *w, struct wire *wire)
             wire->connack < 0 ? 0 : wire->connack);
         return;
     }
+    if (wire->is_inbound && strikes(w, SESSION_GONE)) {
+        happened(w, SESSION_GONE);
+        link.session_present = 0;
+    }
     wire->state = WIRE_UP;
     wire->failures = 0;
     wire->next_command = 0;
@@ -63,6 +80,25 @@ static void answer_connect(struct world *w, struct wire *wire)
     say(w, "p%d %s up", wire->process->index, wire->is_inbound ? "in" : "out");
     end_others(w, wire);
     wire->up->up(wire->up->ctx, wire->connect.generation, &link);
+    if (strikes(w, UNSOLICITED))
+        send_unsolicited(w, wire);
+}
+
+/* Commands come only once every filter is granted, so the episode cannot come
+ * to rest unless a refused one is requested again. */
+static void answer_subscriptions(struct world *w, struct wire *wire)
+{
+    for (size_t i = 0; i < wire->request_count; i++) {
+        int is_refused = strikes(w, FILTER_REFUSED);
+
+        if (is_refused)
+            happened(w, FILTER_REFUSED);
+        wire->requests[i].reason = is_refused ? 0x80 : 1;
+        wire->granted += !is_refused;
+    }
+    wire->suback_us = 0;
+    wire->is_subscribed = wire->granted >= CONSUMERS;
+    wire->up->subscribed(wire->up->ctx, wire->connect.generation);
 }
 
 /* ---- PUBACKs ---- */
@@ -191,11 +227,8 @@ static void step_wire(struct world *w, struct wire *wire)
     if (wire->state != WIRE_UP)
         return;
     answer_publishes(w, wire);
-    if (is_due(w, wire->suback_us) && !wire->is_deaf) {
-        wire->suback_us = 0;
-        wire->is_subscribed = 1;
-        wire->up->subscribed(wire->up->ctx, wire->connect.generation);
-    }
+    if (is_due(w, wire->suback_us) && !wire->is_deaf)
+        answer_subscriptions(w, wire);
     if (wire->is_subscribed && !wire->is_deaf &&
         wire->next_command < w->book.command_count)
         deliver(w, wire);

@@ -45,8 +45,11 @@ struct wire {
     int is_deaf; /* nothing comes from it any more */
     int is_cut;  /* by a swizzle: no connection can be made */
     int64_t suback_us;
-    int is_subscribed;
-    int next_command; /* of those to deliver */
+    struct postbag_subscription *requests; /* wait for suback_us */
+    size_t request_count;
+    int granted;       /* filters, on this connection */
+    int is_subscribed; /* all are granted */
+    int next_command;  /* of those to deliver */
     uint32_t receive_max;
     int failures;       /* of attempts, in a row */
     int64_t failing_us; /* since when */

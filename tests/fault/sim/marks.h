@@ -37,6 +37,9 @@
     X(REFUSE_CONNECT, 100, "the broker refuses a connection") \
     X(MUTE_CONNECT, 50, "the broker does not answer a connection") \
     X(NO_SUBACK, 50, "the broker does not answer a subscription") \
+    X(FILTER_REFUSED, 100, "the broker refuses one filter for a while") \
+    X(SESSION_GONE, 100, "a CONNACK says that there is no session") \
+    X(UNSOLICITED, 100, "the broker sends a message that nobody asked for") \
     X(REFUSE, 60, "a PUBACK refuses a message that may pass later") \
     X(REFUSE_FOR_GOOD, 20, "a PUBACK refuses a message for good") \
     X(THROTTLE, 30, "a PUBACK says that a quota is exceeded") \

@@ -291,6 +291,15 @@ static int wire_subscribe(
     return POSTBAG_OK;
 }
 
+static int wire_update_subscriptions(struct postbag_transport *t,
+    struct postbag_subscription *list, size_t count)
+{
+    demand(self(t), list[0].reason == POSTBAG_UNANSWERED, "an answer is set");
+    self(t)->requests = list;
+    self(t)->request_count = count;
+    return wire_subscribe(t, &list[0].filter, count);
+}
+
 /* ---- the end of a connection ---- */
 
 static void forget_flights(struct wire *wire, int is_told)
@@ -332,6 +341,7 @@ static void wire_disconnect(struct postbag_transport *t, unsigned abort)
     wire->state = WIRE_CLOSED;
     wire->answer_us = wire->lost_us = wire->suback_us = 0;
     wire->connack = 0;
+    wire->granted = 0;
     wire->is_mute = wire->is_deaf = wire->is_subscribed = 0;
 }
 
@@ -357,6 +367,7 @@ static const struct postbag_transport_ops ops = {
     .disconnect = wire_disconnect,
     .destroy = wire_destroy,
     .is_rival = wire_is_rival,
+    .update_subscriptions = wire_update_subscriptions,
 };
 
 struct postbag_transport *wire_new(

@@ -204,6 +204,10 @@ class RelayTest(RelayCase):
                        check=True, capture_output=True)
         port = self.broker("allow_anonymous false",
                            f"password_file {users}").port
+        # without a subscriber the relay would warn
+        subprocess.run(["mosquitto_sub", "-h", "127.0.0.1", "-p", str(port),
+                        "-u", "gw", "-P", "right", "-i", "reader", "-c", "-q",
+                        "1", "-t", "t", "-E"], check=True, timeout=20)
         secret = self.write("secret", "right\n", 0o600)
         relay = self.relay(port, base_ms=300000, more=(
             f"username = gw\npassword_file = {secret}\n"))

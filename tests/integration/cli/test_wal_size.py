@@ -16,7 +16,8 @@ class WalSize(RelayCase):
     def test_vacuum_beside_the_relay_keeps_only_the_prepared_size(self):
         self.init("--prepare", str(5 * MIB))
         prepared = self.wal_bytes()
-        relay = self.relay(self.broker().port)
+        # MQTT 5 would warn that nobody subscribes
+        relay = self.relay(self.broker().port, more="mqtt_version = 4\n")
         self.wait_for_status(link="up")
         app = sqlite3.connect(self.db, timeout=10, isolation_level=None)
         self.addCleanup(app.close)

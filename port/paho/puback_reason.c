@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround: Paho passes the reason code of a PUBACK on only if it is an error.
+ *
+ * It reads a packet's body with one call and then, on the same thread, runs the
+ * callback.  So the last read starts with the packet id and the reason code, if
+ * the program shows us its reads: see postbag_paho_note_read.  A PUBACK that
+ * arrives in pieces counts as a plain success.
+ */
+#include <string.h>
+
+#include "paho_transport.h"
+
+#define NO_MATCHING_SUBSCRIBERS 0x10
+
+static _Thread_local unsigned char last_read[3];
+
+void postbag_paho_note_read(const void *bytes, size_t len)
+{
+    if (len >= sizeof(last_read))
+        memcpy(last_read, bytes, sizeof(last_read));
+    else
+        memset(last_read, 0, sizeof(last_read));
+}
+
+int postbag__paho_puback_reason(const MQTTAsync_successData5 *d)
+{
+    int packet_id = last_read[0] << 8 | last_read[1];
+    if (packet_id == d->token && last_read[2] == NO_MATCHING_SUBSCRIBERS)
+        return NO_MATCHING_SUBSCRIBERS;
+    return (int)d->reasonCode;
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT */
+/* Replaces recv and SSL_read in the command, only to look at what Paho reads:
+ * see postbag_paho_note_read. */
+#undef _FORTIFY_SOURCE /* it would define recv inline */
+
+#include <dlfcn.h>
+#include <pthread.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "postbag/paho.h"
+
+struct ssl_st;
+
+/* Weak, so that a static link takes the original instead of failing. */
+#define REPLACEMENT __attribute__((weak, visibility("default")))
+
+REPLACEMENT int SSL_read(struct ssl_st *ssl, void *bytes, int size);
+
+static int (*real_ssl_read)(struct ssl_st *ssl, void *bytes, int size);
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+REPLACEMENT ssize_t recv(int fd, void *bytes, size_t size, int flags)
+{
+    ssize_t len = recvfrom(fd, bytes, size, flags, NULL, NULL);
+
+    if (len > 0 && (size_t)len <= size)
+        postbag_paho_note_read(bytes, (size_t)len);
+    return len;
+}
+
+static void find_ssl_read(void)
+{
+    void *found = dlsym(RTLD_NEXT, "SSL_read");
+
+    memcpy(&real_ssl_read, &found, sizeof(found));
+}
+
+int SSL_read(struct ssl_st *ssl, void *bytes, int size)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    int len;
+
+    (void)pthread_once(&once, find_ssl_read);
+    len = real_ssl_read(ssl, bytes, size);
+    if (len > 0)
+        postbag_paho_note_read(bytes, (size_t)len);
+    return len;
+}

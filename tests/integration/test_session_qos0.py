@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: MIT
+"""Commands from mosquitto that cannot be stored or that nobody asked for."""
+import subprocess
+
+import rig
+import session_cases
+
+
+class Losses(session_cases.Case):
+    def setUp(self):
+        super().setUp()
+        self.link = self.broker()
+
+    def start_locked(self):
+        self.start_subscribed(self.link, "commands=cmd/#", "failing=bad")
+        self.own.run("BEGIN IMMEDIATE")
+
+    def test_qos0_commands_beyond_the_memory_limit_are_counted(self):
+        self.start_locked()
+        for number in range(20):
+            self.publish(self.link, "cmd/1",
+                         f'{{"id":"{number}"}}'.ljust(60000), "-q", "0")
+        self.wait_live("qos0_lost", 3)
+        self.own.run("COMMIT")
+        self.wait_effects(*map(str, range(17)))
+        self.wait_live("commands_blocked", 0)
+        self.assertEqual(self.findings(), {"qos0_lost": "CRITICAL"})
+        self.assertEqual(self.firmware.err().count("on cmd/1 is lost"), 1)
+
+    def test_qos0_command_keeps_its_properties_or_expires(self):
+        self.start_locked()
+        self.command(self.link, "late", "-q", "0", "-D", "publish",
+                     "message-expiry-interval", "1")
+        self.command(self.link, "a", "-q", "0", "-D", "publish",
+                     "content-type", "x/y", "-D", "publish", "user-property",
+                     "n", "v", "-D", "publish", "correlation-data", "c",
+                     topic="bad")  # never done, so its row stays whole
+        self.wait_live("qos0_lost", 1)
+        self.own.run("COMMIT")
+        self.wait_live("commands_blocked", 0)
+        self.assertEqual(
+            self.own.rows("SELECT content_type, headers, correlation_data"
+                          " FROM inbox"), [("x/y", '{"n":"v"}', b"c")])
+
+    def test_qos0_commands_that_wait_at_the_end_are_logged(self):
+        self.start_locked()
+        self.command(self.link, "a", "-q", "0")
+        self.wait_live("commands_blocked", 1)
+        self.stop()
+        self.assertIn("1 QoS 0 commands are lost", self.firmware.err())
+
+    def test_check_reports_qos1_commands_while_they_are_refused(self):
+        self.start_locked()
+        self.command(self.link, "a")
+        self.wait_live("commands_blocked", 1)
+        self.assertIn("commands_blocked", self.findings())
+        self.own.run("COMMIT")
+        self.wait_effects("a")
+        self.wait_live("commands_blocked", 0)
+
+    def test_message_of_an_unknown_filter_is_counted(self):
+        subprocess.run(
+            ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.link.port),
+             "-i", "gateway-in", "-c", "-q", "1", "-t", "old/#", "-E"],
+            check=True, timeout=rig.WAIT_S)
+        self.start_subscribed(self.link, "commands=cmd/#")
+        self.publish(self.link, "old/x", "1", "--repeat", "3")
+        self.wait_live("unsolicited", 3)
+        self.assertEqual(self.firmware.err().count("message on old/x"), 1)
+        self.assert_connected_once()
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
+    rig.main()
