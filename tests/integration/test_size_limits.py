@@ -75,23 +75,34 @@ class SizeLimits(rig.Case):
                          "profile aws: .* max_packet is 131072")
         self.assert_growth_below(20)  # two copies of the event are 24
 
-    def test_put_does_not_keep_more_than_max_payload(self):
+    def start_put(self, *how):
         subprocess.run([rig.COMMAND, "init", self.db_path], check=True,
                        capture_output=True)
-        for how in (["-f", "-"], ["--lines"]):
-            put = self.keep(rig.Process(
-                self.folder, "put" + how[0],
-                [rig.COMMAND, "put", self.db_path, "t", *how],
-                stdin=subprocess.PIPE))
-            put.popen.stdin.write(b"x" * MIB)
-            self.relay, self.before = put, peak_mib(put.pid)
-            put.popen.stdin.write(b"x" * 8 * MIB)
-            self.assert_growth_below(2)
-            put.popen.stdin.close()
-            self.assertEqual(put.popen.wait(), 1)
-            self.assertIn("not queued: payload is larger than max_payload",
-                          put.err())
+        return self.keep(rig.Process(
+            self.folder, "put", [rig.COMMAND, "put", self.db_path, "t", *how],
+            stdin=subprocess.PIPE))
+
+    def assert_too_large(self, put):
+        self.assertEqual(put.popen.wait(20), 1)
+        self.assertIn("not queued: payload is larger than max_payload",
+                      put.err())
         self.assertEqual(self.database().counts()["put"], 0)
+
+    def test_put_does_not_keep_more_than_max_payload(self):
+        put = self.start_put("-f", "-")
+        put.popen.stdin.write(b"x" * MIB)
+        self.relay, self.before = put, peak_mib(put.pid)
+        put.popen.stdin.write(b"x" * 8 * MIB)
+        self.assert_growth_below(2)
+        put.popen.stdin.close()
+        self.assert_too_large(put)
+
+    def test_put_refuses_a_long_line_before_its_end(self):
+        put = self.start_put("--lines")
+        with put.popen.stdin as pipe:
+            pipe.write(b"x" * (65536 + 16))
+            pipe.flush()
+            self.assert_too_large(put)
 
     def test_put_takes_a_large_payload_that_is_allowed(self):
         subprocess.run([rig.COMMAND, "init", self.db_path, "--max-payload",
