@@ -86,6 +86,7 @@ extern "C" {
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 
+/* The value of one row of POSTBAG_PROBLEM_MAP. */
 struct postbag_problem {
     uint32_t count;
     uint32_t last_s; /* of a COUNTER: seconds since boot at which it rose */

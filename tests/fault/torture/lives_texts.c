@@ -93,6 +93,7 @@ static int act_paho(struct torture *t)
     if (one != NULL)
         one->ops->destroy(one);
     EXPECT(t, NOTE(t, postbag_paho_version, NULL)[0] == '1', "no Paho 1");
+    NOTE(t, postbag_paho_note_read, "", 0);
     EXPECT(t, NOTE(t, postbag_paho_writev, -1, NULL, 0) == -1,
         "a write to no descriptor succeeds");
     return err;
