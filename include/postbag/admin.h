@@ -1,21 +1,24 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Admin: for tools that look at an outbox and repair it, beside the firmware
- * and its relay, in the same or another process.  The command postbag is made
- * of it.
+/**
+ * @file
+ * API for tools that inspect and repair a database, in any process, while the
+ * firmware and its relay run.  The `postbag` command is built on it.
  *
- * An admin owns one connection.  It never waits for the network, reads in
- * short transactions, and what it changes, it changes in transactions that
- * the relay sees whole.  All functions of one admin: one thread at a time.
+ * An admin owns one connection.  It never waits for the network, reads in short
+ * transactions, and the relay sees each of its changes atomically.
  *
- * What a call returns besides what its comment names: EBUSY (the database
- * stayed locked for busy_ms), EIO, ENOSPC, ENOMEM, ECORRUPT.  What was changed
- * then, error.h says.
+ * Rules for this header, in addition to those of postbag.h:
+ * - Use an admin on one thread at a time.  Functions without an admin may be
+ *   called on any thread.  Calls block on SQLite and in their callbacks.
+ * - Besides the errors listed, a call can return EBUSY (the database stayed
+ *   locked for busy_ms), EIO, ENOSPC, ENOMEM and ECORRUPT.
+ * - A callback must not use the admin.  Its arguments are valid during the
+ *   call.  A nonzero result stops the iteration and is returned to you.
+ * - A destination `dest` of NULL means "main".
  */
 #ifndef POSTBAG_ADMIN_H
 #define POSTBAG_ADMIN_H
 
-#include "postbag/admin_config.h"
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
@@ -25,267 +28,293 @@ extern "C" {
 
 struct postbag_admin;
 
-/* Set struct_size also where a call fills a struct: no more is written. */
+/* ---- Opening and creating ---------------------------------------------- */
+
+/** How to open a database. */
+struct postbag_admin_config {
+    size_t struct_size;
+    const char *db_path; /**< the application's database, not a URI; copied */
+    const struct postbag_port *port; /**< borrowed until the admin is closed */
+    unsigned writable; /**< 0: read-only; only postbag_admin_open() uses it */
+    uint32_t busy_ms;  /**< longest wait for a lock; 0: 5000 */
+    /** Like the engine's option, even when read-only: other processes are
+        locked out until the close, and opening returns EBUSY while one has the
+        database open.  Set it if an engine in this process does. */
+    uint32_t single_process;
+    uint32_t sector_padding; /**< like the engine's option */
+    /** For postbag_admin_init(): the page size, a power of two in 512..65536.
+        An existing database with another size gives EINVAL.  0: any size, and
+        SQLite's default for a new database. */
+    size_t page_bytes;
+};
 
 /**
- * Create the tables in a database, and the database if there is none; bring
- * older tables up to this version.  Nothing happens to a database that is
- * ready.
- * @param config       writable is not looked at
- * @param max_payload  largest payload in bytes, checked for every writer;
- *                     0: what the database has, 65536 in a new one
- * @param why          may be NULL; filled on failure
- * @return POSTBAG_OK, EINVAL, EVERSION, ESTORAGE (network file system, no
- *         WAL, UTF-16), ESCHEMA (too new, or tables of those names that
- *         are not ours), ESQLITE
- * Thread: any.  Blocks: on SQLite, with an fsync.
+ * Open an existing outbox.  Read-only access also works on read-only media.
+ * @param out  release it with postbag_admin_close()
+ * @return POSTBAG_OK, ESCHEMA (no outbox, or another version), ECORRUPT
+ *         (damaged, or not SQLite), EINVAL, EVERSION, ESTORAGE, ESQLITE
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_open(struct postbag_admin **out,
+    const struct postbag_admin_config *config, struct postbag_fault *why);
+
+/** Close an admin.  Accepts NULL. */
+POSTBAG_API void postbag_admin_close(struct postbag_admin *a);
+
+/** Return the admin's most recent error; never NULL. */
+POSTBAG_API const struct postbag_fault *postbag_admin_fault(
+    const struct postbag_admin *a);
+
+/**
+ * Create the database and its tables if they are missing, or upgrade older
+ * tables, with an fsync.  A database that is up to date is not changed.
+ * @param max_payload  payload limit in bytes for all writers; 0: keep the
+ *                     stored limit, 65536 in a new database
+ * @return POSTBAG_OK, ESTORAGE (network file system, no WAL, UTF-16), ESCHEMA
+ *         (too new, or foreign tables of our names), EINVAL, EVERSION, ESQLITE
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_init(
     const struct postbag_admin_config *config, uint32_t max_payload,
     struct postbag_fault *why);
 
 /**
- * Open an outbox that is there; to look only, also a copy on read-only media.
- * @param out  yours: postbag_admin_close
- * @param why  may be NULL; filled on failure
- * @return POSTBAG_OK, EINVAL, EVERSION, ESCHEMA (no outbox, or one of another
- *         version), ECORRUPT (damaged, or no database of SQLite at all),
- *         ESTORAGE, ESQLITE
- * Thread: any.  Blocks: on SQLite.
+ * Run postbag_admin_init() and preallocate the files, so that puts and the
+ * relay need no more disk space later.  Call it once, for example at
+ * installation, while nobody has the database open.  It helps on file systems
+ * that overwrite in place (ext4, xfs, tmpfs).  On copy-on-write ones (UBIFS,
+ * F2FS, btrfs) it guarantees nothing: use option min_free_bytes.
+ *
+ * Free space is checked first (the port's `room`).  If it still runs out, free
+ * pages are released as by postbag_admin_vacuum().  A table outbox_filler may
+ * then remain; the next call removes it.
+ *
+ * Puts stay within db_bytes if option max_bytes and your own tables do.  SQLite
+ * deletes the WAL and -shm files if the last connection to close is yours, so
+ * close it before postbag_close() or set SQLITE_FCNTL_PERSIST_WAL on it.
+ * @param db_bytes   file size including free pages; at least the contents plus
+ *                   wal_bytes, since the WAL is grown by writing these pages
+ * @param wal_bytes  WAL size; 0: 4 MiB (4 x checkpoint_frames x 4 KiB)
+ * @return as postbag_admin_init(); EINVAL (negative size), EBUSY (the database
+ *         is open), ENOSPC (the fault says how much is needed)
+ * @note Writes db_bytes three times, with fsyncs.
  */
-POSTBAG_API POSTBAG_CHECK int postbag_admin_open(struct postbag_admin **out,
-    const struct postbag_admin_config *config, struct postbag_fault *why);
+POSTBAG_API POSTBAG_CHECK int postbag_prepare(
+    const struct postbag_admin_config *config, int64_t db_bytes,
+    int64_t wal_bytes, struct postbag_fault *why);
 
-/* NULL is fine. */
-POSTBAG_API void postbag_admin_close(struct postbag_admin *a);
+/* ---- Status ------------------------------------------------------------ */
 
-/* What the last failing call ran into; never NULL. */
-POSTBAG_API const struct postbag_fault *postbag_admin_fault(
-    const struct postbag_admin *a);
-
-/**
- * Set the broker's rules of a destination, as option profile of an engine
- * does: from now on they are checked for every writer (profile.h).
- * @param dest     NULL: main
- * @param profile  a name of POSTBAG_PROFILES; any: lift the rules
- * @return POSTBAG_OK, EINVAL (the fault lists the profiles), ENOTFOUND (no
- *         such destination), ESTATE (not writable)
- * Blocks: on SQLite, with an fsync if it was not set before.
- */
-POSTBAG_API POSTBAG_CHECK int postbag_admin_set_profile(
-    struct postbag_admin *a, const char *dest, const char *profile);
-
-/* ---- Destinations ------------------------------------------------------ */
-
-/* Where a new destination begins. */
-enum postbag_from {
-    POSTBAG_FROM_NOW = 0,   /* with the next message that is put */
-    POSTBAG_FROM_OLDEST = 1 /* with the oldest message still stored: also what
-                               other destinations have got long ago, and that
-                               waits anew then, and counts against limits */
-};
-
-/**
- * Add a destination: from now on a message for all waits for it, too, so it
- * needs a relay (option dest of an engine).  One that is there stays as it is.
- * @param name  1 to 64 letters, digits and _ - .
- * @return POSTBAG_OK, EINVAL (name, from), ESTATE (opened to look only)
- * Blocks: on SQLite, with an fsync; FROM_OLDEST reads the stored messages once,
- * and nobody else writes meanwhile.
- */
-POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_add(
-    struct postbag_admin *a, const char *name, enum postbag_from from);
-
-/**
- * Remove a destination for good, with all that the database has of it: its
- * cursors and counters, what is held and dead, its profile, its rows of
- * outbox_lost.  What waited for it alone is not sent to anybody, and is purged
- * in its turn.  postbag_admin_status tells before how much that is.
- * @return POSTBAG_OK, EINVAL (name is NULL), ENOTFOUND (no such destination),
- *         ESTATE (a relay owns it: stop it first; it is the last destination;
- *         opened to look only); then nothing happened
- * Blocks: on SQLite, with an fsync.
- */
-POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_remove(
-    struct postbag_admin *a, const char *name);
-
-/* ---- Look -------------------------------------------------------------- */
-
-/* The file and what is not of one destination. */
+/** Figures for the whole database. */
 struct postbag_database {
     size_t struct_size;
     int64_t schema_version;
-    int64_t max_payload; /* bytes */
-    int64_t max_rows;    /* limits of what waits; 0: none */
-    int64_t max_bytes;
+    int64_t max_payload; /**< bytes */
+    int64_t max_rows;    /**< backlog limit; 0: none */
+    int64_t max_bytes;   /**< likewise */
     int64_t page_bytes;
     int64_t db_bytes;
-    int64_t free_bytes; /* of db_bytes: free for new rows */
-    int64_t wal_bytes;  /* size of the -wal file; it is kept, not shrunk */
-    int64_t inbox_due;  /* commands by state */
+    int64_t free_bytes; /**< part of db_bytes that is free for new rows */
+    int64_t wal_bytes;  /**< size of the -wal file, which is not shrunk */
+    int64_t inbox_due;  /**< this and the next three: commands by state */
     int64_t inbox_deferred;
     int64_t inbox_done;
     int64_t inbox_dead;
-    int64_t inbox_claimed; /* requests that were claimed and not finished */
-    int64_t inbox_expired; /* of the dead ones: too old for their handler */
-    /* What the limits are measured against: what waits for the slowest
-       destination, and which that is, by rows and by bytes. */
-    int64_t waiting_rows;
-    int64_t waiting_bytes;
-    char rows_dest[65];
-    char bytes_dest[65];
-    /* As in struct postbag_pressure (pressure.h): per mille of what priority 0
-       may take of max_rows and max_bytes, from 1000 on it is refused; and what
-       can still be taken, on the file system and in free pages (-1: unknown),
-       of which puts leave min_free_bytes. */
-    int64_t rows_fill;
-    int64_t bytes_fill;
-    int64_t room_bytes;
-    int64_t min_free_bytes;
-    /* The limits of what is due, deferred or claimed; 0: none.  What of the
-       bytes of payloads and headers is used; and how many done commands were
-       forgotten before inbox_keep_s was over, by inbox_done_max_rows. */
-    int64_t inbox_bytes;
-    int64_t inbox_max_rows;
-    int64_t inbox_max_bytes;
-    int64_t inbox_forgotten;
-    int64_t wal_used_bytes; /* of wal_bytes: written since it last began anew */
-    int64_t is_wal, auto_vacuum; /* PRAGMA journal_mode is wal; auto_vacuum */
+    int64_t inbox_claimed;  /**< requests claimed and not finished */
+    int64_t inbox_expired;  /**< part of inbox_dead: expired before handling */
+    int64_t waiting_rows;   /**< largest backlog, which max_rows limits */
+    int64_t waiting_bytes;  /**< largest backlog, which max_bytes limits */
+    char rows_dest[65];     /**< the destination with waiting_rows */
+    char bytes_dest[65];    /**< the destination with waiting_bytes */
+    int64_t rows_fill;      /**< per mille, as in struct postbag_pressure */
+    int64_t bytes_fill;     /**< likewise; priority 0 is refused from 1000 */
+    int64_t room_bytes;     /**< free on disk and in free pages; -1: unknown */
+    int64_t min_free_bytes; /**< part of room_bytes that puts leave free */
+    int64_t inbox_bytes; /**< payloads and headers: due, deferred or claimed */
+    int64_t inbox_max_rows;  /**< limit for those commands; 0: none */
+    int64_t inbox_max_bytes; /**< likewise */
+    int64_t inbox_forgotten; /**< done, deleted early by inbox_done_max_rows */
+    int64_t wal_used_bytes;  /**< part of wal_bytes written since its reset */
+    int64_t is_wal, auto_vacuum; /**< PRAGMA journal_mode is wal; auto_vacuum */
 };
 
 /**
+ * Read the figures of the database.  Scans the inbox.
  * @return POSTBAG_OK, EVERSION
- * Blocks: on SQLite; the inbox is counted row by row.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_database(
     struct postbag_admin *a, struct postbag_database *out);
 
-/**
- * Call back for each destination, in the order of their names.
- * @param each  name is borrowed for the call; must not use the admin; not 0
- *              ends the walk
- * @return POSTBAG_OK, or what each returned
- * Blocks: on SQLite.
- */
-POSTBAG_API POSTBAG_CHECK int postbag_admin_destinations(
-    struct postbag_admin *a, int (*each)(void *ctx, const char *name),
-    void *ctx);
-
-/* What is known of the relay that owns a destination. */
+/** State of the lease by which a relay owns a destination. */
 enum postbag_lease {
-    POSTBAG_LEASE_NONE = 0,    /* no relay has ever owned the destination */
-    POSTBAG_LEASE_VALID = 1,   /* an owner renewed it not long ago */
-    POSTBAG_LEASE_EXPIRED = 2, /* an idle owner writes nothing, so this says
-                                  only that nobody had to renew */
-    POSTBAG_LEASE_OLD_BOOT = 3 /* the owner died with an earlier boot */
+    POSTBAG_LEASE_NONE = 0,    /**< never owned */
+    POSTBAG_LEASE_VALID = 1,   /**< renewed recently */
+    POSTBAG_LEASE_EXPIRED = 2, /**< also normal: an idle owner does not renew */
+    POSTBAG_LEASE_OLD_BOOT = 3 /**< the owner ran in an earlier boot */
 };
 
-/*
- * One destination.  All of it is of one moment, and then
+/**
+ * A consistent snapshot of one destination.  Its ledger must balance:
  *
  *     put + replayed = delivered + pending + held + dead + dropped + passed
- *
- * ledger_gap is the left minus the right side: not 0 means a bug or a damaged
- * file, never mere load.
  */
 struct postbag_status {
     size_t struct_size;
-    int64_t put;       /* rows ever queued, for whatever destination */
-    int64_t delivered; /* PUBACK of success */
-    int64_t pending;   /* not settled yet */
-    int64_t held;      /* set aside, still to be sent: see held_ below */
-    int64_t dead;      /* given up; postbag_admin_requeue */
-    int64_t dropped;   /* by a rule or an operator; outbox_lost tells: the
-                          newest 1000 ranges are named, older ones summed up */
-    int64_t passed;    /* addressed to another destination */
-    int64_t replayed;  /* queued once more by postbag_admin_replay */
+    int64_t put;       /**< messages ever queued, for any destination */
+    int64_t delivered; /**< acknowledged with success */
+    int64_t pending;   /**< not settled yet */
+    int64_t held;      /**< set aside and still to be sent */
+    int64_t dead;      /**< dead-lettered; see postbag_admin_requeue() */
+    int64_t dropped;   /**< see postbag_admin_lost_list() */
+    int64_t passed;    /**< addressed to another destination */
+    int64_t replayed;  /**< queued again by postbag_admin_replay() */
+    /** Left minus right side.  Nonzero means a bug or damage, never load. */
     int64_t ledger_gap;
     int64_t put_bytes;
     int64_t pending_bytes;
-    int64_t sending;      /* of pending: reserved, perhaps in flight */
-    int64_t held_retry;   /* refused, waiting for another try */
-    int64_t held_behind;  /* waiting behind such a row of their key */
-    int64_t held_suspect; /* perhaps what kills the link */
-    /* The oldest pending or held row.  The age is by the monotonic clock where
-       postbag_put wrote it in this boot, else by the wall clock.  Both 0: there
-       is none (of the next 10,000 rows none is ours). */
+    int64_t sending;      /**< part of pending: reserved, perhaps in flight */
+    int64_t held_retry;   /**< refused and waiting for a retry */
+    int64_t held_behind;  /**< waiting behind such a message of their key */
+    int64_t held_suspect; /**< suspected of causing disconnects */
+    /** Put time of the oldest pending or held message.  This and its age are 0
+        if there is none, or none for this destination in the next 10,000. */
     int64_t oldest_ms;
+    /** Monotonic if postbag_put() wrote it in this boot, else by wall clock. */
     int64_t oldest_age_ms;
-    /* Rows put per 1000 s, over at least the last 10 s; -1: unknown */
-    int64_t put_rate_milli;
-    int lease; /* enum postbag_lease */
+    int64_t put_rate_milli; /**< puts per 1000 s, over 10 s or more; or -1 */
+    int lease;              /**< enum postbag_lease */
     int64_t epoch;
-    int64_t lease_left_ms; /* till it expires; negative: since it did */
-    uint8_t owner[16];     /* who holds it; zeros: nobody */
-    char profile[33];      /* the broker's rules (profile.h); "": never set */
-    /* Of dropped, by the reason in outbox_lost. */
-    int64_t dropped_ttl;       /* ttl_ms was over */
-    int64_t dropped_limit;     /* the outbox was full: option overflow */
-    int64_t dropped_coalesced; /* a newer one replaced it */
-    int64_t dropped_discarded; /* an operator gave it up */
-    int64_t dropped_other;     /* by a later library */
-    int64_t held_bytes;        /* topics and payloads of what is held ... */
-    int64_t dead_bytes;        /* ... and of what is dead */
-    /* Pending or held, in flight when the relay crashed and not answered since:
-       perhaps what made it crash. */
+    int64_t lease_left_ms;     /**< until expiry; negative: since expiry */
+    uint8_t owner[16];         /**< holder of the lease; zeros: nobody */
+    char profile[33];          /**< broker profile; "": never set */
+    int64_t dropped_ttl;       /**< part of dropped: ttl_ms expired */
+    int64_t dropped_limit;     /**< the outbox was full (option overflow) */
+    int64_t dropped_coalesced; /**< replaced by a newer message */
+    int64_t dropped_discarded; /**< discarded by an operator */
+    int64_t dropped_other;     /**< other reasons, as from a newer library */
+    int64_t held_bytes;        /**< topics and payloads of held messages */
+    int64_t dead_bytes;        /**< topics and payloads of dead messages */
+    /** Pending or held messages suspected of crashing the relay: in flight at
+        the crash and not answered since. */
     int64_t on_trial;
-    int64_t paused; /* 1: by postbag_admin_pause (care.h) */
+    int64_t paused; /**< 1: paused by postbag_admin_pause() */
 };
 
 /**
- * @param dest  NULL: "main"
- * @return POSTBAG_OK, EVERSION, ENOTFOUND (no such destination)
- * Blocks: on SQLite.  What it costs does not grow with the backlog.
+ * Read a destination's status.  The cost does not grow with the backlog.
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_status(
     struct postbag_admin *a, const char *dest, struct postbag_status *out);
 
 /**
- * Where the relay of a destination writes its live state: lines of key=value,
- * replaced in one step.  Reading it is the caller's; there is no file while
- * no relay has run since boot.
- * @param run_dir  as in option run_dir
- * @param dest     NULL: "main"
- * @param out      size bytes, ends with NUL
- * @return POSTBAG_OK, ETOOBIG (size is too small)
- * Blocks: no.
+ * Get the path of a relay's live state file: key=value lines, replaced
+ * atomically.  The file exists once a relay has run since boot.
+ * @param run_dir  the relay's option run_dir
+ * @param out      buffer of `size` bytes; NUL-terminated
+ * @return POSTBAG_OK, ETOOBIG (the buffer is too small)
+ * @note Does not block.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_live_path(struct postbag_admin *a,
     const char *run_dir, const char *dest, char *out, size_t size);
 
-/* What became of a message: state of the view outbox_status. */
+/**
+ * Return the version of the running SQLite, such as "3.40.1".
+ * @param wal_reset_bug  optional; 1 if it can corrupt a database when two
+ *                       connections write and checkpoint at once (fixed in
+ *                       3.51.3, 3.50.7 and 3.44.6).  The relay avoids that, so
+ *                       leave checkpoints to it.
+ * @note Does not block.
+ */
+POSTBAG_API const char *postbag_sqlite_version(unsigned *wal_reset_bug);
+
+/* ---- Destinations ------------------------------------------------------ */
+
+/** Call back for each destination, in name order.  @return POSTBAG_OK */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_destinations(
+    struct postbag_admin *a, int (*each)(void *ctx, const char *name),
+    void *ctx);
+
+/** Where a new destination starts. */
+enum postbag_from {
+    POSTBAG_FROM_NOW = 0, /**< at the next message that is put */
+    /** At the oldest stored message.  Messages that other destinations already
+        got become backlog again and count against the limits. */
+    POSTBAG_FROM_OLDEST = 1
+};
+
+/**
+ * Add a destination, with an fsync; an existing one is not changed.  Messages
+ * for all destinations now wait for it too, so it needs a relay (option dest).
+ * @param name  1 to 64 letters, digits, `_`, `-` and `.`
+ * @param from  POSTBAG_FROM_OLDEST scans the log while holding the write lock
+ * @return POSTBAG_OK, EINVAL (name or from), ESTATE (read-only)
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_add(
+    struct postbag_admin *a, const char *name, enum postbag_from from);
+
+/**
+ * Delete a destination with its cursors, counters, profile, held and dead
+ * messages and outbox_lost rows, with an fsync.  Messages that waited only for
+ * it are never sent and get purged; check postbag_admin_status() first.
+ * @return POSTBAG_OK, EINVAL (name is NULL), ENOTFOUND, ESTATE (a relay owns it
+ *         and must be stopped, it is the last destination, or read-only)
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_dest_remove(
+    struct postbag_admin *a, const char *name);
+
+/**
+ * Set a destination's broker profile, like option profile, with an fsync if it
+ * changes.  Its rules (struct postbag_profile) then apply to all writers.
+ * @param profile  one of POSTBAG_PROFILES; "any" removes the rules
+ * @return POSTBAG_OK, EINVAL (the fault lists the profiles), ENOTFOUND (unknown
+ *         destination), ESTATE (read-only)
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_set_profile(
+    struct postbag_admin *a, const char *dest, const char *profile);
+
+/**
+ * Pause or resume sending to a destination, with an fsync.  It takes effect
+ * when the relay sees the commit, and survives restarts.  Messages in flight
+ * still settle.  Connections, commands, health messages, puts, limits, ttl_ms
+ * and other destinations' detach_after_s are not affected.
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only)
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_pause(
+    struct postbag_admin *a, const char *dest, unsigned is_paused);
+
+/* ---- Reading messages -------------------------------------------------- */
+
+/** A message's state, as in the view outbox_status. */
 enum postbag_row_state {
     POSTBAG_ROW_ANY = 0,
     POSTBAG_ROW_PENDING = 1,
     POSTBAG_ROW_SENDING = 2,
-    POSTBAG_ROW_PUBLISHED = 3, /* delivered, not purged yet */
+    POSTBAG_ROW_PUBLISHED = 3, /**< delivered and not purged yet */
     POSTBAG_ROW_RETRY = 4,
     POSTBAG_ROW_BEHIND = 5,
     POSTBAG_ROW_SUSPECT = 6,
     POSTBAG_ROW_DEAD = 7,
-    POSTBAG_ROW_PASSED = 8, /* not meant for this destination */
-    POSTBAG_ROW_DROPPED = 9 /* by a rule or an operator; outbox_lost has why */
+    POSTBAG_ROW_PASSED = 8, /**< addressed to another destination */
+    POSTBAG_ROW_DROPPED = 9 /**< by a rule or an operator; see outbox_lost */
 };
 
-/* "pending", ...; "any" for 0, "?" for an unknown number.  Any thread. */
+/** Return a state's name, such as "pending"; "any" for 0, "?" if unknown. */
 POSTBAG_API const char *postbag_row_state_name(int state);
 
-/* One message, as a destination sees it.  Pointers are borrowed for the call
- * that hands it out. */
+/** A message as one destination sees it.  Times are by the wall clock. */
 struct postbag_row {
     int64_t seq;
     struct postbag_id id;
-    int state; /* enum postbag_row_state */
+    int state; /**< enum postbag_row_state */
     unsigned priority;
     const char *topic;
-    const char *key;   /* NULL: none */
-    const char *error; /* why it is held or dead; NULL: it is not */
+    const char *key;   /**< NULL: none */
+    const char *error; /**< why it is held or dead, else NULL */
     int64_t attempts;
-    int64_t created_ms;   /* wall clock, as are these */
-    int64_t published_ms; /* delivered; 0: not, or not recorded (keep_s) */
-    int64_t dead_ms;      /* 0: not dead */
+    int64_t created_ms;
+    int64_t published_ms; /**< 0: not delivered, or not recorded (keep_s) */
+    int64_t dead_ms;      /**< 0: not dead */
     size_t payload_len;
-    /* postbag_admin_show only, else NULL or 0 */
+    /** This and all later fields are NULL or 0 in postbag_admin_list(). */
     const void *payload;
     const char *type;
     const char *content_type;
@@ -293,194 +322,432 @@ struct postbag_row {
     int64_t key_version;
     int64_t ttl_ms;
     unsigned retain;
-    unsigned is_text;   /* the payload was stored as text */
-    const char *reason; /* why it was dropped, as in outbox_lost */
+    unsigned is_text;   /**< the payload is stored as text */
+    const char *reason; /**< why it was dropped, as in outbox_lost */
 };
 
-/* Which messages to list. */
+/** Which messages to list. */
 struct postbag_row_filter {
     size_t struct_size;
-    const char *dest;         /* NULL: "main" */
-    int state;                /* POSTBAG_ROW_ANY or one of the others */
-    int64_t after_seq;        /* only later rows: for reading in pages */
-    int64_t limit;            /* most rows; 0: all */
-    const char *topic_prefix; /* NULL: all */
+    const char *dest;
+    int state;                /**< enum postbag_row_state */
+    int64_t after_seq;        /**< only later rows, for paging */
+    int64_t limit;            /**< maximum number of rows; 0: all */
+    const char *topic_prefix; /**< NULL: all */
 };
 
 /**
- * Call back for the rows of one destination, oldest first; their states are
- * those of the view outbox_status.  Rows that are passed are left out, unless
- * the filter asks for them.
- * @param each  must not use the admin; not 0 ends the walk
- * @return POSTBAG_OK, EINVAL, EVERSION, ENOTFOUND (no such destination), or
- *         what each returned
- * Blocks: on SQLite and in each.  The walk holds a read transaction, and so
- * keeps the WAL from being reset: be quick or read in pages.
+ * Call back for a destination's messages, oldest first.  Passed messages are
+ * listed only if the filter asks for that state.
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination), EINVAL, EVERSION
+ * @note Its read transaction prevents a WAL reset: be quick or use paging.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_list(struct postbag_admin *a,
     const struct postbag_row_filter *filter,
     int (*each)(void *ctx, const struct postbag_row *row), void *ctx);
 
 /**
- * Call back with one message, its payload included.
- * @param dest  NULL: "main"
- * @param id    NULL: by seq; else seq is not looked at.  There is no index on
- *              ids: the log is read, newest first.
- * @return POSTBAG_OK, ENOTFOUND (no such destination, no such row), or what
- *         each returned
- * Blocks: on SQLite and in each.
+ * Call back with one message, including its payload.
+ * @param id  NULL: select by seq.  IDs have no index, so an ID is found by
+ *            scanning the log, newest first.
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination or message)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_show(struct postbag_admin *a,
     const char *dest, int64_t seq, const struct postbag_id *id,
     int (*each)(void *ctx, const struct postbag_row *row), void *ctx);
 
-/* One command of the inbox.  Pointers are borrowed for the call. */
-struct postbag_inbox_row {
-    int64_t arrival;
-    const char *consumer;
-    const char *source; /* "" if unknown */
-    const void *id;
-    size_t id_len;
-    unsigned id_is_text;
-    const char *state; /* "due", "deferred", "done", "dead", "claimed" */
-    const char *topic; /* NULL: not stored */
-    const char *key;   /* NULL: none */
-    const char *error; /* NULL: none */
-    int64_t attempts;
-    int64_t seen; /* times the broker delivered it */
-    int64_t received_ms;
-    int64_t processed_ms; /* 0: not yet */
-    size_t payload_len;
+/** Messages between seq lo and hi that were dropped for one reason. */
+struct postbag_lost {
+    const char *dest;
+    const char *reason; /**< ttl, limit, ...: see docs/database-format.md */
+    int64_t lo;
+    int64_t hi;
+    int64_t messages; /**< how many were dropped */
+    int64_t bytes;    /**< their topics and payloads */
+    unsigned exact;   /**< 1: all of lo..hi; 0: only some of that range */
+    int64_t at_ms;    /**< wall clock of the last drop */
 };
 
-/* Which commands to list. */
-struct postbag_inbox_filter {
+/** Which entries of outbox_lost to list. */
+struct postbag_lost_filter {
     size_t struct_size;
-    const char *consumer;  /* NULL: all */
-    const char *state;     /* NULL: all */
-    int64_t after_arrival; /* only later ones */
-    int64_t limit;         /* most rows; 0: all */
+    const char *dest;
+    const char *reason; /**< NULL: all */
+    int64_t after_hi;   /**< only entries with a higher hi, for paging */
+    int64_t limit;      /**< maximum number of entries; 0: all */
 };
-
-/* As postbag_admin_list, for commands, in order of arrival.
- * @return POSTBAG_OK, EINVAL, EVERSION, or what each returned */
-POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_list(struct postbag_admin *a,
-    const struct postbag_inbox_filter *filter,
-    int (*each)(void *ctx, const struct postbag_inbox_row *row), void *ctx);
-
-/* ---- Repair ------------------------------------------------------------ */
 
 /**
- * Queue one message in a transaction of its own.  For tools; firmware uses a
- * postbag_writer, where the message shares the transaction of its cause.
- * @param m       copied.  With an id of yours it is put once: where that is
- *                stored (postbag_find), nothing is queued, whatever else m says
- * @param id_out  may be NULL; the id that is stored.  Filled before the COMMIT:
- *                after EIO the one to put again under, or to look for; if it is
- *                as it was, nothing was queued
- * @return as postbag_put and postbag_commit; ESTATE (opened to look only)
- * Blocks: on SQLite, with an fsync.
+ * Call back for a destination's dropped ranges, ordered by hi.  The newest 1000
+ * are listed individually, older ones as one sum per reason.
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination), EINVAL, EVERSION
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_lost_list(struct postbag_admin *a,
+    const struct postbag_lost_filter *filter,
+    int (*each)(void *ctx, const struct postbag_lost *lost), void *ctx);
+
+/* ---- Changing messages ------------------------------------------------- */
+
+/**
+ * Queue a message in its own transaction, with an fsync.  Firmware should use
+ * postbag_put(), which commits the message with its cause.
+ * @param m       copied; nothing is queued if postbag_find() finds its ID
+ * @param id_out  optional; the stored ID.  It is set before the COMMIT, so you
+ *                can look it up or retry with it after EIO.  If it is
+ *                unchanged, nothing was queued.
+ * @return as postbag_put() and postbag_commit(); ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_put(struct postbag_admin *a,
     const struct postbag_message *m, struct postbag_id *id_out);
 
 /**
- * Send dead messages again: same id, same place in the order of their key,
- * attempts start at 0, due at once.  On disk when it returns.  Messages of
- * the key that left meanwhile are not called back.  One that is held and waits
- * for another try is due at once, too, if it is named by seq or id; it keeps
- * its attempts, and what is suspect is still sent alone.
- * @param dest       NULL: "main"
- * @param seq        0 and id NULL: all that are dead
- * @param id         NULL: by seq
- * @param count_out  may be NULL; how many were requeued
- * @return POSTBAG_OK, ENOTFOUND (no such destination; the row is not there, or
- *         neither dead nor waiting for another try), ESTATE (opened to look
- *         only)
- * Blocks: on SQLite, with an fsync.
+ * Requeue dead messages, with an fsync.  They keep their ID and their position
+ * in their key, restart at 0 attempts and are due at once.  Later messages of
+ * the key that were already sent are not recalled.
+ *
+ * A held message that waits for a retry also becomes due if you select it by
+ * seq or ID.  It keeps its attempts, and a suspect is still sent alone.
+ * @param id         NULL: select by seq, or all dead messages if seq is 0
+ * @param count_out  optional; number requeued
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination or message, or neither
+ *         dead nor waiting for a retry), ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_requeue(struct postbag_admin *a,
     const char *dest, int64_t seq, const struct postbag_id *id,
     int64_t *count_out);
 
 /**
- * Give up one message that is held or dead, for good; also a suspect, which may
- * never die where no message of another key is sent.  It counts as dropped,
- * outbox_lost names it with the reason "discarded", and those that wait behind
- * it go on in the order of their key.  On disk when it returns.  What is in
- * flight at this moment may still arrive.
- * @param dest  NULL: "main"
- * @param seq   not looked at if id is given
- * @param id    NULL: by seq
- * @return POSTBAG_OK, ENOTFOUND (no such destination; the row is not held),
- *         EAGAIN (an older message of its lane is not settled yet, or its
- *         relay has not saved that), ESTATE (opened to look only)
- * Blocks: on SQLite, with an fsync.
+ * Drop a held or dead message for good, with an fsync.  This includes a
+ * suspect, which may never become dead if no other key has traffic.
+ * outbox_lost records the reason "discarded", and later messages of its key
+ * continue in order.  If it is in flight, it may still arrive.
+ * @param id  NULL: select by seq
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination, or not held), EAGAIN (an
+ *         older message of its lane is not settled, or the relay has not saved
+ *         that yet), ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_discard(struct postbag_admin *a,
     const char *dest, int64_t seq, const struct postbag_id *id);
 
-/* Which commands of the inbox: those for which all that is given holds. */
-struct postbag_inbox_choice {
+/** Which messages to replay.  Bounds are inclusive; 0 means unbounded. */
+struct postbag_replay {
     size_t struct_size;
-    int64_t arrival; /* 0: any */
-    const void *id;  /* bytes, as text or blob; NULL: any */
-    size_t id_len;
-    const char *consumer; /* NULL: any */
+    const char *dest;
+    int64_t from_seq;
+    int64_t to_seq;
+    int64_t from_ms; /**< compared with created_ms, as is to_ms */
+    int64_t to_ms;
+    int64_t max_rows; /**< at most 10000; 0: 1000 */
 };
 
 /**
- * Have dead commands handled again: same id, same place in the order of their
- * key, attempts start at 0, due at once.  On disk when it returns; a worker
- * sees it within 5 s.  Commands of the key that were handled meanwhile are not
- * called back, and one that has expired is dead again when its turn comes.  One
- * that waits for another try is due at once, too, if it is
- * named by arrival or id; it keeps its attempts.  Those that were stored
- * without their payload, since it was too large, stay dead.  The version of one
- * that was refused when it came (options version_...) counts as taken, if it is
- * above the last one: those after it are not refused as a gap any more.
- * @param which      NULL: all that are dead
- * @param count_out  may be NULL; how many were requeued
- * @return POSTBAG_OK, EVERSION, ENOTFOUND (named by arrival or id, and it is
- *         not there, is done, waits for nothing or has no payload), ESTATE
- *         (opened to look only)
- * Blocks: on SQLite, with an fsync.
+ * Resend delivered messages that are still stored (options keep_s, keep_rows),
+ * with their IDs and the attribute `replay`.  They go in key order, and later
+ * messages of a key wait.  Dropped and already held messages are skipped.
+ *
+ * Each is copied to outbox_held, with an fsync, and counted as replayed.  The
+ * copy is an ordinary held message, but it is never coalesced, and the original
+ * stays delivered whatever happens to it.
+ * @param count_out  optional; number queued
+ * @param next_out   optional; from_seq for the next batch, best requested after
+ *                   this one is sent; 0: no more
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),
+ *         EINVAL, EVERSION
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_replay(struct postbag_admin *a,
+    const struct postbag_replay *which, int64_t *count_out, int64_t *next_out);
+
+/** Where postbag_admin_archive() sends its rows. */
+struct postbag_archive {
+    size_t struct_size;
+    const char *dest;
+    void *ctx;
+    /** One message with its payload, in seq order. */
+    int (*row)(void *ctx, const struct postbag_row *row);
+    /** Make the rows so far durable; they are then recorded as archived. */
+    int (*sync)(void *ctx);
+};
+
+/**
+ * Export a destination's messages that are not archived yet, from the oldest to
+ * the first unsettled one, and record the position after every 256 rows.
+ * Dropped messages are skipped; held and dead ones appear once, in that state.
+ * After a crash the last rows may be exported again.  Purging does not wait for
+ * the archive, so keep_s or keep_rows must cover the time between two runs.
+ * @param count_out  optional; rows exported and recorded
+ * @param gone_out   optional; rows purged before they could be exported
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),
+ *         EINVAL, EVERSION
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_archive(struct postbag_admin *a,
+    const struct postbag_archive *archive, int64_t *count_out,
+    int64_t *gone_out);
+
+/**
+ * Delete messages that all destinations have settled, ignoring keep_s and
+ * keep_rows, in transactions of at most 256 rows.  Held and dead messages stay,
+ * as do a few of the newest rows, which carry the log's end and running totals.
+ * The file does not shrink; the space is reused.
+ * @param max_rows   0: all
+ * @param count_out  optional; rows deleted, which can be some even on error
+ * @return POSTBAG_OK, ESTATE (read-only)
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_purge(
+    struct postbag_admin *a, int64_t max_rows, int64_t *count_out);
+
+/* ---- Commands ---------------------------------------------------------- */
+
+/** A command in the inbox. */
+struct postbag_inbox_row {
+    int64_t arrival;
+    const char *consumer;
+    const char *source; /**< "" if unknown */
+    const void *id;
+    size_t id_len;
+    unsigned id_is_text;
+    const char *state; /**< "due", "deferred", "done", "dead" or "claimed" */
+    const char *topic; /**< NULL: not stored */
+    const char *key;   /**< NULL: none */
+    const char *error; /**< NULL: none */
+    int64_t attempts;
+    int64_t seen; /**< number of deliveries by the broker */
+    int64_t received_ms;
+    int64_t processed_ms; /**< 0: not yet */
+    size_t payload_len;
+};
+
+/** Which commands to list. */
+struct postbag_inbox_filter {
+    size_t struct_size;
+    const char *consumer;  /**< NULL: all */
+    const char *state;     /**< NULL: all */
+    int64_t after_arrival; /**< only later rows, for paging */
+    int64_t limit;         /**< maximum number of rows; 0: all */
+};
+
+/**
+ * Like postbag_admin_list(), for commands in arrival order.
+ * @return POSTBAG_OK, EINVAL, EVERSION
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_list(struct postbag_admin *a,
+    const struct postbag_inbox_filter *filter,
+    int (*each)(void *ctx, const struct postbag_inbox_row *row), void *ctx);
+
+/** All that is stored of a command.  Absent values are NULL or 0. */
+struct postbag_inbox_detail {
+    struct postbag_inbox_row row;
+    const void *payload; /**< row.payload_len bytes; NULL: no longer stored */
+    unsigned is_text;    /**< the payload is stored as text */
+    const char *content_type;
+    const char *headers; /**< user properties as a JSON object */
+    int64_t key_version;
+    const char *response_topic;
+    const void *correlation; /**< correlation data for the reply */
+    size_t correlation_len;
+    const void *result; /**< stored to answer a duplicate */
+    size_t result_len;
+    unsigned result_is_text;
+};
+
+/**
+ * Call back with a command, including its payload.
+ * @param arrival  0: select by ID instead
+ * @param id       text or blob.  Scans the inbox and reports the matches of all
+ *                 consumers and sources, in arrival order.
+ * @return POSTBAG_OK, EINVAL (neither is given), ENOTFOUND, EVERSION
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_show(struct postbag_admin *a,
+    int64_t arrival, const void *id, size_t id_len,
+    int (*each)(void *ctx, const struct postbag_inbox_detail *command),
+    void *ctx);
+
+/** Selects the commands that match all given fields. */
+struct postbag_inbox_choice {
+    size_t struct_size;
+    int64_t arrival; /**< 0: any */
+    const void *id;  /**< text or blob; NULL: any */
+    size_t id_len;
+    const char *consumer; /**< NULL: any */
+};
+
+/**
+ * Requeue dead commands, with an fsync.  They keep their ID and their position
+ * in their key, restart at 0 attempts and are due at once; a worker notices
+ * within 5 s.  Later commands of the key that were handled are not undone.
+ * - A command that waits for a retry also becomes due if you select it by
+ *   arrival or ID.  It keeps its attempts.
+ * - An expired command is dead again when its turn comes.  One whose payload
+ *   was too large to store stays dead.
+ * - A version that the `version_*` options refused counts as accepted if it is
+ *   above the last one, so its successors are no longer refused as a gap.
+ * @param which      NULL: all dead commands
+ * @param count_out  optional; number requeued
+ * @return POSTBAG_OK, ENOTFOUND (selected by arrival or ID, but missing, done,
+ *         not waiting or without payload), ESTATE (read-only), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
     struct postbag_admin *a, const struct postbag_inbox_choice *which,
     int64_t *count_out);
 
 /**
- * Give dead commands up for good; one that is due, too, if it is named by
- * arrival or id.  Its payload is deleted and its identity stays, as of a done
- * one, with the error "discarded": what is delivered again is a duplicate.
- * Later ones of its key go on: if it was not taken, since it was refused or
- * waits for a version before it, its version is not missing to those after it.
- * On disk when it returns.  A handler that runs for it is waited for, and then
- * it is done.
- * @param which      NULL: all that are dead
- * @param count_out  may be NULL; how many were discarded
- * @return POSTBAG_OK, EVERSION, ENOTFOUND (named by arrival or id, and it is
- *         not there, or done), ESTATE (opened to look only)
- * Blocks: on SQLite, with an fsync.
+ * Discard dead commands, or a due one selected by arrival or ID, with an fsync.
+ * The payload is deleted.  The identity stays like that of a done command, with
+ * the error "discarded", so a redelivery is a duplicate.  Later commands of its
+ * key continue, and a refused or deferred version leaves them no gap.  If its
+ * handler is running, the call waits and then finds the command done.
+ * @param which      NULL: all dead commands
+ * @param count_out  optional; number discarded
+ * @return POSTBAG_OK, ENOTFOUND (selected by arrival or ID, but missing or
+ *         done), ESTATE (read-only), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_discard(
     struct postbag_admin *a, const struct postbag_inbox_choice *which,
     int64_t *count_out);
 
+/* ---- Verifying and repairing the file ---------------------------------- */
+
+/** Callbacks of postbag_admin_verify().  Each may be NULL. */
+struct postbag_verify {
+    size_t struct_size;
+    void *ctx;
+    /** A violation, at most 10 per rule.  check is the rule's name
+        (docs/database-format.md), dest may be NULL, and text is one line. */
+    int (*finding)(
+        void *ctx, const char *check, const char *dest, const char *text);
+    /** After all findings: each destination's ledger, in name order. */
+    int (*ledger)(
+        void *ctx, const char *dest, const struct postbag_status *status);
+    /** After each ledger: that destination's drops, by reason. */
+    int (*dropped)(void *ctx, const char *dest, const char *reason,
+        int64_t messages, int64_t bytes);
+};
+
 /**
- * Delete what is settled for every destination, also rows that keep_s and
- * keep_rows would still keep.  Some of the newest rows stay: the log's end and
- * its running totals need them.  Held and dead messages are not touched.  The
- * file does not shrink; the space is used again.
- * @param max_rows   0: all
- * @param count_out  may be NULL; rows deleted, also on an error
- * @return POSTBAG_OK, ESTATE (opened to look only); on an error part may have
- *         been deleted
- * Blocks: on SQLite, in transactions of at most 256 rows.
+ * Check the outbox and inbox: ledgers against stored rows, consistency between
+ * tables, column values, table and trigger definitions, the file (PRAGMA
+ * quick_check) and Postbag's indexes (integrity_check).  It reads one snapshot
+ * and changes nothing, so it works beside a relay or on a copy.  Unreadable
+ * data is a finding, and the check continues.  If postbag_admin_open() already
+ * returns ECORRUPT, that is the finding (`file` in the command's output).
+ * @return POSTBAG_OK (the check ran, with or without findings), EVERSION
+ * @note Reads everything, and prevents a WAL reset meanwhile.  100,000 messages
+ *       of 100 bytes take 0.35 s of CPU (x86-64, SQLite 3.40).  Indexes take
+ *       only 0.05 s of that, so there is no quick mode.
  */
-POSTBAG_API POSTBAG_CHECK int postbag_admin_purge(
-    struct postbag_admin *a, int64_t max_rows, int64_t *count_out);
+POSTBAG_API POSTBAG_CHECK int postbag_admin_verify(
+    struct postbag_admin *a, const struct postbag_verify *verify);
+
+/**
+ * Run VACUUM to return free space in the database and WAL to the file system.
+ * It rewrites the database and needs up to twice its size in free space.  No
+ * other connection may be open in any process, and none can open meanwhile.
+ * @param before_out  optional; bytes of database and WAL before
+ * @param after_out   optional; the same afterwards
+ * @return POSTBAG_OK, or with the database unchanged: EBUSY (it is open),
+ *         EINVAL, EVERSION, ENOSPC, ESCHEMA, ESTORAGE, ESQLITE
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_vacuum(
+    const struct postbag_admin_config *config, int64_t *before_out,
+    int64_t *after_out, struct postbag_fault *why);
+
+/** Totals of postbag_admin_salvage(). */
+struct postbag_salvaged {
+    size_t struct_size;
+    int64_t messages; /**< to be sent from the new database */
+    int64_t held;     /**< held or dead, summed over destinations */
+    int64_t commands; /**< in any state */
+    int64_t rows;     /**< in all tables, including the application's */
+    int64_t damaged;  /**< rows that were readable but invalid, and skipped */
+    int64_t holes;    /**< unreadable ranges */
+    int64_t left_out; /**< schema entries that are invalid or not recreated */
+    unsigned without_wal; /**< 1: the WAL or its index was unreadable */
+};
+
+/** Target and callbacks of postbag_admin_salvage().  Callbacks may be NULL. */
+struct postbag_salvage {
+    size_t struct_size;
+    const char *to; /**< path of the new database, not a URI */
+    void *ctx;
+    /** A table is finished.  why is its first read error, or NULL. */
+    int (*table)(void *ctx, const char *name, int64_t rows, int64_t damaged,
+        int64_t holes, const char *why);
+    /** Keys lo..hi (seqs for the log) are unreadable; not all need have
+        existed.  hi is INT64_MAX if the end is unknown.  Both are 0 if the
+        range is unknown: the table has no rowids, or its rows are readable but
+        out of order, so some may be missing.  sqlite_schema, sqlite_sequence
+        and outbox_meta are reported only if damaged. */
+    int (*lost)(void *ctx, const char *table, int64_t lo, int64_t hi);
+    /** An object was not recreated.  kind is table, index, trigger, view, or
+        schema for any other entry. */
+    int (*left_out)(
+        void *ctx, const char *kind, const char *name, const char *why);
+};
+
+/**
+ * Copy what is readable from a damaged database into a new one, row by row, so
+ * that a bad page loses only its own rows.  It copies:
+ * - unsettled, held and dead messages, with their IDs, seqs and key order;
+ * - destinations and cursors; messages behind a lost cursor are resent;
+ * - the inbox, so that duplicates still have no second effect;
+ * - the application's tables, indexes, triggers and views.  A virtual table
+ *   (FTS5, R*Tree) comes with its shadow tables; if those lost rows, it is left
+ *   out and they become plain tables.
+ *
+ * Lost messages are recorded in outbox_lost as "damaged".  Counters restart,
+ * except delivered; earlier drops count as passed.  SQLite has no page
+ * checksums, so a text or blob that was altered in place goes unnoticed.
+ *
+ * The new database is marked unfinished until it is complete and on disk, even
+ * without its WAL or after a power cut.  Until then it cannot be opened or
+ * salvaged (ESCHEMA).  After an error, delete it.
+ * @param config  the damaged database, which nobody else should have open.  It
+ *                is not written, and is read without its WAL if necessary.
+ * @param out     optional
+ * @return POSTBAG_OK, EINVAL (`to` exists: do not delete it), ECORRUPT (the
+ *         schema is unreadable), ESCHEMA (no outbox, or another version), EBUSY
+ *         (another process has exclusive access), EVERSION, ESTORAGE
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
+    const struct postbag_admin_config *config,
+    const struct postbag_salvage *how, struct postbag_salvaged *out,
+    struct postbag_fault *why);
+
+/* ---- Schema upgrades --------------------------------------------------- */
+
+/**
+ * Schema versions; all are equal unless an upgrade is under way.  Its steps:
+ * 1. Expand: postbag_open() or postbag_admin_init() adds what is new.  Until
+ *    then, writers and admins of the new version get ESCHEMA.
+ * 2. Backfill: new engines update old rows, a few at a time.
+ * 3. Contract: postbag_admin_contract() removes what only older versions need.
+ *    This is never automatic.  Until then older programs keep working and a
+ *    device can roll back; afterwards they get ESCHEMA.
+ */
+struct postbag_schema {
+    size_t struct_size;
+    int64_t known;   /**< POSTBAG_SCHEMA_VERSION of the running library */
+    int64_t version; /**< the tables are expanded to this version */
+    int64_t filled;  /**< the backfill has reached this version */
+    int64_t oldest;  /**< oldest version that can use the tables */
+};
+
+/**
+ * Read the progress of an upgrade.
+ * @return POSTBAG_OK, ENOTFOUND (the version vanished after opening), EVERSION
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_schema(
+    struct postbag_admin *a, struct postbag_schema *out);
+
+/**
+ * Finish an upgrade irreversibly, in one transaction with an fsync; if it is
+ * already finished, nothing is written.  Call it before the firmware opens the
+ * database: any other connection might belong to an older version.
+ * @return POSTBAG_OK, ESTATE (the backfill is unfinished), EBUSY (the database
+ *         is open), ESCHEMA (no outbox, not expanded, or not usable by this
+ *         library), EINVAL, EVERSION, ESTORAGE, ESQLITE
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_contract(
+    const struct postbag_admin_config *config, struct postbag_fault *why);
 
 #ifdef __cplusplus
 }

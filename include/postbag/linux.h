@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The Linux port: clocks, wake-ups (eventfd, inotify), threads, libuuid. */
+/** @file
+ * The Linux port: clocks, wake-ups (eventfd, inotify), threads and libuuid. */
 #ifndef POSTBAG_LINUX_H
 #define POSTBAG_LINUX_H
 
@@ -10,14 +11,16 @@
 extern "C" {
 #endif
 
-/* The table of this port, for ever valid.  Any thread. */
+/** Return the port's table, which is static.  Any thread. */
 POSTBAG_API const struct postbag_port *postbag_linux_port(void);
 
-/* Programs copy the table, struct_size included, to replace a function.  So
-   each size of it has a symbol, and a binary gets the size that it was compiled
-   for.  Call postbag_linux_port. */
+/** Do not call this by name.  Programs copy the table, struct_size included, to
+    replace a function.  Each table size therefore has its own symbol, and a
+    binary gets the size that it was compiled for. */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v2(void);
+/** @cond */
 #define postbag_linux_port postbag_linux_port_v2
+/** @endcond */
 
 #ifdef __cplusplus
 }

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The port: all that Postbag asks of the system below it.  port/linux fills
- * it; port/template is the start of another; a simulation fills it with a
- * virtual clock.  A table of functions, so that two ports can live in one
- * process.
+/**
+ * @file
+ * The port: everything that Postbag needs from the operating system, as a table
+ * of functions, so that one process can use several ports.  port/linux
+ * implements it, and port/template is the starting point for a new one.
  *
- * Every function gets the table's ctx.  Unless stated otherwise it may be
- * called from any thread and returns POSTBAG_OK or a negative error.
- * Functions marked OPTIONAL may be NULL.  A function on files that fails may
- * leave the system's reason in errno; Postbag adds it to the error's text.
+ * Every function receives the table's ctx.  Unless noted, it may be called on
+ * any thread and returns POSTBAG_OK or a negative error.  Functions marked
+ * OPTIONAL may be NULL.  A file function that fails may set errno, which
+ * Postbag adds to the error text.
  */
 #ifndef POSTBAG_PORT_H
 #define POSTBAG_PORT_H
@@ -25,110 +25,106 @@ struct postbag_gate;
 struct postbag_thread;
 struct postbag_lock;
 
-/* 2024-01-01: a wall clock before it was never set. */
+/** 2024-01-01.  An earlier wall clock counts as not set. */
 #define POSTBAG_CLOCK_IS_SET_MS INT64_C(1704067200000)
 
-/* What ended a wait; bits. */
+/** Bits that say why a wait ended. */
 enum postbag_wake_reason {
-    POSTBAG_WOKEN = 1,       /* wake() was called */
-    POSTBAG_FILE_CHANGED = 2 /* a watched file was written, or may have been */
+    POSTBAG_WOKEN = 1,       /**< wake() was called */
+    POSTBAG_FILE_CHANGED = 2 /**< the watched file may have been written */
 };
 
-/* What is left on a file system. */
+/** Free space on a file system. */
 struct postbag_room {
     int64_t free_bytes;
-    int64_t size_bytes; /* of the whole file system */
-    int64_t free_files; /* that can still be made (inodes); -1: no limit */
-    int is_in_ram;      /* 1: known not to outlive the power (tmpfs, ramfs) */
+    int64_t size_bytes; /**< of the whole file system */
+    int64_t free_files; /**< free inodes; -1: unlimited */
+    int is_in_ram;      /**< 1: known to be volatile (tmpfs, ramfs) */
 };
 
-/* The table that a port fills. */
+/** The functions of a port. */
 struct postbag_port {
     size_t struct_size;
     void *ctx;
 
-    /* Time since 1970 UTC.  May jump: labels only, never a deadline. */
+    /** Time since 1970 UTC.  May jump, so it is never used for deadlines. */
     int64_t (*wall_ms)(void *ctx);
-    /* Time since boot.  Never goes back, counts suspend (CLOCK_BOOTTIME). */
+    /** Monotonic time since boot, including suspend (CLOCK_BOOTTIME). */
     int64_t (*mono_us)(void *ctx);
-    /* 16 bytes, whose first 8 differ between two boots of this machine. */
+    /** 16 bytes whose first 8 differ between boots of this machine. */
     int (*boot_id)(void *ctx, uint8_t out[16]);
     int (*random)(void *ctx, void *buf, size_t len);
-    /* A random (version 4) UUID. */
+    /** A random (version 4) UUID. */
     int (*uuid)(void *ctx, uint8_t out[16]);
 
-    /* A wake is one waiting thread's alarm clock.  A wake() between two
-       waits is not lost; several may melt into one. */
+    /** Create an event for one thread to wait on.  A wake() between two waits
+        is not lost, but several may merge into one. */
     int (*wake_new)(void *ctx, struct postbag_wake **out);
     void (*wake_free)(void *ctx, struct postbag_wake *w);
-    /* OPTIONAL.  From now on writes to the file at path end a wait with
-       POSTBAG_FILE_CHANGED, whoever writes.  A second call replaces the
-       first.  The file need not exist yet.  Must not open the file: closing
-       a descriptor of a database drops SQLite's locks.  An error means that
-       the caller polls instead.  Not while a thread waits on w. */
+    /** OPTIONAL.  Make any write to path, which need not exist yet, end a wait
+        with POSTBAG_FILE_CHANGED.  Replaces an earlier watch.  Must not open
+        the file: closing a database descriptor drops SQLite's locks.  On error
+        the caller polls.  Not called while a thread waits on w. */
     int (*wake_watch)(void *ctx, struct postbag_wake *w, const char *path);
-    /* Never blocks. */
+    /** Signal the event.  Must not block. */
     void (*wake)(void *ctx, struct postbag_wake *w);
-    /* Sleep until mono_us reaches until_us, or one of the reasons.  Returns
-       the bits seen, 0 for the time.  One thread at a time per wake. */
+    /** Sleep until an event or until mono_us reaches until_us.  Returns the
+        reason bits, or 0 on timeout.  One waiting thread per event. */
     unsigned (*wait)(void *ctx, struct postbag_wake *w, int64_t until_us);
 
-    /* A gate lets one holder in at a time, in the order of arrival, so that
-       no thread that commits back to back starves the others. */
+    /** Create a first-come, first-served lock, so that a thread that commits
+        back to back cannot starve the others. */
     int (*gate_new)(void *ctx, struct postbag_gate **out);
     void (*gate_free)(void *ctx, struct postbag_gate *g);
-    /* POSTBAG_OK: you hold it; a free gate lets in at any time.
-       POSTBAG_EBUSY: until_us has passed; you have lost your place. */
+    /** POSTBAG_OK: acquired; a free gate is acquired even after until_us.
+        POSTBAG_EBUSY: until_us has passed and the caller has left the queue. */
     int (*gate_enter)(void *ctx, struct postbag_gate *g, int64_t until_us);
-    /* By any thread, for the holder. */
+    /** Release the gate.  Any thread may do so for the holder. */
     void (*gate_leave)(void *ctx, struct postbag_gate *g);
 
-    /* OPTIONAL, both: NULL for ports that only step.  niceness 0..19.  The
-       thread has all signals blocked. */
+    /** OPTIONAL with thread_join, for ports that use only postbag_step().
+        niceness is 0..19.  The thread has all signals blocked. */
     int (*thread_start)(void *ctx, struct postbag_thread **out,
         const char *name, int niceness, void (*run)(void *arg), void *arg);
-    /* Waits for run to return; frees. */
+    /** Wait for run to return, then free the thread. */
     void (*thread_join)(void *ctx, struct postbag_thread *t);
 
-    /* An exclusive lock on a small file of ours (never on a database).  Two
-       holders exclude each other also within one process; the death of the
-       process frees it.  POSTBAG_EBUSY: held by somebody else, at once. */
+    /** Lock a small Postbag file (never a database) exclusively, also against
+        this process.  The lock ends when the process dies.  Returns
+        POSTBAG_EBUSY at once if it is held. */
     int (*lock_file)(void *ctx, const char *path, struct postbag_lock **out);
     void (*unlock_file)(void *ctx, struct postbag_lock *l);
-    /* Put this content at path in one step: readers see all or nothing.  Makes
-       the last folder of path if it is missing.  Need not be durable. */
+    /** Replace a file's content atomically, creating the last directory of path
+        if it is missing.  Need not be durable. */
     int (*replace_file)(
         void *ctx, const char *path, const void *buf, size_t len);
-    /* Can a WAL database live here (path of the file, which need not exist)?
-       POSTBAG_ESTORAGE: no, a network file system. */
+    /** Return POSTBAG_ESTORAGE if path, which need not exist, cannot hold a WAL
+        database because it is on a network file system. */
     int (*storage_check)(void *ctx, const char *path);
-    /* OPTIONAL, these three; without them a copied database is not seen.
-       The beginning of a small file of ours (never of a database), at most
-       size bytes.  POSTBAG_ENOTFOUND: there is none. */
+    /** OPTIONAL with the next two, which together detect a copied database.
+        Read the first size bytes at most of a small Postbag file (never a
+        database).  POSTBAG_ENOTFOUND: no such file. */
     int (*read_file)(
         void *ctx, const char *path, void *buf, size_t size, size_t *len_out);
-    /* 16 bytes that differ between two machines and last.
-       POSTBAG_ENOTFOUND: this one has none. */
+    /** 16 persistent bytes unique to this machine, or POSTBAG_ENOTFOUND. */
     int (*machine_id)(void *ctx, uint8_t out[16]);
-    /* A number of the file at path that a copy does not have and a new name
-       does not change; not 0.  Must not open the file. */
+    /** A nonzero number for a file that survives a rename but not a copy.  Must
+        not open the file. */
     int (*file_id)(void *ctx, const char *path, uint64_t *out);
-    /* OPTIONAL.  Tests stop the process at named points. */
+    /** OPTIONAL.  Lets tests stop the process at named points. */
     void (*hook)(void *ctx, const char *point);
-    /* OPTIONAL.  len bytes of a file are mapped at `at`, shared, from the
-       beginning of a page.  See that each of these pages has its blocks on the
-       disk, with what stands in them unchanged, while others write to them.
-       POSTBAG_ENOSPC: there is no room, and a write to one may end the process
-       (SIGBUS). */
+    /** OPTIONAL.  Allocate disk blocks for len bytes of a shared, page-aligned
+        file mapping, without changing its content while others write to it.
+        POSTBAG_ENOSPC: a write to these pages may raise SIGBUS. */
     int (*reserve_pages)(void *ctx, volatile void *at, size_t len);
-    /* OPTIONAL.  What is left on the file system that holds the file at path,
-       or would, for a process without privileges. */
+    /** OPTIONAL.  Report the space available to an unprivileged process on the
+        file system of path, which need not exist. */
     int (*room)(void *ctx, const char *path, struct postbag_room *out);
-    /* OPTIONAL.  Give the file at path the owner and mode of the file `from`,
-       as far as the process may.  path is never a database that is open. */
+    /** OPTIONAL.  Give the file at path the owner and mode of the file `from`,
+        as far as permitted.  path is never an open database. */
     void (*inherit_access)(void *ctx, const char *path, const char *from);
-    /* OPTIONAL.  If the last directory of path is missing, create it for the
-       owner and with the permissions of the file `from`. */
+    /** OPTIONAL.  If the last directory of path is missing, create it with the
+        owner and permissions of the file `from`. */
     void (*make_directory)(void *ctx, const char *path, const char *from);
 };
 

@@ -1,21 +1,76 @@
 /* SPDX-License-Identifier: MIT */
-/*
+/**
+ * @file
  * Postbag: a transactional outbox and inbox on SQLite and MQTT.
  *
- * This header is the reference.  Read it in this order: errors (error.h), ids,
- * messages, the writer (what firmware calls most), the engine (what relays),
- * commands (what comes in).  port.h and transport.h are the two contracts that
- * a port fills; admin.h is for tools that look at a database and repair it.
+ * This complete program publishes one message.  Build it with
+ * `cc door.c $(pkg-config --cflags --libs postbag)`.
+ * @code
+ * #include <postbag/linux.h>
+ * #include <postbag/paho.h>
+ * #include <postbag/postbag.h>
+ * #include <sqlite3.h>
+ * #include <stdio.h>
  *
- * Words used in every comment
- *   copied      nothing is kept after the call returns
- *   borrowed    you keep it alive until the call named
- *   taken       the library owns it from now on, also if the call fails
- *   yours       you release it with the function named
+ * int main(void)
+ * {
+ *     struct postbag_paho_config broker = {.struct_size = sizeof(broker),
+ *         .uri = "tcp://127.0.0.1:1883", .client_id = "gw1"};
+ *     struct postbag_config config = {.struct_size = sizeof(config),
+ *         .db_path = "gateway.db", .source = "/gateways/gw1",
+ *         .port = postbag_linux_port()};
+ *     struct postbag_writer_config app = {.struct_size = sizeof(app),
+ *         .port = config.port};
+ *     struct postbag_message m = {.struct_size = sizeof(m),
+ *         .topic = "gw/gw1/evt/door", .payload = "open", .payload_len = 4};
+ *     struct postbag_fault why = {.text = "cannot start"};
+ *     struct postbag_writer *w;
  *
- * Every struct that you fill starts with struct_size = sizeof(struct ...);
- * a field that is zero has its default.  A library older than your header
- * answers POSTBAG_EVERSION if you filled a field that it does not know.
+ *     if (postbag_paho_new(&config.transport, &broker, &why) ||
+ *         postbag_open(&app.engine, &config, &why) ||
+ *         postbag_start(app.engine) ||
+ *         sqlite3_open(config.db_path, &app.db) ||
+ *         sqlite3_busy_timeout(app.db, 5000) ||
+ *         postbag_writer_open(&w, &app, &why)) {
+ *         fprintf(stderr, "%s\n", why.text);
+ *         return 1;
+ *     }
+ *     // Your own SQL on app.db between begin and commit commits with m.
+ *     if (postbag_begin(w) || postbag_put(w, &m, NULL) || postbag_commit(w)) {
+ *         fprintf(stderr, "%s\n", postbag_writer_fault(w)->text);
+ *         postbag_rollback(w);
+ *     }
+ *     getchar(); // The engine sends in the background until you press Enter.
+ *     int err = postbag_stop(app.engine, 5000);
+ *     postbag_writer_close(w);
+ *     postbag_close(app.engine);
+ *     return sqlite3_close(app.db) || err;
+ * }
+ * @endcode
+ *
+ * The other headers, by audience:
+ * - firmware: linux.h and paho.h (setup), options.h, inbox.h (more ways to
+ *   receive commands), stats.h (monitoring)
+ * - tools that inspect or repair a database: admin.h
+ * - new systems and MQTT clients: port.h, transport.h
+ *
+ * Rules for all headers:
+ * - Set `struct_size` to the size of the struct, also where a call fills it: no
+ *   more is written.  A field that is zero has its default.  An older library
+ *   returns EVERSION if you set a field that it does not know.
+ * - *Copied*: no pointer is kept after the call.  *Borrowed*: the memory must
+ *   stay valid until the named event.  *Taken*: the library owns the object,
+ *   even if the call fails.
+ * - Errors are named without `POSTBAG_`.  `why` is filled on failure; it and
+ *   other outputs marked *optional* may be NULL.
+ * - A call that fails changes nothing in the database, unless it says so or
+ *   returns EIO.  After EIO the COMMIT may have succeeded, and if it is not
+ *   visible, a crash before the next COMMIT can still bring it back.  Look up
+ *   the result, or repeat the call if that is idempotent.
+ * - Use a writer only on the thread that uses its connection.  Its calls block
+ *   on SQLite only, unless noted.
+ * - The *gate* is a first-come, first-served lock in front of SQLite's write
+ *   lock, shared by an engine and its writers.
  */
 #ifndef POSTBAG_POSTBAG_H
 #define POSTBAG_POSTBAG_H
@@ -23,267 +78,234 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "postbag/error.h"
 #include "postbag/options.h"
 
 #ifdef __cplusplus
 extern "C" {
 #endif
 
-#define POSTBAG_VERSION_MAJOR 0
-#define POSTBAG_VERSION_MINOR 1
-#define POSTBAG_VERSION_PATCH 0
-#define POSTBAG_VERSION "0.1.0"
-
-/* Version of the tables in docs/database-format.md. */
-#define POSTBAG_SCHEMA_VERSION 1
-
-/* "0.1.0", of the library that runs, not of the header. */
-POSTBAG_API const char *postbag_version(void);
+#if defined(__GNUC__)
+#define POSTBAG_API __attribute__((visibility("default")))
+#define POSTBAG_CHECK __attribute__((warn_unused_result))
+#else
+#define POSTBAG_API
+#define POSTBAG_CHECK
+#endif
 
 struct sqlite3;
-struct postbag;
-struct postbag_writer;
+struct postbag;        /* an engine: sends messages and receives commands */
+struct postbag_writer; /* queues messages through your SQLite connection */
+struct postbag_config;
+struct postbag_fault;
+struct postbag_id;
+struct postbag_message;
 struct postbag_port;
 struct postbag_pressure;
 struct postbag_transport;
+struct postbag_writer_config;
 
-/* ---- Ids ------------------------------------------------------------- */
-
-/* A random (version 4) UUID: what consumers remove duplicates by. */
-struct postbag_id {
-    uint8_t b[16];
-};
+/* ---- The ten calls that most programs need ----------------------------- */
 
 /**
- * Make a new id, to keep through your own retries of a transaction, so that
- * a COMMIT whose outcome is unknown can be settled: see postbag_commit.
- * @return POSTBAG_OK, EIO (the port's random source failed)
- * Thread: any.  Blocks: no (early in boot: until the kernel has entropy).
+ * Open the database and create Postbag's tables if they are missing.  No thread
+ * runs and nothing connects before postbag_start() or the first postbag_step().
+ * @param config  copied, except as its fields say; on failure its transports
+ *                are destroyed
+ * @return POSTBAG_OK, EINVAL (the fault names the option and any profile rule
+ *         that it breaks), ENOTFOUND (unknown destination, and option dest_from
+ *         is not set), ESTORAGE (network file system, no WAL, UTF-16), ESCHEMA
+ *         (the tables are too new: see struct postbag_schema), ESQLITE,
+ *         EVERSION, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @note Any thread.  Blocks on SQLite; recovering a long WAL can take a while.
  */
-POSTBAG_API POSTBAG_CHECK int postbag_id_new(
-    const struct postbag_port *port, struct postbag_id *out);
-
-/* Write the 36 characters and a NUL, lower case (RFC 4122, 3). */
-POSTBAG_API void postbag_id_format(const struct postbag_id *id, char out[37]);
-
-/* Read the 36-character form, either case.  @return POSTBAG_OK, EINVAL */
-POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
-    struct postbag_id *out, const char *text);
-
-/* ---- Messages -------------------------------------------------------- */
-
-struct postbag_message { /* what postbag_put queues */
-    size_t struct_size;
-    /* 1..65535 bytes of UTF-8 without + # (MQTT 5, 4.7.1) */
-    const char *topic;
-    /* sent as it is; NULL is allowed with length 0 */
-    const void *payload;
-    size_t payload_len;
-    /* NULL: a new one; else yours, from postbag_id_new */
-    const struct postbag_id *id;
-    /* messages of one key leave in commit order; NULL: no order needed */
-    const char *key;
-    /* so that consumers see gaps; 0: none */
-    int64_t key_version;
-    /* stable event type, as "com.example.reading"; NULL: none */
-    const char *type;
-    /* MIME type of the payload; NULL: none */
-    const char *content_type;
-    /* JSON object of text values: further CloudEvents attributes and user
-       properties (traceparent, correlationid, subject ...); time is that of
-       the event; the names response_topic and correlation_data become the
-       MQTT 5 properties.  Refused: a name that is there twice, specversion,
-       id, source, type, sequence, partitionkey, keyversion, replay,
-       datacontenttype, data, data_base64 */
-    const char *headers;
-    /* name of one destination; NULL: all of them */
-    const char *dest;
-    /* while this message is unsent, a newer one with the same coalesce, key
-       and priority replaces it, if that goes to all destinations or to the
-       same one: this one is dropped, counted and recorded (outbox_lost).  It
-       is never one in flight, and what leaves last is the newest.  NULL: no
-       message replaces this one, nor this one another. */
-    const char *coalesce;
-    /* how long it is of use, in ms since the put; 0: for ever.  What is left
-       leaves as MQTT 5's Message Expiry Interval, at least 1 s; what outlives
-       it here is dropped when its turn comes, or while the broker is away as
-       soon as all before it in its lane are settled or dropped, and outbox_lost
-       says so.  Until then it counts against max_rows and max_bytes: behind
-       one without ttl_ms it makes no room while the broker is away.  By the
-       time since boot; over a power-off by the wall clock, if that was set at
-       the put and is now */
-    int64_t ttl_ms;
-    /* 0 bulk, 1..3 urgent, the highest first; who waits below has a share
-       (option lane_share) */
-    unsigned priority;
-    /* not 0: the broker keeps it for later subscribers */
-    unsigned retain;
-    /* not 0: the payload is UTF-8 text (MQTT 5 Payload Format Indicator) */
-    unsigned is_text;
-};
-
-/* ---- The writer: put messages in your own transaction ------------------ */
-
-struct postbag_writer_config { /* for postbag_writer_open */
-    size_t struct_size;
-    /* borrowed until postbag_writer_close; must be WAL, in this process's
-       one SQLite, its "main" database the one that holds the outbox */
-    struct sqlite3 *db;
-    /* borrowed until postbag_writer_close */
-    const struct postbag_port *port;
-    /* the engine in this process, woken by postbag_commit and sharing the
-       fair gate; NULL: the relay is another process */
-    struct postbag *engine;
-    /* longest wait of postbag_begin at the gate; 0: 5000 ms */
-    uint32_t begin_timeout_ms;
-    /* not 0: accept a connection without a busy timeout.  The file has at
-       least two writers (yours and the relay), so without one a plain BEGIN
-       of yours fails now and then with SQLITE_BUSY. */
-    unsigned allow_no_busy_timeout;
-    /* as option reply_topics, for what you pull (pull.h); NULL: no replies;
-       borrowed until postbag_writer_close */
-    const char *reply_topics;
-};
+POSTBAG_API POSTBAG_CHECK int postbag_open(struct postbag **out,
+    const struct postbag_config *config, struct postbag_fault *why);
 
 /**
- * Prepare to put messages through a connection of yours.  Nothing on the
- * connection is changed: no hook, no pragma.
- * @param why  may be NULL; filled on failure
- * @return POSTBAG_OK, EINVAL, EVERSION, EBUSY, EIO, ENOSPC, ENOMEM, ESTATE (no
- *         busy timeout), ESCHEMA (no outbox in "main", or see upgrade.h),
- *         ECORRUPT (it has lost its version), ESTORAGE (not WAL; UTF-16; not
- *         opened as the engine's single_process or sector_padding asks),
- *         ESQLITE (older than 3.37; no threads; not the one Postbag runs on)
- * Thread: the one that uses the connection.  Blocks: on SQLite only.
+ * Run the engine on a low-priority thread (option niceness), and start worker
+ * threads if there are command handlers.
+ * @return POSTBAG_OK, ESTATE (already running, or the port has no threads),
+ *         EBUSY, EIO, ENOSPC, ENOMEM
+ * @note The thread that opened the engine.  Does not block.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_start(struct postbag *p);
+
+/**
+ * Create a writer on your connection.  It sets no hook and no pragma there.
+ * @return POSTBAG_OK, ESTATE (no busy timeout), ESCHEMA (no outbox in "main",
+ *         or see struct postbag_schema), ECORRUPT (the schema version is
+ *         missing), ESTORAGE (not WAL, UTF-16, or not opened as the engine's
+ *         single_process or sector_padding requires), ESQLITE (older than 3.37,
+ *         not thread-safe, or not the SQLite that Postbag uses), EINVAL,
+ *         EVERSION, EBUSY, EIO, ENOSPC, ENOMEM
  */
 POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
     const struct postbag_writer_config *config, struct postbag_fault *why);
 
-/* Release the statements; before you close the connection.  NULL is fine. */
-POSTBAG_API void postbag_writer_close(struct postbag_writer *w);
-
-/* The connection given at open. */
-POSTBAG_API struct sqlite3 *postbag_writer_db(struct postbag_writer *w);
-
-/* What the last failing call on w ran into; never NULL. */
-POSTBAG_API const struct postbag_fault *postbag_writer_fault(
-    const struct postbag_writer *w);
-
 /**
- * BEGIN IMMEDIATE, fair to the relay: waits its turn at the gate (first come,
- * first served), then for SQLite's write lock by the connection's own busy
- * timeout.  End it with postbag_commit or postbag_rollback, which leave the
- * gate.  You may instead run your own BEGIN IMMEDIATE and COMMIT; a plain
- * BEGIN that reads first can fail with SQLITE_BUSY_SNAPSHOT, which no busy
- * timeout cures.
- * @return POSTBAG_OK, ESTATE (a transaction is open), EBUSY (nothing begun),
- *         EIO, ENOSPC, ENOMEM, ECORRUPT
- * Thread: the connection's.  Blocks: at most begin_timeout_ms and the
- * connection's busy timeout.
+ * Enter the gate and run BEGIN IMMEDIATE.  End the transaction with
+ * postbag_commit() or postbag_rollback(), which leave the gate.
+ * You may run your own BEGIN IMMEDIATE and COMMIT instead.  A plain BEGIN that
+ * reads first can fail with SQLITE_BUSY_SNAPSHOT despite any busy timeout.
+ * @return POSTBAG_OK, ESTATE (a transaction is open), EBUSY (nothing was
+ *         begun), EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @note Blocks for at most begin_timeout_ms plus the connection's busy timeout.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
 
 /**
- * Queue one message in the transaction that is open on the connection.  It
- * leaves this machine if, and only if, that transaction commits.
+ * Queue a message in the open transaction.  It is sent if, and only if, that
+ * transaction commits.  On error nothing is queued and the transaction stays
+ * open, except that SQLite may roll it back on ENOSPC, EIO and ENOMEM; the
+ * commit then returns ENOTXN.
  * @param m       copied
- * @param id_out  may be NULL; the id that was stored
- * @return POSTBAG_OK; on any error nothing was queued and your transaction is
- *         still open, but for ENOSPC, EIO and ENOMEM, where SQLite may have
- *         rolled it back (postbag_commit then answers ENOTXN):
- *         ENOTXN, EINVAL (topic, UTF-8, priority, headers, unknown dest ...:
- *         the fault names it, and the profile whose rule it is), ETOOBIG
- *         (payload over max_payload; message over the profile's), EFULL
- *         (as much waits as max_rows or max_bytes allows a message of this
- *         priority, and option overflow finds nothing to drop, or no more is
- *         free on the file system than min_free_bytes, looked at 100 times a
- *         second: the fault says which; put it again later, nothing else is
- *         needed), EVERSION, EIO, ENOSPC, ENOMEM, ECORRUPT
- * Thread: the connection's.  Blocks: on SQLite only.
+ * @param id_out  optional; the stored ID
+ * @return POSTBAG_OK, ENOTXN, EINVAL (the fault names the field and any profile
+ *         whose rule it breaks), ETOOBIG (over max_payload or the profile's
+ *         limit), EFULL, EVERSION, EIO, ENOSPC, ENOMEM, ECORRUPT.
+ *         After EFULL, just retry later.  The fault names the limit: max_rows
+ *         or max_bytes for this priority, with nothing for option overflow to
+ *         drop, or min_free_bytes, which is checked 100 times a second.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
     const struct postbag_message *m, struct postbag_id *id_out);
 
 /**
- * COMMIT, leave the gate, wake the relay.
- * When the outcome is unknown (EIO), it is settled by the id that you kept:
- *
- *     struct postbag_id id;
- *     err = postbag_id_new(port, &id);
- *     do {
- *         err = postbag_begin(w);
- *         if (err == POSTBAG_OK && unknown)
- *             err = postbag_find(w, &id, &stored);   // did it commit?
- *         ... if stored: postbag_rollback(w) and be done ...
- *         ... your state change; m.id = &id; postbag_put(w, &m, NULL) ...
- *         err = postbag_commit(w);
- *         unknown = err == POSTBAG_EIO;
- *     } while (err == POSTBAG_EBUSY || unknown);
- *
+ * COMMIT, leave the gate and wake the engine.
  * @return POSTBAG_OK: committed.  EBUSY, ENOSPC, ENOMEM, EINVAL (a deferred
- *         constraint): rolled back.  EIO, also when there was no memory or
- *         room for the WAL's index: unknown until looked up.  ENOTXN.
- * Thread: the connection's.  Blocks: on SQLite, its own `synchronous` alone.
+ *         constraint failed): rolled back.  ENOTXN.  EIO, which includes no
+ *         memory or space for the WAL index: the outcome is unknown.
+ * @note Syncs only as the connection's own `synchronous` setting requires.
+ * @see postbag_find() to resolve an unknown outcome
  */
 POSTBAG_API POSTBAG_CHECK int postbag_commit(struct postbag_writer *w);
 
-/* ROLLBACK and leave the gate.  Fine when no transaction is open. */
+/** ROLLBACK and leave the gate.  Harmless if no transaction is open. */
 POSTBAG_API void postbag_rollback(struct postbag_writer *w);
 
 /**
- * Is a message of this id stored (queued or held; not purged, not dropped)?
- * For settling a COMMIT, by the last message that it had: with coalesce, or
- * overflow drop_oldest, it may have displaced an earlier one.  Looks at the
- * newest 10,000 rows and at the held ones.
- * @param stored_out  1 or 0
- * @return POSTBAG_OK, EIO, ENOSPC, ENOMEM, EBUSY, ECORRUPT
- * Thread: the connection's.  Blocks: on SQLite only.
+ * Shut down cleanly: wait for outstanding PUBACKs, save the cursor, disconnect,
+ * release the lease so that a standby relay takes over at once, and end the
+ * threads.  A relay that exits without this counts as crashed, and the next one
+ * treats the messages that were in flight as possible causes.
+ *
+ * Unacknowledged messages are resent with the same ID after the next start;
+ * acknowledged ones are not.  Older messages that these overtook, such as those
+ * waiting for their key, move to outbox_held.  If they exceed its limits or
+ * four windows per key, up to four windows of acknowledged messages are resent.
+ * @param grace_ms  longest wait for PUBACKs
+ * @return POSTBAG_OK, EAGAIN (messages were still in flight)
+ * @note The thread that opened the engine.  Blocks for a little over grace_ms,
+ *       and until a running handler and its slow part (inbox.h) return.
  */
-POSTBAG_API POSTBAG_CHECK int postbag_find(
-    struct postbag_writer *w, const struct postbag_id *id, int *stored_out);
+POSTBAG_API POSTBAG_CHECK int postbag_stop(
+    struct postbag *p, uint32_t grace_ms);
 
-/* ---- The engine: relay what is pending --------------------------------- */
+/** Free a writer, before you close its connection.  Accepts NULL. */
+POSTBAG_API void postbag_writer_close(struct postbag_writer *w);
 
-/* How much a line matters. */
+/**
+ * Stop the engine without a grace period if it is running, and free it.  Close
+ * the writers that refer to it first.  Accepts NULL.
+ */
+POSTBAG_API void postbag_close(struct postbag *p);
+
+/* ---- Their arguments --------------------------------------------------- */
+
+/** A message for postbag_put().  All fields but the topic may be NULL or 0. */
+struct postbag_message {
+    size_t struct_size;
+    /** 1..65535 bytes of UTF-8 without `+` or `#` (MQTT 5, 4.7.1) */
+    const char *topic;
+    const void *payload; /**< sent unchanged; may be NULL if the length is 0 */
+    size_t payload_len;
+    const struct postbag_id *id; /**< from postbag_id_new(); NULL: a new ID */
+    const char *key;     /**< messages with one key are sent in commit order */
+    int64_t key_version; /**< lets consumers detect gaps; 0: none */
+    const char *type;    /**< stable event type, such as com.example.reading */
+    const char *content_type; /**< MIME type of the payload */
+    /** JSON object of strings: further CloudEvents attributes and user
+        properties, such as traceparent, correlationid, subject and time (of the
+        event).  response_topic and correlation_data become MQTT 5 properties.
+        Refused: duplicate names, specversion, id, source, type, sequence,
+        partitionkey, keyversion, replay, datacontenttype, data, data_base64. */
+    const char *headers;
+    const char *dest; /**< name of one destination; NULL: all */
+    /** While this message is unsent, a newer one with the same coalesce, key
+        and priority replaces it, if that goes to the same or all destinations.
+        The drop is counted and recorded in outbox_lost.  A message in flight is
+        never replaced, and the newest is sent last.  NULL: no coalescing. */
+    const char *coalesce;
+    /** Time to live from the put; 0: unlimited.  The remainder, at least 1 s,
+        is sent as the MQTT 5 Message Expiry Interval.  An expired message is
+        dropped and recorded in outbox_lost when its turn comes, or while
+        offline once all before it in its lane are settled or dropped.  Until
+        then it counts against max_rows and max_bytes, so offline it frees no
+        space behind a message without a TTL.  Measured by the time since boot,
+        and across reboots by the wall clock if that was and is set. */
+    int64_t ttl_ms;
+    /** 0: bulk; 1..3: urgent.  The highest goes first, but lower lanes get a
+        share (option lane_share). */
+    unsigned priority;
+    unsigned retain;  /**< nonzero: the broker keeps it for later subscribers */
+    unsigned is_text; /**< nonzero: UTF-8 (MQTT 5 Payload Format Indicator) */
+};
+
+/** Settings for postbag_writer_open(). */
+struct postbag_writer_config {
+    size_t struct_size;
+    /** Borrowed until postbag_writer_close().  Must be in WAL mode, come from
+        the process's only copy of SQLite, and have the outbox in "main". */
+    struct sqlite3 *db;
+    const struct postbag_port *port; /**< borrowed likewise */
+    /** The engine in this process, whose gate the writer shares and which
+        postbag_commit() wakes.  NULL: the relay is another process. */
+    struct postbag *engine;
+    uint32_t begin_timeout_ms; /**< longest wait at the gate; 0: 5000 */
+    /** Nonzero: accept a connection without a busy timeout.  The relay also
+        writes, so your own BEGIN will sometimes fail with SQLITE_BUSY. */
+    unsigned allow_no_busy_timeout;
+    /** Like option reply_topics, for commands that you pull (inbox.h).  NULL:
+        no replies.  Borrowed until postbag_writer_close(). */
+    const char *reply_topics;
+};
+
+/** Log levels, numbered as in syslog. */
 enum postbag_log_level {
-    POSTBAG_LOG_ERROR = 3, /* syslog's numbers */
+    POSTBAG_LOG_ERROR = 3,
     POSTBAG_LOG_WARNING = 4,
     POSTBAG_LOG_NOTICE = 5,
     POSTBAG_LOG_DEBUG = 7
 };
 
-/* No payload and no credential ever stands in a line. */
+/** A log line.  It never contains a payload or a credential. */
 struct postbag_log_line {
-    int level; /* enum postbag_log_level */
-    int code;  /* an error of ours; 0: news; EFENCED: another took over */
-    int cause; /* as in struct postbag_fault */
+    int level; /**< enum postbag_log_level */
+    int code;  /**< an error or 0; EFENCED: another relay took over */
+    int cause; /**< as in struct postbag_fault */
     const char *text;
 };
 
-struct postbag_config { /* for postbag_open */
+/** Settings for postbag_open().  The options of options.h are fields too. */
+struct postbag_config {
     size_t struct_size;
-    /* path of the application's database, never a URI; copied */
-    const char *db_path;
-    /* borrowed until postbag_close */
-    const struct postbag_port *port;
-    /* sends; taken */
-    struct postbag_transport *transport;
-    /* receives commands, on a connection and client id of its own, so that a
-       command that cannot be stored never stops the drain; taken; NULL: no
-       commands */
+    const char *db_path; /**< the application's database, not a URI; copied */
+    const struct postbag_port *port;     /**< borrowed until postbag_close() */
+    struct postbag_transport *transport; /**< sends messages; taken */
+    /** Receives commands; taken; NULL: no commands.  It has its own connection
+        and client ID, so a command that cannot be stored never stops sends. */
     struct postbag_transport *inbound;
-    /* may be NULL; any thread; must not call Postbag; text is borrowed */
+    /** May be NULL.  Called on any thread; must not call Postbag.  The line is
+        borrowed for the call. */
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx;
-    /* may be NULL; how full the outbox is has passed a level (pressure.h), so
-       that producers can shed.  level: enum postbag_pressure_level; p: borrowed
-       until it returns.  On the engine's thread, no transaction open, within
-       0.1 s of a commit, or poll_ms for the room on the disk; must not block
-       nor call Postbag with this engine. */
+    /** May be NULL.  Reports that the outbox crossed a postbag_pressure_level
+        (stats.h), so that producers can shed load.  Called on the engine's
+        thread, outside any transaction, within 0.1 s of a commit or within
+        poll_ms for free disk space.  Must not block or call Postbag with this
+        engine.  p is borrowed for the call. */
     void (*on_pressure)(void *ctx, int level, const struct postbag_pressure *p);
     void *pressure_ctx;
-    /* see options.h: meaning, unit, default and range of each */
 #define POSTBAG_FIELD_U32(name) uint32_t name;
 #define POSTBAG_FIELD_STR(name) const char *name;
 #define POSTBAG_FIELD(kind, name, def, min, max, unit, help) \
@@ -291,208 +313,300 @@ struct postbag_config { /* for postbag_open */
     POSTBAG_OPTION_MAP(POSTBAG_FIELD)
 };
 
-/**
- * Open the database (create the tables inside it if they are not there),
- * become ready to relay.  No thread runs and nothing connects before
- * postbag_start or the first postbag_step.
- * @param config  copied, but for what its fields say
- * @param why     may be NULL; filled on failure
- * @return POSTBAG_OK, EINVAL (the fault names the option, and the rule of the
- *         profile that it breaks), ENOTFOUND (there is no such destination,
- *         and option dest_from is not set), EVERSION, ENOMEM,
- *         EBUSY, EIO, ENOSPC, ECORRUPT, ESTORAGE (network file system, no
- *         WAL, UTF-16), ESCHEMA (too new: upgrade.h), ESQLITE.
- *         On failure the transports are destroyed.
- * Thread: any.  Blocks: on SQLite; recovery of a long WAL takes its time.
- */
-POSTBAG_API POSTBAG_CHECK int postbag_open(struct postbag **out,
-    const struct postbag_config *config, struct postbag_fault *why);
+/* ---- Errors ------------------------------------------------------------ */
 
 /**
- * Run the engine on a thread of low priority (option niceness), and workers for
- * command handlers if there are any.
- * @return POSTBAG_OK, ESTATE (it runs; no threads), EBUSY, EIO, ENOSPC, ENOMEM
- * Thread: the one that opened.  Blocks: no.
+ * X(name, value, text) for each error.  Values never change.  -1xx: the
+ * caller's mistake; -2xx: try again later; -3xx: storage; -4xx: the peer or the
+ * network; -9xx: needs an operator.
  */
-POSTBAG_API POSTBAG_CHECK int postbag_start(struct postbag *p);
+#define POSTBAG_ERROR_MAP(X) \
+    X(EINVAL, -101, "an argument breaks the contract") \
+    X(ENOTXN, -102, "no open transaction on this connection") \
+    X(ESTATE, -103, "not allowed in this state") \
+    X(EVERSION, -104, "a struct is newer than this library") \
+    X(ENOTFOUND, -105, "no such row") \
+    X(ETOOBIG, -106, "larger than the limit") \
+    X(EBUSY, -201, "held by another writer") \
+    X(EAGAIN, -202, "not now, try again") \
+    X(EFULL, -203, "a limit of the outbox or inbox is reached") \
+    X(EFENCED, -204, "another relay owns this destination") \
+    X(EIO, -301, "storage failed") \
+    X(ENOSPC, -302, "storage is full") \
+    X(ENOMEM, -303, "out of memory") \
+    X(ESTORAGE, -304, "this storage cannot hold an outbox") \
+    X(ELINK, -401, "the link is down") \
+    X(EREFUSED, -402, "refused by the broker") \
+    X(EPROTO, -403, "the peer broke the protocol") \
+    X(ECORRUPT, -901, "stored data fails its checks") \
+    X(ESCHEMA, -902, "the tables are of another version") \
+    X(ESQLITE, -903, "this SQLite library cannot be used")
 
-/**
- * Do what is due: at most some rows and one short write transaction for each
- * duty.  For firmware with a main loop of its own, instead of postbag_start.
- * What the transport reports meanwhile waits for the next call: while messages
- * are in flight, call every few milliseconds.
- * @param next_us_out  when to call again at the latest (port's mono_us)
- * @return POSTBAG_OK; else the engine goes on and the log tells
- * Thread: always the same one.  Blocks: at most about 50 ms at the gate;
- * closing a broken link may take the transport some 100 ms.
- */
-POSTBAG_API POSTBAG_CHECK int postbag_step(
-    struct postbag *p, int64_t *next_us_out);
-
-/**
- * Run at most one command handler, for firmware without the worker thread.
- * @param did_out  1 if a handler ran, or a command was given up before; else 0
- * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
- * Thread: always the same one.  Blocks: as long as the handler does.
- */
-POSTBAG_API POSTBAG_CHECK int postbag_work(struct postbag *p, int *did_out);
-
-/* Look for new rows now: after a commit that did not go through
- * postbag_commit.  Any thread, never blocks. */
-POSTBAG_API void postbag_wake(struct postbag *p);
-
-/**
- * Tell what the system knows of the network, when it changes.  Both links.
- * @param is_up  1: it is back.  A link that waits tries now (but for the first
- *               time after a start, see option start_jitter_ms); should that
- *               fail, the backoff goes on from where it was.
- *               0: it is gone.  No new attempt is begun until 1 is told, or
- *               reconnect_cap_ms has passed since 0 was last told: a hint that
- *               gets lost strands no device.  A connection that is up, or an
- *               attempt that runs, is left to its timeouts; if it is lost, the
- *               next attempt waits so long, too.  An attempt that comes up
- *               ends this: there is a network.
- * Thread: any; also a signal handler, if the port's wake may be called there
- * (port/linux: yes; it may change errno).  Blocks: no.
- */
-POSTBAG_API void postbag_link_hint(struct postbag *p, int is_up);
-
-/**
- * Connect anew, to use certificates, keys and passwords that were renewed: a
- * transport reads them at each connect.  Both links.  One that is up takes no
- * new messages, waits for the PUBACKs of what is in flight (5 s at most), says
- * goodbye and connects at once to the same server; this counts as no failure.
- * One that waits tries now (but for the first time after a start), also where
- * a hint said that the network is gone.  An attempt that runs goes on.
- * Thread: as postbag_link_hint.  Blocks: no.
- */
-POSTBAG_API void postbag_reconnect(struct postbag *p);
-
-/**
- * Take no new rows, wait for the PUBACKs of what is in flight, save the
- * cursor, disconnect, give the destination back so that a relay that stands
- * by takes over at once, end the threads.  What is not acknowledged in time is
- * sent again, with the same id, after the next start; what is, is not.  Older
- * messages that it overtook, as those that wait for their key, are held until
- * then (outbox_held); where the bounds of what is held, or four windows of
- * their key, leave no room for them, up to four windows of acknowledged ones
- * are repeated.  A relay that ends without it counts as crashed: of messages
- * that may be the reason the next one is careful.
- * @param grace_ms  longest wait for PUBACKs
- * @return POSTBAG_OK, EAGAIN (rows were still in flight)
- * Thread: the one that opened.  Blocks: grace_ms and a little more; also for
- * a running handler, and what goes before it (slow.h).
- */
-POSTBAG_API POSTBAG_CHECK int postbag_stop(
-    struct postbag *p, uint32_t grace_ms);
-
-/* Stop without grace if it runs, and free everything.  Close the writers that
- * name this engine before.  NULL is fine. */
-POSTBAG_API void postbag_close(struct postbag *p);
-
-/* ---- Commands: what comes in ------------------------------------------- */
-
-/* What a command's version says against the one that was taken before it, of
-   the same key and for the same consumer: so that a handler can reconcile what
-   it may have missed, or answer POSTBAG_REJECT.  A duplicate is no repeat: no
-   handler sees it. */
-enum postbag_order {
-    POSTBAG_ORDER_NONE = 0,   /* it has no key or no version */
-    POSTBAG_ORDER_FIRST = 1,  /* no other is remembered */
-    POSTBAG_ORDER_NEXT = 2,   /* one more */
-    POSTBAG_ORDER_GAP = 3,    /* higher by more than one */
-    POSTBAG_ORDER_REPEAT = 4, /* the same */
-    POSTBAG_ORDER_BACK = 5    /* lower */
+/** POSTBAG_OK and the errors of #POSTBAG_ERROR_MAP. */
+enum postbag_error {
+    POSTBAG_OK = 0, /**< success */
+#define POSTBAG_ERROR_ENUM(name, value, text) POSTBAG_##name = value,
+    POSTBAG_ERROR_MAP(POSTBAG_ERROR_ENUM)
+#undef POSTBAG_ERROR_ENUM
 };
 
-struct postbag_command { /* as its handler, or who pulls it, sees it */
+/** Details of an error, safe to log: no payload and no credentials. */
+struct postbag_fault {
+    int code;  /**< enum postbag_error */
+    int cause; /**< SQLite extended code, errno or MQTT reason code; 0: none */
+    char text[200];
+};
+
+/** Return the writer's most recent error; never NULL. */
+POSTBAG_API const struct postbag_fault *postbag_writer_fault(
+    const struct postbag_writer *w);
+
+/** Describe an error code; never NULL.  Any thread; does not block. */
+POSTBAG_API const char *postbag_error_text(int code);
+
+/** Return a code's name, such as "EBUSY"; "OK" for 0 and "?" if unknown. */
+POSTBAG_API const char *postbag_error_name(int code);
+
+/* ---- Receiving commands (more in inbox.h) ------------------------------ */
+
+/**
+ * How a command's version compares with the last one accepted for its key and
+ * consumer.  A handler can use it to reconcile missed commands or to reject.
+ * A duplicate delivery is not a repeat: it never reaches a handler.
+ */
+enum postbag_order {
+    POSTBAG_ORDER_NONE = 0,   /**< no key or no version */
+    POSTBAG_ORDER_FIRST = 1,  /**< no earlier version is remembered */
+    POSTBAG_ORDER_NEXT = 2,   /**< higher by one */
+    POSTBAG_ORDER_GAP = 3,    /**< higher by more than one */
+    POSTBAG_ORDER_REPEAT = 4, /**< the same */
+    POSTBAG_ORDER_BACK = 5    /**< lower */
+};
+
+/** A received command. */
+struct postbag_command {
     size_t struct_size;
     const char *consumer;
-    const char *source; /* who made the id; "" if unknown */
-    /* found as options identity and no_identity say: as the sender gave it, or
-       its hash; or 16 random bytes, so that effects may come twice */
+    const char *source; /**< issuer of the ID; "" if unknown */
+    /** Depends on options identity and no_identity: the sender's ID, a hash, or
+        16 random bytes, in which case duplicates are not detected. */
     const void *id;
     size_t id_len;
     const char *topic;
     const void *payload;
     size_t payload_len;
-    const char *content_type;   /* NULL: none */
-    const char *key;            /* NULL: none */
-    const char *response_topic; /* NULL: none */
-    const void *correlation;
+    const char *content_type;   /**< NULL: none */
+    const char *key;            /**< NULL: none */
+    const char *response_topic; /**< NULL: none */
+    const void *correlation;    /**< MQTT 5 Correlation Data */
     size_t correlation_len;
-    const char *headers; /* user properties as a JSON object; NULL: none */
-    unsigned attempt;    /* 1 the first time */
-    int64_t received_ms; /* wall clock, a label */
-    int64_t arrival;     /* the row's number in the inbox */
-    /* user properties traceparent, tracestate (W3C Trace Context) and
-       correlationid, as they came; NULL: none.  They name no command. */
+    const char *headers; /**< user properties as a JSON object; NULL: none */
+    unsigned attempt;    /**< starts at 1 */
+    int64_t received_ms; /**< wall clock, for information only */
+    int64_t arrival;     /**< row number in the inbox */
+    /** This and the next two are the user properties traceparent, tracestate
+        (W3C Trace Context) and correlationid as received, or NULL.  They do not
+        identify the command. */
     const char *traceparent;
     const char *tracestate;
     const char *correlation_id;
-    /* user property keyversion, and that of the command before it; each is 0
-       where order says that there is none */
-    int64_t key_version;
-    int64_t previous_version;
+    int64_t key_version;      /**< user property keyversion; 0 for ORDER_NONE */
+    int64_t previous_version; /**< 0 for ORDER_NONE and ORDER_FIRST */
     enum postbag_order order;
 };
 
-enum postbag_outcome { /* what a handler says of its command */
-    POSTBAG_DONE = 0,  /* commit effects, mark and replies together */
-    POSTBAG_RETRY = 1, /* roll back, try again after a backoff; not counted
-                          where a call of yours, or your last statement, met
-                          a full outbox or an error of the storage */
-    POSTBAG_REJECT = 2 /* roll back, keep the command among the dead */
+/** The result of a handler. */
+enum postbag_outcome {
+    POSTBAG_DONE = 0, /**< commit effects, done mark and replies together */
+    /** Roll back and retry after a backoff.  Not counted as an attempt if one
+        of your calls or your last statement hit a full outbox or a storage
+        error. */
+    POSTBAG_RETRY = 1,
+    POSTBAG_REJECT = 2 /**< roll back and dead-letter the command */
 };
 
 /**
- * Apply one command.  w stands on a connection of Postbag's own: what you set
- * on yours (foreign keys, functions, attached files) is not set there.  A
- * transaction is open on it: what you write through postbag_writer_db(w) and
- * what you postbag_put commits together with the mark that the command is
- * done, or not at all.  BEGIN, COMMIT, ROLLBACK, SAVEPOINT, ATTACH and PRAGMA
- * x=y are denied.  Whoever writes waits for you: what takes long is in slow.h.
- * A command whose MQTT 5 Message Expiry Interval is over by the clocks that can
- * be trusted is not given to you, but kept among the dead.  All of *cmd is
- * valid until you return.  A run that the process does not outlive is undone,
- * and is an attempt like one that ended with POSTBAG_RETRY, but for one that
- * the storage cut off: a command that crashes its handler is dead after
- * max_attempts, and others go on before its next try.
+ * Apply one command inside a transaction.  What you write through
+ * postbag_writer_db() or queue with postbag_put() commits atomically with the
+ * mark that the command is done.  BEGIN, COMMIT, ROLLBACK, SAVEPOINT, ATTACH
+ * and PRAGMA x=y are denied.  All other writers wait for you, so move slow work
+ * to postbag_on_slow().
+ *
+ * A command whose MQTT 5 Message Expiry Interval has passed, by a clock that
+ * can be trusted, is dead-lettered without a call.  If the process dies in a
+ * handler, the run is rolled back and counts like POSTBAG_RETRY, unless storage
+ * failure was the cause.  Other commands then go first, and the command is dead
+ * after max_attempts.
+ * @param cmd  valid until you return
+ * @param w    on Postbag's own connection, which lacks the foreign key setting,
+ *             functions and attached files of yours
  */
 typedef enum postbag_outcome (*postbag_handler)(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w);
 
 /**
- * Subscribe a consumer.  Several consumers may match one message; each has its
- * own row.  Before postbag_start or the first postbag_step.
- * A command needs SQLite's write lock for a moment, and waits for it for
- * inbox_accept_ms at most: no command comes in while your transactions are
- * longer than that and follow each other without a pause.  See "Limits" in
- * docs/commands.md.
- * @param consumer  1..64 bytes, part of the identity of a command; copied
- * @param filter    MQTT topic filter, + and # allowed; copied
- * @param handler   NULL: you pull what was stored and acknowledged (pull.h)
- * @param ctx       borrowed until postbag_close
- * @return POSTBAG_OK, EINVAL, ESTATE (running, or no inbound transport),
- *         ENOMEM
+ * Subscribe a consumer, before postbag_start() or the first postbag_step().
+ * Each consumer that matches a message gets its own inbox row.
+ *
+ * Storing a command waits at most inbox_accept_ms for the write lock.  None is
+ * received while you run longer transactions back to back (docs/commands.md).
+ * @param consumer  1..64 bytes, part of a command's identity; copied
+ * @param filter    MQTT topic filter, wildcards allowed; copied
+ * @param handler   NULL: commands are stored and acknowledged, and you pull
+ *                  them with postbag_inbox_next()
+ * @param ctx       borrowed until postbag_close()
+ * @return POSTBAG_OK, ESTATE (running, or no inbound transport), EINVAL, ENOMEM
  */
 POSTBAG_API POSTBAG_CHECK int postbag_on(struct postbag *p,
     const char *consumer, const char *filter, postbag_handler handler,
     void *ctx);
 
 /**
- * Answer a command: postbag_put to its response topic with its correlation
- * data and its id as causationid.  In the handler, or where you pull (pull.h).
- * The last reply is kept with the command, if its payload has at most 65536
- * bytes: when the command comes again after it is done, it is put once more,
- * with the same id, to the topic that it then has.  Dead ones: see reply_dead.
- * @param m  topic must be NULL; the rest as for postbag_put
- * @return as postbag_put; ENOTFOUND if the sender named no response topic,
- *         EREFUSED if option reply_topics does not allow it
+ * Queue a reply to a command that you handle or pull.  It goes to the response
+ * topic, with the correlation data and with the command's ID as causationid.
+ *
+ * The last reply is stored with the command if its payload is at most 65536
+ * bytes.  A duplicate of the done command gets that reply again, with the same
+ * ID, on its own response topic.  For dead commands see option reply_dead.
+ * @param m  as for postbag_put(), but the topic must be NULL
+ * @return as postbag_put(); ENOTFOUND (the command has no response topic),
+ *         EREFUSED (option reply_topics does not allow it)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_reply(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m,
     struct postbag_id *id_out);
+
+/** Return the writer's SQLite connection. */
+POSTBAG_API struct sqlite3 *postbag_writer_db(struct postbag_writer *w);
+
+/* ---- Message IDs ------------------------------------------------------- */
+
+/** A random (version 4) UUID, by which consumers remove duplicates. */
+struct postbag_id {
+    uint8_t b[16];
+};
+
+/**
+ * Create an ID to reuse across retries of a transaction; see postbag_find().
+ * @return POSTBAG_OK, EIO (the port's random source failed)
+ * @note Any thread.  Blocks only early in boot, until the kernel has entropy.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_id_new(
+    const struct postbag_port *port, struct postbag_id *out);
+
+/** Write 36 lower-case characters and a NUL (RFC 4122, 3). */
+POSTBAG_API void postbag_id_format(const struct postbag_id *id, char out[37]);
+
+/** Parse the 36-character form, in either case.  @return POSTBAG_OK, EINVAL */
+POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
+    struct postbag_id *out, const char *text);
+
+/**
+ * Check whether a message is stored: queued or held, not purged or dropped.
+ * Searches the newest 10,000 rows and all held ones.
+ *
+ * This resolves a commit whose outcome is unknown.  Ask for the transaction's
+ * last message, since coalesce or drop_oldest may have displaced earlier ones.
+ * @code
+ * err = postbag_id_new(port, &id);
+ * do {
+ *     err = postbag_begin(w);
+ *     if (err == POSTBAG_OK && unknown)
+ *         err = postbag_find(w, &id, &stored);
+ *     // if stored: postbag_rollback(w), and you are done
+ *     // else: your state change; m.id = &id; postbag_put(w, &m, NULL)
+ *     err = postbag_commit(w);
+ *     unknown = err == POSTBAG_EIO;
+ * } while (err == POSTBAG_EBUSY || unknown);
+ * @endcode
+ * @param stored_out  1 or 0
+ * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_find(
+    struct postbag_writer *w, const struct postbag_id *id, int *stored_out);
+
+/* ---- Running without threads ------------------------------------------- */
+
+/**
+ * Do the engine's due work from your own main loop, instead of postbag_start().
+ * Each task handles at most a few rows and one short write transaction.
+ * Transport events wait for the next call, so call every few milliseconds while
+ * messages are in flight.
+ * @param next_us_out  latest time for the next call, by the port's mono_us
+ * @return POSTBAG_OK, or an error that was logged; the engine continues
+ * @note Always the same thread.  Blocks for about 50 ms at most at the gate,
+ *       and a few hundred ms while the transport closes a broken connection.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_step(
+    struct postbag *p, int64_t *next_us_out);
+
+/**
+ * Run at most one command handler, instead of a worker thread.
+ * @param did_out  1 if a handler ran or a command was dead-lettered, else 0
+ * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @note Always the same thread.  Blocks for as long as the handler does.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_work(struct postbag *p, int *did_out);
+
+/* ---- Controlling a running engine -------------------------------------- */
+
+/**
+ * Check for new messages now, after a commit that bypassed postbag_commit().
+ * @note Any thread.  Does not block.
+ */
+POSTBAG_API void postbag_wake(struct postbag *p);
+
+/**
+ * Report a change of network availability.  Applies to both connections.
+ * @param is_up  1: retry now, except during option start_jitter_ms.  If that
+ *               fails, the backoff continues where it was.
+ *               0: start no attempt until a hint of 1, a successful connect, or
+ *               reconnect_cap_ms after the last 0, so that a lost hint cannot
+ *               strand the device.  A current connection or attempt is left to
+ *               its timeouts; if it fails, the next attempt waits likewise.
+ * @note Any thread, and signal handlers if the port's wake allows it (on Linux
+ *       it does, and may change errno).  Does not block.
+ */
+POSTBAG_API void postbag_link_hint(struct postbag *p, int is_up);
+
+/**
+ * Reconnect both connections to pick up renewed certificates, keys and
+ * passwords.  An open connection stops sending, waits up to 5 s for PUBACKs,
+ * disconnects cleanly and reconnects at once to the same server; this is not
+ * counted as a failure.  A waiting one retries now, even after a network-down
+ * hint, except during option start_jitter_ms.  A running attempt continues.
+ * @note Threads as for postbag_link_hint().  Does not block.
+ */
+POSTBAG_API void postbag_reconnect(struct postbag *p);
+
+/**
+ * Override option bulk_hours for a while, from the engine's next step.  May be
+ * called before postbag_start(); the last call wins.  It affects only this
+ * engine and is not stored.  Messages in flight are not recalled.  Urgent
+ * messages, commands and health messages flow at any time, so the connections
+ * stay open.
+ * @param p           NULL does nothing
+ * @param is_allowed  0: hold back bulk (priority 0); else send it unless paused
+ * @param for_s       seconds (by the time since boot, capped at a year) until
+ *                    bulk_hours applies again, so that a forgotten override
+ *                    strands no message; 0 ends the override
+ * @note Threads as for postbag_link_hint().  Does not block.
+ */
+POSTBAG_API void postbag_allow_bulk(
+    struct postbag *p, int is_allowed, uint32_t for_s);
+
+/* ---- Versions ---------------------------------------------------------- */
+
+#define POSTBAG_VERSION_MAJOR 0
+#define POSTBAG_VERSION_MINOR 1
+#define POSTBAG_VERSION_PATCH 0
+#define POSTBAG_VERSION "0.1.0"
+
+/** Version of the tables described in docs/database-format.md. */
+#define POSTBAG_SCHEMA_VERSION 1
+
+/** Return the version of the running library, such as "0.1.0". */
+POSTBAG_API const char *postbag_version(void);
 
 #ifdef __cplusplus
 }

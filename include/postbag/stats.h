@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Figures for monitoring.  What a relay has done since it was opened, only it
- * knows: postbag_stats, and for other processes its live state file.
- * What waits, the database knows: postbag_admin_status and
- * postbag_admin_database (admin.h), and the two functions at the end of this.
- * The command postbag metrics prints all of them for Prometheus.
+/**
+ * @file
+ * Monitoring: outbox pressure, a watchdog check, counters and backlog.
+ *
+ * An engine's counters are in its memory: use postbag_stats(), or its live
+ * state file from other processes.  The backlog is in the database: use the
+ * admin calls here and in admin.h, whose rules apply.  `postbag metrics` prints
+ * all of it for Prometheus.
  */
 #ifndef POSTBAG_STATS_H
 #define POSTBAG_STATS_H
@@ -15,47 +17,109 @@
 extern "C" {
 #endif
 
-/* ---- Of a relay -------------------------------------------------------- */
+/* ---- Pressure ---------------------------------------------------------- */
 
-/* X(name, meaning): the numbers of struct postbag_stats, and their keys in the
- * live state.  What counts does so from postbag_open on, modulo 2^32. */
+/**
+ * How full the outbox is, against options max_rows, max_bytes and
+ * min_free_bytes.  Fills are per mille, rounded down, and 0 without a limit.
+ * Row and byte fills refer to the seven eighths of the limit that priority 0
+ * may use.  Below 1000 every put is accepted; from 1000 only urgent ones, while
+ * rows < max_rows and bytes < max_bytes.
+ */
+struct postbag_pressure {
+    size_t struct_size;
+    int64_t rows;      /**< pending for the slowest destination; not held */
+    int64_t bytes;     /**< their topics and payloads */
+    int64_t max_rows;  /**< as stored in the database; 0: no limit */
+    int64_t max_bytes; /**< likewise */
+    int64_t rows_fill;
+    int64_t bytes_fill;
+    /** Age of the oldest pending message, or 0.  By the time since boot, or by
+        the wall clock across reboots. */
+    int64_t oldest_age_ms;
+    /** Available to an unprivileged process on the file system, plus the
+        database's free pages; -1: unknown. */
+    int64_t free_bytes;
+    int64_t size_bytes;     /**< of the file system */
+    int64_t min_free_bytes; /**< as stored in the database */
+    int64_t free_fill;      /**< 1000 * min_free_bytes / free_bytes */
+};
+
+/**
+ * Measure how full the outbox is, so that you can shed load before puts are
+ * refused.  Costs about as much as a put, at any backlog.  Works inside or
+ * outside a transaction, and counts your uncommitted puts.
+ * @return POSTBAG_OK, EINVAL (out is NULL), EVERSION, EBUSY, EIO, ENOSPC,
+ *         ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_pressure(
+    struct postbag_writer *w, struct postbag_pressure *out);
+
+/**
+ * Levels for postbag_config::on_pressure, in percent of the highest of the
+ * three fills.  Reported when the fill reaches a level or falls 5 % below it.
+ */
+enum postbag_pressure_level {
+    POSTBAG_PRESSURE_NONE = 0,
+    POSTBAG_PRESSURE_HALF = 50,
+    POSTBAG_PRESSURE_HIGH = 80,
+    POSTBAG_PRESSURE_CRITICAL = 95,
+    POSTBAG_PRESSURE_FULL = 100 /**< puts are refused, urgent ones last */
+};
+
+/* ---- The engine -------------------------------------------------------- */
+
+/**
+ * For a watchdog: how long the engine's thread has been in one step, or how
+ * overdue its next step is.  Nothing else reveals a step that hangs on storage.
+ * Steps can be slow, so use a threshold of minutes.
+ * @return seconds; 0 if it is on time, no thread runs, or p is NULL
+ * @note Any thread.  Does not block.
+ */
+POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
+
+/**
+ * X(name, meaning): the numbers in struct postbag_stats, which are also keys of
+ * the live state.  Counters start at postbag_open() and wrap at 2^32.
+ */
 #define POSTBAG_STATS_MAP(X) \
     X(sent, "attempts: messages handed to the transport") \
-    X(delivered, "attempts answered by a PUBACK of success") \
+    X(delivered, "attempts acknowledged with success") \
     X(refused_denied, "attempts refused as not authorized (0x87)") \
-    X(refused_invalid, "attempts refused as what can never work") \
-    X(refused_throttled, "attempts refused for their rate") \
-    X(refused_other, "attempts refused otherwise") \
-    X(unanswered, "attempts whose connection ended first") \
-    X(dead_refused, "messages given up since the broker refused them") \
-    X(dead_unsendable, "messages given up as malformed, too large or poison") \
+    X(refused_invalid, "attempts refused as permanently invalid") \
+    X(refused_throttled, "attempts refused by a rate limit") \
+    X(refused_other, "attempts refused for other reasons") \
+    X(unanswered, "attempts whose connection ended before the PUBACK") \
+    X(dead_refused, "messages dead-lettered because the broker refused them") \
+    X(dead_unsendable, "those dead as malformed, too large or poison") \
     X(in_flight, "messages sent and not settled") \
     X(connected, "1: the outbound connection is up") \
-    X(since_s, "seconds since boot at which that last changed") \
-    X(connects, "outbound connections that came up") \
-    X(lost_network, "tries and connections ended by the network, or TLS") \
-    X(lost_refused, "those ended by a CONNACK or DISCONNECT of the broker") \
-    X(lost_timeout, "those ended by us, for want of a usable answer") \
+    X(since_s, "seconds since boot when that last changed") \
+    X(connects, "successful outbound connects") \
+    X(lost_network, "connects and connections ended by the network or TLS") \
+    X(lost_refused, "those ended by the broker's CONNACK or DISCONNECT") \
+    X(lost_timeout, "those ended by Postbag for lack of a usable answer") \
     X(mqtt_version, "of the last connection: 5, or 4 for 3.1.1; 0: none yet") \
-    X(receive_max, "its Receive Maximum; 0: the broker named none") \
-    X(max_packet, "its Maximum Packet Size in bytes, likewise") \
-    X(keepalive_s, "its Server Keep Alive, likewise") \
-    X(takeovers, "leases taken from an owner that had not ended in order") \
-    X(takeover_s, "seconds since boot at the last of them") \
+    X(receive_max, "its Receive Maximum; 0: not given by the broker") \
+    X(max_packet, "its Maximum Packet Size in bytes, or 0") \
+    X(keepalive_s, "its Server Keep Alive, or 0") \
+    X(takeovers, "leases taken from an owner that did not stop cleanly") \
+    X(takeover_s, "seconds since boot at the last takeover") \
     X(accepted, "commands stored") \
-    X(duplicates, "commands that came again") \
-    X(conflicts, "ids of commands that came again with other content") \
+    X(duplicates, "duplicate commands") \
+    X(conflicts, "command IDs reused with other content") \
     X(nacks, "commands that could not be stored and were not acknowledged") \
-    X(bulk_waits, "1: the window for bulk is closed (bulk.h)") \
-    X(bulk_began_s, "seconds since boot at which it last opened; 0: never")
+    X(bulk_waits, "1: bulk is held back (bulk_hours, postbag_allow_bulk)") \
+    X(bulk_began_s, "seconds since boot when bulk last resumed; 0: never")
 
-/* X(name, kind, severity, meaning): what can go wrong in a running relay.  Each
- * is a struct postbag_problem in struct postbag_stats and a key of the live
- * state.  New rows go at the end.
- *   kind      COUNTER: how often it happened; STATE: how many there are now
- *   severity  what postbag check reports while a STATE is not 0, and for
- *             POSTBAG_PROBLEM_RECENT_S after a COUNTER rose: OK (nothing),
- *             WARNING or CRITICAL */
+/**
+ * X(name, kind, severity, meaning): problems of a running relay.  Each is a
+ * struct postbag_problem in struct postbag_stats and a key of the live state.
+ * Add new rows at the end.
+ * - kind: COUNTER (how often it happened) or STATE (how many there are now)
+ * - severity: what `postbag check` reports while a STATE is nonzero, or for
+ *   POSTBAG_PROBLEM_RECENT_S after a COUNTER rose: OK, WARNING or CRITICAL
+ */
 #define POSTBAG_PROBLEM_MAP(X) \
     X(no_subscribers, COUNTER, OK, \
         "Messages that the broker accepted but had no subscriber for") \
@@ -86,36 +150,35 @@ extern "C" {
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 
-/* The value of one row of POSTBAG_PROBLEM_MAP. */
+/** The value of one row of #POSTBAG_PROBLEM_MAP. */
 struct postbag_problem {
     uint32_t count;
-    uint32_t last_s; /* of a COUNTER: seconds since boot at which it rose */
+    uint32_t last_s; /**< for a COUNTER: seconds since boot when it last rose */
 };
 
-/* X(name, meaning): the histograms, likewise. */
+/** X(name, meaning): the histograms in the struct and the live state. */
 #define POSTBAG_HISTOGRAM_MAP(X) \
-    X(put_to_puback, "From the put of a message to its PUBACK of success") \
+    X(put_to_puback, "Time from the put of a message to its success PUBACK") \
     X(command_received_to_done, \
-        "From the arrival of a command to the commit of its handler") \
+        "Time from the arrival of a command to the commit of its handler") \
     X(command_sent_to_done, \
-        "The same from its attribute time, where both clocks were set")
+        "Time from a command's time attribute to the commit of its handler, " \
+        "if both clocks were set")
 
-/* Upper bounds of a histogram's buckets: from a broker on the same board to a
- * week offline. */
+/** Upper bounds of the buckets, from a local broker to a week offline. */
 #define POSTBAG_BUCKET_BOUNDS_MS \
     5, 25, 100, 250, 1000, 5000, 30000, 300000, 3600000, 86400000, 604800000
-/* Those, and one without a bound. */
+/** One bucket per bound, and an unbounded one. */
 #define POSTBAG_BUCKETS 12
 
-/* How long things took.  Where the clocks cannot tell, as over a power-off
- * without a clock that is set: how long they took at least. */
+/** Durations; lower bounds if unknown, as across a reboot without a clock. */
 struct postbag_histogram {
     uint64_t sum_ms;
-    /* above the bound before, up to its own: not cumulative */
+    /** Not cumulative: above the previous bound, up to and with its own. */
     uint32_t buckets[POSTBAG_BUCKETS];
 };
 
-/* One engine. */
+/** The figures of one engine, with fields from the three maps above. */
 struct postbag_stats {
     size_t struct_size;
 #define POSTBAG_HISTOGRAM_FIELD(name, meaning) struct postbag_histogram name;
@@ -128,60 +191,50 @@ struct postbag_stats {
 };
 
 /**
- * What the engine has done, up to its last step at least.  The figures are read
- * one by one while it works: one may be ahead of another, and a sum behind.
- * @param out  struct_size is yours to set; the rest is filled
+ * Read the engine's figures, as of its last step or later.  They are read one
+ * by one while it runs, so they may be slightly inconsistent with each other.
  * @return POSTBAG_OK, EINVAL (NULL), EVERSION
- * Thread: any, also in a handler or the log's callback.  Never blocks.
+ * @note Any thread, also in a handler or the log callback.  Does not block.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_stats(
     const struct postbag *p, struct postbag_stats *out);
 
-/* ---- Of a database ----------------------------------------------------- */
+/* ---- The database ------------------------------------------------------ */
 
-/* One for each priority. */
+/** One lane per priority. */
 #define POSTBAG_LANES 4
 
-/* What the log holds of one destination. */
+/** The backlog of one destination. */
 struct postbag_backlog {
     size_t struct_size;
-    /* pending and pending_bytes of struct postbag_status, by priority */
-    int64_t rows[POSTBAG_LANES];
-    int64_t bytes[POSTBAG_LANES];
-    /* How many numbers the oldest row of the log lies behind the cursor of
-       priority 0: what a purge has left, or must leave (keep_s, keep_rows,
-       slower destinations, up to 255 of the newest). */
+    int64_t rows[POSTBAG_LANES];  /**< pending messages, by priority */
+    int64_t bytes[POSTBAG_LANES]; /**< their bytes, as in postbag_status */
+    /** Distance in seqs from the oldest stored row to the priority 0 cursor:
+        rows not purged yet, or kept for keep_s, keep_rows, slower destinations
+        or as the newest (up to 255). */
     int64_t purge_lag;
-    /* oldest_age_ms of struct postbag_status, but of priorities 1 to 3 */
+    /** Like postbag_status::oldest_age_ms, for priorities 1 to 3. */
     int64_t urgent_age_ms;
 };
 
 /**
- * What waits for a destination, lane by lane.
- * @param dest  NULL: "main"
- * @param out   struct_size is yours to set; the rest is filled
- * @return POSTBAG_OK, EVERSION, ENOTFOUND (no such destination); EBUSY, EIO,
+ * Read a destination's backlog by lane.  Scans urgent messages, but not bulk.
+ * @return POSTBAG_OK, ENOTFOUND (unknown destination), EVERSION, EBUSY, EIO,
  *         ENOSPC, ENOMEM, ECORRUPT
- * Thread: the admin's.  Blocks: on SQLite; urgent messages are counted row by
- * row, bulk costs nothing.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_backlog(
     struct postbag_admin *a, const char *dest, struct postbag_backlog *out);
 
-/* The commands of one consumer, by state. */
+/** The commands of one consumer, by state. */
 struct postbag_consumer {
-    const char *name; /* borrowed for the call */
+    const char *name;
     int64_t due, deferred, done, dead, claimed;
-    int64_t oldest_due_age_ms; /* since it arrived; 0: none is due */
+    int64_t oldest_due_age_ms; /**< since its arrival; 0: none is due */
 };
 
 /**
- * Call back for each consumer that the inbox has rows of, in the order of their
- * names.
- * @param each  must not use the admin; not 0 ends the walk
- * @return POSTBAG_OK, what each returned; EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
- * Thread: the admin's.  Blocks: on SQLite and in each; the inbox is counted row
- * by row.
+ * Call back for each consumer with inbox rows, in name order.  Scans the inbox.
+ * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);

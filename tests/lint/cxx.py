@@ -63,7 +63,7 @@ class Cxx(unittest.TestCase):
                 self.assertEqual(names - asked, set())
 
     def test_control_header_without_extern_c_is_found_out(self):
-        path = os.path.join(self.folder, "postbag", "claim.h")
+        path = os.path.join(self.folder, "postbag", "linux.h")
         with open(path, encoding="utf-8") as file:
             text = file.read()
         self.assertEqual(text.count("#ifdef __cplusplus"), 2)
@@ -71,7 +71,7 @@ class Cxx(unittest.TestCase):
             file.write(text.replace("#ifdef __cplusplus", "#if 0"))
         names, asked = self.asked_for("c++17")
         self.assertEqual(names - asked,
-                         {"postbag_inbox_claim", "postbag_inbox_finish"})
+                         {"postbag_linux_port", "postbag_linux_port_v2"})
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Commands with one effect each, by plain SQL; our library does the same, in
- * fewer lines (postbag/pull.h):  commands DATABASE commands.sql
+ * fewer lines (postbag/inbox.h):  commands DATABASE commands.sql
  *
  * Effect, reply and the mark "done" commit together: it may be killed at any
  * time.  Exit code 75: start it again, later; no command was charged for it.

@@ -82,9 +82,7 @@ static void take_comment(
 static void take_header(const char *header)
 {
     static const char mark[] = "\nPOSTBAG_API ";
-    int is_admins = strcmp(header, "admin") == 0 ||
-                    strcmp(header, "care") == 0 ||
-                    strcmp(header, "inspect") == 0;
+    int is_admins = strcmp(header, "admin") == 0;
     char *text = read_header(header);
 
     for (const char *at = strstr(text, mark); at != NULL;
@@ -101,10 +99,8 @@ static void take_header(const char *header)
 
 static void take_all(void)
 {
-    static const char *const headers[] = {"admin", "bulk", "care", "claim",
-        "error", "inspect", "linux", "options", "paho", "port", "postbag",
-        "prepare", "pressure", "profile", "pull", "slow", "stats", "transport",
-        "upgrade", "versions", "watchdog"};
+    static const char *const headers[] = {
+        "admin", "inbox", "linux", "paho", "postbag", "stats", "transport"};
 
     if (count != 0)
         return;

@@ -93,17 +93,17 @@ GENERATE_HTML = {"YES" if headers == HEADERS else "NO"}
                 ("postbag_config", "postbag_paho_config"), options.SECTIONS):
             fields = self.fields(struct)
             for _, name, _, _, high, _, _ in options.rows_of(header, macro):
-                self.assertRegex(fields[name], rf"\.\.{high}\b")
+                self.assertRegex(fields[name], rf"\.\. {high}\b")
 
     def test_parameter_that_there_is_not_is_a_warning(self):
         warned = self.make(self.spoilt(
-            "slow.h", "@param slow ", "@param swift "))
+            "inbox.h", "@param slow ", "@param swift "))
         self.assertIn("swift", warned)
 
     def test_function_without_a_comment_is_found(self):
         self.assertEqual(self.make(self.spoilt(
             "linux.h",
-            "/* The one table of this port, for ever valid.  Any thread. */",
+            "/** Return the port's table, which is static.  Any thread. */",
             "")), "")
         self.assertEqual(self.without_words(), ["postbag_linux_port"])
 

@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: MIT */
+/**
+ * @file
+ * More ways to receive commands than postbag_on(): slow handlers, version rules
+ * per consumer, pulling, and requests that do not arrive over MQTT.
+ *
+ * Where a call here runs in your transaction, SQLite may have rolled that back
+ * after EIO, ENOSPC or ENOMEM.  After a plain BEGIN, the first call that writes
+ * waits for the write lock, up to the connection's busy timeout.
+ */
+#ifndef POSTBAG_INBOX_H
+#define POSTBAG_INBOX_H
+
+#include "postbag/postbag.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- Slow commands ----------------------------------------------------- */
+
+/**
+ * The slow part of a command, such as a device call or a download.  It runs
+ * before the handler with no transaction open, so sending, receiving and your
+ * commits continue.  Leave results for the handler in ctx.  You may use a
+ * writer or connection that you opened for this thread.
+ *
+ * It must be idempotent (docs/commands.md); the command's source and ID are the
+ * same in each run.  It runs again on every retry, and no handler follows if:
+ * - the process exits in between;
+ * - the write lock stays busy for about 10 s or storage fails, in which case
+ *   the command is retried without counting an attempt;
+ * - the command was meanwhile discarded, handled by another process, or put
+ *   behind a requeued older command of its key.
+ * @param cmd  valid until you return
+ * @return POSTBAG_DONE to call the handler.  POSTBAG_RETRY and POSTBAG_REJECT
+ *         skip it and act as its result.  Both count an attempt, as does a
+ *         crash.
+ * @note The consumer's thread.  postbag_stop() and postbag_close() wait for it.
+ */
+typedef enum postbag_outcome (*postbag_slow_part)(
+    void *ctx, const struct postbag_command *cmd);
+
+/**
+ * Like postbag_on(), with a slow part.  The consumer gets its own thread and
+ * connection, so it does not delay others; with postbag_step() and
+ * postbag_work(), all consumers run in turn on your thread.
+ *
+ * That thread takes one command at a time and calls the handler directly after
+ * the slow part, so ctx needs no lock unless consumers share it.  The handler
+ * may be skipped: free leftovers in the next slow part or after
+ * postbag_close().  Expiry is checked only before the slow part.
+ * @param slow     runs outside any transaction
+ * @param handler  must be quick: all other writers wait
+ * @param ctx      passed to both; borrowed until postbag_close()
+ * @return as postbag_on()
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_on_slow(struct postbag *p,
+    const char *consumer, const char *filter, postbag_slow_part slow,
+    postbag_handler handler, void *ctx);
+
+/* ---- Version rules ----------------------------------------------------- */
+
+/** Overrides for the `version_*` options.  NULL keeps the option's value. */
+struct postbag_version_rules {
+    size_t struct_size;
+    const char *gap;    /**< "accept", "defer" or "refuse" */
+    const char *repeat; /**< "accept" or "refuse" */
+    const char *back;   /**< "accept" or "refuse" */
+};
+
+/**
+ * Set one consumer's version rules, after its postbag_on() and before
+ * postbag_start() or the first postbag_step().  The last call wins.
+ *
+ * An accepted command reaches the handler with its enum postbag_order.
+ * Deferring and refusing happen on arrival, without the handler.  Options
+ * version_defer_ms and version_defer_rows apply to all consumers.  Commands
+ * that are already deferred still follow the defer rule, and an accepted gap
+ * waits behind them until they are released.
+ * @param rules  copied
+ * @return POSTBAG_OK, or with the rules unchanged: EINVAL (NULL, or an unknown
+ *         word, which is logged), ENOTFOUND (unknown consumer), ESTATE
+ *         (running), EVERSION
+ * @note The thread that opened the engine.  Does not block.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_on_versions(struct postbag *p,
+    const char *consumer, const struct postbag_version_rules *rules);
+
+/* ---- Pulling commands -------------------------------------------------- */
+
+/**
+ * Get a consumer's next command: the oldest that is due and is also the oldest
+ * unfinished one of its key.  It stays next until it is done or postponed.
+ *
+ * Subscribe with postbag_on() and a NULL handler in the engine's process, then
+ * pull in any process (for plain SQL see docs/commands.md).  Commands that
+ * nobody pulls count against inbox_max_rows, beyond which none is accepted.
+ * @code
+ * postbag_begin(w);
+ * if (postbag_inbox_next(w, "valve", &cmd) == POSTBAG_OK) {
+ *     // your state change, postbag_reply, postbag_put
+ *     postbag_inbox_done(w, cmd.arrival);
+ * }
+ * postbag_commit(w); // effect, done mark and reply, or nothing
+ * @endcode
+ * - If the effect fails, roll back and call postbag_inbox_put_off().  If the
+ *   outbox is full or storage fails, roll back and retry later; no attempt is
+ *   counted.  After a crash or a failed commit the command is next or done.
+ * - Outside a transaction this call takes no lock, so slow work can precede
+ *   postbag_begin().  That work may then be repeated or wasted, because another
+ *   process can take the same command or an operator can discard it.
+ * - There is no notification: poll, or watch PRAGMA data_version.
+ * - Expired commands are dead-lettered and skipped, in the open transaction or
+ *   else in a separate one, which blocks like postbag_begin().
+ * @param out  its pointers are valid until the next call of this function for
+ *             w, or postbag_writer_close()
+ * @return POSTBAG_OK, ENOTFOUND (none is due), EINVAL, EVERSION, EBUSY, EIO,
+ *         ENOSPC, ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_inbox_next(struct postbag_writer *w,
+    const char *consumer, struct postbag_command *out);
+
+/**
+ * Mark a command as done, in the open transaction that holds its effect.  With
+ * `synchronous` below FULL, a power cut may undo both together.
+ * @param arrival  from the command, which may be waiting for its retry time
+ * @return POSTBAG_OK, ENOTXN, ENOTFOUND (already done or dead: roll back),
+ *         EINVAL, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_inbox_done(
+    struct postbag_writer *w, int64_t arrival);
+
+/** Why a command is postponed, and for how long. */
+struct postbag_put_off {
+    size_t struct_size;
+    const char *why;   /**< for operators, at most 199 bytes; NULL: a default */
+    unsigned for_good; /**< nonzero: dead-letter it now */
+    /** These three have the ranges and defaults of the options so named. */
+    uint32_t retry_base_ms, retry_cap_ms, max_attempts;
+};
+
+/**
+ * Count an attempt and postpone the command with full-jitter backoff, or
+ * dead-letter it after the last attempt.  Uses its own transaction, so roll
+ * back first.
+ *
+ * A crash counts no attempt for a pulled command.  If a command might crash the
+ * process, or several processes pull for one consumer, call this before the
+ * slow work.  Until the retry time nobody gets the command or later ones of its
+ * key, but postbag_inbox_done() still accepts it.  A command that keeps
+ * crashing is then dead at max_attempts, without that last attempt being run.
+ * @param how          copied; NULL: defaults
+ * @param is_dead_out  optional; 1 if the command is now dead
+ * @return POSTBAG_OK, ESTATE (a transaction is open), ENOTFOUND (not due),
+ *         EINVAL, EVERSION, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @note Blocks like postbag_begin() and postbag_commit().
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_inbox_put_off(struct postbag_writer *w,
+    int64_t arrival, const struct postbag_put_off *how, int *is_dead_out);
+
+/* ---- Idempotent requests from other channels --------------------------- */
+
+/** Largest stored result, in bytes. */
+enum { POSTBAG_RESULT_MAX = 65536 };
+
+/** A request, identified by consumer, source and ID. */
+struct postbag_request {
+    size_t struct_size;
+    /** 1..64 bytes: the scope of the IDs, such as one name per channel and
+        client.  Do not reuse a consumer of postbag_on(). */
+    const char *consumer;
+    const char *source; /**< at most 255 bytes; NULL: "" */
+    /** At least 1 byte.  Stored as text if it is UTF-8 without NUL, else as a
+        blob.  Over 255 bytes, its SHA-256 is stored as a blob. */
+    const void *id;
+    size_t id_len;
+    /** All that defines the request, such as method, path and body.  Only its
+        SHA-256 is stored.  May be NULL if the length is 0. */
+    const void *content;
+    size_t content_len;
+};
+
+/** The state of a request's ID. */
+enum postbag_claim_is {
+    POSTBAG_CLAIM_NEW = 0,         /**< act on it, then finish it */
+    POSTBAG_CLAIM_DONE = 1,        /**< only answer with the stored result */
+    POSTBAG_CLAIM_IN_PROGRESS = 2, /**< claimed and committed, not finished */
+    POSTBAG_CLAIM_CONFLICT = 3     /**< the ID was used with other content */
+};
+
+/** The result of postbag_inbox_claim(). */
+struct postbag_claim {
+    size_t struct_size;
+    int is;             /**< enum postbag_claim_is */
+    int64_t arrival;    /**< for postbag_inbox_finish(); 0 on conflict */
+    int64_t claimed_ms; /**< wall clock of the first claim; 0 on conflict */
+    /** If done: the stored result, or NULL.  Valid until the next claim on this
+        writer, or postbag_writer_close(). */
+    const void *result;
+    size_t result_len;
+};
+
+/**
+ * Claim a request in the open transaction, so that it takes effect once and
+ * repeats get the first result.  For HTTP with an Idempotency-Key, BLE, serial
+ * lines and the like.  A table constraint decides between concurrent claims;
+ * with postbag_begin() and a busy timeout the others wait instead of failing.
+ *
+ * If the effect is in this database, use one transaction.  After a crash or a
+ * failed commit, start over: the claim shows whether the effect happened.
+ * @code
+ * postbag_begin(w);
+ * postbag_inbox_claim(w, &request, &claim);
+ * if (claim.is == POSTBAG_CLAIM_NEW) {
+ *     // your state change, postbag_put
+ *     postbag_inbox_finish(w, claim.arrival, answer, answer_len);
+ * }
+ * postbag_commit(w); // then respond with answer or claim.result
+ * @endcode
+ * If the effect is external, commit the claim before it and finish in a second
+ * transaction.  In between, repeats see IN_PROGRESS, also after a crash.  So at
+ * startup, before you serve requests, list the unfinished claims
+ * (docs/commands.md), ask the external system, and finish them.
+ *
+ * Commit after DONE and IN_PROGRESS too.  That counts the repeat, and with
+ * `synchronous` FULL it makes your answer durable if the first commit did not.
+ * Below FULL, a power cut may undo effect, mark and result together, even after
+ * you have answered.
+ *
+ * Unfinished claims and commands count against inbox_max_rows (100000 until an
+ * engine sets it), which refuses new claims but not repeats.  A running relay
+ * deletes finished claims after inbox_keep_s, or oldest first beyond
+ * inbox_done_max_rows.  A repeat after that is NEW.
+ * @param r  copied
+ * @return POSTBAG_OK, or with nothing claimed: ENOTXN, EINVAL (the fault names
+ *         the field), EFULL (the transaction stays open), EVERSION, EBUSY, EIO,
+ *         ENOSPC, ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_inbox_claim(struct postbag_writer *w,
+    const struct postbag_request *r, struct postbag_claim *out);
+
+/**
+ * Store a request's result and mark it as done, in the open transaction that
+ * holds its effect.
+ * @param arrival  from the claim
+ * @param result   copied; may be NULL if the length is 0
+ * @return POSTBAG_OK, ENOTXN, EINVAL (NULL with a length), ETOOBIG (over
+ *         POSTBAG_RESULT_MAX), ENOTFOUND (not in progress: someone else
+ *         finished it, so roll back), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_inbox_finish(struct postbag_writer *w,
+    int64_t arrival, const void *result, size_t result_len);
+
+#ifdef __cplusplus
+}
+#endif
+#endif
