@@ -3,10 +3,10 @@
 #ifndef POSTBAG_TESTS_FUZZ_FRAMES_H
 #define POSTBAG_TESTS_FUZZ_FRAMES_H
 
-#include "db.h"
+#include "db/db.h"
 #include "fuzz.h"
 #include "postbag/transport.h"
-#include "schema.h"
+#include "schema/schema.h"
 
 static inline struct db *fuzz_db(void)
 {

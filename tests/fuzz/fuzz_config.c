@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "../../src/config.h"
+#include "../../src/base/config.h"
 #include "cli.h"
 #include "fuzz.h"
 #include "ini_line.h"

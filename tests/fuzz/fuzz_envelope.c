@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "envelope.h"
+#include "base/utf8.h"
 #include "frames.h"
-#include "identity.h"
+#include "inbox/identity.h"
 #include "postbag/linux.h"
-#include "utf8.h"
+#include "sender/envelope.h"
 
 static void feed_row(struct feed *f, struct row *r)
 {

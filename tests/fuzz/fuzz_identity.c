@@ -2,10 +2,10 @@
 /* Which command a frame is: any frame, any places that may be configured. */
 #include <string.h>
 
+#include "base/utf8.h"
 #include "frames.h"
-#include "identity.h"
+#include "inbox/identity.h"
 #include "postbag/linux.h"
-#include "utf8.h"
 
 static void check_identity(const struct identity *i, int is_by_chance)
 {

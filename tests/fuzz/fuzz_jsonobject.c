@@ -3,10 +3,10 @@
 #include <sqlite3.h>
 #include <string.h>
 
+#include "base/jsonobject.h"
+#include "base/mem.h"
+#include "base/utf8.h"
 #include "fuzz.h"
-#include "jsonobject.h"
-#include "mem.h"
-#include "utf8.h"
 
 enum { MOST = 16 };
 

@@ -17,13 +17,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config.h"
-#include "engine.h"
+#include "base/config.h"
+#include "base/utf8.h"
+#include "engine/engine.h"
 #include "fake_transport.h"
 #include "fuzz.h"
 #include "postbag/care.h"
 #include "sim_port.h"
-#include "utf8.h"
 
 enum { MOST_CHANGES = 24, STEPS = 60, MOST_BYTES = 1 << 20 };
 

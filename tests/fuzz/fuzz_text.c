@@ -2,10 +2,10 @@
 /* Topic filters and UTF-8, each against a second way to say the same. */
 #include <string.h>
 
+#include "base/topicfilter.h"
+#include "base/utf8.h"
 #include "fuzz.h"
 #include "postbag/transport.h"
-#include "topicfilter.h"
-#include "utf8.h"
 
 /* ---- UTF-8: decode, and encode again ----------------------------------- */
 

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The version after this one, which does not exist yet.  Linked before the
- * library it takes the place of src/migrations.c, with one migration more:
+ * library it takes the place of src/schema/migrations.c, with one migration more:
  * each row of the log gets its size, and each table that may grow a column.
  */
-#include "migrations.h"
+#include "schema/migrations.h"
 
 int real_count(void);
 const struct migration *real_migration(int64_t to);
 #define postbag__migration_count real_count
 #define postbag__migration real_migration
-#include "migrations.c" /* NOLINT(bugprone-suspicious-include) */
+#include "schema/migrations.c" /* NOLINT(bugprone-suspicious-include) */
 #undef postbag__migration
 #undef postbag__migration_count
 

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "config.h"
+#include "base/config.h"
 
 /* No engine needs more steps for what a test lets happen. */
 enum { MOST_STEPS = 20000, MOST_STEPS_A_SECOND = 20 };

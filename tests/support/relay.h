@@ -7,7 +7,7 @@
 #ifndef POSTBAG_TEST_RELAY_H
 #define POSTBAG_TEST_RELAY_H
 
-#include "engine.h"
+#include "engine/engine.h"
 #include "fake_transport.h"
 #include "sim_port.h"
 #include "tempdb.h"

@@ -10,7 +10,7 @@
 #include <sqlite3.h>
 #include <string.h>
 
-#include "db.h"
+#include "db/db.h"
 
 int __real_postbag__prepare(struct db *db, struct stmt *out, const char *sql);
 int __real_postbag__row(struct stmt *s);

@@ -13,8 +13,8 @@
 
 #include <cmocka.h>
 
-#include "db.h"
-#include "schema.h"
+#include "db/db.h"
+#include "schema/schema.h"
 
 void tempdb_make(struct tempdb *t)
 {

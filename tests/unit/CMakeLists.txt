@@ -7,7 +7,7 @@ add_library(postbag_unit_support STATIC
   ../support/memdisk.c ../support/memdisk_files.c ../support/memdisk_shm.c
   ../support/memdisk_time.c ../support/memdisk_vfs.c)
 target_include_directories(postbag_unit_support PUBLIC
-  ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests/support)
+  ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests/support fixtures)
 target_link_libraries(postbag_unit_support PRIVATE postbag_linux postbag
   postbag_build)
 

@@ -17,12 +17,12 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
     postbag_add_test(crash_power_cut_${name} test_power_cut_${name}.c
       postbag_power_cut postbag_unit_support)
     target_include_directories(crash_power_cut_${name} PRIVATE
-      ${PROJECT_SOURCE_DIR}/tests/unit)
+      ${PROJECT_SOURCE_DIR}/tests/unit/fixtures)
     set_tests_properties(crash_power_cut_${name} PROPERTIES PROCESSORS 2)
   endforeach()
   add_library(postbag_damage STATIC damage.c)
   target_include_directories(postbag_damage
-    PUBLIC ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests/unit)
+    PUBLIC ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests/unit/fixtures)
   target_link_libraries(postbag_damage PRIVATE postbag_unit_support postbag
     postbag_build)
   postbag_add_test(crash_damage test_damage.c

@@ -5,10 +5,10 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
-#include "db.h"
+#include "db/db.h"
 #include "outbox_look.h"
 #include "postbag/admin.h"
-#include "schema.h"
+#include "schema/schema.h"
 
 static void make_tables(const struct power_cut *c)
 {

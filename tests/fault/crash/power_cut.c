@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "db.h"
+#include "db/db.h"
 #include "proof.h"
 #include "quick_heap.h"
+#include "recovery/verify.h"
 #include "seed.h"
-#include "verify.h"
 
 static const char *const words[FINDINGS] = {
     [SOUND] = "sound",

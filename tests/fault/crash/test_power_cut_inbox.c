@@ -13,10 +13,10 @@
 
 #include <sqlite3.h>
 
-#include "inbox_store.h"
+#include "base/topicfilter.h"
+#include "inbox/inbox_store.h"
+#include "outbox/writer.h"
 #include "power_cut.h"
-#include "topicfilter.h"
-#include "writer.h"
 
 /* ---- what was promised ------------------------------------------------- */
 

@@ -9,7 +9,7 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
-#include "config.h"
+#include "base/config.h"
 #include "outbox_look.h"
 
 /* A control: the disk of the second cut lies. */

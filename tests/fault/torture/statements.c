@@ -7,7 +7,7 @@
  */
 #include <stdlib.h>
 
-#include "error.h"
+#include "base/error.h"
 #include "sql_calls.h"
 #include "torture.h"
 

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The public face for tools, continued: out of a damaged database
+ * into a new one.  The caller's thread.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/admin.h"
+#include "base/abi.h"
+#include "base/error.h"
+#include "base/side_file.h"
+#include "postbag/care.h"
+#include "recovery/salvage.h"
+#include "schema/schema.h"
+
+/* Can it be read at all?  In a transaction, so that it stays as it is.  Of our
+ * tables each may be unreadable. */
+static int begin_to_read(struct db *db)
+{
+    int64_t n = 0;
+    int err = postbag__exec(db, "BEGIN");
+
+    if (err == POSTBAG_OK)
+        err = postbag__query_i64(db,
+            "SELECT EXISTS (SELECT 1 FROM main.sqlite_schema"
+            " WHERE type = 'table' AND name IN ('outbox', 'outbox_meta',"
+            " 'outbox_dest', 'outbox_cursor', 'outbox_held'))",
+            &n);
+    if (err == POSTBAG_OK && n == 0)
+        err = postbag__fail(
+            &db->fault, POSTBAG_ESCHEMA, "there is no outbox in it");
+    if (err == POSTBAG_OK &&
+        postbag__schema_check_finished(db) == POSTBAG_ESCHEMA)
+        err = POSTBAG_ESCHEMA;
+    return err;
+}
+
+static int read_as_copy(struct db *db, const char *path)
+{
+    int err;
+
+    postbag__db_close(db);
+    err = postbag__db_open_copy(db, path, 1);
+    return err == POSTBAG_OK ? begin_to_read(db) : err;
+}
+
+/* The new database gets our tables, and other columns do not fit into them.  A
+ * version that cannot be read, or that no update can have left, is damage. */
+static int refuse_other_version(struct db *db)
+{
+    struct postbag_schema found;
+    int64_t was_updated;
+
+    if (postbag__schema_read(db, &found) != POSTBAG_OK || found.version < 1 ||
+        found.version == found.known)
+        return POSTBAG_OK;
+    if (found.version > found.known &&
+        postbag__query_i64(db,
+            "SELECT 1 FROM outbox_meta WHERE key = 'schema_oldest'",
+            &was_updated) != POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+        "the outbox has schema version %lld: salvage it with that version",
+        (long long)found.version);
+}
+
+static int open_from(
+    struct db *db, const struct postbag_admin_config *c, unsigned *without_wal)
+{
+    const char *path = c->db_path;
+    int err = POSTBAG_OK;
+
+    for (int is_frozen = 0; is_frozen <= 1; is_frozen++) {
+        *without_wal = (unsigned)is_frozen;
+        err = postbag__db_open_damaged(db, path, POSTBAG__TRAITS(c), is_frozen);
+        if (err == POSTBAG_OK)
+            err = begin_to_read(db);
+        if (err == POSTBAG_EIO && !is_frozen)
+            err = read_as_copy(db, path);
+        /* locked is not damaged: without its WAL the newest would be lost */
+        if (err == POSTBAG_OK || err == POSTBAG_ENOMEM || err == POSTBAG_EBUSY)
+            break;
+        if (is_frozen == 0)
+            postbag__db_close(db);
+    }
+    return err == POSTBAG_OK ? refuse_other_version(db) : err;
+}
+
+static int check_new(
+    const struct postbag_port *port, const char *to, struct postbag_fault *why)
+{
+    uint64_t id;
+
+    if (to == NULL)
+        return postbag__fail(why, POSTBAG_EINVAL, "salvage: to is required");
+    if (POSTBAG__PORT_HAS(port, file_id) &&
+        port->file_id(port->ctx, to, &id) == POSTBAG_OK)
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "salvage: there is a file at %s", to);
+    return postbag__storage_check(port, to, why);
+}
+
+static int open_to(struct db *db, const struct postbag_admin_config *c,
+    const struct postbag_salvage *how)
+{
+    int64_t n = 0;
+    int err = postbag__db_open_backed(db, c->port, how->to,
+        DB_CREATE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
+
+    if (err == POSTBAG_OK)
+        err = postbag__query_i64(db, "SELECT count(*) FROM sqlite_schema", &n);
+    if (err == POSTBAG_OK && n > 0)
+        err = postbag__fail(&db->fault, POSTBAG_EINVAL,
+            "salvage: there is a database at %s", how->to);
+    return err;
+}
+
+static int count(struct db *db, struct postbag_salvaged *out)
+{
+    int err = postbag__query_i64(db,
+        "SELECT count(*) FROM outbox WHERE EXISTS (SELECT 1"
+        " FROM outbox_cursor c WHERE c.lane = priority AND c.acked < seq"
+        " AND (outbox.dest IS NULL OR outbox.dest = c.dest)"
+        " AND NOT EXISTS (SELECT 1 FROM outbox_held h"
+        "  WHERE h.dest = c.dest AND h.seq = outbox.seq))",
+        &out->messages);
+
+    if (err == POSTBAG_OK)
+        err = postbag__query_i64(
+            db, "SELECT count(*) FROM outbox_held", &out->held);
+    return err == POSTBAG_OK ? postbag__query_i64(db,
+                                   "SELECT count(*) FROM inbox", &out->commands)
+                             : err;
+}
+
+/* The new database is to take the place of the old one.  It must be closed. */
+static void inherit_access(const struct postbag_admin_config *c, const char *to)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
+    char path[1024]; /* longer than any that SQLite opens */
+
+    for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+        (void)snprintf(path, sizeof(path), "%s%s", to, suffixes[i]);
+        postbag__side_inherit(c->port, c->db_path, path);
+    }
+}
+
+static int salvage(const struct postbag_admin_config *c,
+    const struct postbag_salvage *how, struct postbag_salvaged *out,
+    struct postbag_fault *why)
+{
+    struct db from = {0};
+    struct db to = {0};
+    struct salvage s = {.from = &from, .to = &to, .how = how, .out = out};
+    int err = open_from(&from, c, &out->without_wal);
+
+    s.now_ms = c->port->wall_ms(c->port->ctx);
+    if (err != POSTBAG_OK) {
+        (void)postbag__pass(why, &from.fault);
+    } else {
+        err = open_to(&to, c, how);
+        if (err == POSTBAG_OK)
+            err = postbag__salvage(&s);
+        if (err == POSTBAG_OK)
+            err = count(&to, out);
+        if (err != POSTBAG_OK) /* either side may have ended it */
+            (void)postbag__pass(
+                why, to.fault.code == err ? &to.fault : &from.fault);
+    }
+    postbag__db_close(&to);
+    if (err == POSTBAG_OK)
+        inherit_access(c, how->to);
+    postbag__db_close(&from);
+    return err;
+}
+
+int postbag_admin_salvage(const struct postbag_admin_config *config,
+    const struct postbag_salvage *how, struct postbag_salvaged *out,
+    struct postbag_fault *why)
+{
+    struct postbag_admin_config c;
+    struct postbag_salvage h;
+    struct postbag_salvaged done = {.struct_size = sizeof(done)};
+    size_t size = out == NULL ? 0 : out->struct_size;
+    int err = postbag__admin_adopt(&c, config, why);
+
+    if (err == POSTBAG_OK) {
+        err = how == NULL ? POSTBAG_EINVAL : postbag__adopt(&h, sizeof(h), how);
+        if (err != POSTBAG_OK)
+            return postbag__fail(
+                why, err, "salvage: struct_size is not of this library");
+        err = check_new(c.port, h.to, why);
+    }
+    if (err == POSTBAG_OK)
+        err = salvage(&c, &h, &done, why);
+    if (size > 0) {
+        done.struct_size = size;
+        memcpy(out, &done, size < sizeof(done) ? size : sizeof(done));
+    }
+    return err;
+}
+
+const char *postbag_sqlite_version(unsigned *wal_reset_bug)
+{
+    int version = postbag__db_library_version();
+
+    if (wal_reset_bug != NULL)
+        *wal_reset_bug = !postbag__db_checkpoint_is_sound(version);
+    return postbag__db_library_name();
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT */
+/* Texts and names of the error codes, from the one map. */
+#include "base/error.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+const char *postbag_error_text(int code)
+{
+    switch (code) {
+    case POSTBAG_OK:
+        return "no error";
+#define ERROR_TEXT(name, value, text) \
+    case value: \
+        return text;
+        POSTBAG_ERROR_MAP(ERROR_TEXT)
+#undef ERROR_TEXT
+    default:
+        return "unknown error";
+    }
+}
+
+const char *postbag_error_name(int code)
+{
+    switch (code) {
+    case POSTBAG_OK:
+        return "OK";
+#define ERROR_NAME(name, value, text) \
+    case value: \
+        return #name;
+        POSTBAG_ERROR_MAP(ERROR_NAME)
+#undef ERROR_NAME
+    default:
+        return "?";
+    }
+}
+
+const char *postbag_version(void)
+{
+    return POSTBAG_VERSION;
+}
+
+int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
+{
+    va_list args;
+
+    if (why == NULL)
+        return code;
+    why->code = code;
+    why->cause = 0;
+    va_start(args, format);
+    (void)vsnprintf(why->text, sizeof(why->text), format, args);
+    va_end(args);
+    return code;
+}
+
+int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
+    const char *path, int errnum)
+{
+    char head[104];
+    char tail[56] = "";
+    size_t len = strlen(path);
+    size_t room;
+
+    if (why == NULL)
+        return code;
+    (void)snprintf(head, sizeof(head), "%.100s: ", what);
+    if (errnum != 0) {
+        /* The text of a known errno is a constant. */
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe) */
+        (void)snprintf(tail, sizeof(tail), ": %s", strerror(errnum));
+    }
+    room = sizeof(why->text) - 1 - strlen(head) - strlen(tail);
+    if (len <= room) {
+        (void)postbag__fail(why, code, "%s%s%s", head, path, tail);
+    } else {
+        path += len - (room - 3);
+        while (((unsigned char)*path & 0xc0) == 0x80) /* inside a character */
+            path++;
+        (void)postbag__fail(why, code, "%s...%s%s", head, path, tail);
+    }
+    why->cause = errnum;
+    return code;
+}
+
+int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from)
+{
+    if (why != NULL)
+        *why = *from;
+    return from->code;
+}
+
+void postbag__worst_note(struct worst *w, int err)
+{
+    int is_mild = w->err == POSTBAG_OK || w->err == POSTBAG_EBUSY;
+
+    if (err == POSTBAG_EFENCED || (err < 0 && is_mild)) {
+        w->err = err;
+        w->kept = *w->last;
+    }
+}
+
+int postbag__worst(const struct worst *w)
+{
+    if (w->err != POSTBAG_OK)
+        *w->last = w->kept;
+    return w->err;
+}

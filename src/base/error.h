@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/* Faults: a code with a text that names what is wrong. */
+#ifndef POSTBAG_SRC_ERROR_H
+#define POSTBAG_SRC_ERROR_H
+
+#include "postbag/postbag.h"
+
+/* Fill *why (may be NULL) and return code. */
+#if defined(__GNUC__)
+__attribute__((format(printf, 3, 4)))
+#endif
+int postbag__fail(struct postbag_fault *why, int code, const char *format, ...);
+
+/* The same for a file: "what: path: the system's reason", with errnum (0:
+ * unknown) as the cause.  A path that does not fit loses its beginning.  what
+ * may be why->text. */
+int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
+    const char *path, int errnum);
+
+/* Copy a fault to *why (may be NULL) and return its code. */
+int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
+
+/*
+ * Of several duties, where the error of one does not keep the next from trying
+ * and from overwriting its fault: the error that matters, with its words.  That
+ * is EFENCED, else the first that is not EBUSY.
+ */
+struct worst {
+    struct postbag_fault *last; /* where each leaves its fault */
+    struct postbag_fault kept;
+    int err;
+};
+/* What is not negative is no error. */
+void postbag__worst_note(struct worst *w, int err);
+/* That error; its fault is in *last again. */
+int postbag__worst(const struct worst *w);
+
+#endif

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT */
+/* See meter.h. */
+#include "base/meter.h"
+
+static const uint32_t bounds_ms[] = {POSTBAG_BUCKET_BOUNDS_MS};
+_Static_assert(sizeof(bounds_ms) / sizeof(bounds_ms[0]) == POSTBAG_BUCKETS - 1,
+    "each bucket but the last has a bound");
+
+/* The sum needs two words: fifty messages that waited for a day fill one. */
+void postbag__meter_observe(struct meter_histogram *h, int64_t ms)
+{
+    uint64_t took = ms > 0 ? (uint64_t)ms : 0;
+    uint64_t low = took & UINT32_MAX;
+    uint64_t carry = (atomic_fetch_add(&h->sum_low, (unsigned)low) + low) >> 32;
+    int i = 0;
+
+    h->sum_high += (unsigned)((took >> 32) + carry);
+    while (i < POSTBAG_BUCKETS - 1 && took > bounds_ms[i])
+        i++;
+    h->buckets[i]++;
+}
+
+int postbag__meter_count(struct meter_problem *p, int64_t now_us)
+{
+    enum { QUIET_S = 600 };
+    unsigned now_s = (unsigned)(now_us / 1000000);
+
+    p->last_s = now_s;
+    p->count++;
+    if (now_s < p->quiet_s)
+        return 0;
+    p->quiet_s = now_s + QUIET_S;
+    return 1;
+}
+
+/* The high word first, so that a sum is never more than is true. */
+static void read_histogram(
+    const struct meter_histogram *h, struct postbag_histogram *out)
+{
+    out->sum_ms = (uint64_t)h->sum_high << 32;
+    out->sum_ms += h->sum_low;
+    for (int i = 0; i < POSTBAG_BUCKETS; i++)
+        out->buckets[i] = h->buckets[i];
+}
+
+void postbag__meter_read(const struct meter *m, struct postbag_stats *out)
+{
+#define READ_HISTOGRAM(name, meaning) read_histogram(&m->name, &out->name);
+#define READ_NUMBER(name, meaning) out->name = m->name;
+#define READ_PROBLEM(name, kind, severity, meaning) \
+    out->name.count = m->name.count; \
+    out->name.last_s = m->name.last_s;
+    POSTBAG_HISTOGRAM_MAP(READ_HISTOGRAM)
+    POSTBAG_STATS_MAP(READ_NUMBER)
+    POSTBAG_PROBLEM_MAP(READ_PROBLEM)
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The figures of postbag/stats.h, which any thread may move and read.
+ * Atomics of 32 bits, since armel and mipsel have no wider ones.  Zeros are a
+ * new one.
+ */
+#ifndef POSTBAG_SRC_METER_H
+#define POSTBAG_SRC_METER_H
+
+#include <stdatomic.h>
+
+#include "postbag/stats.h"
+
+struct meter_histogram {
+    atomic_uint sum_low, sum_high;
+    atomic_uint buckets[POSTBAG_BUCKETS];
+};
+
+/* A row of POSTBAG_PROBLEM_MAP.  For a STATE, assign to count. */
+struct meter_problem {
+    atomic_uint count, last_s;
+    atomic_uint quiet_s; /* no log line before this time */
+};
+
+/* Numbers are moved by C's own operators, which are atomic on these. */
+struct meter {
+#define METER_HISTOGRAM(name, meaning) struct meter_histogram name;
+#define METER_NUMBER(name, meaning) atomic_uint name;
+#define METER_PROBLEM(name, kind, severity, meaning) struct meter_problem name;
+    POSTBAG_HISTOGRAM_MAP(METER_HISTOGRAM)
+    POSTBAG_STATS_MAP(METER_NUMBER)
+    POSTBAG_PROBLEM_MAP(METER_PROBLEM)
+};
+
+/* Count one occurrence of a COUNTER.  Returns 1 if the caller should log it:
+ * the first time, and then at most once in ten minutes. */
+int postbag__meter_count(struct meter_problem *p, int64_t now_us);
+
+/* Something took so long; less than nothing is nothing. */
+void postbag__meter_observe(struct meter_histogram *h, int64_t ms);
+/* Fill all but struct_size. */
+void postbag__meter_read(const struct meter *m, struct postbag_stats *out);
+
+#endif

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: MIT */
+/* Without libc's gmtime, which has state, and for years 1..9999. */
+#include "base/rfc3339.h"
+
+#include <string.h>
+
+enum { DAY_S = 86400 };
+
+struct date {
+    unsigned year, month, day;
+};
+
+/*
+ * Days since 1970-01-01 to a date of the Gregorian calendar.  Years are
+ * counted from March, so that the leap day is the last of a year, in
+ * 400-year eras of 146,097 days.
+ */
+static struct date date_of(int64_t days)
+{
+    int64_t shifted = days + 719468; /* since 0000-03-01 */
+    int64_t era = (shifted >= 0 ? shifted : shifted - 146096) / 146097;
+    int64_t in_era = shifted - era * 146097;
+    int64_t year =
+        (in_era - in_era / 1460 + in_era / 36524 - in_era / 146096) / 365;
+    int64_t in_year = in_era - (365 * year + year / 4 - year / 100);
+    int64_t month = (5 * in_year + 2) / 153; /* 0 = March */
+    struct date d;
+
+    d.day = (unsigned)(in_year - (153 * month + 2) / 5 + 1);
+    d.month = (unsigned)(month < 10 ? month + 3 : month - 9);
+    d.year = (unsigned)(year + era * 400 + (d.month <= 2));
+    return d;
+}
+
+static int64_t floor_divide(int64_t a, int64_t b)
+{
+    return a / b - (a % b < 0);
+}
+
+/* Over zeroes, from its last digit backwards: snprintf would be a tenth of all
+ * that the engine does for a message. */
+static void put_number(char *last, unsigned n)
+{
+    for (; n > 0; n /= 10)
+        *last-- = (char)('0' + n % 10);
+}
+
+void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
+{
+    static const int64_t latest = 253402300799999;   /* the end of 9999 */
+    static const int64_t earliest = -62135596800000; /* the start of 1 */
+    int64_t ms = wall_ms > latest ? latest : wall_ms;
+    int64_t s;
+    int64_t days;
+    unsigned clock;
+    struct date d;
+
+    if (ms < earliest)
+        ms = earliest;
+    s = floor_divide(ms, 1000);
+    days = floor_divide(s, DAY_S);
+    clock = (unsigned)(s - days * DAY_S);
+    d = date_of(days);
+    memcpy(out, "0000-00-00T00:00:00.000Z", RFC3339_SIZE);
+    put_number(out + 3, d.year);
+    put_number(out + 6, d.month);
+    put_number(out + 9, d.day);
+    put_number(out + 12, clock / 3600);
+    put_number(out + 15, clock / 60 % 60);
+    put_number(out + 18, clock % 60);
+    put_number(out + 22, (unsigned)(ms - s * 1000));
+}
+
+/* '0' in the pattern stands for a digit, 'T' for either case. */
+static int starts_like(const char *text, const char *pattern)
+{
+    for (; *pattern != '\0'; pattern++, text++) {
+        int is_digit = *text >= '0' && *text <= '9';
+        int is_same = *text == *pattern || (*pattern == 'T' && *text == 't');
+
+        if (*pattern == '0' ? !is_digit : !is_same)
+            return 0;
+    }
+    return 1;
+}
+
+static int two_digits(const char *text)
+{
+    return (text[0] - '0') * 10 + text[1] - '0';
+}
+
+static int is_date(const char *text)
+{
+    static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    int year = two_digits(text) * 100 + two_digits(text + 2);
+    int month = two_digits(text + 5);
+    int day = two_digits(text + 8);
+    int is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+
+    return month >= 1 && month <= 12 && day >= 1 &&
+           day <= days[month - 1] + (month == 2 && is_leap);
+}
+
+static int is_hour_and_minute(const char *text)
+{
+    return starts_like(text, "00:00") && two_digits(text) < 24 &&
+           two_digits(text + 3) < 60;
+}
+
+int postbag__rfc3339_is_valid(const char *text)
+{
+    const char *zone;
+
+    if (!starts_like(text, "0000-00-00T00:00:00") || !is_date(text) ||
+        !is_hour_and_minute(text + 11) || two_digits(text + 17) > 60)
+        return 0;
+    zone = text + 19;
+    if (starts_like(zone, ".0"))
+        zone += 1 + strspn(zone + 1, "0123456789");
+    if (*zone == '+' || *zone == '-')
+        return is_hour_and_minute(zone + 1) && zone[6] == '\0';
+    return strcmp(zone, "Z") == 0 || strcmp(zone, "z") == 0;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+/* Milliseconds since 1970 as RFC 3339 text in UTC. */
+#ifndef POSTBAG_SRC_RFC3339_H
+#define POSTBAG_SRC_RFC3339_H
+
+#include <stdint.h>
+
+enum { RFC3339_SIZE = 25 };
+
+/* "2026-11-29T21:46:30.125Z" */
+void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE]);
+
+/* Is the whole text a date-time of RFC 3339, 5.6?  1 or 0. */
+int postbag__rfc3339_is_valid(const char *text);
+
+#endif

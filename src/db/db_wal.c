@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The write-ahead log: pin it, sync it, checkpoint it, measure it.
+ * It is reached only through SQLite's own file handle: closing a descriptor of
+ * a database drops SQLite's locks.
+ */
+#include "db/db.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { CHUNK_BYTES = 128 * 1024, AHEAD_BYTES = 2 * CHUNK_BYTES };
+
+int postbag__db_slim(struct db *db)
+{
+    return postbag__exec(
+        db, "PRAGMA writable_schema=RESET; PRAGMA shrink_memory");
+}
+
+static int pin_by(struct db *db, const char *query)
+{
+    int64_t ignored;
+    int err = postbag__exec(db, "BEGIN");
+
+    if (err == POSTBAG_OK)
+        err = postbag__query_i64(db, query, &ignored);
+    if (err != POSTBAG_OK)
+        postbag__rollback(db);
+    return err;
+}
+
+int postbag__pin(struct db *db)
+{
+    return pin_by(db, "SELECT count(*) FROM outbox_meta");
+}
+
+int postbag__pin_slim(struct db *db)
+{
+    return pin_by(db, "PRAGMA main.schema_version");
+}
+
+int postbag__sync_wal(struct db *db)
+{
+    sqlite3_file *wal = postbag__db_wal(db);
+
+    /* before the first read there is no WAL file to sync, and nothing seen */
+    if (wal == NULL)
+        return POSTBAG_OK;
+    return postbag__db_fault(db, wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL));
+}
+
+int postbag__checkpoint(struct db *db, int *frames_out, int *done_out)
+{
+    int rc = sqlite3_wal_checkpoint_v2(
+        db->handle, "main", SQLITE_CHECKPOINT_PASSIVE, frames_out, done_out);
+
+    return postbag__db_fault(db, rc);
+}
+
+int postbag__wal_truncate(struct db *db)
+{
+    int rc = sqlite3_wal_checkpoint_v2(
+        db->handle, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+
+    return postbag__db_fault(db, rc);
+}
+
+static int limit_wal(struct db *db, int64_t bytes)
+{
+    char sql[64];
+
+    (void)snprintf(sql, sizeof(sql), "PRAGMA main.journal_size_limit=%lld",
+        (long long)bytes);
+    return postbag__exec(db, sql);
+}
+
+/* SQLite applies the limit in the commit that restarts the WAL.  It writes no
+ * page whose content stays the same, hence a counter. */
+int postbag__wal_cut(struct db *db, int64_t bytes)
+{
+    int err = limit_wal(db, bytes);
+
+    if (err == POSTBAG_OK)
+        err = postbag__begin(db, DB_NORMAL);
+    if (err == POSTBAG_OK)
+        err = postbag__exec(db,
+            "INSERT INTO main.outbox_meta(key, value) VALUES ('wal_cuts', 1)"
+            " ON CONFLICT(key) DO UPDATE SET value = value + 1");
+    if (err == POSTBAG_OK)
+        err = postbag__commit(db);
+    if (err == POSTBAG_OK)
+        return limit_wal(db, -1);
+    postbag__rollback(db);
+    /* not through postbag__exec, which could overwrite the fault */
+    (void)sqlite3_exec(
+        db->handle, "PRAGMA main.journal_size_limit=-1", NULL, NULL, NULL);
+    return err;
+}
+
+int postbag__wal_prepared(struct db *db, int64_t *bytes_out)
+{
+    return postbag__query_i64(db,
+        "SELECT ifnull((SELECT value FROM main.outbox_meta"
+        " WHERE key = 'wal_prepared_bytes' AND value BETWEEN 1 AND 1e15), 0)",
+        bytes_out);
+}
+
+int postbag__wal_set_prepared(struct db *db, int64_t bytes)
+{
+    char sql[128];
+
+    (void)snprintf(sql, sizeof(sql),
+        "REPLACE INTO main.outbox_meta(key, value)"
+        " VALUES ('wal_prepared_bytes', %lld)",
+        (long long)bytes);
+    return postbag__exec(db, sql);
+}
+
+/* Checkpoints of others cut the file to its pages, so it is asked for its
+ * size.  Where it cannot grow it grows later: the caller's next checkpoint
+ * tells what is wrong. */
+static void grow(sqlite3_file *file, int64_t bytes)
+{
+    int chunk = CHUNK_BYTES;
+    sqlite3_int64 wanted = bytes;
+    sqlite3_int64 size = 0;
+
+    if (file->pMethods->xFileSize(file, &size) != SQLITE_OK || size >= wanted)
+        return;
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted);
+}
+
+int postbag__db_grow_ahead(
+    struct db *db, struct db *checkpoints, int64_t page_size)
+{
+    sqlite3_file *file = postbag__db_file(checkpoints);
+    int64_t pages = 0;
+    int err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+
+    if (err == POSTBAG_OK && file != NULL)
+        grow(file, pages * page_size + AHEAD_BYTES);
+    return err;
+}
+
+int postbag__wal_bytes(struct db *db, int64_t *out)
+{
+    sqlite3_file *wal = postbag__db_wal(db);
+    sqlite3_int64 size = 0;
+    int rc = SQLITE_OK;
+
+    if (wal != NULL)
+        rc = wal->pMethods->xFileSize(wal, &size);
+    *out = size;
+    return postbag__db_fault(db, rc);
+}
+
+static uint32_t big_endian(const unsigned char *p)
+{
+    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 |
+           p[3];
+}
+
+/* Does frame i (from 0) carry the salts of this round of the WAL?  A file
+ * that is used again keeps frames of earlier rounds behind the present ones
+ * (SQLite's file format, 4.2). */
+static int is_of_this_round(sqlite3_file *wal, const unsigned char header[32],
+    uint32_t page_size, int64_t i)
+{
+    unsigned char frame[24];
+    int64_t at = 32 + i * ((int64_t)page_size + 24);
+
+    return wal->pMethods->xRead(wal, frame, sizeof(frame), at) == SQLITE_OK &&
+           memcmp(frame + 8, header + 16, 8) == 0;
+}
+
+/* The first frame that is not of this round, of `count` there may be. */
+static int64_t count_frames(sqlite3_file *wal, const unsigned char header[32],
+    uint32_t page_size, int64_t count)
+{
+    int64_t low = 0;
+    int64_t high = count;
+
+    while (low < high) {
+        int64_t middle = low + (high - low) / 2;
+
+        if (is_of_this_round(wal, header, page_size, middle))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+int postbag__wal_frames(struct db *db, int64_t *out)
+{
+    sqlite3_file *wal = postbag__db_wal(db);
+    unsigned char header[32];
+    sqlite3_int64 size = 0;
+    uint32_t page_size;
+    int rc;
+
+    *out = 0;
+    if (wal == NULL)
+        return POSTBAG_OK;
+    rc = wal->pMethods->xFileSize(wal, &size);
+    if (rc != SQLITE_OK || size < (sqlite3_int64)sizeof(header))
+        return postbag__db_fault(db, rc);
+    rc = wal->pMethods->xRead(wal, header, sizeof(header), 0);
+    if (rc != SQLITE_OK)
+        return postbag__db_fault(db, rc);
+    page_size = big_endian(header + 8);
+    if (page_size >= 512 && page_size <= 65536)
+        *out = count_frames(
+            wal, header, page_size, (size - 32) / ((int64_t)page_size + 24));
+    return POSTBAG_OK;
+}

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: MIT */
+/* See health.h. */
+#include "engine/health.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/rfc3339.h"
+#include "query/status_store.h"
+
+/* Between two; doubled by each failure, up to 43 minutes. */
+enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
+
+/* ---- what it says ---- */
+
+static int read_status(
+    struct sender *s, const struct moment *now, struct postbag_status *out)
+{
+    int err = postbag__pin(s->db);
+
+    if (err == POSTBAG_OK)
+        err = postbag__status_read(s->db, s->outbox->dest, now, out);
+    postbag__rollback(s->db);
+    return err;
+}
+
+/* A database that cannot be read is the more reason to tell the rest. */
+static void describe_ledger(
+    struct sender *s, const struct moment *now, char *out, size_t size)
+{
+    struct postbag_status status = {0};
+    int err = read_status(s, now, &status);
+
+    if (err != POSTBAG_OK) {
+        (void)snprintf(out, size, "\"error\":\"%s\"", postbag_error_name(err));
+        return;
+    }
+    (void)snprintf(out, size,
+        "\"pending\":%lld,\"pending_bytes\":%lld,\"oldest_age_s\":%lld,"
+        "\"delivered\":%lld,\"dropped\":%lld",
+        (long long)status.pending, (long long)status.pending_bytes,
+        (long long)(status.oldest_age_ms / 1000), (long long)status.delivered,
+        (long long)status.dropped);
+}
+
+/* No text in it has what JSON would escape. */
+static size_t describe(
+    const struct health *h, int64_t now_us, char *out, size_t size)
+{
+    struct sender *s = h->sender;
+    struct moment now = postbag__moment_at(s->shared->port, s->boot, now_us);
+    char at[RFC3339_SIZE];
+    char ledger[192];
+
+    postbag__rfc3339(now.wall_ms, at);
+    describe_ledger(s, &now, ledger, sizeof(ledger));
+    (void)snprintf(out, size,
+        "{\"state\":\"online\",\"dest\":\"%s\",\"time\":\"%s\","
+        "\"interval_s\":%lu,\"paused\":%s,\"stalled\":\"%s\",\"held\":%lld,"
+        "\"dead\":%lld,%s%s}",
+        s->outbox->dest, at, (unsigned long)h->interval_s,
+        s->is_paused ? "true" : "false", h->told.stalled,
+        (long long)s->held_stats.live, (long long)s->held_stats.dead, ledger,
+        s->bulk_waits ? ",\"bulk_waits\":true" : "");
+    return strlen(out);
+}
+
+/* ---- one message ---- */
+
+static void fail(struct health *h, int64_t now_us, const char *why)
+{
+    int64_t rest_us;
+
+    h->failures += h->failures < DOUBLINGS;
+    rest_us = (int64_t)REST_US << h->failures;
+    h->rest_us = now_us + rest_us;
+    h->due_us = 0;
+    postbag__log(h->sender->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "the health message was not taken: %s; again in %lld s", why,
+        (long long)(rest_us / 1000000));
+}
+
+static void publish(struct health *h, int64_t now_us)
+{
+    char text[512];
+    const struct postbag_frame frame = {.topic = h->topic,
+        .payload = text,
+        .payload_len = describe(h, now_us, text, sizeof(text)),
+        .retain = 1};
+    int err = postbag__sender_send_aside(h->sender, &frame, WINDOW_NO_SLOT);
+
+    if (err != POSTBAG_OK) {
+        fail(h, now_us,
+            err == POSTBAG_EINVAL ? h->sender->db->fault.text
+                                  : postbag_error_text(err));
+        return;
+    }
+    h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
+    h->behind = h->sender->window.used > 0 ? h->sender->window.sends : 0;
+    h->sender->aside = 1;
+    h->due_us = now_us + (int64_t)h->interval_s * 1000000;
+}
+
+/* The rest begins with the answer: however slow the link, rows have a turn. */
+void postbag__health_settle(
+    struct health *h, const struct settled *letter, int64_t now_us)
+{
+    if (letter->token != WINDOW_NO_SLOT)
+        return;
+    h->answer_us = 0;
+    h->sender->aside = 0;
+    if (letter->err == POSTBAG_ELINK)
+        h->cut = h->sender->link->generation;
+    h->rest_us = now_us + REST_US;
+    if (letter->err == POSTBAG_OK)
+        h->failures = 0;
+    else if (letter->err == POSTBAG_EREFUSED)
+        fail(h, now_us, postbag_reason_text(letter->reason, 0));
+    else
+        fail(h, now_us, "the connection ended");
+}
+
+/* ---- when ---- */
+
+static int is_on(const struct health *h)
+{
+    const struct link *l = h->sender->link;
+
+    return h->topic[0] != '\0' && l->state == LINK_UP && !l->is_leaving;
+}
+
+/* Not beside a suspect, which must be alone to be found out. */
+static int has_room(const struct sender *s)
+{
+    return s->aside == 0 && s->window.used < (s->is_alone ? 1 : s->allowed);
+}
+
+static int is_same(const struct health_news *a, const struct health_news *b)
+{
+    return a->connects == b->connects && a->is_paused == b->is_paused &&
+           a->has_held == b->has_held && a->dead == b->dead &&
+           a->bulk_waits == b->bulk_waits &&
+           strcmp(a->stalled, b->stalled) == 0;
+}
+
+static void take_news(struct health *h, const char *stalled)
+{
+    const struct sender *s = h->sender;
+    const struct health_news news = {.connects = s->link->connects,
+        .is_paused = s->is_paused,
+        .bulk_waits = s->bulk_waits,
+        .has_held = s->held_stats.live > 0,
+        .dead = s->held_stats.dead,
+        .stalled = stalled};
+
+    if (!is_same(&news, &h->told))
+        h->due_us = 0;
+    h->told = news;
+}
+
+static int64_t next_us(const struct health *h)
+{
+    return h->due_us > h->rest_us ? h->due_us : h->rest_us;
+}
+
+void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
+{
+    if (!is_on(h))
+        return;
+    take_news(h, stalled);
+    if (now_us >= next_us(h) && has_room(h->sender))
+        publish(h, now_us);
+}
+
+/* On a slow link the rows before it take their time, and have a watch of their
+ * own. */
+const char *postbag__health_gives_up(struct health *h, int64_t now_us)
+{
+    const struct window *w = &h->sender->window;
+
+    if (h->answer_us == 0)
+        return NULL;
+    if (h->behind != 0)
+        h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
+    if (w->used == 0 || postbag__window_oldest(w) > h->behind)
+        h->behind = 0;
+    if (now_us < h->answer_us)
+        return NULL;
+    return "no PUBACK in time for the health message";
+}
+
+/* Without room, a PUBACK wakes us. */
+int64_t postbag__health_deadline(const struct health *h)
+{
+    if (h->answer_us != 0)
+        return h->answer_us;
+    return is_on(h) && has_room(h->sender) ? next_us(h) : INT64_MAX;
+}

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: MIT */
+/* See live.h.  Engine thread. */
+#include "engine/live.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/live_path.h"
+#include "base/side_file.h"
+
+enum { EVERY_US = 1000 * 1000, TROUBLE_US = 60 * 1000 * 1000 };
+enum { RATE_US = 10 * 1000 * 1000 };
+
+int postbag__live_open(struct live *l, const struct postbag_port *port,
+    const char *run_dir, const char *db_path, const char *dest)
+{
+    uint8_t boot[16];
+    int err = port->boot_id(port->ctx, boot);
+
+    memset(l, 0, sizeof(*l));
+    l->port = port;
+    l->db_path = db_path;
+    l->rate_milli = -1; /* not measured yet */
+    l->is_off = strcmp(run_dir, "none") == 0;
+    if (err != POSTBAG_OK || l->is_off)
+        return err;
+    for (size_t i = 0; i < sizeof(boot); i++)
+        (void)snprintf(l->boot + 2 * i, 3, "%02x", (unsigned)boot[i]);
+    return postbag__live_path(run_dir, db_path, dest, l->path, sizeof(l->path));
+}
+
+static void measure_rate(struct live *l, int64_t now_us, uint32_t delivered)
+{
+    int64_t span = now_us - l->rate_us;
+
+    if (span < RATE_US)
+        return;
+    if (l->rate_us != 0)
+        l->rate_milli = (int64_t)((uint64_t)(delivered - l->rate_from) * 1000u *
+                                  1000000u / (uint64_t)span);
+    l->rate_us = now_us;
+    l->rate_from = delivered;
+}
+
+/* All but the time stamp, so that only news is written. */
+static void describe(struct live *l, const struct live_facts *f)
+{
+    (void)snprintf(l->text, sizeof(l->text),
+        "boot=%s\nrole=%s\nlink=%s\nlink_attempts=%lu\nnext_try_ms=%lld\n"
+        "last_puback_ms=%lld\nput_seq=%lld\n"
+        "rate_delivered_milli=%lld\nerror=%s\ninbound=%s\nwal_frames=%lld\n"
+        "server=%lu\n"
+        "own_certificate_end_s=%lld\nserver_certificate_end_s=%lld\n"
+        "held_full=%d\nstalled=%s\n"
+        "bulk_rate=%lu\nbulk_bytes_rate=%lu\npace_all=%lu\n",
+        l->boot, f->is_owner ? "owner" : "standby", f->link,
+        (unsigned long)f->link_attempts, (long long)f->next_try_ms,
+        (long long)f->last_puback_ms, (long long)f->put_seq,
+        (long long)l->rate_milli, f->error, f->inbound,
+        (long long)f->wal_frames, (unsigned long)f->server,
+        (long long)f->own_certificate_end_s,
+        (long long)f->server_certificate_end_s, f->is_held_full != 0,
+        f->stalled, (unsigned long)f->bulk_rate,
+        (unsigned long)f->bulk_bytes_rate, (unsigned long)f->pace_all);
+}
+
+static void describe_inbound(struct live *l, const struct live_facts *f)
+{
+    size_t len = strlen(l->text);
+
+    (void)snprintf(l->text + len, sizeof(l->text) - len,
+        "inbound_error=%s\ninbound_down_ms=%lld\nsession_expiry_s=%lld\n",
+        f->inbound_error == NULL ? "" : f->inbound_error,
+        (long long)f->inbound_down_ms, (long long)f->session_expiry_s);
+}
+
+static void append(
+    struct live *l, const char *before, uint64_t number, const char *behind)
+{
+    size_t len = strlen(l->text);
+
+    (void)snprintf(l->text + len, sizeof(l->text) - len, "%s%llu%s", before,
+        (unsigned long long)number, behind);
+}
+
+static void append_histogram(
+    struct live *l, const char *before, const struct postbag_histogram *h)
+{
+    append(l, before, h->sum_ms, "");
+    for (int i = 0; i < POSTBAG_BUCKETS; i++)
+        append(l, " ", h->buckets[i], i == POSTBAG_BUCKETS - 1 ? "\n" : "");
+}
+
+static void describe_stats(struct live *l, const struct postbag_stats *s)
+{
+#define NUMBER(name, meaning) append(l, #name "=", s->name, "\n");
+#define HISTOGRAM(name, meaning) append_histogram(l, #name "=", &s->name);
+#define PROBLEM(name, kind, severity, meaning) \
+    append(l, #name "=", s->name.count, " "); \
+    append(l, "", s->name.last_s, "\n");
+    POSTBAG_STATS_MAP(NUMBER)
+    POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
+    POSTBAG_PROBLEM_MAP(PROBLEM)
+}
+
+static void write_file(struct live *l)
+{
+    l->fault.code = postbag__side_replace(
+        l->port, l->db_path, l->path, l->file, strlen(l->file), &l->fault);
+}
+
+static void run_writer(void *arg)
+{
+    struct live *l = arg;
+    int must_end;
+
+    do {
+        (void)l->port->wait(l->port->ctx, l->wake, INT64_MAX);
+        must_end = l->must_end;
+        if (l->is_writing) {
+            write_file(l);
+            l->is_writing = 0;
+        }
+    } while (!must_end);
+}
+
+void postbag__live_start(struct live *l)
+{
+    const struct postbag_port *port = l->port;
+
+    if (l->is_off || port->thread_start == NULL ||
+        port->wake_new(port->ctx, &l->wake) != POSTBAG_OK)
+        return;
+    l->must_end = 0;
+    if (port->thread_start(port->ctx, &l->writer, "postbag-live", 0, run_writer,
+            l) == POSTBAG_OK)
+        return;
+    l->writer = NULL;
+    port->wake_free(port->ctx, l->wake);
+}
+
+void postbag__live_stop(struct live *l)
+{
+    if (l->writer == NULL)
+        return;
+    l->must_end = 1;
+    l->port->wake(l->port->ctx, l->wake);
+    l->port->thread_join(l->port->ctx, l->writer);
+    l->port->wake_free(l->port->ctx, l->wake);
+    l->writer = NULL;
+}
+
+/* 1: the last write has failed. */
+static int report_failure(struct live *l, const struct log *log, int64_t now_us)
+{
+    if (l->fault.code == POSTBAG_OK)
+        return 0;
+    postbag__log(log, POSTBAG_LOG_WARNING, l->fault.code,
+        "the live state cannot be written to %s: %s", l->path,
+        postbag__side_reason(&l->fault));
+    l->fault.code = POSTBAG_OK;
+    l->last[0] = '\0';
+    l->next_us = now_us + TROUBLE_US;
+    return 1;
+}
+
+void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
+    const struct live_facts *facts)
+{
+    if (l->is_off || now_us < l->next_us)
+        return;
+    if (l->is_writing) {
+        l->next_us = now_us + EVERY_US;
+        return;
+    }
+    if (report_failure(l, log, now_us))
+        return;
+    measure_rate(l, now_us, facts->stats.delivered);
+    describe(l, facts);
+    describe_stats(l, &facts->stats);
+    describe_inbound(l, facts);
+    if (strcmp(l->text, l->last) == 0)
+        return;
+    (void)snprintf(l->file, sizeof(l->file), "mono_ms=%lld\n%s",
+        (long long)(now_us / 1000), l->text);
+    memcpy(l->last, l->text, sizeof(l->last));
+    l->next_us = now_us + EVERY_US;
+    if (l->writer != NULL) {
+        l->is_writing = 1;
+        l->port->wake(l->port->ctx, l->wake);
+        return;
+    }
+    write_file(l);
+    (void)report_failure(l, log, now_us);
+}
+
+/* Whether there is news then, the step will see; it looks at no facts before
+ * it may write. */
+int64_t postbag__live_deadline(const struct live *l, int64_t now_us)
+{
+    return !l->is_off && l->next_us > now_us ? l->next_us : INT64_MAX;
+}

@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: MIT */
+/* See event.h. */
+#include "inbox/event.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/error.h"
+#include "base/mem.h"
+
+/* ?2: the content type says that it is an event.  The CASE keeps invalid JSON
+ * away from the functions that would raise an error. */
+static const char find_sql[] =
+    "SELECT json_remove(?1, '$.time', '$.timequality', '$.expirytime',"
+    " '$.sequence', '$.replay', '$.traceparent', '$.tracestate',"
+    " '$.correlationid', '$.causationid', '$.responsetopic',"
+    " '$.correlationdata', '$.correlationdatahex')"
+    " WHERE CASE WHEN (?2 OR instr(?1, 'specversion')) AND json_valid(?1)"
+    " THEN json_type(?1) = 'object'"
+    "  AND (?2 OR json_type(?1, '$.specversion') IN ('text', 'real')) END";
+
+/* SQLite would cut a text at an escaped NUL; as another control character it
+ * is seen and left out.  An id that SQLite would round is left out too. */
+static const char members_sql[] =
+    "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
+    " FROM json_each("
+    "  replace(replace(?1, '\\\\', '\\u005c'), '\\u0000', '\\u0001'))"
+    " WHERE type NOT IN ('null', 'object', 'array')"
+    " AND key NOT IN ('data', 'data_base64')"
+    " AND (key <> 'id' OR type = typeof(value) AND type <> 'real')";
+
+int postbag__event_open(struct event *e, struct db *db)
+{
+    int err = postbag__prepare(db, &e->find, find_sql);
+
+    return err == POSTBAG_OK ? postbag__prepare(db, &e->members, members_sql)
+                             : err;
+}
+
+static void clear(struct event *e)
+{
+    postbag__free(e->properties);
+    postbag__free(e->correlation);
+    postbag__arena_free(&e->text);
+    memset(&e->text, 0, sizeof(e->text));
+    e->properties = NULL;
+    e->correlation = NULL;
+    e->stable = NULL;
+}
+
+void postbag__event_close(struct event *e)
+{
+    clear(e);
+    postbag__finalize(&e->find);
+    postbag__finalize(&e->members);
+}
+
+int postbag__frame_is_structured(const struct postbag_frame *f)
+{
+    static const char type[] = "application/cloudevents+json";
+
+    return f->content_type != NULL &&
+           strncasecmp(f->content_type, type, sizeof(type) - 1) == 0;
+}
+
+const char *postbag__frame_property(
+    const struct postbag_frame *f, const char *name)
+{
+    for (size_t i = 0; i < f->property_count; i++)
+        if (strcmp(f->properties[i].name, name) == 0)
+            return f->properties[i].value;
+    return NULL;
+}
+
+/* Bytes of padding that the text begins with. */
+static size_t padding(const char *text, size_t len)
+{
+    if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
+        return 3;
+    return len > 0 && (unsigned char)text[0] <= ' ';
+}
+
+const char *postbag__frame_json(const struct postbag_frame *f, size_t *len)
+{
+    const char *text = f->payload;
+    size_t left = f->payload_len == 0 ? 0 : strnlen(text, f->payload_len);
+    size_t skip;
+
+    while ((skip = padding(text, left)) > 0) {
+        text += skip;
+        left -= skip;
+    }
+    while (left > 0 && (unsigned char)text[left - 1] <= ' ')
+        left--;
+    *len = left;
+    return left > 0 && (text[0] == '{' || text[0] == '[') ? text : NULL;
+}
+
+static int no_memory(struct event *e)
+{
+    return postbag__fail(&e->find.db->fault, POSTBAG_ENOMEM,
+        "no memory for the attributes of a command");
+}
+
+/* Could a user property hold this column? */
+static int is_property_text(struct stmt *s, int col)
+{
+    size_t len;
+    const char *text = postbag__col_bytes(s, col, &len);
+
+    return postbag_is_mqtt_text(text, len);
+}
+
+static void add_column(struct event *e, struct stmt *s, int col)
+{
+    const char *text = postbag__col_string(s, col);
+
+    (void)postbag__arena_add(&e->text, text, strlen(text));
+}
+
+/* Fills e->text with consecutive strings: the stable form, then the name and
+ * value of each member.  It stays empty if the JSON is not an event. */
+static int copy_members(
+    struct event *e, const char *json, size_t len, size_t *count)
+{
+    int err;
+
+    postbag__bind_text_n(&e->find, 1, json, len);
+    postbag__bind_i64(&e->find, 2, postbag__frame_is_structured(&e->frame));
+    err = postbag__row(&e->find);
+    if (err != 1)
+        return err;
+    add_column(e, &e->find, 0);
+    postbag__reset(&e->find);
+    postbag__bind_text_n(&e->members, 1, json, len);
+    while ((err = postbag__row(&e->members)) == 1) {
+        if (!is_property_text(&e->members, 0) ||
+            !is_property_text(&e->members, 1))
+            continue;
+        add_column(e, &e->members, 0);
+        add_column(e, &e->members, 1);
+        ++*count;
+    }
+    return err == POSTBAG_OK && e->text.err != POSTBAG_OK ? no_memory(e) : err;
+}
+
+/* A user property takes precedence over a member of the same name. */
+static int read_members(struct event *e, const struct postbag_frame *f)
+{
+    size_t len;
+    size_t count = 0;
+    const char *text = postbag__frame_json(f, &len);
+    int err = text == NULL ? POSTBAG_OK : copy_members(e, text, len, &count);
+
+    if (err != POSTBAG_OK || count == 0)
+        return err;
+    e->properties =
+        postbag__alloc((f->property_count + count) * sizeof(*e->properties));
+    if (e->properties == NULL)
+        return no_memory(e);
+    for (size_t i = 0; i < f->property_count; i++)
+        e->properties[i] = f->properties[i];
+    e->frame.properties = e->properties;
+    e->stable = postbag__arena_at(&e->text, 0);
+    for (text = e->stable; count > 0; count--) {
+        struct postbag_property member;
+
+        member.name = text + strlen(text) + 1;
+        member.value = member.name + strlen(member.name) + 1;
+        text = member.value;
+        if (postbag__frame_property(f, member.name) == NULL)
+            e->properties[e->frame.property_count++] = member;
+    }
+    return POSTBAG_OK;
+}
+
+static unsigned hex_value(char c)
+{
+    return (unsigned)(c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10);
+}
+
+static int read_correlation(struct event *e)
+{
+    struct postbag_frame *f = &e->frame;
+    const char *text = postbag__frame_property(f, "correlationdata");
+    const char *hex = postbag__frame_property(f, "correlationdatahex");
+    size_t digits = hex == NULL ? 0 : strspn(hex, "0123456789abcdefABCDEF");
+
+    if (text != NULL) {
+        f->correlation = text;
+        f->correlation_len = strlen(text);
+        return POSTBAG_OK;
+    }
+    if (digits == 0 || digits % 2 != 0 || hex[digits] != '\0')
+        return POSTBAG_OK;
+    e->correlation = postbag__alloc(digits / 2);
+    if (e->correlation == NULL)
+        return no_memory(e);
+    for (size_t i = 0; i < digits; i += 2)
+        e->correlation[i / 2] =
+            (uint8_t)(hex_value(hex[i]) << 4 | hex_value(hex[i + 1]));
+    f->correlation = e->correlation;
+    f->correlation_len = digits / 2;
+    return POSTBAG_OK;
+}
+
+static void read_response_topic(struct postbag_frame *f)
+{
+    const char *topic = postbag__frame_property(f, "responsetopic");
+
+    if (topic != NULL && topic[0] != '\0' && strpbrk(topic, "+#") == NULL)
+        f->response_topic = topic;
+}
+
+/* The payload of a binary-mode event is its data, whatever it looks like. */
+static int may_be_structured(const struct postbag_frame *f)
+{
+    return postbag__frame_is_structured(f) ||
+           postbag__frame_property(f, "specversion") == NULL;
+}
+
+int postbag__event_read(
+    struct event *e, const struct postbag_frame *f, size_t max_payload)
+{
+    int fits = max_payload == 0 || f->payload_len <= max_payload;
+    int err = POSTBAG_OK;
+
+    clear(e);
+    e->frame = *f;
+    if (fits && may_be_structured(f))
+        err = read_members(e, f);
+    if (f->response_topic == NULL)
+        read_response_topic(&e->frame);
+    return err == POSTBAG_OK && f->correlation_len == 0 ? read_correlation(e)
+                                                        : err;
+}

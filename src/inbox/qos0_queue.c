@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: MIT */
+/* See qos0_queue.h. */
+#include "inbox/qos0_queue.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/printable.h"
+
+enum {
+    RETRY_WAIT_MS = 10, /* for the database, on the engine's thread */
+    RETRY_BUSY_US = 100 * 1000,
+    RETRY_FAILING_US = 1000 * 1000,
+    /* The engine holds the gate for one commit, so only a disk that hangs
+       makes the transport wait this long. */
+    GATE_US = 60 * 1000 * 1000
+};
+
+/* One allocation: the properties are followed by the bytes of all fields. */
+struct qos0_entry {
+    struct qos0_entry *next;
+    size_t bytes;
+    int64_t arrived_us;
+    struct postbag_frame frame;
+    struct postbag_property properties[];
+};
+
+static int64_t clock_us(const struct qos0_queue *q)
+{
+    return q->shared->port->mono_us(q->shared->port->ctx);
+}
+
+static int enter(struct qos0_queue *q, int64_t until_us)
+{
+    return q->shared->port->gate_enter(q->shared->port->ctx, q->gate, until_us);
+}
+
+static void leave(struct qos0_queue *q)
+{
+    q->shared->port->gate_leave(q->shared->port->ctx, q->gate);
+}
+
+static void wake_engine(struct qos0_queue *q)
+{
+    q->shared->port->wake(q->shared->port->ctx, q->shared->wake);
+}
+
+static void lose(
+    struct qos0_queue *q, const struct postbag_frame *f, const char *why)
+{
+    char topic[100];
+
+    if (!postbag__meter_count(&q->shared->meter.qos0_lost, clock_us(q)))
+        return;
+    postbag__printable(topic, sizeof(topic), f->topic);
+    postbag__log(q->log, POSTBAG_LOG_ERROR, POSTBAG_OK,
+        "a QoS 0 command on %s is lost: %s; send commands with QoS 1", topic,
+        why);
+}
+
+/* ---- copying a frame ---- */
+
+static size_t text_size(const char *text)
+{
+    return text == NULL ? 0 : strlen(text) + 1;
+}
+
+static size_t entry_size(const struct postbag_frame *f)
+{
+    size_t size = sizeof(struct qos0_entry) + text_size(f->topic) +
+                  f->payload_len + text_size(f->content_type) +
+                  text_size(f->response_topic) + f->correlation_len;
+
+    for (size_t i = 0; i < f->property_count; i++)
+        size += sizeof(f->properties[i]) + text_size(f->properties[i].name) +
+                text_size(f->properties[i].value);
+    return size;
+}
+
+static const char *copy_bytes(char **next, const void *from, size_t len)
+{
+    char *to = *next;
+
+    if (from == NULL)
+        return NULL;
+    memcpy(to, from, len);
+    *next += len;
+    return to;
+}
+
+static const char *copy_text(char **next, const char *text)
+{
+    return copy_bytes(next, text, text_size(text));
+}
+
+static void copy_frame(struct qos0_entry *e, const struct postbag_frame *f)
+{
+    char *next = (char *)(e->properties + f->property_count);
+
+    e->frame = *f;
+    e->frame.topic = copy_text(&next, f->topic);
+    e->frame.payload = copy_bytes(&next, f->payload, f->payload_len);
+    e->frame.content_type = copy_text(&next, f->content_type);
+    e->frame.response_topic = copy_text(&next, f->response_topic);
+    e->frame.correlation =
+        copy_bytes(&next, f->correlation, f->correlation_len);
+    e->frame.properties = e->properties;
+    for (size_t i = 0; i < f->property_count; i++) {
+        e->properties[i].name = copy_text(&next, f->properties[i].name);
+        e->properties[i].value = copy_text(&next, f->properties[i].value);
+    }
+}
+
+/* ---- the queue, with the gate held ---- */
+
+static void push(struct qos0_queue *q, const struct postbag_frame *f)
+{
+    size_t size = entry_size(f);
+    struct qos0_entry *e =
+        size <= QOS0_QUEUE_BYTES - q->bytes ? postbag__alloc(size) : NULL;
+
+    if (e == NULL) {
+        lose(q, f, "it cannot be stored now, and no more fit in memory");
+        return;
+    }
+    copy_frame(e, f);
+    e->bytes = size;
+    e->arrived_us = clock_us(q);
+    *(q->first == NULL ? &q->first : &q->last->next) = e;
+    q->last = e;
+    q->bytes += size;
+    q->count++;
+}
+
+static void pop(struct qos0_queue *q)
+{
+    struct qos0_entry *e = q->first;
+
+    q->first = e->next;
+    q->bytes -= e->bytes;
+    q->count--;
+    postbag__free(e);
+}
+
+/* Such an error would come again, and block every command behind it. */
+static int is_permanent(int err)
+{
+    return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
+}
+
+/* OK: the first entry has left the queue. */
+static int store_first(
+    struct qos0_queue *q, struct receiver *r, uint32_t wait_ms)
+{
+    struct postbag_frame f = q->first->frame;
+    int64_t waited_s = (clock_us(q) - q->first->arrived_us) / 1000000;
+    int err;
+
+    if (f.expiry_s != 0 && waited_s >= f.expiry_s) {
+        lose(q, &f, "it expired before it could be stored");
+        pop(q);
+        return POSTBAG_OK;
+    }
+    if (f.expiry_s != 0)
+        f.expiry_s -= (uint32_t)waited_s;
+    err = postbag__receiver_store(r, &f, wait_ms);
+    if (is_permanent(err))
+        lose(q, &f, postbag_error_text(err));
+    else if (err != POSTBAG_OK)
+        return err;
+    pop(q);
+    return POSTBAG_OK;
+}
+
+static int store_all(struct qos0_queue *q, struct receiver *r)
+{
+    int err = POSTBAG_OK;
+
+    while (q->first != NULL && err == POSTBAG_OK)
+        err = store_first(q, r, q->accept_ms);
+    return err;
+}
+
+static void accept_qos0(
+    struct qos0_queue *q, struct receiver *r, const struct postbag_frame *f)
+{
+    if (q->first == NULL &&
+        postbag__receiver_store(r, f, q->accept_ms) == POSTBAG_OK)
+        return;
+    push(q, f);
+    wake_engine(q);
+}
+
+static int accept_qos1(struct qos0_queue *q, struct receiver *r,
+    uint32_t generation, const struct postbag_frame *f)
+{
+    int err = store_all(q, r);
+
+    return err == POSTBAG_OK ? postbag__receiver_accept(r, generation, f)
+                             : postbag__receiver_refuse(r, generation, err);
+}
+
+/* ---- interface ---- */
+
+int postbag__qos0_open(struct qos0_queue *q, struct shared *shared,
+    const struct log *log, uint32_t accept_ms)
+{
+    q->shared = shared;
+    q->log = log;
+    q->accept_ms = accept_ms;
+    return shared->port->gate_new(shared->port->ctx, &q->gate);
+}
+
+int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
+    uint32_t generation, const struct postbag_frame *f, unsigned qos)
+{
+    int err = enter(q, clock_us(q) + GATE_US);
+
+    if (err != POSTBAG_OK && qos == 0) {
+        lose(q, f, "the disk does not respond");
+        return POSTBAG_OK;
+    }
+    if (err != POSTBAG_OK)
+        return err;
+    if (qos == 0)
+        accept_qos0(q, r, f);
+    else
+        err = accept_qos1(q, r, generation, f);
+    leave(q);
+    return err;
+}
+
+/* One command per step, so that sending goes on between the commits. */
+void postbag__qos0_step(
+    struct qos0_queue *q, struct receiver *r, int64_t now_us)
+{
+    int err;
+
+    if (now_us < postbag__qos0_deadline(q))
+        return;
+    err = enter(q, now_us);
+    if (err == POSTBAG_OK) {
+        if (q->first != NULL)
+            err = store_first(q, r, RETRY_WAIT_MS);
+        leave(q);
+    }
+    q->retry_us = now_us;
+    if (err != POSTBAG_OK)
+        q->retry_us += err == POSTBAG_EBUSY ? RETRY_BUSY_US : RETRY_FAILING_US;
+}
+
+int64_t postbag__qos0_deadline(const struct qos0_queue *q)
+{
+    return q->count == 0 ? INT64_MAX : q->retry_us;
+}
+
+void postbag__qos0_close(struct qos0_queue *q, struct receiver *r)
+{
+    int err;
+
+    if (q->gate == NULL)
+        return;
+    err = store_all(q, r);
+    if (err != POSTBAG_OK)
+        postbag__log(q->log, POSTBAG_LOG_ERROR, err,
+            "%lu QoS 0 commands are lost: they could not be stored before the"
+            " relay closed: %s",
+            (unsigned long)q->count, postbag_error_text(err));
+    while (q->first != NULL)
+        pop(q);
+    q->shared->port->gate_free(q->shared->port->ctx, q->gate);
+    q->gate = NULL;
+}

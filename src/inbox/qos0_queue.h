@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * QoS 0 commands that could not be stored yet.  The broker never sends one
+ * again, so it waits in bounded memory and the engine retries it.  Commands are
+ * stored in the order of their arrival, whatever their QoS.
+ *
+ * A gate guards the queue and the receiver, which two threads use.
+ */
+#ifndef POSTBAG_SRC_QOS0_QUEUE_H
+#define POSTBAG_SRC_QOS0_QUEUE_H
+
+#include "inbox/receiver.h"
+
+enum { QOS0_QUEUE_BYTES = 1 << 20 };
+
+struct qos0_entry;
+
+struct qos0_queue {
+    struct shared *shared;
+    const struct log *log;
+    uint32_t accept_ms;
+    struct postbag_gate *gate;
+    struct qos0_entry *first, *last;
+    size_t bytes;
+    atomic_uint count; /* readable without the gate */
+    int64_t retry_us;  /* engine thread */
+};
+
+/* Fails if the port has no gate to give. */
+POSTBAG_CHECK int postbag__qos0_open(struct qos0_queue *q,
+    struct shared *shared, const struct log *log, uint32_t accept_ms);
+/* postbag__receiver_accept for a message of any QoS.  Never fails for QoS 0,
+ * which is stored, queued or counted as lost.  The transport's thread. */
+POSTBAG_CHECK int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
+    uint32_t generation, const struct postbag_frame *f, unsigned qos);
+/* Store some of what waits.  The engine's thread. */
+void postbag__qos0_step(
+    struct qos0_queue *q, struct receiver *r, int64_t now_us);
+int64_t postbag__qos0_deadline(const struct qos0_queue *q);
+/* One last attempt; the rest is logged as lost.  No message may arrive any
+ * more.  A zeroed queue is fine. */
+void postbag__qos0_close(struct qos0_queue *q, struct receiver *r);
+
+#endif

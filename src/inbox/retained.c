@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: MIT */
+/* See retained.h. */
+#include "inbox/retained.h"
+
+#include <string.h>
+
+/* A purged command is a slot in a block, both chosen by its arrival number.  A
+ * block fits into a cell of a 1 KiB page. */
+enum {
+    CONTENT_BYTES = 8,
+    NAME_BYTES = 4,
+    SLOT_BYTES = CONTENT_BYTES + NAME_BYTES,
+    BLOCK_SLOTS = 16,
+    BLOCK_BYTES = BLOCK_SLOTS * SLOT_BYTES
+};
+
+/* ?1 is the arrival number of the block's first slot. */
+#define BLOCK_KEY "printf('purged:%016x', ?1)"
+#define TOPIC_KEY "'retained:' || hex(substr(?1, 1, 12))"
+#define ALL_TOPICS \
+    "main.outbox_meta WHERE key > 'retained:' AND key < 'retained;'"
+/* The value of a topic is text: the newest arrival number at the time (16
+ * digits), the hash of the message (32), and a random part. */
+#define MESSAGE_HASH "hex(substr(?2, 1, 16))"
+
+static void add_text(struct sha256 *h, const char *text)
+{
+    postbag__sha256_field(h, text, text == NULL ? 0 : strlen(text));
+}
+
+static void hash_pair(
+    const char *text, const void *bytes, size_t len, uint8_t out[SHA256_BYTES])
+{
+    struct sha256 h;
+
+    postbag__sha256_begin(&h);
+    add_text(&h, text);
+    postbag__sha256_field(&h, bytes, len);
+    postbag__sha256_end(&h, out);
+}
+
+static void fill_slot(uint8_t slot[SLOT_BYTES], const char *consumer,
+    const uint8_t content[SHA256_BYTES], const uint8_t name[SHA256_BYTES])
+{
+    uint8_t sum[SHA256_BYTES];
+
+    hash_pair(consumer, content, SHA256_BYTES, sum);
+    memcpy(slot, sum, CONTENT_BYTES);
+    memcpy(slot + CONTENT_BYTES, name, NAME_BYTES);
+}
+
+/* Run a statement that has a number as ?1. */
+static int run(struct db *db, const char *sql, int64_t number)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s, sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_i64(&s, 1, number);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+/* ---- purged commands --------------------------------------------------- */
+
+/* 1 if it exists, 0 if not, or an error. */
+static int read_block(struct db *db, int64_t first, uint8_t out[BLOCK_BYTES])
+{
+    struct stmt s;
+    int found = postbag__prepare(
+        db, &s, "SELECT value FROM main.outbox_meta WHERE key = " BLOCK_KEY);
+
+    if (found != POSTBAG_OK)
+        return found;
+    postbag__bind_i64(&s, 1, first);
+    found = postbag__row(&s);
+    if (found == 1) {
+        size_t len;
+        const void *block = postbag__col_bytes(&s, 0, &len);
+
+        if (len == BLOCK_BYTES)
+            memcpy(out, block, len);
+    }
+    postbag__finalize(&s);
+    return found;
+}
+
+static int write_block(
+    struct db *db, int64_t first, const uint8_t block[BLOCK_BYTES])
+{
+    struct stmt s;
+    int err = postbag__prepare(
+        db, &s, "REPLACE INTO main.outbox_meta VALUES (" BLOCK_KEY ", ?2)");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_i64(&s, 1, first);
+    postbag__bind_blob(&s, 2, block, BLOCK_BYTES);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+int postbag__retained_note_purged(struct stmt *row)
+{
+    int64_t arrival = postbag__col_i64(row, 0);
+    int64_t first = arrival - arrival % BLOCK_SLOTS;
+    uint8_t block[BLOCK_BYTES] = {0};
+    uint8_t name[SHA256_BYTES];
+    size_t id_len;
+    size_t content_len;
+    const void *id = postbag__col_bytes(row, 3, &id_len);
+    const void *content = postbag__col_bytes(row, 4, &content_len);
+    int found;
+    int err;
+
+    /* a claim has no topic; the rest is for damaged rows */
+    if (!postbag__col_i64(row, 5) || content_len != SHA256_BYTES || arrival < 0)
+        return POSTBAG_OK;
+    found = read_block(row->db, first, block);
+    if (found < 0)
+        return found;
+    hash_pair(postbag__col_text(row, 2), id, id_len, name);
+    fill_slot(block + (size_t)(arrival - first) * SLOT_BYTES,
+        postbag__col_text(row, 1), content, name);
+    err = write_block(row->db, first, block);
+    if (err != POSTBAG_OK || found || first <= RETAINED_PURGED_MAX)
+        return err;
+    return run(row->db,
+        "DELETE FROM main.outbox_meta WHERE key > 'purged:'"
+        " AND key < " BLOCK_KEY,
+        first - RETAINED_PURGED_MAX);
+}
+
+/* Was it purged, having arrived after `since`?  1, 0 or an error. */
+static int was_purged(struct db *db, const char *consumer,
+    const struct identity *identity, int64_t since)
+{
+    size_t compared = identity->is_random ? CONTENT_BYTES : SLOT_BYTES;
+    uint8_t name[SHA256_BYTES];
+    uint8_t stable[SLOT_BYTES];
+    uint8_t exact[SLOT_BYTES];
+    struct stmt s;
+    int is_match = 0;
+    int err = postbag__prepare(db, &s,
+        "SELECT value, iif(key = " BLOCK_KEY ", ?2, 0) FROM main.outbox_meta"
+        " WHERE key >= " BLOCK_KEY " AND key < 'purged;'");
+
+    if (err != POSTBAG_OK)
+        return err;
+    hash_pair(identity->source, identity->id, identity->id_len, name);
+    fill_slot(stable, consumer, identity->stable, name);
+    fill_slot(exact, consumer, identity->content, name);
+    postbag__bind_i64(&s, 1, since + 1 - (since + 1) % BLOCK_SLOTS);
+    postbag__bind_i64(&s, 2, (since + 1) % BLOCK_SLOTS);
+    while (!is_match && (err = postbag__row(&s)) == 1) {
+        size_t len;
+        const uint8_t *block = postbag__col_bytes(&s, 0, &len);
+
+        for (size_t at = (size_t)postbag__col_i64(&s, 1) * SLOT_BYTES;
+             at + SLOT_BYTES <= len; at += SLOT_BYTES)
+            is_match |= memcmp(block + at, stable, compared) == 0 ||
+                        memcmp(block + at, exact, compared) == 0;
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
+/* A command with a random id is found by its content.  1, 0 or an error. */
+static int is_in_inbox(struct db *db, const char *consumer,
+    const struct identity *identity, int64_t since)
+{
+    struct stmt s;
+    int found = postbag__prepare(db, &s,
+        "SELECT 1 FROM main.inbox WHERE arrival > ?1 AND content_hash = ?2"
+        " AND +consumer = ?3 ORDER BY arrival DESC");
+
+    if (found != POSTBAG_OK)
+        return found;
+    postbag__bind_i64(&s, 1, since);
+    postbag__bind_blob(&s, 2, identity->content, SHA256_BYTES);
+    postbag__bind_text(&s, 3, consumer);
+    found = postbag__row(&s);
+    postbag__finalize(&s);
+    return found;
+}
+
+/* ---- the last retained message of a topic ------------------------------ */
+
+struct topic {
+    uint8_t key[SHA256_BYTES];
+    uint8_t message[SHA256_BYTES];
+    int exists;
+    int is_same;
+    int64_t arrival; /* the newest in the inbox when it was last written */
+};
+
+/* All that the publisher chose, so that no option changes the hash.  The
+ * Message Expiry Interval is left out: the broker counts it down. */
+static void hash_message(
+    const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
+{
+    struct sha256 h;
+
+    postbag__sha256_begin(&h);
+    postbag__sha256_field(&h, f->payload, f->payload_len);
+    postbag__sha256_field(&h, f->correlation, f->correlation_len);
+    add_text(&h, f->content_type);
+    add_text(&h, f->response_topic);
+    for (size_t i = 0; i < f->property_count; i++) {
+        add_text(&h, f->properties[i].name);
+        add_text(&h, f->properties[i].value);
+    }
+    postbag__sha256_end(&h, out);
+}
+
+static int prepare_for(
+    struct db *db, struct stmt *s, const char *sql, const struct topic *t)
+{
+    int err = postbag__prepare(db, s, sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_blob(s, 1, t->key, SHA256_BYTES);
+    postbag__bind_blob(s, 2, t->message, SHA256_BYTES);
+    return POSTBAG_OK;
+}
+
+static int read_topic(struct db *db, struct topic *t)
+{
+    struct stmt s;
+    int err = prepare_for(db, &s,
+        "SELECT max(CAST(substr(value, 1, 16) AS INTEGER), 0),"
+        " substr(value, 17, 32) = " MESSAGE_HASH
+        " FROM main.outbox_meta WHERE key = " TOPIC_KEY,
+        t);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__row(&s);
+    if (err == 1) {
+        t->exists = 1;
+        t->arrival = postbag__col_i64(&s, 0);
+        t->is_same = postbag__col_i64(&s, 1) != 0;
+        err = POSTBAG_OK;
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
+/* The random part makes every write a change, so that the commit syncs before
+ * the PUBACK even if an earlier sync failed. */
+static int write_topic(struct db *db, const struct topic *t)
+{
+    struct stmt s;
+    int err = prepare_for(db, &s,
+        "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
+        " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH
+        " || hex(randomblob(4)) FROM main.inbox",
+        t);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+/* Drops the topic that the broker has not sent for the longest time. */
+static int make_room(struct db *db)
+{
+    return run(db,
+        "DELETE FROM main.outbox_meta WHERE key IN (SELECT key FROM " ALL_TOPICS
+        " AND (SELECT count(*) FROM " ALL_TOPICS ") >= ?1"
+        " ORDER BY value LIMIT 1)",
+        RETAINED_TOPICS_MAX);
+}
+
+int postbag__retained_note(struct db *db, const char *consumer,
+    const struct postbag_frame *f, const struct identity *identity,
+    int *is_known)
+{
+    struct topic t = {0};
+    int found;
+    int err;
+
+    hash_pair(consumer, f->topic, strlen(f->topic), t.key);
+    hash_message(f, t.message);
+    err = read_topic(db, &t);
+    if (err != POSTBAG_OK)
+        return err;
+    /* A new retained message was published after the last one was sent: an
+     * older command with the same content is not this one. */
+    found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
+    if (found == 0 && identity->is_random)
+        found = is_in_inbox(db, consumer, identity, t.arrival);
+    if (found < 0)
+        return found;
+    *is_known = found;
+    err = t.exists ? POSTBAG_OK : make_room(db);
+    return err == POSTBAG_OK ? write_topic(db, &t) : err;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Tells whether a retained command was seen before.
+ *
+ * The broker sends a retained message again, with the RETAIN flag, at every
+ * SUBSCRIBE and for as long as it keeps it, which may be longer than the inbox
+ * keeps its id.  A message that is published while we are subscribed arrives
+ * without the flag, so any command may turn out to be retained.  Two bounded
+ * records in outbox_meta cover this:
+ *
+ *   retained:*  for each consumer and topic, the last message with the flag
+ *   purged:*    short hashes of the commands last purged from the inbox
+ *
+ * Only messages with the flag are compared with them.  Every call is part of
+ * the caller's write transaction.
+ */
+#ifndef POSTBAG_SRC_RETAINED_H
+#define POSTBAG_SRC_RETAINED_H
+
+#include "inbox/identity.h"
+
+enum { RETAINED_TOPICS_MAX = 4096, RETAINED_PURGED_MAX = 32768 };
+
+/* Record a message with the flag.  *is_known: the consumer has had it; if not,
+ * the inbox may still know its id. */
+POSTBAG_CHECK int postbag__retained_note(struct db *db, const char *consumer,
+    const struct postbag_frame *f, const struct identity *identity,
+    int *is_known);
+
+/* The first columns of a statement that deletes inbox rows. */
+#define POSTBAG__RETAINED_COLUMNS \
+    "arrival, consumer, source, id, content_hash, topic NOT NULL"
+enum { RETAINED_COLUMN_COUNT = 6 };
+
+/* Record the row that such a statement stands on. */
+POSTBAG_CHECK int postbag__retained_note_purged(struct stmt *row);
+
+#endif

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Topics that end in a request number, which the server chooses anew when it
+ * sends the same request again: `.../request/7`, `.../req/7` and `.../rpc/7`
+ * (ThingsBoard and the like), `.../?$rid=7` (Azure IoT Hub).  Any other number
+ * in a topic may be an address, as in `valve/7`.
+ */
+#ifndef POSTBAG_SRC_RPC_H
+#define POSTBAG_SRC_RPC_H
+
+#include "base/arena.h"
+
+/* Do both end in a request number, with nothing else different? */
+int postbag__rpc_is_same_call(const char *a, const char *b);
+/* `.../rpc/response/7` for `.../rpc/request/7`, in the arena, which is reset.
+ * NULL for any other topic, or with out->err set. */
+const char *postbag__rpc_response_topic(struct arena *out, const char *topic);
+
+#endif

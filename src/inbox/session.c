@@ -1,0 +1,424 @@
+/* SPDX-License-Identifier: MIT */
+/* See session.h. */
+#include "inbox/session.h"
+
+#include <string.h>
+
+#include "base/abi.h"
+#include "base/backoff.h"
+#include "base/mem.h"
+#include "base/printable.h"
+#include "base/topicfilter.h"
+
+/* Some brokers refuse a filter by closing the connection.  One that was the
+ * first without an answer so many times in a row counts as refused. */
+enum { STRIKES = 3 };
+enum { GRANTED_QOS_1 = 1, FIRST_ERROR = 0x80 };
+enum { SAVE_AGAIN_US = 1000 * 1000, REDELIVERY_US = 60 * 1000 * 1000 };
+
+struct session_filter {
+    char *text;
+    int is_stale; /* no consumer wants it */
+    int reason;   /* the broker's last answer */
+    unsigned strikes;
+};
+
+static struct session_filter *find(const struct session *s, const char *text)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (strcmp(s->filters[i].text, text) == 0)
+            return &s->filters[i];
+    return NULL;
+}
+
+/* No request may be pending, since their array can move. */
+static int add(struct session *s, const char *text, int is_stale)
+{
+    size_t count = s->count + 1;
+    void *grown;
+    char *copy;
+
+    if (find(s, text) != NULL)
+        return POSTBAG_OK;
+    grown = postbag__resize(s->filters, count * sizeof(*s->filters));
+    if (grown == NULL)
+        return POSTBAG_ENOMEM;
+    s->filters = grown;
+    grown = postbag__resize(s->requests, count * sizeof(*s->requests));
+    if (grown == NULL)
+        return POSTBAG_ENOMEM;
+    s->requests = grown;
+    copy = postbag__copy(text);
+    if (copy == NULL)
+        return POSTBAG_ENOMEM;
+    s->filters[s->count++] = (struct session_filter){
+        .text = copy, .is_stale = is_stale, .reason = GRANTED_QOS_1};
+    return POSTBAG_OK;
+}
+
+static void forget(struct session *s, struct session_filter *f)
+{
+    postbag__free(f->text);
+    *f = s->filters[--s->count];
+}
+
+static int is_refused(const struct session_filter *f)
+{
+    return !f->is_stale && (f->reason >= FIRST_ERROR || f->strikes >= STRIKES);
+}
+
+static void log_filter(const struct session *s, int level,
+    const struct session_filter *f, const char *what, const char *detail)
+{
+    char text[100];
+
+    postbag__printable(text, sizeof(text), f->text);
+    postbag__log(s->link->log, level, POSTBAG_OK,
+        "inbound link: filter %s: %s%s", text, what, detail);
+}
+
+/* ---- the list in the database ---- */
+
+static int load(struct session *s)
+{
+    int err;
+
+    postbag__free(s->stored.bytes);
+    err = postbag__session_load(s->lease, s->server, &s->stored);
+    for (size_t at = 0; at < s->stored.len && err == POSTBAG_OK;) {
+        const char *text = s->stored.bytes + at;
+
+        if (postbag__filter_is_valid(text))
+            err = add(s, text, 1);
+        at += strlen(text) + 1;
+    }
+    s->is_loaded = err == POSTBAG_OK;
+    return err;
+}
+
+static int make_list(const struct session *s, struct filter_list *out)
+{
+    size_t size = 1;
+
+    for (size_t i = 0; i < s->count; i++)
+        size += strlen(s->filters[i].text) + 1;
+    *out = (struct filter_list){.bytes = postbag__alloc(size)};
+    if (out->bytes == NULL)
+        return POSTBAG_ENOMEM;
+    for (size_t i = 0; i < s->count; i++) {
+        size = strlen(s->filters[i].text) + 1;
+        memcpy(out->bytes + out->len, s->filters[i].text, size);
+        out->len += size;
+    }
+    return POSTBAG_OK;
+}
+
+static int is_stored(const struct session *s, const struct filter_list *list)
+{
+    return s->stored.bytes != NULL && s->stored.len == list->len &&
+           memcmp(s->stored.bytes, list->bytes, list->len) == 0;
+}
+
+/* Writes only if the list has changed, and never over one that could not be
+ * read.  Commands do not wait for it: a failure is retried. */
+static void save(struct session *s, int64_t now_us)
+{
+    struct filter_list list = {0};
+    int err = s->is_loaded ? make_list(s, &list) : POSTBAG_OK;
+
+    if (list.bytes != NULL && !is_stored(s, &list))
+        err = postbag__session_save(s->lease, s->server, &list);
+    s->save_us = err == POSTBAG_OK ? 0 : now_us + SAVE_AGAIN_US;
+    if (err != POSTBAG_OK || list.bytes == NULL) {
+        postbag__free(list.bytes);
+        return;
+    }
+    postbag__free(s->stored.bytes);
+    s->stored = list;
+}
+
+/* ---- requests ---- */
+
+static void add_request(struct session *s, const struct session_filter *f)
+{
+    s->requests[s->pending++] = (struct postbag_subscription){
+        .filter = f->text,
+        .unsubscribe = f->is_stale != 0,
+        .reason = POSTBAG_UNANSWERED,
+    };
+}
+
+/* Stale filters come last, so that no command falls between an old filter and
+ * the new one that replaces it. */
+static void request_all(struct session *s, int64_t now_us)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->filters[i].strikes < STRIKES)
+            add_request(s, &s->filters[i]);
+    postbag__link_update(s->link, now_us, s->requests, s->pending);
+}
+
+/* One at a time, in turn, in case it ends the connection. */
+static void request_refused(struct session *s, int64_t now_us)
+{
+    s->retry_us = 0;
+    for (size_t i = 0; i < s->count && s->pending == 0; i++) {
+        s->next_retry = (s->next_retry + 1) % s->count;
+        if (is_refused(&s->filters[s->next_retry]))
+            add_request(s, &s->filters[s->next_retry]);
+    }
+    postbag__link_update(s->link, now_us, s->requests, s->pending);
+}
+
+/* For a transport without update_subscriptions: all or nothing. */
+static void subscribe_plainly(struct session *s, int64_t now_us)
+{
+    const char **filters = postbag__consumers_filters(s->consumers);
+
+    if (filters != NULL)
+        postbag__link_subscribe(s->link, now_us, filters, s->consumers->count);
+    else
+        postbag__link_fail(s->link, now_us, "no memory to subscribe");
+    postbag__consumers_free_filters(filters);
+}
+
+/* ---- answers ---- */
+
+static void take_unsuback(
+    struct session *s, struct session_filter *f, int reason)
+{
+    if (reason < FIRST_ERROR) {
+        log_filter(s, POSTBAG_LOG_NOTICE, f,
+            "unsubscribed, since no consumer wants it", "");
+        forget(s, f);
+        return;
+    }
+    log_filter(s, POSTBAG_LOG_WARNING, f,
+        "the broker refuses to unsubscribe: ", postbag_reason_text(reason, 0));
+    f->strikes = STRIKES; /* until the next start */
+}
+
+/* Logs changes only. */
+static void take_suback(struct session *s, struct session_filter *f, int reason)
+{
+    int was_refused = is_refused(f);
+
+    if (reason >= FIRST_ERROR && reason != f->reason)
+        log_filter(s, POSTBAG_LOG_ERROR, f,
+            "the broker refused the subscription: ",
+            postbag_reason_text(reason, 0));
+    else if (reason == 0 && f->reason != 0)
+        log_filter(s, POSTBAG_LOG_WARNING, f,
+            "granted at QoS 0 only: its commands can be lost", "");
+    else if (reason < FIRST_ERROR && was_refused)
+        log_filter(s, POSTBAG_LOG_NOTICE, f, "granted now", "");
+    if (reason < FIRST_ERROR && was_refused)
+        s->retries = 0;
+    f->reason = reason;
+    f->strikes = 0;
+}
+
+static void strike(struct session *s, struct session_filter *f)
+{
+    if (f->strikes < STRIKES && ++f->strikes == STRIKES)
+        log_filter(s, POSTBAG_LOG_ERROR, f,
+            "going on without it: the broker repeatedly did not answer our ",
+            f->is_stale ? "UNSUBSCRIBE" : "SUBSCRIBE");
+}
+
+static void plan_retry(struct session *s, int64_t now_us)
+{
+    const struct link *l = s->link;
+    uint32_t bits = 0x80000000U; /* half of the range, should random fail */
+
+    (void)l->port->random(l->port->ctx, &bits, sizeof(bits));
+    if (s->retries < 1000)
+        s->retries++;
+    s->retry_us =
+        now_us + INT64_C(1000) * postbag__backoff_ms(s->retries,
+                                     l->options.reconnect_base_ms,
+                                     l->options.reconnect_cap_ms, bits);
+}
+
+static void count_problems(struct session *s, int64_t now_us)
+{
+    unsigned refused = 0;
+    unsigned qos0 = 0;
+
+    for (size_t i = 0; i < s->count; i++) {
+        if (is_refused(&s->filters[i]))
+            refused++;
+        else if (s->filters[i].reason == 0)
+            qos0++;
+    }
+    s->meter->filters_refused.count = refused;
+    s->meter->filters_qos0.count = qos0;
+    s->retry_us = 0;
+    if (refused > 0)
+        plan_retry(s, now_us);
+}
+
+/* All are answered, or the connection has ended. */
+static void take_answers(struct session *s, int64_t now_us)
+{
+    int has_struck = 0;
+
+    for (size_t i = 0; i < s->pending; i++) {
+        const struct postbag_subscription *r = &s->requests[i];
+        struct session_filter *f = find(s, r->filter);
+
+        if (r->reason == POSTBAG_UNANSWERED) {
+            if (!has_struck)
+                strike(s, f);
+            has_struck = 1;
+        } else if (r->unsubscribe) {
+            take_unsuback(s, f, r->reason);
+        } else {
+            take_suback(s, f, r->reason);
+        }
+    }
+    s->pending = 0;
+    count_problems(s, now_us);
+    save(s, now_us);
+}
+
+/* ---- a new connection ---- */
+
+static void check_expiry(struct session *s)
+{
+    struct postbag_transport *t = s->link->transport;
+    uint32_t asked_s = s->link->options.session_expiry_s;
+    uint32_t granted_s = asked_s;
+    int is_short;
+
+    s->has_expiry = s->link->info.mqtt_version >= 5 &&
+                    POSTBAG__TRANSPORT_HAS(t->ops, session_expiry);
+    if (s->has_expiry)
+        granted_s = t->ops->session_expiry(t);
+    is_short = granted_s < asked_s;
+    if (is_short &&
+        (granted_s != s->granted_s || s->meter->session_shortened.count == 0))
+        postbag__log(s->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "inbound link: the broker keeps the session for %lu s, not for %lu"
+            " s (session_expiry_s): commands are lost in a longer outage",
+            (unsigned long)granted_s, (unsigned long)asked_s);
+    s->granted_s = granted_s;
+    s->meter->session_shortened.count = is_short != 0;
+}
+
+static void start_new_session(struct session *s, int had_one, int64_t now_us)
+{
+    if (had_one && postbag__meter_count(&s->meter->sessions_lost, now_us))
+        postbag__log(s->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "inbound link: the broker has lost our session: commands that"
+            " were sent while we were away are lost");
+    while (s->count > 0 && s->filters[s->count - 1].is_stale)
+        forget(s, &s->filters[s->count - 1]);
+}
+
+/* The wanted filters are added first, and so stay in front of stale ones. */
+static int gather_filters(struct session *s)
+{
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0; i < s->consumers->count && err == POSTBAG_OK; i++)
+        err = add(s, s->consumers->list[i].filter, 0);
+    if (err != POSTBAG_OK)
+        return err;
+    err = load(s);
+    if (err != POSTBAG_OK)
+        postbag__log(s->link->log, POSTBAG_LOG_WARNING, err,
+            "inbound link: cannot read the filters of earlier runs: %s",
+            postbag_error_text(err));
+    return POSTBAG_OK;
+}
+
+static void begin_connection(struct session *s, int64_t now_us)
+{
+    struct link *l = s->link;
+    int had_one = s->has_connected && s->server == l->info.server;
+
+    s->has_connected = 1;
+    s->server = l->info.server;
+    if (gather_filters(s) != POSTBAG_OK) {
+        postbag__link_fail(l, now_us, "no memory to subscribe");
+        return;
+    }
+    check_expiry(s);
+    if (!l->info.session_present)
+        start_new_session(s, had_one || s->stored.bytes != NULL, now_us);
+    save(s, now_us); /* first, so that a crash leaves no unknown filter */
+    if (!POSTBAG__TRANSPORT_HAS(l->transport->ops, update_subscriptions)) {
+        subscribe_plainly(s, now_us);
+        return;
+    }
+    count_problems(s, now_us);
+    request_all(s, now_us);
+}
+
+/* ---- refused commands ---- */
+
+void postbag__session_note_command(
+    struct session *s, uint32_t generation, int err)
+{
+    s->refused_generation = err == POSTBAG_OK ? 0 : generation;
+}
+
+/* A refusal ends its connection.  If a later one lasts, the broker no longer
+ * has the command. */
+static int64_t refusal_ends_us(const struct session *s, unsigned refused)
+{
+    const struct link *l = s->link;
+
+    if (refused == 0 || l->state != LINK_UP || l->generation == refused)
+        return INT64_MAX;
+    return l->up_us + REDELIVERY_US;
+}
+
+/* ---- interface ---- */
+
+void postbag__session_step(
+    struct session *s, enum link_change change, int64_t now_us)
+{
+    const struct link *l = s->link;
+    int is_up = l->state == LINK_UP;
+    unsigned refused = s->refused_generation;
+
+    if (now_us >= refusal_ends_us(s, refused))
+        (void)atomic_compare_exchange_strong(
+            &s->refused_generation, &refused, 0);
+    if (s->pending > 0 && (!is_up || l->suback_us == 0))
+        take_answers(s, now_us);
+    if (change == LINK_CAME_UP)
+        begin_connection(s, now_us);
+    else if (is_up && s->pending == 0 && s->retry_us != 0 &&
+             now_us >= s->retry_us)
+        request_refused(s, now_us);
+    if (s->save_us != 0 && now_us >= s->save_us)
+        save(s, now_us);
+    if (l->state == LINK_OFF || (l->state == LINK_UP && l->is_subscribed))
+        s->down_us = 0;
+    else if (s->down_us == 0)
+        s->down_us = now_us;
+}
+
+int64_t postbag__session_deadline(const struct session *s)
+{
+    int64_t at_us = refusal_ends_us(s, s->refused_generation);
+
+    if (s->save_us != 0 && s->save_us < at_us)
+        at_us = s->save_us;
+    if (s->link->state == LINK_UP && s->pending == 0 && s->retry_us != 0 &&
+        s->retry_us < at_us)
+        return s->retry_us;
+    return at_us;
+}
+
+void postbag__session_close(struct session *s)
+{
+    while (s->count > 0)
+        forget(s, &s->filters[s->count - 1]);
+    postbag__free(s->filters);
+    postbag__free(s->requests);
+    postbag__free(s->stored.bytes);
+}

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The broker's session of the inbound link, kept in step with the consumers.
+ *
+ * Each connection subscribes to the consumers' filters and unsubscribes from
+ * those of earlier runs.  A filter that the broker refuses is reported and
+ * requested again with backoff; the other filters are not affected.  A session
+ * that was lost or shortened is reported.  Engine thread.
+ */
+#ifndef POSTBAG_SRC_SESSION_H
+#define POSTBAG_SRC_SESSION_H
+
+#include "inbox/consumers.h"
+#include "inbox/session_store.h"
+#include "mqtt/link.h"
+
+struct session_filter;
+
+/* Set the first four, all borrowed, and zero the rest. */
+struct session {
+    struct link *link;
+    struct lease *lease;
+    struct meter *meter;
+    const struct consumers *consumers;
+
+    struct session_filter *filters; /* wanted and stale */
+    size_t count;
+    struct postbag_subscription *requests; /* room for count */
+    size_t pending;                        /* of them, at the transport */
+    size_t next_retry;                     /* index of filters */
+    uint32_t retries;                      /* in a row without a grant */
+    int64_t retry_us;                      /* 0: nothing is refused */
+
+    /* the connection whose last command could not be stored; 0: none */
+    atomic_uint refused_generation;
+    int64_t down_us; /* not subscribed since; 0: it is, or never started */
+
+    int has_connected;
+    uint32_t server;           /* of the last connection */
+    int64_t granted_s;         /* its Session Expiry, if has_expiry */
+    int has_expiry;            /* else the broker or transport did not say */
+    struct filter_list stored; /* what the database holds for that server */
+    int is_loaded;             /* stored could be read */
+    int64_t save_us;           /* when to try again; 0: nothing to save */
+};
+
+/* A QoS 1 command was stored, or refused with err.  Any thread. */
+void postbag__session_note_command(
+    struct session *s, uint32_t generation, int err);
+/* After each step of the link, with what that returned. */
+void postbag__session_step(
+    struct session *s, enum link_change change, int64_t now_us);
+int64_t postbag__session_deadline(const struct session *s);
+/* After the link has stopped. */
+void postbag__session_close(struct session *s);
+
+#endif

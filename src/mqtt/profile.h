@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/* The rules of brokers: the table, and whether a message keeps
+ * them. */
+#ifndef POSTBAG_SRC_PROFILE_H
+#define POSTBAG_SRC_PROFILE_H
+
+#include <stddef.h>
+
+#include "postbag/profile.h"
+
+/* What a message is judged by. */
+struct profile_subject {
+    const char *topic;
+    size_t packet_bytes; /* of the whole PUBLISH */
+    unsigned retain;
+};
+
+/* What a service demands of the messages on some of its topics. */
+struct topic_rule {
+    const char *profile; /* NULL: every one; the topic names the service */
+    const char *filter;
+    unsigned is_fixed_format; /* the payload must not be wrapped */
+    unsigned no_retain;
+    /* The topic ends in a URL query, which starts after `query_level` slashes.
+       The message id goes into this parameter. */
+    const char *id_parameter;
+    unsigned query_level;
+};
+
+/* Never NULL: an ordinary topic has a rule that demands nothing. */
+const struct topic_rule *postbag__profile_rule(
+    const struct postbag_profile *p, const char *topic);
+
+/* OK, or EINVAL with a fault that names profile and rule. */
+POSTBAG_CHECK int postbag__profile_check(const struct postbag_profile *p,
+    const struct profile_subject *m, struct postbag_fault *why);
+
+/* The n-th prefix of a list; its length, 0 behind the last one. */
+size_t postbag__profile_prefix(const char *list, size_t n, const char **out);
+
+#endif

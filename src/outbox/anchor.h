@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Detects that the database no longer matches what the relay keeps in memory:
+ * a backup was restored, or the cursors were changed by SQL.
+ *
+ * The anchor remembers the stream id and the newest row.  Both are compared,
+ * together with the cursors, after every commit of another connection and at
+ * the start of every fenced transaction, in one statement.  Engine thread.
+ */
+#ifndef POSTBAG_SRC_ANCHOR_H
+#define POSTBAG_SRC_ANCHOR_H
+
+#include "db/db.h"
+#include "outbox/lane.h"
+
+/* In order of severity. */
+enum anchor_change {
+    ANCHOR_SAME,
+    ANCHOR_CURSORS, /* the same log, but other cursors or an older lease */
+    ANCHOR_LOG,     /* sequence numbers that we have seen are used again */
+    ANCHOR_STREAM   /* another stream id */
+};
+
+struct anchor {
+    struct stmt read;
+    const char *dest;         /* borrowed */
+    const struct lane *lanes; /* loaded from the cursors; NULL: none are */
+    /* Set by a read, or by whoever knows; stays until postbag__anchor_reset. */
+    enum anchor_change change;
+
+    /* As of the last read that found no change. */
+    char stream[33]; /* hex; "" before the first read */
+    char newest_id[33];
+    int64_t newest;  /* seq */
+    int64_t settled; /* rows, by the cursors' counters */
+    int64_t epoch;   /* -1: the destination is gone */
+};
+
+POSTBAG_CHECK int postbag__anchor_open(
+    struct anchor *a, struct db *db, const char *dest);
+void postbag__anchor_close(struct anchor *a);
+/* Reads and compares.  epoch: that of our lease.  EFENCED while a->change is
+ * set, so that nothing stale is written. */
+POSTBAG_CHECK int postbag__anchor_check(struct anchor *a, int64_t epoch);
+/* The next check accepts the database as it is. */
+void postbag__anchor_reset(struct anchor *a);
+
+#endif

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: MIT */
+/* See ledger.h. */
+#include "outbox/ledger.h"
+
+#include "outbox/lost_store.h"
+#include "schema/schema.h"
+
+void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi)
+{
+    if (g->count == 0 ||
+        (g->count < GAPS_MOST && g->list[g->count - 1].hi + 1 < lo))
+        g->list[g->count++].lo = lo;
+    g->list[g->count - 1].hi = hi;
+}
+
+#define PUT "(SELECT ifnull(max(seq), 0) FROM outbox)"
+#define BYTES "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
+
+static const char *const repairs[] = {
+    /* a cursor beyond the end of the log would skip what is put next */
+    "UPDATE outbox_cursor SET acked = min(acked, " PUT "),"
+    " sent_hi = max(sent_hi, min(acked, " PUT ")) WHERE dest = ?1",
+
+    "UPDATE outbox_cursor SET (held_rows, held_bytes, dead_rows, dead_bytes) ="
+    " (SELECT count(*) FILTER (WHERE state <> 'dead'),"
+    "  ifnull(sum(" BYTES ") FILTER (WHERE state <> 'dead'), 0),"
+    "  count(*) FILTER (WHERE state = 'dead'),"
+    "  ifnull(sum(" BYTES ") FILTER (WHERE state = 'dead'), 0)"
+    "  FROM outbox_held WHERE dest = ?1 AND priority = lane) WHERE dest = ?1",
+
+    /* rows that wait behind one that is gone */
+    "UPDATE outbox_held AS h SET state = 'retry', due_boot = NULL,"
+    " due_ms = NULL WHERE dest = ?1 AND state = 'behind' AND NOT EXISTS"
+    " (SELECT 1 FROM outbox_held e WHERE e.dest = ?1 AND e.key = h.key"
+    "  AND e.priority = h.priority AND e.seq < h.seq AND e.state <> 'dead')",
+};
+
+static int repair(struct db *db, const char *dest, const char *sql)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s, sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+/* What the counters lack. */
+struct deficit {
+    int64_t rows, bytes; /* of the log; negative: a cursor was moved back */
+    int64_t held;        /* rows that have left outbox_held uncounted */
+    int64_t put, acked;  /* newest seq; the bulk lane's cursor */
+};
+
+static int measure(struct db *db, const char *dest, struct deficit *out)
+{
+    static const char sql[] =
+        "WITH above AS MATERIALIZED (SELECT count(*) AS n,"
+        "  ifnull(sum(" BYTES "), 0) AS bytes FROM outbox o CROSS JOIN"
+        "  outbox_cursor c ON c.dest = ?1 AND c.lane = o.priority"
+        "  WHERE o.seq > c.acked)"
+        " SELECT " PUT " - sum(settled_rows) - (SELECT n FROM above),"
+        " ifnull(" POSTBAG__BYTES_PUT(
+            "") ", 0) - sum(settled_bytes)"
+                "  - (SELECT bytes FROM above),"
+                " sum(settled_rows + replayed - delivered - dropped - passed)"
+                "  - (SELECT count(*) FROM outbox_held h JOIN outbox_cursor c"
+                "   ON c.dest = h.dest AND c.lane = h.priority"
+                "   WHERE h.dest = ?1 AND h.seq <= c.acked),"
+                " " PUT ", sum(acked) FILTER (WHERE lane = 0)"
+                " FROM outbox_cursor WHERE dest = ?1";
+    struct stmt s;
+    int err = postbag__prepare(db, &s, sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    err = postbag__only_row(&s);
+    if (err == POSTBAG_OK)
+        *out = (struct deficit){.rows = postbag__col_i64(&s, 0),
+            .bytes = postbag__col_i64(&s, 1),
+            .held = postbag__col_i64(&s, 2),
+            .put = postbag__col_i64(&s, 3),
+            .acked = postbag__col_i64(&s, 4)};
+    postbag__finalize(&s);
+    return err;
+}
+
+static int64_t positive(int64_t n)
+{
+    return n > 0 ? n : 0;
+}
+
+/* Rows behind a cursor that was moved back count as replayed. */
+static int count(struct db *db, const char *dest, const struct deficit *d)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "UPDATE outbox_cursor SET settled_rows = settled_rows + ?2,"
+        " settled_bytes = settled_bytes + ?3, dropped = dropped + ?4,"
+        " replayed = replayed + ?5 WHERE dest = ?1 AND lane = 0");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    postbag__bind_i64(&s, 2, d->rows);
+    postbag__bind_i64(&s, 3, d->bytes);
+    postbag__bind_i64(&s, 4, positive(d->rows) + positive(d->held));
+    postbag__bind_i64(&s, 5, positive(-d->rows) + positive(-d->held));
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+/* The part of a gap that is above the cursor. */
+static struct lost pending_in(const struct gap *gap, int64_t acked)
+{
+    struct lost lost = {
+        .lo = gap->lo > acked ? gap->lo : acked + 1, .hi = gap->hi};
+
+    lost.n = positive(lost.hi - lost.lo + 1);
+    return lost;
+}
+
+/* Names the rows where the gaps account for exactly the missing ones; else
+ * one entry sums them up. */
+static int record_log(struct lost_store *store, const struct deficit *d,
+    const struct ledger_fix *fix)
+{
+    const struct gaps *gaps = fix->gaps;
+    struct lost all = {.lo = 1,
+        .hi = d->put,
+        .n = d->rows,
+        .bytes = positive(d->bytes),
+        .is_replay = 1};
+    int64_t named = 0;
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < gaps->count; i++)
+        named += pending_in(&gaps->list[i], d->acked).n;
+    if (named != d->rows) {
+        if (gaps->count > 0 && named > d->rows) {
+            all.lo = gaps->list[0].lo;
+            all.hi = gaps->list[gaps->count - 1].hi;
+        }
+        return postbag__lost_note(store, &all, fix->reason, fix->wall_ms);
+    }
+    for (int i = 0; i < gaps->count && err == POSTBAG_OK; i++) {
+        struct lost lost = pending_in(&gaps->list[i], d->acked);
+
+        if (lost.n <= 0)
+            continue;
+        lost.bytes = lost.n >= all.n ? all.bytes : all.bytes / all.n * lost.n;
+        all.bytes -= lost.bytes;
+        all.n -= lost.n;
+        err = postbag__lost_note(store, &lost, fix->reason, fix->wall_ms);
+    }
+    return err;
+}
+
+static int record(struct db *db, const char *dest, const struct deficit *d,
+    const struct ledger_fix *fix)
+{
+    const struct lost held = {
+        .lo = 1, .hi = d->put, .n = d->held, .is_replay = 1};
+    struct lost_store store;
+    int err = postbag__lost_open(&store, db, dest);
+
+    if (err == POSTBAG_OK && d->rows > 0)
+        err = record_log(&store, d, fix);
+    if (err == POSTBAG_OK && d->held > 0)
+        err = postbag__lost_note(&store, &held, fix->reason, fix->wall_ms);
+    postbag__lost_close(&store);
+    return err;
+}
+
+int postbag__ledger_fix(struct db *db, const char *dest, struct ledger_fix *fix)
+{
+    struct deficit d = {0};
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0;
+         i < sizeof(repairs) / sizeof(repairs[0]) && err == POSTBAG_OK; i++)
+        err = repair(db, dest, repairs[i]);
+    if (err == POSTBAG_OK)
+        err = measure(db, dest, &d);
+    if (err == POSTBAG_OK)
+        err = count(db, dest, &d);
+    if (err == POSTBAG_OK)
+        err = record(db, dest, &d, fix);
+    fix->lost += positive(d.rows) + positive(d.held);
+    return err;
+}
+
+int postbag__ledger_fix_all(struct db *db, struct ledger_fix *fix)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s, "SELECT name FROM outbox_dest");
+
+    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
+        err = postbag__ledger_fix(db, postbag__col_string(&s, 0), fix);
+    postbag__finalize(&s);
+    return err;
+}

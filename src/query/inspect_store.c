@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: MIT */
+/* See inspect_store.h.  Any thread, on its own connection. */
+#include "query/inspect_store.h"
+
+#include <string.h>
+
+#include "base/error.h"
+
+/* ---- commands ---- */
+
+#define INBOX_LIST \
+    "arrival, consumer, source, id, state, topic, key, error, attempts, seen," \
+    " received_ms, processed_ms, length(CAST(payload AS BLOB))"
+enum { INBOX_COLUMNS = 13 };
+
+static void read_inbox(struct stmt *s, struct postbag_inbox_row *row)
+{
+    row->arrival = postbag__col_i64(s, 0);
+    row->consumer = postbag__col_string(s, 1);
+    row->source = postbag__col_string(s, 2);
+    row->id = postbag__col_bytes(s, 3, &row->id_len);
+    row->id_is_text = postbag__col_is_text(s, 3) != 0;
+    row->state = postbag__col_string(s, 4);
+    row->topic = postbag__col_text(s, 5);
+    row->key = postbag__col_text(s, 6);
+    row->error = postbag__col_text(s, 7);
+    row->attempts = postbag__col_i64(s, 8);
+    row->seen = postbag__col_i64(s, 9);
+    row->received_ms = postbag__col_i64(s, 10);
+    row->processed_ms = postbag__col_i64(s, 11);
+    row->payload_len = (size_t)postbag__col_i64(s, 12);
+}
+
+int postbag__list_inbox(struct db *db,
+    const struct postbag_inbox_filter *filter,
+    int (*each)(void *ctx, const struct postbag_inbox_row *row), void *ctx)
+{
+    struct postbag_inbox_row row;
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "SELECT " INBOX_LIST " FROM inbox WHERE arrival > ?1"
+        " AND (?2 IS NULL OR consumer = ?2) AND (?3 IS NULL OR state = ?3)"
+        " ORDER BY arrival LIMIT ?4");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_i64(&s, 1, filter->after_arrival);
+    postbag__bind_text(&s, 2, filter->consumer);
+    postbag__bind_text(&s, 3, filter->state);
+    postbag__bind_i64(&s, 4, filter->limit > 0 ? filter->limit : -1);
+    while ((err = postbag__row(&s)) == 1) {
+        read_inbox(&s, &row);
+        err = each(ctx, &row);
+        if (err != 0)
+            break;
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
+static const void *read_bytes(
+    struct stmt *s, int col, size_t *len, unsigned *is_text)
+{
+    if (postbag__col_is_null(s, col))
+        return NULL;
+    if (is_text != NULL)
+        *is_text = postbag__col_is_text(s, col) != 0;
+    return postbag__col_bytes(s, col, len);
+}
+
+static void read_detail(struct stmt *s, struct postbag_inbox_detail *c)
+{
+    int col = INBOX_COLUMNS;
+
+    memset(c, 0, sizeof(*c));
+    read_inbox(s, &c->row);
+    c->payload = read_bytes(s, col++, &c->row.payload_len, &c->is_text);
+    c->content_type = postbag__col_text(s, col++);
+    c->headers = postbag__col_text(s, col++);
+    c->key_version = postbag__col_i64(s, col++);
+    c->response_topic = postbag__col_text(s, col++);
+    c->correlation = read_bytes(s, col++, &c->correlation_len, NULL);
+    c->result = read_bytes(s, col, &c->result_len, &c->result_is_text);
+}
+
+int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
+    size_t id_len,
+    int (*each)(void *ctx, const struct postbag_inbox_detail *command),
+    void *ctx)
+{
+    struct postbag_inbox_detail command;
+    int64_t count = 0;
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "SELECT " INBOX_LIST ", payload, content_type, headers,"
+        " key_version, response_topic, correlation_data, result FROM inbox"
+        " WHERE CASE ?1 WHEN 0 THEN CAST(id AS BLOB) = ?2 ELSE arrival = ?1 END"
+        " ORDER BY arrival");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_i64(&s, 1, arrival);
+    postbag__bind_blob(&s, 2, id, id_len);
+    while ((err = postbag__row(&s)) == 1) {
+        read_detail(&s, &command);
+        count++;
+        err = each(ctx, &command);
+        if (err != 0)
+            break;
+    }
+    postbag__finalize(&s);
+    if (err == POSTBAG_OK && count == 0)
+        return postbag__fail(
+            &db->fault, POSTBAG_ENOTFOUND, "there is no such command");
+    return err;
+}
+
+/* ---- what was dropped ---- */
+
+int postbag__list_lost(struct db *db, const struct postbag_lost_filter *filter,
+    int (*each)(void *ctx, const struct postbag_lost *lost), void *ctx)
+{
+    struct postbag_lost lost = {.dest = filter->dest};
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "SELECT reason, lo, hi, n, bytes, exact, at_ms FROM outbox_lost"
+        " WHERE dest = ?1 AND hi > ?2 AND (?3 IS NULL OR reason = ?3)"
+        " ORDER BY hi, lo, reason LIMIT ?4");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, filter->dest);
+    postbag__bind_i64(&s, 2, filter->after_hi);
+    postbag__bind_text(&s, 3, filter->reason);
+    postbag__bind_i64(&s, 4, filter->limit > 0 ? filter->limit : -1);
+    while ((err = postbag__row(&s)) == 1) {
+        lost.reason = postbag__col_string(&s, 0);
+        lost.lo = postbag__col_i64(&s, 1);
+        lost.hi = postbag__col_i64(&s, 2);
+        lost.messages = postbag__col_i64(&s, 3);
+        lost.bytes = postbag__col_i64(&s, 4);
+        lost.exact = postbag__col_i64(&s, 5) != 0;
+        lost.at_ms = postbag__col_i64(&s, 6);
+        err = each(ctx, &lost);
+        if (err != 0)
+            break;
+    }
+    postbag__finalize(&s);
+    return err;
+}

@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: MIT */
+/* See rebuild.h. */
+#include "recovery/rebuild.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+
+#define COPY REBUILD_COPY
+
+/* Every rowid of a damaged range is tried, up to EACH_ROWID of them.  Beyond
+ * that the stride grows with the distance, and the search ends at max_gap. */
+enum { EACH_ROWID = 16384, STRIDE_DIVISOR = 1024 };
+static const int64_t max_gap = INT64_C(1) << 40;
+
+/* SQLite reports a read() that fails with one of these as corruption.  The
+ * caller has cleared errno before the statement. */
+static int unless_read_failed(struct db *reader, int result)
+{
+    if (errno != EIO && errno != ENXIO && errno != ERANGE)
+        return result;
+    return postbag__fail(&reader->fault, POSTBAG_EIO,
+        "the storage fails to read the database: trying again later");
+}
+
+int postbag__table_is_damaged(struct db *reader, const char *table)
+{
+    struct stmt s;
+    int result = postbag__prepare(
+        reader, &s, "SELECT integrity_check FROM pragma_integrity_check(?1)");
+
+    if (result != POSTBAG_OK)
+        return result;
+    postbag__bind_text(&s, 1, table);
+    errno = 0;
+    result = postbag__only_row(&s);
+    if (result == POSTBAG_OK)
+        result = strcmp(postbag__col_string(&s, 0), "ok") != 0;
+    else if (result == POSTBAG_ECORRUPT)
+        result = 1;
+    if (result == 1)
+        result = unless_read_failed(reader, result);
+    postbag__finalize(&s);
+    return result;
+}
+
+/* ---- copying the rows ---- */
+
+struct copy {
+    struct db *db, *reader;
+    struct stmt seek, below, fetch, insert;
+    int64_t columns;
+    struct rebuilt *out;
+};
+
+/* 1: s stands on a row; 0: there is none; ECORRUPT; or a reason to give up. */
+static int read_at(struct copy *c, struct stmt *s, int64_t rowid)
+{
+    int found;
+
+    postbag__bind_i64(s, 1, rowid);
+    errno = 0;
+    found = postbag__row(s);
+    if (found == POSTBAG_ECORRUPT)
+        found = unless_read_failed(c->reader, found);
+    if (found < 0)
+        (void)postbag__pass(&c->db->fault, &c->reader->fault);
+    return found;
+}
+
+/* OK with the rowid, which is `none` if there is no row; or an error. */
+static int read_rowid(
+    struct copy *c, struct stmt *s, int64_t from, int64_t none, int64_t *out)
+{
+    int found = read_at(c, s, from);
+
+    if (found >= 0)
+        *out = found == 1 ? postbag__col_i64(s, 0) : none;
+    postbag__reset(s);
+    return found == 1 ? POSTBAG_OK : found;
+}
+
+/* The first rowid from `from` on; INT64_MAX at the end of the table.  A valid
+ * page in the wrong place raises no error, so a jump is believed only if a
+ * search from its far side agrees. */
+static int find_next(struct copy *c, int64_t from, int64_t *next)
+{
+    int64_t before = 0;
+    int err = read_rowid(c, &c->seek, from, INT64_MAX, next);
+
+    if (err != POSTBAG_OK || *next == from)
+        return err;
+    err = read_rowid(c, &c->below, *next, 0, &before);
+    if (err == POSTBAG_OK && (*next < from || before != c->out->last))
+        return POSTBAG_ECORRUPT;
+    return err;
+}
+
+/* 1: copied; 0: there is no such row, or it is damaged; or an error. */
+static int copy_row(struct copy *c, int64_t rowid)
+{
+    int err = read_at(c, &c->fetch, rowid);
+
+    if (err != 1)
+        return err == POSTBAG_ECORRUPT ? 0 : err;
+    for (int i = 0; i < c->columns; i++)
+        postbag__bind_column(&c->insert, i + 1, &c->fetch, i);
+    err = postbag__run(&c->insert);
+    postbag__reset(&c->fetch);
+    if (err == POSTBAG_EINVAL) /* the table's constraints refuse it */
+        return 0;
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+/* The next rowid to try after `failed`.  In a long gap it skips ahead, as far
+ * as no row stands there, so that the search ends. */
+static int step_over(struct copy *c, int64_t failed, int64_t *next)
+{
+    int64_t gap = failed - c->out->last;
+    int64_t far = failed + gap / STRIDE_DIVISOR;
+    int64_t before = 0;
+    int err;
+
+    *next = failed + 1;
+    if (gap < EACH_ROWID)
+        return POSTBAG_OK;
+    err = read_rowid(c, &c->below, far + 1, 0, &before);
+    if (err == POSTBAG_ECORRUPT || (err == POSTBAG_OK && before <= failed))
+        *next = far + 1;
+    return err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;
+}
+
+static int copy_rows(struct copy *c)
+{
+    struct rebuilt *out = c->out;
+    int64_t at = 1;
+    int err = POSTBAG_OK;
+
+    while (err == POSTBAG_OK && at - out->last < max_gap) {
+        int64_t next = 0;
+
+        err = find_next(c, at, &next);
+        if (err == POSTBAG_ECORRUPT) {
+            out->is_end_lost = 1;
+            if (next == INT64_MAX)
+                return POSTBAG_OK;
+            err = step_over(c, at, &at);
+            continue;
+        }
+        if (err != POSTBAG_OK || next > INT64_MAX - 2 * max_gap)
+            return err;
+        err = copy_row(c, next);
+        if (err < 0)
+            return err;
+        if (err == 1 && out->is_end_lost && next > out->last + 1)
+            postbag__gaps_add(&out->gaps, out->last + 1, next - 1);
+        if (err == 1)
+            out->last = next;
+        out->is_end_lost = err == 0;
+        at = next + 1;
+        err = POSTBAG_OK;
+    }
+    return err;
+}
+
+static int prepare_read(struct copy *c, struct stmt *s, const char *what,
+    const char *table, const char *where)
+{
+    char sql[160];
+
+    (void)snprintf(sql, sizeof(sql), "SELECT %s FROM %s WHERE rowid %s LIMIT 1",
+        what, table, where);
+    if (postbag__prepare(c->reader, s, sql) == POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__pass(&c->db->fault, &c->reader->fault);
+}
+
+static int prepare_insert(struct copy *c)
+{
+    struct stmt s;
+    int err = postbag__prepare(c->db, &s,
+        "SELECT 'INSERT INTO " COPY " VALUES (' || group_concat('?') || ')',"
+        " count(*) FROM pragma_table_info('" COPY "')");
+
+    if (err == POSTBAG_OK)
+        err = postbag__only_row(&s);
+    if (err == POSTBAG_OK) {
+        c->columns = postbag__col_i64(&s, 1);
+        err = postbag__prepare(c->db, &c->insert, postbag__col_string(&s, 0));
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
+static int copy_table(struct copy *c, const char *table)
+{
+    int err = prepare_read(c, &c->seek, "rowid", table, ">= ?1 ORDER BY rowid");
+
+    if (err == POSTBAG_OK)
+        err = prepare_read(
+            c, &c->below, "rowid", table, "< ?1 ORDER BY rowid DESC");
+    if (err == POSTBAG_OK)
+        err = prepare_read(c, &c->fetch, "*", table, "= ?1");
+    if (err == POSTBAG_OK)
+        err = prepare_insert(c);
+    if (err == POSTBAG_OK)
+        err = copy_rows(c);
+    postbag__finalize(&c->seek);
+    postbag__finalize(&c->below);
+    postbag__finalize(&c->fetch);
+    postbag__finalize(&c->insert);
+    return err;
+}
+
+/* ---- the schema ---- */
+
+/* The copy of an index is named after the original's rowid in sqlite_schema. */
+static int create_copy(struct db *db, struct db *reader, const char *table)
+{
+    struct stmt s;
+    int err = postbag__prepare(reader, &s,
+        "SELECT iif(type = 'table', 'CREATE TABLE " COPY "', 'CREATE '"
+        "  || iif(sql LIKE 'CREATE UNIQUE%', 'UNIQUE ', '')"
+        "  || 'INDEX " COPY "_' || rowid || ' ON " COPY "')"
+        " || substr(sql, instr(sql, '(')) FROM sqlite_schema"
+        " WHERE tbl_name = ?1 AND rootpage > 0 AND sql NOT NULL"
+        " ORDER BY type = 'index'");
+
+    if (err == POSTBAG_OK)
+        postbag__bind_text(&s, 1, table);
+    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1) {
+        int created = postbag__exec(db, postbag__col_string(&s, 0));
+
+        if (created != POSTBAG_OK) {
+            postbag__finalize(&s);
+            return created;
+        }
+        err = POSTBAG_OK;
+    }
+    postbag__finalize(&s);
+    return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &reader->fault);
+}
+
+static int swap_roots(struct db *db, const char *table)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "UPDATE sqlite_schema AS old SET rootpage = (SELECT rootpage"
+        " FROM sqlite_schema WHERE name = CASE"
+        "  WHEN old.type = 'table' THEN '" COPY "'"
+        "  WHEN old.sql IS NULL THEN replace(old.name, ?1, '" COPY "')"
+        "  ELSE '" COPY "_' || old.rowid END)"
+        " WHERE tbl_name = ?1 AND rootpage > 0");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, table);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__exec(
+        db, "DELETE FROM sqlite_schema WHERE tbl_name = '" COPY "'");
+}
+
+/* Creating the copy has changed the schema cookie, so other connections read
+ * the schema again; RESET makes ours do so. */
+int postbag__table_install_copy(struct db *db, const char *table)
+{
+    int err;
+    int reset;
+
+    postbag__db_defend(db, 0);
+    err = postbag__exec(db, "PRAGMA writable_schema = ON");
+    if (err == POSTBAG_OK)
+        err = swap_roots(db, table);
+    reset = postbag__exec(db, "PRAGMA writable_schema = RESET");
+    postbag__db_defend(db, 1);
+    return err == POSTBAG_OK ? reset : err;
+}
+
+int postbag__table_copy(
+    struct db *db, struct db *reader, const char *table, struct rebuilt *out)
+{
+    struct copy c = {.db = db, .reader = reader, .out = out};
+    int err = create_copy(db, reader, table);
+
+    memset(out, 0, sizeof(*out));
+    return err == POSTBAG_OK ? copy_table(&c, table) : err;
+}

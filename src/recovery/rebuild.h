@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Replaces a damaged table and its indexes by a copy of the readable rows.
+ *
+ * SQLite can neither delete nor step over a damaged page, so one such page
+ * would stop the relay, the purge and in the end the writers.  The copy takes
+ * over the table's root pages in sqlite_schema; definitions and triggers stay
+ * as they are.  The old pages are not freed, since a damaged tree may point to
+ * pages of other tables: they stay unused until a VACUUM.
+ *
+ * The damaged table is read through a second connection, because SQLite lets
+ * no transaction commit that has met a damaged page.
+ */
+#ifndef POSTBAG_SRC_REBUILD_H
+#define POSTBAG_SRC_REBUILD_H
+
+#include "db/db.h"
+#include "outbox/ledger.h"
+
+/* 1: the table or one of its indexes is damaged; 0: sound.  EIO: the storage
+ * failed to read, which may pass. */
+POSTBAG_CHECK int postbag__table_is_damaged(
+    struct db *reader, const char *table);
+
+struct rebuilt {
+    struct gaps gaps; /* of rowids, below `last` */
+    int64_t last;     /* highest rowid that was copied; 0: none */
+    int is_end_lost;  /* there were rows after it */
+};
+
+/* The name of the copy until it is installed.  It has no triggers. */
+#define REBUILD_COPY "postbag_rebuild"
+
+/* Both steps in one write transaction of db, which the caller must roll back
+ * after an error.  table: one of ours, with a rowid.  EIO as above; db->fault
+ * says why. */
+POSTBAG_CHECK int postbag__table_copy(
+    struct db *db, struct db *reader, const char *table, struct rebuilt *out);
+POSTBAG_CHECK int postbag__table_install_copy(struct db *db, const char *table);
+
+#endif

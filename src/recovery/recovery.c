@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: MIT */
+/* See recovery.h. */
+#include "recovery/recovery.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "recovery/rebuild.h"
+
+enum { GATE_MS = 50, BUSY_US = 500 * 1000, FIRST_US = 3 * 1000 * 1000 };
+static const int64_t longest_pause_us = INT64_C(3600) * 1000 * 1000;
+
+void postbag__recovery_suspect(struct recovery *r, int64_t now_us)
+{
+    if (r->due_us != 0)
+        return;
+    r->due_us = now_us + FIRST_US;
+    if (r->due_us < r->last_us + r->pause_us)
+        r->due_us = r->last_us + r->pause_us;
+    if (now_us - r->last_us > longest_pause_us)
+        r->pause_us = 0;
+}
+
+int postbag__damage_count(struct db *db, int64_t *out)
+{
+    return postbag__query_i64(db,
+        "SELECT ifnull((SELECT value FROM outbox_meta"
+        " WHERE key = 'damage_found'), 0)",
+        out);
+}
+
+int postbag__damage_clear(struct db *db)
+{
+    return postbag__exec(
+        db, "DELETE FROM outbox_meta WHERE key = 'damage_found'");
+}
+
+static int note_damage(struct db *db)
+{
+    return postbag__exec(db,
+        "INSERT INTO outbox_meta VALUES ('damage_found', 1)"
+        " ON CONFLICT DO UPDATE SET value = value + 1");
+}
+
+struct job {
+    struct db *db;
+    struct db reader;
+    int is_log_damaged, is_held_damaged;
+    int64_t newest;
+    struct rebuilt log;
+};
+
+/* The newest row marks the end of the log, so a lost end needs a new one.  It
+ * is for no destination, and stands above every seq that is known to be used.
+ * At least one row was lost, else the end would not be. */
+static int mark_end(struct job *j)
+{
+    struct stmt s;
+    int err = postbag__prepare(j->db, &s,
+        "INSERT INTO " REBUILD_COPY "(seq, topic, payload, dest)"
+        " SELECT 1 + max(?1, ?2,"
+        " (SELECT ifnull(max(acked), 0) FROM outbox_cursor),"
+        " (SELECT ifnull(max(seq), 0) FROM outbox_sum)), 'end', x'', ''");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_i64(&s, 1, j->log.last + 1);
+    postbag__bind_i64(&s, 2, j->newest);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    if (err == POSTBAG_OK)
+        postbag__gaps_add(
+            &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
+    return err;
+}
+
+static int rebuild_log(struct job *j)
+{
+    int err = postbag__table_copy(j->db, &j->reader, "outbox", &j->log);
+
+    if (err == POSTBAG_OK && j->log.is_end_lost)
+        err = mark_end(j);
+    return err == POSTBAG_OK ? postbag__table_install_copy(j->db, "outbox")
+                             : err;
+}
+
+static int rebuild_held(struct job *j)
+{
+    struct rebuilt held;
+    int err = postbag__table_copy(j->db, &j->reader, "outbox_held", &held);
+
+    return err == POSTBAG_OK ? postbag__table_install_copy(j->db, "outbox_held")
+                             : err;
+}
+
+static int repair(
+    struct job *j, const struct recovery *r, struct ledger_fix *fix)
+{
+    int is_rebuilt = j->is_log_damaged || j->is_held_damaged;
+    int err = POSTBAG_OK;
+
+    if (j->is_log_damaged)
+        err = rebuild_log(j);
+    if (err == POSTBAG_OK && j->is_held_damaged)
+        err = rebuild_held(j);
+    fix->reason = is_rebuilt ? "damaged" : "discarded";
+    fix->gaps = &j->log.gaps;
+    if (err == POSTBAG_OK)
+        err = postbag__ledger_fix_all(j->db, fix);
+    if (err == POSTBAG_OK && (is_rebuilt || r->has_dropped))
+        err = note_damage(j->db);
+    return err;
+}
+
+static int check(struct job *j)
+{
+    int err = postbag__db_open(&j->reader, postbag__db_path(j->db),
+        DB_READ | j->db->traits, DB_NORMAL, 0);
+
+    if (err == POSTBAG_OK)
+        err = j->is_log_damaged =
+            postbag__table_is_damaged(&j->reader, "outbox");
+    if (err >= 0)
+        err = j->is_held_damaged =
+            postbag__table_is_damaged(&j->reader, "outbox_held");
+    return err < 0 ? postbag__pass(&j->db->fault, &j->reader.fault)
+                   : POSTBAG_OK;
+}
+
+/* The copy of the log is written to the WAL and then to the file.  If the
+ * second part did not fit, the WAL could never be emptied again.  The size is
+ * estimated from the running totals, with 64 bytes a row on top. */
+static int check_room(struct job *j, const struct postbag_port *port)
+{
+    struct postbag_room room = {0};
+    int64_t needed = 0;
+    int err;
+
+    if (port->room == NULL ||
+        port->room(port->ctx, postbag__db_path(j->db), &room) != POSTBAG_OK)
+        return POSTBAG_OK;
+    err = postbag__query_i64(j->db,
+        "SELECT bytes + max(0, bytes - unused) FROM (SELECT"
+        " freelist_count * page_size AS unused,"
+        " min((page_count - freelist_count) * page_size, (SELECT 1.5 *"
+        "  (max(bytes) - min(bytes) + 64 * (max(seq) - min(seq) + 256))"
+        "  FROM outbox_sum)) AS bytes"
+        " FROM pragma_page_count, pragma_freelist_count, pragma_page_size)",
+        &needed);
+    if (err != POSTBAG_OK || needed <= room.free_bytes)
+        return err;
+    return postbag__fail(&j->db->fault, POSTBAG_ENOSPC,
+        "rebuilding the damaged log needs %lld free bytes, there are %lld",
+        (long long)needed, (long long)room.free_bytes);
+}
+
+static int transact(struct job *j, const struct recovery *r,
+    struct shared *shared, struct ledger_fix *fix)
+{
+    int err = postbag__gate_enter(shared, GATE_MS);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__begin(j->db, DB_FULL);
+    if (err == POSTBAG_OK)
+        err = repair(j, r, fix);
+    if (err == POSTBAG_OK)
+        err = postbag__commit(j->db);
+    else
+        postbag__rollback(j->db);
+    postbag__gate_leave(shared);
+    return err;
+}
+
+static void plan(struct recovery *r, int64_t now_us, int err)
+{
+    if (err == POSTBAG_EBUSY) {
+        r->due_us = now_us + BUSY_US;
+        return;
+    }
+    r->last_us = now_us;
+    r->pause_us = r->pause_us == 0 ? 2 * (int64_t)FIRST_US : 2 * r->pause_us;
+    if (r->pause_us > longest_pause_us)
+        r->pause_us = longest_pause_us;
+    r->due_us = err == POSTBAG_OK ? 0 : now_us + r->pause_us;
+    if (err == POSTBAG_OK)
+        r->has_dropped = r->is_unbalanced = 0;
+}
+
+int postbag__recovery_run(struct recovery *r, struct db *db,
+    struct shared *shared, int64_t newest, struct recovered *out)
+{
+    const struct postbag_port *port = shared->port;
+    struct ledger_fix fix = {.wall_ms = port->wall_ms(port->ctx)};
+    struct job j = {.db = db, .newest = newest};
+    /* what a bad read has left in the cache is read again */
+    int err = postbag__exec(db, "PRAGMA shrink_memory");
+
+    memset(out, 0, sizeof(*out));
+    if (err == POSTBAG_OK)
+        err = check(&j);
+    if (err == POSTBAG_OK && j.is_log_damaged)
+        err = check_room(&j, port);
+    if (err == POSTBAG_OK && (j.is_log_damaged || j.is_held_damaged ||
+                                 r->has_dropped || r->is_unbalanced))
+        err = transact(&j, r, shared, &fix);
+    postbag__db_close(&j.reader);
+    plan(r, port->mono_us(port->ctx), err);
+    if (err == POSTBAG_OK)
+        *out =
+            (struct recovered){.tables = j.is_log_damaged + j.is_held_damaged,
+                .lost = fix.lost,
+                .is_end_lost = j.log.is_end_lost};
+    return err;
+}

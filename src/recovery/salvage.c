@@ -1,0 +1,327 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Ours come first, in fresh tables whose triggers are away meanwhile; then the
+ * application's tables, and when all is copied its indexes, triggers and
+ * views.  One transaction, so that `to` has all of it or an empty outbox.
+ */
+#include "recovery/salvage.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "outbox/limit_store.h"
+#include "outbox/profile_store.h"
+#include "recovery/salvage_table.h"
+#include "schema/schema.h"
+
+/* ---- our triggers ---- */
+
+static int step_aside(struct salvage *s)
+{
+    static const char *const statements[] = {
+        ("CREATE TEMP TABLE aside AS SELECT name, sql FROM main.sqlite_schema"
+         " WHERE type = 'trigger' ORDER BY rowid"),
+        "CREATE TEMP TABLE gone(lo INTEGER, hi INTEGER)",
+        "DELETE FROM outbox_dest",
+        "DELETE FROM outbox_cursor",
+        "DELETE FROM outbox_sum",
+        "DELETE FROM inbox_sum",
+    };
+
+    return POSTBAG__EXEC_ALL(s->to, statements);
+}
+
+/* Run what each row of a query says, the first column. */
+static int run_each(struct db *to, const char *query)
+{
+    struct stmt s;
+    int err = postbag__prepare(to, &s, query);
+
+    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
+        err = postbag__exec(to, postbag__col_text(&s, 0));
+    postbag__finalize(&s);
+    return err;
+}
+
+static int drop_triggers(struct salvage *s)
+{
+    return run_each(s->to,
+        "SELECT printf('DROP TRIGGER main.\"%w\"', name) FROM temp.aside");
+}
+
+static int restore_triggers(struct salvage *s)
+{
+    return run_each(s->to, "SELECT sql FROM temp.aside");
+}
+
+/* ---- one table ---- */
+
+struct copying {
+    struct salvage *s;
+    int is_log;
+};
+
+/* What of the log is gone is recorded when the cursors are known. */
+static int note_gone(struct db *to, int64_t lo, int64_t hi)
+{
+    struct stmt s;
+    int err = postbag__prepare(to, &s, "INSERT INTO temp.gone VALUES (?1, ?2)");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_i64(&s, 1, lo);
+    postbag__bind_i64(&s, 2, hi);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+static int lose(void *ctx, const char *name, int64_t lo, int64_t hi)
+{
+    struct copying *c = ctx;
+    const struct postbag_salvage *how = c->s->how;
+    int err = POSTBAG_OK;
+
+    if (c->is_log && hi > 0)
+        err = note_gone(c->s->to, lo, hi);
+    if (err == POSTBAG_OK && how->lost != NULL)
+        err = how->lost(how->ctx, name, lo, hi);
+    return err;
+}
+
+static int tell_table(struct salvage *s, const struct salvage_table *t)
+{
+    s->out->damaged += t->damaged;
+    s->out->holes += t->holes;
+    return s->how->table == NULL
+               ? POSTBAG_OK
+               : s->how->table(s->how->ctx, t->name, t->rows, t->damaged,
+                     t->holes,
+                     t->fault.code == POSTBAG_OK ? NULL : t->fault.text);
+}
+
+int postbag__salvage_copy(struct salvage *s, const char *name, int *whole_out)
+{
+    struct copying c = {.s = s, .is_log = strcmp(name, "outbox") == 0};
+    struct salvage_table t = {
+        .from = s->from, .to = s->to, .name = name, .lost = lose, .ctx = &c};
+    int err = postbag__salvage_table(&t);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (whole_out != NULL)
+        *whole_out &= t.damaged == 0 && t.holes == 0;
+    s->out->rows += t.rows;
+    return tell_table(s, &t);
+}
+
+int postbag__salvage_aside(
+    struct salvage *s, const char *name, const char *into)
+{
+    struct copying c = {.s = s};
+    struct salvage_table t = {.from = s->from,
+        .to = &s->lines,
+        .name = name,
+        .into = into,
+        .lost = lose,
+        .ctx = &c};
+    int err = postbag__salvage_table(&t);
+
+    if (err < 0 && s->lines.fault.code == err)
+        return postbag__pass(&s->to->fault, &s->lines.fault);
+    if (err != POSTBAG_OK || (t.damaged == 0 && t.holes == 0))
+        return err;
+    return tell_table(s, &t);
+}
+
+static int copy_ours(struct salvage *s)
+{
+    int err = postbag__salvage_copy(s, "outbox", &s->log_is_whole);
+
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_copy(s, "outbox_held", &s->held_is_whole);
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_copy(s, "outbox_dest", &s->dests_are_whole);
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_copy(s, "outbox_cursor", &s->cursors_are_whole);
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_copy(s, "inbox", NULL);
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_copy(s, "inbox_key", NULL);
+    return err == POSTBAG_OK ? postbag__salvage_copy(s, "inbox_sum", NULL)
+                             : err;
+}
+
+/* ---- options ---- */
+
+/* They are sought by their keys: is there anything that no seek came by? */
+static int look_at_options(struct salvage *s)
+{
+    return postbag__salvage_aside(s, "outbox_meta", "options");
+}
+
+/* Those that can be read; a relay sets its own when it starts. */
+static int set_max_payload(struct salvage *s)
+{
+    int64_t max_payload = 0;
+
+    if (postbag__query_i64(s->from,
+            "SELECT value FROM outbox_meta WHERE key = 'max_payload'"
+            " AND typeof(value) = 'integer' AND value BETWEEN 1 AND 268435455",
+            &max_payload) != POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__schema_set_max_payload(s->to, (uint32_t)max_payload);
+}
+
+static int set_limits(struct salvage *s)
+{
+    struct limits limits;
+
+    return postbag__limits_read(s->from, &limits) == POSTBAG_OK
+               ? postbag__limits_set(s->to, &limits)
+               : POSTBAG_OK;
+}
+
+static int set_profiles(struct salvage *s)
+{
+    const struct postbag_profile *profile;
+    struct stmt x;
+    int err = postbag__prepare(s->to, &x, "SELECT name FROM outbox_dest");
+
+    while (err == POSTBAG_OK && (err = postbag__row(&x)) == 1) {
+        const char *dest = postbag__col_string(&x, 0);
+
+        err = POSTBAG_OK;
+        if (postbag__profile_read(s->from, dest, &profile) == POSTBAG_OK)
+            err = postbag__profile_set(s->to, dest, profile);
+    }
+    postbag__finalize(&x);
+    return err;
+}
+
+/* A log that lost its end gives numbers anew, and so it is another stream. */
+static int keep_stream(struct salvage *s)
+{
+    struct stmt from;
+    struct stmt to = {0};
+    int err;
+
+    if (!s->log_is_whole || !s->cursors_are_whole || s->out->without_wal)
+        return POSTBAG_OK;
+    err = postbag__prepare(s->from, &from,
+        "SELECT value FROM outbox_meta WHERE key = 'stream'"
+        " AND typeof(value) = 'blob' AND length(value) = 16");
+    if (err == POSTBAG_OK)
+        err = postbag__row(&from);
+    if (err == 1)
+        err = postbag__prepare(s->to, &to,
+            "UPDATE outbox_meta SET value = ?1 WHERE key = 'stream'");
+    else
+        err = POSTBAG_OK; /* unread: the new one */
+    if (err == POSTBAG_OK && to.handle != NULL) {
+        postbag__bind_column(&to, 1, &from, 0);
+        err = postbag__run(&to);
+    }
+    postbag__finalize(&from);
+    postbag__finalize(&to);
+    return err;
+}
+
+/* ---- all ---- */
+
+static int open_lines(struct salvage *s)
+{
+    static const char *const statements[] = {
+        "CREATE TABLE lines(type, name, tbl_name, rootpage, sql)",
+        "CREATE TABLE spoilt(name)",
+        "CREATE TABLE numbers(name, seq)",
+        "CREATE TABLE options(key PRIMARY KEY, value) WITHOUT ROWID",
+    };
+    int err = postbag__db_open(&s->lines, ":memory:", DB_SCRATCH, DB_NORMAL, 0);
+
+    if (err == POSTBAG_OK)
+        err = POSTBAG__EXEC_ALL(&s->lines, statements);
+    return err == POSTBAG_OK ? err
+                             : postbag__pass(&s->to->fault, &s->lines.fault);
+}
+
+/* A table of theirs may have the name of one of these. */
+static int sweep(struct salvage *s)
+{
+    static const char *const statements[] = {
+        "DROP TABLE temp.aside",
+        "DROP TABLE temp.gone",
+        "DROP TABLE temp.lanes",
+        "DROP TABLE temp.merged",
+        "DROP TABLE IF EXISTS temp.known",
+    };
+
+    return POSTBAG__EXEC_ALL(s->to, statements);
+}
+
+static int (*const steps[])(struct salvage *s) = {open_lines, step_aside,
+    drop_triggers, copy_ours, postbag__salvage_ledger, restore_triggers,
+    postbag__salvage_note_lost, keep_stream, sweep, postbag__salvage_theirs,
+    look_at_options, set_max_payload};
+
+static int copy_all(struct salvage *s)
+{
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0;
+         i < sizeof(steps) / sizeof(steps[0]) && err == POSTBAG_OK; i++)
+        err = steps[i](s);
+    postbag__db_close(&s->lines);
+    return err;
+}
+
+/* All but the last step ends while the file alone says that it is unfinished:
+ * without its WAL it may be moved to where a relay looks for it. */
+static int finish(struct salvage *s)
+{
+    static const char settle[] = "PRAGMA main.wal_checkpoint(TRUNCATE)";
+    int err = set_limits(s);
+
+    if (err == POSTBAG_OK)
+        err = set_profiles(s);
+    if (err == POSTBAG_OK)
+        err = postbag__exec(s->to, settle);
+    if (err == POSTBAG_OK)
+        err = postbag__schema_finish(s->to);
+    return err == POSTBAG_OK ? postbag__exec(s->to, settle) : err;
+}
+
+static int begin(struct salvage *s)
+{
+    int64_t n;
+    int err = postbag__query_i64(
+        s->from, "SELECT 1 FROM main.sqlite_schema LIMIT 1", &n);
+
+    if (err != POSTBAG_OK)
+        return postbag__pass(&s->to->fault, &s->from->fault);
+    err = postbag__schema_begin(s->to);
+    if (err == POSTBAG_OK)
+        err = postbag__exec(s->to,
+            "PRAGMA main.wal_checkpoint(TRUNCATE);"
+            "PRAGMA temp_store=MEMORY; PRAGMA foreign_keys=OFF");
+    return err == POSTBAG_OK ? postbag__begin(s->to, DB_FULL) : err;
+}
+
+int postbag__salvage(struct salvage *s)
+{
+    int err = begin(s);
+
+    if (err != POSTBAG_OK)
+        return err;
+    s->log_is_whole = 1;
+    s->cursors_are_whole = 1;
+    s->held_is_whole = 1;
+    s->dests_are_whole = 1;
+    err = copy_all(s);
+    if (err == POSTBAG_OK)
+        err = postbag__commit(s->to);
+    else
+        postbag__rollback(s->to);
+    return err == POSTBAG_OK ? finish(s) : err;
+}

@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * What is the application's.  Its definitions are read as the rows of
+ * a table that may be damaged like any other, into a database of their own:
+ * there no name of theirs meets one of ours.  Tables come first, then virtual
+ * ones, whose rows are in tables, then what stands on either.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "recovery/salvage.h"
+
+#define PLAIN \
+    " FROM lines WHERE typeof(name) = 'text' AND sql LIKE 'CREATE %'" \
+    " AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND type "
+static const char tables[] =
+    "SELECT type, name, sql" PLAIN
+    "= 'table' AND sql NOT LIKE 'CREATE VIRTUAL %' ORDER BY rowid";
+static const char virtual_tables[] =
+    "SELECT type, name, sql" PLAIN
+    "= 'table' AND sql LIKE 'CREATE VIRTUAL %' ORDER BY rowid";
+static const char others[] = "SELECT type, name, sql" PLAIN
+                             "IN ('index', 'trigger', 'view') ORDER BY rowid";
+/* An index that a constraint made has no definition. */
+static const char no_lines[] =
+    "SELECT 'schema', 'line ' || rowid, NULL FROM lines WHERE NOT ifnull("
+    "typeof(name) = 'text' AND type IN ('table', 'index', 'trigger', 'view')"
+    " AND (sql LIKE 'CREATE %' OR sql IS NULL AND type = 'index'), 0)";
+
+int postbag__salvage_leave_out(
+    struct salvage *s, const char *kind, const char *name, const char *why)
+{
+    s->out->left_out++;
+    return s->how->left_out == NULL
+               ? POSTBAG_OK
+               : s->how->left_out(s->how->ctx, kind, name, why);
+}
+
+/* Of what a statement with one name says, the first number; 0: nothing. */
+static int ask(struct db *db, const char *sql, const char *name)
+{
+    struct stmt x;
+    int err = postbag__prepare(db, &x, sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&x, 1, name);
+    err = postbag__row(&x);
+    if (err == 1)
+        err = postbag__col_i64(&x, 0) != 0;
+    postbag__finalize(&x);
+    return err;
+}
+
+static int is_ours(struct salvage *s, const char *name)
+{
+    char sql[120];
+
+    (void)snprintf(sql, sizeof(sql),
+        "SELECT 1 FROM main.sqlite_schema WHERE rowid <= %lld"
+        " AND name = ?1 COLLATE NOCASE",
+        (long long)s->ours_upto);
+    return ask(s->to, sql, name);
+}
+
+static int is_fatal(int err)
+{
+    return err == POSTBAG_ENOMEM || err == POSTBAG_ENOSPC || err == POSTBAG_EIO;
+}
+
+/* ---- one definition ---- */
+
+struct line {
+    const char *kind, *name, *sql;
+};
+
+/* The first statement of what the damaged schema says, and no other. */
+static int create(struct db *to, const char *sql)
+{
+    struct stmt x;
+    int err = postbag__prepare(to, &x, sql);
+
+    if (err == POSTBAG_OK)
+        err = postbag__run(&x);
+    postbag__finalize(&x);
+    return err;
+}
+
+/* Which table is spoilt is kept for the virtual one that has its rows there. */
+static int copy_rows(struct salvage *s, const char *name)
+{
+    int is_whole = 1;
+    int err = postbag__salvage_copy(s, name, &is_whole);
+
+    if (err != POSTBAG_OK || is_whole)
+        return err;
+    err = ask(&s->lines, "INSERT INTO spoilt VALUES (?1)", name);
+    return err < 0 ? postbag__pass(&s->to->fault, &s->lines.fault) : err;
+}
+
+static int take_plain(struct salvage *s, const struct line *l)
+{
+    int err = create(s->to, l->sql);
+
+    if (is_fatal(err))
+        return err;
+    if (err != POSTBAG_OK)
+        return postbag__salvage_leave_out(
+            s, l->kind, l->name, s->to->fault.text);
+    return strcmp(l->kind, "table") == 0 ? copy_rows(s, l->name) : POSTBAG_OK;
+}
+
+/* ---- virtual tables ---- */
+
+/* As SQLite's own dump has it: its module is not asked, for its tables are
+ * there. */
+static int insert_line(struct db *to, const struct line *l)
+{
+    struct stmt x;
+    int err = postbag__exec(to, "PRAGMA writable_schema=ON");
+
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(to, &x,
+            "INSERT INTO main.sqlite_schema VALUES"
+            " ('table', ?1, ?1, 0, ?2)");
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&x, 1, l->name);
+    postbag__bind_text(&x, 2, l->sql);
+    err = postbag__run(&x);
+    postbag__finalize(&x);
+    return err;
+}
+
+/* What is no definition would keep the whole database from being opened. */
+static int is_understood(struct db *to, const char *name)
+{
+    int err = ask(to,
+        "SELECT 1 FROM pragma_table_list(?1)"
+        " WHERE schema = 'main' AND type = 'virtual'",
+        name);
+
+    if (err == 0)
+        err = postbag__fail(&to->fault, POSTBAG_EINVAL,
+            "its definition is none of a virtual table");
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+static int try_line(struct db *to, const struct line *l)
+{
+    int err = postbag__exec(to, "SAVEPOINT line");
+    int undone;
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__db_defend(to, 0);
+    err = insert_line(to, l);
+    undone = postbag__exec(to, "PRAGMA writable_schema=RESET");
+    postbag__db_defend(to, 1);
+    if (err == POSTBAG_OK)
+        err = undone;
+    if (err == POSTBAG_OK)
+        err = is_understood(to, l->name);
+    if (err == POSTBAG_OK)
+        return postbag__exec(to, "RELEASE line");
+    undone = postbag__exec(to, "ROLLBACK TO line; RELEASE line");
+    return undone == POSTBAG_OK ? err : undone;
+}
+
+/* Damaged, its module would not even let go of it: its tables stay as they are,
+ * for everybody to read. */
+static int take_virtual(struct salvage *s, const struct line *l)
+{
+    int err = ask(&s->lines,
+        "SELECT 1 FROM spoilt WHERE substr(name, 1, length(?1) + 1)"
+        " = ?1 || '_' COLLATE NOCASE",
+        l->name);
+
+    if (err < 0)
+        return postbag__pass(&s->to->fault, &s->lines.fault);
+    if (err > 0)
+        return postbag__salvage_leave_out(s, l->kind, l->name,
+            "rows of its tables are lost: they are plain tables now; make it"
+            " anew from them, under other names");
+    err = try_line(s->to, l);
+    if (err == POSTBAG_OK || is_fatal(err))
+        return err;
+    return postbag__salvage_leave_out(s, l->kind, l->name, s->to->fault.text);
+}
+
+/* ---- all ---- */
+
+static int take_no_line(struct salvage *s, const struct line *l)
+{
+    return postbag__salvage_leave_out(
+        s, l->kind, l->name, "it is no definition of anything");
+}
+
+static int take_each(struct salvage *s, const char *query,
+    int (*take)(struct salvage *s, const struct line *l))
+{
+    struct stmt x;
+    int err = postbag__prepare(&s->lines, &x, query);
+    int got = err;
+
+    while (err == POSTBAG_OK && (got = postbag__row(&x)) == 1) {
+        const struct line l = {postbag__col_text(&x, 0),
+            postbag__col_text(&x, 1), postbag__col_text(&x, 2)};
+
+        err = is_ours(s, l.name);
+        if (err == 0)
+            err = take(s, &l);
+        else if (err == 1)
+            err = POSTBAG_OK;
+    }
+    if (got < 0)
+        err = postbag__pass(&s->to->fault, &s->lines.fault);
+    postbag__finalize(&x);
+    return err;
+}
+
+/* The numbers that AUTOINCREMENT gave, though their rows be gone. */
+static const char *const put_number[] = {
+    "INSERT INTO main.sqlite_sequence SELECT ?1, ?2 WHERE NOT EXISTS"
+    " (SELECT 1 FROM main.sqlite_sequence WHERE name = ?1) AND EXISTS"
+    " (SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = ?1)",
+    "UPDATE main.sqlite_sequence SET seq = max(seq, ?2) WHERE name = ?1",
+};
+
+static int set_number(struct db *to, struct stmt *number)
+{
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < 2 && err == POSTBAG_OK; i++) {
+        struct stmt x;
+
+        err = postbag__prepare(to, &x, put_number[i]);
+        if (err != POSTBAG_OK)
+            return err;
+        postbag__bind_column(&x, 1, number, 0);
+        postbag__bind_column(&x, 2, number, 1);
+        err = postbag__run(&x);
+        postbag__finalize(&x);
+    }
+    return err;
+}
+
+static int copy_numbers(struct salvage *s)
+{
+    struct stmt x;
+    int got = 0;
+    int err = ask(s->to, "SELECT 1 FROM main.sqlite_schema WHERE name = ?1",
+        "sqlite_sequence");
+
+    if (err != 1)
+        return err;
+    err = postbag__salvage_aside(s, "sqlite_sequence", "numbers");
+    if (err != POSTBAG_OK)
+        return err;
+    got = postbag__prepare(&s->lines, &x,
+        "SELECT name, max(seq) FROM numbers WHERE typeof(name) = 'text'"
+        " AND typeof(seq) = 'integer' GROUP BY name");
+    while (got >= 0 && err == POSTBAG_OK && (got = postbag__row(&x)) == 1)
+        err = set_number(s->to, &x);
+    if (got < 0)
+        err = postbag__pass(&s->to->fault, &s->lines.fault);
+    postbag__finalize(&x);
+    return err;
+}
+
+/* What SQLite keeps in the header for the application. */
+static int copy_header(struct salvage *s, const char *pragma)
+{
+    char sql[64];
+    int64_t n = 0;
+
+    if (postbag__db_pragma(s->from, pragma, &n) != POSTBAG_OK)
+        return POSTBAG_OK;
+    (void)snprintf(sql, sizeof(sql), "PRAGMA %s = %lld", pragma, (long long)n);
+    return postbag__exec(s->to, sql);
+}
+
+int postbag__salvage_theirs(struct salvage *s)
+{
+    int err = postbag__query_i64(
+        s->to, "SELECT max(rowid) FROM main.sqlite_schema", &s->ours_upto);
+
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_aside(s, "sqlite_schema", "lines");
+    if (err == POSTBAG_OK)
+        err = take_each(s, no_lines, take_no_line);
+    if (err == POSTBAG_OK)
+        err = take_each(s, tables, take_plain);
+    if (err == POSTBAG_OK)
+        err = copy_numbers(s);
+    if (err == POSTBAG_OK)
+        err = take_each(s, virtual_tables, take_virtual);
+    if (err == POSTBAG_OK)
+        err = take_each(s, others, take_plain);
+    if (err == POSTBAG_OK)
+        err = copy_header(s, "user_version");
+    return err == POSTBAG_OK ? copy_header(s, "application_id") : err;
+}

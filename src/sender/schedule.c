@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT */
+/* See schedule.h. */
+#include "sender/schedule.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "postbag/port.h"
+
+enum { DAY = 24 * 60, YEAR_S = 365 * 86400 };
+/* So many minutes after boot a time server has answered, if there is one. */
+enum { CLOCK_WAIT = 5 };
+/* A word is the seconds, and these below them. */
+enum { WORD_SAID = 1, WORD_ALLOWS = 2, WORD_BITS = 2 };
+
+/* ---- the option ---- */
+
+static int is_span(const char *text)
+{
+    static const char least[] = "00:00-00:00";
+    static const char most[] = "29:59-29:59";
+
+    for (size_t i = 0; least[i] != '\0'; i++)
+        if (text[i] < least[i] || text[i] > most[i])
+            return 0;
+    return 1;
+}
+
+static int two_digits(const char *text)
+{
+    return (text[0] - '0') * 10 + (text[1] - '0');
+}
+
+static int minute_of(const char *text)
+{
+    return two_digits(text) * 60 + two_digits(text + 3);
+}
+
+/* What follows it; NULL: it is none. */
+static const char *take_span(struct schedule *s, const char *text)
+{
+    int from;
+    int to;
+
+    if (s->count == SCHEDULE_SPANS || !is_span(text))
+        return NULL;
+    from = minute_of(text);
+    to = minute_of(text + strlen("HH:MM-"));
+    if (from >= DAY || to > DAY || from == to)
+        return NULL;
+    s->spans[s->count].from = from;
+    s->spans[s->count++].minutes = to > from ? to - from : to + DAY - from;
+    return text + strlen("HH:MM-HH:MM");
+}
+
+int postbag__schedule_read(
+    struct schedule *s, const char *hours, struct postbag_fault *why)
+{
+    const char *rest;
+
+    s->is_always = strcmp(hours, "always") == 0;
+    if (s->is_always || strcmp(hours, "never") == 0)
+        return POSTBAG_OK;
+    rest = take_span(s, hours);
+    while (rest != NULL && *rest == ',')
+        rest = take_span(s, rest + 1);
+    if (rest != NULL && *rest == '\0')
+        return POSTBAG_OK;
+    return postbag__fail(why, POSTBAG_EINVAL,
+        "option bulk_hours must be always, never, or up to 8 times of day"
+        " without blanks, as 22:00-06:00,12:00-12:15");
+}
+
+/* ---- now ---- */
+
+void postbag__schedule_overrule(
+    struct schedule *s, int is_allowed, uint32_t for_s)
+{
+    unsigned word = (for_s < YEAR_S ? for_s : YEAR_S) << WORD_BITS | WORD_SAID;
+
+    atomic_store(&s->word, is_allowed ? word | WORD_ALLOWS : word);
+}
+
+/* A clock that is never set must neither strand bulk nor let it go all day:
+ * the day is then counted from the boot, and has the same share of windows. */
+static int is_in_hours(
+    const struct schedule *s, int64_t now_us, int64_t wall_ms)
+{
+    int64_t minute = wall_ms / 60000;
+
+    if (wall_ms < POSTBAG_CLOCK_IS_SET_MS) {
+        minute = now_us / 60000000 - CLOCK_WAIT;
+        if (minute < 0)
+            return 0;
+        minute += s->spans[0].from;
+    }
+    for (int i = 0; i < s->count; i++)
+        if ((minute + DAY - s->spans[i].from) % DAY < s->spans[i].minutes)
+            return 1;
+    return 0;
+}
+
+int postbag__schedule_is_open(
+    struct schedule *s, int64_t now_us, int64_t wall_ms)
+{
+    unsigned word = atomic_exchange(&s->word, 0);
+
+    if (word != 0) {
+        s->is_allowed = (word & WORD_ALLOWS) != 0;
+        s->until_us = now_us + (int64_t)(word >> WORD_BITS) * 1000000;
+    }
+    if (now_us < s->until_us)
+        return s->is_allowed;
+    return s->is_always || is_in_hours(s, now_us, wall_ms);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+#include "base/burst.h"
+
+#include "unit.h"
+
+/* Of a second with a put every so often: how many of them were in a burst. */
+static int puts_in_burst(struct burst *b, int64_t every_us)
+{
+    int64_t from_us = b->since_us;
+    int64_t newest = b->newest;
+    int count = 0;
+
+    for (int64_t us = every_us; us <= 1000000; us += every_us)
+        count += postbag__burst_is_on(b, from_us + us, ++newest);
+    return count;
+}
+
+static void test_burst_is_more_than_a_thousand_puts_a_second(void **state)
+{
+    struct burst b = {0};
+
+    (void)state;
+    assert_false(postbag__burst_is_on(&b, 1000000, INT64_MIN)); /* damage */
+    assert_false(postbag__burst_is_on(&b, 2000000, 0));
+    assert_int_equal(puts_in_burst(&b, 1000), 0);
+    assert_in_range(puts_in_burst(&b, 500), 1960, 2000);
+    assert_in_range(puts_in_burst(&b, BURST_NAP_US), 0, 4);
+}
+
+static void test_burst_is_over_for_the_first_put_after_a_pause(void **state)
+{
+    struct burst b = {0};
+
+    (void)state;
+    assert_true(puts_in_burst(&b, 100) > 0);
+    assert_int_equal(puts_in_burst(&b, 1000000), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_burst_is_more_than_a_thousand_puts_a_second),
+        cmocka_unit_test(test_burst_is_over_for_the_first_put_after_a_pause),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT */
+/* Histograms, by one thread and by several. */
+#include "base/meter.h"
+
+#include <pthread.h>
+
+#include "unit.h"
+
+static const int64_t week_ms = 604800000;
+
+static struct postbag_histogram read_one(const struct meter *m)
+{
+    struct postbag_stats s;
+
+    postbag__meter_read(m, &s);
+    return s.put_to_puback;
+}
+
+static void test_meter_bucket_holds_its_own_bound(void **state)
+{
+    static const uint32_t expected[POSTBAG_BUCKETS] = {2, 1, [10] = 1, 1};
+    const int64_t took[] = {-3, 5, 6, week_ms, week_ms + 1};
+    static struct meter m;
+    struct postbag_histogram h;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(took); i++)
+        postbag__meter_observe(&m.put_to_puback, took[i]);
+    h = read_one(&m);
+    assert_memory_equal(h.buckets, expected, sizeof(expected));
+    assert_int_equal(h.sum_ms, 2 * week_ms + 12);
+}
+
+static void *observe_many(void *m)
+{
+    for (int i = 0; i < 10000; i++)
+        postbag__meter_observe(
+            &((struct meter *)m)->put_to_puback, 9 * week_ms);
+    return NULL;
+}
+
+static void test_meter_sum_of_two_threads_passes_32_bits(void **state)
+{
+    static struct meter m;
+    pthread_t other;
+
+    (void)state;
+    assert_int_equal(pthread_create(&other, NULL, observe_many, &m), 0);
+    (void)observe_many(&m);
+    assert_int_equal(pthread_join(other, NULL), 0);
+    assert_true(read_one(&m).sum_ms == (uint64_t)week_ms * 9 * 20000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_meter_bucket_holds_its_own_bound),
+        cmocka_unit_test(test_meter_sum_of_two_threads_passes_32_bits),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: MIT */
+/* Options single_process and sector_padding: they reach each connection of
+ * ours, are asked of the application's, and show in the files. */
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "db/db.h"
+#include "desk.h"
+#include "own_connection.h"
+#include "postbag/care.h"
+#include "postbag/prepare.h"
+#include "postbag/upgrade.h"
+
+enum { SECTOR = 4096, FRAME = 4096 + 24 };
+
+/* Connections to files since the case began. */
+static struct {
+    int all, single, padded;
+} seen;
+
+static int see(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    sqlite3_vfs *vfs = NULL;
+    int is_powersafe = -1;
+
+    (void)error;
+    (void)api;
+    if (sqlite3_file_control(db, "main", SQLITE_FCNTL_POWERSAFE_OVERWRITE,
+            &is_powersafe) != SQLITE_OK)
+        return SQLITE_OK; /* in memory */
+    assert_ok(sqlite3_file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs));
+    seen.all++;
+    seen.single += strcmp(vfs->zName, "unix-excl") == 0;
+    seen.padded += !is_powersafe;
+    return SQLITE_OK;
+}
+
+static int set_up_empty(void **state)
+{
+    struct desk *d;
+
+    (void)set_up(state);
+    d = *state;
+    tempdb_remove(&d->t);
+    tempdb_make(&d->t);
+    memset(&seen, 0, sizeof(seen));
+    return sqlite3_auto_extension((void (*)(void))see);
+}
+
+/* -1: there is none. */
+static int64_t size_of(const char *path, const char *end)
+{
+    char name[200];
+    struct stat st;
+
+    (void)snprintf(name, sizeof(name), "%s%s", path, end);
+    return stat(name, &st) == 0 ? st.st_size : -1;
+}
+
+static struct postbag_admin_config tool(const struct desk *d, unsigned writable)
+{
+    return (struct postbag_admin_config){
+        .struct_size = sizeof(struct postbag_admin_config),
+        .db_path = d->c.db_path,
+        .port = d->c.port,
+        .writable = writable,
+        .single_process = d->c.single_process,
+        .sector_padding = d->c.sector_padding};
+}
+
+/* With a connection as d->c says by now. */
+static int try_writer(struct desk *d, struct postbag_fault *why)
+{
+    struct postbag_writer_config c = {.struct_size = sizeof(c),
+        .port = d->c.port,
+        .engine = d->p,
+        .allow_no_busy_timeout = 1};
+    struct postbag_writer *w;
+    int err;
+
+    assert_ok(own_connection(&d->c, &c.db));
+    err = postbag_writer_open(&w, &c, why);
+    postbag_writer_close(w);
+    assert_ok(sqlite3_close(c.db));
+    return err;
+}
+
+static void test_connect_each_of_an_engine_has_the_traits(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.single_process = d->c.sector_padding = 1;
+    add_inbound(d);
+    open_with_commands(d);
+    assert_ok(try_writer(d, NULL));
+    assert_ok(own_connection(&d->c, &d->t.app));
+    put(d);
+    step_ms(d, 2000);
+    assert_int_equal(cursor(d), 1);
+    assert_true(seen.all >= 6);
+    assert_int_equal(seen.single, seen.all);
+    assert_int_equal(seen.padded, seen.all);
+    assert_int_equal(size_of(d->t.path, "-shm"), -1);
+    assert_int_equal(d->sim.calls[SIM_RESERVE_PAGES], 0);
+}
+
+static void test_connect_each_of_a_tool_has_the_traits(void **state)
+{
+    struct desk *d = *state;
+    char to[160];
+    struct postbag_salvage how = {.struct_size = sizeof(how), .to = to};
+    struct postbag_admin_config c;
+    struct postbag_admin *a;
+
+    d->c.single_process = d->c.sector_padding = 1;
+    c = tool(d, 1);
+    (void)snprintf(to, sizeof(to), "%s/new.db", d->t.folder);
+    assert_ok(postbag_prepare(&c, 1, 1, NULL));
+    assert_ok(postbag_admin_contract(&c, NULL));
+    assert_ok(postbag_admin_vacuum(&c, NULL, NULL, NULL));
+    assert_ok(postbag_admin_open(&a, &c, NULL));
+    assert_ok(postbag_admin_purge(a, 0, NULL));
+    postbag_admin_close(a);
+    assert_ok(postbag_admin_salvage(&c, &how, NULL, NULL));
+    assert_true(seen.all >= 8);
+    assert_int_equal(seen.single, seen.all);
+    assert_int_equal(seen.padded, seen.all - 1); /* what salvage reads */
+    assert_int_equal(size_of(d->t.path, "-shm"), -1);
+    assert_int_equal(size_of(to, "-shm"), -1);
+}
+
+static void test_connect_single_reader_leaves_the_files_alone(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_admin_config c;
+    struct postbag_admin *a;
+    int64_t wal;
+
+    d->c.single_process = 1;
+    c = tool(d, 0);
+    assert_ok(postbag_admin_init(&c, 0, NULL));
+    wal = size_of(d->t.path, "-wal");
+    assert_true(wal > 0);
+    assert_ok(postbag_admin_open(&a, &c, NULL));
+    assert_int_equal(postbag_admin_purge(a, 0, NULL), POSTBAG_ESTATE);
+    postbag_admin_close(a);
+    assert_int_equal(size_of(d->t.path, "-wal"), wal);
+    assert_int_equal(size_of(d->t.path, "-shm"), -1);
+}
+
+static void test_connect_writer_without_a_trait_is_refused(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_fault why;
+
+    d->c.single_process = d->c.sector_padding = 1;
+    open_it(d);
+    d->c.sector_padding = 0;
+    assert_int_equal(try_writer(d, &why), POSTBAG_ESTORAGE);
+    assert_has(why.text, "psow=0");
+    d->c.sector_padding = 1;
+    d->c.single_process = 0;
+    assert_int_equal(try_writer(d, &why), POSTBAG_ESTORAGE);
+    assert_has(why.text, "unix-excl");
+}
+
+/* Would another process be refused the lock of a reader? */
+static int is_locked(const char *path)
+{
+    enum { SHARED_FIRST = 0x40000002 }; /* in SQLite's lock-byte page */
+    struct flock lock = {
+        .l_type = F_RDLCK, .l_start = SHARED_FIRST, .l_len = 1};
+    int status;
+    pid_t pid = fork();
+
+    if (pid == 0) {
+        int rc = fcntl(open(path, O_RDONLY), F_GETLK, &lock);
+
+        _exit(rc != 0 ? 2 : lock.l_type == F_WRLCK);
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_true(WIFEXITED(status));
+    return WEXITSTATUS(status);
+}
+
+static void test_connect_single_lock_outlasts_other_connections(void **state)
+{
+    struct desk *d = *state;
+    const struct postbag_admin_config usual = tool(d, 0);
+    struct postbag_admin *a;
+    sqlite3 *plain;
+
+    d->c.single_process = 1;
+    open_it(d);
+    assert_ok(try_writer(d, NULL));
+    assert_ok(postbag_admin_open(&a, &usual, NULL));
+    postbag_admin_close(a);
+    plain = tempdb_connect(&d->t);
+    sql_run(plain, "CREATE TABLE t(x)");
+    assert_ok(sqlite3_close(plain));
+    assert_int_equal(is_locked(d->t.path), 1);
+    postbag_close(d->p);
+    d->p = NULL;
+    assert_int_equal(is_locked(d->t.path), 0);
+}
+
+static void test_connect_to_a_locked_one_makes_nothing(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_admin_config c = tool(d, 0);
+    char to[160];
+    struct postbag_salvage how = {.struct_size = sizeof(how), .to = to};
+    struct postbag_fault why;
+    struct postbag_admin *a;
+
+    (void)snprintf(to, sizeof(to), "%s/new.db", d->t.folder);
+    c.busy_ms = 2;
+    assert_ok(own_connection(&d->c, &d->t.app));
+    sql_run(d->t.app, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL;"
+                      "CREATE TABLE t(x)");
+    assert_int_equal(postbag_admin_open(&a, &c, &why), POSTBAG_EBUSY);
+    assert_has(why.text, "single_process");
+    assert_int_equal(
+        postbag_admin_salvage(&c, &how, NULL, NULL), POSTBAG_EBUSY);
+    assert_int_equal(size_of(d->t.path, "-shm"), -1);
+    assert_int_equal(size_of(to, ""), -1);
+}
+
+static void test_connect_that_cannot_map_names_the_option(void **state)
+{
+    struct db db = {0};
+
+    (void)state;
+    assert_int_equal(postbag__db_fault(&db, SQLITE_IOERR_SHMMAP), POSTBAG_EIO);
+    assert_has(db.fault.text, "single_process");
+}
+
+static void test_connect_without_the_vfs_says_so(void **state)
+{
+    struct desk *d = *state;
+    sqlite3_vfs *vfs = sqlite3_vfs_find("unix-excl");
+    struct postbag_fault why;
+    int err;
+
+    d->c.single_process = 1;
+    assert_ok(sqlite3_vfs_unregister(vfs));
+    err = postbag_open(&d->p, &d->c, &why);
+    assert_ok(sqlite3_vfs_register(vfs, 0));
+    assert_int_equal(err, POSTBAG_ESQLITE);
+    assert_has(why.text, "no VFS unix-excl");
+}
+
+static void test_connect_padded_path_is_no_uri(void **state)
+{
+    struct desk *d = *state;
+    char path[160];
+
+    (void)snprintf(path, sizeof(path), "/%s/a?psow=1#%%41 .db", d->t.folder);
+    d->c.db_path = path;
+    d->c.sector_padding = 1;
+    open_it(d);
+    assert_true(size_of(path, "") > 0);
+    assert_int_equal(seen.padded, seen.all);
+}
+
+/* Would the next write to the WAL touch a sector that the last commit needs?
+ * SQLite pads by repeating the commit's last frame: same page, same size. */
+static int is_last_commit_exposed(const struct desk *d)
+{
+    unsigned char last[8];
+    unsigned char before[8];
+    int64_t end = size_of(d->t.path, "-wal");
+    int64_t needed = end;
+    char name[200];
+    FILE *wal;
+
+    (void)snprintf(name, sizeof(name), "%s-wal", d->t.path);
+    wal = fopen(name, "rb");
+    assert_non_null(wal);
+    assert_ok(fseek(wal, -FRAME, SEEK_END));
+    assert_int_equal(fread(last, sizeof(last), 1, wal), 1);
+    assert_ok(fseek(wal, -2L * FRAME, SEEK_END));
+    assert_int_equal(fread(before, sizeof(before), 1, wal), 1);
+    assert_ok(fclose(wal));
+    if (memcmp(last, before, sizeof(last)) == 0)
+        needed -= FRAME;
+    return (needed - 1) / SECTOR == end / SECTOR;
+}
+
+static void test_connect_padded_commit_has_its_sectors_alone(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.sector_padding = 1;
+    open_it(d);
+    assert_false(is_last_commit_exposed(d));
+}
+
+static void test_connect_usual_commit_shares_its_last_sector(void **state)
+{
+    struct desk *d = *state;
+
+    open_it(d);
+    assert_true(is_last_commit_exposed(d));
+    assert_int_equal(seen.single + seen.padded, 0);
+    assert_true(size_of(d->t.path, "-shm") > 0);
+}
+
+#define EMPTY(name) \
+    cmocka_unit_test_setup_teardown(name, set_up_empty, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        EMPTY(test_connect_each_of_an_engine_has_the_traits),
+        EMPTY(test_connect_each_of_a_tool_has_the_traits),
+        EMPTY(test_connect_single_reader_leaves_the_files_alone),
+        EMPTY(test_connect_writer_without_a_trait_is_refused),
+        EMPTY(test_connect_single_lock_outlasts_other_connections),
+        EMPTY(test_connect_to_a_locked_one_makes_nothing),
+        EMPTY(test_connect_that_cannot_map_names_the_option),
+        EMPTY(test_connect_without_the_vfs_says_so),
+        EMPTY(test_connect_padded_path_is_no_uri),
+        EMPTY(test_connect_padded_commit_has_its_sectors_alone),
+        EMPTY(test_connect_usual_commit_shares_its_last_sector),
+    };
+
+    return cmocka_run_group_tests_name("db_connect", tests, NULL, NULL);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT */
+/* A SQLite without JSON is refused at once.  The system's SQLite stands in for
+ * one: an automatic extension removes json_each from each new connection. */
+#include <sqlite3.h>
+
+#include "db/db.h"
+#include "unit.h"
+
+static int remove_modules(
+    sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    (void)error;
+    (void)api;
+    /* newer versions register json_each at its first use, if the name is free */
+    (void)sqlite3_drop_modules(db, NULL);
+    return sqlite3_exec(db, "CREATE TEMP TABLE json_each(x)", NULL, NULL, NULL);
+}
+
+static void test_sqlite_without_json_is_refused(void **state)
+{
+    struct postbag_fault why;
+
+    (void)state;
+    assert_int_equal(
+        sqlite3_auto_extension((void (*)(void))remove_modules), SQLITE_OK);
+    assert_int_equal(postbag__db_library_check(&why), POSTBAG_ESQLITE);
+    assert_has(why.text, "JSON");
+    sqlite3_reset_auto_extension();
+    assert_ok(postbag__db_library_check(&why));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_sqlite_without_json_is_refused),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * One statement in the middle of a transaction fails, once: it is told,
+ * nothing is half-done or left open, and the next try succeeds.
+ */
+#include "failing_sql.h"
+#include "inbox/inbox_purge.h"
+#include "inbox_versions.h"
+#include "postbag/prepare.h"
+#include "relay.h"
+
+enum { DENIED = 0x87 };
+
+/* ---- the sweep of what is held and too old ---- */
+
+static void test_sweep_that_fails_ends_its_transaction(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.retry_base_ms = 300000;
+    b->r.options.retry_cap_ms = 300000;
+    b->w.sim.random_byte = 0xff;
+    r = bench_up(b);
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, ttl_ms) VALUES ('a', 'xy', 500)");
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 0, DENIED);
+    relay_run_ms(r, 10);
+    fail_with = POSTBAG_EIO;
+    fails_in = "DELETE FROM outbox_held WHERE";
+    for (int i = 0; i < 10 && fails_in != NULL; i++) {
+        b->w.sim.mono_us += 1000 * 1000;
+        b->w.sim.wall_ms += 1000;
+        relay_step(r);
+    }
+    assert_null(fails_in);
+    assert_int_equal(r->err, POSTBAG_EIO);
+    assert_int_equal(b->w.sim.open_gates, 0);
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT state FROM outbox_held"), "retry");
+    relay_idle_ms(r, 10000);
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT lo, hi, n, reason FROM outbox_lost"),
+        "1|1|1|ttl");
+}
+
+/* ---- a command that waited for the one that comes now ---- */
+
+static int64_t stored(struct inbox_world *w)
+{
+    return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
+}
+
+static void test_command_whose_follower_cannot_go_on_is_not_taken(void **state)
+{
+    static const struct order_rules defer = {
+        .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
+    static const struct postbag_property version_2[] = {
+        {"id", "late"}, {"keyversion", "2"}, {"partitionkey", "k"}};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .payload = "go",
+        .payload_len = 2,
+        .properties = version_2,
+        .property_count = COUNT(version_2)};
+    struct inbox_world *w = *state;
+
+    set_rules(w, &defer);
+    send_all(w, "13");
+    work(w);
+    fail_with = POSTBAG_EIO;
+    fails_in = "UPDATE main.inbox SET state = iif(?2 IS NULL, 'due', 'dead')";
+    assert_int_equal(
+        postbag__receiver_accept(w->receiver, w->generation, &f), POSTBAG_EIO);
+    assert_null(fails_in);
+    assert_int_equal(stored(w), 2);
+    w->generation++; /* the connection ended; the broker sends it again */
+    assert_ok(postbag__receiver_accept(w->receiver, w->generation, &f));
+    work(w);
+    assert_int_equal(told_count, 3);
+    expect_told(1, 2, 1, POSTBAG_ORDER_NEXT);
+    expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
+}
+
+/* ---- forgetting commands that are done ---- */
+
+/* Done for longer than is kept, and too many of the others. */
+static void put_done(struct inbox_world *w)
+{
+    char sql[400];
+
+    (void)snprintf(sql, sizeof(sql),
+        "INSERT INTO inbox(consumer, id, state, received_ms, processed_ms)"
+        " WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL SELECT i + 1 FROM n"
+        "  WHERE i < 20 + %d)"
+        " SELECT 'a', randomblob(8), iif(i <= 20, 'done', 'due'), %lld - i,"
+        "  iif(i <= 20, %lld - iif(i <= 10, 7200000, 0), NULL) FROM n",
+        INBOX_KEEP_NEWEST, (long long)w->wall_ms, (long long)w->wall_ms);
+    temp_db_run(&w->t, sql);
+}
+
+static int purge_once(struct inbox_world *w, int64_t *deleted_out)
+{
+    const struct inbox_purge p = {
+        .now = {.wall_ms = w->wall_ms, .mono_ms = 1, .boot = {1}},
+        .keep_ms = 3600000,
+        .done_max_rows = 5,
+        .rows = 100};
+    struct inbox_sweep sweep = {0};
+    int more;
+
+    return postbag__inbox_purge(&w->t.db, &sweep, &p, deleted_out, &more);
+}
+
+static void test_purge_of_the_inbox_is_whole_or_not_at_all(void **state)
+{
+    struct inbox_world *w = *state;
+    int64_t deleted;
+
+    put_done(w);
+    fail_with = POSTBAG_EIO;
+    for (unsigned nth = 1; nth < 100; nth++) {
+        int err;
+
+        failures = 0;
+        fail_at = nth;
+        err = purge_once(w, &deleted);
+        fail_at = 0;
+        assert_int_equal(postbag__in_transaction(&w->t.db), 0);
+        if (failures == 0) {
+            assert_ok(err);
+            assert_int_equal(deleted, 15);
+            assert_true(nth > 10); /* so many statements */
+            break;
+        }
+        assert_int_equal(err, POSTBAG_EIO);
+        assert_int_equal(deleted, 0);
+        assert_int_equal(stored(w), 20 + INBOX_KEEP_NEWEST);
+    }
+    assert_int_equal(stored(w), 5 + INBOX_KEEP_NEWEST);
+}
+
+/* ---- files that are laid out ---- */
+
+/* Clearing up fails, too, for there is no such table. */
+static void test_prepare_tells_the_first_of_two_errors(void **state)
+{
+    struct tempdb t;
+    struct sim_port sim;
+    const struct postbag_admin_config c = {
+        .struct_size = sizeof(c), .db_path = t.path, .port = &sim.port};
+
+    (void)state;
+    tempdb_make(&t);
+    sim_port_init(&sim);
+    fail_with = POSTBAG_ENOMEM;
+    fails_in = "IF NOT EXISTS outbox_filler";
+    assert_int_equal(postbag_prepare(&c, 1 << 20, 0, NULL), POSTBAG_ENOMEM);
+    tempdb_remove(&t);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_prepare_tells_the_first_of_two_errors),
+        BENCH(test_sweep_that_fails_ends_its_transaction),
+        cmocka_unit_test_setup_teardown(
+            test_command_whose_follower_cannot_go_on_is_not_taken, set_up,
+            tear_down),
+        cmocka_unit_test_setup_teardown(
+            test_purge_of_the_inbox_is_whole_or_not_at_all, set_up, tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: MIT */
+/* By what a row is found, whatever the columns of its table are called. */
+#include "recovery/salvage_sql.h"
+
+#include "salvage_world.h"
+
+/* What each table says, and of the new one the same. */
+static void salvage_same(struct world *w, const char *sql, const char *query)
+{
+    char before[2000];
+
+    sql_run(w->t.app, "%s", sql);
+    (void)snprintf(
+        before, sizeof(before), "%s", sql_text(w->t.app, "%s", query));
+    settle_file(w);
+    assert_ok(salvage(w));
+    assert_string_equal(sql_text(w->out, "%s", query), before);
+    assert_string_equal(w->told, "");
+}
+
+static void test_salvage_sql_column_named_as_the_rowid(void **state)
+{
+    salvage_same(*state,
+        "CREATE TABLE x(_ROWID_, v); INSERT INTO x(rowid, _rowid_, v) VALUES"
+        " (7, 'c', 1), (9, NULL, 2), (12, 'a', 3)",
+        "SELECT rowid, * FROM x");
+}
+
+static void test_salvage_sql_two_columns_named_as_the_rowid(void **state)
+{
+    salvage_same(*state,
+        "CREATE TABLE x(_rowid_, rowid); INSERT INTO x(oid, rowid, _rowid_)"
+        " VALUES (7, 'c', 1), (9, 9, 2), (12, 12, 3)",
+        "SELECT oid, * FROM x");
+}
+
+/* Its rowids nobody can ask for, so they may be others. */
+static void test_salvage_sql_columns_hide_the_rowid(void **state)
+{
+    salvage_same(*state,
+        "CREATE TABLE x(_rowid_, rowid, oid); CREATE INDEX i ON x(oid, rowid,"
+        " _rowid_); INSERT INTO x VALUES (2, 9, 9), (1, 8, 8), (1, 8, 8)",
+        "SELECT * FROM x NOT INDEXED");
+}
+
+static void test_salvage_sql_key_is_the_hidden_rowid(void **state)
+{
+    salvage_same(*state,
+        "CREATE TABLE x(_rowid_, rowid, \"o\"\"k\" INTEGER PRIMARY KEY, oid);"
+        "INSERT INTO x VALUES (2, 9, 70, 1), (1, 8, -7, 1)",
+        "SELECT * FROM x");
+}
+
+/* A text, though it is called INTEGER: no rowid. */
+static void test_salvage_sql_key_that_is_no_rowid(void **state)
+{
+    salvage_same(*state,
+        "CREATE TABLE x(_rowid_, rowid, oid, n INTEGER PRIMARY KEY DESC);"
+        "INSERT INTO x VALUES (2, 9, 1, 1), (1, 8, 1, 2)",
+        "SELECT * FROM x NOT INDEXED");
+}
+
+static void put_hidden(struct world *w)
+{
+    sql_run(w->t.app,
+        "CREATE TABLE x(_rowid_, rowid, oid);"
+        "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c"
+        " WHERE i < 500) INSERT INTO x SELECT i, i, printf('%%100d', i)"
+        " FROM c");
+}
+
+static void test_salvage_sql_hidden_rowid_up_to_a_bad_page(void **state)
+{
+    struct world *w = *state;
+    int64_t count;
+
+    put_hidden(w);
+    spoil_leaf(w, "x", 250);
+    count = sql_get(w->out, "SELECT count(*) FROM x");
+    assert_true(count > 200 && count < 250);
+    assert_string_equal(w->told, "lost of x: 0 to 0\n");
+}
+
+static void test_salvage_sql_hidden_rowid_out_of_order_is_told(void **state)
+{
+    struct world *w = *state;
+
+    put_hidden(w);
+    salvage_with_leaf(w, "x", 250, 400);
+    assert_string_equal(w->told, "lost of x: 0 to 0\n");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_salvage_sql_column_named_as_the_rowid),
+        TEST_IN(test_salvage_sql_two_columns_named_as_the_rowid),
+        TEST_IN(test_salvage_sql_columns_hide_the_rowid),
+        TEST_IN(test_salvage_sql_key_is_the_hidden_rowid),
+        TEST_IN(test_salvage_sql_key_that_is_no_rowid),
+        TEST_IN(test_salvage_sql_hidden_rowid_up_to_a_bad_page),
+        TEST_IN(test_salvage_sql_hidden_rowid_out_of_order_is_told),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

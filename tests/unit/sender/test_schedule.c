@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: MIT */
+/* At which minutes bulk may be sent. */
+#include "postbag/port.h"
+#include "sender/schedule.h"
+#include "unit.h"
+
+#define MIDNIGHT_MS POSTBAG_CLOCK_IS_SET_MS
+#define SECOND INT64_C(1000000)
+#define FOUR "01:00-02:00,01:00-02:00,01:00-02:00,01:30-03:00"
+
+/* The minutes since boot at which it opens and closes, for 25 hours. */
+static const char *changes(const char *hours, int64_t boot_ms)
+{
+    static char text[100];
+    struct schedule s = {0};
+    int was = 0;
+
+    text[0] = '\0';
+    assert_ok(postbag__schedule_read(&s, hours, NULL));
+    for (int64_t m = 0; m < 1500; m++) {
+        int is =
+            postbag__schedule_is_open(&s, m * 60 * SECOND, boot_ms + m * 60000);
+        size_t len = strlen(text);
+
+        if (is != was)
+            (void)snprintf(
+                text + len, sizeof(text) - len, "%c%d", is ? '+' : '-', (int)m);
+        was = is;
+    }
+    return text;
+}
+
+static void test_schedule_is_open_in_its_hours(void **state)
+{
+    (void)state;
+    assert_string_equal(changes("always", MIDNIGHT_MS), "+0");
+    assert_string_equal(changes("00:00-24:00", MIDNIGHT_MS), "+0");
+    assert_string_equal(changes("never", MIDNIGHT_MS), "");
+    assert_string_equal(changes(FOUR "," FOUR, MIDNIGHT_MS), "+60-180");
+    assert_string_equal(
+        changes("22:00-06:00,12:00-12:15", MIDNIGHT_MS), "+0-360+720-735+1320");
+}
+
+static void test_schedule_without_a_clock_counts_from_the_boot(void **state)
+{
+    (void)state;
+    assert_string_equal(changes("always", 0), "+0");
+    assert_string_equal(changes("never", 0), "");
+    assert_string_equal(
+        changes("22:00-23:00,21:50-21:59", 0), "+5-65+1435-1444+1445");
+}
+
+static void test_schedule_that_is_none_is_refused(void **state)
+{
+    static const char *const texts[] = {"night", "1:00-2:00", "01:00",
+        "01:00-01:00", "24:00-01:00", "01:00-24:01", "01:60-03:00",
+        "01:00-02:00,", "01:00-02:00 ", (FOUR "," FOUR ",05:00-06:00")};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(texts); i++) {
+        struct schedule s = {0};
+        struct postbag_fault why = {0};
+
+        assert_int_equal(
+            postbag__schedule_read(&s, texts[i], &why), POSTBAG_EINVAL);
+        assert_has(why.text, "bulk_hours");
+    }
+}
+
+static void test_schedule_is_overruled_for_a_while(void **state)
+{
+    struct schedule s = {0};
+
+    (void)state;
+    assert_ok(postbag__schedule_read(&s, "always", NULL));
+    postbag__schedule_overrule(&s, 0, 10);
+    assert_false(postbag__schedule_is_open(&s, 0, 0));
+    assert_false(postbag__schedule_is_open(&s, 10 * SECOND - 1, 0));
+    assert_true(postbag__schedule_is_open(&s, 10 * SECOND, 0));
+    postbag__schedule_overrule(&s, 0, 1u << 31);
+    assert_false(postbag__schedule_is_open(&s, 11 * SECOND, 0));
+    postbag__schedule_overrule(&s, 0, 0);
+    assert_true(postbag__schedule_is_open(&s, 12 * SECOND, 0));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_schedule_is_open_in_its_hours),
+        cmocka_unit_test(test_schedule_without_a_clock_counts_from_the_boot),
+        cmocka_unit_test(test_schedule_that_is_none_is_refused),
+        cmocka_unit_test(test_schedule_is_overruled_for_a_while),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

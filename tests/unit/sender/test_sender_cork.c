@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT */
+/* Frames may wait for a PUBACK only where the next one is about to come. */
+#include "sender/sender.h"
+
+#include "relay.h"
+#include "unit.h"
+
+/* A backlog on a link of this round trip: in how many of 20 it was corked. */
+static int corked_trips(struct bench *b, int64_t trip_us)
+{
+    struct relay *r = &b->r;
+    int count = 0;
+
+    relay_put(r, "t", 1500);
+    for (int i = 0; i < 20; i++) {
+        b->w.sim.mono_us += trip_us;
+        (void)fake_settle_all(r->out, 0);
+        relay_step(r);
+        count += r->out->is_corked != 0;
+    }
+    return count;
+}
+
+static void test_cork_is_for_links_that_are_near(void **state)
+{
+    struct bench *b = *state;
+
+    (void)bench_up(b);
+    assert_int_equal(corked_trips(b, 20000), 0);
+    assert_in_range(corked_trips(b, 4000), 16, 20);
+}
+
+/* Also at a stop, where nothing more is sent. */
+static void test_cork_is_pulled_a_millisecond_after_the_last_puback(
+    void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    for (int is_stop = 0; is_stop <= 1; is_stop++) {
+        assert_true(corked_trips(b, 4000) > 0);
+        r->e.is_draining = is_stop;
+        b->w.sim.mono_us += 999;
+        relay_tick(r);
+        assert_true(r->out->is_corked);
+        assert_int_equal(r->next_us, ++b->w.sim.mono_us);
+        relay_tick(r);
+        assert_false(r->out->is_corked);
+    }
+}
+
+static void test_cork_is_pulled_where_the_lease_cannot_be_renewed(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+    struct relay standby;
+
+    relay_init(&standby, &b->w);
+    relay_open(&standby);
+    relay_step(&standby);
+    assert_true(corked_trips(b, 4000) > 0);
+    sql_run(b->w.t.app, "BEGIN IMMEDIATE");
+    b->w.sim.mono_us += 20000000;
+    relay_tick(r);
+    sql_run(b->w.t.app, "ROLLBACK");
+    relay_close(&standby);
+    assert_int_equal(r->err, POSTBAG_EBUSY);
+    assert_false(r->out->is_corked);
+}
+
+static void test_cork_is_not_asked_of_an_older_transport(void **state)
+{
+    static struct postbag_transport_ops older;
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    older = *r->out->base.ops;
+    older.struct_size = offsetof(struct postbag_transport_ops, cork);
+    r->out->base.ops = &older;
+    assert_int_equal(corked_trips(b, 4000), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_cork_is_for_links_that_are_near),
+        BENCH(test_cork_is_pulled_a_millisecond_after_the_last_puback),
+        BENCH(test_cork_is_pulled_where_the_lease_cannot_be_renewed),
+        BENCH(test_cork_is_not_asked_of_an_older_transport),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
