@@ -188,7 +188,9 @@ static int storage_check(void *ctx, const char *path)
    reserve_pages without it a full disk can end the process (SIGBUS) on file
                  systems with blocks below 4 KiB
    room          without it option min_free_bytes and the figures of the file
-                 system are not there */
+                 system are not there
+   inherit_access  without these two, the files and folders that Postbag creates
+   make_directory  do not get the database's owner and mode */
 static const struct postbag_port template_port = {
     .struct_size = sizeof(template_port),
     /* FILL: .ctx, if your functions need something; they all get it */
