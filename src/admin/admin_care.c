@@ -8,7 +8,7 @@
 #include "admin/replay_store.h"
 #include "base/abi.h"
 #include "base/error.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "query/status_store.h"
 #include "recovery/recovery.h"
 #include "recovery/verify.h"

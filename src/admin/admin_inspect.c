@@ -6,7 +6,7 @@
 #include "admin/admin.h"
 #include "base/abi.h"
 #include "base/error.h"
-#include "postbag/inspect.h"
+#include "postbag/admin.h"
 #include "query/inspect_store.h"
 #include "query/stats_store.h"
 #include "query/status_store.h"

@@ -10,7 +10,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/side_file.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "recovery/salvage.h"
 #include "schema/schema.h"
 

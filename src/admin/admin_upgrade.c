@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See postbag/upgrade.h. */
+/* See postbag/admin.h. */
 #include "admin/admin.h"
 #include "base/error.h"
 #include "schema/schema.h"

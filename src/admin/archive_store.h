@@ -4,7 +4,7 @@
 #define POSTBAG_SRC_ARCHIVE_STORE_H
 
 #include "db/db.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 struct archive_batch {
     int64_t rows; /* handed out */

@@ -4,11 +4,10 @@
  * piece, so that the WAL becomes as long as a piece, and empty it again.  What
  * was filled stays in the file as free pages.  The caller's thread.
  */
-#include "postbag/prepare.h"
 #include "admin/admin.h"
 #include "base/abi.h"
 #include "base/error.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 /* Eight rows share a page, and each has so many of its own. */
 enum { OVERFLOW_PAGES = 15, ROWS_A_PAGE = 8, FRAME_HEADER = 24 };

@@ -9,7 +9,7 @@
 #include "cli.h"
 #include "detail.h"
 #include "hex.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "postbag/linux.h"
 #include "progress.h"
 #include "when.h"

@@ -5,7 +5,7 @@
 
 #include "cli.h"
 #include "out.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 enum { NAME_SIZE = 65 };
 

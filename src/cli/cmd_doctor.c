@@ -4,7 +4,7 @@
 
 #include "config.h"
 #include "databases.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "probe.h"
 #include "report.h"
 #include "when.h"

@@ -6,7 +6,7 @@
 #include "cli.h"
 #include "hex.h"
 #include "out.h"
-#include "postbag/inspect.h"
+#include "postbag/admin.h"
 
 /* err: how the walk ended; with 1 where rows_add ended it. */
 static int finish(struct rows *rows, struct postbag_admin *a,

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "exposition.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "problems.h"
 #include "report.h"
 #include "when.h"

@@ -17,7 +17,7 @@
 #include "journal.h"
 #include "notify.h"
 #include "options.h"
-#include "postbag/watchdog.h"
+#include "postbag/stats.h"
 #include "served.h"
 #include "stderr_queue.h"
 

@@ -9,7 +9,7 @@
 #include "cli.h"
 #include "live.h"
 #include "out.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 static int table_plain(void *ctx, const char *name, int64_t rows,
     int64_t damaged, int64_t holes, const char *why)

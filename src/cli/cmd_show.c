@@ -7,7 +7,7 @@
 #include "cli.h"
 #include "detail.h"
 #include "hex.h"
-#include "postbag/inspect.h"
+#include "postbag/admin.h"
 
 /* ---- a message --------------------------------------------------------- */
 

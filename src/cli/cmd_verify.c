@@ -5,7 +5,7 @@
 
 #include "cli.h"
 #include "out.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 #include "progress.h"
 
 struct check {

@@ -5,9 +5,8 @@
 
 #include "cli.h"
 #include "ids.h"
-#include "postbag/prepare.h"
+#include "postbag/admin.h"
 #include "postbag/stats.h"
-#include "postbag/upgrade.h"
 #include "progress.h"
 
 static int set_profile(const struct args *args)

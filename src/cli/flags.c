@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "postbag/profile.h"
+#include "postbag/transport.h"
 #include "wear.h"
 
 #define ROW_STATES \

@@ -15,9 +15,9 @@
 #include "engine/engine.h"
 #include "inbox/crew.h"
 #include "outbox/writer.h"
-#include "postbag/bulk.h"
-#include "postbag/versions.h"
-#include "postbag/watchdog.h"
+#include "postbag/inbox.h"
+#include "postbag/postbag.h"
+#include "postbag/stats.h"
 
 enum { ALL_REASONS = POSTBAG_WOKEN | POSTBAG_FILE_CHANGED };
 enum { DRAIN_POLL_US = 50 * 1000, TROUBLE_US = 500 * 1000 };

@@ -9,7 +9,7 @@
  * One statement claims and finds out, so that no other writer can come in
  * between, and the UNIQUE constraint of the table is what decides.
  */
-#include "postbag/claim.h"
+#include "postbag/inbox.h"
 
 #include <string.h>
 

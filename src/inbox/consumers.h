@@ -11,7 +11,7 @@
 #include <stddef.h>
 
 #include "inbox/order.h"
-#include "postbag/slow.h"
+#include "postbag/inbox.h"
 
 struct consumer {
     const char *name;

@@ -8,7 +8,7 @@
  * the write lock in between: what decides is that the mark changes a row that
  * is still due, in the transaction of the effect.
  */
-#include "postbag/pull.h"
+#include "postbag/inbox.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "postbag/claim.h"
+#include "postbag/inbox.h"
 
 /* json_patch drops what is NULL. */
 static const char keep_sql[] =

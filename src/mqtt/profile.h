@@ -6,7 +6,7 @@
 
 #include <stddef.h>
 
-#include "postbag/profile.h"
+#include "postbag/transport.h"
 
 /* What a message is judged by. */
 struct profile_subject {

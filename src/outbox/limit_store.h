@@ -7,7 +7,7 @@
 #define POSTBAG_SRC_LIMIT_STORE_H
 
 #include "db/db.h"
-#include "postbag/pressure.h"
+#include "postbag/stats.h"
 
 struct limits {
     uint32_t max_rows;  /* 0: any number */

@@ -11,7 +11,7 @@
 
 #include "db/db.h"
 #include "postbag/port.h"
-#include "postbag/pressure.h"
+#include "postbag/stats.h"
 
 /* Store the limit, in a transaction of its own; writes nothing if it is so
  * already. */

@@ -4,7 +4,7 @@
 #define POSTBAG_SRC_INSPECT_STORE_H
 
 #include "db/db.h"
-#include "postbag/inspect.h"
+#include "postbag/admin.h"
 
 /* All: in a read transaction of the caller.  OK, an error, or what each
  * returned if that is not 0. */

@@ -11,7 +11,7 @@
 #define POSTBAG_SRC_SALVAGE_H
 
 #include "db/db.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 struct salvage {
     struct db *from; /* postbag__db_open_damaged */

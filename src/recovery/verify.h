@@ -8,7 +8,7 @@
 #define POSTBAG_SRC_VERIFY_H
 
 #include "db/db.h"
-#include "postbag/care.h"
+#include "postbag/admin.h"
 
 /* Of one rule no more findings are told. */
 enum { VERIFY_MOST = 10 };

@@ -4,7 +4,7 @@
 #define POSTBAG_SRC_SCHEMA_H
 
 #include "db/db.h"
-#include "postbag/upgrade.h"
+#include "postbag/admin.h"
 
 enum { POSTBAG__MAX_PAYLOAD_DEFAULT = 65536 };
 
