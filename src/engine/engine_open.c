@@ -10,7 +10,7 @@
 #include "base/printable.h"
 #include "base/side_file.h"
 #include "engine/engine.h"
-#include "inbox/places.h"
+#include "inbox/identity.h"
 #include "outbox/dest_store.h"
 #include "schema/schema.h"
 
@@ -272,15 +272,12 @@ static void check_window(const struct engine *e)
 static int check_inbox(struct engine *e)
 {
     const struct postbag_config *c = e->config;
-    struct places places;
-    enum nameless nameless;
-    int err = postbag__places_read(&places, c->identity, &e->db.fault);
+    int err = postbag__identity_check_options(
+        c->identity, c->no_identity, &e->db.fault);
 
     check_window(e);
     e->order.defer_ms = c->version_defer_ms;
     e->order.defer_rows = c->version_defer_rows;
-    if (err == POSTBAG_OK)
-        err = postbag__nameless_read(&nameless, c->no_identity, &e->db.fault);
     return err == POSTBAG_OK
                ? postbag__order_rules_read(&e->order, c->version_gap,
                      c->version_repeat, c->version_back, &e->db.fault)

@@ -13,7 +13,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "engine/engine.h"
-#include "inbox/crew.h"
+#include "inbox/worker_pool.h"
 #include "outbox/writer.h"
 #include "postbag/inbox.h"
 #include "postbag/postbag.h"
@@ -26,7 +26,7 @@ struct postbag {
     struct postbag_config config;
     struct consumers consumers;
     struct engine engine;
-    struct crew *crew;
+    struct worker_pool *workers;
     struct postbag_thread *thread;
     struct postbag_wake *nap; /* of that thread; nobody rings it */
     struct burst burst;
@@ -171,27 +171,9 @@ int postbag_on_versions(struct postbag *p, const char *consumer,
     return err;
 }
 
-static int open_crew(struct postbag *p, struct postbag_fault *why)
+static int open_inbox(struct postbag *p, struct postbag_fault *why)
 {
-    struct worker_config c = {
-        .db_path = p->config.db_path,
-        .port = p->config.port,
-        .log = p->engine.log,
-        .consumers = &p->consumers,
-        .shared = &p->engine.shared,
-        .retry_base_ms = p->config.retry_base_ms,
-        .retry_cap_ms = p->config.retry_cap_ms,
-        .max_attempts = p->config.max_attempts,
-        .reply_topics = p->config.reply_topics,
-        .reply_dead = p->config.reply_dead,
-    };
-
-    return postbag__crew_open(&p->crew, &c, why);
-}
-
-static int open_receiver(struct postbag *p, struct postbag_fault *why)
-{
-    struct receiver_config c = {
+    struct inbox_config c = {
         .db_path = p->config.db_path,
         .port = p->config.port,
         .log = p->engine.log,
@@ -204,9 +186,16 @@ static int open_receiver(struct postbag *p, struct postbag_fault *why)
         .no_identity = p->config.no_identity,
         .health_topic = p->config.health_topic,
         .loop_limit = p->config.inbox_loop_limit,
+        .retry_base_ms = p->config.retry_base_ms,
+        .retry_cap_ms = p->config.retry_cap_ms,
+        .max_attempts = p->config.max_attempts,
+        .reply_dead = p->config.reply_dead,
     };
+    int err = postbag__worker_pool_open(&p->workers, &c, why);
 
-    c.wakes = postbag__crew_wakes(p->crew, &c.wake_count);
+    if (err != POSTBAG_OK)
+        return err;
+    c.wakes = postbag__worker_pool_wakes(p->workers, &c.wake_count);
     return postbag__receiver_open(&p->engine.receiver, &c, why);
 }
 
@@ -220,14 +209,12 @@ static int prepare(struct postbag *p)
         p->is_prepared = 1;
         return POSTBAG_OK;
     }
-    err = open_crew(p, &why);
-    if (err == POSTBAG_OK)
-        err = open_receiver(p, &why);
+    err = open_inbox(p, &why);
     if (err != POSTBAG_OK) {
         postbag__log_fault(
             &p->engine.log, POSTBAG_LOG_ERROR, "prepare for commands", &why);
-        postbag__crew_close(p->crew);
-        p->crew = NULL;
+        postbag__worker_pool_close(p->workers);
+        p->workers = NULL;
         return err;
     }
     p->is_prepared = 1;
@@ -317,7 +304,7 @@ static void halt(struct postbag *p, uint32_t grace_ms)
 {
     p->stop_us = now_us(p) + (int64_t)grace_ms * 1000;
     p->is_drained = 0;
-    postbag__crew_stop(p->crew);
+    postbag__worker_pool_stop(p->workers);
     atomic_store(&p->stop, 1);
     postbag_wake(p);
     if (p->thread != NULL)
@@ -340,9 +327,9 @@ static int start_threads(struct postbag *p)
     if (err == POSTBAG_OK)
         err = port->thread_start(
             port->ctx, &p->thread, "postbag-relay", niceness, run, p);
-    if (err != POSTBAG_OK || p->crew == NULL)
+    if (err != POSTBAG_OK || p->workers == NULL)
         return err;
-    return postbag__crew_start(p->crew);
+    return postbag__worker_pool_start(p->workers);
 }
 
 int postbag_start(struct postbag *p)
@@ -395,9 +382,9 @@ int postbag_work(struct postbag *p, int *did_out)
     if (p->is_running)
         return POSTBAG_ESTATE;
     err = prepare(p);
-    if (err != POSTBAG_OK || p->crew == NULL)
+    if (err != POSTBAG_OK || p->workers == NULL)
         return err;
-    return postbag__crew_run_one(p->crew, did_out);
+    return postbag__worker_pool_run_one(p->workers, did_out);
 }
 
 void postbag_wake(struct postbag *p)
@@ -448,7 +435,7 @@ void postbag_close(struct postbag *p)
     if (p->is_running)
         halt(p, 0);
     postbag__engine_close(&p->engine);
-    postbag__crew_close(p->crew);
+    postbag__worker_pool_close(p->workers);
     postbag__consumers_free(&p->consumers);
     postbag__config_free(&p->config);
     postbag__free(p);

@@ -30,6 +30,18 @@ static const char json_sql[] =
     "  THEN json_extract(?1, '$.source') END,"
     " json_type(?1, ?2) WHERE json_valid(?1)";
 
+int postbag__identity_check_options(
+    const char *identity, const char *no_identity, struct postbag_fault *why)
+{
+    struct places places;
+    enum nameless nameless;
+    int err = postbag__places_read(&places, identity, why);
+
+    return err == POSTBAG_OK
+               ? postbag__nameless_read(&nameless, no_identity, why)
+               : err;
+}
+
 int postbag__identifier_open(struct identifier *i, struct db *db,
     const struct postbag_port *port, const char *places, const char *nameless)
 {

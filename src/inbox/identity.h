@@ -68,6 +68,9 @@ struct identifier {
     const struct postbag_port *port;
 };
 
+/* Validate options identity and no_identity.  Returns OK or EINVAL. */
+POSTBAG_CHECK int postbag__identity_check_options(
+    const char *identity, const char *no_identity, struct postbag_fault *why);
 /* The options' texts and the port are borrowed until close.  OK, EINVAL, or
  * what SQLite ran into. */
 POSTBAG_CHECK int postbag__identifier_open(struct identifier *i, struct db *db,

@@ -39,7 +39,7 @@ struct tally {
 };
 
 struct receiver {
-    struct receiver_config config;
+    struct inbox_config config;
     struct db db;
     struct inbox_store inbox;
     struct identifier identifier;
@@ -113,8 +113,8 @@ static int start(struct receiver *r)
     return err == POSTBAG_OK ? open_writer(r) : err;
 }
 
-int postbag__receiver_open(struct receiver **out,
-    const struct receiver_config *c, struct postbag_fault *why)
+int postbag__receiver_open(struct receiver **out, const struct inbox_config *c,
+    struct postbag_fault *why)
 {
     struct receiver *r = postbag__alloc(sizeof(*r));
     int err;

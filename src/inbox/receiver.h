@@ -11,32 +11,10 @@
 #ifndef POSTBAG_SRC_RECEIVER_H
 #define POSTBAG_SRC_RECEIVER_H
 
-#include <stdint.h>
-
-#include "base/log.h"
-#include "base/shared.h"
-#include "inbox/consumers.h"
-#include "postbag/port.h"
+#include "inbox/inbox_config.h"
 #include "postbag/transport.h"
 
 struct receiver;
-
-struct receiver_config {
-    const char *db_path;
-    const struct postbag_port *port; /* borrowed until close */
-    struct log log;
-    const struct consumers *consumers; /* borrowed until close */
-    struct shared *shared;             /* with the gate; borrowed; NULL: none */
-    uint32_t accept_ms;
-    uint32_t max_payload; /* larger ones are kept as a dead stub; 0: any */
-    struct postbag_wake *const *wakes; /* the workers'; borrowed until close */
-    size_t wake_count;
-    const char *reply_topics; /* borrowed until close; NULL or "": none */
-    const char *identity;     /* these two: borrowed until close */
-    const char *no_identity;
-    const char *health_topic; /* borrowed until close; NULL or "": none */
-    uint32_t loop_limit;      /* the budget of feedback.h; 0: no limit */
-};
 
 /* Rows, not frames: a frame for two consumers counts twice.  nacks and
  * unmatched count frames.  All modulo 2^32. */
@@ -51,7 +29,7 @@ struct receiver_counts {
 };
 
 POSTBAG_CHECK int postbag__receiver_open(struct receiver **out,
-    const struct receiver_config *c, struct postbag_fault *why);
+    const struct inbox_config *c, struct postbag_fault *why);
 
 /*
  * Store one message for each consumer that it matches, in one transaction; of

@@ -73,7 +73,7 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     err = shared->port->boot_id(shared->port->ctx, h->boot);
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "the port has no boot id");
-    h->inbox = (struct inbox_keep){.db = db,
+    h->inbox = (struct inbox_retention){.db = db,
         .shared = shared,
         .log = log,
         .boot = h->boot,
@@ -402,7 +402,7 @@ int postbag__housekeeper_shut(struct housekeeper *h)
 
     if (h->lock == NULL)
         return POSTBAG_OK;
-    postbag__inbox_keep_end(&h->inbox);
+    postbag__inbox_retention_end(&h->inbox);
     err = postbag__gate_enter(h->shared, GATE_MS);
     if (err != POSTBAG_OK)
         return err;
@@ -481,7 +481,7 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
 
 static int keep_inbox(struct housekeeper *h, int64_t now_us, int did_change)
 {
-    int err = postbag__inbox_keep_step(&h->inbox, now_us, did_change);
+    int err = postbag__inbox_retention_step(&h->inbox, now_us, did_change);
 
     if (err != POSTBAG_OK)
         h->inbox.next_us = again_at(h, now_us, err);
@@ -560,7 +560,7 @@ int64_t postbag__housekeeper_deadline(const struct housekeeper *h)
         at = h->purge_us;
     if (h->room_us != 0 && h->room_us < at)
         at = h->room_us;
-    if (postbag__inbox_keep_deadline(&h->inbox) < at)
-        at = postbag__inbox_keep_deadline(&h->inbox);
+    if (postbag__inbox_retention_deadline(&h->inbox) < at)
+        at = postbag__inbox_retention_deadline(&h->inbox);
     return at;
 }

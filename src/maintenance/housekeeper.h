@@ -15,13 +15,13 @@
 #include "base/log.h"
 #include "base/shared.h"
 #include "db/db.h"
-#include "inbox/inbox_keep.h"
+#include "inbox/inbox_retention.h"
 #include "outbox/purge_store.h"
 #include "outbox/room.h"
 
 struct housekeeper_options {
     uint32_t checkpoint_frames, keep_s, keep_rows;
-    struct inbox_keep_options inbox;
+    struct inbox_retention_options inbox;
 };
 
 struct housekeeper {
@@ -55,7 +55,7 @@ struct housekeeper {
     int64_t room_us;       /* look at what is free again; 0: at a change */
     struct room room;
     struct purge purge;
-    struct inbox_keep inbox;
+    struct inbox_retention inbox;
 };
 
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,

@@ -4,7 +4,7 @@
  * nothing is half-done or left open, and the next try succeeds.
  */
 #include "failing_sql.h"
-#include "inbox/inbox_purge.h"
+#include "inbox/inbox_retention.h"
 #include "inbox_versions.h"
 #include "postbag/prepare.h"
 #include "relay.h"

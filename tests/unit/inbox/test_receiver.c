@@ -355,7 +355,7 @@ static void test_receiver_new_command_wakes_the_workers(void **state)
 {
     struct inbox_world *w = *state;
     struct postbag_wake *wakes[2];
-    struct receiver_config c = {.db_path = w->t.path,
+    struct inbox_config c = {.db_path = w->t.path,
         .port = &w->port,
         .consumers = &w->consumers,
         .accept_ms = 100,
@@ -379,7 +379,7 @@ static void test_receiver_new_command_wakes_the_workers(void **state)
 static void test_receiver_missing_database_is_told(void **state)
 {
     struct inbox_world *w = *state;
-    const struct receiver_config c = {.db_path = "/nowhere/gw.db",
+    const struct inbox_config c = {.db_path = "/nowhere/gw.db",
         .port = &w->port,
         .consumers = &w->consumers};
     struct postbag_fault why = {0};

@@ -42,7 +42,7 @@ static int take(struct receiver *r, int number)
 
 static struct receiver *open_receiver(struct inbox_world *w)
 {
-    const struct receiver_config c = {
+    const struct inbox_config c = {
         .db_path = w->t.path,
         .port = &w->port,
         .consumers = &w->consumers,

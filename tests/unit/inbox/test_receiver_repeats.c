@@ -3,7 +3,7 @@
  * need a clock, or a database, that the test controls. */
 #include "inbox_world.h"
 
-#include "inbox/inbox_purge.h"
+#include "inbox/inbox_retention.h"
 #include "inbox/retained.h"
 
 struct fixture {

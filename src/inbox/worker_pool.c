@@ -9,7 +9,7 @@
  * An error of the storage pauses the worker as a whole: no command is charged
  * an attempt for it.
  */
-#include "inbox/worker.h"
+#include "inbox/worker_pool.h"
 
 #include <stdatomic.h>
 
@@ -38,7 +38,7 @@ struct worker {
 
 /* ---- open and close ---------------------------------------------------- */
 
-static int start(struct worker *w, const struct worker_config *c)
+static int start(struct worker *w, const struct inbox_config *c)
 {
     struct handling *h = &w->handling;
     int err = w->port->wake_new(w->port->ctx, &w->wake);
@@ -61,7 +61,7 @@ static int start(struct worker *w, const struct worker_config *c)
     return postbag__handling_open(h, c->db_path, c->shared);
 }
 
-int postbag__worker_open(struct worker **out, const struct worker_config *c,
+int postbag__worker_open(struct worker **out, const struct inbox_config *c,
     struct postbag_fault *why)
 {
     struct worker *w = postbag__alloc(sizeof(*w));
@@ -226,4 +226,142 @@ void postbag__worker_stop(struct worker *w)
 
     atomic_store(&w->stop, 1);
     port->wake(port->ctx, w->wake);
+}
+
+struct member {
+    struct consumers consumers; /* a part of the whole list */
+    struct worker *worker;
+    struct postbag_thread *thread;
+};
+
+struct worker_pool {
+    const struct postbag_port *port;
+    struct member *members;
+    struct postbag_wake **wakes;
+    size_t count;
+    size_t turn; /* whom run_one asks first */
+};
+
+/* ---- open and close ---------------------------------------------------- */
+
+static int add(struct worker_pool *pool, const struct inbox_config *c,
+    size_t first, size_t count, struct postbag_fault *why)
+{
+    struct member *m = &pool->members[pool->count];
+    struct inbox_config own = *c;
+    int err;
+
+    m->consumers.list = c->consumers->list + first;
+    m->consumers.count = count;
+    own.consumers = &m->consumers;
+    err = postbag__worker_open(&m->worker, &own, why);
+    if (err != POSTBAG_OK)
+        return err;
+    pool->wakes[pool->count++] = postbag__worker_wake(m->worker);
+    return POSTBAG_OK;
+}
+
+static int hire(struct worker_pool *pool, const struct inbox_config *c,
+    struct postbag_fault *why)
+{
+    const struct consumers *all = c->consumers;
+    size_t quick = postbag__consumers_quick(all);
+    int err = POSTBAG_OK;
+
+    pool->port = c->port;
+    pool->members = postbag__alloc((all->count + 1) * sizeof(*pool->members));
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): they are pointers */
+    pool->wakes = postbag__alloc((all->count + 1) * sizeof(*pool->wakes));
+    if (pool->members == NULL || pool->wakes == NULL)
+        return postbag__fail(why, POSTBAG_ENOMEM, "no memory for workers");
+    if (quick > 0)
+        err = add(pool, c, 0, quick, why);
+    for (size_t i = quick; i < all->count && err == POSTBAG_OK; i++)
+        err = add(pool, c, i, 1, why);
+    return err;
+}
+
+int postbag__worker_pool_open(struct worker_pool **out,
+    const struct inbox_config *c, struct postbag_fault *why)
+{
+    struct worker_pool *pool = postbag__alloc(sizeof(*pool));
+    int err;
+
+    *out = NULL;
+    if (pool == NULL)
+        return postbag__fail(why, POSTBAG_ENOMEM, "no memory for workers");
+    err = hire(pool, c, why);
+    if (err == POSTBAG_OK)
+        *out = pool;
+    else
+        postbag__worker_pool_close(pool);
+    return err;
+}
+
+void postbag__worker_pool_close(struct worker_pool *pool)
+{
+    if (pool == NULL)
+        return;
+    for (size_t i = 0; i < pool->count; i++)
+        postbag__worker_close(pool->members[i].worker);
+    postbag__free(pool->members);
+    postbag__free(pool->wakes);
+    postbag__free(pool);
+}
+
+struct postbag_wake *const *postbag__worker_pool_wakes(
+    const struct worker_pool *pool, size_t *count_out)
+{
+    *count_out = pool->count;
+    return pool->wakes;
+}
+
+/* ---- at work ----------------------------------------------------------- */
+
+int postbag__worker_pool_start(struct worker_pool *pool)
+{
+    const struct postbag_port *port = pool->port;
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0; i < pool->count && err == POSTBAG_OK; i++) {
+        struct member *m = &pool->members[i];
+
+        err = port->thread_start(port->ctx, &m->thread, "postbag-worker", 0,
+            postbag__worker_loop, m->worker);
+    }
+    return err;
+}
+
+/* All are told before one is waited for. */
+void postbag__worker_pool_stop(struct worker_pool *pool)
+{
+    size_t count = pool == NULL ? 0 : pool->count;
+
+    for (size_t i = 0; i < count; i++)
+        if (pool->members[i].thread != NULL)
+            postbag__worker_stop(pool->members[i].worker);
+    for (size_t i = 0; i < count; i++) {
+        struct member *m = &pool->members[i];
+
+        if (m->thread != NULL)
+            pool->port->thread_join(pool->port->ctx, m->thread);
+        m->thread = NULL;
+    }
+}
+
+int postbag__worker_pool_run_one(struct worker_pool *pool, int *did_out)
+{
+    int first = POSTBAG_OK;
+
+    *did_out = 0;
+    for (size_t i = 0; i < pool->count && !*did_out; i++) {
+        struct member *m = &pool->members[pool->turn];
+        int64_t next_us;
+        int err = postbag__worker_run_one(m->worker, did_out, &next_us);
+
+        pool->turn = (pool->turn + 1) % pool->count;
+        if (first == POSTBAG_OK)
+            first = err;
+    }
+    return first;
 }

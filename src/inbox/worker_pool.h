@@ -6,33 +6,15 @@
  * run_one belongs to one thread: the one of the loop, or the one that calls
  * postbag_work.  stop and wake are for any thread.
  */
-#ifndef POSTBAG_SRC_WORKER_H
-#define POSTBAG_SRC_WORKER_H
+#ifndef POSTBAG_SRC_WORKER_POOL_H
+#define POSTBAG_SRC_WORKER_POOL_H
 
-#include <stdint.h>
-
-#include "base/log.h"
-#include "base/shared.h"
-#include "inbox/consumers.h"
-#include "postbag/port.h"
+#include "inbox/inbox_config.h"
 
 struct worker;
 
-struct worker_config {
-    const char *db_path;
-    const struct postbag_port *port; /* borrowed until close */
-    struct log log;
-    const struct consumers *consumers; /* borrowed until close */
-    struct shared *shared;             /* borrowed until close; may be NULL */
-    uint32_t retry_base_ms;
-    uint32_t retry_cap_ms;
-    uint32_t max_attempts;
-    const char *reply_topics; /* copied; NULL or "": no replies */
-    uint32_t reply_dead;      /* 1: also to commands that become dead */
-};
-
 POSTBAG_CHECK int postbag__worker_open(struct worker **out,
-    const struct worker_config *c, struct postbag_fault *why);
+    const struct inbox_config *c, struct postbag_fault *why);
 
 /*
  * Handle one command if one is due.
@@ -54,5 +36,24 @@ struct postbag_wake *postbag__worker_wake(struct worker *w);
 const struct postbag_fault *postbag__worker_fault(const struct worker *w);
 /* Not while the loop runs.  NULL is fine. */
 void postbag__worker_close(struct worker *w);
+
+struct worker_pool;
+
+/* c->consumers: at least one, the slow ones last. */
+POSTBAG_CHECK int postbag__worker_pool_open(struct worker_pool **out,
+    const struct inbox_config *c, struct postbag_fault *why);
+/* Threads for all.  After an error stop those that did start. */
+POSTBAG_CHECK int postbag__worker_pool_start(struct worker_pool *pool);
+/* Returns when the handlers and slow parts that are running have returned.
+ * Fine without threads, and for NULL. */
+void postbag__worker_pool_stop(struct worker_pool *pool);
+/* Without threads: as postbag__worker_run_one, of one after the other. */
+POSTBAG_CHECK int postbag__worker_pool_run_one(
+    struct worker_pool *pool, int *did_out);
+/* One for each worker; borrowed until close. */
+struct postbag_wake *const *postbag__worker_pool_wakes(
+    const struct worker_pool *pool, size_t *count_out);
+/* Without threads.  NULL is fine. */
+void postbag__worker_pool_close(struct worker_pool *pool);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* More dead commands than may be kept: the oldest shrink to their identity. */
-#include "inbox/inbox_cap.h"
+#include "inbox/inbox_retention.h"
 
 #include "inbox_script.h"
 

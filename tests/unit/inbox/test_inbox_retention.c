@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What the housekeeper does to commands that are done or dead. */
-#include "inbox/inbox_keep.h"
+#include "inbox/inbox_retention.h"
 
 #include "relay.h"
 #include "unit.h"

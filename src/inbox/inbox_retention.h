@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Forgetting done commands. */
-#ifndef POSTBAG_SRC_INBOX_PURGE_H
-#define POSTBAG_SRC_INBOX_PURGE_H
+#ifndef POSTBAG_SRC_INBOX_RETENTION_H
+#define POSTBAG_SRC_INBOX_RETENTION_H
 
 #include <stdint.h>
 
+#include "base/log.h"
 #include "base/moment.h"
+#include "base/shared.h"
 #include "db/db.h"
 
 /* The newest so many arrivals are kept, whatever their age. */
@@ -48,5 +50,40 @@ struct inbox_purge {
  */
 POSTBAG_CHECK int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     const struct inbox_purge *p, int64_t *deleted_out, int *more_out);
+
+/*
+ * Give up the oldest dead commands beyond dead_max_rows, p->rows of them at
+ * most, in a NORMAL transaction of its own; without any, none is begun.
+ * dropped_out: how many.
+ * Returns OK, EBUSY (nothing done), or what SQLite ran into.
+ */
+POSTBAG_CHECK int postbag__inbox_cap_dead(
+    struct db *db, const struct inbox_purge *p, int64_t *dropped_out);
+
+struct inbox_retention_options {
+    uint32_t keep_s, done_max_rows, dead_max_rows;
+};
+
+struct inbox_retention {
+    struct db *db;
+    struct shared *shared;
+    const struct log *log;
+    const uint8_t *boot;
+    struct inbox_retention_options options;
+    int64_t next_us; /* do not look before */
+    int is_due;      /* written since the last look, or out of its bounds */
+    struct inbox_sweep sweep;
+    int has_told;     /* that done commands are too many */
+    int64_t given_up; /* dead ones; not told yet ... */
+    int64_t tell_us;  /* ... nor before */
+};
+
+/* Do what is due, in transactions of its own.  did_change: the database was
+ * written since the last step.  After an error the caller sets next_us. */
+POSTBAG_CHECK int postbag__inbox_retention_step(
+    struct inbox_retention *k, int64_t now_us, int did_change);
+int64_t postbag__inbox_retention_deadline(const struct inbox_retention *k);
+/* Say what is not told yet. */
+void postbag__inbox_retention_end(struct inbox_retention *k);
 
 #endif

@@ -2,7 +2,7 @@
 /* Each slow consumer has a worker of its own: it holds up no other. */
 #include <pthread.h>
 
-#include "inbox/crew.h"
+#include "inbox/worker_pool.h"
 #include "inbox_world.h"
 
 #include <sqlite3.h>
@@ -58,9 +58,9 @@ static enum postbag_outcome add_effect(
     return POSTBAG_DONE;
 }
 
-/* ---- the crew ---------------------------------------------------------- */
+/* ---- the pool ---------------------------------------------------------- */
 
-static struct crew *crew;
+static struct worker_pool *pool;
 
 static void add(
     struct inbox_world *w, const char *name, const char *filter, int is_slow)
@@ -75,7 +75,7 @@ static void add(
 
 static void open_all(struct inbox_world *w)
 {
-    const struct worker_config c = {
+    const struct inbox_config c = {
         .db_path = w->t.path,
         .port = &w->port,
         .consumers = &w->consumers,
@@ -86,7 +86,7 @@ static void open_all(struct inbox_world *w)
     };
     struct postbag_fault why = {0};
 
-    if (postbag__crew_open(&crew, &c, &why) != POSTBAG_OK)
+    if (postbag__worker_pool_open(&pool, &c, &why) != POSTBAG_OK)
         fail_msg("%s", why.text);
     world_open_receiver(w, 1000);
 }
@@ -106,9 +106,9 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    postbag__crew_stop(crew);
-    postbag__crew_close(crew);
-    crew = NULL;
+    postbag__worker_pool_stop(pool);
+    postbag__worker_pool_close(pool);
+    pool = NULL;
     world_free(*state);
     return 0;
 }
@@ -116,7 +116,8 @@ static int tear_down(void **state)
 static void deliver(struct inbox_world *w, const char *topic, const char *id)
 {
     size_t count;
-    struct postbag_wake *const *wakes = postbag__crew_wakes(crew, &count);
+    struct postbag_wake *const *wakes =
+        postbag__worker_pool_wakes(pool, &count);
 
     assert_ok(world_deliver_on(w, topic, id, NULL, "go"));
     for (size_t i = 0; i < count; i++)
@@ -130,7 +131,7 @@ static int64_t effects(struct inbox_world *w)
 
 /* ---- threads ----------------------------------------------------------- */
 
-static void test_crew_slow_part_holds_up_no_other_consumer(void **state)
+static void test_pool_slow_part_holds_up_no_other_consumer(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -138,7 +139,7 @@ static void test_crew_slow_part_holds_up_no_other_consumer(void **state)
     add(w, "b", "cmd/b", 0);
     add(w, "c", "cmd/c", 1);
     open_all(w);
-    assert_ok(postbag__crew_start(crew));
+    assert_ok(postbag__worker_pool_start(pool));
     deliver(w, "cmd/a", "1");
     wait_for(&begun, 1);
     deliver(w, "cmd/b", "2");
@@ -148,7 +149,7 @@ static void test_crew_slow_part_holds_up_no_other_consumer(void **state)
     assert_int_equal(ended, 0);
     note(&may_end);
     wait_for(&handled, 3);
-    postbag__crew_stop(crew);
+    postbag__worker_pool_stop(pool);
     assert_int_equal(effects(w), 3);
 }
 
@@ -162,18 +163,18 @@ static void *let_end_later(void *arg)
     return NULL;
 }
 
-static void test_crew_stop_waits_for_a_slow_part_and_its_effect(void **state)
+static void test_pool_stop_waits_for_a_slow_part_and_its_effect(void **state)
 {
     struct inbox_world *w = *state;
     pthread_t other;
 
     add(w, "a", "cmd/a", 1);
     open_all(w);
-    assert_ok(postbag__crew_start(crew));
+    assert_ok(postbag__worker_pool_start(pool));
     deliver(w, "cmd/a", "1");
     wait_for(&begun, 1);
     assert_int_equal(pthread_create(&other, NULL, let_end_later, NULL), 0);
-    postbag__crew_stop(crew);
+    postbag__worker_pool_stop(pool);
     assert_int_equal(effects(w), 1);
     assert_int_equal(pthread_join(other, NULL), 0);
 }
@@ -188,7 +189,7 @@ static int start_some(void *ctx, struct postbag_thread **out, const char *name,
                              : POSTBAG_EIO;
 }
 
-static void test_crew_that_lacks_a_thread_can_start_again(void **state)
+static void test_pool_that_lacks_a_thread_can_start_again(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -197,11 +198,11 @@ static void test_crew_that_lacks_a_thread_can_start_again(void **state)
     w->port.thread_start = start_some;
     starts_left = 1;
     open_all(w);
-    assert_int_equal(postbag__crew_start(crew), POSTBAG_EIO);
-    postbag__crew_stop(crew);
+    assert_int_equal(postbag__worker_pool_start(pool), POSTBAG_EIO);
+    postbag__worker_pool_stop(pool);
     starts_left = 2;
     note(&may_end);
-    assert_ok(postbag__crew_start(crew));
+    assert_ok(postbag__worker_pool_start(pool));
     deliver(w, "cmd/a", "1");
     deliver(w, "cmd/b", "2");
     wait_for(&handled, 2);
@@ -209,7 +210,7 @@ static void test_crew_that_lacks_a_thread_can_start_again(void **state)
 
 /* ---- without threads --------------------------------------------------- */
 
-static void test_crew_without_threads_lets_all_take_turns(void **state)
+static void test_pool_without_threads_lets_all_take_turns(void **state)
 {
     struct inbox_world *w = *state;
     int did = 1;
@@ -225,16 +226,16 @@ static void test_crew_without_threads_lets_all_take_turns(void **state)
         deliver(w, "cmd/b", id);
     }
     for (int i = 1; i <= 4; i++) {
-        assert_ok(postbag__crew_run_one(crew, &did));
+        assert_ok(postbag__worker_pool_run_one(pool, &did));
         assert_int_equal(did, 1);
         assert_int_equal(handled, i);
         assert_int_equal(begun, i / 2);
     }
-    assert_ok(postbag__crew_run_one(crew, &did));
+    assert_ok(postbag__worker_pool_run_one(pool, &did));
     assert_int_equal(did, 0);
 }
 
-static void test_crew_has_a_worker_for_the_quick_and_for_each_slow(void **state)
+static void test_pool_has_a_worker_for_the_quick_and_for_each_slow(void **state)
 {
     struct inbox_world *w = *state;
     size_t count;
@@ -244,24 +245,25 @@ static void test_crew_has_a_worker_for_the_quick_and_for_each_slow(void **state)
     add(w, "c", "cmd/c", 1);
     add(w, "d", "cmd/d", 0);
     open_all(w);
-    (void)postbag__crew_wakes(crew, &count);
+    (void)postbag__worker_pool_wakes(pool, &count);
     assert_int_equal(count, 3);
 }
 
-static void test_crew_of_no_database_is_not_opened(void **state)
+static void test_pool_of_no_database_is_not_opened(void **state)
 {
     struct inbox_world *w = *state;
     struct postbag_fault why;
-    const struct worker_config c = {.db_path = "/nowhere/at/all.db",
+    const struct inbox_config c = {.db_path = "/nowhere/at/all.db",
         .port = &w->port,
         .consumers = &w->consumers,
         .shared = &w->shared};
 
     add(w, "a", "cmd/a", 1);
-    assert_int_not_equal(postbag__crew_open(&crew, &c, &why), POSTBAG_OK);
-    assert_null(crew);
-    postbag__crew_stop(NULL);
-    postbag__crew_close(NULL);
+    assert_int_not_equal(
+        postbag__worker_pool_open(&pool, &c, &why), POSTBAG_OK);
+    assert_null(pool);
+    postbag__worker_pool_stop(NULL);
+    postbag__worker_pool_close(NULL);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -269,12 +271,12 @@ static void test_crew_of_no_database_is_not_opened(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_crew_has_a_worker_for_the_quick_and_for_each_slow),
-        TEST(test_crew_slow_part_holds_up_no_other_consumer),
-        TEST(test_crew_stop_waits_for_a_slow_part_and_its_effect),
-        TEST(test_crew_that_lacks_a_thread_can_start_again),
-        TEST(test_crew_without_threads_lets_all_take_turns),
-        TEST(test_crew_of_no_database_is_not_opened),
+        TEST(test_pool_has_a_worker_for_the_quick_and_for_each_slow),
+        TEST(test_pool_slow_part_holds_up_no_other_consumer),
+        TEST(test_pool_stop_waits_for_a_slow_part_and_its_effect),
+        TEST(test_pool_that_lacks_a_thread_can_start_again),
+        TEST(test_pool_without_threads_lets_all_take_turns),
+        TEST(test_pool_of_no_database_is_not_opened),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,7 +2,7 @@
 /* Which done commands are forgotten, and when. */
 #include "temp_db.h"
 
-#include "inbox/inbox_purge.h"
+#include "inbox/inbox_retention.h"
 
 #define NOW INT64_C(1800000000000)
 #define HOUR INT64_C(3600000)

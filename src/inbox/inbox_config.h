@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT */
+/* The settings of the receiver and the workers.  options.h describes most. */
+#ifndef POSTBAG_SRC_INBOX_CONFIG_H
+#define POSTBAG_SRC_INBOX_CONFIG_H
+
+#include <stdint.h>
+
+#include "base/log.h"
+#include "base/shared.h"
+#include "inbox/consumers.h"
+#include "postbag/port.h"
+
+/* Copied at open.  Except for db_path, pointers must stay valid until close. */
+struct inbox_config {
+    const char *db_path;
+    const struct postbag_port *port;
+    struct log log;
+    const struct consumers *consumers;
+    struct shared *shared;    /* has the write gate; may be NULL */
+    const char *reply_topics; /* NULL or "": no replies */
+
+    /* For the receiver. */
+    uint32_t accept_ms;
+    uint32_t max_payload; /* larger commands are stored as dead; 0: no limit */
+    uint32_t loop_limit;  /* the budget of feedback.h; 0: no limit */
+    const char *identity;
+    const char *no_identity;
+    const char *health_topic;          /* NULL or "": none */
+    struct postbag_wake *const *wakes; /* signalled for each new command */
+    size_t wake_count;
+
+    /* For the workers. */
+    uint32_t retry_base_ms;
+    uint32_t retry_cap_ms;
+    uint32_t max_attempts;
+    uint32_t reply_dead; /* 1: also reply to commands that become dead */
+};
+
+#endif
