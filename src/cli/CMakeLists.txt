@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT
 # The command postbag: the public headers, and the transport's text.h.
-file(GLOB postbag_cli_sources CONFIGURE_DEPENDS *.c)
+file(GLOB_RECURSE postbag_cli_sources CONFIGURE_DEPENDS *.c)
 add_executable(postbag_cli ${postbag_cli_sources})
 set_target_properties(postbag_cli PROPERTIES OUTPUT_NAME postbag)
 target_link_libraries(postbag_cli PRIVATE postbag::paho postbag::linux
   postbag::postbag Threads::Threads ${CMAKE_DL_LIBS}
   postbag_build)
-target_include_directories(postbag_cli PRIVATE ${PROJECT_SOURCE_DIR}/port/paho)
+target_include_directories(postbag_cli PRIVATE .
+  ${PROJECT_SOURCE_DIR}/port/paho)
 if(NOT POSTBAG_INSTALL)
   return()
 endif()

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "cli.h"
+#include "common/cli.h"
 
 #define OPEN " wait single-process sector-padding "
 #define PRINT " output no-color" OPEN

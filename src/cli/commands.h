@@ -7,7 +7,7 @@
 #ifndef POSTBAG_CLI_COMMANDS_H
 #define POSTBAG_CLI_COMMANDS_H
 
-#include "args.h"
+#include "common/args.h"
 
 struct command {
     const char *name;  /* one word or two */

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/wear.h"
 #include "postbag/transport.h"
-#include "wear.h"
 
 #define ROW_STATES \
     "pending, sending, published, dropped, passed, retry, behind, suspect, " \

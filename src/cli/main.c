@@ -12,12 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli.h"
 #include "commands.h"
+#include "common/cli.h"
+#include "common/journal.h"
+#include "common/progress.h"
 #include "help.h"
-#include "journal.h"
 #include "postbag/linux.h"
-#include "progress.h"
 
 static const char *running = "postbag";
 static char complaint[512];

@@ -7,10 +7,10 @@
  * stepped  for what is counted, the same in each run: a step after each commit,
  *          in the world of sink.h.  offline=1: it never connects.
  */
+#include "cmd/sink.h"
 #include "postbag/linux.h"
 #include "postbag/paho.h"
 #include "postbag/stats.h"
-#include "sink.h"
 #include "work.h"
 
 static struct postbag *engine;

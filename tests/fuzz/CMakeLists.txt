@@ -47,9 +47,9 @@ endif()
 if(TARGET postbag_cli)
   set(cli ${PROJECT_SOURCE_DIR}/src/cli)
   postbag_add_fuzz(config)
-  target_sources(fuzz_config PRIVATE ${cli}/config.c ${cli}/options.c
-    ${cli}/config_value.c ${cli}/ini_line.c ${cli}/quantity.c ${cli}/text_file.c)
-  file(GLOB rest ${cli}/*.c)
+  target_sources(fuzz_config PRIVATE ${cli}/config/config.c ${cli}/config/options.c
+    ${cli}/config/config_value.c ${cli}/config/ini_line.c ${cli}/common/quantity.c ${cli}/common/text_file.c)
+  file(GLOB_RECURSE rest ${cli}/*.c)
   list(REMOVE_ITEM rest ${cli}/main.c)
   postbag_add_fuzz(args postbag_paho)
   target_sources(fuzz_args PRIVATE ${rest})

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The relay's file: any bytes.  It is taken, with every value in its range, or
  * one line says why not. */
-#include "config.h"
+#include "config/config.h"
 
 #include <fcntl.h>
 #include <stdarg.h>
@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include "../../src/base/config.h"
-#include "cli.h"
+#include "common/cli.h"
+#include "config/ini_line.h"
+#include "config/options.h"
 #include "fuzz.h"
-#include "ini_line.h"
-#include "options.h"
 #include "postbag/linux.h"
 
 /* ---- what cli/main.c has for it ------------------------------------------ */

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "cli.h"
-#include "config.h"
+#include "common/cli.h"
+#include "config/config.h"
 #include "seed.h"
 
 #define PICK(list) ((list)[below(sizeof(list) / sizeof((list)[0]))])

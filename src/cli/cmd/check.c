@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The command check, as the Monitoring Plugins' guidelines have it: one line,
+ * figures behind a bar, and the worst finding as the exit code.
+ */
+#include <stdarg.h>
+#include <string.h>
+
+#include "common/when.h"
+#include "state/problems.h"
+#include "state/report.h"
+
+/* In the order of how bad it is. */
+enum grade { FINE, UNKNOWN, WARNING, CRITICAL };
+
+static const struct {
+    const char *name, *color;
+    int code;
+} grades[] = {
+    [FINE] = {"OK", "done", CHECK_OK},
+    [UNKNOWN] = {"UNKNOWN", "retry", CHECK_UNKNOWN},
+    [WARNING] = {"WARNING", "retry", CHECK_WARNING},
+    [CRITICAL] = {"CRITICAL", "dead", CHECK_CRITICAL},
+};
+
+enum { MIB = 1 << 20, TAKEOVER_S = 900 };
+
+/* From which value on. */
+struct bounds {
+    int64_t warn, crit;
+};
+
+struct finding {
+    enum grade grade;
+    const char *check, *dest; /* dest NULL: of the database */
+    char text[320];
+};
+
+struct check {
+    struct survey survey;
+    struct bounds age, dead, wal;
+    int64_t pending, oldest_s, most_dead; /* of the worst destination */
+    const char *dest;                     /* at hand */
+    int bulk_waits;                       /* of any: told, and no finding */
+    enum grade worst;
+    /* one of each check */
+    struct finding found[5 + (6 + PROBLEM_COUNT) * SURVEY_DESTS];
+    int count;
+};
+
+/* ---- findings ---------------------------------------------------------- */
+
+static enum grade grade_of(int64_t value, const struct bounds *b)
+{
+    if (value >= b->crit)
+        return CRITICAL;
+    return value >= b->warn ? WARNING : FINE;
+}
+
+#if defined(__GNUC__)
+__attribute__((format(printf, 4, 5)))
+#endif
+static void
+find(struct check *c, enum grade grade, const char *check, const char *format,
+    ...)
+{
+    struct finding *f = &c->found[c->count];
+    va_list args;
+
+    if (grade == FINE)
+        return;
+    c->count++;
+    c->worst = grade > c->worst ? grade : c->worst;
+    *f = (struct finding){.grade = grade, .check = check, .dest = c->dest};
+    va_start(args, format);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, just above */
+    (void)vsnprintf(f->text, sizeof(f->text), format, args);
+    va_end(args);
+}
+
+static void raise_to(int64_t *most, int64_t value)
+{
+    if (value > *most)
+        *most = value;
+}
+
+static void check_ledger(struct check *c, const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    struct words w;
+
+    raise_to(&c->pending, s->pending);
+    raise_to(&c->oldest_s, r->due_age_ms / 1000);
+    raise_to(&c->most_dead, s->dead);
+    find(c, grade_of(r->due_age_ms / 1000, &c->age), "age",
+        "the oldest message has waited for %s", words_span(&w, r->due_age_ms));
+    find(c, grade_of(s->dead, &c->dead), "dead", "dead messages: %lld",
+        (long long)s->dead);
+    if (s->paused)
+        find(c, WARNING, "paused", "paused");
+}
+
+static void check_live(struct check *c, const struct live *l)
+{
+    int64_t now_s = when_boot_ms() / 1000;
+    int64_t down_s = now_s - l->stats.since_s;
+    int64_t inbound_down_s = now_s - l->inbound_down_ms / 1000;
+    int64_t taken_s = now_s - l->stats.takeover_s;
+    struct words w;
+
+    if (!l->stats.connected && down_s >= c->survey.args->offline_s)
+        find(c, CRITICAL, "connection", "not connected for %s (%s)",
+            words_span(&w, down_s * 1000),
+            l->error[0] == '\0' ? l->link : l->error);
+    else if (l->inbound_down_ms != 0 &&
+             inbound_down_s >= c->survey.args->offline_s)
+        find(c, CRITICAL, "inbound", "not subscribed to commands for %s (%s)",
+            words_span(&w, inbound_down_s * 1000),
+            l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
+    if (l->stalled[0] != '\0')
+        find(c, CRITICAL, "stalled", "stalled (%s)", l->stalled);
+    if (l->stats.takeovers > 0 && taken_s < TAKEOVER_S)
+        find(c, WARNING, "lease",
+            "taken over %s ago from a relay that did not end in order",
+            words_span(&w, taken_s * 1000));
+}
+
+static void check_problems(struct check *c, const struct report *r)
+{
+    for (const struct problem *p = problems; p->name != NULL; p++) {
+        char text[PROBLEM_TEXT_BYTES];
+
+        if (problem_is_active(p, r))
+            find(c, p->severity == SEVERITY_CRITICAL ? CRITICAL : WARNING,
+                p->name, "%s", problem_text(p, r, text));
+    }
+}
+
+static void check_dest(struct check *c, const struct report *r)
+{
+    c->dest = r->dest;
+    if (r->relay == RELAY_STOPPED)
+        find(c, CRITICAL, "lease", "no relay runs");
+    else if (!r->live.is_known)
+        find(c, UNKNOWN, "connection", "no relay state in %s (see --run-dir)",
+            report_run_dir(r));
+    else
+        check_live(c, &r->live);
+    check_problems(c, r);
+    check_ledger(c, r);
+    c->bulk_waits |= report_bulk_waits(r);
+}
+
+static void check_all(struct check *c)
+{
+    static const struct bounds fill = {800, 1000};
+    const struct survey *s = &c->survey;
+    const struct postbag_database *d = &s->database;
+    struct words w;
+
+    if (s->damage[0] != '\0')
+        find(c, CRITICAL, "database", "damaged (%s)", s->damage);
+    find(c, grade_of(d->wal_used_bytes, &c->wal), "wal", "the WAL holds %s",
+        words_bytes(&w, d->wal_used_bytes));
+    find(c, grade_of(survey_fill(s), &fill), "pressure", "%lld %% full",
+        (long long)(survey_fill(s) / 10));
+    find(c, grade_of(d->inbox_dead, &c->dead), "inbox", "dead commands: %lld",
+        (long long)d->inbox_dead);
+    if (s->has_more)
+        find(c, UNKNOWN, "destinations", "%s", cli_last_complaint());
+    for (int i = 0; i < s->count; i++)
+        check_dest(c, &s->dests[i]);
+}
+
+/* ---- telling ----------------------------------------------------------- */
+
+/* A bar would begin the figures, and a broker has written some of this. */
+static void put_text(const char *text)
+{
+    for (;;) {
+        size_t len = strcspn(text, "|");
+
+        out_plain(stdout, text, len);
+        if (text[len] == '\0')
+            return;
+        (void)fputs("\\x7c", stdout);
+        text += len + 1;
+    }
+}
+
+static void put_figure(
+    const char *name, int64_t value, const char *unit, const struct bounds *b)
+{
+    /* theirs are the highest values that are still good */
+    (void)printf(" %s=%lld%s;%lld;%lld", name, (long long)value, unit,
+        (long long)b->warn - 1, (long long)b->crit - 1);
+}
+
+static void tell_plain(const struct check *c)
+{
+    int has_color = out_has_color(c->survey.args);
+
+    (void)printf("%sPOSTBAG %s%s", out_color(has_color, grades[c->worst].color),
+        grades[c->worst].name, out_color_end(has_color));
+    for (int i = 0; i < c->count; i++) {
+        (void)fputs(i == 0 ? ": " : "; ", stdout);
+        if (c->found[i].dest != NULL) {
+            put_text(c->found[i].dest);
+            (void)fputs(": ", stdout);
+        }
+        put_text(c->found[i].text);
+    }
+    if (c->bulk_waits)
+        (void)fputs(" (bulk waits for its window)", stdout);
+    if (c->survey.has_database) {
+        (void)printf(" | pending=%lld", (long long)c->pending);
+        put_figure("age", c->oldest_s, "s", &c->age);
+        put_figure("dead", c->most_dead, "", &c->dead);
+        put_figure("wal", c->survey.database.wal_used_bytes, "B", &c->wal);
+    }
+}
+
+static void tell_json(const struct check *c)
+{
+    struct json j = {.to = stdout, .is_first = 1};
+
+    json_open(&j, NULL, '{');
+    json_text(&j, "state", grades[c->worst].name);
+    json_open(&j, "findings", '[');
+    for (int i = 0; i < c->count; i++) {
+        json_open(&j, NULL, '{');
+        json_text(&j, "state", grades[c->found[i].grade].name);
+        json_text(&j, "check", c->found[i].check);
+        json_text(&j, "dest", c->found[i].dest);
+        json_text(&j, "text", c->found[i].text);
+        json_close(&j, '}');
+    }
+    json_close(&j, ']');
+    json_close(&j, '}');
+}
+
+/* ---- the command ------------------------------------------------------- */
+
+/* Who only says when to warn wants no alarm before that. */
+static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
+{
+    if (warn >= usual.crit)
+        usual.crit = 2 * warn;
+    return (struct bounds){
+        warn == 0 ? usual.warn : warn, crit == 0 ? usual.crit : crit};
+}
+
+int cli_check(const struct args *args)
+{
+    static struct check c;
+
+    c.age = bounds_of(
+        args->warn_age_s, args->crit_age_s, (struct bounds){300, 3600});
+    c.dead =
+        bounds_of(args->warn_dead, args->crit_dead, (struct bounds){1, 100});
+    c.wal = bounds_of(args->warn_wal, args->crit_wal,
+        (struct bounds){INT64_C(16) * MIB, INT64_C(64) * MIB});
+    if (survey_take(&c.survey, args) == CLI_OK) {
+        check_all(&c);
+    } else {
+        c.survey.has_database = 0;
+        find(&c, UNKNOWN, "database", "%s", cli_last_complaint());
+    }
+    survey_end(&c.survey);
+    if (args->format == FORMAT_TABLE)
+        tell_plain(&c);
+    else
+        tell_json(&c);
+    (void)fputc('\n', stdout);
+    return grades[c.worst].code;
+}

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: MIT */
+/* The command doctor: what a database stands on, and then what verify finds. */
+#include <string.h>
+
+#include "cmd/probe.h"
+#include "common/when.h"
+#include "config/config.h"
+#include "config/databases.h"
+#include "postbag/admin.h"
+#include "state/report.h"
+
+struct doctor {
+    struct survey survey;
+    struct storage_probe storage;
+    struct broker_probe brokers[SURVEY_DESTS];
+    int is_refused; /* by the broker of --config, or no way leads there */
+};
+
+/* ---- finding out ------------------------------------------------------- */
+
+static void ask_relay(const struct report *r, struct broker_probe *out)
+{
+    const struct postbag_stats *s = &r->live.stats;
+    const char *why = r->live.error[0] == '\0' ? r->live.link : r->live.error;
+
+    if (r->relay == RELAY_STOPPED)
+        why = "not asked: no relay runs (see --config)";
+    else if (!r->live.is_known)
+        why = "not asked: no state of its relay (see --run-dir)";
+    else if (s->connected)
+        out->link = (struct postbag_link){.mqtt_version = s->mqtt_version,
+            .receive_max = s->receive_max,
+            .max_packet = s->max_packet,
+            .keepalive_s = s->keepalive_s,
+            .own_certificate_end_s = r->live.own_certificate_end_s,
+            .server_certificate_end_s = r->live.server_certificate_end_s};
+    (void)snprintf(out->error, sizeof(out->error), "%s", why);
+}
+
+/* Never beside a relay that may run: it would be thrown out. */
+static void ask_broker(struct doctor *d, const struct config *c)
+{
+    const struct report *r = &d->survey.dests[0];
+
+    if (r->relay == RELAY_STOPPED)
+        probe_broker(c, d->brokers);
+    else if (!r->live.is_known)
+        return;
+    d->is_refused = d->brokers[0].link.mqtt_version == 0;
+}
+
+static int examine(struct doctor *d, const struct args *args)
+{
+    int code = survey_take(&d->survey, args);
+
+    survey_end(&d->survey);
+    if (code != CLI_OK)
+        return code;
+    probe_storage(args->words[0], &d->storage);
+    for (int i = 0; i < d->survey.count; i++)
+        ask_relay(&d->survey.dests[i], &d->brokers[i]);
+    return CLI_OK;
+}
+
+/* The configuration says which destination it is, and where its state is. */
+static int examine_configured(struct doctor *d, const struct args *args)
+{
+    static struct config read;
+    static struct config c;
+    static struct args its;
+    int code = config_read(&read, args->config);
+
+    if (code == CLI_OK)
+        code = databases_pick(&read, args->words[0], &c);
+    its = *args;
+    its.dest = c.engine.dest == NULL ? "main" : c.engine.dest;
+    if (its.run_dir == NULL)
+        its.run_dir = c.engine.run_dir;
+    if (code == CLI_OK)
+        code = examine(d, &its);
+    if (code == CLI_OK)
+        ask_broker(d, &c);
+    config_wipe(&read);
+    config_wipe(&c);
+    return code;
+}
+
+/* ---- for people -------------------------------------------------------- */
+
+static void files_plain(const struct postbag_database *d)
+{
+    struct words room;
+    struct words least;
+
+    (void)printf("schema %lld, %lld bytes (%lld free) in pages of %lld,"
+                 " WAL %lld bytes\n",
+        (long long)d->schema_version, (long long)d->db_bytes,
+        (long long)d->free_bytes, (long long)d->page_bytes,
+        (long long)d->wal_bytes);
+    (void)printf("pragmas: journal_mode %s; auto_vacuum %s\n",
+        d->is_wal ? "wal" : "is NOT wal: a relay sets it",
+        d->auto_vacuum == 0 ? "none" : "is on, and writes more to flash");
+    if (d->room_bytes >= 0)
+        (void)printf("disk: %s of room, min_free_bytes %s%s\n",
+            words_bytes(&room, d->room_bytes),
+            words_bytes(&least, d->min_free_bytes),
+            d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
+}
+
+static const char *why_not(const struct storage_probe *s)
+{
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
+    return s->cause == 0 ? NULL : strerror(s->cause);
+}
+
+static void machine_plain(const struct storage_probe *s)
+{
+    static const char *const kept[] = {"not synchronized", "synchronized"};
+    struct words w;
+
+    if (s->is_in_ram)
+        (void)puts("fsync: of no use: in RAM (tmpfs) a power cut takes ALL");
+    else if (s->cause != 0)
+        (void)printf("fsync: not measured: %s\n", why_not(s));
+    else
+        (void)printf("fsync: %.2f ms, which each commit with synchronous=FULL"
+                     " pays\n",
+            (double)s->sync_us / 1000);
+    (void)printf("clock: %s, %s\n", words_time(&w, when_wall_ms()),
+        when_is_set() ? kept[when_is_synchronized()]
+                      : "NOT SET: certificates are refused");
+}
+
+static void limit_plain(const char *name, uint32_t value)
+{
+    if (value != 0)
+        (void)printf(", %s %lu", name, (unsigned long)value);
+}
+
+static void broker_plain(const char *dest, const struct broker_probe *b)
+{
+    (void)fputs("broker of ", stdout);
+    out_plain(stdout, dest, strlen(dest));
+    (void)fputs(": ", stdout);
+    if (b->link.mqtt_version == 0)
+        out_plain(stdout, b->error, strlen(b->error));
+    else
+        (void)fputs(
+            b->link.mqtt_version == 5 ? "MQTT 5" : "MQTT 3.1.1", stdout);
+    limit_plain("Receive Maximum", b->link.receive_max);
+    limit_plain("Maximum Packet Size", b->link.max_packet);
+    limit_plain("Server Keep Alive", b->link.keepalive_s);
+    (void)fputc('\n', stdout);
+    certificate_plain("ours", b->link.own_certificate_end_s);
+    certificate_plain("the broker's", b->link.server_certificate_end_s);
+}
+
+static void paho_plain(void)
+{
+    unsigned is_high_performance;
+    const char *version = postbag_paho_version(&is_high_performance);
+
+    (void)printf("Paho %s%s\n", version,
+        is_high_performance
+            ? ": built with PAHO_HIGH_PERFORMANCE; this command is safe, but"
+              " over tcp:// a connection reset can abort a program that uses"
+              " the library without postbag_paho_writev"
+            : "");
+}
+
+static int tell_plain(const struct doctor *d, const struct args *args)
+{
+    struct json unused = {.to = stdout, .is_first = 1};
+    unsigned has_bug;
+    const char *version = postbag_sqlite_version(&has_bug);
+
+    (void)printf("SQLite %s%s\n", version,
+        has_bug ? ": has the WAL-reset bug, which a relay that runs works"
+                  " around, for all writers"
+                : "");
+    paho_plain();
+    if (d->survey.has_database)
+        files_plain(&d->survey.database);
+    machine_plain(&d->storage);
+    for (int i = 0; i < d->survey.count; i++)
+        broker_plain(d->survey.dests[i].dest, &d->brokers[i]);
+    return cli_findings(args, &unused, NULL);
+}
+
+/* ---- for programs ------------------------------------------------------ */
+
+static void files_json(struct json *j, const struct survey *s)
+{
+    const struct postbag_database *d = &s->database;
+
+    j->is_unknown = !s->has_database;
+    json_number(j, "schema", d->schema_version);
+    json_number(j, "page_bytes", d->page_bytes);
+    json_number(j, "db_bytes", d->db_bytes);
+    json_number(j, "free_bytes", d->free_bytes);
+    json_number(j, "wal_bytes", d->wal_bytes);
+    json_number(j, "journal_mode_wal", d->is_wal);
+    json_number(j, "auto_vacuum", d->auto_vacuum);
+    json_maybe(j, "room_bytes", d->room_bytes, d->room_bytes >= 0);
+    j->is_unknown = 0;
+}
+
+static void broker_json(
+    struct json *j, const char *dest, const struct broker_probe *b)
+{
+    const struct postbag_link *l = &b->link;
+
+    json_open(j, NULL, '{');
+    json_text(j, "dest", dest);
+    json_text(j, "error", l->mqtt_version == 0 ? b->error : NULL);
+    json_maybe(j, "mqtt_version", l->mqtt_version, l->mqtt_version != 0);
+    json_maybe(j, "receive_max", l->receive_max, l->receive_max != 0);
+    json_maybe(j, "max_packet", l->max_packet, l->max_packet != 0);
+    json_maybe(j, "keepalive_s", l->keepalive_s, l->keepalive_s != 0);
+    json_time(j, "own_certificate_end", l->own_certificate_end_s * 1000);
+    json_time(j, "server_certificate_end", l->server_certificate_end_s * 1000);
+    json_close(j, '}');
+}
+
+static int tell_json(const struct doctor *d, const struct args *args)
+{
+    struct json j = {.to = stdout, .is_first = 1};
+    unsigned has_bug;
+    unsigned is_high_performance;
+    int code;
+
+    json_open(&j, NULL, '{');
+    json_text(&j, "sqlite", postbag_sqlite_version(&has_bug));
+    json_bool(&j, "wal_reset_bug", has_bug != 0);
+    json_text(&j, "paho", postbag_paho_version(&is_high_performance));
+    json_bool(&j, "paho_high_performance", is_high_performance != 0);
+    files_json(&j, &d->survey);
+    json_bool(&j, "in_ram", d->storage.is_in_ram);
+    json_maybe(&j, "fsync_us", d->storage.sync_us, d->storage.cause == 0);
+    json_text(&j, "fsync_error", why_not(&d->storage));
+    json_bool(&j, "clock_set", when_is_set());
+    json_bool(&j, "clock_synchronized", when_is_synchronized());
+    json_open(&j, "brokers", '[');
+    for (int i = 0; i < d->survey.count; i++)
+        broker_json(&j, d->survey.dests[i].dest, &d->brokers[i]);
+    json_close(&j, ']');
+    code = cli_findings(args, &j, "verify");
+    json_close(&j, '}');
+    (void)fputc('\n', stdout);
+    return code;
+}
+
+int cli_doctor(const struct args *args)
+{
+    static struct doctor d;
+    int code = cli_find(args);
+
+    if (code != CLI_OK)
+        return code;
+    if (args->salvage != NULL)
+        return cli_salvage(args);
+    code =
+        args->config == NULL ? examine(&d, args) : examine_configured(&d, args);
+    if (code != CLI_OK)
+        return code;
+    code = args->format == FORMAT_TABLE ? tell_plain(&d, args)
+                                        : tell_json(&d, args);
+    if (code == CLI_OK && d.is_refused)
+        return cli_complain(CLI_REFUSED, "%s", d.brokers[0].error);
+    return code;
+}

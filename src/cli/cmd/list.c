@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: MIT */
+/* Commands that list: ls, tail, dead ls, lost ls, inbox ls. */
+#include <poll.h>
+#include <string.h>
+
+#include "common/cli.h"
+#include "common/hex.h"
+#include "common/out.h"
+#include "postbag/admin.h"
+
+/* err: how the walk ended; with 1 where rows_add ended it. */
+static int finish(struct rows *rows, struct postbag_admin *a,
+    const struct args *args, int err)
+{
+    int code = err == POSTBAG_OK || rows->is_cut
+                   ? CLI_OK
+                   : cli_fail(args->words[0], postbag_admin_fault(a));
+
+    rows_end(rows, code == CLI_OK);
+    if (code == CLI_OK && rows->is_cut && args->limit == 0 &&
+        fflush(stdout) == 0)
+        (void)cli_complain(CLI_OK, "there are more: see --limit and --after");
+    postbag_admin_close(a);
+    return code;
+}
+
+/* ---- messages ---------------------------------------------------------- */
+
+static const struct column row_columns[] = {
+    {"seq", 8, CELL_NUMBER},
+    {"id", 36, CELL_TEXT},
+    {"state", 9, CELL_STATE},
+    {"priority", 8, CELL_NUMBER},
+    {"created", 24, CELL_TIME},
+    {"attempts", 8, CELL_NUMBER},
+    {"bytes", 8, CELL_NUMBER},
+    {"key", 12, CELL_TEXT},
+    {"topic", 24, CELL_TEXT},
+    {"error", 0, CELL_TEXT},
+};
+enum { ROW_COLUMNS = sizeof(row_columns) / sizeof(row_columns[0]) };
+
+static int add_row(void *ctx, const struct postbag_row *row)
+{
+    char id[37];
+    const struct cell cells[ROW_COLUMNS] = {
+        {.number = row->seq},
+        {.text = id},
+        {.text = postbag_row_state_name(row->state)},
+        {.number = row->priority},
+        {.number = row->created_ms},
+        {.number = row->attempts},
+        {.number = (int64_t)row->payload_len},
+        {.text = row->key},
+        {.text = row->topic},
+        {.text = row->error},
+    };
+
+    postbag_id_format(&row->id, id);
+    return rows_add(ctx, cells);
+}
+
+static int state_of(const char *name)
+{
+    int i = POSTBAG_ROW_PENDING;
+
+    if (name == NULL)
+        return POSTBAG_ROW_ANY;
+    while (
+        i < POSTBAG_ROW_DROPPED && strcmp(name, postbag_row_state_name(i)) != 0)
+        i++;
+    return i;
+}
+
+static int list_rows(const struct args *args, int state)
+{
+    const struct postbag_row_filter filter = {
+        .struct_size = sizeof(filter),
+        .dest = args->dest,
+        .state = state,
+        .after_seq = args->after,
+        .topic_prefix = args->topic,
+    };
+    struct postbag_admin *a;
+    struct rows rows;
+    int code = cli_open(&a, args, 0);
+
+    if (code != CLI_OK)
+        return code;
+    rows_begin(&rows, args, row_columns, ROW_COLUMNS);
+    rows_limit(&rows, args);
+    return finish(
+        &rows, a, args, postbag_admin_list(a, &filter, add_row, &rows));
+}
+
+int cli_ls(const struct args *args)
+{
+    return list_rows(args, state_of(args->state));
+}
+
+int cli_dead_ls(const struct args *args)
+{
+    return list_rows(args, POSTBAG_ROW_DEAD);
+}
+
+/* ---- the newest messages ----------------------------------------------- */
+
+enum { TAIL_ROWS = 10, TAIL_PAGE = 64, TAIL_LOOK_MS = 100 };
+
+struct tail {
+    const struct args *args;
+    struct rows rows;
+    struct postbag_row_filter filter;
+    int64_t begun;  /* the newest seq at the start */
+    int64_t missed; /* since then, not told yet */
+    int read;       /* of this page */
+};
+
+/* The log is dense, so a gap tells what is not there. */
+static int add_new_row(void *ctx, const struct postbag_row *row)
+{
+    struct tail *t = ctx;
+    const char *prefix = t->args->topic == NULL ? "" : t->args->topic;
+    int64_t last =
+        t->filter.after_seq > t->begun ? t->filter.after_seq : t->begun;
+
+    t->missed += row->seq > last ? row->seq - last - 1 : 0;
+    t->filter.after_seq = row->seq;
+    t->read++;
+    if (strncmp(row->topic, prefix, strlen(prefix)) != 0)
+        return 0;
+    return add_row(&t->rows, row);
+}
+
+/* In pages, written between two transactions: a reader that stalls must not
+ * keep the WAL from being reset. */
+static int follow(struct tail *t, struct postbag_admin *a)
+{
+    struct pollfd reader = {.fd = fileno(stdout)};
+
+    for (;;) {
+        int err;
+
+        t->read = 0;
+        t->missed = 0;
+        err = postbag_admin_list(a, &t->filter, add_new_row, t);
+        if (err != POSTBAG_OK || fflush(stdout) != 0)
+            return err;
+        if (t->missed > 0)
+            (void)cli_complain(CLI_OK,
+                "%lld not shown: gone already, or for another destination",
+                (long long)t->missed);
+        if (!t->args->follow &&
+            (t->read < TAIL_PAGE || t->filter.after_seq >= t->begun))
+            return POSTBAG_OK;
+        if (t->read < TAIL_PAGE && poll(&reader, 1, TAIL_LOOK_MS) > 0)
+            return POSTBAG_OK; /* it has gone */
+    }
+}
+
+int cli_tail(const struct args *args)
+{
+    static char page[TAIL_PAGE * 1024];
+    int64_t back = args->limit == 0 ? TAIL_ROWS : args->limit;
+    struct postbag_status s = {.struct_size = sizeof(s)};
+    struct tail t = {.args = args,
+        .filter = {.struct_size = sizeof(t.filter),
+            .dest = args->dest,
+            .limit = TAIL_PAGE}};
+    struct postbag_admin *a;
+    int code;
+    int err;
+
+    if (args->follow && args->format == FORMAT_JSON)
+        return cli_complain(CLI_USAGE, "an array has an end: with -f -o jsonl");
+    code = cli_open(&a, args, 0);
+    if (code != CLI_OK)
+        return code;
+    (void)setvbuf(stdout, page, _IOFBF, sizeof(page));
+    rows_begin(&t.rows, args, row_columns, ROW_COLUMNS);
+    err = postbag_admin_status(a, args->dest, &s);
+    t.begun = s.put;
+    t.filter.after_seq = s.put > back ? s.put - back : 0;
+    return finish(&t.rows, a, args, err == POSTBAG_OK ? follow(&t, a) : err);
+}
+
+/* ---- what was dropped ------------------------------------------------- */
+
+static const struct column lost_columns[] = {
+    {"first", 8, CELL_NUMBER},
+    {"last", 8, CELL_NUMBER},
+    {"messages", 8, CELL_NUMBER},
+    {"bytes", 8, CELL_NUMBER},
+    {"at", 24, CELL_TIME},
+    {"exact", 5, CELL_TEXT},
+    {"reason", 0, CELL_TEXT},
+};
+enum { LOST_COLUMNS = sizeof(lost_columns) / sizeof(lost_columns[0]) };
+
+static int add_lost(void *ctx, const struct postbag_lost *lost)
+{
+    const struct cell cells[LOST_COLUMNS] = {
+        {.number = lost->lo},
+        {.number = lost->hi},
+        {.number = lost->messages},
+        {.number = lost->bytes},
+        {.number = lost->at_ms},
+        {.text = lost->exact ? "yes" : "no"},
+        {.text = lost->reason},
+    };
+
+    return rows_add(ctx, cells);
+}
+
+int cli_lost_ls(const struct args *args)
+{
+    const struct postbag_lost_filter filter = {
+        .struct_size = sizeof(filter),
+        .dest = args->dest,
+        .reason = args->reason,
+        .after_hi = args->after,
+    };
+    struct postbag_admin *a;
+    struct rows rows;
+    int code = cli_open(&a, args, 0);
+
+    if (code != CLI_OK)
+        return code;
+    rows_begin(&rows, args, lost_columns, LOST_COLUMNS);
+    rows_limit(&rows, args);
+    return finish(
+        &rows, a, args, postbag_admin_lost_list(a, &filter, add_lost, &rows));
+}
+
+/* ---- commands ---------------------------------------------------------- */
+
+static const struct column inbox_columns[] = {
+    {"arrival", 8, CELL_NUMBER},
+    {"consumer", 12, CELL_TEXT},
+    {"id", 36, CELL_TEXT},
+    {"state", 8, CELL_STATE},
+    {"received", 24, CELL_TIME},
+    {"processed", 24, CELL_TIME},
+    {"attempts", 8, CELL_NUMBER},
+    {"seen", 5, CELL_NUMBER},
+    {"bytes", 8, CELL_NUMBER},
+    {"source", 16, CELL_TEXT},
+    {"key", 12, CELL_TEXT},
+    {"topic", 24, CELL_TEXT},
+    {"error", 0, CELL_TEXT},
+};
+enum { INBOX_COLUMNS = sizeof(inbox_columns) / sizeof(inbox_columns[0]) };
+
+static int add_command(void *ctx, const struct postbag_inbox_row *row)
+{
+    char hex[2 * 64 + 1];
+    const char *id = row->id;
+    const struct cell cells[INBOX_COLUMNS] = {
+        {.number = row->arrival},
+        {.text = row->consumer},
+        {.text = row->id_is_text ? id
+                                 : hex_of(hex, sizeof(hex), id, row->id_len)},
+        {.text = row->state},
+        {.number = row->received_ms},
+        {.number = row->processed_ms},
+        {.number = row->attempts},
+        {.number = row->seen},
+        {.number = (int64_t)row->payload_len},
+        {.text = row->source[0] == '\0' ? NULL : row->source},
+        {.text = row->key},
+        {.text = row->topic},
+        {.text = row->error},
+    };
+
+    return rows_add(ctx, cells);
+}
+
+int cli_inbox_ls(const struct args *args)
+{
+    const struct postbag_inbox_filter filter = {
+        .struct_size = sizeof(filter),
+        .consumer = args->consumer,
+        .state = args->state,
+        .after_arrival = args->after,
+    };
+    struct postbag_admin *a;
+    struct rows rows;
+    int code = cli_open(&a, args, 0);
+
+    if (code != CLI_OK)
+        return code;
+    rows_begin(&rows, args, inbox_columns, INBOX_COLUMNS);
+    rows_limit(&rows, args);
+    return finish(&rows, a, args,
+        postbag_admin_inbox_list(a, &filter, add_command, &rows));
+}

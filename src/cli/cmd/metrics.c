@@ -1,0 +1,477 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The command metrics.  What is not known has no sample: a zero would look like
+ * a counter that began anew, or like an empty outbox.  No label has a topic or
+ * an id.
+ */
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cmd/exposition.h"
+#include "common/when.h"
+#include "postbag/admin.h"
+#include "state/problems.h"
+#include "state/report.h"
+
+#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
+
+/* A consumer of claims is named by its client: there may be any number. */
+enum { CONSUMERS = 64 };
+
+struct metrics {
+    struct survey survey;
+    struct postbag_backlog backlogs[SURVEY_DESTS]; /* struct_size 0: unknown */
+    struct postbag_consumer consumers[CONSUMERS + 1]; /* and all others */
+    char names[CONSUMERS][65];
+    int consumer_count;
+    struct exposition x;
+};
+
+/* ---- of each destination, by a table ----------------------------------- */
+
+enum source { OF_STATUS, OF_STATS, OF_LIVE };
+
+static const struct series {
+    const char *name, *help; /* NULL: of the family before */
+    const char *labels;
+    size_t offset; /* in struct report */
+    enum source source;
+    int per; /* so many of it are one of the base unit */
+} series[] = {
+#define STATUS(field, per) offsetof(struct report, status.field), OF_STATUS, per
+#define STATS(field) offsetof(struct report, live.stats.field), OF_STATS, 1
+#define LIVE(field, per) offsetof(struct report, live.field), OF_LIVE, per
+#define ALSO NULL, NULL
+#define REASON(word) "reason=\"" #word "\""
+#define STATE(word) "state=\"" #word "\""
+    {"oldest_age_seconds", "How long the oldest pending or held one has waited",
+        NULL, STATUS(oldest_age_ms, 1000)},
+    {"due_age_seconds", "The oldest one's age, less its wait for a window",
+        NULL, offsetof(struct report, due_age_ms), OF_STATUS, 1000},
+    {"bulk_waits", "Whether the window for bulk is closed", NULL,
+        STATS(bulk_waits)},
+    {"put_total", "Messages ever put into the database", NULL, STATUS(put, 1)},
+    {"published_total", "Messages ever acknowledged by the broker", NULL,
+        STATUS(delivered, 1)},
+    {"passed_total", "Messages that were for another destination", NULL,
+        STATUS(passed, 1)},
+    {"dropped_total", "Messages ever dropped by a rule or an operator",
+        REASON(ttl), STATUS(dropped_ttl, 1)},
+    {ALSO, REASON(limit), STATUS(dropped_limit, 1)},
+    {ALSO, REASON(coalesced), STATUS(dropped_coalesced, 1)},
+    {ALSO, REASON(discarded), STATUS(dropped_discarded, 1)},
+    {ALSO, REASON(other), STATUS(dropped_other, 1)},
+    {"held_messages", "Messages set aside, still to be sent", STATE(retry),
+        STATUS(held_retry, 1)},
+    {ALSO, STATE(behind), STATUS(held_behind, 1)},
+    {ALSO, STATE(suspect), STATUS(held_suspect, 1)},
+    {"dead_messages", "Dead letters that wait for an operator", NULL,
+        STATUS(dead, 1)},
+    {"paused", "Whether an operator has paused it", NULL, STATUS(paused, 1)},
+    {"lease_epoch", "How often a relay has become its owner", NULL,
+        STATUS(epoch, 1)},
+    {"lease_takeovers_total",
+        "Leases taken from an owner that had not ended in order", NULL,
+        STATS(takeovers)},
+    {"attempts_total", "Messages handed to the broker, repetitions too", NULL,
+        STATS(sent)},
+    {"refused_total", "Attempts that a PUBACK refused", REASON(denied),
+        STATS(refused_denied)},
+    {ALSO, REASON(invalid), STATS(refused_invalid)},
+    {ALSO, REASON(throttled), STATS(refused_throttled)},
+    {ALSO, REASON(other), STATS(refused_other)},
+    {"unanswered_total", "Attempts whose connection ended first", NULL,
+        STATS(unanswered)},
+    {"dead_total", "Messages given up", REASON(refused), STATS(dead_refused)},
+    {ALSO, REASON(unsendable), STATS(dead_unsendable)},
+    {"in_flight_messages", "Sent and not settled", NULL, STATS(in_flight)},
+    {"connects_total", "Connections that came up", NULL, STATS(connects)},
+    {"reconnects_total", "Connections, and tries of one, that failed",
+        REASON(network), STATS(lost_network)},
+    {ALSO, REASON(refused), STATS(lost_refused)},
+    {ALSO, REASON(timeout), STATS(lost_timeout)},
+    {"last_puback_timestamp_seconds", "When the last PUBACK of success came",
+        NULL, LIVE(last_puback_ms, 1000)},
+    {"certificate_end_timestamp_seconds", "When a certificate ends",
+        "whose=\"own\"", LIVE(own_certificate_end_s, 1)},
+    {ALSO, "whose=\"broker\"", LIVE(server_certificate_end_s, 1)},
+    {"inbox_accepted_total", "Commands stored", NULL, STATS(accepted)},
+    {"inbox_duplicates_total", "Commands that came again", NULL,
+        STATS(duplicates)},
+    {"inbox_conflicts_total", "Ids that came again with other content", NULL,
+        STATS(conflicts)},
+    {"inbox_nacks_total", "Commands that were left with the broker", NULL,
+        STATS(nacks)},
+};
+
+/* Samples are of that destination from now on. */
+static const struct report *turn_to(struct metrics *m, int i)
+{
+    m->x.of = "dest";
+    m->x.which = m->survey.dests[i].dest;
+    return &m->survey.dests[i];
+}
+
+/* Those of the live state are times, and 0 is none. */
+static void put_series(
+    struct metrics *m, const struct series *s, const struct report *r)
+{
+    const void *field = (const char *)r + s->offset;
+    int64_t value = s->source == OF_STATS ? *(const uint32_t *)field
+                                          : *(const int64_t *)field;
+    int is_known =
+        s->source == OF_STATUS ? r->has_status : report_link_is_known(r);
+
+    if (is_known && (s->source != OF_LIVE || value != 0))
+        expose(&m->x, s->labels, (double)value / s->per);
+}
+
+static void put_table(struct metrics *m)
+{
+    for (size_t k = 0; k < COUNT(series); k++) {
+        if (series[k].name != NULL)
+            expose_family(&m->x, series[k].name, series[k].help);
+        for (int i = 0; i < m->survey.count; i++)
+            put_series(m, &series[k], turn_to(m, i));
+    }
+}
+
+static void put_histogram(
+    struct metrics *m, const char *name, const char *help, size_t offset)
+{
+    expose_histogram_family(&m->x, name, help);
+    for (int i = 0; i < m->survey.count; i++) {
+        const struct report *r = turn_to(m, i);
+
+        if (report_link_is_known(r))
+            expose_histogram(&m->x, (const void *)((const char *)r + offset));
+    }
+}
+
+/* ---- of each destination, by a rule: negative is not known ------------- */
+
+static double relay_up(const struct report *r)
+{
+    return r->relay == RELAY_UNKNOWN ? -1 : r->relay == RELAY_RUNS;
+}
+
+/* Then it cannot be told that the link is down. */
+static double is_missing(const struct report *r)
+{
+    return r->relay != RELAY_STOPPED && !r->live.is_known;
+}
+
+static double connected(const struct report *r)
+{
+    if (r->relay == RELAY_STOPPED)
+        return 0;
+    return r->live.is_known ? (double)r->live.stats.connected : -1;
+}
+
+static double inbound_connected(const struct report *r)
+{
+    if (!report_link_is_known(r) || strcmp(r->live.inbound, "off") == 0)
+        return -1;
+    return strcmp(r->live.inbound, "up") == 0;
+}
+
+static double session_expiry(const struct report *r)
+{
+    return report_link_is_known(r) ? (double)r->live.session_expiry_s : -1;
+}
+
+static double stalled(const struct report *r)
+{
+    return report_link_is_known(r) ? r->live.stalled[0] != '\0' : -1;
+}
+
+/* A counter that begins at 1 in each new process shows no increase. */
+static double takeover_age(const struct report *r)
+{
+    int64_t now_s = when_boot_ms() / 1000;
+
+    if (!report_link_is_known(r) || r->live.stats.takeovers == 0)
+        return -1;
+    return (double)(now_s - r->live.stats.takeover_s);
+}
+
+static void put_rule(struct metrics *m, const char *name, const char *help,
+    double (*rule)(const struct report *r))
+{
+    expose_family(&m->x, name, help);
+    for (int i = 0; i < m->survey.count; i++) {
+        double value = rule(turn_to(m, i));
+
+        if (value >= 0)
+            expose(&m->x, NULL, value);
+    }
+}
+
+static void put_relays(struct metrics *m)
+{
+    put_rule(m, "relay_up", "Whether a relay owns it", relay_up);
+    put_rule(m, "relay_state_missing",
+        "Whether a relay may run whose state is not in --run-dir", is_missing);
+    put_rule(m, "connected", "Whether it has a connection", connected);
+    put_rule(m, "inbound_connected",
+        "Whether the connection for commands is up and subscribed",
+        inbound_connected);
+    put_rule(m, "inbound_session_expiry_seconds",
+        "How long the broker keeps commands while we are away", session_expiry);
+    put_rule(
+        m, "stalled", "Whether the storage keeps it from sending", stalled);
+    put_rule(m, "lease_takeover_age_seconds",
+        "How long ago the lease was last taken over", takeover_age);
+#define HISTOGRAM(name, meaning) \
+    put_histogram(m, #name "_seconds", meaning, \
+        offsetof(struct report, live.stats.name));
+    POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
+}
+
+static void put_problem_counts(struct metrics *m, const struct problem *p)
+{
+    expose_family(&m->x, p->metric, p->meaning);
+    for (int i = 0; i < m->survey.count; i++) {
+        const struct report *r = turn_to(m, i);
+
+        if (report_link_is_known(r))
+            expose(&m->x, NULL, problem_count(p, r));
+    }
+}
+
+static void put_problem_state(struct metrics *m, const struct problem *p)
+{
+    char labels[96];
+
+    (void)snprintf(labels, sizeof(labels), "problem=\"%s\",severity=\"%s\"",
+        p->name, p->severity == SEVERITY_CRITICAL ? "critical" : "warning");
+    for (int i = 0; i < m->survey.count; i++) {
+        const struct report *r = turn_to(m, i);
+
+        if (report_link_is_known(r))
+            expose(&m->x, labels, problem_is_active(p, r));
+    }
+}
+
+static void put_problems(struct metrics *m)
+{
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        put_problem_counts(m, p);
+    expose_family(&m->x, "problem", "Whether postbag check reports it now");
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        if (p->severity != SEVERITY_OK)
+            put_problem_state(m, p);
+}
+
+/* ---- of lanes and consumers -------------------------------------------- */
+
+/* One number of each backlog, or one for each of its lanes. */
+static void put_backlogs(struct metrics *m, size_t offset, int count)
+{
+    for (int i = 0; i < m->survey.count; i++) {
+        const struct postbag_backlog *b = &m->backlogs[i];
+        const int64_t *values = (const void *)((const char *)b + offset);
+
+        (void)turn_to(m, i);
+        for (int k = 0; k < count && b->struct_size != 0; k++) {
+            char lane[24];
+
+            (void)snprintf(lane, sizeof(lane), "lane=\"%d\"", k);
+            expose(&m->x, count == 1 ? NULL : lane, (double)values[k]);
+        }
+    }
+}
+
+static void put_lanes(struct metrics *m)
+{
+    expose_family(&m->x, "pending_messages", "Messages that wait");
+    put_backlogs(m, offsetof(struct postbag_backlog, rows), POSTBAG_LANES);
+    expose_family(&m->x, "pending_bytes", "Their topics and payloads");
+    put_backlogs(m, offsetof(struct postbag_backlog, bytes), POSTBAG_LANES);
+    expose_family(&m->x, "purge_lag_messages",
+        "How far the oldest stored message lies behind the cursor");
+    put_backlogs(m, offsetof(struct postbag_backlog, purge_lag), 1);
+}
+
+static const struct postbag_consumer *turn_to_consumer(struct metrics *m, int i)
+{
+    m->x.of = "consumer";
+    m->x.which = i < CONSUMERS ? m->names[i] : "(others)";
+    return &m->consumers[i];
+}
+
+static void put_consumers(struct metrics *m)
+{
+    expose_family(&m->x, "inbox_commands", "Commands that are stored");
+    for (int i = 0; i < m->consumer_count; i++) {
+        const struct postbag_consumer *c = turn_to_consumer(m, i);
+
+        expose(&m->x, STATE(due), (double)c->due);
+        expose(&m->x, STATE(deferred), (double)c->deferred);
+        expose(&m->x, STATE(done), (double)c->done);
+        expose(&m->x, STATE(dead), (double)c->dead);
+        expose(&m->x, STATE(claimed), (double)c->claimed);
+    }
+    expose_family(&m->x, "inbox_oldest_due_age_seconds",
+        "How long the oldest command that is due has waited");
+    for (int i = 0; i < m->consumer_count; i++) {
+        const struct postbag_consumer *c = turn_to_consumer(m, i);
+
+        expose(&m->x, NULL, (double)c->oldest_due_age_ms / 1000);
+    }
+}
+
+/* ---- of the whole ------------------------------------------------------ */
+
+static void put_one(
+    struct metrics *m, const char *name, const char *help, int64_t value)
+{
+    expose_family(&m->x, name, help);
+    expose(&m->x, NULL, (double)value);
+}
+
+static void put_files(struct metrics *m)
+{
+    const struct postbag_database *d = &m->survey.database;
+
+    put_one(m, "db_bytes", "Pages of the database", d->db_bytes);
+    put_one(m, "db_free_bytes", "Those that are free", d->free_bytes);
+    put_one(
+        m, "wal_bytes", "The WAL's file, which is not shrunk", d->wal_bytes);
+    put_one(m, "wal_used_bytes", "What of it is in use", d->wal_used_bytes);
+    if (d->room_bytes >= 0)
+        put_one(m, "room_bytes", "What can still be written", d->room_bytes);
+    expose_family(&m->x, "fill_ratio",
+        "The fullest of rows, bytes and room: at 1 puts are refused");
+    expose(&m->x, NULL, (double)survey_fill(&m->survey) / 1000);
+}
+
+static void put_all(struct metrics *m, FILE *to)
+{
+    char versions[80];
+    unsigned has_bug;
+
+    m->x.to = to;
+    (void)snprintf(versions, sizeof(versions), "version=\"%s\",sqlite=\"%s\"",
+        postbag_version(), postbag_sqlite_version(&has_bug));
+    expose_family(&m->x, "build_info", "Versions of the command");
+    expose(&m->x, versions, 1);
+    put_one(m, "clock_timestamp_seconds", "When these figures were taken",
+        when_wall_ms() / 1000);
+    put_one(m, "clock_set", "Whether the wall clock was set", when_is_set());
+    put_one(m, "clock_synchronized", "Whether the kernel holds it for right",
+        when_is_synchronized());
+    put_one(m, "damaged", "Whether damage has hidden some of these figures",
+        m->survey.damage[0] != '\0');
+    if (m->survey.has_database)
+        put_files(m);
+    put_lanes(m);
+    put_table(m);
+    put_relays(m);
+    put_problems(m);
+    put_consumers(m);
+}
+
+/* ---- the command ------------------------------------------------------- */
+
+static int add_consumer(void *ctx, const struct postbag_consumer *c)
+{
+    struct metrics *m = ctx;
+    int i = m->consumer_count;
+    struct postbag_consumer *sum;
+
+    /* two that begin alike would be one series twice */
+    if (i > CONSUMERS || (i > 0 && strncmp(m->names[i - 1], c->name,
+                                       sizeof(m->names[0]) - 1) == 0))
+        i--;
+    if (i < CONSUMERS)
+        (void)snprintf(m->names[i], sizeof(m->names[i]), "%s", c->name);
+    m->consumer_count = i + 1;
+    sum = &m->consumers[i];
+    sum->due += c->due;
+    sum->deferred += c->deferred;
+    sum->done += c->done;
+    sum->dead += c->dead;
+    sum->claimed += c->claimed;
+    if (c->oldest_due_age_ms > sum->oldest_due_age_ms)
+        sum->oldest_due_age_ms = c->oldest_due_age_ms;
+    return 0;
+}
+
+static int gather(struct metrics *m, const struct args *args)
+{
+    struct survey *s = &m->survey;
+    int code = survey_take(s, args);
+
+    if (code != CLI_OK || s->admin == NULL)
+        return code;
+    code = survey_note(s, postbag_admin_consumers(s->admin, add_consumer, m));
+    for (int i = 0; i < s->count && code == CLI_OK; i++) {
+        struct postbag_backlog b = {.struct_size = sizeof(b)};
+        int err = postbag_admin_backlog(s->admin, s->dests[i].dest, &b);
+
+        if (err == POSTBAG_OK)
+            m->backlogs[i] = b;
+        code = survey_note(s, err);
+    }
+    return code;
+}
+
+/* Or one of the files beside it. */
+static int is_the_database(const char *db, const char *path)
+{
+    char real[PATH_MAX];
+    size_t len = strlen(db);
+
+    return realpath(path, real) != NULL && strncmp(real, db, len) == 0 &&
+           strchr("-", real[len]) != NULL;
+}
+
+/* The collector reads what ends in .prom, at any time.  No fsync: after a power
+ * cut there are newer figures. */
+static int replace(struct metrics *m, const char *path)
+{
+    char fresh[PATH_MAX + 32];
+    struct stat there;
+    FILE *to;
+    int is_bad;
+
+    if (lstat(path, &there) == 0 && !S_ISREG(there.st_mode))
+        return cli_complain(CLI_ERROR, "%s: is not a file", path);
+    if (is_the_database(m->x.db, path))
+        return cli_complain(CLI_USAGE, "%s: is of the database", path);
+    (void)snprintf(fresh, sizeof(fresh), "%s.%ld", path, (long)getpid());
+    (void)unlink(fresh); /* of one that was killed */
+    to = fopen(fresh, "wxe");
+    if (to == NULL)
+        return cli_errno(CLI_ERROR, path);
+    put_all(m, to);
+    is_bad = ferror(to);
+    is_bad |= fclose(to);
+    if (!is_bad && rename(fresh, path) == 0)
+        return CLI_OK;
+    (void)cli_errno(CLI_ERROR, path);
+    (void)unlink(fresh);
+    return CLI_ERROR;
+}
+
+int cli_metrics(const struct args *args)
+{
+    static struct metrics m;
+    static char real[PATH_MAX];
+    int code = gather(&m, args);
+
+    survey_end(&m.survey);
+    if (code != CLI_OK)
+        return code;
+    m.x.db = realpath(args->words[0], real);
+    if (m.x.db == NULL)
+        return cli_errno(CLI_ERROR, args->words[0]);
+    if (args->out != NULL)
+        return replace(&m, args->out);
+    put_all(&m, stdout);
+    return CLI_OK;
+}

@@ -1,0 +1,238 @@
+/* SPDX-License-Identifier: MIT */
+/* The command put. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/cli.h"
+#include "common/ids.h"
+#include "common/text_file.h"
+#include "postbag/transport.h"
+
+/* The largest that max_payload can allow, and one byte to see that there is
+ * more.  Pages that are not written cost nothing. */
+enum { MOST_BYTES = 16777216 + 1, BOM_BYTES = 3 };
+static char payload_buffer[MOST_BYTES + BOM_BYTES];
+
+/* ---- one message ------------------------------------------------------- */
+
+/* Not zeros: its COMMIT was reached. */
+static int is_id(const struct postbag_id *id)
+{
+    static const struct postbag_id none;
+
+    return memcmp(id, &none, sizeof(none)) != 0;
+}
+
+static int tell_unknown(
+    const struct postbag_fault *why, const struct postbag_id *id)
+{
+    char text[37];
+
+    postbag_id_format(id, text);
+    return cli_complain(CLI_UNKNOWN,
+        "unknown whether it was queued: %s; put it again with --id %s: it is"
+        " queued once; postbag show tells whether it is there",
+        why->text, text);
+}
+
+/* The command line is right and the message is not: no wrong usage. */
+static int refuse(struct postbag_admin *a, const struct args *args,
+    const struct postbag_id *id)
+{
+    const struct postbag_fault *why = postbag_admin_fault(a);
+    struct postbag_status s = {.struct_size = sizeof(s)};
+
+    if (why->code == POSTBAG_EIO && is_id(id))
+        return tell_unknown(why, id);
+    if (why->code != POSTBAG_EINVAL)
+        return cli_fail("not queued", why);
+    (void)cli_complain(CLI_ERROR, "not queued: %s", why->text);
+    return args->dest != NULL &&
+                   postbag_admin_status(a, args->dest, &s) == POSTBAG_ENOTFOUND
+               ? CLI_NOT_FOUND
+               : CLI_ERROR;
+}
+
+static int put(struct postbag_admin *a, const struct args *args,
+    const struct postbag_message *m)
+{
+    struct postbag_id id = {{0}};
+    char text[37];
+
+    if (postbag_admin_put(a, m, &id) != POSTBAG_OK)
+        return refuse(a, args, &id);
+    if (m->id != NULL && ids_check_stored(a, m) != CLI_OK)
+        return CLI_ERROR;
+    postbag_id_format(&id, text);
+    (void)puts(text);
+    (void)fflush(stdout); /* if nobody reads ids, that is told at the end */
+    return CLI_OK;
+}
+
+/* ---- where payloads come from ------------------------------------------ */
+
+struct source {
+    FILE *from; /* NULL: the command line */
+    const char *name;
+};
+
+static int open_source(struct source *s, const struct args *args)
+{
+    const char *dash = args->words[2];
+    int given = (args->message != NULL) + (args->file != NULL) + (dash != NULL);
+
+    if (given > 1 || (given == 0 && !args->lines) ||
+        (dash != NULL && strcmp(dash, "-") != 0))
+        return cli_complain(CLI_USAGE,
+            "give the payload once: -m TEXT, -f FILE or - (standard input)");
+    if (args->lines &&
+        (args->message != NULL || args->id != NULL || args->key_version != 0))
+        return cli_complain(CLI_USAGE,
+            "-m, --id and --key-version are of one message: not with --lines");
+    if (args->message != NULL)
+        return CLI_OK;
+    if (args->file == NULL || strcmp(args->file, "-") == 0)
+        *s = (struct source){stdin, "standard input"};
+    else
+        *s = (struct source){fopen(args->file, "rbe"), args->file};
+    if (s->from == NULL)
+        return cli_errno(errno == ENOENT ? CLI_NOT_FOUND : CLI_ERROR, s->name);
+    return CLI_OK;
+}
+
+/* The database's max_payload, and one byte more.  If that cannot be
+ * read, the put will report why. */
+static size_t bytes_to_keep(struct postbag_admin *a)
+{
+    struct postbag_database d = {.struct_size = sizeof(d)};
+
+    if (postbag_admin_database(a, &d) != POSTBAG_OK)
+        return MOST_BYTES;
+    return (size_t)d.max_payload + 1;
+}
+
+static int refuse_size(void)
+{
+    return cli_complain(
+        CLI_ERROR, "not queued: payload is larger than max_payload");
+}
+
+/* The whole input.  What exceeds max_payload is only
+ * counted.  A short payload is not worth asking for the limit. */
+static int read_payload(
+    struct postbag_admin *a, struct source *s, struct postbag_message *m)
+{
+    enum { SHORT_BYTES = 65536 };
+    size_t keep = SHORT_BYTES;
+    size_t len = 0;
+    int c;
+
+    for (; len < MOST_BYTES && (c = getc(s->from)) != EOF; len++) {
+        if (len == SHORT_BYTES)
+            keep = bytes_to_keep(a);
+        if (len < keep)
+            payload_buffer[len] = (char)c;
+    }
+    m->payload = payload_buffer;
+    m->payload_len = len;
+    if (ferror(s->from))
+        return cli_errno(CLI_ERROR, s->name);
+    if (len == MOST_BYTES)
+        return cli_complain(
+            CLI_ERROR, "%s: larger than any payload can be", s->name);
+    if (len > keep) {
+        m->payload_len = 0;
+        return refuse_size();
+    }
+    return CLI_OK;
+}
+
+/* Each is committed as it comes: a pipe may be silent for hours.  A blank line
+ * is none, since an empty message that is retained deletes its topic's. */
+static int put_lines(struct postbag_admin *a, const struct args *args,
+    struct source *s, struct postbag_message *m)
+{
+    struct text_file f = {.from = s->from,
+        .line = payload_buffer,
+        .size = bytes_to_keep(a) + BOM_BYTES};
+    enum text_result result;
+    int code = CLI_OK;
+
+    (void)signal(SIGPIPE, SIG_IGN);
+    while (code == CLI_OK && (result = text_file_next(&f)) != TEXT_END) {
+        m->payload = f.line;
+        m->payload_len = f.len;
+        m->is_text = postbag_is_mqtt_text(f.line, f.len) != 0;
+        if (result == TEXT_REFUSED)
+            return cli_complain(CLI_ERROR, "%s: %s", s->name, f.objection);
+        if (result == TEXT_LINE)
+            code = put(a, args, m);
+        else if (result == TEXT_LONG_LINE)
+            code = refuse_size();
+        else
+            code = cli_errno(CLI_ERROR, s->name);
+    }
+    if (code == CLI_OK)
+        return CLI_OK;
+    return cli_complain(
+        code, "stopped at line %lld; those before it are queued", f.number);
+}
+
+static int put_from(
+    const struct args *args, struct source *s, struct postbag_message *m)
+{
+    struct postbag_admin *a = NULL;
+    int code = cli_open(&a, args, 1);
+
+    if (code == CLI_OK && s->from != NULL && !args->lines)
+        code = read_payload(a, s, m);
+    if (code == CLI_OK)
+        code = args->lines ? put_lines(a, args, s, m) : put(a, args, m);
+    postbag_admin_close(a);
+    return code;
+}
+
+/* ---- the command ------------------------------------------------------- */
+
+static int read_id(
+    const struct args *args, struct postbag_message *m, struct postbag_id *id)
+{
+    if (args->id == NULL)
+        return CLI_OK;
+    m->id = id;
+    return ids_read(id, args->id);
+}
+
+int cli_put(const struct args *args)
+{
+    struct postbag_message m = {
+        .struct_size = sizeof(m),
+        .topic = args->words[1],
+        .payload = args->message,
+        .payload_len = args->message == NULL ? 0 : strlen(args->message),
+        .is_text = args->message != NULL,
+        .key = args->key,
+        .key_version = args->key_version,
+        .type = args->type,
+        .content_type = args->content_type,
+        .headers = args->headers,
+        .dest = args->dest,
+        .coalesce = args->coalesce,
+        .ttl_ms = args->ttl_ms,
+        .priority = (unsigned)args->priority,
+        .retain = args->retain != 0,
+    };
+    struct source source = {0};
+    struct postbag_id given;
+    int code = read_id(args, &m, &given);
+
+    if (code == CLI_OK)
+        code = open_source(&source, args);
+    if (code == CLI_OK)
+        code = put_from(args, &source, &m);
+    if (source.from != NULL)
+        (void)fclose(source.from);
+    return code;
+}

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: MIT */
+/* The commands show and inbox show: all of one message, or of one command.  Its
+ * payload only when asked for. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/cli.h"
+#include "common/detail.h"
+#include "common/hex.h"
+#include "postbag/admin.h"
+
+/* ---- a message --------------------------------------------------------- */
+
+void cli_message(struct detail *d, const struct postbag_row *row)
+{
+    detail_state(d, postbag_row_state_name(row->state));
+    detail_text(d, "topic", row->topic);
+    detail_text(d, "key", row->key);
+    detail_some(d, "key_version", row->key_version);
+    detail_number(d, "priority", row->priority);
+    detail_text(d, "type", row->type);
+    detail_text(d, "content_type", row->content_type);
+    detail_text(d, "headers", row->headers);
+    detail_flag(d, "retain", row->retain != 0);
+    detail_some(d, "ttl_ms", row->ttl_ms);
+    detail_time(d, "created", row->created_ms);
+}
+
+static int print_message(void *ctx, const struct postbag_row *row)
+{
+    struct detail *d = ctx;
+    char id[37];
+
+    postbag_id_format(&row->id, id);
+    detail_begin(d);
+    detail_number(d, "seq", row->seq);
+    detail_text(d, "id", id);
+    cli_message(d, row);
+    detail_time(d, "published", row->published_ms);
+    detail_time(d, "dead", row->dead_ms);
+    detail_number(d, "attempts", row->attempts);
+    detail_text(d, "error", row->error);
+    detail_text(d, "reason", row->reason);
+    detail_flag(d, "is_text", row->is_text != 0);
+    detail_number(d, "bytes", (int64_t)row->payload_len);
+    detail_payload(d, row->payload, row->payload_len);
+    detail_end(d);
+    return 0;
+}
+
+/* 0: it is none. */
+static int64_t number_of(const char *text)
+{
+    char *end;
+    int64_t n;
+
+    if (text[0] < '1' || text[0] > '9')
+        return 0;
+    n = strtoll(text, &end, 10);
+    return *end == '\0' ? n : 0;
+}
+
+int cli_show(const struct args *args)
+{
+    const char *name = args->words[1];
+    struct detail d;
+    struct postbag_admin *a;
+    struct postbag_id id;
+    int is_id = postbag_id_parse(&id, name) == POSTBAG_OK;
+    int64_t seq = is_id ? 0 : number_of(name);
+    int code = CLI_OK;
+
+    detail_init(&d, args);
+    if (!is_id && seq == 0)
+        code = cli_complain(
+            CLI_USAGE, "\"%s\" is neither an id nor a number", name);
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 0);
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_show(a, args->dest, seq, is_id ? &id : NULL,
+            print_message, &d) != POSTBAG_OK)
+        code = cli_fail(name, postbag_admin_fault(a));
+    postbag_admin_close(a);
+    return code;
+}
+
+/* ---- a command --------------------------------------------------------- */
+
+static int print_command(void *ctx, const struct postbag_inbox_detail *c)
+{
+    struct detail *d = ctx;
+    const struct postbag_inbox_row *row = &c->row;
+
+    detail_begin(d);
+    detail_number(d, "arrival", row->arrival);
+    detail_text(d, "consumer", row->consumer);
+    detail_bytes(d, "id", row->id, row->id_len, row->id_is_text != 0);
+    detail_text(d, "source", row->source[0] == '\0' ? NULL : row->source);
+    detail_state(d, row->state);
+    detail_text(d, "topic", row->topic);
+    detail_text(d, "key", row->key);
+    detail_some(d, "key_version", c->key_version);
+    detail_text(d, "content_type", c->content_type);
+    detail_text(d, "headers", c->headers);
+    detail_text(d, "response_topic", c->response_topic);
+    detail_bytes(d, "correlation", c->correlation, c->correlation_len, 0);
+    detail_time(d, "received", row->received_ms);
+    detail_time(d, "processed", row->processed_ms);
+    detail_number(d, "attempts", row->attempts);
+    detail_number(d, "seen", row->seen);
+    detail_text(d, "error", row->error);
+    detail_bytes(d, "result", c->result, c->result_len, c->result_is_text != 0);
+    detail_flag(d, "is_text", c->is_text != 0);
+    detail_number(d, "bytes", (int64_t)row->payload_len);
+    detail_payload(d, c->payload, row->payload_len);
+    detail_end(d);
+    return 0;
+}
+
+int cli_inbox_show(const struct args *args)
+{
+    const char *name = args->words[1];
+    int64_t arrival = args->id == NULL && name != NULL ? number_of(name) : 0;
+    struct detail d;
+    struct postbag_admin *a;
+    int code = CLI_OK;
+
+    detail_init(&d, args);
+    if ((args->id == NULL) == (name == NULL))
+        code = cli_complain(CLI_USAGE, "say which: its number, or --id ID");
+    if (code == CLI_OK && args->id == NULL && arrival == 0)
+        code =
+            cli_complain(CLI_USAGE, "\"%s\" is not a number (see --id)", name);
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 0);
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_inbox_show(a, arrival, args->id,
+            args->id == NULL ? 0 : strlen(args->id), print_command,
+            &d) != POSTBAG_OK)
+        code = cli_fail(
+            args->id == NULL ? name : args->id, postbag_admin_fault(a));
+    postbag_admin_close(a);
+    return code;
+}

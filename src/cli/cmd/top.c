@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The command top.  The database is opened for each look and closed before the
+ * picture is written: a terminal that is stopped holds up no checkpoint.
+ */
+#include <string.h>
+
+#include "cmd/screen.h"
+#include "common/when.h"
+#include "state/report.h"
+
+enum { NEWEST = 8, INTERVAL_MS = 1000 };
+
+struct top {
+    struct survey now, before;
+    int64_t at_ms, span_ms; /* of this look; since the one before */
+};
+
+static void put_head(const struct survey *s)
+{
+    const struct postbag_database *d = &s->database;
+    struct words a;
+    struct words b;
+
+    (void)printf("postbag top  %.19sZ  ", words_time(&a, when_wall_ms()));
+    out_plain(stdout, s->args->words[0], strlen(s->args->words[0]));
+    if (s->damage[0] != '\0')
+        (void)fputs(
+            "\nDAMAGED: figures are missing; run postbag doctor", stdout);
+    (void)printf("\nfile %s, WAL in use %s, %lld %% full; commands: %lld due,"
+                 " %lld done, %lld dead\n\n",
+        words_bytes(&a, d->db_bytes), words_bytes(&b, d->wal_used_bytes),
+        (long long)(survey_fill(s) / 10), (long long)d->inbox_due,
+        (long long)d->inbox_done, (long long)d->inbox_dead);
+}
+
+/* ---- destinations ------------------------------------------------------ */
+
+static const struct column dest_columns[] = {
+    {"dest", 12, CELL_TEXT},
+    {"link", 10, CELL_STATE},
+    {"pending", 8, CELL_NUMBER},
+    {"flying", 6, CELL_NUMBER},
+    {"held", 5, CELL_NUMBER},
+    {"dead", 5, CELL_NUMBER},
+    {"delivered", 9, CELL_NUMBER},
+    {"oldest", 0, CELL_TEXT},
+};
+enum { DEST_COLUMNS = sizeof(dest_columns) / sizeof(dest_columns[0]) };
+
+static const char *link_of(const struct report *r)
+{
+    if (r->relay == RELAY_STOPPED)
+        return "no relay";
+    if (r->live.is_known && r->live.stalled[0] != '\0')
+        return "stalled";
+    return r->status.paused ? "paused" : report_link_name(r);
+}
+
+static void add_dest(struct rows *rows, const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    struct words w;
+    const struct cell cells[DEST_COLUMNS] = {
+        {.text = r->dest},
+        {.text = link_of(r)},
+        {.number = s->pending},
+        {.number = report_link_is_known(r) ? r->live.stats.in_flight : 0},
+        {.number = s->held},
+        {.number = s->dead},
+        {.number = s->delivered},
+        {.text = s->oldest_ms == 0 ? NULL : words_span(&w, s->oldest_age_ms)},
+    };
+
+    (void)rows_add(rows, cells);
+}
+
+static void put_latency(const struct postbag_stats *s)
+{
+    int64_t mean_ms;
+    struct words w;
+
+    if (s->delivered == 0)
+        return;
+    mean_ms = (int64_t)(s->put_to_puback.sum_ms / s->delivered);
+    (void)printf(
+        "; per delivery: %.2f attempts, ", (double)s->sent / s->delivered);
+    if (mean_ms < 1000)
+        (void)printf("%lld ms to PUBACK", (long long)mean_ms);
+    else
+        (void)printf("%s to PUBACK", words_span(&w, mean_ms));
+}
+
+static void put_rates(const struct top *t, int i)
+{
+    const struct report *r = &t->now.dests[i];
+    const struct report *was = &t->before.dests[i];
+    double span_s = (double)t->span_ms / 1000;
+
+    out_plain(stdout, r->dest, strlen(r->dest));
+    if (strcmp(was->dest, r->dest) == 0)
+        (void)printf(": put %.1f/s, drain %.1f/s",
+            (double)(r->status.put - was->status.put) / span_s,
+            (double)(r->status.delivered - was->status.delivered) / span_s);
+    else
+        (void)fputs(": put -, drain -", stdout);
+    if (report_link_is_known(r)) {
+        put_latency(&r->live.stats);
+        (void)fputs(r->live.error[0] == '\0' ? "" : "\n  ", stdout);
+        out_plain(stdout, r->live.error, strlen(r->live.error));
+    } else if (r->relay != RELAY_STOPPED) {
+        (void)fputs("; no relay state: see --run-dir", stdout);
+    }
+    (void)fputc('\n', stdout);
+}
+
+static void put_dests(const struct top *t)
+{
+    struct rows rows;
+
+    rows_begin(&rows, t->now.args, dest_columns, DEST_COLUMNS);
+    for (int i = 0; i < t->now.count; i++)
+        add_dest(&rows, &t->now.dests[i]);
+    (void)fputc('\n', stdout);
+    for (int i = 0; i < t->now.count; i++)
+        put_rates(t, i);
+    (void)fputc('\n', stdout);
+}
+
+/* ---- messages ---------------------------------------------------------- */
+
+static const struct column row_columns[] = {
+    {"seq", 8, CELL_NUMBER},
+    {"state", 9, CELL_STATE},
+    {"created", 24, CELL_TIME},
+    {"topic", 0, CELL_TEXT},
+};
+enum { ROW_COLUMNS = sizeof(row_columns) / sizeof(row_columns[0]) };
+
+static int add_row(void *ctx, const struct postbag_row *row)
+{
+    char topic[200];
+    const struct cell cells[ROW_COLUMNS] = {
+        {.number = row->seq},
+        {.text = postbag_row_state_name(row->state)},
+        {.number = row->created_ms},
+        {.text = topic},
+    };
+
+    (void)snprintf(topic, sizeof(topic), "%s", row->topic);
+    return rows_add(ctx, cells);
+}
+
+/* As the first destination sees them. */
+static int put_newest(struct survey *s)
+{
+    const struct report *r = &s->dests[0];
+    const struct postbag_row_filter filter = {.struct_size = sizeof(filter),
+        .dest = r->dest,
+        .after_seq = r->status.put > NEWEST ? r->status.put - NEWEST : 0,
+        .limit = NEWEST};
+    struct rows rows;
+
+    if (!r->has_status)
+        return CLI_OK;
+    rows_begin(&rows, s->args, row_columns, ROW_COLUMNS);
+    return survey_note(
+        s, postbag_admin_list(s->admin, &filter, add_row, &rows));
+}
+
+/* ---- the command ------------------------------------------------------- */
+
+static int look(struct top *t, const struct args *args)
+{
+    int64_t now_ms = when_boot_ms();
+    int code;
+
+    t->before = t->now;
+    t->span_ms = now_ms - t->at_ms + (now_ms == t->at_ms);
+    t->at_ms = now_ms;
+    code = survey_take(&t->now, args);
+    if (code != CLI_OK) {
+        survey_end(&t->now);
+        return code;
+    }
+    screen_clear();
+    put_head(&t->now);
+    put_dests(t);
+    code = put_newest(&t->now);
+    survey_end(&t->now);
+    return screen_show() ? code : cli_errno(CLI_ERROR, "output");
+}
+
+int cli_top(const struct args *args)
+{
+    static struct top t;
+    int wait_ms = args->interval_ms == 0 ? INTERVAL_MS : (int)args->interval_ms;
+    int64_t looks = 0;
+    int code;
+
+    screen_begin();
+    do
+        code = look(&t, args);
+    while (code == CLI_OK && ++looks != args->count && screen_wait(wait_ms));
+    screen_end();
+    return code;
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT */
+/* See text_file.h. */
+#include "common/text_file.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "text.h"
+
+/* Looks beyond the first line where that cannot block, so not in a pipe. */
+static const char *peek(FILE *from)
+{
+    char start[512];
+    off_t at = ftello(from);
+    ssize_t len = at < 0 ? 0 : pread(fileno(from), start, sizeof(start), at);
+    const char *objection = len > 0 ? text_objection(start, (size_t)len) : NULL;
+
+    explicit_bzero(start, sizeof(start));
+    return objection;
+}
+
+static enum text_result read_line(struct text_file *f)
+{
+    int c = getc(f->from);
+
+    if (c == '\n' && f->is_after_cr)
+        c = getc(f->from);
+    f->number++;
+    f->len = 0;
+    while (c != EOF && c != '\n' && c != '\r' && f->len + 1 < f->size) {
+        f->line[f->len++] = (char)c;
+        c = getc(f->from);
+    }
+    f->line[f->len] = '\0';
+    f->bytes += f->len + 1;
+    f->is_after_cr = c == '\r';
+    if (c != EOF)
+        return c == '\n' || c == '\r' ? TEXT_LINE : TEXT_LONG_LINE;
+    if (ferror(f->from))
+        return TEXT_FAILED;
+    return f->len > 0 ? TEXT_LINE : TEXT_END;
+}
+
+enum text_result text_file_next(struct text_file *f)
+{
+    enum text_result result;
+    size_t bom;
+
+    if (f->number == 0)
+        f->objection = peek(f->from);
+    do {
+        if (f->objection != NULL)
+            return TEXT_REFUSED;
+        result = read_line(f);
+        if (f->number == 1)
+            f->objection = text_objection(f->line, f->len);
+        if (f->max_bytes != 0 && f->bytes > f->max_bytes)
+            f->objection = "is too large";
+    } while (f->objection != NULL ||
+             (result == TEXT_LINE && text_blanks(f->line, f->len) == f->len));
+    /* On any line: files get concatenated. */
+    bom = text_bom(f->line, f->len);
+    f->len -= bom;
+    memmove(f->line, f->line + bom, f->len + 1);
+    return result;
+}

@@ -1,0 +1,416 @@
+/* SPDX-License-Identifier: MIT */
+/* See config.h.  The syntax is in ini_line.h, the keys are in options.h. */
+#include "config/config.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/cli.h"
+#include "common/text_file.h"
+#include "config/config_value.h"
+
+enum {
+    LINE_BYTES = 128 * 1024, /* twice the longest value */
+    FILE_BYTES = 1024 * 1024,
+    NAME_BYTES = 64
+};
+
+struct reading {
+    struct config *out;
+    const char *path;
+    FILE *file;
+    int line;
+    char section[NAME_BYTES];
+    int has_secret;
+    int has_no_will; /* will_topic = none */
+    int code;        /* of the first error */
+};
+
+/* Only the first: the rest may follow from it.  Never shows a value. */
+#if defined(__GNUC__)
+__attribute__((format(printf, 2, 3)))
+#endif
+static void
+refuse(struct reading *r, const char *format, ...)
+{
+    char text[256];
+    va_list args;
+
+    if (r->code != CLI_OK)
+        return;
+    va_start(args, format);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, just above */
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    r->code = cli_complain(CLI_USAGE, "%s:%d: %s", r->path, r->line, text);
+}
+
+/* ---- values ------------------------------------------------------------ */
+
+static const void *value_of(const struct config *c, const struct option_row *o)
+{
+    const char *base = strcmp(o->section, "mqtt") == 0
+                           ? (const char *)&c->mqtt
+                           : (const char *)&c->engine;
+
+    return base + o->offset;
+}
+
+static void *field_of(struct config *c, const struct option_row *o)
+{
+    return (void *)(uintptr_t)value_of(c, o);
+}
+
+/* Cut to fit. */
+static void copy_span(char out[NAME_BYTES], struct span s)
+{
+    (void)snprintf(out, NAME_BYTES, "%.*s", (int)s.len, s.text);
+}
+
+static void set_number(
+    struct reading *r, const struct option_row *o, struct span value)
+{
+    enum quantity kind = option_quantity(o);
+    char text[NAME_BYTES];
+    int64_t n;
+
+    copy_span(text, value);
+    if (value.len >= sizeof(text) || quantity_read(kind, text, &n) != 0 ||
+        n < o->min || n > o->max) {
+        refuse(r, "%s must be a number, %lu..%lu%s%s%s", o->name,
+            (unsigned long)o->min, (unsigned long)o->max,
+            o->unit[0] == '\0' ? "" : " ", o->unit, quantity_forms(kind));
+        return;
+    }
+    *(uint32_t *)field_of(r->out, o) = (uint32_t)n;
+}
+
+/* Each option is set once, so there is room. */
+static void set_text(
+    struct reading *r, const struct option_row *o, struct span value)
+{
+    struct config *c = r->out;
+
+    if (value.len < o->min || value.len > o->max) {
+        refuse(r, "%s must have %lu..%lu bytes", o->name, (unsigned long)o->min,
+            (unsigned long)o->max);
+        return;
+    }
+    char *text = memcpy(c->texts + c->used, value.text, value.len);
+    text[value.len] = '\0';
+    c->used += value.len + 1;
+    *(const char **)field_of(c, o) = text;
+    if (option_is_keyword(o))
+        for (; *text != '\0'; text++)
+            *text = (char)tolower((unsigned char)*text);
+}
+
+static void refuse_key(struct reading *r, const char *name)
+{
+    const struct option_row *near = option_nearest(name);
+    char hint[2 * NAME_BYTES] = "; postbag relay --options lists the keys";
+
+    if (near != NULL && option_find(near->section, name) != NULL)
+        (void)snprintf(hint, sizeof(hint), ", but in [%s]", near->section);
+    else if (near != NULL)
+        (void)snprintf(hint, sizeof(hint), "; did you mean %s in [%s]?",
+            near->name, near->section);
+    refuse(r, "there is no key \"%s\" in [%s]%s", name, r->section, hint);
+}
+
+static void take_value(
+    struct reading *r, const struct option_row *o, const char *rest)
+{
+    struct config_value value = config_value_read(o, rest);
+
+    if (value.warning != NULL)
+        (void)cli_complain(CLI_OK, "%s:%d: warning: %s %s", r->path, r->line,
+            o->name, value.warning);
+    r->has_no_will |= value.is_none && strcmp(o->name, "will_topic") == 0;
+    if (value.span.len == 0)
+        return;
+    r->has_secret |= option_is_secret(o);
+    if (o->is_text)
+        set_text(r, o, value.span);
+    else
+        set_number(r, o, value.span);
+}
+
+static void take_pair(struct reading *r, const struct ini_line *pair)
+{
+    char name[NAME_BYTES];
+
+    copy_span(name, pair->name);
+    const struct option_row *o = option_find(r->section, name);
+    if (o == NULL) {
+        refuse_key(r, name);
+        return;
+    }
+    int *line = &r->out->lines[o - option_rows];
+    if (*line != 0) {
+        refuse(r, "%s is given twice, first in line %d", o->name, *line);
+        return;
+    }
+    *line = r->line;
+    take_value(r, o, pair->rest);
+}
+
+static void take_line(struct reading *r, const char *text, size_t len)
+{
+    struct ini_line line = ini_line_read(text);
+
+    if (strlen(text) != len)
+        refuse(r, "is no text file: the line has a zero byte");
+    else if (line.kind == INI_INVALID)
+        refuse(r, "neither [section] nor key = value");
+    else if (line.kind == INI_SECTION)
+        copy_span(r->section, line.name);
+    else if (line.kind == INI_PAIR)
+        take_pair(r, &line);
+}
+
+/* ---- the file ---------------------------------------------------------- */
+
+static void take_lines(struct reading *r)
+{
+    static char line[LINE_BYTES + 1];
+    struct text_file f = {.from = r->file,
+        .line = line,
+        .size = sizeof(line),
+        .max_bytes = FILE_BYTES};
+    enum text_result result = TEXT_LINE;
+
+    while (r->code == CLI_OK && result == TEXT_LINE) {
+        result = text_file_next(&f);
+        r->line = (int)f.number;
+        if (result == TEXT_LINE)
+            take_line(r, line, f.len);
+    }
+    explicit_bzero(
+        line, f.bytes < sizeof(line) ? (size_t)f.bytes : sizeof(line));
+    if (result == TEXT_LONG_LINE)
+        refuse(r, "the line is longer than %d bytes", LINE_BYTES);
+    else if (result == TEXT_REFUSED)
+        r->code = cli_complain(CLI_USAGE, "%s: %s", r->path, f.objection);
+    else if (result == TEXT_FAILED)
+        r->code = cli_errno(CLI_ERROR, r->path);
+}
+
+static void check_required(struct reading *r)
+{
+    if (r->code == CLI_OK && r->out->engine.db_path == NULL)
+        r->code =
+            cli_complain(CLI_USAGE, "%s: db is missing in [postbag]", r->path);
+    if (r->code == CLI_OK && r->out->mqtt.uri == NULL)
+        r->code =
+            cli_complain(CLI_USAGE, "%s: uri is missing in [mqtt]", r->path);
+}
+
+/* will_topic = none switches the will off, whatever else describes it. */
+static void drop_will(struct postbag_paho_config *mqtt)
+{
+    mqtt->will_payload = NULL;
+    mqtt->will_retain = 0;
+    mqtt->will_delay_s = 0;
+}
+
+static void check_will(struct reading *r)
+{
+    const char *health = r->out->engine.health_topic;
+
+    if (r->code == CLI_OK && health != NULL && health[0] != '\0' &&
+        r->out->mqtt.will_topic != NULL)
+        r->code = cli_complain(CLI_USAGE,
+            "%s: a connection has one will: health_topic or will_topic",
+            r->path);
+}
+
+static void check_mode(struct reading *r)
+{
+    struct stat info;
+
+    if (!r->has_secret || r->code != CLI_OK)
+        return;
+    if (fstat(fileno(r->file), &info) != 0)
+        r->code = cli_errno(CLI_ERROR, r->path);
+    else if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+        r->code = cli_complain(CLI_USAGE,
+            "%s: holds a password, but its mode is %03o: chmod 600", r->path,
+            (unsigned)info.st_mode & 0777u);
+}
+
+/* One that is not there yet is no mistake: the relay waits for it.  A group may
+ * have been made to share it. */
+static void check_file(struct reading *r, const char *option, const char *path)
+{
+    struct stat info;
+
+    if (r->code != CLI_OK || path == NULL || stat(path, &info) != 0 ||
+        (info.st_mode & S_IRWXO) == 0)
+        return;
+    r->code = cli_complain(CLI_USAGE,
+        "%s: %s: everybody can read or write %s, its mode is %03o: chmod o=",
+        r->path, option, path, (unsigned)info.st_mode & 0777u);
+}
+
+/* Without key_file the private key is in cert_file.  Only a warning, since
+ * such a file has always been accepted. */
+static void check_combined_file(const struct reading *r)
+{
+    const char *path = r->out->mqtt.cert_file;
+    struct stat info;
+
+    if (r->code == CLI_OK && path != NULL && r->out->mqtt.key_file == NULL &&
+        stat(path, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
+        (void)cli_complain(CLI_OK,
+            "%s: warning: cert_file: without key_file it holds the private key,"
+            " but everybody can read or write %s, its mode is %03o: chmod o=",
+            r->path, path, (unsigned)info.st_mode & 0777u);
+}
+
+static void check_files(struct reading *r)
+{
+    check_file(r, "password_file", r->out->mqtt.password_file);
+    check_file(r, "key_file", r->out->mqtt.key_file);
+    check_file(r, "psk_file", r->out->mqtt.psk_file);
+    check_combined_file(r);
+}
+
+/* Leaves texts alone: pages that are never written cost no memory. */
+static void begin(struct config *out, const char *path)
+{
+    memset(out, 0, offsetof(struct config, texts));
+    out->engine.struct_size = sizeof(out->engine);
+    out->mqtt.struct_size = sizeof(out->mqtt);
+    out->path = path;
+}
+
+int config_read(struct config *out, const char *path)
+{
+    struct reading r = {.out = out, .path = path, .file = fopen(path, "re")};
+
+    begin(out, path);
+    if (r.file == NULL)
+        return cli_errno(errno == ENOENT ? CLI_NOT_FOUND : CLI_ERROR, path);
+    take_lines(&r);
+    if (r.has_no_will)
+        drop_will(&out->mqtt);
+    check_required(&r);
+    check_will(&r);
+    check_mode(&r);
+    check_files(&r);
+    (void)fclose(r.file);
+    return r.code;
+}
+
+int config_of_args(struct config *out, const struct args *args)
+{
+    const char *db = args->words[0];
+
+    if (args->config != NULL && (db != NULL || args->uri != NULL))
+        return cli_complain(
+            CLI_USAGE, "--config FILE does not go with DB or --uri");
+    if (args->config != NULL)
+        return config_read(out, args->config);
+    if (db == NULL || args->uri == NULL)
+        return cli_complain(
+            CLI_USAGE, "--config FILE is missing, or DB and --uri URI");
+    begin(out, "command line");
+    out->engine.db_path = db;
+    out->mqtt.uri = args->uri;
+    return CLI_OK;
+}
+
+/* The library's refusals begin with "NAME" or "option NAME". */
+int config_fail(
+    const struct config *c, const char *what, const struct postbag_fault *why)
+{
+    const char *name = why->text;
+
+    if (strncmp(name, "option ", strlen("option ")) == 0)
+        name += strlen("option ");
+    const struct span key = {name, strcspn(name, ": ")};
+    for (int i = 0; why->code == POSTBAG_EINVAL && i < OPTION_COUNT; i++)
+        if (c->lines[i] != 0 && span_is(key, option_rows[i].name))
+            return cli_complain(
+                CLI_USAGE, "%s:%d: %s", c->path, c->lines[i], why->text);
+    return cli_fail(what, why);
+}
+
+/* ---- for one database of several --------------------------------------- */
+
+/* 0: there is no room. */
+static int append(struct config *c, const char *text, size_t len)
+{
+    if (len > sizeof(c->texts) - c->used)
+        return 0;
+    memcpy(c->texts + c->used, text, len);
+    c->used += len;
+    return 1;
+}
+
+static int fill_in(
+    struct config *c, const struct option_row *o, const char *name)
+{
+    const char *mark = strcmp(o->name, "db") == 0 ? "*" : "%n";
+    const char **field = field_of(c, o);
+    const char *text = *field;
+    const char *at;
+    int fits = 1;
+
+    if (text == NULL)
+        return 1;
+    *field = c->texts + c->used;
+    while (name[0] != '\0' && !option_is_secret(o) &&
+           (at = strstr(text, mark)) != NULL) {
+        fits &= append(c, text, (size_t)(at - text));
+        fits &= append(c, name, strlen(name));
+        text = at + strlen(mark);
+    }
+    return fits & append(c, text, strlen(text) + 1);
+}
+
+int config_for(const struct config *c, const char *name, struct config *out)
+{
+    memcpy(out, c, offsetof(struct config, texts));
+    out->used = 0;
+    for (int i = 0; i < OPTION_COUNT; i++)
+        if (option_rows[i].is_text && !fill_in(out, &option_rows[i], name))
+            return cli_complain(
+                CLI_USAGE, "%s: too much text altogether", name);
+    return CLI_OK;
+}
+
+/* ---- two of them ------------------------------------------------------- */
+
+static int is_same_text(const char *a, const char *b)
+{
+    return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
+}
+
+static int is_same_option(
+    const struct config *a, const struct config *b, const struct option_row *o)
+{
+    if (!o->is_text)
+        return *(const uint32_t *)value_of(a, o) ==
+               *(const uint32_t *)value_of(b, o);
+    return is_same_text(*(const char *const *)value_of(a, o),
+        *(const char *const *)value_of(b, o));
+}
+
+int config_is_same(const struct config *a, const struct config *b)
+{
+    for (int i = 0; i < OPTION_COUNT; i++)
+        if (!is_same_option(a, b, &option_rows[i]))
+            return 0;
+    return 1;
+}
+
+void config_wipe(struct config *c)
+{
+    explicit_bzero(c->texts, c->used);
+}

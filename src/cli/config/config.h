@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/* The configuration file of the relay. */
+#ifndef POSTBAG_CLI_CONFIG_H
+#define POSTBAG_CLI_CONFIG_H
+
+#include "common/args.h"
+#include "config/options.h"
+
+/* Room for every text at its longest. */
+#define CONFIG_ROOM_U32(max) 0
+#define CONFIG_ROOM_STR(max) ((max) + 1)
+#define CONFIG_ROOM(kind, name, def, min, max, unit, help) \
+    +CONFIG_ROOM_##kind(max)
+enum {
+    CONFIG_TEXT_BYTES = 4096 /* db */
+    POSTBAG_OPTION_MAP(CONFIG_ROOM) POSTBAG_PAHO_OPTION_MAP(CONFIG_ROOM)
+};
+
+/* Too large for a stack. */
+struct config {
+    struct postbag_config engine;
+    struct postbag_paho_config mqtt;
+    const char *path;        /* borrowed; for messages */
+    int lines[OPTION_COUNT]; /* where each option stands; 0: nowhere */
+    size_t used;
+    char texts[CONFIG_TEXT_BYTES]; /* what the options point to */
+};
+
+/* [postbag] and [mqtt] with the keys of options.h.  Unknown keys, bad values
+ * and a file that shows a password to others are errors: a line on stderr
+ * that names file, line and key, and an exit code.  Warnings go there, too. */
+int config_read(struct config *out, const char *path);
+
+/* Of relay: from --config, or from DB and --uri.  An exit code. */
+int config_of_args(struct config *out, const struct args *args);
+
+/* As cli_fail, but if the library refused an option of the file, the message
+ * names the file and the line in the place of `what`. */
+int config_fail(
+    const struct config *c, const char *what, const struct postbag_fault *why);
+
+/* A copy with this name for the * of db and each %n of the others, but for
+ * passwords (databases.h); "": as it is.  An exit code. */
+int config_for(const struct config *c, const char *name, struct config *out);
+
+/* Do both say the same? */
+int config_is_same(const struct config *a, const struct config *b);
+
+/* Forget the passwords. */
+void config_wipe(struct config *c);
+
+#endif

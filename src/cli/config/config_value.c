@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * See config_value.h.  Release 0.1.0 took quotes, # and "none" as part of a
+ * value.  A device that was set up so has its login, its session and its data
+ * under that text, so identities, secrets and existing paths keep it.
+ */
+#include "config/config_value.h"
+
+#include <glob.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "text.h"
+
+static int ends_with(const char *name, const char *end)
+{
+    size_t len = strlen(name);
+
+    return len >= strlen(end) && strcmp(name + len - strlen(end), end) == 0;
+}
+
+static int is_opaque(const struct option_row *o)
+{
+    return option_is_secret(o) || strcmp(o->name, "will_payload") == 0;
+}
+
+static int is_identity(const struct option_row *o)
+{
+    static const char *const names[] = {
+        "client_id", "username", "psk_identity", "source"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(o->name, names[i]) == 0)
+            return 1;
+    return 0;
+}
+
+static int is_path(const struct option_row *o)
+{
+    return strcmp(o->name, "db") == 0 || ends_with(o->name, "_file") ||
+           ends_with(o->name, "_path") || ends_with(o->name, "_dir");
+}
+
+/* With * or %n (databases.h): does any file fit? */
+static int exists(struct span path)
+{
+    char name[PATH_MAX];
+    glob_t found = {0};
+    char *mark;
+
+    if (path.len >= sizeof(name))
+        return 0;
+    memcpy(name, path.text, path.len);
+    name[path.len] = '\0';
+    if (access(name, F_OK) == 0)
+        return 1;
+    while ((mark = strstr(name, "%n")) != NULL)
+        memcpy(mark, "?*", 2);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no ~ is looked up */
+    int result = glob(name, GLOB_NOESCAPE | GLOB_NOSORT, NULL, &found);
+    globfree(&found);
+    return result == 0;
+}
+
+/* What the literal text has that the plain value lacks, or NULL. */
+static const char *surplus(
+    struct span literal, struct span plain, int is_quoted)
+{
+    const char *end = literal.text + literal.len;
+    const char *after = plain.text + plain.len;
+
+    if (is_quoted)
+        return "is read as written: its quotes are part of the value";
+    if (literal.len == plain.len)
+        return NULL;
+    if (after < end && after + text_blanks(after, (size_t)(end - after)) < end)
+        return "is read as written: what looks like a comment is part of the"
+               " value";
+    return "is read as written: a no-break or other special space at its start"
+           " or end is part of the value";
+}
+
+static const char *literal_warning(
+    const struct option_row *o, struct span literal, const char *extra)
+{
+    const char *after = literal.text + literal.len;
+
+    if (extra != NULL)
+        return extra;
+    if (span_is(literal, "none"))
+        return "is read as written: \"none\" is its value; leave the key out"
+               " to give none";
+    if (is_opaque(o) && strchr(after, ';') != NULL)
+        return "is read up to the semicolon that follows a blank: the rest is"
+               " a comment";
+    return NULL;
+}
+
+struct config_value config_value_read(
+    const struct option_row *o, const char *rest)
+{
+    int is_quoted;
+    struct span plain =
+        ini_value(rest, strstr(o->name, "_topic") != NULL, &is_quoted);
+    struct span literal = ini_literal(rest);
+    const char *extra = surplus(literal, plain, is_quoted);
+    int says_none = o->is_text && !is_quoted && span_is(plain, "none");
+    /* An option with a default has the word as a value: dest, run_dir. */
+    int is_none = says_none && o->standard[0] == '\0';
+
+    if (is_identity(o) || is_opaque(o) ||
+        (is_path(o) && (extra != NULL || is_none) && exists(literal)))
+        return (struct config_value){
+            .span = literal, .warning = literal_warning(o, literal, extra)};
+    if (says_none && is_path(o) && !is_none)
+        plain.text = "none";
+    if (is_none)
+        plain.len = 0;
+    return (struct config_value){.span = plain, .is_none = is_none};
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/* Which part of a configuration line is an option's value: where comments,
+ * quotes and "none" are understood, and where the text stays as written. */
+#ifndef POSTBAG_CLI_CONFIG_VALUE_H
+#define POSTBAG_CLI_CONFIG_VALUE_H
+
+#include "config/ini_line.h"
+#include "config/options.h"
+
+struct config_value {
+    struct span span; /* empty: not given */
+    int is_none;      /* not given, by the word "none" */
+    /* NULL, or how it was read, where the writer may have meant something
+       else.  It follows the key in a warning, and never shows the value. */
+    const char *warning;
+};
+
+/* rest: as in struct ini_line. */
+struct config_value config_value_read(
+    const struct option_row *o, const char *rest);
+
+#endif

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: MIT */
+/* See databases.h. */
+#include "config/databases.h"
+
+#include <glob.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/cli.h"
+
+static int lacks_name(const char *option)
+{
+    return option != NULL && option[0] != '\0' && strstr(option, "%n") == NULL;
+}
+
+int databases_check(const struct config *c)
+{
+    const char *star = strchr(c->engine.db_path, '*');
+
+    if (star == NULL)
+        return CLI_OK;
+    if (star[1] == '\0' || strchr(star + 1, '*') != NULL ||
+        strpbrk(c->engine.db_path, "?[") != NULL)
+        return cli_complain(CLI_USAGE,
+            "db may have one *, not at its end (a -wal would fit), and then"
+            " no ? or [");
+    if (lacks_name(c->mqtt.client_id) || lacks_name(c->engine.health_topic))
+        return cli_complain(CLI_USAGE,
+            "with a * in db, client_id and health_topic need %%n: each database"
+            " has its own");
+    return CLI_OK;
+}
+
+/* One that is locked or damaged may have one: its engine finds out. */
+static int has_outbox(const struct config *c, const char *path)
+{
+    const struct args args = {
+        .words = {path}, .single_process = c->engine.single_process != 0};
+    const struct postbag_admin_config config = cli_config(&args, 0);
+    struct postbag_fault why = {0};
+    struct postbag_admin *a;
+    int err = postbag_admin_open(&a, &config, &why);
+
+    postbag_admin_close(a);
+    if (err != POSTBAG_ESCHEMA)
+        return 1;
+    return cli_complain(0, "%s: left out: %s", path, why.text);
+}
+
+static void add(struct databases *out, const struct config *c, const char *path)
+{
+    const char *pattern = c->engine.db_path;
+    size_t before = strcspn(pattern, "*");
+    size_t len = strlen(path) + 1 - strlen(pattern);
+
+    if (len == 0 || len >= DATABASE_NAME || out->count == DATABASES_MOST)
+        (void)cli_complain(CLI_OK,
+            "%s: left out: a * stands for 1 to %d bytes, %d times at most",
+            path, DATABASE_NAME - 1, DATABASES_MOST);
+    else if (has_outbox(c, path))
+        memcpy(out->names[out->count++], path + before, len);
+}
+
+int databases_find(const struct config *c, struct databases *out)
+{
+    const char *pattern = c->engine.db_path;
+    const char *star = strchr(pattern, '*');
+    glob_t found = {0};
+
+    memset(out, 0, sizeof(*out));
+    out->count = star == NULL;
+    if (star == NULL)
+        return CLI_OK;
+    if (databases_check(c) != CLI_OK)
+        return CLI_USAGE;
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no ~ is looked up */
+    if (glob(pattern, GLOB_NOESCAPE, NULL, &found) == 0)
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            add(out, c, found.gl_pathv[i]);
+    globfree(&found);
+    if (out->count == 0)
+        return cli_complain(CLI_NOT_FOUND, "%s: no outbox fits", pattern);
+    return CLI_OK;
+}
+
+static int is_same_file(const char *a, const char *b)
+{
+    struct stat x;
+    struct stat y;
+
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_ino == y.st_ino &&
+           x.st_dev == y.st_dev;
+}
+
+int databases_pick(const struct config *c, const char *path, struct config *out)
+{
+    struct databases all;
+    int code = databases_find(c, &all);
+
+    for (int i = 0; i < all.count; i++) {
+        code = config_for(c, all.names[i], out);
+        if (code != CLI_OK || is_same_file(out->engine.db_path, path))
+            return code;
+    }
+    if (code != CLI_OK)
+        return code;
+    return cli_complain(CLI_USAGE, "the configuration is for %s, not for %s",
+        c->engine.db_path, path);
+}

@@ -1,0 +1,319 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The command manual: its pages as scdoc(5) takes them, made of the tables
+ * that the command itself works by.  The command prints them, and no tool of
+ * the build beside it: there would be a second program to link, and a device
+ * that was built for on another CPU can still print its own.
+ */
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/cli.h"
+#include "config/options.h"
+#include "flags.h"
+
+enum { NAME_SIZE = 48, SUMMARY_SIZE = 96 };
+
+#define FIRST_PAGE "postbag.1"
+#define RELAY_PAGE "postbag-relay.5"
+
+/* ---- text -------------------------------------------------------------- */
+
+/* What scdoc would take for a mark. */
+static void put_char(char c)
+{
+    if (strchr("\\*_`#", c) != NULL)
+        (void)putchar('\\');
+    (void)putchar(c);
+}
+
+/* Does an option begin here? */
+static int is_option(const char *text, const char *at)
+{
+    const char *name = at + strspn(at, "-");
+
+    return *at == '-' && isalpha((unsigned char)*name) &&
+           (at == text || strchr(" \n(", at[-1]) != NULL);
+}
+
+/* Options are bold, also where a line begins with one: scdoc would take it for
+ * a list. */
+static void put_text(const char *text)
+{
+    for (const char *at = text; *at != '\0'; at++) {
+        if (!is_option(text, at)) {
+            put_char(*at);
+            continue;
+        }
+        (void)putchar('*');
+        while (isalpha((unsigned char)at[1]) || at[1] == '-')
+            (void)putchar(*at++);
+        (void)printf("%c*", *at);
+    }
+}
+
+static void put_section(const char *name)
+{
+    (void)printf("\n# %s\n\n", name);
+}
+
+/* What follows has one indent more. */
+static void put_term(const char *term)
+{
+    (void)printf("*%s*\n\t", term);
+}
+
+/* What the command does in one sentence. */
+static const char *summary(char *out, size_t size, const struct command *c)
+{
+    (void)snprintf(out, size, "%.*s", (int)strcspn(c->help, "\n"), c->help);
+    return out;
+}
+
+static void page_name(char *out, const struct command *c)
+{
+    char *space;
+
+    (void)snprintf(out, NAME_SIZE, "postbag-%s", c->name);
+    space = strchr(out, ' ');
+    if (space != NULL)
+        *space = '-';
+}
+
+static void begin_page(const char *name, int section)
+{
+    (void)printf("%s(%d) \"postbag %s\"\n", name, section, postbag_version());
+    put_section("NAME");
+    (void)printf("%s - ", name);
+}
+
+static void put_example(const char *text)
+{
+    (void)printf("```\n%s\n```\n", text);
+}
+
+/* ---- a command --------------------------------------------------------- */
+
+static void put_flag(const struct flag *f, const struct command *c)
+{
+    const struct flag_use use = flag_use(f, c);
+    char help[256];
+
+    if (f->letter != 0)
+        (void)printf("*-%c*, ", f->letter);
+    (void)printf("*--%s*", f->name);
+    if (use.value[0] != '\0')
+        (void)printf(" _%s_", use.value);
+    (void)printf("\n\t");
+    put_text(flag_help(help, sizeof(help), &use));
+    (void)printf("\n\n");
+}
+
+static void put_exit(const struct exit_row *rows, int code)
+{
+    char term[4];
+
+    (void)snprintf(term, sizeof(term), "%d", code);
+    put_term(term);
+    put_text(rows[code].help);
+    (void)printf("\n\n");
+}
+
+static void put_exits(const struct command *c)
+{
+    put_section("EXIT STATUS");
+    for (int i = 0; c->exits == NULL && i < CHECK_EXITS; i++)
+        put_exit(check_exit_rows, i);
+    for (int i = 0; c->exits != NULL && i < EXITS; i++)
+        if (i <= CLI_USAGE || strchr(c->exits, '0' + i) != NULL)
+            put_exit(exit_rows, i);
+}
+
+static void put_command_page(const struct command *c)
+{
+    char name[NAME_SIZE];
+    char text[SUMMARY_SIZE];
+
+    page_name(name, c);
+    begin_page(name, 1);
+    (void)summary(text, sizeof(text), c);
+    text[0] = (char)tolower((unsigned char)text[0]);
+    text[strlen(text) - 1] = '\0'; /* without its full stop */
+    (void)puts(text);
+    put_section("SYNOPSIS");
+    (void)printf("*postbag %s* ", c->name);
+    put_text(c->words);
+    (void)printf(" [options]\n");
+    put_section("DESCRIPTION");
+    put_text(c->help);
+    (void)putchar('\n');
+    put_section("OPTIONS");
+    for (int i = 0; i < flag_count; i++)
+        if (flag_is_of(&flags[i], c))
+            put_flag(&flags[i], c);
+    put_exits(c);
+    put_section("EXAMPLE");
+    put_example(c->example);
+    put_section("SEE ALSO");
+    (void)printf("*postbag*(1), *postbag-relay*(5)\n");
+}
+
+/* ---- the first page ---------------------------------------------------- */
+
+static void put_commands(void)
+{
+    put_section("COMMANDS");
+    for (int i = 0; i < command_count; i++) {
+        const struct command *c = &commands[i];
+        char name[NAME_SIZE];
+        char text[SUMMARY_SIZE];
+
+        page_name(name, c);
+        (void)printf("*postbag %s* ", c->name);
+        put_text(c->words);
+        (void)printf("\n\t");
+        put_text(summary(text, sizeof(text), c));
+        (void)printf(" See *%s*(1).\n\n", name);
+    }
+}
+
+static void put_first_page(void)
+{
+    begin_page("postbag", 1);
+    (void)puts("transactional outbox and inbox: SQLite and MQTT");
+    put_section("SYNOPSIS");
+    (void)puts("*postbag* _COMMAND_ ...");
+    put_section("DESCRIPTION");
+    (void)puts("Messages that an application put into its own SQLite database,"
+               " and commands that came in by MQTT:\n"
+               "looks after both, with or without a running relay, and is one"
+               " itself.");
+    put_commands();
+    put_section("OUTPUT");
+    (void)puts("Lists and reports are for people, or with *-o* for scripts;"
+               " names of fields stay.\nTimes are UTC.  Control characters are"
+               " escaped.  Payloads are shown only if asked for.");
+    put_section("EXIT STATUS");
+    for (int i = 0; i < EXITS; i++)
+        put_exit(exit_rows, i);
+    put_section("ENVIRONMENT");
+    put_term("NO_COLOR");
+    (void)puts("If it is set and not empty: no colours, as with *--no-color*."
+               "  Only terminals get any.");
+    put_section("FILES");
+    put_term("/run/postbag");
+    (void)puts("What relays tell of themselves (option run_dir).");
+    put_section("SEE ALSO");
+    (void)puts("*postbag-relay*(5)");
+}
+
+/* ---- the configuration of the relay ------------------------------------ */
+
+static void put_option(const struct option_row *o)
+{
+    put_term(o->name);
+    put_text(o->help);
+    (void)printf("++\n"); /* the line goes on: no indent */
+    if (o->is_text)
+        (void)printf(
+            "%lu to %lu bytes", (unsigned long)o->min, (unsigned long)o->max);
+    else
+        (void)printf("%lu to %lu %s", (unsigned long)o->min,
+            (unsigned long)o->max, o->unit);
+    if (o->standard[0] != '\0') {
+        (void)printf("; default: ");
+        put_text(o->standard);
+    }
+    (void)printf("\n\n");
+}
+
+static void put_options(const char *section)
+{
+    char title[48];
+
+    (void)snprintf(title, sizeof(title), "SECTION [%s]", section);
+    put_section(title);
+    for (int i = 0; i < OPTION_COUNT; i++)
+        if (strcmp(option_rows[i].section, section) == 0)
+            put_option(&option_rows[i]);
+}
+
+static void put_relay_page(void)
+{
+    begin_page("postbag-relay", 5);
+    (void)puts("the configuration of postbag relay");
+    put_section("DESCRIPTION");
+    (void)puts(
+        "Lines of *key = value* below *[postbag]* and *[mqtt]*.\n"
+        "A # or ; after a blank begins a comment, but not the # of a topic"
+        " filter.  Quotes around a value are taken off.  An empty value, or"
+        " none for a text without a default, means not given.\n"
+        "In client_id, username, psk_identity, source, passwords, will_payload"
+        " and paths that exist as written, quotes, # and none are part of the"
+        " value, with a warning.\n"
+        "Durations may be written as 500ms, 90s, 5m, 2h or 7d, sizes as 64K or"
+        " 16M, and 0 and 1 as false and true.\n"
+        "Unknown keys and wrong values are errors.  A file that holds a"
+        " password must be readable to its owner only, and what"
+        " password_file, key_file and psk_file name must not be"
+        " everybody's.");
+    put_options("postbag");
+    put_options("mqtt");
+    put_section("EXAMPLE");
+    put_example("[postbag]\n"
+                "db = /var/lib/gateway/gateway.db\n"
+                "source = /gateways/gw1\n\n"
+                "[mqtt]\n"
+                "uri = tcp://127.0.0.1:1883\n"
+                "client_id = gw1-relay");
+    put_section("SEE ALSO");
+    (void)puts("*postbag-relay*(1), *postbag*(1)");
+}
+
+/* ---- which ------------------------------------------------------------- */
+
+static void put_names(void)
+{
+    (void)puts(FIRST_PAGE);
+    (void)puts(RELAY_PAGE);
+    for (int i = 0; i < command_count; i++) {
+        char name[NAME_SIZE];
+
+        page_name(name, &commands[i]);
+        (void)printf("%s.1\n", name);
+    }
+}
+
+static const struct command *command_of(const char *page)
+{
+    for (int i = 0; i < command_count; i++) {
+        char name[NAME_SIZE];
+        size_t len;
+
+        page_name(name, &commands[i]);
+        len = strlen(name);
+        if (strncmp(page, name, len) == 0 && strcmp(page + len, ".1") == 0)
+            return &commands[i];
+    }
+    return NULL;
+}
+
+int cli_manual(const struct args *args)
+{
+    const char *page = args->words[0];
+    const struct command *c = page == NULL ? NULL : command_of(page);
+
+    if (page == NULL)
+        put_names();
+    else if (strcmp(page, FIRST_PAGE) == 0)
+        put_first_page();
+    else if (strcmp(page, RELAY_PAGE) == 0)
+        put_relay_page();
+    else if (c != NULL)
+        put_command_page(c);
+    else
+        return cli_complain(CLI_NOT_FOUND,
+            "there is no page \"%s\": postbag manual lists them", page);
+    return CLI_OK;
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: MIT */
+#include "relay/notify.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+/* Nobody here changes the environment. */
+static const char *told(const char *name)
+{
+    return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
+}
+
+/* A path, or a name of Linux's abstract space: "@" stands for its NUL. */
+static int address_of(struct sockaddr_un *out, socklen_t *len_out)
+{
+    const char *name = told("NOTIFY_SOCKET");
+    size_t len = name == NULL ? 0 : strlen(name);
+
+    if (len == 0)
+        return 0;
+    if (len >= sizeof(out->sun_path)) {
+        errno = ENAMETOOLONG;
+        return -1;
+    }
+    memset(out, 0, sizeof(*out));
+    out->sun_family = AF_UNIX;
+    memcpy(out->sun_path, name, len);
+    if (name[0] == '@')
+        out->sun_path[0] = '\0';
+    *len_out = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
+    return 1;
+}
+
+int notify(const char *text)
+{
+    struct sockaddr_un to;
+    socklen_t len = 0;
+    int is_wanted = address_of(&to, &len);
+    int s;
+    int err;
+
+    if (is_wanted <= 0)
+        return is_wanted;
+    s = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (s < 0)
+        return -1;
+    err = sendto(s, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT,
+              (const struct sockaddr *)&to, len) < 0
+              ? errno
+              : 0;
+    (void)close(s);
+    errno = err;
+    return err == 0 ? 0 : -1;
+}
+
+/* For the process that was started, not for those that it starts. */
+static int is_for_us(void)
+{
+    const char *pid = told("WATCHDOG_PID");
+
+    return pid == NULL || strtol(pid, NULL, 10) == (long)getpid();
+}
+
+int notify_watchdog_ms(void)
+{
+    const char *text = told("WATCHDOG_USEC");
+    long long us = text == NULL || !is_for_us() ? 0 : strtoll(text, NULL, 10);
+
+    if (us < 2000)
+        return -1;
+    return us / 2000 < INT_MAX ? (int)(us / 2000) : INT_MAX;
+}

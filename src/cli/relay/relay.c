@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The command relay: an engine on its thread for each database, in the
+ * foreground, until a signal.  The main thread only waits, and tells a service
+ * manager that the others go on.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include "common/journal.h"
+#include "common/stderr_queue.h"
+#include "config/config_check.h"
+#include "config/databases.h"
+#include "config/options.h"
+#include "postbag/stats.h"
+#include "relay/notify.h"
+#include "relay/served.h"
+
+enum { ONCE_LOOK_MS = 200, LOCKED_LOOK_MS = 200 };
+
+/* What the file said, and which databases fitted it then. */
+struct plan {
+    struct config config;
+    struct databases databases;
+};
+
+struct relay {
+    const struct args *args;
+    struct plan plans[2]; /* the other one is for a reload */
+    struct plan *plan;
+    struct served served[DATABASES_MOST];
+    int codes[DATABASES_MOST]; /* of their starts; CLI_LOCKED: it is tried on */
+    int count;
+    int signals; /* a descriptor */
+    int must_reload, must_end;
+    int is_silent; /* it was told why the watchdog hears nothing */
+};
+
+static void say(int level, const char *text)
+{
+    journal_say(level, "", text);
+}
+
+/* ---- the service manager ----------------------------------------------- */
+
+static void tell(const char *state)
+{
+    char text[128];
+    const char *why;
+
+    if (notify(state) == 0)
+        return;
+    why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
+    (void)snprintf(text, sizeof(text), "NOTIFY_SOCKET: %s: %s", state, why);
+    say(POSTBAG_LOG_WARNING, text);
+}
+
+static uint32_t latest_s(const struct relay *r)
+{
+    uint32_t most = 0;
+
+    for (int i = 0; i < r->count; i++) {
+        uint32_t late_s = postbag_late_s(r->served[i].postbag);
+
+        most = late_s > most ? late_s : most;
+    }
+    return most;
+}
+
+/* Without it the service manager ends us, and begins anew. */
+static void feed_watchdog(struct relay *r, int interval_ms)
+{
+    uint32_t late_s = latest_s(r);
+    char text[128];
+
+    if (interval_ms < 0)
+        return;
+    if ((int64_t)late_s * 1000 < 2 * (int64_t)interval_ms) {
+        tell("WATCHDOG=1");
+        r->is_silent = 0;
+        return;
+    }
+    (void)snprintf(text, sizeof(text),
+        "the relay's thread has stood still for %u s: the watchdog is told"
+        " nothing",
+        (unsigned)late_s);
+    if (!r->is_silent)
+        say(POSTBAG_LOG_ERROR, text);
+    r->is_silent = 1;
+}
+
+/* ---- wait -------------------------------------------------------------- */
+
+/* Before any thread starts, so that all of them have the signals blocked. */
+static int catch_signals(struct relay *r)
+{
+    sigset_t set;
+
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, SIGTERM);
+    (void)sigaddset(&set, SIGINT);
+    (void)sigaddset(&set, SIGUSR1);
+    (void)sigaddset(&set, SIGUSR2);
+    (void)sigaddset(&set, SIGHUP);
+    (void)signal(SIGPIPE, SIG_IGN);
+    if (pthread_sigmask(SIG_BLOCK, &set, NULL) == 0)
+        r->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (r->signals < 0)
+        return cli_errno(CLI_ERROR, "signals");
+    return CLI_OK;
+}
+
+static int has_come(const sigset_t *came, int signal)
+{
+    return sigismember(came, signal) == 1;
+}
+
+/* All that wait are taken together, since they do not come in the order in
+ * which they were sent.  "Back" beside "gone" counts: if that is wrong it costs
+ * an attempt, the other way round a long wait. */
+static void take_signals(struct relay *r, sigset_t *came)
+{
+    struct signalfd_siginfo info;
+
+    (void)sigemptyset(came);
+    while (read(r->signals, &info, sizeof(info)) == (ssize_t)sizeof(info))
+        (void)sigaddset(came, (int)info.ssi_signo);
+}
+
+/* 1: a signal to end came; 0: the time is over, or another came. */
+static int wait_for_signal(struct relay *r, int timeout_ms)
+{
+    struct pollfd p = {.fd = r->signals, .events = POLLIN};
+    sigset_t came;
+
+    if (poll(&p, 1, timeout_ms) <= 0)
+        return 0;
+    take_signals(r, &came);
+    r->must_end = has_come(&came, SIGTERM) || has_come(&came, SIGINT);
+    if (r->must_end)
+        return 1;
+    if (has_come(&came, SIGUSR1) || has_come(&came, SIGUSR2))
+        for (int i = 0; i < r->count; i++)
+            postbag_link_hint(r->served[i].postbag, has_come(&came, SIGUSR1));
+    r->must_reload |= has_come(&came, SIGHUP);
+    return 0;
+}
+
+/* ---- start and stop ---------------------------------------------------- */
+
+static int read_plan(struct relay *r, struct plan *out)
+{
+    int code = config_of_args(&out->config, r->args);
+
+    return code == CLI_OK ? databases_find(&out->config, &out->databases)
+                          : code;
+}
+
+static int count_of(const struct relay *r, int code)
+{
+    int count = 0;
+
+    for (int i = 0; i < r->count; i++)
+        count += r->codes[i] == code;
+    return count;
+}
+
+static void start_one(struct relay *r, int i)
+{
+    struct served *d = &r->served[i];
+
+    d->args = r->args;
+    d->name = r->plan->databases.names[i];
+    r->codes[i] = config_for(&r->plan->config, d->name, &d->config);
+    if (r->codes[i] == CLI_OK)
+        r->codes[i] = served_start(d);
+    if (r->codes[i] == CLI_LOCKED)
+        journal_say(POSTBAG_LOG_WARNING, d->name,
+            "another process keeps the database locked: waiting for it");
+}
+
+/* A migration of the application may run, and takes as long as it takes: each
+ * wait tries those again that were locked.  As wait_for_signal. */
+static int wait_and_retry(struct relay *r, int timeout_ms)
+{
+    if (wait_for_signal(
+            r, count_of(r, CLI_LOCKED) > 0 ? LOCKED_LOOK_MS : timeout_ms))
+        return 1;
+    for (int i = 0; i < r->count; i++)
+        if (r->codes[i] == CLI_LOCKED)
+            r->codes[i] = served_start(&r->served[i]);
+    return 0;
+}
+
+/* Until one runs.  One that cannot has said why, and keeps no other from it. */
+static int start(struct relay *r)
+{
+    r->count = r->plan->databases.count;
+    for (int i = 0; i < r->count; i++)
+        start_one(r, i);
+    while (count_of(r, CLI_OK) == 0 && count_of(r, CLI_LOCKED) > 0)
+        if (wait_and_retry(r, -1))
+            return CLI_OK;
+    return count_of(r, CLI_OK) > 0 ? CLI_OK : r->codes[0];
+}
+
+static void stop(struct relay *r)
+{
+    journal_flush();
+    for (int i = 0; i < r->count; i++) {
+        served_stop(&r->served[i]);
+        config_wipe(&r->served[i].config);
+    }
+    r->count = 0;
+}
+
+/* ---- reload ------------------------------------------------------------ */
+
+static struct plan *other_plan(struct relay *r)
+{
+    return r->plan == &r->plans[0] ? &r->plans[1] : &r->plans[0];
+}
+
+/* The new configuration cannot be used, which its own message says. */
+static int go_back(struct relay *r, struct plan *old)
+{
+    stop(r);
+    r->plan = old;
+    say(POSTBAG_LOG_ERROR, "going on with the old configuration");
+    return start(r);
+}
+
+static int restart(struct relay *r, struct plan *next)
+{
+    struct plan *old = r->plan;
+    int code;
+
+    stop(r);
+    r->plan = next;
+    code = start(r);
+    if (code != CLI_OK)
+        return go_back(r, old);
+    return CLI_OK;
+}
+
+static int runs_already(const struct relay *r, const struct plan *next)
+{
+    return count_of(r, CLI_OK) == r->count &&
+           config_is_same(&next->config, &r->plan->config) &&
+           memcmp(next->databases.names, r->plan->databases.names,
+               sizeof(next->databases.names)) == 0;
+}
+
+/* Unchanged: certificates and passwords in files of their own may be new. */
+static int reload(struct relay *r)
+{
+    struct plan *next = other_plan(r);
+    int code = CLI_OK;
+
+    r->must_reload = 0;
+    tell("RELOADING=1");
+    if (read_plan(r, next) != CLI_OK)
+        say(POSTBAG_LOG_ERROR, "going on with the old configuration");
+    else if (!runs_already(r, next))
+        code = restart(r, next);
+    else
+        for (int i = 0; i < r->count; i++)
+            postbag_reconnect(r->served[i].postbag);
+    config_wipe(&other_plan(r)->config);
+    tell("READY=1");
+    return code;
+}
+
+/* ---- until the end ----------------------------------------------------- */
+
+static int outcome_of(struct relay *r, int i)
+{
+    if (r->codes[i] == CLI_OK)
+        return served_outcome(&r->served[i]);
+    return r->codes[i] == CLI_LOCKED ? SERVED_NOT_YET : r->codes[i];
+}
+
+static int wait_till_sent(struct relay *r)
+{
+    int first = CLI_OK;
+
+    for (int i = 0; i < r->count; i++) {
+        int code;
+
+        while ((code = outcome_of(r, i)) == SERVED_NOT_YET)
+            if (wait_and_retry(r, ONCE_LOOK_MS))
+                return CLI_ERROR;
+        if (first == CLI_OK)
+            first = code;
+    }
+    return first;
+}
+
+static int wait_for_end(struct relay *r)
+{
+    int interval_ms = notify_watchdog_ms();
+    int code = CLI_OK;
+
+    while (code == CLI_OK && !r->must_end && !wait_and_retry(r, interval_ms)) {
+        if (r->must_reload)
+            code = reload(r);
+        feed_watchdog(r, interval_ms);
+    }
+    return code;
+}
+
+static int relay(struct relay *r)
+{
+    int code = start(r);
+
+    if (code == CLI_OK && !r->must_end) {
+        tell("READY=1");
+        code = r->args->once ? wait_till_sent(r) : wait_for_end(r);
+        tell("STOPPING=1");
+    }
+    stop(r);
+    return code;
+}
+
+static int check(struct config *c, const struct args *args)
+{
+    int code = config_of_args(c, args);
+
+    if (code == CLI_OK)
+        code = config_check(c);
+    if (code == CLI_OK)
+        (void)puts("the configuration is valid");
+    config_wipe(c);
+    return code;
+}
+
+int cli_relay(const struct args *args)
+{
+    static struct relay r;
+    int code;
+
+    if (args->options) {
+        options_print();
+        return CLI_OK;
+    }
+    if (args->check)
+        return check(&r.plans[0].config, args);
+    stderr_queue_start();
+    r.args = args;
+    r.signals = -1;
+    r.plan = &r.plans[0];
+    code = read_plan(&r, r.plan);
+    if (code == CLI_OK)
+        code = catch_signals(&r);
+    if (code == CLI_OK)
+        code = relay(&r);
+    config_wipe(&r.plan->config);
+    if (r.signals >= 0)
+        (void)close(r.signals);
+    stderr_queue_stop();
+    return code;
+}

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: MIT */
+/* See served.h. */
+#include "relay/served.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/journal.h"
+#include "config/no_proxy.h"
+#include "postbag/linux.h"
+#include "postbag/stats.h"
+
+enum { GRACE_MS = 5000 };
+
+static void say(const struct served *d, int level, const char *text)
+{
+    journal_say(level, d->name, text);
+}
+
+/* Any thread. */
+static void log_line(void *ctx, const struct postbag_log_line *line)
+{
+    struct served *d = ctx;
+
+    if (line->code == POSTBAG_EREFUSED)
+        atomic_store(&d->is_refused, 1);
+    if (line->level <= POSTBAG_LOG_NOTICE || d->config.engine.log_attempts)
+        say(d, line->level, line->text);
+}
+
+/* ---- once -------------------------------------------------------------- */
+
+static int look(struct served *d, struct postbag_status *out)
+{
+    memset(out, 0, sizeof(*out));
+    out->struct_size = sizeof(*out);
+    if (postbag_admin_status(d->admin, d->config.engine.dest, out) !=
+        POSTBAG_OK)
+        return cli_fail("status", postbag_admin_fault(d->admin));
+    return CLI_OK;
+}
+
+/* What --once does not wait for: bulk, while its window is closed. */
+static int look_at_window(
+    struct served *d, unsigned *waits_out, int *only_bulk_out)
+{
+    struct postbag_stats stats = {.struct_size = sizeof(stats)};
+    struct postbag_backlog b = {.struct_size = sizeof(b)};
+
+    if (postbag_stats(d->postbag, &stats) != POSTBAG_OK)
+        return cli_complain(CLI_ERROR, "the relay's figures cannot be read");
+    *waits_out = stats.bulk_waits;
+    if (!stats.bulk_waits)
+        return CLI_OK;
+    if (postbag_admin_backlog(d->admin, d->config.engine.dest, &b) !=
+        POSTBAG_OK)
+        return cli_fail("status", postbag_admin_fault(d->admin));
+    *only_bulk_out = b.rows[1] + b.rows[2] + b.rows[3] == 0;
+    return CLI_OK;
+}
+
+struct untried {
+    unsigned bulk_waits;
+    int count;
+};
+
+static int count_untried(void *ctx, const struct postbag_row *row)
+{
+    struct untried *u = ctx;
+
+    u->count += row->attempts == 0 && (row->priority > 0 || !u->bulk_waits);
+    return 0;
+}
+
+/* Was each held row tried since it was last requeued?  What the broker
+ * refused then waits for its backoff, and is not waited for here. */
+static int held_rows_were_tried(struct served *d, unsigned bulk_waits, int *out)
+{
+    const struct postbag_row_filter filter = {
+        .struct_size = sizeof(filter),
+        .dest = d->config.engine.dest,
+        .state = POSTBAG_ROW_RETRY,
+    };
+    struct untried untried = {.bulk_waits = bulk_waits};
+    int err = postbag_admin_list(d->admin, &filter, count_untried, &untried);
+
+    *out = untried.count == 0;
+    if (err != POSTBAG_OK)
+        return cli_fail("held messages", postbag_admin_fault(d->admin));
+    return CLI_OK;
+}
+
+/* How many of them, and the command that lists them. */
+static void say_which(
+    struct served *d, int64_t count, const char *state, const char *command)
+{
+    const struct postbag_config *c = &d->config.engine;
+    char text[512];
+
+    if (count == 0)
+        return;
+    (void)snprintf(text, sizeof(text),
+        "%lld message%s %s: see postbag %s %s%s%s", (long long)count,
+        count == 1 ? " is" : "s are", state, command, c->db_path,
+        c->dest == NULL ? "" : " --dest ", c->dest == NULL ? "" : c->dest);
+    say(d, POSTBAG_LOG_WARNING, text);
+}
+
+static int report_refusal(struct served *d, const struct postbag_status *s)
+{
+    say_which(d, s->dead - d->dead_before, "dead", "dead ls");
+    say_which(d, s->held, "held", "ls");
+    say_which(d, s->pending, "not sent", "ls");
+    return CLI_REFUSED;
+}
+
+int served_outcome(struct served *d)
+{
+    struct postbag_status s;
+    int tried = 0;
+    unsigned bulk_waits = 0;
+    int only_bulk = 0;
+    int code = look_at_window(d, &bulk_waits, &only_bulk);
+
+    if (code == CLI_OK)
+        code = look(d, &s);
+    if (code == CLI_OK)
+        code = held_rows_were_tried(d, bulk_waits, &tried);
+    if (code != CLI_OK)
+        return code;
+    if (atomic_load(&d->is_refused))
+        return report_refusal(d, &s);
+    if ((s.pending == 0 || only_bulk) && tried)
+        return s.held > 0 || s.dead > d->dead_before ? report_refusal(d, &s)
+                                                     : CLI_OK;
+    if (s.paused)
+        return cli_complain(CLI_ERROR, "%s: paused: see postbag resume",
+            d->config.engine.db_path);
+    return SERVED_NOT_YET;
+}
+
+/* ---- start and stop ---------------------------------------------------- */
+
+/* Services rely on the creation, but a mistyped path looks the same. */
+static void warn_if_created(const struct served *d)
+{
+    char path[PATH_MAX];
+    char text[PATH_MAX + 64];
+
+    if (realpath(d->config.engine.db_path, path) == NULL)
+        return;
+    (void)snprintf(text, sizeof(text), "created a new database: %s", path);
+    say(d, POSTBAG_LOG_WARNING, text);
+}
+
+static int open_engine(struct served *d)
+{
+    struct postbag_config *c = &d->config.engine;
+    struct postbag_fault why = {0};
+    int err;
+
+    no_proxy_apply(d->config.mqtt.uri);
+    err = postbag_paho_new(&c->transport, &d->config.mqtt, &why);
+    if (err != POSTBAG_OK)
+        return config_fail(&d->config, d->config.path, &why);
+    c->port = postbag_linux_port();
+    c->log = log_line;
+    c->log_ctx = d;
+    int is_new = access(c->db_path, F_OK) != 0;
+    err = postbag_open(&d->postbag, c, &why);
+    if (is_new)
+        warn_if_created(d);
+    if (err == POSTBAG_EBUSY)
+        return CLI_LOCKED;
+    return err == POSTBAG_OK ? CLI_OK
+                             : config_fail(&d->config, c->db_path, &why);
+}
+
+/* After the engine, which may have made the tables. */
+static int open_admin(struct served *d)
+{
+    const struct args args = {.words = {d->config.engine.db_path},
+        .single_process = d->config.engine.single_process != 0};
+    struct postbag_status s = {0};
+    int code = cli_open(&d->admin, &args, 0);
+
+    if (code == CLI_OK)
+        code = look(d, &s);
+    d->dead_before = s.dead;
+    return code;
+}
+
+static void close_all(struct served *d)
+{
+    postbag_admin_close(d->admin);
+    postbag_close(d->postbag);
+    d->admin = NULL;
+    d->postbag = NULL;
+}
+
+int served_start(struct served *d)
+{
+    int code = open_engine(d);
+
+    if (code == CLI_OK && d->args->once)
+        code = open_admin(d);
+    if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
+        code = cli_complain(CLI_ERROR, "the relay's thread does not start");
+    if (code == CLI_OK)
+        say(d, POSTBAG_LOG_NOTICE, "relaying");
+    else
+        close_all(d);
+    return code;
+}
+
+void served_stop(struct served *d)
+{
+    if (d->postbag == NULL)
+        return;
+    if (postbag_stop(d->postbag, GRACE_MS) != POSTBAG_OK)
+        say(d, POSTBAG_LOG_WARNING,
+            "stopped with messages in flight; they are sent again");
+    say(d, POSTBAG_LOG_NOTICE, "stopped");
+    close_all(d);
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/* One database of the command relay, with its engine.  Functions that return an
+ * int return an exit code. */
+#ifndef POSTBAG_CLI_SERVED_H
+#define POSTBAG_CLI_SERVED_H
+
+#include <stdatomic.h>
+
+#include "common/cli.h"
+#include "config/config.h"
+
+/* Fill the first three. */
+struct served {
+    const struct args *args;
+    const char *name; /* databases.h */
+    struct config config;
+    struct postbag *postbag;     /* NULL: it does not run */
+    struct postbag_admin *admin; /* with --once */
+    int64_t dead_before;
+    atomic_int is_refused;
+};
+
+/* CLI_LOCKED: by another process; nothing is said, try again. */
+int served_start(struct served *d);
+/* In order, if it runs. */
+void served_stop(struct served *d);
+
+enum { SERVED_NOT_YET = -1 };
+/* --once: is all sent, or has the broker refused us?  Else SERVED_NOT_YET. */
+int served_outcome(struct served *d);
+
+#endif

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: MIT */
+/* See report.h. */
+#include "state/report.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/when.h"
+
+static const char default_run_dir[] = "/run/postbag";
+
+const char *report_lease_name(int lease)
+{
+    static const char *const names[] = {
+        [POSTBAG_LEASE_NONE] = "none",
+        [POSTBAG_LEASE_VALID] = "valid",
+        [POSTBAG_LEASE_EXPIRED] = "expired",
+        [POSTBAG_LEASE_OLD_BOOT] = "old boot",
+    };
+
+    return names[lease];
+}
+
+const char *report_relay_name(int relay)
+{
+    static const char *const names[] = {
+        [RELAY_UNKNOWN] = "unknown",
+        [RELAY_STOPPED] = "stopped",
+        [RELAY_RUNS] = "running",
+    };
+
+    return names[relay];
+}
+
+const char *report_run_dir(const struct report *r)
+{
+    return r->args->run_dir == NULL ? default_run_dir : r->args->run_dir;
+}
+
+int report_link_is_known(const struct report *r)
+{
+    return r->live.is_known && r->relay != RELAY_STOPPED;
+}
+
+const char *report_link_name(const struct report *r)
+{
+    if (r->relay == RELAY_STOPPED)
+        return "down";
+    return r->live.is_known ? r->live.link : "unknown";
+}
+
+int report_bulk_waits(const struct report *r)
+{
+    return report_link_is_known(r) && r->live.stats.bulk_waits;
+}
+
+int64_t report_drain_rate(const struct report *r)
+{
+    return report_link_is_known(r) ? r->live.rate_milli : -1;
+}
+
+int64_t report_empty_in_ms(const struct report *r)
+{
+    int64_t gain = report_drain_rate(r) - r->status.put_rate_milli;
+
+    if (r->status.pending == 0)
+        return 0;
+    if (r->status.paused || report_bulk_waits(r))
+        return -1;
+    if (report_drain_rate(r) < 0 || r->status.put_rate_milli < 0 || gain <= 0)
+        return -1;
+    return r->status.pending * 1000000 / gain;
+}
+
+int64_t survey_fill(const struct survey *s)
+{
+    const struct postbag_database *d = &s->database;
+    int64_t fill = d->rows_fill > d->bytes_fill ? d->rows_fill : d->bytes_fill;
+    int64_t room = 1000;
+
+    if (!s->has_database || d->room_bytes < 0)
+        return fill;
+    if (d->room_bytes > d->min_free_bytes && d->min_free_bytes >= 0)
+        room = d->min_free_bytes * 1000 / d->room_bytes;
+    return room > fill ? room : fill;
+}
+
+/* ---- gathering --------------------------------------------------------- */
+
+static int note(struct survey *s, int err, const struct postbag_fault *why)
+{
+    if (err == POSTBAG_OK)
+        return CLI_OK;
+    /* of an outbox that could be opened: one of its tables is not as it was */
+    if (err != POSTBAG_ECORRUPT && (err != POSTBAG_ESCHEMA || s->admin == NULL))
+        return cli_fail(s->args->words[0], why);
+    if (s->damage[0] == '\0')
+        (void)snprintf(s->damage, sizeof(s->damage), "%s", why->text);
+    return CLI_OK;
+}
+
+int survey_note(struct survey *s, int err)
+{
+    return note(s, err, postbag_admin_fault(s->admin));
+}
+
+/* Bulk is due from when its window opens.  What a whole window has left behind
+ * stays due after it: the window is too short, or the link was down. */
+static int64_t bulk_due_ms(const struct report *r)
+{
+    const struct postbag_stats *s = &r->live.stats;
+    int64_t age_ms = r->status.oldest_age_ms;
+    int64_t opened_ms = when_boot_ms() - (int64_t)s->bulk_began_s * 1000;
+
+    if (s->bulk_began_s != 0 && opened_ms < age_ms)
+        return opened_ms;
+    return s->bulk_waits ? 0 : age_ms;
+}
+
+static int read_due_age(struct survey *s, struct report *r)
+{
+    struct postbag_backlog b = {.struct_size = sizeof(b)};
+    int64_t bulk_ms = bulk_due_ms(r);
+    int err;
+
+    r->due_age_ms = r->status.oldest_age_ms;
+    if (!report_link_is_known(r) || bulk_ms == r->due_age_ms)
+        return POSTBAG_OK;
+    err = postbag_admin_backlog(s->admin, r->dest, &b);
+    r->due_age_ms = b.urgent_age_ms > bulk_ms ? b.urgent_age_ms : bulk_ms;
+    return err;
+}
+
+static int read_dest(struct survey *s, struct report *r)
+{
+    char path[512];
+    int err;
+
+    r->relay = live_relay(s->args->words[0], r->dest);
+    if (s->admin == NULL)
+        return CLI_OK;
+    err = postbag_admin_live_path(
+        s->admin, report_run_dir(r), r->dest, path, sizeof(path));
+    if (err != POSTBAG_OK)
+        return survey_note(s, err);
+    live_read(&r->live, path);
+    err = postbag_admin_status(s->admin, r->dest, &r->status);
+    r->has_status = err == POSTBAG_OK;
+    if (r->has_status)
+        err = read_due_age(s, r);
+    return survey_note(s, err);
+}
+
+/* Names first: an admin is not used from its own callbacks. */
+static int add_dest(void *ctx, const char *dest)
+{
+    struct survey *s = ctx;
+    struct report *r = s->dests + s->count;
+
+    s->has_more = s->count == SURVEY_DESTS;
+    if (s->has_more)
+        return cli_complain(
+            1, "more than %d destinations: see --dest", SURVEY_DESTS);
+    s->count++;
+    r->args = s->args;
+    r->status.struct_size = sizeof(r->status);
+    (void)snprintf(r->dest, sizeof(r->dest), "%s", dest);
+    return 0;
+}
+
+static int read_database(struct survey *s)
+{
+    int err = postbag_admin_database(s->admin, &s->database);
+    int code = survey_note(s, err);
+
+    s->has_database = err == POSTBAG_OK;
+    if (code != CLI_OK || s->args->dest != NULL)
+        return code;
+    err = postbag_admin_destinations(s->admin, add_dest, s);
+    return err < 0 ? survey_note(s, err) : CLI_OK;
+}
+
+int survey_take(struct survey *s, const struct args *args)
+{
+    const struct postbag_admin_config config = cli_config(args, 0);
+    struct postbag_fault why = {0};
+    int code = cli_find(args);
+
+    memset(s, 0, sizeof(*s));
+    s->args = args;
+    s->database.struct_size = sizeof(s->database);
+    if (code == CLI_OK)
+        code = note(s, postbag_admin_open(&s->admin, &config, &why), &why);
+    if (s->admin != NULL)
+        code = read_database(s);
+    if (s->count == 0)
+        (void)add_dest(s, args->dest == NULL ? "main" : args->dest);
+    for (int i = 0; i < s->count && code == CLI_OK; i++)
+        code = read_dest(s, &s->dests[i]);
+    return code;
+}
+
+void survey_end(struct survey *s)
+{
+    postbag_admin_close(s->admin);
+    s->admin = NULL;
+}

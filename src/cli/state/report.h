@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT */
+/* What status, check, top, metrics and doctor tell of: the database, and each
+ * destination with its relay. */
+#ifndef POSTBAG_CLI_REPORT_H
+#define POSTBAG_CLI_REPORT_H
+
+#include "common/cli.h"
+#include "common/out.h"
+#include "state/live.h"
+
+/* Of one destination. */
+struct report {
+    const struct args *args;
+    char dest[65];
+    struct postbag_status status;
+    int has_status;     /* else it cannot be read */
+    int64_t due_age_ms; /* of the oldest, less its wait for a window */
+    struct live live;
+    int relay; /* enum relay_life */
+};
+
+enum { SURVEY_DESTS = 16 };
+
+struct survey {
+    const struct args *args;
+    struct postbag_admin *admin; /* NULL: too damaged to be opened */
+    struct postbag_database database;
+    int has_database; /* else it cannot be read */
+    char damage[280]; /* what was said of it; "": all could be read */
+    struct report dests[SURVEY_DESTS];
+    int count, has_more;
+};
+
+/* Of args->words[0], and of args->dest or all.  What damage hides is unknown,
+ * and no failure.  An exit code; survey_end whatever it is. */
+int survey_take(struct survey *s, const struct args *args);
+/* What a further call of its admin has answered, in the same way. */
+int survey_note(struct survey *s, int err);
+void survey_end(struct survey *s);
+
+const char *report_lease_name(int lease);
+const char *report_relay_name(int relay);
+const char *report_run_dir(const struct report *r);
+/* The file of a relay that was killed says what was. */
+int report_link_is_known(const struct report *r);
+const char *report_link_name(const struct report *r);
+/* A relay runs, and says that the window for bulk is closed. */
+int report_bulk_waits(const struct report *r);
+/* Per 1000 s; -1: not known. */
+int64_t report_drain_rate(const struct report *r);
+/* Till nothing is pending if both rates stay; -1: not known, or never. */
+int64_t report_empty_in_ms(const struct report *r);
+/* The fullest of rows, bytes and room, per mille: from 1000 on puts of priority
+ * 0 are refused. */
+int64_t survey_fill(const struct survey *s);
+
+/* The two forms of status. */
+void survey_json(const struct survey *s);
+void survey_plain(const struct survey *s);
+/* Its line of a certificate; none for 0. */
+void certificate_plain(const char *whose, int64_t end_s);
+
+#endif
