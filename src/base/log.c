@@ -38,3 +38,12 @@ void postbag__log_fault(const struct log *log, int level, const char *what,
     (void)snprintf(text, sizeof(text), "%s: %s", what, fault->text);
     hand_over(log, level, fault->code, fault->cause, text);
 }
+
+int postbag__log_allow(
+    struct log_limit *limit, int64_t now_us, int64_t interval_us)
+{
+    if (now_us < limit->next_us)
+        return 0;
+    limit->next_us = now_us + interval_us;
+    return 1;
+}

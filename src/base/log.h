@@ -20,4 +20,13 @@ void postbag__log(
 void postbag__log_fault(const struct log *log, int level, const char *what,
     const struct postbag_fault *fault);
 
+/* Limits how often a recurring line is logged.  Zeroed, it allows the next. */
+struct log_limit {
+    int64_t next_us; /* monotonic time from which a line is allowed */
+};
+
+/* Returns 1 if a line may be logged now, and then 0 for interval_us. */
+int postbag__log_allow(
+    struct log_limit *limit, int64_t now_us, int64_t interval_us);
+
 #endif

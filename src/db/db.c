@@ -331,6 +331,14 @@ void postbag__rollback(struct db *db)
         (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
 }
 
+int postbag__db_end(struct db *db, int err)
+{
+    if (err == POSTBAG_OK)
+        return postbag__commit(db);
+    postbag__rollback(db);
+    return err;
+}
+
 int postbag__in_transaction(const struct db *db)
 {
     return db->handle != NULL && sqlite3_get_autocommit(db->handle) == 0;

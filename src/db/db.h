@@ -196,6 +196,8 @@ int64_t postbag__last_rowid(struct db *db);
 POSTBAG_CHECK int postbag__begin(struct db *db, enum db_sync sync);
 POSTBAG_CHECK int postbag__commit(struct db *db);
 void postbag__rollback(struct db *db);
+/* Commits if err is POSTBAG_OK; else rolls back and returns err. */
+POSTBAG_CHECK int postbag__db_end(struct db *db, int err);
 /* Have it ready for when there is no memory; connections of ours have. */
 POSTBAG_CHECK int postbag__rollback_prepare(struct db *db);
 int postbag__in_transaction(const struct db *db);

@@ -9,31 +9,6 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "schema/drop_sql.h"
-
-static const char trigger[] =
-    "CREATE TRIGGER outbox_replace AFTER INSERT ON outbox"
-    " WHEN NEW.coalesce IS NOT NULL AND EXISTS"
-    " (SELECT 1 FROM outbox o WHERE " POSTBAG__REPLACED ")"
-    " BEGIN " DROP_COUNT(POSTBAG__REPLACED, "NEW.priority")
-        DROP_SUM_UP(POSTBAG__REPLACED, "coalesced")
-            DROP_DELETE(POSTBAG__REPLACED) " END";
-
-int postbag__coalesce_create(struct db *db)
-{
-    int err = postbag__exec(db,
-        "CREATE INDEX outbox_coalesce ON outbox(coalesce, seq)"
-        " WHERE coalesce IS NOT NULL");
-
-    if (err == POSTBAG_OK)
-        err = postbag__exec(db,
-            "CREATE INDEX outbox_held_coalesce"
-            " ON outbox_held(dest, coalesce, seq) WHERE coalesce IS NOT NULL");
-    return err == POSTBAG_OK ? postbag__exec(db, trigger) : err;
-}
-
-/* ---- what the relay asks ---- */
-
 #define ALIKE(newer, older) \
     newer ".coalesce = " older ".coalesce AND " newer ".seq > " older \
           ".seq AND " newer ".key IS " older ".key AND " newer \

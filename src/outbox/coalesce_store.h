@@ -11,20 +11,6 @@
 
 #include "outbox/row.h"
 
-/*
- * NEW replaces o, and no relay has begun with o: it is above every reservation
- * of its lane, and so above every cursor, too.
- */
-#define POSTBAG__REPLACED \
-    "o.coalesce = NEW.coalesce AND o.seq <> NEW.seq" \
-    " AND o.priority = NEW.priority AND o.key IS NEW.key" \
-    " AND (NEW.dest IS NULL OR o.dest IS NEW.dest)" \
-    " AND o.seq > (SELECT max(sent_hi) FROM outbox_cursor" \
-    "  WHERE lane = NEW.priority)"
-
-/* Trigger outbox_replace and the indexes, in a new database. */
-POSTBAG_CHECK int postbag__coalesce_create(struct db *db);
-
 struct coalesce_store {
     struct db *db;
     const char *dest; /* borrowed */

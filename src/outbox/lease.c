@@ -156,6 +156,14 @@ void postbag__lease_rollback(struct lease *l)
     postbag__gate_leave(l->shared);
 }
 
+int postbag__lease_end(struct lease *l, int err)
+{
+    if (err == POSTBAG_OK)
+        return postbag__lease_commit(l);
+    postbag__lease_rollback(l);
+    return err;
+}
+
 /* ---- taking over ---- */
 
 struct look {

@@ -83,5 +83,7 @@ void postbag__lease_freed(struct lease *l);
 POSTBAG_CHECK int postbag__lease_begin(struct lease *l, enum db_sync sync);
 POSTBAG_CHECK int postbag__lease_commit(struct lease *l);
 void postbag__lease_rollback(struct lease *l);
+/* Commits if err is POSTBAG_OK; else rolls back and returns err. */
+POSTBAG_CHECK int postbag__lease_end(struct lease *l, int err);
 
 #endif

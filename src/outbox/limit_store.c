@@ -14,6 +14,7 @@
 #include "base/error.h"
 #include "outbox/coalesce_store.h"
 #include "schema/drop_sql.h"
+#include "schema/fragments.h"
 #include "schema/schema.h"
 
 /* ---- the trigger ---- */

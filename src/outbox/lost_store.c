@@ -13,48 +13,6 @@
 
 #include "schema/drop_sql.h"
 
-/* How many entries name what they tell of, beside the cursor that is written
- * when one comes. */
-#define LOSSES \
-    "(SELECT losses FROM outbox_cursor WHERE dest = NEW.dest AND lane = 0)"
-#define COUNT(entry, change) \
-    " UPDATE outbox_cursor SET losses = losses " change " WHERE dest = " entry \
-    ".dest AND lane = 0;"
-/* The oldest of them, if there are too many. */
-#define SURPLUS \
-    " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
-    " AND " LOSSES " > 1000 ORDER BY hi, lo, reason LIMIT 1"
-#define SUM_UP_SURPLUS \
-    " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)" \
-    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms" SURPLUS DROP_MERGE ";" \
-    " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)" \
-    "  = (SELECT dest, hi, lo, reason, exact" SURPLUS ");"
-
-_Static_assert(POSTBAG__LOST_MOST == 1000, "as in SURPLUS");
-
-static const char *const statements[] = {
-    /* quick_check of SQLite 3.40 takes the last column here for the last of
-       the record, and those behind that for NULL */
-    "CREATE TABLE outbox_lost("
-    " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
-    " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"
-    " exact INTEGER NOT NULL DEFAULT 1, at_ms INTEGER NOT NULL,"
-    " PRIMARY KEY(dest, hi, lo, reason, exact)) STRICT, WITHOUT ROWID",
-    "CREATE UNIQUE INDEX outbox_lost_sum ON outbox_lost(dest, reason)"
-    " WHERE NOT exact",
-
-    "CREATE TRIGGER outbox_lost_in AFTER INSERT ON outbox_lost WHEN NEW.exact"
-    " BEGIN" COUNT("NEW", "+ 1") SUM_UP_SURPLUS " END",
-
-    "CREATE TRIGGER outbox_lost_out AFTER DELETE ON outbox_lost WHEN OLD.exact"
-    " BEGIN" COUNT("OLD", "- 1") " END",
-};
-
-int postbag__lost_create(struct db *db)
-{
-    return POSTBAG__EXEC_ALL(db, statements);
-}
-
 static const struct stmt_plan plan[] = {
     {offsetof(struct lost_store, grow),
         "UPDATE outbox_lost SET hi = ?3, n = n + ?4, bytes = bytes + ?5,"

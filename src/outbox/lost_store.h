@@ -9,8 +9,7 @@
 
 #include "db/db.h"
 #include "outbox/lane.h"
-
-enum { POSTBAG__LOST_MOST = 1000 };
+#include "schema/fragments.h"
 
 /* All there are, as a list in SQL (see docs/database-format.md). */
 #define POSTBAG__LOST_REASONS \
@@ -22,9 +21,6 @@ struct lost_store {
     const char *dest; /* borrowed */
     struct stmt grow, add;
 };
-
-/* The table with what bounds it, in a new database. */
-POSTBAG_CHECK int postbag__lost_create(struct db *db);
 
 POSTBAG_CHECK int postbag__lost_open(
     struct lost_store *l, struct db *db, const char *dest);

@@ -9,11 +9,10 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "outbox/coalesce_store.h"
-#include "outbox/lost_store.h"
-#include "outbox/message.h"
+#include "postbag/port.h"
+#include "schema/drop_sql.h"
+#include "schema/fragments.h"
 #include "schema/schema_held.h"
-#include "sender/ttl_store.h"
 
 static const char *const outbox_tables[] = {
     "CREATE TABLE outbox_meta("
@@ -205,6 +204,71 @@ static int write_check_trigger(struct db *db, uint32_t max_payload)
     return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
 }
 
+/* How many entries name what they tell of, beside the cursor that is written
+ * when one comes. */
+#define LOSSES \
+    "(SELECT losses FROM outbox_cursor WHERE dest = NEW.dest AND lane = 0)"
+#define COUNT(entry, change) \
+    " UPDATE outbox_cursor SET losses = losses " change " WHERE dest = " entry \
+    ".dest AND lane = 0;"
+/* The oldest of them, if there are too many. */
+#define SURPLUS \
+    " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
+    " AND " LOSSES " > 1000 ORDER BY hi, lo, reason LIMIT 1"
+#define SUM_UP_SURPLUS \
+    " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)" \
+    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms" SURPLUS DROP_MERGE ";" \
+    " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)" \
+    "  = (SELECT dest, hi, lo, reason, exact" SURPLUS ");"
+
+_Static_assert(POSTBAG__LOST_MOST == 1000, "as in SURPLUS");
+
+static const char *const lost_table[] = {
+    /* quick_check of SQLite 3.40 takes the last column here for the last of
+       the record, and those behind that for NULL */
+    "CREATE TABLE outbox_lost("
+    " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
+    " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"
+    " exact INTEGER NOT NULL DEFAULT 1, at_ms INTEGER NOT NULL,"
+    " PRIMARY KEY(dest, hi, lo, reason, exact)) STRICT, WITHOUT ROWID",
+    "CREATE UNIQUE INDEX outbox_lost_sum ON outbox_lost(dest, reason)"
+    " WHERE NOT exact",
+
+    "CREATE TRIGGER outbox_lost_in AFTER INSERT ON outbox_lost WHEN NEW.exact"
+    " BEGIN" COUNT("NEW", "+ 1") SUM_UP_SURPLUS " END",
+
+    "CREATE TRIGGER outbox_lost_out AFTER DELETE ON outbox_lost WHEN OLD.exact"
+    " BEGIN" COUNT("OLD", "- 1") " END",
+};
+
+static const char *const coalescing[] = {
+    "CREATE INDEX outbox_coalesce ON outbox(coalesce, seq)"
+    " WHERE coalesce IS NOT NULL",
+    "CREATE INDEX outbox_held_coalesce"
+    " ON outbox_held(dest, coalesce, seq) WHERE coalesce IS NOT NULL",
+
+    "CREATE TRIGGER outbox_replace AFTER INSERT ON outbox"
+    " WHEN NEW.coalesce IS NOT NULL AND EXISTS"
+    " (SELECT 1 FROM outbox o WHERE " POSTBAG__REPLACED ")"
+    " BEGIN " DROP_COUNT(POSTBAG__REPLACED, "NEW.priority") DROP_SUM_UP(
+        POSTBAG__REPLACED, "coalesced") DROP_DELETE(POSTBAG__REPLACED) " END",
+};
+
+_Static_assert(
+    POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in POSTBAG__UNSTAMPED");
+
+static const char *const expiry[] = {
+    "CREATE TABLE outbox_seen("
+    " dest TEXT NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL,"
+    " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL,"
+    " wall_ms INTEGER NOT NULL, PRIMARY KEY(dest, n))"
+    " STRICT, WITHOUT ROWID",
+    "CREATE INDEX outbox_unstamped ON outbox(seq)"
+    " WHERE " POSTBAG__UNSTAMPED,
+    "CREATE INDEX outbox_held_unstamped ON outbox_held(dest, seq)"
+    " WHERE " POSTBAG__UNSTAMPED,
+};
+
 int postbag__schema_create(struct db *db)
 {
     int err = POSTBAG__EXEC_ALL(db, outbox_tables);
@@ -214,11 +278,11 @@ int postbag__schema_create(struct db *db)
     if (err == POSTBAG_OK)
         err = POSTBAG__EXEC_ALL(db, outbox_triggers);
     if (err == POSTBAG_OK)
-        err = postbag__lost_create(db);
+        err = POSTBAG__EXEC_ALL(db, lost_table);
     if (err == POSTBAG_OK)
-        err = postbag__coalesce_create(db);
+        err = POSTBAG__EXEC_ALL(db, coalescing);
     if (err == POSTBAG_OK)
-        err = postbag__ttl_create(db);
+        err = POSTBAG__EXEC_ALL(db, expiry);
     if (err == POSTBAG_OK)
         err = write_check_trigger(db, POSTBAG__MAX_PAYLOAD_DEFAULT);
     if (err == POSTBAG_OK)

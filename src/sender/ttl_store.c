@@ -9,33 +9,12 @@
 #include <stddef.h>
 #include <string.h>
 
-/* As row.c: put by plain SQL, or before the clock was set, 2024-01-01. */
-#define UNSTAMPED \
-    "ttl_ms IS NOT NULL AND (mono_ms IS NULL OR created_ms < 1704067200000)"
-
-_Static_assert(POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in UNSTAMPED");
-
-int postbag__ttl_create(struct db *db)
-{
-    static const char *const statements[] = {
-        "CREATE TABLE outbox_seen("
-        " dest TEXT NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL,"
-        " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL,"
-        " wall_ms INTEGER NOT NULL, PRIMARY KEY(dest, n))"
-        " STRICT, WITHOUT ROWID",
-        "CREATE INDEX outbox_unstamped ON outbox(seq)"
-        " WHERE " UNSTAMPED,
-        "CREATE INDEX outbox_held_unstamped ON outbox_held(dest, seq)"
-        " WHERE " UNSTAMPED,
-    };
-
-    return POSTBAG__EXEC_ALL(db, statements);
-}
+#include "schema/fragments.h"
 
 #define AGE_COLUMNS "SELECT seq, ttl_ms, created_ms, boot, mono_ms, priority"
 #define HELD \
     "FROM outbox_held INDEXED BY outbox_held_unstamped WHERE dest = ?1 " \
-    "AND " UNSTAMPED
+    "AND " POSTBAG__UNSTAMPED
 #define AHEAD AGE_COLUMNS ", dest IS NULL OR dest = ?3 FROM outbox WHERE "
 
 static const struct stmt_plan plan[] = {
@@ -52,7 +31,7 @@ static const struct stmt_plan plan[] = {
                     " ORDER BY seq LIMIT 1"},
     {offsetof(struct ttl_store, unstamped),
         "SELECT (SELECT max(seq) FROM outbox INDEXED BY outbox_unstamped"
-        " WHERE " UNSTAMPED "), (SELECT min(seq) " HELD "),"
+        " WHERE " POSTBAG__UNSTAMPED "), (SELECT min(seq) " HELD "),"
         " (SELECT max(seq) " HELD ")"},
     {offsetof(struct ttl_store, forget),
         "DELETE FROM outbox_seen WHERE dest = ?1"},

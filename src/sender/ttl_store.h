@@ -10,9 +10,6 @@
 #include "outbox/row.h"
 #include "sender/sightings.h"
 
-/* The table and the index of it, in a new database. */
-POSTBAG_CHECK int postbag__ttl_create(struct db *db);
-
 struct ttl_store {
     struct db *db;
     const char *dest; /* borrowed */

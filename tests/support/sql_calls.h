@@ -19,6 +19,7 @@ int __real_postbag__run(struct stmt *s);
 int __real_postbag__exec(struct db *db, const char *sql);
 int __real_postbag__begin(struct db *db, enum db_sync sync);
 int __real_postbag__commit(struct db *db);
+int __real_postbag__db_end(struct db *db, int err);
 int __real_postbag__query_i64(struct db *db, const char *sql, int64_t *out);
 int __wrap_postbag__prepare(struct db *db, struct stmt *out, const char *sql);
 int __wrap_postbag__row(struct stmt *s);
@@ -27,6 +28,7 @@ int __wrap_postbag__run(struct stmt *s);
 int __wrap_postbag__exec(struct db *db, const char *sql);
 int __wrap_postbag__begin(struct db *db, enum db_sync sync);
 int __wrap_postbag__commit(struct db *db);
+int __wrap_postbag__db_end(struct db *db, int err);
 int __wrap_postbag__query_i64(struct db *db, const char *sql, int64_t *out);
 
 /* The program's: POSTBAG_OK, or the error of this call, which it leaves in the
@@ -102,6 +104,12 @@ int __wrap_postbag__commit(struct db *db)
         return __real_postbag__commit(db);
     postbag__rollback(db);
     return err;
+}
+
+int __wrap_postbag__db_end(struct db *db, int err)
+{
+    return __real_postbag__db_end(
+        db, err == POSTBAG_OK ? SQL_CALL(db, "COMMIT") : err);
 }
 
 int __wrap_postbag__query_i64(struct db *db, const char *sql, int64_t *out)
