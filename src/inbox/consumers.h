@@ -16,7 +16,7 @@
 struct consumer {
     const char *name;
     const char *filter;
-    postbag_handler handler; /* NULL: its commands are pulled (pull.h) */
+    postbag_handler handler; /* NULL: its commands are pulled (inbox.h) */
     void *ctx;
     postbag_slow_part slow;      /* goes before the handler; NULL: none */
     struct order_rules versions; /* as the list's when it was added */
