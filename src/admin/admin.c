@@ -313,18 +313,12 @@ static int put_through(struct postbag_admin *a, struct postbag_writer *w,
 int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
-    const struct postbag_writer_config config = {
-        .struct_size = sizeof(config),
-        .db = a->db.handle,
-        .port = a->port,
-        .allow_no_busy_timeout = 1, /* the connection has our own handler */
-    };
     struct postbag_writer *w;
     int err = postbag__admin_writable(a);
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag_writer_open(&w, &config, &a->db.fault);
+    err = postbag__writer_open(&w, a->db.handle, a->port, NULL, &a->db.fault);
     if (err != POSTBAG_OK)
         return err;
     err = put_through(a, w, m, id_out);

@@ -11,7 +11,6 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/moment.h"
-#include "base/topicfilter.h"
 #include "outbox/message.h"
 
 enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
@@ -69,68 +68,6 @@ int postbag__writer_open(struct postbag_writer **out, struct sqlite3 *handle,
         err = postbag__schema_check(&w->db);
     if (err == POSTBAG_OK)
         err = prepare_all(w);
-    if (err != POSTBAG_OK) {
-        (void)postbag__pass(why, &w->db.fault);
-        postbag_writer_close(w);
-        return err;
-    }
-    *out = w;
-    return POSTBAG_OK;
-}
-
-static int check_busy_timeout(struct postbag_writer *w)
-{
-    int64_t ms = 0;
-    int err = postbag__db_pragma(&w->db, "busy_timeout", &ms);
-
-    if (err == POSTBAG_OK && ms == 0)
-        err = postbag__fail(&w->db.fault, POSTBAG_ESTATE,
-            "the connection has no busy timeout, but the file has two"
-            " writers: sqlite3_busy_timeout(db, 5000)");
-    return err;
-}
-
-static int adopt_config(struct postbag_writer_config *to,
-    const struct postbag_writer_config *config, struct postbag_fault *why)
-{
-    int err = config == NULL ? POSTBAG_EINVAL
-                             : postbag__adopt(to, sizeof(*to), config);
-
-    if (err != POSTBAG_OK)
-        return postbag__fail(
-            why, err, "writer: struct_size is not set, or unknown fields are");
-    if (to->db == NULL || to->port == NULL)
-        return postbag__fail(
-            why, POSTBAG_EINVAL, "writer: db and port are required");
-    if (to->reply_topics != NULL &&
-        !postbag__filters_are_valid(to->reply_topics))
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "writer: reply_topics is not a list of MQTT topic filters");
-    return POSTBAG_OK;
-}
-
-int postbag_writer_open(struct postbag_writer **out,
-    const struct postbag_writer_config *config, struct postbag_fault *why)
-{
-    struct postbag_writer_config mine = {0};
-    struct postbag_writer *w;
-    int err;
-
-    if (out == NULL)
-        return postbag__fail(why, POSTBAG_EINVAL, "writer: out is NULL");
-    *out = NULL;
-    err = adopt_config(&mine, config, why);
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__writer_open(
-        &w, mine.db, mine.port, postbag__engine_shared(mine.engine), why);
-    if (w == NULL)
-        return err;
-    if (mine.begin_timeout_ms != 0)
-        w->begin_timeout_ms = mine.begin_timeout_ms;
-    w->reply_topics = mine.reply_topics;
-    if (!mine.allow_no_busy_timeout)
-        err = check_busy_timeout(w);
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, &w->db.fault);
         postbag_writer_close(w);

@@ -33,9 +33,6 @@ POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
     struct sqlite3 *handle, const struct postbag_port *port,
     struct shared *shared, struct postbag_fault *why);
 
-/* What an engine shares with writers; NULL for NULL.  In postbag.c. */
-struct shared *postbag__engine_shared(struct postbag *p);
-
 /* After a commit that put rows up to newest (0: none): note what is durable
  * and wake the relay. */
 void postbag__writer_committed(struct postbag_writer *w, int is_full);

@@ -6,6 +6,7 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
+#include "engine/postbag.h"
 #include "fake_transport.h"
 #include "outbox/writer.h"
 #include "sim_port.h"
