@@ -3,7 +3,6 @@
 #include "engine/engine.h"
 
 #include <assert.h>
-#include <stdio.h>
 
 #include "base/backoff.h"
 #include "base/error.h"
@@ -85,8 +84,6 @@ static int drain(struct engine *e, int64_t now_us, int is_end)
 
         postbag__health_settle(&e->health, &e->letter, now_us);
         e->has_letter = postbag__sender_may_settle_later(err) && !is_end;
-        if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
-            e->sender.retry_us = now_us + TROUBLE_US;
         if (first == POSTBAG_OK)
             first = err;
         if (e->has_letter)
@@ -117,7 +114,7 @@ static enum suspicion_end their_end(const struct engine *e)
 static int outbound_down(
     struct engine *e, int64_t now_us, enum suspicion_end end)
 {
-    uint32_t in_flight = e->sender.window.used;
+    uint32_t in_flight = postbag__sender_status(&e->sender).in_flight;
     int err = drain(e, now_us, 1);
 
     if (e->health.cut == e->outbound.generation)
@@ -136,7 +133,8 @@ static int outbound_down(
 static int may_leave(const struct engine *e, int64_t now_us)
 {
     return e->outbound.is_leaving &&
-           (e->sender.window.used == 0 || now_us >= e->outbound.next_us);
+           (postbag__sender_status(&e->sender).in_flight == 0 ||
+               now_us >= e->outbound.next_us);
 }
 
 /* Why the broker is no longer waited for; NULL: it is, or the database. */
@@ -159,7 +157,9 @@ static int step_outbound(struct engine *e, int64_t now_us)
     enum suspicion_end end;
 
     if (why != NULL) {
-        end = e->sender.is_confused ? SUSPICION_NO_ROWS : SUSPICION_SILENCE;
+        end = postbag__sender_status(&e->sender).has_id_conflict
+                  ? SUSPICION_NO_ROWS
+                  : SUSPICION_SILENCE;
         postbag__link_fail(&e->outbound, now_us, why);
         change = LINK_WENT_DOWN;
     } else {
@@ -217,8 +217,6 @@ static int take_office(struct engine *e, int64_t now_us)
         postbag__lease_lose(&e->lease, now_us);
         return err;
     }
-    (void)snprintf(e->envelope.stream, sizeof(e->envelope.stream), "%s",
-        e->lease.anchor.stream);
     postbag__engine_note_office(e, now_us);
     postbag__detach_begin(&e->detach, now_us);
     postbag__link_start(&e->outbound, now_us);
@@ -270,13 +268,13 @@ static int serve(struct engine *e, int64_t now_us)
     postbag__sender_cork(&e->sender, now_us);
     if (!e->is_draining) {
         postbag__health_step(&e->health, now_us, stalled(e, now_us));
-        postbag__worst_note(&worst, postbag__sender_sweep(&e->sender, now_us));
-        postbag__worst_note(&worst, postbag__sender_fill(&e->sender, now_us));
+        postbag__worst_note(&worst, postbag__sender_step(&e->sender, now_us));
     }
     postbag__worst_note(
         &worst, postbag__sender_save(&e->sender, now_us, e->is_draining));
     postbag__worst_note(&worst, postbag__detach_step(&e->detach, now_us));
-    postbag__witness_step(&e->witness, now_us, e->sender.newest, 0);
+    postbag__witness_step(
+        &e->witness, now_us, postbag__sender_status(&e->sender).newest, 0);
     return postbag__worst(&worst);
 }
 
@@ -287,16 +285,14 @@ static int look(struct engine *e, int64_t now_us, unsigned reasons)
     int changed = 0;
     int err;
 
-    postbag__engine_follow_schedule(e, now_us);
+    postbag__sender_follow_schedule(&e->sender, now_us);
     err = postbag__watch_step(&e->watch, now_us, reasons, &changed);
-    if (err == POSTBAG_OK && (changed || e->sender.must_look))
-        err = postbag__sender_look(&e->sender);
+    if (err == POSTBAG_OK)
+        err = postbag__sender_refresh(&e->sender, changed);
     if (err == POSTBAG_OK && changed &&
         e->shared.meter.database_damage.count != 0)
         err = postbag__engine_read_damage(e);
     postbag__watch_let_go(&e->watch);
-    if (err == POSTBAG_OK)
-        e->sender.must_look = 0;
     if (err != POSTBAG_OK)
         postbag__watch_forget(&e->watch, now_us + TROUBLE_US);
     complain(e, now_us, "look for new rows", err);
@@ -368,10 +364,7 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
         at = earlier(at, e->recovery.due_us);
     if (has_changed(e))
         return now_us;
-    if (e->sender.newly_dead != 0 || e->sender.overflowed != 0)
-        at = earlier(at, e->dead_us);
-    if (e->sender.newly_over != 0)
-        at = earlier(at, e->over_us);
+    at = earlier(at, postbag__sender_log_deadline(&e->sender));
     if (e->receiver != NULL)
         at = earlier(at, e->refused_us);
     at = earlier(at, postbag__qos0_deadline(&e->qos0));
@@ -407,7 +400,7 @@ int postbag__engine_step(
     int is_gone = look_at_file(e, now_us);
     int changed = is_gone ? 0 : look(e, now_us, reasons);
     uint32_t commits = e->db.commits;
-    uint64_t sends = e->sender.window.sends;
+    uint64_t sends = postbag__sender_status(&e->sender).sends;
     int has_sent;
     int err;
     int house;
@@ -418,7 +411,7 @@ int postbag__engine_step(
         return POSTBAG_ESTORAGE;
     }
     err = serve(e, now_us);
-    has_sent = e->sender.window.sends != sends;
+    has_sent = postbag__sender_status(&e->sender).sends != sends;
     watch_writes(
         e, now_us, err, e->db.commits != commits || !e->lease.is_owner);
     if (err == POSTBAG_EFENCED && !has_changed(e))
@@ -429,7 +422,7 @@ int postbag__engine_step(
         postbag__housekeeper_note_full(&e->housekeeper);
     complain(
         e, now_us, "repair the database", postbag__engine_recover(e, now_us));
-    postbag__engine_tell(e, now_us);
+    postbag__sender_log_losses(&e->sender, now_us, 0);
     postbag__qos0_step(&e->qos0, e->receiver, now_us);
     if (e->receiver != NULL)
         e->refused_us = postbag__receiver_tell(e->receiver, now_us);
@@ -458,7 +451,9 @@ int postbag__engine_step(
 
 int postbag__engine_is_drained(const struct engine *e)
 {
-    return e->sender.window.used == 0 && e->sender.unsaved_us == 0;
+    const struct sender_status status = postbag__sender_status(&e->sender);
+
+    return status.in_flight == 0 && !status.has_unsaved;
 }
 
 void postbag__engine_shut(struct engine *e)
@@ -467,15 +462,14 @@ void postbag__engine_shut(struct engine *e)
     int err = POSTBAG_OK;
 
     stop_links(e, now_us);
-    e->dead_us = 0; /* the last word, whenever the last one was */
-    e->over_us = 0;
-    postbag__engine_tell(e, now_us);
+    postbag__sender_log_losses(&e->sender, now_us, 1);
     e->live.next_us = 0;
     /* as the owner, which we are no longer then */
     postbag__engine_report(e, now_us, stalled(e, now_us));
     if (e->lease.is_owner) {
         err = postbag__sender_release(&e->sender);
-        postbag__witness_step(&e->witness, now_us, e->sender.newest, 1);
+        postbag__witness_step(
+            &e->witness, now_us, postbag__sender_status(&e->sender).newest, 1);
     }
     complain(e, now_us, "save the cursor at the end", err);
     complain(e, now_us, "let plain SQL in at the end",

@@ -24,7 +24,6 @@
 #include "maintenance/housekeeper.h"
 #include "maintenance/witness.h"
 #include "recovery/recovery.h"
-#include "sender/schedule.h"
 #include "sender/sender.h"
 
 struct engine {
@@ -33,16 +32,8 @@ struct engine {
     struct log log;
     struct shared shared;
     struct db db;
-    struct outbox_store outbox;
-    struct lost_store lost;
-    struct held_store held;
-    struct trial_store trials;
-    struct coalesce_store coalesce;
-    struct ttl_store ttl;
-    struct envelope envelope;
     struct lease lease;
     struct sender sender;
-    struct schedule schedule;
     struct detach detach;
     struct housekeeper housekeeper;
     struct live live;
@@ -69,8 +60,6 @@ struct engine {
     int64_t told_us;
     int64_t damage_us; /* when damage was met last; 0: never */
     int64_t damage_pause_us;
-    int64_t dead_us;     /* do not tell of dead messages before */
-    int64_t over_us;     /* nor of those whose ttl_ms was over */
     int64_t refused_us;  /* more to tell of commands no handler will see */
     int64_t backfill_us; /* the next batch of a migration */
     int64_t moved_us;    /* look again whether the file is still there */
@@ -92,8 +81,6 @@ int postbag__engine_is_drained(const struct engine *e);
 /* Save what can be saved, disconnect, give the lease back. */
 void postbag__engine_shut(struct engine *e);
 
-/* Of engine_bulk.c. */
-void postbag__engine_follow_schedule(struct engine *e, int64_t now_us);
 /* Of engine_recover.c.  reload: the anchor has found a change, and the links
  * are stopped; forget what is in memory and contend for the lease again.
  * recover: look for damage and missing rows, if that is due. */
@@ -101,8 +88,6 @@ POSTBAG_CHECK int postbag__engine_reload(struct engine *e, int64_t now_us);
 POSTBAG_CHECK int postbag__engine_recover(struct engine *e, int64_t now_us);
 /* Bring problem state database_damage up to date. */
 POSTBAG_CHECK int postbag__engine_read_damage(struct engine *e);
-/* Of engine_tell.c. */
-void postbag__engine_tell(struct engine *e, int64_t now_us);
 /* Of engine_report.c: bring the meter and the live state up to date.  stalled:
  * why nothing can be saved; "": it can. */
 void postbag__engine_report(

@@ -334,85 +334,19 @@ static int open_database(struct engine *e)
     return err;
 }
 
-static int read_envelope(struct engine *e, enum envelope_kind *kind)
-{
-    if (postbag__envelope_kind(e->config->envelope, kind) == POSTBAG_OK)
-        return POSTBAG_OK;
-    return postbag__fail(&e->db.fault, POSTBAG_EINVAL,
-        "option envelope is %s; it must be cloudevents, minimal or raw",
-        e->config->envelope);
-}
-
-static int open_stores(struct engine *e, enum envelope_kind kind)
-{
-    const struct postbag_config *c = e->config;
-    int err;
-
-    err = postbag__outbox_open(&e->outbox, &e->db, c->dest);
-    if (err == POSTBAG_OK)
-        err = postbag__lost_open(&e->lost, &e->db, c->dest);
-    if (err == POSTBAG_OK)
-        err = postbag__held_open(&e->held, &e->db, &e->lost);
-    if (err == POSTBAG_OK)
-        err = postbag__trial_store_open(&e->trials, &e->db, c->dest);
-    if (err == POSTBAG_OK)
-        err = postbag__coalesce_open(&e->coalesce, &e->db, c->dest);
-    if (err == POSTBAG_OK)
-        err = postbag__ttl_open(&e->ttl, &e->db, c->dest);
-    if (err == POSTBAG_OK)
-        err = postbag__envelope_open(&e->envelope, &e->db, kind, c->source);
-    e->envelope.profile = e->profile;
-    return err;
-}
-
 static int open_sender(struct engine *e)
 {
-    const struct postbag_config *c = e->config;
-    int err;
-
-    e->sender = (struct sender){
-        .db = &e->db,
+    const struct sender_setup setup = {.db = &e->db,
         .shared = &e->shared,
         .log = &e->log,
         .lease = &e->lease,
         .link = &e->outbound,
-        .outbox = &e->outbox,
-        .lost = &e->lost,
-        .held = &e->held,
-        .trials = &e->trials,
-        .coalesce = &e->coalesce,
-        .ttl = &e->ttl,
-        .envelope = &e->envelope,
-        .options =
-            {
-                .window = c->window,
-                .window_bytes = c->window_bytes,
-                .ack_batch = c->ack_batch,
-                .ack_delay_ms = c->ack_delay_ms,
-                .ack_timeout_ms = c->ack_timeout_ms,
-                .retry_base_ms = c->retry_base_ms,
-                .retry_cap_ms = c->retry_cap_ms,
-                .max_attempts = c->max_attempts,
-                .held_max_rows = c->held_max_rows,
-                .held_max_bytes = c->held_max_bytes,
-                .held_max_per_key = c->held_max_per_key,
-                .dead_max_rows = c->dead_max_rows,
-                .dead_max_bytes = c->dead_max_bytes,
-                .dead_requeue_s = c->dead_requeue_s,
-                .skip_sync_before_send = c->skip_sync_before_send,
-                .lane_share = c->lane_share,
-                .bulk_rate = c->bulk_rate,
-                .bulk_bytes_rate = c->bulk_bytes_rate,
-                .pace_all = c->pace_all,
-                .notes_times = c->keep_s != 0 || c->keep_rows != 0,
-                .stable_ms = c->stable_ms,
-                .log_attempts = c->log_attempts,
-                .profile = e->profile,
-            },
-    };
-    err = postbag__sender_init(&e->sender);
-    if (err == POSTBAG_OK)
-        err = postbag__mailbox_init(&e->mailbox, c->window);
+        .profile = e->profile};
+    int err = postbag__sender_open(&e->sender, &setup);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__mailbox_init(&e->mailbox, e->config->window);
     return err == POSTBAG_OK
                ? POSTBAG_OK
                : postbag__fail(&e->db.fault, err, "no memory for the window");
@@ -435,6 +369,12 @@ static int open_duties(struct engine *e)
         &e->lease, &e->db, &e->shared, &e->log, c->dest, c->lease_ms);
 
     e->health = (struct health){.sender = &e->sender,
+        .db = &e->db,
+        .log = &e->log,
+        .link = &e->outbound,
+        .port = e->port,
+        .boot = e->lease.boot,
+        .dest = c->dest,
         .topic = c->health_topic,
         .interval_s = c->health_interval_s};
     postbag__detach_init(&e->detach, &e->db, &e->lease, &e->log, &detach);
@@ -473,7 +413,6 @@ static void open_watch(struct engine *e)
 int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     const struct consumers *consumers, struct postbag_fault *why)
 {
-    enum envelope_kind envelope;
     int err;
 
     memset(e, 0, sizeof(*e));
@@ -484,14 +423,11 @@ int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     e->log.ctx = config->log_ctx;
     init_links(e);
     /* All options before the storage: relay --check stops there. */
-    err = read_envelope(e, &envelope);
+    err = postbag__sender_configure(&e->sender, config, &e->db.fault);
     if (err == POSTBAG_OK)
         err = check_dest(e);
     if (err == POSTBAG_OK)
         err = check_inbox(e);
-    if (err == POSTBAG_OK)
-        err = postbag__schedule_read(
-            &e->schedule, config->bulk_hours, &e->db.fault);
     if (err == POSTBAG_OK)
         err = postbag__engine_take_profile(e);
     if (err == POSTBAG_OK)
@@ -500,8 +436,6 @@ int postbag__engine_open(struct engine *e, const struct postbag_config *config,
         err = open_shared(e);
     if (err == POSTBAG_OK)
         err = open_database(e);
-    if (err == POSTBAG_OK)
-        err = open_stores(e, envelope);
     if (err == POSTBAG_OK)
         err = open_sender(e);
     if (err == POSTBAG_OK)
@@ -535,15 +469,8 @@ void postbag__engine_close(struct engine *e)
     postbag__alarm_close(&e->alarm);
     postbag__watch_close(&e->watch);
     postbag__witness_close(&e->witness);
-    postbag__sender_free(&e->sender);
+    postbag__sender_close(&e->sender);
     postbag__mailbox_free(&e->mailbox);
-    postbag__envelope_close(&e->envelope);
-    postbag__trial_store_close(&e->trials);
-    postbag__coalesce_close(&e->coalesce);
-    postbag__ttl_close(&e->ttl);
-    postbag__held_close(&e->held);
-    postbag__lost_close(&e->lost);
-    postbag__outbox_close(&e->outbox);
     postbag__db_close(&e->db);
     if (e->shared.gate != NULL)
         port->gate_free(port->ctx, e->shared.gate);

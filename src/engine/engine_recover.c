@@ -127,7 +127,7 @@ int postbag__engine_reload(struct engine *e, int64_t now_us)
     rewind_purges(&e->housekeeper, now_us);
     postbag__anchor_reset(&e->lease.anchor);
     postbag__lease_freed(&e->lease);
-    e->sender.must_look = 1;
+    postbag__sender_invalidate(&e->sender);
     e->is_reload_told = 0;
     return POSTBAG_OK;
 }
@@ -183,7 +183,7 @@ int postbag__engine_recover(struct engine *e, int64_t now_us)
     struct recovered done;
     int err = POSTBAG_OK;
 
-    r->has_dropped |= e->sender.newly_damaged != 0;
+    r->has_dropped |= postbag__sender_status(&e->sender).has_dropped_damaged;
     r->is_unbalanced |= is_unbalanced(e);
     if (r->has_dropped || r->is_unbalanced)
         postbag__recovery_suspect(r, now_us);
@@ -209,7 +209,7 @@ int postbag__engine_recover(struct engine *e, int64_t now_us)
         count_change(e, now_us);
         tell_discarded(e, done.lost);
     }
-    postbag__sender_look_after(&e->sender);
+    postbag__sender_refresh_after_commit(&e->sender);
     /* the counters are right now, so the lanes have overlooked rows */
     if (e->lease.anchor.change == ANCHOR_SAME && is_unbalanced(e))
         e->lease.anchor.change = ANCHOR_CURSORS;

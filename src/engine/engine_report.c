@@ -36,7 +36,7 @@ static void meter_link(struct engine *e, int64_t now_us)
     if (m->connected != is_up)
         set(&m->since_s, seconds(now_us));
     set(&m->connected, is_up);
-    set(&m->in_flight, e->sender.window.used);
+    set(&m->in_flight, postbag__sender_status(&e->sender).in_flight);
     set(&m->connects, l->connects);
     set(&m->lost_network, l->ends - l->refusals - l->timeouts);
     set(&m->lost_refused, l->refusals);
@@ -89,9 +89,10 @@ void postbag__engine_report(
     struct engine *e, int64_t now_us, const char *stalled)
 {
     const struct link *out = &e->outbound;
+    const struct sender_status sender = postbag__sender_status(&e->sender);
     struct live_facts facts = {
         .is_owner = e->lease.is_owner,
-        .is_held_full = e->sender.bound.is_reached,
+        .is_held_full = sender.is_held_full,
         .link = link_name(out),
         .inbound = inbound_name(&e->inbound),
         .error = out->state == LINK_UP ? "" : out->error,
@@ -100,12 +101,12 @@ void postbag__engine_report(
         .session_expiry_s = e->session.has_expiry ? e->session.granted_s : -1,
         .stalled = stalled,
         .link_attempts = out->failures,
-        .last_puback_ms = e->sender.last_puback_ms,
-        .put_seq = e->sender.newest,
+        .last_puback_ms = sender.last_puback_ms,
+        .put_seq = sender.newest,
         .wal_frames = e->housekeeper.frames,
-        .bulk_rate = e->sender.options.bulk_rate,
-        .bulk_bytes_rate = e->sender.options.bulk_bytes_rate,
-        .pace_all = e->sender.options.pace_all,
+        .bulk_rate = e->config->bulk_rate,
+        .bulk_bytes_rate = e->config->bulk_bytes_rate,
+        .pace_all = e->config->pace_all,
         .server = out->state == LINK_UP ? out->info.server + 1 : 0,
         /* also while it is down: they may be the reason */
         .own_certificate_end_s = out->info.own_certificate_end_s,

@@ -13,23 +13,23 @@ enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 
 /* ---- what it says ---- */
 
-static int read_status(
-    struct sender *s, const struct moment *now, struct postbag_status *out)
+static int read_status(const struct health *h, const struct moment *now,
+    struct postbag_status *out)
 {
-    int err = postbag__pin(s->db);
+    int err = postbag__pin(h->db);
 
     if (err == POSTBAG_OK)
-        err = postbag__status_read(s->db, s->outbox->dest, now, out);
-    postbag__rollback(s->db);
+        err = postbag__status_read(h->db, h->dest, now, out);
+    postbag__rollback(h->db);
     return err;
 }
 
 /* A database that cannot be read is the more reason to tell the rest. */
 static void describe_ledger(
-    struct sender *s, const struct moment *now, char *out, size_t size)
+    const struct health *h, const struct moment *now, char *out, size_t size)
 {
     struct postbag_status status = {0};
-    int err = read_status(s, now, &status);
+    int err = read_status(h, now, &status);
 
     if (err != POSTBAG_OK) {
         (void)snprintf(out, size, "\"error\":\"%s\"", postbag_error_name(err));
@@ -47,21 +47,20 @@ static void describe_ledger(
 static size_t describe(
     const struct health *h, int64_t now_us, char *out, size_t size)
 {
-    struct sender *s = h->sender;
-    struct moment now = postbag__moment_at(s->shared->port, s->boot, now_us);
+    const struct sender_status s = postbag__sender_status(h->sender);
+    struct moment now = postbag__moment_at(h->port, h->boot, now_us);
     char at[RFC3339_SIZE];
     char ledger[192];
 
     postbag__rfc3339(now.wall_ms, at);
-    describe_ledger(s, &now, ledger, sizeof(ledger));
+    describe_ledger(h, &now, ledger, sizeof(ledger));
     (void)snprintf(out, size,
         "{\"state\":\"online\",\"dest\":\"%s\",\"time\":\"%s\","
         "\"interval_s\":%lu,\"paused\":%s,\"stalled\":\"%s\",\"held\":%lld,"
         "\"dead\":%lld,%s%s}",
-        s->outbox->dest, at, (unsigned long)h->interval_s,
-        s->is_paused ? "true" : "false", h->told.stalled,
-        (long long)s->held_stats.live, (long long)s->held_stats.dead, ledger,
-        s->bulk_waits ? ",\"bulk_waits\":true" : "");
+        h->dest, at, (unsigned long)h->interval_s,
+        s.is_paused ? "true" : "false", h->told.stalled, (long long)s.held,
+        (long long)s.dead, ledger, s.bulk_waits ? ",\"bulk_waits\":true" : "");
     return strlen(out);
 }
 
@@ -75,29 +74,29 @@ static void fail(struct health *h, int64_t now_us, const char *why)
     rest_us = (int64_t)REST_US << h->failures;
     h->rest_us = now_us + rest_us;
     h->due_us = 0;
-    postbag__log(h->sender->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+    postbag__log(h->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "the health message was not taken: %s; again in %lld s", why,
         (long long)(rest_us / 1000000));
 }
 
 static void publish(struct health *h, int64_t now_us)
 {
+    const struct sender_status s = postbag__sender_status(h->sender);
     char text[512];
     const struct postbag_frame frame = {.topic = h->topic,
         .payload = text,
         .payload_len = describe(h, now_us, text, sizeof(text)),
         .retain = 1};
-    int err = postbag__sender_send_aside(h->sender, &frame, WINDOW_NO_SLOT);
+    int err = postbag__sender_send_aside(h->sender, &frame);
 
     if (err != POSTBAG_OK) {
         fail(h, now_us,
-            err == POSTBAG_EINVAL ? h->sender->db->fault.text
+            err == POSTBAG_EINVAL ? h->db->fault.text
                                   : postbag_error_text(err));
         return;
     }
     h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
-    h->behind = h->sender->window.used > 0 ? h->sender->window.sends : 0;
-    h->sender->aside = 1;
+    h->behind = s.in_flight > 0 ? s.sends : 0;
     h->due_us = now_us + (int64_t)h->interval_s * 1000000;
 }
 
@@ -105,12 +104,11 @@ static void publish(struct health *h, int64_t now_us)
 void postbag__health_settle(
     struct health *h, const struct settled *letter, int64_t now_us)
 {
-    if (letter->token != WINDOW_NO_SLOT)
+    if (letter->token != SENDER_ASIDE_TOKEN)
         return;
     h->answer_us = 0;
-    h->sender->aside = 0;
     if (letter->err == POSTBAG_ELINK)
-        h->cut = h->sender->link->generation;
+        h->cut = h->link->generation;
     h->rest_us = now_us + REST_US;
     if (letter->err == POSTBAG_OK)
         h->failures = 0;
@@ -124,15 +122,9 @@ void postbag__health_settle(
 
 static int is_on(const struct health *h)
 {
-    const struct link *l = h->sender->link;
+    const struct link *l = h->link;
 
     return h->topic[0] != '\0' && l->state == LINK_UP && !l->is_leaving;
-}
-
-/* Not beside a suspect, which must be alone to be found out. */
-static int has_room(const struct sender *s)
-{
-    return s->aside == 0 && s->window.used < (s->is_alone ? 1 : s->allowed);
 }
 
 static int is_same(const struct health_news *a, const struct health_news *b)
@@ -145,12 +137,12 @@ static int is_same(const struct health_news *a, const struct health_news *b)
 
 static void take_news(struct health *h, const char *stalled)
 {
-    const struct sender *s = h->sender;
-    const struct health_news news = {.connects = s->link->connects,
-        .is_paused = s->is_paused,
-        .bulk_waits = s->bulk_waits,
-        .has_held = s->held_stats.live > 0,
-        .dead = s->held_stats.dead,
+    const struct sender_status s = postbag__sender_status(h->sender);
+    const struct health_news news = {.connects = h->link->connects,
+        .is_paused = s.is_paused,
+        .bulk_waits = s.bulk_waits,
+        .has_held = s.held > 0,
+        .dead = s.dead,
         .stalled = stalled};
 
     if (!is_same(&news, &h->told))
@@ -168,7 +160,7 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
     if (!is_on(h))
         return;
     take_news(h, stalled);
-    if (now_us >= next_us(h) && has_room(h->sender))
+    if (now_us >= next_us(h) && postbag__sender_can_send_aside(h->sender))
         publish(h, now_us);
 }
 
@@ -176,13 +168,11 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
  * own. */
 const char *postbag__health_gives_up(struct health *h, int64_t now_us)
 {
-    const struct window *w = &h->sender->window;
-
     if (h->answer_us == 0)
         return NULL;
     if (h->behind != 0)
         h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
-    if (w->used == 0 || postbag__window_oldest(w) > h->behind)
+    if (!postbag__sender_awaits(h->sender, h->behind))
         h->behind = 0;
     if (now_us < h->answer_us)
         return NULL;
@@ -194,5 +184,6 @@ int64_t postbag__health_deadline(const struct health *h)
 {
     if (h->answer_us != 0)
         return h->answer_us;
-    return is_on(h) && has_room(h->sender) ? next_us(h) : INT64_MAX;
+    return is_on(h) && postbag__sender_can_send_aside(h->sender) ? next_us(h)
+                                                                 : INT64_MAX;
 }

@@ -24,9 +24,15 @@ struct health_news {
     const char *stalled; /* as in the live state; lives for ever */
 };
 
-/* Fill the first three; zeros for the rest. */
+/* Fill the first group; zeros for the rest. */
 struct health {
     struct sender *sender;
+    struct db *db;
+    const struct log *log;
+    const struct link *link;
+    const struct postbag_port *port;
+    const uint8_t *boot;
+    const char *dest;
     const char *topic; /* "": off */
     uint32_t interval_s;
 

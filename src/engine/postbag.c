@@ -270,7 +270,8 @@ static unsigned wait_until(struct postbag *p, int64_t until_us)
     const struct sender *s = &p->engine.sender;
     int64_t begun_us = now_us(p);
 
-    if (postbag__burst_is_on(&p->burst, begun_us, s->newest) &&
+    if (postbag__burst_is_on(
+            &p->burst, begun_us, postbag__sender_status(s).newest) &&
         p->nap != NULL && postbag__sender_keeps_up(s))
         (void)port->wait(port->ctx, p->nap, begun_us + BURST_NAP_US);
     return port->wait(port->ctx, p->engine.shared.wake, until_us);
@@ -407,7 +408,7 @@ void postbag_allow_bulk(struct postbag *p, int is_allowed, uint32_t for_s)
 {
     if (p == NULL)
         return;
-    postbag__schedule_overrule(&p->engine.schedule, is_allowed, for_s);
+    postbag__sender_allow_bulk(&p->engine.sender, is_allowed, for_s);
     postbag_wake(p);
 }
 

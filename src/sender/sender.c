@@ -3,38 +3,155 @@
  * sender_fill.c and sender_send.c, what comes back in sender_settle.c. */
 #include "sender/sender.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/abi.h"
+#include "base/error.h"
 
 enum { LOOK_AHEAD = 4 };
 /* A step may set a deadline so long after it read the clock. */
 enum { STEP_MS = 60000 };
 
-int postbag__sender_init(struct sender *s)
+static int init(struct sender *s)
 {
     const struct postbag_port *port = s->shared->port;
     int64_t now_us = port->mono_us(port->ctx);
     int err = port->boot_id(port->ctx, s->boot);
 
     if (err == POSTBAG_OK)
-        err = postbag__window_init(&s->window, s->options.window);
+        err = postbag__window_init(&s->window, s->options->window);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        err = postbag__lane_init(&s->lanes[i], s->options.window * LOOK_AHEAD);
-    s->allowed = s->options.window;
+        err = postbag__lane_init(&s->lanes[i], s->options->window * LOOK_AHEAD);
+    s->allowed = s->options->window;
     s->revive_ms = INT64_MAX;
-    s->bound.max_rows = s->options.held_max_rows;
-    s->bound.max_bytes = s->options.held_max_bytes;
+    s->bound.max_rows = s->options->held_max_rows;
+    s->bound.max_bytes = s->options->held_max_bytes;
     s->held_due_ms = INT64_MAX;
     s->paced_us = INT64_MAX;
-    s->chooser.share = s->options.lane_share;
-    postbag__bucket_init(&s->pace_rows, s->options.bulk_rate, now_us);
-    postbag__bucket_init(&s->pace_bytes, s->options.bulk_bytes_rate, now_us);
+    s->chooser.share = s->options->lane_share;
+    postbag__bucket_init(&s->pace_rows, s->options->bulk_rate, now_us);
+    postbag__bucket_init(&s->pace_bytes, s->options->bulk_bytes_rate, now_us);
     return err;
 }
 
-void postbag__sender_free(struct sender *s)
+int postbag__sender_configure(struct sender *s,
+    const struct postbag_config *config, struct postbag_fault *why)
 {
+    s->options = config;
+    if (postbag__envelope_kind(config->envelope, &s->envelope_kind) !=
+        POSTBAG_OK)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option envelope is %s; it must be cloudevents, minimal or raw",
+            config->envelope);
+    return postbag__schedule_read(&s->schedule, config->bulk_hours, why);
+}
+
+int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
+{
+    const char *dest = s->options->dest;
+    int err;
+
+    s->db = setup->db;
+    s->shared = setup->shared;
+    s->log = setup->log;
+    s->lease = setup->lease;
+    s->link = setup->link;
+    s->profile = setup->profile;
+    err = postbag__outbox_open(s->outbox, s->db, dest);
+    if (err == POSTBAG_OK)
+        err = postbag__lost_open(s->lost, s->db, dest);
+    if (err == POSTBAG_OK)
+        err = postbag__held_open(s->held, s->db, s->lost);
+    if (err == POSTBAG_OK)
+        err = postbag__trial_store_open(s->trials, s->db, dest);
+    if (err == POSTBAG_OK)
+        err = postbag__coalesce_open(s->coalesce, s->db, dest);
+    if (err == POSTBAG_OK)
+        err = postbag__ttl_open(s->ttl, s->db, dest);
+    if (err == POSTBAG_OK)
+        err = postbag__envelope_open(
+            s->envelope, s->db, s->envelope_kind, s->options->source);
+    s->envelope->profile = s->profile;
+    if (err != POSTBAG_OK)
+        return err;
+    err = init(s);
+    return err == POSTBAG_OK
+               ? POSTBAG_OK
+               : postbag__fail(&s->db->fault, err, "no memory for the window");
+}
+
+struct sender_status postbag__sender_status(const struct sender *s)
+{
+    return (struct sender_status){.in_flight = s->window.used,
+        .delivered = s->delivered,
+        .sends = s->window.sends,
+        .newest = s->newest,
+        .last_puback_ms = s->last_puback_ms,
+        .held = s->held_stats.live,
+        .dead = s->held_stats.dead,
+        .is_held_full = s->bound.is_reached,
+        .is_paused = s->is_paused,
+        .bulk_waits = s->bulk_waits,
+        .has_unsaved = s->unsaved_us != 0,
+        .has_dropped_damaged = s->newly_damaged != 0,
+        .has_id_conflict = s->is_confused};
+}
+
+int postbag__sender_refresh(struct sender *s, int has_changed)
+{
+    int err =
+        has_changed || s->must_look ? postbag__sender_look(s) : POSTBAG_OK;
+
+    if (err == POSTBAG_OK)
+        s->must_look = 0;
+    return err;
+}
+
+void postbag__sender_refresh_after_commit(struct sender *s)
+{
+    postbag__sender_look_after(s);
+}
+
+void postbag__sender_invalidate(struct sender *s)
+{
+    s->must_look = 1;
+}
+
+int postbag__sender_step(struct sender *s, int64_t now_us)
+{
+    struct worst worst = {.last = &s->db->fault};
+
+    postbag__worst_note(&worst, postbag__sender_sweep(s, now_us));
+    postbag__worst_note(&worst, postbag__sender_fill(s, now_us));
+    return postbag__worst(&worst);
+}
+
+void postbag__sender_allow_bulk(
+    struct sender *s, int is_allowed, uint32_t for_s)
+{
+    postbag__schedule_overrule(&s->schedule, is_allowed, for_s);
+}
+
+int postbag__sender_can_send_aside(const struct sender *s)
+{
+    return s->aside == 0 && s->window.used < (s->is_alone ? 1 : s->allowed);
+}
+
+int postbag__sender_awaits(const struct sender *s, uint64_t sends)
+{
+    return s->window.used > 0 && postbag__window_oldest(&s->window) <= sends;
+}
+
+void postbag__sender_close(struct sender *s)
+{
+    postbag__envelope_close(s->envelope);
+    postbag__trial_store_close(s->trials);
+    postbag__coalesce_close(s->coalesce);
+    postbag__ttl_close(s->ttl);
+    postbag__held_close(s->held);
+    postbag__lost_close(s->lost);
+    postbag__outbox_close(s->outbox);
     for (int i = 0; i < POSTBAG__LANES; i++)
         postbag__lane_free(&s->lanes[i]);
     postbag__window_free(&s->window);
@@ -90,7 +207,7 @@ struct due postbag__sender_due_now(const struct sender *s, int64_t now_us)
         .ms = now_us / 1000,
         .first_lane = s->bulk_waits,
         .furthest_ms = postbag__moment_furthest(
-            now_us / 1000, (int64_t)s->options.retry_cap_ms + STEP_MS)};
+            now_us / 1000, (int64_t)s->options->retry_cap_ms + STEP_MS)};
 
     return now;
 }
@@ -128,7 +245,7 @@ int postbag__sender_look(struct sender *s)
         watch_bound(s);
     postbag__sender_plan_sweep(s);
     s->revive_ms = INT64_MAX;
-    if (err == POSTBAG_OK && s->options.dead_requeue_s != 0)
+    if (err == POSTBAG_OK && s->options->dead_requeue_s != 0)
         err = postbag__held_next_revival(s->held, &s->revive_ms);
     if (err == POSTBAG_OK && s->held_stats.live > 0)
         return postbag__held_next_due(s->held, &now, &s->held_due_ms);
@@ -169,6 +286,8 @@ int postbag__sender_load(struct sender *s)
             s->lanes[i].begun = s->newest;
     s->is_idle = 1;
     s->sweep_us = 0;
+    (void)snprintf(s->envelope->stream, sizeof(s->envelope->stream), "%s",
+        s->lease->anchor.stream);
     return postbag__sender_begin_trial(s);
 }
 
@@ -190,8 +309,8 @@ uint32_t postbag__sender_full_window(const struct sender *s)
     if (postbag__suspicion_isolates(&s->suspicion) ||
         postbag__trial_isolates(&s->trial))
         return 1;
-    return theirs != 0 && theirs < s->options.window ? theirs
-                                                     : s->options.window;
+    return theirs != 0 && theirs < s->options->window ? theirs
+                                                      : s->options->window;
 }
 
 void postbag__sender_link_up(struct sender *s, int64_t now_us)
@@ -244,7 +363,7 @@ static int64_t reservation(
     int64_t from = wanted > l->acked ? wanted : l->acked;
 
     return postbag__sender_rests(s, l) ? from
-                                       : from + 2 * (int64_t)s->options.window;
+                                       : from + 2 * (int64_t)s->options->window;
 }
 
 static int note_time(struct sender *s, int i)
@@ -277,7 +396,9 @@ static int save_lane(struct sender *s, int i, int64_t wanted)
 
     if (err == POSTBAG_OK && l->gain.dropped != 0)
         err = note_lost(s, &l->gain);
-    if (err != POSTBAG_OK || !s->options.notes_times || l->gain.rows == 0)
+    if (err != POSTBAG_OK ||
+        (s->options->keep_s == 0 && s->options->keep_rows == 0) ||
+        l->gain.rows == 0)
         return err;
     return note_time(s, i);
 }
@@ -397,8 +518,8 @@ void postbag__sender_note_gain(struct sender *s)
 
 static int is_due(const struct sender *s, int64_t now_us)
 {
-    return s->is_trying || unsaved_rows(s) >= (int64_t)s->options.ack_batch ||
-           now_us - s->unsaved_us >= (int64_t)s->options.ack_delay_ms * 1000;
+    return s->is_trying || unsaved_rows(s) >= (int64_t)s->options->ack_batch ||
+           now_us - s->unsaved_us >= (int64_t)s->options->ack_delay_ms * 1000;
 }
 
 int postbag__sender_save(struct sender *s, int64_t now_us, int force)
@@ -476,7 +597,7 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
         return now_us;
     if (s->unsaved_us != 0)
         at = earlier(
-            at, s->unsaved_us + (int64_t)s->options.ack_delay_ms * 1000);
+            at, s->unsaved_us + (int64_t)s->options->ack_delay_ms * 1000);
     if (s->link->state != LINK_UP || s->link->is_leaving)
         return at;
     if (s->window.used > 0)

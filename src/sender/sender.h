@@ -28,21 +28,11 @@
 #include "sender/chooser.h"
 #include "sender/envelope.h"
 #include "sender/patience.h"
+#include "sender/schedule.h"
 #include "sender/suspicion.h"
 #include "sender/trial_store.h"
 #include "sender/ttl_store.h"
 #include "sender/window.h"
-
-struct sender_options {
-    uint32_t window, window_bytes, ack_batch, ack_delay_ms, ack_timeout_ms;
-    uint32_t retry_base_ms, retry_cap_ms, max_attempts;
-    uint32_t held_max_rows, held_max_bytes, held_max_per_key;
-    uint32_t dead_max_rows, dead_max_bytes, dead_requeue_s;
-    uint32_t skip_sync_before_send, stable_ms, log_attempts;
-    uint32_t lane_share, bulk_rate, bulk_bytes_rate, pace_all;
-    int notes_times; /* delivered rows are kept: say since when */
-    const struct postbag_profile *profile;
-};
 
 struct cork_watch {
     struct burst pubacks;
@@ -57,14 +47,18 @@ struct sender {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    struct outbox_store *outbox;
-    struct lost_store *lost;
-    struct held_store *held;
-    struct trial_store *trials;
-    struct coalesce_store *coalesce;
-    struct ttl_store *ttl;
-    struct envelope *envelope;
-    struct sender_options options;
+    struct outbox_store outbox[1];
+    struct lost_store lost[1];
+    struct held_store held[1];
+    struct trial_store trials[1];
+    struct coalesce_store coalesce[1];
+    struct ttl_store ttl[1];
+    struct envelope envelope[1];
+    enum envelope_kind envelope_kind;
+    struct schedule schedule;
+    int64_t dead_us, over_us; /* no log line about such rows before */
+    const struct postbag_config *options;
+    const struct postbag_profile *profile;
     uint8_t boot[16];
 
     struct lane lanes[POSTBAG__LANES];
@@ -122,8 +116,61 @@ struct sender {
     uint32_t aside;     /* frames in flight that are no rows: they take room */
 };
 
-POSTBAG_CHECK int postbag__sender_init(struct sender *s);
-void postbag__sender_free(struct sender *s);
+/* What the sender borrows from the engine. */
+struct sender_setup {
+    struct db *db;
+    struct shared *shared;
+    const struct log *log;
+    struct lease *lease;
+    struct link *link;
+    const struct postbag_profile *profile;
+};
+
+/* A snapshot; the engine reads no field of struct sender. */
+struct sender_status {
+    uint32_t in_flight;      /* messages that wait for their PUBACK */
+    uint32_t delivered;      /* PUBACKs since the start */
+    uint64_t sends;          /* on this connection */
+    int64_t newest;          /* highest seq of the log at the last refresh */
+    int64_t last_puback_ms;  /* wall clock */
+    int64_t held, dead;      /* rows of outbox_held */
+    int is_held_full;        /* new bulk messages wait in the log */
+    int is_paused;           /* by an operator */
+    int bulk_waits;          /* the bulk window is closed */
+    int has_unsaved;         /* a cursor has moved since it was saved */
+    int has_dropped_damaged; /* since postbag__sender_log_losses */
+    int has_id_conflict;     /* the broker says that a packet id is in use */
+};
+
+/* The token of a frame from postbag__sender_send_aside. */
+#define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT
+
+/* Check and borrow the options; touches no file.  *s must be all zeros. */
+POSTBAG_CHECK int postbag__sender_configure(struct sender *s,
+    const struct postbag_config *config, struct postbag_fault *why);
+POSTBAG_CHECK int postbag__sender_open(
+    struct sender *s, const struct sender_setup *setup);
+/* Also after a failed configure or open. */
+void postbag__sender_close(struct sender *s);
+struct sender_status postbag__sender_status(const struct sender *s);
+/* Read the database again if it has changed or a refresh is owed. */
+POSTBAG_CHECK int postbag__sender_refresh(struct sender *s, int has_changed);
+void postbag__sender_refresh_after_commit(struct sender *s);
+/* Make the next refresh read the database. */
+void postbag__sender_invalidate(struct sender *s);
+/* Expire old messages, then send what the window allows. */
+POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
+/* Open or close the bulk window. */
+void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
+/* See postbag_allow_bulk.  Any thread. */
+void postbag__sender_allow_bulk(
+    struct sender *s, int is_allowed, uint32_t for_s);
+/* Log dead and dropped messages; rate-limited unless is_final. */
+void postbag__sender_log_losses(struct sender *s, int64_t now_us, int is_final);
+int64_t postbag__sender_log_deadline(const struct sender *s);
+int postbag__sender_can_send_aside(const struct sender *s);
+/* Is one of this connection's first `sends` messages still in flight? */
+int postbag__sender_awaits(const struct sender *s, uint64_t sends);
 
 /* The lease is ours: start behind the saved cursors. */
 POSTBAG_CHECK int postbag__sender_load(struct sender *s);
@@ -161,7 +208,7 @@ POSTBAG_CHECK int postbag__sender_fill(struct sender *s, int64_t now_us);
 /* Send a frame that is no row, where there is room for it.  Errors as of a
  * transport's send; EINVAL also for what the broker is known not to take. */
 POSTBAG_CHECK int postbag__sender_send_aside(
-    struct sender *s, const struct postbag_frame *frame, uint32_t token);
+    struct sender *s, const struct postbag_frame *frame);
 /* Drop what became too old, whether the link is up or not: at the head of each
  * lane, and what is held. */
 POSTBAG_CHECK int postbag__sender_sweep(struct sender *s, int64_t now_us);

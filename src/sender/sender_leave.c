@@ -8,7 +8,7 @@
 
 int64_t postbag__sender_ack_timeout_us(const struct sender *s)
 {
-    return (int64_t)s->options.ack_timeout_ms * 1000;
+    return (int64_t)s->options->ack_timeout_ms * 1000;
 }
 
 static const uint64_t *bytes_taken(const struct sender *s, uint64_t *taken)

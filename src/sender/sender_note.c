@@ -59,7 +59,7 @@ void postbag__sender_note_attempt(struct sender *s, const struct slot *slot,
     ++*counter_of(m, letter);
     if (letter->err == POSTBAG_OK)
         postbag__meter_observe(&m->put_to_puback, slot->waited_ms + took_ms);
-    if (s->options.log_attempts)
+    if (s->options->log_attempts)
         tell(s, slot, letter, took_ms);
 }
 

@@ -23,7 +23,7 @@ int postbag__sender_plan_revivals(struct sender *s)
     struct due due;
     int err;
 
-    if (s->options.dead_requeue_s == 0)
+    if (s->options->dead_requeue_s == 0)
         return POSTBAG_OK;
     (void)postbag__sender_comes_back(s, 1, &due);
     err = postbag__held_has_old_plans(s->held, &due);
@@ -40,11 +40,11 @@ const struct due *postbag__sender_comes_back(
 {
     const struct postbag_port *port = s->shared->port;
 
-    if (!is_mendable || s->options.dead_requeue_s == 0)
+    if (!is_mendable || s->options->dead_requeue_s == 0)
         return NULL;
     out->boot = s->boot;
     out->ms = port->mono_us(port->ctx) / 1000 +
-              (int64_t)s->options.dead_requeue_s * 1000;
+              (int64_t)s->options->dead_requeue_s * 1000;
     return out;
 }
 

@@ -43,7 +43,7 @@ static int has_room(struct sender *s, const struct turn *t, uint32_t bytes)
         slots--;
     slots -= s->aside;
     if (is_free && s->window.used < slots &&
-        has_bytes(s, t, s->window.bytes + bytes, s->options.window_bytes))
+        has_bytes(s, t, s->window.bytes + bytes, s->options->window_bytes))
         return 1;
     note_no_room(s);
     return 0;
@@ -53,14 +53,14 @@ static int has_room(struct sender *s, const struct turn *t, uint32_t bytes)
 static int has_packet_room(
     const struct sender *s, const struct turn *t, size_t packet)
 {
-    uint32_t most = s->options.profile->max_inflight_bytes;
+    uint32_t most = s->profile->max_inflight_bytes;
 
     return most == 0 || has_bytes(s, t, s->window.packets + packet, most);
 }
 
 static int is_paced(const struct sender *s, const struct turn *t)
 {
-    return t->lane == 0 || s->options.pace_all;
+    return t->lane == 0 || s->options->pace_all;
 }
 
 /* Where all lanes draw from the same buckets, nobody may take what the one
@@ -76,7 +76,7 @@ static int wait_for_pace(struct sender *s, const struct turn *t, uint32_t bytes)
         return FATE_GO_ON;
     if (at_us < s->paced_us)
         s->paced_us = at_us;
-    return s->options.pace_all ? FATE_OVER : FATE_ENDED;
+    return s->options->pace_all ? FATE_OVER : FATE_ENDED;
 }
 
 /* What is freed is kept for the one whose turn it is: else small messages
@@ -101,7 +101,8 @@ static int make_durable(struct sender *s, int64_t seq)
 {
     int err;
 
-    if (s->options.skip_sync_before_send || postbag__is_durable(s->shared, seq))
+    if (s->options->skip_sync_before_send ||
+        postbag__is_durable(s->shared, seq))
         return POSTBAG_OK;
     err = postbag__sync_wal(s->db);
     if (err == POSTBAG_OK)
@@ -122,7 +123,7 @@ static int check_frame(
         return postbag__fail(&s->db->fault, POSTBAG_EINVAL,
             "larger than the broker's Maximum Packet Size of %lu bytes",
             (unsigned long)most);
-    return postbag__profile_check(s->options.profile, &subject, &s->db->fault);
+    return postbag__profile_check(s->profile, &subject, &s->db->fault);
 }
 
 /* Sent: it counts, whatever becomes of it. */
@@ -217,11 +218,14 @@ static int is_for_later(struct sender *s, const struct turn *t, int err)
 }
 
 int postbag__sender_send_aside(
-    struct sender *s, const struct postbag_frame *frame, uint32_t token)
+    struct sender *s, const struct postbag_frame *frame)
 {
     int err = check_frame(s, frame, postbag__frame_size(frame));
 
-    return err == POSTBAG_OK ? publish(s, frame, token) : err;
+    if (err == POSTBAG_OK)
+        err = publish(s, frame, SENDER_ASIDE_TOKEN);
+    s->aside = err == POSTBAG_OK;
+    return err;
 }
 
 /* ---- a row of the log ---- */
@@ -290,7 +294,7 @@ static int waits_in_log(
 {
     int is_refused;
 
-    if ((uint32_t)before >= s->options.held_max_per_key)
+    if ((uint32_t)before >= s->options->held_max_per_key)
         return 1;
     if ((uint32_t)before > s->lanes[t->lane].size)
         return 0;
@@ -302,7 +306,7 @@ static int waits_in_log(
  * wait in the log, go on. */
 static int join_held(struct sender *s, const struct turn *t, struct entry *e)
 {
-    uint32_t most = s->options.held_max_per_key;
+    uint32_t most = s->options->held_max_per_key;
     int err;
 
     if (e->key == 0 || s->held_stats.live == 0)

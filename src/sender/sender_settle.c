@@ -12,7 +12,7 @@
 #include "mqtt/verdict.h"
 #include "sender/sender.h"
 
-enum { PAUSE_US = 1000 * 1000 };
+enum { PAUSE_US = 1000 * 1000, TROUBLE_US = 500 * 1000 };
 
 static const struct postbag_port *port_of(const struct sender *s)
 {
@@ -32,8 +32,8 @@ static struct due due_after(const struct sender *s, int attempts)
 
     (void)port_of(s)->random(port_of(s)->ctx, &bits, sizeof(bits));
     due.ms = port_of(s)->mono_us(port_of(s)->ctx) / 1000 +
-             postbag__backoff_ms((uint32_t)attempts, s->options.retry_base_ms,
-                 s->options.retry_cap_ms, bits);
+             postbag__backoff_ms((uint32_t)attempts, s->options->retry_base_ms,
+                 s->options->retry_cap_ms, bits);
     return due;
 }
 
@@ -53,8 +53,8 @@ static int finish(struct sender *s, int err)
 int postbag__sender_must_trim(const struct sender *s)
 {
     return s->may_trim &&
-           (s->held_stats.dead > s->options.dead_max_rows ||
-               s->held_stats.dead_bytes > s->options.dead_max_bytes);
+           (s->held_stats.dead > s->options->dead_max_rows ||
+               s->held_stats.dead_bytes > s->options->dead_max_bytes);
 }
 
 int postbag__sender_trim_dead(struct sender *s)
@@ -67,8 +67,8 @@ int postbag__sender_trim_dead(struct sender *s)
     err = postbag__lease_begin(s->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    dropped = postbag__held_trim_dead(s->held, s->options.dead_max_rows,
-        s->options.dead_max_bytes, wall_ms(s));
+    dropped = postbag__held_trim_dead(s->held, s->options->dead_max_rows,
+        s->options->dead_max_bytes, wall_ms(s));
     err = finish(s, dropped < 0 ? dropped : POSTBAG_OK);
     if (err != POSTBAG_OK)
         return err;
@@ -123,7 +123,7 @@ int postbag__sender_hold(struct sender *s, int lane, struct entry *e,
 /* 0: there is no room for it among the held. */
 static int keep_place(struct sender *s, int lane, struct entry *e)
 {
-    uint32_t most = s->options.held_max_per_key;
+    uint32_t most = s->options->held_max_per_key;
     struct row row;
     int before;
     int err = postbag__outbox_fetch(s->outbox, e->seq, &s->row_arena, &row);
@@ -213,7 +213,7 @@ int postbag__sender_put_off(struct sender *s, int64_t seq, enum db_sync sync,
 {
     const struct due due = {.boot = s->boot,
         .ms = port_of(s)->mono_us(port_of(s)->ctx) / 1000 +
-              s->options.retry_cap_ms};
+              s->options->retry_cap_ms};
     int err = postbag__lease_begin(s->lease, sync);
 
     if (err != POSTBAG_OK)
@@ -260,7 +260,7 @@ static int is_mendable(int reason)
 
 static int is_over(const struct sender *s, int attempts, int reason)
 {
-    return !is_mendable(reason) || attempts >= (int)s->options.max_attempts;
+    return !is_mendable(reason) || attempts >= (int)s->options->max_attempts;
 }
 
 static int settle_held(
@@ -469,6 +469,8 @@ int postbag__sender_settle(
     struct slot *slot = postbag__window_of(&s->window, letter->token);
     int err = POSTBAG_OK;
 
+    if (letter->token == SENDER_ASIDE_TOKEN)
+        s->aside = 0;
     if (slot == NULL)
         return POSTBAG_OK; /* an answer of an older connection */
     postbag__patience_restart(&s->patience, now_us);
@@ -484,5 +486,7 @@ int postbag__sender_settle(
         err = settle_log(s, slot, letter);
     if (!postbag__sender_may_settle_later(err))
         postbag__window_give_back(&s->window, slot);
+    if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
+        s->retry_us = now_us + TROUBLE_US;
     return err;
 }

@@ -20,7 +20,7 @@ int postbag__sender_begin_trial(struct sender *s)
     err = postbag__trial_store_load(s->trials, s->lanes, &s->trial);
     if (err != POSTBAG_OK)
         return err;
-    postbag__trial_begin(&s->trial, s->options.window);
+    postbag__trial_begin(&s->trial, s->options->window);
     s->is_trying = postbag__trial_isolates(&s->trial);
     if (s->is_trying)
         postbag__log(s->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
@@ -42,7 +42,7 @@ int postbag__sender_save_marks(struct sender *s)
 {
     const struct postbag_port *port = s->shared->port;
     const struct due later = {.boot = s->boot,
-        .ms = port->mono_us(port->ctx) / 1000 + s->options.retry_cap_ms};
+        .ms = port->mono_us(port->ctx) / 1000 + s->options->retry_cap_ms};
 
     return postbag__trial_store_save(s->trials, &s->trial, &later);
 }
@@ -102,7 +102,7 @@ int postbag__sender_weigh_held(
     if (s->trial.marks[TRIAL_HELD].seq == row->seq) /* marked, but not sent */
         deaths = postbag__trial_deaths(&s->trial, TRIAL_HELD, row->seq);
     *deaths_out = deaths;
-    if (!postbag__trial_is_guilty(deaths, s->options.max_attempts))
+    if (!postbag__trial_is_guilty(deaths, s->options->max_attempts))
         return POSTBAG_OK;
     err = bury(s, row, deaths);
     s->again = 1;
@@ -115,6 +115,6 @@ int postbag__sender_may_try_killer(const struct sender *s, int64_t now_us)
 {
     int64_t age_us = now_us - s->link->up_us;
 
-    return age_us >= (int64_t)s->options.stable_ms * 1000 &&
+    return age_us >= (int64_t)s->options->stable_ms * 1000 &&
            postbag__sender_may_try_suspect(s, now_us);
 }

@@ -327,7 +327,7 @@ static void test_replay_that_is_dropped_was_delivered_all_the_same(void **state)
     struct db db;
 
     r->out->reason = 0x95;
-    b->r.e.sender.options.dead_max_rows = 1;
+    b->r.config.dead_max_rows = 1;
     assert_int_equal(replay_all(b), 3);
     wait_for_all(r);
     assert_string_equal(states(b), "1|published 2|published 3|dead");

@@ -271,7 +271,7 @@ static void test_fill_urgent_lanes_look_only_where_bulk_has_a_gap(void **state)
 
     relay_put(r, "t", 2);
     relay_step(r);
-    assert_null(r->e.outbox.scan_urgent.handle); /* never used */
+    assert_null(r->e.sender.outbox->scan_urgent.handle); /* never used */
     put_sql(b, "topic, payload, priority",
         "('a', '', 0), ('u', '', 2), ('b', '', 0)");
     relay_step(r);

@@ -53,8 +53,8 @@ static void test_suspect_followers_of_its_key_wait_behind_it(void **state)
     struct bench *b = *state;
     struct relay *r = up(b);
 
-    b->r.e.sender.options.retry_cap_ms = 1000000;
-    b->r.e.sender.options.retry_base_ms = 1000000;
+    b->r.config.retry_cap_ms = 1000000;
+    b->r.config.retry_base_ms = 1000000;
     b->w.sim.random_byte = 0xff;
     relay_put_key(r, "bad", "k");
     relay_put_key(r, "next", "k");
