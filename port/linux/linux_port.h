@@ -23,7 +23,7 @@ int postbag__linux_boot_id(void *ctx, uint8_t out[16]);
    stands still during suspend: sleep for this long, then ask again. */
 int64_t postbag__linux_left_us(int64_t until_us);
 
-/* random.c, uuid.c */
+/* random.c */
 int postbag__linux_random(void *ctx, void *buf, size_t len);
 int postbag__linux_uuid(void *ctx, uint8_t out[16]);
 
@@ -76,12 +76,10 @@ int postbag__linux_file_id(void *ctx, const char *path, uint64_t *out);
 
 /* storage.c */
 int postbag__linux_storage_check(void *ctx, const char *path);
+int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out);
 
 /* pages.c */
 int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len);
-
-/* room.c */
-int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out);
 
 /* The error of ours for an errno that a call on files left.  Sets errno to it
    again, for the error's text. */

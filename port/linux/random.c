@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Random bytes from the kernel.  Waits early in boot until the kernel has
- * gathered entropy, rather than hand out what another device may hand out
- * too.  Any thread.
+ * Random bytes and UUIDs.  Early in boot both wait until the kernel has
+ * entropy, so that two devices never produce the same values.  Any thread.
  */
 #include <sys/random.h>
+#include <uuid/uuid.h>
 
 #include "linux_port.h"
 
@@ -23,5 +23,26 @@ int postbag__linux_random(void *ctx, void *buf, size_t len)
         at += got;
         len -= (size_t)got;
     }
+    return POSTBAG_OK;
+}
+
+/*
+ * Two traps would give two messages the same ID, and a consumer would drop one
+ * as a duplicate:
+ * - A statically linked Paho (1.3.12 and older) silently replaces uuid_generate
+ *   with its own, seeded with the second.  It has no uuid_generate_random.
+ * - Without kernel entropy, libuuid waits a second and then seeds from the time
+ *   and process ID, the same across a fleet that boots in 1970.  So wait first.
+ *
+ * libuuid 2.38 reseeds random(3), which changes the application's sequence.
+ */
+int postbag__linux_uuid(void *ctx, uint8_t out[16])
+{
+    uint8_t probe;
+    int err = postbag__linux_random(ctx, &probe, sizeof(probe));
+
+    if (err != POSTBAG_OK)
+        return err;
+    uuid_generate_random(out);
     return POSTBAG_OK;
 }

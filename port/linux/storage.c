@@ -1,10 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Can SQLite's WAL live at a path?  It shares memory between processes by
- * mapping a file, which no network file system keeps coherent between hosts,
- * and needs locks that hold.  FUSE is let through: what stands behind it
- * cannot be seen, and much of it is local.  Any thread.
- */
+/* The file system under a path: its type and its free space.  Any thread. */
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,8 +8,10 @@
 
 #include "linux_port.h"
 
-/* Links followed at the end of a path, as many as the kernel would. */
+/* The kernel's limit for a chain of symbolic links. */
 #define MAX_LINKS 40
+#define TMPFS 0x01021994u
+#define RAMFS 0x858458F6u
 
 static const uint32_t network_magic[] = {
     0x00006969, /* NFS */
@@ -28,22 +25,44 @@ static const uint32_t network_magic[] = {
     0x00C36400, /* Ceph */
 };
 
-static int check_one(const char *path)
+/* 0 or errno. */
+static int stat_fs(const char *path, struct statfs *fs)
 {
-    struct statfs fs;
-    size_t i;
-
-    while (statfs(path, &fs) != 0)
+    while (statfs(path, fs) != 0)
         if (errno != EINTR)
-            return postbag__linux_error(errno);
-    for (i = 0; i < sizeof(network_magic) / sizeof(network_magic[0]); i++)
-        if ((uint32_t)fs.f_type == network_magic[i])
+            return errno;
+    return 0;
+}
+
+/* The same for the folder of path, which need not exist itself. */
+static int stat_folder_fs(const char *path, struct statfs *fs)
+{
+    char folder[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    int len = slash == NULL ? 0 : (int)(slash - path) + 1;
+    int put = slash == NULL
+                  ? snprintf(folder, sizeof(folder), ".")
+                  : snprintf(folder, sizeof(folder), "%.*s", len, path);
+
+    if (put < 0 || (size_t)put >= sizeof(folder))
+        return ENAMETOOLONG;
+    return stat_fs(folder, fs);
+}
+
+/* cause is the result of stat_fs. */
+static int check_local(int cause, const struct statfs *fs)
+{
+    if (cause != 0)
+        return postbag__linux_error(cause);
+    for (size_t i = 0; i < sizeof(network_magic) / sizeof(network_magic[0]);
+         i++)
+        if ((uint32_t)fs->f_type == network_magic[i])
             return POSTBAG_ESTORAGE;
     return POSTBAG_OK;
 }
 
-/* Put the target of the link at path into path.  0: it is no link, or there
-   is nothing; 1: followed; negative: error. */
+/* Replace path by the target of the link there.  Returns 1 if it did, 0 if
+   there is no link, or an error. */
 static int follow(char path[PATH_MAX])
 {
     char target[PATH_MAX];
@@ -66,21 +85,12 @@ static int follow(char path[PATH_MAX])
     return 1;
 }
 
-/* The folder of the file that path ends at: there the WAL will be, also when
-   the file itself is mounted from elsewhere. */
-static int check_folder(char path[PATH_MAX])
-{
-    char *slash = strrchr(path, '/');
-
-    if (slash == NULL)
-        return check_one(".");
-    slash[1] = '\0';
-    return check_one(path);
-}
-
+/* SQLite's WAL needs a shared mapping and reliable locks, which network file
+   systems lack.  FUSE is allowed: its backend is unknown and often local. */
 int postbag__linux_storage_check(void *ctx, const char *path)
 {
     char real[PATH_MAX];
+    struct statfs fs = {0};
     int links = 0;
     int err;
 
@@ -94,9 +104,29 @@ int postbag__linux_storage_check(void *ctx, const char *path)
     if (err != 0)
         return err < 0 ? err : postbag__linux_error(ELOOP);
     if (access(real, F_OK) == 0) {
-        err = check_one(real);
+        err = check_local(stat_fs(real, &fs), &fs);
         if (err != POSTBAG_OK)
             return err;
     }
-    return check_folder(real);
+    /* The WAL is in the folder, even if the file is mounted from elsewhere. */
+    return check_local(stat_folder_fs(real, &fs), &fs);
+}
+
+int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
+{
+    struct statfs fs;
+    int cause = stat_fs(path, &fs);
+
+    (void)ctx;
+    if (cause == ENOENT)
+        cause = stat_folder_fs(path, &fs);
+    if (cause != 0)
+        return postbag__linux_error(cause);
+    /* Unlike f_bfree, f_bavail excludes blocks reserved for root and ext4. */
+    out->free_bytes = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
+    out->size_bytes = (int64_t)fs.f_blocks * (int64_t)fs.f_frsize;
+    out->free_files = fs.f_files == 0 ? -1 : (int64_t)fs.f_ffree;
+    out->is_in_ram =
+        (uint32_t)fs.f_type == TMPFS || (uint32_t)fs.f_type == RAMFS;
+    return POSTBAG_OK;
 }

@@ -1,29 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Options of postbag_paho_new: checked against the table in paho.h, copied,
- * defaults filled in.  A refusal names the option and never shows the value
- * of a secret.  Called once per transport, by the thread that makes it.
+ * The options of postbag_paho_new: copy them, fill in the defaults and validate
+ * them.  An error names the option and never shows a secret.
  */
-#include <stdarg.h>
-#include <stdio.h>
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
-#include "paho_transport.h"
+#include "postbag/profile.h"
 
-int postbag__paho_refuse(
-    struct postbag_fault *why, int code, const char *format, ...)
-{
-    if (why == NULL)
-        return code;
-    va_list args;
-    va_start(args, format);
-    why->code = code;
-    why->cause = 0;
-    (void)vsnprintf(why->text, sizeof(why->text), format, args);
-    va_end(args);
-    return code;
-}
+#include "workarounds/workarounds.h"
+
+/* ---- copying ------------------------------------------------------------- */
 
 struct range {
     const char *name;
@@ -31,19 +20,20 @@ struct range {
     uint32_t max;
 };
 
-static int take_u32(uint32_t *out, uint32_t in, uint32_t def,
+static int copy_u32(uint32_t *out, uint32_t in, uint32_t def,
     const struct range *range, struct postbag_fault *why)
 {
     *out = in == 0 ? def : in;
     if (*out >= range->min && *out <= range->max)
         return POSTBAG_OK;
     return postbag__paho_refuse(why, POSTBAG_EINVAL,
-        "%s: %lu is not within %lu to %lu", range->name, (unsigned long)in,
-        (unsigned long)range->min, (unsigned long)range->max);
+        "%s: %lu is outside the range %lu to %lu", range->name,
+        (unsigned long)in, (unsigned long)range->min,
+        (unsigned long)range->max);
 }
 
-/* No option of this port has a default text. */
-static int take_str(const char **out, const char *in, const struct range *range,
+/* No string option has a default. */
+static int copy_str(const char **out, const char *in, const struct range *range,
     struct postbag_fault *why)
 {
     if (in == NULL)
@@ -51,11 +41,11 @@ static int take_str(const char **out, const char *in, const struct range *range,
     size_t len = strlen(in);
     if (len < range->min || len > range->max)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
-            "%s: %zu bytes long, not within %lu to %lu", range->name, len,
+            "%s: %zu bytes long, must be %lu to %lu", range->name, len,
             (unsigned long)range->min, (unsigned long)range->max);
     *out = strdup(in);
     if (*out == NULL)
-        return postbag__paho_refuse(why, POSTBAG_ENOMEM, "out of memory");
+        return postbag__paho_no_memory(why);
     return POSTBAG_OK;
 }
 
@@ -64,24 +54,24 @@ static int take_str(const char **out, const char *in, const struct range *range,
     { \
 #name, min, max \
     }
-#define TAKE_U32(name, def, min, max) \
-    take_u32(&out->name, in->name, def, RANGE(name, min, max), why)
-#define TAKE_STR(name, def, min, max) \
-    take_str(&out->name, in->name, RANGE(name, min, max), why)
-#define TAKE(kind, name, def, min, max, unit, help) \
+#define COPY_U32(name, def, min, max) \
+    copy_u32(&out->name, in->name, def, RANGE(name, min, max), why)
+#define COPY_STR(name, def, min, max) \
+    copy_str(&out->name, in->name, RANGE(name, min, max), why)
+#define COPY(kind, name, def, min, max, unit, help) \
     if (err == POSTBAG_OK) \
-        err = TAKE_##kind(name, def, min, max);
+        err = COPY_##kind(name, def, min, max);
 
-static int take_values(struct postbag_paho_config *out,
+static int copy_values(struct postbag_paho_config *out,
     const struct postbag_paho_config *in, struct postbag_fault *why)
 {
     int err = POSTBAG_OK;
-    POSTBAG_PAHO_OPTION_MAP(TAKE)
+    POSTBAG_PAHO_OPTION_MAP(COPY)
     return err;
 }
 
-/* Copy what both sides know; what only the caller knows must be zero. */
-static int take_struct(struct postbag_paho_config *out,
+/* The caller's struct may be older or newer.  Unknown fields must be zero. */
+static int copy_struct(struct postbag_paho_config *out,
     const struct postbag_paho_config *in, struct postbag_fault *why)
 {
     if (in == NULL || in->struct_size < sizeof(in->struct_size))
@@ -98,9 +88,173 @@ static int take_struct(struct postbag_paho_config *out,
     return POSTBAG_OK;
 }
 
-/* ---- what belongs together ----------------------------------------------- */
+/* ---- the uri option ------------------------------------------------------ */
 
-/* Names between commas, none of them empty; NULL is fine. */
+#define BLANKS " \t"
+/* How much of an invalid URI its error message shows. */
+#define SHOWN_BYTES 60
+
+/* One URI of the comma-separated list; points into the option. */
+struct entry {
+    const char *text;
+    size_t len;
+    size_t number; /* from 1 */
+};
+
+static int bad_uri(
+    const struct entry *entry, const char *what, struct postbag_fault *why)
+{
+    int shown = entry->len < SHOWN_BYTES ? (int)entry->len : SHOWN_BYTES;
+    return postbag__paho_refuse(why, POSTBAG_EINVAL,
+        "uri: entry %zu, \"%.*s\": %s", entry->number, shown, entry->text,
+        what);
+}
+
+static const struct scheme {
+    const char *prefix;
+    unsigned is_tls;
+    unsigned port;
+} schemes[] = {
+    {"tcp://", 0, 1883},
+    {"mqtt://", 0, 1883},
+    {"ssl://", 1, 8883},
+    {"mqtts://", 1, 8883},
+    {"tls://", 1, 8883},
+    {"mqtt+ssl://", 1, 8883},
+    {"mqtt+tls://", 1, 8883},
+};
+
+static const struct scheme *scheme_of(const struct entry *entry)
+{
+    for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
+        size_t len = strlen(schemes[i].prefix);
+        if (entry->len >= len &&
+            strncasecmp(entry->text, schemes[i].prefix, len) == 0)
+            return &schemes[i];
+    }
+    return NULL;
+}
+
+/* Parse "" or ":1" to ":65535"; 0 if the text is invalid. */
+static unsigned parse_port(const char *text, size_t len, unsigned otherwise)
+{
+    unsigned port = 0;
+    if (len == 0)
+        return otherwise;
+    if (text[0] != ':' || len > 6)
+        return 0;
+    for (size_t i = 1; i < len; i++) {
+        if (text[i] < '0' || text[i] > '9')
+            return 0;
+        port = port * 10 + (unsigned)(text[i] - '0');
+    }
+    return port <= 65535 ? port : 0;
+}
+
+static unsigned is_address(int family, const char *text)
+{
+    unsigned char bytes[sizeof(struct in6_addr)];
+    return inet_pton(family, text, bytes) == 1;
+}
+
+/* The length of the host without brackets; 0 if there is none. */
+static size_t host_len(const char *text, size_t len)
+{
+    const char *end = text[0] == '[' ? "]" : ":/?#[]" BLANKS;
+    size_t n = 0;
+    while (n < len && strchr(end, text[n]) == NULL)
+        n++;
+    if (text[0] != '[')
+        return n;
+    return n < len ? n - 1 : 0;
+}
+
+static int parse_server(struct server *out, const struct entry *entry,
+    const struct scheme *scheme, struct postbag_fault *why)
+{
+    size_t skip = strlen(scheme->prefix);
+    const char *rest = entry->text + skip;
+    size_t len = entry->len - skip;
+    if (len > 0 && rest[len - 1] == '/')
+        len--; /* an empty path */
+    size_t host = len > 0 ? host_len(rest, len) : 0;
+    /* For ".example" OpenSSL would accept any subdomain. */
+    if (host == 0 || host >= sizeof(out->host) || rest[0] == '.')
+        return bad_uri(
+            entry, "expected host or host:port after the scheme", why);
+    unsigned is_bracketed = rest[0] == '[';
+    size_t used = host + 2 * (size_t)is_bracketed;
+    memcpy(out->host, rest + is_bracketed, host);
+    out->port = parse_port(rest + used, len - used, scheme->port);
+    if (out->port == 0)
+        return bad_uri(
+            entry, "only a port, :1 to :65535, may follow the host", why);
+    unsigned is_v6 = is_address(AF_INET6, out->host);
+    if (is_bracketed && !is_v6)
+        return bad_uri(entry, "expected an IPv6 address between [ and ]", why);
+    out->is_numeric = is_v6 || is_address(AF_INET, out->host);
+    return POSTBAG_OK;
+}
+
+/* The next entry from *at on; *at is NULL after the last. */
+static struct entry next_entry(const char **at, size_t number)
+{
+    const char *from = *at + strspn(*at, BLANKS);
+    size_t len = strcspn(from, ",");
+    *at = from[len] == ',' ? from + len + 1 : NULL;
+    while (len > 0 && strchr(BLANKS, from[len - 1]) != NULL)
+        len--;
+    return (struct entry){.text = from, .len = len, .number = number};
+}
+
+static size_t count_entries(const char *text)
+{
+    size_t count = 1;
+    for (; *text != '\0'; text++)
+        count += *text == ',';
+    return count;
+}
+
+static int add_server(
+    struct servers *out, const struct entry *entry, struct postbag_fault *why)
+{
+    const struct scheme *scheme = scheme_of(entry);
+    if (scheme == NULL)
+        return bad_uri(entry, "must begin with tcp:// or ssl://", why);
+    int err = parse_server(&out->list[out->count], entry, scheme, why);
+    if (err != POSTBAG_OK)
+        return err;
+    if (out->count > 0 && scheme->is_tls != out->is_tls)
+        return bad_uri(entry, "all must use TLS, or none", why);
+    out->is_tls = scheme->is_tls;
+    out->count++;
+    return POSTBAG_OK;
+}
+
+static int parse_servers(
+    struct servers *out, const char *uri, struct postbag_fault *why)
+{
+    if (uri == NULL)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL, "uri: is required");
+    /* Do not quote the URI: it may hold a password, even one with a comma. */
+    if (strchr(uri, '@') != NULL)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "uri: must not contain credentials; use the options username and "
+            "password");
+    out->list = calloc(count_entries(uri), sizeof(*out->list));
+    if (out->list == NULL)
+        return postbag__paho_no_memory(why);
+    int err = POSTBAG_OK;
+    while (uri != NULL && err == POSTBAG_OK) {
+        struct entry entry = next_entry(&uri, out->count + 1);
+        err = add_server(out, &entry, why);
+    }
+    return err;
+}
+
+/* ---- validation ---------------------------------------------------------- */
+
+/* Valid: NULL, or a comma-separated list without empty names. */
 static unsigned is_alpn(const char *names)
 {
     while (names != NULL) {
@@ -112,7 +266,7 @@ static unsigned is_alpn(const char *names)
     return 1;
 }
 
-/* The first option that means nothing without TLS, or NULL. */
+/* The first option that is set and requires TLS, or NULL. */
 static const char *tls_option(const struct postbag_paho_config *c)
 {
     const struct {
@@ -146,7 +300,7 @@ static int check_tls(const struct postbag_paho_config *c, unsigned is_tls,
             why, POSTBAG_EINVAL, "%s: needs a uri with ssl://", needs_tls);
     return is_alpn(c->alpn) ? POSTBAG_OK
                             : postbag__paho_refuse(why, POSTBAG_EINVAL,
-                                  "alpn: a name between commas is empty");
+                                  "alpn: the list contains an empty name");
 }
 
 struct pair {
@@ -154,7 +308,7 @@ struct pair {
     const char *other_name, *other;
 };
 
-/* Who is given needs the other; or excludes it. */
+/* Options that require or exclude each other. */
 static int check_pairs(
     const struct postbag_paho_config *c, struct postbag_fault *why)
 {
@@ -180,7 +334,7 @@ static int check_pairs(
         const struct pair *p = &excludes[i];
         if (p->value != NULL && p->other != NULL)
             return postbag__paho_refuse(why, POSTBAG_EINVAL,
-                "%s: does not go with %s", p->name, p->other_name);
+                "%s: cannot be combined with %s", p->name, p->other_name);
     }
     return POSTBAG_OK;
 }
@@ -196,15 +350,15 @@ static int check_will(
         return postbag__paho_refuse(
             why, POSTBAG_EINVAL, "%s: needs will_topic", needs_topic);
     if (c->will_topic != NULL && strpbrk(c->will_topic, "+#") != NULL)
-        return postbag__paho_refuse(
-            why, POSTBAG_EINVAL, "will_topic: is a topic, without + and #");
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "will_topic: must not contain the wildcards + or #");
     if (c->will_delay_s != 0 && c->mqtt_version == 4)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "will_delay_s: needs MQTT 5, and mqtt_version is 4");
     return POSTBAG_OK;
 }
 
-/* What MQTT has as text, or what we ask for by name. */
+/* Options that are sent as MQTT strings or as the TLS server name. */
 static int check_texts(
     const struct postbag_paho_config *c, struct postbag_fault *why)
 {
@@ -220,19 +374,19 @@ static int check_texts(
         const char *value = texts[i].value;
         if (value != NULL && !postbag_is_mqtt_text(value, strlen(value)))
             return postbag__paho_refuse(why, POSTBAG_EINVAL,
-                "%s: is not UTF-8 without control characters", texts[i].name);
+                "%s: is not UTF-8, or has control characters", texts[i].name);
     }
-    /* OpenSSL would take any name below it */
+    /* OpenSSL would accept any subdomain. */
     if (c->server_name != NULL && c->server_name[0] == '.')
         return postbag__paho_refuse(
-            why, POSTBAG_EINVAL, "server_name: begins with a dot");
+            why, POSTBAG_EINVAL, "server_name: must not begin with a dot");
     return POSTBAG_OK;
 }
 
 static int check(const struct postbag_paho_config *c, struct servers *servers,
     struct postbag_fault *why)
 {
-    int err = postbag__paho_servers_take(servers, c->uri, why);
+    int err = parse_servers(servers, c->uri, why);
     if (err == POSTBAG_OK)
         err = check_tls(c, servers->is_tls, why);
     if (err == POSTBAG_OK)
@@ -257,25 +411,16 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
     return POSTBAG_OK;
 }
 
-int postbag__paho_config_take(struct postbag_paho_config *out,
-    struct servers *servers, const struct postbag_paho_config *in,
-    struct postbag_fault *why)
+int postbag__paho_config_load(struct paho *t,
+    const struct postbag_paho_config *in, struct postbag_fault *why)
 {
     struct postbag_paho_config known = {0};
-    *out = (struct postbag_paho_config){0};
-    *servers = (struct servers){0};
-    int err = take_struct(&known, in, why);
+    int err = copy_struct(&known, in, why);
     if (err == POSTBAG_OK)
-        err = take_values(out, &known, why);
-    out->credentials = known.credentials;
-    out->credentials_ctx = known.credentials_ctx;
-    if (err == POSTBAG_OK)
-        err = check(out, servers, why);
-    if (err != POSTBAG_OK) {
-        postbag__paho_config_free(out);
-        postbag__paho_servers_free(servers);
-    }
-    return err;
+        err = copy_values(&t->config, &known, why);
+    t->config.credentials = known.credentials;
+    t->config.credentials_ctx = known.credentials_ctx;
+    return err == POSTBAG_OK ? check(&t->config, &t->servers, why) : err;
 }
 
 #define FREE_U32(name) (void)c->name
@@ -288,10 +433,57 @@ static void wipe(const char *secret)
         explicit_bzero((void *)(uintptr_t)secret, strlen(secret));
 }
 
-void postbag__paho_config_free(struct postbag_paho_config *c)
+void postbag__paho_config_free(struct paho *t)
 {
+    struct postbag_paho_config *c = &t->config;
     wipe(c->password);
     wipe(c->key_password);
     POSTBAG_PAHO_OPTION_MAP(FREE)
-    *c = (struct postbag_paho_config){0};
+    for (size_t i = 0; i < t->servers.count; i++)
+        free(t->servers.list[i].assigned_id);
+    free(t->servers.list);
+}
+
+/* ---- checks that postbag_open asks for ----------------------------------- */
+
+static int check_keepalive(const struct postbag_paho_config *c,
+    const struct postbag_profile *p, struct postbag_fault *why)
+{
+    unsigned long seconds = c->keepalive_s;
+    if (p->min_keepalive_s != 0 && seconds < p->min_keepalive_s)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "keepalive_s: is %lu; profile %s: at least %lu s", seconds, p->name,
+            (unsigned long)p->min_keepalive_s);
+    if (p->max_keepalive_s != 0 && seconds > p->max_keepalive_s)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "keepalive_s: is %lu; profile %s: at most %lu s", seconds, p->name,
+            (unsigned long)p->max_keepalive_s);
+    return POSTBAG_OK;
+}
+
+int postbag__paho_check(struct postbag_transport *base,
+    const struct postbag_profile *p, struct postbag_fault *why)
+{
+    const struct postbag_paho_config *c = &postbag__paho_of(base)->config;
+    size_t id = c->client_id == NULL ? 0 : strlen(c->client_id);
+    if (p->max_client_id != 0 && id > p->max_client_id)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "client_id: has %zu bytes; profile %s: at most %lu", id, p->name,
+            (unsigned long)p->max_client_id);
+    if (p->no_mqtt5 && c->mqtt_version == 5)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "mqtt_version: is 5; profile %s: 4 only (MQTT 3.1.1)", p->name);
+    return check_keepalive(c, p, why);
+}
+
+/* Would the two take over each other's session?  Not without a client ID: the
+   broker assigns one to each.  Two spellings of one broker are not detected. */
+int postbag__paho_is_rival(
+    const struct postbag_transport *base, const struct postbag_transport *other)
+{
+    const struct postbag_paho_config *a = &((const struct paho *)base)->config;
+    const struct postbag_paho_config *b = &((const struct paho *)other)->config;
+    return a->client_id != NULL && b->client_id != NULL &&
+           strcmp(a->client_id, b->client_id) == 0 &&
+           strcmp(a->uri, b->uri) == 0;
 }

@@ -12,9 +12,6 @@
 
 #include "paho_transport.h"
 
-/* MQTT: a string has 65535 bytes at most. */
-#define STRING_MAX 65535u
-
 static int copy(
     char **out, const char *option, const char *text, struct postbag_fault *why)
 {
@@ -25,7 +22,7 @@ static int copy(
             why, POSTBAG_ELINK, "%s: is longer than 65535 bytes", option);
     *out = strdup(text);
     if (*out == NULL)
-        return postbag__paho_refuse(why, POSTBAG_ENOMEM, "out of memory");
+        return postbag__paho_no_memory(why);
     return POSTBAG_OK;
 }
 
@@ -38,8 +35,7 @@ static int ask(const struct postbag_paho_config *c,
     if (err >= 0)
         return POSTBAG_OK;
     return postbag__paho_refuse(why, POSTBAG_ELINK,
-        "the application's callback gave no credentials: %s",
-        postbag_error_name(err));
+        "the credentials callback failed: %s", postbag_error_name(err));
 }
 
 int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
@@ -59,7 +55,7 @@ int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
     if (err == POSTBAG_OK && username != NULL &&
         !postbag_is_mqtt_text(username, strlen(username)))
         err = postbag__paho_refuse(why, POSTBAG_ELINK,
-            "username: is not UTF-8 without control characters");
+            "username: is not UTF-8, or has control characters");
     if (err == POSTBAG_OK)
         err = copy(&t->username, "username", username, why);
     if (err == POSTBAG_OK)

@@ -61,7 +61,7 @@ static int read_file(struct bytes *out, int fd, const char *option,
             why, POSTBAG_ELINK, "%s: %s: %s", option, path, what);
     out->data = calloc(1, size + 1);
     if (out->data == NULL)
-        return postbag__paho_refuse(why, POSTBAG_ENOMEM, "out of memory");
+        return postbag__paho_no_memory(why);
     if (read_all(fd, out, size))
         return POSTBAG_OK;
     int err = postbag__paho_refuse_file(why, option, path);

@@ -1,51 +1,27 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One connection attempt: CONNECT, what CONNACK says, and how it ends.
+ * One connection: CONNECT, the CONNACK, and how the connection ends.
  *
  *     CONNECTING --onSuccess--> UP --lost--> LOST
  *          |                                  ^
  *          +--------onFailure, timeout--------+
  *
- * Every end passes through report_lost, which reports once.  Callbacks come
- * on Paho's threads (or on the one in MQTTAsync_destroy) with Paho's global
- * mutex held; they record, hang up and hand on, and call nothing of Paho that
- * takes that mutex.
+ * Every end goes through report_lost, which reports it once.  Callbacks run on
+ * Paho's threads, or within MQTTAsync_destroy, with Paho's global mutex held.
+ * They must not call a Paho function that takes that mutex.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "paho_transport.h"
+#include "workarounds/workarounds.h"
 
-/* Paho 1.3.12 encodes four-byte properties above this wrongly: "for ever"
-   would go out as 255 s. */
-#define FOUR_BYTE_MAX 0x7FFFFFFFu
 #define QOS_NOT_SUPPORTED 0x9B
-/* The same in MQTT 5, and from a broker that knows 3.1.1 only. */
+/* The same refusal in MQTT 5 and in 3.1.1. */
 #define CLIENT_ID_NOT_VALID 0x85
 #define CLIENT_ID_REJECTED 2
-/* As of option client_id. */
+/* The limit of the client_id option. */
 #define CLIENT_ID_MAX 255
-
-int postbag__paho_error(int rc)
-{
-    switch (rc) {
-    case MQTTASYNC_SUCCESS:
-        return POSTBAG_OK;
-    case -99: /* PAHO_MEMORY_ERROR, which is in no public header */
-        return POSTBAG_ENOMEM;
-    case MQTTASYNC_MAX_MESSAGES_INFLIGHT:
-    case MQTTASYNC_NO_MORE_MSGIDS:
-    case MQTTASYNC_MAX_BUFFERED_MESSAGES:
-        return POSTBAG_EAGAIN;
-    case MQTTASYNC_FAILURE:
-    case MQTTASYNC_DISCONNECTED:
-    case MQTTASYNC_OPERATION_INCOMPLETE:
-        return POSTBAG_ELINK;
-    default:
-        return POSTBAG_EINVAL;
-    }
-}
 
 static void report_lost(struct paho *t, int err, int reason, const char *text)
 {
@@ -55,7 +31,7 @@ static void report_lost(struct paho *t, int err, int reason, const char *text)
         t->state = LINK_LOST;
     pthread_mutex_unlock(&t->lock);
     postbag__paho_trace_end(t);
-    postbag__paho_tls_settled(t);
+    postbag__paho_tls_forget(t);
     if (is_first)
         t->up->lost(t->up->ctx, t->generation, err, reason, text);
 }
@@ -69,7 +45,7 @@ void postbag__paho_link_drop(
 
 /* ---- up ------------------------------------------------------------------ */
 
-static uint32_t number(
+static uint32_t get_number(
     const MQTTProperties *p, enum MQTTPropertyCodes id, uint32_t otherwise)
 {
     MQTTProperties *props = (MQTTProperties *)(uintptr_t)p;
@@ -85,8 +61,9 @@ static void keep_id(struct paho *t, char *id)
     s->assigned_id = id;
 }
 
-/* Out of memory, or an id that cannot be used, means one more new session,
-   nothing worse. */
+/* Paho does not reuse an assigned client ID, so each CONNECT would start a new
+   session.  That is also the worst outcome if the ID cannot be kept.  Paho
+   passes on any bytes, even those that it could not send again. */
 static void keep_assigned_id(struct paho *t, const MQTTProperties *p)
 {
     MQTTProperties *props = (MQTTProperties *)(uintptr_t)p;
@@ -100,7 +77,7 @@ static void keep_assigned_id(struct paho *t, const MQTTProperties *p)
         keep_id(t, strndup(id, len));
 }
 
-static unsigned go_up(struct paho *t)
+static unsigned mark_up(struct paho *t)
 {
     pthread_mutex_lock(&t->lock);
     unsigned is_wanted = t->state == LINK_CONNECTING;
@@ -113,28 +90,28 @@ static unsigned go_up(struct paho *t)
 static void connected(
     struct paho *t, struct postbag_link *link, unsigned is_qos0_only)
 {
-    if (postbag__paho_socket_find(t) != POSTBAG_OK) {
+    if (postbag__paho_socket_adopt(t, postbag__paho_trace_socket()) !=
+        POSTBAG_OK) {
         report_lost(t, POSTBAG_EPROTO, 0,
             "Paho's trace did not show the socket; does the application "
             "set a trace callback?");
         return;
     }
     postbag__paho_trace_end(t);
-    postbag__paho_tls_settled(t);
+    postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
     if (is_qos0_only) {
         postbag__paho_link_drop(t, POSTBAG_EREFUSED, QOS_NOT_SUPPORTED,
-            "the broker takes QoS 0 only");
+            "the broker supports only QoS 0, but QoS 1 is required");
         return;
     }
-    if (link->keepalive_s > 0 && link->keepalive_s < t->keepalive_s) {
-        t->keepalive_s = link->keepalive_s;
+    if (postbag__paho_adopt_keepalive(t, link->keepalive_s)) {
         postbag__paho_link_drop(t, POSTBAG_EAGAIN, 0,
-            "the broker wants a shorter keep alive: connect again with it");
+            "the broker requires a shorter keep alive; reconnecting with it");
         return;
     }
-    if (go_up(t))
+    if (mark_up(t))
         t->up->up(t->up->ctx, t->generation, link);
     else
         postbag__paho_socket_shut(t); /* disconnect has begun */
@@ -163,43 +140,45 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
     struct postbag_link link = {
         .mqtt_version = 5,
         .session_present = d->alt.connect.sessionPresent != 0,
-        .receive_max = number(p, MQTTPROPERTY_CODE_RECEIVE_MAXIMUM, 0),
-        .max_packet = number(p, MQTTPROPERTY_CODE_MAXIMUM_PACKET_SIZE, 0),
-        .keepalive_s = number(p, MQTTPROPERTY_CODE_SERVER_KEEP_ALIVE, 0),
+        .receive_max = get_number(p, MQTTPROPERTY_CODE_RECEIVE_MAXIMUM, 0),
+        .max_packet = get_number(p, MQTTPROPERTY_CODE_MAXIMUM_PACKET_SIZE, 0),
+        .keepalive_s = get_number(p, MQTTPROPERTY_CODE_SERVER_KEEP_ALIVE, 0),
         .server = t->server,
     };
     keep_assigned_id(t, p);
     t->max_packet = link.max_packet;
-    t->session_expiry_s = number(
-        p, MQTTPROPERTY_CODE_SESSION_EXPIRY_INTERVAL, t->wish.session_expiry_s);
+    t->session_expiry_s = get_number(p,
+        MQTTPROPERTY_CODE_SESSION_EXPIRY_INTERVAL, t->request.session_expiry_s);
     t->is_retain_refused =
-        number(p, MQTTPROPERTY_CODE_RETAIN_AVAILABLE, 1) == 0;
-    connected(t, &link, number(p, MQTTPROPERTY_CODE_MAXIMUM_QOS, 2) == 0);
+        get_number(p, MQTTPROPERTY_CODE_RETAIN_AVAILABLE, 1) == 0;
+    connected(t, &link, get_number(p, MQTTPROPERTY_CODE_MAXIMUM_QOS, 2) == 0);
 }
 
 /* ---- lost ---------------------------------------------------------------- */
 
-/* What Paho's two texts mean.  A broker that does not know MQTT 5 may hang up
-   on CONNECT without a word, as RabbitMQ 3.10 does; so does a port of TLS. */
+/* Explain Paho's two generic messages.  A TLS port closes the connection after
+   a plain CONNECT.  So may a broker without MQTT 5, such as RabbitMQ 3.10;
+   others answer with a 3.1.1 CONNACK (issue 1543). */
 static const char *explain(const struct paho *t, const char *message)
 {
     if (message == NULL)
         return "not reachable";
     if (strcmp(message, "TCP/TLS connect failure") == 0)
         return postbag__paho_tls_is_begun(t)
-                   ? "it ended the TLS handshake; does this port speak TLS?"
+                   ? "closed during the TLS handshake; does this port speak "
+                     "TLS?"
                    : "refused, or not reachable";
     if (strcmp(message, "TCP connect completion failure") != 0)
         return message;
-    if (t->is_tls)
+    if (t->servers.is_tls)
         return postbag__paho_is_v5(t)
-                   ? "it hung up on our CONNECT; does it know MQTT 5? see "
+                   ? "closed after CONNECT; does it support MQTT 5? see "
                      "option mqtt_version"
-                   : "it hung up on our CONNECT";
+                   : "closed after CONNECT";
     return postbag__paho_is_v5(t)
-               ? "it hung up on our CONNECT; does this port want TLS (ssl://)? "
-                 "does it know MQTT 5? see option mqtt_version"
-               : "it hung up on our CONNECT; does this port want TLS (ssl://)?";
+               ? "closed after CONNECT; does this port want TLS (ssl://)? "
+                 "does it support MQTT 5? see option mqtt_version"
+               : "closed after CONNECT; does this port want TLS (ssl://)?";
 }
 
 static void refused_by(struct paho *t, int code, const char *where)
@@ -212,7 +191,7 @@ static void refused_by(struct paho *t, int code, const char *where)
         "the broker refused the connection: 0x%02x (%s), at %s%s",
         (unsigned)code, postbag_reason_text(code, 1), where,
         is_v5 && (code == 0x84 || code == 1)
-            ? "; it may not know MQTT 5: see option mqtt_version"
+            ? "; it may not support MQTT 5: see option mqtt_version"
             : "");
     report_lost(t, POSTBAG_EREFUSED, code, text);
 }
@@ -241,10 +220,9 @@ static void on_failed(void *ctx, MQTTAsync_failureData *d)
     failed(ctx, d->code, d->message);
 }
 
-/* The refusal stands in code up to 1.3.14, in reasonCode from 1.3.15 on. */
 static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
 {
-    failed(ctx, d->reasonCode > 0 ? (int)d->reasonCode : d->code, d->message);
+    failed(ctx, postbag__paho_connack_code(d), d->message);
 }
 
 static void on_connection_lost(void *ctx, char *cause)
@@ -253,23 +231,24 @@ static void on_connection_lost(void *ctx, char *cause)
     report_lost(ctx, POSTBAG_ELINK, 0, "the connection was lost");
 }
 
-/* What the broker says in words, as "; <text>", or "". */
-static void add_words(
+/* Append "; <property>" if present, with control characters replaced. */
+static void append_property(
     char *out, size_t size, MQTTProperties *p, enum MQTTPropertyCodes id)
 {
-    const MQTTProperty *words = MQTTProperties_getProperty(p, id);
+    const MQTTProperty *property = MQTTProperties_getProperty(p, id);
     size_t used = strlen(out);
-    if (words == NULL)
+    if (property == NULL)
         return;
-    (void)snprintf(out + used, size - used, "; %.*s", words->value.data.len,
-        words->value.data.data);
+    (void)snprintf(out + used, size - used, "; %.*s", property->value.data.len,
+        property->value.data.data);
     for (char *c = out + used; *c != '\0'; c++) {
         if ((unsigned char)*c < ' ' || *c == 0x7f)
             *c = '?';
     }
 }
 
-/* MQTT 5 only.  Paho closes the socket next and calls nothing else. */
+/* MQTT 5 only.  Paho then closes the socket without calling on_connection_lost
+   (issue 1619). */
 static void on_disconnected(
     void *ctx, MQTTProperties *props, enum MQTTReasonCodes reason)
 {
@@ -277,12 +256,13 @@ static void on_disconnected(
     (void)snprintf(text, sizeof(text),
         "the broker disconnected us: 0x%02x (%s)", (unsigned)reason,
         postbag_reason_text((int)reason, 0));
-    add_words(text, sizeof(text), props, MQTTPROPERTY_CODE_REASON_STRING);
-    add_words(text, sizeof(text), props, MQTTPROPERTY_CODE_SERVER_REFERENCE);
+    append_property(text, sizeof(text), props, MQTTPROPERTY_CODE_REASON_STRING);
+    append_property(
+        text, sizeof(text), props, MQTTPROPERTY_CODE_SERVER_REFERENCE);
     report_lost(ctx, POSTBAG_EREFUSED, (int)reason, text);
 }
 
-/* ---- begin --------------------------------------------------------------- */
+/* ---- CONNECT ------------------------------------------------------------- */
 
 static int add_number(
     MQTTProperties *p, enum MQTTPropertyCodes id, uint32_t value)
@@ -295,16 +275,11 @@ static int add_number(
     return postbag__paho_error(MQTTProperties_add(p, &property));
 }
 
-static uint32_t at_most(uint32_t value, uint32_t limit)
-{
-    return value < limit ? value : limit;
-}
-
 /* A will waits no longer than the session lives (MQTT 5, 3.1.2.5). */
 static uint32_t session_expiry(
     const struct paho *t, const struct postbag_connect *c)
 {
-    uint32_t expiry = at_most(c->session_expiry_s, FOUR_BYTE_MAX);
+    uint32_t expiry = postbag__paho_clamp_u32(c->session_expiry_s);
     uint32_t delay = t->config.will_delay_s;
     return expiry > delay ? expiry : delay;
 }
@@ -318,22 +293,23 @@ static int add_properties(
         err = add_number(p, MQTTPROPERTY_CODE_SESSION_EXPIRY_INTERVAL, expiry);
     if (err == POSTBAG_OK && c->receive_max > 0)
         err = add_number(p, MQTTPROPERTY_CODE_RECEIVE_MAXIMUM,
-            at_most(c->receive_max, 65535));
+            c->receive_max < 65535 ? c->receive_max : 65535);
     if (err == POSTBAG_OK && c->max_packet > 0)
         err = add_number(p, MQTTPROPERTY_CODE_MAXIMUM_PACKET_SIZE,
-            at_most(c->max_packet, FOUR_BYTE_MAX));
+            postbag__paho_clamp_u32(c->max_packet));
     return err;
 }
 
-static int set_callbacks(struct paho *t)
+static int set_callbacks(struct paho *t, MQTTAsync_messageArrived *on_message)
 {
     int rc = MQTTAsync_setCallbacks(
-        t->handle, t, on_connection_lost, postbag__paho_on_message, NULL);
+        t->handle, t, on_connection_lost, on_message, NULL);
     if (rc == MQTTASYNC_SUCCESS)
         rc = MQTTAsync_setDisconnected(t->handle, t, on_disconnected);
     return rc == MQTTASYNC_SUCCESS ? POSTBAG_OK : POSTBAG_ESTATE;
 }
 
+/* Always set the version: the default falls back to MQTT 3.1 (issue 1341). */
 static void fill_v3(MQTTAsync_connectOptions *o, unsigned is_clean)
 {
     o->MQTTVersion = MQTTVERSION_3_1_1;
@@ -353,13 +329,17 @@ static void fill_v5(
     o->onFailure5 = on_failed5;
 }
 
+/* The core owns the window, retries and reconnects.  At its own in-flight limit
+   Paho sends one window a second (issue 1457).  Its reconnect races (issue
+   496).  Its server list stays at the last URI (issue 1661) and, in newer
+   versions, prints while it connects. */
 static void fill_common(MQTTAsync_connectOptions *o, struct paho *t,
     const struct postbag_connect *c)
 {
     o->keepAliveInterval = (int)t->keepalive_s;
     o->connectTimeout =
         c->timeout_ms > 0 ? (int)(c->timeout_ms / 1000) + 1 : 30;
-    o->maxInflight = 65535; /* the window is the engine's */
+    o->maxInflight = 65535;
     o->retryInterval = 0;
     o->automaticReconnect = 0;
     o->username = t->username;
@@ -389,8 +369,9 @@ struct connect_parts {
 static int fill_will(
     MQTTAsync_connectOptions *o, struct paho *t, struct connect_parts *parts)
 {
-    if (t->wish.will_topic != NULL) {
-        parts->will = will_options(t->wish.will_topic, t->wish.will_payload, 1);
+    if (t->request.will_topic != NULL) {
+        parts->will =
+            will_options(t->request.will_topic, t->request.will_payload, 1);
         o->will = &parts->will;
         return POSTBAG_OK;
     }
@@ -406,8 +387,10 @@ static int fill_will(
         MQTTPROPERTY_CODE_WILL_DELAY_INTERVAL, t->config.will_delay_s);
 }
 
-int postbag__paho_link_begin(struct paho *t, const struct postbag_connect *c)
+int postbag__paho_link_begin(
+    struct paho *t, MQTTAsync_messageArrived *on_message)
 {
+    const struct postbag_connect *c = &t->request;
     MQTTAsync_connectOptions o = MQTTAsync_connectOptions_initializer;
     struct connect_parts parts = {
         .properties = MQTTProperties_initializer,
@@ -419,11 +402,11 @@ int postbag__paho_link_begin(struct paho *t, const struct postbag_connect *c)
         fill_v5(&o, is_clean, &parts.properties);
     else
         fill_v3(&o, is_clean);
-    if (t->is_tls) {
+    if (t->servers.is_tls) {
         postbag__paho_tls_options(t, &parts.tls);
         o.ssl = &parts.tls;
     }
-    int err = set_callbacks(t);
+    int err = set_callbacks(t, on_message);
     if (err == POSTBAG_OK && postbag__paho_is_v5(t))
         err = add_properties(t, &parts.properties, c);
     if (err == POSTBAG_OK)

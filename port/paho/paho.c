@@ -1,30 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The transport over Eclipse Paho's MQTTAsync: its five functions, and the
- * life of the handle behind each connection.
+ * The transport over Paho's MQTTAsync: create, connect, disconnect, destroy.
  *
- * After MQTTAsync_destroy has returned no callback of that handle runs or will
- * run: destroy takes Paho's global mutex, which Paho holds around every
- * callback, and under it removes the handle from the list by which Paho's
- * threads find handles.  Within destroy every message that is still in flight
- * or queued fails, on the calling thread.  It ends a live connection with a
- * DISCONNECT, so that MQTTAsync_disconnect (which may wait 3 s) is not needed.
+ * Each connection attempt has its own Paho handle.  For an IP address, connect
+ * creates it; for a host name, the resolver's thread does after the lookup.
  *
- * The last destroy of a process stops Paho's threads and lets go of its mutex
- * meanwhile; a connect in that moment would count on threads that are about to
- * end.  Hence handles are made and destroyed under one lock of ours.
- *
- * An attempt on an address makes its handle within connect; one on a name does
- * so when the name is found, on the thread of resolve.c.
+ * No callback runs once MQTTAsync_destroy has returned: it unregisters the
+ * handle under the mutex that Paho holds around callbacks.  It fails every
+ * queued or unacknowledged message on the calling thread.  It also sends
+ * DISCONNECT, so MQTTAsync_disconnect, which can wait 3 s, is not needed.
  */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "paho_transport.h"
+#include "workarounds/workarounds.h"
 
-static pthread_mutex_t handles_lock = PTHREAD_MUTEX_INITIALIZER;
-
-/* Ours, else the one that this broker gave us, else "": it shall give one. */
+/* The configured ID, or the one this broker assigned, or "" to ask for one. */
 static const char *client_id(const struct paho *t)
 {
     const char *assigned = t->servers.list[t->server].assigned_id;
@@ -40,12 +31,15 @@ static void set_state(struct paho *t, enum link_state state)
     pthread_mutex_unlock(&t->lock);
 }
 
-/* ---- begin --------------------------------------------------------------- */
+/* ---- connect ------------------------------------------------------------- */
 
-static int make_handle(struct paho *t)
+/* Paho must not store or queue messages.  Its persistence crashes, leaks and
+   restores out of order (issues 998, 1373, 1374, 1388) and does not delay a
+   PUBACK.  Its offline queue drops messages without a callback (issue 1542). */
+static int create_handle(struct paho *t)
 {
     MQTTAsync_createOptions o = MQTTAsync_createOptions_initializer;
-    char uri[SPELLING_BYTES + 16];
+    char uri[ALIAS_BYTES + 16];
     o.MQTTVersion = (int)t->config.mqtt_version;
     o.sendWhileDisconnected = 0;
     o.maxBufferedMessages = SLOT_COUNT;
@@ -54,28 +48,25 @@ static int make_handle(struct paho *t)
         &t->handle, uri, client_id(t), MQTTCLIENT_PERSISTENCE_NONE, NULL, &o));
 }
 
-/* The target is known. */
-static int begin(struct paho *t)
+/* Connect to the chosen address. */
+static int start_attempt(struct paho *t)
 {
     struct sigpipe sigpipe;
-    postbag__paho_tls_begin(t);
-    pthread_mutex_lock(&handles_lock);
-    postbag__paho_sigpipe_block(&sigpipe); /* Paho's threads inherit that */
+    postbag__paho_tls_expect(t);
+    postbag__paho_handles_lock(&sigpipe);
     int err = postbag__paho_idle_handle_acquire(t);
     if (err == POSTBAG_OK)
-        err = make_handle(t);
+        err = create_handle(t);
     if (err == POSTBAG_OK) {
         postbag__paho_trace_begin(t);
-        err = postbag__paho_link_begin(t, &t->wish);
+        err = postbag__paho_link_begin(t, postbag__paho_on_message);
     }
-    postbag__paho_sigpipe_restore(&sigpipe);
-    pthread_mutex_unlock(&handles_lock);
+    postbag__paho_handles_unlock(&sigpipe);
     postbag__paho_credentials_wipe(t);
     return err;
 }
 
-/* Not found, or no connection could be begun. */
-static void give_up(struct paho *t, const char *why)
+static void fail_attempt(struct paho *t, const char *why)
 {
     char text[TEXT_BYTES + 2 * HOST_BYTES];
     (void)snprintf(
@@ -83,15 +74,15 @@ static void give_up(struct paho *t, const char *why)
     postbag__paho_link_drop(t, POSTBAG_ELINK, 0, text);
 }
 
-static void on_answer(void *ctx, const struct addrinfo *list, const char *why)
+static void on_resolved(void *ctx, const struct addrinfo *list, const char *why)
 {
     struct paho *t = ctx;
     if (list == NULL)
-        give_up(t, why);
+        fail_attempt(t, why);
     else if (postbag__paho_target_pick(t, list) != POSTBAG_OK)
-        give_up(t, "has no address that Paho can use");
-    else if (begin(t) != POSTBAG_OK)
-        give_up(t, "Paho does not begin to connect; out of memory?");
+        fail_attempt(t, "has no address that Paho can use");
+    else if (start_attempt(t) != POSTBAG_OK)
+        fail_attempt(t, "Paho could not start connecting; out of memory?");
 }
 
 static int look_up(struct paho *t, const char *host)
@@ -99,17 +90,17 @@ static int look_up(struct paho *t, const char *host)
     char why[TEXT_BYTES + HOST_BYTES];
     const char *busy = postbag__paho_resolver_busy(t->resolver, host);
     if (busy == NULL)
-        return postbag__paho_resolver_ask(t->resolver, host, on_answer, t);
+        return postbag__paho_resolver_ask(t->resolver, host, on_resolved, t);
     (void)snprintf(
-        why, sizeof(why), "the resolver has not answered yet about %s", busy);
-    give_up(t, why);
+        why, sizeof(why), "the DNS lookup of %s is still running", busy);
+    fail_attempt(t, why);
     return POSTBAG_OK;
 }
 
 static void prepare(struct paho *t, const struct postbag_connect *c,
     const struct postbag_transport_events *up)
 {
-    t->wish = *c;
+    t->request = *c;
     t->up = up;
     t->generation = c->generation;
     t->max_packet = 0;
@@ -118,8 +109,8 @@ static void prepare(struct paho *t, const struct postbag_connect *c,
     set_state(t, LINK_CONNECTING);
 }
 
-/* What the application and the files of options say now; 0: lost, without. */
-static unsigned is_equipped(struct paho *t)
+/* Load the current credentials and certificates; 0: reported as lost. */
+static unsigned load_secrets(struct paho *t)
 {
     struct postbag_fault why;
     int err = postbag__paho_credentials_take(t, &why);
@@ -130,38 +121,35 @@ static unsigned is_equipped(struct paho *t)
     return err == POSTBAG_OK;
 }
 
-/* ---- end ----------------------------------------------------------------- */
+/* ---- disconnect ---------------------------------------------------------- */
 
 static void destroy_handle(struct paho *t)
 {
     struct sigpipe sigpipe;
     if (t->handle == NULL)
         return;
-    pthread_mutex_lock(&handles_lock);
-    postbag__paho_sigpipe_block(&sigpipe);
+    postbag__paho_handles_lock(&sigpipe);
     MQTTAsync_destroy(&t->handle);
-    postbag__paho_sigpipe_restore(&sigpipe);
-    pthread_mutex_unlock(&handles_lock);
+    postbag__paho_handles_unlock(&sigpipe);
     t->handle = NULL;
 }
 
-/* Nothing is left of the connection afterwards. */
-static void end(struct paho *t)
+/* Release everything that belongs to the connection. */
+static void end_connection(struct paho *t)
 {
-    set_state(t, LINK_LOST); /* up and lost are not reported any more */
+    set_state(t, LINK_LOST); /* suppresses further up and lost events */
     postbag__paho_resolver_forget(t->resolver);
     destroy_handle(t);
     postbag__paho_trace_end(t);
     postbag__paho_tls_end(t);
     postbag__paho_credentials_wipe(t);
-    postbag__paho_cork_clear(t);
-    postbag__paho_slots_settle(t);
+    postbag__paho_send_end(t);
     postbag__paho_socket_close(t);
     set_state(t, LINK_NONE);
     t->up = NULL;
 }
 
-/* ---- the five ------------------------------------------------------------ */
+/* ---- operations ---------------------------------------------------------- */
 
 static int connect_link(struct postbag_transport *base,
     const struct postbag_connect *c, const struct postbag_transport_events *up)
@@ -172,12 +160,11 @@ static int connect_link(struct postbag_transport *base,
     postbag__paho_resolver_lock(t->resolver);
     prepare(t, c, up);
     const struct server *s = postbag__paho_target_server(t, c->server);
-    postbag__paho_target_set(t, s->host);
     int err = POSTBAG_OK;
-    if (is_equipped(t))
-        err = s->is_numeric ? begin(t) : look_up(t, s->host);
+    if (load_secrets(t))
+        err = s->is_numeric ? start_attempt(t) : look_up(t, s->host);
     if (err != POSTBAG_OK)
-        end(t);
+        end_connection(t);
     postbag__paho_resolver_unlock(t->resolver);
     return err;
 }
@@ -186,18 +173,17 @@ static void disconnect_link(struct postbag_transport *base, unsigned abort)
 {
     struct paho *t = postbag__paho_of(base);
     postbag__paho_resolver_lock(t->resolver);
-    /* Not shut without abort: a message that arrives now is still handed up,
-       for its PUBACK may still leave. */
+    /* An abort must not send DISCONNECT, which would cancel the will.  Else
+       keep the socket open: an arriving message can still be acknowledged. */
     if (abort)
         postbag__paho_socket_shut(t);
-    end(t);
+    end_connection(t);
     postbag__paho_resolver_unlock(t->resolver);
 }
 
-static void free_config(struct paho *t)
+static void free_transport(struct paho *t)
 {
-    postbag__paho_servers_free(&t->servers);
-    postbag__paho_config_free(&t->config);
+    postbag__paho_config_free(t);
     free(t->properties);
     free(t);
 }
@@ -205,12 +191,13 @@ static void free_config(struct paho *t)
 static void destroy_transport(struct postbag_transport *base)
 {
     struct paho *t = postbag__paho_of(base);
+    struct sigpipe sigpipe;
     postbag__paho_resolver_free(t->resolver);
-    pthread_mutex_lock(&handles_lock);
+    postbag__paho_handles_lock(&sigpipe);
     postbag__paho_idle_handle_release(t);
-    pthread_mutex_unlock(&handles_lock);
+    postbag__paho_handles_unlock(&sigpipe);
     (void)pthread_mutex_destroy(&t->lock);
-    free_config(t);
+    free_transport(t);
 }
 
 static const struct postbag_transport_ops ops = {
@@ -239,24 +226,23 @@ int postbag_paho_new(struct postbag_transport **out,
     *out = NULL;
     struct paho *t = calloc(1, sizeof(*t));
     if (t == NULL)
-        return postbag__paho_refuse(why, POSTBAG_ENOMEM, "out of memory");
-    int err = postbag__paho_config_take(&t->config, &t->servers, config, why);
+        return postbag__paho_no_memory(why);
+    int err = postbag__paho_config_load(t, config, why);
     if (err != POSTBAG_OK) {
-        free(t);
+        free_transport(t);
         return err;
     }
     t->resolver = postbag__paho_resolver_new();
     if (t->resolver == NULL) {
-        free_config(t);
-        return postbag__paho_refuse(why, POSTBAG_ENOMEM, "out of memory");
+        free_transport(t);
+        return postbag__paho_no_memory(why);
     }
     t->base.ops = &ops;
-    t->is_tls = t->servers.is_tls;
     t->keepalive_s = t->config.keepalive_s;
     t->fd = -1;
     /* with default attributes this does not fail on Linux */
     (void)pthread_mutex_init(&t->lock, NULL);
-    postbag__paho_slots_init(t);
+    postbag__paho_send_init(t);
     *out = &t->base;
     return POSTBAG_OK;
 }

@@ -11,7 +11,7 @@
  * messages in its buffers (or OpenSSL in its); they get no PUBACK either and
  * come again.  on_message always returns 1: after a 0 Paho would keep the
  * message, acknowledge it all the same, and acknowledge later ones before we
- * have seen them.
+ * have seen them (issues 564, 1345).
  *
  * The callbacks run on Paho's receiving thread, one message after the other.
  */
@@ -150,7 +150,7 @@ int postbag__paho_on_message(
     (void)topic_len; /* a topic has no NUL (MQTT 5, 1.5.4) */
     if (!is_shut(t) && hand_up(t, topic, m) < 0)
         postbag__paho_link_drop(t, POSTBAG_ELINK, 0,
-            "a message was not taken; the broker will send it again");
+            "could not store an incoming message; the broker will resend it");
     MQTTAsync_freeMessage(&m);
     MQTTAsync_free(topic);
     return 1;
@@ -169,7 +169,7 @@ static void refused(struct paho *t, int reason)
 
 /* The context of each request is its struct postbag_subscription.  All those of
    the plain subscribe share t->plain: there, anything less than QoS 1 ends the
-   connection, because it could not be reported otherwise. */
+   connection: QoS 0 can lose commands, and there is no other way to say so. */
 static void answered(struct postbag_subscription *request, int reason)
 {
     struct paho *t = request->transport_data;
@@ -179,7 +179,7 @@ static void answered(struct postbag_subscription *request, int reason)
     }
     if (request == &t->plain && reason < 1) {
         postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason,
-            "the broker grants a subscription QoS 0 only (0x00)");
+            "the broker granted only QoS 0 for a subscription (0x00)");
         return;
     }
     request->reason = reason;

@@ -1,32 +1,40 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * PUBLISH with QoS 1, and what became of it.
+ * PUBLISH with QoS 1, and its result.
  *
- * Each accepted send owns one slot until Paho reports it: onSuccess (PUBACK
- * below 0x80), onFailure5 with a reason (PUBACK of 0x80 and more), or a
- * failure without one (the connection died, or MQTTAsync_destroy gives back
- * what is still in flight; perhaps delivered).  deliveryComplete is not used:
- * it also fires for refused messages.  Of Paho's failure data only code,
- * reasonCode and the Reason String are read; packet_type points into freed
- * memory up to 1.3.12.
+ * Each accepted send holds a slot until Paho reports one of: success (PUBACK
+ * below 0x80), refusal (PUBACK of 0x80 or more), or a failure without a reason
+ * (the connection ended; the message may have been delivered).  Paho's
+ * deliveryComplete is not used, because it also fires for refused messages.
  *
- * send runs on the engine's thread, the callbacks on Paho's or, within
- * disconnect, on the engine's.
+ * send runs on the engine's thread.  The callbacks run on Paho's threads or,
+ * within disconnect, on the engine's.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "paho_transport.h"
+#include "workarounds/workarounds.h"
 
 /* MQTT 5, 1.5.5: the largest remaining length */
 #define REMAINING_MAX 268435455u
-#define STRING_MAX 65535u
 #define FIRST_REFUSAL 0x80
+
+/* A message in Paho's form.  All pointers are borrowed. */
+struct publish {
+    struct slot *slot;
+    const char *topic;
+    const void *payload; /* never NULL */
+    size_t payload_len;
+    int retain;
+    MQTTProperties properties;
+};
+
+static void flush(struct paho *t);
 
 /* ---- slots --------------------------------------------------------------- */
 
-void postbag__paho_slots_init(struct paho *t)
+void postbag__paho_send_init(struct paho *t)
 {
     t->free_slots = NULL;
     for (size_t i = SLOT_COUNT; i > 0; i--) {
@@ -36,7 +44,7 @@ void postbag__paho_slots_init(struct paho *t)
     }
 }
 
-static int take_slot(struct paho *t, uint32_t token, struct slot **out)
+static int acquire_slot(struct paho *t, uint32_t token, struct slot **out)
 {
     int err = POSTBAG_OK;
     pthread_mutex_lock(&t->lock);
@@ -55,7 +63,7 @@ static int take_slot(struct paho *t, uint32_t token, struct slot **out)
     return err;
 }
 
-static uint32_t give_slot(struct slot *s)
+static uint32_t release_slot(struct slot *s)
 {
     struct paho *t = s->owner;
     pthread_mutex_lock(&t->lock);
@@ -68,60 +76,46 @@ static uint32_t give_slot(struct slot *s)
     return token;
 }
 
-static void settle_with(struct slot *s, int err, int reason, const char *text)
+static void settle(struct slot *s, int err, int reason, const char *text)
 {
     const struct postbag_transport_events *up = s->owner->up;
-    up->settled(up->ctx, give_slot(s), err, reason, text);
+    up->settled(up->ctx, release_slot(s), err, reason, text);
     if (err != POSTBAG_ELINK)
-        postbag__paho_cork_flush(s->owner);
+        flush(s->owner);
 }
 
-static void settle(struct slot *s, int err, int reason)
-{
-    settle_with(s, err, reason, NULL);
-}
-
-/* Paho drops a queued command without a callback when its malloc fails. */
-void postbag__paho_slots_settle(struct paho *t)
-{
-    for (size_t i = 0; i < SLOT_COUNT; i++) {
-        if (t->slots[i].is_used)
-            settle(&t->slots[i], POSTBAG_ELINK, 0);
-    }
-}
-
-/* ---- callbacks ----------------------------------------------------------- */
+/* ---- results ------------------------------------------------------------- */
 
 static void on_acked(void *ctx, MQTTAsync_successData *d)
 {
     (void)d;
-    settle(ctx, POSTBAG_OK, 0);
+    settle(ctx, POSTBAG_OK, 0, NULL);
 }
 
 static void on_acked5(void *ctx, MQTTAsync_successData5 *d)
 {
-    settle(ctx, POSTBAG_OK, postbag__paho_puback_reason(d));
+    settle(ctx, POSTBAG_OK, postbag__paho_puback_reason(d), NULL);
 }
 
 static void on_failed(void *ctx, MQTTAsync_failureData *d)
 {
     (void)d;
-    settle(ctx, POSTBAG_ELINK, 0);
+    settle(ctx, POSTBAG_ELINK, 0, NULL);
 }
 
-/* Up to a NUL, and no more than anybody will read. */
+/* Pass on the broker's Reason String, truncated. */
 static void refused(struct slot *s, int reason, MQTTProperties *p)
 {
-    const MQTTProperty *words =
+    const MQTTProperty *property =
         MQTTProperties_getProperty(p, MQTTPROPERTY_CODE_REASON_STRING);
     char text[256];
-    if (words == NULL) {
-        settle(s, POSTBAG_EREFUSED, reason);
+    if (property == NULL) {
+        settle(s, POSTBAG_EREFUSED, reason, NULL);
         return;
     }
-    (void)snprintf(text, sizeof(text), "%.*s", words->value.data.len,
-        words->value.data.data);
-    settle_with(s, POSTBAG_EREFUSED, reason, text);
+    (void)snprintf(text, sizeof(text), "%.*s", property->value.data.len,
+        property->value.data.data);
+    settle(s, POSTBAG_EREFUSED, reason, text);
 }
 
 static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
@@ -130,29 +124,45 @@ static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
     if (reason >= FIRST_REFUSAL)
         refused(ctx, reason, &d->properties);
     else
-        settle(ctx, POSTBAG_ELINK, 0);
+        settle(ctx, POSTBAG_ELINK, 0, NULL);
+}
+
+/* After an error no callback follows. */
+static int publish(struct paho *t, const struct publish *m)
+{
+    MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
+    r.context = m->slot;
+    if (postbag__paho_is_v5(t)) {
+        r.onSuccess5 = on_acked5;
+        r.onFailure5 = on_failed5;
+        r.properties = m->properties;
+    } else {
+        r.onSuccess = on_acked;
+        r.onFailure = on_failed;
+    }
+    return postbag__paho_error(MQTTAsync_send(t->handle, m->topic,
+        (int)m->payload_len, m->payload, 1, m->retain, &r));
 }
 
 /* ---- properties ---------------------------------------------------------- */
 
-/* A list that points into the frame.  Paho copies it when it is sent;
- * MQTTProperties_add would copy it once more, by a heap that books each piece
- * under one lock for all its threads. */
+/* A property list that points into the frame; Paho copies it in send.
+   MQTTProperties_add would copy it again, under Paho's global heap lock. */
 struct builder {
     MQTTProperties list;
     int err;
 };
 
-/* Kept for the next one. */
-static int make_room(struct paho *t, const struct postbag_frame *f)
+/* The array is kept for the next send. */
+static int reserve_properties(struct paho *t, const struct postbag_frame *f)
 {
-    enum { NOT_OF_USERS = 5 };
-    size_t room = f->property_count + NOT_OF_USERS;
-    if (room <= t->property_room)
+    enum { STANDARD_PROPERTIES = 5 };
+    size_t capacity = f->property_count + STANDARD_PROPERTIES;
+    if (capacity <= t->property_capacity)
         return POSTBAG_OK;
     free(t->properties);
-    t->properties = calloc(room, sizeof(*t->properties));
-    t->property_room = t->properties == NULL ? 0 : room;
+    t->properties = calloc(capacity, sizeof(*t->properties));
+    t->property_capacity = t->properties == NULL ? 0 : capacity;
     return t->properties == NULL ? POSTBAG_ENOMEM : POSTBAG_OK;
 }
 
@@ -166,7 +176,7 @@ static MQTTLenString string_of(struct builder *b, const void *bytes, size_t len)
     };
 }
 
-/* bytes: of its value on the wire (MQTT 5, 2.2.2.2). */
+/* bytes is the encoded size of the value (MQTT 5, 2.2.2.2). */
 static void add(struct builder *b, const MQTTProperty *p, size_t bytes)
 {
     if ((size_t)b->list.length > REMAINING_MAX)
@@ -207,9 +217,7 @@ static int build(struct builder *b, const struct postbag_frame *f)
     MQTTProperty is_text = {
         .identifier = MQTTPROPERTY_CODE_PAYLOAD_FORMAT_INDICATOR};
     is_text.value.byte = 1;
-    /* Paho 1.3.12 cannot encode more: 68 years are as good as 136 */
-    expiry.value.integer4 =
-        f->expiry_s & 0x80000000u ? 0x7FFFFFFFu : f->expiry_s;
+    expiry.value.integer4 = postbag__paho_clamp_u32(f->expiry_s);
     if (f->is_text)
         add(b, &is_text, 1);
     if (f->expiry_s > 0)
@@ -224,19 +232,141 @@ static int build(struct builder *b, const struct postbag_frame *f)
     return b->err;
 }
 
-/* ---- send ---------------------------------------------------------------- */
+/* ---- the cork ------------------------------------------------------------ */
 
 /*
- * Before anything is given to Paho the socket is asked whether it takes bytes.
- * What Paho could not write it queues, and what is queued when the handle is
- * destroyed leaks (topic and payload); and a PUBLISH whose write fails is
- * freed twice, which only Paho's own heap check catches.  So while a link
- * stalls nothing is added, and to a dead one nothing is written, but for what
- * was on its way in that moment.
+ * While the transport is corked, the callback of the next PUBACK passes queued
+ * messages to Paho.  MQTTAsync_send needs the mutex that Paho's threads hold
+ * for all their work.  The engine's thread would sleep on it for each message,
+ * whereas a callback holds it already.  docs/benchmarks.md has the figures.
+ *
+ * Order is kept: only the engine's thread appends, one thread at a time
+ * flushes, and a message stays in the queue until Paho has it.
  */
+struct queued {
+    struct queued *next;
+    struct publish publish;
+    MQTTProperty properties[]; /* followed by the strings and the payload */
+};
+
+static char *copy(char **at, const void *bytes, size_t len)
+{
+    char *begin = memcpy(*at, bytes, len);
+    *at += len;
+    return begin;
+}
+
+static void copy_string(char **at, MQTTLenString *s)
+{
+    s->data = copy(at, s->data, (size_t)s->len);
+}
+
+static MQTTProperty copy_property(char **at, MQTTProperty p)
+{
+    int type = MQTTProperty_getType(p.identifier);
+    if (type >= MQTTPROPERTY_TYPE_BINARY_DATA)
+        copy_string(at, &p.value.data);
+    if (type == MQTTPROPERTY_TYPE_UTF_8_STRING_PAIR)
+        copy_string(at, &p.value.value);
+    return p;
+}
+
+/* Copy a message into one allocation. */
+static struct queued *copy_message(const struct publish *m)
+{
+    size_t count = (size_t)m->properties.count;
+    size_t topic = strlen(m->topic) + 1;
+    size_t bytes = topic + m->payload_len + (size_t)m->properties.length;
+    struct queued *p =
+        malloc(sizeof(*p) + count * sizeof(MQTTProperty) + bytes);
+    if (p == NULL)
+        return NULL;
+    char *at = (char *)(p->properties + count);
+    p->next = NULL;
+    p->publish = *m;
+    p->publish.topic = copy(&at, m->topic, topic);
+    p->publish.payload = copy(&at, m->payload, m->payload_len);
+    p->publish.properties.array = p->properties;
+    for (size_t i = 0; i < count; i++)
+        p->properties[i] = copy_property(&at, m->properties.array[i]);
+    return p;
+}
+
+static unsigned is_empty(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    size_t count = t->cork.count;
+    pthread_mutex_unlock(&t->lock);
+    return count == 0;
+}
+
+static void append(struct cork *c, struct queued *p)
+{
+    if (c->count++ == 0)
+        c->first = p;
+    else
+        c->last->next = p;
+    c->last = p;
+}
+
+static void drop_first(struct cork *c)
+{
+    struct queued *p = c->first;
+    c->first = p->next;
+    c->count--;
+    free(p);
+}
+
+/* Pass the queue to Paho, unless the peer has gone meanwhile.  These sends have
+   returned already, so an error can only be reported by dropping the link. */
+static void flush(struct paho *t)
+{
+    struct cork *c = &t->cork;
+    if (is_empty(t) || postbag__paho_socket_ready(t) == POSTBAG_ELINK)
+        return;
+    pthread_mutex_lock(&t->lock);
+    while (c->count > 0 && !c->is_flushing && t->state == LINK_UP) {
+        const struct publish *m = &c->first->publish;
+        c->is_flushing = 1;
+        pthread_mutex_unlock(&t->lock);
+        if (publish(t, m) != POSTBAG_OK)
+            postbag__paho_link_drop(t, POSTBAG_ELINK, 0,
+                "connection lost: Paho rejected a queued message");
+        pthread_mutex_lock(&t->lock);
+        c->is_flushing = 0;
+        drop_first(c);
+    }
+    pthread_mutex_unlock(&t->lock);
+}
+
+static int publish_or_queue(struct paho *t, const struct publish *m)
+{
+    if (!t->is_corked && is_empty(t))
+        return publish(t, m);
+    struct queued *p = copy_message(m);
+    if (p == NULL)
+        return POSTBAG_ENOMEM;
+    pthread_mutex_lock(&t->lock);
+    append(&t->cork, p);
+    unsigned is_puback_due = t->used_slots > t->cork.count;
+    pthread_mutex_unlock(&t->lock);
+    if (!t->is_corked || !is_puback_due)
+        flush(t);
+    return POSTBAG_OK;
+}
+
+void postbag__paho_cork(struct postbag_transport *base, unsigned is_on)
+{
+    struct paho *t = postbag__paho_of(base);
+    t->is_corked = is_on;
+    if (!is_on)
+        flush(t);
+}
+
+/* ---- send ---------------------------------------------------------------- */
 
 /* Bytes of a number in MQTT's variable length encoding. */
-static size_t width(size_t number)
+static size_t varint_size(size_t number)
 {
     size_t bytes = 1;
     for (; number > 127; number /= 128)
@@ -244,7 +374,7 @@ static size_t width(size_t number)
     return bytes;
 }
 
-/* Paho sends whatever it is given; a broker hangs up on what is too large. */
+/* Paho ignores Maximum Packet Size, and the broker would disconnect. */
 static int check_size(const struct paho *t, const struct postbag_frame *f,
     const MQTTProperties *p)
 {
@@ -253,45 +383,24 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
         return POSTBAG_EINVAL;
     size_t remaining = 2 + topic + 2 + f->payload_len;
     if (postbag__paho_is_v5(t))
-        remaining += width((size_t)p->length) + (size_t)p->length;
+        remaining += varint_size((size_t)p->length) + (size_t)p->length;
     if (remaining > REMAINING_MAX)
         return POSTBAG_EINVAL;
-    size_t packet = 1 + width(remaining) + remaining;
+    size_t packet = 1 + varint_size(remaining) + remaining;
     if (t->max_packet > 0 && packet > t->max_packet)
         return POSTBAG_EINVAL;
     return POSTBAG_OK;
 }
 
-int postbag__paho_publish(struct paho *t, const struct publish *m)
-{
-    MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
-    r.context = m->slot;
-    if (postbag__paho_is_v5(t)) {
-        r.onSuccess5 = on_acked5;
-        r.onFailure5 = on_failed5;
-        r.properties = m->properties;
-    } else {
-        r.onSuccess = on_acked;
-        r.onFailure = on_failed;
-    }
-    return postbag__paho_error(MQTTAsync_send(t->handle, m->topic,
-        (int)m->payload_len, m->payload, 1, m->retain, &r));
-}
-
-static int publish(struct paho *t, const struct postbag_frame *f,
-    const MQTTProperties *p, struct slot *s)
-{
-    const struct publish m = {
-        .slot = s,
-        .topic = f->topic,
-        .payload = f->payload_len > 0 ? f->payload : "",
-        .payload_len = f->payload_len,
-        .retain = f->retain != 0,
-        .properties = *p,
-    };
-    return postbag__paho_cork_send(t, &m);
-}
-
+/*
+ * Poll the socket first, so that a stalled or dead link gets no new messages.
+ * Paho queues unwritten data without limit and resumes a second late (issues
+ * 721, 1153).  For a failed write, see workarounds/write_guard.c.
+ *
+ * Before 1.3.15, destroying a handle leaks the topic and payload of its queued
+ * messages: at most window_bytes.  At full speed on loopback 17 were queued on
+ * average (without the cork 0.5 on two CPUs, and 17 on one).
+ */
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)
 {
@@ -299,9 +408,9 @@ int postbag__paho_send(struct postbag_transport *base,
     struct builder b = {.list = MQTTProperties_initializer};
     struct slot *s = NULL;
     int err;
-    if (f->retain && t->is_retain_refused)
+    if (f->retain && t->is_retain_refused) /* Paho does not check */
         return POSTBAG_EINVAL;
-    err = make_room(t, f);
+    err = reserve_properties(t, f);
     b.list.array = t->properties;
     if (err == POSTBAG_OK && postbag__paho_is_v5(t))
         err = build(&b, f);
@@ -310,11 +419,32 @@ int postbag__paho_send(struct postbag_transport *base,
     if (err == POSTBAG_OK)
         err = postbag__paho_socket_ready(t);
     if (err == POSTBAG_OK)
-        err = take_slot(t, token, &s);
+        err = acquire_slot(t, token, &s);
     if (err != POSTBAG_OK)
         return err;
-    err = publish(t, f, &b.list, s);
+    const struct publish m = {
+        .slot = s,
+        .topic = f->topic,
+        .payload = f->payload_len > 0 ? f->payload : "",
+        .payload_len = f->payload_len,
+        .retain = f->retain != 0,
+        .properties = b.list,
+    };
+    err = publish_or_queue(t, &m);
     if (err != POSTBAG_OK)
-        (void)give_slot(s); /* no callback comes */
+        (void)release_slot(s); /* no callback follows */
     return err;
+}
+
+void postbag__paho_send_end(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    while (t->cork.count > 0)
+        drop_first(&t->cork);
+    pthread_mutex_unlock(&t->lock);
+    /* Also covers commands that Paho dropped silently when out of memory. */
+    for (size_t i = 0; i < SLOT_COUNT; i++) {
+        if (t->slots[i].is_used)
+            settle(&t->slots[i], POSTBAG_ELINK, 0, NULL);
+    }
 }

@@ -1,85 +1,29 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The socket behind a Paho handle: found, tuned and hung up.
+ * The connection's socket: its options, its state, and shutting it down.
  *
- * Paho has no call that hands it out, and without it a message could not be
- * refused: whatever a callback returns, Paho acknowledges the message next.
- * So we read it from Paho's trace.  With the level PROTOCOL, Paho writes a
- * line "<date> <time> <fd> <client id> <- CONNACK rc: 0" and then, on the same
- * thread and within the same hold of its mutex, calls onSuccess.  The last
- * number that this thread was shown is therefore the socket of the handle
- * whose onSuccess runs, however many handles the process has and whatever
- * their client ids are.
- *
- * Trace level and callback are one per process and cannot be read back, so an
- * application's own are lost; hence they are ours only while a transport of
- * ours is connecting (a count, since there may be several), and off at other
- * times.
- *
- * We keep a duplicate of the descriptor: Paho closes its own without notice,
- * and its number may by then belong to somebody else.
+ * We keep a duplicate of the descriptor, because Paho closes its own without
+ * notice and the number may then be reused.
  */
-#include <errno.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
+#include <linux/tcp.h> /* libc's tcp_info lacks the byte counters */
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
-#include <stdlib.h>
+#include <stddef.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "paho_transport.h"
+#include "workarounds/workarounds.h"
 
-/* Unacknowledged bytes for so long: the peer is gone. */
+/* Give up on a peer that acknowledges no data for this long. */
 #define USER_TIMEOUT_MS 30000
 
-static pthread_mutex_t trace_lock = PTHREAD_MUTEX_INITIALIZER;
-static unsigned tracing; /* transports that are connecting */
-static _Thread_local int traced_fd = -1;
-
-/* Runs on any thread, with Paho's log mutex held; calls nothing of Paho. */
-static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
-{
-    (void)level;
-    const char *text = line != NULL ? strchr(line, ' ') : NULL;
-    text = text != NULL ? strchr(text + 1, ' ') : NULL;
-    if (text == NULL || text[1] < '0' || text[1] > '9')
-        return;
-    long fd = strtol(text + 1, NULL, 10);
-    traced_fd = fd <= INT32_MAX ? (int)fd : -1;
-}
-
-void postbag__paho_trace_begin(struct paho *t)
-{
-    pthread_mutex_lock(&t->lock);
-    t->is_traced = 1;
-    pthread_mutex_unlock(&t->lock);
-    pthread_mutex_lock(&trace_lock);
-    tracing++;
-    MQTTAsync_setTraceCallback(on_trace);
-    MQTTAsync_setTraceLevel(MQTTASYNC_TRACE_PROTOCOL);
-    pthread_mutex_unlock(&trace_lock);
-}
-
-void postbag__paho_trace_end(struct paho *t)
-{
-    pthread_mutex_lock(&t->lock);
-    unsigned was_traced = t->is_traced;
-    t->is_traced = 0;
-    pthread_mutex_unlock(&t->lock);
-    if (!was_traced)
-        return;
-    pthread_mutex_lock(&trace_lock);
-    if (--tracing == 0) {
-        MQTTAsync_setTraceLevel(MQTTASYNC_TRACE_ERROR);
-        MQTTAsync_setTraceCallback(NULL);
-    }
-    pthread_mutex_unlock(&trace_lock);
-}
-
-/* Paho sets no option at all.  None of these is worth losing a connection. */
-static void tune(int fd)
+/* Paho sets no options, so a dead peer would be noticed late.  Errors are
+   ignored: none of these is worth losing the connection. */
+static void set_options(int fd)
 {
     int on = 1;
     unsigned timeout = USER_TIMEOUT_MS;
@@ -90,21 +34,19 @@ static void tune(int fd)
         fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
 }
 
-int postbag__paho_socket_find(struct paho *t)
+int postbag__paho_socket_adopt(struct paho *t, int fd)
 {
     struct sockaddr_storage peer;
     socklen_t len = sizeof(peer);
-    int fd = traced_fd;
-    traced_fd = -1;
     if (fd < 0 || getpeername(fd, (struct sockaddr *)&peer, &len) != 0)
         return POSTBAG_EPROTO;
-    /* Paho's own: a program that the application starts must not hold the
-       connection open when we, or our process, are gone */
+    /* Otherwise a child process could keep the connection open after we exit.
+       Until the CONNACK the descriptor is unknown and stays inheritable. */
     (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
     fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0)
         return POSTBAG_EPROTO;
-    tune(fd);
+    set_options(fd);
     postbag__paho_write_guard_mark(fd);
     pthread_mutex_lock(&t->lock);
     t->fd = fd;
@@ -117,28 +59,26 @@ void postbag__paho_socket_shut(struct paho *t)
     pthread_mutex_lock(&t->lock);
     if (t->fd >= 0) {
         t->is_shut = 1;
-        /* ENOTCONN: the peer was faster */
+        /* fails only if the peer has closed it already */
         (void)shutdown(t->fd, SHUT_RDWR);
     }
     pthread_mutex_unlock(&t->lock);
 }
 
-/* POLLERR alone.  An ICMP message that came while the connection was made
-   stays in the socket's error queue, and POLLERR with it, for as long as the
-   connection lives (seen on Linux 6.18).  That is not its end: who took it for
-   one would wait for an event that never comes.  So the queue is emptied, and
-   the socket asked what is wrong with it. */
+/* An ICMP message received while connecting stays in the error queue, and poll
+   then reports POLLERR for the life of a healthy connection (seen on Linux
+   6.18).  So drain the queue and ask the socket for its real error. */
 static int is_alive(int fd)
 {
-    char room[512];
+    char control[512];
     int err = 0;
     socklen_t len = sizeof(err);
-    struct msghdr told;
+    struct msghdr message;
     do {
-        memset(&told, 0, sizeof(told));
-        told.msg_control = room;
-        told.msg_controllen = sizeof(room);
-    } while (recvmsg(fd, &told, MSG_ERRQUEUE | MSG_DONTWAIT) >= 0);
+        memset(&message, 0, sizeof(message));
+        message.msg_control = control;
+        message.msg_controllen = sizeof(control);
+    } while (recvmsg(fd, &message, MSG_ERRQUEUE | MSG_DONTWAIT) >= 0);
     return getsockopt(fd, SOL_SOCKET, SO_ERROR, &err, &len) == 0 && err == 0;
 }
 
@@ -152,7 +92,7 @@ int postbag__paho_socket_ready(struct paho *t)
     if (p.revents & (POLLHUP | POLLRDHUP | POLLNVAL))
         return POSTBAG_ELINK;
     if ((p.revents & POLLERR) && !is_alive(p.fd)) {
-        /* Paho can no longer read the error off it */
+        /* we consumed the error, so Paho would not see it */
         postbag__paho_socket_shut(t);
         return POSTBAG_ELINK;
     }
@@ -166,4 +106,23 @@ void postbag__paho_socket_close(struct paho *t)
         (void)close(t->fd);
     t->fd = -1;
     pthread_mutex_unlock(&t->lock);
+}
+
+/* SIOCOUTQ gives the bytes that the peer has not acknowledged yet, and TCP_INFO
+   those that it has (since Linux 4.1). */
+int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
+{
+    struct paho *t = postbag__paho_of(base);
+    struct tcp_info info = {0};
+    socklen_t len = sizeof(info);
+    int waiting = 0;
+    pthread_mutex_lock(&t->lock);
+    int is_known = t->fd >= 0 && ioctl(t->fd, SIOCOUTQ, &waiting) == 0 &&
+                   getsockopt(t->fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0;
+    pthread_mutex_unlock(&t->lock);
+    /* an older kernel fills in less */
+    if (!is_known || len < offsetof(struct tcp_info, tcpi_bytes_received))
+        return 0;
+    *taken = info.tcpi_bytes_acked;
+    return waiting > 0;
 }

@@ -7,12 +7,11 @@
  * the resolver gives (RFC 6724), until one has let us in.  That one is taken
  * again the next time: it is noted when the broker answers and struck out when
  * it is taken, so that an address that fails, in whatever way, loses its
- * place by itself.
+ * place by itself.  (Paho would try one address per name, IPv4 first.)
  *
- * Called with the lock of resolve.c held, but for worked, text and spell, which
- * are for the callbacks of the connection too.
+ * Called with the lock of resolve.c held, but for worked and text, which are
+ * for the callbacks of the connection too.
  */
-#include <arpa/inet.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -20,13 +19,18 @@
 
 #include "paho_transport.h"
 
+static void set_host(struct paho *t, const char *host)
+{
+    (void)snprintf(t->target_host, sizeof(t->target_host), "%s", host);
+}
+
 const struct server *postbag__paho_target_server(struct paho *t, uint32_t n)
 {
     t->server = (uint32_t)(n % t->servers.count);
     struct server *s = &t->servers.list[t->server];
     t->host_name = s->host;
     t->target_port = s->port;
-    t->target_host[0] = '\0';
+    set_host(t, s->host);
     return s;
 }
 
@@ -77,7 +81,7 @@ int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list)
         return POSTBAG_ELINK;
     unsigned is_picked = contains(list, s->good);
     if (is_picked)
-        postbag__paho_target_set(t, s->good);
+        set_host(t, s->good);
     else
         is_picked = find(
             list, s->tries++ % usable, t->target_host, sizeof(t->target_host));
@@ -85,46 +89,10 @@ int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list)
     return is_picked ? POSTBAG_OK : POSTBAG_ELINK;
 }
 
-void postbag__paho_target_set(struct paho *t, const char *host)
-{
-    (void)snprintf(t->target_host, sizeof(t->target_host), "%s", host);
-}
-
 void postbag__paho_target_worked(struct paho *t)
 {
     struct server *s = &t->servers.list[t->server];
     (void)snprintf(s->good, sizeof(s->good), "%s", t->target_host);
-}
-
-/* Zeros before the four octets count in base 32.  The libc (glibc, musl) reads
-   "0x7f.0x00.0x0000.0x01" as 127.0.0.1. */
-static void spell_v4(
-    const unsigned char octets[4], uint32_t number, char *out, size_t size)
-{
-    int width[4];
-    for (int i = 0; i < 4; i++)
-        width[i] = 2 + (int)(number >> (5 * i) & 31);
-    (void)snprintf(out, size, "0x%0*x.0x%0*x.0x%0*x.0x%0*x", width[0],
-        octets[0], width[1], octets[1], width[2], octets[2], width[3],
-        octets[3]);
-}
-
-/*
- * What Paho is told it asks for by SNI, so with TLS this is how we know our own
- * handshake (tls.c).  Hence a spelling that nobody uses by chance, with the
- * number of the attempt in it: for IPv6 as an interface, which means nothing
- * outside of link-local addresses, and for IPv4 in zeros.
- */
-void postbag__paho_target_spell(const struct paho *t, char *out, size_t size)
-{
-    unsigned char octets[sizeof(struct in_addr)];
-    if (!t->is_tls)
-        (void)snprintf(out, size, "%s", t->target_host);
-    else if (inet_pton(AF_INET, t->target_host, octets) == 1)
-        spell_v4(octets, t->tls_number, out, size);
-    else
-        (void)snprintf(
-            out, size, "%s%%%u", t->target_host, (unsigned)t->tls_number);
 }
 
 static void host_and_port(
@@ -137,11 +105,11 @@ static void host_and_port(
 
 void postbag__paho_target_uri(const struct paho *t, char *out, size_t size)
 {
-    char host[SPELLING_BYTES];
-    char where[SPELLING_BYTES + 8];
-    postbag__paho_target_spell(t, host, sizeof(host));
+    const char *host = t->servers.is_tls ? t->tls_alias : t->target_host;
+    char where[ALIAS_BYTES + 8];
     host_and_port(t, host, where, sizeof(where));
-    (void)snprintf(out, size, "%s://%s", t->is_tls ? "ssl" : "tcp", where);
+    (void)snprintf(
+        out, size, "%s://%s", t->servers.is_tls ? "ssl" : "tcp", where);
 }
 
 void postbag__paho_target_text(const struct paho *t, char *out, size_t size)

@@ -1,60 +1,31 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * TLS of the attempts that are going on: who expects a handshake, with what,
- * and what became of it.
+ * The TLS handshake of a connection attempt: apply the name to check, the trust
+ * store, the client certificate, ALPN and PSK, and record the result.
  *
- * An attempt loads what it needs (tls_files.c), waits in a list for the
- * handshake that the hook finds for it (tls_hook.c), and leaves the list when
- * it is up or lost.
- *
- * A handshake is known by the name that Paho asks for: it is the address, in a
- * spelling that only this attempt has (target.c).  The spellings come again
- * after a million attempts.
- *
- * The lock is taken last, and nothing is called while it is held.
+ * Paho is only told to verify the chain, and is given no trust store, not even
+ * the system's.  The hook (workarounds/tls_hook.c) lets us configure the SSL
+ * object, and the trust store is set last.  So if the hook does not run, or a
+ * setting fails, the handshake fails before CONNECT and its password are sent.
  */
-#include "tls.h"
-
+#include <openssl/err.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "tls_state.h"
+#include "workarounds/workarounds.h"
+
+/* Guards the reference count and the results in struct tls. */
 static pthread_mutex_t tls_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct paho *connecting; /* list by next_tls, guarded by tls_lock */
-static uint32_t attempts;       /* guarded by tls_lock */
 
-/* ---- for the hook -------------------------------------------------------- */
-
-unsigned postbag__paho_tls_is_wanted(void)
+static void retain(struct tls *s)
 {
     pthread_mutex_lock(&tls_lock);
-    unsigned is_wanted = connecting != NULL;
+    s->owners++;
     pthread_mutex_unlock(&tls_lock);
-    return is_wanted;
 }
 
-/* Paho asks for "[::1%1", without the other bracket. */
-static unsigned is_asked(const struct paho *t, const char *asked)
-{
-    char own[SPELLING_BYTES];
-    postbag__paho_target_spell(t, own, sizeof(own));
-    return strcmp(own, asked + (asked[0] == '[')) == 0;
-}
-
-struct tls *postbag__paho_tls_find(const char *asked)
-{
-    struct tls *found = NULL;
-    pthread_mutex_lock(&tls_lock);
-    for (struct paho *t = connecting; t != NULL; t = t->next_tls) {
-        if (is_asked(t, asked))
-            found = t->tls;
-    }
-    if (found != NULL)
-        found->owners++;
-    pthread_mutex_unlock(&tls_lock);
-    return found;
-}
-
-void postbag__paho_tls_leave(struct tls *s)
+static void release(struct tls *s)
 {
     pthread_mutex_lock(&tls_lock);
     unsigned owners = --s->owners;
@@ -65,24 +36,8 @@ void postbag__paho_tls_leave(struct tls *s)
     free(s);
 }
 
-void postbag__paho_tls_note_begun(struct tls *s)
-{
-    pthread_mutex_lock(&tls_lock);
-    s->is_begun = 1;
-    pthread_mutex_unlock(&tls_lock);
-}
-
-void postbag__paho_tls_note_done(
-    struct tls *s, int64_t server_end_s, unsigned has_alpn)
-{
-    pthread_mutex_lock(&tls_lock);
-    s->server_end_s = server_end_s;
-    s->is_alpn_missed = s->alpn_len > 0 && !has_alpn;
-    pthread_mutex_unlock(&tls_lock);
-}
-
-/* The first one counts: others follow from it. */
-void postbag__paho_tls_note(struct tls *s, const char *text)
+/* Keep only the first error: later ones follow from it. */
+static void record_error(struct tls *s, const char *text)
 {
     pthread_mutex_lock(&tls_lock);
     if (s->text[0] == '\0')
@@ -90,49 +45,138 @@ void postbag__paho_tls_note(struct tls *s, const char *text)
     pthread_mutex_unlock(&tls_lock);
 }
 
-/* ---- for link.c and paho.c ----------------------------------------------- */
+/* ---- the handshake, on Paho's threads ------------------------------------ */
+
+/* Record why OpenSSL rejects a certificate, and never override it. */
+static int on_verify(int is_good, X509_STORE_CTX *ctx)
+{
+    char text[TLS_TEXT_BYTES];
+    const SSL *ssl =
+        X509_STORE_CTX_get_ex_data(ctx, SSL_get_ex_data_X509_STORE_CTX_idx());
+    struct tls *s = postbag__paho_tls_of(ssl);
+    X509 *certificate = X509_STORE_CTX_get_current_cert(ctx);
+    if (is_good || s == NULL || certificate == NULL)
+        return is_good;
+    postbag__paho_tls_verify_text(text, sizeof(text),
+        X509_STORE_CTX_get_error(ctx), X509_STORE_CTX_get_error_depth(ctx),
+        certificate, s);
+    record_error(s, text);
+    return 0;
+}
+
+static void on_alert(struct tls *s, int alert)
+{
+    char text[TLS_TEXT_BYTES];
+    if (alert >> 8 != SSL3_AL_FATAL)
+        return;
+    postbag__paho_tls_alert_text(text, sizeof(text), alert & 0xff, s);
+    record_error(s, text);
+}
+
+static unsigned on_psk(SSL *ssl, const char *hint, char *identity,
+    unsigned identity_size, unsigned char *key, unsigned key_size)
+{
+    const struct tls *s = postbag__paho_tls_of(ssl);
+    (void)hint;
+    if (s == NULL || s->psk_len > key_size ||
+        strlen(s->psk_identity) >= identity_size)
+        return 0;
+    memcpy(identity, s->psk_identity, strlen(s->psk_identity) + 1);
+    memcpy(key, s->psk, s->psk_len);
+    return (unsigned)s->psk_len;
+}
+
+/* SNI is for names only (RFC 6066, 3). */
+static unsigned set_name(SSL *ssl, struct tls *s)
+{
+    X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
+    if (s->is_address)
+        return X509_VERIFY_PARAM_set1_ip_asc(param, s->name) == 1 &&
+               SSL_set_tlsext_host_name(ssl, NULL) == 1;
+    return X509_VERIFY_PARAM_set1_host(param, s->name, 0) == 1 &&
+           SSL_set_tlsext_host_name(ssl, s->name) == 1;
+}
+
+static unsigned set_certificate(SSL *ssl, const struct tls *s)
+{
+    return s->certificate == NULL ||
+           SSL_use_cert_and_key(ssl, s->certificate, s->key, s->chain, 1) == 1;
+}
+
+static unsigned set_alpn(SSL *ssl, const struct tls *s)
+{
+    return s->alpn_len == 0 ||
+           SSL_set_alpn_protos(ssl, s->alpn, s->alpn_len) == 0;
+}
+
+/* Allow only PSK cipher suites; with others a certificate would be accepted
+   instead.  Not every broker supports a PSK with TLS 1.3. */
+static unsigned set_psk(SSL *ssl, const struct tls *s)
+{
+    if (s->psk_len == 0)
+        return 1;
+    SSL_set_psk_client_callback(ssl, on_psk);
+    return SSL_set_max_proto_version(ssl, TLS1_2_VERSION) == 1 &&
+           SSL_set_cipher_list(ssl, "kECDHEPSK:kDHEPSK:kPSK") == 1;
+}
+
+static void on_start(SSL *ssl, struct tls *s)
+{
+    SSL_set_verify(ssl, SSL_VERIFY_PEER, on_verify);
+    if (!set_name(ssl, s) || !set_certificate(ssl, s) || !set_alpn(ssl, s) ||
+        !set_psk(ssl, s) || SSL_set1_verify_cert_store(ssl, s->store) != 1) {
+        const char *why = ERR_reason_error_string(ERR_peek_last_error());
+        record_error(s, why != NULL ? why : "out of memory");
+    }
+    pthread_mutex_lock(&tls_lock);
+    s->is_begun = 1;
+    pthread_mutex_unlock(&tls_lock);
+}
+
+static void on_done(SSL *ssl, struct tls *s)
+{
+    const unsigned char *alpn = NULL;
+    unsigned alpn_len = 0;
+    X509 *server = SSL_get_peer_certificate(ssl);
+    int64_t end = server != NULL ? postbag__paho_tls_end_of(server) : 0;
+    X509_free(server);
+    SSL_get0_alpn_selected(ssl, &alpn, &alpn_len);
+    postbag__paho_tls_write_guard(ssl);
+    pthread_mutex_lock(&tls_lock);
+    s->server_end_s = end;
+    s->is_alpn_missed = s->alpn_len > 0 && alpn_len == 0;
+    pthread_mutex_unlock(&tls_lock);
+}
+
+static const struct tls_hook callbacks = {
+    .retain = retain,
+    .release = release,
+    .on_start = on_start,
+    .on_done = on_done,
+    .on_alert = on_alert,
+};
+
+/* ---- the attempt --------------------------------------------------------- */
 
 int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)
 {
-    if (!t->is_tls)
+    if (!t->servers.is_tls)
         return POSTBAG_OK;
     const char *name = t->config.server_name;
-    if (postbag__paho_tls_hook() == POSTBAG_OK)
+    if (postbag__paho_tls_hook(&callbacks) == POSTBAG_OK)
         t->tls = calloc(1, sizeof(*t->tls));
     if (t->tls == NULL)
-        return postbag__paho_refuse(why, POSTBAG_ENOMEM, "out of memory");
+        return postbag__paho_no_memory(why);
     t->tls->owners = 1;
     return postbag__paho_tls_load(
         t->tls, name != NULL ? name : t->host_name, &t->config, why);
 }
 
-void postbag__paho_tls_begin(struct paho *t)
-{
-    if (!t->is_tls)
-        return;
-    pthread_mutex_lock(&tls_lock);
-    t->tls_number = ++attempts;
-    t->next_tls = connecting;
-    connecting = t;
-    pthread_mutex_unlock(&tls_lock);
-}
-
-void postbag__paho_tls_settled(struct paho *t)
-{
-    pthread_mutex_lock(&tls_lock);
-    struct paho **at = &connecting;
-    while (*at != NULL && *at != t)
-        at = &(*at)->next_tls;
-    if (*at != NULL)
-        *at = t->next_tls;
-    pthread_mutex_unlock(&tls_lock);
-}
-
 void postbag__paho_tls_end(struct paho *t)
 {
-    postbag__paho_tls_settled(t);
+    postbag__paho_tls_forget(t);
     if (t->tls != NULL)
-        postbag__paho_tls_leave(t->tls);
+        release(t->tls);
     t->tls = NULL;
 }
 
@@ -154,8 +198,8 @@ unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size)
     pthread_mutex_lock(&tls_lock);
     (void)snprintf(out, size, "%s%s", t->tls->text,
         !t->tls->is_alpn_missed   ? ""
-        : t->tls->text[0] != '\0' ? "; it agreed to no alpn"
-                                  : "the broker agreed to no alpn");
+        : t->tls->text[0] != '\0' ? "; it accepted no alpn protocol"
+                                  : "the broker accepted no alpn protocol");
     pthread_mutex_unlock(&tls_lock);
     return out[0] != '\0';
 }
@@ -170,7 +214,7 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t)
     return is_begun;
 }
 
-/* Of an error that OpenSSL reports during the handshake. */
+/* The likely cause of an error that OpenSSL reports during the handshake. */
 static const char *hint(const struct paho *t, const char *reason)
 {
     static const char *const no_tls[] = {
@@ -199,7 +243,7 @@ static int on_error(const char *line, size_t len, void *ctx)
     const char *colon = memchr(line, ':', (size_t)(end - line));
     (void)snprintf(text, sizeof(text), "%.*s%s",
         (int)((colon != NULL ? colon : end) - line), line, hint(t, line));
-    postbag__paho_tls_note(t->tls, text);
+    record_error(t->tls, text);
     return 1;
 }
 
@@ -208,7 +252,7 @@ void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out)
     *out = (MQTTAsync_SSLOptions)MQTTAsync_SSLOptions_initializer;
     out->enableServerCertAuth = 1;
     out->disableDefaultTrustStore = 1;
-    out->verify = 0; /* the hook has a name checked, perhaps another one */
+    out->verify = 0; /* set_name checks it; Paho knows only an address */
     out->ssl_error_cb = on_error;
     out->ssl_error_context = t;
 }

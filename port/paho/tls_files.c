@@ -16,12 +16,7 @@
 #include <unistd.h>
 
 #include "text.h"
-#include "tls.h"
-
-static int no_memory(struct postbag_fault *why)
-{
-    return postbag__paho_refuse(why, POSTBAG_ENOMEM, "out of memory");
-}
+#include "tls_state.h"
 
 int64_t postbag__paho_tls_end_of(const X509 *certificate)
 {
@@ -33,7 +28,7 @@ int64_t postbag__paho_tls_end_of(const X509 *certificate)
 
 /* ---- what a PEM file is opened with -------------------------------------- */
 
-/* OpenSSL skips a byte order mark, but reads no lines that end with CR alone. */
+/* OpenSSL skips a byte order mark, but reads no lines that end in CR alone. */
 static int read_pem(struct bytes *out, const char *option, const char *path,
     struct postbag_fault *why)
 {
@@ -97,7 +92,7 @@ static int parse_authorities(
     int added = add_authorities(s->store, found);
     sk_X509_INFO_pop_free(found, X509_INFO_free);
     if (added < 0)
-        return no_memory(why);
+        return postbag__paho_no_memory(why);
     if (added > 0)
         return POSTBAG_OK;
     return postbag__paho_refuse(why, POSTBAG_ELINK,
@@ -114,7 +109,8 @@ static int load_ca_file(
     if (err != POSTBAG_OK)
         return err;
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
-    err = bio != NULL ? parse_authorities(s, bio, path, why) : no_memory(why);
+    err = bio != NULL ? parse_authorities(s, bio, path, why)
+                      : postbag__paho_no_memory(why);
     BIO_free(bio);
     postbag__paho_bytes_free(&file);
     return err;
@@ -135,8 +131,9 @@ static int load_ca_path(
     if (access(path, R_OK | X_OK) != 0)
         return postbag__paho_refuse_file(why, "ca_path", path);
     s->has_ca_path = 1;
-    return X509_STORE_load_path(s->store, path) == 1 ? POSTBAG_OK
-                                                     : no_memory(why);
+    return X509_STORE_load_path(s->store, path) == 1
+               ? POSTBAG_OK
+               : postbag__paho_no_memory(why);
 }
 
 static int load_store(struct tls *s, const struct postbag_paho_config *c,
@@ -144,12 +141,13 @@ static int load_store(struct tls *s, const struct postbag_paho_config *c,
 {
     s->store = X509_STORE_new();
     if (s->store == NULL)
-        return no_memory(why);
+        return postbag__paho_no_memory(why);
     if (c->psk_identity != NULL)
         return POSTBAG_OK;
     if (c->ca_file == NULL && c->ca_path == NULL)
-        return X509_STORE_set_default_paths(s->store) == 1 ? POSTBAG_OK
-                                                           : no_memory(why);
+        return X509_STORE_set_default_paths(s->store) == 1
+                   ? POSTBAG_OK
+                   : postbag__paho_no_memory(why);
     int err = load_ca_file(s, c->ca_file, why);
     if (err == POSTBAG_OK)
         err = load_ca_path(s, c->ca_path, why);
@@ -166,14 +164,15 @@ static int parse_chain(
     s->certificate = PEM_read_bio_X509_AUX(bio, NULL, NULL, NULL);
     if (s->certificate == NULL)
         return postbag__paho_refuse(why, POSTBAG_ELINK,
-            "cert_file: %s: begins with no certificate in PEM form", path);
+            "cert_file: %s: does not begin with a certificate in PEM form",
+            path);
     s->chain = sk_X509_new_null();
     if (s->chain == NULL)
-        return no_memory(why);
+        return postbag__paho_no_memory(why);
     while ((next = PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL) {
         if (sk_X509_push(s->chain, next) == 0) {
             X509_free(next);
-            return no_memory(why);
+            return postbag__paho_no_memory(why);
         }
     }
     if (ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE)
@@ -198,7 +197,7 @@ static int parse_key(struct tls *s, BIO *bio, const char *option,
     const char *what = NULL;
     if (s->key == NULL && q.is_asked)
         what = password == NULL ? "is encrypted: it needs key_password"
-                                : "is not what key_password opens";
+                                : "cannot be decrypted with key_password";
     else if (s->key == NULL)
         what = "holds no private key in PEM form";
     else if (X509_check_private_key(s->certificate, s->key) == 1)
@@ -220,7 +219,8 @@ static int load_chain(
     if (err != POSTBAG_OK)
         return err;
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
-    err = bio != NULL ? parse_chain(s, bio, path, why) : no_memory(why);
+    err = bio != NULL ? parse_chain(s, bio, path, why)
+                      : postbag__paho_no_memory(why);
     BIO_free(bio);
     postbag__paho_bytes_free(&file);
     if (err == POSTBAG_OK)
@@ -239,7 +239,7 @@ static int load_key(struct tls *s, const struct postbag_paho_config *c,
         return err;
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
     err = bio != NULL ? parse_key(s, bio, option, path, c->key_password, why)
-                      : no_memory(why);
+                      : postbag__paho_no_memory(why);
     BIO_free(bio);
     postbag__paho_bytes_free(&file);
     return err;
@@ -289,7 +289,7 @@ static int load_psk(struct tls *s, const struct postbag_paho_config *c,
     int err = postbag__paho_secret_read(&hex, "psk_file", c->psk_file, why);
     if (err == POSTBAG_OK && !parse_hex(s, &hex))
         err = postbag__paho_refuse(why, POSTBAG_ELINK,
-            "psk_file: %s: is not hex of 1 to %d bytes", c->psk_file,
+            "psk_file: %s: is not hex, or not 1 to %d bytes", c->psk_file,
             PSK_BYTES);
     postbag__paho_bytes_free(&hex);
     return err;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* In place of tls*.c where the build has no TLS: config.c has refused it. */
-#include "paho_transport.h"
+#include "workarounds/workarounds.h"
 
 int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)
 {
@@ -9,7 +9,7 @@ int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)
     return POSTBAG_OK;
 }
 
-void postbag__paho_tls_begin(struct paho *t)
+void postbag__paho_tls_expect(struct paho *t)
 {
     (void)t;
 }
@@ -20,7 +20,7 @@ void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out)
     (void)out;
 }
 
-void postbag__paho_tls_settled(struct paho *t)
+void postbag__paho_tls_forget(struct paho *t)
 {
     (void)t;
 }

@@ -4,14 +4,14 @@
  * bytes or so, hence what matters stands first.  Names from a certificate are
  * the broker's to choose: what is not printable is shown as '?'.
  *
- * Called by the hook of tls.c, on Paho's threads.
+ * Called by tls.c, on Paho's threads.
  */
 #include <arpa/inet.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 #include <time.h>
 
-#include "tls.h"
+#include "tls_state.h"
 
 /* 2024-01-01: a wall clock before it was never set. */
 #define CLOCK_IS_SET_S INT64_C(1704067200)
@@ -116,12 +116,13 @@ static void unknown_ca(
     name_text(issuer, sizeof(issuer), X509_get_issuer_name(certificate));
     if (s->has_ca_path)
         (void)snprintf(out, size,
-            "the broker's certificate is of an unknown CA: %.32s; see ca_path,"
+            "the broker's certificate is from an unknown CA: %.32s; see "
+            "ca_path,"
             " run openssl rehash there",
             issuer);
     else
         (void)snprintf(out, size,
-            "the broker's certificate is of an unknown CA: %s; see ca_file",
+            "the broker's certificate is from an unknown CA: %s; see ca_file",
             issuer);
 }
 
@@ -214,7 +215,8 @@ void postbag__paho_tls_alert_text(
     else if (s->psk_len > 0 &&
              (alert == SSL_AD_BAD_RECORD_MAC || alert == SSL_AD_DECRYPT_ERROR))
         (void)snprintf(out, size,
-            "the broker has another key for psk_identity \"%s\"; see psk_file",
+            "the broker has a different key for psk_identity \"%s\"; see "
+            "psk_file",
             s->psk_identity);
     else if (s->psk_len > 0 && alert == SSL_AD_UNKNOWN_PSK_IDENTITY)
         (void)snprintf(out, size,

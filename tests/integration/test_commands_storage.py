@@ -87,7 +87,7 @@ class Storage(rig.Case):
         acknowledged = self.acknowledged()
         self.link.resume()
         self.send(*(f"c{i}" for i in range(COMMANDS)))
-        self.firmware.wait_err("inbound link: a message was not taken", 2)
+        self.firmware.wait_err("inbound link: could not store an incoming", 2)
         rig.wait_for(lambda: self.proxy.published > sent, "more leave")
         self.wait_out(begun)
         self.assertEqual(self.acknowledged(), acknowledged)

@@ -197,11 +197,11 @@ static void test_paho_new_wrong_uri_in_a_list_is_named(void **state)
         const char *uri;
         const char *begins_with;
     } cases[] = {
-        {"tcp://a,tcp://b:0", "uri: number 2, \"tcp://b:0\": "},
-        {"http://a , tcp://b", "uri: number 1, \"http://a\": "},
-        {"tcp://a,,tcp://b", "uri: number 2, \"\": "},
-        {"tcp://a, tcp://b, ", "uri: number 3, \"\": "},
-        {",tcp://a", "uri: number 1, \"\": "},
+        {"tcp://a,tcp://b:0", "uri: entry 2, \"tcp://b:0\": "},
+        {"http://a , tcp://b", "uri: entry 1, \"http://a\": "},
+        {"tcp://a,,tcp://b", "uri: entry 2, \"\": "},
+        {"tcp://a, tcp://b, ", "uri: entry 3, \"\": "},
+        {",tcp://a", "uri: entry 1, \"\": "},
     };
     (void)state;
     struct postbag_paho_config c = good();
@@ -216,9 +216,9 @@ static void test_paho_new_tls_for_some_servers_is_refused(void **state)
     (void)state;
     struct postbag_paho_config c = good();
     c.uri = "ssl://a, tcp://b";
-    expect_refused(&c, "uri: number 2, \"tcp://b\": all must use TLS");
+    expect_refused(&c, "uri: entry 2, \"tcp://b\": all must use TLS");
     c.uri = "tcp://a, ssl://b";
-    expect_refused(&c, "uri: number 2, \"ssl://b\": all must use TLS");
+    expect_refused(&c, "uri: entry 2, \"ssl://b\": all must use TLS");
 }
 
 static void test_paho_new_long_uris_are_taken_up_to_the_limit(void **state)
@@ -239,7 +239,7 @@ static void test_paho_new_long_uris_are_taken_up_to_the_limit(void **state)
     c.uri = host;
     expect_good(&c);
     (void)snprintf(host, sizeof(host), "tcp://%0256d", 0);
-    expect_refused(&c, "uri: number 1, ");
+    expect_refused(&c, "uri: entry 1, ");
 }
 
 static void test_paho_new_tls_options_without_tls_are_refused(void **state)
@@ -292,7 +292,7 @@ static void test_paho_new_password_and_its_file_are_refused(void **state)
     c.password_file = "/password";
     expect_good(&c);
     c.password = "secret";
-    expect_refused(&c, "password_file: does not go with password");
+    expect_refused(&c, "password_file: cannot be combined with password");
 }
 
 static void test_paho_new_ssl_uri_is_as_built(void **state)
@@ -316,20 +316,20 @@ static void test_paho_new_ssl_uri_is_as_built(void **state)
     c.server_name = "broker.example.";
     expect_good(&c);
     c.server_name = ".example";
-    expect_refused(&c, "server_name: begins with a dot");
+    expect_refused(&c, "server_name: must not begin with a dot");
     c.server_name = "broker\n.example";
     expect_refused(&c, "server_name: is not UTF-8");
     c.server_name = NULL;
     c.psk_identity = "me";
     expect_refused(&c, "psk_identity: needs psk_file");
     c.psk_file = "/psk";
-    expect_refused(&c, "psk_identity: does not go with ca_file");
+    expect_refused(&c, "psk_identity: cannot be combined with ca_file");
     c.ca_file = NULL;
-    expect_refused(&c, "psk_identity: does not go with cert_file");
+    expect_refused(&c, "psk_identity: cannot be combined with cert_file");
     c.cert_file = NULL;
     expect_good(&c);
     c.ca_path = "/cas";
-    expect_refused(&c, "psk_identity: does not go with ca_path");
+    expect_refused(&c, "psk_identity: cannot be combined with ca_path");
 #else
     expect_refused(&c, "uri: ssl://");
 #endif

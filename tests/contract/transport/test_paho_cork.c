@@ -132,7 +132,7 @@ static void test_paho_cork_what_paho_does_not_take_ends_the_link(void **state)
     broker_tell(rig->broker, "set hold=");
     assert_true(recorder_wait(&rig->r, &rig->r.losts, 1));
     rig_disconnect(rig, 1);
-    assert_has(rig->r.lost_text, "Paho takes no message");
+    assert_has(rig->r.lost_text, "Paho rejected a queued message");
     assert_int_equal(sends, 2);
     assert_int_equal(recorder_settled_once(&rig->r, 3, POSTBAG_ELINK), 2);
 }

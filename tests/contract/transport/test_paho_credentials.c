@@ -134,7 +134,7 @@ static void test_credentials_callback_that_fails_ends_the_attempt(void **state)
 {
     struct answers a = {.password = "open sesame", .answer = POSTBAG_EBUSY};
     struct rig *rig = begin_asking(state, &a);
-    tls_refused(rig, "callback gave no credentials", "EBUSY", NULL);
+    tls_refused(rig, "credentials callback failed", "EBUSY", NULL);
     a.answer = POSTBAG_OK;
     tls_up_again(rig);
     assert_int_equal(a.asked, 2);

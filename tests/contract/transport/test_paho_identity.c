@@ -102,7 +102,8 @@ static void test_identity_wrong_key_password_is_told_not_shown(void **state)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "sesame close";
-    tls_refused(rig, "client-locked.key: is not what key_password opens", NULL);
+    tls_refused(
+        rig, "client-locked.key: cannot be decrypted with key_password", NULL);
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
@@ -121,7 +122,8 @@ static void test_identity_files_may_come_late(void **state)
     broker_write(rig->broker, "late.pem", "");
     tls_refused(rig, "cert_file: ", "late.pem: is empty", NULL);
     broker_write(rig->broker, "late.pem", "nothing\n");
-    tls_refused(rig, "cert_file: ", "late.pem: begins with no certif", NULL);
+    tls_refused(
+        rig, "cert_file: ", "late.pem: does not begin with a certif", NULL);
     broker_replace(rig->broker, "late.pem", "client.pem");
     tls_refused(rig, "key_file: ", "late.key: No such file", NULL);
     broker_write(rig->broker, "late.key", "nothing\n");

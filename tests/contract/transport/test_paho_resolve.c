@@ -195,8 +195,8 @@ static void test_paho_hanging_name_another_name_is_lost(void **state)
     rig->connect.server = 1;
     rig_lost(rig);
     assert_int_equal(rig->r.lost_err, POSTBAG_ELINK);
-    expect_in_text(rig, "spare.test: the resolver");
-    expect_in_text(rig, "about broker.test");
+    expect_in_text(rig, "spare.test: the DNS lookup");
+    expect_in_text(rig, "of broker.test is still running");
     assert_int_equal(resolver_calls(), 1);
 }
 

@@ -236,7 +236,7 @@ static void test_tls_alpn_that_is_not_agreed_to_is_told(void **state)
     assert_true(broker_wait(rig->broker, "< CONNECT", 1));
     broker_tell(rig->broker, "cut");
     assert_true(recorder_wait(&rig->r, &rig->r.losts, 1));
-    assert_non_null(strstr(rig->r.lost_text, "agreed to no alpn"));
+    assert_non_null(strstr(rig->r.lost_text, "accepted no alpn"));
     rig_disconnect(rig, 0);
     broker_tell(rig->broker, "set dropconnack=");
     tls_up_again(rig);

@@ -1,14 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * TLS of one attempt; only the files tls*.c see it.
- *
- *   tls.c        the attempts that are going on
- *   tls_hook.c   the hook into OpenSSL: whose handshake, and what it is given
- *   tls_files.c  what it is given, from the files of the options
- *   tls_words.c  what went wrong, in words
- */
-#ifndef POSTBAG_PAHO_TLS_H
-#define POSTBAG_PAHO_TLS_H
+/* The TLS state of one connection attempt, shared by the tls*.c files. */
+#ifndef POSTBAG_PAHO_TLS_STATE_H
+#define POSTBAG_PAHO_TLS_STATE_H
 
 #include <openssl/ssl.h>
 
@@ -38,28 +31,28 @@ struct tls {
     unsigned char psk[PSK_BYTES];
     size_t psk_len;
 
-    /* noticed by the hook; these and owners are guarded by tls.c */
+    /* noticed in the handshake; these and owners are guarded by tls.c */
     unsigned is_begun;
     unsigned is_alpn_missed;
     int64_t server_end_s;
     char text[TLS_TEXT_BYTES]; /* the first thing that went wrong, or "" */
 };
 
-/* tls.c, for the hook.  wanted: does anybody expect a handshake?  find: who
-   expects one in which Paho asks for this name; NULL, or it owns, until leave.
-   note: what went wrong. */
-unsigned postbag__paho_tls_is_wanted(void);
-struct tls *postbag__paho_tls_find(const char *asked);
-void postbag__paho_tls_leave(struct tls *s);
-void postbag__paho_tls_note_begun(struct tls *s);
-void postbag__paho_tls_note_done(
-    struct tls *s, int64_t server_end_s, unsigned has_alpn);
-void postbag__paho_tls_note(struct tls *s, const char *text);
+/* workarounds/tls_hook.c reports the handshakes that are ours. */
+struct tls_hook {
+    /* For the life of the SSL object; retain runs under the hook's lock. */
+    void (*retain)(struct tls *s);
+    void (*release)(struct tls *s);
+    void (*on_start)(SSL *ssl, struct tls *s);
+    void (*on_done)(SSL *ssl, struct tls *s);
+    void (*on_alert)(struct tls *s, int alert);
+};
+/* May be repeated with the same callbacks.  OK or ENOMEM. */
+int postbag__paho_tls_hook(const struct tls_hook *callbacks);
+/* NULL if the SSL object is not ours. */
+struct tls *postbag__paho_tls_of(const SSL *ssl);
 
-/* tls_hook.c: once per process; OK or ENOMEM. */
-int postbag__paho_tls_hook(void);
-
-/* tls_write_guard.c: call when the handshake is done. */
+/* workarounds/tls_write_guard.c: call when the handshake is done. */
 void postbag__paho_tls_write_guard(SSL *ssl);
 
 /* tls_files.c: ELINK or ENOMEM, and why names option and file.  clear frees

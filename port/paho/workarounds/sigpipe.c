@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SIGPIPE must not end the process that hosts us.
+ * Workaround for Paho 1.3.12 to 1.3.16: a write to a dead socket raises
+ * SIGPIPE, which can end the process that hosts us (issues 1346, 1386).
  *
  * Paho writes without MSG_NOSIGNAL and has the signal ignored instead, once,
  * with the process's first connection.  An application may have other plans
@@ -13,7 +14,7 @@
 #include <errno.h>
 #include <time.h>
 
-#include "paho_transport.h"
+#include "workarounds.h"
 
 void postbag__paho_sigpipe_block(struct sigpipe *s)
 {

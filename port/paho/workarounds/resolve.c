@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Names are looked up here and not by Paho, which would hold its one mutex
- * meanwhile: a resolver that hangs would stop every connection of the process.
+ * Workaround for Paho 1.3.12 to 1.3.16: it looks up names under its global
+ * mutex, so a resolver that hangs would stop every connection of the process
+ * (issues 690, 915, 1016).  We look names up here and give Paho addresses.
  *
  * getaddrinfo cannot be told to stop.  So it runs on a detached thread that
  * nobody ever waits for, at most one per transport.  Who does not want its
@@ -21,7 +22,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "paho_transport.h"
+#include "workarounds.h"
 
 /* Of which glibc takes less than a quarter, with files and DNS. */
 #define STACK_BYTES 131072u

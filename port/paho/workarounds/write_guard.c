@@ -21,7 +21,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "paho_transport.h"
+#include "workarounds.h"
 
 /* Our sockets are marked in the kernel, with an I/O signal that nobody else
    would choose and that is never raised without O_ASYNC.  Unlike a table of
@@ -62,7 +62,7 @@ const char *postbag__paho_write_guard_warning(struct postbag_transport *base)
 {
     unsigned is_high_performance = 0;
     (void)postbag_paho_version(&is_high_performance);
-    if (!is_high_performance || postbag__paho_of(base)->is_tls ||
+    if (!is_high_performance || postbag__paho_of(base)->servers.is_tls ||
         writev(-1, &probe, 1) == 0)
         return NULL;
     return "Paho was built with PAHO_HIGH_PERFORMANCE: over tcp:// a connection"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround: Paho passes the reason code of a PUBACK on only if it is an error.
+ * Workaround for Paho 1.3.12 to 1.3.16: it passes the reason code of a PUBACK
+ * on only if it is an error, so "no matching subscribers" would go unnoticed.
  *
  * It reads a packet's body with one call and then, on the same thread, runs the
  * callback.  So the last read starts with the packet id and the reason code, if
@@ -9,7 +10,7 @@
  */
 #include <string.h>
 
-#include "paho_transport.h"
+#include "workarounds.h"
 
 #define NO_MATCHING_SUBSCRIBERS 0x10
 

@@ -9,7 +9,7 @@
  */
 #include <sys/socket.h>
 
-#include "tls.h"
+#include "tls_state.h"
 
 /* NOLINTNEXTLINE(readability-function-size): the type is OpenSSL's */
 static long on_write(BIO *bio, int what, const char *data, size_t len, int i,

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Workaround for Paho 1.3.12 to 1.3.16: it takes a web proxy from the
- * environment and would send MQTT there.  No option turns that off, and a
- * library must not change the environment, so we refuse to start.
+ * environment and would send MQTT there (issues 1283, 1344, 1473).  No option
+ * turns that off, and a library must not change the environment, so we refuse
+ * to start.
  *
  * Up to 1.3.13 Paho always uses http_proxy or https_proxy, even an empty one,
  * and ignores no_proxy.  From 1.3.14 it does so only on request; then it uses
@@ -12,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "paho_transport.h"
+#include "workarounds.h"
 
 #define REQUEST "PAHO_C_CLIENT_USE_HTTP_PROXY"
 

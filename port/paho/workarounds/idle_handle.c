@@ -10,11 +10,11 @@
  * Earlier versions get none.  They lack that socket pair, which wakes Paho's
  * poll, and once running they take a second or two to notice a new connection.
  *
- * Call with handles_lock of paho.c held.
+ * Call with the lock of handles.c held.
  */
 #include <string.h>
 
-#include "paho_transport.h"
+#include "workarounds.h"
 
 static MQTTAsync idle_handle;
 static unsigned users;

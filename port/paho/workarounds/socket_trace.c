@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround for Paho 1.3.12 to 1.3.16: no call returns a handle's socket.
+ *
+ * Paho acknowledges an incoming message whatever its callback returns.  Without
+ * the socket to shut down, a message that we cannot store would be lost.
+ *
+ * So we read the descriptor from Paho's trace.  At the level PROTOCOL it logs
+ * "<date> <time> <fd> <client id> <- CONNACK rc: 0" and then calls onSuccess on
+ * the same thread, without releasing its mutex.  The last descriptor logged on
+ * this thread thus belongs to the handle whose onSuccess is running.
+ *
+ * The trace level and callback are per process and cannot be read back, so the
+ * application's own are lost.  Ours are set only while a transport connects.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "workarounds.h"
+
+static pthread_mutex_t trace_lock = PTHREAD_MUTEX_INITIALIZER;
+static unsigned tracing; /* transports that are connecting */
+static _Thread_local int traced_fd = -1;
+
+/* Runs on any thread, with Paho's log mutex held; calls nothing of Paho. */
+static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
+{
+    (void)level;
+    const char *text = line != NULL ? strchr(line, ' ') : NULL;
+    text = text != NULL ? strchr(text + 1, ' ') : NULL;
+    if (text == NULL || text[1] < '0' || text[1] > '9')
+        return;
+    long fd = strtol(text + 1, NULL, 10);
+    traced_fd = fd <= INT32_MAX ? (int)fd : -1;
+}
+
+void postbag__paho_trace_begin(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    t->is_traced = 1;
+    pthread_mutex_unlock(&t->lock);
+    pthread_mutex_lock(&trace_lock);
+    tracing++;
+    MQTTAsync_setTraceCallback(on_trace);
+    MQTTAsync_setTraceLevel(MQTTASYNC_TRACE_PROTOCOL);
+    pthread_mutex_unlock(&trace_lock);
+}
+
+void postbag__paho_trace_end(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    unsigned was_traced = t->is_traced;
+    t->is_traced = 0;
+    pthread_mutex_unlock(&t->lock);
+    if (!was_traced)
+        return;
+    pthread_mutex_lock(&trace_lock);
+    if (--tracing == 0) {
+        MQTTAsync_setTraceLevel(MQTTASYNC_TRACE_ERROR);
+        MQTTAsync_setTraceCallback(NULL);
+    }
+    pthread_mutex_unlock(&trace_lock);
+}
+
+int postbag__paho_trace_socket(void)
+{
+    int fd = traced_fd;
+    traced_fd = -1;
+    return fd;
+}

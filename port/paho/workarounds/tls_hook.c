@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround for Paho 1.3.12 to 1.3.16: it hides its SSL object.  Without that
+ * we could not check a server name of our choice or say why a handshake failed.
+ *
+ * OpenSSL calls the constructor of an ex_data index within every SSL_new.
+ * While one of our transports is connecting, ours sets an info callback on each
+ * new object, on whichever thread creates it.
+ *
+ * To tell our handshakes from others, each attempt gives Paho an alias: its IP
+ * address in a spelling that encodes the attempt's number.  Paho puts that into
+ * SNI, where the callback finds it.  Aliases repeat after a million attempts.
+ *
+ * The hook does not run if Paho uses a second copy of OpenSSL; see tls.c.
+ */
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "tls_state.h"
+#include "workarounds.h"
+
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static int slot_index = -1; /* in the ex_data of SSL objects */
+static pthread_mutex_t hook_lock = PTHREAD_MUTEX_INITIALIZER; /* guards: */
+static const struct tls_hook *hook; /* set once, before the first attempt */
+static struct paho *connecting;     /* linked by next_tls */
+static uint32_t attempts;
+
+/* IPv4: the leading zeros of the octets count in base 32; glibc and musl read
+   "0x7f.0x00.0x0000.0x01" as 127.0.0.1.  IPv6: the number is the zone ID, which
+   matters only for link-local addresses. */
+static void set_alias(struct paho *t, uint32_t number)
+{
+    unsigned char octets[sizeof(struct in_addr)];
+    int width[4];
+    for (int i = 0; i < 4; i++)
+        width[i] = 2 + (int)(number >> (5 * i) & 31);
+    if (inet_pton(AF_INET, t->target_host, octets) == 1)
+        (void)snprintf(t->tls_alias, sizeof(t->tls_alias),
+            "0x%0*x.0x%0*x.0x%0*x.0x%0*x", width[0], octets[0], width[1],
+            octets[1], width[2], octets[2], width[3], octets[3]);
+    else
+        (void)snprintf(t->tls_alias, sizeof(t->tls_alias), "%s%%%u",
+            t->target_host, (unsigned)number);
+}
+
+void postbag__paho_tls_expect(struct paho *t)
+{
+    if (!t->servers.is_tls)
+        return;
+    pthread_mutex_lock(&hook_lock);
+    set_alias(t, ++attempts);
+    t->next_tls = connecting;
+    connecting = t;
+    pthread_mutex_unlock(&hook_lock);
+}
+
+void postbag__paho_tls_forget(struct paho *t)
+{
+    pthread_mutex_lock(&hook_lock);
+    struct paho **at = &connecting;
+    while (*at != NULL && *at != t)
+        at = &(*at)->next_tls;
+    if (*at != NULL)
+        *at = t->next_tls;
+    pthread_mutex_unlock(&hook_lock);
+}
+
+struct tls *postbag__paho_tls_of(const SSL *ssl)
+{
+    return SSL_get_ex_data(ssl, slot_index);
+}
+
+/* A new reference to the attempt that this handshake belongs to, or NULL. */
+static struct tls *find_attempt(const SSL *ssl)
+{
+    struct tls *found = NULL;
+    const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    if (name == NULL || SSL_is_server(ssl))
+        return NULL;
+    name += name[0] == '['; /* Paho sends "[::1%1", with one bracket */
+    pthread_mutex_lock(&hook_lock);
+    for (struct paho *t = connecting; t != NULL; t = t->next_tls) {
+        if (strcmp(t->tls_alias, name) == 0)
+            found = t->tls;
+    }
+    if (found != NULL)
+        hook->retain(found);
+    pthread_mutex_unlock(&hook_lock);
+    return found;
+}
+
+static void attach(SSL *ssl)
+{
+    struct tls *s = find_attempt(ssl);
+    if (s == NULL)
+        return;
+    if (SSL_set_ex_data(ssl, slot_index, s) == 1)
+        hook->on_start(ssl, s);
+    else
+        hook->release(s);
+}
+
+static void on_info(const SSL *ssl, int where, int value)
+{
+    /* Ours hides Paho's own callback, which writes to its trace. */
+    void (*next)(const SSL *, int, int) =
+        SSL_CTX_get_info_callback(SSL_get_SSL_CTX(ssl));
+    struct tls *s = postbag__paho_tls_of(ssl);
+    if (s == NULL && (where & SSL_CB_HANDSHAKE_START))
+        attach((SSL *)(uintptr_t)ssl);
+    else if (s != NULL && (where & SSL_CB_HANDSHAKE_DONE))
+        hook->on_done((SSL *)(uintptr_t)ssl, s);
+    else if (s != NULL && (where & SSL_CB_READ_ALERT) == SSL_CB_READ_ALERT)
+        hook->on_alert(s, value);
+    if (next != NULL)
+        next(ssl, where, value);
+}
+
+static void on_ssl_new(void *ssl, void *value, CRYPTO_EX_DATA *data, int index,
+    long number, void *pointer)
+{
+    (void)value;
+    (void)data;
+    (void)index;
+    (void)number;
+    (void)pointer;
+    pthread_mutex_lock(&hook_lock);
+    unsigned is_expected = connecting != NULL;
+    pthread_mutex_unlock(&hook_lock);
+    if (is_expected)
+        SSL_set_info_callback(ssl, on_info);
+}
+
+static void on_ssl_free(void *ssl, void *value, CRYPTO_EX_DATA *data, int index,
+    long number, void *pointer)
+{
+    (void)ssl;
+    (void)data;
+    (void)index;
+    (void)number;
+    (void)pointer;
+    if (value != NULL)
+        hook->release(value);
+}
+
+static void set_hook(void)
+{
+    slot_index = CRYPTO_get_ex_new_index(
+        CRYPTO_EX_INDEX_SSL, 0, NULL, on_ssl_new, NULL, on_ssl_free);
+}
+
+int postbag__paho_tls_hook(const struct tls_hook *callbacks)
+{
+    pthread_mutex_lock(&hook_lock);
+    if (hook == NULL)
+        hook = callbacks;
+    pthread_mutex_unlock(&hook_lock);
+    (void)pthread_once(&once, set_hook);
+    return slot_index >= 0 ? POSTBAG_OK : POSTBAG_ENOMEM;
+}

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workarounds for Paho 1.3.12 to 1.3.16; those of a few lines are inline here.
+ * "Issue" numbers in port/paho refer to eclipse-paho/paho.mqtt.c.  Debian 12's
+ * 1.3.12 reports itself as 1.3.11.
+ *
+ * Never use these parts of Paho (tests/lint checks it):
+ * - MQTTClient: like libmosquitto, it acknowledges a message before the
+ *   application has seen it.
+ * - MQTTAsync_isConnected, _waitForCompletion and similar calls: within a
+ *   callback they run without Paho's lock.
+ * - MQTTAsync_reconnect (see handles.c) and _subscribeMany (see receive.c).
+ * - packet_type of a failure: in 1.3.12 it is read from freed memory.
+ *
+ * The core covers these faults, all seen in 1.3.12:
+ * - The send thread can miss a signal and sleep for a second (issue 1039).  The
+ *   window is at least 16, so that another send wakes it.
+ * - A missing PUBACK or SUBACK goes unnoticed while pings are answered.  Timers
+ *   are up to 3 s late and keep alive can fail silently (issues 1027, 1276,
+ *   1505).  They also stall when the wall clock steps back (issues 284, 647,
+ *   920).  The core has its own timeouts, on CLOCK_BOOTTIME.
+ * - A closed connection is looked up by its descriptor number, which the next
+ *   one may have by then.  About 1 in 240 immediate reconnects fails that way
+ *   on a busy machine.  The core tries again.
+ * - Concurrent sends can crash (issues 880, 1070, 1494).  Only one thread of
+ *   the core sends, and never in a transaction that a callback may wait for.
+ */
+#ifndef POSTBAG_PAHO_WORKAROUNDS_H
+#define POSTBAG_PAHO_WORKAROUNDS_H
+
+#include <signal.h>
+
+#include "paho_transport.h"
+
+/* sigpipe.c.  Between the two, writing to a dead socket raises no signal. */
+struct sigpipe {
+    sigset_t before;
+    int was_pending;
+};
+void postbag__paho_sigpipe_block(struct sigpipe *s);
+void postbag__paho_sigpipe_restore(const struct sigpipe *s);
+
+/* handles.c.  Create, connect and destroy handles only between the two. */
+void postbag__paho_handles_lock(struct sigpipe *s);
+void postbag__paho_handles_unlock(const struct sigpipe *s);
+
+/* idle_handle.c.  Both may be repeated. */
+int postbag__paho_idle_handle_acquire(struct paho *t);
+void postbag__paho_idle_handle_release(struct paho *t);
+
+/* proxy.c.  EINVAL if Paho would connect to a proxy instead of the broker. */
+int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
+
+/* puback_reason.c.  In the callback of a successful PUBACK: its reason code. */
+int postbag__paho_puback_reason(const MQTTAsync_successData5 *d);
+
+/* resolve.c.  The answer runs on the lookup's thread, with the lock held.  If
+   the name was not found, list is NULL and why has the reason. */
+typedef void resolver_answer(
+    void *ctx, const struct addrinfo *list, const char *why);
+struct resolver *postbag__paho_resolver_new(void); /* NULL: no memory */
+/* Does not wait for a lookup. */
+void postbag__paho_resolver_free(struct resolver *r);
+void postbag__paho_resolver_lock(struct resolver *r);
+void postbag__paho_resolver_unlock(struct resolver *r);
+/* These need the lock.  busy returns another name that is still being looked
+   up, or NULL.  If NULL, ask starts a lookup or joins one of the same name.
+   forget cancels the answer. */
+const char *postbag__paho_resolver_busy(
+    const struct resolver *r, const char *host);
+int postbag__paho_resolver_ask(
+    struct resolver *r, const char *host, resolver_answer *answer, void *ctx);
+void postbag__paho_resolver_forget(struct resolver *r);
+
+/* socket_trace.c.  In a CONNACK's callback, socket returns Paho's, or -1. */
+void postbag__paho_trace_begin(struct paho *t);
+int postbag__paho_trace_socket(void);
+void postbag__paho_trace_end(struct paho *t);
+
+/* tls_hook.c, or tls_none.c.  Expect a handshake with t->target_host, and set
+   t->tls_alias; forget it once the attempt has succeeded or failed. */
+void postbag__paho_tls_expect(struct paho *t);
+void postbag__paho_tls_forget(struct paho *t);
+
+/* write_guard.c.  Mark a socket as one that postbag_paho_writev protects. */
+void postbag__paho_write_guard_mark(int fd);
+const char *postbag__paho_write_guard_warning(struct postbag_transport *base);
+
+/* Paho 1.3.12 encodes larger four-byte properties wrongly: a session that
+   should never expire would last 255 s (issue 1336).  The limit is 68 years. */
+static inline uint32_t postbag__paho_clamp_u32(uint32_t value)
+{
+    return value < INT32_MAX ? value : INT32_MAX;
+}
+
+/* A CONNACK's reason is in code up to Paho 1.3.14, then in reasonCode (issue
+   1596).  Reading only one would report a refusal as a network error. */
+static inline int postbag__paho_connack_code(const MQTTAsync_failureData5 *d)
+{
+    return d->reasonCode > 0 ? (int)d->reasonCode : d->code;
+}
+
+/* Up to 1.3.13 Paho ignores Server Keep Alive, so the broker would drop an idle
+   connection (issue 1421).  Returns 1 if we must reconnect to comply. */
+static inline unsigned postbag__paho_adopt_keepalive(
+    struct paho *t, uint32_t server_keepalive_s)
+{
+    if (server_keepalive_s == 0 || server_keepalive_s >= t->keepalive_s)
+        return 0;
+    t->keepalive_s = server_keepalive_s;
+    return 1;
+}
+
+#endif
