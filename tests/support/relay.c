@@ -45,6 +45,8 @@ void relay_init(struct relay *r, struct world *w)
 {
     memset(r, 0, sizeof(*r));
     r->world = w;
+    r->sender = &r->e.sender;
+    r->link = &r->e.outbound;
     r->options.struct_size = sizeof(r->options);
     r->options.db_path = w->t.path;
     r->options.port = &w->sim.port;
@@ -216,6 +218,6 @@ struct relay *bench_up(struct bench *b)
     relay_open(&b->r);
     relay_run_ms(&b->r, 10);
     assert_int_equal(b->r.e.lease.is_owner, 1);
-    assert_int_equal(b->r.e.outbound.state, LINK_UP);
+    assert_int_equal(b->r.link->state, LINK_UP);
     return &b->r;
 }

@@ -28,6 +28,8 @@ struct relay {
     uint32_t window; /* 0: as in options; also below that option's minimum */
     struct consumers consumers; /* none */
     struct engine e;
+    struct sender *sender; /* in e */
+    struct link *link;     /* the outbound one, in e */
     struct fake_transport *out;
     int is_open;
     int64_t next_us; /* as the last step said */

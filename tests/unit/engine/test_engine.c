@@ -328,7 +328,7 @@ static void test_engine_tells_that_its_file_was_replaced(void **state)
     relay_idle_ms(r, 20000);
     assert_has(r->log, "replaced");
     assert_int_equal(r->err, POSTBAG_ESTORAGE);
-    assert_int_equal(r->e.outbound.state, LINK_OFF);
+    assert_int_equal(r->link->state, LINK_OFF);
     r->errors = 0;
     r->steps = 0;
     sent = r->out->count;
@@ -398,7 +398,7 @@ static void test_engine_keeps_up_while_no_message_waits(void **state)
     for (int i = 0; i < 2; i++) {
         relay_put_key(r, "t", "k");
         relay_step(r);
-        assert_int_equal(postbag__sender_keeps_up(&r->e.sender), i == 0);
+        assert_int_equal(postbag__sender_keeps_up(r->sender), i == 0);
     }
 }
 

@@ -28,9 +28,9 @@ static struct relay *away(struct bench *b)
     relay_run_ms(r, 10);
     r->out->connect_err = 0;
     relay_run_ms(r, 1500);
-    assert_int_equal(r->e.outbound.info.server, 1);
+    assert_int_equal(r->link->info.server, 1);
     relay_idle_ms(
-        r, (r->e.outbound.up_us - b->w.sim.mono_us) / 1000 + 600 * 1000 - 100);
+        r, (r->link->up_us - b->w.sim.mono_us) / 1000 + 600 * 1000 - 100);
     assert_int_equal(r->out->disconnects, 0);
     return r;
 }
@@ -43,8 +43,8 @@ static void test_engine_goes_back_to_the_first_server(void **state)
     relay_idle_ms(r, 200);
     assert_int_equal(r->out->disconnects, 1);
     assert_int_equal(r->out->aborts, 0);
-    assert_int_equal(r->e.outbound.state, LINK_UP);
-    assert_int_equal(r->e.outbound.info.server, 0);
+    assert_int_equal(r->link->state, LINK_UP);
+    assert_int_equal(r->link->info.server, 0);
     relay_put(r, "t", 1);
     relay_run_ms(r, 10);
     assert_int_equal(r->out->count, 1);
@@ -99,9 +99,9 @@ static void test_engine_tells_that_a_message_may_be_the_reason(void **state)
     assert_has(r->log, "packet too large (0x95)");
     assert_has(r->log, "one of the 2 messages in flight");
     r->log[0] = '\0';
-    r->e.sender.pause_us = INT64_MAX; /* nothing is in flight */
+    r->sender->pause_us = INT64_MAX; /* nothing is in flight */
     relay_run_ms(r, 2000);
-    r->e.sender.pause_us = INT64_MAX;
+    r->sender->pause_us = INT64_MAX;
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 1);
     fake_lose(r->out, POSTBAG_EREFUSED, 0x95);
@@ -229,15 +229,15 @@ static void test_engine_standing_by_counts_a_hint_from_when_it_came(
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
     relay_run_ms(r, 100);
     told_us = b->w.sim.mono_us;
-    postbag__link_note_hint(&r->e.outbound, 0);
+    postbag__link_note_hint(r->link, 0);
     relay_run_ms(r, 5000);
     assert_int_equal(r->e.lease.is_owner, 0);
     sql_run(b->w.t.app, "ROLLBACK");
     relay_idle_ms(r, 1100);
     assert_int_equal(r->e.lease.is_owner, 1);
-    cap_us = (int64_t)r->e.outbound.options.reconnect_cap_ms * 1000;
-    assert_true(r->e.outbound.hold_us >= told_us + cap_us);
-    assert_true(r->e.outbound.hold_us <= told_us + cap_us + 1000 * 1000);
+    cap_us = (int64_t)r->link->options.reconnect_cap_ms * 1000;
+    assert_true(r->link->hold_us >= told_us + cap_us);
+    assert_true(r->link->hold_us <= told_us + cap_us + 1000 * 1000);
 }
 
 static void test_engine_tries_now_when_its_clock_is_set(void **state)
@@ -254,7 +254,7 @@ static void test_engine_tries_now_when_its_clock_is_set(void **state)
     assert_int_equal(r->out->connects, 1);
     b->w.sim.wall_ms += INT64_C(400000000000);
     relay_idle_ms(r, 5100); /* its safety poll */
-    assert_int_equal(r->e.outbound.state, LINK_UP);
+    assert_int_equal(r->link->state, LINK_UP);
 }
 
 static void test_engine_names_a_message_that_nobody_asked_for(void **state)

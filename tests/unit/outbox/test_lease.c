@@ -278,7 +278,7 @@ static void test_lease_fenced_owner_writes_nothing_and_stands_by(void **state)
     assert_int_equal(p->b.e.lease.is_owner, 1);
     relay_run_ms(&p->a, 1500);
     assert_int_equal(p->a.e.lease.is_owner, 0);
-    assert_int_equal(p->a.e.outbound.state, LINK_OFF);
+    assert_int_equal(p->a.link->state, LINK_OFF);
     assert_has(p->a.log, "another relay took");
     assert_int_equal(
         sql_get(p->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0"),
@@ -302,7 +302,7 @@ static void test_lease_silent_owner_sends_nothing_when_it_wakes(void **state)
     relay_put(&p->a, "s", 1);
     relay_run_ms(&p->a, 3000);
     relay_put(&p->a, "t", 1);
-    assert_true(p->a.e.sender.lanes[0].sent_hi > 10);
+    assert_true(p->a.sender->lanes[0].sent_hi > 10);
     run_b(p, LEASE_MS + 2000);
     assert_int_equal(p->b.e.lease.is_owner, 1);
     relay_put(&p->a, "u", 5);
@@ -343,7 +343,7 @@ static void test_lease_new_owner_gets_the_lock_that_a_fenced_one_leaves(
     run_b(p, LEASE_MS + 2000);
     assert_int_equal(p->b.e.lease.is_owner, 1);
     assert_null(p->b.e.lease.lock);
-    assert_int_equal(postbag__sender_has_work(&p->b.e.sender), 0);
+    assert_int_equal(postbag__sender_has_work(p->b.sender), 0);
     relay_step(&p->a);
     relay_idle_ms(&p->b, 1100);
     assert_non_null(p->b.e.lease.lock);

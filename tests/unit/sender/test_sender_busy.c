@@ -110,12 +110,12 @@ static void test_sender_busy_held_rows_are_sent_once_beside_a_writer(
     relay_run_ms(r, 5000);
     assert_int_equal(r->out->count, 6);
     assert_int_equal(r->out->connects, 1);
-    assert_int_equal(r->e.sender.window.used, 3);
+    assert_int_equal(r->sender->window.used, 3);
     sql_run(b->w.t.app, "COMMIT");
     b->w.sim.random_byte = 0xff;
     relay_idle_ms(r, 300); /* the longest pause for a lock, and some */
-    assert_int_equal(r->e.sender.window.used, 0);
-    assert_int_equal(r->e.sender.delivered, 1);
+    assert_int_equal(r->sender->window.used, 0);
+    assert_int_equal(r->sender->delivered, 1);
     assert_int_equal(r->out->count, 6);
     assert_string_equal(held(b), "t2|retry|2 t3|dead|2");
     assert_int_equal(sql_get(b->w.t.app, "SELECT delivered FROM outbox_cursor"
@@ -142,7 +142,7 @@ static void test_sender_busy_refused_row_is_sent_once_beside_a_writer(
     relay_run_ms(r, 500);
     assert_int_equal(r->out->count, 3);
     assert_string_equal(held(b), "t2|retry|1");
-    assert_int_equal(r->e.sender.window.used, 0);
+    assert_int_equal(r->sender->window.used, 0);
 }
 
 /* The connection ends meanwhile: what needs no write is settled, and only the
@@ -161,7 +161,7 @@ static void test_sender_busy_link_lost_while_busy_sends_only_unwritten_rows(
     fake_settle(r->out, 2, 0);
     fake_settle(r->out, 3, 0);
     relay_run_ms(r, 100);
-    assert_int_equal(r->e.sender.delivered, 1);
+    assert_int_equal(r->sender->delivered, 1);
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_run_ms(r, 100);
     sql_run(b->w.t.app, "COMMIT");

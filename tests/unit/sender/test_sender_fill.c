@@ -25,7 +25,7 @@ static void test_fill_window_is_never_exceeded(void **state)
 
     b->r.window = 8;
     r = bench_up(b);
-    assert_int_equal(r->e.outbound.was_used, 0);
+    assert_int_equal(r->link->was_used, 0);
     relay_put(r, "t", 100);
     for (int i = 0; i < 200 && r->out->count < 100; i++) {
         relay_step(r);
@@ -35,7 +35,7 @@ static void test_fill_window_is_never_exceeded(void **state)
     assert_int_equal(r->out->count, 100);
     /* bulk leaves a slot to urgent messages */
     assert_int_equal(r->out->most_in_flight, 7);
-    assert_int_equal(r->e.outbound.was_used, 1);
+    assert_int_equal(r->link->was_used, 1);
 }
 
 static void test_fill_receive_maximum_bounds_the_window(void **state)
@@ -271,7 +271,7 @@ static void test_fill_urgent_lanes_look_only_where_bulk_has_a_gap(void **state)
 
     relay_put(r, "t", 2);
     relay_step(r);
-    assert_null(r->e.sender.outbox->scan_urgent.handle); /* never used */
+    assert_null(r->sender->outbox->scan_urgent.handle); /* never used */
     put_sql(b, "topic, payload, priority",
         "('a', '', 0), ('u', '', 2), ('b', '', 0)");
     relay_step(r);

@@ -302,7 +302,7 @@ static void test_keys_held_row_removed_in_flight_is_forgotten(void **state)
     fake_settle(r->out, 2, DENIED);
     relay_run_ms(r, 1000);
     assert_int_equal(r->errors, 0);
-    assert_int_equal(r->e.sender.window.used, 0);
+    assert_int_equal(r->sender->window.used, 0);
 }
 
 /* ---- the books ---- */

@@ -152,8 +152,8 @@ static void test_lanes_throttled_broker_starves_no_lane(void **state)
     for (int i = 0; i < 8; i++)
         fake_settle(r->out, (size_t)i, 0x97);
     relay_run_ms(r, 1001);
-    assert_int_equal(r->e.sender.allowed, 1);
-    r->e.sender.allowed = 2;
+    assert_int_equal(r->sender->allowed, 1);
+    r->sender->allowed = 2;
     settle(r, 300);
     assert_in_range(count_topic(r, "bulk", 64, 304), 29, 31);
 }
@@ -316,7 +316,7 @@ static void test_lanes_held_messages_that_can_never_leave_die_at_once(
     r = bench_up(b);
     put_lane(r, "held", 0, 5, 1000);
     relay_run_ms(r, 50);
-    r->e.outbound.info.max_packet = 500;
+    r->link->info.max_packet = 500;
     relay_run_ms(r, 1000);
     assert_int_equal(r->out->count, 5);
     assert_int_equal(sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"

@@ -36,7 +36,7 @@ static void step_blindly(struct relay *r)
     arm();
     relay_step(r);
     assert_int_equal(failures, 1);
-    assert_int_equal(r->e.sender.must_look, 1);
+    assert_int_equal(r->sender->must_look, 1);
 }
 
 /* One message was refused, and is held, due at most so much later. */
@@ -95,7 +95,7 @@ static void test_look_after_a_delivery_fails_and_it_is_counted_once(
     assert_string_equal(held(b), "");
     relay_idle_ms(r, 60000);
     assert_int_equal(r->out->count, 2);
-    assert_int_equal(r->e.sender.delivered, 1);
+    assert_int_equal(r->sender->delivered, 1);
     assert_string_equal(cursor(b), "1|1|0");
 }
 

@@ -175,7 +175,7 @@ static void test_fill_packets_in_flight_are_bounded_by_the_profile(void **state)
         put_sql(b, "topic, payload", "('t', zeroblob(99))");
     relay_run_ms(r, 100);
     used = r->out->count;
-    packet = r->e.sender.window.packets / used;
+    packet = r->sender->window.packets / used;
     assert_true(packet > 300);
     /* bulk: seven eighths */
     assert_true(used * packet <= 57344 && (used + 1) * packet > 57344);

@@ -44,7 +44,7 @@ static void test_settle_cursor_moves_only_after_the_puback(void **state)
     struct relay *r = sending(b, 1);
 
     relay_idle_ms(r, 5000);
-    assert_int_equal(r->e.sender.lanes[0].acked, 0);
+    assert_int_equal(r->sender->lanes[0].acked, 0);
     assert_int_equal(cursor(b), 0);
     fake_settle(r->out, 0, 0);
     relay_run_ms(r, 2000);
@@ -117,7 +117,7 @@ static void test_settle_weeks_offline_charge_nothing(void **state)
     r->out->connect_err = POSTBAG_ELINK;
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_run_ms(r, INT64_C(14) * 86400 * 1000);
-    assert_true(r->e.outbound.failures > 100);
+    assert_true(r->link->failures > 100);
     assert_string_equal(held(b), "");
     r->out->auto_up = 1;
     r->out->connect_err = POSTBAG_OK;
@@ -136,10 +136,10 @@ static void test_settle_late_answer_of_an_old_link_is_not_counted(void **state)
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_run_ms(r, 3000);
     assert_int_equal(r->out->in_flight, 1);
-    assert_ok(postbag__sender_settle(&r->e.sender, &late, b->w.sim.mono_us));
+    assert_ok(postbag__sender_settle(r->sender, &late, b->w.sim.mono_us));
     relay_run_ms(r, 2000);
     assert_int_equal(cursor(b), 0);
-    assert_int_equal(r->e.sender.window.used, 1);
+    assert_int_equal(r->sender->window.used, 1);
 }
 
 /* ---- refusals ---- */
@@ -312,9 +312,9 @@ static const char *after_puback(struct bench *b, int reason)
     (void)fake_settle_all(r->out, reason);
     relay_run_ms(r, 1);
     (void)snprintf(out, sizeof(out), "%s%s%s%s", held(b),
-        r->e.sender.delivered > 0 ? "delivered" : "",
-        r->e.sender.pause_us > b->w.sim.mono_us ? "paused" : "",
-        r->e.outbound.state == LINK_WAITING ? "reconnects" : "");
+        r->sender->delivered > 0 ? "delivered" : "",
+        r->sender->pause_us > b->w.sim.mono_us ? "paused" : "",
+        r->link->state == LINK_WAITING ? "reconnects" : "");
     return out;
 }
 
@@ -362,7 +362,7 @@ static void test_settle_quota_slows_down_and_charges_nothing(void **state)
     relay_run_ms(r, 3000);
     assert_int_equal(cursor(b), 27);
     /* PUBACKs opened the window again */
-    assert_int_equal(r->e.sender.allowed, 8);
+    assert_int_equal(r->sender->allowed, 8);
 }
 
 static void test_settle_quota_amid_dead_rows_does_not_spin(void **state)

@@ -45,7 +45,7 @@ static void test_suspect_one_that_kills_the_link_is_set_aside_then_dead(
     assert_int_equal(sql_get(b->w.t.app,
                          "SELECT delivered FROM outbox_cursor WHERE lane = 0"),
         8);
-    assert_int_equal(postbag__suspicion_isolates(&r->e.sender.suspicion), 0);
+    assert_int_equal(postbag__suspicion_isolates(&r->sender->suspicion), 0);
 }
 
 static void test_suspect_followers_of_its_key_wait_behind_it(void **state)
@@ -156,7 +156,7 @@ static void test_suspect_our_own_hanging_up_suspects_nobody(void **state)
     relay_run_ms(r, 600 * 1000);
     assert_true(r->out->count > 10);
     assert_string_equal(held_now(b), "");
-    assert_int_equal(r->e.sender.suspicion.records[0].ends, 0);
+    assert_int_equal(r->sender->suspicion.records[0].ends, 0);
 }
 
 /* Something is always in flight, until the suspect's turn comes. */
@@ -170,7 +170,7 @@ static void test_suspect_flies_alone_on_a_busy_link(void **state)
     relay_put(r, "z", 3000);
     for (int i = 0; i < 500; i++) {
         relay_run_ms(r, 20);
-        if (r->e.sender.is_alone) {
+        if (r->sender->is_alone) {
             (void)fake_settle_all(r->out, 0);
             relay_step(r);
             assert_int_equal(flies(r, "bad1"), 1);

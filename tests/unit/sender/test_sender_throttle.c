@@ -91,7 +91,7 @@ static void test_throttle_of_the_only_one_lets_later_ones_go_first(void **state)
     relay_put(r, "bad", 2);
     answer(r, 60 * 10, SLOW);
     assert_string_equal(held_now(b), "");
-    assert_int_equal(r->e.sender.allowed, 1);
+    assert_int_equal(r->sender->allowed, 1);
     relay_put(r, "t", 10);
     answer(r, 30 * 10, SLOW);
     assert_int_equal(delivered(b), 10);
