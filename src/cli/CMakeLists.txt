@@ -1,13 +1,21 @@
 # SPDX-License-Identifier: MIT
-# The command postbag: the public headers, and the transport's text.h.
-file(GLOB_RECURSE postbag_cli_sources CONFIGURE_DEPENDS *.c)
-add_executable(postbag_cli ${postbag_cli_sources})
+# The postbag command.  It uses the library's public headers, and the inline
+# helpers of port/paho/text.h.  Tests link postbag_cli_parts; it is an archive
+# so that they get only the objects they use, and can replace common/error.c.
+file(GLOB_RECURSE postbag_cli_sources CONFIGURE_DEPENDS
+  RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
+list(REMOVE_ITEM postbag_cli_sources main.c paho_hooks.c)
+add_library(postbag_cli_parts STATIC ${postbag_cli_sources})
+target_include_directories(postbag_cli_parts PUBLIC .
+  PRIVATE ${PROJECT_SOURCE_DIR}/port/paho)
+target_link_libraries(postbag_cli_parts
+  PUBLIC postbag::paho postbag::linux postbag::postbag Threads::Threads
+  PRIVATE postbag_build)
+
+add_executable(postbag_cli main.c paho_hooks.c)
 set_target_properties(postbag_cli PROPERTIES OUTPUT_NAME postbag)
-target_link_libraries(postbag_cli PRIVATE postbag::paho postbag::linux
-  postbag::postbag Threads::Threads ${CMAKE_DL_LIBS}
+target_link_libraries(postbag_cli PRIVATE postbag_cli_parts ${CMAKE_DL_LIBS}
   postbag_build)
-target_include_directories(postbag_cli PRIVATE .
-  ${PROJECT_SOURCE_DIR}/port/paho)
 if(NOT POSTBAG_INSTALL)
   return()
 endif()

@@ -2,10 +2,12 @@
 /* See flags.h. */
 #include "flags.h"
 
+#include <getopt.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/wear.h"
+#include "cmd/cmd.h"
+#include "common/quantity.h"
 #include "postbag/transport.h"
 
 #define ROW_STATES \
@@ -35,7 +37,7 @@ const struct flag flags[] = {
         {"BYTES", NULL, "largest payload; else 65536"}},
     {"page-size", 0, SIZE(page_size), 512, 65536,
         {"BYTES", NULL, "of a new database, a power of two; else 4096"}},
-    {"size", 0, SIZE(size), 1, WEAR_MAX_PAYLOAD,
+    {"size", 0, SIZE(size), 1, BENCH_MAX_PAYLOAD,
         {"BYTES", NULL, "of a payload; else 256"}},
     {"per-day", 0, NUMBER(per_day), 1, 10000000,
         {"N", NULL, "so many messages a day; else 86400"}},
@@ -131,8 +133,8 @@ const struct flag flags[] = {
         {"SPAN", NULL, "so long without a connection is fine; else none is"}},
     {"help", 'h', SWITCH(help), {"", NULL, "this text"}},
 };
-const int flag_count = sizeof(flags) / sizeof(flags[0]);
-_Static_assert(sizeof(flags) / sizeof(flags[0]) <= FLAGS_MOST, "too many");
+enum { FLAG_COUNT = sizeof(flags) / sizeof(flags[0]) };
+const int flag_count = FLAG_COUNT;
 
 /* Where an option is another thing than its name says elsewhere. */
 static const struct meaning {
@@ -202,7 +204,8 @@ struct flag_use flag_use(const struct flag *flag, const struct command *command)
 
 /* ---- values ------------------------------------------------------------ */
 
-int flag_value(const char *values, const char *text)
+/* The index of text in "a, b, c", or -1. */
+static int flag_value(const char *values, const char *text)
 {
     size_t len = strlen(text);
     const char *at = values;
@@ -218,7 +221,8 @@ int flag_value(const char *values, const char *text)
     }
 }
 
-const char *flag_choices(char *out, size_t size, const char *values)
+/* "a, b, c" becomes "a, b or c".  Fills and returns out. */
+static const char *flag_choices(char *out, size_t size, const char *values)
 {
     const char *last = strrchr(values, ',');
 
@@ -240,4 +244,147 @@ const char *flag_help(char *out, size_t size, const struct flag_use *use)
         (void)snprintf(out, size, "%s: %s", use->help,
             flag_choices(choices, sizeof(choices), use->values));
     return out;
+}
+
+/* ---- parsing ------------------------------------------------------------ */
+
+enum { LONG_ONLY = 256 };
+
+static void list_options(
+    const struct command *command, struct option *longs, char *letters)
+{
+    for (int i = 0; i < flag_count; i++) {
+        const struct flag *f = &flags[i];
+
+        if (!flag_is_of(f, command))
+            continue;
+        *longs++ = (struct option){.name = f->name,
+            .has_arg = f->kind == FLAG_SWITCH ? no_argument : required_argument,
+            .val = LONG_ONLY + i};
+        if (f->letter == 0)
+            continue;
+        *letters++ = f->letter;
+        if (f->kind != FLAG_SWITCH)
+            *letters++ = ':';
+    }
+    *longs = (struct option){0};
+    *letters = '\0';
+}
+
+/* code is one that list_options gave to getopt_long. */
+static const struct flag *flag_of(const struct command *command, int code)
+{
+    int i = 0;
+
+    if (code >= LONG_ONLY)
+        return &flags[code - LONG_ONLY];
+    while (i < flag_count - 1 &&
+           (flags[i].letter != code || !flag_is_of(&flags[i], command)))
+        i++;
+    return &flags[i];
+}
+
+static int set_number(int64_t *field, const struct flag *f, const char *text)
+{
+    static const struct {
+        enum quantity kind;
+        const char *what, *unit;
+    } kinds[] = {
+        [FLAG_NUMBER] = {QUANTITY_COUNT, "a number", ""},
+        [FLAG_MS] = {QUANTITY_MS, "a span", " ms"},
+        [FLAG_SPAN] = {QUANTITY_SECONDS, "a span", " s"},
+        [FLAG_SIZE] = {QUANTITY_BYTES, "a number", " bytes"},
+    };
+    enum quantity kind = kinds[f->kind].kind;
+    char range[64];
+
+    if (quantity_read(kind, text, field) == 0 && *field >= f->min &&
+        *field <= f->max)
+        return 0;
+    if (f->max > UINT32_MAX)
+        (void)snprintf(range, sizeof(range), "%s, at least %lld",
+            kinds[f->kind].what, (long long)f->min);
+    else
+        (void)snprintf(range, sizeof(range), "%lld to %lld", (long long)f->min,
+            (long long)f->max);
+    return cli_complain(CLI_USAGE, "--%s must be %s%s%s, not \"%s\"", f->name,
+        range, kinds[f->kind].unit, quantity_forms(kind), text);
+}
+
+static int set_text(const char **field, const struct flag *f,
+    const struct command *command, const char *text)
+{
+    const struct flag_use use = flag_use(f, command);
+    char choices[128];
+
+    *field = text;
+    if (use.values == NULL || flag_value(use.values, text) >= 0)
+        return 0;
+    return cli_complain(CLI_USAGE, "--%s must be %s, not \"%s\"", f->name,
+        flag_choices(choices, sizeof(choices), use.values), text);
+}
+
+static int set_flag(struct args *out, const struct flag *f,
+    const struct command *command, const char *text)
+{
+    char *field = (char *)out + f->offset;
+
+    switch (f->kind) {
+    case FLAG_SWITCH:
+        *(int *)(void *)field = 1;
+        return 0;
+    case FLAG_TEXT:
+        return set_text((const char **)(void *)field, f, command, text);
+    case FLAG_MS:
+    case FLAG_SPAN:
+    case FLAG_SIZE:
+    case FLAG_NUMBER:
+    default:
+        return set_number((int64_t *)(void *)field, f, text);
+    }
+}
+
+static int take_words(
+    struct args *out, const struct command *command, int argc, char **argv)
+{
+    int count = argc - optind;
+
+    if (count < command->min_words)
+        return cli_complain(CLI_USAGE, "something is missing: postbag %s %s",
+            command->name, command->words);
+    if (count > command->max_words)
+        return cli_complain(CLI_USAGE, "\"%s\" is too much: postbag %s %s",
+            argv[optind + command->max_words], command->name, command->words);
+    for (int i = 0; i < count; i++)
+        out->words[i] = argv[optind + i];
+    out->word_count = count;
+    return 0;
+}
+
+int args_parse(
+    struct args *out, const struct command *command, int argc, char **argv)
+{
+    struct option longs[FLAG_COUNT + 1];
+    char letters[2 * FLAG_COUNT + 1];
+    int code;
+    int bad = 0;
+
+    *out = (struct args){.command = command->name};
+    list_options(command, longs, letters);
+    opterr = 1;
+    while (!bad) {
+        /* before any thread starts */
+        code = getopt_long(/* NOLINT(concurrency-mt-unsafe) */
+            argc, argv, letters, longs, NULL);
+        if (code == -1)
+            break;
+        bad = code == '?'
+                  ? CLI_USAGE
+                  : set_flag(out, flag_of(command, code), command, optarg);
+    }
+    if (bad || out->help)
+        return bad;
+    if (out->output != NULL)
+        out->format = flag_value(FORMATS, out->output);
+    return take_words(out, command, argc, argv);
 }

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "commands.h"
+#include "command.h"
 
 /* A bare number is milliseconds for MS, seconds for SPAN and bytes for SIZE;
  * quantity.h has the other ways to write them. */
@@ -37,17 +37,18 @@ struct flag {
 
 extern const struct flag flags[];
 extern const int flag_count;
-enum { FLAGS_MOST = 80 };
 
 /* Does the command take it? */
 int flag_is_of(const struct flag *flag, const struct command *command);
 struct flag_use flag_use(
     const struct flag *flag, const struct command *command);
 
-/* Where text stands in values; -1: nowhere. */
-int flag_value(const char *values, const char *text);
-/* These fill and return out: "a, b or c"; and the help with that behind it. */
-const char *flag_choices(char *out, size_t size, const char *values);
+/* The help text followed by the allowed values.  Fills and returns out. */
 const char *flag_help(char *out, size_t size, const struct flag_use *use);
+
+/* Parse a command's arguments; argv[0] is the last word of its name.  Returns
+ * 0, or prints an error and returns an exit code. */
+int args_parse(
+    struct args *out, const struct command *command, int argc, char **argv);
 
 #endif

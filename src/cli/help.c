@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "command_table.h"
 #include "flags.h"
 
 enum { WIDTH = 80, LEFT = 26 };
@@ -76,11 +77,11 @@ static void put_group(FILE *to, const struct group *group)
     size_t len = (size_t)snprintf(left, sizeof(left), "%s", group->name);
     char before = ' ';
 
-    for (int i = 0; i < command_count; i++) {
-        if (!command_is_of(&commands[i], group->name))
+    for (int i = 0; command_table[i].name != NULL; i++) {
+        if (!command_is_of(&command_table[i], group->name))
             continue;
         len += (size_t)snprintf(left + len, sizeof(left) - len, "%c%s", before,
-            strchr(commands[i].name, ' ') + 1);
+            strchr(command_table[i].name, ' ') + 1);
         before = '|';
     }
     (void)fprintf(to, "  %-36s %s\n", left, group->help);
@@ -105,10 +106,10 @@ void help_usage(FILE *to, const char *group)
         "Usage: postbag %s%sCOMMAND ...   COMMAND --help tells more.  DB: the"
         " database\n",
         group == NULL ? "" : group, group == NULL ? "" : " ");
-    for (int i = 0; i < command_count; i++)
-        if (group == NULL ? strchr(commands[i].name, ' ') == NULL
-                          : command_is_of(&commands[i], group))
-            put_command(to, &commands[i]);
+    for (int i = 0; command_table[i].name != NULL; i++)
+        if (group == NULL ? strchr(command_table[i].name, ' ') == NULL
+                          : command_is_of(&command_table[i], group))
+            put_command(to, &command_table[i]);
     for (int i = 0; i < group_count && group == NULL; i++)
         put_group(to, &groups[i]);
     put_exits(to);

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "commands.h"
+#include "command.h"
 
 void help_command(const struct command *command);
 

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The command manual: its pages as scdoc(5) takes them, made of the tables
- * that the command itself works by.  The command prints them, and no tool of
- * the build beside it: there would be a second program to link, and a device
- * that was built for on another CPU can still print its own.
- */
+/* See manual.h. */
+#include "manual.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -161,10 +158,10 @@ static void put_command_page(const struct command *c)
 
 /* ---- the first page ---------------------------------------------------- */
 
-static void put_commands(void)
+static void put_commands(const struct command *commands)
 {
     put_section("COMMANDS");
-    for (int i = 0; i < command_count; i++) {
+    for (int i = 0; commands[i].name != NULL; i++) {
         const struct command *c = &commands[i];
         char name[NAME_SIZE];
         char text[SUMMARY_SIZE];
@@ -178,7 +175,7 @@ static void put_commands(void)
     }
 }
 
-static void put_first_page(void)
+static void put_first_page(const struct command *commands)
 {
     begin_page("postbag", 1);
     (void)puts("transactional outbox and inbox: SQLite and MQTT");
@@ -189,7 +186,7 @@ static void put_first_page(void)
                " and commands that came in by MQTT:\n"
                "looks after both, with or without a running relay, and is one"
                " itself.");
-    put_commands();
+    put_commands(commands);
     put_section("OUTPUT");
     (void)puts("Lists and reports are for people, or with *-o* for scripts;"
                " names of fields stay.\nTimes are UTC.  Control characters are"
@@ -273,11 +270,11 @@ static void put_relay_page(void)
 
 /* ---- which ------------------------------------------------------------- */
 
-static void put_names(void)
+static void put_names(const struct command *commands)
 {
     (void)puts(FIRST_PAGE);
     (void)puts(RELAY_PAGE);
-    for (int i = 0; i < command_count; i++) {
+    for (int i = 0; commands[i].name != NULL; i++) {
         char name[NAME_SIZE];
 
         page_name(name, &commands[i]);
@@ -285,9 +282,10 @@ static void put_names(void)
     }
 }
 
-static const struct command *command_of(const char *page)
+static const struct command *command_of(
+    const struct command *commands, const char *page)
 {
-    for (int i = 0; i < command_count; i++) {
+    for (int i = 0; commands[i].name != NULL; i++) {
         char name[NAME_SIZE];
         size_t len;
 
@@ -299,15 +297,14 @@ static const struct command *command_of(const char *page)
     return NULL;
 }
 
-int cli_manual(const struct args *args)
+int manual_print(const struct command *commands, const char *page)
 {
-    const char *page = args->words[0];
-    const struct command *c = page == NULL ? NULL : command_of(page);
+    const struct command *c = page == NULL ? NULL : command_of(commands, page);
 
     if (page == NULL)
-        put_names();
+        put_names(commands);
     else if (strcmp(page, FIRST_PAGE) == 0)
-        put_first_page();
+        put_first_page(commands);
     else if (strcmp(page, RELAY_PAGE) == 0)
         put_relay_page();
     else if (c != NULL)

@@ -8,6 +8,7 @@ int command_main(int argc, char **argv);
 
 #include <fcntl.h>
 #include <getopt.h>
+#include <unistd.h>
 
 #include "fuzz.h"
 
@@ -59,18 +60,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *argv[MOST_WORDS + 2] = {name};
     struct feed f;
     int argc = 1;
+    uint32_t count = 0;
     uint32_t which;
     int wants_help;
 
     be_quiet();
+    while (command_table[count].name != NULL)
+        count++;
     feed_begin(&f, data, size);
-    which = feed_below(&f, (uint32_t)command_count + 1);
+    which = feed_below(&f, count + 1);
     while (argc <= MOST_WORDS && f.left > 0)
         argv[argc++] = feed_text(&f);
     wants_help = take_help(&argc, argv);
-    if (which < (uint32_t)command_count)
-        parse(&commands[which], argc, argv);
-    else if (match(&commands[0], argc, argv) == 0)
+    if (which < count)
+        parse(&command_table[which], argc, argv);
+    else if (match(&command_table[0], argc, argv) == 0)
         (void)explain(wants_help, argc, argv);
     feed_end(&f);
     return 0;

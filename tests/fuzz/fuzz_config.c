@@ -17,7 +17,7 @@
 #include "fuzz.h"
 #include "postbag/linux.h"
 
-/* ---- what cli/main.c has for it ------------------------------------------ */
+/* ---- replaces common/error.c -------------------------------------------- */
 
 static unsigned complaints;
 

@@ -20,7 +20,8 @@ lint_test(headers_cxx ${python} ${here}/cxx.py ${POSTBAG_CXX} ${CMAKE_NM})
 lint_test(clang_format ${here}/format)
 if(TARGET postbag_cli)
   lint_test(lint_other_calls ${here}/calls ${CMAKE_NM} other
-    $<TARGET_OBJECTS:postbag_cli> $<TARGET_OBJECTS:postbag_linux>
+    $<TARGET_OBJECTS:postbag_cli> $<TARGET_OBJECTS:postbag_cli_parts>
+    $<TARGET_OBJECTS:postbag_linux>
     $<TARGET_OBJECTS:postbag_paho>)
   lint_test(board_conf ${here}/board_conf $<TARGET_FILE:postbag_cli>)
 endif()

@@ -1,14 +1,238 @@
 /* SPDX-License-Identifier: MIT */
-/* bench: what messages cost on this storage, and what that is in a year. */
+/* The bench command: estimates flash wear.  It runs a small firmware and its
+ * relay in a scratch directory, and counts the bytes written per message from
+ * put to purge. */
+#include <fcntl.h>
 #include <ftw.h>
 #include <signal.h>
+#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "cmd/wear.h"
-#include "common/cli.h"
-#include "common/out.h"
+#include "cmd/cmd.h"
+#include "cmd/sink.h"
+#include "postbag/linux.h"
+
+struct wear_plan {
+    struct postbag_admin_config database; /* to be made; a plain name, here */
+    const char *folder; /* the current one, as the user said it */
+    const volatile sig_atomic_t *is_interrupted;
+    int64_t commits, per_day, payload_bytes, ack_delay_ms;
+};
+
+/* Of one commit, on average.  -1: the kernel does not tell. */
+struct wear {
+    int64_t file_bytes;
+    int64_t device_bytes; /* with what others wrote to it meanwhile */
+    int64_t commit_us, slowest_us;
+};
+
+/* After so many the WAL has its size and is written in place. */
+enum { WARM_COMMITS = 600, SECTOR = 512 };
+
+struct firmware {
+    const struct wear_plan *plan;
+    struct sink sink;
+    struct postbag *relay;
+    sqlite3 *db;
+    struct postbag_writer *writer;
+};
+
+/* ---- what the kernel has counted ---- */
+
+/* The n-th number in the file; -1: there is no such file. */
+static int64_t number_in(const char *path, int n)
+{
+    char text[256] = "";
+    char *at = text;
+    FILE *file = fopen(path, "re");
+    int64_t number = -1;
+
+    if (file == NULL)
+        return -1;
+    text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
+    (void)fclose(file);
+    for (; n > 0; n--)
+        number = strtoll(at + strcspn(at, "0123456789"), &at, 10);
+    return number;
+}
+
+static int64_t bytes_written(void)
+{
+    enum { WCHAR = 2 };
+
+    return number_in("/proc/self/io", WCHAR);
+}
+
+static int64_t sectors_written(void)
+{
+    enum { WRITE_SECTORS = 7 };
+    int fd = open(".", O_RDONLY | O_CLOEXEC);
+    char path[64] = "";
+    struct stat st;
+
+    if (fd < 0)
+        return -1;
+    if (syncfs(fd) == 0 && fstat(fd, &st) == 0)
+        (void)snprintf(path, sizeof(path), "/sys/dev/block/%u:%u/stat",
+            major(st.st_dev), minor(st.st_dev));
+    (void)close(fd);
+    return number_in(path, WRITE_SECTORS);
+}
+
+/* ---- the firmware ---- */
+
+static int run_sql(struct firmware *f, const char *sql)
+{
+    if (sqlite3_exec(f->db, sql, NULL, NULL, NULL) == 0)
+        return CLI_OK;
+    return cli_complain(
+        CLI_ERROR, "%s: %s", f->plan->folder, sqlite3_errmsg(f->db));
+}
+
+static int open_relay(struct firmware *f)
+{
+    const struct postbag_admin_config *database = &f->plan->database;
+    const struct postbag_config options = {.struct_size = sizeof(options),
+        .db_path = database->db_path,
+        .port = &f->sink.port,
+        .transport = &f->sink.transport,
+        .run_dir = "none",
+        .ack_delay_ms = (uint32_t)f->plan->ack_delay_ms,
+        .single_process = database->single_process,
+        .sector_padding = database->sector_padding};
+    struct postbag_fault why = {0};
+
+    sink_init(&f->sink);
+    if (postbag_admin_init(database, 0, &why) != POSTBAG_OK ||
+        postbag_open(&f->relay, &options, &why) != POSTBAG_OK)
+        return cli_fail(f->plan->folder, &why);
+    return CLI_OK;
+}
+
+static int open_writer(struct firmware *f)
+{
+    struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .port = &f->sink.port,
+        .engine = f->relay,
+        .allow_no_busy_timeout = 1};
+    struct postbag_fault why = {0};
+    const struct postbag_admin_config *database = &f->plan->database;
+    char uri[80];
+    int code;
+
+    (void)snprintf(uri, sizeof(uri), "file:%s?psow=%d", database->db_path,
+        !database->sector_padding);
+    /* what fails here, run_sql tells */
+    (void)sqlite3_open_v2(uri, &f->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
+        database->single_process ? "unix-excl" : NULL);
+    config.db = f->db;
+    code =
+        run_sql(f, "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
+                   "CREATE TABLE state AS SELECT 0 AS readings");
+    if (code == CLI_OK &&
+        postbag_writer_open(&f->writer, &config, &why) != POSTBAG_OK)
+        return cli_fail(f->plan->folder, &why);
+    return code;
+}
+
+static int commit(struct firmware *f, const struct postbag_message *m)
+{
+    int err = postbag_begin(f->writer);
+
+    if (err == POSTBAG_OK &&
+        run_sql(f, "UPDATE state SET readings = readings + 1") != CLI_OK)
+        return CLI_ERROR;
+    if (err == POSTBAG_OK && m != NULL)
+        err = postbag_put(f->writer, m, NULL);
+    if (err == POSTBAG_OK)
+        err = postbag_commit(f->writer);
+    return err == POSTBAG_OK
+               ? CLI_OK
+               : cli_fail(f->plan->folder, postbag_writer_fault(f->writer));
+}
+
+/* The relay sends, takes the PUBACK, and does what is due when the next commit
+ * is: the rarer messages are, the fewer share a write of the cursor. */
+static int step_relay(struct firmware *f)
+{
+    int64_t then_us = f->sink.now_us + INT64_C(86400000000) / f->plan->per_day;
+    int64_t next_us;
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < 3 && err == POSTBAG_OK; i++) {
+        if (i == 2) /* --per-day leaves more than these steps took */
+            f->sink.now_us = then_us;
+        err = postbag_step(f->relay, &next_us);
+    }
+    return err == POSTBAG_OK ? CLI_OK
+                             : cli_complain(CLI_ERROR, "%s: %s",
+                                   f->plan->folder, postbag_error_text(err));
+}
+
+static int run_commits(struct firmware *f, const struct postbag_message *m,
+    int64_t commits, struct wear *out)
+{
+    const struct postbag_port *real = postbag_linux_port();
+    int64_t sectors = sectors_written();
+    int64_t bytes = bytes_written();
+    int code = CLI_OK;
+
+    *out = (struct wear){.file_bytes = -1, .device_bytes = -1};
+    for (int64_t i = 0; i < commits && code == CLI_OK; i++) {
+        int64_t took_us = -real->mono_us(real->ctx);
+
+        if (*f->plan->is_interrupted)
+            return cli_complain(CLI_ERROR, "interrupted");
+        code = commit(f, m);
+        took_us += real->mono_us(real->ctx);
+        out->commit_us += took_us;
+        if (took_us > out->slowest_us)
+            out->slowest_us = took_us;
+        if (code == CLI_OK)
+            code = step_relay(f);
+    }
+    out->commit_us /= commits;
+    if (bytes >= 0)
+        out->file_bytes = (bytes_written() - bytes) / commits;
+    if (sectors >= 0)
+        out->device_bytes = (sectors_written() - sectors) * SECTOR / commits;
+    return code;
+}
+
+/* alone: each commit updates a row of application state.  both: it also queues
+ * a message.  Returns an exit code. */
+static int wear_measure(
+    const struct wear_plan *plan, struct wear *alone, struct wear *both)
+{
+    static char payload[BENCH_MAX_PAYLOAD];
+    const struct postbag_message m = {.struct_size = sizeof(m),
+        .topic = "gw/gw1/evt/readings",
+        .payload = payload,
+        .payload_len = (size_t)plan->payload_bytes};
+    struct firmware f = {.plan = plan};
+    int code = open_relay(&f);
+
+    sqlite3_randomness(sizeof(payload), payload);
+    if (code == CLI_OK)
+        code = open_writer(&f);
+    if (code == CLI_OK)
+        code = run_commits(&f, &m, WARM_COMMITS, both);
+    if (code == CLI_OK)
+        code = run_commits(&f, &m, plan->commits, both);
+    if (code == CLI_OK)
+        code = run_commits(&f, NULL, plan->commits, alone);
+    postbag_writer_close(f.writer);
+    (void)sqlite3_close(f.db);
+    postbag_close(f.relay);
+    return code;
+}
+
+/* ---- output ---- */
 
 /* The device's bytes where it tells them; -1: nobody does. */
 static int64_t in_a_year(const struct wear_plan *plan, const struct wear *w)

@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "cmd/cmd.h"
 #include "common/when.h"
 #include "state/problems.h"
 #include "state/report.h"

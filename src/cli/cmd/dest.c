@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/cli.h"
-#include "common/out.h"
+#include "cmd/cmd.h"
+#include "common/rows.h"
 #include "postbag/admin.h"
 
 enum { NAME_SIZE = 65 };

@@ -2,6 +2,7 @@
 /* The command doctor: what a database stands on, and then what verify finds. */
 #include <string.h>
 
+#include "cmd/cmd.h"
 #include "cmd/probe.h"
 #include "common/when.h"
 #include "config/config.h"

@@ -3,9 +3,9 @@
 #include <poll.h>
 #include <string.h>
 
-#include "common/cli.h"
+#include "cmd/cmd.h"
 #include "common/hex.h"
-#include "common/out.h"
+#include "common/rows.h"
 #include "postbag/admin.h"
 
 /* err: how the walk ended; with 1 where rows_add ended it. */

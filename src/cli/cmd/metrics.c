@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/cmd.h"
 #include "cmd/exposition.h"
 #include "common/when.h"
 #include "postbag/admin.h"

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* The command put. */
+/* The put command. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "common/cli.h"
-#include "common/ids.h"
+#include "cmd/cmd.h"
 #include "common/text_file.h"
 #include "postbag/transport.h"
 
@@ -17,6 +16,56 @@ static char payload_buffer[MOST_BYTES + BOM_BYTES];
 
 /* ---- one message ------------------------------------------------------- */
 
+struct comparison {
+    const struct postbag_message *message;
+    const char *difference;
+};
+
+static int differs(const char *a, const char *b)
+{
+    return strcmp(a == NULL ? "" : a, b == NULL ? "" : b) != 0;
+}
+
+static int compare(void *ctx, const struct postbag_row *row)
+{
+    struct comparison *c = ctx;
+    const struct postbag_message *m = c->message;
+
+    if (differs(row->topic, m->topic))
+        c->difference = "topic";
+    else if (row->payload_len != m->payload_len ||
+             (m->payload_len > 0 &&
+                 memcmp(row->payload, m->payload, m->payload_len) != 0))
+        c->difference = "payload";
+    else if (differs(row->key, m->key) || row->key_version != m->key_version)
+        c->difference = "key or key version";
+    else if (differs(row->type, m->type) ||
+             differs(row->content_type, m->content_type))
+        c->difference = "type";
+    else if (differs(row->headers, m->headers))
+        c->difference = "set of headers";
+    else if (row->retain != m->retain)
+        c->difference = "retain flag";
+    return 0;
+}
+
+/* After a put with --id: fail if another message is stored under that id. */
+static int check_stored(
+    struct postbag_admin *a, const struct postbag_message *m)
+{
+    struct comparison c = {.message = m};
+    char id[37];
+
+    /* A relay may have delivered and purged it since. */
+    if (postbag_admin_show(a, m->dest, 0, m->id, compare, &c) != POSTBAG_OK ||
+        c.difference == NULL)
+        return CLI_OK;
+    postbag_id_format(m->id, id);
+    return cli_complain(CLI_ERROR,
+        "not queued: the id %s is stored with another content: another %s", id,
+        c.difference);
+}
+
 /* Not zeros: its COMMIT was reached. */
 static int is_id(const struct postbag_id *id)
 {
@@ -25,7 +74,7 @@ static int is_id(const struct postbag_id *id)
     return memcmp(id, &none, sizeof(none)) != 0;
 }
 
-static int tell_unknown(
+static int report_unknown(
     const struct postbag_fault *why, const struct postbag_id *id)
 {
     char text[37];
@@ -45,7 +94,7 @@ static int refuse(struct postbag_admin *a, const struct args *args,
     struct postbag_status s = {.struct_size = sizeof(s)};
 
     if (why->code == POSTBAG_EIO && is_id(id))
-        return tell_unknown(why, id);
+        return report_unknown(why, id);
     if (why->code != POSTBAG_EINVAL)
         return cli_fail("not queued", why);
     (void)cli_complain(CLI_ERROR, "not queued: %s", why->text);
@@ -63,7 +112,7 @@ static int put(struct postbag_admin *a, const struct args *args,
 
     if (postbag_admin_put(a, m, &id) != POSTBAG_OK)
         return refuse(a, args, &id);
-    if (m->id != NULL && ids_check_stored(a, m) != CLI_OK)
+    if (m->id != NULL && check_stored(a, m) != CLI_OK)
         return CLI_ERROR;
     postbag_id_format(&id, text);
     (void)puts(text);
@@ -202,7 +251,7 @@ static int read_id(
     if (args->id == NULL)
         return CLI_OK;
     m->id = id;
-    return ids_read(id, args->id);
+    return cli_parse_id(id, args->id);
 }
 
 int cli_put(const struct args *args)

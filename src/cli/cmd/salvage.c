@@ -6,8 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/cli.h"
-#include "common/out.h"
+#include "cmd/cmd.h"
 #include "postbag/admin.h"
 #include "state/live.h"
 

@@ -4,27 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/cli.h"
+#include "cmd/cmd.h"
 #include "common/detail.h"
 #include "common/hex.h"
 #include "postbag/admin.h"
 
 /* ---- a message --------------------------------------------------------- */
-
-void cli_message(struct detail *d, const struct postbag_row *row)
-{
-    detail_state(d, postbag_row_state_name(row->state));
-    detail_text(d, "topic", row->topic);
-    detail_text(d, "key", row->key);
-    detail_some(d, "key_version", row->key_version);
-    detail_number(d, "priority", row->priority);
-    detail_text(d, "type", row->type);
-    detail_text(d, "content_type", row->content_type);
-    detail_text(d, "headers", row->headers);
-    detail_flag(d, "retain", row->retain != 0);
-    detail_some(d, "ttl_ms", row->ttl_ms);
-    detail_time(d, "created", row->created_ms);
-}
 
 static int print_message(void *ctx, const struct postbag_row *row)
 {
@@ -35,7 +20,7 @@ static int print_message(void *ctx, const struct postbag_row *row)
     detail_begin(d);
     detail_number(d, "seq", row->seq);
     detail_text(d, "id", id);
-    cli_message(d, row);
+    detail_message(d, row);
     detail_time(d, "published", row->published_ms);
     detail_time(d, "dead", row->dead_ms);
     detail_number(d, "attempts", row->attempts);

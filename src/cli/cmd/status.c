@@ -1,6 +1,527 @@
 /* SPDX-License-Identifier: MIT */
-/* The command status: the database, and each destination with its relay. */
+/* The status command: the database, and each destination with its relay. */
+#include <string.h>
+
+#include "cmd/cmd.h"
+#include "common/hex.h"
+#include "common/when.h"
+#include "state/problems.h"
 #include "state/report.h"
+
+/* ---- plain text --------------------------------------------------------- */
+
+static void label(const char *what)
+{
+    (void)printf("%-12s ", what);
+}
+
+/* As the next put sees it, so that "0 %" and a refused put do not go together:
+ * in percent, rounded down, 100 is full; with the destination that counts. */
+static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
+    const char *unit, const char *dest)
+{
+    if (limit == 0)
+        return;
+    label("limit");
+    (void)printf(
+        "%lld %% of %s waits for ", (long long)(waits * 100 / limit), unit);
+    out_plain(stdout, dest, strlen(dest));
+    if (waits >= limit)
+        (void)fputs("; FULL", stdout);
+    else if (fill >= 1000) /* of what bulk may take */
+        (void)fputs("; FULL for priority 0", stdout);
+    (void)fputc('\n', stdout);
+}
+
+static void room_plain(const struct postbag_database *d)
+{
+    struct words room;
+    struct words least;
+
+    if (d->room_bytes < 0)
+        return;
+    label("room");
+    (void)printf("%s, min_free_bytes %s%s\n", words_bytes(&room, d->room_bytes),
+        words_bytes(&least, d->min_free_bytes),
+        d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
+}
+
+static void limits_plain(const struct postbag_database *d)
+{
+    char unit[64];
+    struct words size;
+
+    (void)snprintf(
+        unit, sizeof(unit), "max_rows, %lld messages,", (long long)d->max_rows);
+    limit_plain(d->waiting_rows, d->max_rows, d->rows_fill, unit, d->rows_dest);
+    (void)snprintf(
+        unit, sizeof(unit), "max_bytes, %s,", words_bytes(&size, d->max_bytes));
+    limit_plain(
+        d->waiting_bytes, d->max_bytes, d->bytes_fill, unit, d->bytes_dest);
+}
+
+/* Done commands, whose repetition would be handled again. */
+static void forgotten_plain(const struct postbag_database *d)
+{
+    if (d->inbox_forgotten == 0)
+        return;
+    label("");
+    (void)printf("%lld done ones forgotten before inbox_keep_s was over"
+                 " (inbox_done_max_rows)\n",
+        (long long)d->inbox_forgotten);
+}
+
+static void database_plain(const struct survey *s)
+{
+    const struct postbag_database *d = &s->database;
+    struct words size;
+    struct words unused;
+    struct words wal;
+
+    label("database");
+    out_plain(stdout, s->args->words[0], strlen(s->args->words[0]));
+    if (!s->has_database) {
+        (void)puts("; what is in it is unknown: it is damaged");
+        return;
+    }
+    (void)printf(", schema %lld\n", (long long)d->schema_version);
+    label("storage");
+    (void)printf("%s, %s of it unused; WAL file %s\n",
+        words_bytes(&size, d->db_bytes), words_bytes(&unused, d->free_bytes),
+        words_bytes(&wal, d->wal_bytes));
+    room_plain(d);
+    label("inbox");
+    (void)printf("%lld due, %lld deferred, %lld done, %lld dead"
+                 " (%lld expired), %lld claimed\n",
+        (long long)d->inbox_due, (long long)d->inbox_deferred,
+        (long long)d->inbox_done, (long long)d->inbox_dead,
+        (long long)d->inbox_expired, (long long)d->inbox_claimed);
+    forgotten_plain(d);
+    limits_plain(d);
+}
+
+/* A number that should be zero. */
+static void label_alarm(const struct report *r, const char *what, int64_t n)
+{
+    int has_color = n != 0 && out_has_color(r->args);
+
+    label(what);
+    (void)printf("%s%lld%s", out_color(has_color, "dead"), (long long)n,
+        out_color_end(has_color));
+}
+
+static void held_plain(const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    struct words w;
+
+    label("held");
+    (void)printf("%lld (%s): %lld retry, %lld behind, %lld suspect%s\n",
+        (long long)s->held, words_bytes(&w, s->held_bytes),
+        (long long)s->held_retry, (long long)s->held_behind,
+        (long long)s->held_suspect,
+        r->live.held_full && report_link_is_known(r)
+            ? "; FULL: new messages wait until there are fewer"
+            : "");
+    if (s->on_trial != 0) {
+        label("on trial");
+        (void)printf("%lld in flight when the relay crashed, no answer yet\n",
+            (long long)s->on_trial);
+    }
+    label_alarm(r, "dead", s->dead);
+    (void)printf(" (%s)\n", words_bytes(&w, s->dead_bytes));
+}
+
+static void ledger_plain(const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    struct words w;
+    struct words at;
+
+    label("pending");
+    (void)printf("%lld (%s), %lld of them being sent\n", (long long)s->pending,
+        words_bytes(&w, s->pending_bytes), (long long)s->sending);
+    if (s->oldest_ms != 0) {
+        label("oldest");
+        (void)printf("%s (%s)\n", words_span(&w, s->oldest_age_ms),
+            words_time(&at, s->oldest_ms));
+    }
+    held_plain(r);
+    label("so far");
+    (void)printf("%lld put, %lld delivered, %lld dropped, %lld passed",
+        (long long)s->put, (long long)s->delivered, (long long)s->dropped,
+        (long long)s->passed);
+    if (s->replayed != 0)
+        (void)printf(", %lld replayed", (long long)s->replayed);
+    (void)fputc('\n', stdout);
+    if (s->dropped != 0) {
+        label("dropped");
+        (void)printf("%lld ttl, %lld limit, %lld coalesced, %lld discarded,"
+                     " %lld other\n",
+            (long long)s->dropped_ttl, (long long)s->dropped_limit,
+            (long long)s->dropped_coalesced, (long long)s->dropped_discarded,
+            (long long)s->dropped_other);
+    }
+    if (s->ledger_gap != 0) {
+        label_alarm(r, "LEDGER", s->ledger_gap);
+        (void)puts(" rows are not accounted for: please report this");
+    }
+}
+
+static void rates_plain(const struct report *r)
+{
+    int64_t empty = report_empty_in_ms(r);
+    struct words put;
+    struct words drain;
+    struct words w;
+
+    label("rates");
+    (void)printf("put %s, drain %s; ",
+        words_rate(&put, r->status.put_rate_milli),
+        words_rate(&drain, report_drain_rate(r)));
+    if (r->status.pending == 0)
+        (void)puts("nothing waits");
+    else if (empty >= 0)
+        (void)printf("empty in %s\n", words_span(&w, empty));
+    else if (report_drain_rate(r) > 0 && r->status.put_rate_milli >= 0)
+        (void)puts("never empty at this rate");
+    else
+        (void)puts("time to empty unknown");
+}
+
+static void pace_plain(const struct report *r)
+{
+    const struct live *l = &r->live;
+    const char *between = "";
+    struct words w;
+
+    if (!report_link_is_known(r) ||
+        (l->bulk_rate == 0 && l->bulk_bytes_rate == 0))
+        return;
+    label("pace");
+    (void)fputs(l->pace_all ? "all lanes " : "priority 0 ", stdout);
+    if (l->bulk_rate != 0) {
+        (void)printf("%lld/s", (long long)l->bulk_rate);
+        between = ", ";
+    }
+    if (l->bulk_bytes_rate != 0)
+        (void)printf("%s%s/s", between, words_bytes(&w, l->bulk_bytes_rate));
+    (void)fputs(" at most\n", stdout);
+}
+
+static void session_plain(const struct live *l)
+{
+    struct words w;
+
+    if (l->inbound_error[0] != '\0') {
+        label("");
+        out_plain(stdout, l->inbound_error, strlen(l->inbound_error));
+        (void)fputc('\n', stdout);
+    }
+    if (l->session_expiry_s >= 0) {
+        label("session");
+        (void)printf("the broker keeps commands for %s\n",
+            words_span(&w, l->session_expiry_s * 1000));
+    }
+}
+
+static void link_plain(const struct report *r)
+{
+    const struct live *l = &r->live;
+    struct words w;
+
+    label("link");
+    (void)fputs(report_link_name(r), stdout);
+    if (report_link_is_known(r) && l->server > 1)
+        (void)printf(", server %lld of the list", (long long)l->server);
+    if (r->relay == RELAY_STOPPED)
+        (void)fputs(" (no relay runs)", stdout);
+    else if (!l->is_known)
+        (void)printf(" (no relay state in %s)", report_run_dir(r));
+    else if (l->error[0] != '\0') {
+        if (l->link_attempts == 1)
+            (void)fputs(", failed once: ", stdout);
+        else
+            (void)printf(", failed %lld times: ", (long long)l->link_attempts);
+        out_plain(stdout, l->error, strlen(l->error));
+    }
+    if (report_link_is_known(r) && l->next_try_ms != 0) {
+        int64_t left = l->next_try_ms - when_boot_ms();
+
+        (void)printf("; next try in %s", words_span(&w, left < 0 ? 0 : left));
+    }
+    (void)fputc('\n', stdout);
+    if (!l->is_known)
+        return;
+    label("last PUBACK");
+    (void)printf("%s; %lld in flight\n", words_time(&w, l->last_puback_ms),
+        (long long)(report_link_is_known(r) ? l->stats.in_flight : 0));
+    if (report_link_is_known(r) && strcmp(l->inbound, "off") != 0) {
+        label("inbound");
+        (void)printf("%s; %lld accepted, %lld duplicates, %lld refused\n",
+            strcmp(l->inbound, "subscribing") == 0
+                ? "connected, not subscribed yet"
+                : l->inbound,
+            (long long)l->stats.accepted, (long long)l->stats.duplicates,
+            (long long)l->stats.nacks);
+        session_plain(l);
+    }
+    if (report_link_is_known(r)) {
+        certificate_plain("ours", l->own_certificate_end_s);
+        certificate_plain("the broker's", l->server_certificate_end_s);
+    }
+}
+
+/* The link may be up meanwhile. */
+static void stalled_plain(const struct report *r)
+{
+    static const struct {
+        const char *name, *text;
+    } all[] = {
+        {"locked",
+            "nothing is sent: another process keeps the database locked"},
+        {"full", "nothing is sent: there is no room to save the cursor"},
+        {"failing", "nothing is sent: the database cannot be written: see the"
+                    " relay's log"},
+        {"replaced", "nothing is sent: its database file was moved, deleted or"
+                     " replaced: restart the relay"},
+        {"corrupt", "the database is damaged, only what can be read is sent:"
+                    " run postbag doctor"},
+    };
+
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        if (report_link_is_known(r) &&
+            strcmp(r->live.stalled, all[i].name) == 0) {
+            label("STALLED");
+            (void)printf("%s\n", all[i].text);
+        }
+}
+
+static void problems_plain(const struct report *r)
+{
+    for (const struct problem *p = problems; p->name != NULL; p++) {
+        char text[PROBLEM_TEXT_BYTES];
+
+        if (problem_count(p, r) == 0)
+            continue;
+        label(problem_is_active(p, r) ? "PROBLEM" : "note");
+        (void)puts(problem_text(p, r, text));
+    }
+}
+
+static void lease_plain(const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    struct words w;
+
+    label("relay");
+    if (!r->has_status) {
+        (void)printf("%s; lease unknown\n", report_relay_name(r->relay));
+        return;
+    }
+    (void)printf("%s; lease %s", report_relay_name(r->relay),
+        report_lease_name(s->lease));
+    if (s->lease == POSTBAG_LEASE_VALID)
+        (void)printf(" for %s", words_span(&w, s->lease_left_ms));
+    if (s->lease == POSTBAG_LEASE_EXPIRED)
+        (void)printf(" since %s (it is renewed only while another stands by)",
+            words_span(&w, -s->lease_left_ms));
+    (void)printf(", epoch %lld\n", (long long)s->epoch);
+}
+
+static void dest_plain(const struct report *r)
+{
+    (void)fputc('\n', stdout);
+    label("destination");
+    out_plain(stdout, r->dest, strlen(r->dest));
+    (void)fputc('\n', stdout);
+    if (r->status.profile[0] != '\0') {
+        label("profile");
+        out_plain(stdout, r->status.profile, strlen(r->status.profile));
+        (void)fputc('\n', stdout);
+    }
+    if (r->status.paused) {
+        label("PAUSED");
+        (void)puts("nothing is sent until postbag resume");
+    }
+    if (report_bulk_waits(r)) {
+        label("bulk");
+        (void)puts("waits for its window; urgent messages do not");
+    }
+    if (r->has_status) {
+        ledger_plain(r);
+        rates_plain(r);
+    } else {
+        label("pending");
+        (void)puts("unknown, and so is what is held or dead: it is damaged");
+    }
+    pace_plain(r);
+    lease_plain(r);
+    stalled_plain(r);
+    link_plain(r);
+    problems_plain(r);
+}
+
+static void survey_plain(const struct survey *s)
+{
+    database_plain(s);
+    for (int i = 0; i < s->count; i++)
+        dest_plain(&s->dests[i]);
+}
+
+/* ---- JSON; keys may be added, but never removed ------------------------- */
+
+static void database_json(struct json *j, const struct survey *s)
+{
+    const struct postbag_database *d = &s->database;
+
+    json_open(j, "database", '{');
+    json_text(j, "path", s->args->words[0]);
+    j->is_unknown = !s->has_database;
+    json_number(j, "schema_version", d->schema_version);
+    json_number(j, "max_payload", d->max_payload);
+    json_number(j, "max_rows", d->max_rows);
+    json_number(j, "max_bytes", d->max_bytes);
+    json_number(j, "waiting_rows", d->waiting_rows);
+    json_text(j, "waiting_rows_for", d->rows_dest);
+    json_number(j, "waiting_bytes", d->waiting_bytes);
+    json_text(j, "waiting_bytes_for", d->bytes_dest);
+    json_number(j, "rows_fill", d->rows_fill);
+    json_number(j, "bytes_fill", d->bytes_fill);
+    json_maybe(j, "room_bytes", d->room_bytes, d->room_bytes >= 0);
+    json_number(j, "min_free_bytes", d->min_free_bytes);
+    json_number(j, "page_bytes", d->page_bytes);
+    json_number(j, "db_bytes", d->db_bytes);
+    json_number(j, "free_bytes", d->free_bytes);
+    json_number(j, "wal_bytes", d->wal_bytes);
+    json_number(j, "wal_used_bytes", d->wal_used_bytes);
+    json_close(j, '}');
+    json_open(j, "inbox", '{');
+    json_number(j, "due", d->inbox_due);
+    json_number(j, "deferred", d->inbox_deferred);
+    json_number(j, "done", d->inbox_done);
+    json_number(j, "dead", d->inbox_dead);
+    json_number(j, "expired", d->inbox_expired);
+    json_number(j, "claimed", d->inbox_claimed);
+    json_number(j, "max_rows", d->inbox_max_rows);
+    json_number(j, "bytes", d->inbox_bytes);
+    json_number(j, "max_bytes", d->inbox_max_bytes);
+    json_number(j, "forgotten", d->inbox_forgotten);
+    j->is_unknown = 0;
+    json_close(j, '}');
+}
+
+static void ledger_json(struct json *j, const struct postbag_status *s)
+{
+    json_number(j, "put", s->put);
+    json_number(j, "pending", s->pending);
+    json_number(j, "sending", s->sending);
+    json_number(j, "delivered", s->delivered);
+    json_number(j, "held", s->held);
+    json_number(j, "held_retry", s->held_retry);
+    json_number(j, "held_behind", s->held_behind);
+    json_number(j, "held_suspect", s->held_suspect);
+    json_number(j, "on_trial", s->on_trial);
+    json_number(j, "dead", s->dead);
+    json_number(j, "dropped", s->dropped);
+    json_number(j, "dropped_ttl", s->dropped_ttl);
+    json_number(j, "dropped_limit", s->dropped_limit);
+    json_number(j, "dropped_coalesced", s->dropped_coalesced);
+    json_number(j, "dropped_discarded", s->dropped_discarded);
+    json_number(j, "dropped_other", s->dropped_other);
+    json_number(j, "passed", s->passed);
+    json_number(j, "replayed", s->replayed);
+    json_number(j, "ledger_gap", s->ledger_gap);
+    json_number(j, "put_bytes", s->put_bytes);
+    json_number(j, "pending_bytes", s->pending_bytes);
+    json_number(j, "held_bytes", s->held_bytes);
+    json_number(j, "dead_bytes", s->dead_bytes);
+}
+
+static void relay_json(struct json *j, const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    const struct live *l = &r->live;
+    int is_known = report_link_is_known(r);
+    char owner[33];
+
+    json_text(j, "relay", report_relay_name(r->relay));
+    json_text(
+        j, "lease", r->has_status ? report_lease_name(s->lease) : "unknown");
+    json_text(j, "lease_owner",
+        s->lease == POSTBAG_LEASE_NONE
+            ? NULL
+            : hex_of(owner, sizeof(owner), s->owner, sizeof(s->owner)));
+    json_maybe(j, "epoch", s->epoch, r->has_status);
+    json_maybe(j, "lease_left_ms", s->lease_left_ms,
+        s->lease == POSTBAG_LEASE_VALID || s->lease == POSTBAG_LEASE_EXPIRED);
+    json_text(j, "link", report_link_name(r));
+    json_text(
+        j, "link_error", is_known && l->error[0] != '\0' ? l->error : NULL);
+    json_maybe(j, "link_attempts", l->link_attempts, is_known);
+    json_maybe(j, "server", l->server, is_known && l->server != 0);
+    json_time(j, "own_certificate_end",
+        is_known ? l->own_certificate_end_s * 1000 : 0);
+    json_time(j, "server_certificate_end",
+        is_known ? l->server_certificate_end_s * 1000 : 0);
+    json_maybe(j, "in_flight", l->stats.in_flight, is_known);
+    json_maybe(j, "held_full", l->held_full, is_known);
+    json_maybe(j, "bulk_waits", l->stats.bulk_waits, is_known);
+    json_maybe(j, "bulk_rate", l->bulk_rate, is_known);
+    json_maybe(j, "bulk_bytes_rate", l->bulk_bytes_rate, is_known);
+    json_maybe(j, "pace_all", l->pace_all, is_known);
+    json_text(
+        j, "stalled", is_known && l->stalled[0] != '\0' ? l->stalled : NULL);
+    json_time(j, "last_puback", l->last_puback_ms);
+    json_text(j, "inbound", is_known ? l->inbound : NULL);
+    json_text(j, "inbound_error",
+        is_known && l->inbound_error[0] != '\0' ? l->inbound_error : NULL);
+    json_maybe(j, "inbound_session_expiry_s", l->session_expiry_s,
+        is_known && l->session_expiry_s >= 0);
+    json_maybe(j, "inbound_accepted", l->stats.accepted, is_known);
+    json_maybe(j, "inbound_duplicates", l->stats.duplicates, is_known);
+    json_maybe(j, "inbound_nacks", l->stats.nacks, is_known);
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        json_maybe(j, p->name, problem_count(p, r), is_known);
+}
+
+static void dest_json(struct json *j, const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    int64_t drain = report_drain_rate(r);
+    int64_t empty = report_empty_in_ms(r);
+
+    json_open(j, NULL, '{');
+    json_text(j, "dest", r->dest);
+    json_text(j, "profile", s->profile[0] == '\0' ? NULL : s->profile);
+    j->is_unknown = !r->has_status;
+    json_number(j, "paused", s->paused);
+    ledger_json(j, s);
+    json_time(j, "oldest", s->oldest_ms);
+    json_maybe(j, "oldest_age_ms", s->oldest_age_ms, s->oldest_ms != 0);
+    json_maybe(j, "due_age_ms", r->due_age_ms, s->oldest_ms != 0);
+    json_maybe(j, "put_per_1000s", s->put_rate_milli, s->put_rate_milli >= 0);
+    j->is_unknown = 0;
+    json_maybe(j, "drain_per_1000s", drain, drain >= 0);
+    json_maybe(j, "empty_in_ms", empty, r->has_status && empty >= 0);
+    relay_json(j, r);
+    json_close(j, '}');
+}
+
+static void survey_json(const struct survey *s)
+{
+    struct json j = {.to = stdout, .is_first = 1};
+
+    json_open(&j, NULL, '{');
+    database_json(&j, s);
+    json_open(&j, "destinations", '[');
+    for (int i = 0; i < s->count; i++)
+        dest_json(&j, &s->dests[i]);
+    json_close(&j, ']');
+    json_text(&j, "damage", s->damage[0] == '\0' ? NULL : s->damage);
+    json_close(&j, '}');
+    (void)fputc('\n', stdout);
+}
 
 int cli_status(const struct args *args)
 {

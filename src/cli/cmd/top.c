@@ -5,7 +5,9 @@
  */
 #include <string.h>
 
+#include "cmd/cmd.h"
 #include "cmd/screen.h"
+#include "common/rows.h"
 #include "common/when.h"
 #include "state/report.h"
 

@@ -3,8 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/cli.h"
-#include "common/out.h"
+#include "cmd/cmd.h"
 #include "common/progress.h"
 #include "postbag/admin.h"
 

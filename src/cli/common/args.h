@@ -32,11 +32,4 @@ struct args {
     int single_process, sector_padding;
 };
 
-struct command;
-
-/* argv[0] is the last word of the command's name.  0, or an exit code after
- * a line on stderr. */
-int args_parse(
-    struct args *out, const struct command *command, int argc, char **argv);
-
 #endif

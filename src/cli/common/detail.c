@@ -137,6 +137,21 @@ void detail_bytes(struct detail *d, const char *name, const void *bytes,
     }
 }
 
+void detail_message(struct detail *d, const struct postbag_row *row)
+{
+    detail_state(d, postbag_row_state_name(row->state));
+    detail_text(d, "topic", row->topic);
+    detail_text(d, "key", row->key);
+    detail_some(d, "key_version", row->key_version);
+    detail_number(d, "priority", row->priority);
+    detail_text(d, "type", row->type);
+    detail_text(d, "content_type", row->content_type);
+    detail_text(d, "headers", row->headers);
+    detail_flag(d, "retain", row->retain != 0);
+    detail_some(d, "ttl_ms", row->ttl_ms);
+    detail_time(d, "created", row->created_ms);
+}
+
 /* ---- the payload ------------------------------------------------------- */
 
 /* Line ends are the payload's own, all else that controls is escaped. */

@@ -11,6 +11,7 @@
 
 #include "common/args.h"
 #include "common/out.h"
+#include "postbag/admin.h"
 
 struct detail {
     struct json json;
@@ -35,6 +36,8 @@ void detail_flag(struct detail *d, const char *name, int is_true);
 /* Text, or in hex what is none. */
 void detail_bytes(struct detail *d, const char *name, const void *bytes,
     size_t len, int is_text);
+/* The state of a message, and the attributes that the application set. */
+void detail_message(struct detail *d, const struct postbag_row *row);
 /* Last, and only if --payload asks for it. */
 void detail_payload(struct detail *d, const void *bytes, size_t len);
 

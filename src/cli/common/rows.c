@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Rows as a table, as JSON, or as CSV (RFC 4180). */
+/* See rows.h. */
+#include "common/rows.h"
+
 #include <ctype.h>
 #include <string.h>
-
-#include "common/out.h"
 
 enum { ROWS = 50 };
 

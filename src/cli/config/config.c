@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/cli.h"
+#include "common/error.h"
 #include "common/text_file.h"
 #include "config/config_value.h"
 

@@ -4,6 +4,8 @@
  * foreground, until a signal.  The main thread only waits, and tells a service
  * manager that the others go on.
  */
+#include "relay/relay.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>

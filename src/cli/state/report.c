@@ -85,6 +85,22 @@ int64_t survey_fill(const struct survey *s)
     return room > fill ? room : fill;
 }
 
+void certificate_plain(const char *whose, int64_t end_s)
+{
+    int64_t left_ms = end_s * 1000 - when_wall_ms();
+    struct words at;
+    struct words w;
+
+    if (end_s == 0)
+        return;
+    (void)printf(
+        "certificate  %s, ends %s", whose, words_time(&at, end_s * 1000));
+    if (left_ms > 0)
+        (void)printf(" (in %s)\n", words_span(&w, left_ms));
+    else
+        (void)puts(" (EXPIRED)");
+}
+
 /* ---- gathering --------------------------------------------------------- */
 
 static int note(struct survey *s, int err, const struct postbag_fault *why)

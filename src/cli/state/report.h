@@ -54,9 +54,6 @@ int64_t report_empty_in_ms(const struct report *r);
  * 0 are refused. */
 int64_t survey_fill(const struct survey *s);
 
-/* The two forms of status. */
-void survey_json(const struct survey *s);
-void survey_plain(const struct survey *s);
 /* Its line of a certificate; none for 0. */
 void certificate_plain(const char *whose, int64_t end_s);
 

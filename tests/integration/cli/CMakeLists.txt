@@ -25,11 +25,6 @@ endforeach()
 
 postbag_label(quick cli_commands cli_config cli_status cli_relay_once cli_check)
 
-# The configuration reader by itself.  The core has a config.h, too.
-set(cli ${PROJECT_SOURCE_DIR}/src/cli)
-postbag_add_test(cli_config_spellings config_spellings.c)
-target_sources(cli_config_spellings PRIVATE ${cli}/config/config.c ${cli}/config/options.c
-  ${cli}/config/config_value.c ${cli}/config/ini_line.c ${cli}/common/quantity.c ${cli}/common/text_file.c)
-target_include_directories(cli_config_spellings BEFORE PRIVATE ${cli}
-  ${PROJECT_SOURCE_DIR}/port/paho)
+# The configuration reader by itself.
+postbag_add_test(cli_config_spellings config_spellings.c postbag_cli_parts)
 postbag_label(quick cli_config_spellings cli_inputs)

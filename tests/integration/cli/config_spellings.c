@@ -22,7 +22,7 @@ static struct config config;
 static char *texts[OPTION_COUNT];
 static uint32_t numbers[OPTION_COUNT];
 
-/* ---- in the place of main.c ---- */
+/* ---- replaces common/error.c ---- */
 
 int cli_complain(int exit_code, const char *format, ...)
 {

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * What the command can do.  Parsing, --help, the manual and completion of
- * shells have all they know of commands from here, and of their options from
- * flags.h.
- */
-#ifndef POSTBAG_CLI_COMMANDS_H
-#define POSTBAG_CLI_COMMANDS_H
+/* How a command is described.  Parsing, --help, the manual and shell completion
+ * all work from these descriptions and from flags.h. */
+#ifndef POSTBAG_CLI_COMMAND_H
+#define POSTBAG_CLI_COMMAND_H
 
 #include "common/args.h"
 
@@ -22,9 +19,6 @@ struct command {
 };
 
 #define SHELLS "bash, zsh, fish"
-
-extern const struct command commands[];
-extern const int command_count;
 
 /* Commands of two words. */
 struct group {

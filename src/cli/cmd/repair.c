@@ -1,9 +1,59 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that decide about commands: inbox requeue, inbox discard. */
+/* Commands that requeue or discard dead messages and inbox commands. */
 #include <stdio.h>
 #include <string.h>
 
-#include "common/cli.h"
+#include "cmd/cmd.h"
+
+int cli_dead_requeue(const struct args *args)
+{
+    int choices = (args->id != NULL) + (args->seq != 0) + (args->all != 0);
+    struct postbag_admin *a;
+    struct postbag_id id;
+    int64_t count = 0;
+    int code;
+
+    if (choices != 1)
+        return cli_complain(CLI_USAGE, "say which: --id ID, --seq N or --all");
+    if (args->id != NULL && cli_parse_id(&id, args->id) != CLI_OK)
+        return CLI_USAGE;
+    code = cli_open(&a, args, 1);
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_requeue(a, args->dest, args->seq,
+            args->id == NULL ? NULL : &id, &count) == POSTBAG_OK)
+        (void)printf("%lld requeued\n", (long long)count);
+    else
+        code = cli_undone("nothing requeued", "postbag dead ls tells",
+            postbag_admin_fault(a));
+    postbag_admin_close(a);
+    return code;
+}
+
+int cli_dead_discard(const struct args *args)
+{
+    struct postbag_admin *a;
+    struct postbag_id id;
+    int code;
+
+    if ((args->id != NULL) + (args->seq != 0) != 1)
+        return cli_complain(CLI_USAGE, "say which: --id ID or --seq N");
+    if (args->id != NULL && cli_parse_id(&id, args->id) != CLI_OK)
+        return CLI_USAGE;
+    code = cli_agree(args, "this drops a message for good");
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 1);
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_discard(a, args->dest, args->seq,
+            args->id == NULL ? NULL : &id) == POSTBAG_OK)
+        (void)puts("1 discarded");
+    else
+        code = cli_undone(
+            "nothing discarded", "postbag show tells", postbag_admin_fault(a));
+    postbag_admin_close(a);
+    return code;
+}
 
 static int choose(const struct args *args, struct postbag_inbox_choice *out)
 {

@@ -1,16 +1,37 @@
 /* SPDX-License-Identifier: MIT */
-/* See commands.h. */
-#include "commands.h"
+/* See command_table.h. */
+#include "command_table.h"
 
-#include <string.h>
+#include <stdio.h>
 
-#include "common/cli.h"
+#include "cmd/cmd.h"
+#include "completion.h"
+#include "manual.h"
+#include "relay/relay.h"
 
 #define OPEN " wait single-process sector-padding "
 #define PRINT " output no-color" OPEN
 #define LIST PRINT "csv "
 
-const struct command commands[] = {
+static int cli_completion(const struct args *args)
+{
+    return completion_print(command_table, args->words[0]);
+}
+
+static int cli_manual(const struct args *args)
+{
+    return manual_print(command_table, args->words[0]);
+}
+
+static int cli_version(const struct args *args)
+{
+    (void)args;
+    (void)printf(
+        "postbag %s, schema %d\n", postbag_version(), POSTBAG_SCHEMA_VERSION);
+    return CLI_OK;
+}
+
+const struct command command_table[] = {
     {"init", "DB", 1, 1, " max-payload page-size prepare profile dest" OPEN,
         "347", "postbag init gw.db --profile aws",
         "Create the outbox in a database, new or old.\n"
@@ -197,44 +218,5 @@ const struct command commands[] = {
         cli_manual},
     {"version", "", 0, 0, " ", "", "postbag version", "Print the version.",
         cli_version},
-};
-const int command_count = sizeof(commands) / sizeof(commands[0]);
-
-const struct group groups[] = {
-    {"dead", "Messages that were given up."},
-    {"lost", "Messages that were dropped."},
-    {"dest", "Destinations."},
-    {"inbox", "Commands that came in."},
-};
-const int group_count = sizeof(groups) / sizeof(groups[0]);
-
-int command_is_of(const struct command *command, const char *group)
-{
-    size_t len = strlen(group);
-
-    return strncmp(command->name, group, len) == 0 && command->name[len] == ' ';
-}
-
-const struct exit_row exit_rows[EXITS] = {
-    [CLI_OK] = {"ok", "done"},
-    [CLI_ERROR] = {"error", "an error that the others do not name"},
-    [CLI_USAGE] = {"usage", "wrong usage: a word or an option"},
-    [CLI_NOT_FOUND] = {"not found",
-        "the file, the destination, the message or the command is not there"},
-    [CLI_LOCKED] = {"locked", "the database stayed locked"},
-    [CLI_REFUSED] = {"refused",
-        "the broker, or its profile, refused us or a message"},
-    [CLI_UNSOUND] = {"unsound",
-        "something is wrong with the database, or not all of it could be read"},
-    [CLI_UNKNOWN] = {"unknown",
-        "the storage failed, and nobody knows whether it was done: the line on"
-        " standard error says what tells"},
-};
-
-const struct exit_row check_exit_rows[CHECK_EXITS] = {
-    [CHECK_OK] = {"ok", "nothing was found"},
-    [CHECK_WARNING] = {"warning", "somebody should look"},
-    [CHECK_CRITICAL] = {"critical", "messages do not leave, or are refused"},
-    [CHECK_UNKNOWN] = {"unknown",
-        "wrong usage, or the database or the relay's state cannot be read"},
+    {.name = NULL},
 };

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that look after the whole of a database: archive, replay, vacuum. */
+/* Commands on delivered messages and the space they take: archive, replay,
+ * purge and vacuum. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/cli.h"
+#include "cmd/cmd.h"
 #include "common/detail.h"
 #include "common/hex.h"
 #include "common/progress.h"
 #include "common/when.h"
 #include "postbag/admin.h"
 #include "postbag/linux.h"
+#include "postbag/stats.h"
 
 /* ---- archive ----------------------------------------------------------- */
 
@@ -40,7 +42,7 @@ static int archive_row(void *ctx, const struct postbag_row *row)
     json_number(j, "seq", row->seq);
     json_text(j, "id", id);
     json_text(j, "dest", x->dest);
-    cli_message(&d, row);
+    detail_message(&d, row);
     json_time(j, "published_at", row->published_ms);
     json_number(j, "attempts", row->attempts);
     json_text(j, "error", row->error);
@@ -217,6 +219,48 @@ int cli_replay(const struct args *args)
     else
         (void)printf("%lld queued once more; there are more: --from %lld\n",
             (long long)count, (long long)next);
+    postbag_admin_close(a);
+    return code;
+}
+
+/* ---- purge -------------------------------------------------------------- */
+
+/* In parts, to tell how far it is.  How many there are is a guess for the bar
+ * alone, which does without it. */
+static int purge(struct postbag_admin *a, int64_t *count)
+{
+    enum { PART = 8192 };
+    struct postbag_backlog b = {.struct_size = sizeof(b)};
+    int is_known = postbag_admin_backlog(a, NULL, &b) == POSTBAG_OK;
+    int64_t deleted;
+    int err;
+
+    progress_begin("purge");
+    do {
+        progress_set(*count, is_known ? b.purge_lag : 0);
+        deleted = 0;
+        err = postbag_admin_purge(a, PART, &deleted);
+        *count += deleted;
+    } while (err == POSTBAG_OK && deleted >= PART);
+    progress_end();
+    return err;
+}
+
+int cli_purge(const struct args *args)
+{
+    struct postbag_admin *a;
+    int64_t count = 0;
+    int code =
+        cli_agree(args, "this deletes the history of delivered messages");
+
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 1);
+    if (code != CLI_OK)
+        return code;
+    if (purge(a, &count) != POSTBAG_OK)
+        code = cli_undone("stopped", "the same again deletes the rest",
+            postbag_admin_fault(a));
+    (void)printf("%lld deleted\n", (long long)count);
     postbag_admin_close(a);
     return code;
 }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Replaces recv and SSL_read in the command, only to look at what Paho reads:
- * see postbag_paho_note_read. */
+/* Functions that the command replaces for Paho.  recv and SSL_read only observe
+ * what Paho reads: see postbag_paho_note_read.  writev lets Paho survive a
+ * connection reset over plain TCP: see postbag_paho_writev. */
 #undef _FORTIFY_SOURCE /* it would define recv inline */
-
 #include <dlfcn.h>
 #include <pthread.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
 
 #include "postbag/paho.h"
 
@@ -46,4 +47,10 @@ int SSL_read(struct ssl_st *ssl, void *bytes, int size)
     if (len > 0)
         postbag_paho_note_read(bytes, (size_t)len);
     return len;
+}
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
+ssize_t writev(int fd, const struct iovec *parts, int count)
+{
+    return postbag_paho_writev(fd, parts, count);
 }

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/* The entry points of the commands in this folder. */
+#ifndef POSTBAG_CLI_CMD_H
+#define POSTBAG_CLI_CMD_H
+
+#include "common/cli.h"
+#include "common/out.h"
+
+enum { BENCH_MAX_PAYLOAD = 65536 };
+
+/* What verify finds, in the form that args ask for; as JSON it is a member of
+ * the object that is open, or without a name the whole. */
+int cli_findings(const struct args *args, struct json *j, const char *name);
+
+/* The commands; each returns an exit code. */
+int cli_init(const struct args *args);
+int cli_put(const struct args *args);
+int cli_status(const struct args *args);
+int cli_check(const struct args *args);
+int cli_top(const struct args *args);
+int cli_metrics(const struct args *args);
+int cli_pause(const struct args *args);
+int cli_resume(const struct args *args);
+int cli_migrate(const struct args *args);
+int cli_tail(const struct args *args);
+int cli_ls(const struct args *args);
+int cli_show(const struct args *args);
+int cli_lost_ls(const struct args *args);
+int cli_inbox_show(const struct args *args);
+int cli_dead_ls(const struct args *args);
+int cli_dead_requeue(const struct args *args);
+int cli_dead_discard(const struct args *args);
+int cli_inbox_requeue(const struct args *args);
+int cli_inbox_discard(const struct args *args);
+int cli_inbox_ls(const struct args *args);
+int cli_dest_ls(const struct args *args);
+int cli_dest_add(const struct args *args);
+int cli_dest_remove(const struct args *args);
+int cli_purge(const struct args *args);
+int cli_archive(const struct args *args);
+int cli_replay(const struct args *args);
+int cli_vacuum(const struct args *args);
+int cli_verify(const struct args *args);
+int cli_doctor(const struct args *args);
+int cli_bench(const struct args *args);
+int cli_salvage(const struct args *args);
+
+#endif

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+/* Commands that create or upgrade the tables: init and migrate. */
+#include <stdio.h>
+
+#include "cmd/cmd.h"
+#include "postbag/admin.h"
+#include "postbag/stats.h"
+
+static int set_profile(const struct args *args)
+{
+    struct postbag_admin *a;
+    int code = cli_open(&a, args, 1);
+
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_set_profile(a, args->dest, args->profile) != POSTBAG_OK)
+        code = cli_undone(
+            "no profile set", "the same again sets it", postbag_admin_fault(a));
+    postbag_admin_close(a);
+    return code;
+}
+
+int cli_init(const struct args *args)
+{
+    const struct postbag_admin_config config = cli_config(args, 1);
+    struct postbag_fault why = {0};
+
+    if (args->dest != NULL && args->profile == NULL)
+        return cli_complain(CLI_USAGE,
+            "--dest says whose --profile it is; postbag dest add adds one");
+    if (postbag_admin_init(&config, (uint32_t)args->max_payload, &why) !=
+        POSTBAG_OK)
+        return cli_fail(config.db_path, &why);
+    if (args->prepare != 0 &&
+        postbag_prepare(&config, args->prepare, 0, &why) != POSTBAG_OK)
+        return cli_complain(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
+            "%s: %s", config.db_path, why.text);
+    return args->profile == NULL ? CLI_OK : set_profile(args);
+}
+
+static int print_schema(const struct args *args, const char *done)
+{
+    struct postbag_schema s = {.struct_size = sizeof(s)};
+    struct postbag_admin *a;
+    int code = cli_open(&a, args, 0);
+
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_schema(a, &s) == POSTBAG_OK)
+        (void)printf("schema %lld: %s\n", (long long)s.version, done);
+    else
+        code = cli_fail(args->words[0], postbag_admin_fault(a));
+    postbag_admin_close(a);
+    if (s.filled < s.version)
+        (void)puts(
+            "the backfill has not ended: a relay of that version does it");
+    if (s.oldest < s.version)
+        (void)printf("programs of schema %lld can use it, until --contract\n",
+            (long long)s.oldest);
+    return code;
+}
+
+static int contract(
+    const struct args *args, const struct postbag_admin_config *config)
+{
+    struct postbag_fault why = {0};
+
+    if (postbag_admin_contract(config, &why) == POSTBAG_OK)
+        return print_schema(args, "closed to versions before this program's");
+    if (why.code == POSTBAG_EBUSY)
+        return cli_complain(
+            CLI_LOCKED, "%s: %s: stop it first", config->db_path, why.text);
+    return cli_fail(config->db_path, &why);
+}
+
+int cli_migrate(const struct args *args)
+{
+    const struct postbag_admin_config config = cli_config(args, 0);
+    struct postbag_fault why = {0};
+    struct postbag_admin *a;
+    int code = cli_find(args);
+    int found;
+
+    if (code != CLI_OK)
+        return code;
+    if (args->contract)
+        return contract(args, &config);
+    found = postbag_admin_open(&a, &config, &why);
+    postbag_admin_close(a);
+    if ((found == POSTBAG_ESCHEMA ? postbag_admin_init(&config, 0, &why)
+                                  : found) != POSTBAG_OK)
+        return cli_fail(config.db_path, &why);
+    return print_schema(
+        args, found == POSTBAG_OK ? "nothing to do" : "migrated");
+}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: MIT */
+/* The table of all commands. */
+#ifndef POSTBAG_CLI_COMMAND_TABLE_H
+#define POSTBAG_CLI_COMMAND_TABLE_H
+
+#include "command.h"
+
+/* Ends with a row whose name is NULL. */
+extern const struct command command_table[];
+
+#endif

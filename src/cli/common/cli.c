@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT */
+/* See cli.h. */
+#include "common/cli.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "postbag/linux.h"
+
+struct postbag_admin_config cli_config(
+    const struct args *args, unsigned writable)
+{
+    const struct postbag_admin_config config = {
+        .struct_size = sizeof(config),
+        .db_path = args->words[0],
+        .port = postbag_linux_port(),
+        .writable = writable,
+        .busy_ms = (uint32_t)args->wait_ms,
+        .page_bytes = (size_t)args->page_size,
+        .single_process = (uint32_t)args->single_process,
+        .sector_padding = (uint32_t)args->sector_padding,
+    };
+
+    return config;
+}
+
+int cli_find(const struct args *args)
+{
+    struct stat s;
+
+    if (stat(args->words[0], &s) == 0)
+        return S_ISREG(s.st_mode) ? CLI_OK
+                                  : cli_complain(CLI_ERROR, "%s: is not a file",
+                                        args->words[0]);
+    if (errno != ENOENT)
+        return cli_errno(CLI_ERROR, args->words[0]);
+    return cli_complain(CLI_NOT_FOUND,
+        "%s: No such file or directory; postbag init creates a database",
+        args->words[0]);
+}
+
+int cli_open(
+    struct postbag_admin **out, const struct args *args, unsigned writable)
+{
+    const struct postbag_admin_config config = cli_config(args, writable);
+    struct postbag_fault why = {0};
+    int code = cli_find(args);
+
+    *out = NULL;
+    if (code != CLI_OK)
+        return code;
+    if (postbag_admin_open(out, &config, &why) != POSTBAG_OK)
+        return cli_fail(config.db_path, &why);
+    return CLI_OK;
+}
+
+int cli_parse_id(struct postbag_id *out, const char *text)
+{
+    if (postbag_id_parse(out, text) == POSTBAG_OK)
+        return CLI_OK;
+    return cli_complain(CLI_USAGE,
+        "\"%s\" is not an id: an id is a UUID, such as"
+        " 0193e5a2-7c41-7b3e-9f10-5d2c8a6b4e07",
+        text);
+}

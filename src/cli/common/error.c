@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: MIT */
+/* See error.h. */
+#include "common/error.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/journal.h"
+#include "common/progress.h"
+
+static const char *running = "postbag";
+static char complaint[512];
+
+void cli_set_name(const char *name)
+{
+    running = name;
+}
+
+int cli_complain(int exit_code, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(complaint, sizeof(complaint), format, args);
+    va_end(args);
+    progress_end();
+    journal_plain(running, complaint);
+    return exit_code;
+}
+
+const char *cli_last_complaint(void)
+{
+    return complaint;
+}
+
+int cli_errno(int exit_code, const char *what)
+{
+    /* only the main thread comes here */
+    const char *why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
+
+    return cli_complain(exit_code, "%s: %s", what, why);
+}
+
+static int exit_of(int err)
+{
+    switch (err) {
+    case POSTBAG_EINVAL:
+        return CLI_USAGE;
+    case POSTBAG_ENOTFOUND:
+        return CLI_NOT_FOUND;
+    case POSTBAG_EBUSY:
+        return CLI_LOCKED;
+    case POSTBAG_EREFUSED:
+        return CLI_REFUSED;
+    default:
+        return CLI_ERROR;
+    }
+}
+
+int cli_fail(const char *what, const struct postbag_fault *fault)
+{
+    if (fault->code == POSTBAG_EBUSY)
+        return cli_complain(CLI_LOCKED,
+            "%s: locked by another process for too long (see --wait), or for"
+            " good (option single_process)",
+            what);
+    return cli_complain(exit_of(fault->code), "%s: %s", what, fault->text);
+}
+
+int cli_undone(
+    const char *what, const char *look, const struct postbag_fault *fault)
+{
+    if (fault->code != POSTBAG_EIO)
+        return cli_fail(what, fault);
+    return cli_complain(
+        CLI_UNKNOWN, "unknown whether it was done: %s; %s", fault->text, look);
+}
+
+/* Anything but y or yes is no, also the end of the input. */
+static int says_yes(void)
+{
+    char answer[8] = "";
+
+    return fgets(answer, sizeof(answer), stdin) != NULL &&
+           (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0);
+}
+
+int cli_agree(const struct args *args, const char *what)
+{
+    if (args->yes)
+        return CLI_OK;
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return cli_complain(CLI_USAGE, "%s: add --yes", what);
+    (void)fprintf(stderr, "%s: %s.  Do it? [y/N] ", running, what);
+    (void)fflush(stderr);
+    return says_yes() ? CLI_OK : cli_complain(CLI_ERROR, "nothing was done");
+}
