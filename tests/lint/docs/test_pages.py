@@ -15,7 +15,6 @@ import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
 MAX_README, MAX_PAGE, MAX_TOTAL = 10_000, 32_000, 250_000  # bytes
-SIZE_EXEMPT = ("src/DESIGN.md",)
 
 
 def prose(text):
@@ -51,8 +50,7 @@ class Pages(harness.CliTest):
                          ["README.md: LICENCE", "README.md: #no-such-heading"])
 
     def test_sizes(self):
-        sizes = {path: len(text.encode()) for path, text in PAGES.items()
-                 if path not in SIZE_EXEMPT}
+        sizes = {path: len(text.encode()) for path, text in PAGES.items()}
         self.assertLessEqual(sizes["README.md"], MAX_README)
         self.assertEqual({path: size for path, size in sizes.items()
                           if size > MAX_PAGE}, {})
