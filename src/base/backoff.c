@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Full jitter: why the random part is the whole delay is in DESIGN.md. */
+/* Full jitter: when a site gets its power back, all its gateways retry at once,
+ * and only a draw from the whole range spreads them evenly. */
 #include "base/backoff.h"
 
 static uint32_t ceiling(uint32_t failures, uint32_t base_ms, uint32_t cap_ms)

@@ -153,7 +153,7 @@ int postbag__config_copy(struct postbag_config *out,
             "option reply_topics is not a list of MQTT topic filters");
     if (strpbrk(out->health_topic, "+#") != NULL)
         return postbag__fail(why, POSTBAG_EINVAL,
-            "option health_topic is a topic, without + and #");
+            "option health_topic must not contain + or #");
     out->db_path = postbag__copy(raw.db_path);
     if (out->db_path == NULL)
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for options");

@@ -2,6 +2,7 @@
 /* Ids: 16 bytes, their 36-character form, how to get a new one. */
 #include <string.h>
 
+#include "base/hex.h"
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
@@ -12,50 +13,29 @@ int postbag_id_new(const struct postbag_port *port, struct postbag_id *out)
     return port->uuid(port->ctx, out->b);
 }
 
+/* Bytes in each of the groups that dashes separate. */
+static const size_t groups[] = {4, 2, 2, 2, 6};
+enum { GROUPS = sizeof(groups) / sizeof(groups[0]) };
+
 void postbag_id_format(const struct postbag_id *id, char out[37])
 {
-    static const char digits[] = "0123456789abcdef";
-    char *p = out;
-
-    for (size_t i = 0; i < sizeof(id->b); i++) {
-        if (i == 4 || i == 6 || i == 8 || i == 10)
-            *p++ = '-';
-        *p++ = digits[id->b[i] >> 4];
-        *p++ = digits[id->b[i] & 15];
+    for (size_t i = 0, at = 0; i < GROUPS; at += groups[i++]) {
+        if (i > 0)
+            out[2 * at + i - 1] = '-';
+        (void)postbag__hex_encode(out + 2 * at + i, id->b + at, groups[i]);
     }
-    *p = '\0';
-}
-
-static int digit_value(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
 }
 
 int postbag_id_parse(struct postbag_id *out, const char *text)
 {
     struct postbag_id id;
-    const char *p = text;
 
     if (out == NULL || text == NULL || strlen(text) != 36)
         return POSTBAG_EINVAL;
-    for (size_t i = 0; i < sizeof(id.b); i++) {
-        int high;
-        int low;
-
-        if ((i == 4 || i == 6 || i == 8 || i == 10) && *p++ != '-')
+    for (size_t i = 0, at = 0; i < GROUPS; at += groups[i++])
+        if ((i > 0 && text[2 * at + i - 1] != '-') ||
+            !postbag__hex_decode(id.b + at, text + 2 * at + i, groups[i]))
             return POSTBAG_EINVAL;
-        high = digit_value(*p++);
-        low = high < 0 ? -1 : digit_value(*p++);
-        if (low < 0)
-            return POSTBAG_EINVAL;
-        id.b[i] = (uint8_t)(high << 4 | low);
-    }
     *out = id;
     return POSTBAG_OK;
 }

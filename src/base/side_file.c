@@ -83,5 +83,5 @@ int postbag__storage_check(const struct postbag_port *port, const char *db_path,
         return postbag__fail_file(why, err,
             "a network file system cannot hold an outbox", db_path, 0);
     return postbag__fail_file(
-        why, err, "the file system cannot be looked at", db_path, errno);
+        why, err, "cannot query the file system", db_path, errno);
 }

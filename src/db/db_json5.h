@@ -11,8 +11,8 @@
 
 /*
  * Define postbag_json(text) on one of our own connections, unless it is there.
- * It rewrites JSON5 tokens as JSON and drops blanks and comments.  It does not validate: text
- * that is malformed stays malformed.  Other types are returned unchanged.
+ * It rewrites JSON5 tokens as JSON and drops blanks and comments.  It does not
+ * validate: malformed text stays malformed.  Other types are not changed.
  */
 POSTBAG_CHECK int postbag__json5_register(struct db *db);
 

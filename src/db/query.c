@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Apart from db.c, so that tests which wrap its functions at link time can make
+/* Separate from statement.c, so that tests which wrap its functions at link time can make
  * each step of these statements fail. */
 #include "db/query.h"
 

@@ -70,11 +70,7 @@ static int commit_batch(struct db *db, struct shared *shared)
         return err;
     err = postbag__begin(db, DB_NORMAL);
     if (err == POSTBAG_OK)
-        err = fill_batch(db);
-    if (err == POSTBAG_OK)
-        err = postbag__commit(db);
-    else
-        postbag__rollback(db);
+        err = postbag__db_end(db, fill_batch(db));
     postbag__gate_leave(shared);
     return err;
 }

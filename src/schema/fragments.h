@@ -9,18 +9,14 @@
 /* The most entries of outbox_lost per destination that name exact ranges. */
 enum { POSTBAG__LOST_MOST = 1000 };
 
-/*
- * Attributes of an event that a column holds, or that are ours: a header of
- * the same name would be a second one.  A list for SQL.
- */
+/* Event attributes that come from a column or from Postbag, as an SQL list.  A
+ * header of the same name would duplicate one. */
 #define POSTBAG__RESERVED_HEADERS \
     "'specversion','id','source','type','sequence','partitionkey'," \
     "'keyversion','replay','datacontenttype','data','data_base64'"
 
-/*
- * NEW replaces o, and no relay has begun with o: it is above every reservation
- * of its lane, and so above every cursor, too.
- */
+/* NEW replaces row o by coalescing.  No relay has started to send o: it is
+ * above every reservation of its lane, and so above every cursor. */
 #define POSTBAG__REPLACED \
     "o.coalesce = NEW.coalesce AND o.seq <> NEW.seq" \
     " AND o.priority = NEW.priority AND o.key IS NEW.key" \
@@ -32,5 +28,52 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * SQL, or before the clock was set (POSTBAG_CLOCK_IS_SET_MS). */
 #define POSTBAG__UNSTAMPED \
     "ttl_ms IS NOT NULL AND (mono_ms IS NULL OR created_ms < 1704067200000)"
+
+/* Total bytes ever put: the newest running total plus the few rows after it.
+ * The length of a blob is known without reading it; a text must be read.  `in`
+ * is "" or a schema name with its dot. */
+#define POSTBAG__BYTES_PUT(in) \
+    "((SELECT bytes FROM " in "outbox_sum ORDER BY seq DESC LIMIT 1)" \
+    " + (SELECT ifnull(sum(length(CAST(topic AS BLOB))" \
+    "  + iif(typeof(payload) = 'blob', length(payload)," \
+    "        length(CAST(payload AS BLOB)))), 0) FROM " in "outbox" \
+    "  WHERE seq > (SELECT max(seq) FROM " in "outbox_sum)))"
+
+/* The state of an outbox row o for one destination, shared by the view
+ * outbox_status and the listings.  d is the destination's row of outbox_dest, c
+ * its row of outbox_cursor for o's lane, and h the copy of o in outbox_held, if
+ * any. */
+#define POSTBAG__ROW_IS_PASSED \
+    "(o.seq < d.first_seq OR ifnull(o.dest <> d.name, 0))"
+/* Entry l of outbox_lost covers row o.  Summary entries cover no row, and
+ * entries for a limit cover only priority 0. */
+#define POSTBAG__LOST_NAMES_ROW \
+    "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
+    " AND (o.priority = 0 OR l.reason <> 'limit'))"
+#define POSTBAG__ROW_STATE \
+    "CASE WHEN h.seq IS NOT NULL THEN h.state" \
+    " WHEN " POSTBAG__ROW_IS_PASSED " THEN 'passed'" \
+    " WHEN o.seq > c.acked" \
+    "  THEN iif(o.seq <= c.sent_hi, 'sending', 'pending')" \
+    " WHEN EXISTS (SELECT 1 FROM outbox_lost l WHERE l.dest = d.name" \
+    "  AND " POSTBAG__LOST_NAMES_ROW ") THEN 'dropped'" \
+    " ELSE 'published' END"
+#define POSTBAG__OF_ROW_LATE \
+    " FROM outbox_late k WHERE k.dest = d.name AND k.lane = o.priority" \
+    " AND k.seq = o.seq)"
+#define POSTBAG__ROW_PUBLISHED_AT \
+    "CASE " POSTBAG__ROW_STATE " WHEN 'published' THEN ifnull(" \
+    "(SELECT k.at_ms" POSTBAG__OF_ROW_LATE \
+    ", (SELECT a.at_ms FROM outbox_acks a WHERE a.dest = d.name" \
+    "   AND a.lane = o.priority AND a.upto >= o.seq" \
+    "   ORDER BY a.upto LIMIT 1)) END"
+#define POSTBAG__ROW_ATTEMPTS \
+    "coalesce(h.attempts, (SELECT k.attempts" POSTBAG__OF_ROW_LATE \
+    ", o.seq <= c.sent_hi AND NOT " POSTBAG__ROW_IS_PASSED ")"
+
+/* Control characters, on which a broker may disconnect, as mosquitto does (MQTT
+ * 5, 1.5.4).  The pattern is *[U+01-U+1F U+7F-U+9F]*, in one call because a
+ * trigger builds it again at each put. */
+#define POSTBAG__CONTROL_PATTERN "char(42, 91, 1, 45, 31, 127, 45, 159, 93, 42)"
 
 #endif

@@ -3,7 +3,7 @@
  * is: the tests make the next version by putting another in its place. */
 #include "schema/migrations.h"
 
-#include "schema/schema.h"
+#include "schema/ddl.h"
 
 static const struct migration migrations[POSTBAG_SCHEMA_VERSION] = {
     {.expand = postbag__schema_create}, /* from nothing: no further step */

@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How the tables get from one version to the next, in three steps,
- * while programs of both versions use them.  No step may cost more with a long
- * backlog than with none: it holds the write lock.  DESIGN.md, "Updates", has
- * what follows from that for who writes one.
+ * A migration has three steps: expand, backfill, contract.  Programs of both
+ * versions use the tables meanwhile, because a device may boot its old firmware
+ * again.  Each step holds the write lock, so its cost must not grow with the
+ * backlog.  Rules for writing one:
+ *
+ * - No CREATE INDEX on a table that may be long, and no DROP COLUMN.  Add only
+ *   nullable columns without a default or CHECK.
+ * - A trigger fills the rows that the old version writes.  The new version must
+ *   work before the backfill ends, and without the contract step.
+ * - Add no column to outbox_meta or outbox_sum.  Change no trigger that options
+ *   rewrite: the old version would restore its own text.
  */
 #ifndef POSTBAG_SRC_MIGRATIONS_H
 #define POSTBAG_SRC_MIGRATIONS_H

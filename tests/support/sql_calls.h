@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Takes the place of db.c's functions that run SQL: in the one program that
- * includes this, which the linker must be told of (postbag_wrap_sql of
+ * Takes the place of statement.c's functions that run SQL: in the one program
+ * that includes this, which the linker must be told of (postbag_wrap_sql of
  * tests/CMakeLists.txt), and which says what becomes of each call.
  */
 #ifndef POSTBAG_TESTS_SQL_CALLS_H

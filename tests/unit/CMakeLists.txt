@@ -42,6 +42,10 @@ foreach(program admin_upgrade backfill migrations)
     target_sources(unit_test_${program} PRIVATE ../support/next_migrations.c)
   endif()
 endforeach()
+if(TARGET unit_test_schema_sql)
+  target_compile_definitions(unit_test_schema_sql PRIVATE
+    SCHEMA_SQL="${PROJECT_SOURCE_DIR}/docs/schema.sql")
+endif()
 # They make any statement fail.
 foreach(program no_statement no_statement_inbox no_statement_salvage
     one_failure sender_look admin_upgrade backfill)

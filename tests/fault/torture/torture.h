@@ -27,7 +27,7 @@
 #include "sim_port.h"
 #include "stage.h"
 
-#define UNKNOWN_COMMIT "whether it holds is unknown"
+#define UNKNOWN_COMMIT "the outcome is unknown"
 
 enum { IDS = 4, DELIVERIES = 512 };
 

@@ -24,7 +24,7 @@ static void test_admin_file_system_that_cannot_be_looked_at(void **state)
     (void)state;
     port.storage_check = is_on_no_disk;
     assert_int_equal(postbag_admin_init(&config, 0, &why), POSTBAG_EIO);
-    assert_has(why.text, "cannot be looked at");
+    assert_has(why.text, "cannot query the file system");
     assert_int_equal(postbag_admin_open(&a, &config, &why), POSTBAG_EIO);
     assert_null(a);
 }

@@ -56,9 +56,9 @@ static void test_admin_salvage_refuses_what_one_did_not_end(void **state)
                       " WHERE key = 'schema_version'");
     settle_file(w);
     assert_int_equal(postbag_admin_open(&a, &c, &why), POSTBAG_ESCHEMA);
-    assert_has(why.text, "a salvage that did not end");
+    assert_has(why.text, "an interrupted salvage");
     assert_int_equal(salvage(w), POSTBAG_ESCHEMA);
-    assert_has(w->why.text, "a salvage that did not end");
+    assert_has(w->why.text, "an interrupted salvage");
 }
 
 /* SQLite does not open a file that is shorter than it says. */

@@ -74,9 +74,23 @@ static void test_log_without_a_hook_calls_nothing(void **state)
     assert_int_equal(h.lines, 0);
 }
 
+static void test_log_limit_allows_one_line_per_interval(void **state)
+{
+    struct log_limit limit = {0};
+
+    (void)state;
+    assert_true(postbag__log_allow(&limit, 0, 100));
+    assert_false(postbag__log_allow(&limit, 0, 100));
+    assert_false(postbag__log_allow(&limit, 99, 100));
+    assert_true(postbag__log_allow(&limit, 100, 100));
+    assert_true(postbag__log_allow(&limit, 1000, 100));
+    assert_false(postbag__log_allow(&limit, 1099, 100));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_log_limit_allows_one_line_per_interval),
         cmocka_unit_test(test_log_hands_over_level_code_and_text),
         cmocka_unit_test(test_log_fault_tells_what_it_happened_to),
         cmocka_unit_test(test_log_line_that_is_too_long_is_cut),

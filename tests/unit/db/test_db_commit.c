@@ -59,7 +59,7 @@ static void expect_unknown(int rc, int cause)
     int64_t told;
 
     assert_int_equal(commit_until_it_fails(disk, &db, rc, &told), POSTBAG_EIO);
-    assert_has(db.fault.text, "whether it holds is unknown");
+    assert_has(db.fault.text, "the outcome is unknown");
     assert_int_equal(db.fault.cause, cause);
     assert_int_equal(postbag__in_transaction(&db), 0);
     assert_int_equal(rows(&db), told);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The table of held rows: counted by its triggers, read by its indexes. */
-#include "schema/schema_held.h"
+#include "schema/ddl.h"
 
 #include "held_shelf.h"
 
@@ -108,7 +108,7 @@ static void test_schema_held_is_not_made_twice(void **state)
 {
     struct shelf *s = *state;
 
-    assert_int_not_equal(postbag__schema_create_held(&s->db), POSTBAG_OK);
+    assert_int_not_equal(postbag__schema_create(&s->db), POSTBAG_OK);
 }
 
 int main(void)

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Connections: ours, set up for flash, and the application's,
- * checked.  Each belongs to one thread at a time.
- */
-#include "db/db.h"
+#include "db/connection.h"
 
 #include <errno.h>
 #include <sqlite3.h>
@@ -13,9 +9,12 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "db/fault.h"
+#include "db/statement.h"
+#include "db/wal.h"
 #include "postbag/port.h"
 
-enum { SQLITE_FLOOR = 3037000 };
+enum { MIN_SQLITE_VERSION = 3037000 };
 
 /* ---- the library ---- */
 
@@ -29,8 +28,8 @@ const char *postbag__db_library_name(void)
     return sqlite3_libversion();
 }
 
-/* By trying: JSON is a build option, or an extension that is loaded
- * automatically.  json_each also needs virtual tables. */
+/* Runs a query, because JSON may be a build option or an automatically loaded
+ * extension.  json_each also needs virtual tables. */
 static int check_json(struct postbag_fault *why)
 {
     static atomic_int has_json;
@@ -57,7 +56,7 @@ static int check_json(struct postbag_fault *why)
 
 int postbag__db_library_check(struct postbag_fault *why)
 {
-    if (sqlite3_libversion_number() < SQLITE_FLOOR)
+    if (sqlite3_libversion_number() < MIN_SQLITE_VERSION)
         return postbag__fail(why, POSTBAG_ESQLITE,
             "SQLite %s is too old: STRICT tables need 3.37",
             sqlite3_libversion());
@@ -74,6 +73,84 @@ int postbag__db_checkpoint_is_sound(int version)
     if (version >= 3050007 && version < 3051000)
         return 1;
     return version >= 3044006 && version < 3045000;
+}
+
+/* ---- creating the handle: file name, VFS and traits ---- */
+
+static const char single_vfs[] = "unix-excl";
+
+/* The path as a percent-encoded URI. */
+static char *uri_of(const char *path, const char *query)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyz"
+                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
+    char *uri = sqlite3_mprintf("file:%s", path[0] == '/' ? "//" : "./");
+
+    for (; uri != NULL && *path != '\0'; path++)
+        uri = strchr(plain, *path) != NULL
+                  ? sqlite3_mprintf("%z%c", uri, *path)
+                  : sqlite3_mprintf("%z%%%02x", uri, (unsigned char)*path);
+    return uri == NULL ? NULL : sqlite3_mprintf("%z%s", uri, query);
+}
+
+/* Keeps SQLite from taking a path that starts with "file:" for a URI. */
+static char *name_of(const char *path, const char *query)
+{
+    const char *here = strncmp(path, "file:", 5) == 0 ? "./" : "";
+
+    return query != NULL ? uri_of(path, query)
+                         : sqlite3_mprintf("%s%s", here, path);
+}
+
+static int open_name(
+    struct db *db, const char *path, const char *query, int flags)
+{
+    const char *vfs = (db->traits & DB_SINGLE) != 0 ? single_vfs : NULL;
+    char *name = name_of(path, query);
+    int rc = SQLITE_NOMEM;
+
+    if (name != NULL)
+        rc = sqlite3_open_v2(name, &db->handle,
+            flags | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX, vfs);
+    sqlite3_free(name);
+    return postbag__db_fault_at(db, rc, path);
+}
+
+/* A reader changes neither the file nor the WAL.  query: of a URI, or NULL. */
+static int connect_reader(struct db *db, const char *path, const char *query)
+{
+    int err;
+
+    /* on a read-only handle unix-excl acts like the default VFS: it excludes no
+       other process and creates a -shm */
+    err = open_name(db, path, query,
+        (db->traits & DB_SINGLE) != 0 ? SQLITE_OPEN_READWRITE
+                                      : SQLITE_OPEN_READONLY);
+    if (err == POSTBAG_OK)
+        (void)sqlite3_db_config(
+            db->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, (int *)NULL);
+    return err;
+}
+
+static int connect_as(struct db *db, const char *path, enum db_open_mode mode)
+{
+    int flags = SQLITE_OPEN_READWRITE;
+
+    if ((db->traits & DB_SINGLE) != 0 && sqlite3_vfs_find(single_vfs) == NULL)
+        return postbag__fail(&db->fault, POSTBAG_ESQLITE,
+            "single_process: this SQLite has no VFS %s", single_vfs);
+    if (mode == DB_READ)
+        return connect_reader(db, path, NULL);
+    if (mode == DB_CREATE || mode == DB_SCRATCH)
+        flags |= SQLITE_OPEN_CREATE;
+    return open_name(
+        db, path, (db->traits & DB_PADDED) != 0 ? "?psow=0" : NULL, flags);
+}
+
+unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
+{
+    return (single_process ? DB_SINGLE : 0u) |
+           (sector_padding ? DB_PADDED : 0u);
 }
 
 /* ---- opening ---- */
@@ -94,8 +171,8 @@ static int wait_for_lock(void *arg, int tries)
     return 1;
 }
 
-/* What a pragma answers must be this; what: what is wrong otherwise. */
-static int demand(
+/* ESTORAGE with the text `what`, unless the PRAGMA returns `wanted`. */
+static int require_pragma(
     struct db *db, const char *pragma, const char *wanted, const char *what)
 {
     struct stmt s;
@@ -110,24 +187,15 @@ static int demand(
     return err;
 }
 
-static int set_wal(struct db *db)
-{
-    return demand(db, "PRAGMA journal_mode=WAL", "wal",
-        "the database cannot be put into WAL mode");
-}
-
 static int check_encoding(struct db *db)
 {
-    return demand(db, "PRAGMA main.encoding", "UTF-8",
-        "an outbox needs a database of UTF-8");
+    return require_pragma(db, "PRAGMA main.encoding", "UTF-8",
+        "the database encoding must be UTF-8");
 }
 
-/*
- * Is this the database of somebody who has nothing to do with us?  Then even
- * its journal mode stays as it is; the checks of the schema will refuse it.
- * A database that may become an outbox (DB_CREATE) is one unless names of
- * ours are taken in it.
- */
+/* A foreign database has no outbox and is not about to get one: the mode is not
+ * DB_CREATE, or our table names are taken.  Its journal mode is left alone, and
+ * the schema check refuses it later. */
 static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
 {
     int64_t ours = 0;
@@ -145,18 +213,21 @@ static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
     return err;
 }
 
-/* A database that becomes one with a WAL gets the room for it before. */
+/* Allocates the -shm file before the database is switched to WAL mode. */
 static int enter_wal(struct db *db, const struct postbag_port *port)
 {
     int err = POSTBAG_OK;
 
     if (port != NULL && !postbag__db_says_wal(db))
         err = postbag__shm_back(db, port, 0);
-    return err == POSTBAG_OK ? set_wal(db) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    return require_pragma(db, "PRAGMA journal_mode=WAL", "wal",
+        "the database cannot be put into WAL mode");
 }
 
-/* The lock that the first read would take, then room for the index: beside a
- * process that has the database to itself no -shm is made. */
+/* Takes the lock of the first read before allocating the -shm file, so that
+ * none is created while another process has exclusive access. */
 static int join_wal(struct db *db, const struct postbag_port *port)
 {
     sqlite3_file *file = postbag__db_file(db);
@@ -171,7 +242,7 @@ static int join_wal(struct db *db, const struct postbag_port *port)
     if (err == POSTBAG_EBUSY)
         return postbag__fail(&db->fault, err,
             "database is locked: another process has it open, and one of"
-            " the two wants it alone (option single_process, a vacuum)");
+            " the two needs exclusive access (single_process or vacuum)");
     return err == POSTBAG_OK ? postbag__shm_back(db, port, 0) : err;
 }
 
@@ -200,11 +271,11 @@ static int configure(struct db *db, const struct postbag_port *port,
     (void)sqlite3_extended_result_codes(db->handle, 1);
     (void)sqlite3_busy_handler(db->handle, wait_for_lock, db);
     postbag__db_defend(db, 1);
-    /* before the first look: it takes the lock that each connection has its
-       share of, and keeps it */
+    /* before the first read, which then takes the exclusive lock and keeps
+       it */
     err = mode == DB_ALONE ? postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE")
                            : POSTBAG_OK;
-    /* before the first read, which may have to make the index anew */
+    /* before the first read, which may have to rebuild the WAL index */
     if (err == POSTBAG_OK && port != NULL && postbag__db_says_wal(db))
         err = join_wal(db, port);
     if (err == POSTBAG_OK)
@@ -236,27 +307,18 @@ static int configure(struct db *db, const struct postbag_port *port,
     return err;
 }
 
-/* SQLite cannot tell a file that it may not make from one that it cannot make
- * for want of an inode. */
-static int explain(
+/* Closes a connection that failed to open.  SQLite reports a lack of inodes as
+ * it reports a lack of permission, so the port is asked. */
+static int fail_open(
     struct db *db, const struct postbag_port *port, const char *path, int err)
 {
     struct postbag_room room;
 
-    if (err != POSTBAG_EIO || !POSTBAG__PORT_HAS(port, room) ||
-        port->room(port->ctx, path, &room) != POSTBAG_OK ||
-        room.free_files != 0)
-        return err;
-    return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
-        "storage is full: no inode is left for another file", path, ENOSPC);
-}
-
-/* For a connection that could not be opened. */
-static int give_up(
-    struct db *db, const struct postbag_port *port, const char *path, int err)
-{
-    if (port != NULL)
-        err = explain(db, port, path, err);
+    if (err == POSTBAG_EIO && port != NULL && POSTBAG__PORT_HAS(port, room) &&
+        port->room(port->ctx, path, &room) == POSTBAG_OK &&
+        room.free_files == 0)
+        err = postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
+            "storage is full: no inode is left for another file", path, ENOSPC);
     postbag__db_close(db);
     return err;
 }
@@ -275,10 +337,10 @@ int postbag__db_open_backed(struct db *db, const struct postbag_port *port,
     err = postbag__db_library_check(&db->fault);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__db_connect(db, path, mode);
+    err = connect_as(db, path, mode);
     if (err == POSTBAG_OK)
         err = configure(db, port, mode, sync);
-    return err == POSTBAG_OK ? err : give_up(db, port, path, err);
+    return err == POSTBAG_OK ? err : fail_open(db, port, path, err);
 }
 
 int postbag__db_open(struct db *db, const char *path, unsigned how,
@@ -287,11 +349,10 @@ int postbag__db_open(struct db *db, const char *path, unsigned how,
     return postbag__db_open_backed(db, NULL, path, how, sync, busy_ms);
 }
 
-static int bear_damage(struct db *db)
+static int tolerate_corruption(struct db *db)
 {
     (void)sqlite3_extended_result_codes(db->handle, 1);
-    /* so that a file that is too short, or a line of the schema that is wrong,
-       does not hide the rest */
+    /* so that a truncated file or one bad schema row does not hide the rest */
     return postbag__exec(db, "PRAGMA trusted_schema=OFF;PRAGMA mmap_size=0;"
                              "PRAGMA writable_schema=ON");
 }
@@ -306,16 +367,15 @@ int postbag__db_open_damaged(
     db->owned = 1;
     err = postbag__db_library_check(&db->fault);
     if (err == POSTBAG_OK)
-        err = postbag__db_connect_reader(
-            db, path, is_frozen ? "?immutable=1" : "");
-    if (err != POSTBAG_OK)
-        return give_up(db, NULL, path, err);
-    err = bear_damage(db);
-    return err == POSTBAG_OK ? err : give_up(db, NULL, path, err);
+        err = connect_reader(db, path, is_frozen ? "?immutable=1" : "");
+    if (err == POSTBAG_OK)
+        err = tolerate_corruption(db);
+    return err == POSTBAG_OK ? err : fail_open(db, NULL, path, err);
 }
 
-/* Beside the file itself, wherever a link to it stands.  In doubt: no. */
-static int lacks(struct db *db, const char *end)
+/* Is the file with this suffix missing beside the database (symbolic links
+ * resolved)?  0 if unknown. */
+static int lacks_side_file(struct db *db, const char *end)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     char *path = sqlite3_mprintf("%s%s", postbag__db_path(db), end);
@@ -328,21 +388,21 @@ static int lacks(struct db *db, const char *end)
     return rc == SQLITE_OK && !is_there;
 }
 
-/* How a copy is read; NULL: it is none.  In the locking mode EXCLUSIVE SQLite
- * keeps the index of a WAL in its own memory. */
+/* The URI query for reading a copy, or NULL if the file is not one.  In
+ * EXCLUSIVE locking mode SQLite keeps the WAL index in memory. */
 static const char *query_of_copy(const char *path)
 {
-    struct db look = {.owned = 1};
+    struct db probe = {.owned = 1};
     const char *query = NULL;
 
-    if (postbag__db_connect_reader(&look, path, "?immutable=1") == POSTBAG_OK &&
-        postbag__db_says_wal(&look)) {
-        if (lacks(&look, "-wal"))
+    if (connect_reader(&probe, path, "?immutable=1") == POSTBAG_OK &&
+        postbag__db_says_wal(&probe)) {
+        if (lacks_side_file(&probe, "-wal"))
             query = "?immutable=1";
-        else if (lacks(&look, "-shm"))
+        else if (lacks_side_file(&probe, "-shm"))
             query = "?vfs=unix-none";
     }
-    postbag__db_close(&look);
+    postbag__db_close(&probe);
     return query;
 }
 
@@ -358,14 +418,13 @@ int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
         return POSTBAG_EIO;
     db->fault = (struct postbag_fault){0};
     db->traits = 0;
-    err = postbag__db_connect_reader(db, path, query);
-    if (err != POSTBAG_OK)
-        return give_up(db, NULL, path, err);
-    err = postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE");
+    err = connect_reader(db, path, query);
     if (err == POSTBAG_OK)
-        err = is_damaged ? bear_damage(db)
+        err = postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE");
+    if (err == POSTBAG_OK)
+        err = is_damaged ? tolerate_corruption(db)
                          : configure(db, NULL, DB_READ, DB_FULL);
-    return err == POSTBAG_OK ? err : give_up(db, NULL, path, err);
+    return err == POSTBAG_OK ? err : fail_open(db, NULL, path, err);
 }
 
 void postbag__db_close(struct db *db)
@@ -380,38 +439,7 @@ void postbag__db_close(struct db *db)
     db->handle = NULL;
 }
 
-const char *postbag__db_path(const struct db *db)
-{
-    return sqlite3_db_filename(db->handle, "main");
-}
-
-static sqlite3_file *file_of(struct db *db, int which)
-{
-    sqlite3_file *file = NULL;
-
-    if (db->handle != NULL)
-        (void)sqlite3_file_control(db->handle, "main", which, &file);
-    return file != NULL && file->pMethods != NULL ? file : NULL;
-}
-
-struct sqlite3_file *postbag__db_file(struct db *db)
-{
-    return file_of(db, SQLITE_FCNTL_FILE_POINTER);
-}
-
-struct sqlite3_file *postbag__db_wal(struct db *db)
-{
-    return file_of(db, SQLITE_FCNTL_JOURNAL_POINTER);
-}
-
-int postbag__db_has_moved(struct db *db)
-{
-    int moved = 0;
-
-    (void)sqlite3_file_control(
-        db->handle, "main", SQLITE_FCNTL_HAS_MOVED, &moved);
-    return moved;
-}
+/* ---- borrowing ---- */
 
 /* Two copies of SQLite in one process break each other's file locks.  A
  * connection of another copy has a VFS that is not in our list. */
@@ -427,10 +455,13 @@ static int check_same_library(struct db *db, const sqlite3_vfs *theirs)
         "this connection belongs to another copy of the SQLite library");
 }
 
-static int check_is_wal(struct db *db)
+static void read_traits(struct db *db, const char *vfs_name)
 {
-    return demand(db, "PRAGMA main.journal_mode", "wal",
-        "the connection is not in WAL mode: PRAGMA journal_mode=WAL");
+    sqlite3_file *file = postbag__db_file(db);
+
+    db->traits = postbag__db_traits(strcmp(vfs_name, single_vfs) == 0,
+        file != NULL && (file->pMethods->xDeviceCharacteristics(file) &
+                            SQLITE_IOCAP_POWERSAFE_OVERWRITE) == 0);
 }
 
 int postbag__db_borrow(struct db *db, struct sqlite3 *handle)
@@ -447,8 +478,9 @@ int postbag__db_borrow(struct db *db, struct sqlite3 *handle)
         err = check_same_library(db, vfs);
     if (err != POSTBAG_OK)
         return err;
-    postbag__db_learn_traits(db, vfs->zName);
-    err = check_is_wal(db);
+    read_traits(db, vfs->zName);
+    err = require_pragma(db, "PRAGMA main.journal_mode", "wal",
+        "the connection is not in WAL mode: PRAGMA journal_mode=WAL");
     if (err == POSTBAG_OK)
         err = check_encoding(db);
     return err;
@@ -460,4 +492,18 @@ int postbag__db_pragma(struct db *db, const char *pragma, int64_t *out)
 
     (void)snprintf(sql, sizeof(sql), "PRAGMA %s", pragma);
     return postbag__query_i64(db, sql, out);
+}
+
+int postbag__db_demand_traits(struct db *db, unsigned traits)
+{
+    unsigned lacking = traits & ~db->traits;
+
+    if ((lacking & DB_SINGLE) != 0)
+        return postbag__fail(&db->fault, POSTBAG_ESTORAGE,
+            "option single_process: open your connection with the VFS %s",
+            single_vfs);
+    if (lacking != 0)
+        return postbag__fail(&db->fault, POSTBAG_ESTORAGE,
+            "option sector_padding: open your connection as file:PATH?psow=0");
+    return POSTBAG_OK;
 }

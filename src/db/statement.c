@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Statements and transactions.  Nothing above db*.c sees a code of SQLite.
- * Used by every thread, each with a connection of its own.
- */
-#include "db/db.h"
+#include "db/statement.h"
 
 #include <errno.h>
 #include <sqlite3.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "db/fault.h"
 
 /* ---- statements ---- */
 
@@ -31,7 +28,7 @@ void postbag__finalize(struct stmt *s)
     s->shelved = NULL;
 }
 
-/* Can it be bound and run?  What is shelved is prepared now. */
+/* Prepares the statement on its first use.  Returns 0 after an error. */
 static int is_ready(struct stmt *s)
 {
     const char *sql = s->shelved;
@@ -69,7 +66,7 @@ void postbag__finalize_all(
         postbag__finalize(stmt_at(base, plan[i].at));
 }
 
-static void keep(struct stmt *s, int rc)
+static void record_error(struct stmt *s, int rc)
 {
     if (rc != SQLITE_OK)
         s->err = postbag__db_fault(s->db, rc);
@@ -78,19 +75,20 @@ static void keep(struct stmt *s, int rc)
 void postbag__bind_i64(struct stmt *s, int index, int64_t value)
 {
     if (is_ready(s))
-        keep(s, sqlite3_bind_int64(s->handle, index, value));
+        record_error(s, sqlite3_bind_int64(s->handle, index, value));
 }
 
 void postbag__bind_null(struct stmt *s, int index)
 {
     if (is_ready(s))
-        keep(s, sqlite3_bind_null(s->handle, index));
+        record_error(s, sqlite3_bind_null(s->handle, index));
 }
 
 void postbag__bind_text(struct stmt *s, int index, const char *text)
 {
     if (is_ready(s))
-        keep(s, sqlite3_bind_text(s->handle, index, text, -1, SQLITE_STATIC));
+        record_error(
+            s, sqlite3_bind_text(s->handle, index, text, -1, SQLITE_STATIC));
 }
 
 /* SQLite takes a NULL pointer for NULL, also when the length is 0. */
@@ -103,22 +101,22 @@ void postbag__bind_text_n(
     struct stmt *s, int index, const void *text, size_t len)
 {
     if (is_ready(s))
-        keep(s, sqlite3_bind_text64(s->handle, index, not_null(text), len,
-                    SQLITE_STATIC, SQLITE_UTF8));
+        record_error(s, sqlite3_bind_text64(s->handle, index, not_null(text),
+                            len, SQLITE_STATIC, SQLITE_UTF8));
 }
 
 void postbag__bind_blob(struct stmt *s, int index, const void *blob, size_t len)
 {
     if (is_ready(s))
-        keep(s, sqlite3_bind_blob64(
-                    s->handle, index, not_null(blob), len, SQLITE_STATIC));
+        record_error(s, sqlite3_bind_blob64(s->handle, index, not_null(blob),
+                            len, SQLITE_STATIC));
 }
 
 void postbag__bind_column(struct stmt *s, int index, struct stmt *from, int col)
 {
     if (is_ready(s))
-        keep(s, sqlite3_bind_value(
-                    s->handle, index, sqlite3_column_value(from->handle, col)));
+        record_error(s, sqlite3_bind_value(s->handle, index,
+                            sqlite3_column_value(from->handle, col)));
 }
 
 int postbag__row(struct stmt *s)
@@ -279,9 +277,9 @@ int postbag__begin(struct db *db, enum db_sync sync)
     return postbag__exec(db, "BEGIN IMMEDIATE");
 }
 
-/* A commit is in the WAL before it is in the WAL's index.  What the index had
- * no memory or no room for may be on the disk, and a recovery finds it. */
-static int judge_commit(struct db *db, int err)
+/* A commit reaches the WAL before the WAL index.  If the index then lacks
+ * memory or space, the commit may be on disk and reappear at recovery. */
+static int commit_error(struct db *db, int err)
 {
     int is_of_index = err == POSTBAG_ENOMEM ||
                       (err == POSTBAG_ENOSPC && db->fault.cause != SQLITE_FULL);
@@ -291,8 +289,7 @@ static int judge_commit(struct db *db, int err)
         return err;
     first = db->fault;
     err = postbag__fail(&db->fault, POSTBAG_EIO,
-        "%s while committing: whether it holds is unknown",
-        postbag_error_text(err));
+        "%s while committing: the outcome is unknown", postbag_error_text(err));
     db->fault.cause = first.cause;
     if (first.code == POSTBAG_ENOSPC)
         postbag__db_name_file(db, NULL, errno);
@@ -301,7 +298,7 @@ static int judge_commit(struct db *db, int err)
 
 int postbag__commit(struct db *db)
 {
-    int err = judge_commit(db, postbag__exec(db, "COMMIT"));
+    int err = commit_error(db, postbag__exec(db, "COMMIT"));
 
     db->commits++;
     if (err != POSTBAG_OK)
@@ -326,7 +323,7 @@ void postbag__rollback(struct db *db)
         (void)sqlite3_step(db->rollback);
         (void)sqlite3_reset(db->rollback);
     }
-    /* not by ours: the fault that led here stays */
+    /* not postbag__exec, which could overwrite db->fault */
     if (postbag__in_transaction(db))
         (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
 }
@@ -344,8 +341,7 @@ int postbag__in_transaction(const struct db *db)
     return db->handle != NULL && sqlite3_get_autocommit(db->handle) == 0;
 }
 
-/* What it sets would outlast the transaction, on a connection that others use.
- * Those here set nothing, or for the transaction only. */
+/* Would this PRAGMA change the shared connection beyond the transaction? */
 static int is_lasting_pragma(const char *name, const char *value)
 {
     static const char *const harmless[] = {"table_info", "table_xinfo",
@@ -377,8 +373,9 @@ static int authorize(void *arg, int action, const char *a, const char *b,
                : SQLITE_OK;
 }
 
-/* Not 0 turns a commit into a rollback: when an error has ended the handler's
- * transaction, each further statement would commit on its own. */
+/* Nonzero turns a commit into a rollback.  After an error has ended the
+ * handler's transaction, each further statement would otherwise commit on its
+ * own. */
 static int veto_commit(void *arg)
 {
     return *(const int *)arg;

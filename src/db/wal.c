@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The write-ahead log: pin it, sync it, checkpoint it, measure it.
- * It is reached only through SQLite's own file handle: closing a descriptor of
- * a database drops SQLite's locks.
- */
-#include "db/db.h"
+#include "db/wal.h"
 
+#include <errno.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "base/abi.h"
+#include "base/error.h"
+#include "db/fault.h"
+#include "db/statement.h"
+#include "postbag/port.h"
 
 enum { CHUNK_BYTES = 128 * 1024, AHEAD_BYTES = 2 * CHUNK_BYTES };
 
@@ -117,9 +119,8 @@ int postbag__wal_set_prepared(struct db *db, int64_t bytes)
     return postbag__exec(db, sql);
 }
 
-/* Checkpoints of others cut the file to its pages, so it is asked for its
- * size.  Where it cannot grow it grows later: the caller's next checkpoint
- * tells what is wrong. */
+/* Checks the real size, because other connections' checkpoints truncate the
+ * file.  A failure is ignored: the next checkpoint reports its cause. */
 static void grow(sqlite3_file *file, int64_t bytes)
 {
     int chunk = CHUNK_BYTES;
@@ -162,10 +163,9 @@ static uint32_t big_endian(const unsigned char *p)
            p[3];
 }
 
-/* Does frame i (from 0) carry the salts of this round of the WAL?  A file
- * that is used again keeps frames of earlier rounds behind the present ones
- * (SQLite's file format, 4.2). */
-static int is_of_this_round(sqlite3_file *wal, const unsigned char header[32],
+/* Does frame i (from 0) carry the header's salts?  A reused WAL keeps stale
+ * frames after the current ones (SQLite's file format, 4.2). */
+static int is_current_frame(sqlite3_file *wal, const unsigned char header[32],
     uint32_t page_size, int64_t i)
 {
     unsigned char frame[24];
@@ -175,7 +175,7 @@ static int is_of_this_round(sqlite3_file *wal, const unsigned char header[32],
            memcmp(frame + 8, header + 16, 8) == 0;
 }
 
-/* The first frame that is not of this round, of `count` there may be. */
+/* Binary search for the first stale frame among `count`. */
 static int64_t count_frames(sqlite3_file *wal, const unsigned char header[32],
     uint32_t page_size, int64_t count)
 {
@@ -185,7 +185,7 @@ static int64_t count_frames(sqlite3_file *wal, const unsigned char header[32],
     while (low < high) {
         int64_t middle = low + (high - low) / 2;
 
-        if (is_of_this_round(wal, header, page_size, middle))
+        if (is_current_frame(wal, header, page_size, middle))
             low = middle + 1;
         else
             high = middle;
@@ -215,4 +215,79 @@ int postbag__wal_frames(struct db *db, int64_t *out)
         *out = count_frames(
             wal, header, page_size, (size - 32) / ((int64_t)page_size + 24));
     return POSTBAG_OK;
+}
+
+/* ---- the -shm file ---- */
+
+/* SQLite's WALINDEX_PGSZ, and how many frames the first region has room for
+ * (each further one has some more). */
+enum { REGION = 32768, REGION_FRAMES = 4062 };
+
+static sqlite3_file *shm_owner(struct db *db)
+{
+    sqlite3_file *file = postbag__db_file(db);
+
+    return file != NULL && file->pMethods->iVersion >= 2 &&
+                   file->pMethods->xShmMap != NULL
+               ? file
+               : NULL;
+}
+
+static int no_space(struct db *db)
+{
+    return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
+        "storage is full: no room for the -shm file", postbag__db_path(db),
+        ENOSPC);
+}
+
+/* Errors other than lack of space are left for SQLite to report. */
+static int allocate_region(struct db *db, const struct postbag_port *port,
+    sqlite3_file *file, int region)
+{
+    volatile void *at = NULL;
+    int rc = file->pMethods->xShmMap(file, region, REGION, 1, &at);
+
+    if (rc == SQLITE_IOERR_SHMSIZE)
+        return no_space(db);
+    if (rc != SQLITE_OK || at == NULL)
+        return POSTBAG_OK;
+    if (port->reserve_pages(port->ctx, at, REGION) == POSTBAG_ENOSPC)
+        return no_space(db);
+    return POSTBAG_OK;
+}
+
+int postbag__shm_back(
+    struct db *db, const struct postbag_port *port, int64_t frames)
+{
+    sqlite3_file *file = shm_owner(db);
+    int regions = 1 + (int)(frames / REGION_FRAMES);
+    int err = POSTBAG_OK;
+
+    if (file == NULL || (db->traits & DB_SINGLE) != 0 ||
+        !POSTBAG__PORT_HAS(port, reserve_pages))
+        return POSTBAG_OK;
+    for (int i = 0; i < regions && err == POSTBAG_OK; i++)
+        err = allocate_region(db, port, file, i);
+    return err;
+}
+
+/* SQLite unmaps the index only if it opened the WAL.  The file stays, because
+ * other connections may use it. */
+void postbag__shm_forget(struct db *db)
+{
+    sqlite3_file *file = shm_owner(db);
+
+    if (file != NULL && postbag__db_wal(db) == NULL)
+        (void)file->pMethods->xShmUnmap(file, 0);
+}
+
+int postbag__db_says_wal(struct db *db)
+{
+    unsigned char header[20] = {0};
+    sqlite3_file *file = postbag__db_file(db);
+
+    return file != NULL &&
+           file->pMethods->xRead(file, header, sizeof(header), 0) ==
+               SQLITE_OK &&
+           header[18] == 2;
 }

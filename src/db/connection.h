@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT */
+/* Opens connections that are set up for flash, and checks borrowed ones. */
+#ifndef POSTBAG_SRC_DB_CONNECTION_H
+#define POSTBAG_SRC_DB_CONNECTION_H
+
+#include "db/handle.h"
+
+enum db_open_mode {
+    DB_READ,
+    DB_WRITE,
+    DB_CREATE,
+    DB_ALONE,  /* DB_WRITE, exclusive until close; EBUSY if already open */
+    DB_SCRATCH /* DB_CREATE without WAL mode, as for ":memory:" */
+};
+
+unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding);
+/* From the configuration of an engine or an admin handle. */
+#define POSTBAG__TRAITS(c) \
+    postbag__db_traits((c)->single_process, (c)->sector_padding)
+/* ESTORAGE, with the remedy, if a borrowed connection lacks one of these. */
+POSTBAG_CHECK int postbag__db_demand_traits(struct db *db, unsigned traits);
+
+/* Opens in WAL mode, without automatic checkpoints and with a small cache.
+ * how: an enum db_open_mode, or-ed with the traits.  After a failure the
+ * connection is closed; closing it again is harmless. */
+POSTBAG_CHECK int postbag__db_open(struct db *db, const char *path,
+    unsigned how, enum db_sync sync, uint32_t busy_ms);
+/* The same for a process's first connection, which also allocates the -shm
+ * file: see postbag__shm_back. */
+POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
+    const struct postbag_port *port, const char *path, unsigned how,
+    enum db_sync sync, uint32_t busy_ms);
+/* Opens a possibly corrupt database read-only, without checks and without a
+ * checkpoint at close.  is_frozen: take no lock and ignore the WAL, for when
+ * the WAL or its index prevents reading. */
+POSTBAG_CHECK int postbag__db_open_damaged(
+    struct db *db, const char *path, unsigned traits, int is_frozen);
+/* Fallback after DB_READ, or the above (is_damaged), failed with EIO.  A copy
+ * on read-only media that lacks its -shm or -wal cannot be in use, so it is
+ * read without locks, including any WAL.  In other cases the error stays. */
+POSTBAG_CHECK int postbag__db_open_copy(
+    struct db *db, const char *path, int is_damaged);
+void postbag__db_close(struct db *db);
+/* Sets SQLite's defensive mode, which forbids writes to sqlite_schema and to
+ * shadow tables.  It is on after open. */
+void postbag__db_defend(struct db *db, int is_on);
+
+/* Wraps the application's connection.  It must belong to this SQLite library
+ * and use WAL and UTF-8. */
+POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
+
+/* Checks that SQLite is new enough and was built with threads and JSON. */
+POSTBAG_CHECK int postbag__db_library_check(struct postbag_fault *why);
+/* Is this SQLite free of the WAL-reset bug (fixed in 3.51.3, 3.50.7,
+ * 3.44.6)? */
+int postbag__db_checkpoint_is_sound(int version);
+int postbag__db_library_version(void);
+const char *postbag__db_library_name(void); /* as "3.40.1" */
+
+/* Reads a PRAGMA with an integer value. */
+POSTBAG_CHECK int postbag__db_pragma(
+    struct db *db, const char *pragma, int64_t *out);
+
+#endif

@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: MIT */
+#include "db/fault.h"
+
+#include <errno.h>
+#include <sqlite3.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+
+/* ---- result codes ---- */
+
+/* Matches the RAISE texts of the stored triggers. */
+static int constraint_error(const char *text)
+{
+    if (strstr(text, "outbox is full") != NULL ||
+        strstr(text, "inbox is full") != NULL)
+        return POSTBAG_EFULL;
+    if (strstr(text, " is larger than ") != NULL)
+        return POSTBAG_ETOOBIG;
+    return POSTBAG_EINVAL;
+}
+
+/* SQLite has no newer file format, so the format number is corrupt. */
+static int schema_error(const char *text)
+{
+    return strcmp(text, "unsupported file format") == 0 ? POSTBAG_ECORRUPT
+                                                        : POSTBAG_ESCHEMA;
+}
+
+static int error_of(int extended, const char *text)
+{
+    if (extended == SQLITE_IOERR_NOMEM)
+        return POSTBAG_ENOMEM;
+    if (extended == SQLITE_IOERR_SHMSIZE)
+        return POSTBAG_ENOSPC;
+    switch (extended & 0xff) {
+    case SQLITE_OK:
+    case SQLITE_ROW:
+    case SQLITE_DONE:
+        return POSTBAG_OK;
+    case SQLITE_BUSY:
+    case SQLITE_LOCKED:
+        return POSTBAG_EBUSY;
+    case SQLITE_FULL:
+        return POSTBAG_ENOSPC;
+    case SQLITE_NOMEM:
+        return POSTBAG_ENOMEM;
+    case SQLITE_TOOBIG:
+        return POSTBAG_ETOOBIG;
+    case SQLITE_CONSTRAINT:
+        return constraint_error(text);
+    case SQLITE_CORRUPT:
+    case SQLITE_NOTADB:
+        return POSTBAG_ECORRUPT;
+    case SQLITE_INTERRUPT:
+    case SQLITE_ABORT:
+        return POSTBAG_EAGAIN;
+    case SQLITE_ERROR:
+    case SQLITE_SCHEMA:
+        return schema_error(text);
+    case SQLITE_AUTH:
+        return POSTBAG_ESTATE;
+    case SQLITE_MISUSE:
+    case SQLITE_RANGE:
+    case SQLITE_MISMATCH:
+        return POSTBAG_EINVAL;
+    default:
+        return POSTBAG_EIO;
+    }
+}
+
+/* SQLite reports a full disk or quota by the operation that failed.  A failed
+ * sync stays EIO, because the state of the disk is unknown. */
+static int is_out_of_space(struct db *db, int extended)
+{
+    int cause = db->handle == NULL ? 0 : sqlite3_system_errno(db->handle);
+
+    return extended != SQLITE_IOERR_FSYNC &&
+           (cause == ENOSPC || cause == EDQUOT);
+}
+
+int postbag__db_fault_at(struct db *db, int rc, const char *path)
+{
+    static const char ours[] = "postbag: ";
+    int errnum = errno;
+    int extended = rc;
+    const char *text = sqlite3_errstr(rc);
+    int err;
+
+    if (db->handle != NULL && rc != SQLITE_MISUSE) {
+        extended = sqlite3_extended_errcode(db->handle);
+        text = sqlite3_errmsg(db->handle);
+        if ((extended & 0xff) != (rc & 0xff)) {
+            extended = rc;
+            text = sqlite3_errstr(rc);
+        }
+    }
+    err = error_of(extended, text);
+    if (err == POSTBAG_EIO && is_out_of_space(db, extended)) {
+        err = POSTBAG_ENOSPC;
+        text = "storage is full or a quota is exceeded";
+    }
+    if (extended == SQLITE_IOERR_GETTEMPPATH) /* a read-only root */
+        text = "no folder for temporary files: set SQLITE_TMPDIR";
+    if (err == POSTBAG_EIO && extended == SQLITE_IOERR_SHMMAP)
+        text = "the -shm file cannot be mapped: storage without mmap needs"
+               " option single_process";
+    /* our triggers' prefix is redundant in a Postbag error */
+    if (strncmp(text, ours, strlen(ours)) == 0)
+        text += strlen(ours);
+    if (err != POSTBAG_OK) {
+        (void)postbag__fail(&db->fault, err, "%s", text);
+        db->fault.cause = extended;
+    }
+    if (err == POSTBAG_EIO || err == POSTBAG_ENOSPC)
+        postbag__db_name_file(db, path, errnum);
+    return err;
+}
+
+int postbag__db_fault(struct db *db, int rc)
+{
+    return postbag__db_fault_at(db, rc, NULL);
+}
+
+int postbag__db_last(struct db *db)
+{
+    return postbag__db_fault(db, sqlite3_errcode(db->handle));
+}
+
+/* ---- which file failed, and why ---- */
+
+/* SQLite's message names neither, and not every path sets sqlite3_system_errno
+ * (a failed COMMIT, for one). */
+
+enum { PATH_BYTES = 600 }; /* SQLite's unix VFS takes 512 */
+
+struct reason {
+    const char *db_path;
+    char path[PATH_BYTES];
+    int errnum;
+};
+
+static void set_path(struct reason *r, const char *suffix)
+{
+    (void)snprintf(r->path, sizeof(r->path), "%s%s", r->db_path, suffix);
+}
+
+static void set_directory(struct reason *r)
+{
+    char *slash;
+
+    set_path(r, "");
+    slash = strrchr(r->path, '/');
+    if (slash == NULL)
+        (void)snprintf(r->path, sizeof(r->path), ".");
+    else
+        slash[slash == r->path] = '\0';
+}
+
+/* 0, or why path cannot be read and written. */
+static int access_error(const char *path)
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    int is_allowed = 0;
+
+    errno = 0;
+    (void)vfs->xAccess(vfs, path, SQLITE_ACCESS_READWRITE, &is_allowed);
+    return is_allowed ? 0 : errno;
+}
+
+/* After a refusal SQLite tries again read-only, so its errno may be of the
+ * second attempt.  Look for the file that is refused, or for a missing one that
+ * the directory refuses.  1: found. */
+static int find_refused(struct reason *r, int skip_database)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
+
+    for (int i = skip_database; i < 3; i++) {
+        set_path(r, suffixes[i]);
+        r->errnum = access_error(r->path);
+        if (r->errnum == ENOENT) {
+            set_directory(r);
+            r->errnum = access_error(r->path);
+            set_path(r, suffixes[i]);
+        }
+        if (r->errnum != 0)
+            return 1;
+    }
+    return 0;
+}
+
+/* A file keeps its last errno forever, so require it to match errnum. */
+static int has_failed_with(sqlite3_file *file, int errnum)
+{
+    int last = 0;
+
+    if (file != NULL)
+        (void)file->pMethods->xFileControl(
+            file, SQLITE_FCNTL_LAST_ERRNO, &last);
+    return last != 0 && last == errnum;
+}
+
+static int is_about_shm(int code)
+{
+    return code == SQLITE_IOERR_SHMOPEN || code == SQLITE_IOERR_SHMSIZE ||
+           code == SQLITE_IOERR_SHMLOCK || code == SQLITE_IOERR_SHMMAP;
+}
+
+static void find_failed(struct reason *r, struct db *db, int code, int errnum)
+{
+    set_path(r, is_about_shm(code) ? "-shm" : "");
+    r->errnum = errnum;
+    if (code == SQLITE_FULL) { /* also by max_page_count */
+        r->errnum = errnum == ENOSPC ? errnum : 0;
+        return;
+    }
+    if (is_about_shm(code) || has_failed_with(postbag__db_file(db), errnum))
+        return;
+    if (has_failed_with(postbag__db_wal(db), errnum))
+        set_path(r, "-wal");
+    else if ((code & 0xff) == SQLITE_READONLY ||
+             sqlite3_system_errno(db->handle) != errnum)
+        r->errnum = 0;
+}
+
+void postbag__db_name_file(struct db *db, const char *path, int errnum)
+{
+    int code = db->fault.cause;
+    int is_refusal =
+        (code & 0xff) == SQLITE_CANTOPEN || (code & 0xff) == SQLITE_READONLY;
+    int is_open = path == NULL && db->handle != NULL;
+    struct reason r = {.db_path = is_open ? postbag__db_path(db) : path};
+
+    if (r.db_path == NULL || r.db_path[0] == '\0')
+        return;
+    if (is_refusal &&
+        find_refused(&r, is_open && (code & 0xff) == SQLITE_CANTOPEN)) {
+        errnum = r.errnum;
+    } else if (is_open) {
+        find_failed(&r, db, code, errnum);
+        errnum = r.errnum;
+    } else {
+        set_path(&r, "");
+    }
+    (void)postbag__fail_file(
+        &db->fault, db->fault.code, db->fault.text, r.path, errnum);
+    db->fault.cause = code;
+}

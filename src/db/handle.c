@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT */
+#include "db/handle.h"
+
+#include <sqlite3.h>
+
+const char *postbag__db_path(const struct db *db)
+{
+    return sqlite3_db_filename(db->handle, "main");
+}
+
+static sqlite3_file *file_of(struct db *db, int which)
+{
+    sqlite3_file *file = NULL;
+
+    if (db->handle != NULL)
+        (void)sqlite3_file_control(db->handle, "main", which, &file);
+    return file != NULL && file->pMethods != NULL ? file : NULL;
+}
+
+struct sqlite3_file *postbag__db_file(struct db *db)
+{
+    return file_of(db, SQLITE_FCNTL_FILE_POINTER);
+}
+
+struct sqlite3_file *postbag__db_wal(struct db *db)
+{
+    return file_of(db, SQLITE_FCNTL_JOURNAL_POINTER);
+}
+
+int postbag__db_has_moved(struct db *db)
+{
+    int moved = 0;
+
+    (void)sqlite3_file_control(
+        db->handle, "main", SQLITE_FCNTL_HAS_MOVED, &moved);
+    return moved;
+}

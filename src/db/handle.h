@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/* The state of one SQLite connection, and access to its files.  A connection
+ * belongs to one thread at a time. */
+#ifndef POSTBAG_SRC_DB_HANDLE_H
+#define POSTBAG_SRC_DB_HANDLE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "postbag/postbag.h"
+
+struct sqlite3_file;
+struct sqlite3_stmt;
+struct postbag_port;
+
+/* How durable a commit is: SQLite's `synchronous` in WAL mode. */
+enum db_sync {
+    DB_NORMAL = 1, /* a power cut may undo it; no fsync */
+    DB_FULL = 2    /* on disk when commit returns */
+};
+
+/* Settings that all connections to one database must share. */
+enum db_trait {
+    DB_SINGLE = 0x10, /* option single_process */
+    DB_PADDED = 0x20, /* option sector_padding */
+    DB_TRAITS = DB_SINGLE | DB_PADDED
+};
+
+struct db {
+    struct sqlite3 *handle;
+    struct sqlite3_stmt *rollback; /* prepared ahead, to work without memory */
+    int owned; /* 0: borrowed from the application, which closes it */
+    enum db_sync sync;
+    unsigned traits;            /* enum db_trait */
+    uint32_t busy_ms;           /* longest wait for another process's lock */
+    uint32_t random;            /* jitter of the waits */
+    uint32_t commits;           /* calls of postbag__commit */
+    struct postbag_fault fault; /* the last error */
+};
+
+/* SQLite's handle of the database file, or NULL. */
+struct sqlite3_file *postbag__db_file(struct db *db);
+/* The same for the WAL; NULL before the connection's first read. */
+struct sqlite3_file *postbag__db_wal(struct db *db);
+/* Absolute path of the file, symbolic links resolved; borrowed until close. */
+const char *postbag__db_path(const struct db *db);
+
+/* 1 if the open file was moved, deleted or replaced. */
+int postbag__db_has_moved(struct db *db);
+
+#endif

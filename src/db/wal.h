@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The write-ahead log and its index, the -shm file.  Both are reached only
+ * through SQLite's own handles: closing another descriptor of a database file
+ * would drop SQLite's locks.
+ */
+#ifndef POSTBAG_SRC_DB_WAL_H
+#define POSTBAG_SRC_DB_WAL_H
+
+#include "db/handle.h"
+
+/* Is the database in WAL mode, by its header? */
+int postbag__db_says_wal(struct db *db);
+/* Size of the -wal file; 0 before the first read of the connection. */
+POSTBAG_CHECK int postbag__wal_bytes(struct db *db, int64_t *out);
+
+/* Frees the parsed schema and the cache (300 KiB) of a connection that only
+ * pins and checkpoints. */
+POSTBAG_CHECK int postbag__db_slim(struct db *db);
+/* A read transaction that pins its snapshot until postbag__rollback. */
+POSTBAG_CHECK int postbag__pin(struct db *db);
+/* The same without reading a table, so the schema is not loaded again. */
+POSTBAG_CHECK int postbag__pin_slim(struct db *db);
+/* Make every commit that this connection can see durable: sync the WAL. */
+POSTBAG_CHECK int postbag__sync_wal(struct db *db);
+/* PASSIVE checkpoint.  frames_out: in the WAL; done_out: copied to the file. */
+POSTBAG_CHECK int postbag__checkpoint(
+    struct db *db, int *frames_out, int *done_out);
+/* TRUNCATE checkpoint, which empties the -wal file.  EBUSY while another
+ * connection reads from it or writes. */
+POSTBAG_CHECK int postbag__wal_truncate(struct db *db);
+/* Shrinks a fully checkpointed WAL to `bytes`, by a small commit that restarts
+ * it.  A reader can prevent the restart; the size then stays. */
+POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
+/* The size that postbag_prepare has given the WAL; 0: none is recorded. */
+POSTBAG_CHECK int postbag__wal_prepared(struct db *db, int64_t *bytes_out);
+POSTBAG_CHECK int postbag__wal_set_prepared(struct db *db, int64_t bytes);
+enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
+/* Grows the database file 256 KiB beyond its pages, in 128 KiB chunks, as far
+ * as there is space.  Otherwise the WAL could take all free space, and the
+ * checkpoint that would shrink it could never run.  The connection
+ * `checkpoints` then keeps that size. */
+POSTBAG_CHECK int postbag__db_grow_ahead(
+    struct db *db, struct db *checkpoints, int64_t page_size);
+/* Frames written since the WAL last restarted, committed or not; 0 without a
+ * WAL.  An estimate, because writers keep running. */
+POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
+
+/* Allocates the blocks of the -shm file for a WAL of so many frames, or returns
+ * ENOSPC.  SQLite extends the mapped file by one byte in 4096, which leaves
+ * holes where blocks are smaller.  On a full disk, writing to a hole raises
+ * SIGBUS. */
+POSTBAG_CHECK int postbag__shm_back(
+    struct db *db, const struct postbag_port *port, int64_t frames);
+/* Undoes that before close, if SQLite never opened the WAL. */
+void postbag__shm_forget(struct db *db);
+
+#endif

@@ -1,0 +1,514 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * These texts are stored in users' databases, and `postbag verify` compares
+ * them byte for byte, so they never change: add a step to migrations.c instead.
+ * The triggers for limits and profiles are composed at run time in outbox/.
+ * docs/schema.sql shows all of them.
+ */
+#include "schema/ddl.h"
+
+#include <stdio.h>
+
+#include "db/query.h"
+#include "postbag/port.h"
+#include "schema/drop_sql.h"
+#include "schema/fragments.h"
+
+/* ---- outbox ---- */
+
+static const char *const outbox_tables[] = {
+    "CREATE TABLE outbox_meta("
+    " key TEXT PRIMARY KEY NOT NULL, value ANY) STRICT, WITHOUT ROWID",
+
+    "INSERT INTO outbox_meta VALUES"
+    " ('schema_version', 1), ('stream', randomblob(16)),"
+    " ('machine', NULL), ('file', NULL),"
+    " ('max_payload', 65536), ('max_rows', 0), ('max_bytes', 0),"
+    " ('overflow', 'reject'), ('min_free_bytes', 262144)",
+
+    "CREATE TABLE outbox_dest("
+    " name TEXT PRIMARY KEY NOT NULL,"
+    " epoch INTEGER NOT NULL DEFAULT 0,"
+    " owner BLOB, boot BLOB, lease_until INTEGER,"
+    " first_seq INTEGER NOT NULL DEFAULT 1,"
+    " archived INTEGER NOT NULL DEFAULT 0,"
+    " profile TEXT, paused INTEGER NOT NULL DEFAULT 0"
+    ") STRICT, WITHOUT ROWID",
+
+    /* one row per lane; the counters are beside the cursor, so that settling a
+       batch dirties one page */
+    "CREATE TABLE outbox_cursor("
+    " dest TEXT NOT NULL, lane INTEGER NOT NULL,"
+    " acked INTEGER NOT NULL DEFAULT 0, sent_hi INTEGER NOT NULL DEFAULT 0,"
+    " tried INTEGER NOT NULL DEFAULT 0, deaths INTEGER NOT NULL DEFAULT 0,"
+    " settled_rows INTEGER NOT NULL DEFAULT 0,"
+    " settled_bytes INTEGER NOT NULL DEFAULT 0,"
+    " delivered INTEGER NOT NULL DEFAULT 0,"
+    " dropped INTEGER NOT NULL DEFAULT 0, passed INTEGER NOT NULL DEFAULT 0,"
+    " held_rows INTEGER NOT NULL DEFAULT 0,"
+    " held_bytes INTEGER NOT NULL DEFAULT 0,"
+    " dead_rows INTEGER NOT NULL DEFAULT 0,"
+    " dead_bytes INTEGER NOT NULL DEFAULT 0,"
+    " replayed INTEGER NOT NULL DEFAULT 0,"
+    " losses INTEGER NOT NULL DEFAULT 0,"
+    " PRIMARY KEY(dest, lane)) STRICT, WITHOUT ROWID",
+
+    "CREATE TABLE outbox("
+    " seq INTEGER PRIMARY KEY,"
+    " id BLOB NOT NULL DEFAULT (CAST(randomblob(6) || x'40'"
+    "  || randomblob(1) || x'80' || randomblob(7) AS BLOB)),"
+    " topic TEXT NOT NULL,"
+    " payload ANY NOT NULL,"
+    " key TEXT, key_version INTEGER, type TEXT, content_type TEXT,"
+    " headers TEXT,"
+    " priority INTEGER NOT NULL DEFAULT 0,"
+    " retain INTEGER NOT NULL DEFAULT 0,"
+    " dest TEXT, ttl_ms INTEGER, coalesce TEXT,"
+    " created_ms INTEGER NOT NULL DEFAULT"
+    "  (CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)),"
+    " boot BLOB, mono_ms INTEGER) STRICT",
+
+    "CREATE INDEX outbox_urgent ON outbox(priority, seq) WHERE priority > 0",
+
+    "CREATE TABLE outbox_sum("
+    " seq INTEGER PRIMARY KEY, bytes INTEGER NOT NULL) STRICT",
+    "INSERT INTO outbox_sum VALUES (0, 0)",
+
+    "CREATE TABLE outbox_acks("
+    " dest TEXT NOT NULL, lane INTEGER NOT NULL, upto INTEGER NOT NULL,"
+    " at_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
+    " PRIMARY KEY(dest, lane, upto)) STRICT, WITHOUT ROWID",
+
+    "CREATE TABLE outbox_late("
+    " dest TEXT NOT NULL, lane INTEGER NOT NULL, seq INTEGER NOT NULL,"
+    " at_ms INTEGER NOT NULL, attempts INTEGER NOT NULL,"
+    " PRIMARY KEY(dest, lane, seq)) STRICT, WITHOUT ROWID",
+};
+
+static const char *const outbox_triggers[] = {
+    /* Frequent totals keep the rows after the last one cheap to count.  An
+       explicit seq of -1 is caught here: to outbox_check it looks like none. */
+    "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
+    " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
+    "  OR NEW.seq < 1 BEGIN"
+    " SELECT RAISE(ABORT, 'postbag: seq is given by the log')"
+    "  WHERE NEW.seq < 1;"
+    " INSERT INTO outbox_sum SELECT NEW.seq, " POSTBAG__BYTES_PUT("") ";"
+                                                                      " END",
+
+    "CREATE TRIGGER outbox_frozen BEFORE UPDATE ON outbox BEGIN"
+    " SELECT RAISE(ABORT, 'postbag: a queued message is not changed');"
+    " END",
+
+    "CREATE TRIGGER outbox_newest BEFORE DELETE ON outbox"
+    " WHEN OLD.seq = (SELECT max(seq) FROM outbox) BEGIN"
+    " SELECT RAISE(ABORT,"
+    "  'postbag: the newest row marks the end of the log');"
+    " END",
+};
+
+/* The columns of a conventional outbox table, per destination and row. */
+static const char status_view[] =
+    "CREATE VIEW outbox_status AS"
+    " SELECT o.seq, d.name AS dest, o.id, o.topic, o.key, o.priority,"
+    "  o.created_ms,"
+    "  " POSTBAG__ROW_STATE " AS state,"
+    "  " POSTBAG__ROW_PUBLISHED_AT " AS published_at,"
+    "  " POSTBAG__ROW_ATTEMPTS " AS attempts,"
+    "  h.due_ms AS next_attempt_at, h.error AS last_error,"
+    "  h.dead_ms AS dead_lettered_at,"
+    "  CASE WHEN o.seq > c.acked THEN d.owner END AS lock_id,"
+    "  CASE WHEN o.seq > c.acked THEN d.lease_until END AS locked_until"
+    " FROM outbox o JOIN outbox_dest d"
+    " JOIN outbox_cursor c ON c.dest = d.name AND c.lane = o.priority"
+    " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq"
+    " UNION ALL"
+    " SELECT h.seq, h.dest, h.id, h.topic, h.key, h.priority, h.created_ms,"
+    "  h.state, NULL, h.attempts, h.due_ms, h.error, h.dead_ms, NULL, NULL"
+    " FROM outbox_held h"
+    " WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)";
+
+/* Validation is a trigger, because under INSERT OR IGNORE a CHECK would drop
+ * the row silently while the caller's state change commits; RAISE(ABORT) always
+ * fails the statement.  json_each refuses invalid JSON and, unlike json_valid,
+ * is allowed in a trigger under trusted_schema=OFF.  It ends a text at \u0000,
+ * so that escape is searched for in the raw JSON, after removing escaped
+ * backslashes.  The payload limit is a literal: a lookup at every put would
+ * cost more than the check. */
+static const char check_trigger[] =
+    "CREATE TRIGGER outbox_check BEFORE INSERT ON outbox BEGIN"
+    " SELECT CASE"
+    "  WHEN NEW.seq <> -1"
+    "   THEN RAISE(ABORT, 'postbag: seq is given by the log')"
+    "  WHEN ifnull(length(CAST(NEW.topic AS BLOB))"
+    "              NOT BETWEEN 1 AND 65535, 1)"
+    "   THEN RAISE(ABORT, 'postbag: topic must have 1..65535 bytes')"
+    "  WHEN NEW.topic GLOB '*[+#]*' OR instr(NEW.topic, char(0))"
+    "   THEN RAISE(ABORT, 'postbag: topic must not contain + # or NUL')"
+    "  WHEN NEW.topic GLOB " POSTBAG__CONTROL_PATTERN
+    "   THEN RAISE(ABORT, 'postbag: topic has a control character')"
+    "  WHEN coalesce(NEW.key, NEW.type, NEW.content_type) IS NOT NULL"
+    "   AND (ifnull(NEW.key, '') || ifnull(NEW.type, '')"
+    "    || ifnull(NEW.content_type, '') GLOB " POSTBAG__CONTROL_PATTERN
+    "   OR instr(ifnull(NEW.key, '') || ifnull(NEW.type, '')"
+    "    || ifnull(NEW.content_type, ''), char(0)))"
+    "   THEN RAISE(ABORT,"
+    "    'postbag: key, type or content_type has a control character')"
+    "  WHEN typeof(NEW.payload) NOT IN ('text', 'blob')"
+    "   THEN RAISE(ABORT, 'postbag: payload must be text or blob')"
+    "  WHEN length(CAST(NEW.payload AS BLOB)) > %lu"
+    "   THEN RAISE(ABORT, 'postbag: payload is larger than max_payload')"
+    "  WHEN typeof(NEW.id) <> 'blob' OR length(NEW.id) <> 16"
+    "   THEN RAISE(ABORT, 'postbag: id must be 16 bytes')"
+    "  WHEN ifnull(NEW.priority NOT BETWEEN 0 AND 3, 1)"
+    "   THEN RAISE(ABORT, 'postbag: priority must be 0..3')"
+    "  WHEN NEW.retain IS NULL OR NEW.created_ms IS NULL"
+    "   THEN RAISE(ABORT,"
+    "    'postbag: retain and created_ms must not be NULL')"
+    "  WHEN NEW.ttl_ms <= 0"
+    "   THEN RAISE(ABORT, 'postbag: ttl_ms must be positive')"
+    "  WHEN NEW.dest IS NOT NULL"
+    "   AND NOT EXISTS (SELECT 1 FROM outbox_dest WHERE name = NEW.dest)"
+    "   THEN RAISE(ABORT, 'postbag: unknown destination')"
+    "  WHEN NEW.headers IS NOT NULL"
+    "   AND (ltrim(NEW.headers, char(9, 10, 13, 32)) NOT GLOB '{*'"
+    "   OR EXISTS (SELECT 1 FROM json_each(NEW.headers)"
+    "              WHERE type IN ('object', 'array')))"
+    "   THEN RAISE(ABORT,"
+    "    'postbag: headers must be a JSON object of plain values')"
+    "  WHEN NEW.headers IS NOT NULL"
+    "   AND (instr(replace(NEW.headers, '\\\\', ''), '\\u0000')"
+    "   OR EXISTS (SELECT 1 FROM json_each(NEW.headers)"
+    "    WHERE key || ifnull(value, '') GLOB " POSTBAG__CONTROL_PATTERN "))"
+    "   THEN RAISE(ABORT, 'postbag: a header has a control character')"
+    "  WHEN NEW.headers IS NOT NULL"
+    "   AND (SELECT count(*) <> count(DISTINCT key)"
+    "    FROM json_each(NEW.headers))"
+    "   THEN RAISE(ABORT, 'postbag: two headers have the same name')"
+    "  WHEN NEW.headers IS NOT NULL"
+    "   AND EXISTS (SELECT 1 FROM json_each(NEW.headers)"
+    "    WHERE key IN (" POSTBAG__RESERVED_HEADERS "))"
+    "   THEN RAISE(ABORT, 'postbag: no header may be named specversion, id,"
+    " source, type, sequence, partitionkey, keyversion, replay,"
+    " datacontenttype, data or data_base64')"
+    "  END;"
+    " END";
+
+static int write_check_trigger(struct db *db, uint32_t max_payload)
+{
+    char sql[sizeof(check_trigger) + 16];
+    int err;
+
+    (void)snprintf(sql, sizeof(sql), check_trigger, (unsigned long)max_payload);
+    err = postbag__exec(db, "DROP TRIGGER IF EXISTS outbox_check");
+    return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
+}
+
+/* ---- held messages ---- */
+
+/* Triggers keep the held and dead totals in outbox_cursor, so that no reader
+ * has to scan. */
+#define NEW_BYTES \
+    "(length(CAST(NEW.topic AS BLOB)) + length(CAST(NEW.payload AS BLOB)))"
+#define OLD_BYTES \
+    "(length(CAST(OLD.topic AS BLOB)) + length(CAST(OLD.payload AS BLOB)))"
+#define COUNT_NEW \
+    " UPDATE outbox_cursor SET" \
+    "  held_rows = held_rows + (NEW.state <> 'dead')," \
+    "  held_bytes = held_bytes + (NEW.state <> 'dead') * " NEW_BYTES "," \
+    "  dead_rows = dead_rows + (NEW.state = 'dead')," \
+    "  dead_bytes = dead_bytes + (NEW.state = 'dead') * " NEW_BYTES \
+    " WHERE dest = NEW.dest AND lane = NEW.priority;"
+#define DISCOUNT_OLD \
+    " UPDATE outbox_cursor SET" \
+    "  held_rows = held_rows - (OLD.state <> 'dead')," \
+    "  held_bytes = held_bytes - (OLD.state <> 'dead') * " OLD_BYTES "," \
+    "  dead_rows = dead_rows - (OLD.state = 'dead')," \
+    "  dead_bytes = dead_bytes - (OLD.state = 'dead') * " OLD_BYTES \
+    " WHERE dest = OLD.dest AND lane = OLD.priority;"
+
+/* Only the oldest live row of a key may be in state 'retry', in whatever order
+ * rows are held or requeued.  (A row whose PUBACK was not yet saved is sent
+ * again after a crash, and may be rejected while a later row is already held.)
+ * If NEW is now the oldest, the next row becomes 'behind'; otherwise NEW
+ * does. */
+#define LIVE_OF_KEY \
+    "(SELECT min(seq) FROM outbox_held WHERE dest = NEW.dest" \
+    "  AND key = NEW.key AND key IS NOT NULL AND priority = NEW.priority" \
+    "  AND state <> 'dead'"
+#define LINE_UP \
+    " UPDATE outbox_held SET state = 'behind', due_boot = NULL, due_ms = NULL" \
+    " WHERE dest = NEW.dest AND +state = 'retry'" \
+    "  AND seq IN (NEW.seq, " LIVE_OF_KEY " AND seq > NEW.seq))" \
+    "  AND seq <> " LIVE_OF_KEY ");"
+
+static const char *const held_table[] = {
+    "CREATE TABLE outbox_held("
+    " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
+    " state TEXT NOT NULL"
+    "  CHECK (state IN ('retry', 'behind', 'suspect', 'dead')),"
+    " attempts INTEGER NOT NULL DEFAULT 0,"
+    " due_boot BLOB, due_ms INTEGER,"
+    " error TEXT, held_ms INTEGER, dead_ms INTEGER, revived INTEGER,"
+    " deaths INTEGER NOT NULL DEFAULT 0,"
+    " id BLOB NOT NULL, topic TEXT NOT NULL, payload ANY NOT NULL,"
+    " key TEXT, key_version INTEGER, type TEXT, content_type TEXT,"
+    " headers TEXT, priority INTEGER NOT NULL, retain INTEGER NOT NULL,"
+    " ttl_ms INTEGER, coalesce TEXT, created_ms INTEGER NOT NULL,"
+    " boot BLOB, mono_ms INTEGER,"
+    " replay INTEGER NOT NULL DEFAULT 0,"
+    " PRIMARY KEY(dest, seq)) STRICT",
+    "CREATE INDEX outbox_held_due ON outbox_held("
+    " dest, priority, due_boot, due_ms, seq)"
+    " WHERE state = 'retry'",
+    /* includes state, so that counting waiting rows reads only the index */
+    "CREATE INDEX outbox_held_key ON outbox_held(dest, key, priority, seq,"
+    " state) WHERE key IS NOT NULL AND state <> 'dead'",
+    "CREATE INDEX outbox_held_dead ON outbox_held(dest, seq)"
+    " WHERE state = 'dead'",
+    "CREATE INDEX outbox_held_ttl ON outbox_held(dest, seq)"
+    " WHERE ttl_ms IS NOT NULL AND state <> 'dead'",
+    "CREATE INDEX outbox_held_deaths ON outbox_held(dest, deaths)"
+    " WHERE deaths > 0",
+    "CREATE INDEX outbox_held_revive ON outbox_held(dest, due_ms)"
+    " WHERE state = 'dead' AND due_ms IS NOT NULL",
+
+    "CREATE TRIGGER outbox_held_in AFTER INSERT ON outbox_held"
+    " BEGIN" COUNT_NEW " END",
+
+    "CREATE TRIGGER outbox_held_out AFTER DELETE ON outbox_held"
+    " BEGIN" DISCOUNT_OLD " END",
+
+    "CREATE TRIGGER outbox_held_turn AFTER UPDATE OF state ON outbox_held"
+    " WHEN (OLD.state = 'dead') <> (NEW.state = 'dead')"
+    " BEGIN" DISCOUNT_OLD COUNT_NEW " END",
+
+    "CREATE TRIGGER outbox_held_line AFTER INSERT ON outbox_held"
+    " WHEN NEW.state = 'retry' AND NEW.key IS NOT NULL"
+    " BEGIN" LINE_UP " END",
+
+    "CREATE TRIGGER outbox_held_back AFTER UPDATE OF state ON outbox_held"
+    " WHEN OLD.state = 'dead' AND NEW.state = 'retry' AND NEW.key IS NOT NULL"
+    " BEGIN" LINE_UP " END",
+};
+
+/* ---- dropped messages ---- */
+
+/* The number of exact entries.  It is kept in outbox_cursor, whose page is
+ * written anyway when an entry is added. */
+#define LOSSES \
+    "(SELECT losses FROM outbox_cursor WHERE dest = NEW.dest AND lane = 0)"
+#define COUNT_LOST(entry, change) \
+    " UPDATE outbox_cursor SET losses = losses " change " WHERE dest = " entry \
+    ".dest AND lane = 0;"
+/* The oldest exact entry, if there are too many. */
+#define SURPLUS \
+    " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
+    " AND " LOSSES " > 1000 ORDER BY hi, lo, reason LIMIT 1"
+#define SUM_UP_SURPLUS \
+    " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)" \
+    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms" SURPLUS DROP_MERGE ";" \
+    " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)" \
+    "  = (SELECT dest, hi, lo, reason, exact" SURPLUS ");"
+
+_Static_assert(POSTBAG__LOST_MOST == 1000, "as in SURPLUS");
+
+static const char *const lost_table[] = {
+    /* quick_check in SQLite 3.40 takes the last column here for the last of the
+       record, and the columns stored after it for NULL */
+    "CREATE TABLE outbox_lost("
+    " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
+    " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"
+    " exact INTEGER NOT NULL DEFAULT 1, at_ms INTEGER NOT NULL,"
+    " PRIMARY KEY(dest, hi, lo, reason, exact)) STRICT, WITHOUT ROWID",
+    "CREATE UNIQUE INDEX outbox_lost_sum ON outbox_lost(dest, reason)"
+    " WHERE NOT exact",
+
+    "CREATE TRIGGER outbox_lost_in AFTER INSERT ON outbox_lost WHEN NEW.exact"
+    " BEGIN" COUNT_LOST("NEW", "+ 1") SUM_UP_SURPLUS " END",
+
+    "CREATE TRIGGER outbox_lost_out AFTER DELETE ON outbox_lost WHEN OLD.exact"
+    " BEGIN" COUNT_LOST("OLD", "- 1") " END",
+};
+
+static const char *const coalescing[] = {
+    "CREATE INDEX outbox_coalesce ON outbox(coalesce, seq)"
+    " WHERE coalesce IS NOT NULL",
+    "CREATE INDEX outbox_held_coalesce"
+    " ON outbox_held(dest, coalesce, seq) WHERE coalesce IS NOT NULL",
+
+    "CREATE TRIGGER outbox_replace AFTER INSERT ON outbox"
+    " WHEN NEW.coalesce IS NOT NULL AND EXISTS"
+    " (SELECT 1 FROM outbox o WHERE " POSTBAG__REPLACED ")"
+    " BEGIN " DROP_COUNT(POSTBAG__REPLACED, "NEW.priority") DROP_SUM_UP(
+        POSTBAG__REPLACED, "coalesced") DROP_DELETE(POSTBAG__REPLACED) " END",
+};
+
+_Static_assert(
+    POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in POSTBAG__UNSTAMPED");
+
+static const char *const expiry[] = {
+    "CREATE TABLE outbox_seen("
+    " dest TEXT NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL,"
+    " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL,"
+    " wall_ms INTEGER NOT NULL, PRIMARY KEY(dest, n))"
+    " STRICT, WITHOUT ROWID",
+    "CREATE INDEX outbox_unstamped ON outbox(seq)"
+    " WHERE " POSTBAG__UNSTAMPED,
+    "CREATE INDEX outbox_held_unstamped ON outbox_held(dest, seq)"
+    " WHERE " POSTBAG__UNSTAMPED,
+};
+
+/* ---- inbox ---- */
+
+/* Open means due, deferred or claimed.  The other two states are listed
+ * instead, because SQLite builds a table for a longer list at each call. */
+#define IS_OPEN(row) "(" row ".state NOT IN ('done', 'dead'))"
+#define OPEN_BYTES(row) \
+    "iif(" IS_OPEN(row) ", ifnull(length(CAST(" row ".payload AS BLOB)), 0)" \
+                        " + ifnull(length(CAST(" row \
+                        ".headers AS BLOB)), 0), 0)"
+#define IS_DONE(row) "(" row ".state = 'done')"
+#define COUNT_INBOX(sign, row) \
+    " UPDATE inbox_sum SET" \
+    "  open_rows = open_rows " sign \
+    IS_OPEN(row) ", open_bytes = open_bytes " sign \
+    OPEN_BYTES(row) ", done_rows = done_rows " sign \
+    IS_DONE(row) ";"
+/* Deletes a key's version once its last command is gone and none is
+ * deferred. */
+#define FORGET_KEY \
+    " DELETE FROM inbox_key WHERE consumer = old.consumer AND key = old.key" \
+    "  AND NOT EXISTS (SELECT 1 FROM inbox i" \
+    "   WHERE i.arrival = inbox_key.arrival)" \
+    "  AND NOT EXISTS (SELECT 1 FROM inbox i WHERE i.consumer = old.consumer" \
+    "   AND i.key = old.key AND i.state = 'deferred');"
+/* The receiver applies the limits to commands, a batch at a time.  Claims can
+ * be written by plain SQL, so a trigger checks them. */
+#define REFUSE_CLAIM \
+    " SELECT RAISE(ABORT, 'postbag: inbox is full: as many commands and" \
+    " claims as inbox_max_rows allows are not done') FROM inbox_sum" \
+    "  WHERE NEW.state = 'claimed' AND max_rows > 0 AND open_rows > max_rows;"
+
+static const char *const inbox_tables[] = {
+    "CREATE TABLE inbox("
+    " arrival INTEGER PRIMARY KEY,"
+    " consumer TEXT NOT NULL, source TEXT NOT NULL DEFAULT '',"
+    " id ANY NOT NULL, content_hash BLOB, seen INTEGER NOT NULL DEFAULT 1,"
+    " state TEXT NOT NULL DEFAULT 'due'"
+    "  CHECK (state IN ('due', 'deferred', 'done', 'dead', 'claimed')),"
+    " topic TEXT, payload ANY, content_type TEXT, key TEXT,"
+    " key_version INTEGER, response_topic TEXT, correlation_data BLOB,"
+    " headers TEXT, expires_ms INTEGER,"
+    " attempts INTEGER NOT NULL DEFAULT 0, due_boot BLOB, due_ms INTEGER,"
+    " error TEXT, result ANY, received_ms INTEGER NOT NULL,"
+    " boot BLOB, mono_ms INTEGER, processed_ms INTEGER, reply TEXT,"
+    " previous_version INTEGER,"
+    " UNIQUE(consumer, source, id)) STRICT",
+    "CREATE INDEX inbox_due ON inbox(consumer, arrival)"
+    " WHERE state IN ('due', 'deferred')",
+    /* finds an older open command of the same key */
+    "CREATE INDEX inbox_order ON inbox(consumer, key, arrival)"
+    " WHERE state IN ('due', 'deferred') AND key IS NOT NULL",
+    "CREATE INDEX inbox_dead ON inbox(arrival) WHERE state = 'dead'",
+    "CREATE INDEX inbox_deferred ON inbox(consumer, key, key_version)"
+    " WHERE state = 'deferred'",
+    "CREATE INDEX inbox_discarded ON inbox(consumer, key, key_version)"
+    " WHERE state = 'done' AND error = 'discarded'",
+    "CREATE TABLE inbox_key("
+    " consumer TEXT NOT NULL, key TEXT NOT NULL,"
+    " last_version INTEGER NOT NULL, arrival INTEGER NOT NULL,"
+    " PRIMARY KEY(consumer, key)) STRICT, WITHOUT ROWID",
+    "CREATE TRIGGER inbox_forget_key AFTER DELETE ON inbox"
+    " WHEN old.key IS NOT NULL BEGIN" FORGET_KEY " END",
+    "CREATE TRIGGER inbox_forget_waiting AFTER UPDATE OF state ON inbox"
+    " WHEN old.state = 'deferred' BEGIN" FORGET_KEY " END",
+
+    /* totals that would otherwise need a scan, with the limits in the same
+       row */
+    "CREATE TABLE inbox_sum("
+    " only INTEGER PRIMARY KEY CHECK (only = 1),"
+    " open_rows INTEGER NOT NULL DEFAULT 0,"
+    " open_bytes INTEGER NOT NULL DEFAULT 0,"
+    " done_rows INTEGER NOT NULL DEFAULT 0,"
+    " forgotten INTEGER NOT NULL DEFAULT 0,"
+    " max_rows INTEGER NOT NULL DEFAULT 100000,"
+    " max_bytes INTEGER NOT NULL DEFAULT 67108864) STRICT",
+    "INSERT INTO inbox_sum(only) VALUES (1)",
+    "CREATE TRIGGER inbox_count_new AFTER INSERT ON inbox"
+    " WHEN NEW.state <> 'dead' BEGIN" COUNT_INBOX("+", "NEW") REFUSE_CLAIM
+    " END",
+    "CREATE TRIGGER inbox_count_change"
+    " AFTER UPDATE OF state, payload, headers ON inbox"
+    " BEGIN" COUNT_INBOX("-", "OLD") COUNT_INBOX("+", "NEW") " END",
+    "CREATE TRIGGER inbox_count_gone AFTER DELETE ON inbox"
+    " WHEN OLD.state <> 'dead' BEGIN" COUNT_INBOX("-", "OLD") " END",
+};
+
+/* ---- applying them ---- */
+
+int postbag__schema_create(struct db *db)
+{
+    int err = POSTBAG__EXEC_ALL(db, outbox_tables);
+
+    if (err == POSTBAG_OK)
+        err = POSTBAG__EXEC_ALL(db, held_table);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__EXEC_ALL(db, outbox_triggers);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__EXEC_ALL(db, lost_table);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__EXEC_ALL(db, coalescing);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__EXEC_ALL(db, expiry);
+    if (err == POSTBAG_OK)
+        err = write_check_trigger(db, POSTBAG__MAX_PAYLOAD_DEFAULT);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__EXEC_ALL(db, inbox_tables);
+    if (err == POSTBAG_OK)
+        err = postbag__exec(db, status_view);
+    return err == POSTBAG_OK ? postbag__schema_add_dest(db, "main") : err;
+}
+
+int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)
+{
+    int64_t now;
+    int err = postbag__query_i64(
+        db, "SELECT value FROM outbox_meta WHERE key = 'max_payload'", &now);
+
+    if (err != POSTBAG_OK || now == (int64_t)max_payload)
+        return err;
+    err = POSTBAG__RUN(db,
+        "UPDATE outbox_meta SET value = ?1 WHERE key = 'max_payload'",
+        SQL_INT(max_payload));
+    return err == POSTBAG_OK ? write_check_trigger(db, max_payload) : err;
+}
+
+int postbag__schema_add_dest(struct db *db, const char *dest)
+{
+    int err = POSTBAG__RUN(db,
+        "INSERT INTO outbox_dest(name, first_seq)"
+        " VALUES (?1, ifnull((SELECT min(seq) FROM outbox), 1))"
+        " ON CONFLICT(name) DO NOTHING",
+        SQL_TEXT(dest));
+
+    if (err != POSTBAG_OK || postbag__changes(db) == 0)
+        return err;
+    /* Purged rows count as settled, in lane 0.  An urgent row may have been
+       purged before an older one, so the stored rows are counted. */
+    return POSTBAG__RUN(db,
+        "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi, settled_rows,"
+        "  settled_bytes, passed)"
+        " WITH stored AS (SELECT ifnull(max(seq), 0) - count(*) AS gone,"
+        "  (SELECT bytes FROM outbox_sum ORDER BY seq DESC LIMIT 1)"
+        "  - ifnull(sum(length(CAST(topic AS BLOB))"
+        "     + length(CAST(payload AS BLOB))) FILTER (WHERE seq <= "
+        "      (SELECT max(seq) FROM outbox_sum)), 0) AS gone_bytes"
+        "  FROM outbox)"
+        " SELECT d.name, l.lane, d.first_seq - 1, d.first_seq - 1,"
+        "  iif(l.lane = 0, gone, 0), iif(l.lane = 0, gone_bytes, 0),"
+        "  iif(l.lane = 0, gone, 0) FROM stored"
+        " JOIN outbox_dest d JOIN (SELECT column1 AS lane FROM"
+        "  (VALUES (0), (1), (2), (3))) l WHERE d.name = ?1",
+        SQL_TEXT(dest));
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+#include "base/hex.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "unit.h"
+
+static void test_hex_round_trips_every_byte(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 256; i++) {
+        unsigned char byte = (unsigned char)i;
+        char expected[3];
+        char text[3];
+
+        (void)snprintf(expected, sizeof(expected), "%02x", byte);
+        assert_string_equal(postbag__hex_encode(text, &byte, 1), expected);
+        byte++;
+        assert_true(postbag__hex_decode(&byte, text, 1));
+        assert_int_equal(byte, i);
+    }
+}
+
+static void test_hex_decodes_either_case_in_place(void **state)
+{
+    char text[] = "4a4B6f";
+
+    (void)state;
+    assert_true(postbag__hex_decode(text, text, 3));
+    assert_memory_equal(text, "JKo", 3);
+}
+
+static void test_hex_refuses_short_text_and_other_characters(void **state)
+{
+    static const char *const bad[] = {
+        "", "a", "abc", "0x12", "12g4", "12 4", "123:", "/123", "\xc3\xa9..."};
+    char out[2];
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(bad); i++)
+        assert_false(postbag__hex_decode(out, bad[i], sizeof(out)));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_hex_round_trips_every_byte),
+        cmocka_unit_test(test_hex_decodes_either_case_in_place),
+        cmocka_unit_test(test_hex_refuses_short_text_and_other_characters),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT */
+/* One-shot statements, and postbag__db_end. */
+#include <sqlite3.h>
+
+#include "db/query.h"
+#include "tempdb.h"
+#include "unit.h"
+
+static struct db db;
+
+static int open_db(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        postbag__db_open(&db, ":memory:", DB_SCRATCH, DB_NORMAL, 0),
+        POSTBAG_OK);
+    sql_run(db.handle, "CREATE TABLE t(a UNIQUE, b, c)");
+    return 0;
+}
+
+static int close_db(void **state)
+{
+    (void)state;
+    /* nothing but the connection's ROLLBACK is left unfinalized */
+    assert_ptr_equal(sqlite3_next_stmt(db.handle, NULL), db.rollback);
+    assert_null(sqlite3_next_stmt(db.handle, db.rollback));
+    postbag__db_close(&db);
+    return 0;
+}
+
+static int insert(int64_t a, const char *b, const void *c, size_t len)
+{
+    return POSTBAG__RUN(&db, "INSERT INTO t VALUES (?1, ?2, ?3)", SQL_INT(a),
+        SQL_TEXT(b), SQL_BLOB(c, len));
+}
+
+static void test_query_binds_each_type(void **state)
+{
+    (void)state;
+    assert_int_equal(insert(INT64_MIN, "it's", "a\0b", 3), POSTBAG_OK);
+    assert_int_equal(insert(2, NULL, NULL, 0), POSTBAG_OK);
+    assert_string_equal(
+        sql_text(db.handle, "SELECT a, quote(b), quote(c) FROM t ORDER BY a"),
+        "-9223372036854775808|'it''s'|X'610062' 2|NULL|X''");
+}
+
+static void test_query_tells_a_row_from_none(void **state)
+{
+    static const char sql[] = "SELECT b FROM t WHERE a = ?1";
+    int64_t n = -1;
+
+    (void)state;
+    sql_run(db.handle, "INSERT INTO t(a, b) VALUES (1, 10), (2, 20)");
+    assert_int_equal(POSTBAG__FIND(&db, &n, sql, SQL_INT(3)), 0);
+    assert_int_equal(POSTBAG__GET(&db, &n, sql, SQL_INT(3)), POSTBAG_ENOTFOUND);
+    assert_int_equal(n, -1);
+    assert_int_equal(POSTBAG__FIND(&db, NULL, sql, SQL_INT(1)), 1);
+    assert_int_equal(POSTBAG__GET(&db, &n, sql, SQL_INT(2)), POSTBAG_OK);
+    assert_int_equal(n, 20);
+}
+
+static void test_query_returns_errors_of_each_step(void **state)
+{
+    struct stmt s;
+
+    (void)state;
+    assert_int_equal(postbag__select(&db, &s, "SELEKT", NULL), POSTBAG_ESCHEMA);
+    postbag__finalize(&s);
+    assert_int_equal(
+        POSTBAG__FIND(&db, NULL, "SELECT ?1", SQL_INT(1), SQL_INT(2)),
+        POSTBAG_EINVAL);
+    assert_int_equal(insert(1, "", "", 0), POSTBAG_OK);
+    assert_int_equal(insert(1, "", "", 0), POSTBAG_EINVAL);
+    assert_has(db.fault.text, "UNIQUE");
+}
+
+static void test_db_end_commits_only_after_success(void **state)
+{
+    static const int results[] = {POSTBAG_EFULL, 1, POSTBAG_OK};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(results); i++) {
+        assert_int_equal(postbag__begin(&db, DB_NORMAL), POSTBAG_OK);
+        assert_int_equal(insert(results[i], "", "", 0), POSTBAG_OK);
+        assert_int_equal(postbag__db_end(&db, results[i]), results[i]);
+        assert_false(postbag__in_transaction(&db));
+    }
+    assert_string_equal(sql_text(db.handle, "SELECT a FROM t"), "0");
+}
+
+#define WITH_DB(test) cmocka_unit_test_setup_teardown(test, open_db, close_db)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_DB(test_query_binds_each_type),
+        WITH_DB(test_query_tells_a_row_from_none),
+        WITH_DB(test_query_returns_errors_of_each_step),
+        WITH_DB(test_db_end_commits_only_after_success),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
