@@ -2,9 +2,21 @@
 /* See alarm.h.  Engine thread. */
 #include "maintenance/alarm.h"
 
-#include "maintenance/level.h"
+enum { CHECK_US = 100 * 1000, DISK_US = 1000 * 1000 };
+enum { HYSTERESIS = 50 }; /* per mille */
 
-enum { LOOK_US = 100 * 1000, DISK_US = 1000 * 1000 };
+int postbag__alarm_level(int level, int64_t fill)
+{
+    static const int marks[] = {100, 95, 80, 50};
+
+    for (unsigned i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
+        int64_t mark = marks[i] * 10 - (marks[i] <= level ? HYSTERESIS : 0);
+
+        if (fill >= mark)
+            return marks[i];
+    }
+    return 0;
+}
 
 int postbag__alarm_open(
     struct alarm *a, struct db *db, const struct postbag_config *config)
@@ -28,12 +40,12 @@ static int64_t largest(const struct postbag_pressure *p)
     return p->free_fill > fill ? p->free_fill : fill;
 }
 
-/* The disk fills without us, so it is looked at when the engine comes by. */
+/* Other programs fill the disk too, so check every DISK_US without a change. */
 static int is_time(const struct alarm *a, int64_t now_us)
 {
     if (now_us < a->next_us)
         return 0;
-    return a->is_due || now_us >= a->next_us + DISK_US - LOOK_US;
+    return a->is_due || now_us >= a->next_us + DISK_US - CHECK_US;
 }
 
 int postbag__alarm_step(struct alarm *a, int64_t now_us, int did_change)
@@ -47,12 +59,12 @@ int postbag__alarm_step(struct alarm *a, int64_t now_us, int did_change)
     a->is_due |= did_change;
     if (!is_time(a, now_us))
         return POSTBAG_OK;
-    a->next_us = now_us + LOOK_US;
+    a->next_us = now_us + CHECK_US;
     err = postbag__gauge_read(&a->gauge, &p);
     if (err != POSTBAG_OK)
         return err;
     a->is_due = 0;
-    level = postbag__level(a->level, largest(&p));
+    level = postbag__alarm_level(a->level, largest(&p));
     if (level == a->level)
         return POSTBAG_OK;
     a->level = level;

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Tells the application when the outbox passes a level of fullness.
- * Without a callback it does nothing at all.
- */
+/* Calls the application's on_pressure callback when the outbox crosses a fill level.  Does nothing without a callback. */
 #ifndef POSTBAG_SRC_ALARM_H
 #define POSTBAG_SRC_ALARM_H
 
@@ -12,11 +9,11 @@ struct alarm {
     const struct postbag_config *config;
     struct gauge gauge;
     int level;
-    int is_due;      /* the database changed since the last look */
+    int is_due;      /* the database changed since the last check */
     int64_t next_us; /* not before */
 };
 
-/* All are borrowed until close; also after a failure. */
+/* db and config are borrowed until close.  Close after a failure too. */
 POSTBAG_CHECK int postbag__alarm_open(
     struct alarm *a, struct db *db, const struct postbag_config *config);
 void postbag__alarm_close(struct alarm *a);
@@ -26,5 +23,9 @@ void postbag__alarm_close(struct alarm *a);
 POSTBAG_CHECK int postbag__alarm_step(
     struct alarm *a, int64_t now_us, int did_change);
 int64_t postbag__alarm_deadline(const struct alarm *a);
+
+/* The new level in percent (0, 50, 80, 95 or 100) for a fill in per mille.  It
+ * rises at a mark and falls only well below it, so it does not flap. */
+int postbag__alarm_level(int level, int64_t fill);
 
 #endif

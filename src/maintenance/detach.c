@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/moment.h"
+#include "db/query.h"
 #include "outbox/held_store.h"
 
 enum {
@@ -73,38 +74,18 @@ static const char over_age[] =
     "  WHEN o.created_ms >= ?6 THEN ?5 - o.created_ms ELSE 0 END"
     " ORDER BY t.dest LIMIT 1";
 
-static void bind_clocks(const struct detach *d, struct stmt *s, int64_t now_us)
-{
-    const struct postbag_port *port = d->lease->shared->port;
-
-    postbag__bind_blob(s, 3, d->lease->boot, sizeof(d->lease->boot));
-    postbag__bind_i64(s, 4, now_us / 1000);
-    postbag__bind_i64(s, 5, port->wall_ms(port->ctx));
-    postbag__bind_i64(s, 6, POSTBAG_CLOCK_IS_SET_MS);
-}
-
-/* 1: d->other is the first; 0: there is none.  now_us 0: sql needs no clock */
+/* 1: d->other is the first; 0: there is none. */
 static int find_by(
-    struct detach *d, const char *sql, int64_t limit, int64_t now_us)
+    struct detach *d, const char *sql, const struct sql_arg *args)
 {
     struct stmt s;
-    int err;
+    int found = postbag__select(d->db, &s, sql, args);
 
-    if (limit == 0)
-        return 0;
-    err = postbag__prepare(d->db, &s, sql);
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, d->lease->dest);
-    postbag__bind_i64(&s, 2, limit);
-    if (now_us != 0)
-        bind_clocks(d, &s, now_us);
-    err = postbag__row(&s);
-    if (err == 1)
+    if (found == 1)
         (void)snprintf(
             d->other, sizeof(d->other), "%s", postbag__col_string(&s, 0));
     postbag__finalize(&s);
-    return err;
+    return found;
 }
 
 /* Where our own cursors are. */
@@ -126,11 +107,20 @@ static int read_ours(struct detach *d)
 /* 1: d says whom to detach, and up to where; 0: nobody */
 static int find(struct detach *d, int64_t now_us)
 {
-    int64_t age_ms = (int64_t)d->options.after_s * 1000;
-    int err = find_by(d, over_bytes, d->options.after_bytes, 0);
+    const struct lease *l = d->lease;
+    const struct postbag_port *port = l->shared->port;
+    int err = 0;
 
-    if (err == 0)
-        err = find_by(d, over_age, age_ms, now_us);
+    if (d->options.after_bytes != 0)
+        err = find_by(d, over_bytes,
+            SQL_ARGS(SQL_TEXT(l->dest), SQL_INT(d->options.after_bytes)));
+    if (err == 0 && d->options.after_s != 0)
+        err = find_by(d, over_age,
+            SQL_ARGS(SQL_TEXT(l->dest),
+                SQL_INT((int64_t)d->options.after_s * 1000),
+                SQL_BLOB(l->boot, sizeof(l->boot)), SQL_INT(now_us / 1000),
+                SQL_INT(port->wall_ms(port->ctx)),
+                SQL_INT(POSTBAG_CLOCK_IS_SET_MS)));
     return err == 1 ? read_ours(d) : err;
 }
 
@@ -240,15 +230,10 @@ static int jump_lane(struct jump *j, int lane)
 /* 1: done.  0: there is no such destination any more. */
 static int fence(struct detach *d)
 {
-    struct stmt s;
-    int err = postbag__prepare(
-        d->db, &s, "UPDATE outbox_dest SET epoch = epoch + 1 WHERE name = ?1");
+    int err = POSTBAG__RUN(d->db,
+        "UPDATE outbox_dest SET epoch = epoch + 1 WHERE name = ?1",
+        SQL_TEXT(d->other));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, d->other);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
     return err == POSTBAG_OK ? postbag__changes(d->db) > 0 : err;
 }
 

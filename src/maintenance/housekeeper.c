@@ -128,6 +128,14 @@ void postbag__housekeeper_note_full(struct housekeeper *h)
     h->is_tight = 1;
 }
 
+void postbag__housekeeper_rewind(struct housekeeper *h, int64_t now_us)
+{
+    memset(h->purge.from, 0, sizeof(h->purge.from));
+    memset(&h->inbox.sweep, 0, sizeof(h->inbox.sweep));
+    h->counted = -1;
+    h->purge_us = now_us;
+}
+
 /* What failed is due again in a while, not at once: so no step spins. */
 static int64_t again_at(const struct housekeeper *h, int64_t now_us, int err)
 {
@@ -424,13 +432,8 @@ static int purge_some(struct housekeeper *h)
     if (err != POSTBAG_OK)
         return err;
     err = postbag__begin(h->db, DB_NORMAL);
-    if (err == POSTBAG_OK) {
-        err = postbag__purge(h->db, &h->purge, &now);
-        if (err == POSTBAG_OK)
-            err = postbag__commit(h->db);
-        else
-            postbag__rollback(h->db);
-    }
+    if (err == POSTBAG_OK)
+        err = postbag__db_end(h->db, postbag__purge(h->db, &h->purge, &now));
     postbag__gate_leave(h->shared);
     if (err != POSTBAG_OK)
         h->purge = before;

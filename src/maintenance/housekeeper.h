@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One housekeeper per database: checkpoints and purges.
+ * Checkpoints the WAL and purges delivered rows.
  *
- * Exactly one, held by a lock file, because SQLite before 3.51.3 (but for the
- * backports 3.50.7 and 3.44.6) has the WAL-reset bug: a checkpoint that begins
- * on a WAL which is wholly copied, in the instant in which a commit starts
- * the WAL anew, takes frames of the new WAL for copied ones.  DESIGN.md tells
- * how this file keeps that from happening, also beside connections of others
- * that checkpoint by themselves.
+ * One engine per database does this, chosen by a lock on <db>-housekeeper.  (A
+ * lease in a table would need renewals, which would write to an idle database.)
+ *
+ * SQLite before 3.51.3 (except 3.50.7 and 3.44.6) has the WAL-reset bug: if a
+ * commit restarts a fully copied WAL just as a checkpoint begins, new frames are
+ * taken for copied ones and are lost.  On such versions our own checkpoints hold
+ * the write lock, so no commit can interfere.  Those of other programs are made
+ * harmless by the "pin", a read transaction that is always open.  If it began
+ * while frames were left to copy, it keeps the WAL from restarting; otherwise it
+ * keeps checkpoints from writing to the database file.  The pin is moved only
+ * under the write lock.
  */
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H
 #define POSTBAG_SRC_HOUSEKEEPER_H
@@ -71,6 +76,8 @@ void postbag__housekeeper_close(struct housekeeper *h);
 void postbag__housekeeper_note_damage(struct housekeeper *h, int is_damaged);
 /* A write of the relay's found no room for the WAL. */
 void postbag__housekeeper_note_full(struct housekeeper *h);
+/* The database was restored: restart both purges from the beginning. */
+void postbag__housekeeper_rewind(struct housekeeper *h, int64_t now_us);
 /* Do what is due.  did_change: the database was written since the last step.
  * EBUSY is no error: it tries again. */
 POSTBAG_CHECK int postbag__housekeeper_step(

@@ -2,17 +2,119 @@
 /* See witness.h. */
 #include "maintenance/witness.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "base/side_file.h"
+#include "db/query.h"
 
 static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
-/* ---- what is here ---- */
+/* ---- the witness file's format ---- */
+
+/* The file is not synced, so a power cut may truncate it: "end" detects that. */
+size_t postbag__witness_format(
+    const struct witness_note *n, char out[WITNESS_NOTE_BYTES])
+{
+    char stream[33];
+    char machine[33];
+
+    (void)postbag__hex_encode(stream, n->stream, sizeof(n->stream));
+    (void)postbag__hex_encode(machine, n->machine, sizeof(n->machine));
+    return (size_t)snprintf(out, WITNESS_NOTE_BYTES,
+        "stream=%s\nmachine=%s\nfile=%016" PRIx64 "\npath=%016" PRIx64
+        "\nnewest=%016" PRIx64 "\nend\n",
+        stream, machine, n->file, n->path, (uint64_t)n->newest);
+}
+
+/* Skip the expected text.  Returns 0 if something else is there. */
+static int take(const char **at, const char *expected)
+{
+    size_t len = strlen(expected);
+
+    if (strncmp(*at, expected, len) != 0)
+        return 0;
+    *at += len;
+    return 1;
+}
+
+static int take_hex(const char **at, uint8_t *out, size_t count)
+{
+    if (!postbag__hex_decode(out, *at, count))
+        return 0;
+    *at += 2 * count;
+    return 1;
+}
+
+static int take_number(const char **at, uint64_t *out)
+{
+    uint8_t bytes[8] = {0};
+
+    if (!take_hex(at, bytes, sizeof(bytes)))
+        return 0;
+    *out = 0;
+    for (size_t i = 0; i < sizeof(bytes); i++)
+        *out = *out << 8 | bytes[i];
+    return 1;
+}
+
+int postbag__witness_parse(const char *text, struct witness_note *out)
+{
+    uint64_t newest = 0;
+    int is_whole;
+
+    memset(out, 0, sizeof(*out));
+    is_whole = take(&text, "stream=") && take_hex(&text, out->stream, 16) &&
+               take(&text, "\nmachine=") && take_hex(&text, out->machine, 16) &&
+               take(&text, "\nfile=") && take_number(&text, &out->file) &&
+               take(&text, "\npath=") && take_number(&text, &out->path) &&
+               take(&text, "\nnewest=") && take_number(&text, &newest) &&
+               take(&text, "\nend\n");
+    out->newest = (int64_t)newest;
+    return is_whole ? POSTBAG_OK : POSTBAG_EINVAL;
+}
+
+/* ---- comparison ---- */
+
+static int is_other_machine(const uint8_t a[16], const uint8_t b[16])
+{
+    static const uint8_t unknown[16];
+
+    return memcmp(a, b, 16) != 0 && memcmp(a, unknown, 16) != 0 &&
+           memcmp(b, unknown, 16) != 0;
+}
+
+static int is_other_file(uint64_t a, uint64_t b)
+{
+    return a != b && a != 0 && b != 0;
+}
+
+/* A new file with the same path and all noted rows is not a copy: it was dumped and reloaded, or its file system has no stable file ids.  A renamed file is not a copy either. */
+enum witness_verdict postbag__witness_judge(const struct witness_note *current,
+    const struct witness_note *record, const struct witness_note *note)
+{
+    if (record == NULL)
+        return WITNESS_NEW;
+    if (is_other_machine(current->machine, record->machine))
+        return WITNESS_ELSEWHERE;
+    if (note == NULL)
+        return is_other_file(current->file, record->file) ? WITNESS_COPY
+                                                          : WITNESS_SAME;
+    if (memcmp(current->stream, note->stream, 16) != 0)
+        return WITNESS_OTHER;
+    if (current->newest < note->newest)
+        return WITNESS_OLDER;
+    if (current->path != note->path && is_other_file(current->file, note->file))
+        return WITNESS_COPY;
+    return WITNESS_SAME;
+}
+
+/* ---- the current state ---- */
 
 static void hash(const void *bytes, size_t len, void *out, size_t size)
 {
@@ -26,82 +128,77 @@ static void hash(const void *bytes, size_t len, void *out, size_t size)
     memcpy(out, digest, size);
 }
 
-/* The id of a machine is confidential (machine-id(5)): its hash is told. */
-static void find_machine(struct file_witness *w)
+/* The machine id is confidential (machine-id(5)), so only its hash is stored. */
+static void read_machine(struct file_witness *w)
 {
     uint8_t id[16];
 
     if (w->port->machine_id(w->port->ctx, id) == POSTBAG_OK)
-        hash(id, sizeof(id), w->here.machine, sizeof(w->here.machine));
+        hash(id, sizeof(id), w->current.machine, sizeof(w->current.machine));
 }
 
-static int find_stream(struct file_witness *w)
+/* Copy column 0 if it has 16 bytes. */
+static void read_id(struct stmt *s, uint8_t out[16])
 {
-    const void *bytes;
-    struct stmt s;
     size_t len;
-    int err = postbag__prepare(
-        w->db, &s, "SELECT value FROM outbox_meta WHERE key = 'stream'");
+    const void *bytes = postbag__col_bytes(s, 0, &len);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(&s);
-    if (err == 1) {
-        bytes = postbag__col_bytes(&s, 0, &len);
-        if (len == sizeof(w->here.stream))
-            memcpy(w->here.stream, bytes, len);
-        err = POSTBAG_OK;
-    }
-    postbag__finalize(&s);
-    return err;
+    if (len == 16)
+        memcpy(out, bytes, len);
 }
 
-static int look_here(struct file_witness *w)
+static int read_stream(struct file_witness *w)
+{
+    struct stmt s;
+    int found = postbag__select(
+        w->db, &s, "SELECT value FROM outbox_meta WHERE key = 'stream'", NULL);
+
+    if (found == 1)
+        read_id(&s, w->current.stream);
+    postbag__finalize(&s);
+    return found < 0 ? found : POSTBAG_OK;
+}
+
+static int read_current(struct file_witness *w)
 {
     const char *path = postbag__db_path(w->db);
     int err;
 
-    hash(path, strlen(path), &w->here.path, sizeof(w->here.path));
-    find_machine(w);
-    if (w->port->file_id(w->port->ctx, path, &w->here.file) != POSTBAG_OK)
-        w->here.file = 0;
+    hash(path, strlen(path), &w->current.path, sizeof(w->current.path));
+    read_machine(w);
+    if (w->port->file_id(w->port->ctx, path, &w->current.file) != POSTBAG_OK)
+        w->current.file = 0;
     err = postbag__query_i64(w->db,
-        "SELECT ifnull((SELECT max(seq) FROM outbox), 0)", &w->here.newest);
+        "SELECT ifnull((SELECT max(seq) FROM outbox), 0)", &w->current.newest);
     if (err != POSTBAG_ECORRUPT)
         return err;
-    w->here.newest = INT64_MAX; /* the relay starts, and rebuilds the log */
+    w->current.newest = INT64_MAX; /* the relay starts, and rebuilds the log */
     return POSTBAG_OK;
 }
 
-/* ---- what was ---- */
+/* ---- the recorded state ---- */
 
-/* 1: the database remembers a machine and a file. */
+/* Returns 1 if the database records a machine and a file. */
 static int read_record(struct file_witness *w, struct witness_note *out)
 {
-    const void *bytes;
     struct stmt s;
-    size_t len;
-    int err = postbag__prepare(w->db, &s,
+    int found = postbag__select(w->db, &s,
         "SELECT m.value, f.value FROM outbox_meta m JOIN outbox_meta f"
         " WHERE m.key = 'machine' AND f.key = 'file'"
-        "  AND m.value IS NOT NULL");
+        "  AND m.value IS NOT NULL",
+        NULL);
 
     memset(out, 0, sizeof(*out));
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(&s);
-    if (err == 1) {
-        bytes = postbag__col_bytes(&s, 0, &len);
-        if (len == sizeof(out->machine))
-            memcpy(out->machine, bytes, len);
+    if (found == 1) {
+        read_id(&s, out->machine);
         out->file = (uint64_t)postbag__col_i64(&s, 1);
     }
     postbag__finalize(&s);
-    return err;
+    return found;
 }
 
-/* 1: the last relay left a note. */
-static int read_left(struct file_witness *w, struct witness_note *out)
+/* Returns 1 if there is a valid witness file. */
+static int read_note(struct file_witness *w, struct witness_note *out)
 {
     char text[WITNESS_NOTE_BYTES + 1];
     size_t len = 0;
@@ -120,79 +217,64 @@ static int read_left(struct file_witness *w, struct witness_note *out)
     return err == POSTBAG_OK;
 }
 
-/* ---- what to do ---- */
+/* ---- starting a new stream ---- */
 
-static void tell(const struct file_witness *w, enum witness_verdict verdict)
+static void log_new_stream(
+    const struct file_witness *w, enum witness_verdict verdict)
 {
     static const char *const what[] = {
         [WITNESS_OLDER] = "is older than what its relay last saw",
-        [WITNESS_OTHER] = "stands where another one was",
+        [WITNESS_OTHER] = "has replaced another database",
         [WITNESS_COPY] = "is a copy of another file",
         [WITNESS_ELSEWHERE] = "comes from another machine",
     };
 
     postbag__log(w->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "the database %s: its messages are a new stream from now on (attribute"
-        " sequence); nothing is skipped, what was sent already may be sent"
-        " again",
+        " sequence); none is skipped, but some may be sent again",
         what[verdict]);
 }
 
-static int write_record(struct file_witness *w, int is_new_stream)
-{
-    struct stmt s;
-    int err = postbag__prepare(w->db, &s,
-        "INSERT INTO outbox_meta(key, value) VALUES ('machine', ?1),"
-        " ('file', ?2) ON CONFLICT(key) DO UPDATE SET value = excluded.value");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_blob(&s, 1, w->here.machine, sizeof(w->here.machine));
-    postbag__bind_i64(&s, 2, (int64_t)w->here.file);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    if (err == POSTBAG_OK && is_new_stream)
-        err =
-            postbag__exec(w->db, "UPDATE outbox_meta SET value = randomblob(16)"
-                                 " WHERE key = 'stream'");
-    return err;
-}
-
-/* On disk before anything is sent by that id. */
-static int settle(struct file_witness *w, int is_new_stream)
+/* A new stream id must be durable before any message is sent with it. */
+static int commit_record(struct file_witness *w, int is_new_stream)
 {
     int err = postbag__begin(w->db, DB_FULL);
 
     if (err != POSTBAG_OK)
         return err;
-    err = write_record(w, is_new_stream);
-    if (err == POSTBAG_OK)
-        return postbag__commit(w->db);
-    postbag__rollback(w->db);
-    return err;
+    err = POSTBAG__RUN(w->db,
+        "INSERT INTO outbox_meta(key, value) VALUES ('machine', ?1),"
+        " ('file', ?2) ON CONFLICT(key) DO UPDATE SET value = excluded.value",
+        SQL_BLOB(w->current.machine, sizeof(w->current.machine)),
+        SQL_INT((int64_t)w->current.file));
+    if (err == POSTBAG_OK && is_new_stream)
+        err =
+            postbag__exec(w->db, "UPDATE outbox_meta SET value = randomblob(16)"
+                                 " WHERE key = 'stream'");
+    return postbag__db_end(w->db, err);
 }
 
 static int compare(struct file_witness *w)
 {
     struct witness_note record;
-    struct witness_note left;
+    struct witness_note note;
     enum witness_verdict verdict;
     int is_known = read_record(w, &record);
-    int is_left = read_left(w, &left);
+    int has_note = read_note(w, &note);
     int err = POSTBAG_OK;
 
     if (is_known < 0)
         return is_known;
     verdict = postbag__witness_judge(
-        &w->here, is_known ? &record : NULL, is_left ? &left : NULL);
+        &w->current, is_known ? &record : NULL, has_note ? &note : NULL);
     if (verdict > WITNESS_NEW)
-        tell(w, verdict);
-    if (verdict != WITNESS_SAME || record.file != w->here.file ||
-        memcmp(record.machine, w->here.machine, 16) != 0)
-        err = settle(w, verdict != WITNESS_SAME);
-    /* what is left may be newer than what we will write */
-    w->here.newest = -1;
-    return err == POSTBAG_OK ? find_stream(w) : err;
+        log_new_stream(w, verdict);
+    if (verdict != WITNESS_SAME || record.file != w->current.file ||
+        memcmp(record.machine, w->current.machine, 16) != 0)
+        err = commit_record(w, verdict != WITNESS_SAME);
+    /* the witness file may be ahead of the database: force a rewrite */
+    w->current.newest = -1;
+    return err == POSTBAG_OK ? read_stream(w) : err;
 }
 
 int postbag__witness_open(struct file_witness *w, struct db *db,
@@ -213,9 +295,9 @@ int postbag__witness_open(struct file_witness *w, struct db *db,
     if (w->path == NULL)
         return postbag__fail(&db->fault, POSTBAG_ENOMEM, "no memory");
     (void)snprintf(w->path, size, "%s-witness", path);
-    err = find_stream(w);
+    err = read_stream(w);
     if (err == POSTBAG_OK)
-        err = look_here(w);
+        err = read_current(w);
     return err == POSTBAG_OK ? compare(w) : err;
 }
 
@@ -225,13 +307,13 @@ void postbag__witness_close(struct file_witness *w)
     w->path = NULL;
 }
 
-/* ---- noting ---- */
+/* ---- writing the witness file ---- */
 
-static int note(struct file_witness *w, const char **reason_out)
+static int write_note(struct file_witness *w, const char **reason_out)
 {
     struct postbag_fault why = {0};
     char text[WITNESS_NOTE_BYTES];
-    size_t len = postbag__witness_format(&w->here, text);
+    size_t len = postbag__witness_format(&w->current, text);
     int err = postbag__sync_wal(w->db);
 
     /* else a power cut could make the database older than its witness */
@@ -250,37 +332,37 @@ void postbag__witness_step(
     const char *reason;
     int err;
 
-    if (w->path == NULL || newest <= w->here.newest ||
+    if (w->path == NULL || newest <= w->current.newest ||
         (now_us < w->next_us && !force))
         return;
-    w->here.newest = newest;
+    w->current.newest = newest;
     w->next_us = now_us + every_us;
-    err = note(w, &reason);
-    if (err != POSTBAG_OK && !w->is_silent)
+    err = write_note(w, &reason);
+    if (err != POSTBAG_OK && !w->is_failure_logged)
         postbag__log(w->log, POSTBAG_LOG_WARNING, err,
             "%s cannot be written (%s): a copy of the database would not be"
             " seen",
             w->path, reason);
-    w->is_silent = err != POSTBAG_OK;
+    w->is_failure_logged = err != POSTBAG_OK;
 }
 
 int postbag__witness_recheck(struct file_witness *w, int is_older)
 {
-    int err = w->path == NULL ? POSTBAG_OK : look_here(w);
-    int64_t newest = w->here.newest;
+    int err = w->path == NULL ? POSTBAG_OK : read_current(w);
+    int64_t newest = w->current.newest;
 
     if (err == POSTBAG_OK && is_older) {
-        err = settle(w, 1);
+        err = commit_record(w, 1);
         if (err == POSTBAG_OK)
-            tell(w, WITNESS_OLDER);
+            log_new_stream(w, WITNESS_OLDER);
     }
     if (err != POSTBAG_OK || w->path == NULL)
         return err;
-    err = find_stream(w);
+    err = read_stream(w);
     if (err == POSTBAG_OK && !is_older)
         err = compare(w);
-    /* at once: by this note other relays know that the new id is no stranger */
-    w->here.newest = -1;
+    /* write now, so that other relays accept the new stream id */
+    w->current.newest = -1;
     if (err == POSTBAG_OK)
         postbag__witness_step(w, w->port->mono_us(w->port->ctx),
             newest == INT64_MAX ? 0 : newest, 1);

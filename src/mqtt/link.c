@@ -1,13 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* See link.h.  Why the delays and rules are as they are is in DESIGN.md. */
+/* See link.h. */
 #include "mqtt/link.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/printable.h"
 
-enum { SLOW_MS = 60000, STEP_MS = 60000, LEAVE_US = 5000000 };
+enum {
+    SLOW_MS = 60000,    /* least backoff base if a quick retry cannot help */
+    STEP_MS = 60000,    /* a larger change of the wall clock means it was set */
+    LEAVE_US = 5000000, /* wait for PUBACKs before a planned disconnect */
+    DAY_S = 86400,
+    WARN_DAYS = 30 /* before a certificate expires */
+};
 
 void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
@@ -42,7 +49,7 @@ static int64_t ms(uint32_t value)
     return (int64_t)value * 1000;
 }
 
-static void tell(const struct link *l, const char *what)
+static void log_notice(const struct link *l, const char *what)
 {
     postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK, "%s link: %s",
         l->options.name, what);
@@ -50,8 +57,8 @@ static void tell(const struct link *l, const char *what)
 
 /* ---- waiting ---- */
 
-/* Constant, but for when somebody sets the clock. */
-static int64_t read_clock(const struct link *l, int64_t now_us)
+/* Changes only when the wall clock is set. */
+static int64_t clock_offset_ms(const struct link *l, int64_t now_us)
 {
     return l->port->wall_ms(l->port->ctx) - now_us / 1000;
 }
@@ -62,7 +69,7 @@ static void wait_until(struct link *l, int64_t now_us, int64_t until_us)
     l->is_leaving = 0;
     l->is_renewing = 0;
     l->next_us = until_us;
-    l->clock_ms = read_clock(l, now_us);
+    l->clock_ms = clock_offset_ms(l, now_us);
 }
 
 void postbag__link_start(struct link *l, int64_t now_us)
@@ -83,16 +90,15 @@ static int64_t next_try(const struct link *l)
     return l->next_us > l->hold_us ? l->next_us : l->hold_us;
 }
 
-/* Never the first delay: a fleet that gets its power back together gets its
- * network and its time together, too. */
-static void hurry(struct link *l, int64_t now_us)
+/* The start jitter is never shortened: devices that regain power together also regain their network and time together. */
+static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
         l->next_us = now_us;
 }
 
-/* Told again, it holds for longer; more often is not worth a line. */
-static void hold(struct link *l, int64_t now_us)
+/* Each "network gone" hint extends the pause; only two are logged.  The pause is bounded because the opposite hint may get lost. */
+static void pause_attempts(struct link *l, int64_t now_us)
 {
     if (now_us >= l->hold_us)
         l->holds = 0;
@@ -100,7 +106,8 @@ static void hold(struct link *l, int64_t now_us)
     if (l->holds >= 2)
         return;
     postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-        "%s link: told%s that the network is gone; no new attempt for %lu ms",
+        "%s link: notified%s that the network is gone; no new attempt for %lu "
+        "ms",
         l->options.name, l->holds == 0 ? "" : " again",
         (unsigned long)l->options.reconnect_cap_ms);
     l->holds++;
@@ -111,33 +118,32 @@ static void take_hint(struct link *l, int64_t now_us)
     int hint = atomic_exchange(&l->hint, HINT_NONE);
 
     if (hint == HINT_GONE)
-        hold(l, now_us);
+        pause_attempts(l, now_us);
     if (hint == HINT_BACK) {
         l->hold_us = 0;
         if (l->state != LINK_WAITING)
             return;
-        tell(l, "told that the network is back");
-        hurry(l, now_us);
+        log_notice(l, "notified that the network is back");
+        retry_now(l, now_us);
     }
 }
 
 /* A certificate that was not valid in 1970 may be so now. */
 static void follow_clock(struct link *l, int64_t now_us)
 {
-    int64_t clock_ms = read_clock(l, now_us);
+    int64_t clock_ms = clock_offset_ms(l, now_us);
     int64_t step_ms = clock_ms - l->clock_ms;
 
     if (step_ms <= STEP_MS && step_ms >= -STEP_MS)
         return;
     l->clock_ms = clock_ms;
-    tell(l, "the clock was set");
-    hurry(l, now_us);
+    log_notice(l, "the clock was set");
+    retry_now(l, now_us);
 }
 
 /* ---- backing off ---- */
 
-/* A broker that swallows messages is not stable, however long it lives; of one
- * that was sent none nothing bad is known. */
+/* Only a stable connection resets the backoff.  One that was used must also have been acknowledged: a broker may accept messages and never answer. */
 static int is_stable(const struct link *l, int64_t now_us)
 {
     return l->state == LINK_UP && (l->proved || !l->was_used) &&
@@ -160,8 +166,7 @@ static uint32_t draw_delay(struct link *l)
         l->failures, base, l->options.reconnect_cap_ms, random_bits(l));
 }
 
-/* With the time of the next try, which is the hold's where that is later. */
-static void tell_failure(const struct link *l, int64_t now_us)
+static void log_failure(const struct link *l, int64_t now_us)
 {
     int is_held = l->hold_us > l->next_us;
 
@@ -171,7 +176,7 @@ static void tell_failure(const struct link *l, int64_t now_us)
         is_held ? ", since the network is gone" : "");
 }
 
-/* The attempt or the connection is over; plan the next. */
+/* Schedule the next attempt after a failure.  A stable connection is retried on the same server, any other on the next one. */
 static void back_off(struct link *l, int64_t now_us)
 {
     int is_taken = l->verdict == LINK_TAKEN_OVER;
@@ -180,19 +185,19 @@ static void back_off(struct link *l, int64_t now_us)
 
     l->ends++;
     l->refusals += l->error_code == POSTBAG_EREFUSED;
-    /* else two devices of one id would throw each other out for ever */
+    /* otherwise two devices with one client id disconnect each other forever */
     if (was_stable && !is_taken)
         l->failures = 0;
     if (l->failures < 1000)
         l->failures++;
-    /* that we were thrown out is not this server's fault */
+    /* a session takeover is not this server's fault */
     if (is_elsewhere || (!was_stable && !is_taken))
         l->server++;
-    /* servers that send us to each other are not followed at full speed */
+    /* follow a redirect at once, but not two in a row: they may form a loop */
     l->is_hasty = is_elsewhere && !l->is_hasty;
     l->has_learned = 0;
     wait_until(l, now_us, now_us + ms(l->is_hasty ? 0 : draw_delay(l)));
-    tell_failure(l, now_us);
+    log_failure(l, now_us);
 }
 
 static void set_error(struct link *l, int code, const char *text)
@@ -202,7 +207,7 @@ static void set_error(struct link *l, int code, const char *text)
     (void)snprintf(l->error, sizeof(l->error), "%s", text);
 }
 
-static void hang_up(struct link *l)
+static void abort_connection(struct link *l)
 {
     l->transport->ops->disconnect(l->transport, 1);
 }
@@ -246,8 +251,8 @@ static const char *describe(const struct link *l, int was_up)
     return postbag_reason_text(l->lost.reason, !was_up);
 }
 
-/* Why it was lost.  A transport may have put the code into its text. */
-static void judge(struct link *l, int was_up)
+/* Set error and verdict.  The transport's text may already contain the code. */
+static void classify_loss(struct link *l, int was_up)
 {
     int reason = l->lost.reason;
 
@@ -268,10 +273,10 @@ static enum link_change take_lost(struct link *l, int64_t now_us)
 {
     int was_up = atomic_load(&l->up_generation) == l->generation;
 
-    judge(l, was_up);
-    hang_up(l);
+    classify_loss(l, was_up);
+    abort_connection(l);
     if (l->lost.err == POSTBAG_EAGAIN && !was_up && !l->has_learned) {
-        tell(l, l->error);
+        log_notice(l, l->error);
         wait_until(l, now_us, now_us);
         l->has_learned = 1;
         return LINK_WENT_DOWN;
@@ -280,6 +285,37 @@ static enum link_change take_lost(struct link *l, int64_t now_us)
         l->error_code = POSTBAG_ELINK;
     back_off(l, now_us);
     return LINK_WENT_DOWN;
+}
+
+static void log_certificate_expiry(
+    const struct link *l, const char *whose, int64_t end_s)
+{
+    int64_t left_s = end_s - l->port->wall_ms(l->port->ctx) / 1000;
+
+    if (end_s == 0 || left_s > (int64_t)WARN_DAYS * DAY_S)
+        return;
+    if (left_s <= 0)
+        postbag__log(l->log, POSTBAG_LOG_ERROR, POSTBAG_OK,
+            "%s link: %s certificate has expired", l->options.name, whose);
+    else
+        postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "%s link: %s certificate expires in %ld days", l->options.name,
+            whose, (long)(left_s / DAY_S));
+}
+
+static void log_connected(const struct link *l)
+{
+    char server[24] = "";
+
+    if (l->server != 0)
+        (void)snprintf(server, sizeof(server), ", server %lu",
+            (unsigned long)l->server + 1);
+    postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+        "%s link: connected (MQTT %s%s%s)", l->options.name,
+        l->info.mqtt_version >= 5 ? "5" : "3.1.1",
+        l->info.session_present ? ", session kept" : "", server);
+    log_certificate_expiry(l, "our", l->info.own_certificate_end_s);
+    log_certificate_expiry(l, "the broker's", l->info.server_certificate_end_s);
 }
 
 static enum link_change take_up(struct link *l, int64_t now_us)
@@ -296,14 +332,13 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->has_learned = 0;
     l->owes_will = l->options.will_topic != NULL;
     l->connects++;
-    postbag__link_tell_up(l);
+    log_connected(l);
     return LINK_CAME_UP;
 }
 
-/* ---- answers that do not come ---- */
+/* ---- timeouts ---- */
 
-/* Of connect_timeout_ms or ack_timeout_ms. */
-static enum link_change give_up(struct link *l, int64_t now_us,
+static enum link_change time_out(struct link *l, int64_t now_us,
     const char *what, uint32_t limit_ms, const char *option)
 {
     char why[80];
@@ -345,32 +380,31 @@ void postbag__link_update(struct link *l, int64_t now_us,
         postbag__link_fail(l, now_us, "the subscription failed");
 }
 
-/* A connection without its subscriptions looks well and brings no command. */
+/* A connection without subscriptions looks healthy but delivers no commands. */
 static enum link_change await_suback(struct link *l, int64_t now_us)
 {
     if (atomic_load(&l->subscribed_generation) == l->generation) {
         l->suback_us = 0;
         l->proved = 1; /* there may be no command for weeks */
         if (!l->is_subscribed)
-            tell(l, "subscribed");
+            log_notice(l, "subscribed");
         l->is_subscribed = 1;
         return LINK_SAME;
     }
     if (now_us < l->suback_us)
         return LINK_SAME;
-    /* thousands of kept commands may come before our SUBSCRIBE gets a turn */
+    /* the broker may deliver thousands of queued commands before the SUBACK */
     if (atomic_load(&l->arrivals) != l->seen_arrivals) {
         expect_suback(l, now_us);
         return LINK_SAME;
     }
-    return give_up(
+    return time_out(
         l, now_us, "SUBACK", l->options.ack_timeout_ms, "ack_timeout_ms");
 }
 
 /* ---- up ---- */
 
-/* When it has been away from the first server for long enough.  Not while the
- * network is said to be gone: it could not come back. */
+/* When to return to the first server.  Not while the network is reported gone, since the new connection would fail. */
 static int64_t leave_us(const struct link *l)
 {
     int64_t at_us = l->up_us + (int64_t)l->options.first_server_s * 1000000;
@@ -386,15 +420,15 @@ static void begin_to_leave(struct link *l, int64_t now_us)
     l->next_us = now_us + LEAVE_US;
 }
 
-/* An attempt that runs is left alone, and so is a link that leaves. */
+/* Handle postbag_reconnect.  A running attempt or disconnect is left alone. */
 static void take_renewal(struct link *l, int64_t now_us)
 {
     if (atomic_exchange(&l->renew, 0) == 0)
         return;
-    tell(l, "told to connect anew");
-    l->hold_us = 0; /* who says so knows of a network */
+    log_notice(l, "reconnect requested");
+    l->hold_us = 0; /* the request implies that there is a network */
     if (l->state == LINK_WAITING)
-        hurry(l, now_us);
+        retry_now(l, now_us);
     if (l->state != LINK_UP || l->is_leaving)
         return;
     l->is_renewing = 1;
@@ -407,7 +441,7 @@ void postbag__link_leave(struct link *l, int64_t now_us)
     if (is_stable(l, now_us))
         l->failures = 0;
     if (!l->is_renewing) {
-        tell(l, "back to the first server");
+        log_notice(l, "back to the first server");
         l->server = 0;
     }
     l->is_hasty = 0;
@@ -432,7 +466,7 @@ enum link_change postbag__link_step(struct link *l, int64_t now_us)
         atomic_load(&l->up_generation) == l->generation)
         return take_up(l, now_us);
     if (l->state == LINK_CONNECTING && now_us >= l->next_us)
-        return give_up(l, now_us, "connection", l->options.connect_timeout_ms,
+        return time_out(l, now_us, "connection", l->options.connect_timeout_ms,
             "connect_timeout_ms");
     if (l->state == LINK_UP && !l->is_leaving && now_us >= leave_us(l))
         begin_to_leave(l, now_us);
@@ -474,7 +508,7 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why)
         return;
     l->timeouts++;
     set_error(l, POSTBAG_ELINK, why);
-    hang_up(l);
+    abort_connection(l);
     back_off(l, now_us);
 }
 
@@ -485,7 +519,7 @@ void postbag__link_ease(struct link *l, int64_t now_us, uint32_t failures)
     l->failures = failures;
     l->next_us = now_us + ms(draw_delay(l));
     postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-        "%s link: the message is out of the way; next try in %lu ms",
+        "%s link: the suspected message was set aside; next try in %lu ms",
         l->options.name, (unsigned long)((next_try(l) - now_us) / 1000));
 }
 
@@ -494,4 +528,44 @@ void postbag__link_stop(struct link *l)
     if (l->state == LINK_UP || l->state == LINK_CONNECTING)
         l->transport->ops->disconnect(l->transport, l->owes_will);
     l->state = LINK_OFF;
+}
+
+/* ---- events from other threads ---- */
+
+/* Each writes its data before the atomic that publishes it. */
+void postbag__link_note_up(
+    struct link *l, uint32_t generation, const struct postbag_link *info)
+{
+    l->up_info = *info;
+    atomic_store(&l->up_generation, generation);
+}
+
+void postbag__link_note_lost(
+    struct link *l, uint32_t generation, int err, int reason, const char *text)
+{
+    l->lost.err = err;
+    l->lost.reason = reason;
+    postbag__printable(l->lost.text, sizeof(l->lost.text),
+        text == NULL ? postbag_error_text(err) : text);
+    atomic_store(&l->lost_generation, generation);
+}
+
+void postbag__link_note_subscribed(struct link *l, uint32_t generation)
+{
+    atomic_store(&l->subscribed_generation, generation);
+}
+
+void postbag__link_note_arrived(struct link *l)
+{
+    (void)atomic_fetch_add(&l->arrivals, 1);
+}
+
+void postbag__link_note_hint(struct link *l, int is_up)
+{
+    atomic_store(&l->hint, is_up ? HINT_BACK : HINT_GONE);
+}
+
+void postbag__link_note_renewal(struct link *l)
+{
+    atomic_store(&l->renew, 1);
 }

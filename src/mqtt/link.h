@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One connection to one of the transport's servers, again and again.
+ * Keeps a transport connected to one of its servers, with jittered backoff.
  *
  *     WAITING --next_try--> CONNECTING --up--> UP
  *        ^                      |              |
  *        +---- lost, timeout, fail, leave -----+
  *
- * Events and hints come from any thread and only set flags; all else is the
- * engine thread's.  A failure of the link never charges a message.
+ * Events and hints come from any thread and only set flags.  Each attempt has a
+ * generation number, so events of an earlier one are ignored.  Everything else
+ * runs on the engine thread.  A link failure never counts against a message.
  */
 #ifndef POSTBAG_SRC_LINK_H
 #define POSTBAG_SRC_LINK_H
@@ -43,29 +44,29 @@ struct link {
     uint32_t server;   /* of the next attempt; the transport takes the modulo */
     uint32_t failures; /* in a row; the live state's link_attempts */
     int64_t next_us;   /* next try; the end of an attempt or of leaving */
-    int64_t hold_us;   /* told that the network is gone: no try before */
-    int holds;         /* how often that was put into the log */
-    int64_t clock_ms;  /* wall clock minus time since boot, at the last look */
+    int64_t hold_us;   /* network reported gone: no attempt before */
+    int holds;         /* log lines about that */
+    int64_t clock_ms;  /* wall clock minus monotonic clock */
     int64_t up_us;     /* since when it is up */
     int is_first;      /* waits for the first attempt after a start */
-    int is_hasty;      /* sent elsewhere, the last plan was to try at once */
-    int has_learned;   /* EAGAIN: the same, with what the transport learned */
-    int is_leaving;    /* of its own will: take nothing new */
-    int is_renewing;   /* for the same server, not for the first */
-    int64_t suback_us; /* until then the SUBACK must come; 0: none is due */
-    int is_subscribed; /* the first requests of this connection are answered */
-    unsigned seen_arrivals; /* when that was set */
-    int proved;             /* a PUBACK or all SUBACKs came since then */
-    int was_used;           /* a message or a SUBSCRIBE was sent since then */
-    unsigned owes_will;     /* leave without a DISCONNECT, so that it is sent */
-    /* ever: came up; failed; of these by the broker's word, and by ours */
+    int is_hasty;      /* the last redirect was followed without delay */
+    int has_learned;   /* the last EAGAIN was retried without delay */
+    int is_leaving;    /* planned disconnect: send nothing new */
+    int is_renewing;   /* reconnect to the same server, not the first */
+    int64_t suback_us; /* SUBACK deadline; 0: none is due */
+    int is_subscribed; /* the initial subscriptions are answered */
+    unsigned seen_arrivals; /* arrivals when suback_us was set */
+    int proved;             /* this connection got a PUBACK or its SUBACKs */
+    int was_used;           /* it has sent a message or a SUBSCRIBE */
+    unsigned owes_will;     /* omit DISCONNECT so that the will is sent */
+    /* totals; refusals and timeouts are subsets of ends */
     uint32_t connects, ends, refusals, timeouts;
     struct postbag_link info;
     enum link_verdict verdict; /* of the last failure */
     char error[280];           /* of the last failure */
     int error_code;            /* and its code, for the log */
 
-    /* set by events, taken by the engine thread */
+    /* written by events, read by the engine thread */
     struct postbag_link up_info;
     struct {
         int err, reason;
@@ -87,26 +88,21 @@ void postbag__link_start(struct link *l, int64_t now_us);
 enum link_change postbag__link_step(struct link *l, int64_t now_us);
 /* When to step again. */
 int64_t postbag__link_deadline(const struct link *l);
-/* Hang up, with a reason for the log; then as after lost. */
+/* Abort the connection, log why and back off. */
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
-/* It waits, and what ended it will not be there next time: wait as after fewer
- * failures. */
+/* The cause of the failures was removed: shorten the wait as if there had been only this many. */
 void postbag__link_ease(struct link *l, int64_t now_us, uint32_t failures);
-/* is_leaving, and nothing is in flight or next_us has passed: DISCONNECT and
- * try the first server, or the same; then as after LINK_WENT_DOWN. */
+/* Complete a planned disconnect, once nothing is in flight or next_us has passed.  Afterwards every send has settled. */
 void postbag__link_leave(struct link *l, int64_t now_us);
-/* It came up: ask for these filters, and expect the broker's answer. */
+/* Subscribe on a new connection and start the SUBACK timer. */
 void postbag__link_subscribe(
     struct link *l, int64_t now_us, const char *const *filters, size_t count);
 /* The same through the transport's update_subscriptions, which it must have.
  * list is borrowed until suback_us is 0 again or the link is down. */
 void postbag__link_update(struct link *l, int64_t now_us,
     struct postbag_subscription *list, size_t count);
-/* End it for good, with a DISCONNECT unless it owes its will. */
+/* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
-
-/* Of link_tell.c: what the log hears when it has come up. */
-void postbag__link_tell_up(const struct link *l);
 
 /* Events, any thread. */
 void postbag__link_note_up(
@@ -117,7 +113,7 @@ void postbag__link_note_subscribed(struct link *l, uint32_t generation);
 void postbag__link_note_arrived(struct link *l);
 /* The network is back (1) or gone (0).  Any thread, signal handlers too. */
 void postbag__link_note_hint(struct link *l, int is_up);
-/* Connect anew, with what the files and callbacks hold now.  As hints. */
+/* Reconnect, to pick up new credentials.  Any thread, signal handlers too. */
 void postbag__link_note_renewal(struct link *l);
 
 #endif

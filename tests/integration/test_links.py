@@ -32,9 +32,9 @@ class Hints(rig.Case):
         gateway = self.gateway(rig.nowhere(), *LONG)
         gateway.wait_err("next try in")
         gateway.signal(rig.signal.SIGUSR2)
-        gateway.wait_err("told that the network is gone")
+        gateway.wait_err("notified that the network is gone")
         gateway.signal(rig.signal.SIGUSR1)
-        gateway.wait_err("told that the network is back")
+        gateway.wait_err("notified that the network is back")
         gateway.wait_err("next try in", 2, seconds=SOON_S)
         self.assertEqual(gateway.end(), 0)
 

@@ -107,13 +107,13 @@ class RelayTest(RelayCase):
             self.ok("status", self.db, "--run-dir", self.run_dir),
             r"(?m)^link +down, failed once: ")
         relay.process.send_signal(signal.SIGUSR2)
-        wait_for(lambda: "told that the network is gone" in relay.log_text(),
+        wait_for(lambda: "that the network is gone" in relay.log_text(),
                  "the relay was told")
         self.addCleanup(Broker(self.folder, "allow_anonymous true",
                                port=broker.port).stop)
         relay.process.send_signal(signal.SIGUSR1)
         self.wait_for_status(link="up", server=1)
-        self.assertIn("told that the network is back", relay.log_text())
+        self.assertIn("notified that the network is back", relay.log_text())
         self.assertEqual(relay.stop(), OK)
 
     def test_relay_told_twice_while_it_stood_still_tries(self):

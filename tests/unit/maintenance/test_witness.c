@@ -186,7 +186,7 @@ static void test_witness_power_cut_between_is_harmless(void **state)
     assert_has(again(b)->log, "comes from another machine");
     b->w.sim.fails[SIM_REPLACE_FILE] = 0;
     remember(b);
-    assert_seen(b, "stands where another one was", "");
+    assert_seen(b, "has replaced another database", "");
 }
 
 /* ---- the note ---- */

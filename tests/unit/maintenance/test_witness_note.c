@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What is noted of a database, and what a note says of the one found. */
-#include "maintenance/witness_note.h"
+#include "maintenance/witness.h"
 
 #include "unit.h"
 

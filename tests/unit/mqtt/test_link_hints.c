@@ -125,11 +125,11 @@ static void test_link_network_gone_twice_holds_for_longer(void **state)
 
     wait_long(w);
     hint(w, 0);
-    assert_string_equal(w->log, "<5>outbound link: told that the network is"
+    assert_string_equal(w->log, "<5>outbound link: notified that the network is"
                                 " gone; no new attempt for 300000 ms");
     sim_pass_ms(&w->sim, CAP_MS - 1);
     hint(w, 0);
-    assert_has(w->log, "told again that the network is gone");
+    assert_has(w->log, "notified again that the network is gone");
     w->log[0] = '\0';
     hint(w, 0);
     assert_string_equal(w->log, ""); /* nothing new */
@@ -138,7 +138,7 @@ static void test_link_network_gone_twice_holds_for_longer(void **state)
     assert_int_equal(w->t->connects, 1);
     sim_pass_ms(&w->sim, 1);
     hint(w, 0); /* another absence */
-    assert_has(w->log, "told that the network is gone");
+    assert_has(w->log, "notified that the network is gone");
 }
 
 /* It could not come back. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Marks that a fill passes, up and down. */
-#include "maintenance/level.h"
+#include "maintenance/alarm.h"
 
 #include "unit.h"
 
@@ -14,7 +14,7 @@ static void test_level_rises_at_each_mark(void **state)
 
     (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
-        assert_int_equal(postbag__level(0, all[i].fill), all[i].level);
+        assert_int_equal(postbag__alarm_level(0, all[i].fill), all[i].level);
 }
 
 static void test_level_falls_only_well_below_a_mark(void **state)
@@ -30,7 +30,7 @@ static void test_level_falls_only_well_below_a_mark(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_int_equal(
-            postbag__level(all[i].before, all[i].fill), all[i].level);
+            postbag__alarm_level(all[i].before, all[i].fill), all[i].level);
 }
 
 static void test_level_trembling_fill_is_told_once(void **state)
@@ -40,7 +40,7 @@ static void test_level_trembling_fill_is_told_once(void **state)
 
     (void)state;
     for (int i = 0; i < 1000; i++) {
-        int now = postbag__level(level, 780 + i * 7 % 41);
+        int now = postbag__alarm_level(level, 780 + i * 7 % 41);
 
         changes += now != level;
         level = now;
