@@ -53,7 +53,7 @@ class Configuration(Case):
                 ("keep_s = 1500ms", "keep_s must be a number, 0..31536000 s,"
                  " or a duration"),
                 ("max_bytes = 4G", "max_bytes must be a number"),
-                ("health_topic = #", "option health_topic is a topic"),
+                ("health_topic = #", "option health_topic must not contain"),
                 ("reply_topics = a, #/b", "option reply_topics is not"),
                 ("uri_ = x", 'there is no key "uri_" in [postbag]; did you'
                  " mean uri in [mqtt]?")):
