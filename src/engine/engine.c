@@ -1,286 +1,295 @@
 /* SPDX-License-Identifier: MIT */
-/* See engine.h: the step.  Opening and closing are in engine_open.c. */
 #include "engine/engine.h"
 
 #include <assert.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "base/backoff.h"
 #include "base/error.h"
-#include "base/mem.h"
+#include "base/side_file.h"
 #include "schema/backfill.h"
+#include "schema/schema.h"
 
-enum { TROUBLE_US = 500 * 1000 };
-enum { TELL_US = 10 * 1000000, MOVED_US = 10 * 1000000 };
-/* Damage does not mend: it is told, and its pages are tried, less often. */
-enum { TELL_DAMAGE_US = 60 * 1000000, DAMAGED_US = 5 * 1000000 };
+enum { OPEN_BUSY_MS = 5000 };
 
-/* Under the relay, so that it must reload. */
-static int has_changed(const struct engine *e)
+/* ---- opening and closing ---- */
+
+static int open_shared(struct engine *e)
+{
+    const struct postbag_port *port = e->ctx.port;
+    int err;
+
+    e->shared.port = port;
+    e->shared.traits = POSTBAG__TRAITS(e->ctx.config);
+    atomic_init(&e->shared.durable, 0);
+    err = port->gate_new(port->ctx, &e->shared.gate);
+    if (err == POSTBAG_OK)
+        err = port->wake_new(port->ctx, &e->shared.wake);
+    if (err != POSTBAG_OK)
+        return postbag__fail(&e->db.fault, err, "the port has no gate or wake");
+    return POSTBAG_OK;
+}
+
+static int open_database(struct engine *e)
+{
+    const struct postbag_config *c = e->ctx.config;
+    int err = postbag__storage_check(c->port, c->db_path, &e->db.fault);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__db_open_backed(&e->db, c->port, c->db_path,
+        DB_CREATE | e->shared.traits, DB_NORMAL, OPEN_BUSY_MS);
+    if (err == POSTBAG_OK)
+        err = postbag__schema_ensure(&e->db, c->max_payload);
+    if (err == POSTBAG_OK)
+        err = postbag__settings_store(&e->settings);
+    if (err == POSTBAG_OK)
+        err = postbag__witness_open(&e->witness, &e->db, c->port, &e->log);
+    /* from here on a step reports a deadline instead of waiting */
+    e->db.busy_ms = 0;
+    return err;
+}
+
+static int open_directions(struct engine *e, const struct consumers *consumers)
+{
+    const struct postbag_config *c = e->ctx.config;
+    const struct sender_setup setup = {.db = &e->db,
+        .shared = &e->shared,
+        .log = &e->log,
+        .lease = &e->lease,
+        .link = &e->out.link,
+        .profile = e->settings.profile};
+    uint32_t max_payload = e->settings.max_payload;
+    int err;
+
+    postbag__connection_init(
+        &e->out, &e->ctx, "outbound", c->transport, max_payload);
+    postbag__connection_init(
+        &e->in, &e->ctx, "inbound", c->inbound, max_payload);
+    err = postbag__sender_open(&e->sender, &setup);
+    if (err == POSTBAG_OK)
+        err =
+            postbag__outbound_open(&e->outbound, &e->ctx, &e->out, &e->sender);
+    if (err == POSTBAG_OK)
+        err = postbag__inbound_open(&e->inbound, &e->ctx, &e->in, consumers);
+    return err;
+}
+
+static int open_background_jobs(struct engine *e)
+{
+    const struct postbag_config *c = e->ctx.config;
+    const char *path = postbag__db_path(&e->db);
+    struct housekeeper_options house = {
+        .checkpoint_frames = c->checkpoint_frames,
+        .keep_s = c->keep_s,
+        .keep_rows = c->keep_rows,
+        .inbox = {c->inbox_keep_s, c->inbox_done_max_rows,
+            c->inbox_dead_max_rows},
+    };
+    struct detach_options detach = {
+        .after_s = c->detach_after_s, .after_bytes = c->detach_after_bytes};
+    int err = postbag__lease_open(
+        &e->lease, &e->db, &e->shared, &e->log, c->dest, c->lease_ms);
+
+    postbag__detach_init(&e->detach, &e->db, &e->lease, &e->log, &detach);
+    if (err == POSTBAG_OK)
+        err = postbag__housekeeper_open(
+            &e->housekeeper, &e->db, &e->shared, &e->log, path, &house);
+    if (err == POSTBAG_OK)
+        err = postbag__alarm_open(&e->alarm, &e->db, c);
+    if (err == POSTBAG_OK)
+        err = postbag__watch_open(&e->watch, &e->db, c->poll_ms);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__live_open(&e->live, e->ctx.port, c->run_dir, path, c->dest);
+    return err == POSTBAG_OK
+               ? POSTBAG_OK
+               : postbag__fail(&e->db.fault, err, "option run_dir is too long");
+}
+
+/* Commits of other processes are detected by watching the -wal file, or else by
+ * polling. */
+static void open_watch(struct engine *e)
+{
+    char path[4096];
+    int len = snprintf(path, sizeof(path), "%s-wal", postbag__db_path(&e->db));
+    int err = POSTBAG_ESTATE;
+
+    if (e->ctx.port->wake_watch != NULL && len > 0 &&
+        (size_t)len < sizeof(path))
+        err = e->ctx.port->wake_watch(e->ctx.port->ctx, e->shared.wake, path);
+    if (err == POSTBAG_OK)
+        return;
+    e->watch.poll_us = 1000000;
+    postbag__log(&e->log, POSTBAG_LOG_WARNING, err,
+        "writes of other processes cannot be watched: polling once a second");
+}
+
+int postbag__engine_open(struct engine *e, const struct postbag_config *config,
+    const struct consumers *consumers, struct postbag_fault *why)
+{
+    int err;
+
+    memset(e, 0, sizeof(*e));
+    e->log = (struct log){config->log, config->log_ctx};
+    e->ctx = (struct engine_context){
+        config, config->port, &e->log, &e->shared, &e->db, &e->lease};
+    e->storage.ctx = &e->ctx;
+    e->repair = (struct repair){.ctx = &e->ctx,
+        .settings = &e->settings,
+        .storage = &e->storage,
+        .sender = &e->sender,
+        .housekeeper = &e->housekeeper,
+        .witness = &e->witness};
+    err = postbag__sender_configure(&e->sender, config, &e->db.fault);
+    if (err == POSTBAG_OK)
+        err = postbag__settings_check(&e->settings, &e->ctx);
+    if (err == POSTBAG_OK)
+        err = open_shared(e);
+    if (err == POSTBAG_OK)
+        err = open_database(e);
+    if (err == POSTBAG_OK)
+        err = open_directions(e, consumers);
+    if (err == POSTBAG_OK)
+        err = open_background_jobs(e);
+    if (err != POSTBAG_OK) {
+        (void)postbag__pass(why, &e->db.fault);
+        postbag__engine_close(e);
+        return err;
+    }
+    open_watch(e);
+    return POSTBAG_OK;
+}
+
+void postbag__destroy_transports(const struct postbag_config *config)
+{
+    if (config == NULL)
+        return;
+    if (config->transport != NULL)
+        config->transport->ops->destroy(config->transport);
+    if (config->inbound != NULL)
+        config->inbound->ops->destroy(config->inbound);
+}
+
+void postbag__engine_close(struct engine *e)
+{
+    const struct postbag_port *port = e->ctx.port;
+
+    postbag__link_stop(&e->out.link);
+    postbag__link_stop(&e->in.link);
+    postbag__inbound_close(&e->inbound);
+    postbag__housekeeper_close(&e->housekeeper);
+    postbag__lease_close(&e->lease);
+    postbag__alarm_close(&e->alarm);
+    postbag__watch_close(&e->watch);
+    postbag__witness_close(&e->witness);
+    postbag__sender_close(&e->sender);
+    postbag__outbound_close(&e->outbound);
+    postbag__db_close(&e->db);
+    if (e->shared.gate != NULL)
+        port->gate_free(port->ctx, e->shared.gate);
+    if (e->shared.wake != NULL)
+        port->wake_free(port->ctx, e->shared.wake);
+    postbag__destroy_transports(e->ctx.config);
+}
+
+/* ---- errors and reports ---- */
+
+/* The database was restored or edited under the relay. */
+static int must_reload(const struct engine *e)
 {
     return e->lease.anchor.change != ANCHOR_SAME;
 }
 
-/* Tell an error once, then again only after a while or when it changes: a full
- * disk must not fill the log too. */
-static void complain(
+static void handle_error(
     struct engine *e, int64_t now_us, const char *what, int err)
 {
-    int64_t pause_us = err == POSTBAG_ECORRUPT ? TELL_DAMAGE_US : TELL_US;
-
     if (err == POSTBAG_OK || err == POSTBAG_EBUSY ||
-        (err == POSTBAG_EFENCED && has_changed(e)))
+        (err == POSTBAG_EFENCED && must_reload(e)))
         return;
-    if (err == POSTBAG_ECORRUPT) {
-        if (e->damage_us == 0)
-            e->live.next_us = 0; /* report it before it is repaired */
-        e->damage_us = now_us;
-        postbag__recovery_suspect(&e->recovery, now_us);
-    }
-    if (err == e->last_error && now_us - e->told_us < pause_us)
-        return;
-    e->last_error = err;
-    e->told_us = now_us;
+    if (postbag__storage_note_error(&e->storage, now_us, what, err))
+        postbag__live_hurry(&e->live); /* show damage before it is repaired */
     if (err == POSTBAG_ECORRUPT)
-        postbag__log(&e->log, POSTBAG_LOG_ERROR, err,
-            "%s: %s: run postbag doctor", what,
-            e->db.fault.code == err ? e->db.fault.text
-                                    : postbag_error_text(err));
-    else if (e->db.fault.code == err)
-        postbag__log_fault(&e->log, POSTBAG_LOG_ERROR, what, &e->db.fault);
-    else
-        postbag__log(&e->log, POSTBAG_LOG_ERROR, err, "%s: %s", what,
-            postbag_error_text(err));
+        postbag__repair_schedule(&e->repair, now_us);
 }
 
-/* What could not be read is tried again and again, so it is no longer so when
- * it was not met for a while. */
-static int is_damaged(const struct engine *e, int64_t now_us)
+/* Update the metrics and, as the lease owner, the live state. */
+static void report(struct engine *e, int64_t now_us)
 {
-    return e->damage_us != 0 && now_us - e->damage_us < TELL_DAMAGE_US;
+    struct live_facts facts = {
+        .is_owner = e->lease.is_owner,
+        .stalled = postbag__storage_stall_reason(&e->storage, now_us),
+        .wal_frames = e->housekeeper.frames,
+        .bulk_rate = e->ctx.config->bulk_rate,
+        .bulk_bytes_rate = e->ctx.config->bulk_bytes_rate,
+        .pace_all = e->ctx.config->pace_all,
+    };
+
+    postbag__outbound_report(&e->outbound, now_us, &facts);
+    postbag__inbound_report(&e->inbound, &facts);
+    if (!e->lease.is_owner)
+        return;
+    postbag__meter_read(&e->shared.meter, &facts.stats);
+    postbag__live_step(&e->live, &e->log, now_us, &facts);
 }
 
-static const char *stalled(const struct engine *e, int64_t now_us)
+/* ---- the lease ---- */
+
+static void stop_links(struct engine *e, int64_t now_us, int allows_will)
 {
-    if (e->has_moved)
-        return "replaced";
-    if (is_damaged(e, now_us))
-        return "corrupt";
-    return postbag__standstill_name(&e->standstill);
+    handle_error(e, now_us, "record a send result",
+        postbag__outbound_stop(&e->outbound, now_us, allows_will));
+    postbag__link_stop(&e->in.link);
 }
 
-/* ---- mailbox and links ---- */
-
-/* The first error.  While the storage does not take what became of a row, the
- * letter and those behind it wait for the next step, or the row would be sent
- * again and again; not at the end of a connection, where only those that need
- * no write are settled.  After any other error the row is sent again, but not
- * in a loop. */
-static int drain(struct engine *e, int64_t now_us, int is_end)
+static void lose_lease(struct engine *e, int64_t now_us)
 {
-    int first = POSTBAG_OK;
-
-    while (e->has_letter || postbag__mailbox_take(&e->mailbox, &e->letter)) {
-        int err = postbag__sender_settle(&e->sender, &e->letter, now_us);
-
-        postbag__health_settle(&e->health, &e->letter, now_us);
-        e->has_letter = postbag__sender_may_settle_later(err) && !is_end;
-        if (first == POSTBAG_OK)
-            first = err;
-        if (e->has_letter)
-            break;
-    }
-    return first;
-}
-
-/* How the other side ended the outbound connection. */
-static enum suspicion_end their_end(const struct engine *e)
-{
-    switch (e->outbound.verdict) {
-    case LINK_AGAIN:
-        return SUSPICION_HANG_UP;
-    case LINK_BLAMES_ROWS:
-        return SUSPICION_BLAME;
-    case LINK_QUOTA:
-        return SUSPICION_QUOTA;
-    case LINK_SLOW:
-    case LINK_OTHER_SERVER:
-    case LINK_TAKEN_OVER:
-        break;
-    }
-    return SUSPICION_NO_ROWS;
-}
-
-/* disconnect has settled everything. */
-static int outbound_down(
-    struct engine *e, int64_t now_us, enum suspicion_end end)
-{
-    uint32_t in_flight = postbag__sender_status(&e->sender).in_flight;
-    int err = drain(e, now_us, 1);
-
-    if (e->health.cut == e->outbound.generation)
-        end = SUSPICION_NO_ROWS;
-    if (end == SUSPICION_BLAME && in_flight > 0)
-        postbag__log(&e->log, POSTBAG_LOG_WARNING, e->outbound.error_code,
-            "the reason may be one of the %lu messages in flight",
-            (unsigned long)in_flight);
-    if (err == POSTBAG_OK)
-        err = postbag__sender_judge(&e->sender, end);
-    postbag__sender_link_down(&e->sender);
-    return err;
-}
-
-/* What is in flight gets some time for its PUBACKs. */
-static int may_leave(const struct engine *e, int64_t now_us)
-{
-    return e->outbound.is_leaving &&
-           (postbag__sender_status(&e->sender).in_flight == 0 ||
-               now_us >= e->outbound.next_us);
-}
-
-/* Why the broker is no longer waited for; NULL: it is, or the database. */
-static const char *gives_up(struct engine *e, int64_t now_us)
-{
-    const char *why;
-
-    if (e->has_letter)
-        return NULL;
-    why = postbag__sender_gives_up(&e->sender, now_us);
-    return why != NULL ? why : postbag__health_gives_up(&e->health, now_us);
-}
-
-static int step_outbound(struct engine *e, int64_t now_us)
-{
-    enum link_change change = LINK_SAME;
-    int err = drain(e, now_us, 0);
-    const char *why = gives_up(e, now_us);
-    int down = POSTBAG_OK;
-    enum suspicion_end end;
-
-    if (why != NULL) {
-        end = postbag__sender_status(&e->sender).has_id_conflict
-                  ? SUSPICION_NO_ROWS
-                  : SUSPICION_SILENCE;
-        postbag__link_fail(&e->outbound, now_us, why);
-        change = LINK_WENT_DOWN;
-    } else {
-        change = postbag__link_step(&e->outbound, now_us);
-        end = their_end(e);
-    }
-    if (may_leave(e, now_us)) {
-        postbag__link_leave(&e->outbound, now_us);
-        end = SUSPICION_NO_ROWS;
-        change = LINK_WENT_DOWN;
-    }
-    if (change == LINK_CAME_UP)
-        postbag__sender_link_up(&e->sender, now_us);
-    if (change == LINK_WENT_DOWN)
-        down = outbound_down(e, now_us, end);
-    return err == POSTBAG_OK ? down : err;
-}
-
-static void step_inbound(struct engine *e, int64_t now_us)
-{
-    postbag__session_step(
-        &e->session, postbag__link_step(&e->inbound, now_us), now_us);
-    if (e->inbound.is_leaving) /* there is nothing to wait for */
-        postbag__link_leave(&e->inbound, now_us);
-}
-
-static void stop_links(struct engine *e, int64_t now_us)
-{
-    postbag__link_stop(&e->outbound);
-    complain(e, now_us, "record what became of a message",
-        outbound_down(e, now_us, SUSPICION_NO_ROWS));
-    postbag__link_stop(&e->inbound);
-}
-
-/* ---- duties of the owner ---- */
-
-static void lose(struct engine *e, int64_t now_us)
-{
-    e->outbound.owes_will = 0; /* the destination is served */
-    stop_links(e, now_us);
+    stop_links(e, now_us, 0);
     postbag__sender_abandon(&e->sender);
     postbag__lease_lose(&e->lease, now_us);
     postbag__log(&e->log, POSTBAG_LOG_WARNING, POSTBAG_EFENCED,
-        "another relay took destination %s over; standing by", e->config->dest);
+        "another relay took destination %s over; standing by", e->lease.dest);
 }
 
-/* The destination is ours: begin where the database says. */
-static int take_office(struct engine *e, int64_t now_us)
+/* The lease was acquired: continue from the saved cursors. */
+static int start_serving(struct engine *e, int64_t now_us)
 {
     int err = postbag__sender_load(&e->sender);
 
     if (err == POSTBAG_OK)
-        err = postbag__engine_read_damage(e);
+        err = postbag__repair_read_damage(&e->repair);
     if (err != POSTBAG_OK) {
         postbag__lease_lose(&e->lease, now_us);
         return err;
     }
-    postbag__engine_note_office(e, now_us);
     postbag__detach_begin(&e->detach, now_us);
-    postbag__link_start(&e->outbound, now_us);
-    if (e->receiver != NULL)
-        postbag__link_start(&e->inbound, now_us);
+    postbag__outbound_start(&e->outbound, now_us);
+    postbag__inbound_start(&e->inbound, now_us);
     return POSTBAG_OK;
-}
-
-static int reload(struct engine *e, int64_t now_us)
-{
-    e->outbound.owes_will = 0; /* we are back in a moment */
-    stop_links(e, now_us);
-    return postbag__engine_reload(e, now_us);
 }
 
 static int step_lease(struct engine *e, int64_t now_us)
 {
-    int has_work = postbag__sender_has_work(&e->sender);
-    int err = postbag__lease_step(&e->lease, now_us, has_work);
+    int err = POSTBAG_OK;
 
-    /* off: not in office yet, or stopped and started again */
-    if (err == POSTBAG_OK && e->lease.is_owner && e->outbound.state == LINK_OFF)
-        return take_office(e, now_us);
-    return err;
-}
-
-static int serve(struct engine *e, int64_t now_us)
-{
-    struct worst worst = {.last = &e->db.fault};
-    int err = has_changed(e) ? reload(e, now_us) : POSTBAG_OK;
-
+    if (must_reload(e)) {
+        stop_links(e, now_us, 0);
+        err = postbag__repair_reload(&e->repair, now_us);
+    }
     if (err == POSTBAG_OK)
-        err = step_lease(e, now_us);
-    if (err != POSTBAG_OK) {
-        postbag__sender_cork(&e->sender, now_us);
-        return err;
-    }
-    if (!e->lease.is_owner) {
-        /* they are off, and only note what they are told */
-        (void)postbag__link_step(&e->outbound, now_us);
-        (void)postbag__link_step(&e->inbound, now_us);
-        return err;
-    }
-    assert(!postbag__in_transaction(&e->db));
-    postbag__worst_note(&worst, step_outbound(e, now_us));
-    step_inbound(e, now_us);
-    if (worst.err == POSTBAG_EFENCED)
-        return worst.err;
-    postbag__sender_cork(&e->sender, now_us);
-    if (!e->is_draining) {
-        postbag__health_step(&e->health, now_us, stalled(e, now_us));
-        postbag__worst_note(&worst, postbag__sender_step(&e->sender, now_us));
-    }
-    postbag__worst_note(
-        &worst, postbag__sender_save(&e->sender, now_us, e->is_draining));
-    postbag__worst_note(&worst, postbag__detach_step(&e->detach, now_us));
-    postbag__witness_step(
-        &e->witness, now_us, postbag__sender_status(&e->sender).newest, 0);
-    return postbag__worst(&worst);
+        err = postbag__lease_step(
+            &e->lease, now_us, postbag__sender_has_work(&e->sender));
+    /* the link is off after acquiring the lease, and after a stop and start */
+    if (err == POSTBAG_OK && e->lease.is_owner && e->out.link.state == LINK_OFF)
+        return start_serving(e, now_us);
+    return err;
 }
 
 /* ---- the step ---- */
 
-static int look(struct engine *e, int64_t now_us, unsigned reasons)
+/* Returns 1 if another connection has committed. */
+static int refresh(struct engine *e, int64_t now_us, unsigned reasons)
 {
     int changed = 0;
     int err;
@@ -291,63 +300,74 @@ static int look(struct engine *e, int64_t now_us, unsigned reasons)
         err = postbag__sender_refresh(&e->sender, changed);
     if (err == POSTBAG_OK && changed &&
         e->shared.meter.database_damage.count != 0)
-        err = postbag__engine_read_damage(e);
+        err = postbag__repair_read_damage(&e->repair);
     postbag__watch_let_go(&e->watch);
     if (err != POSTBAG_OK)
-        postbag__watch_forget(&e->watch, now_us + TROUBLE_US);
-    complain(e, now_us, "look for new rows", err);
+        postbag__watch_forget(&e->watch, now_us + STORAGE_RETRY_US);
+    handle_error(e, now_us, "look for new rows", err);
     return changed;
 }
 
-/* What is committed to a new file of that name is out of our reach, and what
- * we would record in the old one nobody reads.  1: so it is. */
-static int look_at_file(struct engine *e, int64_t now_us)
+static int poll_links(struct engine *e, int64_t now_us)
 {
-    int had_moved = e->has_moved;
+    struct worst worst = {.last = &e->db.fault};
 
-    if (now_us < e->moved_us)
-        return had_moved;
-    e->moved_us = now_us + MOVED_US;
-    e->has_moved = postbag__db_has_moved(&e->db);
-    if (e->has_moved == had_moved)
-        return had_moved;
-    if (e->has_moved) {
-        stop_links(e, now_us);
-        postbag__log(&e->log, POSTBAG_LOG_ERROR, POSTBAG_ESTORAGE,
-            "the database was moved, deleted or replaced under the relay:"
-            " nothing is sent; restart the relay");
-    } else {
-        postbag__log(&e->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "the database is back in its place");
-    }
-    return e->has_moved;
+    assert(!postbag__in_transaction(&e->db));
+    postbag__worst_note(&worst, postbag__outbound_poll(&e->outbound, now_us));
+    postbag__inbound_poll(&e->inbound, now_us);
+    return postbag__worst(&worst);
 }
 
-/* Sending is bound to stop where the cursor cannot be saved; say so. */
-static void watch_writes(struct engine *e, int64_t now_us, int err, int wrote)
+/* The part of a step that needs the lease. */
+static int serve(struct engine *e, int64_t now_us)
 {
-    int64_t since_us = e->standstill.since_us;
+    struct worst worst = {.last = &e->db.fault};
+    int err = step_lease(e, now_us);
 
-    switch (postbag__standstill_note(&e->standstill, now_us, err, wrote)) {
-    case STANDSTILL_SAME:
-        break;
-    case STANDSTILL_BEGAN:
-        postbag__log(&e->log, POSTBAG_LOG_WARNING, err,
-            "the cursor cannot be saved (%s): sending stops until it can",
-            err == POSTBAG_EBUSY ? "another process keeps the database locked"
-                                 : postbag_error_text(err));
-        break;
-    case STANDSTILL_OVER:
-        postbag__log(&e->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "the cursor is saved again, after %lld s",
-            (long long)((now_us - since_us) / 1000000));
-        break;
+    if (err == POSTBAG_OK && !e->lease.is_owner) {
+        /* a standby's links are off, and only take hints */
+        (void)postbag__link_step(&e->out.link, now_us);
+        (void)postbag__link_step(&e->in.link, now_us);
+        return POSTBAG_OK;
     }
+    postbag__worst_note(
+        &worst, err == POSTBAG_OK ? poll_links(e, now_us) : err);
+    /* also after an error: frames that the transport holds back must leave */
+    postbag__sender_cork(&e->sender, now_us);
+    if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)
+        return postbag__worst(&worst);
+    if (!e->is_draining)
+        postbag__worst_note(
+            &worst, postbag__outbound_send(&e->outbound, now_us,
+                        postbag__storage_stall_reason(&e->storage, now_us)));
+    postbag__worst_note(
+        &worst, postbag__sender_save(&e->sender, now_us, e->is_draining));
+    postbag__worst_note(&worst, postbag__detach_step(&e->detach, now_us));
+    postbag__witness_step(
+        &e->witness, now_us, postbag__sender_status(&e->sender).newest, 0);
+    return postbag__worst(&worst);
 }
 
-static int64_t earlier(int64_t a, int64_t b)
+/* The jobs that need no lease.  Returns the housekeeper's error. */
+static int maintain(struct engine *e, int64_t now_us, int changed)
 {
-    return a < b ? a : b;
+    int err;
+
+    handle_error(e, now_us, "repair the database",
+        postbag__repair_step(&e->repair, now_us));
+    postbag__sender_log_losses(&e->sender, now_us, 0);
+    postbag__inbound_flush(&e->inbound, now_us);
+    handle_error(e, now_us, "backfill new columns",
+        postbag__backfill_step(&e->db, &e->shared, now_us, &e->backfill_us));
+    changed |= e->db.commits != e->commits;
+    e->commits = e->db.commits;
+    postbag__housekeeper_note_damage(
+        &e->housekeeper, postbag__storage_is_damaged(&e->storage, now_us));
+    err = postbag__housekeeper_step(&e->housekeeper, now_us, changed);
+    handle_error(e, now_us, "housekeeping", err);
+    handle_error(e, now_us, "read the outbox's fill level",
+        postbag__alarm_step(&e->alarm, now_us, changed));
+    return err;
 }
 
 static int64_t next_deadline(struct engine *e, int64_t now_us)
@@ -355,98 +375,74 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     int has_work = postbag__sender_has_work(&e->sender);
     int64_t at = postbag__watch_deadline(&e->watch);
 
+    if (must_reload(e))
+        return now_us;
     at = earlier(at, postbag__lease_deadline(&e->lease, has_work));
     at = earlier(at, postbag__housekeeper_deadline(&e->housekeeper));
     at = earlier(at, postbag__live_deadline(&e->live, now_us));
     at = earlier(at, postbag__alarm_deadline(&e->alarm));
     at = earlier(at, e->backfill_us);
-    if (e->recovery.due_us != 0)
-        at = earlier(at, e->recovery.due_us);
-    if (has_changed(e))
-        return now_us;
+    at = earlier(at, postbag__repair_deadline(&e->repair));
     at = earlier(at, postbag__sender_log_deadline(&e->sender));
-    if (e->receiver != NULL)
-        at = earlier(at, e->refused_us);
-    at = earlier(at, postbag__qos0_deadline(&e->qos0));
+    at = earlier(at, postbag__inbound_deadline(&e->inbound));
     if (!e->lease.is_owner)
         return at;
-    at = earlier(at, postbag__link_deadline(&e->outbound));
-    at = earlier(at, postbag__link_deadline(&e->inbound));
-    at = earlier(at, postbag__session_deadline(&e->session));
     at = earlier(at, postbag__detach_deadline(&e->detach));
-    at = earlier(at, postbag__sender_cork_deadline(&e->sender));
-    if (e->is_draining)
-        return at; /* nothing is sent, and a stop has its own patience */
-    at = earlier(at, postbag__health_deadline(&e->health));
-    return earlier(at, postbag__sender_deadline(&e->sender, now_us));
+    return earlier(
+        at, postbag__outbound_deadline(&e->outbound, now_us, e->is_draining));
 }
 
-/* Other lanes are served as ever; what is damaged is no work to hurry for. */
-static int64_t after_damage(
-    struct engine *e, int64_t now_us, int64_t next_us, int has_sent)
+/* After an error, overdue work waits too, so that the engine does not spin. */
+static int64_t plan_next_step(
+    struct engine *e, int64_t now_us, int err, int has_sent)
 {
-    if (has_sent || e->damage_pause_us == 0)
-        e->damage_pause_us = TROUBLE_US;
-    if (has_sent)
-        return next_us;
-    e->damage_pause_us = earlier(2 * e->damage_pause_us, DAMAGED_US);
-    return now_us + e->damage_pause_us;
+    if (err == POSTBAG_OK || err == POSTBAG_EFENCED)
+        return next_deadline(e, now_us);
+    if (err == POSTBAG_EBUSY)
+        return now_us +
+               postbag__lock_pause_us(now_us - e->housekeeper.changed_us);
+    if (err != POSTBAG_ECORRUPT)
+        return now_us + STORAGE_RETRY_US;
+    return earlier(postbag__repair_deadline(&e->repair),
+        postbag__storage_damage_backoff(
+            &e->storage, now_us, next_deadline(e, now_us), has_sent));
 }
 
 int postbag__engine_step(
     struct engine *e, unsigned reasons, int64_t *next_us_out)
 {
-    int64_t now_us = e->port->mono_us(e->port->ctx);
-    int is_gone = look_at_file(e, now_us);
-    int changed = is_gone ? 0 : look(e, now_us, reasons);
-    uint32_t commits = e->db.commits;
-    uint64_t sends = postbag__sender_status(&e->sender).sends;
+    int64_t now_us = e->ctx.port->mono_us(e->ctx.port->ctx);
+    uint32_t commits;
+    uint64_t sends;
+    int changed;
     int has_sent;
+    int maintain_err;
     int err;
-    int house;
 
-    if (is_gone) {
-        postbag__engine_report(e, now_us, stalled(e, now_us));
-        *next_us_out = e->moved_us;
+    if (postbag__storage_check_file(&e->storage, now_us))
+        stop_links(e, now_us, 1);
+    if (e->storage.has_moved) {
+        report(e, now_us);
+        *next_us_out = e->storage.file_check_us;
         return POSTBAG_ESTORAGE;
     }
+    changed = refresh(e, now_us, reasons);
+    commits = e->db.commits;
+    sends = postbag__sender_status(&e->sender).sends;
     err = serve(e, now_us);
     has_sent = postbag__sender_status(&e->sender).sends != sends;
-    watch_writes(
-        e, now_us, err, e->db.commits != commits || !e->lease.is_owner);
-    if (err == POSTBAG_EFENCED && !has_changed(e))
-        lose(e, now_us);
+    postbag__storage_note_writes(&e->storage, now_us, err,
+        e->db.commits != commits || !e->lease.is_owner);
+    if (err == POSTBAG_EFENCED && !must_reload(e))
+        lose_lease(e, now_us);
     else
-        complain(e, now_us, "relay", err);
+        handle_error(e, now_us, "relay", err);
     if (err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(&e->housekeeper);
-    complain(
-        e, now_us, "repair the database", postbag__engine_recover(e, now_us));
-    postbag__sender_log_losses(&e->sender, now_us, 0);
-    postbag__qos0_step(&e->qos0, e->receiver, now_us);
-    if (e->receiver != NULL)
-        e->refused_us = postbag__receiver_tell(e->receiver, now_us);
-    complain(e, now_us, "fill the new version's columns",
-        postbag__backfill_step(&e->db, &e->shared, now_us, &e->backfill_us));
-    changed |= e->db.commits != e->commits;
-    e->commits = e->db.commits;
-    postbag__housekeeper_note_damage(&e->housekeeper, is_damaged(e, now_us));
-    house = postbag__housekeeper_step(&e->housekeeper, now_us, changed);
-    complain(e, now_us, "keep house", house);
-    complain(e, now_us, "see how full the outbox is",
-        postbag__alarm_step(&e->alarm, now_us, changed));
-    postbag__engine_report(e, now_us, stalled(e, now_us));
-    *next_us_out = next_deadline(e, now_us);
-    if (err == POSTBAG_EBUSY) /* what is overdue waits, too */
-        *next_us_out =
-            now_us + postbag__lock_pause_us(now_us - e->housekeeper.changed_us);
-    else if (err == POSTBAG_ECORRUPT)
-        *next_us_out = after_damage(e, now_us, *next_us_out, has_sent);
-    else if (err != POSTBAG_OK && err != POSTBAG_EFENCED)
-        *next_us_out = now_us + TROUBLE_US;
-    if (err == POSTBAG_ECORRUPT && e->recovery.due_us != 0)
-        *next_us_out = earlier(*next_us_out, e->recovery.due_us);
-    return err == POSTBAG_OK ? house : err;
+    maintain_err = maintain(e, now_us, changed);
+    report(e, now_us);
+    *next_us_out = plan_next_step(e, now_us, err, has_sent);
+    return err == POSTBAG_OK ? maintain_err : err;
 }
 
 int postbag__engine_is_drained(const struct engine *e)
@@ -458,20 +454,19 @@ int postbag__engine_is_drained(const struct engine *e)
 
 void postbag__engine_shut(struct engine *e)
 {
-    int64_t now_us = e->port->mono_us(e->port->ctx);
+    int64_t now_us = e->ctx.port->mono_us(e->ctx.port->ctx);
     int err = POSTBAG_OK;
 
-    stop_links(e, now_us);
+    stop_links(e, now_us, 1);
     postbag__sender_log_losses(&e->sender, now_us, 1);
-    e->live.next_us = 0;
-    /* as the owner, which we are no longer then */
-    postbag__engine_report(e, now_us, stalled(e, now_us));
+    postbag__live_hurry(&e->live);
+    report(e, now_us); /* while the lease is still held */
     if (e->lease.is_owner) {
         err = postbag__sender_release(&e->sender);
         postbag__witness_step(
             &e->witness, now_us, postbag__sender_status(&e->sender).newest, 1);
     }
-    complain(e, now_us, "save the cursor at the end", err);
-    complain(e, now_us, "let plain SQL in at the end",
+    handle_error(e, now_us, "save the cursor at shutdown", err);
+    handle_error(e, now_us, "remove the free-space guard at shutdown",
         postbag__housekeeper_shut(&e->housekeeper));
 }

@@ -1,107 +1,69 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The engine: everything below put together, one step at a time.
- * No thread, clock, randomness or socket of its own.
+ * The engine owns the relay's parts and runs them, one step at a time.  It has
+ * no thread, clock, randomness or socket of its own: those come from the port
+ * and the transports.
  *
- *   transport events --> flags, mailbox --+
- *   in-process commits --> wake ----------+--> step: drain, look, lease,
- *   other processes --> watch on -wal ----+    send, save, keep house
+ * transport events --> flags, results --+   in-process commits --> wake
+ * ----------+--> step: refresh, lease, poll links,   other processes --> watch
+ * on -wal ----+    send, save, maintain, report
+ *
+ * An error in one part of a step does not keep the others from running.  No
+ * transaction is open while a transport is called: its callbacks write to the
+ * same database while they hold the transport's lock.
  */
 #ifndef POSTBAG_SRC_ENGINE_H
 #define POSTBAG_SRC_ENGINE_H
 
 #include "db/watch.h"
-#include "engine/health.h"
-#include "engine/live.h"
-#include "engine/standstill.h"
-#include "inbox/consumers.h"
-#include "inbox/order.h"
-#include "inbox/qos0_queue.h"
-#include "inbox/receiver.h"
-#include "inbox/session.h"
+#include "engine/inbound.h"
+#include "engine/outbound.h"
+#include "engine/repair.h"
 #include "maintenance/alarm.h"
 #include "maintenance/detach.h"
-#include "maintenance/housekeeper.h"
-#include "maintenance/witness.h"
-#include "recovery/recovery.h"
-#include "sender/sender.h"
 
 struct engine {
-    const struct postbag_config *config; /* borrowed: postbag.c's copy */
-    const struct postbag_port *port;
+    struct engine_context ctx; /* lends the next four to the parts */
     struct log log;
     struct shared shared;
     struct db db;
     struct lease lease;
+
+    struct settings settings;
+    struct connection out, in;
     struct sender sender;
-    struct detach detach;
-    struct housekeeper housekeeper;
-    struct live live;
-    struct health health;
-    struct alarm alarm;
+    struct outbound outbound;
+    struct inbound inbound;
+    struct storage_state storage;
+    struct repair repair;
     struct watch watch;
+    struct live live;
+
+    struct housekeeper housekeeper;
+    struct detach detach;
     struct file_witness witness;
-    struct link outbound, inbound;
-    struct session session; /* of inbound */
-    struct qos0_queue qos0;
-    struct mailbox mailbox;
-    struct settled letter; /* the one that is being settled ... */
-    int has_letter;        /* ... again, once the database is not busy */
-    struct postbag_transport_events outbound_events, inbound_events;
-    uint32_t max_payload; /* the database's */
-    const struct postbag_profile *profile;
-    struct receiver *receiver;         /* NULL: no commands */
-    struct order_rules order;          /* of consumers without their own */
-    const struct consumers *consumers; /* borrowed */
-    int is_watching;  /* the port sees writes of other processes */
-    int is_draining;  /* postbag_stop: take no new rows */
-    uint32_t commits; /* of our connection, as last seen */
-    int last_error;   /* told already */
-    int64_t told_us;
-    int64_t damage_us; /* when damage was met last; 0: never */
-    int64_t damage_pause_us;
-    int64_t refused_us;  /* more to tell of commands no handler will see */
+    struct alarm alarm;
     int64_t backfill_us; /* the next batch of a migration */
-    int64_t moved_us;    /* look again whether the file is still there */
-    int has_moved;       /* it is not: nothing is sent */
-    struct standstill standstill;
-    struct recovery recovery;
-    int is_reload_told; /* the log says why the relay reloads */
+
+    uint32_t commits; /* db.commits at the last step */
+    int is_draining;  /* set by postbag_stop: send nothing new */
 };
 
+/* Borrows config and consumers; owns config's transports, even on failure.
+ * Checks every option before it touches storage: relay --check relies on it. */
 POSTBAG_CHECK int postbag__engine_open(struct engine *e,
     const struct postbag_config *config, const struct consumers *consumers,
     struct postbag_fault *why);
 void postbag__engine_close(struct engine *e);
-/* reasons: what ended the last wait; all bits if unknown. */
-POSTBAG_CHECK int postbag__engine_step(
+/* reasons: what ended the last wait; all bits if unknown.  Errors are
+ * logged. */
+int postbag__engine_step(
     struct engine *e, unsigned reasons, int64_t *next_us_out);
-/* Nothing is in flight and nothing unsaved. */
+/* Nothing is in flight and nothing is unsaved. */
 int postbag__engine_is_drained(const struct engine *e);
-/* Save what can be saved, disconnect, give the lease back. */
+/* Disconnect, save what can be saved and release the lease. */
 void postbag__engine_shut(struct engine *e);
-
-/* Of engine_recover.c.  reload: the anchor has found a change, and the links
- * are stopped; forget what is in memory and contend for the lease again.
- * recover: look for damage and missing rows, if that is due. */
-POSTBAG_CHECK int postbag__engine_reload(struct engine *e, int64_t now_us);
-POSTBAG_CHECK int postbag__engine_recover(struct engine *e, int64_t now_us);
-/* Bring problem state database_damage up to date. */
-POSTBAG_CHECK int postbag__engine_read_damage(struct engine *e);
-/* Of engine_report.c: bring the meter and the live state up to date.  stalled:
- * why nothing can be saved; "": it can. */
-void postbag__engine_report(
-    struct engine *e, int64_t now_us, const char *stalled);
-/* The destination has become ours. */
-void postbag__engine_note_office(struct engine *e, int64_t now_us);
-/* Between the engine's own files.  take: what does not fit option profile, or
- * any broker, is refused before the file is touched.  open: store that profile;
- * without the option the destination's holds for us, too. */
-POSTBAG_CHECK int postbag__engine_take_profile(struct engine *e);
-POSTBAG_CHECK int postbag__engine_open_profile(struct engine *e);
-/* Likewise of what may wait: the options before the file is touched; then what
- * they give is stored and told, and the rest stays as the database has it. */
-POSTBAG_CHECK int postbag__engine_check_limits(struct engine *e);
-POSTBAG_CHECK int postbag__engine_open_limits(struct engine *e);
+/* Destroy the transports of a config that no engine has taken. */
+void postbag__destroy_transports(const struct postbag_config *config);
 
 #endif

@@ -16,11 +16,11 @@ enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 static int read_status(const struct health *h, const struct moment *now,
     struct postbag_status *out)
 {
-    int err = postbag__pin(h->db);
+    int err = postbag__pin(h->ctx->db);
 
     if (err == POSTBAG_OK)
-        err = postbag__status_read(h->db, h->dest, now, out);
-    postbag__rollback(h->db);
+        err = postbag__status_read(h->ctx->db, h->ctx->config->dest, now, out);
+    postbag__rollback(h->ctx->db);
     return err;
 }
 
@@ -48,7 +48,8 @@ static size_t describe(
     const struct health *h, int64_t now_us, char *out, size_t size)
 {
     const struct sender_status s = postbag__sender_status(h->sender);
-    struct moment now = postbag__moment_at(h->port, h->boot, now_us);
+    struct moment now =
+        postbag__moment_at(h->ctx->port, h->ctx->lease->boot, now_us);
     char at[RFC3339_SIZE];
     char ledger[192];
 
@@ -58,8 +59,9 @@ static size_t describe(
         "{\"state\":\"online\",\"dest\":\"%s\",\"time\":\"%s\","
         "\"interval_s\":%lu,\"paused\":%s,\"stalled\":\"%s\",\"held\":%lld,"
         "\"dead\":%lld,%s%s}",
-        h->dest, at, (unsigned long)h->interval_s,
-        s.is_paused ? "true" : "false", h->told.stalled, (long long)s.held,
+        h->ctx->config->dest, at,
+        (unsigned long)h->ctx->config->health_interval_s,
+        s.is_paused ? "true" : "false", h->reported.stalled, (long long)s.held,
         (long long)s.dead, ledger, s.bulk_waits ? ",\"bulk_waits\":true" : "");
     return strlen(out);
 }
@@ -74,7 +76,7 @@ static void fail(struct health *h, int64_t now_us, const char *why)
     rest_us = (int64_t)REST_US << h->failures;
     h->rest_us = now_us + rest_us;
     h->due_us = 0;
-    postbag__log(h->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+    postbag__log(h->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "the health message was not taken: %s; again in %lld s", why,
         (long long)(rest_us / 1000000));
 }
@@ -83,7 +85,7 @@ static void publish(struct health *h, int64_t now_us)
 {
     const struct sender_status s = postbag__sender_status(h->sender);
     char text[512];
-    const struct postbag_frame frame = {.topic = h->topic,
+    const struct postbag_frame frame = {.topic = h->ctx->config->health_topic,
         .payload = text,
         .payload_len = describe(h, now_us, text, sizeof(text)),
         .retain = 1};
@@ -91,29 +93,29 @@ static void publish(struct health *h, int64_t now_us)
 
     if (err != POSTBAG_OK) {
         fail(h, now_us,
-            err == POSTBAG_EINVAL ? h->db->fault.text
+            err == POSTBAG_EINVAL ? h->ctx->db->fault.text
                                   : postbag_error_text(err));
         return;
     }
     h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
     h->behind = s.in_flight > 0 ? s.sends : 0;
-    h->due_us = now_us + (int64_t)h->interval_s * 1000000;
+    h->due_us = now_us + (int64_t)h->ctx->config->health_interval_s * 1000000;
 }
 
 /* The rest begins with the answer: however slow the link, rows have a turn. */
 void postbag__health_settle(
-    struct health *h, const struct settled *letter, int64_t now_us)
+    struct health *h, const struct settled *result, int64_t now_us)
 {
-    if (letter->token != SENDER_ASIDE_TOKEN)
+    if (result->token != SENDER_ASIDE_TOKEN)
         return;
     h->answer_us = 0;
-    if (letter->err == POSTBAG_ELINK)
+    if (result->err == POSTBAG_ELINK)
         h->cut = h->link->generation;
     h->rest_us = now_us + REST_US;
-    if (letter->err == POSTBAG_OK)
+    if (result->err == POSTBAG_OK)
         h->failures = 0;
-    else if (letter->err == POSTBAG_EREFUSED)
-        fail(h, now_us, postbag_reason_text(letter->reason, 0));
+    else if (result->err == POSTBAG_EREFUSED)
+        fail(h, now_us, postbag_reason_text(result->reason, 0));
     else
         fail(h, now_us, "the connection ended");
 }
@@ -124,7 +126,8 @@ static int is_on(const struct health *h)
 {
     const struct link *l = h->link;
 
-    return h->topic[0] != '\0' && l->state == LINK_UP && !l->is_leaving;
+    return h->ctx->config->health_topic[0] != '\0' && l->state == LINK_UP &&
+           !l->is_leaving;
 }
 
 static int is_same(const struct health_news *a, const struct health_news *b)
@@ -145,9 +148,9 @@ static void take_news(struct health *h, const char *stalled)
         .dead = s.dead,
         .stalled = stalled};
 
-    if (!is_same(&news, &h->told))
+    if (!is_same(&news, &h->reported))
         h->due_us = 0;
-    h->told = news;
+    h->reported = news;
 }
 
 static int64_t next_us(const struct health *h)

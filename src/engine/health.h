@@ -12,6 +12,7 @@
 #ifndef POSTBAG_SRC_HEALTH_H
 #define POSTBAG_SRC_HEALTH_H
 
+#include "engine/context.h"
 #include "sender/sender.h"
 
 #define HEALTH_WILL "{\"state\":\"offline\"}"
@@ -26,17 +27,11 @@ struct health_news {
 
 /* Fill the first group; zeros for the rest. */
 struct health {
+    const struct engine_context *ctx;
     struct sender *sender;
-    struct db *db;
-    const struct log *log;
     const struct link *link;
-    const struct postbag_port *port;
-    const uint8_t *boot;
-    const char *dest;
-    const char *topic; /* "": off */
-    uint32_t interval_s;
 
-    struct health_news told;
+    struct health_news reported;
     int64_t due_us;    /* the next one, also without news */
     int64_t rest_us;   /* none before */
     int64_t answer_us; /* one is in flight, at most until then; 0: none is */
@@ -48,9 +43,9 @@ struct health {
 /* Send one if it is time.  Before rows are sent, no transaction open. */
 void postbag__health_step(
     struct health *h, int64_t now_us, const char *stalled);
-/* Any letter; it takes its own. */
+/* Any result; it takes its own. */
 void postbag__health_settle(
-    struct health *h, const struct settled *letter, int64_t now_us);
+    struct health *h, const struct settled *result, int64_t now_us);
 /* Why the connection must end; NULL: it must not. */
 const char *postbag__health_gives_up(struct health *h, int64_t now_us);
 int64_t postbag__health_deadline(const struct health *h);

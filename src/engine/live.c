@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/live_path.h"
 #include "base/side_file.h"
 
@@ -24,8 +25,7 @@ int postbag__live_open(struct live *l, const struct postbag_port *port,
     l->is_off = strcmp(run_dir, "none") == 0;
     if (err != POSTBAG_OK || l->is_off)
         return err;
-    for (size_t i = 0; i < sizeof(boot); i++)
-        (void)snprintf(l->boot + 2 * i, 3, "%02x", (unsigned)boot[i]);
+    (void)postbag__hex_encode(l->boot, boot, sizeof(boot));
     return postbag__live_path(run_dir, db_path, dest, l->path, sizeof(l->path));
 }
 
@@ -192,6 +192,11 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     }
     write_file(l);
     (void)report_failure(l, log, now_us);
+}
+
+void postbag__live_hurry(struct live *l)
+{
+    l->next_us = 0;
 }
 
 /* Whether there is news then, the step will see; it looks at no facts before

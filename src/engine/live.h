@@ -67,6 +67,8 @@ void postbag__live_stop(struct live *l);
  * alone for a minute: a read-only /run is no reason to stop relaying. */
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     const struct live_facts *facts);
+/* Let the next step write at once. */
+void postbag__live_hurry(struct live *l);
 /* While a write must wait: when it need no longer.  Else never. */
 int64_t postbag__live_deadline(const struct live *l, int64_t now_us);
 

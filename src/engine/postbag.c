@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public face: a handle that owns the engine, its thread and the
- * workers.  postbag_start runs step and wait in turn; who calls postbag_step by
- * hand does the same in a loop of his own.
+ * The public handle: it owns the engine, its thread and the list of consumers.
+ * postbag_start alternates step and wait; an application that calls
+ * postbag_step does the same in its own loop.
  */
 #include <stdatomic.h>
 #include <string.h>
@@ -14,26 +14,23 @@
 #include "base/mem.h"
 #include "engine/engine.h"
 #include "engine/postbag.h"
-#include "inbox/worker_pool.h"
 #include "postbag/inbox.h"
 #include "postbag/postbag.h"
 #include "postbag/stats.h"
 
 enum { ALL_REASONS = POSTBAG_WOKEN | POSTBAG_FILE_CHANGED };
-enum { DRAIN_POLL_US = 50 * 1000, TROUBLE_US = 500 * 1000 };
+enum { DRAIN_POLL_US = 50 * 1000 };
 
 struct postbag {
     struct postbag_config config;
     struct consumers consumers;
     struct engine engine;
-    struct worker_pool *workers;
     struct postbag_thread *thread;
-    struct postbag_wake *nap; /* of that thread; nobody rings it */
+    struct postbag_wake *nap; /* never signalled: for short sleeps */
     struct burst burst;
     int is_prepared; /* receiver and workers exist; no more consumers */
     int is_running;
     int is_drained;    /* what postbag_stop answers */
-    int step_error;    /* of the last step on the thread */
     atomic_uint due_s; /* when the thread's next step begins, or its last did */
     atomic_int stop;
     int64_t stop_us; /* until when to wait for PUBACKs */
@@ -49,16 +46,6 @@ static int64_t now_us(const struct postbag *p)
     return p->config.port->mono_us(p->config.port->ctx);
 }
 
-static void destroy_transports(const struct postbag_config *config)
-{
-    if (config == NULL)
-        return;
-    if (config->transport != NULL)
-        config->transport->ops->destroy(config->transport);
-    if (config->inbound != NULL)
-        config->inbound->ops->destroy(config->inbound);
-}
-
 int postbag_open(struct postbag **out, const struct postbag_config *config,
     struct postbag_fault *why)
 {
@@ -66,18 +53,18 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
     int err;
 
     if (out == NULL || config == NULL) {
-        destroy_transports(config);
+        postbag__destroy_transports(config);
         return postbag__fail(why, POSTBAG_EINVAL, "open: NULL argument");
     }
     *out = NULL;
     p = postbag__alloc(sizeof(*p));
     if (p == NULL) {
-        destroy_transports(config);
+        postbag__destroy_transports(config);
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory");
     }
     err = postbag__config_copy(&p->config, config, why);
     if (err != POSTBAG_OK) {
-        destroy_transports(config);
+        postbag__destroy_transports(config);
         goto fail;
     }
     atomic_init(&p->stop, 0);
@@ -85,7 +72,7 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
     err = postbag__engine_open(&p->engine, &p->config, &p->consumers, why);
     if (err != POSTBAG_OK)
         goto fail;
-    p->consumers.versions = p->engine.order;
+    p->consumers.versions = p->engine.settings.order;
     *out = p;
     return POSTBAG_OK;
 fail:
@@ -133,7 +120,7 @@ int postbag_on_slow(struct postbag *p, const char *consumer, const char *filter,
     return add_consumer(p, &one);
 }
 
-/* The consumer's own word, or the option's. */
+/* The consumer's own rule, or else the option. */
 static const char *word(const char *own, const char *option)
 {
     return own != NULL ? own : option;
@@ -171,54 +158,16 @@ int postbag_on_versions(struct postbag *p, const char *consumer,
     return err;
 }
 
-static int open_inbox(struct postbag *p, struct postbag_fault *why)
-{
-    struct inbox_config c = {
-        .db_path = p->config.db_path,
-        .port = p->config.port,
-        .log = p->engine.log,
-        .consumers = &p->consumers,
-        .shared = &p->engine.shared,
-        .accept_ms = p->config.inbox_accept_ms,
-        .max_payload = p->engine.max_payload,
-        .reply_topics = p->config.reply_topics,
-        .identity = p->config.identity,
-        .no_identity = p->config.no_identity,
-        .health_topic = p->config.health_topic,
-        .loop_limit = p->config.inbox_loop_limit,
-        .retry_base_ms = p->config.retry_base_ms,
-        .retry_cap_ms = p->config.retry_cap_ms,
-        .max_attempts = p->config.max_attempts,
-        .reply_dead = p->config.reply_dead,
-    };
-    int err = postbag__worker_pool_open(&p->workers, &c, why);
-
-    if (err != POSTBAG_OK)
-        return err;
-    c.wakes = postbag__worker_pool_wakes(p->workers, &c.wake_count);
-    return postbag__receiver_open(&p->engine.receiver, &c, why);
-}
-
 /* Once, when the list of consumers is complete. */
 static int prepare(struct postbag *p)
 {
-    struct postbag_fault why;
-    int err;
+    int err = POSTBAG_OK;
 
-    if (p->is_prepared || p->consumers.count == 0) {
-        p->is_prepared = 1;
-        return POSTBAG_OK;
-    }
-    err = open_inbox(p, &why);
-    if (err != POSTBAG_OK) {
-        postbag__log_fault(
-            &p->engine.log, POSTBAG_LOG_ERROR, "prepare for commands", &why);
-        postbag__worker_pool_close(p->workers);
-        p->workers = NULL;
-        return err;
-    }
-    p->is_prepared = 1;
-    return POSTBAG_OK;
+    if (!p->is_prepared && p->consumers.count > 0)
+        err = postbag__inbound_prepare(
+            &p->engine.inbound, p->engine.settings.max_payload);
+    p->is_prepared = err == POSTBAG_OK;
+    return err;
 }
 
 /* ---- running ---- */
@@ -253,7 +202,7 @@ int postbag_stats(const struct postbag *p, struct postbag_stats *out)
     return postbag__hand_out(out, &full, sizeof(full));
 }
 
-/* Has a stop come to its end: nothing in flight, or no patience left? */
+/* A stop is complete when the engine is drained or the grace period is over. */
 static int has_stopped(struct postbag *p)
 {
     if (!atomic_load(&p->stop))
@@ -263,7 +212,8 @@ static int has_stopped(struct postbag *p)
     return p->is_drained || now_us(p) >= p->stop_us;
 }
 
-/* No nap while messages wait for the PUBACKs of others: the link would idle. */
+/* During a burst, nap to batch work; but not while messages wait for room in
+ * the window, since the link would idle. */
 static unsigned wait_until(struct postbag *p, int64_t until_us)
 {
     const struct postbag_port *port = p->config.port;
@@ -288,8 +238,8 @@ static void run(void *arg)
         int64_t next_us;
 
         note_due(p, now_us(p));
-        /* the step told its error to the log and planned the next try */
-        p->step_error = postbag__engine_step(&p->engine, reasons, &next_us);
+        /* the step has logged its error and scheduled a retry */
+        (void)postbag__engine_step(&p->engine, reasons, &next_us);
         if (atomic_load(&p->stop) && next_us > now_us(p) + DRAIN_POLL_US)
             next_us = now_us(p) + DRAIN_POLL_US;
         note_due(p, next_us);
@@ -305,7 +255,7 @@ static void halt(struct postbag *p, uint32_t grace_ms)
 {
     p->stop_us = now_us(p) + (int64_t)grace_ms * 1000;
     p->is_drained = 0;
-    postbag__worker_pool_stop(p->workers);
+    postbag__worker_pool_stop(p->engine.inbound.workers);
     atomic_store(&p->stop, 1);
     postbag_wake(p);
     if (p->thread != NULL)
@@ -328,9 +278,9 @@ static int start_threads(struct postbag *p)
     if (err == POSTBAG_OK)
         err = port->thread_start(
             port->ctx, &p->thread, "postbag-relay", niceness, run, p);
-    if (err != POSTBAG_OK || p->workers == NULL)
+    if (err != POSTBAG_OK || p->engine.inbound.workers == NULL)
         return err;
-    return postbag__worker_pool_start(p->workers);
+    return postbag__worker_pool_start(p->engine.inbound.workers);
 }
 
 int postbag_start(struct postbag *p)
@@ -364,7 +314,7 @@ int postbag_step(struct postbag *p, int64_t *next_us_out)
     if (p->is_running)
         return POSTBAG_ESTATE;
     port = p->config.port;
-    *next_us_out = now_us(p) + TROUBLE_US;
+    *next_us_out = now_us(p) + STORAGE_RETRY_US;
     err = prepare(p);
     if (err != POSTBAG_OK)
         return err;
@@ -383,9 +333,9 @@ int postbag_work(struct postbag *p, int *did_out)
     if (p->is_running)
         return POSTBAG_ESTATE;
     err = prepare(p);
-    if (err != POSTBAG_OK || p->workers == NULL)
+    if (err != POSTBAG_OK || p->engine.inbound.workers == NULL)
         return err;
-    return postbag__worker_pool_run_one(p->workers, did_out);
+    return postbag__worker_pool_run_one(p->engine.inbound.workers, did_out);
 }
 
 void postbag_wake(struct postbag *p)
@@ -399,8 +349,8 @@ void postbag_link_hint(struct postbag *p, int is_up)
 {
     if (p == NULL)
         return;
-    postbag__link_note_hint(&p->engine.outbound, is_up);
-    postbag__link_note_hint(&p->engine.inbound, is_up);
+    postbag__link_note_hint(&p->engine.out.link, is_up);
+    postbag__link_note_hint(&p->engine.in.link, is_up);
     postbag_wake(p);
 }
 
@@ -416,8 +366,8 @@ void postbag_reconnect(struct postbag *p)
 {
     if (p == NULL)
         return;
-    postbag__link_note_renewal(&p->engine.outbound);
-    postbag__link_note_renewal(&p->engine.inbound);
+    postbag__link_note_renewal(&p->engine.out.link);
+    postbag__link_note_renewal(&p->engine.in.link);
     postbag_wake(p);
 }
 
@@ -436,7 +386,6 @@ void postbag_close(struct postbag *p)
     if (p->is_running)
         halt(p, 0);
     postbag__engine_close(&p->engine);
-    postbag__worker_pool_close(p->workers);
     postbag__consumers_free(&p->consumers);
     postbag__config_free(&p->config);
     postbag__free(p);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Calls the application's on_pressure callback when the outbox crosses a fill level.  Does nothing without a callback. */
+/* Calls the application's on_pressure callback when the outbox crosses a fill
+ * level.  Does nothing without a callback. */
 #ifndef POSTBAG_SRC_ALARM_H
 #define POSTBAG_SRC_ALARM_H
 

@@ -6,13 +6,13 @@
  * lease in a table would need renewals, which would write to an idle database.)
  *
  * SQLite before 3.51.3 (except 3.50.7 and 3.44.6) has the WAL-reset bug: if a
- * commit restarts a fully copied WAL just as a checkpoint begins, new frames are
- * taken for copied ones and are lost.  On such versions our own checkpoints hold
- * the write lock, so no commit can interfere.  Those of other programs are made
- * harmless by the "pin", a read transaction that is always open.  If it began
- * while frames were left to copy, it keeps the WAL from restarting; otherwise it
- * keeps checkpoints from writing to the database file.  The pin is moved only
- * under the write lock.
+ * commit restarts a fully copied WAL just as a checkpoint begins, new frames
+ * are taken for copied ones and are lost.  On such versions our own checkpoints
+ * hold the write lock, so no commit can interfere.  Those of other programs are
+ * made harmless by the "pin", a read transaction that is always open.  If it
+ * began while frames were left to copy, it keeps the WAL from restarting;
+ * otherwise it keeps checkpoints from writing to the database file.  The pin is
+ * moved only under the write lock.
  */
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H
 #define POSTBAG_SRC_HOUSEKEEPER_H

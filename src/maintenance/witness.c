@@ -17,7 +17,8 @@ static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
 /* ---- the witness file's format ---- */
 
-/* The file is not synced, so a power cut may truncate it: "end" detects that. */
+/* The file is not synced, so a power cut may truncate it: "end" detects
+ * that. */
 size_t postbag__witness_format(
     const struct witness_note *n, char out[WITNESS_NOTE_BYTES])
 {
@@ -94,7 +95,9 @@ static int is_other_file(uint64_t a, uint64_t b)
     return a != b && a != 0 && b != 0;
 }
 
-/* A new file with the same path and all noted rows is not a copy: it was dumped and reloaded, or its file system has no stable file ids.  A renamed file is not a copy either. */
+/* A new file with the same path and all noted rows is not a copy: it was dumped
+ * and reloaded, or its file system has no stable file ids.  A renamed file is
+ * not a copy either. */
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {
@@ -128,7 +131,8 @@ static void hash(const void *bytes, size_t len, void *out, size_t size)
     memcpy(out, digest, size);
 }
 
-/* The machine id is confidential (machine-id(5)), so only its hash is stored. */
+/* The machine id is confidential (machine-id(5)), so only its hash is
+ * stored. */
 static void read_machine(struct file_witness *w)
 {
     uint8_t id[16];

@@ -90,14 +90,16 @@ static int64_t next_try(const struct link *l)
     return l->next_us > l->hold_us ? l->next_us : l->hold_us;
 }
 
-/* The start jitter is never shortened: devices that regain power together also regain their network and time together. */
+/* The start jitter is never shortened: devices that regain power together also
+ * regain their network and time together. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
         l->next_us = now_us;
 }
 
-/* Each "network gone" hint extends the pause; only two are logged.  The pause is bounded because the opposite hint may get lost. */
+/* Each "network gone" hint extends the pause; only two are logged.  The pause
+ * is bounded because the opposite hint may get lost. */
 static void pause_attempts(struct link *l, int64_t now_us)
 {
     if (now_us >= l->hold_us)
@@ -143,7 +145,8 @@ static void follow_clock(struct link *l, int64_t now_us)
 
 /* ---- backing off ---- */
 
-/* Only a stable connection resets the backoff.  One that was used must also have been acknowledged: a broker may accept messages and never answer. */
+/* Only a stable connection resets the backoff.  One that was used must also
+ * have been acknowledged: a broker may accept messages and never answer. */
 static int is_stable(const struct link *l, int64_t now_us)
 {
     return l->state == LINK_UP && (l->proved || !l->was_used) &&
@@ -176,7 +179,8 @@ static void log_failure(const struct link *l, int64_t now_us)
         is_held ? ", since the network is gone" : "");
 }
 
-/* Schedule the next attempt after a failure.  A stable connection is retried on the same server, any other on the next one. */
+/* Schedule the next attempt after a failure.  A stable connection is retried on
+ * the same server, any other on the next one. */
 static void back_off(struct link *l, int64_t now_us)
 {
     int is_taken = l->verdict == LINK_TAKEN_OVER;
@@ -404,7 +408,8 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
 
 /* ---- up ---- */
 
-/* When to return to the first server.  Not while the network is reported gone, since the new connection would fail. */
+/* When to return to the first server.  Not while the network is reported gone,
+ * since the new connection would fail. */
 static int64_t leave_us(const struct link *l)
 {
     int64_t at_us = l->up_us + (int64_t)l->options.first_server_s * 1000000;

@@ -90,9 +90,11 @@ enum link_change postbag__link_step(struct link *l, int64_t now_us);
 int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
-/* The cause of the failures was removed: shorten the wait as if there had been only this many. */
+/* The cause of the failures was removed: shorten the wait as if there had been
+ * only this many. */
 void postbag__link_ease(struct link *l, int64_t now_us, uint32_t failures);
-/* Complete a planned disconnect, once nothing is in flight or next_us has passed.  Afterwards every send has settled. */
+/* Complete a planned disconnect, once nothing is in flight or next_us has
+ * passed.  Afterwards every send has settled. */
 void postbag__link_leave(struct link *l, int64_t now_us);
 /* Subscribe on a new connection and start the SUBACK timer. */
 void postbag__link_subscribe(

@@ -45,7 +45,7 @@ class Days(rig.Case):
                      "the log is purged")
         self.assertEqual(gateway.end(), 0)
         self.assertIn("the live state cannot be written", gateway.err())
-        self.assertNotIn("keep house", gateway.err())
+        self.assertNotIn("housekeeping:", gateway.err())
 
     def test_read_only_root_without_tmp_says_what_it_lacks(self):
         self.command("init", self.db_path, "--prepare", "4194304")

@@ -46,7 +46,7 @@ void relay_init(struct relay *r, struct world *w)
     memset(r, 0, sizeof(*r));
     r->world = w;
     r->sender = &r->e.sender;
-    r->link = &r->e.outbound;
+    r->link = &r->e.out.link;
     r->options.struct_size = sizeof(r->options);
     r->options.db_path = w->t.path;
     r->options.port = &w->sim.port;

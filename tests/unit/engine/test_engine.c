@@ -84,7 +84,7 @@ static void test_engine_without_a_watch_looks_once_a_second(void **state)
 
     b->w.sim.fails[SIM_WAKE_WATCH] = POSTBAG_EIO;
     r = bench_up(b);
-    assert_has(r->log, "looking once a second");
+    assert_has(r->log, "polling once a second");
     relay_put(r, "t", 1);
     relay_idle_ms(r, 1001);
     assert_int_equal(r->out->count, 1);

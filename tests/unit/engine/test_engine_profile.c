@@ -59,7 +59,7 @@ static void test_engine_profile_defaults_suit_every_profile(void **state)
     for (size_t i = 0; i < COUNT(names); i++) {
         b->r.options.profile = names[i];
         relay_open(&b->r);
-        assert_string_equal(b->r.e.profile->name, names[i]);
+        assert_string_equal(b->r.e.settings.profile->name, names[i]);
         assert_string_equal(b->r.out->checked->name, names[i]);
         assert_string_equal(
             sql_text(b->w.t.app, "SELECT profile FROM outbox_dest"), names[i]);
@@ -148,7 +148,7 @@ static void test_engine_profile_without_a_profile_obeys_the_stored_one(
     close_for_another(b);
     b->r.options.profile = NULL;
     relay_open(&b->r);
-    assert_string_equal(b->r.e.profile->name, "aws");
+    assert_string_equal(b->r.e.settings.profile->name, "aws");
     sql_fails(b->w.t.app, "profile aws: topic has more than 7 slashes",
         "INSERT INTO outbox(topic, payload) VALUES ('1/2/3/4/5/6/7/8/9', '')");
     close_for_another(b);

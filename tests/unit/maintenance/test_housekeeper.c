@@ -435,7 +435,7 @@ static void test_housekeeper_without_a_lock_file_tries_again(void **state)
     relay_open(r);
     relay_run_ms(r, 1000);
     assert_null(r->e.housekeeper.lock);
-    assert_has(r->log, "keep house");
+    assert_has(r->log, "housekeeping");
     relay_idle_ms(r, 3000); /* also between two attempts */
     assert_int_equal(r->e.shared.meter.housekeeping_failing.count, 1);
     b->w.sim.fails[SIM_LOCK_FILE] = 0;

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/connection.h"
+
+#include "base/printable.h"
+
+enum {
+    NO_MATCHING_SUBSCRIBERS = 0x10,
+    RECEIVE_MAX = 16, /* bounds the burst of a redelivery */
+    PACKET_HEADROOM = 4 << 20
+};
+
+static void wake_engine(const struct connection *c)
+{
+    c->ctx->port->wake(c->ctx->port->ctx, c->ctx->shared->wake);
+}
+
+static int64_t mono_us(const struct connection *c)
+{
+    return c->ctx->port->mono_us(c->ctx->port->ctx);
+}
+
+static void on_up(
+    void *arg, uint32_t generation, const struct postbag_link *info)
+{
+    struct connection *c = arg;
+
+    postbag__link_note_up(&c->link, generation, info);
+    wake_engine(c);
+}
+
+static void on_lost(
+    void *arg, uint32_t generation, int err, int reason, const char *text)
+{
+    struct connection *c = arg;
+
+    postbag__link_note_lost(&c->link, generation, err, reason, text);
+    wake_engine(c);
+}
+
+static void on_subscribed(void *arg, uint32_t generation)
+{
+    struct connection *c = arg;
+
+    postbag__link_note_subscribed(&c->link, generation);
+    wake_engine(c);
+}
+
+static void on_settled(
+    void *arg, uint32_t token, int err, int reason, const char *text)
+{
+    struct connection *c = arg;
+    struct meter *m = &c->ctx->shared->meter;
+    struct settled result = {.token = token, .err = err, .reason = reason};
+
+    if (c->results == NULL)
+        return;
+    if (err == POSTBAG_OK && reason == NO_MATCHING_SUBSCRIBERS &&
+        postbag__meter_count(&m->no_subscribers, mono_us(c)))
+        postbag__log(c->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "the broker accepts messages that nobody subscribes to (PUBACK"
+            " 0x10), %u so far: they count as delivered",
+            atomic_load(&m->no_subscribers.count));
+    if (text != NULL)
+        postbag__printable(result.text, sizeof(result.text), text);
+    if (postbag__mailbox_post(c->results, &result) != POSTBAG_OK)
+        postbag__log(c->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_EPROTO,
+            "the transport settled more sends than it accepted");
+    wake_engine(c);
+}
+
+int postbag__connection_drop(
+    struct connection *c, const struct postbag_frame *f, const char *advice)
+{
+    char topic[80];
+
+    if (postbag__meter_count(&c->ctx->shared->meter.unsolicited, mono_us(c))) {
+        postbag__printable(topic, sizeof(topic), f->topic);
+        postbag__log(c->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "%s link: dropped an unsolicited message on %s%s",
+            c->link.options.name, topic, advice);
+    }
+    wake_engine(c);
+    return POSTBAG_OK;
+}
+
+/* Some services reply on the connection that a request came from.  That is not
+ * a command: an outbound connection may lead to another broker. */
+static int on_arrived(
+    void *arg, uint32_t generation, const struct postbag_frame *f)
+{
+    struct connection *c = arg;
+    int err = c->receive != NULL ? c->receive(c->receive_arg, generation, f)
+                                 : postbag__connection_drop(c, f, "");
+
+    if (err == POSTBAG_OK)
+        postbag__link_note_arrived(&c->link);
+    return err;
+}
+
+/* The transport buffers a whole packet before we can check its size, so ask the
+ * broker to send no huge one (MQTT 5).  It drops those silently, so the limit
+ * is generous: a command that is somewhat too large still arrives and becomes a
+ * dead letter. */
+static uint32_t max_packet(uint32_t max_payload)
+{
+    uint64_t bytes = 2 * (uint64_t)max_payload + PACKET_HEADROOM;
+
+    return bytes > UINT32_MAX ? 0 : (uint32_t)bytes;
+}
+
+void postbag__connection_init(struct connection *c,
+    const struct engine_context *ctx, const char *name,
+    struct postbag_transport *transport, uint32_t max_payload)
+{
+    const struct postbag_config *config = ctx->config;
+    const struct link_options options = {
+        .name = name,
+        .connect_timeout_ms = config->connect_timeout_ms,
+        .reconnect_base_ms = config->reconnect_base_ms,
+        .reconnect_cap_ms = config->reconnect_cap_ms,
+        .stable_ms = config->stable_ms,
+        .start_jitter_ms = config->start_jitter_ms,
+        .first_server_s = config->first_server_s,
+        .ack_timeout_ms = config->ack_timeout_ms,
+        .max_packet = max_packet(max_payload),
+    };
+
+    c->ctx = ctx;
+    c->events = (struct postbag_transport_events){.ctx = c,
+        .up = on_up,
+        .lost = on_lost,
+        .settled = on_settled,
+        .arrived = on_arrived,
+        .subscribed = on_subscribed};
+    postbag__link_init(
+        &c->link, ctx->port, ctx->log, transport, &c->events, &options);
+}
+
+void postbag__connection_attach_outbound(struct connection *c,
+    struct mailbox *results, const char *will_topic, const char *will_payload)
+{
+    c->results = results;
+    c->link.options.will_topic = will_topic;
+    c->link.options.will_payload = will_payload;
+}
+
+void postbag__connection_attach_inbound(
+    struct connection *c, connection_receiver *receive, void *arg)
+{
+    c->receive = receive;
+    c->receive_arg = arg;
+    c->link.options.session_expiry_s = c->ctx->config->session_expiry_s;
+    c->link.options.receive_max = RECEIVE_MAX;
+}
+
+const char *postbag__connection_state(const struct connection *c)
+{
+    static const char *const names[] = {[LINK_OFF] = "off",
+        [LINK_WAITING] = "down",
+        [LINK_CONNECTING] = "connecting",
+        [LINK_UP] = "up"};
+
+    return names[c->link.state];
+}

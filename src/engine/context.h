@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* What every part of the engine borrows.  Fixed once the engine is open. */
+#ifndef POSTBAG_SRC_CONTEXT_H
+#define POSTBAG_SRC_CONTEXT_H
+
+#include "base/log.h"
+#include "outbox/lease.h"
+
+struct engine_context {
+    const struct postbag_config *config;
+    const struct postbag_port *port;
+    const struct log *log;
+    struct shared *shared;
+    struct db *db; /* db->fault describes the last error, also of an option */
+    struct lease *lease;
+};
+
+static inline int64_t earlier(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Metrics have one writer and order nothing, so a relaxed store is enough. */
+static inline void set_metric(atomic_uint *metric, uint32_t value)
+{
+    atomic_store_explicit(metric, value, memory_order_relaxed);
+}
+
+#endif

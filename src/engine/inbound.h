@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The inbound direction: steps the subscribing connection and its session, and
+ * owns the receiver, which stores commands, and the workers, which run them.
+ */
+#ifndef POSTBAG_SRC_INBOUND_H
+#define POSTBAG_SRC_INBOUND_H
+
+#include "engine/connection.h"
+#include "engine/live.h"
+#include "inbox/qos0_queue.h"
+#include "inbox/session.h"
+#include "inbox/worker_pool.h"
+
+struct inbound {
+    const struct engine_context *ctx;
+    struct connection *connection;
+    const struct consumers *consumers;
+    struct session session;
+    struct qos0_queue qos0;
+    struct receiver *receiver;   /* NULL: no consumers */
+    struct worker_pool *workers; /* likewise */
+    int64_t log_us;              /* when the receiver has more to log */
+};
+
+/* *in must be all zeros.  consumers is borrowed, and may grow until prepare. */
+POSTBAG_CHECK int postbag__inbound_open(struct inbound *in,
+    const struct engine_context *ctx, struct connection *connection,
+    const struct consumers *consumers);
+/* Open the receiver and the workers, once all consumers are registered. */
+POSTBAG_CHECK int postbag__inbound_prepare(
+    struct inbound *in, uint32_t max_payload);
+/* After the link and the workers have stopped.  Fine for all zeros. */
+void postbag__inbound_close(struct inbound *in);
+
+/* The lease was acquired: connect, if there are consumers. */
+void postbag__inbound_start(struct inbound *in, int64_t now_us);
+/* Step the link and the session; only while the lease is held. */
+void postbag__inbound_poll(struct inbound *in, int64_t now_us);
+/* Store queued QoS 0 commands and log rejected ones; also as a standby. */
+void postbag__inbound_flush(struct inbound *in, int64_t now_us);
+int64_t postbag__inbound_deadline(const struct inbound *in);
+/* Update this direction's metrics and its fields of *facts. */
+void postbag__inbound_report(
+    const struct inbound *in, struct live_facts *facts);
+
+#endif

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/outbound.h"
+
+#include "base/error.h"
+
+int postbag__outbound_open(struct outbound *o, const struct engine_context *ctx,
+    struct connection *connection, struct sender *sender)
+{
+    const char *topic = ctx->config->health_topic;
+    int err = postbag__mailbox_init(&o->results, ctx->config->window);
+
+    if (err != POSTBAG_OK)
+        return postbag__fail(&ctx->db->fault, err, "no memory for the window");
+    o->ctx = ctx;
+    o->connection = connection;
+    o->sender = sender;
+    o->health = (struct health){
+        .ctx = ctx, .sender = sender, .link = &connection->link};
+    postbag__connection_attach_outbound(
+        connection, &o->results, topic[0] == '\0' ? NULL : topic, HEALTH_WILL);
+    return POSTBAG_OK;
+}
+
+void postbag__outbound_close(struct outbound *o)
+{
+    postbag__mailbox_free(&o->results);
+}
+
+/* Returns the first error.  While storage cannot record a result, it and those
+ * behind it wait for the next step; otherwise the message would be sent again
+ * and again.  Nothing waits once the connection has ended. */
+static int record_results(struct outbound *o, int64_t now_us, int has_ended)
+{
+    int first = POSTBAG_OK;
+
+    while (o->is_result_pending ||
+           postbag__mailbox_take(&o->results, &o->result)) {
+        int err = postbag__sender_settle(o->sender, &o->result, now_us);
+
+        postbag__health_settle(&o->health, &o->result, now_us);
+        o->is_result_pending =
+            postbag__sender_may_settle_later(err) && !has_ended;
+        if (first == POSTBAG_OK)
+            first = err;
+        if (o->is_result_pending)
+            break;
+    }
+    return first;
+}
+
+/* What a disconnect by the broker says about the messages in flight. */
+static enum suspicion_end classify_disconnect(enum link_verdict verdict)
+{
+    switch (verdict) {
+    case LINK_AGAIN:
+        return SUSPICION_HANG_UP;
+    case LINK_BLAMES_ROWS:
+        return SUSPICION_BLAME;
+    case LINK_QUOTA:
+        return SUSPICION_QUOTA;
+    case LINK_SLOW:
+    case LINK_OTHER_SERVER:
+    case LINK_TAKEN_OVER:
+        break;
+    }
+    return SUSPICION_NO_ROWS;
+}
+
+/* After a disconnect, when the transport has posted a result for every send. */
+static int end_connection(
+    struct outbound *o, int64_t now_us, enum suspicion_end end)
+{
+    const struct link *l = &o->connection->link;
+    uint32_t in_flight = postbag__sender_status(o->sender).in_flight;
+    int err = record_results(o, now_us, 1);
+
+    if (o->health.cut == l->generation)
+        end = SUSPICION_NO_ROWS; /* the health message may be the cause */
+    if (end == SUSPICION_BLAME && in_flight > 0)
+        postbag__log(o->ctx->log, POSTBAG_LOG_WARNING, l->error_code,
+            "the reason may be one of the %lu messages in flight",
+            (unsigned long)in_flight);
+    if (err == POSTBAG_OK)
+        err = postbag__sender_judge(o->sender, end);
+    postbag__sender_link_down(o->sender);
+    return err;
+}
+
+/* Why to stop waiting for the broker, or NULL.  Timeouts do not apply while it
+ * is the database that keeps us waiting. */
+static const char *timeout_reason(struct outbound *o, int64_t now_us)
+{
+    const char *why;
+
+    if (o->is_result_pending)
+        return NULL;
+    why = postbag__sender_gives_up(o->sender, now_us);
+    return why != NULL ? why : postbag__health_gives_up(&o->health, now_us);
+}
+
+int postbag__outbound_poll(struct outbound *o, int64_t now_us)
+{
+    struct link *l = &o->connection->link;
+    int err = record_results(o, now_us, 0);
+    const char *why = timeout_reason(o, now_us);
+    const struct sender_status sender = postbag__sender_status(o->sender);
+    enum link_change change = LINK_WENT_DOWN;
+    int end_err = POSTBAG_OK;
+    enum suspicion_end end;
+
+    if (why != NULL) {
+        end = sender.has_id_conflict ? SUSPICION_NO_ROWS : SUSPICION_SILENCE;
+        postbag__link_fail(l, now_us, why);
+    } else {
+        change = postbag__link_step(l, now_us);
+        end = classify_disconnect(l->verdict);
+    }
+    /* a planned disconnect waits a while for outstanding PUBACKs */
+    if (l->is_leaving && (sender.in_flight == 0 || now_us >= l->next_us)) {
+        postbag__link_leave(l, now_us);
+        end = SUSPICION_NO_ROWS;
+        change = LINK_WENT_DOWN;
+    }
+    if (change == LINK_CAME_UP)
+        postbag__sender_link_up(o->sender, now_us);
+    if (change == LINK_WENT_DOWN)
+        end_err = end_connection(o, now_us, end);
+    return err == POSTBAG_OK ? end_err : err;
+}
+
+void postbag__outbound_start(struct outbound *o, int64_t now_us)
+{
+    struct meter *m = &o->ctx->shared->meter;
+    uint32_t now_s = (uint32_t)(now_us / 1000000);
+
+    set_metric(&m->since_s, now_s);
+    if (o->ctx->lease->is_inherited) {
+        m->takeovers++;
+        set_metric(&m->takeover_s, now_s);
+    }
+    postbag__link_start(&o->connection->link, now_us);
+}
+
+int postbag__outbound_stop(struct outbound *o, int64_t now_us, int allows_will)
+{
+    if (!allows_will)
+        o->connection->link.owes_will = 0;
+    postbag__link_stop(&o->connection->link);
+    return end_connection(o, now_us, SUSPICION_NO_ROWS);
+}
+
+int postbag__outbound_send(
+    struct outbound *o, int64_t now_us, const char *stall_reason)
+{
+    postbag__health_step(&o->health, now_us, stall_reason);
+    return postbag__sender_step(o->sender, now_us);
+}
+
+int64_t postbag__outbound_deadline(
+    const struct outbound *o, int64_t now_us, int is_draining)
+{
+    int64_t at = postbag__link_deadline(&o->connection->link);
+
+    at = earlier(at, postbag__sender_cork_deadline(o->sender));
+    if (is_draining)
+        return at; /* postbag_stop has its own timeout */
+    at = earlier(at, postbag__health_deadline(&o->health));
+    return earlier(at, postbag__sender_deadline(o->sender, now_us));
+}
+
+static void update_metrics(
+    struct meter *m, const struct link *l, int64_t now_us)
+{
+    unsigned is_up = l->state == LINK_UP;
+
+    if (m->connected != is_up)
+        set_metric(&m->since_s, (uint32_t)(now_us / 1000000));
+    set_metric(&m->connected, is_up);
+    set_metric(&m->connects, l->connects);
+    set_metric(&m->lost_network, l->ends - l->refusals - l->timeouts);
+    set_metric(&m->lost_refused, l->refusals);
+    set_metric(&m->lost_timeout, l->timeouts);
+    set_metric(&m->mqtt_version, l->info.mqtt_version);
+    set_metric(&m->receive_max, l->info.receive_max);
+    set_metric(&m->max_packet, l->info.max_packet);
+    set_metric(&m->keepalive_s, l->info.keepalive_s);
+}
+
+void postbag__outbound_report(
+    const struct outbound *o, int64_t now_us, struct live_facts *facts)
+{
+    const struct link *l = &o->connection->link;
+    const struct sender_status sender = postbag__sender_status(o->sender);
+
+    update_metrics(&o->ctx->shared->meter, l, now_us);
+    set_metric(&o->ctx->shared->meter.in_flight, sender.in_flight);
+    facts->is_held_full = sender.is_held_full;
+    facts->last_puback_ms = sender.last_puback_ms;
+    facts->put_seq = sender.newest;
+    facts->link = postbag__connection_state(o->connection);
+    facts->error = l->state == LINK_UP ? "" : l->error;
+    facts->link_attempts = l->failures;
+    facts->server = l->state == LINK_UP ? l->info.server + 1 : 0;
+    /* also while the link is down: an expired certificate may be the cause */
+    facts->own_certificate_end_s = l->info.own_certificate_end_s;
+    facts->server_certificate_end_s = l->info.server_certificate_end_s;
+    if (l->state == LINK_WAITING)
+        facts->next_try_ms = postbag__link_deadline(l) / 1000;
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The outbound direction: steps the publishing connection, and passes its state
+ * changes and send results to the sender and the health message.  Engine
+ * thread.
+ */
+#ifndef POSTBAG_SRC_OUTBOUND_H
+#define POSTBAG_SRC_OUTBOUND_H
+
+#include "engine/connection.h"
+#include "engine/health.h"
+#include "engine/live.h"
+
+struct outbound {
+    const struct engine_context *ctx;
+    struct connection *connection;
+    struct sender *sender;
+    struct health health;
+    struct mailbox results;
+    struct settled result; /* taken from results ... */
+    int is_result_pending; /* ... but not yet recorded in the database */
+};
+
+/* *o must be all zeros.  Close after a failure too. */
+POSTBAG_CHECK int postbag__outbound_open(struct outbound *o,
+    const struct engine_context *ctx, struct connection *connection,
+    struct sender *sender);
+void postbag__outbound_close(struct outbound *o);
+
+/* The lease was acquired: connect. */
+void postbag__outbound_start(struct outbound *o, int64_t now_us);
+/* Disconnect and record the last results.  allows_will is 0 if the destination
+ * will still be served, so that the broker must not announce "offline". */
+POSTBAG_CHECK int postbag__outbound_stop(
+    struct outbound *o, int64_t now_us, int allows_will);
+/* Record the results of sends, check timeouts and step the link. */
+POSTBAG_CHECK int postbag__outbound_poll(struct outbound *o, int64_t now_us);
+/* Send the health message if it is due, then queued messages. */
+POSTBAG_CHECK int postbag__outbound_send(
+    struct outbound *o, int64_t now_us, const char *stall_reason);
+/* is_draining: nothing more will be sent. */
+int64_t postbag__outbound_deadline(
+    const struct outbound *o, int64_t now_us, int is_draining);
+/* Update this direction's metrics and its fields of *facts. */
+void postbag__outbound_report(
+    const struct outbound *o, int64_t now_us, struct live_facts *facts);
+
+#endif

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/repair.h"
+
+#include "db/query.h"
+#include "outbox/ledger.h"
+#include "schema/schema.h"
+
+enum { GATE_MS = 50, BUSY_US = 100 * 1000 };
+
+static void count_change(struct repair *r, int64_t now_us)
+{
+    (void)postbag__meter_count(&r->ctx->shared->meter.database_changes, now_us);
+}
+
+static void log_discarded(struct repair *r, int64_t count)
+{
+    postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "%lld messages were deleted or skipped by another program before they"
+        " were sent: see postbag lost ls",
+        (long long)count);
+}
+
+/* ---- reloading ---- */
+
+static void log_change(struct repair *r, int64_t now_us)
+{
+    static const char *const what[] = {
+        [ANCHOR_CURSORS] = "its cursors differ from the relay's",
+        [ANCHOR_LOG] = "its log has lost rows that the relay saw",
+        [ANCHOR_STREAM] = "it has another stream id",
+    };
+
+    if (r->is_reload_logged)
+        return;
+    r->is_reload_logged = 1;
+    count_change(r, now_us);
+    postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "the database was restored or changed under the relay (%s):"
+        " continuing from its current state",
+        what[r->ctx->lease->anchor.change]);
+}
+
+/* Release our own lease, or one that came with another device's database, so
+ * that acquiring it again does not look like a crash. */
+static int free_lease(const struct lease *l)
+{
+    return POSTBAG__RUN(l->db,
+        "UPDATE outbox_dest SET owner = NULL"
+        " WHERE name = ?1 AND (owner = ?2 OR boot IS NOT ?3)",
+        SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner)),
+        SQL_BLOB(l->boot, sizeof(l->boot)));
+}
+
+static int fix_tables(struct repair *r)
+{
+    static const struct gaps unknown;
+    struct ledger_fix fix = {.reason = "discarded",
+        .gaps = &unknown,
+        .wall_ms = r->ctx->port->wall_ms(r->ctx->port->ctx)};
+    int err = postbag__begin(r->ctx->db, DB_NORMAL);
+
+    if (err == POSTBAG_OK)
+        err = postbag__ledger_fix(r->ctx->db, r->ctx->config->dest, &fix);
+    if (err == POSTBAG_OK)
+        err = free_lease(r->ctx->lease);
+    err = postbag__db_end(r->ctx->db, err);
+    if (err == POSTBAG_OK && fix.lost > 0)
+        log_discarded(r, fix.lost);
+    return err;
+}
+
+/* Write what opening the engine would have written to this database. */
+static int adopt_database(struct repair *r)
+{
+    struct anchor *anchor = &r->ctx->lease->anchor;
+    int err = postbag__schema_ensure(r->ctx->db, r->ctx->config->max_payload);
+
+    if (err == POSTBAG_OK && anchor->change >= ANCHOR_LOG)
+        err =
+            postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
+    if (err != POSTBAG_OK)
+        return err;
+    anchor->change = ANCHOR_CURSORS; /* a retry needs no further stream id */
+    err = postbag__settings_restore(r->settings);
+    return err == POSTBAG_OK ? fix_tables(r) : err;
+}
+
+int postbag__repair_reload(struct repair *r, int64_t now_us)
+{
+    int err;
+
+    log_change(r, now_us);
+    postbag__sender_abandon(r->sender);
+    err = postbag__gate_enter(r->ctx->shared, GATE_MS);
+    if (err != POSTBAG_OK)
+        return err;
+    err = adopt_database(r);
+    postbag__gate_leave(r->ctx->shared);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__housekeeper_rewind(r->housekeeper, now_us);
+    postbag__anchor_reset(&r->ctx->lease->anchor);
+    postbag__lease_freed(r->ctx->lease);
+    postbag__sender_invalidate(r->sender);
+    r->is_reload_logged = 0;
+    return POSTBAG_OK;
+}
+
+/* ---- damage, and missing rows ---- */
+
+int postbag__repair_read_damage(struct repair *r)
+{
+    int64_t count = 0;
+    int err = postbag__damage_count(r->ctx->db, &count);
+
+    if (err == POSTBAG_OK)
+        r->ctx->shared->meter.database_damage.count = (unsigned)count;
+    return err;
+}
+
+/* Nothing is left to send or save, yet some messages are not settled. */
+static int is_unbalanced(const struct lease *lease)
+{
+    const struct anchor *anchor = &lease->anchor;
+
+    if (anchor->lanes == NULL || anchor->settled == anchor->newest ||
+        anchor->epoch != lease->epoch)
+        return 0;
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        const struct lane *l = &anchor->lanes[i];
+
+        if (l->count > 0 || l->gain.rows != 0 || l->scanned < anchor->newest)
+            return 0;
+    }
+    return 1;
+}
+
+static void after_rebuild(struct repair *r, const struct recovered *done)
+{
+    postbag__log(r->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_ECORRUPT,
+        "the outbox was damaged and is rebuilt from its readable rows: %lld%s"
+        " messages are lost, see postbag lost ls; run postbag doctor",
+        (long long)done->lost, done->is_end_lost ? " or more" : "");
+    postbag__storage_note_rebuild(r->storage);
+    if (!done->is_end_lost)
+        return;
+    /* the lost rows may have been sent: their numbers need another stream */
+    if (r->ctx->lease->anchor.change < ANCHOR_LOG)
+        r->ctx->lease->anchor.change = ANCHOR_LOG;
+    r->is_reload_logged = 1;
+}
+
+int postbag__repair_step(struct repair *r, int64_t now_us)
+{
+    struct recovery *check = &r->recovery;
+    struct recovered done;
+    int err = POSTBAG_OK;
+
+    check->has_dropped |= postbag__sender_status(r->sender).has_dropped_damaged;
+    check->is_unbalanced |= is_unbalanced(r->ctx->lease);
+    if (check->has_dropped || check->is_unbalanced)
+        postbag__recovery_suspect(check, now_us);
+    if (check->due_us == 0 || now_us < check->due_us)
+        return POSTBAG_OK;
+    /* What is delivered should not count as lost, but the damage itself may
+       prevent this save. */
+    if (r->ctx->lease->is_owner)
+        err = postbag__sender_save(r->sender, now_us, 1);
+    if (err == POSTBAG_EBUSY) {
+        check->due_us = now_us + BUSY_US;
+        return err;
+    }
+    err = postbag__recovery_run(
+        check, r->ctx->db, r->ctx->shared, r->ctx->lease->anchor.newest, &done);
+    if (err == POSTBAG_ENOSPC)
+        postbag__housekeeper_note_full(r->housekeeper);
+    if (err != POSTBAG_OK)
+        return err;
+    if (done.tables > 0) {
+        after_rebuild(r, &done);
+    } else if (done.lost > 0) {
+        count_change(r, now_us);
+        log_discarded(r, done.lost);
+    }
+    postbag__sender_refresh_after_commit(r->sender);
+    /* the counters are right now, so the lanes have overlooked rows */
+    if (r->ctx->lease->anchor.change == ANCHOR_SAME &&
+        is_unbalanced(r->ctx->lease))
+        r->ctx->lease->anchor.change = ANCHOR_CURSORS;
+    return postbag__repair_read_damage(r);
+}
+
+void postbag__repair_schedule(struct repair *r, int64_t now_us)
+{
+    postbag__recovery_suspect(&r->recovery, now_us);
+}
+
+int64_t postbag__repair_deadline(const struct repair *r)
+{
+    return r->recovery.due_us != 0 ? r->recovery.due_us : INT64_MAX;
+}

@@ -1,0 +1,339 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/settings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/abi.h"
+#include "base/error.h"
+#include "inbox/identity.h"
+#include "inbox/inbox_limit.h"
+#include "outbox/dest_store.h"
+#include "outbox/limit_store.h"
+#include "outbox/profile_store.h"
+#include "outbox/room.h"
+#include "postbag/transport.h"
+#include "schema/schema.h"
+
+/* ---- checking ---- */
+
+static int check_dest(const struct engine_context *ctx)
+{
+    const struct postbag_config *c = ctx->config;
+    enum postbag_from from;
+
+    if (c->dest_from[0] != '\0' &&
+        postbag__dest_from(c->dest_from, &from) != POSTBAG_OK)
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "option dest_from is %s; it must be now or oldest", c->dest_from);
+    return postbag__dest_check_name(c->dest, &ctx->db->fault);
+}
+
+/* A short inbox_keep_s only gets a warning: such late redelivery is rare, and
+ * there may be no space for more rows. */
+static int check_inbox(
+    const struct engine_context *ctx, struct order_rules *order)
+{
+    const struct postbag_config *c = ctx->config;
+    int err = postbag__identity_check_options(
+        c->identity, c->no_identity, &ctx->db->fault);
+
+    if (c->inbound != NULL && c->inbox_keep_s < c->session_expiry_s)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "inbox_keep_s (%lu) is less than session_expiry_s (%lu): a command"
+            " that is redelivered after a longer outage is handled twice",
+            (unsigned long)c->inbox_keep_s, (unsigned long)c->session_expiry_s);
+    if (err != POSTBAG_OK)
+        return err;
+    order->defer_ms = c->version_defer_ms;
+    order->defer_rows = c->version_defer_rows;
+    return postbag__order_rules_read(order, c->version_gap, c->version_repeat,
+        c->version_back, &ctx->db->fault);
+}
+
+static int check_profile_limits(
+    const struct engine_context *ctx, const struct postbag_profile *p)
+{
+    const struct postbag_config *c = ctx->config;
+
+    if (p->max_inflight != 0 && c->window > p->max_inflight)
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "option window is %lu; profile %s: at most %lu messages without"
+            " PUBACK",
+            (unsigned long)c->window, p->name, (unsigned long)p->max_inflight);
+    if (p->one_connection && c->inbound != NULL)
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "profile %s: one connection per device, so option inbound cannot be"
+            " used",
+            p->name);
+    return POSTBAG_OK;
+}
+
+/* Transports built against an older header have no check function. */
+static int check_transport(const struct engine_context *ctx,
+    struct postbag_transport *t, const struct postbag_profile *p)
+{
+    const struct postbag_transport_ops *ops = t == NULL ? NULL : t->ops;
+    struct postbag_fault why = {.text = ""};
+    int err;
+
+    if (ops == NULL || !POSTBAG__TRANSPORT_HAS(ops, check))
+        return POSTBAG_OK;
+    err = ops->check(t, p, &why);
+    return err == POSTBAG_OK
+               ? POSTBAG_OK
+               : postbag__fail(&ctx->db->fault, err, "%s", why.text);
+}
+
+/* An easy mistake when one configuration is copied, and no broker reports
+ * it. */
+static int check_client_ids(const struct engine_context *ctx)
+{
+    const struct postbag_transport *out = ctx->config->transport;
+    const struct postbag_transport *in = ctx->config->inbound;
+    const struct postbag_transport_ops *ops = out == NULL ? NULL : out->ops;
+
+    if (in == NULL || ops == NULL || ops != in->ops ||
+        !POSTBAG__TRANSPORT_HAS(ops, is_rival) || !ops->is_rival(out, in))
+        return POSTBAG_OK;
+    return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+        "inbound: has the client id of the other connection, so the two"
+        " would keep disconnecting each other");
+}
+
+static void log_transport_warning(const struct engine_context *ctx)
+{
+    struct postbag_transport *t = ctx->config->transport;
+    const char *text =
+        t != NULL && t->ops != NULL && POSTBAG__TRANSPORT_HAS(t->ops, warning)
+            ? t->ops->warning(t)
+            : NULL;
+
+    if (text != NULL)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK, "%s", text);
+}
+
+static int check_health(
+    const struct engine_context *ctx, const struct postbag_profile *p)
+{
+    const struct profile_subject m = {
+        .topic = ctx->config->health_topic, .retain = 1};
+    struct postbag_fault why;
+
+    if (m.topic[0] == '\0' || postbag__profile_check(p, &m, &why) == POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(
+        &ctx->db->fault, POSTBAG_EINVAL, "option health_topic: %s", why.text);
+}
+
+static int check_profile(
+    const struct engine_context *ctx, const struct postbag_profile *p)
+{
+    int err = check_profile_limits(ctx, p);
+
+    if (err == POSTBAG_OK)
+        err = check_health(ctx, p);
+    if (err == POSTBAG_OK)
+        err = check_transport(ctx, ctx->config->transport, p);
+    return err == POSTBAG_OK ? check_transport(ctx, ctx->config->inbound, p)
+                             : err;
+}
+
+static int check_broker_options(struct settings *s)
+{
+    const struct engine_context *ctx = s->ctx;
+    int err = check_client_ids(ctx);
+
+    log_transport_warning(ctx);
+    if (err != POSTBAG_OK || ctx->config->profile[0] == '\0')
+        return err;
+    err = postbag__profile_named(
+        ctx->config->profile, &s->profile, &ctx->db->fault);
+    return err == POSTBAG_OK ? check_profile(ctx, s->profile) : err;
+}
+
+static int check_overflow(const struct engine_context *ctx)
+{
+    const char *name = ctx->config->overflow;
+    struct limits l;
+
+    if (postbag__overflow_parse(name, &l) == POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+        "option overflow is %s; it must be reject or drop_oldest", name);
+}
+
+int postbag__settings_check(
+    struct settings *s, const struct engine_context *ctx)
+{
+    int err = check_dest(ctx);
+
+    s->ctx = ctx;
+    if (err == POSTBAG_OK)
+        err = check_inbox(ctx, &s->order);
+    if (err == POSTBAG_OK)
+        err = check_broker_options(s);
+    return err == POSTBAG_OK ? check_overflow(ctx) : err;
+}
+
+/* ---- storing ---- */
+
+struct number {
+    char text[24];
+};
+
+static const char *format_limit(struct number *out, int64_t limit)
+{
+    if (limit == 0)
+        return "no limit";
+    (void)snprintf(out->text, sizeof(out->text), "%lld", (long long)limit);
+    return out->text;
+}
+
+static const char *policy(const struct limits *l)
+{
+    return l->drop_oldest ? "drop_oldest" : "reject";
+}
+
+static void log_change(const struct engine_context *ctx, const char *name,
+    const char *was, const char *now)
+{
+    if (strcmp(was, now) != 0)
+        postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "%s of the database was %s, and is %s from now on", name, was, now);
+}
+
+static void log_limit_change(const struct engine_context *ctx, const char *name,
+    int64_t was, int64_t now)
+{
+    struct number before;
+    struct number after;
+
+    log_change(
+        ctx, name, format_limit(&before, was), format_limit(&after, now));
+}
+
+static int store_min_free(const struct engine_context *ctx)
+{
+    int64_t now = ctx->config->min_free_bytes;
+    int64_t was = 0;
+    int err = postbag__query_i64(ctx->db,
+        "SELECT ifnull((SELECT value FROM outbox_meta"
+        " WHERE key = 'min_free_bytes'), 0)",
+        &was);
+
+    if (err == POSTBAG_OK)
+        err = postbag__room_set(ctx->db, (uint32_t)now);
+    if (err == POSTBAG_OK)
+        log_limit_change(ctx, "min_free_bytes", was, now);
+    return err;
+}
+
+static int store_inbox_limits(const struct engine_context *ctx)
+{
+    const struct postbag_config *c = ctx->config;
+    struct inbox_fill was;
+    struct inbox_fill now;
+    int err = postbag__inbox_limits_take(
+        ctx->db, c->inbox_max_rows, c->inbox_max_bytes, &was, &now);
+
+    if (err != POSTBAG_OK)
+        return err;
+    log_limit_change(ctx, "inbox_max_rows", was.max_rows, now.max_rows);
+    log_limit_change(ctx, "inbox_max_bytes", was.max_bytes, now.max_bytes);
+    return POSTBAG_OK;
+}
+
+/* Only a warning: a database in RAM spares the flash and survives a crash. */
+static void warn_if_in_ram(const struct engine_context *ctx)
+{
+    const struct postbag_port *port = ctx->port;
+    struct postbag_room room = {0};
+
+    if (port->room != NULL &&
+        port->room(port->ctx, postbag__db_path(ctx->db), &room) == POSTBAG_OK &&
+        room.is_in_ram)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_ESTORAGE,
+            "the database is in RAM (tmpfs): a reboot loses queued messages");
+}
+
+static int store_limits(const struct engine_context *ctx)
+{
+    const struct limit_options options = {.max_rows = ctx->config->max_rows,
+        .max_bytes = ctx->config->max_bytes,
+        .overflow = ctx->config->overflow};
+    struct limits was;
+    struct limits now;
+    int err = postbag__limits_take(ctx->db, &options, &was, &now);
+
+    if (err != POSTBAG_OK)
+        return err;
+    warn_if_in_ram(ctx);
+    log_limit_change(ctx, "max_rows", was.max_rows, now.max_rows);
+    log_limit_change(ctx, "max_bytes", was.max_bytes, now.max_bytes);
+    log_change(ctx, "overflow", policy(&was), policy(&now));
+    err = store_inbox_limits(ctx);
+    if (err != POSTBAG_OK)
+        return err;
+    return ctx->config->min_free_bytes == 0 ? POSTBAG_OK : store_min_free(ctx);
+}
+
+/* An unknown destination is taken for a typo unless dest_from is set: messages
+ * would wait for it forever. */
+static int store_dest(const struct engine_context *ctx)
+{
+    const char *dest = ctx->config->dest;
+    enum postbag_from from;
+    int err = postbag__schema_find_dest(ctx->db, dest);
+
+    if (err != POSTBAG_ENOTFOUND)
+        return err;
+    if (postbag__dest_from(ctx->config->dest_from, &from) != POSTBAG_OK)
+        return postbag__fail(&ctx->db->fault, POSTBAG_ENOTFOUND,
+            "there is no destination %s: add it (postbag dest add), or set"
+            " option dest_from",
+            dest);
+    err = postbag__dest_add(ctx->db, dest, from);
+    if (err == POSTBAG_OK)
+        postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "destination %s is new: from now on messages wait for it, too",
+            dest);
+    return err;
+}
+
+/* Without the option, the destination's stored profile applies. */
+static int store_profile(struct settings *s)
+{
+    const struct engine_context *ctx = s->ctx;
+    int err;
+
+    if (s->profile != NULL)
+        return postbag__profile_set(ctx->db, ctx->config->dest, s->profile);
+    err = postbag__profile_read(ctx->db, ctx->config->dest, &s->profile);
+    return err == POSTBAG_OK ? check_profile(ctx, s->profile) : err;
+}
+
+int postbag__settings_store(struct settings *s)
+{
+    int64_t max_payload = 0;
+    int err = postbag__query_i64(s->ctx->db,
+        "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
+        &max_payload);
+
+    s->max_payload = (uint32_t)max_payload;
+    if (err == POSTBAG_OK)
+        err = store_dest(s->ctx);
+    if (err == POSTBAG_OK)
+        err = store_profile(s);
+    return err == POSTBAG_OK ? store_limits(s->ctx) : err;
+}
+
+int postbag__settings_restore(const struct settings *s)
+{
+    const struct engine_context *ctx = s->ctx;
+    int err = POSTBAG_OK;
+
+    if (ctx->config->profile[0] != '\0')
+        err = postbag__profile_set(ctx->db, ctx->config->dest, s->profile);
+    return err == POSTBAG_OK ? store_limits(ctx) : err;
+}

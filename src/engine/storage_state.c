@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/storage_state.h"
+
+enum {
+    FILE_CHECK_US = 10 * 1000000,
+    LOG_US = 10 * 1000000,
+    /* Corruption is permanent, so log and retry less often. */
+    LOG_DAMAGE_US = 60 * 1000000,
+    MAX_DAMAGE_PAUSE_US = 5 * 1000000
+};
+
+/* Commits to a new file at the path are invisible to this connection, and
+ * nobody would read what it records in the old one. */
+int postbag__storage_check_file(struct storage_state *s, int64_t now_us)
+{
+    int had_moved = s->has_moved;
+
+    if (now_us < s->file_check_us)
+        return 0;
+    s->file_check_us = now_us + FILE_CHECK_US;
+    s->has_moved = postbag__db_has_moved(s->ctx->db);
+    if (s->has_moved == had_moved)
+        return 0;
+    if (s->has_moved)
+        postbag__log(s->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_ESTORAGE,
+            "the database was moved, deleted or replaced under the relay:"
+            " nothing is sent; restart the relay");
+    else
+        postbag__log(s->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the database is back in its place");
+    return s->has_moved;
+}
+
+void postbag__storage_note_writes(
+    struct storage_state *s, int64_t now_us, int err, int has_written)
+{
+    enum write_stall_change change =
+        postbag__write_stall_note(&s->stall, now_us, err, has_written);
+
+    if (change == WRITE_STALL_BEGAN)
+        postbag__log(s->ctx->log, POSTBAG_LOG_WARNING, err,
+            "the cursor cannot be saved (%s): sending stops until it can",
+            err == POSTBAG_EBUSY ? "another process keeps the database locked"
+                                 : postbag_error_text(err));
+    if (change == WRITE_STALL_OVER)
+        postbag__log(s->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the cursor is saved again, after %lld s",
+            (long long)((now_us - s->stall.since_us) / 1000000));
+}
+
+/* A repeated error is rate-limited: a full disk must not fill the log too. */
+static void log_error(
+    struct storage_state *s, int64_t now_us, const char *what, int err)
+{
+    const struct postbag_fault *fault = &s->ctx->db->fault;
+    const char *text =
+        fault->code == err ? fault->text : postbag_error_text(err);
+
+    if (err != s->last_error)
+        s->error_limit.next_us = 0;
+    s->last_error = err;
+    if (!postbag__log_allow(&s->error_limit, now_us,
+            err == POSTBAG_ECORRUPT ? LOG_DAMAGE_US : LOG_US))
+        return;
+    if (err == POSTBAG_ECORRUPT)
+        postbag__log(s->ctx->log, POSTBAG_LOG_ERROR, err,
+            "%s: %s: run postbag doctor", what, text);
+    else if (fault->code == err)
+        postbag__log_fault(s->ctx->log, POSTBAG_LOG_ERROR, what, fault);
+    else
+        postbag__log(s->ctx->log, POSTBAG_LOG_ERROR, err, "%s: %s", what, text);
+}
+
+int postbag__storage_note_error(
+    struct storage_state *s, int64_t now_us, const char *what, int err)
+{
+    int is_first = s->damage_us == 0;
+
+    log_error(s, now_us, what, err);
+    if (err != POSTBAG_ECORRUPT)
+        return 0;
+    s->damage_us = now_us;
+    return is_first;
+}
+
+void postbag__storage_note_rebuild(struct storage_state *s)
+{
+    s->damage_us = 0;
+}
+
+/* Failed reads are retried, so corruption that has not recurred is gone. */
+int postbag__storage_is_damaged(const struct storage_state *s, int64_t now_us)
+{
+    return s->damage_us != 0 && now_us - s->damage_us < LOG_DAMAGE_US;
+}
+
+const char *postbag__storage_stall_reason(
+    const struct storage_state *s, int64_t now_us)
+{
+    if (s->has_moved)
+        return "replaced";
+    if (postbag__storage_is_damaged(s, now_us))
+        return "corrupt";
+    return postbag__write_stall_name(&s->stall);
+}
+
+int64_t postbag__storage_damage_backoff(
+    struct storage_state *s, int64_t now_us, int64_t next_us, int has_sent)
+{
+    if (has_sent || s->damage_pause_us == 0)
+        s->damage_pause_us = STORAGE_RETRY_US;
+    if (has_sent)
+        return next_us;
+    s->damage_pause_us = earlier(2 * s->damage_pause_us, MAX_DAMAGE_PAUSE_US);
+    return now_us + s->damage_pause_us;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Decides when failing writes count as a stall.  A single failure does not:
+ * every commit of another program locks the database, and on a full disk some
+ * writes still succeed.  No I/O.
+ */
+#ifndef POSTBAG_SRC_WRITE_STALL_H
+#define POSTBAG_SRC_WRITE_STALL_H
+
+#include <stdint.h>
+
+struct write_stall {
+    int err; /* of the last write; POSTBAG_OK: it succeeded */
+    int is_reported;
+    int64_t since_us;
+    int64_t quiet_us; /* no new report before */
+};
+
+enum write_stall_change {
+    WRITE_STALL_SAME,
+    WRITE_STALL_BEGAN,
+    WRITE_STALL_OVER
+};
+
+/* After each step: its result, and whether it committed anything.  Errors other
+ * than EBUSY, ENOSPC and EIO change nothing. */
+enum write_stall_change postbag__write_stall_note(
+    struct write_stall *s, int64_t now_us, int err, int wrote);
+
+/* "locked", "full" or "failing" during a reported stall; otherwise "". */
+const char *postbag__write_stall_name(const struct write_stall *s);
+
+#endif
