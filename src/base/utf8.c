@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* RFC 3629, section 4, as a walk over lead bytes. */
+/* The rules are those of RFC 3629, section 4. */
 #include "base/utf8.h"
 
 #include <stdint.h>
@@ -7,7 +7,7 @@
 
 #include "postbag/transport.h"
 
-/* Bytes of the sequence that lead starts; 0: cannot start one. */
+/* Length of the sequence that starts with this byte; 0 if none can. */
 static size_t sequence_length(unsigned char lead)
 {
     if (lead >= 0x01 && lead <= 0x7f)
@@ -33,7 +33,7 @@ static int second_is_valid(unsigned char lead, unsigned char second)
     return 1;
 }
 
-/* Bytes of the character at p, of which `left` are there; 0: malformed. */
+/* Length of the character at p, within `left` bytes; 0 if it is malformed. */
 static size_t character(const unsigned char *p, size_t left)
 {
     size_t n = sequence_length(p[0]);
@@ -48,7 +48,7 @@ static size_t character(const unsigned char *p, size_t left)
     return n;
 }
 
-/* Most texts are printable ASCII to their end, which keeps every rule. */
+/* A fast path: most texts are all printable ASCII, which is always valid. */
 static size_t plain_prefix(const unsigned char *p, size_t len)
 {
     size_t i = 0;
@@ -84,7 +84,8 @@ static uint32_t code_point(const unsigned char *p, size_t n)
     return code;
 }
 
-static int is_advised_against(uint32_t code)
+/* Control characters and noncharacters (MQTT 5, 1.5.4). */
+static int is_disallowed(uint32_t code)
 {
     return code < 0x20 || (code >= 0x7f && code <= 0x9f) ||
            (code >= 0xfdd0 && code <= 0xfdef) || (code & 0xfffe) == 0xfffe;
@@ -100,7 +101,7 @@ int postbag_is_mqtt_text(const char *text, size_t len)
     while (i < len) {
         size_t n = sequence_length(p[i]);
 
-        if (is_advised_against(code_point(p + i, n)))
+        if (is_disallowed(code_point(p + i, n)))
             return 0;
         i += n;
     }
@@ -115,7 +116,9 @@ static int is_invisible(uint32_t code)
            (code >= 0x2060 && code <= 0x206f) || code == 0xfeff;
 }
 
-size_t postbag__utf8_printable(const char *text)
+/* Bytes of the first character; 0 if it is malformed, a control character or
+ * invisible. */
+static size_t printable_length(const char *text)
 {
     const unsigned char *p = (const unsigned char *)text;
     size_t n = character(p, strnlen(text, 4));
@@ -124,5 +127,25 @@ size_t postbag__utf8_printable(const char *text)
     if (n == 0)
         return 0;
     code = code_point(p, n);
-    return is_advised_against(code) || is_invisible(code) ? 0 : n;
+    return is_disallowed(code) || is_invisible(code) ? 0 : n;
+}
+
+void postbag__printable(char *out, size_t size, const char *text)
+{
+    size_t used = 0;
+
+    while (*text != '\0') {
+        size_t n = printable_length(text);
+        size_t taken = n == 0 ? 1 : n;
+
+        if (used + taken >= size)
+            break;
+        if (n == 0)
+            out[used] = '?';
+        else
+            memcpy(out + used, text, n);
+        used += taken;
+        text += taken;
+    }
+    out[used] = '\0';
 }

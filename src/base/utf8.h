@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which bytes are UTF-8 text (RFC 3629), pure. */
+/* Validates UTF-8, and makes untrusted text safe to store, log and show. */
 #ifndef POSTBAG_SRC_UTF8_H
 #define POSTBAG_SRC_UTF8_H
 
@@ -8,8 +8,9 @@
 /* 1 if the bytes are well-formed UTF-8 without NUL, as MQTT wants strings;
  * the empty text is.  postbag_is_mqtt_text (transport.h) asks for more. */
 int postbag__utf8_is_valid(const char *text, size_t len);
-/* Bytes of the character that the text begins with; 0 if it is not well-formed,
- * or is a control character, or one that cannot be seen. */
-size_t postbag__utf8_printable(const char *text);
+
+/* Copies at most size - 1 bytes, cut between characters.  Malformed bytes and
+ * those of control or invisible characters become '?'. */
+void postbag__printable(char *out, size_t size, const char *text);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What strangers may say: nothing of it drives a terminal or breaks a line. */
-#include "base/printable.h"
+#include "base/utf8.h"
 
 #include <stdlib.h>
 
