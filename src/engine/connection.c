@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/connection.h"
 
-#include "base/printable.h"
+#include "base/utf8.h"
 
 enum {
     NO_MATCHING_SUBSCRIBERS = 0x10,

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "base/printable.h"
+#include "base/utf8.h"
 
 enum {
     SLOW_MS = 60000,    /* least backoff base if a quick retry cannot help */
