@@ -122,7 +122,7 @@ static void check_text(const struct option *o)
     free(text);
 }
 
-/* With one in flight Paho's sender may oversleep by a second: DESIGN.md. */
+/* With one in flight Paho's sender may oversleep by a second. */
 static void test_config_window_of_fewer_than_16_is_refused(void **state)
 {
     struct postbag_config from = least();
