@@ -4,7 +4,7 @@
  * no worker handles, in the caller's own transaction, on the caller's own
  * connection and thread.
  *
- *     claim --> claimed --> done         (deleted by age, inbox_purge.h)
+ *     claim --> claimed --> done         (deleted by inbox_retention.h)
  *
  * One statement claims and finds out, so that no other writer can come in
  * between, and the UNIQUE constraint of the table is what decides.
@@ -77,7 +77,7 @@ static int check(const struct postbag_request *r, struct postbag_fault *why)
 static void name_request(struct identity *name, const struct postbag_request *r)
 {
     memset(name, 0, sizeof(*name));
-    postbag__identity_name(name, r->id, r->id_len, 1);
+    postbag__identity_set_id(name, r->id, r->id_len, 1);
     postbag__sha256(r->content, r->content_len, name->content);
 }
 

@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "inbox/inbox_damage.h"
+#include "db/query.h"
 
 #define LAST_BEFORE_I POSTBAG__ORDER_LAST("i.key_version")
 
@@ -70,11 +70,9 @@ static int find_lowest(struct deferral *d, const char *consumer,
     const char *key, struct waiting *out, int *found)
 {
     struct stmt *lowest = &d->stmts[DEFERRAL_LOWEST];
-    int err;
+    int err =
+        postbag__row(POSTBAG__BIND(lowest, SQL_TEXT(consumer), SQL_TEXT(key)));
 
-    postbag__bind_text(lowest, 1, consumer);
-    postbag__bind_text(lowest, 2, key);
-    err = postbag__row(lowest);
     *found = err == 1;
     if (err != 1)
         return err;
@@ -125,7 +123,7 @@ static int go_on(struct deferral *d, const struct consumer *who,
             postbag__order_of(&row.version, row.has_last ? &row.last : NULL);
 
         if (row.damage.text[0] != '\0')
-            err = postbag__inbox_damage_bury(
+            err = postbag__inbox_dead_damaged(
                 d->db, row.arrival, &row.damage, wall_ms);
         else if (order == POSTBAG_ORDER_GAP && gaps-- == 0)
             break;
@@ -179,12 +177,9 @@ static int join(struct deferral *d, const struct consumer *who,
     const struct inbox_arrival *a, int *waits)
 {
     struct stmt *s = &d->stmts[DEFERRAL_JOIN];
-    int err;
+    int err = postbag__row(POSTBAG__BIND(
+        s, SQL_TEXT(who->name), SQL_TEXT(a->key), SQL_INT(a->key_version)));
 
-    postbag__bind_text(s, 1, who->name);
-    postbag__bind_text(s, 2, a->key);
-    postbag__bind_i64(s, 3, a->key_version);
-    err = postbag__row(s);
     *waits = err == 1;
     return err == 1 ? postbag__run(s) : err;
 }
@@ -264,7 +259,7 @@ int postbag__deferral_give_up(
     postbag__inbox_damage_read(s, 2, &damage);
     if (damage.text[0] != '\0') {
         postbag__reset(s);
-        return postbag__inbox_damage_bury(
+        return postbag__inbox_dead_damaged(
             d->db, arrival, &damage, now->wall_ms);
     }
     key = postbag__copy(postbag__col_text(s, 0));

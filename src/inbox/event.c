@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/mem.h"
 
 /* ?2: the content type says that it is an event.  The CASE keeps invalid JSON
@@ -174,11 +175,6 @@ static int read_members(struct event *e, const struct postbag_frame *f)
     return POSTBAG_OK;
 }
 
-static unsigned hex_value(char c)
-{
-    return (unsigned)(c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10);
-}
-
 static int read_correlation(struct event *e)
 {
     struct postbag_frame *f = &e->frame;
@@ -196,9 +192,7 @@ static int read_correlation(struct event *e)
     e->correlation = postbag__alloc(digits / 2);
     if (e->correlation == NULL)
         return no_memory(e);
-    for (size_t i = 0; i < digits; i += 2)
-        e->correlation[i / 2] =
-            (uint8_t)(hex_value(hex[i]) << 4 | hex_value(hex[i + 1]));
+    (void)postbag__hex_decode(e->correlation, hex, digits / 2);
     f->correlation = e->correlation;
     f->correlation_len = digits / 2;
     return POSTBAG_OK;

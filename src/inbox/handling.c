@@ -1,20 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One command:
+ * The steps for one command:
  *
- *     gate -> BEGIN IMMEDIATE -> choose -> (charge ahead) -> (slow) -> handler
- *        DONE    mark done, COMMIT (FULL): effects, mark and replies at once
- *        RETRY   ROLLBACK, then attempts + 1 and a retry time, or dead;
- *                no attempt is charged where the outbox was full
+ *     gate -> BEGIN IMMEDIATE -> select -> (count attempt) -> (slow) -> handler
+ *        DONE    mark done, COMMIT (FULL): effects, mark and replies together
+ *        RETRY   ROLLBACK, then record the attempt and a retry time, or dead;
+ *                an attempt that met a full outbox does not count
  *        REJECT  ROLLBACK, then dead
  *
- * A row that may end the process is charged before, see handling_trial.c.  A
- * slow part runs between two transactions, see handling_slow.c.
- *
- * The row is chosen under the write lock, so no other worker can have taken
+ * The row is selected under the write lock, so no other worker can have taken
  * it or an earlier one of its key.  While the handler runs, SQLite refuses to
- * end the transaction; should an error of the storage have ended it, nothing
- * that the handler writes after that can commit.
+ * end the transaction.  If a storage error ends it anyway, nothing that the
+ * handler writes afterwards can commit.
  */
 #include "inbox/handling.h"
 
@@ -25,60 +22,107 @@
 #include "inbox/reply.h"
 #include "outbox/writer.h"
 
-/* What became of one run of a handler; why: where it was not DONE. */
+/* Stored in inbox.error, so part of the format. */
+#define CRASHED "the process ended while the handler ran"
+
+/* Longer than usual, because a timeout would repeat the slow part. */
+enum { AFTER_SLOW_LOCK_WAIT_MS = 10000 };
+
+/* The result of one attempt. */
 struct outcome {
     enum postbag_outcome is;
-    int is_free; /* to be tried again, and no attempt is charged */
-    struct postbag_fault why;
-    const char *status; /* for the sender; NULL: by what it is */
-    int is_silent;      /* the sender is not told */
+    int is_uncounted;         /* does not count towards max_attempts */
+    struct postbag_fault why; /* unless DONE */
+    const char *status;       /* of the reply, if dead; NULL: the default */
+    int is_silent;            /* no reply, even if dead */
 };
 
 static void hook(const struct handling *h, const char *point)
 {
-    if (h->port->hook != NULL)
-        h->port->hook(h->port->ctx, point);
+    const struct postbag_port *port = h->config.port;
+
+    if (port->hook != NULL)
+        port->hook(port->ctx, point);
 }
 
 struct inbox_now postbag__handling_now(const struct handling *h)
 {
-    struct inbox_now now = postbag__inbox_now(h->port, h->boot);
+    struct inbox_now now = postbag__inbox_now(h->config.port, h->boot);
 
-    now.furthest_ms = postbag__moment_furthest(now.mono_ms, h->retry_cap_ms);
+    now.furthest_ms =
+        postbag__moment_furthest(now.mono_ms, h->config.retry_cap_ms);
     return now;
+}
+
+static uint32_t retry_delay_ms(const struct handling *h, int64_t failures)
+{
+    return postbag__inbox_backoff_ms(h->config.port, failures,
+        h->config.retry_base_ms, h->config.retry_cap_ms);
+}
+
+/* The handler is not to blame for these, and a later attempt may succeed. */
+static int is_storage_error(int err)
+{
+    return err == POSTBAG_EBUSY || err == POSTBAG_EIO ||
+           err == POSTBAG_ENOSPC || err == POSTBAG_ENOMEM ||
+           err == POSTBAG_ECORRUPT || err == POSTBAG_EFULL;
+}
+
+static int enter_gate(struct handling *h, uint32_t wait_ms)
+{
+    int err = postbag__gate_enter(h->config.shared, wait_ms);
+
+    if (err != POSTBAG_OK)
+        return postbag__fail(
+            &h->db.fault, err, "timed out waiting for another writer");
+    h->holds_gate = 1;
+    return POSTBAG_OK;
+}
+
+static void leave_gate(struct handling *h)
+{
+    if (h->holds_gate)
+        postbag__gate_leave(h->config.shared);
+    h->holds_gate = 0;
+}
+
+/* Release the selected row and roll back.  Returns err. */
+static int abandon(struct handling *h, int err)
+{
+    postbag__inbox_release(&h->inbox);
+    postbag__rollback(&h->db);
+    postbag_rollback(h->writer); /* it forgets the messages that were put */
+    return err;
 }
 
 /* ---- open and close ---------------------------------------------------- */
 
-int postbag__handling_open(
-    struct handling *h, const char *db_path, struct shared *shared)
+int postbag__handling_open(struct handling *h, const struct inbox_config *c)
 {
-    const struct postbag_port *port = h->port;
     int err;
 
-    h->shared = shared;
-    err = postbag__db_open(&h->db, db_path,
-        DB_WRITE | postbag__shared_traits(shared), DB_FULL,
+    h->config = *c;
+    err = postbag__db_open(&h->db, c->db_path,
+        DB_WRITE | postbag__shared_traits(c->shared), DB_FULL,
         HANDLING_LOCK_WAIT_MS);
-    /* here the application's own triggers and views run, which may call what
-       SQLite does not let an untrusted schema call, as json_object */
+    /* The application's triggers and views run here.  They may call functions
+     * that SQLite denies to an untrusted schema, such as json_object. */
     if (err == POSTBAG_OK)
         err = postbag__exec(&h->db, "PRAGMA trusted_schema=ON");
     if (err != POSTBAG_OK)
         return err;
-    err = port->boot_id(port->ctx, h->boot);
+    err = c->port->boot_id(c->port->ctx, h->boot);
     if (err != POSTBAG_OK)
         return postbag__fail(&h->db.fault, err, "the port has no boot id");
     postbag__inbox_open(&h->inbox, &h->db);
     err = postbag__deferral_open(&h->deferral, &h->db);
+    if (err == POSTBAG_OK)
+        err = postbag__writer_open(
+            &h->writer, h->db.handle, c->port, c->shared, &h->db.fault);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__writer_open(
-        &h->writer, h->db.handle, port, shared, &h->db.fault);
-    if (err != POSTBAG_OK)
-        return err;
-    h->writer->reply_topics = h->reply_topics;
-    postbag__deny_transactions(&h->db, &h->denied);
+    h->writer->reply_topics = c->reply_topics == NULL ? "" : c->reply_topics;
+    postbag__deny_transactions(&h->db, &h->in_handler);
     return POSTBAG_OK;
 }
 
@@ -91,80 +135,47 @@ void postbag__handling_close(struct handling *h)
     postbag__arena_free(&h->slow);
 }
 
-/* ---- the turn ---------------------------------------------------------- */
-
-int postbag__handling_enter(struct handling *h, uint32_t wait_ms)
-{
-    int err = postbag__gate_enter(h->shared, wait_ms);
-
-    if (err != POSTBAG_OK)
-        return postbag__fail(&h->db.fault, err, "no turn at the gate");
-    h->has_turn = 1;
-    return POSTBAG_OK;
-}
-
-void postbag__handling_leave(struct handling *h)
-{
-    if (h->has_turn)
-        postbag__gate_leave(h->shared);
-    h->has_turn = 0;
-}
-
-/* ---- what a handler's run comes to ------------------------------------- */
-
-uint32_t postbag__handling_backoff_ms(
-    const struct handling *h, int64_t failures, uint32_t base, uint32_t cap)
-{
-    return postbag__inbox_backoff_ms(h->port, failures, base, cap);
-}
-
-/* An error that another try of the same command may not meet, and that is
- * none of the handler's making. */
-static int is_of_storage(int err)
-{
-    return err == POSTBAG_EBUSY || err == POSTBAG_EIO ||
-           err == POSTBAG_ENOSPC || err == POSTBAG_ENOMEM ||
-           err == POSTBAG_ECORRUPT || err == POSTBAG_EFULL;
-}
+/* ---- record a failure -------------------------------------------------- */
 
 static int is_dead(const struct handling *h, const struct inbox_row *row,
     const struct outcome *o)
 {
     return o->is == POSTBAG_REJECT ||
-           (!o->is_free && row->attempts + 1 >= (int64_t)h->max_attempts);
+           (!o->is_uncounted &&
+               row->attempts + 1 >= (int64_t)h->config.max_attempts);
 }
 
-static int change_row(
+static int mark_failed(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
     struct inbox_now at = postbag__handling_now(h);
-    int64_t failures = o->is_free ? h->hindered : row->attempts + 1;
-    int charge = !o->is_free - row->is_tried;
+    int64_t failures =
+        o->is_uncounted ? h->uncounted_retries : row->attempts + 1;
+    int add_attempts = !o->is_uncounted - row->is_counted;
 
     if (row->damage.text[0] != '\0')
-        return postbag__inbox_damage_bury(
+        return postbag__inbox_dead_damaged(
             &h->db, row->arrival, &row->damage, at.wall_ms);
     if (is_dead(h, row, o))
         return postbag__inbox_dead(
-            &h->inbox, row->arrival, &at, charge, o->why.text);
+            &h->inbox, row->arrival, &at, add_attempts, o->why.text);
     return postbag__inbox_retry(&h->inbox, row->arrival, &at,
-        postbag__handling_backoff_ms(
-            h, failures, h->retry_base_ms, h->retry_cap_ms),
-        charge, o->why.text);
+        retry_delay_ms(h, failures), add_attempts, o->why.text);
 }
 
-static void tell(const struct handling *h, const struct inbox_row *row,
+static void log_failure(const struct handling *h, const struct inbox_row *row,
     const struct outcome *o, int dead)
 {
-    int is_news = dead || (o->is_free && h->hindered == 1);
+    int is_warning = dead || (o->is_uncounted && h->uncounted_retries == 1);
 
-    postbag__log(&h->log, is_news ? POSTBAG_LOG_WARNING : POSTBAG_LOG_DEBUG,
-        o->why.code, "command %lld of consumer %s, attempt %lld%s: %s",
+    postbag__log(&h->config.log,
+        is_warning ? POSTBAG_LOG_WARNING : POSTBAG_LOG_DEBUG, o->why.code,
+        "command %lld of consumer %s, attempt %lld%s: %s",
         (long long)row->arrival, row->command.consumer,
         (long long)row->attempts + 1,
-        dead         ? ", is dead"
-        : o->is_free ? ", does not count and is made again"
-                     : "",
+        dead              ? ", is dead"
+        : o->is_uncounted ? ", does not count and will be retried"
+                          : "",
         o->why.text);
 }
 
@@ -175,29 +186,25 @@ static const char *status_of(const struct outcome *o)
     return o->is == POSTBAG_REJECT ? "rejected" : "failed";
 }
 
-/*
- * A reply that cannot be put (the outbox is full, its topic is not allowed) is
- * missed by the sender only: the command is dead all the same.  Else it would
- * be handled again, for a reply.
- */
-static int tell_sender(
+/* If the reply cannot be put (the outbox is full, or its topic is not allowed)
+ * the command is still dead.  Otherwise it would run again just for a reply. */
+static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
     int err = postbag__reply_dead(h->writer, row->arrival, status_of(o));
 
     if (err == POSTBAG_OK)
         return err;
-    postbag__log_fault(&h->log, POSTBAG_LOG_WARNING,
-        "a command is dead, but its sender cannot be told",
-        &h->writer->db.fault);
+    postbag__log_fault(&h->config.log, POSTBAG_LOG_WARNING,
+        "cannot queue the reply to a dead command", &h->writer->db.fault);
     if (postbag__in_transaction(&h->db))
         return POSTBAG_OK;
-    /* SQLite has rolled the mark back with it */
+    /* SQLite has rolled back the mark together with the reply. */
     err = postbag__begin(&h->db, DB_FULL);
-    return err == POSTBAG_OK ? change_row(h, row, o) : err;
+    return err == POSTBAG_OK ? mark_failed(h, row, o) : err;
 }
 
-/* What follows from a command's death, in the same transaction. */
+/* The reply and the feedback record commit together with the dead mark. */
 static int finish_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -205,66 +212,66 @@ static int finish_dead(
     int64_t first_seq = 0;
     int err = POSTBAG_OK;
 
-    if (h->reply_dead && !o->is_silent) {
+    if (h->config.reply_dead && !o->is_silent) {
         err = postbag__feedback_next_seq(feedback, &first_seq);
         if (err == POSTBAG_OK)
-            err = tell_sender(h, row, o);
+            err = reply_dead(h, row, o);
     }
     return err == POSTBAG_OK
                ? postbag__feedback_note(feedback, &h->echo, first_seq)
                : err;
 }
 
-/* A dead row lets later ones of its key pass, so it must be on disk.  A retry
- * time that a power cut takes back only makes the next try earlier. */
-static int put_off(
+/* Roll back, then record the outcome in a new transaction.  A dead row lets
+ * later ones of its key pass, so it must be synced.  A retry time that is lost
+ * in a power cut only makes the next attempt earlier. */
+static int record_failure(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
     int dead = is_dead(h, row, o);
     int err;
 
-    postbag__rollback(&h->db);
-    h->writer->newest = 0;
+    (void)abandon(h, POSTBAG_OK);
     err = postbag__begin(&h->db, dead ? DB_FULL : DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    err = change_row(h, row, o);
+    err = mark_failed(h, row, o);
     if (err == POSTBAG_OK && dead)
         err = finish_dead(h, row, o);
-    if (err == POSTBAG_OK)
-        err = postbag__commit(&h->db);
-    else
-        postbag__rollback(&h->db);
-    if (err == POSTBAG_ENOTFOUND) /* somebody else finished it meanwhile */
+    err = postbag__db_end(&h->db, err);
+    if (err == POSTBAG_ENOTFOUND) /* another process finished it meanwhile */
         return POSTBAG_OK;
     if (err == POSTBAG_OK) {
-        h->charged = 0;
-        tell(h, row, o, dead);
+        h->open_attempt = 0;
+        log_failure(h, row, o, dead);
         if (o->is_silent || strcmp(status_of(o), "expired") == 0)
-            postbag__inbox_count_stale(h->shared, h->echo.is_loop);
+            postbag__inbox_count_stale(h->config.shared, h->echo.is_loop);
     }
     return err;
 }
 
-/* A sender's clock that was never set, or is ahead of ours, says nothing. */
+/* ---- record a success -------------------------------------------------- */
+
+/* A sender's timestamp is ignored if its clock was unset or ahead of ours. */
 static void measure(struct handling *h, const struct inbox_row *row)
 {
-    struct moment now = postbag__moment_now(h->port, h->boot);
-    struct meter *m = &h->shared->meter;
+    struct moment now = postbag__moment_now(h->config.port, h->boot);
+    struct meter *m = &h->config.shared->meter;
 
-    postbag__meter_observe(
-        &m->command_received_to_done, postbag__moment_age_ms(&row->came, &now));
+    postbag__meter_observe(&m->command_received_to_done,
+        postbag__moment_age_ms(&row->received, &now));
     if (row->sent_ms >= POSTBAG_CLOCK_IS_SET_MS && row->sent_ms <= now.wall_ms)
         postbag__meter_observe(
             &m->command_sent_to_done, now.wall_ms - row->sent_ms);
 }
 
 /* first_seq: of the messages that the handler put. */
-static int mark_done(
+static int record_done(
     struct handling *h, const struct inbox_row *row, int64_t first_seq)
 {
     struct inbox_now at = postbag__handling_now(h);
-    int err = postbag__inbox_done(&h->inbox, row->arrival, &at, !row->is_tried);
+    int add_attempts = !row->is_counted;
+    int err = postbag__inbox_done(&h->inbox, row->arrival, &at, add_attempts);
 
     if (err == POSTBAG_OK)
         err = postbag__feedback_note(&h->inbox.feedback, &h->echo, first_seq);
@@ -273,142 +280,212 @@ static int mark_done(
         err = postbag__commit(&h->db);
     hook(h, "handle.committed");
     if (err == POSTBAG_OK)
-        h->charged = 0;
-    if (err == POSTBAG_OK && h->shared != NULL)
+        h->open_attempt = 0;
+    if (err == POSTBAG_OK && h->config.shared != NULL)
         measure(h, row);
     return err;
 }
 
-/* ---- the handler ------------------------------------------------------- */
+/* ---- call the handler -------------------------------------------------- */
 
-/*
- * Was it the storage or a limit?  Either a call of ours met it, or the last
- * statement of the handler's own, as one whose trigger puts a message.
- */
-static const struct postbag_fault *what_failed(struct handling *h)
+/* A storage error or a limit is met either by a call on the writer, or by the
+ * handler's own last statement, such as one whose trigger puts a message. */
+static const struct postbag_fault *handler_fault(struct handling *h)
 {
-    const struct postbag_fault *writers = &h->writer->db.fault;
+    const struct postbag_fault *of_writer = &h->writer->db.fault;
 
-    if (!is_of_storage(writers->code) &&
-        is_of_storage(postbag__db_last(&h->db)))
+    if (!is_storage_error(of_writer->code) &&
+        is_storage_error(postbag__db_last(&h->db)))
         return &h->db.fault;
-    return writers;
+    return of_writer;
 }
 
-static void explain(struct outcome *o, const struct postbag_fault *writers)
-{
-    if (writers->code != POSTBAG_OK)
-        o->why = *writers;
-    else if (o->is == POSTBAG_REJECT)
-        (void)postbag__fail(
-            &o->why, POSTBAG_OK, "the handler rejected the command");
-    else
-        (void)postbag__fail(
-            &o->why, POSTBAG_OK, "the handler asked for another try");
-}
-
-static struct outcome call(
-    struct handling *h, const struct consumer *who, const struct inbox_row *row)
+static struct outcome call_handler(struct handling *h,
+    const struct consumer *consumer, const struct inbox_row *row)
 {
     struct outcome o = {.is = POSTBAG_RETRY};
     const struct postbag_fault *fault;
 
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
-    h->writer->newest = 0;
-    h->denied = 1;
-    o.is = who->handler(who->ctx, &row->command, h->writer);
-    h->denied = 0;
-    fault = what_failed(h);
-    if (o.is != POSTBAG_DONE)
-        explain(&o, fault);
+    h->in_handler = 1;
+    o.is = consumer->handler(consumer->ctx, &row->command, h->writer);
+    h->in_handler = 0;
+    fault = handler_fault(h);
     if (!postbag__in_transaction(&h->db)) {
         o.is = POSTBAG_RETRY;
         (void)postbag__fail(&o.why, POSTBAG_ENOTXN,
             "the transaction was rolled back while the handler ran%s%s",
             fault->code == POSTBAG_OK ? "" : ": ", fault->text);
+    } else if (o.is != POSTBAG_DONE && fault->code != POSTBAG_OK) {
+        o.why = *fault;
+    } else if (o.is != POSTBAG_DONE) {
+        (void)postbag__fail(&o.why, POSTBAG_OK, "%s",
+            o.is == POSTBAG_REJECT ? "the handler rejected the command"
+                                   : "the handler asked for another try");
     }
-    o.is_free = o.is == POSTBAG_RETRY && is_of_storage(fault->code);
-    h->hindered = o.is_free ? h->hindered + 1 : 0;
+    o.is_uncounted = o.is == POSTBAG_RETRY && is_storage_error(fault->code);
+    h->uncounted_retries = o.is_uncounted ? h->uncounted_retries + 1 : 0;
     return o;
 }
 
-/* Nothing comes of the row in this transaction. */
-static int give_back(struct handling *h, int err)
-{
-    postbag__inbox_release(&h->inbox);
-    postbag__rollback(&h->db);
-    return err;
-}
-
-/* Call the handler for a row in a transaction, which is over when this
- * returns. */
-static int handle(
-    struct handling *h, const struct consumer *who, const struct inbox_row *row)
+/* Call the handler in the open transaction, and end that transaction. */
+static int handle(struct handling *h, const struct consumer *consumer,
+    const struct inbox_row *row)
 {
     struct outcome o;
     int64_t first_seq = 0;
     int err = postbag__feedback_next_seq(&h->inbox.feedback, &first_seq);
 
     if (err != POSTBAG_OK)
-        return give_back(h, err);
+        return abandon(h, err);
     hook(h, "handle.begun");
-    o = call(h, who, row);
-    /* from here on the command's texts are gone, but for the consumer's name */
+    o = call_handler(h, consumer, row);
+    /* This invalidates the command's strings, except the consumer's name. */
     postbag__inbox_release(&h->inbox);
     if (postbag__reset_all(&h->db) > 0)
-        postbag__log(&h->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
     if (o.is == POSTBAG_DONE) {
-        err = mark_done(h, row, first_seq);
+        err = record_done(h, row, first_seq);
         if (err == POSTBAG_OK)
             return err;
-        /* what the handler wrote cannot commit (a deferred constraint) */
+        /* The handler's writes cannot commit, as with a deferred constraint. */
         o.is = POSTBAG_RETRY;
         o.why = h->db.fault;
     }
-    if (is_of_storage(err)) {
-        postbag__rollback(&h->db);
-        h->writer->newest = 0;
-        return err;
-    }
-    return put_off(h, row, &o);
+    return is_storage_error(err) ? abandon(h, err) : record_failure(h, row, &o);
 }
 
-static int bury(
-    struct handling *h, struct inbox_row *row, const struct objection *why)
+/* ---- slow parts -------------------------------------------------------- */
+
+static int begin_after_slow(struct handling *h)
 {
-    struct outcome o = {.is = POSTBAG_REJECT,
-        .is_free = 1,
-        .status = why->status,
-        .is_silent = why->status == NULL};
+    int err = enter_gate(h, AFTER_SLOW_LOCK_WAIT_MS);
 
-    (void)postbag__fail(&o.why, POSTBAG_OK, "%s", why->text);
-    postbag__inbox_release(&h->inbox);
-    return put_off(h, row, &o);
+    if (err != POSTBAG_OK)
+        return err;
+    h->db.busy_ms = AFTER_SLOW_LOCK_WAIT_MS;
+    err = postbag__begin(&h->db, DB_FULL);
+    h->db.busy_ms = HANDLING_LOCK_WAIT_MS;
+    return err;
 }
 
-/* A slow part that went wrong ends like a handler that did. */
-static int handle_in_two(
-    struct handling *h, const struct consumer *who, struct inbox_row *row)
+/*
+ * A slow part runs between two transactions, on a copy of the command, so it
+ * holds no lock and no snapshot.  Nothing marks the row meanwhile, because a
+ * crash would leave that mark behind.  Instead the row is read again under the
+ * write lock.  It is skipped if an operator or another process has finished it,
+ * or has requeued an older command of its key.  Expiry is not checked again:
+ * the work outside the database is already done.
+ */
+static int handle_slow(
+    struct handling *h, const struct consumer *consumer, struct inbox_row *row)
 {
     struct outcome o = {.is = POSTBAG_RETRY};
-    int found;
-    int err = postbag__handling_slow(h, who, row, &o.is, &found);
+    struct postbag_command copy = row->command;
+    int found = 0;
+    int err = abandon(h, postbag__command_copy(&h->slow, &copy));
 
+    if (err != POSTBAG_OK)
+        return postbag__fail(&h->db.fault, err, "no memory for a command");
+    leave_gate(h);
+    o.is = consumer->slow(consumer->ctx, &copy);
+    err = begin_after_slow(h);
+    if (err == POSTBAG_OK)
+        err = postbag__inbox_reload(&h->inbox, row, &found);
     if (err != POSTBAG_OK || !found)
-        return give_back(h, err);
+        return abandon(h, err);
     if (o.is == POSTBAG_DONE)
-        return handle(h, who, row);
+        return handle(h, consumer, row);
     (void)postbag__fail(&o.why, POSTBAG_OK, "the slow part %s",
         o.is == POSTBAG_REJECT ? "rejected the command"
                                : "asked for another try");
-    postbag__inbox_release(&h->inbox);
-    return put_off(h, row, &o);
+    return record_failure(h, row, &o);
 }
 
-/* Only one warning: the program may mean it. */
-static int trace(struct handling *h, const struct inbox_row *row)
+/* ---- commands that crash the process ----------------------------------- */
+
+/*
+ * Count the attempt first: a crash would leave no record.  The commit looks
+ * like a failed attempt, so after a restart other commands go first and
+ * max_attempts limits the crashes.  The row is then read again in a new
+ * transaction; *found is 0 if another process has finished it meanwhile.
+ *
+ * This costs a sync, so first attempts skip it once one of the consumer's has
+ * returned.  A command that crashed the last process is the oldest of those
+ * never tried, or soon will be, so it is counted in the end.
+ */
+static int count_attempt_first(
+    struct handling *h, struct inbox_row *row, int is_proven, int *found)
+{
+    struct inbox_now at = postbag__handling_now(h);
+    uint32_t delay_ms = retry_delay_ms(h, row->attempts + 1);
+    int err;
+
+    if (is_proven && row->attempts == 0)
+        return POSTBAG_OK;
+    err = postbag__inbox_count_attempt(&h->inbox, row, &at, delay_ms, CRASHED);
+    if (err == POSTBAG_OK)
+        err = postbag__commit(&h->db);
+    if (err != POSTBAG_OK)
+        return err;
+    h->open_attempt = row->arrival;
+    err = postbag__begin(&h->db, DB_FULL);
+    return err == POSTBAG_OK ? postbag__inbox_reload(&h->inbox, row, found)
+                             : err;
+}
+
+/* Undo a counted attempt that a storage error left without a result. */
+static int undo_open_attempt(struct handling *h)
+{
+    struct inbox_now at;
+    int err;
+
+    if (h->open_attempt == 0)
+        return POSTBAG_OK;
+    err = postbag__begin(&h->db, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    at = postbag__handling_now(h);
+    err = postbag__inbox_retry(&h->inbox, h->open_attempt, &at, 0, -1,
+        "the storage failed while the handler ran, or it lost its turn");
+    err = postbag__db_end(&h->db, err);
+    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* or finished by now */
+        return err;
+    h->open_attempt = 0;
+    return POSTBAG_OK;
+}
+
+/* ---- select the next command ------------------------------------------- */
+
+/* Is the row to be dead-lettered without calling its handler?  *o says why. */
+static int is_refused(const struct handling *h, const struct inbox_row *row,
+    const struct inbox_now *at, struct outcome *o)
+{
+    const char *text;
+
+    *o = (struct outcome){
+        .is = POSTBAG_REJECT, .is_uncounted = 1, .status = "failed"};
+    if (row->damage.text[0] != '\0') {
+        text = row->damage.text;
+    } else if (h->echo.is_loop) {
+        text = POSTBAG__FEEDBACK_LOOP;
+        o->is_silent = 1; /* a reply might start the loop again */
+    } else if (row->attempts >= (int64_t)h->config.max_attempts) {
+        text = CRASHED ", and it was the last attempt";
+    } else if (postbag__inbox_is_expired(row, at)) {
+        text = POSTBAG__EXPIRED;
+        o->status = "expired";
+    } else {
+        return 0;
+    }
+    (void)postbag__fail(&o->why, POSTBAG_OK, "%s", text);
+    return 1;
+}
+
+/* Did our own output cause this command?  Warn only once: it may be meant. */
+static int trace_echo(struct handling *h, const struct inbox_row *row)
 {
     char topic[128];
     int err =
@@ -419,90 +496,81 @@ static int trace(struct handling *h, const struct inbox_row *row)
         return err;
     h->has_warned_of_echo = 1;
     postbag__printable(topic, sizeof(topic), row->command.topic);
-    postbag__log(&h->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+    postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "consumer %s gets our own output as a command: a handler published to"
         " %s, which its filter matches",
         row->command.consumer, topic);
     return err;
 }
 
-/* In a transaction, which is over when this returns. */
-static int take_next(struct handling *h, const struct consumer *who,
+/* Runs in an open transaction, and ends it. */
+static int handle_next(struct handling *h, const struct consumer *consumer,
     unsigned char *is_proven, int *did_out)
 {
     struct inbox_now at = postbag__handling_now(h);
-    struct objection objection;
+    struct outcome refusal;
     struct inbox_row row;
     int found;
-    int err = postbag__inbox_next(&h->inbox, who->name, &at, &row, &found);
+    int err = postbag__inbox_next(&h->inbox, consumer->name, &at, &row, &found);
 
     if (err == POSTBAG_OK && found)
-        err = trace(h, &row);
-    if (err == POSTBAG_OK && found &&
-        postbag__handling_objects(h, &row, &at, &objection)) {
-        *did_out = 1;
-        return bury(h, &row, &objection);
-    }
-    if (err == POSTBAG_OK && found)
-        err = postbag__handling_charge(h, &row, *is_proven, &found);
+        err = trace_echo(h, &row);
     if (err != POSTBAG_OK || !found)
-        return give_back(h, err);
+        return abandon(h, err);
+    if (is_refused(h, &row, &at, &refusal)) {
+        *did_out = 1;
+        return record_failure(h, &row, &refusal);
+    }
+    err = count_attempt_first(h, &row, *is_proven, &found);
+    if (err != POSTBAG_OK || !found)
+        return abandon(h, err);
     *did_out = 1;
-    err =
-        who->slow == NULL ? handle(h, who, &row) : handle_in_two(h, who, &row);
+    err = consumer->slow == NULL ? handle(h, consumer, &row)
+                                 : handle_slow(h, consumer, &row);
     if (row.attempts == 0)
         *is_proven = 1;
     return err;
 }
 
-int postbag__handling_run(struct handling *h, const struct consumer *who,
+int postbag__handling_run(struct handling *h, const struct consumer *consumer,
     unsigned char *is_proven, int *did_out)
 {
-    int err = postbag__handling_enter(h, HANDLING_LOCK_WAIT_MS);
+    int err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
 
     if (err != POSTBAG_OK)
         return err;
-    h->writer->newest = 0;
-    err = postbag__handling_forgive(h);
+    err = undo_open_attempt(h);
     if (err == POSTBAG_OK)
         err = postbag__begin(&h->db, DB_FULL);
     if (err == POSTBAG_OK)
-        err = take_next(h, who, is_proven, did_out);
-    postbag__handling_leave(h);
+        err = handle_next(h, consumer, is_proven, did_out);
+    leave_gate(h);
     if (err == POSTBAG_OK)
         postbag__writer_committed(h->writer, 1);
+    else
+        postbag_rollback(h->writer);
     return err;
 }
 
-/* ---- what waits for a missing version ---------------------------------- */
-
-/* A power cut may take this back: it is overdue again. */
-static int give_up(struct handling *h, const struct consumer *who)
-{
-    struct inbox_now at = postbag__handling_now(h);
-    int err = postbag__begin(&h->db, DB_NORMAL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__deferral_give_up(&h->deferral, who, &at);
-    if (err == POSTBAG_OK)
-        return postbag__commit(&h->db);
-    postbag__rollback(&h->db);
-    return err;
-}
-
-int postbag__handling_end_wait(struct handling *h, const struct consumer *who)
+/* NORMAL: if a power cut undoes this, the row is overdue again. */
+int postbag__handling_release_overdue(
+    struct handling *h, const struct consumer *consumer)
 {
     struct inbox_now at = postbag__handling_now(h);
     int is_overdue;
-    int err = postbag__deferral_is_overdue(&h->deferral, who, &at, &is_overdue);
+    int err =
+        postbag__deferral_is_overdue(&h->deferral, consumer, &at, &is_overdue);
 
     if (err != POSTBAG_OK || !is_overdue)
         return err;
-    err = postbag__handling_enter(h, HANDLING_LOCK_WAIT_MS);
+    err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
     if (err != POSTBAG_OK)
         return err;
-    err = give_up(h, who);
-    postbag__handling_leave(h);
+    at = postbag__handling_now(h);
+    err = postbag__begin(&h->db, DB_NORMAL);
+    if (err == POSTBAG_OK)
+        err = postbag__db_end(
+            &h->db, postbag__deferral_give_up(&h->deferral, consumer, &at));
+    leave_gate(h);
     return err;
 }

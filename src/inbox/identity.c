@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The names that a frame gives itself, in fixed room, and hashes of it. */
 #include "inbox/identity.h"
 
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/utf8.h"
 
-/* SQLite cuts a text at its NUL, so that two ids might become one.  What stands
- * in the JSON is in an array of it: is a \u0000 there that is an escape? */
+/* SQLite cuts a text at a NUL, so two ids might become one.  Extracting the
+ * path twice yields a JSON array, in which a \u0000 escape is still visible. */
 #define HAS_NO_NUL(path) \
     "instr(replace(json_extract(?1, " path ", " path "), '\\\\', '')," \
     " '\\u0000') = 0"
@@ -16,7 +16,7 @@
 #define ID_HAS_NO_NUL HAS_NO_NUL("?2")
 #define SOURCE_HAS_NO_NUL HAS_NO_NUL("'$.source'")
 
-/* SQLite rounds an integer beyond 64 bits, but not in an array of it. */
+/* SQLite rounds an integer beyond 64 bits, but not inside such an array. */
 #define ID_TWICE "json_extract(?1, ?2, ?2)"
 #define ID_DIGITS "substr(" ID_TWICE ", 2, instr(" ID_TWICE ", ',') - 2)"
 
@@ -30,26 +30,187 @@ static const char json_sql[] =
     "  THEN json_extract(?1, '$.source') END,"
     " json_type(?1, ?2) WHERE json_valid(?1)";
 
+/* ---- the options ------------------------------------------------------- */
+
+static int equals(const char *word, size_t len, const char *name)
+{
+    return strlen(name) == len && memcmp(word, name, len) == 0;
+}
+
+static int has_prefix(const char *word, size_t len, const char *name)
+{
+    return len > strlen(name) && memcmp(word, name, strlen(name)) == 0;
+}
+
+/* 1..999; 0 for anything else */
+static uint32_t parse_segment(const char *digits, size_t len)
+{
+    uint32_t n = 0;
+
+    if (len > 3)
+        return 0;
+    for (size_t i = 0; i < len; i++) {
+        if (digits[i] < '0' || digits[i] > '9')
+            return 0;
+        n = n * 10 + (uint32_t)(digits[i] - '0');
+    }
+    return n;
+}
+
+/* Each skip function returns the end of one step of a JSON path, or NULL if it
+ * is malformed.  This one: [number] */
+static const char *skip_number(const char *from, const char *end)
+{
+    const char *at = from;
+
+    while (at < end && *at >= '0' && *at <= '9')
+        at++;
+    return at > from && at < end && *at == ']' ? at + 1 : NULL;
+}
+
+/* ."member" */
+static const char *skip_quoted(const char *from, const char *end)
+{
+    const char *at = from;
+
+    while (at < end && *at != '"' && *at != '\\')
+        at++;
+    return at > from && at < end && *at == '"' ? at + 1 : NULL;
+}
+
+/* .member */
+static const char *skip_plain(const char *from, const char *end)
+{
+    const char *at = from;
+
+    while (at < end && strchr(".[\"\\", *at) == NULL)
+        at++;
+    return at > from ? at : NULL;
+}
+
+static const char *skip_step(const char *at, const char *end)
+{
+    if (*at == '[')
+        return skip_number(at + 1, end);
+    if (*at != '.' || at + 1 == end)
+        return NULL;
+    return at[1] == '"' ? skip_quoted(at + 2, end) : skip_plain(at + 1, end);
+}
+
+static int is_path(const char *at, size_t len)
+{
+    const char *end = at + len;
+
+    if (len < 2 || *at++ != '$')
+        return 0;
+    while (at != NULL && at < end)
+        at = skip_step(at, end);
+    return at != NULL;
+}
+
+static int parse_location(struct id_location *p, const char *word, size_t len)
+{
+    static const char json[] = "json:";
+    static const char topic[] = "topic:";
+
+    memset(p, 0, sizeof(*p));
+    if (equals(word, len, "cloudevents"))
+        p->kind = ID_IN_CLOUDEVENT;
+    else if (equals(word, len, "id"))
+        p->kind = ID_IN_PROPERTY;
+    else if (equals(word, len, "correlation"))
+        p->kind = ID_IN_CORRELATION;
+    else if (has_prefix(word, len, json)) {
+        p->kind = ID_IN_JSON;
+        p->path = word + sizeof(json) - 1;
+        p->path_len = len - (sizeof(json) - 1);
+        return is_path(p->path, p->path_len);
+    } else if (has_prefix(word, len, topic)) {
+        p->kind = ID_IN_TOPIC;
+        p->segment =
+            parse_segment(word + sizeof(topic) - 1, len - (sizeof(topic) - 1));
+        return p->segment > 0;
+    } else
+        return 0;
+    return 1;
+}
+
+int postbag__id_locations_parse(
+    struct id_locations *out, const char *text, struct postbag_fault *why)
+{
+    out->count = 0;
+    for (;;) {
+        size_t len = strcspn(text, ",");
+
+        if (out->count == ID_LOCATIONS_MAX)
+            return postbag__fail(why, POSTBAG_EINVAL,
+                "option identity names more than %d locations",
+                ID_LOCATIONS_MAX);
+        if (!parse_location(&out->list[out->count], text, len))
+            return postbag__fail(why, POSTBAG_EINVAL,
+                "option identity: '%.*s' is not cloudevents, id, correlation,"
+                " json:$... or topic:N",
+                (int)len, text);
+        out->count++;
+        if (text[len] == '\0')
+            return POSTBAG_OK;
+        text += len + 1;
+    }
+}
+
+int postbag__no_id_parse(
+    enum no_id_policy *out, const char *text, struct postbag_fault *why)
+{
+    if (strcmp(text, "dead") == 0)
+        *out = NO_ID_DEAD;
+    else if (strcmp(text, "hash") == 0)
+        *out = NO_ID_HASH;
+    else if (strcmp(text, "unprotected") == 0)
+        *out = NO_ID_UNPROTECTED;
+    else
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option no_identity is %s; it must be dead, hash or unprotected",
+            text);
+    return POSTBAG_OK;
+}
+
+const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len)
+{
+    *len = strcspn(topic, "/");
+    for (; n > 1; n--) {
+        topic += *len;
+        if (*topic == '\0') {
+            *len = 0;
+            break;
+        }
+        topic++;
+        *len = strcspn(topic, "/");
+    }
+    return topic;
+}
+
 int postbag__identity_check_options(
     const char *identity, const char *no_identity, struct postbag_fault *why)
 {
-    struct places places;
-    enum nameless nameless;
-    int err = postbag__places_read(&places, identity, why);
+    struct id_locations locations;
+    enum no_id_policy no_id;
+    int err = postbag__id_locations_parse(&locations, identity, why);
 
-    return err == POSTBAG_OK
-               ? postbag__nameless_read(&nameless, no_identity, why)
-               : err;
+    return err == POSTBAG_OK ? postbag__no_id_parse(&no_id, no_identity, why)
+                             : err;
 }
 
+/* ---- open and close ---------------------------------------------------- */
+
 int postbag__identifier_open(struct identifier *i, struct db *db,
-    const struct postbag_port *port, const char *places, const char *nameless)
+    const struct postbag_port *port, const char *identity,
+    const char *no_identity)
 {
-    int err = postbag__places_read(&i->places, places, &db->fault);
+    int err = postbag__id_locations_parse(&i->locations, identity, &db->fault);
 
     i->port = port;
     if (err == POSTBAG_OK)
-        err = postbag__nameless_read(&i->nameless, nameless, &db->fault);
+        err = postbag__no_id_parse(&i->no_id, no_identity, &db->fault);
     if (err == POSTBAG_OK)
         err = postbag__event_open(&i->event, db);
     return err == POSTBAG_OK ? postbag__prepare(db, &i->json, json_sql) : err;
@@ -66,9 +227,9 @@ static size_t length(const char *text)
     return text == NULL ? 0 : strlen(text);
 }
 
-/* ---- keep a name in its room ------------------------------------------- */
+/* ---- id and source ----------------------------------------------------- */
 
-void postbag__identity_name(
+void postbag__identity_set_id(
     struct identity *to, const void *bytes, size_t len, int is_text)
 {
     to->found = 1;
@@ -85,7 +246,6 @@ void postbag__identity_name(
 
 static void set_source(struct identity *to, const char *text, size_t len)
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t sum[SHA256_BYTES];
 
     if (len <= IDENTITY_MAX && memchr(text, '\0', len) == NULL) {
@@ -94,32 +254,27 @@ static void set_source(struct identity *to, const char *text, size_t len)
         return;
     }
     postbag__sha256(text, len, sum);
-    for (size_t i = 0; i < SHA256_BYTES; i++) {
-        to->source[2 * i] = digits[sum[i] >> 4];
-        to->source[2 * i + 1] = digits[sum[i] & 15];
-    }
-    to->source[2 * sizeof(sum)] = '\0';
+    (void)postbag__hex_encode(to->source, sum, sizeof(sum));
 }
 
-/* ---- where names may stand --------------------------------------------- */
+/* ---- the search -------------------------------------------------------- */
 
-static void look_at_property(
-    const struct postbag_frame *f, struct identity *out)
+static void search_property(const struct postbag_frame *f, struct identity *out)
 {
     const char *id = postbag__frame_property(f, "id");
 
     if (length(id) > 0)
-        postbag__identity_name(out, id, strlen(id), 1);
+        postbag__identity_set_id(out, id, strlen(id), 1);
 }
 
-static void look_at_topic(
-    const struct postbag_frame *f, const struct place *at, struct identity *out)
+static void search_topic(const struct postbag_frame *f,
+    const struct id_location *at, struct identity *out)
 {
     size_t len;
     const char *id = postbag__topic_segment(f->topic, at->segment, &len);
 
     if (len > 0)
-        postbag__identity_name(out, id, len, 1);
+        postbag__identity_set_id(out, id, len, 1);
 }
 
 static const char no_source[] = "no id: the event has no source";
@@ -144,7 +299,7 @@ static int is_quoted_json(const struct postbag_frame *f)
     return f->payload_len >= 2 && (p[0] == '"' || p[0] == '\'') && p[1] == '{';
 }
 
-/* An event must have a source; of other payloads it is one more name. */
+/* An event must have a source; in other payloads it is optional. */
 static void take_member(struct stmt *s, int is_event, struct identity *out)
 {
     size_t id_len;
@@ -163,15 +318,15 @@ static void take_member(struct stmt *s, int is_event, struct identity *out)
         out->missing = no_source;
         return;
     }
-    postbag__identity_name(out, id, id_len, 1);
+    postbag__identity_set_id(out, id, id_len, 1);
     if (source_len > 0)
         set_source(out, source, source_len);
 }
 
-static int look_at_payload(struct identifier *i, const struct postbag_frame *f,
-    const struct place *at, struct identity *out)
+static int search_payload(struct identifier *i, const struct postbag_frame *f,
+    const struct id_location *at, struct identity *out)
 {
-    int is_event = at->kind == PLACE_CLOUDEVENTS;
+    int is_event = at->kind == ID_IN_CLOUDEVENT;
     size_t len;
     const char *json = postbag__frame_json(f, &len);
     int err;
@@ -205,35 +360,36 @@ static int look_at_payload(struct identifier *i, const struct postbag_frame *f,
 
 /* CloudEvents, MQTT binding: attributes are properties (binary mode), or
  * members of the payload (structured mode). */
-static int look_at_event(struct identifier *i, const struct postbag_frame *f,
-    const struct place *at, struct identity *out)
+static int search_event(struct identifier *i, const struct postbag_frame *f,
+    const struct id_location *at, struct identity *out)
 {
     if (postbag__frame_is_structured(f))
-        return look_at_payload(i, f, at, out);
+        return search_payload(i, f, at, out);
     if (out->source[0] != '\0')
-        look_at_property(f, out);
+        search_property(f, out);
     else if (postbag__frame_property(f, "id") != NULL)
         out->missing = no_source;
     return POSTBAG_OK;
 }
 
-static int look_at(struct identifier *i, const struct postbag_frame *f,
-    const struct place *at, struct identity *out)
+static int search_location(struct identifier *i, const struct postbag_frame *f,
+    const struct id_location *at, struct identity *out)
 {
     switch (at->kind) {
-    case PLACE_CLOUDEVENTS:
-        return look_at_event(i, f, at, out);
-    case PLACE_JSON:
-        return look_at_payload(i, f, at, out);
-    case PLACE_PROPERTY:
-        look_at_property(f, out);
+    case ID_IN_CLOUDEVENT:
+        return search_event(i, f, at, out);
+    case ID_IN_JSON:
+        return search_payload(i, f, at, out);
+    case ID_IN_PROPERTY:
+        search_property(f, out);
         break;
-    case PLACE_CORRELATION:
+    case ID_IN_CORRELATION:
         if (f->correlation_len > 0)
-            postbag__identity_name(out, f->correlation, f->correlation_len, 0);
+            postbag__identity_set_id(
+                out, f->correlation, f->correlation_len, 0);
         break;
-    case PLACE_TOPIC:
-        look_at_topic(f, at, out);
+    case ID_IN_TOPIC:
+        search_topic(f, at, out);
         break;
     }
     return POSTBAG_OK;
@@ -246,7 +402,7 @@ static void add_text(struct sha256 *h, const char *text)
     postbag__sha256_field(h, text, length(text));
 }
 
-/* Of the frame last identified; `stable` stands in for its payload. */
+/* Hash the frame last identified.  `stable`, if set, replaces its payload. */
 static void hash_content(const struct identifier *i, const char *topic,
     const char *stable, uint8_t out[SHA256_BYTES])
 {
@@ -277,7 +433,7 @@ int postbag__identity_matches(const struct identifier *i, const char *topic,
            memcmp(hash, stable, SHA256_BYTES) == 0;
 }
 
-static void name_by_content(const struct postbag_frame *f, struct identity *out)
+static void id_from_content(const struct postbag_frame *f, struct identity *out)
 {
     struct sha256 h;
 
@@ -288,33 +444,33 @@ static void name_by_content(const struct postbag_frame *f, struct identity *out)
     out->id_len = SHA256_BYTES;
 }
 
-/* Nobody has this name: each delivery is a command of its own. */
-static int name_by_chance(struct identifier *i, struct identity *out)
+/* Makes each delivery a new command. */
+static int random_id(struct identifier *i, struct identity *out)
 {
-    enum { CHANCE_BYTES = 16 };
+    enum { RANDOM_BYTES = 16 };
     const struct postbag_port *port = i->port;
-    int err = port->random(port->ctx, out->id, CHANCE_BYTES);
+    int err = port->random(port->ctx, out->id, RANDOM_BYTES);
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &i->json.db->fault, err, "no random bytes to name a command by");
-    out->id_len = CHANCE_BYTES;
+            &i->json.db->fault, err, "no random bytes for a command id");
+    out->id_len = RANDOM_BYTES;
     out->is_random = 1;
     out->found = 1;
     return POSTBAG_OK;
 }
 
-static int name_nameless(
+static int substitute_id(
     struct identifier *i, const struct postbag_frame *f, struct identity *out)
 {
-    if (i->nameless == NAMELESS_UNPROTECTED)
-        return name_by_chance(i, out);
-    name_by_content(f, out);
-    out->found = i->nameless == NAMELESS_HASH;
+    if (i->no_id == NO_ID_UNPROTECTED)
+        return random_id(i, out);
+    id_from_content(f, out);
+    out->found = i->no_id == NO_ID_HASH;
     return POSTBAG_OK;
 }
 
-static int look_everywhere(
+static int search_all(
     struct identifier *i, const struct postbag_frame *f, struct identity *out)
 {
     const char *source = postbag__frame_property(f, "source");
@@ -322,20 +478,20 @@ static int look_everywhere(
 
     if (source != NULL)
         set_source(out, source, strlen(source));
-    for (size_t n = 0; n < i->places.count && err == POSTBAG_OK && !out->found;
-         n++) {
-        err = look_at(i, f, &i->places.list[n], out);
-        if (out->found && i->places.list[n].kind == PLACE_CORRELATION)
+    for (size_t n = 0;
+         n < i->locations.count && err == POSTBAG_OK && !out->found; n++) {
+        err = search_location(i, f, &i->locations.list[n], out);
+        if (out->found && i->locations.list[n].kind == ID_IN_CORRELATION)
             i->requester = f->response_topic == NULL ? "" : f->response_topic;
     }
     return err;
 }
 
 /* If that finds no id either, the source stays that of the frame itself. */
-static int look_at_attributes(struct identifier *i, struct identity *out)
+static int search_attributes(struct identifier *i, struct identity *out)
 {
     struct identity other = *out;
-    int err = look_everywhere(i, &i->event.frame, &other);
+    int err = search_all(i, &i->event.frame, &other);
 
     out->missing = other.missing;
     if (other.found)
@@ -352,9 +508,9 @@ int postbag__identify(
     out->missing = "no id";
     i->requester = NULL;
     if (err == POSTBAG_OK)
-        err = look_everywhere(i, f, out);
+        err = search_all(i, f, out);
     if (err == POSTBAG_OK && !out->found && i->event.stable != NULL)
-        err = look_at_attributes(i, out);
+        err = search_attributes(i, out);
     if (err != POSTBAG_OK)
         return err;
     hash_content(i, f->topic, NULL, out->content);
@@ -362,7 +518,7 @@ int postbag__identify(
         hash_content(i, f->topic, i->event.stable, out->stable);
     else
         memcpy(out->stable, out->content, SHA256_BYTES);
-    return out->found ? POSTBAG_OK : name_nameless(i, f, out);
+    return out->found ? POSTBAG_OK : substitute_id(i, f, out);
 }
 
 void postbag__identity_derive(const struct identity *from, struct identity *out)

@@ -1,32 +1,32 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Which command a frame is: who sent it, its id, its content.
+ * Identifies a command: its source, its id and a hash of its content.
  *
- * Looked for at the places of option identity, in its order:
- *   cloudevents  user properties `id` and `source`, both; or, where the content
- *                type is application/cloudevents+json, these members of the
- *                payload
+ * Option identity lists the locations to search for the id, in order:
+ *   cloudevents  both user properties `id` and `source`; or these members of
+ *                the payload if its type is application/cloudevents+json
  *   id           user property `id`
  *   correlation  MQTT 5 correlation data
- *   json:PATH    text or integer in a JSON payload
- *   topic:N      the N-th part of the topic
- * Its source is the payload's member `source` where the id stands there too,
- * else user property `source`, else "".  A place with an empty text has none.
- * If no place has an id, they are tried again with the attributes of a
- * structured event as user properties (event.h).  That comes last, so that a
- * command keeps the id under which an earlier release stored it.
- * What a trace or `correlationid` says is never looked at.
+ *   json:PATH    a string or integer in a JSON payload
+ *   topic:N      the N-th level of the topic
+ * An empty value is no id.  The source is the payload's member `source` if the
+ * id is in the payload too, else user property `source`, else "".  If no
+ * location has an id, all are tried again with the attributes of a structured
+ * event as user properties (event.h).  That comes last, so that a command keeps
+ * the id under which an earlier release stored it.  Trace ids and
+ * `correlationid` span many commands and are never used.
  *
- * Without a name (option no_identity): found is 0 and the id is the hash of
- * topic and payload, so that the same frame delivered twice is one row all the
- * same (dead); the same, but found (hash); or 16 random bytes (unprotected).
+ * For a command without an id, option no_identity decides:
+ *   dead         found is 0; the id is a hash of topic and payload, so that a
+ *                redelivery still makes no second row
+ *   hash         the same id, but found is 1
+ *   unprotected  16 random bytes
  *
- * The content hash covers topic, payload and content type.  Where the id is
- * the correlation data it also covers the response topic: requesters count
- * their requests on their own, so two of them may use one number.  The stable
- * hash, which the inbox stores, is the same except for a structured event with
- * an id: there it leaves out the attributes of the delivery, which binary mode
- * does not have in the payload.  Rows of release 0.1.0 hold the content hash.
+ * The content hash covers topic, payload and content type.  If the id is the
+ * correlation data it also covers the response topic, because two requesters
+ * may use the same number.  The inbox stores the stable hash.  It differs only
+ * for a structured event with an id, where it omits the attributes that change
+ * between deliveries.  Rows of release 0.1.0 hold the content hash.
  *
  * One thread at a time.
  */
@@ -39,7 +39,6 @@
 #include "base/sha256.h"
 #include "db/db.h"
 #include "inbox/event.h"
-#include "inbox/places.h"
 #include "postbag/port.h"
 #include "postbag/transport.h"
 
@@ -51,43 +50,76 @@ struct identity {
     uint8_t id[IDENTITY_MAX];
     size_t id_len;
     int id_is_text;      /* else a blob */
-    int found;           /* 0: the frame names none */
-    int is_random;       /* the id is ours, and new with each delivery */
+    int found;           /* 0: the frame has no id */
+    int is_random;       /* a new id for each delivery */
     const char *missing; /* why none was found; static */
     uint8_t content[SHA256_BYTES];
     uint8_t stable[SHA256_BYTES];
 };
 
+struct id_location {
+    enum {
+        ID_IN_CLOUDEVENT,
+        ID_IN_PROPERTY,
+        ID_IN_CORRELATION,
+        ID_IN_JSON,
+        ID_IN_TOPIC
+    } kind;
+    const char *path; /* ID_IN_JSON: points into the option's text */
+    size_t path_len;
+    uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
+};
+
+enum { ID_LOCATIONS_MAX = 8 };
+
+struct id_locations {
+    struct id_location list[ID_LOCATIONS_MAX];
+    size_t count;
+};
+
+enum no_id_policy { NO_ID_DEAD, NO_ID_HASH, NO_ID_UNPROTECTED };
+
 struct identifier {
     struct stmt json;
     struct event event;    /* the frame last identified */
-    uint32_t max_payload;  /* of an event that is read; 0: any */
+    uint32_t max_payload;  /* larger events are not parsed; 0: no limit */
     const char *requester; /* its response topic, if the hashes cover it */
-    struct places places;
-    enum nameless nameless;
+    struct id_locations locations;
+    enum no_id_policy no_id;
     const struct postbag_port *port;
 };
 
-/* Validate options identity and no_identity.  Returns OK or EINVAL. */
+/* Parse option identity, option no_identity, or validate both.  OK or EINVAL.
+ * A JSON path is $ followed by one or more of .member, ."member" and [number].
+ * It is checked here because SQLite would report a mistake only for a command
+ * that has the preceding members, and then refuse that command for ever. */
+POSTBAG_CHECK int postbag__id_locations_parse(
+    struct id_locations *out, const char *text, struct postbag_fault *why);
+POSTBAG_CHECK int postbag__no_id_parse(
+    enum no_id_policy *out, const char *text, struct postbag_fault *why);
 POSTBAG_CHECK int postbag__identity_check_options(
     const char *identity, const char *no_identity, struct postbag_fault *why);
-/* The options' texts and the port are borrowed until close.  OK, EINVAL, or
- * what SQLite ran into. */
+
+/* The options and the port are borrowed until close.  Returns OK, EINVAL or an
+ * SQLite error. */
 POSTBAG_CHECK int postbag__identifier_open(struct identifier *i, struct db *db,
-    const struct postbag_port *port, const char *places, const char *nameless);
+    const struct postbag_port *port, const char *identity,
+    const char *no_identity);
 void postbag__identifier_close(struct identifier *i);
-/* OK or what SQLite or the port ran into.  Nothing in *out is borrowed. */
+/* Returns OK, or an error of SQLite or the port.  *out borrows nothing. */
 POSTBAG_CHECK int postbag__identify(
     struct identifier *i, const struct postbag_frame *f, struct identity *out);
 /* Would the frame last identified have this hash, had it come on that topic? */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
-/* Keep an id in *to, as it is or as its hash.  is_text: as text, if it is UTF-8
- * without NUL; else as blob. */
-void postbag__identity_name(
+/* Set the id, or its hash if it is too long.  It is text if is_text is set and
+ * it is UTF-8 without NUL; otherwise a blob. */
+void postbag__identity_set_id(
     struct identity *to, const void *bytes, size_t len, int is_text);
-/* The id under which a conflict is kept: the same for the same content. */
+/* The id under which a conflict is stored: the same for the same content. */
 void postbag__identity_derive(
     const struct identity *from, struct identity *out);
+/* The n-th level of a topic, from 1.  *len is 0 if there is none. */
+const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len);
 
 #endif

@@ -3,6 +3,7 @@
 #include "inbox/inbox_limit.h"
 
 #include "base/error.h"
+#include "db/query.h"
 #include "outbox/limit_store.h"
 
 int postbag__inbox_fill_prepare(struct db *db, struct stmt *s)
@@ -44,24 +45,14 @@ int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
 
 static int store(struct db *db, const struct inbox_fill *f)
 {
-    struct stmt s;
-    int err = postbag__prepare(
-        db, &s, "UPDATE main.inbox_sum SET max_rows = ?1, max_bytes = ?2");
+    int err = postbag__begin(db, DB_FULL);
 
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_i64(&s, 1, f->max_rows);
-    postbag__bind_i64(&s, 2, f->max_bytes);
-    err = postbag__begin(db, DB_FULL);
-    if (err == POSTBAG_OK) {
-        err = postbag__run(&s);
-        if (err == POSTBAG_OK)
-            err = postbag__commit(db);
-        else
-            postbag__rollback(db);
-    }
-    postbag__finalize(&s);
-    return err;
+    err = POSTBAG__RUN(db,
+        "UPDATE main.inbox_sum SET max_rows = ?1, max_bytes = ?2",
+        SQL_INT(f->max_rows), SQL_INT(f->max_bytes));
+    return postbag__db_end(db, err);
 }
 
 static int64_t option(uint32_t given, int64_t stored)

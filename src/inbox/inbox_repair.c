@@ -6,7 +6,6 @@
  */
 #include "inbox/inbox_repair.h"
 
-#include "inbox/inbox_damage.h"
 #include "inbox/inbox_store.h"
 
 /* Named ones need not be dead yet; ?1 to ?4 as bind() says. */

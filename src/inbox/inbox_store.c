@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: MIT */
-/* Inbox rows in SQL.  Invariant: a row is due until exactly one of done, dead
- * has changed it, each guarded by the state it expects. */
+/* Each update checks the state that it expects, so a due row becomes either
+ * done or dead, exactly once. */
 #include "inbox/inbox_store.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"
 #include "base/error.h"
 #include "base/shared.h"
+#include "db/query.h"
 #include "inbox/order.h"
 
-/* Which rows are unfinished; literally the condition of the indexes
- * inbox_due and inbox_order. */
+/* Must match the WHERE clause of the indexes inbox_due and inbox_order. */
 #define UNFINISHED "state IN ('due', 'deferred')"
 
 #define HEADER(name) \
@@ -27,7 +28,7 @@
 #define SENT_MS TIME_MS("time")
 #define EXPIRY_MS "max(" TIME_MS("expirytime") ", 1)"
 
-/* Of i, the consumer ?1's. */
+/* No due row of consumer ?1 precedes row i in its key. */
 #define IS_FIRST \
     " AND (key IS NULL OR NOT EXISTS (SELECT 1 FROM main.inbox AS e" \
     "  WHERE e.consumer = ?1 AND e." UNFINISHED \
@@ -40,34 +41,16 @@
     ", key_version, previous_version, expires_ms, boot, " \
     "mono_ms," SENT_MS "," POSTBAG__INBOX_DAMAGE "," EXPIRY_MS
 
-static const char *const sql[INBOX_STATEMENTS] = {
-    /* No row comes back when the id is there with other content. */
-    [INBOX_INSERT] =
-        "INSERT INTO main.inbox(consumer, source, id, content_hash, state,"
-        " error, topic, payload, content_type, key, key_version,"
-        " response_topic, correlation_data, headers, received_ms, boot,"
-        " mono_ms, previous_version, expires_ms) VALUES (?1, ?2, ?3, ?4,"
-        " iif(?5 IS NULL, 'due', 'dead'), ?5,"
-        " ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)"
-        " ON CONFLICT(consumer, source, id) DO UPDATE SET seen = seen + 1"
-        " WHERE content_hash IS excluded.content_hash RETURNING seen",
-    [INBOX_STORED] = "SELECT topic, content_hash FROM main.inbox"
-                     " WHERE consumer = ?1 AND source = ?2 AND id = ?3",
-    [INBOX_REPEAT] =
-        "UPDATE main.inbox SET seen = seen + 1, content_hash = ?4, topic = ?5,"
-        " response_topic = iif(topic = ?5 OR state = 'done', response_topic,"
-        "  ?6), correlation_data = iif(topic = ?5 OR state = 'done',"
-        "  correlation_data, ?7)"
-        " WHERE consumer = ?1 AND source = ?2 AND id = ?3",
+static const char *const texts[INBOX_STATEMENTS] = {
     [INBOX_NEXT] =
         "SELECT " COLUMNS
         " FROM main.inbox AS i WHERE consumer = ?1 AND " UNFINISHED
         " AND state = 'due'"
         " AND (due_ms IS NULL OR due_ms <= ?3 OR due_ms > ?4"
         "  OR due_boot IS NOT ?2)" IS_FIRST " ORDER BY arrival LIMIT 1",
-    [INBOX_AGAIN] = "SELECT " COLUMNS " FROM main.inbox AS i"
-                    " WHERE consumer = ?1 AND arrival = ?2"
-                    " AND state = 'due'" IS_FIRST,
+    [INBOX_RELOAD] = "SELECT " COLUMNS " FROM main.inbox AS i"
+                     " WHERE consumer = ?1 AND arrival = ?2"
+                     " AND state = 'due'" IS_FIRST,
     [INBOX_EARLIEST] = "SELECT min(due_ms) FROM main.inbox WHERE consumer = ?1"
                        " AND " UNFINISHED " AND due_boot = ?2 AND due_ms > ?3"
                        " AND due_ms <= ?4",
@@ -97,16 +80,20 @@ void postbag__inbox_close(struct inbox_store *s)
     postbag__feedback_close(&s->feedback);
 }
 
-static int use(
-    struct inbox_store *s, enum inbox_statement which, struct stmt **out)
+int postbag__inbox_statement(struct inbox_store *s, enum inbox_statement which,
+    const char *sql, struct stmt **out)
 {
     *out = &s->stmts[which];
     if ((*out)->handle != NULL)
         return POSTBAG_OK;
-    return postbag__prepare(s->db, *out, sql[which]);
+    return postbag__prepare(s->db, *out, sql);
 }
 
-/* ---- accept ------------------------------------------------------------ */
+static int use(
+    struct inbox_store *s, enum inbox_statement which, struct stmt **out)
+{
+    return postbag__inbox_statement(s, which, texts[which], out);
+}
 
 void postbag__inbox_bind_name(struct stmt *s, const struct inbox_arrival *a)
 {
@@ -118,90 +105,7 @@ void postbag__inbox_bind_name(struct stmt *s, const struct inbox_arrival *a)
         postbag__bind_blob(s, 3, a->id, a->id_len);
 }
 
-static void bind_arrival(struct stmt *s, const struct inbox_arrival *a)
-{
-    postbag__inbox_bind_name(s, a);
-    postbag__bind_blob(s, 4, a->content_hash, 32);
-    postbag__bind_text(s, 5, a->dead);
-    postbag__bind_text(s, 6, a->topic);
-    if (a->payload == NULL)
-        postbag__bind_null(s, 7);
-    else if (a->payload_is_text)
-        postbag__bind_text_n(s, 7, a->payload, a->payload_len);
-    else
-        postbag__bind_blob(s, 7, a->payload, a->payload_len);
-    postbag__bind_text(s, 8, a->content_type);
-    postbag__bind_text(s, 9, a->key);
-    if (a->has_key_version)
-        postbag__bind_i64(s, 10, a->key_version);
-    else
-        postbag__bind_null(s, 10);
-    postbag__bind_text(s, 11, a->response_topic);
-    if (a->correlation_len > 0)
-        postbag__bind_blob(s, 12, a->correlation, a->correlation_len);
-    else
-        postbag__bind_null(s, 12);
-    postbag__bind_text(s, 13, a->headers);
-    postbag__bind_i64(s, 14, a->now.wall_ms);
-    postbag__bind_blob(s, 15, a->now.boot, 16);
-    postbag__bind_i64(s, 16, a->now.mono_ms);
-    if (a->has_previous_version)
-        postbag__bind_i64(s, 17, a->previous_version);
-    else
-        postbag__bind_null(s, 17);
-    if (a->expires_ms > 0)
-        postbag__bind_i64(s, 18, a->expires_ms);
-    else
-        postbag__bind_null(s, 18);
-}
-
-int postbag__inbox_accept(struct inbox_store *s, const struct inbox_arrival *a,
-    enum inbox_accepted *out)
-{
-    struct stmt *insert;
-    int64_t seen = 0;
-    int err = use(s, INBOX_INSERT, &insert);
-
-    if (err != POSTBAG_OK)
-        return err;
-    bind_arrival(insert, a);
-    err = postbag__row(insert);
-    if (err == 1) {
-        seen = postbag__col_i64(insert, 0);
-        err = postbag__run(insert);
-    }
-    *out = seen == 0 ? INBOX_CONFLICT : seen == 1 ? INBOX_NEW : INBOX_DUPLICATE;
-    return err;
-}
-
-int postbag__inbox_stored(
-    struct inbox_store *s, const struct inbox_arrival *a, struct stmt **row)
-{
-    int err = use(s, INBOX_STORED, row);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__inbox_bind_name(*row, a);
-    return postbag__only_row(*row);
-}
-
-int postbag__inbox_repeat(struct inbox_store *s, const struct inbox_arrival *a)
-{
-    struct stmt *repeat;
-    int err = use(s, INBOX_REPEAT, &repeat);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__inbox_bind_name(repeat, a);
-    postbag__bind_blob(repeat, 4, a->content_hash, 32);
-    postbag__bind_text(repeat, 5, a->topic);
-    postbag__bind_text(repeat, 6, a->response_topic);
-    if (a->correlation_len > 0)
-        postbag__bind_blob(repeat, 7, a->correlation, a->correlation_len);
-    return postbag__run(repeat);
-}
-
-/* ---- work -------------------------------------------------------------- */
+/* ---- reading ----------------------------------------------------------- */
 
 static void load_age(struct stmt *s, struct inbox_row *row)
 {
@@ -211,11 +115,11 @@ static void load_age(struct stmt *s, struct inbox_row *row)
     row->expires_ms = postbag__col_i64(s, 17);
     row->expiry_time_ms = postbag__col_i64(s, 22);
     row->sent_ms = postbag__col_i64(s, 20);
-    row->came.wall_ms = postbag__col_i64(s, 11);
-    if (len != sizeof(row->came.boot))
+    row->received.wall_ms = postbag__col_i64(s, 11);
+    if (len != sizeof(row->received.boot))
         return;
-    memcpy(row->came.boot, boot, len);
-    row->came.mono_ms = postbag__col_i64(s, 19);
+    memcpy(row->received.boot, boot, len);
+    row->received.mono_ms = postbag__col_i64(s, 19);
 }
 
 static void load_order(struct stmt *s, struct postbag_command *c)
@@ -269,11 +173,9 @@ int postbag__inbox_next(struct inbox_store *s, const char *consumer,
     *found = 0;
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_text(next, 1, consumer);
-    postbag__bind_blob(next, 2, now->boot, 16);
-    postbag__bind_i64(next, 3, now->mono_ms);
-    postbag__bind_i64(next, 4, now->furthest_ms);
-    err = postbag__row(next);
+    err = postbag__row(
+        POSTBAG__BIND(next, SQL_TEXT(consumer), SQL_BLOB(now->boot, 16),
+            SQL_INT(now->mono_ms), SQL_INT(now->furthest_ms)));
     if (err != 1)
         return err;
     *found = 1;
@@ -281,11 +183,81 @@ int postbag__inbox_next(struct inbox_store *s, const char *consumer,
     return POSTBAG_OK;
 }
 
+int postbag__inbox_count_attempt(struct inbox_store *s, struct inbox_row *row,
+    const struct inbox_now *now, int64_t delay_ms, const char *error)
+{
+    int err = postbag__inbox_retry(s, row->arrival, now, delay_ms, 1, error);
+
+    if (err == POSTBAG_OK) {
+        postbag__inbox_release(s);
+        row->is_counted = 1;
+    }
+    return err;
+}
+
+int postbag__inbox_reload(
+    struct inbox_store *s, struct inbox_row *row, int *found)
+{
+    int is_counted = row->is_counted;
+    struct stmt *reload;
+    int err = use(s, INBOX_RELOAD, &reload);
+
+    *found = 0;
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__row(POSTBAG__BIND(
+        reload, SQL_TEXT(row->command.consumer), SQL_INT(row->arrival)));
+    if (err != 1)
+        return err;
+    load(reload, row->command.consumer, row);
+    /* If it is damaged now, it is dead-lettered when it is next selected. */
+    *found = row->damage.text[0] == '\0';
+    row->attempts -= is_counted;
+    row->command.attempt = (unsigned)row->attempts + 1;
+    row->is_counted = is_counted;
+    return POSTBAG_OK;
+}
+
 void postbag__inbox_release(struct inbox_store *s)
 {
     postbag__reset(&s->stmts[INBOX_NEXT]);
-    postbag__reset(&s->stmts[INBOX_AGAIN]);
+    postbag__reset(&s->stmts[INBOX_RELOAD]);
 }
+
+static ptrdiff_t add_text(struct arena *a, const char *text)
+{
+    return postbag__arena_add(a, text, text == NULL ? 0 : strlen(text));
+}
+
+/* Offsets first: the arena may move while it grows. */
+int postbag__command_copy(struct arena *a, struct postbag_command *c)
+{
+    const char **const strings[] = {&c->consumer, &c->source, &c->topic,
+        &c->content_type, &c->key, &c->response_topic, &c->headers,
+        &c->traceparent, &c->tracestate, &c->correlation_id};
+    enum { STRINGS = sizeof(strings) / sizeof(strings[0]) };
+    ptrdiff_t at[STRINGS];
+    ptrdiff_t id;
+    ptrdiff_t payload;
+    ptrdiff_t correlation;
+
+    postbag__arena_reset(a);
+    for (size_t i = 0; i < STRINGS; i++)
+        at[i] = add_text(a, *strings[i]);
+    id = postbag__arena_add(a, c->id, c->id_len);
+    payload = postbag__arena_add(a, c->payload, c->payload_len);
+    correlation = postbag__arena_add(a, c->correlation, c->correlation_len);
+    if (a->err != POSTBAG_OK)
+        return a->err;
+    for (size_t i = 0; i < STRINGS; i++)
+        *strings[i] = postbag__arena_at(a, at[i]);
+    c->id = postbag__arena_at(a, id);
+    c->payload = postbag__arena_at(a, payload);
+    c->correlation = postbag__arena_at(a, correlation);
+    return POSTBAG_OK;
+}
+
+/* ---- time -------------------------------------------------------------- */
 
 struct inbox_now postbag__inbox_now(
     const struct postbag_port *port, const uint8_t *boot)
@@ -316,14 +288,14 @@ int postbag__inbox_is_expired(
     /* The clock may have been set when it came, and lost in a reboot. */
     int64_t wall_ms = now->wall_ms >= POSTBAG_CLOCK_IS_SET_MS
                           ? now->wall_ms
-                          : row->came.wall_ms;
+                          : row->received.wall_ms;
 
     if (row->expiry_time_ms > 0 && wall_ms >= POSTBAG_CLOCK_IS_SET_MS &&
         wall_ms >= row->expiry_time_ms)
         return 1;
     memcpy(at.boot, now->boot, sizeof(at.boot));
     return row->expires_ms > 0 &&
-           postbag__moment_age_ms(&row->came, &at) >= row->expires_ms;
+           postbag__moment_age_ms(&row->received, &at) >= row->expires_ms;
 }
 
 void postbag__inbox_count_stale(struct shared *shared, int is_loop)
@@ -341,42 +313,6 @@ void postbag__inbox_count_stale(struct shared *shared, int is_loop)
     port->wake(port->ctx, shared->wake);
 }
 
-int postbag__inbox_try(struct inbox_store *s, struct inbox_row *row,
-    const struct inbox_now *now, int64_t delay_ms, const char *error)
-{
-    int err = postbag__inbox_retry(s, row->arrival, now, delay_ms, 1, error);
-
-    if (err == POSTBAG_OK) {
-        postbag__inbox_release(s);
-        row->is_tried = 1;
-    }
-    return err;
-}
-
-int postbag__inbox_again(
-    struct inbox_store *s, struct inbox_row *row, int *found)
-{
-    int is_tried = row->is_tried;
-    struct stmt *again;
-    int err = use(s, INBOX_AGAIN, &again);
-
-    *found = 0;
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(again, 1, row->command.consumer);
-    postbag__bind_i64(again, 2, row->arrival);
-    err = postbag__row(again);
-    if (err != 1)
-        return err;
-    load(again, row->command.consumer, row);
-    /* damaged meanwhile: it is given up when it is the next one */
-    *found = row->damage.text[0] == '\0';
-    row->attempts -= is_tried;
-    row->command.attempt = (unsigned)row->attempts + 1;
-    row->is_tried = is_tried;
-    return POSTBAG_OK;
-}
-
 int postbag__inbox_earliest(struct inbox_store *s, const char *consumer,
     const struct inbox_now *now, int64_t *mono_ms_out)
 {
@@ -385,12 +321,10 @@ int postbag__inbox_earliest(struct inbox_store *s, const char *consumer,
 
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_text(earliest, 1, consumer);
-    postbag__bind_blob(earliest, 2, now->boot, 16);
-    postbag__bind_i64(earliest, 3, now->mono_ms);
-    postbag__bind_i64(earliest, 4,
-        postbag__moment_furthest(now->mono_ms, POSTBAG__INBOX_DELAY_MS));
-    err = postbag__row(earliest);
+    err = postbag__row(POSTBAG__BIND(earliest, SQL_TEXT(consumer),
+        SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms),
+        SQL_INT(
+            postbag__moment_furthest(now->mono_ms, POSTBAG__INBOX_DELAY_MS))));
     if (err != 1)
         return err;
     err = postbag__col_is_null(earliest, 0) ? POSTBAG_ENOTFOUND : POSTBAG_OK;
@@ -412,23 +346,20 @@ static int change_one(struct inbox_store *s, struct stmt *change)
 }
 
 int postbag__inbox_done(struct inbox_store *s, int64_t arrival,
-    const struct inbox_now *now, int charge)
+    const struct inbox_now *now, int add_attempts)
 {
     struct stmt *done;
     int err = use(s, INBOX_DONE, &done);
 
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_i64(done, 1, arrival);
-    postbag__bind_i64(done, 2, now->wall_ms);
-    postbag__bind_i64(done, 3, charge);
-    postbag__bind_blob(done, 4, now->boot, 16);
-    postbag__bind_i64(done, 5, now->mono_ms);
-    return change_one(s, done);
+    return change_one(s, POSTBAG__BIND(done, SQL_INT(arrival),
+                             SQL_INT(now->wall_ms), SQL_INT(add_attempts),
+                             SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms)));
 }
 
 int postbag__inbox_retry(struct inbox_store *s, int64_t arrival,
-    const struct inbox_now *now, int64_t delay_ms, int charge,
+    const struct inbox_now *now, int64_t delay_ms, int add_attempts,
     const char *error)
 {
     struct stmt *retry;
@@ -436,25 +367,52 @@ int postbag__inbox_retry(struct inbox_store *s, int64_t arrival,
 
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_i64(retry, 1, arrival);
-    postbag__bind_blob(retry, 2, now->boot, 16);
-    postbag__bind_i64(retry, 3, now->mono_ms + delay_ms);
-    postbag__bind_text(retry, 4, error);
-    postbag__bind_i64(retry, 5, charge);
-    return change_one(s, retry);
+    return change_one(
+        s, POSTBAG__BIND(retry, SQL_INT(arrival), SQL_BLOB(now->boot, 16),
+               SQL_INT(now->mono_ms + delay_ms), SQL_TEXT(error),
+               SQL_INT(add_attempts)));
 }
 
 int postbag__inbox_dead(struct inbox_store *s, int64_t arrival,
-    const struct inbox_now *now, int charge, const char *error)
+    const struct inbox_now *now, int add_attempts, const char *error)
 {
     struct stmt *dead;
     int err = use(s, INBOX_DEAD, &dead);
 
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_i64(dead, 1, arrival);
-    postbag__bind_i64(dead, 2, now->wall_ms);
-    postbag__bind_text(dead, 3, error);
-    postbag__bind_i64(dead, 4, charge);
-    return change_one(s, dead);
+    return change_one(
+        s, POSTBAG__BIND(dead, SQL_INT(arrival), SQL_INT(now->wall_ms),
+               SQL_TEXT(error), SQL_INT(add_attempts)));
+}
+
+/* ---- damaged rows ------------------------------------------------------ */
+
+void postbag__inbox_damage_read(
+    struct stmt *s, int col, struct inbox_damage *out)
+{
+    out->text[0] = '\0';
+    if (!postbag__col_is_null(s, col))
+        (void)snprintf(out->text, sizeof(out->text),
+            POSTBAG__INBOX_DAMAGED " its %s cannot be",
+            postbag__col_text(s, col));
+}
+
+#define REPAIRED(column, is_valid, replacement) \
+    ", " column " = iif(" is_valid ", " column ", " replacement ")"
+#define ALL_REPAIRED POSTBAG__INBOX_TYPED(REPAIRED)
+
+int postbag__inbox_dead_damaged(struct db *db, int64_t arrival,
+    const struct inbox_damage *why, int64_t wall_ms)
+{
+    int err = POSTBAG__RUN(db,
+        "UPDATE main.inbox SET state = 'dead', error = ?2, processed_ms = ?3,"
+        " due_boot = NULL, due_ms = NULL" ALL_REPAIRED
+        " WHERE arrival = ?1 AND state IN ('due', 'deferred')",
+        SQL_INT(arrival), SQL_TEXT(why->text), SQL_INT(wall_ms));
+
+    if (err == POSTBAG_OK && postbag__changes(db) == 0)
+        err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+            "the command is neither due nor deferred");
+    return err;
 }

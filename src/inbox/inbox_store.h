@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The SQL of inbox rows, and nothing else.
+ * Reads and updates the rows of the inbox table.  Their states:
  *
- *     accept --> due --> done          (deleted by age, inbox_purge.h)
- *       |         |
- *       +-------> dead                 (only an operator moves it)
+ *     stored --> (deferred) --> due --> done   (deleted by inbox_retention.h)
+ *        |                       |
+ *        +--------------------> dead           (until requeued or discarded)
  *
- * and, before that, deferred           (deferral.h)
- *
- * Statements are made when first used, so that the receiver does not pay for
- * the worker's.  Every call stands in a transaction of the caller, or reads.
- * One thread at a time, the one of the connection.
+ * duplicates.h inserts the rows, and deferral.h owns the deferred ones.  Calls
+ * that write are part of the caller's transaction.  One thread at a time.
  */
 #ifndef POSTBAG_SRC_INBOX_STORE_H
 #define POSTBAG_SRC_INBOX_STORE_H
@@ -18,26 +15,73 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/arena.h"
 #include "base/moment.h"
 #include "db/db.h"
 #include "inbox/feedback.h"
-#include "inbox/inbox_damage.h"
 #include "postbag/port.h"
 
-/* In an UPDATE: what a row forgets when it becomes done.  Its pages are freed
- * instead of being written once more.  Identity, content hash and result stay,
- * to know a duplicate by and to answer it; the topic for people. */
+/* The SET clause for a row that becomes done.  It frees the payload's pages
+ * instead of writing them again.  Id, content hash and result stay, to detect
+ * and answer a duplicate; the topic stays for operators. */
 #define POSTBAG__INBOX_SHRINK \
     " state = 'done', payload = NULL, content_type = NULL," \
     " response_topic = NULL, correlation_data = NULL, headers = NULL," \
     " expires_ms = NULL, due_boot = NULL, due_ms = NULL"
 
+/*
+ * Damaged rows.  The table is STRICT, but SQLite checks types only on writes,
+ * so a value of the wrong type means corruption.  Such a row is dead-lettered
+ * without a handler.  Its wrong values are replaced, because SQLite would
+ * otherwise refuse to update the row.  Its error begins with this text, and it
+ * cannot be requeued.
+ */
+#define POSTBAG__INBOX_DAMAGED "damaged in the database:"
+
+/* X(column, condition for a valid value, replacement).  due_boot, due_ms and
+ * error are omitted: every update sets them, and a wrong time means "now". */
+#define POSTBAG__INBOX_TYPED(X) \
+    X("source", "typeof(source) = 'text'", "'damaged ' || arrival") \
+    X("content_hash", "typeof(content_hash) IN ('blob', 'null')", "NULL") \
+    X("seen", "typeof(seen) = 'integer'", "1") \
+    X("topic", "typeof(topic) = 'text'", "NULL") \
+    X("payload", "typeof(payload) IN ('text', 'blob')", "NULL") \
+    X("content_type", "typeof(content_type) IN ('text', 'null')", "NULL") \
+    X("key", "typeof(key) IN ('text', 'null')", "NULL") \
+    X("key_version", "typeof(key_version) IN ('integer', 'null')", "NULL") \
+    X("response_topic", "typeof(response_topic) IN ('text', 'null')", "NULL") \
+    X("correlation_data", "typeof(correlation_data) IN ('blob', 'null')", \
+        "NULL") \
+    X("headers", "typeof(headers) IN ('text', 'null')", "NULL") \
+    X("expires_ms", "typeof(expires_ms) IN ('integer', 'null')", "NULL") \
+    X("attempts", \
+        "typeof(attempts) = 'integer' AND attempts BETWEEN 0 AND 2147483646", \
+        "0") \
+    X("received_ms", "typeof(received_ms) = 'integer'", "0") \
+    X("boot", "typeof(boot) IN ('blob', 'null')", "NULL") \
+    X("mono_ms", "typeof(mono_ms) IN ('integer', 'null')", "NULL") \
+    X("reply", "typeof(reply) IN ('text', 'null')", "NULL") \
+    X("previous_version", "typeof(previous_version) IN ('integer', 'null')", \
+        "NULL")
+
+#define POSTBAG__INBOX_WRONG(column, is_valid, replacement) \
+    " WHEN NOT (" is_valid ") THEN '" column "'"
+/* The name of a wrong column in a due or deferred row, or NULL. */
+#define POSTBAG__INBOX_DAMAGE \
+    " CASE WHEN typeof(id) NOT IN ('text', 'blob') OR length(id) = 0" \
+    " THEN 'id' WHEN typeof(processed_ms) NOT IN ('integer', 'null')" \
+    " THEN 'processed_ms'" POSTBAG__INBOX_TYPED(POSTBAG__INBOX_WRONG) " END"
+
+struct inbox_damage {
+    char text[64]; /* "" if the row is intact */
+};
+
 enum inbox_statement {
-    INBOX_INSERT,
+    INBOX_INSERT, /* these three are in duplicates.c */
     INBOX_STORED,
     INBOX_REPEAT,
     INBOX_NEXT,
-    INBOX_AGAIN,
+    INBOX_RELOAD,
     INBOX_EARLIEST,
     INBOX_DONE,
     INBOX_RETRY,
@@ -51,25 +95,24 @@ struct inbox_store {
     struct feedback feedback;
 };
 
-/* A moment, as deadlines are kept: boot and time since boot. */
+/* The current time.  Deadlines are stored as a boot id and time since boot. */
 struct inbox_now {
     const uint8_t *boot; /* 16 bytes */
     int64_t mono_ms;
     int64_t wall_ms;
-    int64_t furthest_ms; /* later retry times have come, see moment.h */
+    int64_t furthest_ms; /* later retry times count as due, see moment.h */
 };
 /* The greatest retry_cap_ms and version_defer_ms. */
 #define POSTBAG__INBOX_DELAY_MS INT64_C(86400000)
 
-/* boot: the port's, borrowed. */
+/* `boot` is borrowed. */
 struct inbox_now postbag__inbox_now(
     const struct postbag_port *port, const uint8_t *boot);
-/* How long a command waits for its next try after so many failed ones; without
- * random bytes as long as it may be. */
+/* The delay before a retry, with jitter; the maximum if there is no entropy. */
 uint32_t postbag__inbox_backoff_ms(const struct postbag_port *port,
     int64_t failures, uint32_t base_ms, uint32_t cap_ms);
 
-/* What accept stores.  All borrowed for the call. */
+/* An incoming command, for one consumer.  All pointers are borrowed. */
 struct inbox_arrival {
     const char *consumer;
     const char *source;
@@ -77,7 +120,7 @@ struct inbox_arrival {
     size_t id_len;
     int id_is_text;
     const uint8_t *content_hash; /* 32 bytes */
-    const char *dead;            /* why it is born dead; NULL: it is due */
+    const char *dead;            /* why it is stored as dead; NULL: due */
     const char *topic;
     const void *payload; /* NULL: not kept */
     size_t payload_len;
@@ -93,69 +136,55 @@ struct inbox_arrival {
     const void *correlation;
     size_t correlation_len;
     const char *headers;
-    int64_t expires_ms; /* how long it is valid from now on; 0: for ever */
+    int64_t expires_ms; /* remaining lifetime; 0: unlimited */
     int is_retained;    /* sent by the broker because we subscribed */
     struct inbox_now now;
 };
 
-enum inbox_accepted { INBOX_NEW, INBOX_DUPLICATE, INBOX_CONFLICT };
-
-/* One row for work.  Borrowed until postbag__inbox_release. */
+/* A row to handle.  Its pointers are valid until postbag__inbox_release. */
 struct inbox_row {
     int64_t arrival;
-    int64_t attempts; /* so far */
-    int is_tried;     /* and this one is charged ahead, by postbag__inbox_try */
-    int64_t expires_ms; /* how long it was valid when it came; 0: for ever */
-    int64_t sent_ms;    /* by its sender's clock; 0: not said */
+    int64_t attempts;       /* before the current one */
+    int is_counted;         /* the current attempt is already counted on disk */
+    int64_t expires_ms;     /* lifetime when received; 0: unlimited */
+    int64_t sent_ms;        /* by the sender's clock; 0: unknown */
     int64_t expiry_time_ms; /* attribute expirytime; 0: none */
-    struct moment came;
-    struct inbox_damage damage; /* if so, of the command only the consumer */
+    struct moment received;
+    struct inbox_damage damage; /* if set, command has only its consumer */
     struct postbag_command command;
 };
 
 void postbag__inbox_open(struct inbox_store *s, struct db *db);
 void postbag__inbox_close(struct inbox_store *s);
-
-/* Consumer, source and id as ?1 to ?3. */
+/* Prepares `sql` on first use, so that the receiver does not pay for the
+ * workers' statements. */
+POSTBAG_CHECK int postbag__inbox_statement(struct inbox_store *s,
+    enum inbox_statement which, const char *sql, struct stmt **out);
+/* Binds consumer, source and id to ?1, ?2 and ?3. */
 void postbag__inbox_bind_name(struct stmt *s, const struct inbox_arrival *a);
-/*
- * Insert, or count a duplicate (seen + 1).  The constraint decides, in one
- * statement.  A duplicate changes its row, so that its commit has something to
- * sync.  INBOX_CONFLICT: the id is there with other content; nothing changed.
- */
-POSTBAG_CHECK int postbag__inbox_accept(struct inbox_store *s,
-    const struct inbox_arrival *a, enum inbox_accepted *out);
-/* After a conflict: *row stands on the topic and the content hash that are
- * stored under the id.  Reset it. */
-POSTBAG_CHECK int postbag__inbox_stored(
-    struct inbox_store *s, const struct inbox_arrival *a, struct stmt **row);
-/* Count it as a duplicate after all.  If the topic is another, an unfinished
- * command will be answered where this delivery asks for it. */
-POSTBAG_CHECK int postbag__inbox_repeat(
-    struct inbox_store *s, const struct inbox_arrival *a);
 
-/*
- * The oldest row of a consumer that may be handled now: due, its retry time
- * come, no unfinished row of its key before it.  A retry time of another boot
- * has come.  *found 1: *row is valid until release.
- */
+/* The consumer's oldest row that may run now: it is due, its retry time has
+ * passed or is from another boot, and no due row of its key precedes it. */
 POSTBAG_CHECK int postbag__inbox_next(struct inbox_store *s,
     const char *consumer, const struct inbox_now *now, struct inbox_row *row,
     int *found);
-/*
- * Charge an attempt ahead, with a retry time and why, as if it had failed: so
- * it reads if the process does not live to say more.  OK: row is released.
- */
-POSTBAG_CHECK int postbag__inbox_try(struct inbox_store *s,
+/* Record the coming attempt as failed, in case the process does not survive it.
+ * Releases the row on success. */
+POSTBAG_CHECK int postbag__inbox_count_attempt(struct inbox_store *s,
     struct inbox_row *row, const struct inbox_now *now, int64_t delay_ms,
     const char *error);
-/* That row once more, in a later transaction, if it is still due and the first
- * of its key; attempts are those before one that was charged ahead. */
-POSTBAG_CHECK int postbag__inbox_again(
+/* Read the row again in a later transaction, if it is still due and the first
+ * of its key. */
+POSTBAG_CHECK int postbag__inbox_reload(
     struct inbox_store *s, struct inbox_row *row, int *found);
 void postbag__inbox_release(struct inbox_store *s);
+/* Reset the arena and move what *c points to into it, so that the command can
+ * outlive the row's read snapshot.  OK, or ENOMEM with *c unchanged. */
+POSTBAG_CHECK int postbag__command_copy(
+    struct arena *a, struct postbag_command *c);
+
 /* Has its Message Expiry Interval passed, or its expirytime by a clock that is
- * set?  And why it is dead then. */
+ * set?  POSTBAG__EXPIRED is the stored error. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
 #define POSTBAG__EXPIRED \
@@ -164,20 +193,25 @@ int postbag__inbox_is_expired(
  * shared may be NULL. */
 struct shared;
 void postbag__inbox_count_stale(struct shared *shared, int is_loop);
-/* The earliest retry time of a consumer that is still to come in this boot;
- * ENOTFOUND: none. */
+/* The consumer's earliest future retry time in this boot, or ENOTFOUND. */
 POSTBAG_CHECK int postbag__inbox_earliest(struct inbox_store *s,
     const char *consumer, const struct inbox_now *now, int64_t *mono_ms_out);
 
-/* Of a row that is due; else ENOTFOUND and nothing changed.  charge: attempts
- * to add: 1, or 0 where it does not count or is charged already, or -1 to take
- * that back. */
+/* Record the outcome of a due row; ENOTFOUND for any other.  add_attempts is 1,
+ * 0 if the attempt does not count or is already counted, or -1 to undo it. */
 POSTBAG_CHECK int postbag__inbox_done(struct inbox_store *s, int64_t arrival,
-    const struct inbox_now *now, int charge);
+    const struct inbox_now *now, int add_attempts);
 POSTBAG_CHECK int postbag__inbox_retry(struct inbox_store *s, int64_t arrival,
-    const struct inbox_now *now, int64_t delay_ms, int charge,
+    const struct inbox_now *now, int64_t delay_ms, int add_attempts,
     const char *error);
 POSTBAG_CHECK int postbag__inbox_dead(struct inbox_store *s, int64_t arrival,
-    const struct inbox_now *now, int charge, const char *error);
+    const struct inbox_now *now, int add_attempts, const char *error);
+
+/* Column `col` of the statement is POSTBAG__INBOX_DAMAGE. */
+void postbag__inbox_damage_read(
+    struct stmt *s, int col, struct inbox_damage *out);
+/* Dead-letter a damaged row.  ENOTFOUND if it is neither due nor deferred. */
+POSTBAG_CHECK int postbag__inbox_dead_damaged(struct db *db, int64_t arrival,
+    const struct inbox_damage *why, int64_t wall_ms);
 
 #endif

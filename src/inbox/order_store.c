@@ -4,6 +4,8 @@
  * them than commands. */
 #include "inbox/order_store.h"
 
+#include "db/query.h"
+
 static const char last_sql[] = POSTBAG__ORDER_LAST("?3");
 
 static const char take_sql[] =
@@ -53,9 +55,6 @@ int postbag__order_check(struct order_store *s, const struct order_rules *rules,
 int postbag__order_take(struct order_store *s, const char *consumer,
     const char *key, int64_t version, int64_t arrival)
 {
-    postbag__bind_text(&s->take, 1, consumer);
-    postbag__bind_text(&s->take, 2, key);
-    postbag__bind_i64(&s->take, 3, version);
-    postbag__bind_i64(&s->take, 4, arrival);
-    return postbag__run(&s->take);
+    return postbag__run(POSTBAG__BIND(&s->take, SQL_TEXT(consumer),
+        SQL_TEXT(key), SQL_INT(version), SQL_INT(arrival)));
 }

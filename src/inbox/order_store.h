@@ -3,7 +3,7 @@
  * SQL of table inbox_key: which version of each key a consumer has
  * taken last.  In the transaction that stores the command:
  *
- *     check --> postbag__inbox_accept --> take, if it is new and not dead
+ *     check --> store (duplicates.h) --> take, if it is new and not dead
  *
  * One thread at a time, the one of the connection.
  */

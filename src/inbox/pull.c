@@ -16,7 +16,7 @@
 #include "base/config.h"
 #include "base/error.h"
 #include "base/printable.h"
-#include "inbox/command.h"
+#include "db/query.h"
 #include "inbox/inbox_store.h"
 #include "outbox/writer.h"
 
@@ -54,7 +54,7 @@ static int bury(struct postbag_writer *w, struct inbox_store *s,
     if (err != POSTBAG_OK)
         return err;
     if (row->damage.text[0] != '\0')
-        err = postbag__inbox_damage_bury(
+        err = postbag__inbox_dead_damaged(
             &w->db, row->arrival, &row->damage, at.wall_ms);
     else
         err = postbag__inbox_dead(s, row->arrival, &at, 0,
@@ -145,7 +145,7 @@ int postbag_inbox_done(struct postbag_writer *w, int64_t arrival)
         return POSTBAG_EINVAL;
     if (!postbag__in_transaction(&w->db))
         return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
-            "a command is done in the open transaction of its effect");
+            "postbag_inbox_done needs the open transaction of the effect");
     at = now_of(w);
     postbag__inbox_open(&store, &w->db);
     err = postbag__feedback_trace(&store.feedback, arrival, &echo);
@@ -175,19 +175,11 @@ static int take_options(
 static int count_attempts(
     struct postbag_writer *w, int64_t arrival, int64_t *out)
 {
-    struct stmt s;
-    int err = postbag__prepare(&w->db, &s,
+    int err = POSTBAG__FIND(&w->db, out,
         "SELECT min(max(attempts, 0), 2147483646) FROM main.inbox"
-        " WHERE arrival = ?1"
-        " AND state = 'due'");
+        " WHERE arrival = ?1 AND state = 'due'",
+        SQL_INT(arrival));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, arrival);
-    err = postbag__row(&s);
-    if (err == 1)
-        *out = postbag__col_i64(&s, 0);
-    postbag__finalize(&s);
     if (err == POSTBAG_OK)
         return postbag__fail(
             &w->db.fault, POSTBAG_ENOTFOUND, "the command is not due");

@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A frame becomes one row for each consumer that it matches, all in one FULL
- * transaction; then, and only then, it may be acknowledged.
+ * transaction.  Only then may it be acknowledged.  duplicates.c decides whether
+ * a row is new.
  *
- * Owned by the transport's callback thread, but for the counters.
+ * A command that can never be handled (no id, too large) is stored as dead and
+ * acknowledged, because the broker would otherwise redeliver it for ever.
+ *
+ * Owned by the transport's callback thread, except for the counters.
  */
 #include "inbox/receiver.h"
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,14 +24,11 @@
 #include "base/utf8.h"
 #include "db/db.h"
 #include "inbox/deferral.h"
-#include "inbox/identity.h"
+#include "inbox/duplicates.h"
 #include "inbox/inbox_limit.h"
-#include "inbox/inbox_store.h"
 #include "inbox/reply.h"
 #include "inbox/retained.h"
 #include "inbox/rpc.h"
-
-enum { CONFLICT_SIZE = 160 };
 
 /* Of one frame, until its commit. */
 struct tally {
@@ -59,12 +59,12 @@ struct receiver {
     atomic_uint dead;
     atomic_uint nacks;
     atomic_uint unmatched;
-    uint32_t told_conflicts; /* these three: the engine's thread */
-    uint32_t told_dead;
-    int64_t tell_us;
+    uint32_t logged_conflicts; /* these three: the engine's thread */
+    uint32_t logged_dead;
+    struct log_limit log_limit;
 };
 
-enum { TELL_US = 60 * 1000 * 1000 };
+enum { LOG_INTERVAL_US = 60 * 1000 * 1000 };
 
 static void hook(const struct receiver *r, const char *point)
 {
@@ -138,7 +138,7 @@ void postbag__receiver_close(struct receiver *r)
 {
     if (r == NULL)
         return;
-    r->tell_us = 0; /* the last word, whenever the last one was */
+    r->log_limit.next_us = 0; /* log what the rate limit has held back */
     (void)postbag__receiver_tell(r, 0);
     postbag_writer_close(r->writer);
     postbag__identifier_close(&r->identifier);
@@ -181,16 +181,6 @@ static int read_number(const char *text, int64_t *out)
     return errno == 0 && *end == '\0';
 }
 
-static void fill_identity(
-    struct inbox_arrival *a, const struct identity *identity)
-{
-    a->source = identity->source;
-    a->id = identity->id;
-    a->id_len = identity->id_len;
-    a->id_is_text = identity->id_is_text;
-    a->content_hash = identity->stable;
-}
-
 static void fill_payload(const struct receiver *r, struct inbox_arrival *a,
     const struct postbag_frame *f)
 {
@@ -222,7 +212,11 @@ static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
     const struct postbag_frame *f, const struct identity *identity)
 {
     memset(a, 0, sizeof(*a));
-    fill_identity(a, identity);
+    a->source = identity->source;
+    a->id = identity->id;
+    a->id_len = identity->id_len;
+    a->id_is_text = identity->id_is_text;
+    a->content_hash = identity->stable;
     if (!identity->found)
         a->dead = identity->missing;
     fill_payload(r, a, f);
@@ -240,45 +234,6 @@ static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
 }
 
 /* ---- one transaction --------------------------------------------------- */
-
-/* For an operator; an id that is no text is found by the correlation data. */
-static const char *name_conflict(
-    const struct identity *i, char out[CONFLICT_SIZE])
-{
-    char id[IDENTITY_MAX + 1];
-
-    memcpy(id, i->id, i->id_len);
-    id[i->id_len] = '\0';
-    (void)snprintf(out, CONFLICT_SIZE, "conflict");
-    if (i->id_is_text) {
-        (void)snprintf(out, CONFLICT_SIZE, "conflict with ");
-        postbag__printable(out + strlen(out), CONFLICT_SIZE - strlen(out), id);
-    }
-    return out;
-}
-
-/* The id came before with other content: keep this one too, under an id of
- * its own, where an operator sees it. */
-static int store_conflict(struct receiver *r, struct inbox_arrival a,
-    const struct identity *identity, struct tally *t)
-{
-    char why[CONFLICT_SIZE];
-    struct identity derived;
-    enum inbox_accepted what;
-    int err;
-
-    postbag__identity_derive(identity, &derived);
-    fill_identity(&a, &derived);
-    a.dead = name_conflict(identity, why);
-    err = postbag__inbox_accept(&r->inbox, &a, &what);
-    if (err != POSTBAG_OK)
-        return err;
-    if (what == INBOX_NEW)
-        t->conflicts++;
-    else
-        t->duplicates++;
-    return POSTBAG_OK;
-}
 
 /* A reply that cannot be put (the outbox is full, its topic is not allowed) is
  * missed by its sender only, who may ask once more.  The command is accepted
@@ -298,33 +253,8 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
     if (!postbag__in_transaction(&r->db))
         return postbag__pass(&r->db.fault, &r->writer->db.fault);
     postbag__log_fault(&r->config.log, POSTBAG_LOG_WARNING,
-        "a command came again, but its reply cannot be sent again",
-        &r->writer->db.fault);
+        "cannot queue the reply to a duplicate command", &r->writer->db.fault);
     return POSTBAG_OK;
-}
-
-/* The hashes differ.  It is the same command if an earlier release hashed it,
- * or if only its request number has changed. */
-static int review_conflict(struct receiver *r, const struct inbox_arrival *a,
-    enum inbox_accepted *what)
-{
-    const char *topic;
-    const void *hash;
-    size_t len;
-    struct stmt *stored;
-    int err = postbag__inbox_stored(&r->inbox, a, &stored);
-
-    if (err != POSTBAG_OK)
-        return err;
-    topic = postbag__col_string(stored, 0);
-    hash = postbag__col_bytes(stored, 1, &len);
-    if (!postbag__rpc_is_same_call(topic, a->topic))
-        topic = a->topic;
-    if (len == SHA256_BYTES &&
-        postbag__identity_matches(&r->identifier, topic, hash))
-        *what = INBOX_DUPLICATE;
-    postbag__reset(stored);
-    return *what == INBOX_DUPLICATE ? postbag__inbox_repeat(&r->inbox, a) : err;
 }
 
 static int store_row(struct receiver *r, const struct consumer *who,
@@ -334,9 +264,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
     int err = postbag__deferral_check(&r->deferral, who, a);
 
     if (err == POSTBAG_OK)
-        err = postbag__inbox_accept(&r->inbox, a, &what);
-    if (err == POSTBAG_OK && what == INBOX_CONFLICT)
-        err = review_conflict(r, a, &what);
+        err = postbag__store_unless_duplicate(
+            &r->inbox, a, &r->identifier, identity, &what);
     if (err != POSTBAG_OK)
         return err;
     switch (what) {
@@ -351,7 +280,11 @@ static int store_row(struct receiver *r, const struct consumer *who,
         t->duplicates++;
         return answer_again(r, a);
     case INBOX_CONFLICT:
-        return store_conflict(r, *a, identity, t);
+        t->conflicts++;
+        break;
+    case INBOX_DUPLICATE_CONFLICT:
+        t->duplicates++;
+        break;
     }
     return POSTBAG_OK;
 }
@@ -438,7 +371,8 @@ static int begin(struct receiver *r, uint32_t wait_ms)
     int err = postbag__gate_enter(r->config.shared, wait_ms);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&r->db.fault, err, "no turn at the gate");
+        return postbag__fail(
+            &r->db.fault, err, "timed out waiting for another writer");
     left_ms = (int64_t)wait_ms - (port->mono_us(port->ctx) - begun_us) / 1000;
     r->db.busy_ms = left_ms > 0 ? (uint32_t)left_ms : 0;
     err = postbag__begin(&r->db, DB_FULL);
@@ -449,19 +383,16 @@ static int begin(struct receiver *r, uint32_t wait_ms)
 
 static int end(struct receiver *r, int err)
 {
-    /* the broker keeps what is not acknowledged, for whoever opens the new file */
+    /* Unacknowledged, the command is redelivered to the new file. */
     if (err == POSTBAG_OK && postbag__db_has_moved(&r->db))
         err = postbag__fail(&r->db.fault, POSTBAG_ESTORAGE,
             "the database was moved, deleted or replaced");
-    if (err == POSTBAG_OK)
-        err = postbag__commit(&r->db);
-    else
-        postbag__rollback(&r->db);
+    err = postbag__db_end(&r->db, err);
     postbag__gate_leave(r->config.shared);
     if (r->writer != NULL && err == POSTBAG_OK)
         postbag__writer_committed(r->writer, 1);
     else if (r->writer != NULL)
-        r->writer->newest = 0;
+        postbag_rollback(r->writer); /* it forgets the replies that were put */
     return err;
 }
 
@@ -597,26 +528,25 @@ int postbag__receiver_accept(
 
 int64_t postbag__receiver_tell(struct receiver *r, int64_t now_us)
 {
-    uint32_t conflicts = atomic_load(&r->conflicts) - r->told_conflicts;
-    uint32_t dead = atomic_load(&r->dead) - r->told_dead;
+    uint32_t conflicts = atomic_load(&r->conflicts) - r->logged_conflicts;
+    uint32_t dead = atomic_load(&r->dead) - r->logged_dead;
 
     if (conflicts == 0 && dead == 0)
         return INT64_MAX;
-    if (now_us < r->tell_us)
-        return r->tell_us;
+    if (!postbag__log_allow(&r->log_limit, now_us, LOG_INTERVAL_US))
+        return r->log_limit.next_us;
     if (conflicts > 0)
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-            "came again under the same id with other content, and kept among"
-            " the dead: %lu commands",
+            "%lu commands arrived under the same id with other content and are"
+            " stored as dead",
             (unsigned long)conflicts);
     if (dead > 0)
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-            "cannot be handled (no id, too large, or its version is refused),"
-            " and kept among the dead: %lu commands",
+            "%lu commands cannot be handled (no id, too large, or version"
+            " refused) and are stored as dead",
             (unsigned long)dead);
-    r->told_conflicts += conflicts;
-    r->told_dead += dead;
-    r->tell_us = now_us + TELL_US;
+    r->logged_conflicts += conflicts;
+    r->logged_dead += dead;
     return INT64_MAX;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The first answer in a handler, on the worker's thread, where it is kept; the
- * later ones where the command comes in again, on the receiver's. */
+/* A handler's last reply is stored in the command's row: the payload in column
+ * `result`, the rest of the message as JSON in column `reply`. */
 #include "inbox/reply.h"
 
 #include <stdio.h>
@@ -9,31 +9,52 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/topicfilter.h"
-#include "inbox/reply_store.h"
+#include "db/query.h"
+#include "postbag/inbox.h"
 #include "postbag/transport.h"
 
-/*
- * ?1 correlation data, ?2 the command's id (both text if a header may be so,
- * else blob), ?3 the command's headers, ?4 the reply's own.  Merging (RFC 7396)
- * drops members that are null and prefers the reply's own.  No row value
- * when ?4 is not JSON.
- */
 #define INHERITED(name) \
     "'" name "', iif(json_valid(?3), json_extract(?3, '$." name "'), NULL)"
+#define CORRELATION_ID INHERITED("correlationid")
+#define TRACE INHERITED("traceparent") ", " INHERITED("tracestate")
 
+/*
+ * The headers of a reply; NULL if ?4 is not JSON.  ?1 is the correlation data
+ * and ?2 the command's id, each as text if valid in a header, else as blob.  ?3
+ * are the command's headers and ?4 the reply's own.  The merge (RFC 7396) drops
+ * null members and prefers the reply's own.
+ */
 static const char merge_sql[] =
     "SELECT iif(?4 IS NULL OR json_valid(?4), json_patch(json_patch('{}',"
     " json_object("
     " 'correlation_data', iif(typeof(?1) = 'text', ?1, NULL),"
     " 'correlation_data_hex', iif(typeof(?1) = 'blob', lower(hex(?1)), NULL),"
     " 'causationid', iif(typeof(?2) = 'blob', lower(hex(?2)), ?2),"
-    " " INHERITED(
-        "correlationid") ","
-                         " " INHERITED(
-                             "traceparent") ","
-                                            " " INHERITED(
-                                                "tracestate") ")), ifnull(?4, "
-                                                              "'{}')), NULL)";
+    " " CORRELATION_ID ", " TRACE ")), ifnull(?4, '{}')), NULL)";
+
+/* json_patch drops the members that are NULL. */
+static const char save_sql[] =
+    "UPDATE main.inbox SET result = ?2, reply = iif(?2 IS NULL, NULL,"
+    " json_patch('{}', json_object('id', ?3, 'type', ?4, 'content_type', ?5,"
+    " 'headers', ?6, 'key', ?7, 'key_version', ?8, 'dest', ?9, 'coalesce',"
+    " ?10, 'ttl_ms', ?11, 'priority', ?12, 'retain', ?13)))"
+    " WHERE arrival = ?1";
+
+/* The order of columns is that of read_message. */
+static const char find_sql[] =
+    "SELECT result, json_extract(reply, '$.id'),"
+    " json_extract(reply, '$.type'),"
+    " json_extract(reply, '$.content_type'),"
+    " json_extract(reply, '$.headers'), json_extract(reply, '$.key'),"
+    " json_extract(reply, '$.key_version'),"
+    " json_extract(reply, '$.dest'), json_extract(reply, '$.coalesce'),"
+    " json_extract(reply, '$.ttl_ms'), json_extract(reply, '$.priority'),"
+    " json_extract(reply, '$.retain')"
+    " FROM main.inbox WHERE consumer = ?1 AND source = ?2 AND id = ?3"
+    " AND state = 'done' AND result IS NOT NULL AND typeof(reply) = 'text'"
+    " AND json_valid(reply)";
+
+/* ---- putting a reply --------------------------------------------------- */
 
 static void bind_bytes(struct stmt *s, int index, const void *bytes, size_t len)
 {
@@ -45,7 +66,7 @@ static void bind_bytes(struct stmt *s, int index, const void *bytes, size_t len)
         postbag__bind_blob(s, index, bytes, len);
 }
 
-/* The reply's headers stand in the first column of the open statement. */
+/* *out is valid until `merge` is finalized. */
 static int merge_headers(struct stmt *merge, const struct postbag_command *cmd,
     const char *own, const char **out)
 {
@@ -70,8 +91,7 @@ static int check(struct postbag_writer *w, const struct postbag_command *cmd,
 {
     if (w->reply_topics == NULL)
         return postbag__fail(&w->db.fault, POSTBAG_EINVAL,
-            "a reply is given in a handler, to its writer, or to one that has"
-            " reply_topics");
+            "a reply needs a handler's writer, or a writer with reply_topics");
     if (m->topic != NULL)
         return postbag__fail(&w->db.fault, POSTBAG_EINVAL,
             "the topic of a reply is the command's response topic");
@@ -84,14 +104,16 @@ static int check(struct postbag_writer *w, const struct postbag_command *cmd,
     return POSTBAG_OK;
 }
 
-/* m: as the caller filled it; its topic and headers come from the command. */
+/* The topic and the inherited headers come from the command. */
 static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     const struct postbag_message *m, struct postbag_id *id_out)
 {
     struct postbag_message reply = *m;
     struct stmt merge;
-    int err = postbag__prepare(&w->db, &merge, merge_sql);
+    int err = check(w, cmd, m);
 
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(&w->db, &merge, merge_sql);
     if (err != POSTBAG_OK)
         return err;
     reply.topic = cmd->response_topic;
@@ -99,6 +121,52 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     if (err == POSTBAG_OK)
         err = postbag_put(w, &reply, id_out);
     postbag__finalize(&merge);
+    return err;
+}
+
+static void bind_nonzero(struct stmt *s, int index, int64_t value)
+{
+    if (value != 0)
+        postbag__bind_i64(s, index, value);
+}
+
+static void bind_payload(struct stmt *s, const struct postbag_message *m)
+{
+    if (m->payload_len > POSTBAG_RESULT_MAX)
+        return; /* NULL */
+    if (m->is_text)
+        postbag__bind_text_n(s, 2, m->payload, m->payload_len);
+    else
+        postbag__bind_blob(s, 2, m->payload, m->payload_len);
+}
+
+/* Replaces an earlier reply.  One larger than POSTBAG_RESULT_MAX is not stored,
+ * and still removes the earlier one, which would be the wrong answer. */
+static int save(struct db *db, int64_t arrival, const struct postbag_message *m,
+    const struct postbag_id *id)
+{
+    char id_text[37];
+    struct stmt s;
+    int err = postbag__prepare(db, &s, save_sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag_id_format(id, id_text);
+    postbag__bind_i64(&s, 1, arrival);
+    bind_payload(&s, m);
+    postbag__bind_text(&s, 3, id_text);
+    postbag__bind_text(&s, 4, m->type);
+    postbag__bind_text(&s, 5, m->content_type);
+    postbag__bind_text(&s, 6, m->headers);
+    postbag__bind_text(&s, 7, m->key);
+    bind_nonzero(&s, 8, m->key_version);
+    postbag__bind_text(&s, 9, m->dest);
+    postbag__bind_text(&s, 10, m->coalesce);
+    bind_nonzero(&s, 11, m->ttl_ms);
+    bind_nonzero(&s, 12, m->priority);
+    bind_nonzero(&s, 13, m->retain != 0);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
     return err;
 }
 
@@ -114,14 +182,37 @@ int postbag_reply(struct postbag_writer *w, const struct postbag_command *cmd,
     if (postbag__adopt(&reply, sizeof(reply), m) != POSTBAG_OK)
         return postbag__fail(&w->db.fault, POSTBAG_EVERSION,
             "reply: struct_size is not that of this library");
-    err = check(w, cmd, &reply);
+    err = put(w, cmd, &reply, &id);
     if (err == POSTBAG_OK)
-        err = put(w, cmd, &reply, &id);
-    if (err == POSTBAG_OK)
-        err = postbag__reply_keep(&w->db, cmd->arrival, &reply, &id);
+        err = save(&w->db, cmd->arrival, &reply, &id);
     if (err == POSTBAG_OK && id_out != NULL)
         *id_out = id;
     return err;
+}
+
+/* ---- replies without a handler ----------------------------------------- */
+
+static void read_message(
+    struct stmt *s, struct postbag_message *m, struct postbag_id *id_out)
+{
+    const char *id = postbag__col_text(s, 1);
+
+    memset(m, 0, sizeof(*m));
+    m->struct_size = sizeof(*m);
+    m->payload = postbag__col_bytes(s, 0, &m->payload_len);
+    m->is_text = postbag__col_is_text(s, 0) != 0;
+    if (id != NULL && postbag_id_parse(id_out, id) == POSTBAG_OK)
+        m->id = id_out;
+    m->type = postbag__col_text(s, 2);
+    m->content_type = postbag__col_text(s, 3);
+    m->headers = postbag__col_text(s, 4);
+    m->key = postbag__col_text(s, 5);
+    m->key_version = postbag__col_i64(s, 6);
+    m->dest = postbag__col_text(s, 7);
+    m->coalesce = postbag__col_text(s, 8);
+    m->ttl_ms = postbag__col_i64(s, 9);
+    m->priority = (unsigned)postbag__col_i64(s, 10);
+    m->retain = (unsigned)postbag__col_i64(s, 11);
 }
 
 int postbag__reply_again(
@@ -134,41 +225,48 @@ int postbag__reply_again(
         .correlation = a->correlation,
         .correlation_len = a->correlation_len,
         .headers = a->headers};
-    struct kept_reply kept;
-    int found;
+    struct postbag_message m;
+    struct postbag_id id;
+    struct stmt row;
     int err;
 
     if (a->response_topic == NULL)
         return POSTBAG_OK;
-    err = postbag__reply_find(&w->db, a, &kept, &found);
-    if (err != POSTBAG_OK || !found)
+    err = postbag__prepare(&w->db, &row, find_sql);
+    if (err != POSTBAG_OK)
         return err;
-    err = check(w, &cmd, &kept.message);
-    if (err == POSTBAG_OK)
-        err = put(w, &cmd, &kept.message, NULL);
-    postbag__reply_release(&kept);
+    postbag__inbox_bind_name(&row, a);
+    err = postbag__row(&row);
+    if (err == 1) {
+        read_message(&row, &m, &id);
+        err = put(w, &cmd, &m, NULL);
+    }
+    postbag__finalize(&row);
     return err;
 }
 
-/* The reason stands in the row for who may read it: an error of the handler's
- * SQL may name tables, and the sender is anybody who may send commands. */
+/* The reply omits the reason: an error of the handler's SQL may name tables,
+ * and the recipient is anybody who may send commands. */
 int postbag__reply_dead(
     struct postbag_writer *w, int64_t arrival, const char *status)
 {
-    struct postbag_message m = {.struct_size = sizeof(m)};
-    struct postbag_command cmd;
     char headers[64];
+    struct postbag_message m = {.struct_size = sizeof(m), .headers = headers};
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     struct stmt row;
-    int found;
-    int err = postbag__reply_asked(&w->db, arrival, &row, &cmd, &found);
+    int err = POSTBAG__SELECT(&w->db, &row,
+        "SELECT id, response_topic, correlation_data, headers FROM main.inbox"
+        " WHERE arrival = ?1 AND response_topic NOT NULL",
+        SQL_INT(arrival));
 
-    if (err != POSTBAG_OK || !found)
-        return err;
-    (void)snprintf(headers, sizeof(headers), "{\"status\":\"%s\"}", status);
-    m.headers = headers;
-    err = check(w, &cmd, &m);
-    if (err == POSTBAG_OK)
+    if (err == 1) {
+        cmd.id = postbag__col_bytes(&row, 0, &cmd.id_len);
+        cmd.response_topic = postbag__col_text(&row, 1);
+        cmd.correlation = postbag__col_bytes(&row, 2, &cmd.correlation_len);
+        cmd.headers = postbag__col_text(&row, 3);
+        (void)snprintf(headers, sizeof(headers), "{\"status\":\"%s\"}", status);
         err = put(w, &cmd, &m, NULL);
+    }
     postbag__finalize(&row);
     return err;
 }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Answers to commands: a put whose topic and correlation the sender
- * chose.  The sender does not have our credentials, so its topic must be one
- * that the configuration allows.
+ * Replies to commands.  A reply is published with our credentials to a topic
+ * that the command's sender chose, so option reply_topics must allow the topic.
+ *
+ * Both functions run in the transaction that is open on w's connection.  They
+ * return OK, or an error of postbag_reply, after which nothing was put.
  */
 #ifndef POSTBAG_SRC_REPLY_H
 #define POSTBAG_SRC_REPLY_H
@@ -11,22 +13,18 @@
 #include "outbox/writer.h"
 
 /*
- * A command came again: put the reply of the one that is done, under the same
- * id, to the response topic and with the correlation data of this delivery,
- * which may be new ones.  In the transaction open on w's connection, by the
- * one thread of it.  OK also if there is nothing to put: the command is not
- * done, was not answered, or asks for no reply.
- * Returns OK; as postbag_reply: nothing was put.
+ * Answer a duplicate with the stored reply, because its sender may have missed
+ * that.  The reply keeps its id, but takes the response topic and correlation
+ * data of this delivery.  Does nothing if the command is not done, was not
+ * answered, or has no response topic.
  */
 POSTBAG_CHECK int postbag__reply_again(
     struct postbag_writer *w, const struct inbox_arrival *a);
 
 /*
- * The command of that number is dead: put an empty reply to its response topic
- * that says so in user property `status`.  It is not kept.  In the transaction
- * open on w's connection, by the one thread of it.  OK also if it names no
- * response topic.
- * Returns OK; as postbag_reply: nothing was put.
+ * Answer a dead command with an empty reply that has user property `status`.
+ * The reply is not stored, because an operator may requeue the command.  Does
+ * nothing if the command has no response topic.
  */
 POSTBAG_CHECK int postbag__reply_dead(
     struct postbag_writer *w, int64_t arrival, const char *status);

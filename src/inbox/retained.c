@@ -2,6 +2,8 @@
 /* See retained.h. */
 #include "inbox/retained.h"
 
+#include "db/query.h"
+
 #include <string.h>
 
 /* A purged command is a slot in a block, both chosen by its arrival number.  A
@@ -49,33 +51,16 @@ static void fill_slot(uint8_t slot[SLOT_BYTES], const char *consumer,
     memcpy(slot + CONTENT_BYTES, name, NAME_BYTES);
 }
 
-/* Run a statement that has a number as ?1. */
-static int run(struct db *db, const char *sql, int64_t number)
-{
-    struct stmt s;
-    int err = postbag__prepare(db, &s, sql);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, number);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
-}
-
 /* ---- purged commands --------------------------------------------------- */
 
 /* 1 if it exists, 0 if not, or an error. */
 static int read_block(struct db *db, int64_t first, uint8_t out[BLOCK_BYTES])
 {
     struct stmt s;
-    int found = postbag__prepare(
-        db, &s, "SELECT value FROM main.outbox_meta WHERE key = " BLOCK_KEY);
+    int found = POSTBAG__SELECT(db, &s,
+        "SELECT value FROM main.outbox_meta WHERE key = " BLOCK_KEY,
+        SQL_INT(first));
 
-    if (found != POSTBAG_OK)
-        return found;
-    postbag__bind_i64(&s, 1, first);
-    found = postbag__row(&s);
     if (found == 1) {
         size_t len;
         const void *block = postbag__col_bytes(&s, 0, &len);
@@ -85,22 +70,6 @@ static int read_block(struct db *db, int64_t first, uint8_t out[BLOCK_BYTES])
     }
     postbag__finalize(&s);
     return found;
-}
-
-static int write_block(
-    struct db *db, int64_t first, const uint8_t block[BLOCK_BYTES])
-{
-    struct stmt s;
-    int err = postbag__prepare(
-        db, &s, "REPLACE INTO main.outbox_meta VALUES (" BLOCK_KEY ", ?2)");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, first);
-    postbag__bind_blob(&s, 2, block, BLOCK_BYTES);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
 }
 
 int postbag__retained_note_purged(struct stmt *row)
@@ -125,13 +94,15 @@ int postbag__retained_note_purged(struct stmt *row)
     hash_pair(postbag__col_text(row, 2), id, id_len, name);
     fill_slot(block + (size_t)(arrival - first) * SLOT_BYTES,
         postbag__col_text(row, 1), content, name);
-    err = write_block(row->db, first, block);
+    err = POSTBAG__RUN(row->db,
+        "REPLACE INTO main.outbox_meta VALUES (" BLOCK_KEY ", ?2)",
+        SQL_INT(first), SQL_BLOB(block, BLOCK_BYTES));
     if (err != POSTBAG_OK || found || first <= RETAINED_PURGED_MAX)
         return err;
-    return run(row->db,
+    return POSTBAG__RUN(row->db,
         "DELETE FROM main.outbox_meta WHERE key > 'purged:'"
         " AND key < " BLOCK_KEY,
-        first - RETAINED_PURGED_MAX);
+        SQL_INT(first - RETAINED_PURGED_MAX));
 }
 
 /* Was it purged, having arrived after `since`?  1, 0 or an error. */
@@ -172,19 +143,11 @@ static int was_purged(struct db *db, const char *consumer,
 static int is_in_inbox(struct db *db, const char *consumer,
     const struct identity *identity, int64_t since)
 {
-    struct stmt s;
-    int found = postbag__prepare(db, &s,
+    return POSTBAG__FIND(db, NULL,
         "SELECT 1 FROM main.inbox WHERE arrival > ?1 AND content_hash = ?2"
-        " AND +consumer = ?3 ORDER BY arrival DESC");
-
-    if (found != POSTBAG_OK)
-        return found;
-    postbag__bind_i64(&s, 1, since);
-    postbag__bind_blob(&s, 2, identity->content, SHA256_BYTES);
-    postbag__bind_text(&s, 3, consumer);
-    found = postbag__row(&s);
-    postbag__finalize(&s);
-    return found;
+        " AND +consumer = ?3 ORDER BY arrival DESC",
+        SQL_INT(since), SQL_BLOB(identity->content, SHA256_BYTES),
+        SQL_TEXT(consumer));
 }
 
 /* ---- the last retained message of a topic ------------------------------ */
@@ -216,30 +179,15 @@ static void hash_message(
     postbag__sha256_end(&h, out);
 }
 
-static int prepare_for(
-    struct db *db, struct stmt *s, const char *sql, const struct topic *t)
-{
-    int err = postbag__prepare(db, s, sql);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_blob(s, 1, t->key, SHA256_BYTES);
-    postbag__bind_blob(s, 2, t->message, SHA256_BYTES);
-    return POSTBAG_OK;
-}
-
 static int read_topic(struct db *db, struct topic *t)
 {
     struct stmt s;
-    int err = prepare_for(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT max(CAST(substr(value, 1, 16) AS INTEGER), 0),"
         " substr(value, 17, 32) = " MESSAGE_HASH
         " FROM main.outbox_meta WHERE key = " TOPIC_KEY,
-        t);
+        SQL_BLOB(t->key, SHA256_BYTES), SQL_BLOB(t->message, SHA256_BYTES));
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(&s);
     if (err == 1) {
         t->exists = 1;
         t->arrival = postbag__col_i64(&s, 0);
@@ -254,28 +202,21 @@ static int read_topic(struct db *db, struct topic *t)
  * the PUBACK even if an earlier sync failed. */
 static int write_topic(struct db *db, const struct topic *t)
 {
-    struct stmt s;
-    int err = prepare_for(db, &s,
+    return POSTBAG__RUN(db,
         "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
         " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH
         " || hex(randomblob(4)) FROM main.inbox",
-        t);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
+        SQL_BLOB(t->key, SHA256_BYTES), SQL_BLOB(t->message, SHA256_BYTES));
 }
 
 /* Drops the topic that the broker has not sent for the longest time. */
 static int make_room(struct db *db)
 {
-    return run(db,
+    return POSTBAG__RUN(db,
         "DELETE FROM main.outbox_meta WHERE key IN (SELECT key FROM " ALL_TOPICS
         " AND (SELECT count(*) FROM " ALL_TOPICS ") >= ?1"
         " ORDER BY value LIMIT 1)",
-        RETAINED_TOPICS_MAX);
+        SQL_INT(RETAINED_TOPICS_MAX));
 }
 
 int postbag__retained_note(struct db *db, const char *consumer,

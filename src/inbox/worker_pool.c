@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Whose command is next, and the thread that asks.
+ * A worker's loop:
  *
- *     look for a due row (no lock) -> handling.c -> next consumer's turn
+ *     look for a due row (no lock) -> handling.c -> next consumer
  *          | none
  *     sleep until the earliest retry time, or until woken
  *
- * An error of the storage pauses the worker as a whole: no command is charged
- * an attempt for it.
+ * A storage error pauses the whole worker and counts against no command.
  */
 #include "inbox/worker_pool.h"
 
@@ -18,8 +17,8 @@
 #include "inbox/handling.h"
 
 enum {
-    IDLE_MS = 5000,      /* a look at rows that others made due */
-    PAUSE_BASE_MS = 100, /* after an error of the storage */
+    IDLE_MS = 5000,      /* poll for rows that other processes made due */
+    PAUSE_BASE_MS = 100, /* after a storage error */
     PAUSE_CAP_MS = 10000
 };
 
@@ -27,38 +26,41 @@ struct worker {
     const struct postbag_port *port;
     const struct consumers *consumers;
     struct handling handling;
-    char *reply_topics;
-    unsigned char *is_proven; /* by consumer, see handling.h */
+    unsigned char *is_proven; /* per consumer, see handling.h */
     struct postbag_wake *wake;
-    size_t turn;     /* the consumer to ask first */
-    uint32_t failed; /* errors of the storage in a row */
+    size_t turn;     /* the consumer to try first */
+    uint32_t failed; /* storage errors in a row */
     int64_t pause_until_us;
     atomic_int stop;
 };
 
-/* ---- open and close ---------------------------------------------------- */
+struct member {
+    struct consumers consumers; /* a slice of the whole list */
+    struct worker *worker;
+    struct postbag_thread *thread;
+};
 
-static int start(struct worker *w, const struct inbox_config *c)
+struct worker_pool {
+    const struct postbag_port *port;
+    struct member *members;
+    struct postbag_wake **wakes;
+    size_t count;
+    size_t turn; /* the member that run_one tries first */
+};
+
+/* ---- one worker -------------------------------------------------------- */
+
+static int init_worker(struct worker *w, const struct inbox_config *c)
 {
-    struct handling *h = &w->handling;
+    struct postbag_fault *fault = &w->handling.db.fault;
     int err = w->port->wake_new(w->port->ctx, &w->wake);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&h->db.fault, err, "the port made no wake");
-    w->reply_topics =
-        postbag__copy(c->reply_topics == NULL ? "" : c->reply_topics);
+        return postbag__fail(fault, err, "the port's wake_new failed");
     w->is_proven = postbag__alloc(c->consumers->count + 1);
-    if (w->reply_topics == NULL || w->is_proven == NULL)
-        return postbag__fail(
-            &h->db.fault, POSTBAG_ENOMEM, "no memory for a worker");
-    h->port = c->port;
-    h->log = c->log;
-    h->retry_base_ms = c->retry_base_ms;
-    h->retry_cap_ms = c->retry_cap_ms;
-    h->max_attempts = c->max_attempts;
-    h->reply_topics = w->reply_topics;
-    h->reply_dead = c->reply_dead != 0;
-    return postbag__handling_open(h, c->db_path, c->shared);
+    if (w->is_proven == NULL)
+        return postbag__fail(fault, POSTBAG_ENOMEM, "no memory for a worker");
+    return postbag__handling_open(&w->handling, c);
 }
 
 int postbag__worker_open(struct worker **out, const struct inbox_config *c,
@@ -72,7 +74,7 @@ int postbag__worker_open(struct worker **out, const struct inbox_config *c,
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for a worker");
     w->port = c->port;
     w->consumers = c->consumers;
-    err = start(w, c);
+    err = init_worker(w, c);
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, postbag__worker_fault(w));
         postbag__worker_close(w);
@@ -89,14 +91,8 @@ void postbag__worker_close(struct worker *w)
     postbag__handling_close(&w->handling);
     if (w->wake != NULL)
         w->port->wake_free(w->port->ctx, w->wake);
-    postbag__free(w->reply_topics);
     postbag__free(w->is_proven);
     postbag__free(w);
-}
-
-struct postbag_wake *postbag__worker_wake(struct worker *w)
-{
-    return w->wake;
 }
 
 const struct postbag_fault *postbag__worker_fault(const struct worker *w)
@@ -104,15 +100,14 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
     return &w->handling.db.fault;
 }
 
-/* ---- whose turn it is -------------------------------------------------- */
-
-/* Is there something to do for this consumer?  Takes no lock. */
-static int look(struct worker *w, const struct consumer *who, int *found_out)
+/* Takes no lock. */
+static int has_due_command(
+    struct worker *w, const struct consumer *consumer, int *found_out)
 {
     struct inbox_now at = postbag__handling_now(&w->handling);
     struct inbox_row row;
     int err = postbag__inbox_next(
-        &w->handling.inbox, who->name, &at, &row, found_out);
+        &w->handling.inbox, consumer->name, &at, &row, found_out);
 
     postbag__inbox_release(&w->handling.inbox);
     return err;
@@ -128,9 +123,9 @@ static int run_next(struct worker *w, int *did_out)
         size_t index = (w->turn + i) % c->count;
         int found = 0;
 
-        err = postbag__handling_end_wait(&w->handling, &c->list[index]);
+        err = postbag__handling_release_overdue(&w->handling, &c->list[index]);
         if (err == POSTBAG_OK && c->list[index].handler != NULL)
-            err = look(w, &c->list[index], &found);
+            err = has_due_command(w, &c->list[index], &found);
         if (err == POSTBAG_OK && found)
             err = postbag__handling_run(
                 &w->handling, &c->list[index], &w->is_proven[index], did_out);
@@ -142,8 +137,8 @@ static int run_next(struct worker *w, int *did_out)
     return err;
 }
 
-/* The earliest retry time that is to come, or a while. */
-static int find_next(struct worker *w, int64_t *next_us)
+/* The earliest future retry time, at most IDLE_MS from now. */
+static int find_wakeup(struct worker *w, int64_t *next_us)
 {
     const struct consumers *c = w->consumers;
     struct inbox_now at = postbag__handling_now(&w->handling);
@@ -169,8 +164,8 @@ static int pause_after(struct worker *w, int err, int64_t *next_us_out)
     uint32_t pause_ms;
 
     w->failed++;
-    pause_ms = postbag__handling_backoff_ms(
-        &w->handling, w->failed, PAUSE_BASE_MS, PAUSE_CAP_MS);
+    pause_ms = postbag__inbox_backoff_ms(
+        w->port, w->failed, PAUSE_BASE_MS, PAUSE_CAP_MS);
     w->pause_until_us =
         w->port->mono_us(w->port->ctx) + (int64_t)pause_ms * 1000;
     *next_us_out = w->pause_until_us;
@@ -192,14 +187,12 @@ int postbag__worker_run_one(
     }
     err = run_next(w, did_out);
     if (err == POSTBAG_OK && !*did_out)
-        err = find_next(w, next_us_out);
+        err = find_wakeup(w, next_us_out);
     if (err != POSTBAG_OK)
         return pause_after(w, err, next_us_out);
     w->failed = 0;
     return POSTBAG_OK;
 }
-
-/* ---- the thread -------------------------------------------------------- */
 
 void postbag__worker_loop(void *worker)
 {
@@ -212,8 +205,8 @@ void postbag__worker_loop(void *worker)
         int err = postbag__worker_run_one(w, &did, &next_us);
 
         if (err != POSTBAG_OK)
-            postbag__log_fault(&w->handling.log, POSTBAG_LOG_WARNING,
-                "a command could not be handled now", postbag__worker_fault(w));
+            postbag__log_fault(&w->handling.config.log, POSTBAG_LOG_WARNING,
+                "command handling is paused", postbag__worker_fault(w));
         if (err != POSTBAG_OK || !did)
             (void)port->wait(port->ctx, w->wake, next_us);
     }
@@ -228,23 +221,9 @@ void postbag__worker_stop(struct worker *w)
     port->wake(port->ctx, w->wake);
 }
 
-struct member {
-    struct consumers consumers; /* a part of the whole list */
-    struct worker *worker;
-    struct postbag_thread *thread;
-};
+/* ---- the pool ---------------------------------------------------------- */
 
-struct worker_pool {
-    const struct postbag_port *port;
-    struct member *members;
-    struct postbag_wake **wakes;
-    size_t count;
-    size_t turn; /* whom run_one asks first */
-};
-
-/* ---- open and close ---------------------------------------------------- */
-
-static int add(struct worker_pool *pool, const struct inbox_config *c,
+static int add_worker(struct worker_pool *pool, const struct inbox_config *c,
     size_t first, size_t count, struct postbag_fault *why)
 {
     struct member *m = &pool->members[pool->count];
@@ -257,11 +236,12 @@ static int add(struct worker_pool *pool, const struct inbox_config *c,
     err = postbag__worker_open(&m->worker, &own, why);
     if (err != POSTBAG_OK)
         return err;
-    pool->wakes[pool->count++] = postbag__worker_wake(m->worker);
+    pool->wakes[pool->count++] = m->worker->wake;
     return POSTBAG_OK;
 }
 
-static int hire(struct worker_pool *pool, const struct inbox_config *c,
+/* The list has the slow consumers last. */
+static int add_workers(struct worker_pool *pool, const struct inbox_config *c,
     struct postbag_fault *why)
 {
     const struct consumers *all = c->consumers;
@@ -275,9 +255,9 @@ static int hire(struct worker_pool *pool, const struct inbox_config *c,
     if (pool->members == NULL || pool->wakes == NULL)
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for workers");
     if (quick > 0)
-        err = add(pool, c, 0, quick, why);
+        err = add_worker(pool, c, 0, quick, why);
     for (size_t i = quick; i < all->count && err == POSTBAG_OK; i++)
-        err = add(pool, c, i, 1, why);
+        err = add_worker(pool, c, i, 1, why);
     return err;
 }
 
@@ -290,7 +270,7 @@ int postbag__worker_pool_open(struct worker_pool **out,
     *out = NULL;
     if (pool == NULL)
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for workers");
-    err = hire(pool, c, why);
+    err = add_workers(pool, c, why);
     if (err == POSTBAG_OK)
         *out = pool;
     else
@@ -316,8 +296,6 @@ struct postbag_wake *const *postbag__worker_pool_wakes(
     return pool->wakes;
 }
 
-/* ---- at work ----------------------------------------------------------- */
-
 int postbag__worker_pool_start(struct worker_pool *pool)
 {
     const struct postbag_port *port = pool->port;
@@ -332,7 +310,7 @@ int postbag__worker_pool_start(struct worker_pool *pool)
     return err;
 }
 
-/* All are told before one is waited for. */
+/* Signal every worker before joining any. */
 void postbag__worker_pool_stop(struct worker_pool *pool)
 {
     size_t count = pool == NULL ? 0 : pool->count;

@@ -52,17 +52,17 @@ static void test_inbox_keep_tells_of_the_dead_given_up_once_a_minute(
     r->out->auto_settle = 1; /* or its log is of the link alone */
     put_dead(b);
     run_with_changes(r, 2);
-    assert_has(r->log, "64 dead commands were given up");
-    assert_null(strstr(r->log, "5 dead commands were given up"));
+    assert_has(r->log, "64 dead commands were discarded");
+    assert_null(strstr(r->log, "5 dead commands were discarded"));
     put_dead(b);
     relay_idle_ms(r, 70 * 1000);
-    assert_has(r->log, "333 dead commands were given up");
+    assert_has(r->log, "333 dead commands were discarded");
     r->log[0] = '\0';
     put_dead(b);
     run_with_changes(r, 2);
-    assert_null(strstr(r->log, "given up"));
+    assert_null(strstr(r->log, "discarded"));
     postbag__engine_shut(&r->e);
-    assert_has(r->log, "200 dead commands were given up");
+    assert_has(r->log, "200 dead commands were discarded");
 }
 
 /* 1100 that are done now. */

@@ -5,7 +5,7 @@
 #include <sqlite3.h>
 #include <string.h>
 
-#include "inbox/inbox_store.h"
+#include "inbox/duplicates.h"
 
 static const uint8_t this_boot[16] = {1};
 static const uint8_t other_boot[16] = {2};

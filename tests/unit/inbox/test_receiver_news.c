@@ -25,8 +25,8 @@ static void test_receiver_tells_of_the_dead_once_a_minute(void **state)
 {
     enum { MINUTE_US = 60 * 1000 * 1000 };
     static const char dead[] =
-        "cannot be handled (no id, too large, or its version is refused), and"
-        " kept among the dead: ";
+        " commands cannot be handled (no id, too large, or version refused) and"
+        " are stored as dead\n";
     char expected[400];
     char lines[1000] = "";
     struct postbag_frame f = {.topic = "cmd/x", .payload_len = 1};
@@ -51,8 +51,8 @@ static void test_receiver_tells_of_the_dead_once_a_minute(void **state)
     postbag__receiver_close(w->receiver);
     w->receiver = NULL;
     (void)snprintf(expected, sizeof(expected),
-        "%s1 commands\n%s6 commands\ncame again under the same id with other"
-        " content, and kept among the dead: 1 commands\n",
+        "1%s6%s1 commands arrived under the same id with other content and are"
+        " stored as dead\n",
         dead, dead);
     assert_string_equal(lines, expected);
     world_free(w);

@@ -1,30 +1,30 @@
 /* SPDX-License-Identifier: MIT */
 #include "unit.h"
 
-#include "inbox/places.h"
+#include "inbox/identity.h"
 
-static void test_places_stand_in_the_order_of_the_option(void **state)
+static void test_locations_stand_in_the_order_of_the_option(void **state)
 {
-    struct places p;
+    struct id_locations p;
 
     (void)state;
     assert_int_equal(
-        postbag__places_read(
+        postbag__id_locations_parse(
             &p, "topic:12,json:$.a.b,correlation,id,cloudevents", NULL),
         POSTBAG_OK);
     assert_int_equal(p.count, 5);
-    assert_int_equal(p.list[0].kind, PLACE_TOPIC);
+    assert_int_equal(p.list[0].kind, ID_IN_TOPIC);
     assert_int_equal(p.list[0].segment, 12);
-    assert_int_equal(p.list[1].kind, PLACE_JSON);
+    assert_int_equal(p.list[1].kind, ID_IN_JSON);
     assert_int_equal(p.list[1].path_len, 5);
     assert_memory_equal(p.list[1].path, "$.a.b", 5);
-    assert_int_equal(p.list[2].kind, PLACE_CORRELATION);
-    assert_int_equal(p.list[3].kind, PLACE_PROPERTY);
-    assert_int_equal(p.list[4].kind, PLACE_CLOUDEVENTS);
+    assert_int_equal(p.list[2].kind, ID_IN_CORRELATION);
+    assert_int_equal(p.list[3].kind, ID_IN_PROPERTY);
+    assert_int_equal(p.list[4].kind, ID_IN_CLOUDEVENT);
 }
 
 /* Above all: a trace names no command. */
-static void test_places_other_words_are_refused_by_name(void **state)
+static void test_locations_other_words_are_refused_by_name(void **state)
 {
     static const char *const all[] = {"", "id,", ",id", "ID", "ids",
         "traceparent", "tracestate", "correlationid", "hash", "json",
@@ -35,35 +35,33 @@ static void test_places_other_words_are_refused_by_name(void **state)
         "topic:", "topic:0", "topic:-1", "topic:1x", "topic:1000",
         "id, correlation", "id,id,id,id,id,id,id,id,id"};
     struct postbag_fault why;
-    struct places p;
+    struct id_locations p;
 
     (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
-        if (postbag__places_read(&p, all[i], &why) != POSTBAG_EINVAL)
+        if (postbag__id_locations_parse(&p, all[i], &why) != POSTBAG_EINVAL)
             fail_msg("took %s", all[i]);
-    assert_int_equal(
-        postbag__places_read(&p, "id,traceparent", &why), POSTBAG_EINVAL);
+    assert_int_equal(postbag__id_locations_parse(&p, "id,traceparent", &why),
+        POSTBAG_EINVAL);
     assert_non_null(strstr(why.text, "'traceparent'"));
 }
 
-static void test_places_nameless_is_one_of_three(void **state)
+static void test_no_identity_is_one_of_three(void **state)
 {
-    enum nameless n;
+    enum no_id_policy n;
 
     (void)state;
-    assert_int_equal(postbag__nameless_read(&n, "dead", NULL), POSTBAG_OK);
-    assert_int_equal(n, NAMELESS_DEAD);
-    assert_int_equal(postbag__nameless_read(&n, "hash", NULL), POSTBAG_OK);
-    assert_int_equal(n, NAMELESS_HASH);
-    assert_int_equal(
-        postbag__nameless_read(&n, "unprotected", NULL), POSTBAG_OK);
-    assert_int_equal(n, NAMELESS_UNPROTECTED);
-    assert_int_equal(postbag__nameless_read(&n, "", NULL), POSTBAG_EINVAL);
-    assert_int_equal(
-        postbag__nameless_read(&n, "deadly", NULL), POSTBAG_EINVAL);
+    assert_int_equal(postbag__no_id_parse(&n, "dead", NULL), POSTBAG_OK);
+    assert_int_equal(n, NO_ID_DEAD);
+    assert_int_equal(postbag__no_id_parse(&n, "hash", NULL), POSTBAG_OK);
+    assert_int_equal(n, NO_ID_HASH);
+    assert_int_equal(postbag__no_id_parse(&n, "unprotected", NULL), POSTBAG_OK);
+    assert_int_equal(n, NO_ID_UNPROTECTED);
+    assert_int_equal(postbag__no_id_parse(&n, "", NULL), POSTBAG_EINVAL);
+    assert_int_equal(postbag__no_id_parse(&n, "deadly", NULL), POSTBAG_EINVAL);
 }
 
-static void test_places_topic_segment_is_found_or_empty(void **state)
+static void test_locations_topic_segment_is_found_or_empty(void **state)
 {
     static const struct {
         const char *topic;
@@ -87,10 +85,10 @@ static void test_places_topic_segment_is_found_or_empty(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_places_stand_in_the_order_of_the_option),
-        cmocka_unit_test(test_places_other_words_are_refused_by_name),
-        cmocka_unit_test(test_places_nameless_is_one_of_three),
-        cmocka_unit_test(test_places_topic_segment_is_found_or_empty),
+        cmocka_unit_test(test_locations_stand_in_the_order_of_the_option),
+        cmocka_unit_test(test_locations_other_words_are_refused_by_name),
+        cmocka_unit_test(test_no_identity_is_one_of_three),
+        cmocka_unit_test(test_locations_topic_segment_is_found_or_empty),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "inbox/command.h"
+#include "inbox/inbox_store.h"
 
 #define ASSERT_COPY(is, was) \
     do { \

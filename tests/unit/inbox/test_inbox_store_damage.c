@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Commands of a damaged database: none reaches a handler, none stops another,
  * and all are dead with what is wrong. */
-#include "inbox/inbox_damage.h"
 
 #include "inbox/inbox_repair.h"
 #include "inbox/inbox_store.h"
