@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/printable.h"
+#include "base/utf8.h"
 #include "inbox/rpc.h"
 
 /* Returns 1 for a new command, more for a duplicate, no row for a conflict. */

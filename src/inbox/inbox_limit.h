@@ -2,7 +2,7 @@
 /*
  * How much of the inbox is open (due, deferred or claimed), and how
  * much may be: table inbox_sum, whose counters the triggers of
- * schema_inbox.c keep.
+ * schema/ddl.c keep.
  */
 #ifndef POSTBAG_SRC_INBOX_LIMIT_H
 #define POSTBAG_SRC_INBOX_LIMIT_H

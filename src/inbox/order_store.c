@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* A row of inbox_key goes with the command that it is of, or with the last one
- * that waits, by triggers (schema_inbox.c), so that there are never more of
+ * that waits, by triggers (schema/ddl.c), so that there are never more of
  * them than commands. */
 #include "inbox/order_store.h"
 

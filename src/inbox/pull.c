@@ -15,7 +15,7 @@
 #include "base/abi.h"
 #include "base/config.h"
 #include "base/error.h"
-#include "base/printable.h"
+#include "base/utf8.h"
 #include "db/query.h"
 #include "inbox/inbox_store.h"
 #include "outbox/writer.h"

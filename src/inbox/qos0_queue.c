@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/printable.h"
+#include "base/utf8.h"
 
 enum {
     RETRY_WAIT_MS = 10, /* for the database, on the engine's thread */

@@ -7,8 +7,8 @@
 #include "base/abi.h"
 #include "base/backoff.h"
 #include "base/mem.h"
-#include "base/printable.h"
 #include "base/topicfilter.h"
+#include "base/utf8.h"
 
 /* Some brokers refuse a filter by closing the connection.  One that was the
  * first without an answer so many times in a row counts as refused. */
