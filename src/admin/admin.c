@@ -5,12 +5,12 @@
 
 #include <string.h>
 
-#include "admin/discard_store.h"
-#include "admin/requeue_store.h"
+#include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/live_path.h"
 #include "base/mem.h"
+#include "db/query.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
 #include "outbox/room.h"
@@ -35,7 +35,7 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
 
     if (err == POSTBAG_EVERSION) {
         (void)postbag__fail(
-            why, err, "admin: struct_size is not of this library");
+            why, err, "admin: struct_size is unset or unsupported");
         return POSTBAG_EVERSION;
     }
     if (err != POSTBAG_OK || to->db_path == NULL || to->port == NULL) {
@@ -114,7 +114,7 @@ int postbag__admin_hand_out(
     if (postbag__hand_out(out, full, size) == POSTBAG_OK)
         return POSTBAG_OK;
     return postbag__fail(&a->db.fault, POSTBAG_EVERSION,
-        "admin: struct_size is not of this library");
+        "admin: struct_size is unset or unsupported");
 }
 
 static int read_room(struct postbag_admin *a, struct postbag_database *out)
@@ -169,12 +169,10 @@ int postbag_admin_destinations(struct postbag_admin *a,
     int (*each)(void *ctx, const char *name), void *ctx)
 {
     struct stmt s;
-    int err = postbag__prepare(
-        &a->db, &s, "SELECT name FROM outbox_dest ORDER BY name");
+    int err = postbag__select(
+        &a->db, &s, "SELECT name FROM outbox_dest ORDER BY name", NULL);
 
-    if (err != POSTBAG_OK)
-        return err;
-    while ((err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         err = each(ctx, postbag__col_string(&s, 0));
         if (err != 0)
             break;
@@ -189,9 +187,10 @@ int postbag_admin_live_path(struct postbag_admin *a, const char *run_dir,
     int err = postbag__live_path(run_dir, postbag__db_path(&a->db),
         postbag__admin_dest(dest), out, size);
 
-    return err == POSTBAG_OK ? err
-                             : postbag__fail(&a->db.fault, err,
-                                   "no room for the name of the live state");
+    return err == POSTBAG_OK
+               ? err
+               : postbag__fail(&a->db.fault, err,
+                     "the buffer is too small for the live state's path");
 }
 
 int postbag_admin_list(struct postbag_admin *a,
@@ -203,7 +202,7 @@ int postbag_admin_list(struct postbag_admin *a,
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &a->db.fault, err, "list: struct_size is not of this library");
+            &a->db.fault, err, "list: struct_size is unset or unsupported");
     if (f.state < POSTBAG_ROW_ANY || f.state > POSTBAG_ROW_DROPPED)
         return postbag__fail(
             &a->db.fault, POSTBAG_EINVAL, "list: there is no such state");
@@ -239,7 +238,7 @@ int postbag_admin_inbox_list(struct postbag_admin *a,
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &a->db.fault, err, "inbox: struct_size is not of this library");
+            &a->db.fault, err, "inbox: struct_size is unset or unsupported");
     err = postbag__pin(&a->db);
     if (err != POSTBAG_OK)
         return err;
@@ -254,8 +253,8 @@ int postbag__admin_writable(struct postbag_admin *a)
 {
     if (a->is_writable)
         return POSTBAG_OK;
-    return postbag__fail(
-        &a->db.fault, POSTBAG_ESTATE, "admin: opened to look only");
+    return postbag__fail(&a->db.fault, POSTBAG_ESTATE,
+        "admin: the database was opened read-only");
 }
 
 int postbag_admin_set_profile(
@@ -303,11 +302,9 @@ static int put_through(struct postbag_admin *a, struct postbag_writer *w,
     if (err != POSTBAG_OK)
         return err;
     err = put_once(w, m, id_out);
-    if (err == POSTBAG_OK)
-        return postbag__commit(&a->db);
-    (void)postbag__pass(&a->db.fault, postbag_writer_fault(w));
-    postbag__rollback(&a->db);
-    return err;
+    if (err != POSTBAG_OK)
+        (void)postbag__pass(&a->db.fault, postbag_writer_fault(w));
+    return postbag__db_end(&a->db, err);
 }
 
 int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
@@ -342,13 +339,8 @@ int postbag_admin_requeue(struct postbag_admin *a, const char *dest,
             &a->db, postbag__admin_dest(dest), seq, id, &count);
     if (err == POSTBAG_OK && count == 0 && (seq != 0 || id != NULL))
         err = postbag__fail(&a->db.fault, POSTBAG_ENOTFOUND,
-            "there is no such message among the dead and those that wait for"
-            " another try");
-    if (err != POSTBAG_OK) {
-        postbag__rollback(&a->db);
-        return err;
-    }
-    err = postbag__commit(&a->db);
+            "there is no such message that is dead or waiting for a retry");
+    err = postbag__db_end(&a->db, err);
     if (err == POSTBAG_OK && count_out != NULL)
         *count_out = count;
     return err;
@@ -367,10 +359,7 @@ int postbag_admin_discard(struct postbag_admin *a, const char *dest,
     if (err == POSTBAG_OK)
         err = postbag__discard(&a->db, postbag__admin_dest(dest), seq, id,
             a->port->wall_ms(a->port->ctx));
-    if (err == POSTBAG_OK)
-        return postbag__commit(&a->db);
-    postbag__rollback(&a->db);
-    return err;
+    return postbag__db_end(&a->db, err);
 }
 
 static int purge_step(struct postbag_admin *a, struct purge *p)
@@ -382,10 +371,7 @@ static int purge_step(struct postbag_admin *a, struct purge *p)
         return err;
     now = postbag__moment_now(a->port, a->boot);
     err = postbag__purge(&a->db, p, &now);
-    if (err == POSTBAG_OK)
-        return postbag__commit(&a->db);
-    postbag__rollback(&a->db);
-    return err;
+    return postbag__db_end(&a->db, err);
 }
 
 /*

@@ -5,7 +5,7 @@
  */
 #include "admin/admin.h"
 #include "admin/archive_store.h"
-#include "admin/replay_store.h"
+#include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"
 #include "postbag/admin.h"
@@ -74,7 +74,7 @@ int postbag_admin_verify(
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &a->db.fault, err, "verify: struct_size is not of this library");
+            &a->db.fault, err, "verify: struct_size is unset or unsupported");
     err = postbag__pin(&a->db);
     if (err != POSTBAG_OK)
         return postbag__verify_unreadable(&a->db, &v, "file", NULL, err);
@@ -96,7 +96,7 @@ static int adopt_replay(struct postbag_admin *a, struct postbag_replay *to,
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &a->db.fault, err, "replay: struct_size is not of this library");
+            &a->db.fault, err, "replay: struct_size is unset or unsupported");
     if (to->max_rows < 0 || to->max_rows > REPLAY_MOST)
         return postbag__fail(&a->db.fault, POSTBAG_EINVAL,
             "replay: at most %d messages at a time", REPLAY_MOST);
@@ -124,11 +124,7 @@ int postbag_admin_replay(struct postbag_admin *a,
     if (err == POSTBAG_OK)
         err = postbag__replay(
             &a->db, &w, a->port->wall_ms(a->port->ctx), &count, &next);
-    if (err != POSTBAG_OK) {
-        postbag__rollback(&a->db);
-        return err;
-    }
-    err = postbag__commit(&a->db);
+    err = postbag__db_end(&a->db, err);
     if (err == POSTBAG_OK && count_out != NULL)
         *count_out = count;
     if (err == POSTBAG_OK && next_out != NULL)
@@ -163,10 +159,7 @@ static int mark_batch(struct postbag_admin *a, const struct postbag_archive *x,
     if (err != POSTBAG_OK)
         return err;
     err = postbag__archive_mark(&a->db, x->dest, batch->upto);
-    if (err == POSTBAG_OK)
-        return postbag__commit(&a->db);
-    postbag__rollback(&a->db);
-    return err;
+    return postbag__db_end(&a->db, err);
 }
 
 static int archive_all(struct postbag_admin *a, const struct postbag_archive *x,
@@ -203,8 +196,8 @@ int postbag_admin_archive(struct postbag_admin *a,
         err = POSTBAG_EINVAL;
     if (err != POSTBAG_OK)
         return postbag__fail(&a->db.fault, err,
-            "archive: struct_size is not of this library, or a callback is"
-            " missing");
+            "archive: struct_size is unset or unsupported, or a callback is "
+            "missing");
     x.dest = postbag__admin_dest(x.dest);
     err = archive_all(a, &x, &count, &gone);
     if (count_out != NULL)
@@ -264,7 +257,7 @@ int postbag_admin_vacuum(const struct postbag_admin_config *config,
         err = vacuum(&db, &before, &after);
     if (err == POSTBAG_EBUSY)
         (void)postbag__fail(&db.fault, err,
-            "somebody has the database open: a relay, the application");
+            "the database is in use: stop the relay and the application first");
     postbag__db_close(&db);
     if (before_out != NULL)
         *before_out = before;

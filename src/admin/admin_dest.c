@@ -19,7 +19,7 @@ int postbag_admin_dest_add(
 
     if (err == POSTBAG_OK && (name == NULL || (unsigned)from > 1))
         err = postbag__fail(&a->db.fault, POSTBAG_EINVAL,
-            "a destination needs a name, and begins now or with the oldest");
+            "a destination needs a name and a start, now or oldest");
     return err == POSTBAG_OK ? postbag__dest_add(&a->db, name, from) : err;
 }
 
@@ -64,7 +64,7 @@ int postbag_admin_dest_remove(struct postbag_admin *a, const char *name)
 
     if (err == POSTBAG_OK && name == NULL)
         err = postbag__fail(
-            &a->db.fault, POSTBAG_EINVAL, "which destination? name is NULL");
+            &a->db.fault, POSTBAG_EINVAL, "the destination's name is NULL");
     if (err == POSTBAG_OK)
         err = postbag__schema_find_dest(&a->db, name);
     if (err == POSTBAG_OK)

@@ -20,7 +20,7 @@ static int begin(struct postbag_admin *a,
     err = postbag__adopt(out, sizeof(*out), which == NULL ? &all : which);
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &a->db.fault, err, "inbox: struct_size is not of this library");
+            &a->db.fault, err, "inbox: struct_size is unset or unsupported");
     return postbag__begin(&a->db, DB_FULL);
 }
 
@@ -32,12 +32,8 @@ static int end(struct postbag_admin *a,
 
     if (err == POSTBAG_OK && count == 0 && is_named)
         err = postbag__fail(&a->db.fault, POSTBAG_ENOTFOUND,
-            "there is no such command for which this can be done");
-    if (err != POSTBAG_OK) {
-        postbag__rollback(&a->db);
-        return err;
-    }
-    err = postbag__commit(&a->db);
+            "there is no such command in a state that allows this");
+    err = postbag__db_end(&a->db, err);
     if (err == POSTBAG_OK && count_out != NULL)
         *count_out = count;
     return err;

@@ -8,7 +8,6 @@
 #include "base/error.h"
 #include "postbag/admin.h"
 #include "query/inspect_store.h"
-#include "query/stats_store.h"
 #include "query/status_store.h"
 #include "schema/schema.h"
 
@@ -21,7 +20,7 @@ int postbag_admin_inbox_show(struct postbag_admin *a, int64_t arrival,
 
     if (arrival == 0 && id == NULL)
         return postbag__fail(&a->db.fault, POSTBAG_EINVAL,
-            "inbox: which command? by arrival or by id");
+            "inbox: choose a command by arrival or by id");
     err = postbag__pin(&a->db);
     if (err != POSTBAG_OK)
         return err;
@@ -39,7 +38,7 @@ int postbag_admin_lost_list(struct postbag_admin *a,
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &a->db.fault, err, "lost: struct_size is not of this library");
+            &a->db.fault, err, "lost: struct_size is unset or unsupported");
     f.dest = postbag__admin_dest(f.dest);
     err = postbag__pin(&a->db);
     if (err != POSTBAG_OK)

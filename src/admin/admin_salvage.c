@@ -29,7 +29,7 @@ static int begin_to_read(struct db *db)
             &n);
     if (err == POSTBAG_OK && n == 0)
         err = postbag__fail(
-            &db->fault, POSTBAG_ESCHEMA, "there is no outbox in it");
+            &db->fault, POSTBAG_ESCHEMA, "the database has no outbox");
     if (err == POSTBAG_OK &&
         postbag__schema_check_finished(db) == POSTBAG_ESCHEMA)
         err = POSTBAG_ESCHEMA;
@@ -189,7 +189,7 @@ int postbag_admin_salvage(const struct postbag_admin_config *config,
         err = how == NULL ? POSTBAG_EINVAL : postbag__adopt(&h, sizeof(h), how);
         if (err != POSTBAG_OK)
             return postbag__fail(
-                why, err, "salvage: struct_size is not of this library");
+                why, err, "salvage: struct_size is unset or unsupported");
         err = check_new(c.port, h.to, why);
     }
     if (err == POSTBAG_OK)

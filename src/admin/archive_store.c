@@ -6,6 +6,7 @@
  */
 #include "admin/archive_store.h"
 
+#include "db/query.h"
 #include "query/list_store.h"
 #include "schema/schema.h"
 
@@ -21,7 +22,7 @@ struct range {
 static int find_range(struct db *db, struct range *out)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT max(archived, first_seq - 1),"
         " ifnull((SELECT min(seq) FROM outbox), 1),"
         " ifnull((SELECT min(iif(c.lane = 0,"
@@ -31,12 +32,9 @@ static int find_range(struct db *db, struct range *out)
         "    AND priority = c.lane AND seq > c.acked))) - 1"
         "  FROM outbox_cursor c WHERE c.dest = d.name),"
         "  ifnull((SELECT max(seq) FROM outbox), 0))"
-        " FROM outbox_dest d WHERE d.name = ?1");
+        " FROM outbox_dest d WHERE d.name = ?1",
+        SQL_TEXT(out->dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, out->dest);
-    err = postbag__row(&s);
     if (err == 1) {
         out->archived = postbag__col_i64(&s, 0);
         out->lowest = postbag__col_i64(&s, 1);
@@ -94,15 +92,7 @@ int postbag__archive_next(struct db *db, const char *dest, int64_t most,
 
 int postbag__archive_mark(struct db *db, const char *dest, int64_t upto)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
-        "UPDATE outbox_dest SET archived = max(archived, ?2) WHERE name = ?1");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_i64(&s, 2, upto);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
+    return POSTBAG__RUN(db,
+        "UPDATE outbox_dest SET archived = max(archived, ?2) WHERE name = ?1",
+        SQL_TEXT(dest), SQL_INT(upto));
 }

@@ -6,8 +6,12 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hex.h"
 
 enum column { EPOCH, STREAM, NEWEST, NEWEST_ID, KNOWN_ID, ACKED, SETTLED };
+
+/* After more new rows than this the full statement is the cheaper one. */
+enum { QUICK_ROWS = 16 };
 
 /* Of each cursor, so that their sum cannot overflow; as in the statement. */
 static const int64_t low_bits = 0xffffffffffff;
@@ -21,18 +25,29 @@ static const struct stmt_plan plan[] = {
         " (SELECT id FROM outbox WHERE seq = ?2),"
         " sum(acked & 0xffffffffffff), total(settled_rows)"
         " FROM outbox_cursor WHERE dest = ?1 AND lane BETWEEN 0 AND 3"},
+    {offsetof(struct anchor, tail),
+        "SELECT seq, id FROM outbox ORDER BY seq DESC"},
+    {offsetof(struct anchor, cursors),
+        "SELECT acked FROM outbox_cursor WHERE dest = ?1 ORDER BY lane"},
 };
+enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
 
 int postbag__anchor_open(struct anchor *a, struct db *db, const char *dest)
 {
+    int err;
+
     memset(a, 0, sizeof(*a));
     a->dest = dest;
-    return postbag__prepare_all(db, a, plan, 1);
+    err = postbag__prepare_all(db, a, plan, STATEMENTS);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&a->cursors, 1, dest); /* stays bound across resets */
+    return a->cursors.err;
 }
 
 void postbag__anchor_close(struct anchor *a)
 {
-    postbag__finalize_all(a, plan, 1);
+    postbag__finalize_all(a, plan, STATEMENTS);
 }
 
 void postbag__anchor_reset(struct anchor *a)
@@ -43,18 +58,25 @@ void postbag__anchor_reset(struct anchor *a)
     a->newest = 0;
 }
 
-/* The first 16 bytes of a column; "" for NULL. */
-static void read_hex(struct stmt *s, enum column column, char out[33])
+/* The first 16 bytes of a column, padded with zeros.  0 if it has none. */
+static int read_id(struct stmt *s, int column, uint8_t out[16])
 {
-    static const char digits[] = "0123456789abcdef";
     size_t len;
-    const uint8_t *bytes = postbag__col_bytes(s, (int)column, &len);
+    const void *bytes = postbag__col_bytes(s, column, &len);
 
-    for (size_t i = 0; i < len && i < 16; i++) {
-        *out++ = digits[bytes[i] >> 4];
-        *out++ = digits[bytes[i] & 15];
-    }
-    *out = '\0';
+    memset(out, 0, 16);
+    if (len > 0)
+        memcpy(out, bytes, len < 16 ? len : 16);
+    return len > 0;
+}
+
+/* ---- the full check ---- */
+
+static void read_stream(struct anchor *a, char out[33])
+{
+    uint8_t id[16];
+
+    (void)postbag__hex_encode(out, id, read_id(&a->read, STREAM, id) ? 16 : 0);
 }
 
 static int cursors_differ(struct anchor *a)
@@ -75,14 +97,15 @@ static enum anchor_change compare(struct anchor *a, int64_t our_epoch)
 {
     int64_t epoch = postbag__col_i64(&a->read, EPOCH);
     char hex[33];
+    uint8_t id[16];
 
-    read_hex(&a->read, STREAM, hex);
+    read_stream(a, hex);
     if (a->stream[0] != '\0' && strcmp(hex, a->stream) != 0)
         return ANCHOR_STREAM;
     /* the newest row is never deleted, but it may be once others follow it */
-    read_hex(&a->read, KNOWN_ID, hex);
     if (postbag__col_i64(&a->read, NEWEST) < a->newest ||
-        (hex[0] != '\0' && strcmp(hex, a->newest_id) != 0))
+        (read_id(&a->read, KNOWN_ID, id) &&
+            memcmp(id, a->newest_id, sizeof(id)) != 0))
         return ANCHOR_LOG;
     /* after a takeover the cursors are the new owner's */
     if (a->lanes == NULL || epoch < 0 || epoch > our_epoch)
@@ -93,14 +116,15 @@ static enum anchor_change compare(struct anchor *a, int64_t our_epoch)
 
 static void remember(struct anchor *a)
 {
-    read_hex(&a->read, STREAM, a->stream);
-    read_hex(&a->read, NEWEST_ID, a->newest_id);
+    a->is_partial = 0;
+    read_stream(a, a->stream);
+    (void)read_id(&a->read, NEWEST_ID, a->newest_id);
     a->newest = postbag__col_i64(&a->read, NEWEST);
     a->settled = postbag__col_i64(&a->read, SETTLED);
     a->epoch = postbag__col_i64(&a->read, EPOCH);
 }
 
-int postbag__anchor_check(struct anchor *a, int64_t epoch)
+int postbag__anchor_check_all(struct anchor *a, int64_t epoch)
 {
     if (a->change == ANCHOR_SAME) {
         int err;
@@ -119,4 +143,74 @@ int postbag__anchor_check(struct anchor *a, int64_t epoch)
         return POSTBAG_OK;
     return postbag__fail(&a->read.db->fault, POSTBAG_EFENCED,
         "the database was changed under the relay");
+}
+
+/* ---- the quick check ---- */
+
+/* The three functions below return 1, 0 or an error. */
+
+/* Are the stored cursors the ones that the lanes saved last? */
+static int cursors_match(struct anchor *a)
+{
+    int found = 1;
+
+    for (int i = 0; i < POSTBAG__LANES && found == 1; i++) {
+        found = postbag__row(&a->cursors);
+        if (found == 1)
+            found = postbag__col_i64(&a->cursors, 0) == a->lanes[i].saved;
+    }
+    postbag__reset(&a->cursors);
+    return found;
+}
+
+/* Steps a->tail back to the newest row that we know.  Is it unchanged? */
+static int find_known_row(struct anchor *a)
+{
+    uint8_t id[16];
+    int found;
+
+    do
+        found = postbag__row(&a->tail);
+    while (found == 1 && postbag__col_i64(&a->tail, 0) > a->newest);
+    if (found != 1)
+        return found;
+    return postbag__col_i64(&a->tail, 0) == a->newest &&
+           read_id(&a->tail, 1, id) && memcmp(id, a->newest_id, 16) == 0;
+}
+
+/* Were a few rows appended, with the cursors unchanged?  Then remembers the
+ * newest.  Any other change is left to the full check. */
+static int accept_puts(struct anchor *a)
+{
+    uint8_t id[16];
+    int64_t newest;
+    int result = postbag__row(&a->tail);
+
+    if (result != 1)
+        return result;
+    newest = postbag__col_i64(&a->tail, 0);
+    result = newest > a->newest && newest - a->newest <= QUICK_ROWS &&
+             read_id(&a->tail, 1, id);
+    if (result == 1)
+        result = find_known_row(a);
+    if (result == 1) /* a->tail is still open, so this is the same snapshot */
+        result = cursors_match(a);
+    postbag__reset(&a->tail);
+    if (result == 1) {
+        a->newest = newest;
+        memcpy(a->newest_id, id, sizeof(id));
+        a->is_partial = 1;
+    }
+    return result;
+}
+
+int postbag__anchor_check(struct anchor *a, int64_t epoch)
+{
+    int result = 0;
+
+    if (a->change == ANCHOR_SAME && a->lanes != NULL && a->newest > 0)
+        result = accept_puts(a);
+    if (result == 0)
+        return postbag__anchor_check_all(a, epoch);
+    return result < 0 ? result : POSTBAG_OK;
 }

@@ -3,9 +3,10 @@
  * Detects that the database no longer matches what the relay keeps in memory:
  * a backup was restored, or the cursors were changed by SQL.
  *
- * The anchor remembers the stream id and the newest row.  Both are compared,
- * together with the cursors, after every commit of another connection and at
- * the start of every fenced transaction, in one statement.  Engine thread.
+ * The anchor remembers the stream id and the newest row.  The newest row and
+ * the cursors are compared after every commit of another connection.  The
+ * stream id and the lease's epoch matter only to what the relay sends or
+ * writes, so after a plain put they are not read until then.  Engine thread.
  */
 #ifndef POSTBAG_SRC_ANCHOR_H
 #define POSTBAG_SRC_ANCHOR_H
@@ -22,7 +23,7 @@ enum anchor_change {
 };
 
 struct anchor {
-    struct stmt read;
+    struct stmt read, tail, cursors;
     const char *dest;         /* borrowed */
     const struct lane *lanes; /* loaded from the cursors; NULL: none are */
     /* Set by a read, or by whoever knows; stays until postbag__anchor_reset. */
@@ -30,10 +31,11 @@ struct anchor {
 
     /* As of the last read that found no change. */
     char stream[33]; /* hex; "" before the first read */
-    char newest_id[33];
+    uint8_t newest_id[16];
     int64_t newest;  /* seq */
     int64_t settled; /* rows, by the cursors' counters */
     int64_t epoch;   /* -1: the destination is gone */
+    int is_partial;  /* stream, settled and epoch are older than newest */
 };
 
 POSTBAG_CHECK int postbag__anchor_open(
@@ -41,6 +43,9 @@ POSTBAG_CHECK int postbag__anchor_open(
 void postbag__anchor_close(struct anchor *a);
 /* Reads and compares.  epoch: that of our lease.  EFENCED while a->change is
  * set, so that nothing stale is written. */
+POSTBAG_CHECK int postbag__anchor_check_all(struct anchor *a, int64_t epoch);
+/* The same after a commit of another connection.  It may set is_partial: then
+ * call postbag__anchor_check_all before sending. */
 POSTBAG_CHECK int postbag__anchor_check(struct anchor *a, int64_t epoch);
 /* The next check accepts the database as it is. */
 void postbag__anchor_reset(struct anchor *a);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 #include "outbox/profile_store.h"
 #include "schema/schema.h"
 
@@ -40,16 +41,8 @@ static int run_all_for(
 {
     int err = POSTBAG_OK;
 
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
-        struct stmt s;
-
-        err = postbag__prepare(db, &s, sql[i]);
-        if (err != POSTBAG_OK)
-            break;
-        postbag__bind_text(&s, 1, name);
-        err = postbag__run(&s);
-        postbag__finalize(&s);
-    }
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
+        err = POSTBAG__RUN(db, sql[i], SQL_TEXT(name));
     return err;
 }
 
@@ -110,8 +103,7 @@ static int drop(struct db *db, const char *name)
             postbag__query_i64(db, "SELECT count(*) FROM outbox_dest", &count);
     if (err == POSTBAG_OK && count == 1)
         return postbag__fail(&db->fault, POSTBAG_ESTATE,
-            "it is the last destination, and nobody else would get what is"
-            " put");
+            "it is the last destination and cannot be removed");
     if (err == POSTBAG_OK)
         err = postbag__profile_forget(db, name);
     return err == POSTBAG_OK ? RUN_ALL_FOR(db, removal, name) : err;
@@ -119,28 +111,20 @@ static int drop(struct db *db, const char *name)
 
 /* ---- transactions ---- */
 
-static int end(struct db *db, int err)
-{
-    if (err == POSTBAG_OK)
-        return postbag__commit(db);
-    postbag__rollback(db);
-    return err;
-}
-
 int postbag__dest_add(struct db *db, const char *name, enum postbag_from from)
 {
     int err = postbag__dest_check_name(name, &db->fault);
 
     if (err == POSTBAG_OK)
         err = postbag__begin(db, DB_FULL);
-    return err == POSTBAG_OK ? end(db, add(db, name, from)) : err;
+    return err == POSTBAG_OK ? postbag__db_end(db, add(db, name, from)) : err;
 }
 
 int postbag__dest_remove(struct db *db, const char *name)
 {
     int err = postbag__begin(db, DB_FULL);
 
-    return err == POSTBAG_OK ? end(db, drop(db, name)) : err;
+    return err == POSTBAG_OK ? postbag__db_end(db, drop(db, name)) : err;
 }
 
 int postbag__dest_pause(struct db *db, const char *name, int is_paused)
@@ -153,5 +137,6 @@ int postbag__dest_pause(struct db *db, const char *name, int is_paused)
     if (err != POSTBAG_OK)
         return err;
     err = postbag__schema_find_dest(db, name);
-    return end(db, err == POSTBAG_OK ? run_all_for(db, &sql, 1, name) : err);
+    return postbag__db_end(
+        db, err == POSTBAG_OK ? run_all_for(db, &sql, 1, name) : err);
 }

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Held rows are copies, so that one refused row never pins the log.  What is
- * here was refused, waits, or is dead: the table is small.  Engine thread.
- */
+/* Held rows are copies, so that a refused row never keeps the log from being
+ * purged.  Only refused, waiting and dead rows are here: the table is small. */
 #include "outbox/held_store.h"
 
 #include <stddef.h>
 #include <string.h>
 
 #include "base/printable.h"
-#include "outbox/late_store.h"
+#include "db/query.h"
 #include "outbox/oversize.h"
 
-/* What the end of a row's wait needs to know of it. */
-#define WHO_ENDS \
+/* The columns that are needed after a row is removed or dead-lettered. */
+#define RETURNING_ROW \
     " RETURNING key, priority, length(CAST(topic AS BLOB))" \
     " + length(CAST(payload AS BLOB)), replay"
 
@@ -45,7 +43,7 @@ static const struct stmt_plan plan[] = {
         "SELECT 1 FROM outbox_held h JOIN outbox o ON o.seq = ?2 WHERE"
         " h.dest = ?1 AND h.key = o.key AND h.priority = o.priority AND"
         " h.state <> 'dead' AND h.seq < ?2 AND h.error IS NOT NULL"},
-    /* each part is a range of the index on what is due */
+    /* each part is one range of the index on due times */
     {offsetof(struct held_store, due),
         "SELECT seq, attempts, " ROW_COLUMNS
         ", replay FROM outbox_held WHERE dest = ?1 AND seq = (SELECT seq FROM ("
@@ -81,10 +79,10 @@ static const struct stmt_plan plan[] = {
         "UPDATE outbox_held SET state = 'dead',"
         " attempts = attempts + 1, error = ?3, dead_ms = ?4,"
         " due_boot = iif(revived, NULL, ?5), due_ms = iif(revived, NULL, ?6)"
-        " WHERE dest = ?1 AND seq = ?2" WHO_ENDS},
+        " WHERE dest = ?1 AND seq = ?2" RETURNING_ROW},
     {offsetof(struct held_store, remove),
-        "DELETE FROM outbox_held WHERE dest = ?1 AND seq = ?2" WHO_ENDS},
-    /* due_boot NULL is "another boot": due at once */
+        "DELETE FROM outbox_held WHERE dest = ?1 AND seq = ?2" RETURNING_ROW},
+    /* due_boot NULL means due at once */
     {offsetof(struct held_store, release),
         "UPDATE outbox_held SET state = 'retry', due_boot = NULL,"
         " due_ms = NULL WHERE dest = ?1 AND state = 'behind' AND seq ="
@@ -103,8 +101,8 @@ static const struct stmt_plan plan[] = {
         " due_boot = NULL, due_ms = NULL, dead_ms = NULL, revived = 1"
         " WHERE dest = ?1 AND seq IN (SELECT seq " PLANNED
         " AND due_ms <= ?2 ORDER BY due_ms LIMIT ?3)"},
-    /* one that the saved cursor has not passed would, without its copy, be
-       sent after the next start and counted twice */
+    /* only rows that the saved cursor has passed: without its copy, another
+     * would be sent after the next start and counted twice */
     {offsetof(struct held_store, oldest_dead),
         "SELECT h.seq FROM outbox_held h JOIN outbox_cursor c"
         " ON c.dest = h.dest AND c.lane = h.priority AND c.acked >= h.seq"
@@ -205,7 +203,7 @@ struct error {
     char text[HELD_ERROR_MAX + 1];
 };
 
-/* Every error passes here; *clean is borrowed until the statement is run. */
+/* Binds a printable copy.  *clean must live until the statement has run. */
 static void bind_error(
     struct stmt *s, int index, const char *error, struct error *clean)
 {
@@ -241,7 +239,7 @@ int postbag__held_hold(
     return postbag__run(s);
 }
 
-static int put_off(struct held_store *h, struct stmt *s, int64_t seq,
+static int reschedule(struct held_store *h, struct stmt *s, int64_t seq,
     const struct due *due, const char *error)
 {
     struct error clean;
@@ -256,19 +254,19 @@ static int put_off(struct held_store *h, struct stmt *s, int64_t seq,
 int postbag__held_again(
     struct held_store *h, int64_t seq, const struct due *due, const char *error)
 {
-    return put_off(h, &h->again, seq, due, error);
+    return reschedule(h, &h->again, seq, due, error);
 }
 
 int postbag__held_postpone(
     struct held_store *h, int64_t seq, const struct due *due, const char *error)
 {
-    return put_off(h, &h->postpone, seq, due, error);
+    return reschedule(h, &h->postpone, seq, due, error);
 }
 
-/* ---- the end of a row's wait ---- */
+/* ---- delivering, dropping and dead-lettering ---- */
 
-/* 1: s stands on WHO_ENDS of the row.  0: there is no such row. */
-static int end(struct held_store *h, struct stmt *s, int64_t seq)
+/* 1: s is on the row's RETURNING_ROW columns.  0: there is no such row. */
+static int start_update(struct held_store *h, struct stmt *s, int64_t seq)
 {
     postbag__bind_text(s, 1, h->dest);
     postbag__bind_i64(s, 2, seq);
@@ -282,8 +280,9 @@ static int count(struct held_store *h, struct stmt *counter, struct stmt *ended)
     return postbag__run(counter);
 }
 
-/* Last: the oldest that waits behind it, if none of its key is before that. */
-static int release(struct held_store *h, struct stmt *ended)
+/* Makes the oldest live row of the same key due, if it is 'behind'.  Resets
+ * `ended`. */
+static int release_next(struct held_store *h, struct stmt *ended)
 {
     const char *key = postbag__col_text(ended, 0);
     struct stmt *s = &h->release;
@@ -310,21 +309,39 @@ int postbag__held_bury(struct held_store *h, int64_t seq, const char *error,
     postbag__bind_null(&h->bury, 5);
     postbag__bind_null(&h->bury, 6);
     bind_due(&h->bury, 5, again);
-    err = end(h, &h->bury, seq);
-    return err == 1 ? release(h, &h->bury) : err;
+    err = start_update(h, &h->bury, seq);
+    return err == 1 ? release_next(h, &h->bury) : err;
+}
+
+/* Records in outbox_late when a held row was delivered, while it is still held.
+ * Nothing is written if no query could use it: outbox_acks has no time for the
+ * row, the row is purged, or it is a replay.  Such deliveries are rare and each
+ * costs a commit, so the statement is not cached. */
+static int note_late(
+    struct db *db, const char *dest, int64_t seq, int64_t wall_ms)
+{
+    return POSTBAG__RUN(db,
+        "INSERT INTO outbox_late(dest, lane, seq, at_ms, attempts)"
+        " SELECT h.dest, h.priority, h.seq, ?3, h.attempts + 1"
+        " FROM outbox_held h WHERE h.dest = ?1 AND h.seq = ?2 AND h.replay = 0"
+        " AND EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)"
+        " AND EXISTS (SELECT 1 FROM outbox_acks a WHERE a.dest = h.dest"
+        "  AND a.lane = h.priority AND a.upto >= h.seq)"
+        " ON CONFLICT(dest, lane, seq) DO NOTHING",
+        SQL_TEXT(dest), SQL_INT(seq), SQL_INT(wall_ms));
 }
 
 int postbag__held_deliver(struct held_store *h, int64_t seq, int64_t wall_ms)
 {
-    int err = postbag__late_note(h->db, h->dest, seq, wall_ms);
+    int err = note_late(h->db, h->dest, seq, wall_ms);
 
     if (err == POSTBAG_OK)
-        err = end(h, &h->remove, seq);
+        err = start_update(h, &h->remove, seq);
     if (err != 1)
         return err;
     err = count(h, &h->count_delivered, &h->remove);
     if (err == POSTBAG_OK)
-        return release(h, &h->remove);
+        return release_next(h, &h->remove);
     postbag__reset(&h->remove);
     return err;
 }
@@ -333,7 +350,7 @@ int postbag__held_drop(
     struct held_store *h, int64_t seq, const char *reason, int64_t wall_ms)
 {
     struct lost lost = {.lo = seq, .hi = seq, .n = 1};
-    int err = end(h, &h->remove, seq);
+    int err = start_update(h, &h->remove, seq);
 
     if (err != 1)
         return err;
@@ -343,7 +360,7 @@ int postbag__held_drop(
     if (err == POSTBAG_OK)
         err = postbag__lost_note(h->lost, &lost, reason, wall_ms);
     if (err == POSTBAG_OK)
-        return release(h, &h->remove);
+        return release_next(h, &h->remove);
     postbag__reset(&h->remove);
     return err;
 }
@@ -393,7 +410,7 @@ int postbag__held_trim_dead(struct held_store *h, uint32_t max_rows,
     return err < 0 ? err : dropped;
 }
 
-/* ---- dead rows that come back by themselves ---- */
+/* ---- automatic requeue of dead rows ---- */
 
 int postbag__held_has_old_plans(struct held_store *h, const struct due *due)
 {
@@ -440,7 +457,7 @@ int postbag__held_revive(
     return err;
 }
 
-/* ---- what is due ---- */
+/* ---- rows that are due ---- */
 
 static int read_held(
     struct stmt *s, struct arena *arena, struct row *out, int *attempts_out)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SQL of outbox_held: rows that could not simply be settled. */
+/* SQL of outbox_held: rows that wait for a retry, and dead letters. */
 #ifndef POSTBAG_SRC_HELD_STORE_H
 #define POSTBAG_SRC_HELD_STORE_H
 
@@ -21,8 +21,9 @@ struct held_store {
 struct due {
     const uint8_t *boot; /* 16 bytes */
     int64_t ms;
-    int64_t furthest_ms; /* of a now: what is later has come, see moment.h */
-    int first_lane;      /* of a now: nothing of lower lanes is due next */
+    /* Only when it stands for the current time: */
+    int64_t furthest_ms; /* later times count as due, see moment.h */
+    int first_lane;      /* lower lanes are skipped */
 };
 
 struct held_stats {
@@ -46,18 +47,19 @@ POSTBAG_CHECK int postbag__held_exists(struct held_store *h, int64_t seq);
 POSTBAG_CHECK int postbag__held_before(
     struct held_store *h, int64_t seq, uint32_t most);
 
-/* Has one of those an error?  1, 0 or an error of ours. */
+/* Does one of those rows have an error text?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_is_refused(struct held_store *h, int64_t seq);
 
-/* The error of a suspect begins so; and goes on so if the link died of it. */
+/* Prefix of a suspect's error text.  is_suspect: did the link drop while this
+ * row was in flight? */
 #define HELD_SUSPECT "suspect:"
 POSTBAG_CHECK int postbag__held_is_suspect(struct held_store *h, int64_t seq);
 
-/* Was its last refusal one that need not mean it (0x97, 0x91)? */
+/* Was its last refusal a temporary one (0x97, 0x91)? */
 POSTBAG_CHECK int postbag__held_was_turned_down(
     struct held_store *h, int64_t seq);
 
-/* Most bytes of an error.  Whatever it is made of, it is kept printable. */
+/* Most bytes of a stored error text, which is always made printable. */
 enum { HELD_ERROR_MAX = 200 };
 
 /* All below: in a fenced transaction of the caller. */
@@ -76,39 +78,37 @@ POSTBAG_CHECK int postbag__held_hold(struct held_store *h, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
 typedef int held_planner(struct held_store *h, int64_t seq,
     const struct due *due, const char *error);
-/* Charge another attempt.  It was answered, so it ended no process. */
+/* Counts another attempt, and clears `deaths`: the broker answered. */
 POSTBAG_CHECK held_planner postbag__held_again;
-/* The same without the charge; error NULL: as it is. */
+/* Sets the due time without counting an attempt.  error NULL: keep the text. */
 POSTBAG_CHECK held_planner postbag__held_postpone;
 
-/* These end a row's wait: the oldest behind it is due now.  They do nothing
- * where an operator has removed the row. */
-/* again: when it comes back by itself, but only once; NULL: never. */
+/* These three make the next row of the same key due.  They do nothing if an
+ * operator has removed the row. */
+/* Dead-letters it.  again: when to requeue it (only once); NULL: never. */
 POSTBAG_CHECK int postbag__held_bury(struct held_store *h, int64_t seq,
     const char *error, int64_t wall_ms, const struct due *again);
-/* Delivered: remove the row, count it; outbox_late has when, if outbox_acks
- * has when the cursor passed it. */
+/* Delivered: remove the row, count it, record the time in outbox_late. */
 POSTBAG_CHECK int postbag__held_deliver(
     struct held_store *h, int64_t seq, int64_t wall_ms);
 /* Dropped: remove the row, count it, record it in outbox_lost. */
 POSTBAG_CHECK int postbag__held_drop(
     struct held_store *h, int64_t seq, const char *reason, int64_t wall_ms);
 
-/* Drop the oldest dead ones of those that the
- * cursor has passed, at most 256, until so much is left.  Returns how many, or
- * an error. */
+/* Drops the oldest dead rows that the cursor has passed, at most 256, until the
+ * limits hold.  Returns how many, or an error. */
 POSTBAG_CHECK int postbag__held_trim_dead(struct held_store *h,
     uint32_t max_rows, uint32_t max_bytes, int64_t wall_ms);
 
-/* Are dead rows planned by the clock of another boot, or for later than one
- * that dies now?  1, 0 or an error. */
+/* Is a requeue scheduled by another boot's clock, or for later than `due`?  1,
+ * 0 or an error.  plan_anew moves those to `due`. */
 POSTBAG_CHECK int postbag__held_has_old_plans(
     struct held_store *h, const struct due *due);
 POSTBAG_CHECK int postbag__held_plan_anew(
     struct held_store *h, const struct due *due);
-/* When the next dead row comes back, in ms of this boot; INT64_MAX: none. */
+/* When the next dead row is requeued, in ms of this boot; INT64_MAX: none. */
 POSTBAG_CHECK int postbag__held_next_revival(struct held_store *h, int64_t *ms);
-/* The dead whose time has come, no more than `most`, are retry rows again. */
+/* Requeues up to `most` dead rows that are due. */
 POSTBAG_CHECK int postbag__held_revive(
     struct held_store *h, int64_t now_ms, int64_t most, int64_t *count_out);
 

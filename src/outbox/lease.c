@@ -118,7 +118,7 @@ void postbag__lease_close(struct lease *l)
 /* The epoch now; in or outside a transaction. */
 static int check_epoch(struct lease *l)
 {
-    int err = postbag__anchor_check(&l->anchor, l->epoch);
+    int err = postbag__anchor_check_all(&l->anchor, l->epoch);
 
     if (err != POSTBAG_OK || l->anchor.epoch == l->epoch)
         return err;
@@ -131,7 +131,7 @@ int postbag__lease_begin(struct lease *l, enum db_sync sync)
     int err = postbag__gate_enter(l->shared, GATE_MS);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&l->db->fault, err, "no turn at the gate yet");
+        return postbag__fail(&l->db->fault, err, "another thread is writing");
     err = postbag__begin(l->db, sync);
     if (err == POSTBAG_OK) {
         err = check_epoch(l);
@@ -269,7 +269,7 @@ static int take(struct lease *l, const struct look *seen, int64_t now_ms)
     int err = postbag__gate_enter(l->shared, GATE_MS);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&l->db->fault, err, "no turn at the gate yet");
+        return postbag__fail(&l->db->fault, err, "another thread is writing");
     err = postbag__begin(l->db, DB_FULL);
     if (err == POSTBAG_OK) {
         postbag__bind_text(&l->take, 1, l->dest);
@@ -282,12 +282,8 @@ static int take(struct lease *l, const struct look *seen, int64_t now_ms)
     }
     if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
         err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
-            "another relay was faster, or its owner");
-    if (err != POSTBAG_OK) {
-        postbag__lease_rollback(l);
-        return err;
-    }
-    err = postbag__lease_commit(l);
+            "another relay took or renewed the lease first");
+    err = postbag__lease_end(l, err);
     if (err != POSTBAG_OK)
         return err;
     l->is_owner = 1;
@@ -378,12 +374,7 @@ static int renew(struct lease *l, int64_t now_us)
         return err;
     postbag__bind_text(&l->renew, 1, l->dest);
     postbag__bind_i64(&l->renew, 2, until);
-    err = postbag__run(&l->renew);
-    if (err != POSTBAG_OK) {
-        postbag__lease_rollback(l);
-        return err;
-    }
-    err = postbag__lease_commit(l);
+    err = postbag__lease_end(l, postbag__run(&l->renew));
     if (err == POSTBAG_OK)
         l->until_ms = until;
     return err;
@@ -416,7 +407,7 @@ int64_t postbag__lease_deadline(const struct lease *l, int has_work)
 
 int postbag__lease_verify(struct lease *l, int64_t now_us)
 {
-    if (now_us / 1000 < l->until_ms)
+    if (now_us / 1000 < l->until_ms && !l->anchor.is_partial)
         return POSTBAG_OK;
     return check_epoch(l);
 }

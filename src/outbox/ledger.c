@@ -2,6 +2,7 @@
 /* See ledger.h. */
 #include "outbox/ledger.h"
 
+#include "db/query.h"
 #include "outbox/lost_store.h"
 #include "schema/schema.h"
 
@@ -34,19 +35,6 @@ static const char *const repairs[] = {
     " (SELECT 1 FROM outbox_held e WHERE e.dest = ?1 AND e.key = h.key"
     "  AND e.priority = h.priority AND e.seq < h.seq AND e.state <> 'dead')",
 };
-
-static int repair(struct db *db, const char *dest, const char *sql)
-{
-    struct stmt s;
-    int err = postbag__prepare(db, &s, sql);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
-}
 
 /* What the counters lack. */
 struct deficit {
@@ -97,22 +85,13 @@ static int64_t positive(int64_t n)
 /* Rows behind a cursor that was moved back count as replayed. */
 static int count(struct db *db, const char *dest, const struct deficit *d)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
+    return POSTBAG__RUN(db,
         "UPDATE outbox_cursor SET settled_rows = settled_rows + ?2,"
         " settled_bytes = settled_bytes + ?3, dropped = dropped + ?4,"
-        " replayed = replayed + ?5 WHERE dest = ?1 AND lane = 0");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_i64(&s, 2, d->rows);
-    postbag__bind_i64(&s, 3, d->bytes);
-    postbag__bind_i64(&s, 4, positive(d->rows) + positive(d->held));
-    postbag__bind_i64(&s, 5, positive(-d->rows) + positive(-d->held));
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
+        " replayed = replayed + ?5 WHERE dest = ?1 AND lane = 0",
+        SQL_TEXT(dest), SQL_INT(d->rows), SQL_INT(d->bytes),
+        SQL_INT(positive(d->rows) + positive(d->held)),
+        SQL_INT(positive(-d->rows) + positive(-d->held)));
 }
 
 /* The part of a gap that is above the cursor. */
@@ -184,7 +163,7 @@ int postbag__ledger_fix(struct db *db, const char *dest, struct ledger_fix *fix)
 
     for (size_t i = 0;
          i < sizeof(repairs) / sizeof(repairs[0]) && err == POSTBAG_OK; i++)
-        err = repair(db, dest, repairs[i]);
+        err = POSTBAG__RUN(db, repairs[i], SQL_TEXT(dest));
     if (err == POSTBAG_OK)
         err = measure(db, dest, &d);
     if (err == POSTBAG_OK)

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 #include "outbox/coalesce_store.h"
 #include "schema/drop_sql.h"
 #include "schema/fragments.h"
@@ -174,20 +175,10 @@ int postbag__overflow_parse(const char *name, struct limits *l)
 /* 1, 0 or an error.  Another library may have other rules. */
 static int has_trigger(struct db *db, const char *name, const char *sql)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
-        "SELECT ifnull((SELECT sql FROM sqlite_schema"
-        "  WHERE type = 'trigger' AND name = ?1), '') = ?2");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, name);
-    postbag__bind_text(&s, 2, sql);
-    err = postbag__row(&s);
-    if (err == 1)
-        err = postbag__col_i64(&s, 0) != 0;
-    postbag__finalize(&s);
-    return err;
+    return POSTBAG__FIND(db, NULL,
+        "SELECT 1 WHERE ifnull((SELECT sql FROM sqlite_schema"
+        "  WHERE type = 'trigger' AND name = ?1), '') = ?2",
+        SQL_TEXT(name), SQL_TEXT(sql));
 }
 
 static int set_trigger(struct db *db, const char *name, const char *sql)
@@ -326,10 +317,7 @@ int postbag__limits_take(struct db *db, const struct limit_options *options,
     err = compare(db, options, was, now);
     if (err == 0)
         err = set(db, now);
-    if (err >= 0)
-        return postbag__commit(db);
-    postbag__rollback(db);
-    return err;
+    return postbag__db_end(db, err < 0 ? err : POSTBAG_OK);
 }
 
 int postbag__limits_set(struct db *db, const struct limits *l)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 
 #define SCAN_COLUMNS \
     "SELECT seq, length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))," \
@@ -157,13 +158,11 @@ int postbag__outbox_load(
 {
     struct stmt s;
     int found = 0;
-    int err = postbag__prepare(o->db, &s,
-        "SELECT lane, acked, sent_hi FROM outbox_cursor WHERE dest = ?1");
+    int err = POSTBAG__SELECT(o->db, &s,
+        "SELECT lane, acked, sent_hi FROM outbox_cursor WHERE dest = ?1",
+        SQL_TEXT(o->dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, o->dest);
-    while ((err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         int64_t lane = postbag__col_i64(&s, 0);
 
         if (lane < 0 || lane >= POSTBAG__LANES)

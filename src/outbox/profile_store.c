@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 
 /* ---- the trigger ---- */
 
@@ -165,13 +166,10 @@ int postbag__profile_read(
     struct db *db, const char *dest, const struct postbag_profile **out)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s,
-        "SELECT ifnull(profile, 'any') FROM outbox_dest WHERE name = ?1");
+    int err = POSTBAG__SELECT(db, &s,
+        "SELECT ifnull(profile, 'any') FROM outbox_dest WHERE name = ?1",
+        SQL_TEXT(dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    err = postbag__row(&s);
     if (err == 0)
         err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "there is no destination of that name");
@@ -190,18 +188,13 @@ static int is_set(struct db *db, const char *dest, const char *name,
     const struct sql *trigger)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT profile IS ?2 AND ifnull((SELECT sql FROM sqlite_schema"
         "  WHERE type = 'trigger'"
         "   AND name = '" TRIGGER_PREFIX "' || hex(?1)), '')"
-        " = ?3 FROM outbox_dest WHERE name = ?1");
+        " = ?3 FROM outbox_dest WHERE name = ?1",
+        SQL_TEXT(dest), SQL_TEXT(name), SQL_TEXT(trigger->text));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_text(&s, 2, name);
-    postbag__bind_text(&s, 3, trigger->text);
-    err = postbag__row(&s);
     if (err == 1)
         err = postbag__col_i64(&s, 0) != 0;
     else if (err == 0)
@@ -213,17 +206,9 @@ static int is_set(struct db *db, const char *dest, const char *name,
 
 static int store_name(struct db *db, const char *dest, const char *name)
 {
-    struct stmt s;
-    int err = postbag__prepare(
-        db, &s, "UPDATE outbox_dest SET profile = ?2 WHERE name = ?1");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_text(&s, 2, name);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
+    return POSTBAG__RUN(db,
+        "UPDATE outbox_dest SET profile = ?2 WHERE name = ?1", SQL_TEXT(dest),
+        SQL_TEXT(name));
 }
 
 int postbag__profile_forget(struct db *db, const char *dest)
@@ -253,7 +238,8 @@ int postbag__profile_set(
 
     if (strlen(dest) > 64 || strpbrk(dest, "'\"") != NULL)
         return postbag__fail(&db->fault, POSTBAG_EINVAL,
-            "a destination of that name can have no profile");
+            "a destination with a profile needs a name of at most 64 bytes, "
+            "without quotes");
     write_trigger(&trigger, dest, p);
     err = is_set(db, dest, p->name, &trigger);
     if (err != 0)
@@ -264,8 +250,5 @@ int postbag__profile_set(
     err = store_name(db, dest, p->name);
     if (err == POSTBAG_OK)
         err = replace_trigger(db, dest, &trigger);
-    if (err == POSTBAG_OK)
-        return postbag__commit(db);
-    postbag__rollback(db);
-    return err;
+    return postbag__db_end(db, err);
 }

@@ -8,6 +8,7 @@
 #include "outbox/purge_store.h"
 
 #include "base/error.h"
+#include "db/query.h"
 
 enum {
     LANES = 4,
@@ -79,18 +80,11 @@ static int prepare_expired(struct db *db, struct stmt *s, const struct purge *p,
 /* How far every destination has settled the lane. */
 static int find_settled(struct db *db, int lane, int64_t *limit)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
+    return POSTBAG__GET(db, limit,
         "SELECT ifnull(min(max(ifnull(c.acked, 0), d.first_seq - 1)), 0)"
         " FROM outbox_dest d LEFT JOIN outbox_cursor c"
-        "  ON c.dest = d.name AND c.lane = ?1");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, lane);
-    err = run_for_i64(&s, limit);
-    postbag__finalize(&s);
-    return err;
+        "  ON c.dest = d.name AND c.lane = ?1",
+        SQL_INT(lane));
 }
 
 /* ... and long enough ago. */
@@ -213,17 +207,8 @@ static int delete_times(struct db *db, const struct purge *p, int lane)
     };
     int err = POSTBAG_OK;
 
-    for (size_t i = 0; i < 2 && err == POSTBAG_OK; i++) {
-        struct stmt s;
-
-        err = postbag__prepare(db, &s, sql[i]);
-        if (err != POSTBAG_OK)
-            break;
-        postbag__bind_i64(&s, 1, lane);
-        postbag__bind_i64(&s, 2, p->from[lane]);
-        err = postbag__run(&s);
-        postbag__finalize(&s);
-    }
+    for (size_t i = 0; i < 2 && err == POSTBAG_OK; i++)
+        err = POSTBAG__RUN(db, sql[i], SQL_INT(lane), SQL_INT(p->from[lane]));
     return err;
 }
 
@@ -257,20 +242,15 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
  * is what the sums above start from. */
 static int delete_sums(struct db *db, struct purge *p)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__RUN(db,
         "DELETE FROM outbox_sum WHERE seq IN (SELECT seq FROM outbox_sum"
         " WHERE seq < (SELECT max(seq) FROM outbox_sum"
         "  WHERE seq <= (SELECT min(seq) FROM outbox))"
-        " ORDER BY seq LIMIT ?1)");
+        " ORDER BY seq LIMIT ?1)",
+        SQL_INT(p->max_rows));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, p->max_rows);
-    err = postbag__run(&s);
     if (err == POSTBAG_OK && postbag__changes(db) >= (int64_t)p->max_rows)
         p->more = 1;
-    postbag__finalize(&s);
     return err;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "db/query.h"
 
 /* A put costs a look at the clock; a hundred times a second it costs a
  * statfs, of a few microseconds. */
@@ -13,7 +14,6 @@ enum { LOOK_US = 10 * 1000 };
 
 int postbag__room_set(struct db *db, uint32_t min_free_bytes)
 {
-    struct stmt s;
     int64_t now = 0;
     int err = postbag__query_i64(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
@@ -24,17 +24,10 @@ int postbag__room_set(struct db *db, uint32_t min_free_bytes)
         return err;
     err = postbag__begin(db, DB_FULL);
     if (err == POSTBAG_OK)
-        err = postbag__prepare(db, &s,
-            "INSERT OR REPLACE INTO outbox_meta VALUES ('min_free_bytes', ?1)");
-    if (err == POSTBAG_OK) {
-        postbag__bind_i64(&s, 1, min_free_bytes);
-        err = postbag__run(&s);
-        postbag__finalize(&s);
-    }
-    if (err == POSTBAG_OK)
-        return postbag__commit(db);
-    postbag__rollback(db);
-    return err;
+        err = POSTBAG__RUN(db,
+            "INSERT OR REPLACE INTO outbox_meta VALUES ('min_free_bytes', ?1)",
+            SQL_INT(min_free_bytes));
+    return postbag__db_end(db, err);
 }
 
 static const struct stmt_plan plan[] = {
@@ -163,11 +156,7 @@ static int set_guard(struct room *r, int stands)
 
     if (err != POSTBAG_OK)
         return err;
-    err = turn(r->db, stands);
-    if (err == POSTBAG_OK)
-        err = postbag__commit(r->db);
-    else
-        postbag__rollback(r->db);
+    err = postbag__db_end(r->db, turn(r->db, stands));
     if (err == POSTBAG_OK)
         r->guard = stands;
     return err;

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/moment.h"
+#include "db/query.h"
 #include "outbox/message.h"
 
 enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
@@ -122,7 +123,8 @@ int postbag_begin(struct postbag_writer *w)
     leave_gate(w); /* of a transaction that ended without us */
     err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
     if (err != POSTBAG_OK)
-        return postbag__fail(&w->db.fault, err, "no turn at the gate in %lu ms",
+        return postbag__fail(&w->db.fault, err,
+            "another thread kept the write lock for %lu ms",
             (unsigned long)w->begin_timeout_ms);
     w->holds_gate = 1;
     w->newest = 0;
@@ -284,7 +286,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
 
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err,
-            "message: struct_size is not set, or unknown fields are");
+            "message: struct_size is unset, or unknown fields are set");
     err = postbag__message_check(&mine, &w->db.fault);
     if (err != POSTBAG_OK)
         return err;
@@ -319,22 +321,15 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
 int postbag_find(
     struct postbag_writer *w, const struct postbag_id *id, int *stored_out)
 {
-    struct stmt s;
-    int err = postbag__prepare(&w->db, &s,
+    int64_t is_stored = 0;
+    int err = POSTBAG__GET(&w->db, &is_stored,
         "SELECT EXISTS (SELECT 1 FROM main.outbox WHERE seq >"
         "  (SELECT max(seq) FROM main.outbox) - ?2 AND id = ?1)"
-        " OR EXISTS (SELECT 1 FROM main.outbox_held WHERE id = ?1)");
+        " OR EXISTS (SELECT 1 FROM main.outbox_held WHERE id = ?1)",
+        SQL_BLOB(id->b, sizeof(id->b)), SQL_INT(FIND_ROWS));
 
-    *stored_out = 0;
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_blob(&s, 1, id->b, sizeof(id->b));
-    postbag__bind_i64(&s, 2, FIND_ROWS);
-    err = postbag__row(&s);
-    if (err == 1)
-        *stored_out = postbag__col_i64(&s, 0) != 0;
-    postbag__finalize(&s);
-    return err == 1 ? POSTBAG_OK : err;
+    *stored_out = is_stored != 0;
+    return err;
 }
 
 int postbag_pressure(struct postbag_writer *w, struct postbag_pressure *out)
@@ -346,7 +341,7 @@ int postbag_pressure(struct postbag_writer *w, struct postbag_pressure *out)
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &w->db.fault, err, "pressure: struct_size is not of this library");
+            &w->db.fault, err, "pressure: struct_size is unset or unsupported");
     err = postbag__gauge_read(&w->gauge, &mine);
     if (err != POSTBAG_OK)
         return err;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 
 /* ---- commands ---- */
 
@@ -37,18 +38,15 @@ int postbag__list_inbox(struct db *db,
 {
     struct postbag_inbox_row row;
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT " INBOX_LIST " FROM inbox WHERE arrival > ?1"
         " AND (?2 IS NULL OR consumer = ?2) AND (?3 IS NULL OR state = ?3)"
-        " ORDER BY arrival LIMIT ?4");
+        " ORDER BY arrival LIMIT ?4",
+        SQL_INT(filter->after_arrival), SQL_TEXT(filter->consumer),
+        SQL_TEXT(filter->state),
+        SQL_INT(filter->limit > 0 ? filter->limit : -1));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, filter->after_arrival);
-    postbag__bind_text(&s, 2, filter->consumer);
-    postbag__bind_text(&s, 3, filter->state);
-    postbag__bind_i64(&s, 4, filter->limit > 0 ? filter->limit : -1);
-    while ((err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         read_inbox(&s, &row);
         err = each(ctx, &row);
         if (err != 0)
@@ -91,17 +89,14 @@ int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
     struct postbag_inbox_detail command;
     int64_t count = 0;
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT " INBOX_LIST ", payload, content_type, headers,"
         " key_version, response_topic, correlation_data, result FROM inbox"
         " WHERE CASE ?1 WHEN 0 THEN CAST(id AS BLOB) = ?2 ELSE arrival = ?1 END"
-        " ORDER BY arrival");
+        " ORDER BY arrival",
+        SQL_INT(arrival), SQL_BLOB(id, id_len));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, arrival);
-    postbag__bind_blob(&s, 2, id, id_len);
-    while ((err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         read_detail(&s, &command);
         count++;
         err = each(ctx, &command);
@@ -122,18 +117,15 @@ int postbag__list_lost(struct db *db, const struct postbag_lost_filter *filter,
 {
     struct postbag_lost lost = {.dest = filter->dest};
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT reason, lo, hi, n, bytes, exact, at_ms FROM outbox_lost"
         " WHERE dest = ?1 AND hi > ?2 AND (?3 IS NULL OR reason = ?3)"
-        " ORDER BY hi, lo, reason LIMIT ?4");
+        " ORDER BY hi, lo, reason LIMIT ?4",
+        SQL_TEXT(filter->dest), SQL_INT(filter->after_hi),
+        SQL_TEXT(filter->reason),
+        SQL_INT(filter->limit > 0 ? filter->limit : -1));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, filter->dest);
-    postbag__bind_i64(&s, 2, filter->after_hi);
-    postbag__bind_text(&s, 3, filter->reason);
-    postbag__bind_i64(&s, 4, filter->limit > 0 ? filter->limit : -1);
-    while ((err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         lost.reason = postbag__col_string(&s, 0);
         lost.lo = postbag__col_i64(&s, 1);
         lost.hi = postbag__col_i64(&s, 2);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 #include "schema/schema.h"
 
 enum { LANES = 4, HELD = LANES, SOURCES = LANES + 1 };
@@ -100,33 +101,24 @@ static void read_row(struct stmt *s, struct postbag_row *row)
 
 static int read_first_seq(struct list *l)
 {
-    struct stmt s;
-    int err = postbag__prepare(
-        l->db, &s, "SELECT first_seq FROM outbox_dest WHERE name = ?1");
+    int err = POSTBAG__FIND(l->db, &l->first_seq,
+        "SELECT first_seq FROM outbox_dest WHERE name = ?1",
+        SQL_TEXT(l->filter->dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, l->filter->dest);
-    err = postbag__row(&s);
-    if (err == 1)
-        l->first_seq = postbag__col_i64(&s, 0);
-    if (err == POSTBAG_OK)
-        err = postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
+    if (err == 0)
+        return postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
             "there is no destination of that name");
-    postbag__finalize(&s);
-    return err == 1 ? POSTBAG_OK : err;
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 static int read_cursors(struct list *l)
 {
     struct stmt s;
-    int err = postbag__prepare(l->db, &s,
-        "SELECT lane, acked, sent_hi FROM outbox_cursor WHERE dest = ?1");
+    int err = POSTBAG__SELECT(l->db, &s,
+        "SELECT lane, acked, sent_hi FROM outbox_cursor WHERE dest = ?1",
+        SQL_TEXT(l->filter->dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, l->filter->dest);
-    while ((err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         int64_t lane = postbag__col_i64(&s, 0);
 
         if (lane < 0 || lane >= LANES)
@@ -300,19 +292,10 @@ int postbag__list_rows(struct db *db, const struct postbag_row_filter *filter,
 static int find_seq(struct db *db, const char *sql, const char *dest,
     const struct postbag_id *id, int64_t *seq)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s, sql);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_blob(&s, 1, id->b, sizeof(id->b));
-    if (dest != NULL)
-        postbag__bind_text(&s, 2, dest);
-    err = postbag__row(&s);
-    if (err == 1)
-        *seq = postbag__col_i64(&s, 0);
-    postbag__finalize(&s);
-    return err;
+    if (dest == NULL)
+        return POSTBAG__FIND(db, seq, sql, SQL_BLOB(id->b, sizeof(id->b)));
+    return POSTBAG__FIND(
+        db, seq, sql, SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(dest));
 }
 
 /* 1: found. */
@@ -350,13 +333,9 @@ static int show_from(struct list *l, const char *sql, int64_t seq,
     struct postbag_row row;
     struct stmt s;
     int result = POSTBAG_OK;
-    int err = postbag__prepare(l->db, &s, sql);
+    int err = POSTBAG__SELECT(
+        l->db, &s, sql, SQL_TEXT(l->filter->dest), SQL_INT(seq));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, l->filter->dest);
-    postbag__bind_i64(&s, 2, seq);
-    err = postbag__row(&s);
     if (err == 1) {
         read_row(&s, &row);
         read_details(&s, &row);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Status.  Rows put are the newest seq, since the log is dense; bytes put are
- * the last running total and the few rows after it; what is settled stands
- * beside the cursors.  Nothing here walks the backlog.  Any thread, on its
- * own connection.
+ * Status needs only seeks.  The log is dense, so the rows put equal the newest
+ * seq; the bytes put are the last running total plus the few rows after it;
+ * settled counts are stored with the cursors.  Only the last section scans
+ * rows.  Any thread, on its own connection.
  */
 #include "query/status_store.h"
 
@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/limit_store.h"
 #include "outbox/row.h"
@@ -18,17 +19,16 @@
 
 enum {
     LANES = 4,
-    /* how far to look for the oldest pending row that is ours */
+    /* most rows scanned for the destination's oldest pending row */
     LOOK_ROWS = 10000,
     RATE_WINDOW_MS = 10000,
     RATE_LEAST_MS = 100
 };
 
-/* Run a prepared one-row query; its columns, in order, to where `to` says. */
-static int read_row(struct stmt *s, int64_t *const *to, int count)
+/* Stores the columns of a one-row query in *to[0], *to[1]... and finalizes it.
+ * err: the result of POSTBAG__SELECT. */
+static int read_row(struct stmt *s, int err, int64_t *const *to, int count)
 {
-    int err = postbag__row(s);
-
     for (int i = 0; err == 1 && i < count; i++)
         *to[i] = postbag__col_i64(s, i);
     postbag__finalize(s);
@@ -50,14 +50,11 @@ static int read_lease(struct db *db, const char *dest, const struct moment *now,
     struct stmt s;
     const void *bytes;
     size_t len;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT epoch, owner, boot, lease_until, profile, paused <> 0"
-        " FROM outbox_dest WHERE name = ?1");
+        " FROM outbox_dest WHERE name = ?1",
+        SQL_TEXT(dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    err = postbag__row(&s);
     if (err == POSTBAG_OK)
         err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "there is no destination of that name");
@@ -88,7 +85,7 @@ static int read_put(struct db *db, struct postbag_status *out)
     int err = postbag__query_i64(
         db, "SELECT ifnull(max(seq), 0) FROM outbox", &out->put);
 
-    /* where there is no total there is no row */
+    /* no running total means that no row was put */
     if (err == POSTBAG_OK)
         err = postbag__query_i64(db,
             "SELECT " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",
@@ -104,15 +101,13 @@ static int read_settled(
     int64_t *const to[] = {&rows, &bytes, &out->delivered, &out->dropped,
         &out->passed, &out->replayed, &out->held_bytes, &out->dead_bytes};
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT sum(settled_rows), sum(settled_bytes), sum(delivered),"
         " sum(dropped), sum(passed), sum(replayed), sum(held_bytes),"
-        " sum(dead_bytes) FROM outbox_cursor WHERE dest = ?1");
+        " sum(dead_bytes) FROM outbox_cursor WHERE dest = ?1",
+        SQL_TEXT(dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    err = read_row(&s, to, 8);
+    err = read_row(&s, err, to, 8);
     out->pending = out->put - rows;
     out->pending_bytes = out->put_bytes > bytes ? out->put_bytes - bytes : 0;
     return err;
@@ -125,17 +120,15 @@ static int read_lost(
     int64_t *const to[] = {&out->dropped_ttl, &out->dropped_limit,
         &out->dropped_coalesced, &out->dropped_discarded, &all};
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT sum(n) FILTER (WHERE reason = 'ttl'),"
         " sum(n) FILTER (WHERE reason = 'limit'),"
         " sum(n) FILTER (WHERE reason = 'coalesced'),"
         " sum(n) FILTER (WHERE reason = 'discarded'), sum(n)"
-        " FROM outbox_lost WHERE dest = ?1");
+        " FROM outbox_lost WHERE dest = ?1",
+        SQL_TEXT(dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    err = read_row(&s, to, 5);
+    err = read_row(&s, err, to, 5);
     out->dropped_other = all - out->dropped_ttl - out->dropped_limit -
                          out->dropped_coalesced - out->dropped_discarded;
     return err;
@@ -148,46 +141,40 @@ static int read_held(
     int64_t *const to[] = {
         &out->held_retry, &out->held_behind, &out->held_suspect, &out->dead};
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT count(*) FILTER (WHERE state = 'retry'),"
         " count(*) FILTER (WHERE state = 'behind'),"
         " count(*) FILTER (WHERE state = 'suspect'),"
         " count(*) FILTER (WHERE state = 'dead')"
         " FROM outbox_held h JOIN outbox_cursor c"
         " ON c.dest = h.dest AND c.lane = h.priority AND h.seq <= c.acked"
-        " WHERE h.dest = ?1");
+        " WHERE h.dest = ?1",
+        SQL_TEXT(dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    err = read_row(&s, to, 4);
+    err = read_row(&s, err, to, 4);
     out->held = out->held_retry + out->held_behind + out->held_suspect;
     return err;
 }
 
-/* A lane's mark is of no meaning once its row is settled. */
+/* A lane's crash mark is stale once its row is settled. */
 static int read_trial(
     struct db *db, const char *dest, struct postbag_status *out)
 {
     int64_t *const to[] = {&out->on_trial};
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT (SELECT count(*) FROM outbox_cursor"
         "  WHERE dest = ?1 AND deaths > 0 AND tried > acked)"
         " + (SELECT count(*) FROM outbox_held"
-        "  WHERE dest = ?1 AND deaths > 0 AND state <> 'dead')");
+        "  WHERE dest = ?1 AND deaths > 0 AND state <> 'dead')",
+        SQL_TEXT(dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    return read_row(&s, to, 1);
+    return read_row(&s, err, to, 1);
 }
 
-/*
- * Per lane: the oldest row behind the cursor, and how many the relay has
- * reserved.  "priority > 0" must stand there literally, or the index of
- * urgent rows is not used.
- */
+/* Per lane: the oldest row above the cursor, and how many rows the relay has
+ * reserved.  SQLite uses the partial index of urgent rows only if the query has
+ * the literal "priority > 0". */
 #define BULK " AND priority = ?2"
 #define URGENT " AND priority = ?2 AND priority > 0"
 #define CURSOR(column) \
@@ -201,22 +188,9 @@ static int read_trial(
     "SELECT count(*) FROM outbox WHERE seq > " CURSOR( \
         acked) " AND seq <= " CURSOR(sent_hi) lane " AND" OURS
 
-static int prepare_lane(
-    struct db *db, struct stmt *s, const char *sql, const char *dest, int lane)
+static int take_oldest(struct stmt *s, int err, const struct moment *now,
+    struct postbag_status *out)
 {
-    int err = postbag__prepare(db, s, sql);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(s, 1, dest);
-    postbag__bind_i64(s, 2, lane);
-    return POSTBAG_OK;
-}
-
-static int take_oldest(
-    struct stmt *s, const struct moment *now, struct postbag_status *out)
-{
-    int err = postbag__row(s);
     int64_t age = err == 1 ? postbag__row_age_ms(s, 0, now) : 0;
 
     if (err == 1 && (out->oldest_ms == 0 || age > out->oldest_age_ms)) {
@@ -231,41 +205,33 @@ static int read_oldest(struct db *db, const char *dest, int lane,
     const struct moment *now, struct postbag_status *out)
 {
     struct stmt s;
-    int err = prepare_lane(
-        db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT), dest, lane);
+    int err = POSTBAG__SELECT(db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT),
+        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(LOOK_ROWS));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 3, LOOK_ROWS);
-    return take_oldest(&s, now, out);
+    return take_oldest(&s, err, now, out);
 }
 
-/* What is sent once more has not waited since its put. */
+/* Replays are skipped: they have not been waiting since their put. */
 static int read_oldest_held(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__SELECT(db, &s,
         "SELECT created_ms, boot, mono_ms FROM outbox_held WHERE dest = ?1"
-        " AND state <> 'dead' AND NOT replay ORDER BY seq LIMIT 1");
+        " AND state <> 'dead' AND NOT replay ORDER BY seq LIMIT 1",
+        SQL_TEXT(dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    return take_oldest(&s, now, out);
+    return take_oldest(&s, err, now, out);
 }
 
 static int read_reserved(
     struct db *db, const char *dest, int lane, struct postbag_status *out)
 {
-    struct stmt s;
     int64_t n = 0;
-    int64_t *const to[] = {&n};
-    int err = prepare_lane(
-        db, &s, lane == 0 ? RESERVED(BULK) : RESERVED(URGENT), dest, lane);
+    int err =
+        POSTBAG__GET(db, &n, lane == 0 ? RESERVED(BULK) : RESERVED(URGENT),
+            SQL_TEXT(dest), SQL_INT(lane));
 
-    if (err == POSTBAG_OK)
-        err = read_row(&s, to, 1);
     out->sending += n;
     return err;
 }
@@ -276,15 +242,13 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
 {
     enum { SECONDS = 1000000 };
 
-    /* a damaged log may be that long */
+    /* a damaged log may give any count */
     return rows > INT64_MAX / SECONDS ? INT64_MAX : rows * SECONDS / ms;
 }
 
-/*
- * The log is dense, so one row with its age tells how many came since.  Step
- * back 1, 2, 4 ... rows until one is old enough.  A burst after long silence
- * would drown in the silence: what came within the window counts at least.
- */
+/* The log is dense, so a row's seq and age give the rate since then.  Step back
+ * 1, 2, 4... rows until one is old enough.  The rows within the window set a
+ * lower bound, so that a long silence does not hide a burst after it. */
 static int walk_back(
     struct stmt *s, const struct moment *now, int64_t put, int64_t *rate)
 {
@@ -373,16 +337,17 @@ static int read_inbox(struct db *db, struct postbag_database *out)
         &out->inbox_done, &out->inbox_dead, &out->inbox_claimed,
         &out->inbox_expired};
     struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = postbag__select(db, &s,
         "SELECT count(*) FILTER (WHERE state = 'due'),"
         " count(*) FILTER (WHERE state = 'deferred'),"
         " count(*) FILTER (WHERE state = 'done'),"
         " count(*) FILTER (WHERE state = 'dead'),"
         " count(*) FILTER (WHERE state = 'claimed'),"
         " count(*) FILTER (WHERE state = 'dead' AND error GLOB 'expired*')"
-        " FROM inbox");
+        " FROM inbox",
+        NULL);
 
-    return err == POSTBAG_OK ? read_row(&s, to, 6) : err;
+    return read_row(&s, err, to, 6);
 }
 
 static int read_inbox_fill(struct db *db, struct postbag_database *out)
@@ -399,15 +364,10 @@ static int read_inbox_fill(struct db *db, struct postbag_database *out)
 
 static int read_meta(struct db *db, const char *key, int64_t *out)
 {
-    int64_t *const to[] = {out};
-    struct stmt s;
-    int err = postbag__prepare(
-        db, &s, "SELECT value FROM outbox_meta WHERE key = ?1");
+    int err = POSTBAG__FIND(
+        db, out, "SELECT value FROM outbox_meta WHERE key = ?1", SQL_TEXT(key));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, key);
-    return read_row(&s, to, 1);
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 static int read_waiting(struct db *db, struct postbag_database *out)
@@ -427,15 +387,12 @@ static int read_waiting(struct db *db, struct postbag_database *out)
     return err;
 }
 
-/* The destination with the least in that column of its cursors. */
+/* Reads the name of the destination that has settled the least. */
 static int read_slowest(struct db *db, const char *sql, char out[65])
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s, sql);
+    int err = postbag__select(db, &s, sql, NULL);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(&s);
     if (err == 1)
         (void)snprintf(out, 65, "%s", postbag__col_string(&s, 0));
     postbag__finalize(&s);
@@ -491,5 +448,113 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
         err = read_slowest(db, SLOWEST_BY("settled_bytes"), out->bytes_dest);
     out->db_bytes = pages * out->page_bytes;
     out->free_bytes = free_pages * out->page_bytes;
+    return err;
+}
+
+/* ---- statistics that scan rows ---- */
+
+#define ACKED(lane) \
+    "(SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = " lane ")"
+
+/* The literal "priority > 0" is needed here too. */
+static const char lane_sql[] =
+    "SELECT count(*),"
+    " sum(length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))),"
+    " max(0, " ACKED(
+        "0") " + 1 - (SELECT min(seq) FROM outbox)) FROM outbox"
+             " WHERE priority = ?2 AND priority > 0 AND seq > " ACKED("?2");
+
+/* Lane 0 gets the pending rows that are in no urgent lane. */
+static int read_lane(
+    struct stmt *s, const char *dest, int lane, struct postbag_backlog *out)
+{
+    int err;
+
+    postbag__bind_text(s, 1, dest);
+    postbag__bind_i64(s, 2, lane);
+    err = postbag__only_row(s);
+    if (err != POSTBAG_OK)
+        return err;
+    out->rows[lane] = postbag__col_i64(s, 0);
+    out->bytes[lane] = postbag__col_i64(s, 1);
+    out->purge_lag = postbag__col_i64(s, 2);
+    out->rows[0] -= out->rows[lane];
+    out->bytes[0] -= out->bytes[lane];
+    postbag__reset(s);
+    return POSTBAG_OK;
+}
+
+int postbag__backlog_read(struct db *db, const char *dest,
+    const struct postbag_status *status, struct postbag_backlog *out)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s, lane_sql);
+
+    out->rows[0] = status->pending;
+    out->bytes[0] = status->pending_bytes;
+    for (int lane = 1; lane < POSTBAG_LANES && err == POSTBAG_OK; lane++)
+        err = read_lane(&s, dest, lane, out);
+    postbag__finalize(&s);
+    return err;
+}
+
+/* The oldest urgent row: the first pending one of a lane, or a held one. */
+static const char urgent_sql[] =
+    "SELECT created_ms, boot, mono_ms, seq FROM outbox WHERE seq IN (SELECT"
+    "  (SELECT min(seq) FROM outbox o WHERE priority = c.lane AND priority > 0"
+    "   AND seq > c.acked AND ifnull(o.dest = ?1, 1))"
+    "  FROM outbox_cursor c WHERE c.dest = ?1 AND lane > 0)"
+    " UNION ALL SELECT created_ms, boot, mono_ms, seq FROM outbox_held"
+    "  WHERE dest = ?1 AND priority > 0 AND state <> 'dead' AND NOT replay"
+    " ORDER BY seq LIMIT 1";
+
+int postbag__urgent_age_read(
+    struct db *db, const char *dest, const struct moment *now, int64_t *out)
+{
+    struct stmt s;
+    int err = POSTBAG__SELECT(db, &s, urgent_sql, SQL_TEXT(dest));
+
+    *out = err == 1 ? postbag__row_age_ms(&s, 0, now) : 0;
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+static const char consumers_sql[] =
+    "SELECT c.*, received_ms, boot, mono_ms FROM (SELECT consumer,"
+    "  sum(state = 'due'), sum(state = 'deferred'), sum(state = 'done'),"
+    "  sum(state = 'dead'), sum(state = 'claimed'),"
+    "  min(arrival) FILTER (WHERE state = 'due') AS oldest"
+    "  FROM inbox GROUP BY consumer) c"
+    " LEFT JOIN inbox ON arrival = oldest ORDER BY 1";
+
+static struct postbag_consumer consumer_of(
+    struct stmt *s, const struct moment *now)
+{
+    struct postbag_consumer c = {
+        .name = postbag__col_string(s, 0),
+        .due = postbag__col_i64(s, 1),
+        .deferred = postbag__col_i64(s, 2),
+        .done = postbag__col_i64(s, 3),
+        .dead = postbag__col_i64(s, 4),
+        .claimed = postbag__col_i64(s, 5),
+    };
+
+    if (c.due > 0)
+        c.oldest_due_age_ms = postbag__row_age_ms(s, 7, now);
+    return c;
+}
+
+int postbag__consumers_read(struct db *db, const struct moment *now,
+    int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s, consumers_sql);
+
+    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1) {
+        const struct postbag_consumer c = consumer_of(&s, now);
+
+        err = each(ctx, &c);
+    }
+    postbag__finalize(&s);
     return err;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 
 #define COPY REBUILD_COPY
 
@@ -22,7 +23,7 @@ static int unless_read_failed(struct db *reader, int result)
     if (errno != EIO && errno != ENXIO && errno != ERANGE)
         return result;
     return postbag__fail(&reader->fault, POSTBAG_EIO,
-        "the storage fails to read the database: trying again later");
+        "cannot read the database from storage: trying again later");
 }
 
 int postbag__table_is_damaged(struct db *reader, const char *table)
@@ -245,20 +246,15 @@ static int create_copy(struct db *db, struct db *reader, const char *table)
 
 static int swap_roots(struct db *db, const char *table)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = POSTBAG__RUN(db,
         "UPDATE sqlite_schema AS old SET rootpage = (SELECT rootpage"
         " FROM sqlite_schema WHERE name = CASE"
         "  WHEN old.type = 'table' THEN '" COPY "'"
         "  WHEN old.sql IS NULL THEN replace(old.name, ?1, '" COPY "')"
         "  ELSE '" COPY "_' || old.rowid END)"
-        " WHERE tbl_name = ?1 AND rootpage > 0");
+        " WHERE tbl_name = ?1 AND rootpage > 0",
+        SQL_TEXT(table));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, table);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
     if (err != POSTBAG_OK)
         return err;
     return postbag__exec(

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/query.h"
 #include "recovery/rebuild.h"
 
 enum { GATE_MS = 50, BUSY_US = 500 * 1000, FIRST_US = 3 * 1000 * 1000 };
@@ -55,19 +56,13 @@ struct job {
  * At least one row was lost, else the end would not be. */
 static int mark_end(struct job *j)
 {
-    struct stmt s;
-    int err = postbag__prepare(j->db, &s,
+    int err = POSTBAG__RUN(j->db,
         "INSERT INTO " REBUILD_COPY "(seq, topic, payload, dest)"
         " SELECT 1 + max(?1, ?2,"
         " (SELECT ifnull(max(acked), 0) FROM outbox_cursor),"
-        " (SELECT ifnull(max(seq), 0) FROM outbox_sum)), 'end', x'', ''");
+        " (SELECT ifnull(max(seq), 0) FROM outbox_sum)), 'end', x'', ''",
+        SQL_INT(j->log.last + 1), SQL_INT(j->newest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, j->log.last + 1);
-    postbag__bind_i64(&s, 2, j->newest);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
     if (err == POSTBAG_OK)
         postbag__gaps_add(
             &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
@@ -164,10 +159,7 @@ static int transact(struct job *j, const struct recovery *r,
     err = postbag__begin(j->db, DB_FULL);
     if (err == POSTBAG_OK)
         err = repair(j, r, fix);
-    if (err == POSTBAG_OK)
-        err = postbag__commit(j->db);
-    else
-        postbag__rollback(j->db);
+    err = postbag__db_end(j->db, err);
     postbag__gate_leave(shared);
     return err;
 }

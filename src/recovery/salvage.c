@@ -6,13 +6,11 @@
  */
 #include "recovery/salvage.h"
 
-#include <stdio.h>
-#include <string.h>
-
 #include "base/error.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
-#include "recovery/salvage_table.h"
+#include "recovery/salvage_ledger.h"
+#include "recovery/salvage_theirs.h"
 #include "schema/schema.h"
 
 /* ---- our triggers ---- */
@@ -55,85 +53,7 @@ static int restore_triggers(struct salvage *s)
     return run_each(s->to, "SELECT sql FROM temp.aside");
 }
 
-/* ---- one table ---- */
-
-struct copying {
-    struct salvage *s;
-    int is_log;
-};
-
-/* What of the log is gone is recorded when the cursors are known. */
-static int note_gone(struct db *to, int64_t lo, int64_t hi)
-{
-    struct stmt s;
-    int err = postbag__prepare(to, &s, "INSERT INTO temp.gone VALUES (?1, ?2)");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, lo);
-    postbag__bind_i64(&s, 2, hi);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
-}
-
-static int lose(void *ctx, const char *name, int64_t lo, int64_t hi)
-{
-    struct copying *c = ctx;
-    const struct postbag_salvage *how = c->s->how;
-    int err = POSTBAG_OK;
-
-    if (c->is_log && hi > 0)
-        err = note_gone(c->s->to, lo, hi);
-    if (err == POSTBAG_OK && how->lost != NULL)
-        err = how->lost(how->ctx, name, lo, hi);
-    return err;
-}
-
-static int tell_table(struct salvage *s, const struct salvage_table *t)
-{
-    s->out->damaged += t->damaged;
-    s->out->holes += t->holes;
-    return s->how->table == NULL
-               ? POSTBAG_OK
-               : s->how->table(s->how->ctx, t->name, t->rows, t->damaged,
-                     t->holes,
-                     t->fault.code == POSTBAG_OK ? NULL : t->fault.text);
-}
-
-int postbag__salvage_copy(struct salvage *s, const char *name, int *whole_out)
-{
-    struct copying c = {.s = s, .is_log = strcmp(name, "outbox") == 0};
-    struct salvage_table t = {
-        .from = s->from, .to = s->to, .name = name, .lost = lose, .ctx = &c};
-    int err = postbag__salvage_table(&t);
-
-    if (err != POSTBAG_OK)
-        return err;
-    if (whole_out != NULL)
-        *whole_out &= t.damaged == 0 && t.holes == 0;
-    s->out->rows += t.rows;
-    return tell_table(s, &t);
-}
-
-int postbag__salvage_aside(
-    struct salvage *s, const char *name, const char *into)
-{
-    struct copying c = {.s = s};
-    struct salvage_table t = {.from = s->from,
-        .to = &s->lines,
-        .name = name,
-        .into = into,
-        .lost = lose,
-        .ctx = &c};
-    int err = postbag__salvage_table(&t);
-
-    if (err < 0 && s->lines.fault.code == err)
-        return postbag__pass(&s->to->fault, &s->lines.fault);
-    if (err != POSTBAG_OK || (t.damaged == 0 && t.holes == 0))
-        return err;
-    return tell_table(s, &t);
-}
+/* ---- our tables ---- */
 
 static int copy_ours(struct salvage *s)
 {
@@ -319,9 +239,6 @@ int postbag__salvage(struct salvage *s)
     s->held_is_whole = 1;
     s->dests_are_whole = 1;
     err = copy_all(s);
-    if (err == POSTBAG_OK)
-        err = postbag__commit(s->to);
-    else
-        postbag__rollback(s->to);
+    err = postbag__db_end(s->to, err);
     return err == POSTBAG_OK ? finish(s) : err;
 }

@@ -6,15 +6,17 @@
  * passed, what was dropped too.  A cursor that is missing begins at the
  * beginning: what was sent may be sent again, with its id.
  */
+#include "recovery/salvage_ledger.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "db/db_json5.h"
+#include "db/query.h"
 #include "outbox/lost_store.h"
 #include "outbox/row.h"
-#include "recovery/salvage.h"
-#include "recovery/verify.h"
+#include "recovery/verify_values.h"
 
 #define PUT VERIFY_PUT
 #define BYTES(t) \
@@ -296,18 +298,10 @@ static const char lost_of_held[] =
 
 static int count_lost(struct db *to, const char *dest, const struct lost *lost)
 {
-    struct stmt s;
-    int err = postbag__prepare(to, &s,
+    return POSTBAG__RUN(to,
         "UPDATE outbox_cursor SET dropped = dropped + ?2, passed = passed - ?2"
-        " WHERE dest = ?1 AND lane = 0");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_i64(&s, 2, lost->n);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
+        " WHERE dest = ?1 AND lane = 0",
+        SQL_TEXT(dest), SQL_INT(lost->n));
 }
 
 static int note_lost_as(

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A walk goes from the first row up, and another from the last one down, each
- * to the first page that it cannot read.  What is between them is tried range
- * by range, each that fails in two halves, the wide ones first: so each row is
- * found that a seek can reach.
+ * One scan goes up from the first row and another down from the last, each
+ * until a page cannot be read.  The gap between them is bisected, wide ranges
+ * first, so every row that a seek can reach is found.
+ *
+ * The statements are generated from the new table, whose definition is
+ * undamaged.
  */
 #include "recovery/salvage_table.h"
 
@@ -12,10 +14,171 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "recovery/salvage_sql.h"
+#include "db/query.h"
 
-/* GUESS: so many keys are looked for beyond the last one that is known.
- * SEEKS: so many ranges are tried; then the rest is given up. */
+/* ---- the statements ---- */
+
+/* How rows are addressed.  NOTHING: columns hide all three rowid names. */
+enum salvage_by { SALVAGE_BY_ROWID, SALVAGE_BY_KEY, SALVAGE_BY_NOTHING };
+
+struct salvage_sql {
+    /* input: both databases, and the table's name in each */
+    struct db *from, *to;
+    const char *name, *into;
+    /* output: */
+    int is_unread; /* the table cannot be read; see from->fault */
+    enum salvage_by by;
+    int columns; /* by rowid, the first one is the rowid */
+    /* on the damaged table: scan up, scan down (by rowid: from ?1), seek */
+    struct stmt up, down, one;
+    /* on the new table: insert; by rowid: delete, exists; by key: does this row
+     * sort last? */
+    struct stmt write, take_back, is_there, is_last;
+};
+
+/* ?1: the damaged table, ?2: the new one.  x: its columns with their parameter
+ * numbers.  k: its primary key.  names, marks: column and parameter lists.  id:
+ * a usable name for the rowid, possibly the INTEGER PRIMARY KEY (which has no
+ * index).  up, down: the key order.  same: key equality. */
+#define COLUMNS \
+    "WITH x AS (SELECT *, sum(hidden = 0) OVER (ORDER BY cid) AS place" \
+    "  FROM pragma_table_xinfo(?2))," \
+    " k AS (SELECT printf('\"%w\" COLLATE \"%w\"', i.name, i.coll) AS name," \
+    "  i.desc AS is_down, printf('\"%w\" IS ?%d', i.name, x.place) AS same" \
+    "  FROM pragma_index_list(?2) l, pragma_index_xinfo(l.name) i" \
+    "  JOIN x ON x.cid = i.cid WHERE l.origin = 'pk' AND i.key" \
+    "  ORDER BY i.seqno)," \
+    " c AS (SELECT group_concat(printf('\"%w\"', name)) AS names," \
+    "  group_concat('?') AS marks, count(*) AS n," \
+    "  ifnull((SELECT column1 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))" \
+    "    WHERE column1 COLLATE NOCASE NOT IN (SELECT name FROM x))," \
+    "   (SELECT printf('\"%w\"', name) FROM x WHERE pk = 1" \
+    "    AND NOT EXISTS (SELECT 1 FROM k))) AS id," \
+    "  (SELECT group_concat(name || iif(is_down, ' DESC', '')) FROM k) AS up," \
+    "  (SELECT group_concat(name || iif(is_down, '', ' DESC')) FROM k)" \
+    "   AS down, (SELECT group_concat(same, ' AND ') FROM k) AS same" \
+    "  FROM x WHERE hidden = 0) "
+
+/* Each selects: columns, up, down, one, write, take_back, is_there, is_last. */
+static const char *const plans[] = {
+    [SALVAGE_BY_ROWID] = COLUMNS
+    "SELECT n + 1,"
+    " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s >= ?1 ORDER BY %s',"
+    "  id, names, ?1, id, id),"
+    " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s <= ?1 ORDER BY %s DESC',"
+    "  id, names, ?1, id, id),"
+    " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s = ?1', id, names, ?1,"
+    "  id),"
+    " printf('INSERT OR IGNORE INTO main.\"%w\"(%s, %s) VALUES (?, %s)', ?2,"
+    "  id, names, marks),"
+    " printf('DELETE FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
+    " printf('SELECT 1 FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
+    " 'SELECT 1' FROM c WHERE id NOT NULL",
+
+    [SALVAGE_BY_KEY] = COLUMNS
+    "SELECT n, printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, up),"
+    " printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, down),"
+    " 'SELECT 1',"
+    " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, names,"
+    "  marks), 'SELECT 1', 'SELECT 1',"
+    " printf('SELECT 1 FROM (SELECT * FROM main.\"%w\" ORDER BY %s LIMIT 1)"
+    "  WHERE iif(?%d IS NULL, 1, 1) AND %s', ?2, down, n, same) FROM c",
+
+    /* NOT INDEXED: an index would return the rows in another order */
+    [SALVAGE_BY_NOTHING] = COLUMNS
+    "SELECT n, printf('SELECT %s FROM main.\"%w\" NOT INDEXED', names, ?1),"
+    " printf('SELECT %s FROM main.\"%w\" LIMIT 0', names, ?1), 'SELECT 1',"
+    " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, names,"
+    "  marks), 'SELECT 1', 'SELECT 1', 'SELECT 1' FROM c",
+};
+
+/* The damaged table is read with the column list of the new one. */
+static int prepare_from(struct salvage_sql *q, struct stmt *plan)
+{
+    struct stmt *const list[] = {&q->up, &q->down, &q->one};
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < 3 && err == POSTBAG_OK; i++)
+        err =
+            postbag__prepare(q->from, list[i], postbag__col_text(plan, 1 + i));
+    if (err == POSTBAG_OK || err == POSTBAG_ENOMEM)
+        return err;
+    q->is_unread = 1;
+    return POSTBAG_OK;
+}
+
+static int prepare_to(struct salvage_sql *q, struct stmt *plan)
+{
+    struct stmt *const list[] = {
+        &q->write, &q->take_back, &q->is_there, &q->is_last};
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < 4 && err == POSTBAG_OK; i++)
+        err = postbag__prepare(q->to, list[i], postbag__col_text(plan, 4 + i));
+    return err;
+}
+
+/* 1: prepared; 0: the rows cannot be addressed this way; or an error. */
+static int prepare_by(struct salvage_sql *q, enum salvage_by by)
+{
+    struct stmt plan;
+    int err = postbag__prepare(q->to, &plan, plans[by]);
+
+    if (err != POSTBAG_OK)
+        return err;
+    q->by = by;
+    postbag__bind_text(&plan, 1, q->name);
+    postbag__bind_text(&plan, 2, q->into);
+    err = postbag__row(&plan);
+    if (err == 1) {
+        q->columns = (int)postbag__col_i64(&plan, 0);
+        err = prepare_from(q, &plan);
+        if (err == POSTBAG_OK)
+            err = prepare_to(q, &plan);
+        err = err == POSTBAG_OK ? 1 : err;
+    }
+    postbag__finalize(&plan);
+    return err;
+}
+
+static int has_rowids(struct salvage_sql *q, int *out)
+{
+    int64_t n = 0;
+    int err = POSTBAG__FIND(q->to, &n,
+        "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema = 'main'",
+        SQL_TEXT(q->into));
+
+    *out = n != 0;
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+/* Also OK if it sets is_unread.  Call sql_close in any case. */
+static int sql_open(struct salvage_sql *q)
+{
+    int is_by_rowid = 0;
+    int err = has_rowids(q, &is_by_rowid);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = prepare_by(q, is_by_rowid ? SALVAGE_BY_ROWID : SALVAGE_BY_KEY);
+    if (err == 0)
+        err = prepare_by(q, SALVAGE_BY_NOTHING);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+static void sql_close(struct salvage_sql *q)
+{
+    struct stmt *const list[] = {&q->up, &q->down, &q->one, &q->write,
+        &q->take_back, &q->is_there, &q->is_last};
+
+    for (size_t i = 0; i < sizeof(list) / sizeof(list[0]); i++)
+        postbag__finalize(list[i]);
+}
+
+/* ---- the state of a copy ---- */
+
+/* GUESS: keys searched beyond the last known one.  SEEKS: ranges tried before
+ * the rest is given up. */
 enum { GUESS = 1 << 16, SEEKS = 1 << 18 };
 
 struct range {
@@ -26,18 +189,18 @@ struct walk {
     struct salvage_table *t;
     struct salvage_sql sql;
     int64_t lowest, highest; /* keys that were read */
-    int64_t guess;           /* up to here it is looked, not known to go */
-    int is_out_of_order;     /* a key came that ought not to come there */
-    int is_doubtful;         /* where a walk ended is not known */
-    struct range *list;      /* to be tried, from `at` on; then what is lost */
+    int64_t guess;           /* search limit, if the end is unknown */
+    int is_out_of_order;     /* a key appeared in the wrong place */
+    int is_doubtful;         /* where a scan stopped is uncertain */
+    struct range *list;      /* to try: [at, count); lost: [0, lost) */
     size_t at, count, size;
     size_t lost;
 };
 
 /* ---- one row ---- */
 
-/* An error of reading that the next row need not have.  EIO, too: a block of
- * the storage may be gone. */
+/* A read error that may not affect the next row.  That includes EIO: one
+ * storage block may be bad. */
 static int is_damage(int err)
 {
     return err == POSTBAG_ECORRUPT || err == POSTBAG_EIO ||
@@ -45,7 +208,7 @@ static int is_damage(int err)
            err == POSTBAG_ESCHEMA;
 }
 
-static int note_unread(struct salvage_table *t, int err)
+static int note_read_error(struct salvage_table *t, int err)
 {
     if (!is_damage(err))
         return postbag__pass(&t->to->fault, &t->from->fault);
@@ -54,8 +217,7 @@ static int note_unread(struct salvage_table *t, int err)
     return POSTBAG_ECORRUPT;
 }
 
-/* 1: it is in its table now; 0: it cannot be there (its types, a key that is
- * there already). */
+/* 1: inserted; 0: rejected (wrong types, duplicate key); or an error. */
 static int write_row(struct walk *w, struct stmt *from)
 {
     struct salvage_table *t = w->t;
@@ -94,12 +256,11 @@ static int take_back(struct walk *w, int64_t key)
 struct stretch {
     int64_t last; /* key of the last row that was read */
     int taken;
-    int beyond; /* in a row, behind the end */
+    int beyond; /* consecutive rows past the end */
 };
 
-/* It was read, but cannot be in its table: it counts as damaged, and is no
- * hole.  A walk from the other side may meet it once more.  Key 0 says
- * nothing. */
+/* A row that was read but rejected counts as damaged, not as a hole.  The scan
+ * from the other side may report it again.  Key 0 means no key. */
 static int lose_row(struct walk *w, int64_t key)
 {
     struct salvage_table *t = w->t;
@@ -108,9 +269,9 @@ static int lose_row(struct walk *w, int64_t key)
                                        : t->lost(t->ctx, t->name, key, key);
 }
 
-/* Two rows of one key: a key was damaged, or a page stands where another ought
- * to.  Right is what a seek finds. */
-static int put_right(struct walk *w, int64_t key)
+/* Two rows have one key: a key is damaged, or a page is misplaced.  Keep the
+ * row that a seek finds. */
+static int resolve_duplicate(struct walk *w, int64_t key)
 {
     int64_t damaged = w->t->damaged;
     int err;
@@ -118,7 +279,8 @@ static int put_right(struct walk *w, int64_t key)
     postbag__bind_i64(&w->sql.one, 1, key);
     err = postbag__row(&w->sql.one);
     if (err != 1)
-        return err < 0 && !is_damage(err) ? note_unread(w->t, err) : POSTBAG_OK;
+        return err < 0 && !is_damage(err) ? note_read_error(w->t, err)
+                                          : POSTBAG_OK;
     err = take_back(w, key);
     w->t->damaged = damaged;
     if (err == POSTBAG_OK)
@@ -151,10 +313,10 @@ static int take_row(struct walk *w, struct stmt *s, int down, struct stretch *x)
     if (err != 1)
         return err < 0 ? err : lose_row(w, key);
     w->t->damaged = damaged;
-    return put_right(w, key);
+    return resolve_duplicate(w, key);
 }
 
-/* Two behind the end: one alone may be a damaged key. */
+/* Counts rows past the end.  A scan stops at two: one may be a damaged key. */
 static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
 {
     int64_t key = postbag__col_i64(s, 0);
@@ -163,7 +325,7 @@ static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
     return x->beyond;
 }
 
-/* From `at` to `end`; ECORRUPT: behind x->last nothing more can be read. */
+/* Copies from `at` to `end`.  ECORRUPT: unreadable after x->last. */
 static int walk(
     struct walk *w, int down, int64_t at, int64_t end, struct stretch *x)
 {
@@ -182,14 +344,14 @@ static int walk(
             break;
     }
     if (got < 0)
-        err = note_unread(w->t, got);
+        err = note_read_error(w->t, got);
     postbag__reset(s);
     return err;
 }
 
-/* Where it stopped a seek stops, too; else the last key was a wrong one, and
- * says nothing of where that is. */
-static void doubt(struct walk *w, int down, const struct stretch *x)
+/* A seek must fail where the scan stopped.  Otherwise the last key was wrong,
+ * and does not locate the damage. */
+static void confirm_stop(struct walk *w, int down, const struct stretch *x)
 {
     struct stmt *s = down ? &w->sql.down : &w->sql.up;
 
@@ -201,7 +363,7 @@ static void doubt(struct walk *w, int down, const struct stretch *x)
     postbag__reset(s);
 }
 
-/* ---- what no walk reached ---- */
+/* ---- the gap between the scans ---- */
 
 static int push(struct walk *w, int64_t lo, int64_t hi)
 {
@@ -213,7 +375,7 @@ static int push(struct walk *w, int64_t lo, int64_t hi)
 
         if (more == NULL)
             return postbag__fail(&w->t->to->fault, POSTBAG_ENOMEM,
-                "no memory for what cannot be read");
+                "no memory for the list of unreadable ranges");
         w->list = more;
         w->size = size;
     }
@@ -223,8 +385,8 @@ static int push(struct walk *w, int64_t lo, int64_t hi)
     return POSTBAG_OK;
 }
 
-/* In the room of those that were tried. */
-static void lose(struct walk *w, int64_t lo, int64_t hi)
+/* Reuses the slots of ranges that were tried. */
+static void mark_lost(struct walk *w, int64_t lo, int64_t hi)
 {
     w->list[w->lost].lo = lo;
     w->list[w->lost].hi = hi;
@@ -245,7 +407,7 @@ static int try_range(struct walk *w)
     if (x.taken && x.last >= r.lo)
         r.lo = x.last + 1;
     if (r.lo == r.hi) {
-        lose(w, r.lo, r.hi);
+        mark_lost(w, r.lo, r.hi);
         return POSTBAG_OK;
     }
     mid = r.lo + (int64_t)(((uint64_t)r.hi - (uint64_t)r.lo) / 2);
@@ -261,13 +423,13 @@ static int by_lo(const void *a, const void *b)
     return x->lo < y->lo ? -1 : x->lo > y->lo;
 }
 
-static int tell(struct salvage_table *t, int64_t lo, int64_t hi)
+static int report_hole(struct salvage_table *t, int64_t lo, int64_t hi)
 {
     t->holes++;
     return t->lost == NULL ? POSTBAG_OK : t->lost(t->ctx, t->name, lo, hi);
 }
 
-static int tell_lost(struct walk *w)
+static int report_lost(struct walk *w)
 {
     int err = POSTBAG_OK;
     size_t next;
@@ -279,7 +441,7 @@ static int tell_lost(struct walk *w)
              next < w->lost && w->list[next].lo == w->list[next - 1].hi + 1;
              next++)
             ;
-        err = tell(w->t, w->list[i].lo,
+        err = report_hole(w->t, w->list[i].lo,
             w->list[next - 1].hi == w->guess ? INT64_MAX
                                              : w->list[next - 1].hi);
     }
@@ -293,11 +455,11 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
     while (err == POSTBAG_OK && w->at < w->count && w->at < SEEKS)
         err = try_range(w);
     for (; err == POSTBAG_OK && w->at < w->count; w->at++)
-        lose(w, w->list[w->at].lo, w->list[w->at].hi);
-    return err == POSTBAG_OK ? tell_lost(w) : err;
+        mark_lost(w, w->list[w->at].lo, w->list[w->at].hi);
+    return err == POSTBAG_OK ? report_lost(w) : err;
 }
 
-/* Where one end is not known, keys are taken to be dense, and to begin at 1. */
+/* If one end is unknown, assume dense keys that start at 1. */
 static int64_t first_of(const struct stretch *up, const struct stretch *down)
 {
     if (up->taken)
@@ -321,8 +483,8 @@ static int search_between(
     int64_t hi = last_of(down, lo);
 
     w->guess = down->taken ? INT64_MIN : hi;
-    doubt(w, 0, up);
-    doubt(w, 1, down);
+    confirm_stop(w, 0, up);
+    confirm_stop(w, 1, down);
     if (!w->is_out_of_order && !w->is_doubtful && lo < hi)
         return search(w, lo + up->taken, hi - down->taken);
     if (w->lowest < lo)
@@ -344,7 +506,7 @@ static int copy_by_rowid(struct walk *w)
 
 /* ---- a table without rowids ---- */
 
-/* Is the row that was put the last one by its key? */
+/* The row just inserted must sort last. */
 static int check_order(struct walk *w, struct stmt *from)
 {
     int err;
@@ -370,12 +532,12 @@ static int walk_up(struct walk *w)
             break;
     }
     if (got < 0)
-        err = note_unread(w->t, got);
+        err = note_read_error(w->t, got);
     postbag__reset(&w->sql.up);
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* To what is there already. */
+/* Stops at the first row that was already copied. */
 static int walk_down(struct walk *w)
 {
     int64_t damaged = w->t->damaged;
@@ -389,7 +551,7 @@ static int walk_down(struct walk *w)
     }
     w->t->damaged = damaged;
     if (got < 0)
-        err = note_unread(w->t, got);
+        err = note_read_error(w->t, got);
     postbag__reset(&w->sql.down);
     return err < 0 ? err : POSTBAG_OK;
 }
@@ -403,33 +565,27 @@ static int copy_by_key(struct walk *w)
     err = walk_down(w);
     if (err != POSTBAG_OK && err != POSTBAG_ECORRUPT)
         return err;
-    return tell(w->t, 0, 0);
+    return report_hole(w->t, 0, 0);
 }
 
-/* ---- all ---- */
+/* ---- the whole table ---- */
 
-/* Where nothing else can be asked, SQLite is. */
-static int ask_for_order(struct walk *w)
+/* Without a usable key, only SQLite can check the order. */
+static int run_quick_check(struct walk *w)
 {
-    struct stmt s;
-    int err = postbag__prepare(w->t->from, &s,
-        "SELECT 1 FROM pragma_quick_check(?1) WHERE quick_check <> 'ok'");
+    int err = POSTBAG__FIND(w->t->from, NULL,
+        "SELECT 1 FROM pragma_quick_check(?1) WHERE quick_check <> 'ok'",
+        SQL_TEXT(w->t->name));
 
-    if (err == POSTBAG_OK) {
-        postbag__bind_text(&s, 1, w->t->name);
-        err = postbag__row(&s);
-        w->is_out_of_order = err == 1;
-        postbag__finalize(&s);
-    }
+    w->is_out_of_order = err == 1;
     if (err < 0)
-        err = note_unread(w->t, err);
-    return err == POSTBAG_ECORRUPT ? tell(w->t, 0, 0)
+        err = note_read_error(w->t, err);
+    return err == POSTBAG_ECORRUPT ? report_hole(w->t, 0, 0)
                                    : (err < 0 ? err : POSTBAG_OK);
 }
 
-/* Where a page stands in the place of another each can be read, and rows are
- * missing all the same. */
-static int tell_order(struct walk *w)
+/* With a misplaced page every read succeeds, and yet rows are missing. */
+static int report_order(struct walk *w)
 {
     struct salvage_table *t = w->t;
 
@@ -437,15 +593,14 @@ static int tell_order(struct walk *w)
         return POSTBAG_OK;
     if (t->fault.code == POSTBAG_OK)
         (void)postbag__fail(&t->fault, POSTBAG_ECORRUPT,
-            "rows out of order: a page stands in the place of another, or a"
-            " key is damaged");
-    return tell(t, 0, 0);
+            "rows out of order: a page is misplaced, or a key is damaged");
+    return report_hole(t, 0, 0);
 }
 
-static int miss(struct salvage_table *t)
+static int report_unreadable(struct salvage_table *t)
 {
     t->fault = t->from->fault;
-    return tell(t, 0, 0);
+    return report_hole(t, 0, 0);
 }
 
 int postbag__salvage_table(struct salvage_table *t)
@@ -460,17 +615,17 @@ int postbag__salvage_table(struct salvage_table *t)
     int err;
 
     memset(&t->to->fault, 0, sizeof(t->to->fault));
-    err = postbag__salvage_sql_open(&w.sql);
+    err = sql_open(&w.sql);
     if (err == POSTBAG_OK && w.sql.is_unread)
-        err = miss(t);
+        err = report_unreadable(t);
     else if (err == POSTBAG_OK)
         err =
             w.sql.by == SALVAGE_BY_ROWID ? copy_by_rowid(&w) : copy_by_key(&w);
     if (err == POSTBAG_OK && w.sql.by == SALVAGE_BY_NOTHING && t->holes == 0)
-        err = ask_for_order(&w);
+        err = run_quick_check(&w);
     if (err == POSTBAG_OK)
-        err = tell_order(&w);
-    postbag__salvage_sql_close(&w.sql);
+        err = report_order(&w);
+    sql_close(&w.sql);
     postbag__free(w.list);
     return err;
 }

@@ -5,11 +5,13 @@
  * there no name of theirs meets one of ours.  Tables come first, then virtual
  * ones, whose rows are in tables, then what stands on either.
  */
+#include "recovery/salvage_theirs.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
-#include "recovery/salvage.h"
+#include "db/query.h"
 
 #define PLAIN \
     " FROM lines WHERE typeof(name) = 'text' AND sql LIKE 'CREATE %'" \
@@ -28,40 +30,21 @@ static const char no_lines[] =
     "typeof(name) = 'text' AND type IN ('table', 'index', 'trigger', 'view')"
     " AND (sql LIKE 'CREATE %' OR sql IS NULL AND type = 'index'), 0)";
 
-int postbag__salvage_leave_out(
-    struct salvage *s, const char *kind, const char *name, const char *why)
-{
-    s->out->left_out++;
-    return s->how->left_out == NULL
-               ? POSTBAG_OK
-               : s->how->left_out(s->how->ctx, kind, name, why);
-}
-
 /* Of what a statement with one name says, the first number; 0: nothing. */
 static int ask(struct db *db, const char *sql, const char *name)
 {
-    struct stmt x;
-    int err = postbag__prepare(db, &x, sql);
+    int64_t n = 0;
+    int found = POSTBAG__FIND(db, &n, sql, SQL_TEXT(name));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&x, 1, name);
-    err = postbag__row(&x);
-    if (err == 1)
-        err = postbag__col_i64(&x, 0) != 0;
-    postbag__finalize(&x);
-    return err;
+    return found == 1 ? n != 0 : found;
 }
 
 static int is_ours(struct salvage *s, const char *name)
 {
-    char sql[120];
-
-    (void)snprintf(sql, sizeof(sql),
-        "SELECT 1 FROM main.sqlite_schema WHERE rowid <= %lld"
-        " AND name = ?1 COLLATE NOCASE",
-        (long long)s->ours_upto);
-    return ask(s->to, sql, name);
+    return POSTBAG__FIND(s->to, NULL,
+        "SELECT 1 FROM main.sqlite_schema WHERE rowid <= ?1"
+        " AND name = ?2 COLLATE NOCASE",
+        SQL_INT(s->ours_upto), SQL_TEXT(name));
 }
 
 static int is_fatal(int err)
@@ -74,18 +57,6 @@ static int is_fatal(int err)
 struct line {
     const char *kind, *name, *sql;
 };
-
-/* The first statement of what the damaged schema says, and no other. */
-static int create(struct db *to, const char *sql)
-{
-    struct stmt x;
-    int err = postbag__prepare(to, &x, sql);
-
-    if (err == POSTBAG_OK)
-        err = postbag__run(&x);
-    postbag__finalize(&x);
-    return err;
-}
 
 /* Which table is spoilt is kept for the virtual one that has its rows there. */
 static int copy_rows(struct salvage *s, const char *name)
@@ -101,7 +72,8 @@ static int copy_rows(struct salvage *s, const char *name)
 
 static int take_plain(struct salvage *s, const struct line *l)
 {
-    int err = create(s->to, l->sql);
+    /* only the first statement of what the damaged schema says */
+    int err = postbag__run_once(s->to, l->sql, NULL);
 
     if (is_fatal(err))
         return err;
@@ -117,20 +89,13 @@ static int take_plain(struct salvage *s, const struct line *l)
  * there. */
 static int insert_line(struct db *to, const struct line *l)
 {
-    struct stmt x;
     int err = postbag__exec(to, "PRAGMA writable_schema=ON");
 
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(to, &x,
-            "INSERT INTO main.sqlite_schema VALUES"
-            " ('table', ?1, ?1, 0, ?2)");
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_text(&x, 1, l->name);
-    postbag__bind_text(&x, 2, l->sql);
-    err = postbag__run(&x);
-    postbag__finalize(&x);
-    return err;
+    return POSTBAG__RUN(to,
+        "INSERT INTO main.sqlite_schema VALUES ('table', ?1, ?1, 0, ?2)",
+        SQL_TEXT(l->name), SQL_TEXT(l->sql));
 }
 
 /* What is no definition would keep the whole database from being opened. */
@@ -143,7 +108,7 @@ static int is_understood(struct db *to, const char *name)
 
     if (err == 0)
         err = postbag__fail(&to->fault, POSTBAG_EINVAL,
-            "its definition is none of a virtual table");
+            "its definition is not a valid virtual table");
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -181,8 +146,8 @@ static int take_virtual(struct salvage *s, const struct line *l)
         return postbag__pass(&s->to->fault, &s->lines.fault);
     if (err > 0)
         return postbag__salvage_leave_out(s, l->kind, l->name,
-            "rows of its tables are lost: they are plain tables now; make it"
-            " anew from them, under other names");
+            "rows of its tables are lost: they are plain tables now; rebuild "
+            "it from them under another name");
     err = try_line(s->to, l);
     if (err == POSTBAG_OK || is_fatal(err))
         return err;
@@ -194,7 +159,7 @@ static int take_virtual(struct salvage *s, const struct line *l)
 static int take_no_line(struct salvage *s, const struct line *l)
 {
     return postbag__salvage_leave_out(
-        s, l->kind, l->name, "it is no definition of anything");
+        s, l->kind, l->name, "it is not a valid schema entry");
 }
 
 static int take_each(struct salvage *s, const char *query,

@@ -5,11 +5,9 @@
  */
 #include "recovery/verify.h"
 
-#include <stdio.h>
-
+#include "recovery/verify_schema.h"
+#include "recovery/verify_values.h"
 #include "schema/schema.h"
-
-/* ---- the rules ---- */
 
 #define PUT VERIFY_PUT
 #define ROW_BYTES "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
@@ -242,47 +240,6 @@ static const struct verify_rule rules[] = {
               "  OR t.name GLOB 'inbox*')"
               " AND integrity_check LIKE '% index %'"},
 };
-
-/* ---- telling ---- */
-
-int postbag__verify_tell(const struct postbag_verify *v, const char *check,
-    const char *dest, const char *text)
-{
-    return v->finding == NULL ? 0 : v->finding(v->ctx, check, dest, text);
-}
-
-int postbag__verify_unreadable(struct db *db, const struct postbag_verify *v,
-    const char *check, const char *dest, int err)
-{
-    char text[sizeof(db->fault.text)];
-
-    if (err != POSTBAG_ECORRUPT && err != POSTBAG_ESCHEMA &&
-        err != POSTBAG_ENOTFOUND)
-        return err;
-    (void)snprintf(text, sizeof(text), "%s", db->fault.text);
-    return postbag__verify_tell(v, check, dest, text);
-}
-
-int postbag__verify_run(struct db *db, const struct postbag_verify *v,
-    const struct verify_rule *rule)
-{
-    struct stmt s;
-    int result = 0;
-    int err = postbag__prepare(db, &s, rule->sql);
-
-    for (int i = 0; err == POSTBAG_OK && i < VERIFY_MOST && result == 0; i++) {
-        err = postbag__row(&s);
-        if (err != 1)
-            break;
-        err = POSTBAG_OK;
-        result = postbag__verify_tell(v, rule->check, postbag__col_text(&s, 0),
-            postbag__col_string(&s, 1));
-    }
-    postbag__finalize(&s);
-    return err == POSTBAG_OK
-               ? result
-               : postbag__verify_unreadable(db, v, rule->check, NULL, err);
-}
 
 int postbag__verify(struct db *db, const struct postbag_verify *v)
 {

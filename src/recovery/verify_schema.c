@@ -4,13 +4,14 @@
  * that this library would write with the same options, in a database in
  * memory.
  */
+#include "recovery/verify_schema.h"
+
 #include <stdio.h>
 
 #include "base/error.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/room.h"
-#include "recovery/verify.h"
 #include "schema/schema.h"
 
 /* ---- the model ---- */
@@ -78,7 +79,7 @@ static int copy_dests(
     while (err >= 0 && (err = postbag__row(&s)) == 1) {
         err = copy_dest(model, db, postbag__col_string(&s, 0));
         if (err == POSTBAG_EINVAL)
-            err = postbag__verify_tell(
+            err = postbag__verify_report(
                 v, "schema", postbag__col_string(&s, 0), db->fault.text);
         if (err != POSTBAG_OK)
             break;
@@ -111,7 +112,7 @@ static int compare(const struct postbag_verify *v, struct stmt *wanted,
         return is_there < 0 ? is_there : POSTBAG_OK;
     (void)snprintf(text, sizeof(text), "%s %s %s", kind, name,
         is_there ? "is not as this library writes it" : missing);
-    return postbag__verify_tell(v, "schema", NULL, text);
+    return postbag__verify_report(v, "schema", NULL, text);
 }
 
 static int compare_all(const struct postbag_verify *v, struct db *wanted_in,

@@ -5,12 +5,13 @@
  * NULL where it may not be, SQLite's check of the file finds.  A table is read
  * once, and of a row the first wrong column is told.
  */
+#include "recovery/verify_values.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "db/db_json5.h"
 #include "outbox/lost_store.h"
-#include "recovery/verify.h"
 #include "schema/schema.h"
 
 struct never {

@@ -6,88 +6,47 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/utf8.h"
 #include "db/db_json5.h"
+#include "db/query.h"
 #include "outbox/message.h"
+#include "sender/envelope_names.h"
+
+/* For the rows of json_each: which headers are sent, and their text. */
+#define HEADER_IS_SENT "type NOT IN ('null', 'object', 'array')"
+#define HEADER_TEXT "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
+
+/* As a JSON value.  The only numbers of CloudEvents are 32-bit integers. */
+#define HEADER_JSON \
+    "iif(type IN ('true', 'false')" \
+    " OR type = 'integer' AND value BETWEEN -2147483648 AND 2147483647," \
+    " " HEADER_TEXT ", json_quote(CAST(value AS TEXT) || ''))"
+
+/* The event attributes that Postbag sets.  NULL: omitted. */
+struct attributes {
+    char id[37], when[RFC3339_SIZE], sequence[64], version[24];
+    const char *type, *key_version, *replay, *time, *time_quality;
+};
 
 static const char default_type[] = "postbag.message";
 
 enum { STRING_MAX = 65535 }; /* MQTT 5, 1.5.4 */
 
-int postbag__envelope_kind(const char *name, enum envelope_kind *out)
-{
-    static const char *const names[] = {
-        [ENVELOPE_CLOUDEVENTS] = "cloudevents",
-        [ENVELOPE_MINIMAL] = "minimal",
-        [ENVELOPE_RAW] = "raw",
-    };
-
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strcmp(name, names[i]) != 0)
-            continue;
-        *out = (enum envelope_kind)i;
-        return POSTBAG_OK;
-    }
-    return POSTBAG_EINVAL;
-}
-
-static int read_stream(struct envelope *e)
-{
-    struct stmt s;
-    const char *hex;
-    int err = postbag__prepare(e->db, &s,
-        "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'");
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(&s);
-    hex = err == 1 ? postbag__col_text(&s, 0) : NULL;
-    if (hex != NULL)
-        (void)snprintf(e->stream, sizeof(e->stream), "%s", hex);
-    else if (err >= 0)
-        err = postbag__fail(
-            &e->db->fault, POSTBAG_ECORRUPT, "outbox_meta has no stream id");
-    postbag__finalize(&s);
-    return err == 1 ? POSTBAG_OK : err;
-}
-
-int postbag__envelope_open(struct envelope *e, struct db *db,
-    enum envelope_kind kind, const char *source)
-{
-    int err;
-
-    memset(e, 0, sizeof(*e));
-    e->db = db;
-    e->kind = kind;
-    e->source = source;
-    e->profile = postbag_profile_find("any");
-    err = read_stream(e);
-    if (err == POSTBAG_OK)
-        err = postbag__json5_register(db);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(db, &e->each_header,
-            "SELECT key, " ENVELOPE_HEADER_TEXT
-            ", key IN (" POSTBAG__RESERVED_HEADERS
-            "), iif(?2, " ENVELOPE_HEADER_JSON ", NULL)"
-            " FROM json_each(postbag_json(?1))"
-            " WHERE " ENVELOPE_HEADER_LEAVES);
-    return err == POSTBAG_OK ? postbag__envelope_json_open(e) : err;
-}
-
-void postbag__envelope_close(struct envelope *e)
-{
-    postbag__finalize(&e->each_header);
-    postbag__finalize(&e->structured);
-    postbag__finalize(&e->is_json);
-    postbag__arena_free(&e->text);
-    postbag__arena_free(&e->renamed);
-    postbag__arena_free(&e->topic);
-}
-
-int postbag__envelope_refuse(struct envelope *e, const char *what)
+static int refuse(struct envelope *e, const char *what)
 {
     return postbag__fail(&e->db->fault, POSTBAG_EINVAL, "malformed: %s", what);
+}
+
+/* json_each gives no names for other JSON.  The insert trigger refuses it, but
+ * a writer may have bypassed that, or the file may be damaged. */
+static int check_headers(struct envelope *e, const char *headers)
+{
+    if (headers == NULL || headers[strspn(headers, " \t\r\n")] == '{')
+        return POSTBAG_OK;
+    return refuse(e, "headers are not a JSON object");
 }
 
 /* A wrong time is worse than none. */
@@ -101,8 +60,8 @@ static void set_time(
     out->time_quality = put_ms == 0 ? "unset" : NULL;
 }
 
-void postbag__envelope_attributes(const struct envelope *e,
-    const struct row *row, const struct moment *now, struct attributes *out)
+static void get_attributes(const struct envelope *e, const struct row *row,
+    const struct moment *now, struct attributes *out)
 {
     postbag_id_format(&row->id, out->id);
     set_time(row, now, out);
@@ -124,11 +83,9 @@ static int check_string(struct envelope *e, const char *text)
     size_t len = strlen(text);
 
     if (len > STRING_MAX)
-        return postbag__envelope_refuse(
-            e, "a header is longer than 65535 bytes");
+        return refuse(e, "a header is longer than 65535 bytes");
     if (!postbag_is_mqtt_text(text, len))
-        return postbag__envelope_refuse(
-            e, "a header is not UTF-8, or has a control character");
+        return refuse(e, "a header is not UTF-8, or has a control character");
     return POSTBAG_OK;
 }
 
@@ -139,7 +96,7 @@ static int add(struct envelope *e, const char *name, const char *value)
     if (value == NULL)
         return POSTBAG_OK;
     if (e->count == ENVELOPE_PROPERTIES_MAX)
-        return postbag__envelope_refuse(e, "more than 64 user properties");
+        return refuse(e, "more than 64 user properties");
     err = check_string(e, name);
     if (err == POSTBAG_OK)
         err = check_string(e, value);
@@ -153,47 +110,30 @@ static int add(struct envelope *e, const char *name, const char *value)
     return e->text.err;
 }
 
-static int hex_value(char c)
-{
-    const char *digits = "0123456789abcdef";
-    const char *at = c == '\0' ? NULL : strchr(digits, c);
-
-    return at == NULL ? -1 : (int)(at - digits);
-}
-
 static int set_correlation_hex(struct envelope *e, const char *hex)
 {
     size_t len = strlen(hex);
     char *bytes;
 
     if (len % 2 != 0)
-        return postbag__envelope_refuse(
-            e, "correlation_data_hex has an odd length");
+        return refuse(e, "correlation_data_hex has an odd length");
     e->correlation = postbag__arena_add(&e->text, hex, len);
     bytes = postbag__arena_at(&e->text, e->correlation);
     if (bytes == NULL)
         return POSTBAG_ENOMEM;
-    for (size_t i = 0; i < len; i += 2) {
-        int high = hex_value(hex[i]);
-        int low = hex_value(hex[i + 1]);
-
-        if (high < 0 || low < 0)
-            return postbag__envelope_refuse(
-                e, "correlation_data_hex is not hex");
-        bytes[i / 2] = (char)(high << 4 | low);
-    }
+    if (strpbrk(hex, "ABCDEF") != NULL || /* only lower case is valid */
+        !postbag__hex_decode(bytes, hex, len / 2))
+        return refuse(e, "correlation_data_hex is not hex");
     e->correlation_len = len / 2;
     return e->correlation_len > STRING_MAX
-               ? postbag__envelope_refuse(
-                     e, "correlation_data_hex has more than 65535 bytes")
+               ? refuse(e, "correlation_data_hex has more than 65535 bytes")
                : POSTBAG_OK;
 }
 
 static int set_correlation(struct envelope *e, const char *text)
 {
     if (strlen(text) > STRING_MAX)
-        return postbag__envelope_refuse(
-            e, "correlation_data is longer than 65535 bytes");
+        return refuse(e, "correlation_data is longer than 65535 bytes");
     e->correlation_len = strlen(text);
     e->correlation = postbag__arena_add(&e->text, text, e->correlation_len);
     return e->text.err;
@@ -207,20 +147,19 @@ static int set_response_topic(struct envelope *e, const char *topic)
     if (err != POSTBAG_OK)
         return err;
     if (topic[0] == '\0' || strpbrk(topic, "+#") != NULL)
-        return postbag__envelope_refuse(
-            e, "response_topic is empty, or has + or # in it");
+        return refuse(e, "response_topic is empty, or has + or # in it");
     e->response_topic = postbag__arena_add(&e->text, topic, strlen(topic));
     return e->text.err;
 }
 
-/* Headers that are MQTT properties of their own; the rest are user ones. */
+/* Some headers map to MQTT properties; the rest become user properties. */
 static int add_header(struct envelope *e, const char *name, const char *value)
 {
     if (name == NULL || value == NULL)
         return postbag__fail(
             &e->db->fault, POSTBAG_ENOMEM, "no memory for a header");
     if (strcmp(name, "baggage") == 0)
-        return POSTBAG_OK; /* may hold what was not meant for this broker */
+        return POSTBAG_OK; /* may hold data not meant for this broker */
     if (strcmp(name, "response_topic") == 0)
         return set_response_topic(e, value);
     if (strcmp(name, "correlation_data_hex") == 0)
@@ -234,25 +173,17 @@ static int add_header(struct envelope *e, const char *name, const char *value)
     return add(e, name, value);
 }
 
-int postbag__envelope_check_headers(struct envelope *e, const char *headers)
-{
-    if (headers == NULL || headers[strspn(headers, " \t\r\n")] == '{')
-        return POSTBAG_OK;
-    return postbag__envelope_refuse(e, "headers are not a JSON object");
-}
-
 static int add_headers(struct envelope *e, const char *headers)
 {
-    int err = postbag__envelope_check_headers(e, headers);
+    int err = check_headers(e, headers);
 
     if (err != POSTBAG_OK || headers == NULL)
         return err;
     postbag__bind_text(&e->each_header, 1, headers);
     while ((err = postbag__row(&e->each_header)) == 1) {
-        /* the table takes none, but may be damaged: an id before the id */
+        /* only a damaged row has one; it would shadow our attribute */
         err = postbag__col_i64(&e->each_header, 2) != 0
-                  ? postbag__envelope_refuse(
-                        e, "a header has the name of one of our attributes")
+                  ? refuse(e, "a header has the name of one of our attributes")
                   : add_header(e, postbag__col_string(&e->each_header, 0),
                         postbag__col_string(&e->each_header, 1));
         if (err != POSTBAG_OK)
@@ -262,14 +193,14 @@ static int add_headers(struct envelope *e, const char *headers)
     return err;
 }
 
-/* After the headers, which may say when the event was. */
+/* Runs after the headers, which may set the event's time. */
 static int add_attributes(
     struct envelope *e, const struct row *row, const struct moment *now)
 {
     struct attributes a;
     int err;
 
-    postbag__envelope_attributes(e, row, now, &a);
+    get_attributes(e, row, now, &a);
     err = add(e, "replay", a.replay);
     if (err == POSTBAG_OK && e->kind == ENVELOPE_MINIMAL)
         return add(e, "id", a.id);
@@ -294,8 +225,8 @@ static int add_attributes(
     return err;
 }
 
-/* Now that the text block no longer moves, offsets become pointers. */
-static void place(struct envelope *e, struct postbag_frame *out)
+/* Turns offsets into pointers, now that the arena no longer moves. */
+static void resolve_offsets(struct envelope *e, struct postbag_frame *out)
 {
     for (size_t i = 0; i < e->count; i++) {
         e->properties[i].name = postbag__arena_at(&e->text, e->pending[i].name);
@@ -309,7 +240,7 @@ static void place(struct envelope *e, struct postbag_frame *out)
     out->correlation_len = e->correlation_len;
 }
 
-/* At least 1: 0 would be for ever. */
+/* At least 1 for a row with a TTL: 0 means no expiry. */
 static uint32_t expiry_s(const struct row *row, const struct moment *now)
 {
     int64_t left_ms = postbag__row_ttl_left_ms(row, now);
@@ -330,11 +261,259 @@ static int build_properties(struct envelope *e, const struct row *row,
     if (err == POSTBAG_OK && e->kind != ENVELOPE_RAW)
         err = add_attributes(e, row, now);
     if (err == POSTBAG_OK)
-        place(e, out);
+        resolve_offsets(e, out);
     return err;
 }
 
-/* ---- both ---- */
+/* ---- MQTT 3.1.1: one JSON object ---- */
+
+/* How the payload is stored in the object: JSON as JSON (without whitespace),
+ * text as text, anything else as base64. */
+enum data_form { DATA_NONE, DATA_JSON, DATA_TEXT, DATA_BASE64 };
+
+/* Parameters of the statement. */
+enum {
+    P_ID = 1,
+    P_SOURCE,
+    P_TYPE,
+    P_TIME,
+    P_SEQUENCE,
+    P_KEY,
+    P_KEY_VERSION,
+    P_CONTENT_TYPE,
+    P_EXPIRY,
+    P_HEADERS,
+    P_FORM,
+    P_DATA,
+    P_REPLAY,
+    P_TIME_QUALITY
+};
+
+/* Patching an empty object omits the null members.  Attribute names have only
+ * letters and digits.  Headers are read with json_each: a JSON path finds only
+ * the first member of a name, and none with an escape in its name. */
+static const char structured_sql[] =
+    "SELECT CASE ?11 WHEN 0 THEN event"
+    " WHEN 1 THEN json_set(event, '$.data', json(?12))"
+    " WHEN 2 THEN json_set(event, '$.data', ?12)"
+    " ELSE json_set(event, '$.data_base64', ?12) END"
+    " FROM (SELECT json_patch("
+    "  json_group_object(key, json(iif(key = 'subject', json_quote(text),"
+    "   " HEADER_JSON ")))"
+    "   FILTER (WHERE key NOT IN ('baggage', 'response_topic',"
+    "    'correlation_data', 'correlation_data_hex')),"
+    "  json_patch('{}', json_object('specversion', '1.0', 'id', ?1,"
+    "   'source', ?2, 'type', ?3,"
+    "   'time', ifnull(max(iif(key = 'time', text, NULL)), ?4),"
+    "   'timequality', iif(max(key IN ('time', 'timequality')),"
+    "    NULL, ?14),"
+    "   'sequence', ?5, 'partitionkey', ?6, 'keyversion', ?7,"
+    "   'datacontenttype', ?8, 'replay', json(?13),"
+    "   'expirytime', ifnull(max(iif(key = 'expirytime', text, NULL)), ?9),"
+    "   'responsetopic', max(iif(key = 'response_topic', text, NULL)),"
+    "   'correlationdata', max(iif(key = 'correlation_data', text, NULL)),"
+    "   'correlationdatahex',"
+    "   max(iif(key = 'correlation_data_hex', text, NULL))))) AS event"
+    "  FROM (SELECT key, type, value, " HEADER_TEXT " AS text"
+    "   FROM json_each(postbag_json(ifnull(?10, '{}')))"
+    "   WHERE " HEADER_IS_SENT "))";
+
+/* "application/json; charset=utf-8", "text/json", "application/x+json" */
+static int names_json(const char *content_type)
+{
+    size_t len = strcspn(content_type, ";");
+    const char *end;
+
+    while (len > 0 && content_type[len - 1] == ' ')
+        len--;
+    if (len < 5)
+        return 0;
+    end = content_type + len - 5;
+    return strncasecmp(end, "/json", 5) == 0 ||
+           strncasecmp(end, "+json", 5) == 0;
+}
+
+/* 1, 0 or an error. */
+static int is_json(struct envelope *e, const struct row *row)
+{
+    int valid = 0;
+    int err;
+
+    postbag__bind_text_n(&e->is_json, 1, row->payload, row->payload_len);
+    err = postbag__row(&e->is_json);
+    if (err == 1) {
+        valid = postbag__col_i64(&e->is_json, 0) != 0;
+        postbag__reset(&e->is_json);
+    }
+    return err < 0 ? err : valid;
+}
+
+/* An enum data_form or an error.  Without a content type, JSON is implied
+ * (CloudEvents, JSON format, 3.1). */
+static int find_form(struct envelope *e, const struct row *row)
+{
+    int may_be_json =
+        row->content_type == NULL || names_json(row->content_type);
+    int valid;
+
+    if (row->payload_len == 0)
+        return DATA_NONE;
+    if (!postbag__utf8_is_valid(row->payload, row->payload_len))
+        return DATA_BASE64;
+    if (!may_be_json)
+        return DATA_TEXT;
+    valid = is_json(e, row);
+    if (valid != 0)
+        return valid < 0 ? valid : DATA_JSON;
+    /* invalid JSON with a JSON content type must arrive unchanged */
+    return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
+}
+
+/* Data that is not JSON needs a content type.  An empty one is invalid. */
+static const char *content_type_of(const struct row *row, int form)
+{
+    if (row->content_type != NULL && row->content_type[0] != '\0')
+        return row->content_type;
+    if (form == DATA_TEXT)
+        return "text/plain";
+    return form == DATA_BASE64 ? "application/octet-stream" : NULL;
+}
+
+/* A lower bound on the payload's size in the event.  JSON may shrink. */
+static size_t least_size(const struct row *row, int form)
+{
+    const unsigned char *text = row->payload;
+    size_t size = row->payload_len;
+
+    if (form == DATA_BASE64)
+        return postbag__base64_length(size);
+    if (form != DATA_TEXT)
+        return 0;
+    for (size_t i = 0; i < row->payload_len; i++) {
+        if (text[i] < 0x20 || text[i] == '"' || text[i] == '\\')
+            size += strchr("\b\f\n\r\t\"\\", text[i]) != NULL ? 1 : 5;
+    }
+    return size;
+}
+
+/* The encoding can be six times as large as the payload: refuse before it is
+ * made.  The sender checks the finished packet. */
+static int check_size(struct envelope *e, const struct row *row, int form)
+{
+    uint32_t limit = e->profile->max_packet;
+    size_t size = limit == 0 ? 0 : least_size(row, form);
+
+    if (size <= limit)
+        return POSTBAG_OK;
+    return postbag__fail(&e->db->fault, POSTBAG_EINVAL,
+        "profile %s: message of more than %zu bytes, max_packet is %lu",
+        e->profile->name, size, (unsigned long)limit);
+}
+
+static int bind_base64(struct envelope *e, const struct row *row)
+{
+    ptrdiff_t at = postbag__arena_reserve(
+        &e->text, postbag__base64_length(row->payload_len));
+    char *encoded = postbag__arena_at(&e->text, at);
+
+    if (encoded == NULL)
+        return POSTBAG_ENOMEM;
+    postbag__base64(encoded, row->payload, row->payload_len);
+    postbag__bind_text(&e->structured, P_DATA, encoded);
+    return POSTBAG_OK;
+}
+
+static int bind_data(struct envelope *e, const struct row *row)
+{
+    int form = find_form(e, row);
+    int err = form < 0 ? form : check_size(e, row, form);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_i64(&e->structured, P_FORM, form);
+    postbag__bind_text(
+        &e->structured, P_CONTENT_TYPE, content_type_of(row, form));
+    if (form == DATA_BASE64)
+        return bind_base64(e, row);
+    postbag__bind_text_n(
+        &e->structured, P_DATA, row->payload, row->payload_len);
+    return POSTBAG_OK;
+}
+
+/* MQTT 3.1.1 has no expiry property, so an attribute carries the time.  A row
+ * put before the clock was set has no date to count from. */
+static const char *expiry_of(
+    const struct row *row, const struct moment *now, char out[RFC3339_SIZE])
+{
+    int64_t put_ms = postbag__row_put_ms(row, now);
+
+    if (row->ttl_ms <= 0 || put_ms == 0 || row->ttl_ms > INT64_MAX - put_ms)
+        return NULL;
+    postbag__rfc3339(put_ms + row->ttl_ms, out);
+    return out;
+}
+
+static void bind_attributes(
+    struct envelope *e, const struct row *row, const struct attributes *a)
+{
+    struct stmt *s = &e->structured;
+
+    postbag__bind_text(s, P_ID, a->id);
+    postbag__bind_text(s, P_SOURCE, e->source);
+    postbag__bind_text(s, P_TYPE, a->type);
+    postbag__bind_text(s, P_TIME, a->time);
+    postbag__bind_text(s, P_TIME_QUALITY, a->time_quality);
+    postbag__bind_text(s, P_SEQUENCE, a->sequence);
+    postbag__bind_text(s, P_KEY, row->key);
+    postbag__bind_text(s, P_KEY_VERSION, a->key_version);
+    postbag__bind_text(s, P_REPLAY, a->replay);
+}
+
+static int read_structured(struct envelope *e, struct postbag_frame *out)
+{
+    size_t len = 0;
+    const void *json;
+    ptrdiff_t at;
+    int err = postbag__only_row(&e->structured);
+
+    if (err != POSTBAG_OK)
+        return err;
+    json = postbag__col_bytes(&e->structured, 0, &len);
+    postbag__arena_reset(&e->text); /* the base64 is in the result now */
+    at = postbag__arena_add(&e->text, json, len);
+    postbag__reset(&e->structured);
+    if (at == ARENA_NONE)
+        return POSTBAG_ENOMEM;
+    out->payload = postbag__arena_at(&e->text, at);
+    out->payload_len = len;
+    /* one check for all texts, including escaped lone surrogates */
+    if (!postbag__utf8_is_valid(out->payload, len))
+        return refuse(e, "key, type or headers are not UTF-8");
+    return POSTBAG_OK;
+}
+
+static int build_json(struct envelope *e, const struct row *row,
+    const struct moment *now, struct postbag_frame *out)
+{
+    struct attributes a;
+    char expiry[RFC3339_SIZE];
+    const char *headers = NULL;
+    int err = check_headers(e, row->headers);
+
+    if (err == POSTBAG_OK)
+        err = postbag__envelope_rename(
+            &e->each_header, row->headers, &e->renamed, &headers);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&e->structured, P_HEADERS, headers);
+    get_attributes(e, row, now, &a);
+    bind_attributes(e, row, &a);
+    postbag__bind_text(&e->structured, P_EXPIRY, expiry_of(row, now, expiry));
+    err = bind_data(e, row);
+    return err == POSTBAG_OK ? read_structured(e, out) : err;
+}
+
+/* ---- checks for both versions ---- */
 
 /* A receiver would take the payload for the event (MQTT binding, 3). */
 static int is_event(const char *content_type)
@@ -350,15 +529,14 @@ static int check_texts(struct envelope *e, const struct row *row)
 
     if (strlen(row->topic) != row->topic_len ||
         !postbag_is_mqtt_text(row->topic, row->topic_len))
-        return postbag__envelope_refuse(
-            e, "topic is not UTF-8, or has a control character");
-    /* a broker hangs up on it; the table takes none, but may be damaged */
+        return refuse(e, "topic is not UTF-8, or has a control character");
+    /* a broker would disconnect; only a damaged row has such a topic */
     if (row->topic_len == 0 || strpbrk(row->topic, "+#") != NULL)
-        return postbag__envelope_refuse(e, "topic is empty, or has + or #");
+        return refuse(e, "topic is empty, or has + or #");
     if (type == NULL)
         return POSTBAG_OK;
     if (strlen(type) > STRING_MAX || !postbag_is_mqtt_text(type, strlen(type)))
-        return postbag__envelope_refuse(e,
+        return refuse(e,
             "content_type is not UTF-8, has a control character or more than"
             " 65535 bytes");
     return POSTBAG_OK;
@@ -396,7 +574,7 @@ static int has_parameter(const char *query, const char *name)
     return 0;
 }
 
-/* An id that the application wrote stays, and so does a topic without room. */
+/* Keeps an id that the application wrote, and a topic that has no room. */
 static int add_id_to_topic(struct envelope *e, const struct row *row,
     const struct topic_rule *rule, struct postbag_frame *out)
 {
@@ -427,7 +605,7 @@ static int add_id_to_topic(struct envelope *e, const struct row *row,
 
 /* ---- the frame ---- */
 
-/* Wrapped in an event, it would mean something else.  An empty retained payload
+/* Wrapping would change these payloads' meaning.  An empty retained payload
  * deletes the topic's retained message (MQTT 3.1.1, 3.3.1.3). */
 static int must_stay_bare(const struct row *row, const struct topic_rule *rule)
 {
@@ -446,7 +624,7 @@ static int build(struct envelope *e, const struct row *row,
     if (err != POSTBAG_OK)
         return err;
     if (makes_event && row->content_type != NULL && is_event(row->content_type))
-        return postbag__envelope_refuse(e,
+        return refuse(e,
             "content_type application/cloudevents: the payload is an event"
             " already, which envelope raw would send");
     postbag__arena_reset(&e->text);
@@ -471,17 +649,17 @@ static int build(struct envelope *e, const struct row *row,
         return err;
     if (mqtt_version >= 5)
         return build_properties(e, row, now, out);
-    return makes_event ? postbag__envelope_json(e, row, now, out) : POSTBAG_OK;
+    return makes_event ? build_json(e, row, now, out) : POSTBAG_OK;
 }
 
-/* The statements here read no table, only the row's own texts: where they are
- * wrong, the row is, and must not hold up the rest. */
-static int blame_row(struct envelope *e)
+/* These statements read only the row's own texts.  If one fails, the row is
+ * malformed and must not block the others. */
+static int refuse_with_fault(struct envelope *e)
 {
     char text[sizeof(e->db->fault.text)];
 
     (void)snprintf(text, sizeof(text), "%s", e->db->fault.text);
-    return postbag__envelope_refuse(e, text);
+    return refuse(e, text);
 }
 
 int postbag__envelope_build(struct envelope *e, const struct row *row,
@@ -489,8 +667,9 @@ int postbag__envelope_build(struct envelope *e, const struct row *row,
 {
     int err = build(e, row, mqtt_version, now, out);
 
-    return err == POSTBAG_ESCHEMA || err == POSTBAG_ETOOBIG ? blame_row(e)
-                                                            : err;
+    return err == POSTBAG_ESCHEMA || err == POSTBAG_ETOOBIG
+               ? refuse_with_fault(e)
+               : err;
 }
 
 static size_t text_size(const char *text)
@@ -509,4 +688,76 @@ size_t postbag__frame_size(const struct postbag_frame *f)
         size += text_size(f->properties[i].name) +
                 text_size(f->properties[i].value);
     return size;
+}
+
+/* ---- open and close ---- */
+
+int postbag__envelope_kind(const char *name, enum envelope_kind *out)
+{
+    static const char *const names[] = {
+        [ENVELOPE_CLOUDEVENTS] = "cloudevents",
+        [ENVELOPE_MINIMAL] = "minimal",
+        [ENVELOPE_RAW] = "raw",
+    };
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(name, names[i]) != 0)
+            continue;
+        *out = (enum envelope_kind)i;
+        return POSTBAG_OK;
+    }
+    return POSTBAG_EINVAL;
+}
+
+static int read_stream(struct envelope *e)
+{
+    struct stmt s;
+    const char *hex;
+    int err = postbag__select(e->db, &s,
+        "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'", NULL);
+
+    hex = err == 1 ? postbag__col_text(&s, 0) : NULL;
+    if (hex != NULL)
+        (void)snprintf(e->stream, sizeof(e->stream), "%s", hex);
+    else if (err >= 0)
+        err = postbag__fail(
+            &e->db->fault, POSTBAG_ECORRUPT, "outbox_meta has no stream id");
+    postbag__finalize(&s);
+    return err == 1 ? POSTBAG_OK : err;
+}
+
+int postbag__envelope_open(struct envelope *e, struct db *db,
+    enum envelope_kind kind, const char *source)
+{
+    int err;
+
+    memset(e, 0, sizeof(*e));
+    e->db = db;
+    e->kind = kind;
+    e->source = source;
+    e->profile = postbag_profile_find("any");
+    err = read_stream(e);
+    if (err == POSTBAG_OK)
+        err = postbag__json5_register(db);
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(db, &e->each_header,
+            "SELECT key, " HEADER_TEXT ", key IN (" POSTBAG__RESERVED_HEADERS
+            "), iif(?2, " HEADER_JSON ", NULL)"
+            " FROM json_each(postbag_json(?1))"
+            " WHERE " HEADER_IS_SENT);
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(db, &e->structured, structured_sql);
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(db, &e->is_json, "SELECT json_valid(?1)");
+    return err;
+}
+
+void postbag__envelope_close(struct envelope *e)
+{
+    postbag__finalize(&e->each_header);
+    postbag__finalize(&e->structured);
+    postbag__finalize(&e->is_json);
+    postbag__arena_free(&e->text);
+    postbag__arena_free(&e->renamed);
+    postbag__arena_free(&e->topic);
 }

@@ -6,14 +6,16 @@
  * its own letters and digits in lower case; those after an "x"; the same with
  * a number behind.
  */
+#include "sender/envelope_names.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/rfc3339.h"
 #include "base/utf8.h"
 #include "outbox/message.h"
-#include "sender/envelope.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -140,9 +142,8 @@ static const char *new_name(struct names *n, struct stmt *header)
 /* ---- passes over the headers ---- */
 
 /* The number of headers if any needs a new name, else 0; or an error. */
-static int count_if_invalid(struct envelope *e)
+static int count_if_invalid(struct stmt *header)
 {
-    struct stmt *header = &e->each_header;
     int count = 0;
     int all_keep = 1;
     int err;
@@ -152,7 +153,8 @@ static int count_if_invalid(struct envelope *e)
 
         if (!postbag__utf8_is_valid(name, strlen(name))) {
             postbag__reset(header);
-            return postbag__envelope_refuse(e, "a header's name is not UTF-8");
+            return postbag__fail(&header->db->fault, POSTBAG_EINVAL,
+                "malformed: a header's name is not UTF-8");
         }
         all_keep &= keeps_name(header);
     }
@@ -201,8 +203,8 @@ static int write_members(
     return err == POSTBAG_OK ? out->err : err;
 }
 
-int postbag__envelope_rename(
-    struct envelope *e, const char *headers, const char **out)
+int postbag__envelope_rename(struct stmt *each_header, const char *headers,
+    struct arena *renamed, const char **out)
 {
     struct names n = {.number = 1};
     int count;
@@ -211,22 +213,21 @@ int postbag__envelope_rename(
     *out = headers;
     if (headers == NULL)
         return POSTBAG_OK;
-    postbag__bind_text(&e->each_header, 1, headers);
-    postbag__bind_i64(&e->each_header, 2, 1); /* with COL_JSON */
-    count = count_if_invalid(e);
+    postbag__bind_text(each_header, 1, headers);
+    postbag__bind_i64(each_header, 2, 1); /* with COL_JSON */
+    count = count_if_invalid(each_header);
     if (count <= 0)
         return count;
     n.size = 2 * (size_t)count + 1;
     n.slots = postbag__alloc(n.size * sizeof(*n.slots));
-    postbag__arena_reset(&e->renamed);
-    err = n.slots == NULL ? POSTBAG_ENOMEM
-                          : take_valid_names(&n, &e->each_header);
+    postbag__arena_reset(renamed);
+    err = n.slots == NULL ? POSTBAG_ENOMEM : take_valid_names(&n, each_header);
     if (err == POSTBAG_OK)
-        err = write_members(&n, &e->each_header, &e->renamed);
-    *out = e->renamed.bytes;
+        err = write_members(&n, each_header, renamed);
+    *out = renamed->bytes;
     postbag__free(n.slots);
     postbag__arena_free(&n.text);
-    return err == POSTBAG_ENOMEM
-               ? postbag__fail(&e->db->fault, err, "no memory for a header")
-               : err;
+    return err == POSTBAG_ENOMEM ? postbag__fail(&each_header->db->fault, err,
+                                       "no memory for a header")
+                                 : err;
 }

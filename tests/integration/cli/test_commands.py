@@ -639,7 +639,7 @@ class Vacuum(CliTest):
                  "DELETE FROM mine")
         db = sqlite3.connect(self.db)
         db.execute("SELECT count(*) FROM outbox").fetchall()
-        self.refused(LOCKED, "somebody has the database open", "vacuum",
+        self.refused(LOCKED, "the database is in use", "vacuum",
                      self.db, "--wait", "50")
         db.close()
         before = os.path.getsize(self.db)  # the last to leave took the WAL
@@ -844,7 +844,7 @@ class Repair(CliTest):
         self.assertEqual(
             self.sql("SELECT state, attempts, due_ms FROM outbox_held"),
             [("retry", 12, None), ("behind", 0, None), ("behind", 0, None)])
-        self.refused(NOT_FOUND, "another try", "dead", "requeue", self.db,
+        self.refused(NOT_FOUND, "for a retry", "dead", "requeue", self.db,
                      "--seq", "2")
 
     def test_requeue_mistakes_change_nothing(self):
@@ -852,8 +852,8 @@ class Repair(CliTest):
         self.refused(USAGE, "say which", *args)
         self.refused(USAGE, "say which", *args, "--all", "--seq", "1")
         self.refused(USAGE, "not an id", *args, "--id", "1")
-        self.refused(NOT_FOUND, "among the dead", *args, "--seq", "4")
-        self.refused(NOT_FOUND, "among the dead", *args, "--id",
+        self.refused(NOT_FOUND, "that is dead", *args, "--seq", "4")
+        self.refused(NOT_FOUND, "that is dead", *args, "--id",
                      str(uuid.uuid4()))
         self.assertEqual(self.states(), ["dead"] * 3)
 
@@ -883,7 +883,7 @@ class Repair(CliTest):
                      self.ids[0])
         self.refused(USAGE, "not an id", *args, "--yes", "--id", "1")
         self.refused(USAGE, "--yes", *args, "--seq", "1")
-        self.refused(NOT_FOUND, "held and dead", *args, "--yes", "--seq", "4")
+        self.refused(NOT_FOUND, "held or dead", *args, "--yes", "--seq", "4")
         self.assertEqual(self.states(), ["dead"] * 3)
 
     def test_purge_wants_yes_and_keeps_the_dead(self):

@@ -44,7 +44,7 @@ class RelayTest(RelayCase):
         relay = Relay(config, self.path("gw.log"))
         self.addCleanup(relay.close)
         self.wait_for_status(delivered=3, pending=0)
-        self.refused(LOCKED, "somebody has the database open", "vacuum",
+        self.refused(LOCKED, "the database is in use", "vacuum",
                      self.db, "--wait", "50")
         self.ok("replay", self.db, "--from", "1")
         self.wait_for_status(delivered=6, held=0, ledger_gap=0)

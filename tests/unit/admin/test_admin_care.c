@@ -394,11 +394,11 @@ static void test_admin_care_vacuum_refuses_while_somebody_has_it_open(
     fill_and_empty(w);
     /* the application and the admin; then the admin alone, which has read */
     assert_int_equal(
-        vacuum(w, NULL, NULL, "somebody has the database open"), POSTBAG_EBUSY);
+        vacuum(w, NULL, NULL, "the database is in use"), POSTBAG_EBUSY);
     assert_int_equal(sqlite3_close(w->t.app), SQLITE_OK);
     w->t.app = NULL;
-    assert_int_equal(vacuum(w, &before, NULL, "somebody has the database open"),
-        POSTBAG_EBUSY);
+    assert_int_equal(
+        vacuum(w, &before, NULL, "the database is in use"), POSTBAG_EBUSY);
     assert_ok(verify(w));
 }
 

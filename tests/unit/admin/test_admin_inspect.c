@@ -66,7 +66,7 @@ static void test_command_is_shown_by_number_or_id(void **state)
         POSTBAG_ENOTFOUND);
     assert_int_equal(postbag_admin_inbox_show(w->a, 0, NULL, 0, see_command, w),
         POSTBAG_EINVAL);
-    assert_has(postbag_admin_fault(w->a)->text, "which command");
+    assert_has(postbag_admin_fault(w->a)->text, "choose a command");
 }
 
 static void test_lost_are_those_of_a_destination_that_is_there(void **state)

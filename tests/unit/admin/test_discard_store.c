@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* A held row leaves for good: it is told of, and the next of its key goes. */
-#include "admin/discard_store.h"
+#include "admin/repair_store.h"
 
 #include "held_rows.h"
 

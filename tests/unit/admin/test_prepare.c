@@ -104,7 +104,7 @@ static void test_prepare_keeps_what_is_there(void **state)
     sql_run(d->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', 'x');"
                       " CREATE TABLE outbox_filler(x)");
     assert_int_equal(prepare(d, DB_BYTES, 0), POSTBAG_EBUSY);
-    assert_has(d->why.text, "open");
+    assert_has(d->why.text, "in use");
     assert_int_equal(sqlite3_close(d->t.app), SQLITE_OK);
     assert_ok(prepare(d, DB_BYTES, 0)); /* also the filler of a failed one */
     assert_true(bytes(d, "") >= DB_BYTES);
@@ -123,7 +123,8 @@ static void test_prepare_more_than_is_free_lays_nothing_out(void **state)
 
     d->sim.room.free_bytes = 5 << 20;
     assert_int_equal(prepare(d, 5 << 20, WAL_BYTES), POSTBAG_ENOSPC);
-    assert_has(d->why.text, "nothing is laid out: 6 MiB are needed, 5 MiB are");
+    assert_has(
+        d->why.text, "nothing was preallocated: 6 MiB are needed, 5 MiB are");
     assert_int_equal(prepare(d, DB_BYTES, 5 << 20), POSTBAG_ENOSPC);
     assert_int_equal(prepare(d, INT64_MAX, 0), POSTBAG_ENOSPC);
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
@@ -158,8 +159,9 @@ static void test_prepare_gives_back_when_another_takes_the_room(void **state)
 
     d->sim.port.room = shrinking_room;
     assert_int_equal(prepare(d, LARGE / 2, 0), POSTBAG_ENOSPC);
-    assert_has(d->why.text, "is full: 14 MiB were needed; what was laid out is"
-                            " given back");
+    assert_has(d->why.text,
+        "is full: 14 MiB were needed; the preallocated space is"
+        " given back");
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
 }
 
@@ -182,7 +184,7 @@ static void test_prepare_gives_back_where_the_port_cannot_tell(void **state)
     err = prepare(d, LARGE, 0);
     sqlite3_reset_auto_extension();
     assert_int_equal(err, POSTBAG_ENOSPC);
-    assert_has(d->why.text, "what was laid out is given back");
+    assert_has(d->why.text, "the preallocated space is given back");
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
 }
 

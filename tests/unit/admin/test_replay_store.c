@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Which rows are sent once more, how they stand among the held ones, and how
  * the relay sends them. */
-#include "admin/replay_store.h"
+#include "admin/repair_store.h"
 
 #include "relay.h"
 #include "sound.h"

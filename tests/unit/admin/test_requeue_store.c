@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Dead rows come back, and line up behind the older ones of their key. */
-#include "admin/requeue_store.h"
+#include "admin/repair_store.h"
 
 #include "held_rows.h"
 

@@ -173,6 +173,36 @@ static void test_deleted_rows_are_recorded(void **state)
     assert_sound(&b->w.t);
 }
 
+/* The commit looks like a plain put, for which the stream id is not read. */
+static void test_new_stream_beside_a_put_is_seen_before_sending(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+
+    deliver(r, "a", 3);
+    sql_run(b->w.t.app,
+        "UPDATE outbox_meta SET value = zeroblob(16) WHERE key = 'stream'");
+    relay_put(r, "b", 1);
+    relay_step(r);
+    assert_true(r->out->count == 3 || r->out->connects == 2);
+    relay_run_ms(r, SOON_MS);
+    assert_int_equal(r->out->connects, 2);
+    assert_int_equal(fake_count(r->out, "b1"), 1);
+}
+
+static void test_cursor_moved_beside_a_put_is_seen(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+
+    deliver(r, "a", 10);
+    sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 8 WHERE lane = 0");
+    relay_put(r, "b", 1);
+    relay_run_ms(r, SOON_MS);
+    assert_string_equal(fake_topics(r->out, 10), "a9 a10 b1");
+    assert_sound(&b->w.t);
+}
+
 static void test_vacuum_and_new_tables_are_no_change(void **state)
 {
     struct bench *b = *state;
@@ -245,6 +275,8 @@ int main(void)
         BENCH(test_deleted_rows_are_recorded),
         BENCH(test_two_relays_agree_on_the_new_stream),
         BENCH(test_put_into_a_replaced_file_is_refused),
+        BENCH(test_new_stream_beside_a_put_is_seen_before_sending),
+        BENCH(test_cursor_moved_beside_a_put_is_seen),
         BENCH(test_vacuum_and_new_tables_are_no_change),
     };
 

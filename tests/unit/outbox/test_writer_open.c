@@ -200,7 +200,7 @@ static void test_writer_without_a_turn_begins_nothing(void **state)
 
     assert_ok(postbag_begin(other));
     assert_int_equal(postbag_begin(d->w), POSTBAG_EBUSY);
-    assert_has(postbag_writer_fault(d->w)->text, "gate");
+    assert_has(postbag_writer_fault(d->w)->text, "kept the write lock");
     assert_true(sqlite3_get_autocommit(d->t.app));
     assert_ok(postbag_commit(other));
     assert_ok(postbag_begin(d->w));

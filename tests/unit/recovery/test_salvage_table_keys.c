@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 /* By what a row is found, whatever the columns of its table are called. */
-#include "recovery/salvage_sql.h"
-
 #include "salvage_world.h"
 
 /* What each table says, and of the new one the same. */
@@ -18,7 +16,7 @@ static void salvage_same(struct world *w, const char *sql, const char *query)
     assert_string_equal(w->told, "");
 }
 
-static void test_salvage_sql_column_named_as_the_rowid(void **state)
+static void test_salvage_table_column_named_as_the_rowid(void **state)
 {
     salvage_same(*state,
         "CREATE TABLE x(_ROWID_, v); INSERT INTO x(rowid, _rowid_, v) VALUES"
@@ -26,7 +24,7 @@ static void test_salvage_sql_column_named_as_the_rowid(void **state)
         "SELECT rowid, * FROM x");
 }
 
-static void test_salvage_sql_two_columns_named_as_the_rowid(void **state)
+static void test_salvage_table_two_columns_named_as_the_rowid(void **state)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid); INSERT INTO x(oid, rowid, _rowid_)"
@@ -35,7 +33,7 @@ static void test_salvage_sql_two_columns_named_as_the_rowid(void **state)
 }
 
 /* Its rowids nobody can ask for, so they may be others. */
-static void test_salvage_sql_columns_hide_the_rowid(void **state)
+static void test_salvage_table_columns_hide_the_rowid(void **state)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, oid); CREATE INDEX i ON x(oid, rowid,"
@@ -43,7 +41,7 @@ static void test_salvage_sql_columns_hide_the_rowid(void **state)
         "SELECT * FROM x NOT INDEXED");
 }
 
-static void test_salvage_sql_key_is_the_hidden_rowid(void **state)
+static void test_salvage_table_key_is_the_hidden_rowid(void **state)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, \"o\"\"k\" INTEGER PRIMARY KEY, oid);"
@@ -52,7 +50,7 @@ static void test_salvage_sql_key_is_the_hidden_rowid(void **state)
 }
 
 /* A text, though it is called INTEGER: no rowid. */
-static void test_salvage_sql_key_that_is_no_rowid(void **state)
+static void test_salvage_table_key_that_is_no_rowid(void **state)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, oid, n INTEGER PRIMARY KEY DESC);"
@@ -69,7 +67,7 @@ static void put_hidden(struct world *w)
         " FROM c");
 }
 
-static void test_salvage_sql_hidden_rowid_up_to_a_bad_page(void **state)
+static void test_salvage_table_hidden_rowid_up_to_a_bad_page(void **state)
 {
     struct world *w = *state;
     int64_t count;
@@ -81,7 +79,7 @@ static void test_salvage_sql_hidden_rowid_up_to_a_bad_page(void **state)
     assert_string_equal(w->told, "lost of x: 0 to 0\n");
 }
 
-static void test_salvage_sql_hidden_rowid_out_of_order_is_told(void **state)
+static void test_salvage_table_hidden_rowid_out_of_order_is_told(void **state)
 {
     struct world *w = *state;
 
@@ -93,13 +91,13 @@ static void test_salvage_sql_hidden_rowid_out_of_order_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_sql_column_named_as_the_rowid),
-        TEST_IN(test_salvage_sql_two_columns_named_as_the_rowid),
-        TEST_IN(test_salvage_sql_columns_hide_the_rowid),
-        TEST_IN(test_salvage_sql_key_is_the_hidden_rowid),
-        TEST_IN(test_salvage_sql_key_that_is_no_rowid),
-        TEST_IN(test_salvage_sql_hidden_rowid_up_to_a_bad_page),
-        TEST_IN(test_salvage_sql_hidden_rowid_out_of_order_is_told),
+        TEST_IN(test_salvage_table_column_named_as_the_rowid),
+        TEST_IN(test_salvage_table_two_columns_named_as_the_rowid),
+        TEST_IN(test_salvage_table_columns_hide_the_rowid),
+        TEST_IN(test_salvage_table_key_is_the_hidden_rowid),
+        TEST_IN(test_salvage_table_key_that_is_no_rowid),
+        TEST_IN(test_salvage_table_hidden_rowid_up_to_a_bad_page),
+        TEST_IN(test_salvage_table_hidden_rowid_out_of_order_is_told),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Admin calls that take a configuration instead of an open handle: create the
+ * database, preallocate its files, finish a schema upgrade.  They run on the
+ * caller's thread.
+ *
+ * Preallocation fills a scratch table in batches, so that the WAL grows to the
+ * size of one batch, and empties it again.  The pages stay in the file as free
+ * pages.
+ */
+#include <stdio.h>
+
+#include "admin/admin.h"
+#include "base/abi.h"
+#include "base/error.h"
+#include "base/side_file.h"
+#include "db/query.h"
+#include "postbag/admin.h"
+#include "schema/schema.h"
+
+/* ---- create ---- */
+
+static int is_page_size(size_t bytes)
+{
+    return bytes >= 512 && bytes <= 65536 && (bytes & (bytes - 1)) == 0;
+}
+
+/* The page size takes effect with the first write to an empty file. */
+static int request_page_size(
+    struct db *db, const struct postbag_admin_config *c)
+{
+    char sql[80];
+    int err = postbag__db_open_backed(db, c->port, c->db_path,
+        DB_SCRATCH | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
+
+    (void)snprintf(sql, sizeof(sql),
+        "PRAGMA page_size=%zu; BEGIN IMMEDIATE; COMMIT", c->page_bytes);
+    return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
+}
+
+/* Close the first connection while the second is open: closing the last one
+ * would delete a preallocated WAL. */
+static int open_new(struct db *db, const struct postbag_admin_config *c)
+{
+    struct db first = {0};
+    int err = c->page_bytes == 0 ? POSTBAG_OK : request_page_size(&first, c);
+
+    *db = (struct db){.fault = first.fault};
+    if (err == POSTBAG_OK)
+        err = postbag__db_open_backed(db, c->port, c->db_path,
+            DB_CREATE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
+    postbag__db_close(&first);
+    return err;
+}
+
+static int check_page_size(struct db *db, size_t wanted)
+{
+    int64_t bytes = 0;
+    int err = postbag__db_pragma(db, "main.page_size", &bytes);
+
+    if (err != POSTBAG_OK || bytes == (int64_t)wanted)
+        return err;
+    return postbag__fail(&db->fault, POSTBAG_EINVAL,
+        "the database has pages of %lld bytes; the page size cannot be changed",
+        (long long)bytes);
+}
+
+int postbag_admin_init(const struct postbag_admin_config *config,
+    uint32_t max_payload, struct postbag_fault *why)
+{
+    struct postbag_admin_config c;
+    struct db db;
+    int err = postbag__admin_adopt(&c, config, why);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (c.page_bytes != 0 && !is_page_size(c.page_bytes))
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "the page size must be a power of two in 512..65536");
+    err = postbag__storage_check(c.port, c.db_path, why);
+    if (err != POSTBAG_OK)
+        return err;
+    err = open_new(&db, &c);
+    if (err == POSTBAG_OK && c.page_bytes != 0)
+        err = check_page_size(&db, c.page_bytes);
+    if (err == POSTBAG_OK)
+        err = postbag__schema_ensure(&db, max_payload);
+    postbag__db_close(&db);
+    return err == POSTBAG_OK ? err : postbag__pass(why, &db.fault);
+}
+
+/* ---- preallocate ---- */
+
+/* Eight filler rows share a leaf page; each also has its overflow pages. */
+enum { OVERFLOW_PAGES = 15, ROWS_A_PAGE = 8, FRAME_HEADER = 24 };
+/* Allowance for pages other than the filler rows', such as the root. */
+enum { MORE_PAGES = 32 };
+enum { MIB = 1024 * 1024 };
+
+struct layout {
+    struct db db;
+    int64_t page_size, batch; /* rows per batch */
+    int64_t rows;             /* in the next batch */
+    int64_t missing, spare;   /* pages: still to add, and free */
+    int64_t needed_mib;       /* free space needed at the start */
+    int is_begun;
+};
+
+/* ?1: rows; ?2, of fill_sql alone: bytes of each. */
+static const char fill_sql[] =
+    "INSERT INTO outbox_filler WITH RECURSIVE n(i) AS"
+    " (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < ?1)"
+    " SELECT zeroblob(?2) FROM n";
+static const char empty_sql[] = "DELETE FROM outbox_filler WHERE rowid IN"
+                                " (SELECT rowid FROM outbox_filler LIMIT ?1)";
+
+static int run_batch(struct layout *l, const char *sql, int64_t rows)
+{
+    int frames;
+    int done;
+    int err = sql == fill_sql ? POSTBAG__RUN(&l->db, sql, SQL_INT(rows),
+                                    SQL_INT(OVERFLOW_PAGES * l->page_size))
+                              : POSTBAG__RUN(&l->db, sql, SQL_INT(rows));
+
+    return err == POSTBAG_OK ? postbag__checkpoint(&l->db, &frames, &done)
+                             : err;
+}
+
+/* Counts the pages that the file still needs, and its free pages. */
+static int count_pages(struct layout *l, int64_t db_bytes)
+{
+    int64_t pages = 0;
+    int err = postbag__query_i64(&l->db, "PRAGMA page_count", &pages);
+
+    l->missing = db_bytes / l->page_size - pages;
+    return err == POSTBAG_OK
+               ? postbag__query_i64(&l->db, "PRAGMA freelist_count", &l->spare)
+               : err;
+}
+
+/* Pages still to be allocated on the file system.  No sum can overflow. */
+static int pages_needed(struct layout *l, int64_t *out)
+{
+    int64_t batch = l->rows * OVERFLOW_PAGES + l->rows / ROWS_A_PAGE;
+    int64_t wal = 0;
+    int err = postbag__wal_bytes(&l->db, &wal);
+
+    wal /= l->page_size + FRAME_HEADER;
+    *out = l->missing > batch - l->spare ? l->missing : batch - l->spare;
+    if (*out < 0)
+        *out = 0;
+    *out += MORE_PAGES + (wal < batch ? batch - wal : 0);
+    if (!l->is_begun)
+        l->needed_mib = *out / (MIB / l->page_size) + 1;
+    return err;
+}
+
+/* Runs before each batch: another program may use up the space, and a WAL that
+ * no longer fits into the database could not be checkpointed.  If the port
+ * cannot report free space, a failed write reveals it. */
+static int check_free_space(
+    struct layout *l, const struct postbag_admin_config *c)
+{
+    struct postbag_room room;
+    int64_t needed;
+    int err = pages_needed(l, &needed);
+
+    if (err != POSTBAG_OK || !POSTBAG__PORT_HAS(c->port, room) ||
+        c->port->room(c->port->ctx, c->db_path, &room) != POSTBAG_OK ||
+        needed <= room.free_bytes / l->page_size)
+        return err;
+    return postbag__fail(&l->db.fault, POSTBAG_ENOSPC,
+        "nothing was preallocated: %lld MiB are needed, %lld MiB are free on "
+        "the"
+        " file system",
+        (long long)l->needed_mib, (long long)(room.free_bytes / MIB));
+}
+
+/* The first batch is a full one, to size the WAL.  Later ones add only what the
+ * file still needs. */
+static int fill(
+    struct layout *l, const struct postbag_admin_config *c, int64_t db_bytes)
+{
+    int err =
+        postbag__exec(&l->db, "CREATE TABLE IF NOT EXISTS outbox_filler(x)");
+
+    while (err == POSTBAG_OK) {
+        err = run_batch(l, fill_sql, l->rows);
+        if (err == POSTBAG_OK)
+            err = count_pages(l, db_bytes);
+        if (err != POSTBAG_OK || l->missing <= 0)
+            break;
+        l->rows = 1 + (l->missing + l->spare) / OVERFLOW_PAGES;
+        if (l->rows > l->batch)
+            l->rows = l->batch;
+        err = check_free_space(l, c);
+    }
+    return err;
+}
+
+static int drop_filler(struct layout *l)
+{
+    int64_t left = 1;
+    int err = POSTBAG_OK;
+
+    while (err == POSTBAG_OK && left != 0) {
+        err = run_batch(l, empty_sql, l->batch);
+        if (err == POSTBAG_OK)
+            err = postbag__query_i64(
+                &l->db, "SELECT EXISTS (SELECT 1 FROM outbox_filler)", &left);
+    }
+    return err == POSTBAG_OK ? postbag__exec(&l->db, "DROP TABLE outbox_filler")
+                             : err;
+}
+
+/* Checkpoint first, so that the file's size is up to date. */
+static int plan_layout(struct layout *l, const struct postbag_admin_config *c,
+    int64_t db_bytes, int64_t wal_bytes)
+{
+    int frames;
+    int done;
+    int err = postbag__query_i64(&l->db, "PRAGMA page_size", &l->page_size);
+
+    if (err == POSTBAG_OK)
+        err = postbag__checkpoint(&l->db, &frames, &done);
+    if (err == POSTBAG_OK)
+        err = count_pages(l, db_bytes);
+    if (err != POSTBAG_OK)
+        return err;
+    l->batch = 1 + wal_bytes / (OVERFLOW_PAGES * (l->page_size + FRAME_HEADER));
+    l->rows = l->batch;
+    err = check_free_space(l, c);
+    l->is_begun = err == POSTBAG_OK;
+    return err;
+}
+
+static int lay_out(struct layout *l, const struct postbag_admin_config *c,
+    int64_t db_bytes, int64_t wal_bytes)
+{
+    int err = plan_layout(l, c, db_bytes, wal_bytes);
+    struct postbag_fault first;
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = fill(l, c, db_bytes);
+    if (err == POSTBAG_OK) /* the housekeeper will not cut the WAL below it */
+        err = postbag__wal_set_prepared(&l->db, wal_bytes);
+    if (err == POSTBAG_OK)
+        return drop_filler(l);
+    first = l->db.fault;  /* keep the original error */
+    (void)drop_filler(l); /* best effort */
+    return postbag__pass(&l->db.fault, &first);
+}
+
+static int undo_layout(const struct postbag_admin_config *c, struct layout *l)
+{
+    int err = postbag_admin_vacuum(c, NULL, NULL, NULL);
+
+    return postbag__fail(&l->db.fault, POSTBAG_ENOSPC,
+        "the file system is full: %lld MiB were needed; the preallocated space "
+        "%s",
+        (long long)l->needed_mib,
+        err == POSTBAG_OK
+            ? "is given back"
+            : "is still in use: free some space, then run postbag vacuum");
+}
+
+/* Opens exclusively, so that nobody resets or reads the WAL meanwhile. */
+static int lay_out_alone(const struct postbag_admin_config *c, int64_t db_bytes,
+    int64_t wal_bytes, struct postbag_fault *why)
+{
+    struct layout l = {.is_begun = 0};
+    int err = postbag__db_open(
+        &l.db, c->db_path, DB_ALONE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
+
+    if (err == POSTBAG_OK)
+        err = lay_out(&l, c, db_bytes, wal_bytes);
+    if (err == POSTBAG_EBUSY)
+        (void)postbag__fail(&l.db.fault, err,
+            "the database is in use: stop the relay and the application first");
+    postbag__db_close(&l.db);
+    if (err == POSTBAG_ENOSPC && l.is_begun)
+        err = undo_layout(c, &l);
+    return err == POSTBAG_OK ? err : postbag__pass(why, &l.db.fault);
+}
+
+int postbag_prepare(const struct postbag_admin_config *config, int64_t db_bytes,
+    int64_t wal_bytes, struct postbag_fault *why)
+{
+    struct postbag_admin_config c;
+    struct db shm;
+    int err = postbag__admin_adopt(&c, config, why);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (db_bytes < 0 || wal_bytes < 0)
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "prepare: a size is negative");
+    err = postbag_admin_init(&c, 0, why);
+    if (err == POSTBAG_OK)
+        err = lay_out_alone(&c, db_bytes,
+            wal_bytes == 0 ? WAL_PREPARED_DEFAULT_BYTES : wal_bytes, why);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__db_open_backed(&shm, c.port, c.db_path,
+        DB_WRITE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
+    postbag__db_close(&shm);
+    return err == POSTBAG_OK ? err : postbag__pass(why, &shm.fault);
+}
+
+/* ---- upgrade ---- */
+
+int postbag_admin_schema(struct postbag_admin *a, struct postbag_schema *out)
+{
+    struct postbag_schema full = {0};
+    int err = postbag__schema_read(&a->db, &full);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__admin_hand_out(a, out, &full, sizeof(full));
+}
+
+static int contract(struct db *db)
+{
+    struct postbag_schema found;
+    int err = postbag__schema_check(db);
+
+    if (err == POSTBAG_OK)
+        err = postbag__schema_read(db, &found);
+    if (err != POSTBAG_OK || found.oldest == found.known)
+        return err;
+    if (found.filled < found.known)
+        return postbag__fail(&db->fault, POSTBAG_ESTATE,
+            "the backfill is not finished: let a relay of this version run");
+    return postbag__schema_contract(db, found.oldest, found.known);
+}
+
+int postbag_admin_contract(
+    const struct postbag_admin_config *config, struct postbag_fault *why)
+{
+    struct postbag_admin_config c;
+    struct db db;
+    int err = postbag__admin_adopt(&c, config, why);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__db_open(
+        &db, c.db_path, DB_ALONE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
+    if (err == POSTBAG_OK)
+        err = contract(&db);
+    if (err == POSTBAG_EBUSY)
+        (void)postbag__fail(&db.fault, err,
+            "the database is in use, perhaps by an older version");
+    postbag__db_close(&db);
+    return err == POSTBAG_OK ? err : postbag__pass(why, &db.fault);
+}

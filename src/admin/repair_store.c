@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: MIT */
+/* See repair_store.h. */
+#include "admin/repair_store.h"
+
+#include "base/error.h"
+#include "db/query.h"
+#include "outbox/held_store.h"
+#include "outbox/row.h"
+#include "schema/schema.h"
+
+/* ---- requeue ---- */
+
+/* Dead rows keep their id and seq, and so their place among the held rows of
+ * their key.  The relay sees the commit and finds them due. */
+int postbag__requeue(struct db *db, const char *dest, int64_t seq,
+    const struct postbag_id *id, int64_t *count_out)
+{
+    struct stmt s;
+    /* due_boot NULL means due at once.  A retry row keeps its attempts. */
+    int err = postbag__prepare(db, &s,
+        "UPDATE outbox_held SET state = 'retry',"
+        " attempts = iif(state = 'dead', 0, attempts),"
+        " deaths = iif(state = 'dead', 0, deaths),"
+        " due_boot = NULL, due_ms = NULL, dead_ms = NULL"
+        " WHERE dest = ?1 AND (?2 = 0 OR seq = ?2) AND (?3 IS NULL OR id = ?3)"
+        " AND (state = 'dead'"
+        "  OR (state = 'retry' AND (?2 <> 0 OR ?3 IS NOT NULL)))");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    postbag__bind_i64(&s, 2, id == NULL ? seq : 0);
+    if (id != NULL)
+        postbag__bind_blob(&s, 3, id->b, sizeof(id->b));
+    err = postbag__run(&s);
+    *count_out = postbag__changes(db);
+    postbag__finalize(&s);
+    return err;
+}
+
+/* ---- discard ---- */
+
+/* The saved cursor must have passed the row.  Otherwise it would be sent after
+ * the next start, and counted twice. */
+static int find_discardable(
+    struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
+{
+    struct stmt s;
+    int64_t is_passed;
+    int err = postbag__prepare(db, &s,
+        "SELECT h.seq, h.seq <= c.acked FROM outbox_held h"
+        " JOIN outbox_cursor c ON c.dest = h.dest AND c.lane = h.priority"
+        " WHERE h.dest = ?1 AND (?3 IS NOT NULL OR h.seq = ?2)"
+        " AND (?3 IS NULL OR h.id = ?3)");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    postbag__bind_i64(&s, 2, *seq);
+    if (id != NULL)
+        postbag__bind_blob(&s, 3, id->b, sizeof(id->b));
+    err = postbag__row(&s);
+    if (err == 1) {
+        *seq = postbag__col_i64(&s, 0);
+        is_passed = postbag__col_i64(&s, 1);
+        err = is_passed ? POSTBAG_OK
+                        : postbag__fail(&db->fault, POSTBAG_EAGAIN,
+                              "an older message is not settled yet");
+    } else if (err == POSTBAG_OK) {
+        err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+            "there is no such held or dead message");
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
+static int drop_held(
+    struct db *db, const char *dest, int64_t seq, int64_t wall_ms)
+{
+    struct lost_store lost;
+    struct held_store held = {0};
+    int err = postbag__lost_open(&lost, db, dest);
+
+    if (err == POSTBAG_OK)
+        err = postbag__held_open(&held, db, &lost);
+    if (err == POSTBAG_OK)
+        err = postbag__held_drop(&held, seq, "discarded", wall_ms);
+    postbag__held_close(&held);
+    postbag__lost_close(&lost);
+    return err;
+}
+
+/* Records the row in outbox_lost, counts it as dropped and releases the next
+ * row of its key. */
+int postbag__discard(struct db *db, const char *dest, int64_t seq,
+    const struct postbag_id *id, int64_t wall_ms)
+{
+    int err = find_discardable(db, dest, id, &seq);
+
+    return err == POSTBAG_OK ? drop_held(db, dest, seq, wall_ms) : err;
+}
+
+/* ---- replay ---- */
+
+/* Rows that the destination has settled, and neither dropped nor holds. */
+#define IS_WANTED \
+    " o.seq >= ?2 AND (?3 = 0 OR o.seq <= ?3)" \
+    " AND (?4 = 0 OR o.created_ms >= ?4) AND (?5 = 0 OR o.created_ms <= ?5)" \
+    " AND (o.dest IS NULL OR o.dest = ?1)" \
+    " AND o.seq >= (SELECT first_seq FROM outbox_dest WHERE name = ?1)" \
+    " AND o.seq <= (SELECT acked FROM outbox_cursor k WHERE k.dest = ?1" \
+    "  AND k.lane = o.priority)" \
+    " AND NOT EXISTS (SELECT 1 FROM outbox_held h WHERE h.dest = ?1" \
+    "  AND h.seq = o.seq)" \
+    " AND NOT EXISTS (SELECT 1 FROM outbox_lost l WHERE l.dest = ?1" \
+    "  AND " POSTBAG__LOST_NAMES_ROW ")"
+
+/* The parameters of IS_WANTED. */
+#define WANTED(w) \
+    SQL_TEXT((w)->dest), SQL_INT((w)->from_seq), SQL_INT((w)->to_seq), \
+        SQL_INT((w)->from_ms), SQL_INT((w)->to_ms)
+
+/* Finds the last row to queue now, and the first one left over (0: none). */
+static int find_end(struct db *db, const struct postbag_replay *which,
+    int64_t *last, int64_t *next)
+{
+    struct stmt s;
+    int err = POSTBAG__SELECT(db, &s,
+        "SELECT o.seq FROM outbox o WHERE" IS_WANTED " ORDER BY o.seq LIMIT ?6",
+        WANTED(which), SQL_INT(which->max_rows + 1));
+
+    *last = 0;
+    *next = 0;
+    for (int64_t i = 0; err == 1; i++, err = postbag__row(&s))
+        *(i < which->max_rows ? last : next) = postbag__col_i64(&s, 0);
+    postbag__finalize(&s);
+    return err;
+}
+
+static const char count[] =
+    "UPDATE outbox_cursor AS c SET replayed = replayed"
+    " + (SELECT count(*) FROM outbox o WHERE o.priority = c.lane AND" IS_WANTED
+    ") WHERE dest = ?1";
+
+/* due_boot stays NULL, which means due at once. */
+static const char copy[] =
+    "INSERT INTO outbox_held(dest, seq, state, held_ms, replay, " ROW_COLUMNS
+    ") SELECT ?1, seq, 'retry', ?6, 1, " ROW_COLUMNS
+    " FROM outbox o WHERE" IS_WANTED;
+
+/* Copies settled rows to outbox_held, marked as replays, so that all rules for
+ * held rows apply: order per key, attempts, dead letters.  The ledger has
+ * counted each once already, so each also counts as replayed. */
+int postbag__replay(struct db *db, const struct postbag_replay *which,
+    int64_t wall_ms, int64_t *count_out, int64_t *next_out)
+{
+    struct postbag_replay part = *which;
+    int err = find_end(db, which, &part.to_seq, next_out);
+
+    *count_out = 0;
+    if (err != POSTBAG_OK || part.to_seq == 0)
+        return err;
+    err = POSTBAG__RUN(db, count, WANTED(&part));
+    if (err == POSTBAG_OK)
+        err = POSTBAG__RUN(db, copy, WANTED(&part), SQL_INT(wall_ms));
+    if (err != POSTBAG_OK)
+        return err;
+    *count_out = postbag__changes(db);
+    return POSTBAG_OK;
+}

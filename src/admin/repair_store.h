@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * SQL of an operator's repairs: requeue, discard and replay.  Each runs in the
+ * caller's FULL write transaction, on any thread.  A message is chosen by id,
+ * or by seq if id is NULL.
+ */
+#ifndef POSTBAG_SRC_REPAIR_STORE_H
+#define POSTBAG_SRC_REPAIR_STORE_H
+
+#include "db/db.h"
+#include "postbag/admin.h"
+
+/* Makes a dead or retry row due now; seq 0 and no id: all dead rows. */
+POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
+    const struct postbag_id *id, int64_t *count_out);
+/* Drops a held row.  ENOTFOUND: not held.  EAGAIN: the cursor is before it. */
+POSTBAG_CHECK int postbag__discard(struct db *db, const char *dest, int64_t seq,
+    const struct postbag_id *id, int64_t wall_ms);
+/* Queues settled rows again.  which->dest is required; a zero bound is none.
+ * count_out: rows queued; next_out: the first row left over, or 0. */
+POSTBAG_CHECK int postbag__replay(struct db *db,
+    const struct postbag_replay *which, int64_t wall_ms, int64_t *count_out,
+    int64_t *next_out);
+
+#endif
