@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "base/printable.h"
+#include "base/utf8.h"
 #include "db/query.h"
 #include "outbox/oversize.h"
 

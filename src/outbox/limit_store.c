@@ -120,7 +120,7 @@ static int64_t bulk_part(int64_t limit)
 /* Is so much reached for NEW? */
 #define IS_REACHED " >= iif(NEW.priority > 0, %lu, %lu)"
 
-/* db_codes.c knows these texts by their beginning. */
+/* db/fault.c knows these texts by their beginning. */
 #define FULL \
     "SELECT iif(NEW.priority > 0," \
     " RAISE(ABORT, 'postbag: outbox is full: %s (%lu) %s wait')," \

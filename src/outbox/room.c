@@ -135,7 +135,7 @@ int64_t postbag__room_next_look(const struct room *r, int64_t now_us)
 }
 
 /* Rows with a boot are of postbag_put, which has asked the file system itself:
- * a trigger that a dead relay left refuses none of them.  db_codes.c knows the
+ * a trigger that a dead relay left refuses none of them.  db/fault.c knows the
  * text by its beginning. */
 static int turn(struct db *db, int stands)
 {
