@@ -51,21 +51,21 @@ static int check_transaction(struct postbag_writer *w)
     if (postbag__in_transaction(&w->db))
         return POSTBAG_OK;
     return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
-        "a request is claimed and finished in an open transaction:"
-        " postbag_begin or your own BEGIN IMMEDIATE");
+        "claim and finish need an open transaction: call postbag_begin or run"
+        " BEGIN IMMEDIATE");
 }
 
 static int check(const struct postbag_request *r, struct postbag_fault *why)
 {
     if (!is_between(r->consumer, 1, CONSUMER_MAX))
-        return postbag__fail(
-            why, POSTBAG_EINVAL, "request: consumer has 1..64 bytes of UTF-8");
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "request: consumer must be 1..64 bytes of UTF-8");
     if (!is_between(r->source, 0, NAME_MAX_BYTES))
         return postbag__fail(why, POSTBAG_EINVAL,
-            "request: source has at most 255 bytes of UTF-8");
+            "request: source must be at most 255 bytes of UTF-8");
     if (r->id == NULL || r->id_len < 1)
         return postbag__fail(
-            why, POSTBAG_EINVAL, "request: id has 1 byte or more");
+            why, POSTBAG_EINVAL, "request: id must not be empty");
     if (r->content == NULL && r->content_len > 0)
         return postbag__fail(
             why, POSTBAG_EINVAL, "request: content is NULL, but has a length");
@@ -170,7 +170,7 @@ int postbag_inbox_claim(struct postbag_writer *w,
         err = postbag__adopt(&found, sizeof(found), out);
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err,
-            "claim: a struct_size is not set, or unknown fields are");
+            "claim: struct_size is not set, or unknown fields are set");
     size = out->struct_size;
     memset(&found, 0, sizeof(found));
     found.struct_size = size;
@@ -220,7 +220,7 @@ int postbag_inbox_finish(struct postbag_writer *w, int64_t arrival,
         return POSTBAG_EINVAL;
     if (result_len > POSTBAG_RESULT_MAX)
         return postbag__fail(&w->db.fault, POSTBAG_ETOOBIG,
-            "a result has at most %d bytes", POSTBAG_RESULT_MAX);
+            "a result must be at most %d bytes", POSTBAG_RESULT_MAX);
     err = check_transaction(w);
     return err == POSTBAG_OK ? finish(w, arrival, result, result_len) : err;
 }

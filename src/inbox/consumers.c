@@ -17,7 +17,7 @@ static int check(const struct consumers *c, const struct consumer *one,
     if (one->name == NULL || one->name[0] == '\0' ||
         strnlen(one->name, NAME_MAX_BYTES + 1) > NAME_MAX_BYTES)
         return postbag__fail(
-            why, POSTBAG_EINVAL, "consumer: the name has 1..64 bytes");
+            why, POSTBAG_EINVAL, "consumer: the name must be 1..64 bytes");
     if (!postbag__filter_is_valid(one->filter))
         return postbag__fail(why, POSTBAG_EINVAL,
             "consumer %s: this is not a topic filter", one->name);

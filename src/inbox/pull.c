@@ -115,7 +115,7 @@ int postbag_inbox_next(
     err = postbag__adopt(&found, sizeof(found), out);
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &w->db.fault, err, "next: struct_size is not of this library");
+            &w->db.fault, err, "next: unsupported struct_size");
     size = out->struct_size;
     postbag__inbox_open(&store, &w->db);
     err = find(w, &store, consumer, &found);
@@ -227,7 +227,7 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     err = postbag__adopt(&mine, sizeof(mine), how == NULL ? &defaults : how);
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &w->db.fault, err, "put off: struct_size is not of this library");
+            &w->db.fault, err, "put off: unsupported struct_size");
     err = take_options(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag_begin(w);

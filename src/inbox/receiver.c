@@ -336,12 +336,12 @@ static int check_room(
         return POSTBAG_OK;
     if (before->max_rows > 0 && before->rows >= before->max_rows)
         return postbag__fail(&r->db.fault, POSTBAG_EFULL,
-            "inbox is full: %lld commands and claims are not done, which is"
+            "inbox is full: %lld unfinished commands and claims reach"
             " inbox_max_rows",
             (long long)before->rows);
     if (before->max_bytes > 0 && before->bytes >= before->max_bytes)
         return postbag__fail(&r->db.fault, POSTBAG_EFULL,
-            "inbox is full: %lld bytes of commands are not done, which is"
+            "inbox is full: %lld bytes of unfinished commands reach"
             " inbox_max_bytes",
             (long long)before->bytes);
     return POSTBAG_OK;

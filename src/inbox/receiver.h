@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Accepts commands: on disk before the PUBACK, or not acknowledged.
+ * Stores incoming commands: each is on disk before its PUBACK, or is not
+ * acknowledged.  duplicates.h tells new commands from redelivered ones.
  *
- * accept runs on the transport's callback thread, one call at a time, on a
- * connection of its own.  It waits for its turn at the gate, where the worker,
- * which writes back to back, would else starve it, and then for SQLite's lock:
- * for accept_ms at most in all, because the transport may hold a lock of its
- * own.
+ * accept runs on the transport's callback thread, one call at a time, with its
+ * own database connection.  It queues at the write gate, because a worker that
+ * commits back to back would otherwise starve it, and then waits for SQLite's
+ * lock.  Both waits together last at most accept_ms, because the transport may
+ * hold a lock of its own.
  */
 #ifndef POSTBAG_SRC_RECEIVER_H
 #define POSTBAG_SRC_RECEIVER_H

@@ -180,8 +180,8 @@ int postbag_reply(struct postbag_writer *w, const struct postbag_command *cmd,
     if (w == NULL || cmd == NULL || m == NULL)
         return POSTBAG_EINVAL;
     if (postbag__adopt(&reply, sizeof(reply), m) != POSTBAG_OK)
-        return postbag__fail(&w->db.fault, POSTBAG_EVERSION,
-            "reply: struct_size is not that of this library");
+        return postbag__fail(
+            &w->db.fault, POSTBAG_EVERSION, "reply: unsupported struct_size");
     err = put(w, cmd, &reply, &id);
     if (err == POSTBAG_OK)
         err = save(&w->db, cmd->arrival, &reply, &id);
