@@ -19,7 +19,6 @@
 #include "base/error.h"
 #include "base/jsonobject.h"
 #include "base/mem.h"
-#include "base/printable.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db.h"
