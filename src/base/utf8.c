@@ -116,9 +116,7 @@ static int is_invisible(uint32_t code)
            (code >= 0x2060 && code <= 0x206f) || code == 0xfeff;
 }
 
-/* Bytes of the first character; 0 if it is malformed, a control character or
- * invisible. */
-static size_t printable_length(const char *text)
+size_t postbag__utf8_printable(const char *text)
 {
     const unsigned char *p = (const unsigned char *)text;
     size_t n = character(p, strnlen(text, 4));
@@ -135,7 +133,7 @@ void postbag__printable(char *out, size_t size, const char *text)
     size_t used = 0;
 
     while (*text != '\0') {
-        size_t n = printable_length(text);
+        size_t n = postbag__utf8_printable(text);
         size_t taken = n == 0 ? 1 : n;
 
         if (used + taken >= size)

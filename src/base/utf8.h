@@ -9,6 +9,9 @@
  * the empty text is.  postbag_is_mqtt_text (transport.h) asks for more. */
 int postbag__utf8_is_valid(const char *text, size_t len);
 
+/* Bytes of the first character; 0 if it is malformed, a control character or
+ * invisible. */
+size_t postbag__utf8_printable(const char *text);
 /* Copies at most size - 1 bytes, cut between characters.  Malformed bytes and
  * those of control or invisible characters become '?'. */
 void postbag__printable(char *out, size_t size, const char *text);
