@@ -111,7 +111,7 @@ void postbag__inbound_flush(struct inbound *in, int64_t now_us)
 {
     postbag__qos0_step(&in->qos0, in->receiver, now_us);
     if (in->receiver != NULL)
-        in->log_us = postbag__receiver_tell(in->receiver, now_us);
+        in->log_us = postbag__receiver_log(in->receiver, now_us);
 }
 
 int64_t postbag__inbound_deadline(const struct inbound *in)

@@ -138,7 +138,7 @@ void postbag__receiver_close(struct receiver *r)
     if (r == NULL)
         return;
     r->log_limit.next_us = 0; /* log what the rate limit has held back */
-    (void)postbag__receiver_tell(r, 0);
+    (void)postbag__receiver_log(r, 0);
     postbag_writer_close(r->writer);
     postbag__identifier_close(&r->identifier);
     postbag__deferral_close(&r->deferral);
@@ -525,7 +525,7 @@ int postbag__receiver_accept(
                              : postbag__receiver_refuse(r, generation, err);
 }
 
-int64_t postbag__receiver_tell(struct receiver *r, int64_t now_us)
+int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
 {
     uint32_t conflicts = atomic_load(&r->conflicts) - r->logged_conflicts;
     uint32_t dead = atomic_load(&r->dead) - r->logged_dead;

@@ -50,10 +50,9 @@ POSTBAG_CHECK int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);
 int postbag__receiver_refuse(struct receiver *r, uint32_t generation, int err);
 
-/* Tell the log of commands that no handler will see: the first at once, then
- * how many came together.  Returns when there is more to say; INT64_MAX: no
- * time.  The engine's thread. */
-int64_t postbag__receiver_tell(struct receiver *r, int64_t now_us);
+/* Log commands that were stored as dead: the first at once, then a count each
+ * minute.  Returns when to call again, or INT64_MAX.  The engine's thread. */
+int64_t postbag__receiver_log(struct receiver *r, int64_t now_us);
 /* Any thread. */
 void postbag__receiver_counts(struct receiver *r, struct receiver_counts *out);
 /* When no event can come any more.  NULL is fine. */

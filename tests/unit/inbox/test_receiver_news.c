@@ -21,7 +21,7 @@ static void keep_lines(void *ctx, const struct postbag_log_line *line)
 }
 
 /* As many as come; of the last of them it tells at the end. */
-static void test_receiver_tells_of_the_dead_once_a_minute(void **state)
+static void test_receiver_logs_dead_commands_once_a_minute(void **state)
 {
     enum { MINUTE_US = 60 * 1000 * 1000 };
     static const char dead[] =
@@ -36,16 +36,16 @@ static void test_receiver_tells_of_the_dead_once_a_minute(void **state)
     world_add(w, "b", "cmd/+", never, NULL);
     w->log = (struct log){.write = keep_lines, .ctx = lines};
     world_open_receiver(w, 100);
-    assert_true(postbag__receiver_tell(w->receiver, 5) == INT64_MAX);
+    assert_true(postbag__receiver_log(w->receiver, 5) == INT64_MAX);
     for (char i = 'a'; i < 'h'; i++) {
         f.payload = &i;
         assert_ok(postbag__receiver_accept(w->receiver, 1, &f));
         if (i < 'f')
-            (void)postbag__receiver_tell(w->receiver, i);
+            (void)postbag__receiver_log(w->receiver, i);
     }
-    assert_true(postbag__receiver_tell(w->receiver, 200) == 'a' + MINUTE_US);
+    assert_true(postbag__receiver_log(w->receiver, 200) == 'a' + MINUTE_US);
     assert_true(
-        postbag__receiver_tell(w->receiver, 'a' + MINUTE_US) == INT64_MAX);
+        postbag__receiver_log(w->receiver, 'a' + MINUTE_US) == INT64_MAX);
     assert_ok(world_deliver_on(w, "cmd/x", "1", NULL, "open"));
     assert_ok(world_deliver_on(w, "cmd/x", "1", NULL, "close"));
     postbag__receiver_close(w->receiver);
@@ -61,7 +61,7 @@ static void test_receiver_tells_of_the_dead_once_a_minute(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_receiver_tells_of_the_dead_once_a_minute),
+        cmocka_unit_test(test_receiver_logs_dead_commands_once_a_minute),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
