@@ -7,10 +7,10 @@
 #include "common/error.h"
 
 const struct group groups[] = {
-    {"dead", "Messages that were given up."},
-    {"lost", "Messages that were dropped."},
+    {"dead", "Messages that are no longer retried."},
+    {"lost", "Dropped messages."},
     {"dest", "Destinations."},
-    {"inbox", "Commands that came in."},
+    {"inbox", "Received commands."},
 };
 const int group_count = sizeof(groups) / sizeof(groups[0]);
 
@@ -22,25 +22,25 @@ int command_is_of(const struct command *command, const char *group)
 }
 
 const struct exit_row exit_rows[EXITS] = {
-    [CLI_OK] = {"ok", "done"},
-    [CLI_ERROR] = {"error", "an error that the others do not name"},
-    [CLI_USAGE] = {"usage", "wrong usage: a word or an option"},
+    [CLI_OK] = {"ok", "success"},
+    [CLI_ERROR] = {"error", "any other error"},
+    [CLI_USAGE] = {"usage", "invalid argument or option"},
     [CLI_NOT_FOUND] = {"not found",
-        "the file, the destination, the message or the command is not there"},
+        "the file, destination, message or command does not exist"},
     [CLI_LOCKED] = {"locked", "the database stayed locked"},
     [CLI_REFUSED] = {"refused",
-        "the broker, or its profile, refused us or a message"},
+        "the broker or its profile refused the connection or a message"},
     [CLI_UNSOUND] = {"unsound",
-        "something is wrong with the database, or not all of it could be read"},
-    [CLI_UNKNOWN] = {"unknown",
-        "the storage failed, and nobody knows whether it was done: the line on"
-        " standard error says what tells"},
+        "the database has problems, or part of it is unreadable"},
+    [CLI_UNKNOWN] = {"unknown", "the storage failed and the result is unknown; "
+                                "the error message says how to check"},
 };
 
 const struct exit_row check_exit_rows[CHECK_EXITS] = {
-    [CHECK_OK] = {"ok", "nothing was found"},
-    [CHECK_WARNING] = {"warning", "somebody should look"},
-    [CHECK_CRITICAL] = {"critical", "messages do not leave, or are refused"},
+    [CHECK_OK] = {"ok", "no problem was found"},
+    [CHECK_WARNING] = {"warning", "a problem needs attention"},
+    [CHECK_CRITICAL] = {"critical",
+        "messages are not being sent, or are refused"},
     [CHECK_UNKNOWN] = {"unknown",
-        "wrong usage, or the database or the relay's state cannot be read"},
+        "invalid usage, or the database or the relay's state cannot be read"},
 };

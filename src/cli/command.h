@@ -7,20 +7,21 @@
 #include "common/args.h"
 
 struct command {
-    const char *name;  /* one word or two */
-    const char *words; /* for the usage line; DB is a file, SHELL of SHELLS */
+    const char *name;  /* one or two words */
+    const char *words; /* positional arguments, for the usage line */
     int min_words, max_words;
-    const char *flags; /* names of its options, each between blanks */
-    const char *exits; /* digits: how it can end but for 0, 1 and 2; NULL: with
-                          an enum check_code */
-    const char *example; /* for a shell */
-    const char *help;    /* the first line says it in short */
+    const char *flags; /* flag names, with a space on both sides */
+    const char
+        *exits; /* possible exit codes besides 0, 1 and 2, as digits; NULL: enum
+     * check_code */
+    const char *example; /* a shell command line */
+    const char *help;    /* the first line is the summary */
     int (*run)(const struct args *args);
 };
 
 #define SHELLS "bash, zsh, fish"
 
-/* Commands of two words. */
+/* A group holds the two-word commands that share their first word. */
 struct group {
     const char *name, *help;
 };
@@ -28,7 +29,7 @@ struct group {
 extern const struct group groups[];
 extern const int group_count;
 
-/* Is it one of the commands that begin with this word? */
+/* Whether the command belongs to the group. */
 int command_is_of(const struct command *command, const char *group);
 
 /* The exit codes; the index is the code. */

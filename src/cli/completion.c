@@ -8,12 +8,12 @@
 #include "common/error.h"
 #include "flags.h"
 
-/* What completes a value, or a word of a command. */
+/* What the shell offers for a flag's value or a positional argument. */
 enum completed_by { BY_NOTHING, BY_FILES, BY_FOLDERS, BY_LIST };
 
 struct completion {
     enum completed_by by;
-    char list[128]; /* BY_LIST: with blanks between */
+    char list[128]; /* BY_LIST: separated by spaces */
 };
 
 /* "a, b" becomes "a b". */
@@ -128,7 +128,7 @@ static void bash_completion(const struct completion *c)
     (void)printf("'%s'", c->by == BY_LIST ? c->list : names[c->by]);
 }
 
-/* The words that may come first, or second of a group. */
+/* The commands of a group, or with NULL the top-level commands and groups. */
 static void bash_names(const struct command *commands, const char *group)
 {
     const char *before = "";
@@ -291,7 +291,7 @@ static void zsh_name(const char *name, const char *help)
     (void)printf("'\n");
 }
 
-/* The words that may come first, or second of a group. */
+/* The commands of a group, or with NULL the top-level commands and groups. */
 static void zsh_names(const struct command *commands, const char *group)
 {
     (void)printf("        commands=(\n");
@@ -356,12 +356,12 @@ static void zsh_script(const struct command *commands)
 static const char fish_head[] =
     "# fish completion for postbag, by: postbag completion fish\n"
     "\n"
-    "function __postbag_is -d 'Are these the words before this one?'\n"
+    "function __postbag_is -d 'Test whether these are all previous words'\n"
     "    set -l words (commandline -opc)\n"
     "    test \"$words[2..]\" = \"$argv\"\n"
     "end\n"
     "\n"
-    "function __postbag_begins -d 'Are these the first words?'\n"
+    "function __postbag_begins -d 'Test whether these are the first words'\n"
     "    set -l words (commandline -opc)\n"
     "    set -l last (math 1 + (count $argv))\n"
     "    test (count $words) -ge $last\n"
@@ -451,7 +451,7 @@ int completion_print(const struct command *commands, const char *shell)
     else if (strcmp(shell, "fish") == 0)
         fish_script(commands);
     else
-        return cli_complain(CLI_USAGE,
-            "there is completion for " SHELLS ", not for \"%s\"", shell);
+        return cli_complain(
+            CLI_USAGE, "unknown shell \"%s\": choose one of " SHELLS, shell);
     return CLI_OK;
 }

@@ -23,152 +23,158 @@ const struct flag flags[] = {
 #define SPAN(name) \
     FLAG_SPAN, offsetof(struct args, name), 1, INT32_MAX *INT64_C(86400)
     {"output", 'o', TEXT(output),
-        {"FORMAT", "table, json, jsonl", "how to print"}},
+        {"FORMAT", "table, json, jsonl", "output format"}},
     {"no-color", 0, SWITCH(no_color),
-        {"", NULL, "no colours; so does the environment variable NO_COLOR"}},
-    {"dest", 0, TEXT(dest), {"NAME", NULL, "the destination; else main"}},
+        {"", NULL, "disable colours (or set NO_COLOR)"}},
+    {"dest", 0, TEXT(dest), {"NAME", NULL, "destination (default main)"}},
     {"wait", 0, MS(wait_ms), 1, 3600000,
-        {"MS", NULL, "longest wait for a locked database; else 5000"}},
+        {"MS", NULL, "maximum wait for a locked database (default 5000)"}},
     {"single-process", 0, SWITCH(single_process),
-        {"", NULL, "for storage without mmap; keeps others out"}},
+        {"", NULL, "exclusive access, for storage without mmap"}},
     {"sector-padding", 0, SWITCH(sector_padding),
-        {"", NULL, "for SD cards: commits fill whole sectors"}},
+        {"", NULL, "pad commits to whole sectors, for SD cards"}},
     {"max-payload", 0, SIZE(max_payload), 1, 16777216,
-        {"BYTES", NULL, "largest payload; else 65536"}},
+        {"BYTES", NULL, "maximum payload size (default 65536)"}},
     {"page-size", 0, SIZE(page_size), 512, 65536,
-        {"BYTES", NULL, "of a new database, a power of two; else 4096"}},
+        {"BYTES", NULL,
+            "page size of a new database, a power of two (default 4096)"}},
     {"size", 0, SIZE(size), 1, BENCH_MAX_PAYLOAD,
-        {"BYTES", NULL, "of a payload; else 256"}},
+        {"BYTES", NULL, "payload size (default 256)"}},
     {"per-day", 0, NUMBER(per_day), 1, 10000000,
-        {"N", NULL, "so many messages a day; else 86400"}},
+        {"N", NULL, "messages per day (default 86400)"}},
     {"ack-delay", 0, MS(ack_delay_ms), 1, 60000,
-        {"MS", NULL, "the relay's option ack_delay_ms"}},
+        {"MS", NULL, "value for the relay's option ack_delay_ms"}},
     {"prepare", 0, SIZE(prepare), 4194304, INT64_MAX,
         {"BYTES", NULL,
-            "lay it out in advance, so large, and 4 MiB of WAL; nobody may"
-            " have it open"}},
-    {"profile", 0, TEXT(profile),
-        {"NAME", POSTBAG_PROFILES, "the broker's rules"}},
-    {"message", 'm', TEXT(message), {"TEXT", NULL, "the payload"}},
-    {"file", 'f', TEXT(file), {"FILE", NULL, "the payload is in FILE"}},
+            "preallocate the database to this size, and 4 MiB of WAL; needs "
+            "exclusive access"}},
+    {"profile", 0, TEXT(profile), {"NAME", POSTBAG_PROFILES, "broker profile"}},
+    {"message", 'm', TEXT(message), {"TEXT", NULL, "payload text"}},
+    {"file", 'f', TEXT(file), {"FILE", NULL, "read the payload from FILE"}},
     {"lines", 0, SWITCH(lines),
-        {"", NULL, "each line of standard input, or FILE, is a message"}},
-    {"key", 0, TEXT(key), {"KEY", NULL, "messages of one key leave in order"}},
+        {"", NULL, "queue each line of stdin or FILE as a message"}},
+    {"key", 0, TEXT(key),
+        {"KEY", NULL, "messages with the same key are sent in order"}},
     {"key-version", 0, NUMBER(key_version), 1, INT64_MAX,
-        {"N", NULL, "so that consumers see gaps"}},
+        {"N", NULL, "version within the key, so consumers detect gaps"}},
     {"priority", 0, NUMBER(priority), 0, 3,
-        {"N", NULL, "0 bulk, 1 to 3 urgent"}},
-    {"type", 0, TEXT(type), {"TYPE", NULL, "the event's type"}},
+        {"N", NULL, "0 is bulk (default), 1 to 3 are urgent"}},
+    {"type", 0, TEXT(type), {"TYPE", NULL, "event type"}},
     {"content-type", 0, TEXT(content_type),
-        {"MIME", NULL, "the payload's type"}},
+        {"MIME", NULL, "media type of the payload"}},
     {"headers", 0, TEXT(headers),
-        {"JSON", NULL, "further attributes, an object of texts"}},
+        {"JSON", NULL, "extra attributes, as a JSON object of strings"}},
     {"coalesce", 0, TEXT(coalesce),
-        {"TEXT", NULL, "unsent, a newer one of this and the key replaces it"}},
-    {"retain", 0, SWITCH(retain),
-        {"", NULL, "the broker keeps it for later subscribers"}},
+        {"TEXT", NULL, "replace unsent messages with this TEXT and key"}},
+    {"retain", 0, SWITCH(retain), {"", NULL, "set the MQTT retain flag"}},
     {"ttl", 0, MS(ttl_ms), 1, INT64_MAX,
-        {"MS", NULL, "how long it is of use: the message expiry"}},
+        {"MS", NULL, "time until the message expires"}},
     {"state", 0, TEXT(state), {"STATE", ROW_STATES, "only rows in this state"}},
-    {"topic", 0, TEXT(topic), {"PREFIX", NULL, "only topics that begin so"}},
+    {"topic", 0, TEXT(topic), {"PREFIX", NULL, "only topics with this prefix"}},
     {"consumer", 0, TEXT(consumer),
         {"NAME", NULL, "only commands of this consumer"}},
     {"reason", 0, TEXT(reason),
         {"REASON",
             "ttl, limit, coalesced, detached, discarded, dead_overflow,"
             " damaged",
-            "only what was dropped for it"}},
+            "only this reason"}},
     {"limit", 0, NUMBER(limit), 1, INT64_MAX,
-        {"N", NULL, "at most so many rows; else 50"}},
+        {"N", NULL, "maximum number of rows (default 50)"}},
     {"after", 0, NUMBER(after), 0, INT64_MAX,
         {"N", NULL, "only rows after this number"}},
     {"from", 0, TEXT(from),
-        {"SEQ-or-TIME", NULL, "from this row on, or what was put since"}},
+        {"SEQ-or-TIME", NULL, "first sequence number, or earliest put time"}},
     {"to", 0, TEXT(to),
-        {"SEQ-or-TIME", NULL, "up to this row, or what was put until then"}},
+        {"SEQ-or-TIME", NULL, "last sequence number, or latest put time"}},
     {"payload", 0, TEXT(payload),
-        {"FORM", "text, hex, base64", "show the payload, too"}},
+        {"FORM", "text, hex, base64", "also show the payload"}},
     {"salvage", 0, TEXT(salvage),
-        {"OUT", NULL, "make this new database of all that can be read"}},
-    {"id", 0, TEXT(id), {"ID", NULL, "the message of this id"}},
+        {"OUT", NULL, "copy all readable rows to this new database"}},
+    {"id", 0, TEXT(id), {"ID", NULL, "the message with this id"}},
     {"seq", 0, NUMBER(seq), 1, INT64_MAX,
-        {"N", NULL, "the message of this number"}},
+        {"N", NULL, "the message with this sequence number"}},
     {"arrival", 0, NUMBER(arrival), 1, INT64_MAX,
-        {"N", NULL, "the command of this number"}},
-    {"all", 0, SWITCH(all), {"", NULL, "all of them"}},
+        {"N", NULL, "the command with this arrival number"}},
+    {"all", 0, SWITCH(all), {"", NULL, "all that are dead"}},
     {"yes", 0, SWITCH(yes),
-        {"", NULL, "do it; else it asks, or is refused without a terminal"}},
+        {"", NULL, "do not ask; required without a terminal"}},
     {"run-dir", 0, TEXT(run_dir),
-        {"DIR", NULL, "the relay's option run_dir; else /run/postbag"}},
-    {"config", 'c', TEXT(config), {"FILE", NULL, "the configuration"}},
-    {"uri", 0, TEXT(uri), {"URI", NULL, "the broker, as in tcp://host:1883"}},
+        {"DIR", NULL, "the relay's run_dir (default /run/postbag)"}},
+    {"config", 'c', TEXT(config), {"FILE", NULL, "configuration file"}},
+    {"uri", 0, TEXT(uri),
+        {"URI", NULL, "broker address, such as tcp://host:1883"}},
     {"check", 0, SWITCH(check),
-        {"", NULL, "validate and end; no connection, no writes"}},
+        {"", NULL, "validate only; no connection and no writes"}},
     {"options", 0, SWITCH(options),
-        {"", NULL, "print what may stand in the configuration (Markdown)"}},
+        {"", NULL, "list the configuration options as Markdown"}},
     {"contract", 0, SWITCH(contract),
-        {"", NULL, "end the update: no way back to older versions"}},
+        {"", NULL, "finish the upgrade; older versions stop working"}},
     {"once", 0, SWITCH(once),
         {"", NULL,
-            "end when all has been sent; waits for the broker as long as it"
-            " takes"}},
-    {"follow", 'f', SWITCH(follow), {"", NULL, "go on with those that come"}},
+            "exit when everything is sent; waits for the broker without a time "
+            "limit"}},
+    {"follow", 'f', SWITCH(follow), {"", NULL, "keep printing new messages"}},
     {"interval", 0, MS(interval_ms), 10, 3600000,
-        {"MS", NULL, "between two looks; else 1000"}},
+        {"MS", NULL, "time between updates (default 1000)"}},
     {"count", 0, NUMBER(count), 1, INT64_MAX,
-        {"N", NULL, "end after so many looks"}},
-    {"out", 0, TEXT(out), {"FILE", NULL, "replace this file, in one step"}},
+        {"N", NULL, "exit after N updates"}},
+    {"out", 0, TEXT(out),
+        {"FILE", NULL, "write to FILE, replacing it atomically"}},
     {"warn-age", 0, SPAN(warn_age_s),
-        {"SPAN", NULL, "warn when a message has waited so long; else 5m"}},
-    {"crit-age", 0, SPAN(crit_age_s), {"SPAN", NULL, "critical; else 1h"}},
+        {"SPAN", NULL, "warn at this message age (default 5m)"}},
+    {"crit-age", 0, SPAN(crit_age_s),
+        {"SPAN", NULL, "critical at this message age (default 1h)"}},
     {"warn-dead", 0, NUMBER(warn_dead), 1, UINT32_MAX,
-        {"N", NULL, "warn at so many dead messages or commands; else 1"}},
+        {"N", NULL, "warn at N dead messages or commands (default 1)"}},
     {"crit-dead", 0, NUMBER(crit_dead), 1, UINT32_MAX,
-        {"N", NULL, "critical; else 100"}},
+        {"N", NULL, "critical at N dead ones (default 100)"}},
     {"warn-wal", 0, SIZE(warn_wal), 1, UINT32_MAX,
-        {"BYTES", NULL, "warn when the WAL holds so much; else 16 MiB"}},
+        {"BYTES", NULL, "warn at this WAL usage (default 16 MiB)"}},
     {"crit-wal", 0, SIZE(crit_wal), 1, UINT32_MAX,
-        {"BYTES", NULL, "critical; else 64 MiB"}},
+        {"BYTES", NULL, "critical at this WAL usage (default 64 MiB)"}},
     {"offline", 0, SPAN(offline_s),
-        {"SPAN", NULL, "so long without a connection is fine; else none is"}},
-    {"help", 'h', SWITCH(help), {"", NULL, "this text"}},
+        {"SPAN", NULL, "tolerated time without a connection (default 0)"}},
+    {"help", 'h', SWITCH(help), {"", NULL, "show this help"}},
 };
 enum { FLAG_COUNT = sizeof(flags) / sizeof(flags[0]) };
 const int flag_count = FLAG_COUNT;
 
-/* Where an option is another thing than its name says elsewhere. */
+/* Flags that have a different meaning for one command. */
 static const struct meaning {
     const char *command, *flag;
     struct flag_use use;
 } meanings[] = {
     {"init", "dest",
-        {"NAME", NULL, "the destination that --profile is for; else main"}},
-    {"put", "dest", {"NAME", NULL, "only for this destination; else for all"}},
-    {"put", "id",
-        {"ID", NULL, "a UUID, of an attempt before or yours; else new"}},
-    {"status", "dest", {"NAME", NULL, "only this destination; else all"}},
-    {"check", "dest", {"NAME", NULL, "only this destination; else all"}},
-    {"top", "dest", {"NAME", NULL, "only this destination; else all"}},
-    {"metrics", "dest", {"NAME", NULL, "only this destination; else all"}},
-    {"tail", "limit", {"N", NULL, "begin so many before the end; else 10"}},
-    {"bench", "count", {"N", NULL, "measure so many commits; else 1024"}},
+        {"NAME", NULL, "destination for --profile (default main)"}},
+    {"put", "dest",
+        {"NAME", NULL, "send only to this destination (default all)"}},
+    {"put", "id", {"ID", NULL, "message UUID, for safe retries (default new)"}},
+    {"status", "dest", {"NAME", NULL, "only this destination (default all)"}},
+    {"check", "dest", {"NAME", NULL, "only this destination (default all)"}},
+    {"top", "dest", {"NAME", NULL, "only this destination (default all)"}},
+    {"metrics", "dest", {"NAME", NULL, "only this destination (default all)"}},
+    {"tail", "limit",
+        {"N", NULL, "start with the last N messages (default 10)"}},
+    {"bench", "count",
+        {"N", NULL, "number of commits to measure (default 1024)"}},
     {"doctor", "config",
-        {"FILE", NULL, "a relay's: connect to its broker, if none runs"}},
+        {"FILE", NULL,
+            "relay configuration; tests its broker if no relay is running"}},
     {"dest add", "from",
-        {"WHERE", "now, oldest", "what waits for it; else now"}},
+        {"WHERE", "now, oldest", "where it starts (default now)"}},
     {"inbox ls", "state",
         {"STATE", "due, deferred, done, dead, claimed",
             "only rows in this state"}},
-    {"inbox show", "id", {"ID", NULL, "the commands of this id"}},
-    {"inbox requeue", "id", {"ID", NULL, "the command of this id"}},
-    {"inbox discard", "id", {"ID", NULL, "the command of this id"}},
-    {"archive", "to",
-        {"FILE", NULL, "append to this file; -: standard output"}},
-    {"replay", "limit", {"N", NULL, "at most so many rows; else 1000"}},
+    {"inbox show", "id", {"ID", NULL, "the commands with this id"}},
+    {"inbox requeue", "id", {"ID", NULL, "the command with this id"}},
+    {"inbox discard", "id", {"ID", NULL, "the command with this id"}},
+    {"archive", "to", {"FILE", NULL, "append to FILE; - is standard output"}},
+    {"replay", "limit",
+        {"N", NULL, "maximum number of messages (default 1000)"}},
 };
 enum { MEANINGS = sizeof(meanings) / sizeof(meanings[0]) };
 
-/* Is it in a list of words, each between blanks? */
+/* Whether word is in list, with a space on both sides. */
 static int has_word(const char *list, const char *word)
 {
     size_t len = strlen(word);
@@ -196,7 +202,7 @@ struct flag_use flag_use(const struct flag *flag, const struct command *command)
         if (strcmp(meanings[i].command, command->name) == 0 &&
             strcmp(meanings[i].flag, flag->name) == 0)
             return meanings[i].use;
-    /* CSV has room for lists only */
+    /* Only lists can be printed as CSV. */
     if (strcmp(flag->name, "output") == 0 && has_word(command->flags, "csv"))
         use.values = FORMATS;
     return use;
@@ -271,7 +277,7 @@ static void list_options(
     *letters = '\0';
 }
 
-/* code is one that list_options gave to getopt_long. */
+/* code is a value that list_options gave to getopt_long. */
 static const struct flag *flag_of(const struct command *command, int code)
 {
     int i = 0;
@@ -291,8 +297,8 @@ static int set_number(int64_t *field, const struct flag *f, const char *text)
         const char *what, *unit;
     } kinds[] = {
         [FLAG_NUMBER] = {QUANTITY_COUNT, "a number", ""},
-        [FLAG_MS] = {QUANTITY_MS, "a span", " ms"},
-        [FLAG_SPAN] = {QUANTITY_SECONDS, "a span", " s"},
+        [FLAG_MS] = {QUANTITY_MS, "a number", " ms"},
+        [FLAG_SPAN] = {QUANTITY_SECONDS, "a number", " s"},
         [FLAG_SIZE] = {QUANTITY_BYTES, "a number", " bytes"},
     };
     enum quantity kind = kinds[f->kind].kind;
@@ -350,10 +356,11 @@ static int take_words(
     int count = argc - optind;
 
     if (count < command->min_words)
-        return cli_complain(CLI_USAGE, "something is missing: postbag %s %s",
+        return cli_complain(CLI_USAGE, "missing argument: postbag %s %s",
             command->name, command->words);
     if (count > command->max_words)
-        return cli_complain(CLI_USAGE, "\"%s\" is too much: postbag %s %s",
+        return cli_complain(CLI_USAGE,
+            "unexpected argument \"%s\": postbag %s %s",
             argv[optind + command->max_words], command->name, command->words);
     for (int i = 0; i < count; i++)
         out->words[i] = argv[optind + i];
@@ -373,7 +380,7 @@ int args_parse(
     list_options(command, longs, letters);
     opterr = 1;
     while (!bad) {
-        /* before any thread starts */
+        /* No other thread runs yet. */
         code = getopt_long(/* NOLINT(concurrency-mt-unsafe) */
             argc, argv, letters, longs, NULL);
         if (code == -1)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of options on the command line; a command names those it takes. */
+/* The table of command-line flags, and the parser that uses it.  Each command
+ * names the flags that it accepts. */
 #ifndef POSTBAG_CLI_FLAGS_H
 #define POSTBAG_CLI_FLAGS_H
 
@@ -19,10 +20,10 @@ enum flag_kind {
     FLAG_SIZE
 };
 
-/* What an option is to a command. */
+/* How a flag is described for one command. */
 struct flag_use {
-    const char *value;  /* for people; FILE, OUT and DIR name a file */
-    const char *values; /* all that it can be: "a, b, c"; NULL: anything */
+    const char *value;  /* placeholder; FILE, OUT and DIR are paths */
+    const char *values; /* allowed values as "a, b, c"; NULL: any */
     const char *help;
 };
 
@@ -32,13 +33,13 @@ struct flag {
     enum flag_kind kind;
     size_t offset; /* in struct args */
     int64_t min, max;
-    struct flag_use use; /* if the command says nothing else */
+    struct flag_use use; /* unless the command overrides it */
 };
 
 extern const struct flag flags[];
 extern const int flag_count;
 
-/* Does the command take it? */
+/* Whether the command accepts the flag. */
 int flag_is_of(const struct flag *flag, const struct command *command);
 struct flag_use flag_use(
     const struct flag *flag, const struct command *command);

@@ -103,8 +103,8 @@ static void put_exits(FILE *to)
 void help_usage(FILE *to, const char *group)
 {
     (void)fprintf(to,
-        "Usage: postbag %s%sCOMMAND ...   COMMAND --help tells more.  DB: the"
-        " database\n",
+        "Usage: postbag %s%sCOMMAND ...   (DB is the database; see COMMAND "
+        "--help)\n",
         group == NULL ? "" : group, group == NULL ? "" : " ");
     for (int i = 0; command_table[i].name != NULL; i++)
         if (group == NULL ? strchr(command_table[i].name, ' ') == NULL

@@ -17,7 +17,7 @@ static int is_group(const char *word)
     return 0;
 }
 
-/* How many words of argv name the command; 0: none. */
+/* The number of words in argv that name the command; 0: no match. */
 static int match(const struct command *command, int argc, char **argv)
 {
     const char *space = strchr(command->name, ' ');
@@ -32,8 +32,8 @@ static int match(const struct command *command, int argc, char **argv)
     return argc > 2 && strcmp(argv[2], space + 1) == 0 ? 2 : 0;
 }
 
-/* Has a line on stderr said what is wrong?  What verify finds is output. */
-static int is_told(int code)
+/* Whether an error is already on stderr.  verify's findings go to stdout. */
+static int is_reported(int code)
 {
     return code != CLI_OK && code != CLI_UNSOUND;
 }
@@ -42,9 +42,10 @@ static int finish_output(int code)
 {
     if (fflush(stdout) != 0)
         return cli_errno(CLI_ERROR, "output");
-    /* by now errno is of something else */
+    /* errno is stale by now */
     if (ferror(stdout))
-        return cli_complain(CLI_ERROR, "output: not all of it was written");
+        return cli_complain(
+            CLI_ERROR, "output: the write failed, so it is incomplete");
     return code;
 }
 
@@ -65,11 +66,11 @@ static int run(
         help_command(command);
     else
         code = command->run(&args);
-    return is_told(code) ? code : finish_output(code);
+    return is_reported(code) ? code : finish_output(code);
 }
 
-/* Before, between and behind the words of a command --help is of that command
- * or group; what follows them is getopt's. */
+/* Remove help, --help or -h from before or between the words of the command's
+ * name.  getopt handles later ones.  Returns whether one was found. */
 static int take_help(int *argc, char **argv)
 {
     for (int i = 1; i < *argc && i <= 2; i++) {
@@ -83,7 +84,7 @@ static int take_help(int *argc, char **argv)
     return 0;
 }
 
-/* The words name no command. */
+/* Print the usage when the arguments name no command. */
 static int explain(int wants_help, int argc, char **argv)
 {
     const char *group = argc > 1 && is_group(argv[1]) ? argv[1] : NULL;
@@ -94,9 +95,9 @@ static int explain(int wants_help, int argc, char **argv)
     }
     if (group != NULL && argc == 2)
         (void)cli_complain(
-            CLI_USAGE, "something is missing: postbag %s COMMAND", group);
+            CLI_USAGE, "missing argument: postbag %s COMMAND", group);
     else if (argc > 1)
-        (void)cli_complain(CLI_USAGE, "there is no command \"%s%s%s\"", argv[1],
+        (void)cli_complain(CLI_USAGE, "unknown command \"%s%s%s\"", argv[1],
             argc > 2 ? " " : "", argc > 2 ? argv[2] : "");
     help_usage(stderr, group);
     return CLI_USAGE;

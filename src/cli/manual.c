@@ -182,25 +182,24 @@ static void put_first_page(const struct command *commands)
     put_section("SYNOPSIS");
     (void)puts("*postbag* _COMMAND_ ...");
     put_section("DESCRIPTION");
-    (void)puts("Messages that an application put into its own SQLite database,"
-               " and commands that came in by MQTT:\n"
-               "looks after both, with or without a running relay, and is one"
-               " itself.");
+    (void)puts("Inspects and manages the outbox and inbox in an application's "
+               "SQLite database, with or without a running relay.\n"
+               "*postbag relay* sends the queued messages to an MQTT broker.");
     put_commands(commands);
     put_section("OUTPUT");
-    (void)puts("Lists and reports are for people, or with *-o* for scripts;"
-               " names of fields stay.\nTimes are UTC.  Control characters are"
-               " escaped.  Payloads are shown only if asked for.");
+    (void)puts("Lists and reports are plain text by default.  For scripts, use "
+               "*-o*; its field names are stable.\nTimes are UTC.  Control "
+               "characters are escaped.  Payloads are shown only on request.");
     put_section("EXIT STATUS");
     for (int i = 0; i < EXITS; i++)
         put_exit(exit_rows, i);
     put_section("ENVIRONMENT");
     put_term("NO_COLOR");
-    (void)puts("If it is set and not empty: no colours, as with *--no-color*."
-               "  Only terminals get any.");
+    (void)puts("If it is set and not empty, colours are off, as with "
+               "*--no-color*.  Colours are used only on terminals.");
     put_section("FILES");
     put_term("/run/postbag");
-    (void)puts("What relays tell of themselves (option run_dir).");
+    (void)puts("The live state of running relays (option run_dir).");
     put_section("SEE ALSO");
     (void)puts("*postbag-relay*(5)");
 }
@@ -239,22 +238,23 @@ static void put_options(const char *section)
 static void put_relay_page(void)
 {
     begin_page("postbag-relay", 5);
-    (void)puts("the configuration of postbag relay");
+    (void)puts("configuration file of postbag relay");
     put_section("DESCRIPTION");
     (void)puts(
-        "Lines of *key = value* below *[postbag]* and *[mqtt]*.\n"
-        "A # or ; after a blank begins a comment, but not the # of a topic"
-        " filter.  Quotes around a value are taken off.  An empty value, or"
-        " none for a text without a default, means not given.\n"
-        "In client_id, username, psk_identity, source, passwords, will_payload"
-        " and paths that exist as written, quotes, # and none are part of the"
-        " value, with a warning.\n"
-        "Durations may be written as 500ms, 90s, 5m, 2h or 7d, sizes as 64K or"
-        " 16M, and 0 and 1 as false and true.\n"
-        "Unknown keys and wrong values are errors.  A file that holds a"
-        " password must be readable to its owner only, and what"
-        " password_file, key_file and psk_file name must not be"
-        " everybody's.");
+        "The file has *key = value* lines in the sections *[postbag]* and "
+        "*[mqtt]*.\n"
+        "A # or ; after a space starts a comment, except for the # of a topic "
+        "filter.  Quotes around a value are removed.  An empty value leaves "
+        "the option unset; so does none, for a text option without a default.\n"
+        "In client_id, username, psk_identity, source, passwords, will_payload "
+        "and paths that exist as written, quotes, # and none are part of the "
+        "value, and the relay logs a warning.\n"
+        "Durations may be written as 500ms, 90s, 5m, 2h or 7d, sizes as 64K or "
+        "16M, and 0 and 1 as false and true.\n"
+        "Unknown keys and invalid values are errors.  Only the owner may have "
+        "access to a file that contains a password.  The files named by "
+        "password_file, key_file and psk_file must give no access to other "
+        "users.");
     put_options("postbag");
     put_options("mqtt");
     put_section("EXAMPLE");
@@ -311,6 +311,6 @@ int manual_print(const struct command *commands, const char *page)
         put_command_page(c);
     else
         return cli_complain(CLI_NOT_FOUND,
-            "there is no page \"%s\": postbag manual lists them", page);
+            "there is no page \"%s\": run postbag manual for a list", page);
     return CLI_OK;
 }

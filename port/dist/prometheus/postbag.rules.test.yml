@@ -14,7 +14,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: A message has waited for longer than its objective of 15 minutes
+              summary: A message has been waiting for more than 15 minutes
 
   - interval: 1m
     input_series:
@@ -42,7 +42,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: More is put than drained, though the link is up
+              summary: The backlog is growing although the relay is connected
 
   - interval: 1m
     input_series:
@@ -56,7 +56,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: Messages were given up
+              summary: Messages are dead and no longer retried; see postbag dead ls
 
   - interval: 1m
     input_series:
@@ -74,7 +74,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: Commands were given up
+              summary: Commands are dead and no longer retried; see postbag inbox ls
 
   - interval: 1m
     input_series:
@@ -88,7 +88,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
-              summary: There is no connection to the broker, or no relay
+              summary: The relay is not connected to the broker, or is not running
 
   - interval: 1m
     input_series:
@@ -102,7 +102,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: Checkpoints do not get through
+              summary: The WAL exceeds 16 MiB because checkpoints are not completing
 
   - interval: 1m
     input_series:
@@ -116,7 +116,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: info}
             exp_annotations:
-              summary: A relay died or stood still, and was replaced
+              summary: A relay crashed or hung, and another took over its lease
 
   - interval: 1m
     input_series:
@@ -130,7 +130,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
-              summary: Puts are refused soon, or are already
+              summary: The outbox is at least 80% full; new messages may be refused
 
   - interval: 1m
     input_series:
@@ -158,7 +158,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: These figures are old, or the clock is wrong
+              summary: The metrics are more than 10 minutes old, or the device clock is wrong
 
   - interval: 1m
     input_series:
@@ -186,7 +186,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: The state of a relay is not found, so an outage would not be
+              summary: The relay's state file is missing, so outages are not detected
 
   - interval: 1m
     input_series:
@@ -214,4 +214,4 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: critical}
             exp_annotations:
-              summary: Messages leave, but no command can arrive
+              summary: The relay is connected but not subscribed, so no commands arrive

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Rules for what `postbag metrics` prints.  What each alert means and what to do:
-# docs/operations.md, "Alerts".  The bounds are for a device that is always
-# online: set those of the age and of the connection to your own objective.
+# docs/operations.md, "Alerts".  The thresholds suit a device that is always
+# online: adjust those for message age and connection to your needs.
 groups:
   - name: postbag
     rules:
@@ -20,7 +20,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A message has waited for longer than its objective of 15 minutes
+          summary: A message has been waiting for more than 15 minutes
 
       - alert: PostbagBacklogGrowing
         expr: >-
@@ -31,47 +31,47 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: More is put than drained, though the link is up
+          summary: The backlog is growing although the relay is connected
 
       - alert: PostbagDeadLetters
         expr: postbag_dead_messages > 0
         labels: {severity: warning}
         annotations:
-          summary: Messages were given up
+          summary: Messages are dead and no longer retried; see postbag dead ls
 
       - alert: PostbagInboxQuarantine
         expr: >-
           sum without (consumer, state) (postbag_inbox_commands{state="dead"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: Commands were given up
+          summary: Commands are dead and no longer retried; see postbag inbox ls
 
       - alert: PostbagNotConnected
         expr: postbag_connected == 0
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: There is no connection to the broker, or no relay
+          summary: The relay is not connected to the broker, or is not running
 
       - alert: PostbagWalLarge
         expr: postbag_wal_used_bytes > 16 * 1024 * 1024
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Checkpoints do not get through
+          summary: The WAL exceeds 16 MiB because checkpoints are not completing
 
       - alert: PostbagLeaseTakeover
         expr: postbag_lease_takeover_age_seconds < 900
         labels: {severity: info}
         annotations:
-          summary: A relay died or stood still, and was replaced
+          summary: A relay crashed or hung, and another took over its lease
 
       - alert: PostbagPressure
         expr: postbag_fill_ratio >= 0.8
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Puts are refused soon, or are already
+          summary: The outbox is at least 80% full; new messages may be refused
 
       - alert: PostbagStalled
         expr: postbag_stalled == 1 or postbag_damaged == 1
@@ -85,14 +85,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: These figures are old, or the clock is wrong
+          summary: The metrics are more than 10 minutes old, or the device clock is wrong
 
       - alert: PostbagStateMissing
         expr: postbag_relay_state_missing == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The state of a relay is not found, so an outage would not be
+          summary: The relay's state file is missing, so outages are not detected
 
       - alert: PostbagProblem
         expr: postbag_problem == 1
@@ -105,4 +105,4 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: Messages leave, but no command can arrive
+          summary: The relay is connected but not subscribed, so no commands arrive

@@ -18,20 +18,20 @@
 #include "postbag/linux.h"
 
 struct wear_plan {
-    struct postbag_admin_config database; /* to be made; a plain name, here */
-    const char *folder; /* the current one, as the user said it */
+    struct postbag_admin_config database; /* to create; a bare file name */
+    const char *folder; /* the working directory, as the user named it */
     const volatile sig_atomic_t *is_interrupted;
     int64_t commits, per_day, payload_bytes, ack_delay_ms;
 };
 
-/* Of one commit, on average.  -1: the kernel does not tell. */
+/* Averages per commit.  -1: the kernel does not report it. */
 struct wear {
     int64_t file_bytes;
-    int64_t device_bytes; /* with what others wrote to it meanwhile */
+    int64_t device_bytes; /* includes other processes' writes */
     int64_t commit_us, slowest_us;
 };
 
-/* After so many the WAL has its size and is written in place. */
+/* After WARM_COMMITS the WAL has its final size and is overwritten in place. */
 enum { WARM_COMMITS = 600, SECTOR = 512 };
 
 struct firmware {
@@ -42,7 +42,7 @@ struct firmware {
     struct postbag_writer *writer;
 };
 
-/* ---- what the kernel has counted ---- */
+/* ---- kernel counters ---- */
 
 /* The n-th number in the file; -1: there is no such file. */
 static int64_t number_in(const char *path, int n)
@@ -127,7 +127,7 @@ static int open_writer(struct firmware *f)
 
     (void)snprintf(uri, sizeof(uri), "file:%s?psow=%d", database->db_path,
         !database->sector_padding);
-    /* what fails here, run_sql tells */
+    /* run_sql reports a failure to open */
     (void)sqlite3_open_v2(uri, &f->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
         database->single_process ? "unix-excl" : NULL);
     config.db = f->db;
@@ -156,8 +156,8 @@ static int commit(struct firmware *f, const struct postbag_message *m)
                : cli_fail(f->plan->folder, postbag_writer_fault(f->writer));
 }
 
-/* The relay sends, takes the PUBACK, and does what is due when the next commit
- * is: the rarer messages are, the fewer share a write of the cursor. */
+/* Let the relay send and take the PUBACK, then advance the clock to the next
+ * commit.  The rarer the messages, the fewer share one write of the cursor. */
 static int step_relay(struct firmware *f)
 {
     int64_t then_us = f->sink.now_us + INT64_C(86400000000) / f->plan->per_day;
@@ -165,7 +165,7 @@ static int step_relay(struct firmware *f)
     int err = POSTBAG_OK;
 
     for (int i = 0; i < 3 && err == POSTBAG_OK; i++) {
-        if (i == 2) /* --per-day leaves more than these steps took */
+        if (i == 2) /* the interval is longer than the first two steps */
             f->sink.now_us = then_us;
         err = postbag_step(f->relay, &next_us);
     }
@@ -234,7 +234,7 @@ static int wear_measure(
 
 /* ---- output ---- */
 
-/* The device's bytes where it tells them; -1: nobody does. */
+/* Bytes per year: the device's if known, else the files'.  -1: unknown. */
 static int64_t in_a_year(const struct wear_plan *plan, const struct wear *w)
 {
     int64_t bytes = w->device_bytes >= 0 ? w->device_bytes : w->file_bytes;
@@ -275,7 +275,7 @@ static void print_line(
     int digits = unit > 1 ? 3 : 0;
 
     if (both < 0)
-        (void)printf("%-22s%28s\n", name, "the kernel does not tell");
+        (void)printf("%-22s%28s\n", name, "not reported by the kernel");
     else
         (void)printf("%-22s%12.*f%16.*f\n", name, digits, (double)alone / unit,
             digits, (double)both / unit);
@@ -284,21 +284,21 @@ static void print_line(
 static void print_table(const struct wear_plan *plan, const struct wear *alone,
     const struct wear *both)
 {
-    (void)printf("%lld commits a day, messages of %lld bytes from put to "
-                 "purge\n\n%34s%16s\n",
+    (void)printf("%lld commits a day with messages of %lld bytes, measured "
+                 "from put to purge\n\n%34s%16s\n",
         (long long)plan->per_day, (long long)plan->payload_bytes, "state alone",
         "with a message");
-    print_line("a commit, ms", alone->commit_us, both->commit_us, 1e3);
-    print_line("the slowest, ms", alone->slowest_us, both->slowest_us, 1e3);
+    print_line("mean commit, ms", alone->commit_us, both->commit_us, 1e3);
+    print_line("slowest commit, ms", alone->slowest_us, both->slowest_us, 1e3);
     print_line("bytes to files", alone->file_bytes, both->file_bytes, 1);
     print_line(
         "bytes to the device", alone->device_bytes, both->device_bytes, 1);
     print_line("terabytes a year", in_a_year(plan, alone),
         in_a_year(plan, both), 1e12);
-    (void)puts("\nThe TBW of the data sheet, for small random writes, divided "
-               "by the last line\n"
-               "is its life in years.  What other programs wrote meanwhile "
-               "counts for the device.");
+    (void)puts("\nTo get the lifetime in years, divide the data sheet's TBW "
+               "for small random\n"
+               "writes by the last line. Device bytes include other programs' "
+               "writes.");
 }
 
 static int remove_one(
@@ -317,7 +317,8 @@ static void note_signal(int number)
     is_interrupted = number;
 }
 
-/* So that the scratch folder is removed; nohup stays what it is. */
+/* Catch signals to remove the scratch directory.  Ignored ones (nohup) stay
+ * ignored. */
 static void catch_signals(void)
 {
     static const int ends[] = {SIGINT, SIGTERM, SIGHUP};
@@ -327,7 +328,7 @@ static void catch_signals(void)
             (void)signal(ends[i], SIG_IGN);
 }
 
-static int64_t or_else(int64_t given, int64_t otherwise)
+static int64_t or_default(int64_t given, int64_t otherwise)
 {
     return given != 0 ? given : otherwise;
 }
@@ -340,9 +341,9 @@ int cli_bench(const struct args *args)
         .database = cli_config(args, 1),
         .is_interrupted = &is_interrupted,
         .folder = args->words[0],
-        .commits = or_else(args->count, 1024),
-        .per_day = or_else(args->per_day, 86400),
-        .payload_bytes = or_else(args->size, 256),
+        .commits = or_default(args->count, 1024),
+        .per_day = or_default(args->per_day, 86400),
+        .payload_bytes = or_default(args->size, 256),
         .ack_delay_ms = args->ack_delay_ms,
     };
     struct wear alone;

@@ -122,7 +122,7 @@ static void check_live(struct check *c, const struct live *l)
         find(c, CRITICAL, "stalled", "stalled (%s)", l->stalled);
     if (l->stats.takeovers > 0 && taken_s < TAKEOVER_S)
         find(c, WARNING, "lease",
-            "taken over %s ago from a relay that did not end in order",
+            "taken over %s ago from a relay that did not shut down cleanly",
             words_span(&w, taken_s * 1000));
 }
 
@@ -141,7 +141,7 @@ static void check_dest(struct check *c, const struct report *r)
 {
     c->dest = r->dest;
     if (r->relay == RELAY_STOPPED)
-        find(c, CRITICAL, "lease", "no relay runs");
+        find(c, CRITICAL, "lease", "no relay is running");
     else if (!r->live.is_known)
         find(c, UNKNOWN, "connection", "no relay state in %s (see --run-dir)",
             report_run_dir(r));

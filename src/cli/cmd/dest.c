@@ -102,7 +102,7 @@ int cli_dest_add(const struct args *args)
     if (postbag_admin_dest_add(a, args->words[1],
             oldest ? POSTBAG_FROM_OLDEST : POSTBAG_FROM_NOW) != POSTBAG_OK)
         code = cli_undone(
-            "not added", "postbag dest ls tells", postbag_admin_fault(a));
+            "not added", "check with postbag dest ls", postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;
 }
@@ -116,8 +116,8 @@ static int remove_dest(struct postbag_admin *a, const char *name)
     if (err == POSTBAG_OK)
         err = postbag_admin_dest_remove(a, name);
     if (err != POSTBAG_OK)
-        return cli_undone(
-            "not removed", "postbag dest ls tells", postbag_admin_fault(a));
+        return cli_undone("not removed", "check with postbag dest ls",
+            postbag_admin_fault(a));
     (void)printf("removed, with %lld pending, %lld held and %lld dead\n",
         (long long)s.pending, (long long)s.held, (long long)s.dead);
     return CLI_OK;
@@ -126,7 +126,7 @@ static int remove_dest(struct postbag_admin *a, const char *name)
 int cli_dest_remove(const struct args *args)
 {
     struct postbag_admin *a;
-    int code = cli_agree(args, "this drops all that waits for it");
+    int code = cli_agree(args, "this drops the destination's backlog");
 
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);
@@ -147,8 +147,8 @@ static int set_paused(const struct args *args, unsigned is_paused)
     if (postbag_admin_pause(a, args->dest, is_paused) == POSTBAG_OK)
         (void)puts(is_paused ? "paused" : "resumed");
     else
-        code = cli_undone(
-            "nothing changed", "postbag status tells", postbag_admin_fault(a));
+        code = cli_undone("nothing changed", "check with postbag status",
+            postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;
 }

@@ -25,9 +25,9 @@ static void ask_relay(const struct report *r, struct broker_probe *out)
     const char *why = r->live.error[0] == '\0' ? r->live.link : r->live.error;
 
     if (r->relay == RELAY_STOPPED)
-        why = "not asked: no relay runs (see --config)";
+        why = "not tested: no relay is running (use --config)";
     else if (!r->live.is_known)
-        why = "not asked: no state of its relay (see --run-dir)";
+        why = "not tested: the relay's state was not found (see --run-dir)";
     else if (s->connected)
         out->link = (struct postbag_link){.mqtt_version = s->mqtt_version,
             .receive_max = s->receive_max,
@@ -102,7 +102,7 @@ static void files_plain(const struct postbag_database *d)
         d->is_wal ? "wal" : "is NOT wal: a relay sets it",
         d->auto_vacuum == 0 ? "none" : "is on, and writes more to flash");
     if (d->room_bytes >= 0)
-        (void)printf("disk: %s of room, min_free_bytes %s%s\n",
+        (void)printf("disk: %s available, min_free_bytes %s%s\n",
             words_bytes(&room, d->room_bytes),
             words_bytes(&least, d->min_free_bytes),
             d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
@@ -120,16 +120,16 @@ static void machine_plain(const struct storage_probe *s)
     struct words w;
 
     if (s->is_in_ram)
-        (void)puts("fsync: of no use: in RAM (tmpfs) a power cut takes ALL");
+        (void)puts("fsync: no effect: the database is in RAM (tmpfs), so a "
+                   "power cut loses ALL data");
     else if (s->cause != 0)
         (void)printf("fsync: not measured: %s\n", why_not(s));
     else
-        (void)printf("fsync: %.2f ms, which each commit with synchronous=FULL"
-                     " pays\n",
+        (void)printf("fsync: %.2f ms per commit with synchronous=FULL\n",
             (double)s->sync_us / 1000);
     (void)printf("clock: %s, %s\n", words_time(&w, when_wall_ms()),
         when_is_set() ? kept[when_is_synchronized()]
-                      : "NOT SET: certificates are refused");
+                      : "NOT SET: certificates will be rejected");
 }
 
 static void limit_plain(const char *name, uint32_t value)
@@ -176,8 +176,8 @@ static int tell_plain(const struct doctor *d, const struct args *args)
     const char *version = postbag_sqlite_version(&has_bug);
 
     (void)printf("SQLite %s%s\n", version,
-        has_bug ? ": has the WAL-reset bug, which a relay that runs works"
-                  " around, for all writers"
+        has_bug ? ": has the WAL-reset bug, which a running relay works around "
+                  "for all writers"
                 : "");
     paho_plain();
     if (d->survey.has_database)

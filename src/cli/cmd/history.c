@@ -21,7 +21,7 @@
 struct archive {
     const char *dest, *name;
     FILE *to;
-    int cause; /* errno of what went wrong with it */
+    int cause; /* errno of the failed write */
 };
 
 static int failed(struct archive *x)
@@ -55,7 +55,7 @@ static int archive_row(void *ctx, const struct postbag_row *row)
     return ferror(x->to) ? failed(x) : 0;
 }
 
-/* What is no file (a pipe) cannot be synced; its reader is trusted. */
+/* A pipe cannot be synced, so its reader is trusted to store the data. */
 static int archive_sync(void *ctx)
 {
     struct archive *x = ctx;
@@ -87,15 +87,15 @@ static int archive_to(
     progress_end();
     if (gone > 0)
         (void)cli_complain(CLI_OK,
-            "%lld rows were deleted before they could be archived: keep them"
-            " for longer (keep_s, keep_rows)",
+            "%lld rows were deleted before they could be archived: raise "
+            "keep_s or keep_rows",
             (long long)gone);
     errno = x->cause;
     if (errno != 0)
         return cli_errno(CLI_ERROR, x->name);
     if (err != POSTBAG_OK)
-        return cli_undone("not all is archived",
-            "archive again: the last rows may come twice",
+        return cli_undone("the archive is incomplete",
+            "run archive again; the last rows may then appear twice",
             postbag_admin_fault(a));
     if (x->to != stdout)
         (void)printf("%lld archived\n", (long long)count);
@@ -111,7 +111,7 @@ int cli_archive(const struct args *args)
     int code;
 
     if (args->to == NULL)
-        return cli_complain(CLI_USAGE, "say where to: --to FILE or --to -");
+        return cli_complain(CLI_USAGE, "missing option: --to FILE or --to -");
     code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
@@ -131,7 +131,7 @@ int cli_archive(const struct args *args)
 
 #define TIME_FORMS "2026-11-30, 2026-11-30T08:15:00Z or ...+01:00"
 
-/* A row's number, or a time.  -1: neither. */
+/* Parse a sequence number or a time.  -1: it is neither. */
 static int read_bound(const char *text, int64_t *seq, int64_t *ms)
 {
     char *end;
@@ -144,10 +144,10 @@ static int read_bound(const char *text, int64_t *seq, int64_t *ms)
     return when_read(text, ms);
 }
 
-static int complain_of_bound(const char *name, const char *text)
+static int reject_bound(const char *name, const char *text)
 {
     return cli_complain(CLI_USAGE,
-        "%s must be a row's number or a time (" TIME_FORMS "), not \"%s\"",
+        "%s must be a sequence number or a time (" TIME_FORMS "), not \"%s\"",
         name, text);
 }
 
@@ -175,8 +175,8 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
         return CLI_OK;
     return cli_complain(CLI_USAGE,
-        "%s %lld is far beyond the last row (%lld were put); a time is written"
-        " as " TIME_FORMS,
+        "%s %lld is far beyond the last row (%lld were put); write a time "
+        "as " TIME_FORMS,
         name, (long long)seq, (long long)s.put);
 }
 
@@ -193,13 +193,13 @@ int cli_replay(const struct args *args)
     int code;
 
     if (args->from == NULL)
-        return cli_complain(CLI_USAGE, "say from where: --from SEQ or TIME");
+        return cli_complain(CLI_USAGE, "missing option: --from SEQ or TIME");
     if (read_bound(args->from, &which.from_seq, &which.from_ms) != 0)
-        return complain_of_bound("--from", args->from);
+        return reject_bound("--from", args->from);
     if (args->to != NULL &&
         read_bound(args->to, &which.to_seq, &which.to_ms) != 0)
-        return complain_of_bound("--to", args->to);
-    /* 0 is no bound: since 1970 is all, up to then is nothing */
+        return reject_bound("--to", args->to);
+    /* 0 means no bound, but --to 1970-01-01 must match nothing. */
     if (args->to != NULL && which.to_seq == 0 && which.to_ms == 0)
         which.to_ms = -1;
     code = cli_open(&a, args, 1);
@@ -213,7 +213,8 @@ int cli_replay(const struct args *args)
     }
     if (postbag_admin_replay(a, &which, &count, &next) != POSTBAG_OK)
         code = cli_undone("nothing replayed",
-            "replayed in postbag status tells", postbag_admin_fault(a));
+            "check the replayed count in postbag status",
+            postbag_admin_fault(a));
     else if (next == 0)
         (void)printf("%lld queued once more\n", (long long)count);
     else
@@ -225,8 +226,8 @@ int cli_replay(const struct args *args)
 
 /* ---- purge -------------------------------------------------------------- */
 
-/* In parts, to tell how far it is.  How many there are is a guess for the bar
- * alone, which does without it. */
+/* Purge in batches to show progress.  The total is only an estimate for the
+ * progress bar, which also works without it. */
 static int purge(struct postbag_admin *a, int64_t *count)
 {
     enum { PART = 8192 };
@@ -258,7 +259,7 @@ int cli_purge(const struct args *args)
     if (code != CLI_OK)
         return code;
     if (purge(a, &count) != POSTBAG_OK)
-        code = cli_undone("stopped", "the same again deletes the rest",
+        code = cli_undone("stopped", "run purge again to delete the rest",
             postbag_admin_fault(a));
     (void)printf("%lld deleted\n", (long long)count);
     postbag_admin_close(a);

@@ -19,7 +19,7 @@ static int finish(struct rows *rows, struct postbag_admin *a,
     rows_end(rows, code == CLI_OK);
     if (code == CLI_OK && rows->is_cut && args->limit == 0 &&
         fflush(stdout) == 0)
-        (void)cli_complain(CLI_OK, "there are more: see --limit and --after");
+        (void)cli_complain(CLI_OK, "more rows follow: use --limit or --after");
     postbag_admin_close(a);
     return code;
 }
@@ -148,7 +148,7 @@ static int follow(struct tail *t, struct postbag_admin *a)
             return err;
         if (t->missed > 0)
             (void)cli_complain(CLI_OK,
-                "%lld not shown: gone already, or for another destination",
+                "%lld not shown: already purged, or for another destination",
                 (long long)t->missed);
         if (!t->args->follow &&
             (t->read < TAIL_PAGE || t->filter.after_seq >= t->begun))
@@ -172,7 +172,8 @@ int cli_tail(const struct args *args)
     int err;
 
     if (args->follow && args->format == FORMAT_JSON)
-        return cli_complain(CLI_USAGE, "an array has an end: with -f -o jsonl");
+        return cli_complain(
+            CLI_USAGE, "-f cannot print a JSON array: use -o jsonl");
     code = cli_open(&a, args, 0);
     if (code != CLI_OK)
         return code;

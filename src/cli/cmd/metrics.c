@@ -48,63 +48,71 @@ static const struct series {
 #define ALSO NULL, NULL
 #define REASON(word) "reason=\"" #word "\""
 #define STATE(word) "state=\"" #word "\""
-    {"oldest_age_seconds", "How long the oldest pending or held one has waited",
-        NULL, STATUS(oldest_age_ms, 1000)},
-    {"due_age_seconds", "The oldest one's age, less its wait for a window",
+    {"oldest_age_seconds", "Age of the oldest pending or held message", NULL,
+        STATUS(oldest_age_ms, 1000)},
+    {"due_age_seconds",
+        "Age of the oldest message, excluding its wait for the bulk window",
         NULL, offsetof(struct report, due_age_ms), OF_STATUS, 1000},
-    {"bulk_waits", "Whether the window for bulk is closed", NULL,
+    {"bulk_waits", "Whether the bulk window is closed", NULL,
         STATS(bulk_waits)},
-    {"put_total", "Messages ever put into the database", NULL, STATUS(put, 1)},
-    {"published_total", "Messages ever acknowledged by the broker", NULL,
+    {"put_total", "Messages queued in the database", NULL, STATUS(put, 1)},
+    {"published_total", "Messages acknowledged by the broker", NULL,
         STATUS(delivered, 1)},
-    {"passed_total", "Messages that were for another destination", NULL,
+    {"passed_total",
+        "Messages skipped because they were for another destination", NULL,
         STATUS(passed, 1)},
-    {"dropped_total", "Messages ever dropped by a rule or an operator",
-        REASON(ttl), STATUS(dropped_ttl, 1)},
+    {"dropped_total", "Messages dropped by a rule or an operator", REASON(ttl),
+        STATUS(dropped_ttl, 1)},
     {ALSO, REASON(limit), STATUS(dropped_limit, 1)},
     {ALSO, REASON(coalesced), STATUS(dropped_coalesced, 1)},
     {ALSO, REASON(discarded), STATUS(dropped_discarded, 1)},
     {ALSO, REASON(other), STATUS(dropped_other, 1)},
-    {"held_messages", "Messages set aside, still to be sent", STATE(retry),
+    {"held_messages", "Messages set aside to be sent later", STATE(retry),
         STATUS(held_retry, 1)},
     {ALSO, STATE(behind), STATUS(held_behind, 1)},
     {ALSO, STATE(suspect), STATUS(held_suspect, 1)},
-    {"dead_messages", "Dead letters that wait for an operator", NULL,
+    {"dead_messages", "Dead messages waiting to be requeued or discarded", NULL,
         STATUS(dead, 1)},
-    {"paused", "Whether an operator has paused it", NULL, STATUS(paused, 1)},
-    {"lease_epoch", "How often a relay has become its owner", NULL,
+    {"paused", "Whether the destination is paused", NULL, STATUS(paused, 1)},
+    {"lease_epoch", "Number of times a relay has acquired the lease", NULL,
         STATUS(epoch, 1)},
     {"lease_takeovers_total",
-        "Leases taken from an owner that had not ended in order", NULL,
+        "Leases taken over from a relay that did not shut down cleanly", NULL,
         STATS(takeovers)},
-    {"attempts_total", "Messages handed to the broker, repetitions too", NULL,
+    {"attempts_total", "Publish attempts, including retries", NULL,
         STATS(sent)},
-    {"refused_total", "Attempts that a PUBACK refused", REASON(denied),
-        STATS(refused_denied)},
+    {"refused_total", "Publish attempts that the broker refused in its PUBACK",
+        REASON(denied), STATS(refused_denied)},
     {ALSO, REASON(invalid), STATS(refused_invalid)},
     {ALSO, REASON(throttled), STATS(refused_throttled)},
     {ALSO, REASON(other), STATS(refused_other)},
-    {"unanswered_total", "Attempts whose connection ended first", NULL,
+    {"unanswered_total",
+        "Publish attempts whose connection closed before the PUBACK", NULL,
         STATS(unanswered)},
-    {"dead_total", "Messages given up", REASON(refused), STATS(dead_refused)},
+    {"dead_total", "Messages that became dead letters", REASON(refused),
+        STATS(dead_refused)},
     {ALSO, REASON(unsendable), STATS(dead_unsendable)},
-    {"in_flight_messages", "Sent and not settled", NULL, STATS(in_flight)},
-    {"connects_total", "Connections that came up", NULL, STATS(connects)},
-    {"reconnects_total", "Connections, and tries of one, that failed",
+    {"in_flight_messages", "Messages sent and waiting for a PUBACK", NULL,
+        STATS(in_flight)},
+    {"connects_total", "Connections established", NULL, STATS(connects)},
+    {"reconnects_total", "Lost connections and failed connection attempts",
         REASON(network), STATS(lost_network)},
     {ALSO, REASON(refused), STATS(lost_refused)},
     {ALSO, REASON(timeout), STATS(lost_timeout)},
-    {"last_puback_timestamp_seconds", "When the last PUBACK of success came",
+    {"last_puback_timestamp_seconds", "Time of the last successful PUBACK",
         NULL, LIVE(last_puback_ms, 1000)},
-    {"certificate_end_timestamp_seconds", "When a certificate ends",
+    {"certificate_end_timestamp_seconds", "Expiry time of the certificate",
         "whose=\"own\"", LIVE(own_certificate_end_s, 1)},
     {ALSO, "whose=\"broker\"", LIVE(server_certificate_end_s, 1)},
     {"inbox_accepted_total", "Commands stored", NULL, STATS(accepted)},
-    {"inbox_duplicates_total", "Commands that came again", NULL,
+    {"inbox_duplicates_total",
+        "Commands received again and recognized as duplicates", NULL,
         STATS(duplicates)},
-    {"inbox_conflicts_total", "Ids that came again with other content", NULL,
+    {"inbox_conflicts_total",
+        "Commands that reused an id with different content", NULL,
         STATS(conflicts)},
-    {"inbox_nacks_total", "Commands that were left with the broker", NULL,
+    {"inbox_nacks_total",
+        "Commands not acknowledged, so that the broker keeps them", NULL,
         STATS(nacks)},
 };
 
@@ -213,19 +221,23 @@ static void put_rule(struct metrics *m, const char *name, const char *help,
 
 static void put_relays(struct metrics *m)
 {
-    put_rule(m, "relay_up", "Whether a relay owns it", relay_up);
+    put_rule(m, "relay_up", "Whether a relay is running for the destination",
+        relay_up);
     put_rule(m, "relay_state_missing",
-        "Whether a relay may run whose state is not in --run-dir", is_missing);
-    put_rule(m, "connected", "Whether it has a connection", connected);
+        "Whether a relay may be running but has no state file in --run-dir",
+        is_missing);
+    put_rule(m, "connected", "Whether the relay is connected to the broker",
+        connected);
     put_rule(m, "inbound_connected",
         "Whether the connection for commands is up and subscribed",
         inbound_connected);
     put_rule(m, "inbound_session_expiry_seconds",
-        "How long the broker keeps commands while we are away", session_expiry);
+        "How long the broker keeps commands while the device is offline",
+        session_expiry);
     put_rule(
-        m, "stalled", "Whether the storage keeps it from sending", stalled);
+        m, "stalled", "Whether a storage problem prevents sending", stalled);
     put_rule(m, "lease_takeover_age_seconds",
-        "How long ago the lease was last taken over", takeover_age);
+        "Time since the last lease takeover", takeover_age);
 #define HISTOGRAM(name, meaning) \
     put_histogram(m, #name "_seconds", meaning, \
         offsetof(struct report, live.stats.name));
@@ -261,7 +273,8 @@ static void put_problems(struct metrics *m)
 {
     for (const struct problem *p = problems; p->name != NULL; p++)
         put_problem_counts(m, p);
-    expose_family(&m->x, "problem", "Whether postbag check reports it now");
+    expose_family(&m->x, "problem",
+        "Whether postbag check currently reports this problem");
     for (const struct problem *p = problems; p->name != NULL; p++)
         if (p->severity != SEVERITY_OK)
             put_problem_state(m, p);
@@ -288,12 +301,13 @@ static void put_backlogs(struct metrics *m, size_t offset, int count)
 
 static void put_lanes(struct metrics *m)
 {
-    expose_family(&m->x, "pending_messages", "Messages that wait");
+    expose_family(&m->x, "pending_messages", "Messages waiting to be sent");
     put_backlogs(m, offsetof(struct postbag_backlog, rows), POSTBAG_LANES);
-    expose_family(&m->x, "pending_bytes", "Their topics and payloads");
+    expose_family(&m->x, "pending_bytes",
+        "Size of the topics and payloads of pending messages");
     put_backlogs(m, offsetof(struct postbag_backlog, bytes), POSTBAG_LANES);
     expose_family(&m->x, "purge_lag_messages",
-        "How far the oldest stored message lies behind the cursor");
+        "Messages between the oldest stored message and the cursor");
     put_backlogs(m, offsetof(struct postbag_backlog, purge_lag), 1);
 }
 
@@ -306,7 +320,7 @@ static const struct postbag_consumer *turn_to_consumer(struct metrics *m, int i)
 
 static void put_consumers(struct metrics *m)
 {
-    expose_family(&m->x, "inbox_commands", "Commands that are stored");
+    expose_family(&m->x, "inbox_commands", "Commands stored in the inbox");
     for (int i = 0; i < m->consumer_count; i++) {
         const struct postbag_consumer *c = turn_to_consumer(m, i);
 
@@ -317,7 +331,7 @@ static void put_consumers(struct metrics *m)
         expose(&m->x, STATE(claimed), (double)c->claimed);
     }
     expose_family(&m->x, "inbox_oldest_due_age_seconds",
-        "How long the oldest command that is due has waited");
+        "Waiting time of the oldest due command");
     for (int i = 0; i < m->consumer_count; i++) {
         const struct postbag_consumer *c = turn_to_consumer(m, i);
 
@@ -338,15 +352,18 @@ static void put_files(struct metrics *m)
 {
     const struct postbag_database *d = &m->survey.database;
 
-    put_one(m, "db_bytes", "Pages of the database", d->db_bytes);
-    put_one(m, "db_free_bytes", "Those that are free", d->free_bytes);
-    put_one(
-        m, "wal_bytes", "The WAL's file, which is not shrunk", d->wal_bytes);
-    put_one(m, "wal_used_bytes", "What of it is in use", d->wal_used_bytes);
+    put_one(m, "db_bytes", "Size of the database", d->db_bytes);
+    put_one(m, "db_free_bytes", "Size of the unused pages in the database",
+        d->free_bytes);
+    put_one(m, "wal_bytes", "Size of the WAL file, including unused space",
+        d->wal_bytes);
+    put_one(m, "wal_used_bytes", "Size of the part of the WAL that is in use",
+        d->wal_used_bytes);
     if (d->room_bytes >= 0)
-        put_one(m, "room_bytes", "What can still be written", d->room_bytes);
+        put_one(m, "room_bytes", "Space available for writing", d->room_bytes);
     expose_family(&m->x, "fill_ratio",
-        "The fullest of rows, bytes and room: at 1 puts are refused");
+        "Highest usage of the row, byte and free-space limits; at 1, puts of "
+        "priority 0 are refused");
     expose(&m->x, NULL, (double)survey_fill(&m->survey) / 1000);
 }
 
@@ -358,14 +375,17 @@ static void put_all(struct metrics *m, FILE *to)
     m->x.to = to;
     (void)snprintf(versions, sizeof(versions), "version=\"%s\",sqlite=\"%s\"",
         postbag_version(), postbag_sqlite_version(&has_bug));
-    expose_family(&m->x, "build_info", "Versions of the command");
+    expose_family(&m->x, "build_info",
+        "Postbag and SQLite versions of the postbag command");
     expose(&m->x, versions, 1);
-    put_one(m, "clock_timestamp_seconds", "When these figures were taken",
-        when_wall_ms() / 1000);
+    put_one(m, "clock_timestamp_seconds",
+        "Time when these metrics were collected", when_wall_ms() / 1000);
     put_one(m, "clock_set", "Whether the wall clock was set", when_is_set());
-    put_one(m, "clock_synchronized", "Whether the kernel holds it for right",
+    put_one(m, "clock_synchronized",
+        "Whether the kernel reports the clock as synchronized",
         when_is_synchronized());
-    put_one(m, "damaged", "Whether damage has hidden some of these figures",
+    put_one(m, "damaged",
+        "Whether database corruption prevented reading some metrics",
         m->survey.damage[0] != '\0');
     if (m->survey.has_database)
         put_files(m);
@@ -443,7 +463,8 @@ static int replace(struct metrics *m, const char *path)
     if (lstat(path, &there) == 0 && !S_ISREG(there.st_mode))
         return cli_complain(CLI_ERROR, "%s: is not a file", path);
     if (is_the_database(m->x.db, path))
-        return cli_complain(CLI_USAGE, "%s: is of the database", path);
+        return cli_complain(CLI_USAGE,
+            "%s: would overwrite the database or one of its files", path);
     (void)snprintf(fresh, sizeof(fresh), "%s.%ld", path, (long)getpid());
     (void)unlink(fresh); /* of one that was killed */
     to = fopen(fresh, "wxe");

@@ -162,7 +162,8 @@ void probe_broker(const struct config *config, struct broker_probe *out)
     struct postbag_transport *t;
     struct call c = {.out = out};
 
-    *out = (struct broker_probe){.error = "no descriptor to wait on"};
+    *out = (struct broker_probe){
+        .error = "cannot create a file descriptor to wait on"};
     no_proxy_apply(config->mqtt.uri);
     if (postbag_paho_new(&t, &config->mqtt, &why) != POSTBAG_OK) {
         (void)snprintf(out->error, sizeof(out->error), "%s", why.text);

@@ -9,8 +9,8 @@
 #include "common/text_file.h"
 #include "postbag/transport.h"
 
-/* The largest that max_payload can allow, and one byte to see that there is
- * more.  Pages that are not written cost nothing. */
+/* The upper limit of max_payload, plus one byte to detect longer input.
+ * Untouched pages of the buffer use no memory. */
 enum { MOST_BYTES = 16777216 + 1, BOM_BYTES = 3 };
 static char payload_buffer[MOST_BYTES + BOM_BYTES];
 
@@ -62,11 +62,11 @@ static int check_stored(
         return CLI_OK;
     postbag_id_format(m->id, id);
     return cli_complain(CLI_ERROR,
-        "not queued: the id %s is stored with another content: another %s", id,
+        "not queued: the id %s is already stored with a different %s", id,
         c.difference);
 }
 
-/* Not zeros: its COMMIT was reached. */
+/* The id is nonzero if the put got as far as its COMMIT. */
 static int is_id(const struct postbag_id *id)
 {
     static const struct postbag_id none;
@@ -81,12 +81,12 @@ static int report_unknown(
 
     postbag_id_format(id, text);
     return cli_complain(CLI_UNKNOWN,
-        "unknown whether it was queued: %s; put it again with --id %s: it is"
-        " queued once; postbag show tells whether it is there",
+        "unknown whether it was queued: %s; retry with --id %s: that cannot "
+        "queue it twice; or check with postbag show",
         why->text, text);
 }
 
-/* The command line is right and the message is not: no wrong usage. */
+/* An invalid message is an error, but not a usage error. */
 static int refuse(struct postbag_admin *a, const struct args *args,
     const struct postbag_id *id)
 {
@@ -116,7 +116,7 @@ static int put(struct postbag_admin *a, const struct args *args,
         return CLI_ERROR;
     postbag_id_format(&id, text);
     (void)puts(text);
-    (void)fflush(stdout); /* if nobody reads ids, that is told at the end */
+    (void)fflush(stdout); /* a write error is reported at exit */
     return CLI_OK;
 }
 
@@ -138,8 +138,9 @@ static int open_source(struct source *s, const struct args *args)
             "give the payload once: -m TEXT, -f FILE or - (standard input)");
     if (args->lines &&
         (args->message != NULL || args->id != NULL || args->key_version != 0))
-        return cli_complain(CLI_USAGE,
-            "-m, --id and --key-version are of one message: not with --lines");
+        return cli_complain(
+            CLI_USAGE, "-m, --id and --key-version describe one message and "
+                       "cannot be used with --lines");
     if (args->message != NULL)
         return CLI_OK;
     if (args->file == NULL || strcmp(args->file, "-") == 0)
@@ -189,8 +190,8 @@ static int read_payload(
     if (ferror(s->from))
         return cli_errno(CLI_ERROR, s->name);
     if (len == MOST_BYTES)
-        return cli_complain(
-            CLI_ERROR, "%s: larger than any payload can be", s->name);
+        return cli_complain(CLI_ERROR,
+            "%s: larger than the 16 MiB limit for payloads", s->name);
     if (len > keep) {
         m->payload_len = 0;
         return refuse_size();
@@ -198,8 +199,8 @@ static int read_payload(
     return CLI_OK;
 }
 
-/* Each is committed as it comes: a pipe may be silent for hours.  A blank line
- * is none, since an empty message that is retained deletes its topic's. */
+/* Commit each line as it arrives: a pipe may be silent for hours.  Skip blank
+ * lines, because an empty retained message clears its topic. */
 static int put_lines(struct postbag_admin *a, const struct args *args,
     struct source *s, struct postbag_message *m)
 {
@@ -226,7 +227,7 @@ static int put_lines(struct postbag_admin *a, const struct args *args,
     if (code == CLI_OK)
         return CLI_OK;
     return cli_complain(
-        code, "stopped at line %lld; those before it are queued", f.number);
+        code, "stopped at line %lld; earlier lines are queued", f.number);
 }
 
 static int put_from(

@@ -14,7 +14,8 @@ int cli_dead_requeue(const struct args *args)
     int code;
 
     if (choices != 1)
-        return cli_complain(CLI_USAGE, "say which: --id ID, --seq N or --all");
+        return cli_complain(
+            CLI_USAGE, "choose one of --id ID, --seq N or --all");
     if (args->id != NULL && cli_parse_id(&id, args->id) != CLI_OK)
         return CLI_USAGE;
     code = cli_open(&a, args, 1);
@@ -24,7 +25,7 @@ int cli_dead_requeue(const struct args *args)
             args->id == NULL ? NULL : &id, &count) == POSTBAG_OK)
         (void)printf("%lld requeued\n", (long long)count);
     else
-        code = cli_undone("nothing requeued", "postbag dead ls tells",
+        code = cli_undone("nothing requeued", "check with postbag dead ls",
             postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;
@@ -37,10 +38,10 @@ int cli_dead_discard(const struct args *args)
     int code;
 
     if ((args->id != NULL) + (args->seq != 0) != 1)
-        return cli_complain(CLI_USAGE, "say which: --id ID or --seq N");
+        return cli_complain(CLI_USAGE, "choose one of --id ID or --seq N");
     if (args->id != NULL && cli_parse_id(&id, args->id) != CLI_OK)
         return CLI_USAGE;
-    code = cli_agree(args, "this drops a message for good");
+    code = cli_agree(args, "this drops a message permanently");
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
@@ -49,8 +50,8 @@ int cli_dead_discard(const struct args *args)
             args->id == NULL ? NULL : &id) == POSTBAG_OK)
         (void)puts("1 discarded");
     else
-        code = cli_undone(
-            "nothing discarded", "postbag show tells", postbag_admin_fault(a));
+        code = cli_undone("nothing discarded", "check with postbag show",
+            postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;
 }
@@ -61,7 +62,7 @@ static int choose(const struct args *args, struct postbag_inbox_choice *out)
 
     if (choices != 1)
         return cli_complain(
-            CLI_USAGE, "say which: --id ID, --arrival N or --all");
+            CLI_USAGE, "choose one of --id ID, --arrival N or --all");
     *out = (struct postbag_inbox_choice){
         .struct_size = sizeof(*out),
         .arrival = args->arrival,
@@ -86,7 +87,7 @@ int cli_inbox_requeue(const struct args *args)
     if (postbag_admin_inbox_requeue(a, &which, &count) == POSTBAG_OK)
         (void)printf("%lld requeued\n", (long long)count);
     else
-        code = cli_undone("nothing requeued", "postbag inbox ls tells",
+        code = cli_undone("nothing requeued", "check with postbag inbox ls",
             postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;
@@ -100,7 +101,7 @@ int cli_inbox_discard(const struct args *args)
     int code = choose(args, &which);
 
     if (code == CLI_OK)
-        code = cli_agree(args, "this drops commands for good");
+        code = cli_agree(args, "this drops commands permanently");
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
@@ -108,7 +109,7 @@ int cli_inbox_discard(const struct args *args)
     if (postbag_admin_inbox_discard(a, &which, &count) == POSTBAG_OK)
         (void)printf("%lld discarded\n", (long long)count);
     else
-        code = cli_undone("nothing discarded", "postbag inbox ls tells",
+        code = cli_undone("nothing discarded", "check with postbag inbox ls",
             postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;

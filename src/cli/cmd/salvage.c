@@ -32,12 +32,13 @@ static int table_plain(void *ctx, const char *name, int64_t rows,
 static int lost_plain(void *ctx, const char *table, int64_t lo, int64_t hi)
 {
     (void)ctx;
-    (void)fputs("  lost of ", stdout);
+    (void)fputs("  lost from ", stdout);
     out_plain(stdout, table, strlen(table));
     if (lo == 0 && hi == 0)
         (void)puts(": some rows");
     else if (hi == INT64_MAX)
-        (void)printf(": from %lld on, how many is unknown\n", (long long)lo);
+        (void)printf(
+            ": an unknown number of rows, starting at %lld\n", (long long)lo);
     else
         (void)printf(": rows %lld to %lld\n", (long long)lo, (long long)hi);
     return 0;
@@ -99,16 +100,16 @@ static int is_whole(const struct postbag_salvaged *s)
 static void sum_plain(const struct postbag_salvaged *s)
 {
     if (s->without_wal)
-        (void)puts("read without its WAL: what was committed last is missing");
+        (void)puts("read without its WAL: the latest commits are missing");
     (void)printf("salvaged: %lld messages to be sent, %lld held or dead, %lld"
                  " commands; %lld rows in all\n",
         (long long)s->messages, (long long)s->held, (long long)s->commands,
         (long long)s->rows);
     if (s->damaged > 0)
-        (void)printf("%lld damaged row%s left out; of the outbox, lost ls of"
-                     " the new database names them\n",
+        (void)printf("%lld damaged row%s left out; run lost ls on the new "
+                     "database to list those of the outbox\n",
             (long long)s->damaged, s->damaged == 1 ? " is" : "s are");
-    (void)puts(is_whole(s) ? "nothing is lost" : "not all could be read");
+    (void)puts(is_whole(s) ? "nothing is lost" : "some data could not be read");
 }
 
 static void sum_json(struct json *j, const struct postbag_salvaged *s)
@@ -186,13 +187,13 @@ int cli_salvage(const struct args *args)
     int err;
 
     if (lstat(args->salvage, &there) == 0)
-        return cli_complain(CLI_ERROR, "%s: is there already", args->salvage);
+        return cli_complain(CLI_ERROR, "%s: already exists", args->salvage);
     if (errno != ENOENT)
         return cli_errno(CLI_ERROR, args->salvage);
     if (live_any_relay(config.db_path) == RELAY_RUNS)
         (void)cli_complain(CLI_OK,
-            "%s: a relay runs: what it sends meanwhile waits in %s once more;"
-            " stop it and salvage again",
+            "%s: a relay is running: messages that it sends now will be sent "
+            "again from %s; stop it and salvage again",
             config.db_path, args->salvage);
     err = args->format == FORMAT_TABLE
               ? salvage_plain(&config, args->salvage, &s, &why)

@@ -15,7 +15,7 @@ static int set_profile(const struct args *args)
         return code;
     if (postbag_admin_set_profile(a, args->dest, args->profile) != POSTBAG_OK)
         code = cli_undone(
-            "no profile set", "the same again sets it", postbag_admin_fault(a));
+            "no profile set", "run the command again", postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;
 }
@@ -26,8 +26,8 @@ int cli_init(const struct args *args)
     struct postbag_fault why = {0};
 
     if (args->dest != NULL && args->profile == NULL)
-        return cli_complain(CLI_USAGE,
-            "--dest says whose --profile it is; postbag dest add adds one");
+        return cli_complain(CLI_USAGE, "--dest needs --profile; to add a "
+                                       "destination, use postbag dest add");
     if (postbag_admin_init(&config, (uint32_t)args->max_payload, &why) !=
         POSTBAG_OK)
         return cli_fail(config.db_path, &why);
@@ -52,8 +52,8 @@ static int print_schema(const struct args *args, const char *done)
         code = cli_fail(args->words[0], postbag_admin_fault(a));
     postbag_admin_close(a);
     if (s.filled < s.version)
-        (void)puts(
-            "the backfill has not ended: a relay of that version does it");
+        (void)puts("the backfill is not finished: a relay of that version will "
+                   "finish it");
     if (s.oldest < s.version)
         (void)printf("programs of schema %lld can use it, until --contract\n",
             (long long)s.oldest);
@@ -66,7 +66,7 @@ static int contract(
     struct postbag_fault why = {0};
 
     if (postbag_admin_contract(config, &why) == POSTBAG_OK)
-        return print_schema(args, "closed to versions before this program's");
+        return print_schema(args, "older versions can no longer use it");
     if (why.code == POSTBAG_EBUSY)
         return cli_complain(
             CLI_LOCKED, "%s: %s: stop it first", config->db_path, why.text);

@@ -113,7 +113,8 @@ int cli_inbox_show(const struct args *args)
 
     detail_init(&d, args);
     if ((args->id == NULL) == (name == NULL))
-        code = cli_complain(CLI_USAGE, "say which: its number, or --id ID");
+        code =
+            cli_complain(CLI_USAGE, "give either an arrival number or --id ID");
     if (code == CLI_OK && args->id == NULL && arrival == 0)
         code =
             cli_complain(CLI_USAGE, "\"%s\" is not a number (see --id)", name);

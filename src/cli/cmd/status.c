@@ -15,8 +15,8 @@ static void label(const char *what)
     (void)printf("%-12s ", what);
 }
 
-/* As the next put sees it, so that "0 %" and a refused put do not go together:
- * in percent, rounded down, 100 is full; with the destination that counts. */
+/* Usage of a limit as the next put sees it, so that a refused put never shows
+ * as "0 %".  Rounded down; dest is the destination that determines it. */
 static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
     const char *unit, const char *dest)
 {
@@ -28,7 +28,7 @@ static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
     out_plain(stdout, dest, strlen(dest));
     if (waits >= limit)
         (void)fputs("; FULL", stdout);
-    else if (fill >= 1000) /* of what bulk may take */
+    else if (fill >= 1000) /* of the share for priority 0 */
         (void)fputs("; FULL for priority 0", stdout);
     (void)fputc('\n', stdout);
 }
@@ -60,13 +60,13 @@ static void limits_plain(const struct postbag_database *d)
         d->waiting_bytes, d->max_bytes, d->bytes_fill, unit, d->bytes_dest);
 }
 
-/* Done commands, whose repetition would be handled again. */
+/* Done commands that were deleted early: a redelivery would run again. */
 static void forgotten_plain(const struct postbag_database *d)
 {
     if (d->inbox_forgotten == 0)
         return;
     label("");
-    (void)printf("%lld done ones forgotten before inbox_keep_s was over"
+    (void)printf("%lld done commands deleted before inbox_keep_s expired"
                  " (inbox_done_max_rows)\n",
         (long long)d->inbox_forgotten);
 }
@@ -81,7 +81,7 @@ static void database_plain(const struct survey *s)
     label("database");
     out_plain(stdout, s->args->words[0], strlen(s->args->words[0]));
     if (!s->has_database) {
-        (void)puts("; what is in it is unknown: it is damaged");
+        (void)puts("; contents unknown: the database is damaged");
         return;
     }
     (void)printf(", schema %lld\n", (long long)d->schema_version);
@@ -180,7 +180,7 @@ static void rates_plain(const struct report *r)
         words_rate(&put, r->status.put_rate_milli),
         words_rate(&drain, report_drain_rate(r)));
     if (r->status.pending == 0)
-        (void)puts("nothing waits");
+        (void)puts("no backlog");
     else if (empty >= 0)
         (void)printf("empty in %s\n", words_span(&w, empty));
     else if (report_drain_rate(r) > 0 && r->status.put_rate_milli >= 0)
@@ -235,7 +235,7 @@ static void link_plain(const struct report *r)
     if (report_link_is_known(r) && l->server > 1)
         (void)printf(", server %lld of the list", (long long)l->server);
     if (r->relay == RELAY_STOPPED)
-        (void)fputs(" (no relay runs)", stdout);
+        (void)fputs(" (no relay is running)", stdout);
     else if (!l->is_known)
         (void)printf(" (no relay state in %s)", report_run_dir(r));
     else if (l->error[0] != '\0') {
@@ -272,7 +272,7 @@ static void link_plain(const struct report *r)
     }
 }
 
-/* The link may be up meanwhile. */
+/* A relay can be stalled while its link is up. */
 static void stalled_plain(const struct report *r)
 {
     static const struct {
@@ -280,12 +280,12 @@ static void stalled_plain(const struct report *r)
     } all[] = {
         {"locked",
             "nothing is sent: another process keeps the database locked"},
-        {"full", "nothing is sent: there is no room to save the cursor"},
+        {"full", "nothing is sent: there is no free space to save the cursor"},
         {"failing", "nothing is sent: the database cannot be written: see the"
                     " relay's log"},
         {"replaced", "nothing is sent: its database file was moved, deleted or"
                      " replaced: restart the relay"},
-        {"corrupt", "the database is damaged, only what can be read is sent:"
+        {"corrupt", "the database is damaged, only readable messages are sent:"
                     " run postbag doctor"},
     };
 
@@ -324,7 +324,7 @@ static void lease_plain(const struct report *r)
     if (s->lease == POSTBAG_LEASE_VALID)
         (void)printf(" for %s", words_span(&w, s->lease_left_ms));
     if (s->lease == POSTBAG_LEASE_EXPIRED)
-        (void)printf(" since %s (it is renewed only while another stands by)",
+        (void)printf(" %s ago (it is renewed only while a standby relay waits)",
             words_span(&w, -s->lease_left_ms));
     (void)printf(", epoch %lld\n", (long long)s->epoch);
 }
@@ -346,14 +346,14 @@ static void dest_plain(const struct report *r)
     }
     if (report_bulk_waits(r)) {
         label("bulk");
-        (void)puts("waits for its window; urgent messages do not");
+        (void)puts("waits for its window; urgent messages are still sent");
     }
     if (r->has_status) {
         ledger_plain(r);
         rates_plain(r);
     } else {
         label("pending");
-        (void)puts("unknown, and so is what is held or dead: it is damaged");
+        (void)puts("unknown, as are held and dead: the database is damaged");
     }
     pace_plain(r);
     lease_plain(r);

@@ -28,7 +28,7 @@ static void put_head(const struct survey *s)
     out_plain(stdout, s->args->words[0], strlen(s->args->words[0]));
     if (s->damage[0] != '\0')
         (void)fputs(
-            "\nDAMAGED: figures are missing; run postbag doctor", stdout);
+            "\nDAMAGED: some figures are missing; run postbag doctor", stdout);
     (void)printf("\nfile %s, WAL in use %s, %lld %% full; commands: %lld due,"
                  " %lld done, %lld dead\n\n",
         words_bytes(&a, d->db_bytes), words_bytes(&b, d->wal_used_bytes),

@@ -207,8 +207,8 @@ int cli_findings(const struct args *args, struct json *j, const char *name)
         code = CLI_UNSOUND;
     if (c.is_damaged)
         (void)cli_complain(CLI_OK,
-            "%s: what can be read of it goes into a new database with"
-            " postbag doctor --salvage",
+            "%s: copy the readable data to a new database with postbag doctor "
+            "--salvage",
             config.db_path);
     postbag_admin_close(u.admin);
     return code;

@@ -7,13 +7,12 @@
 #include "common/error.h"
 #include "postbag/admin.h"
 
-/* How args->words[0] is to be opened. */
+/* The settings for opening the database args->words[0]. */
 struct postbag_admin_config cli_config(
     const struct args *args, unsigned writable);
-/* Is it there? */
+/* Check that it exists and is a regular file.  Returns an exit code. */
 int cli_find(const struct args *args);
-/* Open it.  On failure *out is NULL and the exit code comes
- * back. */
+/* Open it.  Returns an exit code; on failure *out is NULL. */
 int cli_open(
     struct postbag_admin **out, const struct args *args, unsigned writable);
 

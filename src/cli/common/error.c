@@ -38,7 +38,7 @@ const char *cli_last_complaint(void)
 
 int cli_errno(int exit_code, const char *what)
 {
-    /* only the main thread comes here */
+    /* only the main thread calls this */
     const char *why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
 
     return cli_complain(exit_code, "%s: %s", what, why);
@@ -64,22 +64,22 @@ int cli_fail(const char *what, const struct postbag_fault *fault)
 {
     if (fault->code == POSTBAG_EBUSY)
         return cli_complain(CLI_LOCKED,
-            "%s: locked by another process for too long (see --wait), or for"
-            " good (option single_process)",
+            "%s: locked by another process: try a longer --wait, or stop a "
+            "process that uses option single_process",
             what);
     return cli_complain(exit_of(fault->code), "%s: %s", what, fault->text);
 }
 
 int cli_undone(
-    const char *what, const char *look, const struct postbag_fault *fault)
+    const char *what, const char *hint, const struct postbag_fault *fault)
 {
     if (fault->code != POSTBAG_EIO)
         return cli_fail(what, fault);
     return cli_complain(
-        CLI_UNKNOWN, "unknown whether it was done: %s; %s", fault->text, look);
+        CLI_UNKNOWN, "unknown whether it was done: %s; %s", fault->text, hint);
 }
 
-/* Anything but y or yes is no, also the end of the input. */
+/* Anything but y or yes means no, including the end of the input. */
 static int says_yes(void)
 {
     char answer[8] = "";
@@ -94,7 +94,7 @@ int cli_agree(const struct args *args, const char *what)
         return CLI_OK;
     if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
         return cli_complain(CLI_USAGE, "%s: add --yes", what);
-    (void)fprintf(stderr, "%s: %s.  Do it? [y/N] ", running, what);
+    (void)fprintf(stderr, "%s: %s.  Continue? [y/N] ", running, what);
     (void)fflush(stderr);
     return says_yes() ? CLI_OK : cli_complain(CLI_ERROR, "nothing was done");
 }

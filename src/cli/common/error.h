@@ -6,7 +6,7 @@
 #include "common/args.h"
 #include "postbag/admin.h"
 
-/* A contract with scripts. */
+/* Scripts rely on these values. */
 enum exit_code {
     CLI_OK = 0,
     CLI_ERROR = 1,
@@ -15,34 +15,33 @@ enum exit_code {
     CLI_LOCKED = 4,
     CLI_REFUSED = 5, /* by the broker */
     CLI_UNSOUND = 6, /* verify or doctor found something wrong */
-    CLI_UNKNOWN = 7  /* the storage failed: whether it was done */
+    CLI_UNKNOWN = 7  /* the storage failed; the result is unknown */
 };
 
-/* But those of check are a contract with Nagios and its kin. */
+/* check uses the exit codes of Nagios instead. */
 enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 
 /* The prefix of error lines, such as "postbag put".  Borrowed. */
 void cli_set_name(const char *name);
 
-/* One line to stderr that says what is wrong, and the exit code. */
+/* Print one line to stderr and return exit_code. */
 #if defined(__GNUC__)
 __attribute__((format(printf, 2, 3)))
 #endif
 int cli_complain(int exit_code, const char *format, ...);
-/* What that line said last. */
+/* The text of the last such line. */
 const char *cli_last_complaint(void);
-/* Such a line for errno. */
+/* Print "what: strerror(errno)" and return exit_code. */
 int cli_errno(int exit_code, const char *what);
-/* The same for a fault of the library. */
+/* Print a library error and return its exit code. */
 int cli_fail(const char *what, const struct postbag_fault *fault);
 
-/* The same of what was to be changed; where nobody knows whether it was
- * (error.h), `look` says what tells. */
+/* Like cli_fail, for a failed write.  After an I/O error the commit may or may
+ * not have happened; hint then says how to find out. */
 int cli_undone(
-    const char *what, const char *look, const struct postbag_fault *fault);
+    const char *what, const char *hint, const struct postbag_fault *fault);
 
-/* CLI_OK if it is wanted: --yes says so, or somebody at the terminal, who is
- * told `what` it does. */
+/* CLI_OK if --yes is given, or the user confirms `what` at the terminal. */
 int cli_agree(const struct args *args, const char *what);
 
 #endif

@@ -86,8 +86,8 @@ static void begin_anew(void)
 {
     char text[64];
 
-    (void)snprintf(
-        text, sizeof(text), "%ld lines were left out", lines - MOST_LINES);
+    (void)snprintf(text, sizeof(text),
+        "%ld lines were suppressed by the rate limit", lines - MOST_LINES);
     if (lines > MOST_LINES)
         put(POSTBAG_LOG_WARNING, "", text);
     lines = 0;
@@ -106,7 +106,7 @@ void journal_say(int level, const char *name, const char *text)
         put(level, name, text);
     else if (lines == MOST_LINES + 1)
         put(POSTBAG_LOG_WARNING, "",
-            "too many lines: errors only, for the rest of this minute");
+            "too many lines: logging only errors for the rest of this minute");
     (void)pthread_mutex_unlock(&lock);
 }
 

@@ -9,8 +9,8 @@
 
 /* ---- escaping ---- */
 
-/* Length of the UTF-8 character at s, and its number; 0: it is none (also an
- * overlong form or half of a pair). */
+/* Decode the UTF-8 character at s.  Returns its length, or 0 if it is invalid,
+ * overlong or a surrogate. */
 static size_t decode(const unsigned char *s, size_t left, unsigned *code)
 {
     size_t len = s[0] < 0x80 ? 1 : s[0] < 0xe0 ? 2 : s[0] < 0xf0 ? 3 : 4;
@@ -30,7 +30,7 @@ static size_t decode(const unsigned char *s, size_t left, unsigned *code)
     return len;
 }
 
-/* of ASCII or of Latin 1 */
+/* C0, DEL or C1 */
 static int is_control(unsigned code)
 {
     return code < 0x20 || (code >= 0x7f && code < 0xa0);
@@ -55,7 +55,7 @@ void out_plain(FILE *to, const char *text, size_t len)
     }
 }
 
-/* JSON has no form for bytes that are no UTF-8: the replacement character. */
+/* JSON cannot hold invalid UTF-8, so such bytes become U+FFFD. */
 static void put_json(FILE *to, const char *text, size_t len)
 {
     const unsigned char *s = (const unsigned char *)text;
@@ -164,7 +164,7 @@ void json_time(struct json *j, const char *name, int64_t ms)
 
 int out_has_color(const struct args *args)
 {
-    /* nobody sets the environment here */
+    /* no other thread changes the environment */
     const char *unwanted =
         getenv("NO_COLOR"); /* NOLINT(concurrency-mt-unsafe) */
 

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Output.  What comes from a database or a broker is never printed raw:
- * control characters would talk to the terminal.  Times are UTC.
- */
+/* Output formatting: escaping, JSON, units and colours.  Text from a database
+ * or a broker is always escaped, because its control characters could drive the
+ * terminal.  Times are UTC. */
 #ifndef POSTBAG_CLI_OUT_H
 #define POSTBAG_CLI_OUT_H
 
@@ -12,7 +11,7 @@
 
 #include "common/args.h"
 
-/* Text for a terminal: control characters and what is no UTF-8 as \xNN. */
+/* Print text, with control characters and invalid UTF-8 as \xNN. */
 void out_plain(FILE *to, const char *text, size_t len);
 
 /* ---- JSON, as a stream ------------------------------------------------- */
@@ -30,7 +29,7 @@ void json_close(struct json *j, char bracket);
 void json_text(struct json *j, const char *name, const char *text);
 void json_text_n(
     struct json *j, const char *name, const char *text, size_t len);
-/* Bytes, in one of the forms of hex.h, which have nothing to escape. */
+/* Bytes, encoded by a function of hex.h; the result needs no escaping. */
 void json_bytes(struct json *j, const char *name,
     void (*print)(FILE *to, const void *bytes, size_t len), const void *bytes,
     size_t len);
@@ -41,19 +40,19 @@ void json_bool(struct json *j, const char *name, int is_true);
 /* RFC 3339, UTC; null for 0. */
 void json_time(struct json *j, const char *name, int64_t ms);
 
-/* ---- words for people -------------------------------------------------- */
+/* ---- times, sizes, rates ------------------------------------------------ */
 
 /* Each fills and returns buf. */
 struct words {
     char text[48];
 };
-/* "-": 0, or no time that can be told */
+/* "-" for 0 or a time out of range */
 const char *words_time(struct words *buf, int64_t ms);
 const char *words_span(struct words *buf, int64_t ms);         /* "3 h 12 m" */
 const char *words_bytes(struct words *buf, int64_t n);         /* "1.2 MiB" */
 const char *words_rate(struct words *buf, int64_t per_1000_s); /* "2.5/s" */
 
-/* May colours be used on stdout? */
+/* Whether to use colours on stdout. */
 int out_has_color(const struct args *args);
 /* Start and end of the colour of a state; "" without colours. */
 const char *out_color(int has_color, const char *state);

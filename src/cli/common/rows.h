@@ -23,21 +23,19 @@ struct rows {
     int has_color;
     const struct column *columns;
     int count;
-    int is_begun; /* something is printed */
-    int64_t left; /* rows that may come; -1: any number */
-    int is_cut;   /* there are more */
+    int is_begun; /* the header is printed */
+    int64_t left; /* rows still allowed; -1: no limit */
+    int is_cut;   /* the limit cut the list short */
     struct json json;
 };
 
 void rows_begin(struct rows *r, const struct args *args,
     const struct column *columns, int count);
-/* So many rows at most, and then a hint that there are more: what --limit says,
- * or 50. */
+/* Limit the list to --limit rows, or 50. */
 void rows_limit(struct rows *r, const struct args *args);
-/* Not 0, which ends a walk: that is one too many. */
+/* Returns nonzero, which stops a listing, if the row exceeds the limit. */
 int rows_add(struct rows *r, const struct cell *cells);
-/* is_ok 0: what was found instead of a row, or of more rows, is told elsewhere;
- * without a row nothing is printed. */
+/* is_ok 0: the caller reports an error, so an empty list prints nothing. */
 void rows_end(struct rows *r, int is_ok);
 
 #endif

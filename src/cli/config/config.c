@@ -115,7 +115,8 @@ static void refuse_key(struct reading *r, const char *name)
     char hint[2 * NAME_BYTES] = "; postbag relay --options lists the keys";
 
     if (near != NULL && option_find(near->section, name) != NULL)
-        (void)snprintf(hint, sizeof(hint), ", but in [%s]", near->section);
+        (void)snprintf(
+            hint, sizeof(hint), "; it belongs in [%s]", near->section);
     else if (near != NULL)
         (void)snprintf(hint, sizeof(hint), "; did you mean %s in [%s]?",
             near->name, near->section);
@@ -164,9 +165,9 @@ static void take_line(struct reading *r, const char *text, size_t len)
     struct ini_line line = ini_line_read(text);
 
     if (strlen(text) != len)
-        refuse(r, "is no text file: the line has a zero byte");
+        refuse(r, "not a text file: the line contains a zero byte");
     else if (line.kind == INI_INVALID)
-        refuse(r, "neither [section] nor key = value");
+        refuse(r, "expected [section] or key = value");
     else if (line.kind == INI_SECTION)
         copy_span(r->section, line.name);
     else if (line.kind == INI_PAIR)
@@ -225,7 +226,8 @@ static void check_will(struct reading *r)
     if (r->code == CLI_OK && health != NULL && health[0] != '\0' &&
         r->out->mqtt.will_topic != NULL)
         r->code = cli_complain(CLI_USAGE,
-            "%s: a connection has one will: health_topic or will_topic",
+            "%s: a connection has only one will: set health_topic or "
+            "will_topic, not both",
             r->path);
 }
 
@@ -253,7 +255,7 @@ static void check_file(struct reading *r, const char *option, const char *path)
         (info.st_mode & S_IRWXO) == 0)
         return;
     r->code = cli_complain(CLI_USAGE,
-        "%s: %s: everybody can read or write %s, its mode is %03o: chmod o=",
+        "%s: %s: all users can read or write %s, its mode is %03o: chmod o=",
         r->path, option, path, (unsigned)info.st_mode & 0777u);
 }
 
@@ -268,7 +270,7 @@ static void check_combined_file(const struct reading *r)
         stat(path, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
         (void)cli_complain(CLI_OK,
             "%s: warning: cert_file: without key_file it holds the private key,"
-            " but everybody can read or write %s, its mode is %03o: chmod o=",
+            " but all users can read or write %s, its mode is %03o: chmod o=",
             r->path, path, (unsigned)info.st_mode & 0777u);
 }
 
@@ -313,12 +315,12 @@ int config_of_args(struct config *out, const struct args *args)
 
     if (args->config != NULL && (db != NULL || args->uri != NULL))
         return cli_complain(
-            CLI_USAGE, "--config FILE does not go with DB or --uri");
+            CLI_USAGE, "--config FILE cannot be combined with DB or --uri");
     if (args->config != NULL)
         return config_read(out, args->config);
     if (db == NULL || args->uri == NULL)
         return cli_complain(
-            CLI_USAGE, "--config FILE is missing, or DB and --uri URI");
+            CLI_USAGE, "give --config FILE, or DB and --uri URI");
     begin(out, "command line");
     out->engine.db_path = db;
     out->mqtt.uri = args->uri;
@@ -380,8 +382,8 @@ int config_for(const struct config *c, const char *name, struct config *out)
     out->used = 0;
     for (int i = 0; i < OPTION_COUNT; i++)
         if (option_rows[i].is_text && !fill_in(out, &option_rows[i], name))
-            return cli_complain(
-                CLI_USAGE, "%s: too much text altogether", name);
+            return cli_complain(CLI_USAGE,
+                "%s: the options are too long after %%n is replaced", name);
     return CLI_OK;
 }
 

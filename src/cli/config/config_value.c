@@ -89,10 +89,10 @@ static const char *literal_warning(
     if (extra != NULL)
         return extra;
     if (span_is(literal, "none"))
-        return "is read as written: \"none\" is its value; leave the key out"
-               " to give none";
+        return "is read as written: \"none\" is its value; omit the key to "
+               "leave it unset";
     if (is_opaque(o) && strchr(after, ';') != NULL)
-        return "is read up to the semicolon that follows a blank: the rest is"
+        return "is read up to the semicolon that follows a space: the rest is"
                " a comment";
     return NULL;
 }

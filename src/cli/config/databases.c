@@ -22,13 +22,13 @@ int databases_check(const struct config *c)
         return CLI_OK;
     if (star[1] == '\0' || strchr(star + 1, '*') != NULL ||
         strpbrk(c->engine.db_path, "?[") != NULL)
-        return cli_complain(CLI_USAGE,
-            "db may have one *, not at its end (a -wal would fit), and then"
-            " no ? or [");
+        return cli_complain(
+            CLI_USAGE, "a pattern in db needs exactly one *, not at the end "
+                       "(it would match -wal files), and no ? or [");
     if (lacks_name(c->mqtt.client_id) || lacks_name(c->engine.health_topic))
-        return cli_complain(CLI_USAGE,
-            "with a * in db, client_id and health_topic need %%n: each database"
-            " has its own");
+        return cli_complain(
+            CLI_USAGE, "with a * in db, client_id and health_topic need %%n: "
+                       "each database needs its own value");
     return CLI_OK;
 }
 
@@ -45,7 +45,7 @@ static int has_outbox(const struct config *c, const char *path)
     postbag_admin_close(a);
     if (err != POSTBAG_ESCHEMA)
         return 1;
-    return cli_complain(0, "%s: left out: %s", path, why.text);
+    return cli_complain(0, "%s: skipped: %s", path, why.text);
 }
 
 static void add(struct databases *out, const struct config *c, const char *path)
@@ -56,7 +56,8 @@ static void add(struct databases *out, const struct config *c, const char *path)
 
     if (len == 0 || len >= DATABASE_NAME || out->count == DATABASES_MOST)
         (void)cli_complain(CLI_OK,
-            "%s: left out: a * stands for 1 to %d bytes, %d times at most",
+            "%s: skipped: a * must match 1 to %d bytes, and at most %d "
+            "databases",
             path, DATABASE_NAME - 1, DATABASES_MOST);
     else if (has_outbox(c, path))
         memcpy(out->names[out->count++], path + before, len);
@@ -80,7 +81,8 @@ int databases_find(const struct config *c, struct databases *out)
             add(out, c, found.gl_pathv[i]);
     globfree(&found);
     if (out->count == 0)
-        return cli_complain(CLI_NOT_FOUND, "%s: no outbox fits", pattern);
+        return cli_complain(
+            CLI_NOT_FOUND, "%s: no Postbag database matches", pattern);
     return CLI_OK;
 }
 

@@ -88,8 +88,8 @@ static void feed_watchdog(struct relay *r, int interval_ms)
         return;
     }
     (void)snprintf(text, sizeof(text),
-        "the relay's thread has stood still for %u s: the watchdog is told"
-        " nothing",
+        "the relay's thread has been stuck for %u s: no longer notifying the "
+        "watchdog",
         (unsigned)late_s);
     if (!r->is_silent)
         say(POSTBAG_LOG_ERROR, text);
@@ -233,7 +233,7 @@ static int go_back(struct relay *r, struct plan *old)
 {
     stop(r);
     r->plan = old;
-    say(POSTBAG_LOG_ERROR, "going on with the old configuration");
+    say(POSTBAG_LOG_ERROR, "continuing with the old configuration");
     return start(r);
 }
 
@@ -267,7 +267,7 @@ static int reload(struct relay *r)
     r->must_reload = 0;
     tell("RELOADING=1");
     if (read_plan(r, next) != CLI_OK)
-        say(POSTBAG_LOG_ERROR, "going on with the old configuration");
+        say(POSTBAG_LOG_ERROR, "continuing with the old configuration");
     else if (!runs_already(r, next))
         code = restart(r, next);
     else

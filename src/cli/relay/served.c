@@ -51,7 +51,7 @@ static int look_at_window(
     struct postbag_backlog b = {.struct_size = sizeof(b)};
 
     if (postbag_stats(d->postbag, &stats) != POSTBAG_OK)
-        return cli_complain(CLI_ERROR, "the relay's figures cannot be read");
+        return cli_complain(CLI_ERROR, "cannot read the relay's statistics");
     *waits_out = stats.bulk_waits;
     if (!stats.bulk_waits)
         return CLI_OK;
@@ -208,7 +208,7 @@ int served_start(struct served *d)
     if (code == CLI_OK && d->args->once)
         code = open_admin(d);
     if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
-        code = cli_complain(CLI_ERROR, "the relay's thread does not start");
+        code = cli_complain(CLI_ERROR, "cannot start the relay's thread");
     if (code == CLI_OK)
         say(d, POSTBAG_LOG_NOTICE, "relaying");
     else
@@ -222,7 +222,7 @@ void served_stop(struct served *d)
         return;
     if (postbag_stop(d->postbag, GRACE_MS) != POSTBAG_OK)
         say(d, POSTBAG_LOG_WARNING,
-            "stopped with messages in flight; they are sent again");
+            "stopped with messages in flight; they will be sent again");
     say(d, POSTBAG_LOG_NOTICE, "stopped");
     close_all(d);
 }

@@ -94,7 +94,7 @@ void certificate_plain(const char *whose, int64_t end_s)
     if (end_s == 0)
         return;
     (void)printf(
-        "certificate  %s, ends %s", whose, words_time(&at, end_s * 1000));
+        "certificate  %s, expires %s", whose, words_time(&at, end_s * 1000));
     if (left_ms > 0)
         (void)printf(" (in %s)\n", words_span(&w, left_ms));
     else

@@ -54,7 +54,7 @@ int64_t report_empty_in_ms(const struct report *r);
  * 0 are refused. */
 int64_t survey_fill(const struct survey *s);
 
-/* Its line of a certificate; none for 0. */
+/* Print a certificate's expiry line; nothing if end_s is 0. */
 void certificate_plain(const char *whose, int64_t end_s);
 
 #endif

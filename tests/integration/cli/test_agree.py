@@ -8,7 +8,7 @@ import unittest
 from harness import CliTest, DEADLINE_S, ERROR, OK, POSTBAG, USAGE
 from test_commands import KILL, SETTLE
 
-QUESTION = b"Do it? [y/N] "
+QUESTION = b"Continue? [y/N] "
 
 
 class Agree(CliTest):

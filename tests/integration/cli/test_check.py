@@ -109,16 +109,16 @@ class Check(RelayCase):
 
     def test_check_that_cannot_look_is_unknown(self):
         for span in ("5x", "m", "0", "-1", "1.5s", "99999999999999999999d"):
-            self.refused(3, "must be a span", "check", self.db, "--offline",
+            self.refused(3, "must be a number", "check", self.db, "--offline",
                          span)
-        self.refused(3, "something is missing", "check")
+        self.refused(3, "missing argument", "check")
         result = self.check("--dest", "nope")
         self.assertEqual(result.returncode, 3)
         self.assertRegex(result.out, "^POSTBAG UNKNOWN: [^|]*no destination")
 
     def test_check_manual_has_its_own_exit_codes(self):
         page = self.run_manual("postbag-check.1")
-        self.assertTrue(re.search(r"\*1\*\s+somebody should look", page), page)
+        self.assertTrue(re.search(r"\*1\*\s+a problem needs", page), page)
 
     @staticmethod
     def run_manual(page):

@@ -50,9 +50,9 @@ class Usage(CliTest):
             for args in (["--help", group], [group, "-h"], ["-h", group],
                          ["help", group]):
                 self.assertEqual(self.ok(*args), text, args)
-            self.refused(USAGE, f"something is missing: postbag {group} ",
+            self.refused(USAGE, f"missing argument: postbag {group} ",
                          group)
-            self.refused(USAGE, f'no command "{group} x"', group, "x",
+            self.refused(USAGE, f'unknown command "{group} x"', group, "x",
                          "--help")
         text = self.ok("dead", "ls", "--help")
         for args in (["--help", "dead", "ls"], ["dead", "--help", "ls"],
@@ -73,7 +73,7 @@ class Usage(CliTest):
         self.refused(USAGE, '"dead sing"', "dead", "sing")
         self.refused(USAGE, "--colour", "status", "x.db", "--colour")
         self.refused(USAGE, "'m'", "ls", "x.db", "-m", "no option of ls")
-        self.refused(USAGE, "something is missing", "put", "x.db")
+        self.refused(USAGE, "missing argument", "put", "x.db")
         self.refused(USAGE, '"more"', "status", "x.db", "more")
         self.refused(USAGE, "yaml", "status", "x.db", "-o", "yaml")
         self.refused(USAGE, "--limit", "ls", "x.db", "--limit", "many")
@@ -84,15 +84,15 @@ class Usage(CliTest):
         self.assertRegex(self.ok("version"), r"^postbag \d+\.\d+\.\d+, schema")
 
     def test_usage_help_of_an_option_is_that_of_the_command(self):
-        for command, line in (("put", "--dest NAME .*only for this"),
-                              ("ls", "--dest NAME .*else main"),
+        for command, line in (("put", "--dest NAME .*only to this"),
+                              ("ls", "--dest NAME .*default main"),
                               ("dest add", "--from WHERE .*now or oldest"),
-                              ("replay", "--from SEQ-or-TIME .*since"),
-                              ("replay", "--limit N .*else 1000"),
-                              ("ls", "--limit N .*else 50"),
+                              ("replay", "--from SEQ-or-TIME .*put time"),
+                              ("replay", "--limit N .*default 1000"),
+                              ("ls", "--limit N .*default 50"),
                               ("archive", "--to FILE .*append"),
-                              ("inbox discard", "--id ID .*the command of"),
-                              ("dead discard", "--id ID .*the message of")):
+                              ("inbox discard", "--id ID .*the command with"),
+                              ("dead discard", "--id ID .*the message with")):
             self.assertRegex(self.ok(*command.split(), "--help"), line)
 
     def to_full_device(self, *args):
@@ -298,7 +298,7 @@ class Status(CliTest):
         text = self.ok("status", self.db, "--run-dir", self.run_dir)
         self.assertRegex(text, r"(?m)^pending +1 \(4 B\)")
         self.assertRegex(text, r"(?m)^oldest +0\.\d s")
-        self.assertRegex(text, r"(?m)^link +down \(no relay runs\)")
+        self.assertRegex(text, r"(?m)^link +down \(no relay is running\)")
         self.assertNotIn("LEDGER", text)
 
     def test_status_tells_why_messages_were_dropped(self):
@@ -346,7 +346,7 @@ class Status(CliTest):
         self.assertIn("2 dead (1 expired)", plain)
         self.assertNotIn("forgotten", plain)
         self.sql("UPDATE inbox_sum SET forgotten = 12")
-        self.assertIn("12 done ones forgotten", self.ok("status", self.db))
+        self.assertIn("12 done commands deleted", self.ok("status", self.db))
         database = report["database"]
         self.assertEqual(database["path"], self.db)
         self.assertEqual(database["page_bytes"], 4096)
@@ -849,8 +849,8 @@ class Repair(CliTest):
 
     def test_requeue_mistakes_change_nothing(self):
         args = ("dead", "requeue", self.db)
-        self.refused(USAGE, "say which", *args)
-        self.refused(USAGE, "say which", *args, "--all", "--seq", "1")
+        self.refused(USAGE, "choose one", *args)
+        self.refused(USAGE, "choose one", *args, "--all", "--seq", "1")
         self.refused(USAGE, "not an id", *args, "--id", "1")
         self.refused(NOT_FOUND, "that is dead", *args, "--seq", "4")
         self.refused(NOT_FOUND, "that is dead", *args, "--id",
@@ -878,8 +878,8 @@ class Repair(CliTest):
 
     def test_discard_mistakes_change_nothing(self):
         args = ("dead", "discard", self.db)
-        self.refused(USAGE, "say which", *args, "--yes")
-        self.refused(USAGE, "say which", *args, "--yes", "--seq", "1", "--id",
+        self.refused(USAGE, "choose one", *args, "--yes")
+        self.refused(USAGE, "choose one", *args, "--yes", "--seq", "1", "--id",
                      self.ids[0])
         self.refused(USAGE, "not an id", *args, "--yes", "--id", "1")
         self.refused(USAGE, "--yes", *args, "--seq", "1")
@@ -932,7 +932,7 @@ class Cut(CliTest):
         result = self.run_cli("ls", self.db)
         self.assertEqual(result.returncode, OK)
         self.assertEqual(len(result.out.splitlines()), 51)
-        self.assertIn("there are more", result.err)
+        self.assertIn("more rows follow", result.err)
         self.assertEqual(
             len(self.ok("ls", self.db, "--limit", "50").splitlines()), 51)
         self.assertEqual(
@@ -989,8 +989,8 @@ class Inbox(CliTest):
     def test_inbox_show_mistakes_and_absence(self):
         self.init()
         args = ("inbox", "show", self.db)
-        self.refused(USAGE, "say which", *args)
-        self.refused(USAGE, "say which", *args, "1", "--id", "a")
+        self.refused(USAGE, "give either", *args)
+        self.refused(USAGE, "give either", *args, "1", "--id", "a")
         self.refused(USAGE, '"x" is not a number', *args, "x")
         self.refused(USAGE, "--payload", *args, "1", "--payload", "x")
         self.refused(NOT_FOUND, "no such command", *args, "1")
@@ -1029,8 +1029,8 @@ class Inbox(CliTest):
         self.fill()
         for args in (("inbox", "requeue", self.db),
                      ("inbox", "discard", self.db, "--yes")):
-            self.refused(USAGE, "say which", *args)
-            self.refused(USAGE, "say which", *args, "--all", "--id", "a")
+            self.refused(USAGE, "choose one", *args)
+            self.refused(USAGE, "choose one", *args, "--all", "--id", "a")
             self.refused(NOT_FOUND, "no such command", *args, "--id", "c")
         self.assertEqual(self.states(), ["dead"] * 3)
 

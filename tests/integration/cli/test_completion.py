@@ -150,7 +150,7 @@ class Completion(CliTest):
                 check(self.script.replace(had, has))
 
     def test_completion_for_another_shell_is_refused(self):
-        self.refused(USAGE, 'bash, zsh, fish, not for "tcsh"',
+        self.refused(USAGE, '"tcsh": choose one of bash, zsh',
                      "completion", "tcsh")
 
     def test_completion_is_for_the_command(self):

@@ -26,7 +26,8 @@ class Config(CliTest):
     def test_config_unknown_keys_and_sections_are_named(self):
         self.refuses(':2: there is no key "windov" in [postbag]',
                      "[postbag]\nwindov = 3\n")
-        self.refuses(':2: there is no key "window" in [mqtt], but in [postbag]',
+        self.refuses(':2: there is no key "window" in [mqtt];'
+                     ' it belongs in [postbag]',
                      "[mqtt]\nwindow = 3\n")
         self.refuses(':4: there is no key "uri" in [inbound]',
                      "[postbag]\ndb = x\n[inbound]\nuri = y\n")
@@ -50,7 +51,7 @@ class Config(CliTest):
     def test_config_lines_that_cannot_be_read_are_refused(self):
         self.refuses(":2: the line is longer",
                      "[postbag]\ndb = /" + "x" * 200000 + "\n")
-        self.refuses(":2: neither [section] nor key = value",
+        self.refuses(":2: expected [section] or key = value",
                      "[postbag]\nwindow\n")
 
     def test_config_missing_keys_are_named(self):
@@ -73,7 +74,7 @@ class Config(CliTest):
         for key in ("password_file", "key_file", "psk_file"):
             secret = self.write("secret", "x", 0o644)
             text = GOOD.format(db=self.db) + f"{key} = {secret}\n"
-            self.refuses(f": {key}: everybody can read or write {secret}, "
+            self.refuses(f": {key}: all users can read or write {secret}, "
                          "its mode is 644: chmod o=", text)
             # another mistake, so that it does not start
             for mode in (0o640, 0o600):

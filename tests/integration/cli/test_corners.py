@@ -62,7 +62,7 @@ class Relays(RelayCase):
             "doctor", self.db, "-c", config).out), "doctor has its words")
         os.unlink(config)
         screen.process.send_signal(signal.SIGHUP)
-        screen.shows("(?m)^error: going on")
+        screen.shows("(?m)^error: continuing")
 
     def test_once_names_the_destination_of_what_is_refused(self):
         self.put("other", "x")
@@ -102,7 +102,7 @@ class Relays(RelayCase):
                              "password = %n\n[postbag]\nhealth_topic =\n")
         result = self.run_cli("doctor", ours, "-c", config)
         self.assertIn("broker of main: MQTT 5", result.out)
-        self.assertIn("32 times at most", result.err)
+        self.assertIn("at most 32 databases", result.err)
         self.refused(USAGE, "not for", "doctor", config, "-c", config)
         self.refused(USAGE, "need %n", "doctor", ours, "-c", self.config(1))
 

@@ -72,14 +72,14 @@ class Doctor(CliTest):
                         struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0))
             result = self.run_cli("doctor", self.db, "--salvage", self.new)
         self.assertEqual(result.returncode, OK)
-        self.assertIn("a relay runs", result.err)
+        self.assertIn("a relay is running", result.err)
 
     def test_doctor_says_what_a_salvage_lost(self):
         self.spoil()
         result = self.run_cli("doctor", self.db, "--salvage", self.new)
         self.assertEqual(result.returncode, UNSOUND)
-        self.assertIn("lost of outbox: rows ", result.out)
-        self.assertIn("not all could be read", result.out)
+        self.assertIn("lost from outbox: rows ", result.out)
+        self.assertIn("some data could not be read", result.out)
         self.assertIn("dropped, damaged: ", self.ok("verify", self.new))
 
     def salvage_report(self):
@@ -125,7 +125,7 @@ class Doctor(CliTest):
                        " AND pagetype = 'leaf' ORDER BY path DESC", bytes(4096))
         args = ("doctor", self.db, "--salvage", self.new)
         self.assertRegex(self.run_cli(*args).out,
-                         "lost of outbox: from [0-9]+ on, how many is unknown")
+                         "lost from outbox: an unknown number .* at [0-9]+")
         os.unlink(self.new)
         found = json.loads(self.run_cli(*args, "-o", "json").stdout)["found"]
         self.assertIsNone(found[0]["to"])

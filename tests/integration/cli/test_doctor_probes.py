@@ -22,7 +22,7 @@ class Probes(RelayCase):
         self.assertGreaterEqual(report["fsync_us"], 0)
         self.assertGreater(report["room_bytes"], 0)
         self.assertTrue(report["clock_set"])
-        self.assertIn("no relay runs", report["brokers"][0]["error"])
+        self.assertIn("no relay is running", report["brokers"][0]["error"])
         self.assertEqual(sorted(os.listdir(self.folder)), before)
 
     def test_doctor_names_what_a_database_should_not_stand_on(self):
@@ -59,7 +59,7 @@ class Probes(RelayCase):
             f"ca_file = {self.folder}/ca.pem\nclient_id = gw\n"
             "mqtt_version = 4\n"))
         self.assertRegex(self.ok("doctor", self.db, "-c", config),
-                         "MQTT 3.1.1\ncertificate +the broker's, ends 2")
+                         "MQTT 3.1.1\ncertificate +the broker's, expires 2")
         broker, = self.json("doctor", self.db, "-c", config)["brokers"]
         self.assertEqual((broker["error"], broker["mqtt_version"]), (None, 4))
 

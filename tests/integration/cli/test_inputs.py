@@ -69,7 +69,7 @@ class Inputs(CliTest):
         self.put("t", "x")
         for bounds in (("--from", "1", "--to", "20200101"),
                        ("--from", "1700000000")):
-            self.refused(USAGE, "a time is written as 2026-11-30", "replay",
+            self.refused(USAGE, "write a time as 2026-11-30", "replay",
                          self.db, *bounds)
         self.ok("replay", self.db, "--from", "1", "--to", "100")
 
@@ -92,7 +92,7 @@ class Inputs(CliTest):
         self.assertEqual(self.put("t", "x", *more, "--id", ident), ident)
         for args in (("u", "-m", "x", *more), ("t", "-m", "y", *more),
                      ("t", "-m", "x")):
-            self.refused(ERROR, "is stored with another content", "put",
+            self.refused(ERROR, "already stored with a different", "put",
                          self.db, *args, "--id", ident)
         self.assertEqual(self.payloads(), [b"x"])
 

@@ -100,7 +100,7 @@ class Metrics(RelayCase):
 
     def test_metrics_mistakes_are_named(self):
         for end in ("", "-wal"):
-            self.refused(USAGE, "of the database", "metrics", self.db, "--out",
+            self.refused(USAGE, "would overwrite", "metrics", self.db, "--out",
                          self.db + end)
         self.ok("metrics", self.db, "--out", self.write("gw.db.prom", ""))
         self.refused(ERROR, "not a file", "metrics", self.db, "--out",

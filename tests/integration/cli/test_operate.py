@@ -65,7 +65,7 @@ class Lines(RelayCase):
     def test_lines_share_no_id_and_no_version(self):
         for args in (["-m", "x"], ["--key-version", "1"],
                      ["--id", self.put("t", "x")]):
-            self.refused(USAGE, "not with --lines", "put", self.db, "t",
+            self.refused(USAGE, "used with --lines", "put", self.db, "t",
                          "--lines", *args)
 
 

@@ -99,7 +99,7 @@ class Outcome(CliTest):
         self.put("t", "x")
         self.sql(KILL, DELIVER, COMMAND)
         for args, look in (
-                (("init", self.db, "--profile", "aws"), "same again"),
+                (("init", self.db, "--profile", "aws"), "command again"),
                 (("dead", "requeue", self.db, "--all"), "dead ls"),
                 (("dead", "discard", self.db, "--seq", "1", "--yes"), "show"),
                 (("dest", "add", self.db, "lan"), "dest ls"),

@@ -193,7 +193,7 @@ class Files(CliTest):
         big = self.path("big")
         with open(big, "wb") as file:
             file.truncate(64 << 20)
-        self.refused(ERROR, "larger than any payload", "put", self.db, "t",
+        self.refused(ERROR, "than the 16 MiB limit", "put", self.db, "t",
                      "-f", big)
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(1,)])
 

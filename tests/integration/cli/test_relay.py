@@ -155,7 +155,7 @@ class RelayTest(RelayCase):
         self.assertRegex(status["server_certificate_end"], r"^20\d\d-.*Z$")
         text = self.ok("status", self.db, "--run-dir", self.run_dir)
         self.assertRegex(text, r"(?m)^link +up, server 2 of the list$")
-        self.assertRegex(text, r"(?m)^certificate +the broker's, ends 20.*"
+        self.assertRegex(text, r"(?m)^certificate +the broker's, expires 20.*"
                                r" \(in [12] d \d+ h\)$")
         broker.stop()
         down = self.wait_for_status(link="down", server=None)

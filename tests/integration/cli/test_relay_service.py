@@ -94,7 +94,7 @@ class Service(ServiceCase):
         manager.env.update(LD_PRELOAD=KILLPOINT, KILLPOINT="fdatasync:3:hang")
         relay = self.serve(manager)
         self.assertEqual(manager.hear(), "READY=1")
-        wait_for(lambda: "the relay's thread has stood still for "
+        wait_for(lambda: "the relay's thread has been stuck for "
                  in relay.log_text(), "it is told")
         manager.socket.settimeout(0)
         with self.assertRaises(BlockingIOError):
@@ -140,7 +140,7 @@ class Reload(ServiceCase):
         self.config(self.port, more="[postbag]\nbulk_rate = many\n")
         self.reload(relay, manager)
         self.assertIn("bulk_rate must be a number", relay.log_text())
-        self.assertIn("going on with the old configuration", relay.log_text())
+        self.assertIn("continuing with the old config", relay.log_text())
         self.put("t", "still")
         self.wait_for_status(delivered=1, link="up")
 
@@ -153,7 +153,7 @@ class Reload(ServiceCase):
                    0o600)
         self.reload(relay, manager)
         self.assertIn("no/such.db", relay.log_text())
-        self.assertIn("going on with the old configuration", relay.log_text())
+        self.assertIn("continuing with the old config", relay.log_text())
         self.put("t", "still")
         self.wait_for_status(delivered=1, link="up")
         self.assertEqual(relay.stop(), OK)

@@ -37,7 +37,7 @@ class Several(RelayCase):
         self.delivered("c")
         self.assertEqual(relay.stop(), OK)
         self.assertIn("<5>b: relaying", relay.log_text())
-        self.assertIn("app-theirs.db: left out", relay.log_text())
+        self.assertIn("app-theirs.db: skipped", relay.log_text())
         self.assertEqual(os.path.getsize(theirs), 0)
         with open(seen, encoding="utf-8") as file:
             self.assertIn(" as gw-c ", file.read())
@@ -81,7 +81,7 @@ class Several(RelayCase):
                 (USAGE, "one *", "*-*.db", "%n", ""),
                 (USAGE, "one *", "ap?-*.db", "%n", ""),
                 (NOT_FOUND, "1 to 64 bytes", "app-*.db", "%n", ""),
-                (NOT_FOUND, "no outbox fits", "no-*.db", "%n", "")):
+                (NOT_FOUND, "database matches", "no-*.db", "%n", "")):
             self.pattern(pattern)
             self.refused(code, word, "relay", "-c",
                          self.config(1, client, f"[postbag]\n{more}\n"))
@@ -100,7 +100,7 @@ class Log(RelayCase):
         wait_for(is_cut, "it is too much")
         self.assertEqual(relay.stop(), OK)
         self.assertRegex("\n".join(relay.log_text().split("\n")[200:]),
-                         r"^<4>too many.*\n<4>\d+ lines were left out\n")
+                         r"^<4>too many.*\n<4>\d+ lines were suppressed.*\n")
 
     def test_lines_of_attempts_are_all_there(self):
         self.put_many(300)

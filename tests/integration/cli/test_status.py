@@ -120,7 +120,7 @@ class Live(CliTest):
     def test_live_certificates_that_ended_are_told(self):
         text = self.says(own_certificate_end_s=1000,
                          server_certificate_end_s=1 << 33)
-        self.assertRegex(text, "certificate +ours, ends 1970.* .EXPIRED.")
+        self.assertRegex(text, "certificate +ours, expires 1970.* .EXPIRED.")
         self.assertRegex(text, "certificate +the broker's, .* .in [0-9]+ d")
 
     def test_live_reasons_that_nothing_is_sent(self):
@@ -131,7 +131,7 @@ class Live(CliTest):
         self.assertIn("FULL: new messages wait", self.says(held_full=1))
 
     def test_live_rates_say_when_it_is_empty(self):
-        self.assertIn("nothing waits", self.says())
+        self.assertIn("no backlog", self.says())
         self.put("t", "x")
         self.assertIn("time to empty unknown", self.says())
         self.hold_lock()
@@ -143,7 +143,7 @@ class Live(CliTest):
         self.live(held_full=1, inbound="up", bulk_rate=4, in_flight=9,
                   own_certificate_end_s=1000, stalled="full", server=2)
         text = self.ok("status", self.db, "--run-dir", self.run_dir)
-        self.assertRegex(text, r"link +down .no relay runs.")
+        self.assertRegex(text, r"link +down .no relay is running.")
         self.assertRegex(text, "; 0 in flight")
         for word in ("FULL", "inbound", "pace", "certificate", "STALLED",
                      "server 2"):
@@ -158,7 +158,7 @@ class Live(CliTest):
     def test_lease_is_told_by_its_end(self):
         now = int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000)
         for until, word in ((now + 60000, "lease valid for "),
-                            (now - 60000, "lease expired since ")):
+                            (now - 60000, "lease expired 1 m ")):
             self.sql(OWNER.format(boot_id(), until))
             self.assertIn(
                 word, self.ok("status", self.db, "--run-dir", self.run_dir))
