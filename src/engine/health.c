@@ -8,29 +8,22 @@
 #include "base/rfc3339.h"
 #include "query/status_store.h"
 
-/* Between two; doubled by each failure, up to 43 minutes. */
+/* The least pause between messages; each failure doubles it, up to 43 min. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 
-/* ---- what it says ---- */
+/* ---- the payload ---- */
 
-static int read_status(const struct health *h, const struct moment *now,
-    struct postbag_status *out)
-{
-    int err = postbag__pin(h->ctx->db);
-
-    if (err == POSTBAG_OK)
-        err = postbag__status_read(h->ctx->db, h->ctx->config->dest, now, out);
-    postbag__rollback(h->ctx->db);
-    return err;
-}
-
-/* A database that cannot be read is the more reason to tell the rest. */
+/* If the database cannot be read, the message is still sent, with the error. */
 static void describe_ledger(
     const struct health *h, const struct moment *now, char *out, size_t size)
 {
     struct postbag_status status = {0};
-    int err = read_status(h, now, &status);
+    struct db *db = h->ctx->db;
+    int err = postbag__pin(db);
 
+    if (err == POSTBAG_OK)
+        err = postbag__status_read(db, h->ctx->config->dest, now, &status);
+    postbag__rollback(db);
     if (err != POSTBAG_OK) {
         (void)snprintf(out, size, "\"error\":\"%s\"", postbag_error_name(err));
         return;
@@ -43,7 +36,7 @@ static void describe_ledger(
         (long long)status.dropped);
 }
 
-/* No text in it has what JSON would escape. */
+/* None of the values needs JSON escaping. */
 static size_t describe(
     const struct health *h, int64_t now_us, char *out, size_t size)
 {
@@ -77,7 +70,7 @@ static void fail(struct health *h, int64_t now_us, const char *why)
     h->rest_us = now_us + rest_us;
     h->due_us = 0;
     postbag__log(h->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "the health message was not taken: %s; again in %lld s", why,
+        "the health message was not accepted: %s; again in %lld s", why,
         (long long)(rest_us / 1000000));
 }
 
@@ -102,7 +95,7 @@ static void publish(struct health *h, int64_t now_us)
     h->due_us = now_us + (int64_t)h->ctx->config->health_interval_s * 1000000;
 }
 
-/* The rest begins with the answer: however slow the link, rows have a turn. */
+/* The pause starts at the result, so that a slow link also carries messages. */
 void postbag__health_settle(
     struct health *h, const struct settled *result, int64_t now_us)
 {
@@ -120,7 +113,7 @@ void postbag__health_settle(
         fail(h, now_us, "the connection ended");
 }
 
-/* ---- when ---- */
+/* ---- scheduling ---- */
 
 static int is_on(const struct health *h)
 {
@@ -167,8 +160,7 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
         publish(h, now_us);
 }
 
-/* On a slow link the rows before it take their time, and have a watch of their
- * own. */
+/* The timeout starts once the messages ahead of it are acknowledged. */
 const char *postbag__health_gives_up(struct health *h, int64_t now_us)
 {
     if (h->answer_us == 0)
@@ -182,7 +174,7 @@ const char *postbag__health_gives_up(struct health *h, int64_t now_us)
     return "no PUBACK in time for the health message";
 }
 
-/* Without room, a PUBACK wakes us. */
+/* While the window is full, a PUBACK will wake the engine. */
 int64_t postbag__health_deadline(const struct health *h)
 {
     if (h->answer_us != 0)

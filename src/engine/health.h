@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How the relay is, as a retained message: nobody can scrape a device
- * behind NAT.  See "Health message" in docs/wire-format.md.
+ * Publishes the relay's state as a retained message, since a device behind NAT
+ * cannot be scraped.  See "Health message" in docs/wire-format.md.
  *
- * It passes the outbox by: it costs no flash, waits behind no backlog, and
- * needs no room on the disk.  It takes the next slot that is free, and holds
- * up nothing else.  Where a connection ends with it in flight no row is
- * suspected, and it is tried less and less often, so that rows flow, or are
- * found out, in between.  Engine thread.
+ * It bypasses the outbox, so it costs no flash and waits behind no backlog.  If
+ * a connection ends with it in flight, no queued message is suspected, and it
+ * is retried with backoff so that those are sent in between.  Engine thread.
  */
 #ifndef POSTBAG_SRC_HEALTH_H
 #define POSTBAG_SRC_HEALTH_H
@@ -17,12 +15,12 @@
 
 #define HEALTH_WILL "{\"state\":\"offline\"}"
 
-/* What is told without waiting for the interval. */
+/* A change of these is published without waiting for the interval. */
 struct health_news {
     uint32_t connects; /* a will may have been sent between two */
     int is_paused, bulk_waits, has_held;
     int64_t dead;
-    const char *stalled; /* as in the live state; lives for ever */
+    const char *stalled; /* as in the live state; a static string */
 };
 
 /* Fill the first group; zeros for the rest. */
@@ -32,10 +30,10 @@ struct health {
     const struct link *link;
 
     struct health_news reported;
-    int64_t due_us;    /* the next one, also without news */
-    int64_t rest_us;   /* none before */
-    int64_t answer_us; /* one is in flight, at most until then; 0: none is */
-    uint64_t behind;   /* it follows that send of a row; 0: all are answered */
+    int64_t due_us;    /* the next periodic message */
+    int64_t rest_us;   /* no message before */
+    int64_t answer_us; /* PUBACK deadline; 0: none is in flight */
+    uint64_t behind;   /* sends ahead of it; 0: all are acknowledged */
     uint32_t failures; /* in a row */
     uint32_t cut; /* generation of the last connection that ended with one */
 };
@@ -43,7 +41,7 @@ struct health {
 /* Send one if it is time.  Before rows are sent, no transaction open. */
 void postbag__health_step(
     struct health *h, int64_t now_us, const char *stalled);
-/* Any result; it takes its own. */
+/* Ignores the results of other messages. */
 void postbag__health_settle(
     struct health *h, const struct settled *result, int64_t now_us);
 /* Why the connection must end; NULL: it must not. */

@@ -63,23 +63,20 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory");
     }
     err = postbag__config_copy(&p->config, config, why);
-    if (err != POSTBAG_OK) {
+    if (err == POSTBAG_OK)
+        err = postbag__engine_open(&p->engine, &p->config, &p->consumers, why);
+    else
         postbag__destroy_transports(config);
-        goto fail;
+    if (err != POSTBAG_OK) {
+        postbag__config_free(&p->config);
+        postbag__free(p);
+        return err;
     }
     atomic_init(&p->stop, 0);
     atomic_init(&p->due_s, UINT32_MAX);
-    err = postbag__engine_open(&p->engine, &p->config, &p->consumers, why);
-    if (err != POSTBAG_OK)
-        goto fail;
     p->consumers.versions = p->engine.settings.order;
     *out = p;
     return POSTBAG_OK;
-fail:
-    if (p != NULL)
-        postbag__config_free(&p->config);
-    postbag__free(p);
-    return err;
 }
 
 /* ---- commands ---- */

@@ -178,18 +178,6 @@ int postbag__settings_check(
 
 /* ---- storing ---- */
 
-struct number {
-    char text[24];
-};
-
-static const char *format_limit(struct number *out, int64_t limit)
-{
-    if (limit == 0)
-        return "no limit";
-    (void)snprintf(out->text, sizeof(out->text), "%lld", (long long)limit);
-    return out->text;
-}
-
 static const char *policy(const struct limits *l)
 {
     return l->drop_oldest ? "drop_oldest" : "reject";
@@ -206,11 +194,14 @@ static void log_change(const struct engine_context *ctx, const char *name,
 static void log_limit_change(const struct engine_context *ctx, const char *name,
     int64_t was, int64_t now)
 {
-    struct number before;
-    struct number after;
+    char before[24] = "no limit";
+    char after[24] = "no limit";
 
-    log_change(
-        ctx, name, format_limit(&before, was), format_limit(&after, now));
+    if (was != 0)
+        (void)snprintf(before, sizeof(before), "%lld", (long long)was);
+    if (now != 0)
+        (void)snprintf(after, sizeof(after), "%lld", (long long)now);
+    log_change(ctx, name, before, after);
 }
 
 static int store_min_free(const struct engine_context *ctx)

@@ -17,8 +17,7 @@ static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
 /* ---- the witness file's format ---- */
 
-/* The file is not synced, so a power cut may truncate it: "end" detects
- * that. */
+/* The file is not synced; the line "end" shows that it is complete. */
 size_t postbag__witness_format(
     const struct witness_note *n, char out[WITNESS_NOTE_BYTES])
 {
@@ -33,30 +32,24 @@ size_t postbag__witness_format(
         stream, machine, n->file, n->path, (uint64_t)n->newest);
 }
 
-/* Skip the expected text.  Returns 0 if something else is there. */
-static int take(const char **at, const char *expected)
+/* Read `prefix` and then `count` bytes in hex.  Returns 0 on a mismatch. */
+static int take_hex(
+    const char **at, const char *prefix, uint8_t *out, size_t count)
 {
-    size_t len = strlen(expected);
+    size_t len = strlen(prefix);
 
-    if (strncmp(*at, expected, len) != 0)
+    if (strncmp(*at, prefix, len) != 0 ||
+        !postbag__hex_decode(out, *at + len, count))
         return 0;
-    *at += len;
+    *at += len + 2 * count;
     return 1;
 }
 
-static int take_hex(const char **at, uint8_t *out, size_t count)
-{
-    if (!postbag__hex_decode(out, *at, count))
-        return 0;
-    *at += 2 * count;
-    return 1;
-}
-
-static int take_number(const char **at, uint64_t *out)
+static int take_number(const char **at, const char *prefix, uint64_t *out)
 {
     uint8_t bytes[8] = {0};
 
-    if (!take_hex(at, bytes, sizeof(bytes)))
+    if (!take_hex(at, prefix, bytes, sizeof(bytes)))
         return 0;
     *out = 0;
     for (size_t i = 0; i < sizeof(bytes); i++)
@@ -70,12 +63,12 @@ int postbag__witness_parse(const char *text, struct witness_note *out)
     int is_whole;
 
     memset(out, 0, sizeof(*out));
-    is_whole = take(&text, "stream=") && take_hex(&text, out->stream, 16) &&
-               take(&text, "\nmachine=") && take_hex(&text, out->machine, 16) &&
-               take(&text, "\nfile=") && take_number(&text, &out->file) &&
-               take(&text, "\npath=") && take_number(&text, &out->path) &&
-               take(&text, "\nnewest=") && take_number(&text, &newest) &&
-               take(&text, "\nend\n");
+    is_whole = take_hex(&text, "stream=", out->stream, 16) &&
+               take_hex(&text, "\nmachine=", out->machine, 16) &&
+               take_number(&text, "\nfile=", &out->file) &&
+               take_number(&text, "\npath=", &out->path) &&
+               take_number(&text, "\nnewest=", &newest) &&
+               strncmp(text, "\nend\n", 5) == 0;
     out->newest = (int64_t)newest;
     return is_whole ? POSTBAG_OK : POSTBAG_EINVAL;
 }

@@ -48,7 +48,7 @@ class Health(RelayCase):
         result = self.once(self.config(
             self.port, more="[postbag]\nhealth_topic = other\n"))
         self.assertEqual(result.returncode, OK)
-        self.assertIn("not taken: not authorized", result.err)
+        self.assertIn("not accepted: not authorized", result.err)
 
     def test_health_mistakes_are_named(self):
         for more, word in (("will_topic = w\n" + HEALTH, "one will"),

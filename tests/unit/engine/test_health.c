@@ -113,7 +113,7 @@ static void test_health_that_is_refused_is_tried_less_often(void **state)
     b->r.out->refuse_reason = 0x87;
     relay_run_ms(up(state, 1), 3600000);
     assert_int_equal(fake_count(b->r.out, "h"), 9);
-    assert_has(b->r.log, "not taken: not authorized; again in 2560 s");
+    assert_has(b->r.log, "not accepted: not authorized; again in 2560 s");
 }
 
 static void test_health_that_is_never_answered_lets_rows_pass(void **state)
