@@ -52,7 +52,7 @@ class Health(RelayCase):
 
     def test_health_mistakes_are_named(self):
         for more, word in (("will_topic = w\n" + HEALTH, "one will"),
-                           ("[postbag]\nhealth_topic = a/#\n", "without +")):
+                           ("[postbag]\nhealth_topic = a/#\n", "+ or #")):
             self.refused(USAGE, word, "relay", "-c",
                          self.config(self.port, more=more))
 
