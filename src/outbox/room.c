@@ -143,11 +143,7 @@ static int turn(struct db *db, int stands)
 
     if (err != POSTBAG_OK || !stands)
         return err;
-    return postbag__exec(db,
-        "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox"
-        " WHEN NEW.boot IS NULL BEGIN"
-        " SELECT RAISE(ABORT, 'postbag: outbox is full: no more than"
-        " min_free_bytes are free on the file system'); END");
+    return postbag__exec(db, POSTBAG__CREATE_ROOM_GUARD);
 }
 
 static int set_guard(struct room *r, int stands)

@@ -12,12 +12,10 @@
 #include "db/db.h"
 #include "postbag/port.h"
 #include "postbag/stats.h"
+#include "schema/fragments.h"
 
 /* Store the limit, in a transaction of its own; writes nothing if it is so
  * already. */
-/* The trigger. */
-#define POSTBAG__ROOM_GUARD "outbox_limit_room"
-
 POSTBAG_CHECK int postbag__room_set(struct db *db, uint32_t min_free_bytes);
 
 struct room {
