@@ -14,11 +14,16 @@ const struct group groups[] = {
 };
 const int group_count = sizeof(groups) / sizeof(groups[0]);
 
-int command_is_of(const struct command *command, const char *group)
+const char *command_word(const struct command *command, const char *group)
 {
-    size_t len = strlen(group);
+    const char *name = command->name;
+    size_t len = strcspn(name, " ");
 
-    return strncmp(command->name, group, len) == 0 && command->name[len] == ' ';
+    if (name[len] == '\0')
+        return group == NULL ? name : NULL;
+    if (group == NULL || strlen(group) != len || strncmp(name, group, len) != 0)
+        return NULL;
+    return name + len + 1;
 }
 
 const struct exit_row exit_rows[EXITS] = {

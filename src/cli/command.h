@@ -29,8 +29,9 @@ struct group {
 extern const struct group groups[];
 extern const int group_count;
 
-/* Whether the command belongs to the group. */
-int command_is_of(const struct command *command, const char *group);
+/* The word that selects the command in this group (NULL: at the top level), or
+ * NULL if it is not there. */
+const char *command_word(const struct command *command, const char *group);
 
 /* The exit codes; the index is the code. */
 struct exit_row {

@@ -135,12 +135,11 @@ static void bash_names(const struct command *commands, const char *group)
 
     (void)printf("words='");
     for (int i = 0; commands[i].name != NULL; i++) {
-        const char *space = strchr(commands[i].name, ' ');
+        const char *word = command_word(&commands[i], group);
 
-        if (group == NULL ? space != NULL : !command_is_of(&commands[i], group))
+        if (word == NULL)
             continue;
-        (void)printf(
-            "%s%s", before, space == NULL ? commands[i].name : space + 1);
+        (void)printf("%s%s", before, word);
         before = " ";
     }
     for (int i = 0; i < group_count && group == NULL; i++)
@@ -296,11 +295,10 @@ static void zsh_names(const struct command *commands, const char *group)
 {
     (void)printf("        commands=(\n");
     for (int i = 0; commands[i].name != NULL; i++) {
-        const char *space = strchr(commands[i].name, ' ');
+        const char *word = command_word(&commands[i], group);
 
-        if (group == NULL ? space == NULL : command_is_of(&commands[i], group))
-            zsh_name(
-                space == NULL ? commands[i].name : space + 1, commands[i].help);
+        if (word != NULL)
+            zsh_name(word, commands[i].help);
     }
     for (int i = 0; i < group_count && group == NULL; i++)
         zsh_name(groups[i].name, groups[i].help);

@@ -78,10 +78,12 @@ static void put_group(FILE *to, const struct group *group)
     char before = ' ';
 
     for (int i = 0; command_table[i].name != NULL; i++) {
-        if (!command_is_of(&command_table[i], group->name))
+        const char *word = command_word(&command_table[i], group->name);
+
+        if (word == NULL)
             continue;
-        len += (size_t)snprintf(left + len, sizeof(left) - len, "%c%s", before,
-            strchr(command_table[i].name, ' ') + 1);
+        len += (size_t)snprintf(
+            left + len, sizeof(left) - len, "%c%s", before, word);
         before = '|';
     }
     (void)fprintf(to, "  %-36s %s\n", left, group->help);
@@ -107,8 +109,7 @@ void help_usage(FILE *to, const char *group)
         "--help)\n",
         group == NULL ? "" : group, group == NULL ? "" : " ");
     for (int i = 0; command_table[i].name != NULL; i++)
-        if (group == NULL ? strchr(command_table[i].name, ' ') == NULL
-                          : command_is_of(&command_table[i], group))
+        if (command_word(&command_table[i], group) != NULL)
             put_command(to, &command_table[i]);
     for (int i = 0; i < group_count && group == NULL; i++)
         put_group(to, &groups[i]);

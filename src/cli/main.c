@@ -20,16 +20,12 @@ static int is_group(const char *word)
 /* The number of words in argv that name the command; 0: no match. */
 static int match(const struct command *command, int argc, char **argv)
 {
-    const char *space = strchr(command->name, ' ');
-    size_t len =
-        space == NULL ? strlen(command->name) : (size_t)(space - command->name);
+    if (argc > 1 && strcmp(argv[1], command->name) == 0)
+        return command_word(command, NULL) != NULL;
 
-    if (argc < 2 || strlen(argv[1]) != len ||
-        strncmp(argv[1], command->name, len) != 0)
-        return 0;
-    if (space == NULL)
-        return 1;
-    return argc > 2 && strcmp(argv[2], space + 1) == 0 ? 2 : 0;
+    const char *word = argc > 2 ? command_word(command, argv[1]) : NULL;
+
+    return word != NULL && strcmp(argv[2], word) == 0 ? 2 : 0;
 }
 
 /* Whether an error is already on stderr.  verify's findings go to stdout. */

@@ -58,12 +58,8 @@ static enum grade grade_of(int64_t value, const struct bounds *b)
     return value >= b->warn ? WARNING : FINE;
 }
 
-#if defined(__GNUC__)
-__attribute__((format(printf, 4, 5)))
-#endif
-static void
-find(struct check *c, enum grade grade, const char *check, const char *format,
-    ...)
+__attribute__((format(printf, 4, 5))) static void find(struct check *c,
+    enum grade grade, const char *check, const char *format, ...)
 {
     struct finding *f = &c->found[c->count];
     va_list args;

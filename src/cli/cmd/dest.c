@@ -99,12 +99,9 @@ int cli_dest_add(const struct args *args)
 
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_dest_add(a, args->words[1],
-            oldest ? POSTBAG_FROM_OLDEST : POSTBAG_FROM_NOW) != POSTBAG_OK)
-        code = cli_undone(
-            "not added", "check with postbag dest ls", postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    int err = postbag_admin_dest_add(
+        a, args->words[1], oldest ? POSTBAG_FROM_OLDEST : POSTBAG_FROM_NOW);
+    return cli_finish(a, err, "not added", "check with postbag dest ls");
 }
 
 /* What it says is from before the removal. */
@@ -144,13 +141,10 @@ static int set_paused(const struct args *args, unsigned is_paused)
 
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_pause(a, args->dest, is_paused) == POSTBAG_OK)
+    int err = postbag_admin_pause(a, args->dest, is_paused);
+    if (err == POSTBAG_OK)
         (void)puts(is_paused ? "paused" : "resumed");
-    else
-        code = cli_undone("nothing changed", "check with postbag status",
-            postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    return cli_finish(a, err, "nothing changed", "check with postbag status");
 }
 
 int cli_pause(const struct args *args)

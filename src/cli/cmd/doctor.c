@@ -1,23 +1,210 @@
 /* SPDX-License-Identifier: MIT */
-/* The command doctor: what a database stands on, and then what verify finds. */
+/* The doctor command: tests the storage, the clock and the broker, then runs
+ * verify. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
 #include "cmd/cmd.h"
-#include "cmd/probe.h"
 #include "common/when.h"
 #include "config/config.h"
 #include "config/databases.h"
+#include "config/no_proxy.h"
 #include "postbag/admin.h"
+#include "postbag/linux.h"
+#include "postbag/port.h"
+#include "postbag/transport.h"
 #include "state/report.h"
+
+struct storage_probe {
+    int is_in_ram;   /* tmpfs: a power cut loses everything */
+    int64_t sync_us; /* median time to write and sync one page */
+    int cause;       /* errno; 0: it was measured */
+};
+
+struct broker_probe {
+    struct postbag_link link; /* mqtt_version 0: there was no connection */
+    char error[280];
+};
+
+static int64_t now_us(void)
+{
+    return postbag_linux_port()->mono_us(postbag_linux_port()->ctx);
+}
+
+/* ---- storage ----------------------------------------------------------- */
+
+enum { SYNCS = 9 };
+
+static int by_size(const void *a, const void *b)
+{
+    const int64_t *x = a;
+    const int64_t *y = b;
+
+    return (*x > *y) - (*x < *y);
+}
+
+/* Overwrite in place, as a commit does in a reused WAL.  Returns errno or 0. */
+static int measure(int fd, int64_t *median_us)
+{
+    static const char page[4096] = "postbag doctor";
+    int64_t took_us[SYNCS];
+
+    for (int i = 0; i < SYNCS; i++) {
+        int64_t begun_us = now_us();
+
+        if (pwrite(fd, page, sizeof(page), 0) < 0 || fdatasync(fd) != 0)
+            return errno;
+        took_us[i] = now_us() - begun_us;
+    }
+    qsort(took_us, SYNCS, sizeof(took_us[0]), by_size);
+    *median_us = took_us[SYNCS / 2];
+    return 0;
+}
+
+/* Time fsync on a temporary file beside the database. */
+static void probe_storage(const char *db_path, struct storage_probe *out)
+{
+    char real[PATH_MAX];
+    char path[PATH_MAX + 16];
+    struct statfs fs = {0};
+    int fd = -1;
+
+    if (realpath(db_path, real) != NULL && statfs(real, &fs) == 0) {
+        (void)snprintf(path, sizeof(path), "%s-doctor-XXXXXX", real);
+        fd = mkostemp(path, O_CLOEXEC);
+    }
+    *out = (struct storage_probe){
+        .is_in_ram = fs.f_type == TMPFS_MAGIC, .cause = errno};
+    if (fd < 0)
+        return;
+    (void)unlink(path);
+    out->cause = measure(fd, &out->sync_us);
+    (void)close(fd);
+}
+
+/* ---- the broker -------------------------------------------------------- */
+
+/* Written by transport events; read after disconnect has returned. */
+struct call {
+    struct broker_probe *out;
+    struct postbag_wake *answer;
+    int err;
+};
+
+static void ring(struct call *c)
+{
+    postbag_linux_port()->wake(postbag_linux_port()->ctx, c->answer);
+}
+
+static void up(void *ctx, uint32_t generation, const struct postbag_link *link)
+{
+    struct call *c = ctx;
+
+    (void)generation;
+    c->out->link = *link;
+    ring(c);
+}
+
+static void lost(
+    void *ctx, uint32_t generation, int err, int reason, const char *text)
+{
+    struct call *c = ctx;
+
+    (void)generation;
+    (void)reason;
+    c->err = err;
+    (void)snprintf(c->out->error, sizeof(c->out->error), "%s", text);
+    ring(c);
+}
+
+/* Refuse incoming messages, so that the broker keeps them. */
+static int arrived(
+    void *ctx, uint32_t generation, const struct postbag_frame *f)
+{
+    (void)ctx;
+    (void)generation;
+    (void)f;
+    return POSTBAG_ESTATE;
+}
+
+static void try_once(struct postbag_transport *t, struct call *c,
+    const struct postbag_connect *wish)
+{
+    const struct postbag_port *port = postbag_linux_port();
+    const struct postbag_transport_events events = {
+        .ctx = c, .up = up, .lost = lost, .arrived = arrived};
+    int err;
+
+    c->err = POSTBAG_OK;
+    (void)snprintf(c->out->error, sizeof(c->out->error),
+        "no connection within %lu ms", (unsigned long)wish->timeout_ms);
+    err = t->ops->connect(t, wish, &events);
+    if (err != POSTBAG_OK) {
+        lost(c, 0, err, 0, postbag_error_text(err));
+        return;
+    }
+    (void)port->wait(
+        port->ctx, c->answer, now_us() + (int64_t)wish->timeout_ms * 1000);
+    t->ops->disconnect(t, 0);
+}
+
+/* A name may have several addresses, and each attempt takes the next. */
+static void try_some(struct postbag_transport *t, struct call *c,
+    const struct postbag_config *of)
+{
+    enum { TRIES = 3, TIMEOUT_MS = 10000 };
+    struct postbag_connect wish = {
+        .timeout_ms = TIMEOUT_MS, .will_payload = "{\"state\":\"offline\"}"};
+
+    if (of->connect_timeout_ms != 0)
+        wish.timeout_ms = of->connect_timeout_ms;
+    if (of->health_topic != NULL && of->health_topic[0] != '\0')
+        wish.will_topic = of->health_topic;
+    do {
+        wish.generation++;
+        try_once(t, c, &wish);
+    } while (c->out->link.mqtt_version == 0 && wish.generation < TRIES &&
+             c->err != POSTBAG_EREFUSED && c->err != POSTBAG_OK);
+}
+
+/* Connect to the first server as the relay would, then disconnect cleanly.  The
+ * broker disconnects any other client with this client id. */
+static void probe_broker(const struct config *config, struct broker_probe *out)
+{
+    const struct postbag_port *port = postbag_linux_port();
+    struct postbag_fault why = {0};
+    struct postbag_transport *t;
+    struct call c = {.out = out};
+
+    *out = (struct broker_probe){
+        .error = "cannot create a file descriptor to wait on"};
+    no_proxy_apply(config->mqtt.uri);
+    if (postbag_paho_new(&t, &config->mqtt, &why) != POSTBAG_OK) {
+        (void)snprintf(out->error, sizeof(out->error), "%s", why.text);
+        return;
+    }
+    if (port->wake_new(port->ctx, &c.answer) == POSTBAG_OK) {
+        try_some(t, &c, &config->engine);
+        port->wake_free(port->ctx, c.answer);
+    }
+    t->ops->destroy(t);
+}
+
+/* ---- finding out -------------------------------------------------------- */
 
 struct doctor {
     struct survey survey;
     struct storage_probe storage;
     struct broker_probe brokers[SURVEY_DESTS];
-    int is_refused; /* by the broker of --config, or no way leads there */
+    int is_refused; /* the broker of --config could not be reached */
 };
-
-/* ---- finding out ------------------------------------------------------- */
 
 static void ask_relay(const struct report *r, struct broker_probe *out)
 {
@@ -38,7 +225,7 @@ static void ask_relay(const struct report *r, struct broker_probe *out)
     (void)snprintf(out->error, sizeof(out->error), "%s", why);
 }
 
-/* Never beside a relay that may run: it would be thrown out. */
+/* Never probe while a relay may be running: the broker would disconnect it. */
 static void ask_broker(struct doctor *d, const struct config *c)
 {
     const struct report *r = &d->survey.dests[0];
@@ -63,7 +250,7 @@ static int examine(struct doctor *d, const struct args *args)
     return CLI_OK;
 }
 
-/* The configuration says which destination it is, and where its state is. */
+/* Take the destination and run_dir from the configuration. */
 static int examine_configured(struct doctor *d, const struct args *args)
 {
     static struct config read;

@@ -9,7 +9,6 @@
 
 #include "cmd/cmd.h"
 #include "common/detail.h"
-#include "common/hex.h"
 #include "common/progress.h"
 #include "common/when.h"
 #include "postbag/admin.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
-#include "common/hex.h"
 #include "common/rows.h"
 #include "postbag/admin.h"
 

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The command metrics.  What is not known has no sample: a zero would look like
- * a counter that began anew, or like an empty outbox.  No label has a topic or
- * an id.
- */
+/* The metrics command.  An unknown value has no sample, because a zero would
+ * look like a counter reset or an empty outbox.  No label contains a topic or
+ * an id. */
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,15 +9,104 @@
 #include <unistd.h>
 
 #include "cmd/cmd.h"
-#include "cmd/exposition.h"
 #include "common/when.h"
 #include "postbag/admin.h"
+#include "postbag/stats.h"
+#include "postbag/transport.h"
 #include "state/problems.h"
 #include "state/report.h"
 
+/* ---- Prometheus text format 0.0.4 --------------------------------------- */
+
+struct exposition {
+    FILE *to;
+    const char *db;
+    const char *name;       /* of the current family */
+    const char *of, *which; /* a label to escape; of NULL: none */
+};
+
+static void begin(
+    struct exposition *x, const char *name, const char *help, const char *type)
+{
+    x->name = name;
+    x->of = NULL;
+    (void)fprintf(x->to, "# HELP postbag_%s %s.\n# TYPE postbag_%s %s\n", name,
+        help, name, type);
+}
+
+/* Start a metric family: a counter if the name ends in _total, else a gauge. */
+static void expose_family(
+    struct exposition *x, const char *name, const char *help)
+{
+    begin(x, name, help, strstr(name, "_total") != NULL ? "counter" : "gauge");
+}
+
+static void expose_histogram_family(
+    struct exposition *x, const char *name, const char *help)
+{
+    begin(x, name, help, "histogram");
+}
+
+/* One label with invalid UTF-8 would make the collector reject the file. */
+static void put_label(FILE *to, const char *name, const char *value)
+{
+    int is_text = postbag_is_mqtt_text(value, strlen(value));
+
+    (void)fprintf(to, "%s=\"", name);
+    for (; *value != '\0'; value++) {
+        unsigned char c = (unsigned char)*value;
+
+        if (!is_text && (c < ' ' || c > '~'))
+            (void)fprintf(to, "\\\\x%02x", c);
+        else
+            (void)fprintf(to, "%s%c", c == '"' || c == '\\' ? "\\" : "", c);
+    }
+    (void)fputc('"', to);
+}
+
+static void put_sample(const struct exposition *x, const char *suffix,
+    const char *labels, double value)
+{
+    (void)fprintf(x->to, "postbag_%s%s{", x->name, suffix);
+    put_label(x->to, "db", x->db);
+    if (x->of != NULL) {
+        (void)fputc(',', x->to);
+        put_label(x->to, x->of, x->which);
+    }
+    if (labels != NULL)
+        (void)fprintf(x->to, ",%s", labels);
+    (void)fprintf(x->to, "} %.15g\n", value);
+}
+
+/* labels: more labels, already formatted, or NULL. */
+static void expose(const struct exposition *x, const char *labels, double value)
+{
+    put_sample(x, "", labels, value);
+}
+
+static void expose_histogram(
+    const struct exposition *x, const struct postbag_histogram *h)
+{
+    static const double bounds_ms[] = {POSTBAG_BUCKET_BOUNDS_MS};
+    double count = 0;
+
+    for (int i = 0; i < POSTBAG_BUCKETS; i++) {
+        char le[32] = "le=\"+Inf\"";
+
+        if (i < POSTBAG_BUCKETS - 1)
+            (void)snprintf(le, sizeof(le), "le=\"%g\"", bounds_ms[i] / 1000);
+        count += h->buckets[i];
+        put_sample(x, "_bucket", le, count);
+    }
+    put_sample(x, "_sum", NULL, (double)h->sum_ms / 1000);
+    put_sample(x, "_count", NULL, count);
+}
+
+/* ---- the collected values ----------------------------------------------- */
+
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
-/* A consumer of claims is named by its client: there may be any number. */
+/* Clients that claim commands choose their own names, so limit the series. */
 enum { CONSUMERS = 64 };
 
 struct metrics {
@@ -36,11 +123,11 @@ struct metrics {
 enum source { OF_STATUS, OF_STATS, OF_LIVE };
 
 static const struct series {
-    const char *name, *help; /* NULL: of the family before */
+    const char *name, *help; /* NULL: continues the previous family */
     const char *labels;
     size_t offset; /* in struct report */
     enum source source;
-    int per; /* so many of it are one of the base unit */
+    int per; /* divisor to get the base unit */
 } series[] = {
 #define STATUS(field, per) offsetof(struct report, status.field), OF_STATUS, per
 #define STATS(field) offsetof(struct report, live.stats.field), OF_STATS, 1
@@ -116,7 +203,7 @@ static const struct series {
         STATS(nacks)},
 };
 
-/* Samples are of that destination from now on. */
+/* Label the following samples with destination i. */
 static const struct report *turn_to(struct metrics *m, int i)
 {
     m->x.of = "dest";
@@ -124,7 +211,7 @@ static const struct report *turn_to(struct metrics *m, int i)
     return &m->survey.dests[i];
 }
 
-/* Those of the live state are times, and 0 is none. */
+/* OF_LIVE values are timestamps, where 0 means unknown. */
 static void put_series(
     struct metrics *m, const struct series *s, const struct report *r)
 {
@@ -167,7 +254,7 @@ static double relay_up(const struct report *r)
     return r->relay == RELAY_UNKNOWN ? -1 : r->relay == RELAY_RUNS;
 }
 
-/* Then it cannot be told that the link is down. */
+/* Without the relay's state, an outage cannot be detected. */
 static double is_missing(const struct report *r)
 {
     return r->relay != RELAY_STOPPED && !r->live.is_known;
@@ -197,7 +284,7 @@ static double stalled(const struct report *r)
     return report_link_is_known(r) ? r->live.stalled[0] != '\0' : -1;
 }
 
-/* A counter that begins at 1 in each new process shows no increase. */
+/* Reported as an age: a counter that restarts at 1 would show no increase. */
 static double takeover_age(const struct report *r)
 {
     int64_t now_s = when_boot_ms() / 1000;
@@ -404,7 +491,7 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     int i = m->consumer_count;
     struct postbag_consumer *sum;
 
-    /* two that begin alike would be one series twice */
+    /* merge names that are equal after truncation */
     if (i > CONSUMERS || (i > 0 && strncmp(m->names[i - 1], c->name,
                                        sizeof(m->names[0]) - 1) == 0))
         i--;
@@ -441,7 +528,7 @@ static int gather(struct metrics *m, const struct args *args)
     return code;
 }
 
-/* Or one of the files beside it. */
+/* Whether path is the database or one of its side files. */
 static int is_the_database(const char *db, const char *path)
 {
     char real[PATH_MAX];
@@ -451,8 +538,8 @@ static int is_the_database(const char *db, const char *path)
            strchr("-", real[len]) != NULL;
 }
 
-/* The collector reads what ends in .prom, at any time.  No fsync: after a power
- * cut there are newer figures. */
+/* Replace the file atomically, since the collector may read it at any time.  No
+ * fsync: the next run replaces it anyway. */
 static int replace(struct metrics *m, const char *path)
 {
     char fresh[PATH_MAX + 32];
@@ -466,7 +553,7 @@ static int replace(struct metrics *m, const char *path)
         return cli_complain(CLI_USAGE,
             "%s: would overwrite the database or one of its files", path);
     (void)snprintf(fresh, sizeof(fresh), "%s.%ld", path, (long)getpid());
-    (void)unlink(fresh); /* of one that was killed */
+    (void)unlink(fresh); /* left by a killed run */
     to = fopen(fresh, "wxe");
     if (to == NULL)
         return cli_errno(CLI_ERROR, path);

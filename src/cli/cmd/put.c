@@ -138,9 +138,9 @@ static int open_source(struct source *s, const struct args *args)
             "give the payload once: -m TEXT, -f FILE or - (standard input)");
     if (args->lines &&
         (args->message != NULL || args->id != NULL || args->key_version != 0))
-        return cli_complain(
-            CLI_USAGE, "-m, --id and --key-version describe one message and "
-                       "cannot be used with --lines");
+        return cli_complain(CLI_USAGE,
+            "-m, --id and --key-version describe one message and "
+            "cannot be used with --lines");
     if (args->message != NULL)
         return CLI_OK;
     if (args->file == NULL || strcmp(args->file, "-") == 0)

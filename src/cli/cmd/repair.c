@@ -21,14 +21,11 @@ int cli_dead_requeue(const struct args *args)
     code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_requeue(a, args->dest, args->seq,
-            args->id == NULL ? NULL : &id, &count) == POSTBAG_OK)
+    int err = postbag_admin_requeue(
+        a, args->dest, args->seq, args->id == NULL ? NULL : &id, &count);
+    if (err == POSTBAG_OK)
         (void)printf("%lld requeued\n", (long long)count);
-    else
-        code = cli_undone("nothing requeued", "check with postbag dead ls",
-            postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    return cli_finish(a, err, "nothing requeued", "check with postbag dead ls");
 }
 
 int cli_dead_discard(const struct args *args)
@@ -46,14 +43,11 @@ int cli_dead_discard(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_discard(a, args->dest, args->seq,
-            args->id == NULL ? NULL : &id) == POSTBAG_OK)
+    int err = postbag_admin_discard(
+        a, args->dest, args->seq, args->id == NULL ? NULL : &id);
+    if (err == POSTBAG_OK)
         (void)puts("1 discarded");
-    else
-        code = cli_undone("nothing discarded", "check with postbag show",
-            postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    return cli_finish(a, err, "nothing discarded", "check with postbag show");
 }
 
 static int choose(const struct args *args, struct postbag_inbox_choice *out)
@@ -84,13 +78,11 @@ int cli_inbox_requeue(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_inbox_requeue(a, &which, &count) == POSTBAG_OK)
+    int err = postbag_admin_inbox_requeue(a, &which, &count);
+    if (err == POSTBAG_OK)
         (void)printf("%lld requeued\n", (long long)count);
-    else
-        code = cli_undone("nothing requeued", "check with postbag inbox ls",
-            postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    return cli_finish(
+        a, err, "nothing requeued", "check with postbag inbox ls");
 }
 
 int cli_inbox_discard(const struct args *args)
@@ -106,11 +98,9 @@ int cli_inbox_discard(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_inbox_discard(a, &which, &count) == POSTBAG_OK)
+    int err = postbag_admin_inbox_discard(a, &which, &count);
+    if (err == POSTBAG_OK)
         (void)printf("%lld discarded\n", (long long)count);
-    else
-        code = cli_undone("nothing discarded", "check with postbag inbox ls",
-            postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    return cli_finish(
+        a, err, "nothing discarded", "check with postbag inbox ls");
 }

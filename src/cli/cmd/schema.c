@@ -13,11 +13,8 @@ static int set_profile(const struct args *args)
 
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_set_profile(a, args->dest, args->profile) != POSTBAG_OK)
-        code = cli_undone(
-            "no profile set", "run the command again", postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    int err = postbag_admin_set_profile(a, args->dest, args->profile);
+    return cli_finish(a, err, "no profile set", "run the command again");
 }
 
 int cli_init(const struct args *args)

@@ -6,7 +6,6 @@
 
 #include "cmd/cmd.h"
 #include "common/detail.h"
-#include "common/hex.h"
 #include "postbag/admin.h"
 
 /* ---- a message --------------------------------------------------------- */

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
-#include "common/hex.h"
 #include "common/when.h"
 #include "state/problems.h"
 #include "state/report.h"
@@ -24,7 +23,7 @@ static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
         return;
     label("limit");
     (void)printf(
-        "%lld %% of %s waits for ", (long long)(waits * 100 / limit), unit);
+        "%lld %% of %s used by ", (long long)(waits * 100 / limit), unit);
     out_plain(stdout, dest, strlen(dest));
     if (waits >= limit)
         (void)fputs("; FULL", stdout);

@@ -1,21 +1,86 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The command top.  The database is opened for each look and closed before the
- * picture is written: a terminal that is stopped holds up no checkpoint.
- */
+/* The top command.  It opens the database for each update and closes it before
+ * writing the screen, so a stopped terminal cannot block a checkpoint. */
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
 #include <string.h>
+#include <termios.h>
+#include <unistd.h>
 
 #include "cmd/cmd.h"
-#include "cmd/screen.h"
 #include "common/rows.h"
 #include "common/when.h"
 #include "state/report.h"
+
+/* ---- the terminal, in plain ANSI; without one, frames are appended ------ */
+
+static struct termios found;
+static int has_keys;
+static volatile sig_atomic_t is_over;
+
+static void note_signal(int number)
+{
+    (void)number;
+    is_over = 1;
+}
+
+static void screen_begin(void)
+{
+    static char picture[16384]; /* one write avoids flicker */
+    struct termios keys;
+
+    (void)setvbuf(stdout, picture, _IOFBF, sizeof(picture));
+    (void)signal(SIGINT, note_signal);
+    (void)signal(SIGTERM, note_signal);
+    has_keys = isatty(STDOUT_FILENO) && tcgetattr(STDIN_FILENO, &found) == 0;
+    if (!has_keys)
+        return;
+    keys = found;
+    keys.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
+    keys.c_cc[VMIN] = 1;
+    (void)tcsetattr(STDIN_FILENO, TCSANOW, &keys);
+}
+
+/* Restore the terminal; the last frame stays on it. */
+static void screen_end(void)
+{
+    if (has_keys)
+        (void)tcsetattr(STDIN_FILENO, TCSANOW, &found);
+}
+
+/* Home, erase, and long lines are cut instead of wrapped. */
+static void screen_clear(void)
+{
+    if (isatty(STDOUT_FILENO))
+        (void)fputs("\033[H\033[J\033[?7l", stdout);
+}
+
+/* Write the frame.  0: that failed. */
+static int screen_show(void)
+{
+    (void)fputs(isatty(STDOUT_FILENO) ? "\033[?7h" : "\n", stdout);
+    return fflush(stdout) == 0;
+}
+
+/* 0: the user ended it with q, SIGINT or SIGTERM. */
+static int screen_wait(int ms)
+{
+    struct pollfd p = {.fd = has_keys ? STDIN_FILENO : -1, .events = POLLIN};
+    char key;
+
+    if (!is_over && poll(&p, 1, ms) > 0)
+        return read(STDIN_FILENO, &key, 1) == 1 && key != 'q';
+    return !is_over;
+}
+
+/* ---- the summary -------------------------------------------------------- */
 
 enum { NEWEST = 8, INTERVAL_MS = 1000 };
 
 struct top {
     struct survey now, before;
-    int64_t at_ms, span_ms; /* of this look; since the one before */
+    int64_t at_ms, span_ms; /* this update; time since the last */
 };
 
 static void put_head(const struct survey *s)

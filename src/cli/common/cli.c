@@ -54,6 +54,17 @@ int cli_open(
     return CLI_OK;
 }
 
+int cli_finish(
+    struct postbag_admin *a, int err, const char *what, const char *hint)
+{
+    int code = err == POSTBAG_OK
+                   ? CLI_OK
+                   : cli_undone(what, hint, postbag_admin_fault(a));
+
+    postbag_admin_close(a);
+    return code;
+}
+
 int cli_parse_id(struct postbag_id *out, const char *text)
 {
     if (postbag_id_parse(out, text) == POSTBAG_OK)

@@ -16,6 +16,11 @@ int cli_find(const struct args *args);
 int cli_open(
     struct postbag_admin **out, const struct args *args, unsigned writable);
 
+/* Close the database after a write that returned err.  Returns CLI_OK, or
+ * reports the failure with cli_undone. */
+int cli_finish(
+    struct postbag_admin *a, int err, const char *what, const char *hint);
+
 /* Parse a message id.  Returns an exit code. */
 int cli_parse_id(struct postbag_id *out, const char *text);
 

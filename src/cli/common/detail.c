@@ -4,8 +4,6 @@
 
 #include <string.h>
 
-#include "common/hex.h"
-
 enum form { FORM_NONE, FORM_TEXT, FORM_HEX, FORM_BASE64 };
 
 static int form_of(const char *name)

@@ -25,10 +25,8 @@ enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 void cli_set_name(const char *name);
 
 /* Print one line to stderr and return exit_code. */
-#if defined(__GNUC__)
-__attribute__((format(printf, 2, 3)))
-#endif
-int cli_complain(int exit_code, const char *format, ...);
+__attribute__((format(printf, 2, 3))) int cli_complain(
+    int exit_code, const char *format, ...);
 /* The text of the last such line. */
 const char *cli_last_complaint(void);
 /* Print "what: strerror(errno)" and return exit_code. */

@@ -14,6 +14,13 @@
 /* Print text, with control characters and invalid UTF-8 as \xNN. */
 void out_plain(FILE *to, const char *text, size_t len);
 
+/* Hex digits for as many bytes as fit; fills and returns out. */
+const char *hex_of(char *out, size_t size, const void *bytes, size_t len);
+
+/* To a stream, without a line end. */
+void hex_print(FILE *to, const void *bytes, size_t len);
+void base64_print(FILE *to, const void *bytes, size_t len);
+
 /* ---- JSON, as a stream ------------------------------------------------- */
 
 struct json {
@@ -29,7 +36,7 @@ void json_close(struct json *j, char bracket);
 void json_text(struct json *j, const char *name, const char *text);
 void json_text_n(
     struct json *j, const char *name, const char *text, size_t len);
-/* Bytes, encoded by a function of hex.h; the result needs no escaping. */
+/* Bytes, encoded by hex_print or base64_print; the result needs no escaping. */
 void json_bytes(struct json *j, const char *name,
     void (*print)(FILE *to, const void *bytes, size_t len), const void *bytes,
     size_t len);

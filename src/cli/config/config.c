@@ -31,11 +31,8 @@ struct reading {
 };
 
 /* Only the first: the rest may follow from it.  Never shows a value. */
-#if defined(__GNUC__)
-__attribute__((format(printf, 2, 3)))
-#endif
-static void
-refuse(struct reading *r, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void refuse(
+    struct reading *r, const char *format, ...)
 {
     char text[256];
     va_list args;

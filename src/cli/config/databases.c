@@ -22,13 +22,13 @@ int databases_check(const struct config *c)
         return CLI_OK;
     if (star[1] == '\0' || strchr(star + 1, '*') != NULL ||
         strpbrk(c->engine.db_path, "?[") != NULL)
-        return cli_complain(
-            CLI_USAGE, "a pattern in db needs exactly one *, not at the end "
-                       "(it would match -wal files), and no ? or [");
+        return cli_complain(CLI_USAGE,
+            "a pattern in db needs exactly one *, not at the end "
+            "(it would match -wal files), and no ? or [");
     if (lacks_name(c->mqtt.client_id) || lacks_name(c->engine.health_topic))
-        return cli_complain(
-            CLI_USAGE, "with a * in db, client_id and health_topic need %%n: "
-                       "each database needs its own value");
+        return cli_complain(CLI_USAGE,
+            "with a * in db, client_id and health_topic need %%n: "
+            "each database needs its own value");
     return CLI_OK;
 }
 

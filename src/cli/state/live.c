@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/hex.h"
+#include "common/out.h"
 #include "postbag/linux.h"
 
 static const struct {

@@ -119,7 +119,7 @@ class RelayOnce(RelayCase):
         self.assertEqual(self.once(config).returncode, OK)
         for i in range(3):
             self.put("t", str(i))
-        self.assertIn("75 % of max_rows, 4 messages, waits for main; FULL for"
+        self.assertIn("75 % of max_rows, 4 messages, used by main; FULL for"
                       " priority 0\n",
                       self.ok("status", self.db))
         self.refused(ERROR, "outbox is full: max_rows (4) messages wait,"
@@ -144,7 +144,7 @@ class RelayOnce(RelayCase):
             port, more="[postbag]\nmax_rows = 8\n")).returncode, OK)
         for i in range(6):
             self.put("t", str(i))
-        line = r"(?m)^limit +%d %% of max_rows, 8 messages, waits for main%s$"
+        line = r"(?m)^limit +%d %% of max_rows, 8 messages, used by main%s$"
         self.assertRegex(self.ok("status", self.db), line % (75, ""))
         self.put("t", "7th")
         self.refused(ERROR, "outbox is full", "put", self.db, "t", "-m", "x")
@@ -164,7 +164,7 @@ class RelayOnce(RelayCase):
             self.put("t", str(i), "--priority", "1")
         self.assertEqual(self.once(config).returncode, OK)
         self.refused(ERROR, "outbox is full", "put", self.db, "t", "-m", "x")
-        self.assertIn("100 % of max_rows, 3 messages, waits for late; FULL\n",
+        self.assertIn("100 % of max_rows, 3 messages, used by late; FULL\n",
                       self.ok("status", self.db, "--dest", "main"))
         database = self.json("status", self.db)["database"]
         self.assertEqual(database["waiting_rows"], 3)
