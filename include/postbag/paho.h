@@ -153,7 +153,7 @@ POSTBAG_API ssize_t postbag_paho_writev(
  * Let the relay count PUBACK 0x10 (no matching subscribers), which Paho reports
  * as plain success.  To opt in, wrap recv (`tcp://`) or SSL_read (`ssl://`) in
  * your program and pass on what each call read, as the `postbag` command does
- * in read_hooks.c.
+ * in src/cli/paho_hooks.c.
  * @note The thread that read the bytes.  Does not block.
  */
 POSTBAG_API void postbag_paho_note_read(const void *bytes, size_t len);

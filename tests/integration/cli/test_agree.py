@@ -61,7 +61,7 @@ class Agree(CliTest):
             code, text = self.answered(
                 b"yes\n" if args[0] == "purge" else b"y\n", *args)
             self.assertEqual(code, OK, args)
-            self.assertRegex(text, rb"^postbag [a-z ]+: this d[a-z ]+\.  Do")
+            self.assertRegex(text, rb"^postbag [a-z ]+: this d[a-z' ]+\.  Co")
             self.assertLess(self.count(query), before, args)
 
     def test_agree_anything_else_does_nothing(self):

@@ -130,7 +130,7 @@ class RelayOnce(RelayCase):
                      "put", self.db, "t", "-m", "x", "--priority", "1")
         text = self.ok("status", self.db)
         self.assertIn("100 % of max_rows, 4 messages,", text)
-        self.assertRegex(text, r"limit +0 % of max_bytes, 1000 B, waits for")
+        self.assertRegex(text, r"limit +0 % of max_bytes, 1000 B, used by")
         database = self.json("status", self.db)["database"]
         self.assertEqual(database["max_rows"], 4)
         self.assertEqual(database["max_bytes"], 1000)
