@@ -297,6 +297,13 @@ static int store_for(struct receiver *r, const struct consumer *who,
     int err = POSTBAG_OK;
 
     a.consumer = who->name;
+    /* The message that clears a retained command is no command. */
+    if (!identity->found && r->identifier.event.frame.payload_len == 0) {
+        int found = postbag__retained_has_topic(&r->db, who->name, a.topic);
+
+        if (found != 0)
+            return found < 0 ? found : POSTBAG_OK;
+    }
     if (a.is_retained && a.dead == NULL)
         err = postbag__retained_note(
             &r->db, who->name, &r->identifier.event.frame, identity, &is_known);

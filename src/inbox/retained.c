@@ -219,6 +219,17 @@ static int make_room(struct db *db)
         SQL_INT(RETAINED_TOPICS_MAX));
 }
 
+int postbag__retained_has_topic(
+    struct db *db, const char *consumer, const char *topic)
+{
+    struct topic t = {0};
+    int err;
+
+    hash_pair(consumer, topic, strlen(topic), t.key);
+    err = read_topic(db, &t);
+    return err == POSTBAG_OK ? t.exists : err;
+}
+
 int postbag__retained_note(struct db *db, const char *consumer,
     const struct postbag_frame *f, const struct identity *identity,
     int *is_known)

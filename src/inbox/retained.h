@@ -27,6 +27,10 @@ POSTBAG_CHECK int postbag__retained_note(struct db *db, const char *consumer,
     const struct postbag_frame *f, const struct identity *identity,
     int *is_known);
 
+/* Has the consumer had a retained message on this topic?  1, 0 or an error. */
+POSTBAG_CHECK int postbag__retained_has_topic(
+    struct db *db, const char *consumer, const char *topic);
+
 /* The first columns of a statement that deletes inbox rows. */
 #define POSTBAG__RETAINED_COLUMNS \
     "arrival, consumer, source, id, content_hash, topic NOT NULL"

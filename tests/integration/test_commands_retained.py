@@ -84,6 +84,16 @@ class Retained(rig.Case):
             self.restart("no_identity=unprotected")
             self.assertEqual(self.runs(), runs)
 
+    def test_clearing_it_is_no_command(self):
+        self.publish(self.link, "cmd/b", '{"id":"r"}', "-r")
+        self.restart()
+        self.publish(self.link, "cmd/b", "", "-r")
+        self.publish(self.link, "cmd/never-retained", "")
+        self.flush()
+        self.assertEqual(
+            self.own.rows("SELECT topic FROM inbox WHERE state = 'dead'"),
+            [("cmd/never-retained",)])
+
     def test_is_not_answered_at_every_connect(self):
         self.restart("reply_topics=reply/#")
         self.publish(self.link, "cmd/a", '{"id":"r"}', "-r",
