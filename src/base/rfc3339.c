@@ -89,16 +89,19 @@ static int two_digits(const char *text)
     return (text[0] - '0') * 10 + text[1] - '0';
 }
 
-static int is_date(const char *text)
+static int is_day(int year, int month, int day)
 {
     static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    int year = two_digits(text) * 100 + two_digits(text + 2);
-    int month = two_digits(text + 5);
-    int day = two_digits(text + 8);
     int is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
 
     return month >= 1 && month <= 12 && day >= 1 &&
            day <= days[month - 1] + (month == 2 && is_leap);
+}
+
+static int is_date(const char *text)
+{
+    return is_day(two_digits(text) * 100 + two_digits(text + 2),
+        two_digits(text + 5), two_digits(text + 8));
 }
 
 static int is_hour_and_minute(const char *text)
@@ -120,4 +123,81 @@ int postbag__rfc3339_is_valid(const char *text)
     if (*zone == '+' || *zone == '-')
         return is_hour_and_minute(zone + 1) && zone[6] == '\0';
     return strcmp(zone, "Z") == 0 || strcmp(zone, "z") == 0;
+}
+
+/* Skips one character if it is in the set. */
+static int skip(const char **at, const char *set)
+{
+    int is_in = **at != '\0' && strchr(set, **at) != NULL;
+
+    *at += is_in;
+    return is_in;
+}
+
+/* Two digits after an optional separator.  Reads nothing unless it returns 1. */
+static int take_field(const char **at, const char *separators, int *out)
+{
+    const char *text = *at;
+
+    (void)skip(&text, separators);
+    if (!starts_like(text, "00"))
+        return 0;
+    *out = two_digits(text);
+    *at = text + 2;
+    return 1;
+}
+
+/* The inverse of date_of. */
+static int64_t days_of(int year, int month, int day)
+{
+    int64_t y = year + 400 - (month <= 2); /* one era later: never negative */
+
+    return y * 365 + y / 4 - y / 100 + y / 400 +
+           (153 * ((month + 9) % 12) + 2) / 5 + day - 1 - 719468 - 146097;
+}
+
+/* Is the rest of the text a zone, or empty? */
+static int read_zone(const char *text, int *minutes_out)
+{
+    int hours = 0;
+    int minutes = 0;
+    int sign;
+
+    (void)skip(&text, " ");
+    sign = *text == '-' ? -1 : 1;
+    if (!skip(&text, "+-"))
+        (void)skip(&text, "Zz");
+    else if (take_field(&text, "", &hours))
+        (void)take_field(&text, ":", &minutes);
+    else
+        return 0;
+    *minutes_out = sign * (hours * 60 + minutes);
+    return *text == '\0' && hours < 24 && minutes < 60;
+}
+
+int postbag__iso8601_read(const char *text, int64_t *wall_ms_out)
+{
+    enum { CENTURY, YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, FIELDS };
+    int n[FIELDS] = {0};
+    int ms = 0;
+    int zone = 0;
+    int year;
+    int64_t minutes;
+
+    if (text == NULL || !take_field(&text, "", &n[CENTURY]) ||
+        !take_field(&text, "", &n[YEAR]) ||
+        !take_field(&text, "-", &n[MONTH]) ||
+        !take_field(&text, "-", &n[DAY]) || !skip(&text, "Tt ") ||
+        !take_field(&text, "", &n[HOUR]) || !take_field(&text, ":", &n[MINUTE]))
+        return 0;
+    if (take_field(&text, ":", &n[SECOND]) && skip(&text, ".,"))
+        for (int unit = 100; starts_like(text, "0"); unit /= 10)
+            ms += unit * (*text++ - '0');
+    year = n[CENTURY] * 100 + n[YEAR];
+    if (!read_zone(text, &zone) || !is_day(year, n[MONTH], n[DAY]) ||
+        n[HOUR] > 24 || n[MINUTE] > 59 || n[SECOND] > 60)
+        return 0;
+    minutes = (days_of(year, n[MONTH], n[DAY]) * 24 + n[HOUR]) * 60 + n[MINUTE];
+    *wall_ms_out = ((minutes - zone) * 60 + n[SECOND]) * 1000 + ms;
+    return 1;
 }

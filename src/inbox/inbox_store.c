@@ -8,6 +8,7 @@
 
 #include "base/backoff.h"
 #include "base/error.h"
+#include "base/rfc3339.h"
 #include "base/shared.h"
 #include "db/query.h"
 #include "inbox/order.h"
@@ -20,13 +21,8 @@
     " THEN json_extract(headers, '$." name "') END"
 #define TRACE \
     HEADER("traceparent") "," HEADER("tracestate") "," HEADER("correlationid")
-/* An attribute that begins as RFC 3339 does, in ms since 1970; else NULL. */
-#define T_MS "CAST(round((julianday(upper(t)) - 2440587.5) * 86400000) AS INT)"
-#define T_IS_TIME "t LIKE '____-__-___%:%'"
-#define TIME_MS(name) \
-    " (SELECT " T_MS " FROM (SELECT" HEADER(name) " AS t) WHERE " T_IS_TIME ")"
-#define SENT_MS TIME_MS("time")
-#define EXPIRY_MS "max(" TIME_MS("expirytime") ", 1)"
+#define SENT HEADER("time")
+#define EXPIRY HEADER("expirytime")
 
 /* No due row of consumer ?1 precedes row i in its key. */
 #define IS_FIRST \
@@ -39,7 +35,7 @@
     "arrival, attempts, source, id, topic, payload, content_type," \
     " key, response_topic, correlation_data, headers, received_ms," TRACE \
     ", key_version, previous_version, expires_ms, boot, " \
-    "mono_ms," SENT_MS "," POSTBAG__INBOX_DAMAGE "," EXPIRY_MS
+    "mono_ms," SENT "," POSTBAG__INBOX_DAMAGE "," EXPIRY
 
 static const char *const texts[INBOX_STATEMENTS] = {
     [INBOX_NEXT] =
@@ -107,14 +103,24 @@ void postbag__inbox_bind_name(struct stmt *s, const struct inbox_arrival *a)
 
 /* ---- reading ----------------------------------------------------------- */
 
+/* 0: none, or not readable.  Times before 1970 count as its first ms. */
+static int64_t load_time(struct stmt *s, int column)
+{
+    int64_t ms = 0;
+
+    if (!postbag__iso8601_read(postbag__col_text(s, column), &ms))
+        return 0;
+    return ms > 0 ? ms : 1;
+}
+
 static void load_age(struct stmt *s, struct inbox_row *row)
 {
     size_t len;
     const void *boot = postbag__col_bytes(s, 18, &len);
 
     row->expires_ms = postbag__col_i64(s, 17);
-    row->expiry_time_ms = postbag__col_i64(s, 22);
-    row->sent_ms = postbag__col_i64(s, 20);
+    row->expiry_time_ms = load_time(s, 22);
+    row->sent_ms = load_time(s, 20);
     row->received.wall_ms = postbag__col_i64(s, 11);
     if (len != sizeof(row->received.boot))
         return;

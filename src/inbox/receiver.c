@@ -19,6 +19,7 @@
 #include "base/error.h"
 #include "base/jsonobject.h"
 #include "base/mem.h"
+#include "base/rfc3339.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db.h"
@@ -480,6 +481,22 @@ static void warn_of_own_output(struct receiver *r)
         MANY, PERIOD_S, topic);
 }
 
+static void warn_of_expirytime(struct receiver *r)
+{
+    const struct postbag_frame *f = &r->identifier.event.frame;
+    const char *expiry = postbag__frame_property(f, "expirytime");
+    char text[64];
+    int64_t ms;
+
+    if (expiry == NULL || postbag__iso8601_read(expiry, &ms))
+        return;
+    postbag__printable(text, sizeof(text), expiry);
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "a command's expirytime \"%s\" is ignored: it is not a time such as"
+        " 2030-01-31T12:00:00Z",
+        text);
+}
+
 static void count(struct receiver *r, const struct tally *t)
 {
     atomic_fetch_add(&r->accepted, t->accepted);
@@ -515,6 +532,8 @@ int postbag__receiver_store(
         return err;
     count(r, &tally);
     warn_of_own_output(r);
+    if (tally.accepted > 0)
+        warn_of_expirytime(r);
     for (size_t i = 0; tally.accepted > 0 && i < r->config.wake_count; i++)
         port->wake(port->ctx, r->config.wakes[i]);
     return POSTBAG_OK;

@@ -25,10 +25,12 @@ class Case(rig.Case):
     def start(self, *options, commands="cmd/#", replies="reply/#"):
         self.link = self.broker()
         self.sub = self.subscriber(self.link, topic=replies)
-        self.gateway(self.link.uri(), f"commands={commands}",
-                     f"reply_topics={replies}", "reply_dead=1", *options)
+        relay = self.gateway(self.link.uri(), f"commands={commands}",
+                             f"reply_topics={replies}", "reply_dead=1",
+                             *options)
         self.link.wait_err("Sending SUBACK to gateway-in\n")
         self.own = self.database()
+        return relay
 
     def wait_rows(self, columns, *expected):
         def rows():
@@ -60,6 +62,23 @@ class Binary(Case):
         self.assertEqual(self.wait_replies(3)[0].property("status"), "expired")
         rig.wait_for(lambda: self.live_state().get(
             "commands_expired", "").startswith("1 "), "it is counted")
+
+    def test_expirytime_in_other_iso_8601_spellings(self):
+        relay = self.start()
+        expected = []
+        for minutes, hours, state in ((-10, 5, "dead"), (10, -5, "done")):
+            at = datetime.datetime.fromisoformat(in_minutes(minutes, hours))
+            expected += [(at.strftime(form), state) for form in (
+                "%Y-%m-%dT%H:%M:%S%z", "%Y%m%dT%H%M%S%z", "%Y-%m-%d %H:%M %z",
+                f"%Y-%m-%dT%H:%M:%S,%f{hours:+03}")]
+        expected += [("2025-01-01T00:00:00", "dead"), ("1/2/2025", "done")]
+        for when, _ in expected:
+            self.publish(self.link, "cmd/a", "go",
+                         "-D", "publish", "user-property", "id", when,
+                         "-D", "publish", "user-property", "expirytime", when)
+        self.wait_rows("id, state", *expected)
+        relay.wait_err('expirytime "1/2/2025"')
+        self.assertEqual(relay.err().count('expirytime "'), 1)
 
     def test_data_that_is_an_event_lends_no_attributes(self):
         self.start()
