@@ -15,42 +15,37 @@ enum { WORD_SAID = 1, WORD_ALLOWS = 2, WORD_BITS = 2 };
 
 /* ---- the option ---- */
 
-static int is_span(const char *text)
+/* Reads H:MM or HH:MM and the blanks around it.  Returns minutes, or -1. */
+static int take_time(const char **at)
 {
-    static const char least[] = "00:00-00:00";
-    static const char most[] = "29:59-29:59";
+    const char *text = *at + strspn(*at, " ");
+    size_t digits = strspn(text, "0123456789");
+    const char *mm = text + digits + 1;
+    int hours = 0;
 
-    for (size_t i = 0; least[i] != '\0'; i++)
-        if (text[i] < least[i] || text[i] > most[i])
-            return 0;
-    return 1;
-}
-
-static int two_digits(const char *text)
-{
-    return (text[0] - '0') * 10 + (text[1] - '0');
-}
-
-static int minute_of(const char *text)
-{
-    return two_digits(text) * 60 + two_digits(text + 3);
+    if (digits < 1 || digits > 2 || text[digits] != ':' ||
+        strspn(mm, "0123456789") != 2 || mm[0] > '5')
+        return -1;
+    for (size_t i = 0; i < digits; i++)
+        hours = hours * 10 + (text[i] - '0');
+    *at = mm + 2 + strspn(mm + 2, " ");
+    return hours * 60 + (mm[0] - '0') * 10 + (mm[1] - '0');
 }
 
 /* What follows it; NULL: it is none. */
 static const char *take_span(struct schedule *s, const char *text)
 {
-    int from;
+    int from = take_time(&text);
     int to;
 
-    if (s->count == SCHEDULE_SPANS || !is_span(text))
+    if (s->count == SCHEDULE_SPANS || from < 0 || *text++ != '-')
         return NULL;
-    from = minute_of(text);
-    to = minute_of(text + strlen("HH:MM-"));
-    if (from >= DAY || to > DAY || from == to)
+    to = take_time(&text);
+    if (to < 0 || from >= DAY || to > DAY || from == to)
         return NULL;
     s->spans[s->count].from = from;
     s->spans[s->count++].minutes = to > from ? to - from : to + DAY - from;
-    return text + strlen("HH:MM-HH:MM");
+    return text;
 }
 
 int postbag__schedule_read(
@@ -67,8 +62,8 @@ int postbag__schedule_read(
     if (rest != NULL && *rest == '\0')
         return POSTBAG_OK;
     return postbag__fail(why, POSTBAG_EINVAL,
-        "option bulk_hours must be always, never, or up to 8 times of day"
-        " without blanks, as 22:00-06:00,12:00-12:15");
+        "option bulk_hours must be always, never, or up to 8 times of day,"
+        " as 22:00-06:00,12:00-12:15");
 }
 
 /* ---- now ---- */

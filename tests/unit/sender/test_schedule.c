@@ -39,6 +39,8 @@ static void test_schedule_is_open_in_its_hours(void **state)
     assert_string_equal(changes(FOUR "," FOUR, MIDNIGHT_MS), "+60-180");
     assert_string_equal(
         changes("22:00-06:00,12:00-12:15", MIDNIGHT_MS), "+0-360+720-735+1320");
+    assert_string_equal(changes("22:00 - 6:00, 12:00-12:15 ", MIDNIGHT_MS),
+        "+0-360+720-735+1320");
 }
 
 static void test_schedule_without_a_clock_counts_from_the_boot(void **state)
@@ -52,9 +54,9 @@ static void test_schedule_without_a_clock_counts_from_the_boot(void **state)
 
 static void test_schedule_that_is_none_is_refused(void **state)
 {
-    static const char *const texts[] = {"night", "1:00-2:00", "01:00",
+    static const char *const texts[] = {"night", "1:0-2:0", "01:00",
         "01:00-01:00", "24:00-01:00", "01:00-24:01", "01:60-03:00",
-        "01:00-02:00,", "01:00-02:00 ", (FOUR "," FOUR ",05:00-06:00")};
+        "01:00-02:00,", "01:00-02:0 0", (FOUR "," FOUR ",05:00-06:00")};
 
     (void)state;
     for (size_t i = 0; i < COUNT(texts); i++) {
