@@ -146,7 +146,9 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(database_damage, STATE, CRITICAL, \
         "Repairs of damage since the database was last vacuumed") \
     X(commands_blocked, STATE, WARNING, \
-        "Commands that cannot be stored now and wait, here or at the broker")
+        "Commands that cannot be stored now and wait, here or at the broker") \
+    X(commands_unmatched, COUNTER, WARNING, \
+        "Commands dropped because no consumer's filter matches their topic")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

@@ -13,10 +13,16 @@ static int receive(
     unsigned qos = 1;
     int err;
 
-    if (!postbag__consumers_match(in->consumers, f->topic))
+    if (!postbag__consumers_match(in->consumers, f->topic)) {
+        const struct engine_context *ctx = in->connection->ctx;
+
+        (void)postbag__meter_count(&ctx->shared->meter.commands_unmatched,
+            ctx->port->mono_us(ctx->port->ctx));
         return postbag__connection_drop(in->connection, f,
-            "; if more keep coming, the broker's session has a filter unknown"
-            " to us: change the client id");
+            ", which no consumer wants. That ends by itself after a filter was"
+            " narrowed; if it recurs, the session has a filter unknown to us:"
+            " change the client id");
+    }
     if (POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos))
         qos = t->ops->arrived_qos(t);
     err = postbag__qos0_accept(&in->qos0, in->receiver, generation, f, qos);

@@ -67,6 +67,8 @@ class Losses(session_cases.Case):
         self.publish(self.link, "old/x", "1", "--repeat", "3")
         self.wait_live("unsolicited", 3)
         self.assertEqual(self.firmware.err().count("message on old/x"), 1)
+        self.assertIn("commands_unmatched", self.findings())
+        self.assertIn("after a filter was narrowed", self.firmware.err())
         self.assert_connected_once()
 
 
