@@ -142,7 +142,7 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(housekeeping_failing, STATE, CRITICAL, \
         "Databases whose checkpoints or purges fail (see the log)") \
     X(database_changes, COUNTER, WARNING, \
-        "Restores or other changes of the database under the relay") \
+        "Restores or other outside changes of the database") \
     X(database_damage, STATE, CRITICAL, \
         "Repairs of damage since the database was last vacuumed") \
     X(commands_blocked, STATE, WARNING, \

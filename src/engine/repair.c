@@ -154,10 +154,15 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
 {
     struct recovery *check = &r->recovery;
     struct recovered done;
+    int64_t newest = r->ctx->lease->anchor.newest;
     int err = POSTBAG_OK;
 
+    if (r->witness->has_lost_rows)
+        count_change(r, now_us);
+    r->witness->has_lost_rows = 0;
     check->has_dropped |= postbag__sender_status(r->sender).has_dropped_damaged;
-    check->is_unbalanced |= is_unbalanced(r->ctx->lease);
+    check->is_unbalanced |=
+        is_unbalanced(r->ctx->lease) || has_passed_a_gap(r->ctx->lease);
     if (check->has_dropped || check->is_unbalanced)
         postbag__recovery_suspect(check, now_us);
     if (check->due_us == 0 || now_us < check->due_us)

@@ -94,8 +94,8 @@ static int is_other_file(uint64_t a, uint64_t b)
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {
-    if (record == NULL)
-        return WITNESS_NEW;
+    if (record == NULL) /* or it is a backup from before the first relay */
+        return note != NULL && note->newest > 0 ? WITNESS_OTHER : WITNESS_NEW;
     if (is_other_machine(current->machine, record->machine))
         return WITNESS_ELSEWHERE;
     if (note == NULL)
@@ -216,6 +216,11 @@ static int read_note(struct file_witness *w, struct witness_note *out)
 
 /* ---- starting a new stream ---- */
 
+static int has_lost_rows(enum witness_verdict verdict)
+{
+    return verdict == WITNESS_OLDER || verdict == WITNESS_OTHER;
+}
+
 static void log_new_stream(
     const struct file_witness *w, enum witness_verdict verdict)
 {
@@ -228,8 +233,11 @@ static void log_new_stream(
 
     postbag__log(w->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "the database %s: its messages are a new stream from now on (attribute"
-        " sequence); none is skipped, but some may be sent again",
-        what[verdict]);
+        " sequence) and may be sent again%s",
+        what[verdict],
+        has_lost_rows(verdict)
+            ? "; later rows are gone, and unsent ones among them are lost"
+            : "");
 }
 
 /* A new stream id must be durable before any message is sent with it. */
@@ -256,8 +264,9 @@ static int compare(struct file_witness *w)
     struct witness_note record;
     struct witness_note note;
     enum witness_verdict verdict;
-    int is_known = read_record(w, &record);
+    /* in this order: another relay writes the record first */
     int has_note = read_note(w, &note);
+    int is_known = read_record(w, &record);
     int err = POSTBAG_OK;
 
     if (is_known < 0)
@@ -266,6 +275,8 @@ static int compare(struct file_witness *w)
         &w->current, is_known ? &record : NULL, has_note ? &note : NULL);
     if (verdict > WITNESS_NEW)
         log_new_stream(w, verdict);
+    w->has_lost_rows = has_lost_rows(verdict);
+    w->noted = has_note && verdict == WITNESS_SAME ? note.newest : 0;
     if (verdict != WITNESS_SAME || record.file != w->current.file ||
         memcmp(record.machine, w->current.machine, 16) != 0)
         err = commit_record(w, verdict != WITNESS_SAME);
@@ -329,6 +340,8 @@ void postbag__witness_step(
     const char *reason;
     int err;
 
+    if (newest < w->noted) /* a damaged log has no readable end */
+        newest = w->noted;
     if (w->path == NULL || newest <= w->current.newest ||
         (now_us < w->next_us && !force))
         return;
@@ -349,6 +362,7 @@ int postbag__witness_recheck(struct file_witness *w, int is_older)
     int64_t newest = w->current.newest;
 
     if (err == POSTBAG_OK && is_older) {
+        w->noted = 0;
         err = commit_record(w, 1);
         if (err == POSTBAG_OK)
             log_new_stream(w, WITNESS_OLDER);
@@ -358,6 +372,7 @@ int postbag__witness_recheck(struct file_witness *w, int is_older)
     err = read_stream(w);
     if (err == POSTBAG_OK && !is_older)
         err = compare(w);
+    w->has_lost_rows = 0; /* the caller knows */
     /* write now, so that other relays accept the new stream id */
     w->current.newest = -1;
     if (err == POSTBAG_OK)

@@ -42,6 +42,8 @@ struct file_witness {
     struct witness_note current;
     int64_t next_us; /* earliest next write */
     int is_failure_logged;
+    int64_t noted;     /* the newest seq in the file, when it last matched */
+    int has_lost_rows; /* found at opening; whoever reports it clears it */
 };
 
 /* Compare, and assign a new stream id if needed.  Call before anything reads

@@ -36,9 +36,9 @@ class Restore(rig.Case):
                                        message.id)
             self.assertEqual(first, message.id)
 
-    def assert_noticed(self):
+    def assert_noticed(self, text="restored or changed under the relay"):
         self.assert_no_number_names_two_messages()
-        self.assertIn("restored or changed under the relay", self.relay.err())
+        self.assertIn(text, self.relay.err())
         self.assertIn("a new stream", self.relay.err())
 
         def warns():
@@ -69,6 +69,25 @@ class Restore(rig.Case):
         self.relay.resume()
         self.expect(200, 30)
         self.assert_noticed()
+
+    def restore_while_stopped(self):
+        self.deliver(100, 20)
+        self.assertEqual(self.relay.end(), 0)
+        self.backup.backup(self.own.connection)
+        self.relay = self.gateway(self.mosquitto.uri(), name="again")
+        self.deliver(200, 3)
+        self.assert_noticed("unsent ones among them are lost")
+
+    def test_older_backup_while_the_relay_is_stopped(self):
+        self.deliver(0, 5)
+        self.own.connection.backup(self.backup)
+        self.restore_while_stopped()
+
+    def test_backup_from_before_the_first_relay(self):
+        subprocess.run([COMMAND, "init", os.path.join(self.folder,
+                                                      "backup.db")],
+                       check=True, capture_output=True)
+        self.restore_while_stopped()
 
     def test_database_of_another_device(self):
         path = os.path.join(self.folder, "other.db")

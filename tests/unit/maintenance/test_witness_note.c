@@ -96,7 +96,9 @@ static void test_witness_note_judges(void **state)
             WITNESS_SAME},
         {"never opened by a relay", {1, 1, 1, 1, 9}, {-1}, {-1}, WITNESS_NEW},
         {"made anew where one was", {1, 1, 1, 1, 0}, {-1}, {2, 1, 1, 1, 9},
-            WITNESS_NEW},
+            WITNESS_OTHER},
+        {"made anew where an empty one was", {1, 1, 1, 1, 0}, {-1},
+            {2, 1, 1, 1, 0}, WITNESS_NEW},
     };
 
     (void)state;
