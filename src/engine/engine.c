@@ -362,7 +362,8 @@ static int maintain(struct engine *e, int64_t now_us, int changed)
     changed |= e->db.commits != e->commits;
     e->commits = e->db.commits;
     postbag__housekeeper_note_damage(
-        &e->housekeeper, postbag__storage_is_damaged(&e->storage, now_us));
+        &e->housekeeper, postbag__storage_is_damaged(&e->storage, now_us) ||
+                             postbag__repair_suspects_damage(&e->repair));
     err = postbag__housekeeper_step(&e->housekeeper, now_us, changed);
     handle_error(e, now_us, "housekeeping", err);
     handle_error(e, now_us, "read the outbox's fill level",

@@ -15,8 +15,8 @@ static void count_change(struct repair *r, int64_t now_us)
 static void log_discarded(struct repair *r, int64_t count)
 {
     postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "%lld messages were deleted or skipped by another program before they"
-        " were sent: see postbag lost ls",
+        "%lld messages were deleted or skipped before they were sent, by"
+        " another program or a lost write: see postbag lost ls",
         (long long)count);
 }
 
@@ -135,6 +135,32 @@ static int is_unbalanced(const struct lease *lease)
     return 1;
 }
 
+/* Every lane has passed more rows than were settled.  One must have saved that,
+ * because a save also reads what other connections have dropped. */
+static int has_passed_a_gap(const struct lease *lease)
+{
+    const struct anchor *anchor = &lease->anchor;
+    int64_t settled = anchor->settled;
+    int is_saved = 0;
+
+    if (anchor->lanes == NULL || anchor->is_partial ||
+        anchor->epoch != lease->epoch)
+        return 0;
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        settled += anchor->lanes[i].gain.rows;
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        if (anchor->lanes[i].acked <= settled)
+            return 0;
+        is_saved |= anchor->lanes[i].saved > settled;
+    }
+    return is_saved;
+}
+
+int postbag__repair_suspects_damage(const struct repair *r)
+{
+    return r->recovery.is_unbalanced && !r->has_check_failed;
+}
+
 static void after_rebuild(struct repair *r, const struct recovered *done)
 {
     postbag__log(r->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_ECORRUPT,
@@ -175,8 +201,11 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         check->due_us = now_us + BUSY_US;
         return err;
     }
-    err = postbag__recovery_run(
-        check, r->ctx->db, r->ctx->shared, r->ctx->lease->anchor.newest, &done);
+    if (newest < r->witness->noted)
+        newest = r->witness->noted;
+    err =
+        postbag__recovery_run(check, r->ctx->db, r->ctx->shared, newest, &done);
+    r->has_check_failed = err != POSTBAG_OK && err != POSTBAG_EBUSY;
     if (err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(r->housekeeper);
     if (err != POSTBAG_OK)

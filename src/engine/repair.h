@@ -24,6 +24,7 @@ struct repair {
 
     struct recovery recovery;
     int is_reload_logged;
+    int has_check_failed;
 };
 
 /* The anchor has found a change and the links are stopped: discard what is in
@@ -33,6 +34,9 @@ POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
 /* Check for damage and missing rows if that is due, and rebuild. */
 POSTBAG_CHECK int postbag__repair_step(struct repair *r, int64_t now_us);
+/* Rows are missing and the check is still to come.  A purge would delete the
+ * damaged page before the check sees it. */
+int postbag__repair_suspects_damage(const struct repair *r);
 int64_t postbag__repair_deadline(const struct repair *r);
 /* Update the problem state database_damage from the database. */
 POSTBAG_CHECK int postbag__repair_read_damage(struct repair *r);

@@ -133,6 +133,7 @@ static int record_log(struct lost_store *store, const struct deficit *d,
         if (lost.n <= 0)
             continue;
         lost.bytes = lost.n >= all.n ? all.bytes : all.bytes / all.n * lost.n;
+        lost.is_replay = gaps->is_open_ended && i == gaps->count - 1;
         all.bytes -= lost.bytes;
         all.n -= lost.n;
         err = postbag__lost_note(store, &lost, fix->reason, fix->wall_ms);

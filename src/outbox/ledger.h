@@ -18,6 +18,7 @@ struct gaps {
         int64_t lo, hi;
     } list[GAPS_MOST];
     int count;
+    int is_open_ended; /* the last range may be longer than it says */
 };
 
 /* Appends a range.  When the list is full, the last range grows. */

@@ -66,6 +66,7 @@ static int mark_end(struct job *j)
     if (err == POSTBAG_OK)
         postbag__gaps_add(
             &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
+    j->log.gaps.is_open_ended = 1;
     return err;
 }
 

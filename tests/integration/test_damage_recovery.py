@@ -19,25 +19,62 @@ class DamageRecovery(rig.Case):
                             os.path.join(self.folder, "run"))
         return done.returncode == 2 and "database_damage" in done.stdout
 
-    def fill_and_damage(self):
-        """The first and last seq of the overwritten page."""
+    def fill(self):
         self.postbag("init", self.db_path)
         own = self.database()
         own.put_many(1, COUNT, 60)
+        own.connection.close()
+
+    def damage(self, seq=1000, offset=0, data=b"\xa5" * 4096):
+        """The first and last seq of the overwritten page."""
+        own = self.database()
         own.run("PRAGMA wal_checkpoint(TRUNCATE)")
         (page, first, last), = own.rows(
             "SELECT pageno, upto - ncell + 1, upto FROM (SELECT *, sum(ncell)"
             " OVER (ORDER BY path) AS upto FROM dbstat WHERE name = 'outbox'"
-            " AND pagetype = 'leaf') WHERE 1000 BETWEEN upto - ncell + 1"
-            " AND upto")
+            " AND pagetype = 'leaf') WHERE ? BETWEEN upto - ncell + 1"
+            " AND upto", seq)
         own.connection.close()
         with open(self.db_path, "r+b") as file:
-            file.seek((page - 1) * 4096)
-            file.write(b"\xa5" * 4096)
+            file.seek((page - 1) * 4096 + offset)
+            file.write(data)
         return first, last
 
+    def end_and_vacuum(self, relay):
+        self.assertEqual(relay.end(), 0)
+        self.assertEqual(self.postbag("vacuum", self.db_path).returncode, 0)
+
+    def wait_lost(self):
+        own = self.database()
+        rig.wait_for(lambda: own.rows("SELECT 1 FROM outbox_lost"),
+                     "the loss is recorded")
+        lost = own.rows("SELECT n, reason, exact FROM outbox_lost")
+        own.connection.close()
+        return lost
+
+    def test_rows_that_vanish_without_an_error_are_damage(self):
+        self.fill()
+        first, last = self.damage(offset=3, data=b"\0\5")  # the cell count
+        relay = self.gateway(self.broker().uri(), "ack_delay_ms=50")
+        self.assertEqual(self.wait_lost(),
+                         [(last - first + 1 - 5, "damaged", 0)])
+        rig.wait_for(self.finds_damage, "check is critical")
+        self.end_and_vacuum(relay)
+
+    def test_lost_end_is_counted_by_the_witness_and_not_exact(self):
+        self.fill()
+        relay = self.gateway(rig.nowhere(), name="first")
+        rig.wait_for(lambda: os.path.exists(self.db_path + "-witness"),
+                     "the witness file")
+        self.assertEqual(relay.end(), 0)
+        first, last = self.damage(seq=COUNT)
+        relay = self.gateway(rig.nowhere())
+        self.assertEqual(self.wait_lost(), [(last - first + 1, "damaged", 0)])
+        self.end_and_vacuum(relay)
+
     def test_every_readable_row_and_all_later_ones_arrive(self):
-        first, last = self.fill_and_damage()
+        self.fill()
+        first, last = self.damage()
         mosquitto = self.broker(lines=["max_queued_messages 0"])
         sub = self.subscriber(mosquitto)
         relay = self.gateway(mosquitto.uri(), "ack_delay_ms=50")
