@@ -119,30 +119,49 @@ int postbag__wal_set_prepared(struct db *db, int64_t bytes)
     return postbag__exec(db, sql);
 }
 
-/* Checks the real size, because other connections' checkpoints truncate the
- * file.  A failure is ignored: the next checkpoint reports its cause. */
-static void grow(sqlite3_file *file, int64_t bytes)
+static uint32_t big_endian(const unsigned char *p)
 {
-    int chunk = CHUNK_BYTES;
-    sqlite3_int64 wanted = bytes;
-    sqlite3_int64 size = 0;
-
-    if (file->pMethods->xFileSize(file, &size) != SQLITE_OK || size >= wanted)
-        return;
-    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
-    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted);
+    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 |
+           p[3];
 }
 
+/* The database's size in pages, if the last frame is a commit; else 0.  This is
+ * far cheaper than PRAGMA page_count, which SQLite compiles anew each time. */
+static int64_t pages_by_wal(struct db *db, int64_t page_size, int64_t frames)
+{
+    sqlite3_file *wal = postbag__db_wal(db);
+    int64_t at = 32 + (frames - 1) * (page_size + 24) + 4;
+    unsigned char pages[4];
+
+    if (wal == NULL || frames == 0 ||
+        wal->pMethods->xRead(wal, pages, sizeof(pages), at) != SQLITE_OK)
+        return 0;
+    return big_endian(pages);
+}
+
+/* Checks the real size, because other connections' checkpoints truncate the
+ * file.  A failure is ignored: the next checkpoint reports its cause. */
 int postbag__db_grow_ahead(
-    struct db *db, struct db *checkpoints, int64_t page_size)
+    struct db *db, struct db *checkpoints, int64_t page_size, int64_t frames)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
-    int64_t pages = 0;
-    int err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+    int64_t pages = pages_by_wal(db, page_size, frames);
+    int chunk = CHUNK_BYTES;
+    sqlite3_int64 size = 0;
+    sqlite3_int64 wanted;
+    int err;
 
-    if (err == POSTBAG_OK && file != NULL)
-        grow(file, pages * page_size + AHEAD_BYTES);
-    return err;
+    if (file == NULL || file->pMethods->xFileSize(file, &size) != SQLITE_OK ||
+        (pages > 0 && size >= pages * page_size + AHEAD_BYTES))
+        return POSTBAG_OK;
+    /* the frame's checksum was not verified, so only SQLite's count may grow */
+    err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+    wanted = pages * page_size + AHEAD_BYTES;
+    if (err != POSTBAG_OK || size >= wanted)
+        return err;
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted);
+    return POSTBAG_OK;
 }
 
 int postbag__wal_bytes(struct db *db, int64_t *out)
@@ -155,12 +174,6 @@ int postbag__wal_bytes(struct db *db, int64_t *out)
         rc = wal->pMethods->xFileSize(wal, &size);
     *out = size;
     return postbag__db_fault(db, rc);
-}
-
-static uint32_t big_endian(const unsigned char *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 |
-           p[3];
 }
 
 /* Does frame i (from 0) carry the header's salts?  A reused WAL keeps stale

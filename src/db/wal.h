@@ -39,9 +39,9 @@ enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
 /* Grows the database file 256 KiB beyond its pages, in 128 KiB chunks, as far
  * as there is space.  Otherwise the WAL could take all free space, and the
  * checkpoint that would shrink it could never run.  The connection
- * `checkpoints` then keeps that size. */
+ * `checkpoints` then keeps that size.  frames: see postbag__wal_frames. */
 POSTBAG_CHECK int postbag__db_grow_ahead(
-    struct db *db, struct db *checkpoints, int64_t page_size);
+    struct db *db, struct db *checkpoints, int64_t page_size, int64_t frames);
 /* Frames written since the WAL last restarted, committed or not; 0 without a
  * WAL.  An estimate, because writers keep running. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);

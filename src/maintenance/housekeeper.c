@@ -298,7 +298,7 @@ static int see_wal(struct housekeeper *h)
     if (err != POSTBAG_OK)
         return err;
     back_shm(h);
-    return postbag__db_grow_ahead(h->db, &h->own, h->page_size);
+    return postbag__db_grow_ahead(h->db, &h->own, h->page_size, h->frames);
 }
 
 static int look_at_wal(struct housekeeper *h, int64_t now_us)
