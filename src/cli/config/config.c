@@ -73,14 +73,25 @@ static void set_number(
 {
     enum quantity kind = option_quantity(o);
     char text[NAME_BYTES];
-    int64_t n;
+    int64_t n = 0;
+    int is_number;
 
     copy_span(text, value);
-    if (value.len >= sizeof(text) || quantity_read(kind, text, &n) != 0 ||
-        n < o->min || n > o->max) {
+    is_number = value.len < sizeof(text) && quantity_read(kind, text, &n) == 0;
+    if (!is_number || n < o->min || n > o->max) {
+        const char *hint = quantity_forms(kind);
+        char excess[2 * NAME_BYTES];
+
+        /* With a unit, the reader cannot see that it is out of range. */
+        if (is_number && text[strspn(text, "-0123456789")] != '\0') {
+            (void)snprintf(excess, sizeof(excess),
+                ": %s is %lld, which is too %s", text, (long long)n,
+                n < o->min ? "small" : "large");
+            hint = excess;
+        }
         refuse(r, "%s must be a number, %lu..%lu%s%s%s", o->name,
             (unsigned long)o->min, (unsigned long)o->max,
-            o->unit[0] == '\0' ? "" : " ", o->unit, quantity_forms(kind));
+            o->unit[0] == '\0' ? "" : " ", o->unit, hint);
         return;
     }
     *(uint32_t *)field_of(r->out, o) = (uint32_t)n;
@@ -108,7 +119,8 @@ static void set_text(
 
 static void refuse_key(struct reading *r, const char *name)
 {
-    const struct option_row *near = option_nearest(name);
+    const char *dot = strrchr(name, '.'); /* section.key */
+    const struct option_row *near = option_nearest(dot ? dot + 1 : name);
     char hint[2 * NAME_BYTES] = "; postbag relay --options lists the keys";
 
     if (near != NULL && option_find(near->section, name) != NULL)

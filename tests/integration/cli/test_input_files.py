@@ -52,7 +52,10 @@ class Configuration(Case):
                 ("overflow = drop", "option overflow is drop; it must be"),
                 ("keep_s = 1500ms", "keep_s must be a number, 0..31536000 s,"
                  " or a duration"),
-                ("max_bytes = 4G", "max_bytes must be a number"),
+                ("max_bytes = 4G", "max_bytes must be a number, 0..4000000000"
+                 " bytes: 4G is 4294967296, which is too large"),
+                ("mqtt.uri = x", 'there is no key "mqtt.uri" in [postbag]; did'
+                 " you mean uri in [mqtt]?"),
                 ("health_topic = #", "option health_topic must not contain"),
                 ("reply_topics = a, #/b", "option reply_topics is not"),
                 ("uri_ = x", 'there is no key "uri_" in [postbag]; did you'
