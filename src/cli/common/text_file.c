@@ -38,6 +38,8 @@ static enum text_result read_line(struct text_file *f)
         return c == '\n' || c == '\r' ? TEXT_LINE : TEXT_LONG_LINE;
     if (ferror(f->from))
         return TEXT_FAILED;
+    if (f->len == 1 && f->line[0] == '\x1a') /* Ctrl-Z, the end mark of DOS */
+        return TEXT_END;
     return f->len > 0 ? TEXT_LINE : TEXT_END;
 }
 

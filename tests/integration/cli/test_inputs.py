@@ -26,6 +26,7 @@ class Inputs(CliTest):
 
     def test_lines_with_any_end_and_a_byte_order_mark(self):
         for data in (b"a\rb\r c\r", b"a\r\nb\r\n c\r\n\r\n \n", b"a\nb\r c",
+                     b"a\r\nb\r\n c\r\n\x1a",
                      BOM + b"a\n" + BOM + b"b\n c\n\xc2\xa0\n"):
             before = len(self.payloads())
             self.ok("put", self.db, "t", "--lines", stdin=data)
