@@ -276,6 +276,14 @@ class PlainSql(rig.Case):
                          " ? || '-01-01T00:00:00Z') WHERE id = ?", year, name)
         self.assertEqual(self.puller().next()["id"], "fresh")
 
+    def test_expirytime_with_a_zone_of_strftime_is_read(self):
+        for name, year in (("late", 2020), ("fresh", 2999)):
+            self.accept(name)
+            self.own.run("UPDATE inbox SET headers = json_object('expirytime',"
+                         " ? || '-01-01T00:00:00+0100') WHERE id = ?",
+                         year, name)
+        self.assertEqual(self.puller().next()["id"], "fresh")
+
     def test_dead_ones_let_their_key_go_on(self):
         puller = self.puller()
         self.accept("1", "k")

@@ -9,7 +9,9 @@ SELECT arrival, source, id, topic, payload, content_type, key, key_version,
   ELSE max(iif(boot IS NULL, 0, :mono_ms), iif(received_ms >= 1704067200000
    AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END, 0)
  OR ifnull(:now_ms >= 1704067200000 AND :now_ms >= 86400000 * (SELECT
-  julianday(upper(value)) - 2440587.5 FROM json_each(iif(json_valid(headers),
+  julianday(iif(value GLOB '*[+-][0-9][0-9][0-9][0-9]', substr(upper(value),
+  -2, -99) || ':' || substr(value, -2), upper(value))) - 2440587.5
+  FROM json_each(iif(json_valid(headers),
   headers, NULL)) WHERE key = 'expirytime' AND value LIKE '____-__-___%:%'), 0)
  AS expired
 FROM inbox AS i
