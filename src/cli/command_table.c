@@ -152,7 +152,7 @@ const struct command command_table[] = {
     {"inbox requeue", "DB", 1, 1, " id arrival all consumer" OPEN, "347",
         "postbag inbox requeue gw.db --all --consumer doors",
         "Retry dead commands: --id, --arrival or --all.\n"
-        "--id and --arrival also retry a deferred command immediately.",
+        "With --id or --arrival, a command waiting for a retry runs at once.",
         cli_inbox_requeue},
     {"inbox discard", "DB", 1, 1, " id arrival all consumer yes" OPEN, "347",
         "postbag inbox discard gw.db --arrival 3 --yes",
