@@ -110,7 +110,7 @@ int postbag__ttl_held(struct ttl_store *t, int64_t after, struct ageing *out)
 /* ---- what was seen ---- */
 
 int postbag__ttl_unstamped(
-    struct ttl_store *t, int64_t *newest, struct askers *who)
+    struct ttl_store *t, int64_t *newest, struct live_rows *who)
 {
     int err;
 
@@ -125,7 +125,7 @@ int postbag__ttl_unstamped(
     return POSTBAG_OK;
 }
 
-static void read_sighting(struct stmt *s, struct sightings *out)
+static void read_sighting(struct stmt *s, struct first_seen *out)
 {
     size_t len;
     const void *boot = postbag__col_bytes(s, 1, &len);
@@ -135,10 +135,10 @@ static void read_sighting(struct stmt *s, struct sightings *out)
     if (boot == NULL || len != sizeof(at.boot))
         return;
     memcpy(at.boot, boot, len);
-    postbag__sightings_add(out, postbag__col_i64(s, 0), &at);
+    postbag__first_seen_add(out, postbag__col_i64(s, 0), &at);
 }
 
-int postbag__ttl_load(struct ttl_store *t, struct sightings *out)
+int postbag__ttl_load(struct ttl_store *t, struct first_seen *out)
 {
     struct stmt s;
     int err = postbag__prepare(t->db, &s,
@@ -155,7 +155,7 @@ int postbag__ttl_load(struct ttl_store *t, struct sightings *out)
     return err;
 }
 
-int postbag__ttl_save(struct ttl_store *t, const struct sightings *seen)
+int postbag__ttl_save(struct ttl_store *t, const struct first_seen *seen)
 {
     struct stmt *s = &t->see;
     int err;
@@ -163,7 +163,7 @@ int postbag__ttl_save(struct ttl_store *t, const struct sightings *seen)
     postbag__bind_text(&t->forget, 1, t->dest);
     err = postbag__run(&t->forget);
     for (int i = 0; i < seen->count && err == POSTBAG_OK; i++) {
-        const struct sighting *one = &seen->list[i];
+        const struct seen_mark *one = &seen->list[i];
 
         postbag__bind_text(s, 1, t->dest);
         postbag__bind_i64(s, 2, i);

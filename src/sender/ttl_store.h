@@ -8,7 +8,7 @@
 #define POSTBAG_SRC_TTL_STORE_H
 
 #include "outbox/row.h"
-#include "sender/sightings.h"
+#include "sender/first_seen.h"
 
 struct ttl_store {
     struct db *db;
@@ -44,10 +44,11 @@ POSTBAG_CHECK int postbag__ttl_held(
  * this boot or the next; 0: there is none.  And the first and last of such held
  * ones, also dead: they may be requeued. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
-    struct ttl_store *t, int64_t *newest, struct askers *who);
+    struct ttl_store *t, int64_t *newest, struct live_rows *who);
 /* Read, and in a fenced transaction replace, what was seen. */
-POSTBAG_CHECK int postbag__ttl_load(struct ttl_store *t, struct sightings *out);
+POSTBAG_CHECK int postbag__ttl_load(
+    struct ttl_store *t, struct first_seen *out);
 POSTBAG_CHECK int postbag__ttl_save(
-    struct ttl_store *t, const struct sightings *seen);
+    struct ttl_store *t, const struct first_seen *seen);
 
 #endif

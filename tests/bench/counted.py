@@ -73,7 +73,7 @@ def hot_paths(lab):
                   put[f"postbag_{name}"] / 512)
     with lab.backlog(4000) as folder:
         drain = instructions(lab, folder, system="stepped", acks=4000)
-    for name, parts in (("fetch and send", ("sender_fill",)),
+    for name, parts in (("fetch and send", ("dispatch_step",)),
                         ("settle", ("sender_settle", "sender_save")),
                         ("purge", ("purge",))):
         yield Row(f"instructions to {name}, for each message",

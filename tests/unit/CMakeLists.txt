@@ -13,8 +13,8 @@ target_link_libraries(postbag_unit_support PRIVATE postbag_linux postbag
 
 # Every test_NAME.c is the test unit_test_NAME, in the quick tier unless it is
 # listed here.
-set(full_tier no_statement sender_coalesce sender_mixed sender_settle
-  sender_silence sender_throttle sender_trial_deaths)
+set(full_tier no_statement attempt_coalesce quarantine_mixed puback
+  quarantine_silence puback_throttle poison_crash_counts)
 set(prove_tier engine_outages no_statement_salvage)
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${unit_tests})
@@ -48,7 +48,7 @@ if(TARGET unit_test_schema_sql)
 endif()
 # They make any statement fail.
 foreach(program no_statement no_statement_inbox no_statement_salvage
-    one_failure sender_look admin_upgrade backfill)
+    one_failure held_queue_refresh admin_upgrade backfill)
   if(TARGET unit_test_${program})
     postbag_wrap_sql(unit_test_${program})
   endif()

@@ -99,9 +99,9 @@ static void test_engine_tells_that_a_message_may_be_the_reason(void **state)
     assert_has(r->log, "packet too large (0x95)");
     assert_has(r->log, "one of the 2 messages in flight");
     r->log[0] = '\0';
-    r->sender->pause_us = INT64_MAX; /* nothing is in flight */
+    r->sender->flow.throttled_us = INT64_MAX; /* nothing is in flight */
     relay_run_ms(r, 2000);
-    r->sender->pause_us = INT64_MAX;
+    r->sender->flow.throttled_us = INT64_MAX;
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 1);
     fake_lose(r->out, POSTBAG_EREFUSED, 0x95);

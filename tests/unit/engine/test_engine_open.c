@@ -232,7 +232,7 @@ static void test_engine_told_of_too_many_settled_sends_says_so(void **state)
         r->out->up->settled(r->out->up->ctx, i, POSTBAG_OK, 0, NULL);
     assert_has(r->log, "settled more sends than it accepted");
     relay_run_ms(r, 10); /* and ignores what names no send of ours */
-    assert_int_equal(r->sender->delivered, 0);
+    assert_int_equal(postbag__sender_status(r->sender).delivered, 0);
 }
 
 static void test_engine_counts_a_message_on_the_outbound_link(void **state)

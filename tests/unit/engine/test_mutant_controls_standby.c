@@ -86,7 +86,7 @@ static void test_overdue_owner_with_a_reservation_sends_nothing(void **state)
         sim_pass_ms(&p->w.sim, 100);
     }
     assert_int_equal(p->standby.e.lease.is_owner, 1);
-    assert_true(p->owner.sender->lanes[0].sent_hi > 10);
+    assert_true(p->owner.sender->cursor.lanes[0].sent_hi > 10);
     relay_put(&p->owner, "u", 5);
     relay_step(&p->owner);
     assert_int_equal(p->owner.out->count, 1);

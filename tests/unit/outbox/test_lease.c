@@ -302,7 +302,7 @@ static void test_lease_silent_owner_sends_nothing_when_it_wakes(void **state)
     relay_put(&p->a, "s", 1);
     relay_run_ms(&p->a, 3000);
     relay_put(&p->a, "t", 1);
-    assert_true(p->a.sender->lanes[0].sent_hi > 10);
+    assert_true(p->a.sender->cursor.lanes[0].sent_hi > 10);
     run_b(p, LEASE_MS + 2000);
     assert_int_equal(p->b.e.lease.is_owner, 1);
     relay_put(&p->a, "u", 5);

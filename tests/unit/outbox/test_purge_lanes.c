@@ -55,13 +55,13 @@ static void settle_but(struct relay *r, const char *topic)
 /* Steps until the bulk lane is settled up to seq; the urgent row flies. */
 static void drain_bulk(struct bench *b, int64_t seq)
 {
-    for (int i = 0; i < 1000 && b->r.sender->lanes[0].saved < seq; i++) {
+    for (int i = 0; i < 1000 && b->r.sender->cursor.lanes[0].saved < seq; i++) {
         settle_but(&b->r, "urgent");
         relay_run_ms(&b->r, 100);
         assert_nothing_is_missing(b);
         assert_int_equal(rows(b, "topic = 'urgent'"), 1);
     }
-    assert_in_range(b->r.sender->lanes[0].saved, seq, seq + 1);
+    assert_in_range(b->r.sender->cursor.lanes[0].saved, seq, seq + 1);
 }
 
 static void test_purge_goes_round_an_urgent_row_that_is_unsettled(void **state)

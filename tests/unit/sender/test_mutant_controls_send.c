@@ -53,10 +53,11 @@ static void test_send_inside_a_transaction_is_refused(void **state)
     relay_put(r, "t", 1);
     relay_run_ms(r, 1);
     relay_put(r, "u", 1);
-    assert_ok(postbag__sender_look(r->sender));
+    assert_ok(postbag__sender_refresh(r->sender, 1));
     assert_ok(postbag__exec(&r->e.db, "BEGIN"));
     assert_int_equal(
-        postbag__sender_fill(r->sender, b->w.sim.mono_us), POSTBAG_ESTATE);
+        postbag__dispatch_step(&r->sender->dispatch, b->w.sim.mono_us),
+        POSTBAG_ESTATE);
     assert_ok(postbag__exec(&r->e.db, "ROLLBACK"));
     assert_string_equal(fake_topics(r->out, 0), "t1");
     relay_run_ms(r, 1);

@@ -26,7 +26,7 @@ static void test_sender_saves_after_a_batch_of_pubacks(void **state)
     fake_settle(r->out, 63, 0);
     relay_run_ms(r, 1);
     assert_int_equal(cursor(b), 64);
-    assert_int_equal(r->sender->unsaved_us, 0);
+    assert_int_equal(postbag__sender_status(r->sender).has_unsaved, 0);
 }
 
 static void test_sender_saves_when_the_oldest_puback_waited(void **state)
@@ -144,9 +144,9 @@ static void test_sender_reserves_two_windows_ahead_of_need(void **state)
         sql_get(b->w.t.app, "SELECT sent_hi FROM outbox_cursor WHERE lane = 0"),
         21);
     before = r->e.db.commits;
-    assert_ok(postbag__sender_reserve(r->sender, 0, 21));
+    assert_ok(postbag__cursor_reserve(&r->sender->cursor, 0, 21));
     assert_int_equal(r->e.db.commits, before);
-    assert_ok(postbag__sender_reserve(r->sender, 0, 22));
+    assert_ok(postbag__cursor_reserve(&r->sender->cursor, 0, 22));
     assert_int_equal(r->e.db.commits, before + 1);
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT sent_hi FROM outbox_cursor WHERE lane = 0"),
@@ -261,8 +261,8 @@ static void test_sender_has_work_until_the_cursor_is_saved(void **state)
     r->out->auto_settle = 1;
     relay_put(r, "t", 1);
     relay_run_ms(r, 1);
-    assert_int_equal(r->sender->lanes[0].count, 0);
-    assert_int_not_equal(r->sender->unsaved_us, 0);
+    assert_int_equal(r->sender->cursor.lanes[0].count, 0);
+    assert_int_not_equal(postbag__sender_status(r->sender).has_unsaved, 0);
     assert_int_equal(postbag__sender_has_work(r->sender), 1);
     relay_run_ms(r, 3000);
     assert_int_equal(postbag__sender_has_work(r->sender), 0);

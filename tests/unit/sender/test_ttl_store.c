@@ -126,7 +126,7 @@ static void test_ttl_newest_unstamped_row_may_not_know_its_age(void **state)
         {"5, 1704067199999, zeroblob(16), 1", 5},
         {"5, 1704067200000, zeroblob(16), 1", 5},
     };
-    struct askers who;
+    struct live_rows who;
     int64_t newest;
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
@@ -145,7 +145,7 @@ static void test_ttl_newest_unstamped_row_may_not_know_its_age(void **state)
 static void test_ttl_held_unstamped_rows_are_between_two(void **state)
 {
     struct world *w = *state;
-    struct askers who;
+    struct live_rows who;
     int64_t newest;
 
     sql_run(w->t.app,
@@ -166,12 +166,12 @@ static void test_ttl_held_unstamped_rows_are_between_two(void **state)
 static void test_ttl_what_was_seen_is_read_as_it_was_saved(void **state)
 {
     struct world *w = *state;
-    static struct sightings seen, found;
+    static struct first_seen seen, found;
     struct moment at = {.boot = {1, 2}, .mono_ms = 3, .wall_ms = 4};
 
-    postbag__sightings_add(&seen, 10, &at);
+    postbag__first_seen_add(&seen, 10, &at);
     at.mono_ms = 5;
-    postbag__sightings_add(&seen, 20, &at);
+    postbag__first_seen_add(&seen, 20, &at);
     sql_run(w->t.app, "INSERT INTO outbox_seen VALUES"
                       " ('main', 7, 1, zeroblob(16), 1, 1),"
                       " ('other', 0, 1, zeroblob(16), 1, 1)");

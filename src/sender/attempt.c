@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: MIT */
+/* See attempt.h. */
+#include "sender/attempt.h"
+
+#include "outbox/oversize.h"
+
+/* Commit the row's crash mark, if it needs one. */
+static int mark(struct attempt *a, int which, int64_t seq, int deaths)
+{
+    int err;
+
+    if (!postbag__poison_mark(
+            a->poison, which, seq, deaths, a->flow->window.used == 0))
+        return POSTBAG_OK;
+    err = postbag__cursor_save(a->cursor, 0, 1);
+    return err == POSTBAG_OK ? postbag__held_queue_trim(a->held) : err;
+}
+
+/* The row was moved with result err, so the walk of its lane starts anew. */
+static int restart_lane(struct attempt *a, int err)
+{
+    postbag__flow_note_more(a->flow);
+    return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
+}
+
+/* ---- a row of the log ---- */
+
+static int drop_older_held(struct attempt *a, int lane, const struct entry *e)
+{
+    struct row row;
+    int64_t seq = 0;
+    int attempts;
+    int err;
+
+    while (
+        (err = postbag__coalesce_older_held(&a->coalesce, e->seq, &seq)) == 1) {
+        if (postbag__held_queue_is_pinned(a->held, lane, seq))
+            return ATTEMPT_SKIPPED;
+        err = postbag__held_fetch(
+            &a->ctx->held, seq, &a->ctx->arena, &row, &attempts);
+        if (err == 1)
+            err = postbag__held_queue_drop(a->held, &seq, 1, "coalesced");
+        if (err != POSTBAG_OK)
+            return err;
+    }
+    return err;
+}
+
+/* Coalesce the rows that the trigger may not touch: reserved and held ones.
+ * Rows of one coalesce value wait for each other like those of a key, so an
+ * older value never arrives after a newer one. */
+static int coalesce(struct attempt *a, int lane, struct entry *e)
+{
+    int err = postbag__coalesce_newer(&a->coalesce, e->seq);
+
+    if (err == 1) {
+        postbag__cursor_settle(a->cursor, lane, e, OUTCOME_REPLACED);
+        return ATTEMPT_SETTLED;
+    }
+    if (err == POSTBAG_OK && a->held->stats.live > 0)
+        return drop_older_held(a, lane, e);
+    return err;
+}
+
+/* If older rows of its key are held, the row joins them.  It waits in the log
+ * instead if the key is full, or if they are few and none was refused: those
+ * leave soon, and waiting costs neither a copy nor a sync. */
+static int keep_key_order(struct attempt *a, int lane, struct entry *e)
+{
+    uint32_t limit = a->ctx->config->held_max_per_key;
+    int before = postbag__held_before(&a->ctx->held, e->seq, limit);
+
+    if (before <= 0)
+        return before;
+    if ((uint32_t)before >= limit)
+        return ATTEMPT_SKIPPED;
+    if ((uint32_t)before <= a->cursor->lanes[lane].size) {
+        int is_refused = postbag__held_is_refused(&a->ctx->held, e->seq);
+
+        if (is_refused <= 0)
+            return is_refused < 0 ? is_refused : ATTEMPT_SKIPPED;
+    }
+    return restart_lane(a, postbag__held_queue_add_behind(a->held, lane, e));
+}
+
+/* Without this, a power cut could undo the transaction of a published row. */
+static int make_durable(struct attempt *a, int64_t seq)
+{
+    struct sender_context *ctx = a->ctx;
+    int err;
+
+    if (ctx->config->skip_sync_before_send ||
+        postbag__is_durable(ctx->shared, seq))
+        return POSTBAG_OK;
+    err = postbag__sync_wal(ctx->db);
+    if (err == POSTBAG_OK)
+        postbag__note_durable(ctx->shared, a->cursor->newest);
+    return err;
+}
+
+static int drop(struct attempt *a, int lane, struct entry *e, enum outcome why)
+{
+    int err = postbag__cursor_drop(a->cursor, lane, e, why);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return e->state == ENTRY_SETTLED ? ATTEMPT_END_LANE : ATTEMPT_SKIPPED;
+}
+
+/* The row can never be sent; db->fault says why. */
+static int dead_letter(struct attempt *a, int lane, struct entry *e)
+{
+    return restart_lane(a, postbag__held_queue_add_dead(
+                               a->held, lane, e, a->ctx->db->fault.text, 0));
+}
+
+static int fetch_and_send(
+    struct attempt *a, const struct turn *t, struct entry *e)
+{
+    struct row row;
+    int err = postbag__fetch_unless_oversize(
+        &a->ctx->outbox, e->seq, &a->ctx->arena, &row);
+
+    if (err == POSTBAG_EINVAL)
+        return dead_letter(a, t->lane, e);
+    if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
+        postbag__cursor_settle(a->cursor, t->lane, e, OUTCOME_GONE);
+        return ATTEMPT_SETTLED;
+    }
+    if (row.is_damaged)
+        return drop(a, t->lane, e, OUTCOME_DAMAGED);
+    if (err != POSTBAG_OK)
+        return err;
+    if (postbag__expiry_left_ms(a->expiry, &row, t->now_us) == 0)
+        return drop(a, t->lane, e, OUTCOME_EXPIRED);
+    err = mark(a, t->lane, e->seq,
+        postbag__trial_deaths(&a->poison->crashes, t->lane, e->seq));
+    if (err == POSTBAG_OK)
+        err = make_durable(a, e->seq);
+    if (err == POSTBAG_OK)
+        err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
+    if (err == POSTBAG_OK) {
+        e->state = ENTRY_FLYING;
+        return ATTEMPT_SENT;
+    }
+    if (postbag__flow_defers(a->flow, t, err))
+        return ATTEMPT_END_STEP;
+    return err == POSTBAG_EINVAL ? dead_letter(a, t->lane, e) : err;
+}
+
+int postbag__attempt_log_row(
+    struct attempt *a, const struct turn *t, struct entry *e)
+{
+    int result;
+
+    if (!postbag__held_queue_has_room(a->held, t->lane, e))
+        return ATTEMPT_END_LANE;
+    result = postbag__flow_admit(a->flow, t, e->bytes, 0);
+    if (result == ATTEMPT_PROCEED)
+        result = postbag__cursor_reserve(a->cursor, t->lane, e->seq);
+    if (result == ATTEMPT_PROCEED && e->coalesces)
+        result = coalesce(a, t->lane, e);
+    if (result == ATTEMPT_PROCEED && e->key != 0 && a->held->stats.live > 0)
+        result = keep_key_order(a, t->lane, e);
+    if (result == ATTEMPT_PROCEED)
+        result = postbag__quarantine_check(a->quarantine, t->lane, e);
+    return result == ATTEMPT_PROCEED ? fetch_and_send(a, t, e) : result;
+}
+
+/* ---- a held row ---- */
+
+static int drop_held(struct attempt *a, int64_t seq, const char *reason)
+{
+    int err = postbag__held_queue_drop(a->held, &seq, 1, reason);
+
+    return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
+}
+
+static int send_held(
+    struct attempt *a, const struct turn *t, const struct row *row)
+{
+    struct evidence against;
+    int is_alone;
+    int err = postbag__quarantine_check_held(
+        a->quarantine, row->seq, t->now_us, &against);
+
+    if (err != ATTEMPT_PROCEED)
+        return err;
+    is_alone = against.is_suspect || postbag__trial_is_alone(against.deaths);
+    err = postbag__flow_admit(a->flow, t, postbag__row_bytes(row), is_alone);
+    if (err != ATTEMPT_PROCEED)
+        return err;
+    err = mark(a, TRIAL_HELD, row->seq, against.deaths);
+    if (err == POSTBAG_OK)
+        err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
+    if (err == POSTBAG_OK) {
+        if (against.is_suspect)
+            postbag__suspicion_tried(&a->poison->disconnects);
+        return ATTEMPT_SENT;
+    }
+    if (postbag__flow_defers(a->flow, t, err))
+        return ATTEMPT_END_STEP;
+    if (err != POSTBAG_EINVAL)
+        return err;
+    return restart_lane(a, postbag__held_queue_dead_letter(
+                               a->held, row->seq, a->ctx->db->fault.text, 0));
+}
+
+int postbag__attempt_held_row(
+    struct attempt *a, const struct turn *t, const struct row *row)
+{
+    int is_replaced = 0;
+
+    if (row->is_damaged)
+        return drop_held(a, row->seq, "damaged");
+    if (postbag__held_queue_is_pinned(a->held, t->lane, row->seq))
+        return ATTEMPT_SKIPPED;
+    if (postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0)
+        return drop_held(a, row->seq, "ttl");
+    if (row->coalesces && !row->is_replay) /* a replay is wanted as it was */
+        is_replaced = postbag__coalesce_newer_than_held(&a->coalesce, row->seq);
+    if (is_replaced < 0)
+        return is_replaced;
+    return is_replaced ? drop_held(a, row->seq, "coalesced")
+                       : send_held(a, t, row);
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/* What all parts of the sender share.  It holds no delivery state. */
+#ifndef POSTBAG_SRC_SENDER_CONTEXT_H
+#define POSTBAG_SRC_SENDER_CONTEXT_H
+
+#include "mqtt/link.h"
+#include "mqtt/profile.h"
+#include "outbox/held_store.h"
+#include "outbox/lease.h"
+#include "outbox/outbox_store.h"
+
+struct sender_context {
+    struct db *db;
+    struct shared *shared;
+    const struct postbag_port *port;
+    const struct log *log;
+    struct lease *lease;
+    struct link *link;
+    const struct postbag_config *config;
+    const struct postbag_profile *profile;
+    uint8_t boot[16];
+    struct outbox_store outbox;
+    struct lost_store lost;
+    struct held_store held;
+    struct arena arena; /* the row that was fetched last */
+};
+
+static inline int64_t sender_now_us(const struct sender_context *ctx)
+{
+    return ctx->port->mono_us(ctx->port->ctx);
+}
+
+static inline int64_t sender_wall_ms(const struct sender_context *ctx)
+{
+    return ctx->port->wall_ms(ctx->port->ctx);
+}
+
+/* The monotonic time `ms` from now. */
+static inline struct due sender_due_in(
+    const struct sender_context *ctx, int64_t ms)
+{
+    return (struct due){
+        .boot = ctx->boot, .ms = sender_now_us(ctx) / 1000 + ms};
+}
+
+#endif

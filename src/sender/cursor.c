@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: MIT */
+/* See cursor.h. */
+#include "sender/cursor.h"
+
+#include <string.h>
+
+#include "base/error.h"
+
+enum { LOOK_AHEAD_WINDOWS = 4, NO_LANE = -1 };
+/* Urgent and replaced rows leave small gaps in the bulk lane all the time. */
+enum { SMALL_JUMP = 4 };
+
+int postbag__cursor_init(struct cursor *c)
+{
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+        err = postbag__lane_init(
+            &c->lanes[i], c->ctx->config->window * LOOK_AHEAD_WINDOWS);
+    return err;
+}
+
+int postbag__cursor_load(struct cursor *c)
+{
+    int64_t acked = 0;
+    int err = postbag__outbox_load(&c->ctx->outbox, c->lanes);
+
+    c->unsaved_us = 0;
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (c->lanes[i].acked > acked)
+            acked = c->lanes[i].acked;
+    postbag__start_durable(c->ctx->shared, acked);
+    c->ctx->lease->anchor.lanes = c->lanes;
+    return POSTBAG_OK;
+}
+
+int postbag__cursor_refresh(struct cursor *c)
+{
+    struct lease *lease = c->ctx->lease;
+    int err = postbag__anchor_check(&lease->anchor, lease->epoch);
+
+    if (err == POSTBAG_OK)
+        c->newest = lease->anchor.newest;
+    return err;
+}
+
+/* The last relay cannot have sent reserved rows that did not exist yet. */
+void postbag__cursor_begin(struct cursor *c)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (c->lanes[i].begun > c->newest)
+            c->lanes[i].begun = c->newest;
+    c->is_offline = 1;
+}
+
+void postbag__cursor_abandon(struct cursor *c)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        postbag__lane_restart(&c->lanes[i], c->lanes[i].saved, 0);
+    c->unsaved_us = 0;
+    c->is_offline = 0;
+}
+
+void postbag__cursor_set_offline(struct cursor *c, int is_offline)
+{
+    c->is_offline = is_offline;
+    for (int i = 0; i < POSTBAG__LANES && is_offline; i++)
+        postbag__lane_release(&c->lanes[i]);
+}
+
+int postbag__cursor_has_backlog(const struct cursor *c)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (c->lanes[i].count > 0 || c->lanes[i].scanned < c->newest)
+            return 1;
+    return 0;
+}
+
+/* ---- saving ---- */
+
+/* Will this lane send nothing for a long time? */
+static int is_idle(const struct cursor *c, int lane)
+{
+    return c->is_offline || (lane == 0 && c->pauses->bulk_waits) ||
+           (c->pauses->is_paused && c->flow->window.used == 0);
+}
+
+/* Two windows ahead, so that the next lazy save renews it in time.  An idle
+ * lane reserves only the rows that it drops. */
+static int64_t reservation(const struct cursor *c, int lane, int64_t wanted)
+{
+    int64_t acked = c->lanes[lane].acked;
+    int64_t from = wanted > acked ? wanted : acked;
+
+    return is_idle(c, lane) ? from : from + 2 * (int64_t)c->ctx->config->window;
+}
+
+static int write_lost(struct sender_context *ctx, const struct lane_gain *gain)
+{
+    int64_t wall_ms = sender_wall_ms(ctx);
+    int err = POSTBAG_OK;
+
+    if (gain->expired.n != 0)
+        err = postbag__lost_note(&ctx->lost, &gain->expired,
+            gain->is_damage ? "damaged" : "ttl", wall_ms);
+    for (int k = 0; k < POSTBAG__LANE_RANGES && err == POSTBAG_OK; k++)
+        if (gain->replaced[k].n != 0)
+            err = postbag__lost_note(
+                &ctx->lost, &gain->replaced[k], "coalesced", wall_ms);
+    return err;
+}
+
+static int write_lane(struct cursor *c, int lane, int64_t wanted)
+{
+    struct sender_context *ctx = c->ctx;
+    const struct lane *l = &c->lanes[lane];
+    int keeps_rows = ctx->config->keep_s != 0 || ctx->config->keep_rows != 0;
+    struct moment now;
+    int err = postbag__outbox_save(
+        &ctx->outbox, lane, l, reservation(c, lane, wanted));
+
+    if (err == POSTBAG_OK && l->gain.dropped != 0)
+        err = write_lost(ctx, &l->gain);
+    if (err != POSTBAG_OK || !keeps_rows || l->gain.rows == 0)
+        return err;
+    now = postbag__moment_now(ctx->port, ctx->boot);
+    return postbag__outbox_note_ack(&ctx->outbox, lane, l->acked, &now);
+}
+
+/* Write the lanes that settled rows of their own, the lane that must be
+ * reserved up to `wanted`, and the crash marks. */
+static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
+{
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+        if (c->lanes[i].gain.rows != 0 || i == wanted_lane)
+            err = write_lane(c, i, i == wanted_lane ? wanted : 0);
+    return err == POSTBAG_OK ? postbag__poison_write(c->poison) : err;
+}
+
+static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        struct lane *l = &c->lanes[i];
+        int64_t hi = reservation(c, i, i == wanted_lane ? wanted : 0);
+
+        if (l->gain.rows == 0 && i != wanted_lane)
+            continue;
+        l->saved = l->acked;
+        c->ctx->lease->anchor.settled += l->gain.rows;
+        if (hi > l->sent_hi)
+            l->sent_hi = hi;
+        memset(&l->gain, 0, sizeof(l->gain));
+    }
+    c->unsaved_us = 0;
+    c->saves++;
+    postbag__poison_saved(c->poison, c->lanes);
+}
+
+/* A crash mark, and a result while probing, must survive the next send. */
+static int save_all(struct cursor *c, int wanted_lane, int64_t wanted)
+{
+    struct lease *lease = c->ctx->lease;
+    int is_full =
+        postbag__trial_owes(&c->poison->crashes) || c->poison->is_probing;
+    int err = postbag__lease_begin(lease, is_full ? DB_FULL : DB_NORMAL);
+
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(lease, write_all(c, wanted_lane, wanted));
+    if (err != POSTBAG_OK)
+        return err;
+    if (is_full)
+        postbag__note_durable(c->ctx->shared, c->newest);
+    note_saved(c, wanted_lane, wanted);
+    return POSTBAG_OK;
+}
+
+int postbag__cursor_reserve(struct cursor *c, int lane, int64_t seq)
+{
+    struct lane *l = &c->lanes[lane];
+    int err = seq <= l->sent_hi ? POSTBAG_OK : save_all(c, lane, seq);
+
+    if (err == POSTBAG_OK && seq > l->begun)
+        l->begun = seq;
+    return err;
+}
+
+static int has_spare(const struct cursor *c, int lane)
+{
+    return c->lanes[lane].sent_hi > c->lanes[lane].begun && is_idle(c, lane);
+}
+
+/* Lower the reservation of idle lanes to what was sent, so that triggers can
+ * coalesce or drop the rest. */
+static int unreserve(struct cursor *c)
+{
+    int is_needed = 0;
+    int err;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        is_needed |= has_spare(c, i);
+    if (!is_needed)
+        return POSTBAG_OK;
+    err = postbag__lease_begin(c->ctx->lease, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+        if (has_spare(c, i))
+            err =
+                postbag__outbox_release(&c->ctx->outbox, i, c->lanes[i].begun);
+    err = postbag__lease_end(c->ctx->lease, err);
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+        if (has_spare(c, i))
+            c->lanes[i].sent_hi = c->lanes[i].begun;
+    return err;
+}
+
+static int64_t unsaved_rows(const struct cursor *c)
+{
+    int64_t rows = 0;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        rows += c->lanes[i].gain.rows;
+    return rows;
+}
+
+int64_t postbag__cursor_deadline(const struct cursor *c)
+{
+    if (c->unsaved_us == 0)
+        return INT64_MAX;
+    return c->unsaved_us + (int64_t)c->ctx->config->ack_delay_ms * 1000;
+}
+
+static int is_save_due(const struct cursor *c, int64_t now_us)
+{
+    return c->poison->is_probing || now_us >= postbag__cursor_deadline(c) ||
+           unsaved_rows(c) >= (int64_t)c->ctx->config->ack_batch;
+}
+
+int postbag__cursor_save(struct cursor *c, int64_t now_us, int force)
+{
+    int err = POSTBAG_OK;
+
+    if (postbag__trial_owes(&c->poison->crashes) ||
+        (c->unsaved_us != 0 && (force || is_save_due(c, now_us))))
+        err = save_all(c, NO_LANE, 0);
+    return err == POSTBAG_OK ? unreserve(c) : err;
+}
+
+int postbag__cursor_release(struct cursor *c)
+{
+    struct lease *lease = c->ctx->lease;
+    int err = postbag__lease_begin(lease, DB_NORMAL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = write_all(c, NO_LANE, 0);
+    if (err == POSTBAG_OK)
+        err = postbag__trial_store_end(&c->poison->store, c->lanes);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_free(lease);
+    err = postbag__lease_end(lease, err);
+    if (err != POSTBAG_OK)
+        return err;
+    note_saved(c, NO_LANE, 0);
+    postbag__lease_freed(lease);
+    return POSTBAG_OK;
+}
+
+/* ---- moving ---- */
+
+static void start_save_timer(struct cursor *c)
+{
+    if (c->unsaved_us == 0 && unsaved_rows(c) != 0)
+        c->unsaved_us = sender_now_us(c->ctx);
+}
+
+void postbag__cursor_settle(
+    struct cursor *c, int lane, struct entry *e, enum outcome outcome)
+{
+    postbag__lane_settle(&c->lanes[lane], e, outcome);
+    start_save_timer(c);
+}
+
+/* A lane keeps one range of dropped rows in RAM; a second one needs a save. */
+int postbag__cursor_drop(
+    struct cursor *c, int lane, struct entry *e, enum outcome why)
+{
+    int is_damage = why == OUTCOME_DAMAGED;
+    int can = postbag__lane_can_drop(&c->lanes[lane], e, is_damage);
+    int err = can < 0 ? save_all(c, NO_LANE, 0) : POSTBAG_OK;
+
+    if (can == 0 || err != POSTBAG_OK)
+        return err;
+    postbag__cursor_settle(c, lane, e, why);
+    postbag__delivery_log_count(
+        c->log, is_damage ? LOSS_DAMAGED : LOSS_EXPIRED, 1);
+    postbag__flow_note_more(c->flow);
+    return POSTBAG_OK;
+}
+
+/* ---- looking ahead ---- */
+
+static int add_scanned(struct cursor *c, struct lane *l,
+    const struct scanned *row, int64_t newest_held)
+{
+    struct entry *e = postbag__lane_push(l, row->seq, row->bytes, row->key);
+    int is_held;
+
+    /* a row is in one lane only, so lanes right before it need not scan it */
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (c->lanes[i].scanned == row->seq - 1)
+            postbag__lane_scanned_to(&c->lanes[i], row->seq);
+    e->coalesces = row->coalesces ? 1u : 0u;
+    if (!row->is_ours) {
+        if (row->seq > l->begun)
+            l->begun = row->seq;
+        postbag__lane_settle(l, e, OUTCOME_PASSED);
+        return POSTBAG_OK;
+    }
+    if (row->seq > newest_held)
+        return POSTBAG_OK;
+    /* a crash may have come between holding a row and saving the cursor */
+    is_held = postbag__held_exists(&c->ctx->held, row->seq);
+    if (is_held == 1)
+        postbag__lane_settle(l, e, OUTCOME_HELD);
+    return is_held < 0 ? is_held : POSTBAG_OK;
+}
+
+int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
+{
+    struct outbox_store *outbox = &c->ctx->outbox;
+    struct lane *l = &c->lanes[lane];
+    uint32_t limit = l->size - l->count;
+    uint32_t rows = 0;
+    int64_t unreserved = 0; /* a row of another destination */
+    struct scanned row;
+    int err;
+
+    if (l->scanned >= c->newest || limit == 0)
+        return POSTBAG_OK;
+    postbag__outbox_scan(outbox, lane, l->scanned, limit);
+    while ((err = postbag__outbox_scan_next(outbox, lane, &row)) == 1) {
+        rows++;
+        /* with a damaged key, going on would skip rows or send them twice */
+        if (row.seq <= l->scanned)
+            err = postbag__fail(&c->ctx->db->fault, POSTBAG_ECORRUPT,
+                "the log is not in order at row %lld", (long long)row.seq);
+        else if (lane == 0 && row.seq - l->scanned > SMALL_JUMP)
+            err = postbag__outbox_check_jump(outbox, l->scanned, row.seq);
+        if (err < 0)
+            break;
+        if (!row.is_ours && row.seq > l->sent_hi) {
+            unreserved = row.seq;
+            break;
+        }
+        err = add_scanned(c, l, &row, newest_held);
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__outbox_scan_end(outbox, lane);
+    start_save_timer(c);
+    if (unreserved != 0 || (rows == limit && !postbag__lane_is_full(l)))
+        postbag__flow_note_more(c->flow);
+    if (unreserved != 0)
+        return postbag__cursor_reserve(c, lane, unreserved);
+    if (err == POSTBAG_OK && rows < limit) /* the end of the log */
+        postbag__lane_scanned_to(l, c->newest);
+    return err;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The cursor and the look-ahead of each lane (outbox/lane.h).
+ *
+ * A cursor is the settled prefix of its lane.  It moves in RAM, in
+ * postbag__cursor_settle, and is saved after ack_batch rows or ack_delay_ms:
+ * that bounds both the flash writes and the duplicates after a crash.  Cursors
+ * and crash marks commit together.
+ *
+ * The reservation (sent_hi) is committed before any row above it is sent,
+ * dropped or passed.  Triggers drop and count rows only above it, so no row is
+ * settled twice.
+ */
+#ifndef POSTBAG_SRC_SENDER_CURSOR_H
+#define POSTBAG_SRC_SENDER_CURSOR_H
+
+#include "sender/delivery_log.h"
+#include "sender/flow.h"
+#include "sender/pauses.h"
+
+struct cursor {
+    struct sender_context *ctx;
+    struct delivery_log *log;
+    const struct pauses *pauses;
+    struct poison *poison;
+    struct flow *flow;
+
+    struct lane lanes[POSTBAG__LANES];
+    int64_t newest;     /* highest seq of the log at the last refresh */
+    int64_t unsaved_us; /* time of the first unsaved move; 0: none */
+    uint32_t saves;     /* lets other parts notice a save */
+    int is_offline;
+};
+
+POSTBAG_CHECK int postbag__cursor_init(struct cursor *c);
+/* Continue at the saved cursors: load, refresh, then begin. */
+POSTBAG_CHECK int postbag__cursor_load(struct cursor *c);
+POSTBAG_CHECK int postbag__cursor_refresh(struct cursor *c);
+void postbag__cursor_begin(struct cursor *c);
+void postbag__cursor_abandon(struct cursor *c);
+void postbag__cursor_set_offline(struct cursor *c, int is_offline);
+/* Does the log have unsettled rows? */
+int postbag__cursor_has_backlog(const struct cursor *c);
+
+/* Fill a lane's look-ahead.  newest_held: the highest seq in outbox_held. */
+POSTBAG_CHECK int postbag__cursor_scan(
+    struct cursor *c, int lane, int64_t newest_held);
+/* Allow sending up to seq; commits only if the reservation is used up. */
+POSTBAG_CHECK int postbag__cursor_reserve(
+    struct cursor *c, int lane, int64_t seq);
+/* Settle a row, and move the cursor over the settled prefix. */
+void postbag__cursor_settle(
+    struct cursor *c, int lane, struct entry *e, enum outcome outcome);
+/* Settle a row as OUTCOME_EXPIRED or OUTCOME_DAMAGED.  It stays unsettled, and
+ * unsent, until all older rows of its lane are settled. */
+POSTBAG_CHECK int postbag__cursor_drop(
+    struct cursor *c, int lane, struct entry *e, enum outcome why);
+POSTBAG_CHECK int postbag__cursor_save(
+    struct cursor *c, int64_t now_us, int force);
+int64_t postbag__cursor_deadline(const struct cursor *c);
+/* A clean stop, in one commit: save, clear the crash marks, free the lease. */
+POSTBAG_CHECK int postbag__cursor_release(struct cursor *c);
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: MIT */
+/* See delivery_log.h. */
+#include "sender/delivery_log.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "mqtt/verdict.h"
+#include "sender/trace_store.h"
+
+enum { NOT_AUTHORIZED = 0x87, SUMMARY_US = 10 * 1000000 };
+
+static atomic_uint *counter_of(struct meter *m, const struct settled *result)
+{
+    enum verdict verdict = postbag__verdict(result->reason);
+
+    if (result->err == POSTBAG_OK)
+        return &m->delivered;
+    if (result->err != POSTBAG_EREFUSED)
+        return &m->unanswered;
+    if (result->reason == NOT_AUTHORIZED)
+        return &m->refused_denied;
+    if (verdict == VERDICT_DEAD)
+        return &m->refused_invalid;
+    return verdict == VERDICT_THROTTLE ? &m->refused_throttled
+                                       : &m->refused_other;
+}
+
+static const char *outcome_of(const struct settled *result)
+{
+    if (result->err == POSTBAG_OK)
+        return "delivered";
+    return result->err == POSTBAG_EREFUSED ? "refused" : "unanswered";
+}
+
+void postbag__delivery_log_attempt(struct delivery_log *d,
+    const struct slot *slot, const struct settled *result, int64_t now_us)
+{
+    struct sender_context *ctx = d->ctx;
+    struct meter *m = &ctx->shared->meter;
+    int64_t took_ms = (now_us - slot->sent_us) / 1000;
+    struct trace t;
+    int err;
+
+    ++*counter_of(m, result);
+    if (result->err == POSTBAG_OK)
+        postbag__meter_observe(&m->put_to_puback, slot->waited_ms + took_ms);
+    if (!ctx->config->log_attempts)
+        return;
+    /* an unreadable row is logged too, with the error as the line's code */
+    err = postbag__trace_read(ctx->db, ctx->config->dest, slot->seq, &t);
+    postbag__log(ctx->log, POSTBAG_LOG_DEBUG, err,
+        "event=attempt seq=%lld id=%s attempt=%ld outcome=%s reason=0x%02x"
+        " took_ms=%lld traceparent=%s",
+        (long long)slot->seq, t.id, t.attempts + 1, outcome_of(result),
+        (unsigned)result->reason & 0xffu, (long long)took_ms, t.parent);
+}
+
+void postbag__delivery_log_dead(struct delivery_log *d, const char *error)
+{
+    if (strncmp(error, SENDER_REFUSED, strlen(SENDER_REFUSED)) == 0)
+        d->ctx->shared->meter.dead_refused++;
+    else
+        d->ctx->shared->meter.dead_unsendable++;
+    d->unlogged[LOSS_DEAD]++;
+    (void)snprintf(d->last_dead, sizeof(d->last_dead), "%s", error);
+}
+
+void postbag__delivery_log_count(
+    struct delivery_log *d, enum loss kind, int rows)
+{
+    d->unlogged[kind] += (uint32_t)rows;
+}
+
+static int has_dead(const struct delivery_log *d)
+{
+    return d->unlogged[LOSS_DEAD] != 0 || d->unlogged[LOSS_TRIMMED] != 0;
+}
+
+static void log_dropped(
+    struct delivery_log *d, enum loss kind, int level, const char *what)
+{
+    int is_damage = kind == LOSS_DAMAGED;
+
+    if (d->unlogged[kind] != 0)
+        postbag__log(d->ctx->log, level,
+            is_damage ? POSTBAG_ECORRUPT : POSTBAG_OK,
+            "%s: %lu, see outbox_lost%s", what,
+            (unsigned long)d->unlogged[kind],
+            is_damage ? "; run postbag doctor" : "");
+    d->unlogged[kind] = 0;
+}
+
+/* The code is OK: in a log line, EREFUSED means a refused connection. */
+static void log_dead(struct delivery_log *d)
+{
+    unsigned long dead = d->unlogged[LOSS_DEAD];
+
+    if (dead == 1)
+        postbag__log(d->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "1 message is dead: %s; see postbag dead ls", d->last_dead);
+    else if (dead != 0)
+        postbag__log(d->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "%lu messages are dead, the last one: %s; see postbag dead ls",
+            dead, d->last_dead);
+    d->unlogged[LOSS_DEAD] = 0;
+    log_dropped(d, LOSS_TRIMMED, POSTBAG_LOG_WARNING,
+        "dead messages dropped to make room");
+}
+
+void postbag__delivery_log_flush(
+    struct delivery_log *d, int64_t now_us, int is_final)
+{
+    if (is_final)
+        d->dead_limit.next_us = d->expired_limit.next_us = 0;
+    if (has_dead(d) && postbag__log_allow(&d->dead_limit, now_us, SUMMARY_US))
+        log_dead(d);
+    /* no warning: the application asked for the expiry */
+    if (d->unlogged[LOSS_EXPIRED] != 0 &&
+        postbag__log_allow(&d->expired_limit, now_us, SUMMARY_US))
+        log_dropped(d, LOSS_EXPIRED, POSTBAG_LOG_NOTICE,
+            "expired messages dropped (ttl_ms)");
+    log_dropped(d, LOSS_DAMAGED, POSTBAG_LOG_ERROR,
+        "messages dropped because they are damaged in the database");
+}
+
+int64_t postbag__delivery_log_deadline(const struct delivery_log *d)
+{
+    int64_t at = has_dead(d) ? d->dead_limit.next_us : INT64_MAX;
+
+    if (d->unlogged[LOSS_EXPIRED] != 0 && d->expired_limit.next_us < at)
+        return d->expired_limit.next_us;
+    return at;
+}

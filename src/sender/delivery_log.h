@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT */
+/* Metrics and log lines about attempts and lost messages.  Decides nothing. */
+#ifndef POSTBAG_SRC_SENDER_DELIVERY_LOG_H
+#define POSTBAG_SRC_SENDER_DELIVERY_LOG_H
+
+#include "mqtt/mailbox.h"
+#include "sender/context.h"
+#include "sender/window.h"
+
+/* Prefix of the stored error of a message that the broker refused. */
+#define SENDER_REFUSED "refused: "
+
+enum loss { LOSS_DEAD, LOSS_TRIMMED, LOSS_EXPIRED, LOSS_DAMAGED, LOSS_KINDS };
+
+struct delivery_log {
+    struct sender_context *ctx;
+    uint32_t unlogged[LOSS_KINDS];
+    char last_dead[160]; /* error of the latest dead message */
+    struct log_limit dead_limit, expired_limit;
+};
+
+/* Call while the row is still where it was sent from. */
+void postbag__delivery_log_attempt(struct delivery_log *d,
+    const struct slot *slot, const struct settled *result, int64_t now_us);
+void postbag__delivery_log_dead(struct delivery_log *d, const char *error);
+void postbag__delivery_log_count(
+    struct delivery_log *d, enum loss kind, int rows);
+/* Log the first loss at once, then one summary every ten seconds. */
+void postbag__delivery_log_flush(
+    struct delivery_log *d, int64_t now_us, int is_final);
+int64_t postbag__delivery_log_deadline(const struct delivery_log *d);
+
+#endif

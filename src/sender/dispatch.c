@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: MIT */
+/* See dispatch.h. */
+#include "sender/dispatch.h"
+
+#include <string.h>
+
+#include "base/error.h"
+
+enum { KEY_BUCKETS = 1024 };
+
+struct pass {
+    int is_over;        /* this lane sends no more in this step */
+    int has_held;       /* held rows may be due ... */
+    int64_t held_skip;  /* ... after this many that were tried */
+    uint32_t at;        /* the next entry of the look-ahead */
+    struct entry *next; /* the row to try; NULL: not found yet */
+    uint8_t met[KEY_BUCKETS / 8];
+    uint8_t stays[KEY_BUCKETS / 8]; /* met keys whose row waits for long */
+};
+
+/* One step's passes and errors. */
+struct round {
+    struct pass passes[POSTBAG__LANES];
+    int64_t now_us;
+    int has_held;
+    int defers;       /* send other rows before one that was turned down */
+    int has_deferred; /* such a row was skipped */
+    struct worst worst;
+};
+
+/* ---- key order ---- */
+
+static uint32_t bucket_of(uint32_t key)
+{
+    return (key ^ key >> 16) % KEY_BUCKETS;
+}
+
+static int is_in(const uint8_t *set, uint32_t key)
+{
+    uint32_t at = bucket_of(key);
+
+    return set[at / 8] >> (at % 8) & 1;
+}
+
+static void add_to(uint8_t *set, uint32_t key)
+{
+    uint32_t at = bucket_of(key);
+
+    set[at / 8] |= (uint8_t)(1u << (at % 8));
+}
+
+static void remove_from(uint8_t *set, uint32_t key)
+{
+    uint32_t at = bucket_of(key);
+
+    set[at / 8] &= (uint8_t) ~(1u << (at % 8));
+}
+
+/* Has the k-th row's key an older row unsettled?  Marks the key as met.  Keys
+ * of one bucket wait for each other, but not for a key that stays. */
+static int waits_for_key(struct pass *p, struct lane *l, uint32_t k)
+{
+    uint32_t key = postbag__lane_at(l, k)->key;
+
+    if (key == 0)
+        return 0;
+    if (is_in(p->met, key))
+        return !is_in(p->stays, key) || postbag__lane_has_older(l, k);
+    add_to(p->met, key);
+    return 0;
+}
+
+/* ---- a lane's next row ---- */
+
+static void find_next(struct dispatch *d, struct round *r, int lane)
+{
+    struct lane *l = &d->cursor->lanes[lane];
+    struct pass *p = &r->passes[lane];
+
+    if (p->is_over || p->next != NULL)
+        return;
+    while (p->at < l->count) {
+        uint32_t k = p->at++;
+        struct entry *e = postbag__lane_at(l, k);
+
+        if (e->state == ENTRY_SETTLED || waits_for_key(p, l, k) ||
+            e->state == ENTRY_FLYING)
+            continue;
+        /* Turned down, and nothing was accepted since: only other rows can show
+           whether the rate or this row is the cause. */
+        if (r->defers && e->turned_down != 0 &&
+            e->taken_then == d->flow->delivered) {
+            r->has_deferred = 1;
+            continue;
+        }
+        p->next = e;
+        return;
+    }
+    p->is_over = !p->has_held;
+}
+
+static int ends_lane(int result)
+{
+    return result == ATTEMPT_END_LANE || result < 0;
+}
+
+static int try_held(struct dispatch *d, const struct turn *t, struct pass *p)
+{
+    struct row row;
+    int result = postbag__held_queue_next(d->held, t, p->held_skip, &row);
+
+    if (result == 0) {
+        p->has_held = 0;
+        return ATTEMPT_SKIPPED;
+    }
+    if (result == 1 || row.is_damaged)
+        result = postbag__attempt_held_row(d->attempt, t, &row);
+    p->held_skip += result != ATTEMPT_SETTLED;
+    p->is_over = ends_lane(result);
+    return result;
+}
+
+static int try_log(struct dispatch *d, const struct turn *t, struct pass *p)
+{
+    const struct lane *l = &d->cursor->lanes[t->lane];
+    uint32_t key = p->next->key;
+    uint32_t count = l->count;
+    int result = postbag__attempt_log_row(d->attempt, t, p->next);
+
+    p->next = NULL;
+    if (result == ATTEMPT_SKIPPED)
+        add_to(p->stays, key);
+    if (result == ATTEMPT_SETTLED) { /* the next row of its key may go */
+        remove_from(p->met, key);
+        p->at -= count - l->count; /* entries that left the look-ahead */
+        postbag__flow_note_more(d->flow);
+    }
+    if (ends_lane(result))
+        p->at = UINT32_MAX; /* held rows may still be sent */
+    return result;
+}
+
+/* ---- taking turns ---- */
+
+static unsigned waiting_lanes(struct dispatch *d, struct round *r)
+{
+    unsigned waiting = 0;
+
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        find_next(d, r, i);
+        if (!r->passes[i].is_over)
+            waiting |= 1u << i;
+    }
+    return waiting;
+}
+
+/* Held rows alternate with the log, so that many rows that are refused again
+ * and again cannot take over a slow link. */
+static int take_turn(struct dispatch *d, struct round *r, unsigned waiting)
+{
+    int lane = postbag__lane_scheduler_pick(&d->scheduler, waiting);
+    const struct turn t = {
+        .lane = lane, .is_owed = waiting >> lane > 1, .now_us = r->now_us};
+    struct pass *p = &r->passes[lane];
+    unsigned bit = 1u << lane;
+    int is_held = p->has_held && (p->next == NULL || (d->held_last & bit) == 0);
+    int result = is_held ? try_held(d, &t, p) : try_log(d, &t, p);
+
+    if (result == ATTEMPT_SENT) {
+        d->held_last = is_held ? d->held_last | bit : d->held_last & ~bit;
+        postbag__lane_scheduler_note_sent(&d->scheduler, lane, waiting);
+    }
+    return result;
+}
+
+/* An error in one lane, such as a damaged page, does not stop the others. */
+static void run_passes(struct dispatch *d, struct round *r)
+{
+    int result = ATTEMPT_SKIPPED;
+    unsigned waiting;
+
+    r->has_held = d->held->retry_ms <= r->now_us / 1000 || d->is_held_back;
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        postbag__worst_note(&r->worst,
+            postbag__cursor_scan(d->cursor, i, d->held->stats.newest));
+        r->passes[i].is_over = i == 0 && d->pauses->bulk_waits;
+        r->passes[i].has_held = r->has_held && !r->passes[i].is_over;
+    }
+    while (result != ATTEMPT_END_STEP && r->worst.err != POSTBAG_EFENCED &&
+           (waiting = waiting_lanes(d, r)) != 0) {
+        result = take_turn(d, r, waiting);
+        postbag__worst_note(&r->worst, result);
+    }
+}
+
+int postbag__dispatch_step(struct dispatch *d, int64_t now_us)
+{
+    const struct flow *f = d->flow;
+    struct round r = {.now_us = now_us, .worst.last = &d->ctx->db->fault};
+    int err;
+
+    if (d->pauses->may_be_paused || !postbag__flow_begin(d->flow, now_us))
+        return POSTBAG_OK;
+    err = postbag__lease_verify(d->ctx->lease, now_us);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__worst_note(&r.worst, postbag__held_queue_requeue(d->held, now_us));
+    /* With one slot, or on a new connection, a row that was turned down would
+       always be first.  It goes only if no other row can. */
+    r.defers = f->allowed == 1 || f->window.sends == 0;
+    run_passes(d, &r);
+    if (r.has_deferred && f->window.used == 0) {
+        r.defers = 0;
+        memset(r.passes, 0, sizeof(r.passes));
+        run_passes(d, &r);
+    }
+    if (r.has_held) {
+        postbag__worst_note(
+            &r.worst, postbag__held_queue_plan(d->held, now_us));
+        d->is_held_back = 0;
+        for (int i = 0; i < POSTBAG__LANES; i++)
+            d->is_held_back |= r.passes[i].has_held;
+    }
+    return postbag__worst(&r.worst);
+}

@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: MIT */
+/* See expiry.h. */
+#include "sender/expiry.h"
+
+#include "outbox/oversize.h"
+
+enum {
+    LANE_ROWS = 256, /* per pass */
+    HELD_ROWS = 64,
+    SOON_MS = 1000,
+    LATEST_MS = 60 * 1000,    /* the wall clock may be set meanwhile */
+    MARK_US = 5 * 1000 * 1000 /* one first-seen mark covers this long */
+};
+
+int postbag__expiry_load(struct expiry *x)
+{
+    x->is_seen_unsaved = 0;
+    x->due_us = 0;
+    return postbag__ttl_load(&x->store, &x->seen);
+}
+
+int64_t postbag__expiry_left_ms(
+    const struct expiry *x, const struct row *row, int64_t now_us)
+{
+    struct moment now = postbag__moment_at(x->ctx->port, x->ctx->boot, now_us);
+
+    return postbag__row_over_in_ms(
+        row, &now, postbag__first_seen_age_ms(&x->seen, row->seq, &now));
+}
+
+static void plan_in(struct expiry *x, int64_t now_us, int64_t ms)
+{
+    int64_t at_us = now_us + (ms < LATEST_MS ? ms : LATEST_MS) * 1000;
+
+    if (ms != INT64_MAX && at_us < x->due_us)
+        x->due_us = at_us;
+}
+
+void postbag__expiry_plan(struct expiry *x)
+{
+    uint32_t changes = x->cursor->saves + x->held->refreshes;
+
+    if (changes != x->changes && postbag__held_queue_has_work(x->held))
+        plan_in(x, sender_now_us(x->ctx), SOON_MS);
+    x->changes = changes;
+}
+
+/* ---- the head of a lane ---- */
+
+/* Find the last row of the expired prefix; 0: none.  A long run of rows for
+ * other destinations counts too, to get at what is behind it. */
+static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
+{
+    struct ageing found;
+    int64_t left_ms = 0;
+    int rows = 0;
+    int err;
+
+    *last = 0;
+    postbag__ttl_ahead(
+        &x->store, lane, x->cursor->lanes[lane].acked, LANE_ROWS);
+    /* the next refresh plans a pass for newer rows */
+    while ((err = postbag__ttl_ahead_next(&x->store, lane, &found)) == 1 &&
+           found.row.seq <= x->cursor->newest) {
+        if (found.is_ours)
+            left_ms = postbag__expiry_left_ms(x, &found.row, now_us);
+        if (left_ms > 0)
+            break;
+        if (found.is_ours || ++rows == LANE_ROWS)
+            *last = found.row.seq;
+    }
+    postbag__ttl_ahead_end(&x->store, lane);
+    if (*last != 0)
+        plan_in(x, now_us, 0);
+    else if (left_ms > 0)
+        plan_in(x, now_us, left_ms);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+static int drop_entry(struct expiry *x, int lane, struct entry *e)
+{
+    struct row row;
+    int err = postbag__fetch_unless_oversize(
+        &x->ctx->outbox, e->seq, &x->ctx->arena, &row);
+
+    if (err == POSTBAG_OK || err == POSTBAG_EINVAL)
+        return postbag__cursor_drop(x->cursor, lane, e, OUTCOME_EXPIRED);
+    if (row.is_damaged)
+        return postbag__cursor_drop(x->cursor, lane, e, OUTCOME_DAMAGED);
+    if (err != POSTBAG_ENOTFOUND)
+        return err;
+    /* dropped before it was reserved, and counted then */
+    postbag__cursor_settle(x->cursor, lane, e, OUTCOME_GONE);
+    return POSTBAG_OK;
+}
+
+/* The head, unless it is in flight. */
+static struct entry *head_of(struct lane *l)
+{
+    struct entry *e = l->count > 0 ? postbag__lane_at(l, 0) : NULL;
+
+    return e != NULL && e->state == ENTRY_READY ? e : NULL;
+}
+
+static int expire_lane(struct expiry *x, int lane, int64_t now_us)
+{
+    struct lane *l = &x->cursor->lanes[lane];
+    struct entry *e;
+    int64_t last = 0;
+    int err;
+
+    if (l->count > 0 && head_of(l) == NULL)
+        return POSTBAG_OK;
+    err = find_last(x, lane, now_us, &last);
+    if (err != POSTBAG_OK || last == 0)
+        return err;
+    err = postbag__cursor_reserve(x->cursor, lane, last);
+    if (err == POSTBAG_OK)
+        err = postbag__cursor_scan(x->cursor, lane, x->held->stats.newest);
+    while (err == POSTBAG_OK && (e = head_of(l)) != NULL && e->seq <= last)
+        err = drop_entry(x, lane, e);
+    return err;
+}
+
+/* ---- held rows ---- */
+
+static int expire_held(struct expiry *x, int64_t now_us)
+{
+    int64_t expired[HELD_ROWS];
+    int count = 0;
+    int err = 1;
+
+    for (int i = 0; i < HELD_ROWS; i++) {
+        struct ageing found;
+        const struct row *row = &found.row;
+        int64_t left_ms;
+
+        err = postbag__ttl_held(&x->store, x->held_after, &found);
+        if (err != 1)
+            break;
+        x->held_after = row->seq;
+        left_ms = postbag__expiry_left_ms(x, row, now_us);
+        if (left_ms == 0 &&
+            !postbag__held_queue_is_pinned(x->held, row->priority, row->seq))
+            expired[count++] = row->seq;
+        plan_in(x, now_us, left_ms > 0 ? left_ms : SOON_MS);
+    }
+    if (err == 1)
+        plan_in(x, now_us, SOON_MS);
+    else
+        x->held_after = 0;
+    if (err < 0)
+        return err;
+    return count > 0 ? postbag__held_queue_drop(x->held, expired, count, "ttl")
+                     : POSTBAG_OK;
+}
+
+/* ---- first-seen times, for rows without a usable timestamp ---- */
+
+static int save_seen(struct expiry *x)
+{
+    int err = postbag__lease_begin(x->ctx->lease, DB_NORMAL);
+
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(
+            x->ctx->lease, postbag__ttl_save(&x->store, &x->seen));
+    if (err == POSTBAG_OK)
+        x->is_seen_unsaved = 0;
+    return err;
+}
+
+static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
+{
+    struct moment now = postbag__moment_at(x->ctx->port, x->ctx->boot, now_us);
+    int is_new = newest > postbag__first_seen_newest(&x->seen, &now);
+
+    x->is_seen_unsaved |= postbag__first_seen_fix_clock(&x->seen, &now);
+    if (is_new && now_us >= x->mark_us) {
+        postbag__first_seen_add(&x->seen, newest, &now);
+        x->mark_us = now_us + MARK_US;
+        x->is_seen_unsaved = 1;
+    } else if (is_new) {
+        plan_in(x, now_us, (x->mark_us - now_us) / 1000 + 1);
+    }
+    if (x->is_seen_unsaved)
+        plan_in(x, now_us, SOON_MS);
+}
+
+/* A mark is saved one pass later, and only if its rows are still there, so
+ * rows that are sent at once cost no write. */
+static int update_seen(struct expiry *x, int64_t now_us)
+{
+    struct live_rows live = {.settled = INT64_MAX};
+    int64_t newest = 0;
+    int err;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (x->cursor->lanes[i].acked < live.settled)
+            live.settled = x->cursor->lanes[i].acked;
+    err = postbag__ttl_unstamped(&x->store, &newest, &live);
+    if (err != POSTBAG_OK)
+        return err;
+    if (postbag__first_seen_forget(&x->seen, &live))
+        x->is_seen_unsaved = 0; /* only the newest mark can be unsaved */
+    if (x->is_seen_unsaved)
+        err = save_seen(x);
+    if (newest <= live.settled)
+        newest = live.last_held;
+    if (err == POSTBAG_OK && newest > 0)
+        add_mark(x, newest, now_us);
+    return err;
+}
+
+int postbag__expiry_step(struct expiry *x, int64_t now_us)
+{
+    int64_t due_us = x->due_us;
+    int err;
+
+    if (now_us < due_us)
+        return POSTBAG_OK;
+    x->due_us = INT64_MAX;
+    err = update_seen(x, now_us);
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+        err = expire_lane(x, i, now_us);
+    if (err == POSTBAG_OK && x->held->stats.live > 0)
+        err = expire_held(x, now_us);
+    if (err != POSTBAG_OK)
+        x->due_us = due_us;
+    return err;
+}

@@ -1,0 +1,328 @@
+/* SPDX-License-Identifier: MIT */
+/* See flow.h. */
+#include "sender/flow.h"
+
+#include "base/abi.h"
+#include "mqtt/verdict.h"
+
+enum {
+    THROTTLE_US = 1000 * 1000,
+    STORAGE_RETRY_US = 500 * 1000,
+    TRANSPORT_RETRY_US = 10 * 1000,
+    RECENT_US = 1000 * 1000,
+    CORK_US = 1000,
+    CORK_PUBACKS_PER_MS = 4 /* a window of 64 with a round trip of 16 ms */
+};
+
+static int64_t earlier(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t later(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+int postbag__flow_init(struct flow *f)
+{
+    const struct postbag_config *c = f->ctx->config;
+    int64_t now_us = sender_now_us(f->ctx);
+
+    f->allowed = c->window;
+    f->paced_us = INT64_MAX;
+    postbag__bucket_init(&f->pace_rows, c->bulk_rate, now_us);
+    postbag__bucket_init(&f->pace_bytes, c->bulk_bytes_rate, now_us);
+    return postbag__window_init(&f->window, c->window);
+}
+
+/* Usable slots without throttling. */
+static uint32_t full_window(const struct flow *f)
+{
+    uint32_t ours = f->ctx->config->window;
+    uint32_t theirs = f->ctx->link->info.receive_max;
+
+    if (postbag__poison_isolates(f->poison))
+        return 1;
+    return theirs != 0 && theirs < ours ? theirs : ours;
+}
+
+int postbag__flow_is_throttled(const struct flow *f)
+{
+    return f->allowed < full_window(f);
+}
+
+void postbag__flow_link_up(struct flow *f, int64_t now_us)
+{
+    f->allowed = full_window(f);
+    f->throttled_us = 0;
+    postbag__ack_timeout_restart(&f->ack_timeout, now_us);
+    postbag__overtaking_restart(
+        &f->overtaking, now_us, postbag__flow_ack_timeout_us(f));
+    postbag__window_restart(&f->window, f->ctx->link->generation);
+}
+
+void postbag__flow_link_down(struct flow *f)
+{
+    f->has_id_conflict = 0;
+    f->is_alone = 0;
+    f->rejected_us = 0;
+    postbag__window_restart(&f->window, f->ctx->link->generation);
+}
+
+/* ---- sending ---- */
+
+static int is_up(const struct link *link)
+{
+    return link->state == LINK_UP && !link->is_leaving;
+}
+
+int postbag__flow_begin(struct flow *f, int64_t now_us)
+{
+    if (!is_up(f->ctx->link) || now_us < f->retry_us ||
+        now_us < f->throttled_us)
+        return 0;
+    f->has_more = 0;
+    f->paced_us = INT64_MAX;
+    return 1;
+}
+
+void postbag__flow_note_more(struct flow *f)
+{
+    f->has_more = 1;
+}
+
+/* Bulk leaves one slot and an eighth of the bytes to urgent lanes.  Not on an
+ * owed turn: they would wait for bulk although they have room. */
+static int leaves_room(const struct turn *t)
+{
+    return t->lane == 0 && !t->is_owed;
+}
+
+/* A message larger than the limit goes alone. */
+static int fits(
+    const struct flow *f, const struct turn *t, uint64_t bytes, uint64_t limit)
+{
+    if (leaves_room(t))
+        limit -= limit / 8;
+    return f->window.used == 0 || bytes <= limit;
+}
+
+/* A throttled message does not count as blocking others. */
+static void note_no_room(struct flow *f)
+{
+    f->is_blocking = !postbag__flow_is_throttled(f);
+}
+
+static int is_paced(const struct flow *f, const struct turn *t)
+{
+    return t->lane == 0 || f->ctx->config->pace_all;
+}
+
+/* A row without room ends the step, so that what comes free is kept for it:
+ * small messages would otherwise starve a large one.  The same goes for tokens
+ * if all lanes share the buckets. */
+int postbag__flow_admit(
+    struct flow *f, const struct turn *t, uint32_t bytes, int is_alone)
+{
+    const struct window *w = &f->window;
+    uint32_t slots = f->allowed;
+    int64_t ready_us = later(postbag__bucket_ready_us(&f->pace_rows, 1),
+        postbag__bucket_ready_us(&f->pace_bytes, bytes));
+
+    if (is_paced(f, t) && ready_us > t->now_us) {
+        f->paced_us = earlier(f->paced_us, ready_us);
+        return f->ctx->config->pace_all ? ATTEMPT_END_STEP : ATTEMPT_END_LANE;
+    }
+    if (is_alone)
+        f->is_alone = 1; /* let the window drain first */
+    if (leaves_room(t) && slots > 1)
+        slots--;
+    if ((!f->is_alone || w->used == 0) && w->used < slots - f->aside &&
+        fits(f, t, w->bytes + bytes, f->ctx->config->window_bytes))
+        return ATTEMPT_PROCEED;
+    note_no_room(f);
+    return ATTEMPT_END_STEP;
+}
+
+/* The broker's limit counts whole packets, so it is checked only here. */
+int postbag__flow_take(struct flow *f, const struct turn *t,
+    const struct slot *message, uint32_t *token_out)
+{
+    uint32_t limit = f->ctx->profile->max_inflight_bytes;
+    struct slot *slot;
+
+    if (limit != 0 && !fits(f, t, f->window.packets + message->packet, limit))
+        return POSTBAG_EFULL;
+    slot = postbag__window_take(&f->window, token_out);
+    if (slot == NULL)
+        return POSTBAG_EAGAIN;
+    if (f->window.used == 1)
+        postbag__ack_timeout_restart(&f->ack_timeout, t->now_us);
+    f->is_blocking = 0;
+    slot->seq = message->seq;
+    slot->sent_us = t->now_us;
+    slot->waited_ms = message->waited_ms;
+    slot->lane = (uint8_t)t->lane;
+    slot->is_held = message->is_held;
+    slot->bytes = message->bytes;
+    slot->packet = message->packet;
+    f->window.bytes += slot->bytes;
+    f->window.packets += slot->packet;
+    return POSTBAG_OK;
+}
+
+void postbag__flow_sent(
+    struct flow *f, const struct turn *t, const struct slot *slot, int is_alone)
+{
+    f->rejected_us = 0;
+    f->is_alone = is_alone;
+    if (!is_paced(f, t))
+        return;
+    postbag__bucket_take(&f->pace_rows, 1, t->now_us);
+    postbag__bucket_take(&f->pace_bytes, slot->packet, t->now_us);
+}
+
+int postbag__flow_defers(struct flow *f, const struct turn *t, int err)
+{
+    if (err == POSTBAG_EFULL) { /* the next PUBACK wakes the engine */
+        note_no_room(f);
+        return 1;
+    }
+    if (err != POSTBAG_EAGAIN && err != POSTBAG_ELINK)
+        return 0;
+    if (f->rejected_us == 0 && f->window.used == 0)
+        f->rejected_us = t->now_us;
+    f->retry_us = t->now_us + TRANSPORT_RETRY_US;
+    return 1;
+}
+
+int postbag__flow_has_room_aside(const struct flow *f)
+{
+    return f->aside == 0 && f->window.used < (f->is_alone ? 1 : f->allowed);
+}
+
+void postbag__flow_sent_aside(struct flow *f)
+{
+    f->aside = 1;
+}
+
+/* ---- results ---- */
+
+struct slot *postbag__flow_answer(
+    struct flow *f, uint32_t token, int64_t now_us)
+{
+    struct slot *slot = postbag__window_of(&f->window, token);
+
+    if (token == WINDOW_NO_SLOT)
+        f->aside = 0;
+    if (slot != NULL)
+        postbag__ack_timeout_restart(&f->ack_timeout, now_us);
+    return slot;
+}
+
+void postbag__flow_note_puback(struct flow *f)
+{
+    f->delivered++;
+    f->last_puback_ms = sender_wall_ms(f->ctx);
+    f->ctx->link->proved = 1;
+    if (postbag__flow_is_throttled(f))
+        f->allowed++;
+}
+
+/* Throttling goes down to one slot.  Paho may send a lone message a second late
+ * (hence the minimum of option window), but a throttled link is slow anyway. */
+void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
+{
+    if (postbag__verdict(reason) != VERDICT_THROTTLE) {
+        f->has_id_conflict = 1;
+        return;
+    }
+    f->allowed = f->allowed > 1 ? f->allowed / 2 : 1;
+    f->throttled_us = now_us + THROTTLE_US;
+}
+
+void postbag__flow_back_off(struct flow *f, int64_t now_us)
+{
+    f->retry_us = now_us + STORAGE_RETRY_US;
+}
+
+/* The transport may hold frames back until the next PUBACK only while PUBACKs
+ * come so fast that the CPU limits the rate, and not the link. */
+void postbag__flow_cork(struct flow *f, int64_t now_us)
+{
+    struct postbag_transport *transport = f->ctx->link->transport;
+    int is_dense = postbag__burst_is_on(
+        &f->cork.pubacks, now_us, f->delivered / CORK_PUBACKS_PER_MS);
+    unsigned is_on;
+
+    if (f->cork.delivered != f->delivered)
+        f->cork.until_us = now_us + CORK_US;
+    f->cork.delivered = f->delivered;
+    is_on = is_dense && now_us < f->cork.until_us;
+    if (is_on == f->cork.is_on || !POSTBAG__TRANSPORT_HAS(transport->ops, cork))
+        return;
+    f->cork.is_on = is_on;
+    transport->ops->cork(transport, is_on);
+}
+
+/* ---- timeouts ---- */
+
+int64_t postbag__flow_ack_timeout_us(const struct flow *f)
+{
+    return (int64_t)f->ctx->config->ack_timeout_ms * 1000;
+}
+
+static const uint64_t *bytes_taken(const struct flow *f, uint64_t *taken)
+{
+    struct postbag_transport *transport = f->ctx->link->transport;
+
+    if (!POSTBAG__TRANSPORT_HAS(transport->ops, transfers))
+        return NULL;
+    return transport->ops->transfers(transport, taken) ? taken : NULL;
+}
+
+const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
+{
+    int64_t wait_us = postbag__flow_ack_timeout_us(f);
+    uint64_t taken;
+
+    if (f->has_id_conflict)
+        return "the broker reports that our packet id is in use (0x91)";
+    /* only recent rejections count: without a waiting row no send is tried */
+    if (f->rejected_us != 0 && f->window.used == 0 &&
+        now_us < f->retry_us + RECENT_US && now_us - f->rejected_us >= wait_us)
+        return "the transport rejects every send but reports no disconnect";
+    /* needs no deadline: the other PUBACKs wake the engine */
+    if (postbag__overtaking_is_due(&f->overtaking, now_us) &&
+        postbag__overtaking_check(&f->overtaking, now_us, wait_us,
+            postbag__window_oldest(&f->window),
+            f->poison->disconnects.answered))
+        return "no PUBACK in time for one message, although others got theirs";
+    if (f->window.used > 0 &&
+        now_us >= postbag__ack_timeout_deadline(&f->ack_timeout, wait_us) &&
+        postbag__ack_timeout_is_over(
+            &f->ack_timeout, now_us, wait_us, bytes_taken(f, &taken)))
+        return "no PUBACK in time";
+    return NULL;
+}
+
+int64_t postbag__flow_deadline(
+    const struct flow *f, int64_t now_us, int is_paused, int64_t due_us)
+{
+    int64_t not_before = later(f->retry_us, f->throttled_us);
+    int64_t at = INT64_MAX;
+
+    if (!is_up(f->ctx->link))
+        return at;
+    if (f->window.used > 0)
+        at = postbag__ack_timeout_deadline(
+            &f->ack_timeout, postbag__flow_ack_timeout_us(f));
+    if (is_paused)
+        return at;
+    if (not_before > now_us)
+        return earlier(at, not_before);
+    if (f->has_more)
+        return now_us;
+    return earlier(at, later(earlier(f->paced_us, due_us), not_before));
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Flow control of the connection: how much may be in flight, when the next
+ * message may leave, and when to stop waiting for the broker.  No SQL.
+ */
+#ifndef POSTBAG_SRC_SENDER_FLOW_H
+#define POSTBAG_SRC_SENDER_FLOW_H
+
+#include "base/burst.h"
+#include "sender/ack_timeout.h"
+#include "sender/bucket.h"
+#include "sender/poison.h"
+#include "sender/window.h"
+
+/* A lane's turn to send. */
+struct turn {
+    int lane;
+    int is_owed; /* its fair share: it goes before higher lanes that wait */
+    int64_t now_us;
+};
+
+/* The result of trying to send a row, unless that is a (negative) error. */
+enum attempt_result {
+    ATTEMPT_PROCEED = POSTBAG_OK, /* of a single check: no objection */
+    ATTEMPT_END_STEP,             /* no lane sends more in this step */
+    ATTEMPT_END_LANE,             /* this lane sends no more in this step */
+    ATTEMPT_SKIPPED,              /* the row waits; try the next one */
+    ATTEMPT_SETTLED,              /* without a send; its key is free */
+    ATTEMPT_SENT
+};
+
+struct flow {
+    struct sender_context *ctx;
+    const struct poison *poison;
+
+    struct window window;
+    uint32_t allowed;   /* usable slots now; throttling halves them */
+    uint32_t aside;     /* frames in flight that are not rows */
+    int is_alone;       /* a suspect is in flight or next: send nothing else */
+    int is_blocking;    /* a message found no room beside those in flight */
+    uint32_t delivered; /* PUBACKs since the start */
+    int64_t last_puback_ms; /* wall clock */
+
+    int has_more;         /* a pass ended early: step again at once */
+    int64_t throttled_us; /* by the broker: send nothing before */
+    int64_t retry_us;     /* the database or transport failed: likewise */
+    int64_t paced_us;     /* a row waits for tokens until; INT64_MAX: none */
+    struct bucket pace_rows, pace_bytes;
+
+    struct ack_timeout ack_timeout;
+    struct overtaking overtaking;
+    int64_t rejected_us; /* the idle transport rejects sends since; 0: no */
+    int has_id_conflict; /* a PUBACK said that our packet id is in use */
+
+    struct {
+        struct burst pubacks;
+        uint32_t delivered; /* at the last step */
+        int64_t until_us;   /* unless another PUBACK comes */
+        unsigned is_on;
+    } cork;
+};
+
+POSTBAG_CHECK int postbag__flow_init(struct flow *f);
+void postbag__flow_link_up(struct flow *f, int64_t now_us);
+void postbag__flow_link_down(struct flow *f);
+int postbag__flow_is_throttled(const struct flow *f);
+
+/* Begin a step's sends.  Returns 0 if nothing may be sent now. */
+int postbag__flow_begin(struct flow *f, int64_t now_us);
+void postbag__flow_note_more(struct flow *f);
+/* Check pacing and room for a row of this size.  Returns an attempt_result. */
+int postbag__flow_admit(
+    struct flow *f, const struct turn *t, uint32_t bytes, int is_alone);
+/* Take a slot like *message.  EFULL, EAGAIN: no room. */
+POSTBAG_CHECK int postbag__flow_take(struct flow *f, const struct turn *t,
+    const struct slot *message, uint32_t *token_out);
+/* The transport has accepted the message in this slot. */
+void postbag__flow_sent(struct flow *f, const struct turn *t,
+    const struct slot *slot, int is_alone);
+/* Does err only mean that the transport has no room or no link just now? */
+int postbag__flow_defers(struct flow *f, const struct turn *t, int err);
+int postbag__flow_has_room_aside(const struct flow *f);
+void postbag__flow_sent_aside(struct flow *f);
+
+/* A result has arrived.  Returns its slot; NULL: it is not for a row of this
+ * connection. */
+struct slot *postbag__flow_answer(
+    struct flow *f, uint32_t token, int64_t now_us);
+void postbag__flow_note_puback(struct flow *f);
+/* The broker turned a message down without judging it. */
+void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us);
+/* A result could not be recorded: do not resend its row in a loop. */
+void postbag__flow_back_off(struct flow *f, int64_t now_us);
+
+void postbag__flow_cork(struct flow *f, int64_t now_us);
+int64_t postbag__flow_ack_timeout_us(const struct flow *f);
+/* Why the connection must be closed, or NULL. */
+const char *postbag__flow_gives_up(struct flow *f, int64_t now_us);
+/* due_us: when the next held row is due. */
+int64_t postbag__flow_deadline(
+    const struct flow *f, int64_t now_us, int is_paused, int64_t due_us);
+
+#endif

@@ -1,0 +1,441 @@
+/* SPDX-License-Identifier: MIT */
+/* See held_queue.h. */
+#include "sender/held_queue.h"
+
+#include <string.h>
+
+#include "base/backoff.h"
+
+enum {
+    STEP_MS = 60000, /* a step may set a due time this long after its start */
+    POLL_MS = 200,
+    REQUEUE_ROWS = 64
+};
+
+void postbag__held_queue_init(struct held_queue *h)
+{
+    h->bound.max_rows = h->ctx->config->held_max_rows;
+    h->bound.max_bytes = h->ctx->config->held_max_bytes;
+    h->retry_ms = h->requeue_ms = INT64_MAX;
+}
+
+static struct due due_now(const struct held_queue *h, int64_t now_us)
+{
+    return (struct due){.boot = h->ctx->boot,
+        .ms = now_us / 1000,
+        .first_lane = h->pauses->bulk_waits,
+        .furthest_ms = postbag__moment_furthest(
+            now_us / 1000, (int64_t)h->ctx->config->retry_cap_ms + STEP_MS)};
+}
+
+/* Exponential backoff with full jitter. */
+static struct due due_after(const struct sender_context *ctx, int attempts)
+{
+    uint32_t bits = 0x80000000u;
+
+    (void)ctx->port->random(ctx->port->ctx, &bits, sizeof(bits));
+    return sender_due_in(
+        ctx, postbag__backoff_ms((uint32_t)attempts, ctx->config->retry_base_ms,
+                 ctx->config->retry_cap_ms, bits));
+}
+
+/* When a row that dies now is requeued; NULL: never. */
+static const struct due *requeue_time(
+    const struct sender_context *ctx, int is_retryable, struct due *out)
+{
+    if (!is_retryable || ctx->config->dead_requeue_s == 0)
+        return NULL;
+    *out = sender_due_in(ctx, (int64_t)ctx->config->dead_requeue_s * 1000);
+    return out;
+}
+
+/* The wait for a requeue starts anew in another boot, since the time without
+ * power is unknown, and where it is longer than the option now says. */
+int postbag__held_queue_load(struct held_queue *h)
+{
+    struct sender_context *ctx = h->ctx;
+    struct due due;
+    int err;
+
+    h->may_trim = 1; /* the limit may be lower than it was */
+    if (requeue_time(ctx, 1, &due) == NULL)
+        return POSTBAG_OK;
+    err = postbag__held_has_old_plans(&ctx->held, &due);
+    if (err != 1)
+        return err;
+    err = postbag__lease_begin(ctx->lease, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__lease_end(
+        ctx->lease, postbag__held_plan_anew(&ctx->held, &due));
+}
+
+static void watch_bound(struct held_queue *h)
+{
+    if (!postbag__bound_watch(&h->bound, h->stats.live, h->stats.live_bytes))
+        return;
+    if (h->bound.is_reached)
+        postbag__log(h->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_EREFUSED,
+            "%lld refused messages and those behind them are held (%lld bytes):"
+            " new ones wait until there are fewer",
+            (long long)h->stats.live, (long long)h->stats.live_bytes);
+    else
+        postbag__log(h->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "fewer messages are held: new ones are sent again");
+}
+
+/* The pause is read after the newest seq, so that a row put after a pause is
+ * never known before the pause is. */
+int postbag__held_queue_refresh(struct held_queue *h)
+{
+    struct sender_context *ctx = h->ctx;
+    const struct due now = due_now(h, sender_now_us(ctx));
+    int err = postbag__cursor_refresh(h->cursor);
+
+    h->refreshes++;
+    if (err == POSTBAG_OK)
+        err = postbag__pauses_refresh(h->pauses);
+    if (err == POSTBAG_OK)
+        err = postbag__held_stats(&ctx->held, &h->stats);
+    if (err == POSTBAG_OK)
+        watch_bound(h);
+    h->requeue_ms = INT64_MAX;
+    if (err == POSTBAG_OK && ctx->config->dead_requeue_s != 0)
+        err = postbag__held_next_revival(&ctx->held, &h->requeue_ms);
+    if (err == POSTBAG_OK && h->stats.live > 0)
+        err = postbag__held_next_due(&ctx->held, &now, &h->retry_ms);
+    else
+        h->retry_ms = INT64_MAX;
+    if (err == POSTBAG_OK)
+        h->is_stale = 0;
+    return err;
+}
+
+void postbag__held_queue_try_refresh(struct held_queue *h)
+{
+    h->is_stale = postbag__held_queue_refresh(h) != POSTBAG_OK;
+}
+
+void postbag__held_queue_invalidate(struct held_queue *h)
+{
+    h->is_stale = 1;
+}
+
+/* An unsaved cursor is work: a standby sees only saved cursors, and would take
+ * over if ack_delay_ms were longer than the lease. */
+int postbag__held_queue_has_work(const struct held_queue *h)
+{
+    return h->stats.live > 0 || h->cursor->unsaved_us != 0 ||
+           postbag__cursor_has_backlog(h->cursor);
+}
+
+/* End the transaction, whose work returned err. */
+static int finish(struct held_queue *h, int err)
+{
+    err = postbag__lease_end(h->ctx->lease, err);
+    if (err == POSTBAG_OK)
+        postbag__held_queue_try_refresh(h);
+    return err;
+}
+
+/* ---- rows of the log ---- */
+
+/* Held rows that cannot be sent, because the cursor has not passed them. */
+static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
+{
+    int64_t rows = 0;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        for (uint32_t k = 0; k < lanes[i].count; k++)
+            rows += postbag__lane_at(&lanes[i], k)->outcome == OUTCOME_HELD;
+    return rows;
+}
+
+/* Rows in flight count, since they may be refused.  If there are none and all
+ * held rows wait for the cursor, the row at the cursor goes: else none would. */
+int postbag__held_queue_has_room(
+    struct held_queue *h, int lane, const struct entry *e)
+{
+    struct lane *lanes = h->cursor->lanes;
+
+    if (postbag__bound_allows(&h->bound, h->stats.live + h->window->used,
+            h->stats.live_bytes + (int64_t)h->window->bytes, lane == 0))
+        return 1;
+    return h->window->used == 0 && e == postbag__lane_at(&lanes[lane], 0) &&
+           h->stats.live <= ahead_of_cursor(lanes);
+}
+
+static int add(struct held_queue *h, int lane, struct entry *e,
+    const char *state, const char *error, const struct due *due)
+{
+    struct sender_context *ctx = h->ctx;
+    int is_dead = strcmp(state, "dead") == 0;
+    int is_suspect = error != NULL &&
+                     strncmp(error, HELD_SUSPECT, strlen(HELD_SUSPECT)) == 0;
+    const struct hold hold = {
+        .state = state,
+        .attempts = error != NULL && !is_suspect,
+        .due = due,
+        .error = error,
+        .deaths = postbag__trial_deaths(&h->poison->crashes, lane, e->seq),
+    };
+    int err = postbag__lease_begin(
+        ctx->lease, is_dead || is_suspect ? DB_FULL : DB_NORMAL);
+
+    if (err == POSTBAG_OK)
+        err = finish(h,
+            postbag__held_hold(&ctx->held, e->seq, &hold, sender_wall_ms(ctx)));
+    if (err == POSTBAG_OK)
+        postbag__cursor_settle(h->cursor, lane, e, OUTCOME_HELD);
+    return err;
+}
+
+int postbag__held_queue_add_retry(
+    struct held_queue *h, int lane, struct entry *e, const char *error)
+{
+    const struct due due = due_after(h->ctx, 1);
+
+    return add(h, lane, e, "retry", error, &due);
+}
+
+int postbag__held_queue_add_behind(
+    struct held_queue *h, int lane, struct entry *e)
+{
+    return add(h, lane, e, "behind", NULL, NULL);
+}
+
+int postbag__held_queue_add_dead(struct held_queue *h, int lane,
+    struct entry *e, const char *error, int is_retryable)
+{
+    struct due due;
+    int err = add(
+        h, lane, e, "dead", error, requeue_time(h->ctx, is_retryable, &due));
+
+    if (err == POSTBAG_OK)
+        postbag__delivery_log_dead(h->log, error);
+    return err;
+}
+
+/* Returns 1 if the row is settled, 0 if there is no room, or an error. */
+static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
+{
+    struct sender_context *ctx = h->ctx;
+    uint32_t limit = ctx->config->held_max_per_key;
+    struct row row;
+    int before;
+    int err = postbag__outbox_fetch(&ctx->outbox, e->seq, &ctx->arena, &row);
+
+    if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
+        postbag__cursor_settle(h->cursor, lane, e, OUTCOME_GONE);
+        return 1;
+    }
+    if (row.is_damaged) {
+        err = postbag__cursor_drop(h->cursor, lane, e, OUTCOME_DAMAGED);
+        return err == POSTBAG_OK ? 1 : err;
+    }
+    if (err != POSTBAG_OK || !postbag__held_queue_has_room(h, lane, e))
+        return err;
+    before = postbag__held_before(&ctx->held, e->seq, limit);
+    if (before < 0)
+        return before;
+    if ((uint32_t)before >= limit ||
+        (uint32_t)before >= h->cursor->lanes[lane].size)
+        return 0;
+    err = add(h, lane, e, "retry", NULL, NULL);
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+int postbag__held_queue_add_overtaken(struct held_queue *h)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        struct entry *e;
+        int err = 1;
+
+        while (err == 1 &&
+               (e = postbag__lane_overtaken(&h->cursor->lanes[i])) != NULL)
+            err = add_overtaken(h, i, e);
+        if (err < 0)
+            return err;
+    }
+    return POSTBAG_OK;
+}
+
+/* ---- held rows ---- */
+
+int postbag__held_queue_is_pinned(
+    const struct held_queue *h, int lane, int64_t seq)
+{
+    return postbag__window_has_held(h->window, seq) ||
+           seq > h->cursor->lanes[lane].saved;
+}
+
+int postbag__held_queue_next(
+    struct held_queue *h, const struct turn *t, int64_t skip, struct row *out)
+{
+    const struct due now = due_now(h, t->now_us);
+
+    return postbag__held_due(
+        &h->ctx->held, t->lane, skip, &now, &h->ctx->arena, out);
+}
+
+int postbag__held_queue_plan(struct held_queue *h, int64_t now_us)
+{
+    const struct due now = due_now(h, now_us);
+    int err = postbag__held_next_due(&h->ctx->held, &now, &h->retry_ms);
+
+    if (err == POSTBAG_OK && h->retry_ms < now.ms + POLL_MS)
+        h->retry_ms = now.ms + POLL_MS;
+    return err;
+}
+
+int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
+{
+    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return finish(
+        h, postbag__held_deliver(&h->ctx->held, seq, sender_wall_ms(h->ctx)));
+}
+
+int postbag__held_queue_retry(
+    struct held_queue *h, int64_t seq, int nth, const char *error)
+{
+    const struct due due = due_after(h->ctx, nth);
+    int err = postbag__lease_begin(h->ctx->lease, DB_NORMAL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return finish(h, postbag__held_again(&h->ctx->held, seq, &due, error));
+}
+
+int postbag__held_queue_postpone(struct held_queue *h, int64_t seq,
+    enum db_sync sync, const char *error, held_planner *plan)
+{
+    const struct due due = sender_due_in(h->ctx, h->ctx->config->retry_cap_ms);
+    int err = postbag__lease_begin(h->ctx->lease, sync);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return finish(h, plan(&h->ctx->held, seq, &due, error));
+}
+
+int postbag__held_queue_dead_letter(
+    struct held_queue *h, int64_t seq, const char *error, int is_retryable)
+{
+    struct sender_context *ctx = h->ctx;
+    struct due due;
+    int err = postbag__lease_begin(ctx->lease, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__held_queue_unwatch(h, seq);
+    err = finish(
+        h, postbag__held_bury(&ctx->held, seq, error, sender_wall_ms(ctx),
+               requeue_time(ctx, is_retryable, &due)));
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__delivery_log_dead(h->log, error);
+    h->may_trim = 1; /* the cursor passed this row long ago */
+    return POSTBAG_OK;
+}
+
+int postbag__held_queue_drop(
+    struct held_queue *h, const int64_t seqs[], int count, const char *reason)
+{
+    int64_t wall_ms = sender_wall_ms(h->ctx);
+    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < count && err == POSTBAG_OK; i++)
+        err = postbag__held_drop(&h->ctx->held, seqs[i], reason, wall_ms);
+    err = finish(h, err);
+    if (err == POSTBAG_OK && strcmp(reason, "ttl") == 0)
+        postbag__delivery_log_count(h->log, LOSS_EXPIRED, count);
+    if (err == POSTBAG_OK && strcmp(reason, "damaged") == 0)
+        postbag__delivery_log_count(h->log, LOSS_DAMAGED, count);
+    return err;
+}
+
+int postbag__held_queue_watch(struct held_queue *h, int64_t seq)
+{
+    int is_taken = h->watched.seq != 0 && h->watched.seq != seq;
+
+    if (is_taken)
+        is_taken = postbag__held_exists(&h->ctx->held, h->watched.seq);
+    if (is_taken != 0)
+        return is_taken < 0 ? is_taken : 0;
+    if (h->watched.seq != seq)
+        h->watched = (struct entry){.seq = seq};
+    return 1;
+}
+
+void postbag__held_queue_unwatch(struct held_queue *h, int64_t seq)
+{
+    if (h->watched.seq == seq)
+        h->watched.seq = 0;
+}
+
+/* ---- dead letters ---- */
+
+int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
+{
+    struct sender_context *ctx = h->ctx;
+    int64_t room = (int64_t)h->bound.max_rows / 8 * 7 - h->stats.live;
+    int64_t count = 0;
+    int err;
+
+    if (h->requeue_ms > now_us / 1000 || h->bound.is_reached)
+        return POSTBAG_OK;
+    if (room > REQUEUE_ROWS)
+        room = REQUEUE_ROWS;
+    err = postbag__lease_begin(ctx->lease, DB_FULL);
+    if (err == POSTBAG_OK)
+        err = finish(h, postbag__held_revive(&ctx->held, now_us / 1000,
+                            room > 0 ? room : 1, &count));
+    if (err == POSTBAG_OK)
+        postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "%lld dead messages are requeued (dead_requeue_s)",
+            (long long)count);
+    return err;
+}
+
+/* Only rows behind the saved cursor can be dropped. */
+int postbag__held_queue_must_trim(const struct held_queue *h)
+{
+    return (h->may_trim || h->trim_saves != h->cursor->saves) &&
+           (h->stats.dead > h->ctx->config->dead_max_rows ||
+               h->stats.dead_bytes > h->ctx->config->dead_max_bytes);
+}
+
+int postbag__held_queue_trim(struct held_queue *h)
+{
+    struct sender_context *ctx = h->ctx;
+    int dropped;
+    int err;
+
+    if (!postbag__held_queue_must_trim(h))
+        return POSTBAG_OK;
+    err = postbag__lease_begin(ctx->lease, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    dropped = postbag__held_trim_dead(&ctx->held, ctx->config->dead_max_rows,
+        ctx->config->dead_max_bytes, sender_wall_ms(ctx));
+    err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
+    h->may_trim = dropped != 0;
+    h->trim_saves = h->cursor->saves;
+    return POSTBAG_OK;
+}
+
+int64_t postbag__held_queue_deadline(const struct held_queue *h)
+{
+    int64_t ms = h->retry_ms;
+
+    if (!h->bound.is_reached && h->requeue_ms < ms)
+        ms = h->requeue_ms;
+    return ms == INT64_MAX ? INT64_MAX : ms * 1000;
+}

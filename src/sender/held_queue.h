@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The held queue (table outbox_held): copies of the rows that the cursor passes
+ * undelivered.  They wait for a retry, wait behind an older row of their key,
+ * or are dead letters.  When the queue is full, new messages stay in the log.
+ *
+ * Commits that deliver, drop or dead-letter a row are FULL, because they let
+ * the next row of its key go.  Each commit is followed by a refresh.
+ */
+#ifndef POSTBAG_SRC_SENDER_HELD_QUEUE_H
+#define POSTBAG_SRC_SENDER_HELD_QUEUE_H
+
+#include "sender/bound.h"
+#include "sender/cursor.h"
+
+struct held_queue {
+    struct sender_context *ctx;
+    struct delivery_log *log;
+    struct pauses *pauses;
+    struct cursor *cursor;
+    const struct poison *poison;
+    const struct window *window;
+
+    struct held_stats stats;
+    struct bound bound;
+    int64_t retry_ms;     /* the next retry is due; INT64_MAX: none */
+    int64_t requeue_ms;   /* the next dead letter is requeued; likewise */
+    int is_stale;         /* a refresh is owed */
+    uint32_t refreshes;   /* lets other parts notice a refresh */
+    int may_trim;         /* the next trim may find dead letters to drop ... */
+    uint32_t trim_saves;  /* ... as it may when cursor->saves has left this */
+    struct entry watched; /* see _watch; seq 0: none */
+};
+
+void postbag__held_queue_init(struct held_queue *h);
+POSTBAG_CHECK int postbag__held_queue_load(struct held_queue *h);
+/* Read the newest seq, the pause and the state of the queue, in this order. */
+POSTBAG_CHECK int postbag__held_queue_refresh(struct held_queue *h);
+/* Likewise after a commit, which stands even if the refresh fails. */
+void postbag__held_queue_try_refresh(struct held_queue *h);
+void postbag__held_queue_invalidate(struct held_queue *h);
+/* Is anything held, unsettled in the log, or settled but not saved? */
+int postbag__held_queue_has_work(const struct held_queue *h);
+
+/* Rows of the log. */
+
+/* Is there room for this row, should it have to be held? */
+int postbag__held_queue_has_room(
+    struct held_queue *h, int lane, const struct entry *e);
+/* Each of these three settles the row by copying it to the queue. */
+POSTBAG_CHECK int postbag__held_queue_add_retry(
+    struct held_queue *h, int lane, struct entry *e, const char *error);
+POSTBAG_CHECK int postbag__held_queue_add_behind(
+    struct held_queue *h, int lane, struct entry *e);
+POSTBAG_CHECK int postbag__held_queue_add_dead(struct held_queue *h, int lane,
+    struct entry *e, const char *error, int is_retryable);
+/* At a clean stop: hold the rows that delivered ones have overtaken, as far as
+ * there is room, so that the cursor passes the delivered ones. */
+POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
+
+/* Held rows. */
+
+/* Is it in flight, or ahead of the saved cursor?  Then it must stay: after a
+ * crash it would be found in the log again, and counted twice. */
+int postbag__held_queue_is_pinned(
+    const struct held_queue *h, int lane, int64_t seq);
+/* A due row of the lane, after `skip` others: 1, 0 or an error. */
+POSTBAG_CHECK int postbag__held_queue_next(
+    struct held_queue *h, const struct turn *t, int64_t skip, struct row *out);
+/* After a step has tried the due rows: find when to try again. */
+POSTBAG_CHECK int postbag__held_queue_plan(
+    struct held_queue *h, int64_t now_us);
+POSTBAG_CHECK int postbag__held_queue_deliver(
+    struct held_queue *h, int64_t seq);
+/* Count a failed attempt, the nth, and retry after a backoff. */
+POSTBAG_CHECK int postbag__held_queue_retry(
+    struct held_queue *h, int64_t seq, int nth, const char *error);
+/* Retry after retry_cap_ms, when others have had a turn. */
+POSTBAG_CHECK int postbag__held_queue_postpone(struct held_queue *h,
+    int64_t seq, enum db_sync sync, const char *error, held_planner *plan);
+/* is_retryable: requeue it once, after dead_requeue_s. */
+POSTBAG_CHECK int postbag__held_queue_dead_letter(
+    struct held_queue *h, int64_t seq, const char *error, int is_retryable);
+/* reason: as in outbox_lost. */
+POSTBAG_CHECK int postbag__held_queue_drop(
+    struct held_queue *h, const int64_t seqs[], int count, const char *reason);
+/* Held rows have no entry to count in how often they were turned down, so one
+ * row at a time borrows `watched`.  Returns 1 if this one has it, 0 or an error. */
+POSTBAG_CHECK int postbag__held_queue_watch(struct held_queue *h, int64_t seq);
+void postbag__held_queue_unwatch(struct held_queue *h, int64_t seq);
+
+/* Dead letters. */
+
+POSTBAG_CHECK int postbag__held_queue_requeue(
+    struct held_queue *h, int64_t now_us);
+/* Drop a batch of the oldest beyond dead_max_rows and dead_max_bytes. */
+POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);
+int postbag__held_queue_must_trim(const struct held_queue *h);
+/* The next retry or requeue. */
+int64_t postbag__held_queue_deadline(const struct held_queue *h);
+
+#endif

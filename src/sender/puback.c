@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: MIT */
+/* See puback.h. */
+#include "sender/puback.h"
+
+#include <stdio.h>
+
+#include "mqtt/verdict.h"
+
+/* EIO may come from a COMMIT that succeeded; the retry then changes nothing. */
+int postbag__puback_is_retryable(int err)
+{
+    return err == POSTBAG_EBUSY || err == POSTBAG_ENOSPC ||
+           err == POSTBAG_EIO || err == POSTBAG_ENOMEM;
+}
+
+/* Did the broker accept or refuse the message itself? */
+static int is_judged(const struct settled *result)
+{
+    enum verdict verdict = postbag__verdict(result->reason);
+
+    if (result->err != POSTBAG_EREFUSED)
+        return result->err == POSTBAG_OK;
+    return verdict != VERDICT_THROTTLE && verdict != VERDICT_RECONNECT;
+}
+
+static int is_turned_down(const struct settled *result)
+{
+    return result->err == POSTBAG_EREFUSED && !is_judged(result);
+}
+
+static int may_succeed_later(const struct settled *result)
+{
+    return postbag__verdict(result->reason) != VERDICT_DEAD;
+}
+
+static int is_final(
+    const struct puback *p, const struct settled *result, int attempts)
+{
+    int max_attempts = (int)p->ctx->config->max_attempts;
+
+    return !may_succeed_later(result) || attempts >= max_attempts;
+}
+
+/* The stored error: part of the database format. */
+static void describe(char out[HELD_ERROR_MAX + 1], const struct settled *result)
+{
+    (void)snprintf(out, HELD_ERROR_MAX + 1, SENDER_REFUSED "%s (0x%02x)%s%s",
+        postbag_reason_text(result->reason, 0),
+        (unsigned)result->reason & 0xffu, result->text[0] == '\0' ? "" : ": ",
+        result->text);
+}
+
+/* Count a turn-down.  If the broker keeps turning this message down while it
+ * accepts others, the message is the cause, and not the rate. */
+static int is_the_cause(const struct flow *f, struct entry *e)
+{
+    if (e->turned_down == 0 || e->taken_then != f->delivered)
+        e->turned_down++;
+    e->taken_then = f->delivered;
+    return e->turned_down >= SUSPICION_ENDS;
+}
+
+/* ---- a row of the log ---- */
+
+static int apply_to_log(const struct puback *p, const struct slot *slot,
+    const struct settled *result)
+{
+    struct entry *e =
+        postbag__lane_find(&p->cursor->lanes[slot->lane], slot->seq);
+    char error[HELD_ERROR_MAX + 1];
+    int err;
+
+    if (e == NULL || e->state != ENTRY_FLYING)
+        return POSTBAG_OK;
+    if (result->err == POSTBAG_OK) {
+        postbag__cursor_settle(p->cursor, slot->lane, e, OUTCOME_DELIVERED);
+        return POSTBAG_OK;
+    }
+    if (!is_judged(result) &&
+        !(is_turned_down(result) && is_the_cause(p->flow, e))) {
+        e->state = ENTRY_READY;
+        return POSTBAG_OK;
+    }
+    describe(error, result);
+    if (is_final(p, result, 1))
+        err = postbag__held_queue_add_dead(
+            p->held, slot->lane, e, error, may_succeed_later(result));
+    else
+        err = postbag__held_queue_add_retry(p->held, slot->lane, e, error);
+    if (err != POSTBAG_OK && !postbag__puback_is_retryable(err))
+        e->state = ENTRY_READY;
+    return err;
+}
+
+/* ---- a held row ---- */
+
+static int settle_held(
+    const struct puback *p, int64_t seq, const struct settled *result)
+{
+    char error[HELD_ERROR_MAX + 1];
+    struct row row;
+    int attempts = 0;
+    int err = postbag__held_fetch(
+        &p->ctx->held, seq, &p->ctx->arena, &row, &attempts);
+
+    if (err != 1)
+        return err; /* 0: an operator removed it */
+    if (result->err == POSTBAG_OK)
+        return postbag__held_queue_deliver(p->held, seq);
+    describe(error, result);
+    if (is_final(p, result, attempts + 1))
+        return postbag__held_queue_dead_letter(
+            p->held, seq, error, may_succeed_later(result));
+    return postbag__held_queue_retry(p->held, seq, attempts + 1, error);
+}
+
+/* The attempt counts if the row is held for being turned down, or now proves
+ * to be the cause.  Other rows are postponed. */
+static int turn_down_held(
+    const struct puback *p, int64_t seq, const struct settled *result)
+{
+    int counts = postbag__held_was_turned_down(&p->ctx->held, seq);
+    int err;
+
+    if (counts == 0) {
+        counts = postbag__held_queue_watch(p->held, seq);
+        if (counts == 1)
+            counts = is_the_cause(p->flow, &p->held->watched);
+    }
+    if (counts < 0)
+        return counts;
+    if (!counts)
+        return postbag__held_queue_postpone(
+            p->held, seq, DB_NORMAL, NULL, postbag__held_postpone);
+    err = settle_held(p, seq, result);
+    if (err == POSTBAG_OK)
+        postbag__held_queue_unwatch(p->held, seq);
+    return err;
+}
+
+static int apply_to_held(
+    const struct puback *p, int64_t seq, const struct settled *result)
+{
+    if (is_turned_down(result))
+        return turn_down_held(p, seq, result);
+    if (!is_judged(result))
+        return POSTBAG_OK;
+    postbag__held_queue_unwatch(p->held, seq);
+    return settle_held(p, seq, result);
+}
+
+/* ---- either ---- */
+
+/* The effects on metrics, poison detection and flow control.  They happen once,
+ * however often the write has to be retried. */
+static void note_result(const struct puback *p, struct slot *slot,
+    const struct settled *result, int64_t now_us)
+{
+    slot->is_answered = 1;
+    postbag__delivery_log_attempt(p->log, slot, result, now_us);
+    postbag__poison_note_result(
+        p->poison, slot, result->err, is_judged(result));
+    if (result->err == POSTBAG_OK)
+        postbag__flow_note_puback(p->flow);
+    else if (is_turned_down(result))
+        postbag__flow_note_turned_down(p->flow, result->reason, now_us);
+}
+
+int postbag__puback_apply(
+    const struct puback *p, const struct settled *result, int64_t now_us)
+{
+    struct slot *slot = postbag__flow_answer(p->flow, result->token, now_us);
+    int err;
+
+    if (slot == NULL)
+        return POSTBAG_OK;
+    if (!slot->is_answered)
+        note_result(p, slot, result, now_us);
+    err = slot->is_held ? apply_to_held(p, slot->seq, result)
+                        : apply_to_log(p, slot, result);
+    if (!postbag__puback_is_retryable(err))
+        postbag__window_give_back(&p->flow->window, slot);
+    if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
+        postbag__flow_back_off(p->flow, now_us);
+    return err;
+}

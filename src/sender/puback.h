@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Applies the result of a send to its row.  A PUBACK moves the cursor, or
+ * removes a held row; a refusal holds the row or dead-letters it; a lost
+ * connection or throttling puts it back without counting an attempt.
+ */
+#ifndef POSTBAG_SRC_SENDER_PUBACK_H
+#define POSTBAG_SRC_SENDER_PUBACK_H
+
+#include "sender/held_queue.h"
+
+struct puback {
+    struct sender_context *ctx;
+    struct delivery_log *log;
+    struct poison *poison;
+    struct flow *flow;
+    struct cursor *cursor;
+    struct held_queue *held;
+};
+
+/* After a retryable error the row is still in flight: call again with the same
+ * result.  After any other error it is sent again. */
+POSTBAG_CHECK int postbag__puback_apply(
+    const struct puback *p, const struct settled *result, int64_t now_us);
+int postbag__puback_is_retryable(int err);
+
+#endif

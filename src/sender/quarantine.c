@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: MIT */
+/* See quarantine.h. */
+#include "sender/quarantine.h"
+
+#include <stdio.h>
+
+/* For this long, a new connection may still get messages that prove it. */
+enum { YOUNG_US = 5 * 1000000 };
+
+/* Stored errors: part of the database format. */
+static const struct errors {
+    const char *suspect, *dead;
+} errors_by_end[] = {
+    [SUSPICION_HANG_UP] = {HELD_SUSPECT
+        " the link died 3 times while it alone was in flight",
+        "the link died while it alone was in flight: 3 times, and again after"
+        " the broker had taken another message"},
+    [SUSPICION_QUOTA] = {HELD_SUSPECT
+        " the link ended with quota exceeded 3 times while it alone was in"
+        " flight",
+        "the link ended with quota exceeded while it alone was in flight: 3"
+        " times, and 3 times after the broker had taken other messages"},
+    [SUSPICION_SILENCE] = {HELD_SUSPECT
+        " the link was up and brought no PUBACK for it, 3 times",
+        "no PUBACK came for it: 3 times, and again while it alone was in"
+        " flight, after the broker had taken another message"},
+};
+
+static const struct errors *errors_of(enum suspicion_end end)
+{
+    return &errors_by_end[end == SUSPICION_BLAME ? SUSPICION_HANG_UP : end];
+}
+
+static void log_set_aside(
+    const struct quarantine *q, int64_t seq, const char *error)
+{
+    postbag__log(q->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "message %lld is set aside: %s", (long long)seq, error);
+}
+
+/* ---- after a disconnect ---- */
+
+/* NULL if the row is in no lane's look-ahead. */
+static struct entry *find_entry(struct cursor *c, int64_t seq, int *lane_out)
+{
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        struct entry *e = postbag__lane_find(&c->lanes[i], seq);
+
+        *lane_out = i;
+        if (e != NULL)
+            return e;
+    }
+    return NULL;
+}
+
+/* Shorten the reconnect backoff that the suspect caused; by less with each row
+ * that is set aside without a PUBACK between, as the link may be at fault. */
+static void ease_link(const struct quarantine *q)
+{
+    uint32_t aside = q->poison->disconnects.aside;
+
+    postbag__link_ease(
+        q->ctx->link, sender_now_us(q->ctx), aside > 0 ? aside : 1);
+}
+
+static int set_aside(const struct quarantine *q, int64_t seq, const char *error)
+{
+    int lane;
+    struct entry *e = find_entry(q->cursor, seq, &lane);
+    int err;
+
+    if (e != NULL && e->state == ENTRY_READY)
+        err = postbag__held_queue_add_retry(q->held, lane, e, error);
+    else /* already held for another reason */
+        err = postbag__held_queue_postpone(
+            q->held, seq, DB_FULL, error, postbag__held_postpone);
+    if (err != POSTBAG_OK)
+        return err;
+    log_set_aside(q, seq, error);
+    ease_link(q);
+    return POSTBAG_OK;
+}
+
+/* Count an attempt against a suspect; beyond `allowed` it is dead. */
+static int count_attempt(const struct quarantine *q, int64_t seq,
+    enum suspicion_end end, int allowed)
+{
+    struct row row;
+    int attempts;
+    int err = postbag__held_fetch(
+        &q->ctx->held, seq, &q->ctx->arena, &row, &attempts);
+
+    if (err != 1)
+        return err; /* 0: an operator removed it */
+    if (attempts < allowed)
+        return postbag__held_queue_postpone(q->held, seq, DB_FULL,
+            errors_of(end)->suspect, postbag__held_again);
+    err =
+        postbag__held_queue_dead_letter(q->held, seq, errors_of(end)->dead, 0);
+    if (err == POSTBAG_OK)
+        ease_link(q);
+    return err;
+}
+
+/* Did other messages wait for room beside this row, or for its key? */
+static int blocks_others(const struct quarantine *q, int64_t seq)
+{
+    const struct entry *e;
+    int lane;
+
+    if (q->flow->is_blocking || postbag__flow_is_throttled(q->flow))
+        return q->flow->is_blocking;
+    e = find_entry(q->cursor, seq, &lane);
+    return e != NULL && postbag__lane_has_follower(&q->cursor->lanes[lane], e);
+}
+
+int postbag__quarantine_disconnect(
+    const struct quarantine *q, enum suspicion_end end)
+{
+    struct suspicion *disconnects = &q->poison->disconnects;
+    int64_t seq = disconnects->oldest;
+    struct suspicion_row oldest = {.is_in_the_way = blocks_others(q, seq)};
+
+    postbag__trial_lost(&q->poison->crashes);
+    if (disconnects->lost == 1)
+        oldest.is_suspect = postbag__held_is_suspect(&q->ctx->held, seq);
+    if (oldest.is_suspect < 0)
+        return oldest.is_suspect;
+    switch (postbag__suspicion_death(disconnects, end, &oldest)) {
+    case SUSPICION_SET_ASIDE:
+        return set_aside(q, seq, errors_of(end)->suspect);
+    case SUSPICION_AGAIN:
+        return postbag__held_queue_postpone(
+            q->held, seq, DB_FULL, NULL, postbag__held_postpone);
+    case SUSPICION_CHARGE:
+        return count_attempt(q, seq, end, SUSPICION_ENDS - 1);
+    case SUSPICION_GUILTY:
+        return count_attempt(q, seq, end, 0);
+    case SUSPICION_NONE:
+        break;
+    }
+    return POSTBAG_OK;
+}
+
+/* ---- before a send ---- */
+
+int postbag__quarantine_check(
+    const struct quarantine *q, int lane, struct entry *e)
+{
+    int64_t seq = e->seq;
+    int err;
+
+    if (!postbag__trial_is_suspect(
+            postbag__trial_deaths(&q->poison->crashes, lane, seq)))
+        return ATTEMPT_PROCEED;
+    err = postbag__held_queue_add_retry(q->held, lane, e, TRIAL_TEXT);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__flow_note_more(q->flow);
+    log_set_aside(q, seq, TRIAL_TEXT);
+    return ATTEMPT_END_LANE;
+}
+
+/* Other messages go first, since only they can prove the connection.  A suspect
+ * does not wait for them if they cannot be sent (the held queue or their key is
+ * full), or if one of them keeps ending each young connection. */
+static int may_try_suspect(const struct quarantine *q, int64_t age_us)
+{
+    const struct suspicion *disconnects = &q->poison->disconnects;
+
+    if (postbag__suspicion_was_acked(disconnects) || q->held->bound.is_reached)
+        return 1;
+    if (postbag__cursor_has_backlog(q->cursor))
+        return age_us >= YOUNG_US && q->flow->window.used == 0;
+    return age_us >= YOUNG_US || postbag__suspicion_owes(disconnects);
+}
+
+static int dead_letter_crasher(
+    const struct quarantine *q, int64_t seq, int deaths)
+{
+    char error[120];
+    int err;
+
+    (void)snprintf(error, sizeof(error),
+        "the relay died with it in flight: 5 times, and %d times more while"
+        " all others went well",
+        deaths - TRIAL_SUSPECT);
+    err = postbag__held_queue_dead_letter(q->held, seq, error, 0);
+    postbag__flow_note_more(q->flow);
+    return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
+}
+
+int postbag__quarantine_check_held(const struct quarantine *q, int64_t seq,
+    int64_t now_us, struct evidence *out)
+{
+    const struct postbag_config *config = q->ctx->config;
+    int64_t age_us = now_us - q->ctx->link->up_us;
+
+    out->is_suspect = postbag__held_is_suspect(&q->ctx->held, seq);
+    if (out->is_suspect < 0)
+        return out->is_suspect;
+    out->deaths = postbag__poison_held_deaths(q->poison, seq);
+    if (out->deaths < 0)
+        return out->deaths;
+    if (postbag__trial_is_guilty(out->deaths, config->max_attempts))
+        return dead_letter_crasher(q, seq, out->deaths);
+    if (out->is_suspect && !may_try_suspect(q, age_us)) {
+        postbag__suspicion_deny(&q->poison->disconnects);
+        return ATTEMPT_SKIPPED;
+    }
+    /* A crash loop or a failing power supply strikes soon after the start, so a
+       crash proves more on a stable connection. */
+    if (postbag__trial_is_suspect(out->deaths) &&
+        (age_us < (int64_t)config->stable_ms * 1000 ||
+            !may_try_suspect(q, age_us)))
+        return ATTEMPT_SKIPPED;
+    return ATTEMPT_PROCEED;
+}

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: MIT */
+/* See transmit.h. */
+#include "sender/transmit.h"
+
+#include "base/error.h"
+
+/* A row that was put before the profile applied may break its rules, and the
+ * broker would disconnect. */
+static int check_frame(struct sender_context *ctx,
+    const struct postbag_frame *frame, size_t packet)
+{
+    uint32_t limit = ctx->link->info.max_packet;
+    const struct profile_subject subject = {
+        .topic = frame->topic, .packet_bytes = packet, .retain = frame->retain};
+
+    if (limit != 0 && packet > limit)
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "larger than the broker's Maximum Packet Size of %lu bytes",
+            (unsigned long)limit);
+    return postbag__profile_check(ctx->profile, &subject, &ctx->db->fault);
+}
+
+/* Transports give no reason for EINVAL.  Sizes and texts are checked by now,
+ * which leaves RETAIN as the only thing that a CONNACK can forbid. */
+static int publish(struct sender_context *ctx,
+    const struct postbag_frame *frame, uint32_t token)
+{
+    struct postbag_transport *transport = ctx->link->transport;
+    int err = transport->ops->send(transport, frame, token);
+
+    if (err != POSTBAG_EINVAL)
+        return err;
+    return postbag__fail(&ctx->db->fault, err, "%s",
+        frame->retain && ctx->link->info.mqtt_version >= 5
+            ? "the broker takes no retained messages (Retain Available 0)"
+            : "malformed: MQTT cannot carry it");
+}
+
+int postbag__transmit_row(struct transmit *x, const struct turn *t,
+    const struct row *row, int is_held, int is_alone)
+{
+    struct sender_context *ctx = x->ctx;
+    struct window *window = &x->flow->window;
+    struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
+    struct slot message = {.seq = row->seq,
+        .waited_ms = postbag__row_waited_ms(row, &now),
+        .bytes = postbag__row_bytes(row),
+        .is_held = (uint8_t)is_held};
+    struct postbag_frame frame;
+    uint32_t token;
+    int err = postbag__envelope_build(
+        &x->envelope, row, ctx->link->info.mqtt_version, &now, &frame);
+
+    if (err != POSTBAG_OK)
+        return err;
+    message.packet = (uint32_t)postbag__frame_size(&frame);
+    err = check_frame(ctx, &frame, message.packet);
+    if (err != POSTBAG_OK)
+        return err;
+    if (postbag__in_transaction(ctx->db))
+        return postbag__fail(&ctx->db->fault, POSTBAG_ESTATE,
+            "a transaction is open before a send");
+    err = postbag__flow_take(x->flow, t, &message, &token);
+    if (err != POSTBAG_OK)
+        return err;
+    err = publish(ctx, &frame, token);
+    ctx->link->was_used = 1;
+    if (err != POSTBAG_OK) {
+        postbag__window_give_back(window, postbag__window_of(window, token));
+        return err;
+    }
+    postbag__flow_sent(x->flow, t, &message, is_alone);
+    ctx->shared->meter.sent++;
+    return POSTBAG_OK;
+}
+
+int postbag__transmit_aside(
+    struct transmit *x, const struct postbag_frame *frame)
+{
+    int err = check_frame(x->ctx, frame, postbag__frame_size(frame));
+
+    if (err == POSTBAG_OK)
+        err = publish(x->ctx, frame, WINDOW_NO_SLOT);
+    if (err == POSTBAG_OK)
+        postbag__flow_sent_aside(x->flow);
+    return err;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/* Turns a row into a PUBLISH and hands it to the transport. */
+#ifndef POSTBAG_SRC_SENDER_TRANSMIT_H
+#define POSTBAG_SRC_SENDER_TRANSMIT_H
+
+#include "sender/envelope.h"
+#include "sender/flow.h"
+
+struct transmit {
+    struct sender_context *ctx;
+    struct flow *flow;
+
+    enum envelope_kind kind;
+    struct envelope envelope;
+};
+
+/* No transaction may be open.  EAGAIN, ELINK, EFULL: not now.  EINVAL: never;
+ * db->fault says why. */
+POSTBAG_CHECK int postbag__transmit_row(struct transmit *x,
+    const struct turn *t, const struct row *row, int is_held, int is_alone);
+/* Likewise for a frame that is not a row. */
+POSTBAG_CHECK int postbag__transmit_aside(
+    struct transmit *x, const struct postbag_frame *frame);
+
+#endif

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * What a message came to is committed, and the look that follows fails: it is
+ * done all the same, once, and the next step looks.
+ */
+#include "sender/sender.h"
+
+#include "failing_sql.h"
+#include "relay.h"
+
+enum { DENIED = 0x87, HOUR_MS = 3600 * 1000 };
+
+static const char *held(struct bench *b)
+{
+    return sql_text(
+        b->w.t.app, "SELECT topic, state, attempts FROM outbox_held");
+}
+
+static const char *cursor(struct bench *b)
+{
+    return sql_text(b->w.t.app,
+        "SELECT settled_rows, delivered, dropped FROM outbox_cursor"
+        " WHERE lane = 0");
+}
+
+static void arm(void)
+{
+    failures = 0;
+    fail_with = POSTBAG_EIO;
+    fails_after_commit = 1;
+}
+
+/* A step in which the look after the next commit fails. */
+static void step_blindly(struct relay *r)
+{
+    arm();
+    relay_step(r);
+    assert_int_equal(failures, 1);
+    assert_int_equal(r->sender->held.is_stale, 1);
+}
+
+/* One message was refused, and is held, due at most so much later. */
+static struct relay *holding(struct bench *b, uint32_t retry_ms)
+{
+    struct relay *r;
+
+    b->r.options.retry_base_ms = retry_ms;
+    b->r.options.retry_cap_ms = retry_ms;
+    b->w.sim.random_byte = 0xff;
+    r = bench_up(b);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 0, DENIED);
+    step_blindly(r);
+    assert_string_equal(held(b), "t1|retry|1");
+    return r;
+}
+
+static void test_look_after_a_hold_fails_and_it_is_held_once(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = holding(b, 1000);
+
+    relay_idle_ms(r, 500);
+    assert_int_equal(r->out->count, 1);
+    assert_string_equal(held(b), "t1|retry|1");
+    relay_idle_ms(r, 10000);
+    assert_int_equal(r->out->count, 2);
+}
+
+static void test_look_after_a_refusal_fails_and_it_is_charged_once(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = holding(b, 1000);
+
+    relay_idle_ms(r, 10000);
+    fake_settle(r->out, 1, DENIED);
+    step_blindly(r);
+    relay_idle_ms(r, 500);
+    assert_int_equal(r->out->count, 2);
+    assert_string_equal(held(b), "t1|retry|2");
+    relay_idle_ms(r, 10000);
+    assert_int_equal(r->out->count, 3);
+}
+
+static void test_look_after_a_delivery_fails_and_it_is_counted_once(
+    void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = holding(b, 1000);
+
+    relay_idle_ms(r, 10000);
+    fake_settle(r->out, 1, 0);
+    step_blindly(r);
+    assert_string_equal(held(b), "");
+    relay_idle_ms(r, 60000);
+    assert_int_equal(r->out->count, 2);
+    assert_int_equal(postbag__sender_status(r->sender).delivered, 1);
+    assert_string_equal(cursor(b), "1|1|0");
+}
+
+static void test_look_after_a_death_fails_and_it_is_told_once(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.max_attempts = 2;
+    r = holding(b, 1000);
+    relay_idle_ms(r, 10000);
+    fake_settle(r->out, 1, DENIED);
+    step_blindly(r);
+    relay_idle_ms(r, 60000);
+    assert_string_equal(held(b), "t1|dead|2");
+    assert_has(r->log, "dead");
+    assert_int_equal(r->out->count, 2);
+    assert_string_equal(cursor(b), "1|0|0");
+}
+
+static void test_look_after_a_revival_fails_and_it_is_sent_once(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.dead_requeue_s = 3600;
+    b->r.options.max_attempts = 1;
+    r = bench_up(b);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 0, DENIED);
+    relay_idle_ms(r, HOUR_MS - 10000);
+    assert_string_equal(held(b), "t1|dead|1");
+    r->out->auto_settle = 1;
+    arm();
+    relay_idle_ms(r, 60000);
+    assert_int_equal(failures, 1);
+    assert_has(r->log, "1 dead messages are requeued");
+    assert_int_equal(r->out->count, 2);
+    relay_idle_ms(r, HOUR_MS);
+    assert_string_equal(held(b), "");
+    assert_int_equal(r->out->count, 2);
+    assert_string_equal(cursor(b), "1|1|0");
+}
+
+static void test_look_after_an_expiry_fails_and_it_is_dropped_once(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.retry_base_ms = b->r.options.retry_cap_ms = 300000;
+    b->w.sim.random_byte = 0xff;
+    r = bench_up(b);
+    sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, ttl_ms)"
+                        " VALUES ('t', 'x', 20000)");
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 0, DENIED);
+    relay_idle_ms(r, 10000);
+    assert_string_equal(held(b), "t|retry|1");
+    arm();
+    relay_idle_ms(r, 120000);
+    assert_int_equal(failures, 1);
+    assert_string_equal(held(b), "");
+    assert_has(r->log, "expired messages dropped (ttl_ms): 1, see outbox_lost");
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT n, reason FROM outbox_lost"), "1|ttl");
+    assert_int_equal(r->out->count, 1);
+    assert_string_equal(cursor(b), "1|0|1");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_look_after_a_hold_fails_and_it_is_held_once),
+        BENCH(test_look_after_a_refusal_fails_and_it_is_charged_once),
+        BENCH(test_look_after_a_delivery_fails_and_it_is_counted_once),
+        BENCH(test_look_after_a_death_fails_and_it_is_told_once),
+        BENCH(test_look_after_a_revival_fails_and_it_is_sent_once),
+        BENCH(test_look_after_an_expiry_fails_and_it_is_dropped_once),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
