@@ -288,7 +288,7 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
     uint64_t taken;
 
     if (f->has_id_conflict)
-        return "the broker reports that our packet id is in use (0x91)";
+        return "the broker reports our packet id in use (0x91)";
     /* only recent rejections count: without a waiting row no send is tried */
     if (f->rejected_us != 0 && f->window.used == 0 &&
         now_us < f->retry_us + RECENT_US && now_us - f->rejected_us >= wait_us)
