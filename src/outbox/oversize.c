@@ -32,10 +32,13 @@ int postbag__oversize_mask(struct db *db, int64_t seq)
 int postbag__fetch_unless_oversize(
     struct outbox_store *o, int64_t seq, struct arena *arena, struct row *out)
 {
-    int before = postbag__db_limit_values(o->db, COLUMN_MAX);
-    int err = postbag__outbox_fetch(o, seq, arena, out);
+    int before = postbag__db_limit_values(o->db, -1);
     int mask;
+    int err;
 
+    if (before > COLUMN_MAX) /* never raise the limit */
+        (void)postbag__db_limit_values(o->db, COLUMN_MAX);
+    err = postbag__outbox_fetch(o, seq, arena, out);
     (void)postbag__db_limit_values(o->db, before);
     if (err != POSTBAG_ETOOBIG)
         return err;

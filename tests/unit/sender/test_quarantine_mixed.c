@@ -111,6 +111,7 @@ static void test_mixed_kinds_in_three_lanes_end_and_keep_the_order(void **state)
         put(r, "good", keys[i % 3], i % 3);
     }
     serve_for(r, 200);
+    assert_ok(postbag__sender_save(r->sender, b->w.sim.mono_us, 1));
     assert_int_equal(delivered(b), 12 + 200);
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"
