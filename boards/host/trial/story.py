@@ -5,7 +5,7 @@ import time
 import uuid
 
 from stage import DEVICE, comes_true, wait_for
-from verdict import Ledger
+from verdict import Ledger, rows_committed
 from wire import now_us
 
 COMMANDS = 20
@@ -182,11 +182,13 @@ class Story:
     def progress(self):
         self.said = time.monotonic()
         s = self.status
-        if s is None:
+        if s is None or s["put"] == 0:  # the ledger may not exist yet
             return
         heard = len(self.stage.heard)
-        # pending: until the cursor is saved; put: also answers given again
-        waiting = max(0, min(s["pending"], s["put"] - heard))
-        self.say(f"{self.stamp()}committed {s['put']:5}   heard {heard:5}"
+        # Not s["put"], which also counts the replies to repeated commands.
+        committed = rows_committed(self.stage.db)
+        # pending: until the cursor is saved
+        waiting = max(0, min(s["pending"], committed - heard))
+        self.say(f"{self.stamp()}committed {committed:5}   heard {heard:5}"
                  f"   waiting {waiting:4}"
                  f"   link {s['link']}")

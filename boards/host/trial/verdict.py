@@ -6,6 +6,15 @@ import struct
 import uuid
 
 
+def rows_committed(path):
+    """The size of the firmware's ledger so far."""
+    db = sqlite3.connect(f"file:{path}?mode=ro", uri=True)
+    try:
+        return db.execute("SELECT count(*) FROM ledger").fetchone()[0]
+    finally:
+        db.close()
+
+
 class Ledger:
     """What the firmware committed, read when it has ended."""
 
