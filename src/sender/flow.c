@@ -172,6 +172,12 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     return POSTBAG_OK;
 }
 
+void postbag__flow_release(struct flow *f, uint32_t token)
+{
+    postbag__window_give_back(
+        &f->window, postbag__window_of(&f->window, token));
+}
+
 void postbag__flow_sent(
     struct flow *f, const struct turn *t, const struct slot *slot, int is_alone)
 {

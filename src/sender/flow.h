@@ -74,6 +74,8 @@ int postbag__flow_admit(
 /* Take a slot like *message.  EFULL, EAGAIN: no room. */
 POSTBAG_CHECK int postbag__flow_take(struct flow *f, const struct turn *t,
     const struct slot *message, uint32_t *token_out);
+/* Free the slot: the send failed, or its result is recorded. */
+void postbag__flow_release(struct flow *f, uint32_t token);
 /* The transport has accepted the message in this slot. */
 void postbag__flow_sent(struct flow *f, const struct turn *t,
     const struct slot *slot, int is_alone);

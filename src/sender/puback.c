@@ -179,7 +179,7 @@ int postbag__puback_apply(
     err = slot->is_held ? apply_to_held(p, slot->seq, result)
                         : apply_to_log(p, slot, result);
     if (!postbag__puback_is_retryable(err))
-        postbag__window_give_back(&p->flow->window, slot);
+        postbag__flow_release(p->flow, result->token);
     if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
         postbag__flow_back_off(p->flow, now_us);
     return err;

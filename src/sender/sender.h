@@ -19,7 +19,8 @@
 #include "sender/puback.h"
 
 /* Each part points to the parts that it uses, all of them earlier in this list,
- * and changes them only through their functions. */
+ * and changes them only through functions.  The exception is a row's own
+ * `struct entry` or `struct slot`, which the part that handles the row updates. */
 struct sender {
     struct sender_context ctx;
     struct delivery_log log;

@@ -40,7 +40,6 @@ int postbag__transmit_row(struct transmit *x, const struct turn *t,
     const struct row *row, int is_held, int is_alone)
 {
     struct sender_context *ctx = x->ctx;
-    struct window *window = &x->flow->window;
     struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
     struct slot message = {.seq = row->seq,
         .waited_ms = postbag__row_waited_ms(row, &now),
@@ -66,7 +65,7 @@ int postbag__transmit_row(struct transmit *x, const struct turn *t,
     err = publish(ctx, &frame, token);
     ctx->link->was_used = 1;
     if (err != POSTBAG_OK) {
-        postbag__window_give_back(window, postbag__window_of(window, token));
+        postbag__flow_release(x->flow, token);
         return err;
     }
     postbag__flow_sent(x->flow, t, &message, is_alone);

@@ -8,6 +8,8 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "db/query.h"
+
 static const struct stmt_plan plan[] = {
     {offsetof(struct trial_store, mark_lane),
         "UPDATE outbox_cursor SET tried = ?3, deaths = ?4"
@@ -44,16 +46,18 @@ void postbag__trial_store_close(struct trial_store *s)
 
 /* ---- at the start ---- */
 
-static int load_lanes(struct trial_store *s, const struct lane *lanes,
-    struct trial *t, struct stmt *read)
+static int load_lanes(
+    struct trial_store *s, const struct lane *lanes, struct trial *t)
 {
-    int err;
+    struct stmt read;
+    int err = POSTBAG__SELECT(s->db, &read,
+        "SELECT lane, tried, deaths FROM outbox_cursor WHERE dest = ?1",
+        SQL_TEXT(s->dest));
 
-    postbag__bind_text(read, 1, s->dest);
-    while ((err = postbag__row(read)) == 1) {
-        int64_t i = postbag__col_i64(read, 0);
-        int64_t tried = postbag__col_i64(read, 1);
-        int deaths = (int)postbag__col_i64(read, 2);
+    for (; err == 1; err = postbag__row(&read)) {
+        int64_t i = postbag__col_i64(&read, 0);
+        int64_t tried = postbag__col_i64(&read, 1);
+        int deaths = (int)postbag__col_i64(&read, 2);
 
         if (i < 0 || i >= TRIAL_HELD || lanes[i].begun <= lanes[i].acked)
             continue;
@@ -61,56 +65,37 @@ static int load_lanes(struct trial_store *s, const struct lane *lanes,
             tried = deaths = 0; /* settled since */
         postbag__trial_open(t, (int)i, lanes[i].begun, tried, deaths);
     }
+    postbag__finalize(&read);
     return err;
-}
-
-static int load_held(struct trial_store *s, struct trial *t, struct stmt *read)
-{
-    int err;
-
-    postbag__bind_text(read, 1, s->dest);
-    postbag__bind_i64(read, 2, TRIAL_SUSPECT);
-    err = postbag__row(read);
-    if (err != 1)
-        return err;
-    postbag__trial_open(t, TRIAL_HELD, postbag__col_i64(read, 0), 0,
-        (int)postbag__col_i64(read, 1));
-    postbag__reset(read);
-    return POSTBAG_OK;
 }
 
 int postbag__trial_store_load(
     struct trial_store *s, const struct lane lanes[TRIAL_HELD], struct trial *t)
 {
     struct stmt read;
-    int err = postbag__prepare(s->db, &read,
-        "SELECT lane, tried, deaths FROM outbox_cursor WHERE dest = ?1");
+    int err = load_lanes(s, lanes, t);
 
     if (err != POSTBAG_OK)
         return err;
-    err = load_lanes(s, lanes, t, &read);
+    err = POSTBAG__SELECT(s->db, &read,
+        "SELECT (SELECT ifnull(max(seq), 0) FROM outbox_held"
+        "  WHERE dest = ?1), (SELECT ifnull(max(deaths), 0)"
+        "  FROM outbox_held WHERE dest = ?1 AND state = 'retry'"
+        "  AND deaths > 0 AND deaths < ?2)",
+        SQL_TEXT(s->dest), SQL_INT(TRIAL_SUSPECT));
+    if (err == 1)
+        postbag__trial_open(t, TRIAL_HELD, postbag__col_i64(&read, 0), 0,
+            (int)postbag__col_i64(&read, 1));
     postbag__finalize(&read);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(s->db, &read,
-            "SELECT (SELECT ifnull(max(seq), 0) FROM outbox_held"
-            "  WHERE dest = ?1), (SELECT ifnull(max(deaths), 0)"
-            "  FROM outbox_held WHERE dest = ?1 AND state = 'retry'"
-            "  AND deaths > 0 AND deaths < ?2)");
-    if (err != POSTBAG_OK)
-        return err;
-    err = load_held(s, t, &read);
-    postbag__finalize(&read);
-    return err;
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 int postbag__trial_store_deaths(struct trial_store *s, int64_t seq)
 {
     int deaths;
-    int err;
+    int err = postbag__row(
+        POSTBAG__BIND(&s->deaths, SQL_TEXT(s->dest), SQL_INT(seq)));
 
-    postbag__bind_text(&s->deaths, 1, s->dest);
-    postbag__bind_i64(&s->deaths, 2, seq);
-    err = postbag__row(&s->deaths);
     if (err != 1)
         return err;
     deaths = (int)postbag__col_i64(&s->deaths, 0);
@@ -123,11 +108,8 @@ int postbag__trial_store_deaths(struct trial_store *s, int64_t seq)
 static int mark_lane(
     struct trial_store *s, int lane, const struct trial_mark *m)
 {
-    postbag__bind_text(&s->mark_lane, 1, s->dest);
-    postbag__bind_i64(&s->mark_lane, 2, lane);
-    postbag__bind_i64(&s->mark_lane, 3, m->seq);
-    postbag__bind_i64(&s->mark_lane, 4, m->deaths);
-    return postbag__run(&s->mark_lane);
+    return postbag__run(POSTBAG__BIND(&s->mark_lane, SQL_TEXT(s->dest),
+        SQL_INT(lane), SQL_INT(m->seq), SQL_INT(m->deaths)));
 }
 
 static int mark_held(
@@ -167,15 +149,11 @@ int postbag__trial_store_end(
 {
     int err = POSTBAG_OK;
 
-    for (int i = 0; i < TRIAL_HELD && err == POSTBAG_OK; i++) {
-        postbag__bind_text(&s->end_lane, 1, s->dest);
-        postbag__bind_i64(&s->end_lane, 2, i);
-        postbag__bind_i64(&s->end_lane, 3, lanes[i].begun);
-        err = postbag__run(&s->end_lane);
-    }
+    for (int i = 0; i < TRIAL_HELD && err == POSTBAG_OK; i++)
+        err = postbag__run(POSTBAG__BIND(&s->end_lane, SQL_TEXT(s->dest),
+            SQL_INT(i), SQL_INT(lanes[i].begun)));
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_text(&s->end_held, 1, s->dest);
-    postbag__bind_i64(&s->end_held, 2, TRIAL_SUSPECT);
-    return postbag__run(&s->end_held);
+    return postbag__run(
+        POSTBAG__BIND(&s->end_held, SQL_TEXT(s->dest), SQL_INT(TRIAL_SUSPECT)));
 }

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "db/query.h"
 #include "schema/fragments.h"
 
 #define AGE_COLUMNS "SELECT seq, ttl_ms, created_ms, boot, mono_ms, priority"
@@ -97,11 +98,9 @@ void postbag__ttl_ahead_end(struct ttl_store *t, int lane)
 
 int postbag__ttl_held(struct ttl_store *t, int64_t after, struct ageing *out)
 {
-    int err;
+    int err = read_next(
+        POSTBAG__BIND(&t->held, SQL_TEXT(t->dest), SQL_INT(after)), out);
 
-    postbag__bind_text(&t->held, 1, t->dest);
-    postbag__bind_i64(&t->held, 2, after);
-    err = read_next(&t->held, out);
     if (err == 1)
         postbag__reset(&t->held);
     return err;
@@ -112,10 +111,9 @@ int postbag__ttl_held(struct ttl_store *t, int64_t after, struct ageing *out)
 int postbag__ttl_unstamped(
     struct ttl_store *t, int64_t *newest, struct live_rows *who)
 {
-    int err;
+    int err =
+        postbag__only_row(POSTBAG__BIND(&t->unstamped, SQL_TEXT(t->dest)));
 
-    postbag__bind_text(&t->unstamped, 1, t->dest);
-    err = postbag__only_row(&t->unstamped);
     if (err != POSTBAG_OK)
         return err;
     *newest = postbag__col_i64(&t->unstamped, 0);
@@ -125,7 +123,7 @@ int postbag__ttl_unstamped(
     return POSTBAG_OK;
 }
 
-static void read_sighting(struct stmt *s, struct first_seen *out)
+static void read_mark(struct stmt *s, struct first_seen *out)
 {
     size_t len;
     const void *boot = postbag__col_bytes(s, 1, &len);
@@ -141,37 +139,28 @@ static void read_sighting(struct stmt *s, struct first_seen *out)
 int postbag__ttl_load(struct ttl_store *t, struct first_seen *out)
 {
     struct stmt s;
-    int err = postbag__prepare(t->db, &s,
+    int err = POSTBAG__SELECT(t->db, &s,
         "SELECT seq, boot, mono_ms, wall_ms FROM outbox_seen"
-        " WHERE dest = ?1 ORDER BY n");
+        " WHERE dest = ?1 ORDER BY n",
+        SQL_TEXT(t->dest));
 
     memset(out, 0, sizeof(*out));
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, t->dest);
-    while ((err = postbag__row(&s)) == 1)
-        read_sighting(&s, out);
+    for (; err == 1; err = postbag__row(&s))
+        read_mark(&s, out);
     postbag__finalize(&s);
     return err;
 }
 
 int postbag__ttl_save(struct ttl_store *t, const struct first_seen *seen)
 {
-    struct stmt *s = &t->see;
-    int err;
+    int err = postbag__run(POSTBAG__BIND(&t->forget, SQL_TEXT(t->dest)));
 
-    postbag__bind_text(&t->forget, 1, t->dest);
-    err = postbag__run(&t->forget);
     for (int i = 0; i < seen->count && err == POSTBAG_OK; i++) {
         const struct seen_mark *one = &seen->list[i];
 
-        postbag__bind_text(s, 1, t->dest);
-        postbag__bind_i64(s, 2, i);
-        postbag__bind_i64(s, 3, one->seq);
-        postbag__bind_blob(s, 4, one->at.boot, sizeof(one->at.boot));
-        postbag__bind_i64(s, 5, one->at.mono_ms);
-        postbag__bind_i64(s, 6, one->at.wall_ms);
-        err = postbag__run(s);
+        err = postbag__run(POSTBAG__BIND(&t->see, SQL_TEXT(t->dest), SQL_INT(i),
+            SQL_INT(one->seq), SQL_BLOB(one->at.boot, sizeof(one->at.boot)),
+            SQL_INT(one->at.mono_ms), SQL_INT(one->at.wall_ms)));
     }
     return err;
 }
