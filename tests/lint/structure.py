@@ -3,7 +3,12 @@
 """Check which code may use what.  Prints each violation and exits with 1.
 
     structure.py [ROOT]
+
+A module is a .c file together with the header of the same name.  It uses
+another module if it includes its header or names one of its functions.
 """
+import graphlib
+import posixpath
 import re
 import sys
 from pathlib import Path
@@ -11,11 +16,27 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 from csource import Source  # noqa: E402
 
+# Each folder of src/ may use these, and whatever they may use.
+USES = {
+    "base": [],
+    "mqtt": ["base"],
+    "db": ["base"],
+    "schema": ["db"],
+    "outbox": ["schema", "mqtt"],
+    "inbox": ["outbox"],
+    "sender": ["outbox"],
+    "recovery": ["outbox"],
+    "query": ["inbox"],
+    "maintenance": ["inbox"],
+    "engine": ["sender", "query", "maintenance", "recovery"],
+    "admin": ["query", "recovery"],
+    "cli": [],
+}
 CORE = r"src/(?!cli/)"
 # (files that the rule covers, pattern in code or #include, reason)
 FORBIDDEN = [
-    (r"(include/|src/(?!db[/._]|cli/))", r"#include <sqlite3|\bSQLITE_\w+",
-     "only the db module uses SQLite's header"),
+    (r"(include/|src/(?!db/|cli/))", r"#include <sqlite3|\bSQLITE_\w+",
+     "only src/db uses SQLite's header"),
     (r"(?!port/paho/)", r"#include .MQTT\w+", "only port/paho uses Paho"),
     (CORE, r"#include .postbag/(linux|paho)\.h",
      "the core does not depend on a port"),
@@ -47,6 +68,48 @@ def several_senders(sources):
         yield f"{', '.join(paths)}: only one file may call a transport's send"
 
 
+def dependencies(sources):
+    """{module: the modules it uses}, within one library or program."""
+    paths = {source.path for source in sources}
+    owner = {function.name: source.path[:-2] for source in sources
+             for function in source.functions()
+             if function.body_end and "static" not in function.head.split()}
+    graph = {source.path[:-2]: set() for source in sources}
+    for source in sources:
+        module = source.path[:-2]
+        names = set(re.findall(r"(?<![.>\w])(?<!struct )\w+", source.code))
+        names -= {function.name for function in source.functions()}
+        if source.path.endswith(".c"):
+            graph[module] |= {owner[name] for name in names & set(owner)}
+        for _, _, name in source.includes():
+            near = [posixpath.join(folder, name) for folder in
+                    map(str, Path(source.path).parents)]
+            graph[module].update([p[:-2] for p in near if p in paths][:1])
+        graph[module].discard(module)
+    return graph
+
+
+def may_use(folder, other):
+    return folder == other or any(may_use(f, other) for f in USES[folder])
+
+
+def wrong_dependencies(graph):
+    for module, used in graph.items():
+        top, folder = module.split("/")[:2]
+        if top == "src" and folder not in USES:
+            yield f"{module}: not in a known folder of src/"
+        elif top == "src":
+            yield from (f"{module}: {folder}/ may not use {other}" for other
+                        in used if not may_use(folder, other.split("/")[1]))
+    while True:
+        try:
+            return graphlib.TopologicalSorter(graph).prepare()
+        except graphlib.CycleError as error:
+            cycle = error.args[1][::-1]
+            yield "cycle: " + " -> ".join(cycle)
+            graph[cycle[0]].remove(cycle[1])
+
+
 def violations(root):
     sources = [Source(str(path.relative_to(root)), path.read_text("utf-8"))
                for folder in ("src", "include", "port", "boards")
@@ -54,6 +117,9 @@ def violations(root):
     for source in sources:
         yield from forbidden_uses(source)
     yield from several_senders(sources)
+    for part in (CORE, "src/cli/", "port/linux/", "port/paho/"):
+        yield from wrong_dependencies(dependencies(
+            [source for source in sources if re.match(part, source.path)]))
 
 
 if __name__ == "__main__":

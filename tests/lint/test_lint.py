@@ -27,12 +27,17 @@ class Checks(unittest.TestCase):
     def test_structure(self):
         send = "void f(void) { t->send(t); }\n"
         for finding, files in {
-            "SQLite's header": {"src/a.c": "#include <sqlite3.h>\n"},
-            "only port/paho": {"src/a.c": "#include <MQTTAsync.h>\n"},
-            "on a port": {"src/a.c": '#include "postbag/linux.h"\n'},
+            "SQLite's header": {"src/base/a.c": "#include <sqlite3.h>\n"},
+            "only port/paho": {"src/base/a.c": "#include <MQTTAsync.h>\n"},
+            "on a port": {"src/base/a.c": '#include "postbag/linux.h"\n'},
             "include root": {"port/x/a.c": '#include "../../src/a.h"\n'},
             "unsafe": {"port/paho/a.c": "int a = MQTTAsync_reconnect;\n"},
-            "only one file": {"src/a.c": send, "src/b.c": send},
+            "only one file": {"src/db/a.c": send, "src/db/b.c": send},
+            "known folder": {"src/a.c": ""},
+            "db/ may not use": {"src/db/a.c": '#include "inbox/b.h"\n',
+                                "src/inbox/b.h": ""},
+            "cycle": {"src/db/a.c": "void a(void) { b(); }\n",
+                      "src/db/b.c": "void b(void) { a(); }\n"},
         }.items():
             with self.subTest(finding):
                 self.assert_finds(finding, files, HERE / "structure.py", ".")
