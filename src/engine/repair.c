@@ -135,30 +135,37 @@ static int is_unbalanced(const struct lease *lease)
     return 1;
 }
 
-/* Every lane has passed more rows than were settled.  One must have saved that,
- * because a save also reads what other connections have dropped. */
-static int has_passed_a_gap(const struct lease *lease)
+/* Every lane has scanned further than there were rows.  That also holds for a
+ * moment after another connection has dropped rows, so the gap is confirmed
+ * only when a save, which reads the counters again, has passed it. */
+static void look_for_gap(struct repair *r)
 {
-    const struct anchor *anchor = &lease->anchor;
+    const struct anchor *anchor = &r->ctx->lease->anchor;
     int64_t settled = anchor->settled;
+    int64_t waiting = 0;
+    int is_passed = 1;
     int is_saved = 0;
 
-    if (anchor->lanes == NULL || anchor->is_partial ||
-        anchor->epoch != lease->epoch)
-        return 0;
-    for (int i = 0; i < POSTBAG__LANES; i++)
+    if (anchor->is_partial)
+        return;
+    r->has_gap = anchor->lanes != NULL && anchor->epoch == r->ctx->lease->epoch;
+    for (int i = 0; i < POSTBAG__LANES && r->has_gap; i++) {
         settled += anchor->lanes[i].gain.rows;
-    for (int i = 0; i < POSTBAG__LANES; i++) {
-        if (anchor->lanes[i].acked <= settled)
-            return 0;
-        is_saved |= anchor->lanes[i].saved > settled;
+        waiting += anchor->lanes[i].count;
     }
-    return is_saved;
+    for (int i = 0; i < POSTBAG__LANES && r->has_gap; i++) {
+        const struct lane *l = &anchor->lanes[i];
+
+        r->has_gap = l->scanned > settled + waiting;
+        is_passed &= l->acked > settled;
+        is_saved |= l->saved > settled;
+    }
+    r->recovery.is_unbalanced |= r->has_gap && is_passed && is_saved;
 }
 
 int postbag__repair_suspects_damage(const struct repair *r)
 {
-    return r->recovery.is_unbalanced && !r->has_check_failed;
+    return (r->has_gap || r->recovery.is_unbalanced) && !r->has_check_failed;
 }
 
 static void after_rebuild(struct repair *r, const struct recovered *done)
@@ -187,8 +194,8 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         count_change(r, now_us);
     r->witness->has_lost_rows = 0;
     check->has_dropped |= postbag__sender_status(r->sender).has_dropped_damaged;
-    check->is_unbalanced |=
-        is_unbalanced(r->ctx->lease) || has_passed_a_gap(r->ctx->lease);
+    check->is_unbalanced |= is_unbalanced(r->ctx->lease);
+    look_for_gap(r);
     if (check->has_dropped || check->is_unbalanced)
         postbag__recovery_suspect(check, now_us);
     if (check->due_us == 0 || now_us < check->due_us)

@@ -24,6 +24,7 @@ struct repair {
 
     struct recovery recovery;
     int is_reload_logged;
+    int has_gap; /* the lanes have found fewer rows than were put */
     int has_check_failed;
 };
 
