@@ -16,6 +16,8 @@ function(postbag_add_test name source)
   target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR}/src ${support})
   target_link_libraries(${name} PRIVATE ${ARGN} postbag_linux postbag
     postbag_build ${CMOCKA_LIBRARY} Threads::Threads)
+  # Optimising the test itself costs more time than it saves.
+  target_compile_options(${name} PRIVATE $<$<CONFIG:Debug>:-O0>)
   add_test(NAME ${name} COMMAND ${name})
 endfunction()
 

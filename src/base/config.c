@@ -152,8 +152,8 @@ int postbag__config_copy(struct postbag_config *out,
         return postbag__fail(why, POSTBAG_EINVAL,
             "option reply_topics is not a list of MQTT topic filters");
     if (strpbrk(out->health_topic, "+#") != NULL)
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option health_topic must not contain + or #");
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "option health_topic must not contain + or #");
     out->db_path = postbag__copy(raw.db_path);
     if (out->db_path == NULL)
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for options");

@@ -89,7 +89,8 @@ postbag_label(quick integration_backlog integration_basics integration_commands
   integration_limits integration_plain_sql integration_takeover)
 postbag_label(threads integration_commands integration_commands_slow
   integration_links integration_takeover)
-postbag_label(prove integration_session_hangups)
+postbag_label(prove integration_session_hangups integration_ends
+  integration_single_process integration_examples_c integration_examples_python)
 postbag_label(prove integration_clock integration_cloudevents
   integration_commands_rabbitmq integration_examples_go
   integration_examples_node integration_netns integration_network

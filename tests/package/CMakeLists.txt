@@ -65,4 +65,4 @@ package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
 set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)
 
-postbag_label(prove package_add_subdirectory)
+postbag_label(prove package_add_subdirectory package_fetch_content)

@@ -82,4 +82,4 @@ set_tests_properties(test_paho_cuts test_paho_mosquitto PROPERTIES ENVIRONMENT
 
 postbag_label(quick test_paho_contract test_paho_mosquitto test_paho_config)
 postbag_label(threads test_paho_contract test_paho_cork)
-postbag_label(prove test_paho_long)
+postbag_label(prove test_paho_long test_paho_sessions test_paho_resolve)

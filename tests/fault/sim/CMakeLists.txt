@@ -19,5 +19,5 @@ foreach(name episodes faults controls)
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 COST 300)
 endforeach()
 
-postbag_label(prove sim_faults)
+postbag_label(prove sim_faults sim_controls)
 set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 2)

@@ -20,7 +20,7 @@ foreach(company alone foreign hostile)
 endforeach()
 
 postbag_label(quick stress_wal_reset_alone)
-postbag_label(prove stress_wal_reset_foreign)
+postbag_label(prove stress_wal_reset_foreign stress_wal_reset_hostile)
 
 # Controls: the same with a housekeeper that lacks the guard, linked before
 # the library's own; where SQLite has the bug (3.44.6 is the first without).

@@ -349,7 +349,10 @@ static void test_housekeeper_purges_what_the_last_process_left(void **state)
     struct relay *r = &b->r;
 
     relay_put(r, "t", 300);
-    sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 300, sent_hi = 300");
+    sql_run(b->w.t.app,
+        "UPDATE outbox_cursor SET acked = 300, sent_hi = 300;"
+        "UPDATE outbox_cursor SET settled_rows = 300, delivered = 300"
+        " WHERE lane = 0");
     r = bench_up(b);
     relay_run_ms(r, 100);
     assert_int_equal(rows(b), 300 - 256);
