@@ -92,6 +92,9 @@ struct entry *postbag__lane_find(struct lane *l, int64_t seq)
     uint32_t low = 0;
     uint32_t high = l->count;
 
+    /* PUBACKs usually arrive in order */
+    if (high > 0 && postbag__lane_at(l, 0)->seq == seq)
+        return postbag__lane_at(l, 0);
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
         struct entry *e = postbag__lane_at(l, middle);
