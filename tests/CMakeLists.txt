@@ -4,6 +4,7 @@
 #   quick     tests/run, and again under ASan and UBSan in tests/run --full
 #   (none)    tests/run --full
 #   prove     tests/run --prove only
+#   slow_asan quick, but under ASan only in tests/run --prove
 #   threads   also under TSan in tests/run --full
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)

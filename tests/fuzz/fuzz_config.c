@@ -88,7 +88,9 @@ static void check_span(struct span s, const char *line)
  * text, with or without a valid key before it. */
 static void check_parts(const uint8_t *data, size_t size)
 {
-    char *line = strndup((const char *)data, size < 256 ? size : 256);
+    size_t len = size < 256 ? size : 256;
+    char padded[257] = "";
+    char *line = strdup(memcpy(padded, data, len));
     int is_quoted;
     int64_t n;
 

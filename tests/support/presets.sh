@@ -9,11 +9,11 @@ build() {
 }
 
 # build_and_test PRESET TEST-PRESET [CTEST-OPTION ...]
-# The results are in build/PRESET/tests.xml.  There are two slots per core, since
-# many tests mostly wait; CPU-bound tests take two (the property PROCESSORS).
+# The results are in build/PRESET/tests.xml.  There are three slots per core,
+# since most tests mostly wait; CPU-bound tests take more (the property PROCESSORS).
 build_and_test() {
     rm -f "build/$1/tests.xml"
     build "$1" &&
-        ctest --preset "$2" "${@:3}" -j $((2 * $(nproc))) \
+        ctest --preset "$2" "${@:3}" -j $((3 * $(nproc))) \
             --output-junit "$PWD/build/$1/tests.xml"
 }

@@ -18,7 +18,7 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
       postbag_power_cut postbag_unit_support)
     target_include_directories(crash_power_cut_${name} PRIVATE
       ${PROJECT_SOURCE_DIR}/tests/unit/fixtures)
-    set_tests_properties(crash_power_cut_${name} PROPERTIES PROCESSORS 2)
+    set_tests_properties(crash_power_cut_${name} PROPERTIES PROCESSORS 3)
   endforeach()
   add_library(postbag_damage STATIC damage.c)
   target_include_directories(postbag_damage

@@ -20,4 +20,4 @@ foreach(name episodes faults controls)
 endforeach()
 
 postbag_label(prove sim_faults sim_controls)
-set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 2)
+set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 3)

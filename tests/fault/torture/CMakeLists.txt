@@ -20,7 +20,7 @@ endif()
 function(postbag_add_torture name)
   postbag_add_test(torture_${name} ${name}.c postbag_torture
     postbag_unit_support)
-  set_tests_properties(torture_${name} PROPERTIES PROCESSORS 2)
+  set_tests_properties(torture_${name} PROPERTIES PROCESSORS 3)
 endfunction()
 postbag_add_torture(sqlite_memory)
 postbag_add_torture(own_memory)

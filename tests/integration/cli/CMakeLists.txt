@@ -24,6 +24,7 @@ foreach(name ${tests})
 endforeach()
 
 postbag_label(quick cli_commands cli_config cli_status cli_relay_once cli_check)
+postbag_label(slow_asan cli_commands cli_relay_once cli_check)
 postbag_label(prove cli_relay_several cli_relay_locked)
 
 # The configuration reader by itself.
