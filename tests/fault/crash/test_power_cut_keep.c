@@ -90,8 +90,10 @@ static void purge_too_much(struct power_cut *c)
     b.relay.options.start_jitter_ms = 60000; /* nothing is sent */
     outbox_cut_up(&b);
     outbox_cut_put(&b, 0, SUMMED + 3);
-    sql_run(
-        b.before.t.app, "UPDATE outbox_cursor SET acked = 256, sent_hi = 256");
+    sql_run(b.before.t.app,
+        "UPDATE outbox_cursor SET acked = 256, sent_hi = 256;"
+        "UPDATE outbox_cursor SET settled_rows = 256, delivered = 256"
+        " WHERE lane = 0");
     outbox_cut_restart(&b);
     assert_int_equal(rows(&b), 3);
     outbox_cut_end(&b);
