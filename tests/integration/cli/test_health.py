@@ -34,6 +34,8 @@ class Health(RelayCase):
             "dropped"])
         relay.kill()
         self.retained(state="offline")
+        self.relay(self.port, more=HEALTH)
+        self.retained(state="online")
 
     def test_health_on_3_1_1_tells_of_a_pause_and_an_orderly_end(self):
         self.ok("pause", self.db)
