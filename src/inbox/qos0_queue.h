@@ -33,7 +33,7 @@ POSTBAG_CHECK int postbag__qos0_open(struct qos0_queue *q,
  * which is stored, queued or counted as lost.  The transport's thread. */
 POSTBAG_CHECK int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
     uint32_t generation, const struct postbag_frame *f, unsigned qos);
-/* Store some of what waits.  The engine's thread. */
+/* Store some of the queued commands.  Call on the engine's thread. */
 void postbag__qos0_step(
     struct qos0_queue *q, struct receiver *r, int64_t now_us);
 int64_t postbag__qos0_deadline(const struct qos0_queue *q);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What can be read of a damaged database becomes a new one: the
- * application's tables and ours, with the seqs and ids of what waits.  The
- * damaged one is only read.  The caller's thread.
+ * Copies everything readable from a damaged database into a new one: the
+ * application's tables and ours.  Undelivered messages keep their seq and id.
+ * The damaged database is only read.  Runs on the caller's thread.
  *
  * salvage.c orders the steps, salvage_ledger.c makes our tables fit each other
  * again, salvage_theirs.c takes over what is the application's.
