@@ -17,6 +17,7 @@ import sys
 import rig
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+BACKEND = os.path.join(HERE, "../../../boards/host/examples/backend")
 ROUNDS = 6 if rig.FULL else 3
 RELAY_KILLS = 3  # more in a row at one message, and the relay suspects it
 KEYS = 4
@@ -74,7 +75,7 @@ class FullPipe:
 class Proof:
     # ---- what the classes say -----------------------------------------------
 
-    FILES = ()        # what a user copies, relative to this folder
+    FILES = ()        # what a user copies, relative to BACKEND
     OWN_MARKER = ()   # changes: asks with SELECT, marks in a transaction apart
     EARLY_ACK = ()    # changes: acknowledges before the commit
 
@@ -106,7 +107,7 @@ class Proof:
         self.copy = os.path.join(self.folder, "copy")
         os.mkdir(self.copy)
         for name in self.FILES:
-            shutil.copy(os.path.join(HERE, name), self.copy)
+            shutil.copy(os.path.join(BACKEND, name), self.copy)
         self.put_so_far = 0
         self.versions = {}
 

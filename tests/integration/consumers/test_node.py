@@ -60,7 +60,7 @@ def install():
     """FOLDER has what the consumer requires."""
     os.makedirs(FOLDER, exist_ok=True)
     for name in FILES:
-        shutil.copy(os.path.join(proof.HERE, "node", name), FOLDER)
+        shutil.copy(os.path.join(proof.BACKEND, "node", name), FOLDER)
     version = run("node", "--version").strip()
     if int(re.match(r"v(\d+)", version)[1]) < LEAST_NODE:
         proof.skip(f"not in Debian 12: Node {LEAST_NODE}, which better-sqlite3"
