@@ -148,7 +148,19 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(commands_blocked, STATE, WARNING, \
         "Commands that cannot be stored now and wait, here or at the broker") \
     X(commands_unmatched, COUNTER, WARNING, \
-        "Commands dropped because no consumer's filter matches their topic")
+        "Commands dropped because no consumer's filter matches their topic") \
+    X(forwarded, COUNTER, OK, \
+        "Messages from a local broker that were put into the outbox") \
+    X(forward_redelivered, COUNTER, OK, \
+        "Forwarded messages that were redelivered and may be duplicates") \
+    X(forward_lost, COUNTER, CRITICAL, \
+        "Messages from a local broker that could not be stored (see the log)") \
+    X(forward_loops, COUNTER, WARNING, \
+        "Our own messages that came back and were not forwarded") \
+    X(forward_sessions_lost, COUNTER, WARNING, \
+        "Sessions that a local broker lost, with any messages in them") \
+    X(forwards_blocked, STATE, WARNING, \
+        "Forwards that are disconnected, refused or waiting for room")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 
@@ -200,6 +212,30 @@ struct postbag_stats {
  */
 POSTBAG_API POSTBAG_CHECK int postbag_stats(
     const struct postbag *p, struct postbag_stats *out);
+
+/** Names a row of #POSTBAG_PROBLEM_MAP, as in POSTBAG_PROBLEM_forwarded. */
+enum postbag_problem_id {
+#define POSTBAG_PROBLEM_ID(name, kind, severity, meaning) \
+    POSTBAG_PROBLEM_##name,
+    POSTBAG_PROBLEM_MAP(POSTBAG_PROBLEM_ID)
+#undef POSTBAG_PROBLEM_ID
+};
+
+/**
+ * Change a figure for work that your program does beside the engine, as
+ * `postbag relay` does for forwarding.  An unknown id is ignored.
+ * @param change  1, or -1 when one instance of a STATE has ended
+ * @note Any thread.  Does not block.
+ */
+POSTBAG_API void postbag_problem_add(
+    struct postbag *p, enum postbag_problem_id id, int change);
+
+/**
+ * Return 1 if the engine's thread held the lease of its destination after its
+ * last step; 0 while it stands by or does not run.
+ * @note Any thread.  Does not block.
+ */
+POSTBAG_API int postbag_is_owner(const struct postbag *p);
 
 /* ---- The database ------------------------------------------------------ */
 

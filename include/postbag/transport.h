@@ -114,6 +114,9 @@ struct postbag_subscription {
         granted QoS, 0x80 or more for a refusal, 0 for an UNSUBACK of 3.1.1. */
     int reason;
     void *transport_data; /**< for the transport's own use */
+    /** 1: on MQTT 5, ask for RETAIN as published, and for the retained messages
+        only if the subscription is new. */
+    unsigned is_bridge;
 };
 
 struct postbag_profile;

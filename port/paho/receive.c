@@ -237,6 +237,8 @@ static int send_request(
     if (postbag__paho_is_v5(t)) {
         r.onSuccess5 = on_granted5;
         r.onFailure5 = on_refused5;
+        r.subscribeOptions.retainAsPublished = request->is_bridge != 0;
+        r.subscribeOptions.retainHandling = request->is_bridge != 0;
     } else {
         r.onSuccess = on_granted;
         r.onFailure = on_refused;

@@ -33,6 +33,17 @@ int postbag__meter_count(struct meter_problem *p, int64_t now_us)
     return 1;
 }
 
+struct meter_problem *postbag__meter_problem(
+    struct meter *m, enum postbag_problem_id id)
+{
+#define OFFSET(name, kind, severity, meaning) offsetof(struct meter, name),
+    static const uint16_t offsets[] = {POSTBAG_PROBLEM_MAP(OFFSET)};
+
+    if ((size_t)id >= sizeof(offsets) / sizeof(offsets[0]))
+        return NULL;
+    return (void *)((char *)m + offsets[id]);
+}
+
 /* The high word first, so that a sum is never more than is true. */
 static void read_histogram(
     const struct meter_histogram *h, struct postbag_histogram *out)

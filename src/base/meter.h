@@ -36,6 +36,10 @@ struct meter {
  * the first time, and then at most once in ten minutes. */
 int postbag__meter_count(struct meter_problem *p, int64_t now_us);
 
+/* NULL: there is no such row. */
+struct meter_problem *postbag__meter_problem(
+    struct meter *m, enum postbag_problem_id id);
+
 /* Something took so long; less than nothing is nothing. */
 void postbag__meter_observe(struct meter_histogram *h, int64_t ms);
 /* Fill all but struct_size. */

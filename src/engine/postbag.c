@@ -32,6 +32,7 @@ struct postbag {
     int is_running;
     int is_drained;    /* what postbag_stop answers */
     atomic_uint due_s; /* when the thread's next step begins, or its last did */
+    atomic_int is_owner; /* of the lease, after the thread's last step */
     atomic_int stop;
     int64_t stop_us; /* until when to wait for PUBACKs */
 };
@@ -199,6 +200,24 @@ int postbag_stats(const struct postbag *p, struct postbag_stats *out)
     return postbag__hand_out(out, &full, sizeof(full));
 }
 
+void postbag_problem_add(
+    struct postbag *p, enum postbag_problem_id id, int change)
+{
+    struct meter_problem *problem =
+        p == NULL ? NULL : postbag__meter_problem(&p->engine.shared.meter, id);
+
+    if (problem == NULL)
+        return;
+    problem->last_s = (unsigned)(now_us(p) / 1000000);
+    problem->count += (unsigned)change;
+    postbag_wake(p); /* to write the live state */
+}
+
+int postbag_is_owner(const struct postbag *p)
+{
+    return p != NULL && atomic_load(&p->is_owner);
+}
+
 /* A stop is complete when the engine is drained or the grace period is over. */
 static int has_stopped(struct postbag *p)
 {
@@ -237,11 +256,13 @@ static void run(void *arg)
         note_due(p, now_us(p));
         /* the step has logged its error and scheduled a retry */
         (void)postbag__engine_step(&p->engine, reasons, &next_us);
+        atomic_store(&p->is_owner, p->engine.lease.is_owner);
         if (atomic_load(&p->stop) && next_us > now_us(p) + DRAIN_POLL_US)
             next_us = now_us(p) + DRAIN_POLL_US;
         note_due(p, next_us);
         reasons = wait_until(p, next_us);
     }
+    atomic_store(&p->is_owner, 0);
     postbag__live_stop(&p->engine.live);
     postbag__engine_shut(&p->engine);
     note_due(p, INT64_MAX);

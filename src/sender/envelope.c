@@ -33,6 +33,12 @@ struct attributes {
 
 static const char default_type[] = "postbag.message";
 
+/* The first header of a forwarded message (docs/wire-format.md), and the start
+ * of its value if the message has an id of its own. */
+#define FORWARDED "postbag.forwarded"
+static const char forwarded[] = "{\"" FORWARDED "\":";
+static const char forwarded_with_id[] = "{\"" FORWARDED "\":\"own";
+
 enum { STRING_MAX = 65535 }; /* MQTT 5, 1.5.4 */
 
 static int refuse(struct envelope *e, const char *what)
@@ -95,6 +101,10 @@ static int add(struct envelope *e, const char *name, const char *value)
 
     if (value == NULL)
         return POSTBAG_OK;
+    /* a forwarded property takes the place of our attribute */
+    for (size_t i = 0; i < e->header_count; i++)
+        if (strcmp(postbag__arena_at(&e->text, e->pending[i].name), name) == 0)
+            return POSTBAG_OK;
     if (e->count == ENVELOPE_PROPERTIES_MAX)
         return refuse(e, "more than 64 user properties");
     err = check_string(e, name);
@@ -166,6 +176,11 @@ static int add_header(struct envelope *e, const char *name, const char *value)
         return set_correlation_hex(e, value);
     if (strcmp(name, "correlation_data") == 0)
         return set_correlation(e, value);
+    if (e->is_forwarded) { /* "N:name", so that any name may occur twice */
+        name = strchr(name, ':');
+        if (name++ == NULL)
+            return POSTBAG_OK;
+    }
     if (strcmp(name, "time") == 0)
         e->has_time = 1;
     if (strcmp(name, "timequality") == 0)
@@ -253,12 +268,24 @@ static uint32_t expiry_s(const struct row *row, const struct moment *now)
     return left_s == 0 ? 1 : (uint32_t)left_s;
 }
 
+static int headers_start(const struct row *row, const char *text)
+{
+    return row->headers != NULL &&
+           strncmp(row->headers, text, strlen(text)) == 0;
+}
+
+static int is_raw(const struct envelope *e, const struct row *row)
+{
+    return e->kind == ENVELOPE_RAW || headers_start(row, forwarded_with_id);
+}
+
 static int build_properties(struct envelope *e, const struct row *row,
     const struct moment *now, struct postbag_frame *out)
 {
     int err = add_headers(e, row->headers);
 
-    if (err == POSTBAG_OK && e->kind != ENVELOPE_RAW)
+    e->header_count = e->is_forwarded ? e->count : 0;
+    if (err == POSTBAG_OK && !is_raw(e, row))
         err = add_attributes(e, row, now);
     if (err == POSTBAG_OK)
         resolve_offsets(e, out);
@@ -609,7 +636,8 @@ static int add_id_to_topic(struct envelope *e, const struct row *row,
  * deletes the topic's retained message (MQTT 3.1.1, 3.3.1.3). */
 static int must_stay_bare(const struct row *row, const struct topic_rule *rule)
 {
-    return rule->is_fixed_format || (row->retain && row->payload_len == 0);
+    return rule->is_fixed_format || (row->retain && row->payload_len == 0) ||
+           headers_start(row, forwarded);
 }
 
 static int build(struct envelope *e, const struct row *row,
@@ -617,7 +645,7 @@ static int build(struct envelope *e, const struct row *row,
 {
     const struct topic_rule *rule =
         postbag__profile_rule(e->profile, row->topic);
-    int makes_event = e->kind == ENVELOPE_CLOUDEVENTS &&
+    int makes_event = e->kind == ENVELOPE_CLOUDEVENTS && !is_raw(e, row) &&
                       (mqtt_version >= 5 || !must_stay_bare(row, rule));
     int err = check_texts(e, row);
 
@@ -629,6 +657,8 @@ static int build(struct envelope *e, const struct row *row,
             " already, which envelope raw would send");
     postbag__arena_reset(&e->text);
     e->count = 0;
+    e->header_count = 0;
+    e->is_forwarded = headers_start(row, forwarded);
     e->has_time = 0;
     e->has_quality = 0;
     e->response_topic = ARENA_NONE;

@@ -29,6 +29,8 @@ struct envelope {
         ptrdiff_t name, value;
     } pending[ENVELOPE_PROPERTIES_MAX];
     size_t count;
+    size_t header_count;       /* the first of count, which came from headers */
+    int is_forwarded;          /* see the header postbag.forwarded */
     int has_time, has_quality; /* a header sets time, timequality */
     ptrdiff_t response_topic, correlation;
     size_t correlation_len;
