@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/cli.h"
-#include "config/options.h"
+#include "config/sections.h"
 #include "flags.h"
 
 enum { NAME_SIZE = 48, SUMMARY_SIZE = 96 };
@@ -235,6 +235,16 @@ static void put_options(const char *section)
             put_option(&option_rows[i]);
 }
 
+static void put_keys(const struct section_kind *kind)
+{
+    char title[48];
+
+    (void)snprintf(title, sizeof(title), "SECTION [%s NAME]", kind->name);
+    put_section(title);
+    for (int i = 0; i < kind->row_count; i++)
+        put_option(&kind->rows[i]);
+}
+
 static void put_relay_page(void)
 {
     begin_page("postbag-relay", 5);
@@ -242,7 +252,7 @@ static void put_relay_page(void)
     put_section("DESCRIPTION");
     (void)puts(
         "The file has *key = value* lines in the sections *[postbag]* and "
-        "*[mqtt]*.\n"
+        "*[mqtt]*, and in sections with a name of your choice.\n"
         "A # or ; after a space starts a comment, except for the # of a topic "
         "filter.  Quotes around a value are removed.  An empty value leaves "
         "the option unset; so does none, for a text option without a default.\n"
@@ -257,6 +267,8 @@ static void put_relay_page(void)
         "users.");
     put_options("postbag");
     put_options("mqtt");
+    for (int type = 0; type < SECTION_TYPES; type++)
+        put_keys(&section_kinds[type]);
     put_section("EXAMPLE");
     put_example("[postbag]\n"
                 "db = /var/lib/gateway/gateway.db\n"

@@ -11,6 +11,7 @@
 
 #include "common/error.h"
 #include "common/text_file.h"
+#include "config/command_line.h"
 #include "config/config_value.h"
 
 enum {
@@ -19,12 +20,18 @@ enum {
     NAME_BYTES = 64
 };
 
+_Static_assert(
+    offsetof(struct config, inbound_client_id) ==
+        offsetof(struct config, mqtt) + sizeof(struct postbag_paho_config),
+    "its row in options.c has this offset");
+
 struct reading {
     struct config *out;
     const char *path;
     FILE *file;
     int line;
     char section[NAME_BYTES];
+    struct section *named; /* the current section, if it has a name */
     int has_secret;
     int has_no_will; /* will_topic = none */
     int code;        /* of the first error */
@@ -62,6 +69,16 @@ static void *field_of(struct config *c, const struct option_row *o)
     return (void *)(uintptr_t)value_of(c, o);
 }
 
+static void *key_of(const struct section *s, const struct option_row *o)
+{
+    return (void *)(uintptr_t)((const char *)&s->keys + o->offset);
+}
+
+static void *current_field(struct reading *r, const struct option_row *o)
+{
+    return r->named != NULL ? key_of(r->named, o) : field_of(r->out, o);
+}
+
 /* Cut to fit. */
 static void copy_span(char out[NAME_BYTES], struct span s)
 {
@@ -94,10 +111,23 @@ static void set_number(
             o->unit[0] == '\0' ? "" : " ", o->unit, hint);
         return;
     }
-    *(uint32_t *)field_of(r->out, o) = (uint32_t)n;
+    *(uint32_t *)current_field(r, o) = (uint32_t)n;
 }
 
-/* Each option is set once, so there is room. */
+static void check_text(
+    struct reading *r, const struct option_row *o, const char *text)
+{
+    const char *objection = NULL;
+
+    if (strcmp(o->name, "exec") == 0)
+        objection = command_line_objection(text);
+    if (option_is_filter(o) && !section_is_filter(text))
+        objection = "must be one topic filter: + and # stand for a whole "
+                    "level, and # only for the last";
+    if (objection != NULL)
+        refuse(r, "%s %s", o->name, objection);
+}
+
 static void set_text(
     struct reading *r, const struct option_row *o, struct span value)
 {
@@ -108,24 +138,53 @@ static void set_text(
             (unsigned long)o->max);
         return;
     }
+    if (value.len >= sizeof(c->texts) - c->used) {
+        refuse(
+            r, "the values are longer than %d bytes in all", CONFIG_TEXT_BYTES);
+        return;
+    }
     char *text = memcpy(c->texts + c->used, value.text, value.len);
     text[value.len] = '\0';
     c->used += value.len + 1;
-    *(const char **)field_of(c, o) = text;
+    *(const char **)current_field(r, o) = text;
+    check_text(r, o, text);
     if (option_is_keyword(o))
         for (; *text != '\0'; text++)
             *text = (char)tolower((unsigned char)*text);
+}
+
+static const struct section_kind *kind_with_key(const char *name)
+{
+    for (int type = 0; type < SECTION_TYPES; type++) {
+        const struct section_kind *kind = &section_kinds[type];
+
+        if (option_among(kind->rows, kind->row_count, name) != NULL)
+            return kind;
+    }
+    return NULL;
 }
 
 static void refuse_key(struct reading *r, const char *name)
 {
     const char *dot = strrchr(name, '.'); /* section.key */
     const struct option_row *near = option_nearest(dot ? dot + 1 : name);
+    const struct section_kind *owner = kind_with_key(name);
+    const struct option_row *own = NULL;
     char hint[2 * NAME_BYTES] = "; postbag relay --options lists the keys";
 
+    if (r->named != NULL) {
+        const struct section_kind *kind = &section_kinds[r->named->type];
+
+        own = option_nearest_among(kind->rows, kind->row_count, name);
+    }
     if (near != NULL && option_find(near->section, name) != NULL)
         (void)snprintf(
             hint, sizeof(hint), "; it belongs in [%s]", near->section);
+    else if (own != NULL)
+        (void)snprintf(hint, sizeof(hint), "; did you mean %s?", own->name);
+    else if (owner != NULL)
+        (void)snprintf(
+            hint, sizeof(hint), "; it belongs in [%s NAME]", owner->name);
     else if (near != NULL)
         (void)snprintf(hint, sizeof(hint), "; did you mean %s in [%s]?",
             near->name, near->section);
@@ -155,18 +214,58 @@ static void take_pair(struct reading *r, const struct ini_line *pair)
     char name[NAME_BYTES];
 
     copy_span(name, pair->name);
-    const struct option_row *o = option_find(r->section, name);
+    const struct section_kind *kind =
+        r->named != NULL ? &section_kinds[r->named->type] : NULL;
+    const struct option_row *o =
+        kind != NULL ? option_among(kind->rows, kind->row_count, name)
+                     : option_find(r->section, name);
     if (o == NULL) {
         refuse_key(r, name);
         return;
     }
-    int *line = &r->out->lines[o - option_rows];
+    int *line = kind != NULL ? &r->named->lines[o - kind->rows]
+                             : &r->out->lines[o - option_rows];
     if (*line != 0) {
         refuse(r, "%s is given twice, first in line %d", o->name, *line);
         return;
     }
     *line = r->line;
     take_value(r, o, pair->rest);
+}
+
+static void add_section(
+    struct reading *r, enum section_type type, struct span name)
+{
+    struct config *c = r->out;
+    struct section *s = &c->sections[c->section_count++];
+
+    memset(s, 0, sizeof(*s));
+    s->type = type;
+    s->line = r->line;
+    memcpy(s->name, name.text, name.len);
+    for (const struct section *other = c->sections; other < s; other++)
+        if (other->type == type && strcmp(other->name, s->name) == 0)
+            refuse(r, "[%s %s] is given twice, first in line %d",
+                section_kinds[type].name, s->name, other->line);
+    r->named = s;
+}
+
+static void take_header(struct reading *r, struct span header)
+{
+    struct span name;
+    int type = section_header_read(header, &name);
+
+    copy_span(r->section, header);
+    r->named = NULL;
+    if (type < 0)
+        return;
+    if (name.len == 0 || name.len > SECTION_NAME_MAX)
+        refuse(r, "expected [%s NAME], with a name of 1..%d bytes",
+            section_kinds[type].name, SECTION_NAME_MAX);
+    else if (r->out->section_count == SECTIONS_MOST)
+        refuse(r, "more than %d sections have a name", SECTIONS_MOST);
+    else
+        add_section(r, (enum section_type)type, name);
 }
 
 static void take_line(struct reading *r, const char *text, size_t len)
@@ -178,7 +277,7 @@ static void take_line(struct reading *r, const char *text, size_t len)
     else if (line.kind == INI_INVALID)
         refuse(r, "expected [section] or key = value");
     else if (line.kind == INI_SECTION)
-        copy_span(r->section, line.name);
+        take_header(r, line.name);
     else if (line.kind == INI_PAIR)
         take_pair(r, &line);
 }
@@ -218,6 +317,19 @@ static void check_required(struct reading *r)
     if (r->code == CLI_OK && r->out->mqtt.uri == NULL)
         r->code =
             cli_complain(CLI_USAGE, "%s: uri is missing in [mqtt]", r->path);
+}
+
+static void check_inbound_id(struct reading *r)
+{
+    const char *outbound = r->out->mqtt.client_id;
+    const char *inbound = r->out->inbound_client_id;
+
+    if (outbound == NULL && inbound == NULL)
+        refuse(r, "a consumer needs client_id in [mqtt], so that the broker "
+                  "keeps its commands while the device is offline");
+    else if (outbound != NULL && inbound != NULL &&
+             strcmp(outbound, inbound) == 0)
+        refuse(r, "inbound_client_id must differ from client_id");
 }
 
 /* will_topic = none switches the will off, whatever else describes it. */
@@ -291,10 +403,30 @@ static void check_files(struct reading *r)
     check_combined_file(r);
 }
 
-/* Leaves texts alone: pages that are never written cost no memory. */
+static void check_section(struct reading *r, const struct section *s)
+{
+    const struct section_kind *kind = &section_kinds[s->type];
+
+    r->line = s->line;
+    for (int i = 0; i < kind->row_count; i++) {
+        const struct option_row *o = &kind->rows[i];
+        const char *text = o->is_text ? *(const char **)key_of(s, o) : NULL;
+
+        if (i < kind->required_count && text == NULL)
+            refuse(r, "%s is missing in [%s %s]", o->name, kind->name, s->name);
+        if (strcmp(o->name, "password_file") == 0 ||
+            strcmp(o->name, "key_file") == 0 ||
+            strcmp(o->name, "psk_file") == 0)
+            check_file(r, o->name, text);
+    }
+    if (s->type == SECTION_CONSUMER)
+        check_inbound_id(r);
+}
+
+/* Leaves sections and texts alone: pages that are never written cost no memory. */
 static void begin(struct config *out, const char *path)
 {
-    memset(out, 0, offsetof(struct config, texts));
+    memset(out, 0, offsetof(struct config, sections));
     out->engine.struct_size = sizeof(out->engine);
     out->mqtt.struct_size = sizeof(out->mqtt);
     out->path = path;
@@ -314,6 +446,8 @@ int config_read(struct config *out, const char *path)
     check_will(&r);
     check_mode(&r);
     check_files(&r);
+    for (int i = 0; i < out->section_count; i++)
+        check_section(&r, &out->sections[i]);
     (void)fclose(r.file);
     return r.code;
 }
@@ -364,11 +498,10 @@ static int append(struct config *c, const char *text, size_t len)
     return 1;
 }
 
-static int fill_in(
-    struct config *c, const struct option_row *o, const char *name)
+static int fill_in(struct config *c, const struct option_row *o,
+    const char **field, const char *name)
 {
     const char *mark = strcmp(o->name, "db") == 0 ? "*" : "%n";
-    const char **field = field_of(c, o);
     const char *text = *field;
     const char *at;
     int fits = 1;
@@ -376,8 +509,9 @@ static int fill_in(
     if (text == NULL)
         return 1;
     *field = c->texts + c->used;
+    /* In exec, command_line_split replaces it, so that it stays in its word. */
     while (name[0] != '\0' && !option_is_secret(o) &&
-           (at = strstr(text, mark)) != NULL) {
+           strcmp(o->name, "exec") != 0 && (at = strstr(text, mark)) != NULL) {
         fits &= append(c, text, (size_t)(at - text));
         fits &= append(c, name, strlen(name));
         text = at + strlen(mark);
@@ -387,13 +521,36 @@ static int fill_in(
 
 int config_for(const struct config *c, const char *name, struct config *out)
 {
-    memcpy(out, c, offsetof(struct config, texts));
+    int fits = 1;
+
+    memcpy(out, c,
+        offsetof(struct config, sections) +
+            (size_t)c->section_count * sizeof(struct section));
     out->used = 0;
-    for (int i = 0; i < OPTION_COUNT; i++)
-        if (option_rows[i].is_text && !fill_in(out, &option_rows[i], name))
-            return cli_complain(CLI_USAGE,
-                "%s: the options are too long after %%n is replaced", name);
+    for (const struct option_row *o = option_rows;
+         o < option_rows + OPTION_COUNT; o++)
+        fits &= !o->is_text || fill_in(out, o, field_of(out, o), name);
+    for (int i = 0; i < out->section_count; i++) {
+        const struct section *s = &out->sections[i];
+        const struct section_kind *kind = &section_kinds[s->type];
+
+        for (const struct option_row *o = kind->rows;
+             o < kind->rows + kind->row_count; o++)
+            fits &= !o->is_text || fill_in(out, o, key_of(s, o), name);
+    }
+    if (!fits)
+        return cli_complain(CLI_USAGE,
+            "%s: the options are too long after %%n is replaced", name);
     return CLI_OK;
+}
+
+int config_count(const struct config *c, enum section_type type)
+{
+    int count = 0;
+
+    for (int i = 0; i < c->section_count; i++)
+        count += c->sections[i].type == type;
+    return count;
 }
 
 /* ---- two of them ------------------------------------------------------- */
@@ -403,20 +560,37 @@ static int is_same_text(const char *a, const char *b)
     return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
 }
 
-static int is_same_option(
-    const struct config *a, const struct config *b, const struct option_row *o)
+static int is_same_value(
+    const struct option_row *o, const void *a, const void *b)
 {
     if (!o->is_text)
-        return *(const uint32_t *)value_of(a, o) ==
-               *(const uint32_t *)value_of(b, o);
-    return is_same_text(*(const char *const *)value_of(a, o),
-        *(const char *const *)value_of(b, o));
+        return *(const uint32_t *)a == *(const uint32_t *)b;
+    return is_same_text(*(const char *const *)a, *(const char *const *)b);
+}
+
+static int is_same_section(const struct section *a, const struct section *b)
+{
+    const struct section_kind *kind = &section_kinds[a->type];
+
+    if (a->type != b->type || strcmp(a->name, b->name) != 0)
+        return 0;
+    for (const struct option_row *o = kind->rows;
+         o < kind->rows + kind->row_count; o++)
+        if (!is_same_value(o, key_of(a, o), key_of(b, o)))
+            return 0;
+    return 1;
 }
 
 int config_is_same(const struct config *a, const struct config *b)
 {
-    for (int i = 0; i < OPTION_COUNT; i++)
-        if (!is_same_option(a, b, &option_rows[i]))
+    if (a->section_count != b->section_count)
+        return 0;
+    for (const struct option_row *o = option_rows;
+         o < option_rows + OPTION_COUNT; o++)
+        if (!is_same_value(o, value_of(a, o), value_of(b, o)))
+            return 0;
+    for (int i = 0; i < a->section_count; i++)
+        if (!is_same_section(&a->sections[i], &b->sections[i]))
             return 0;
     return 1;
 }

@@ -4,7 +4,7 @@
 #define POSTBAG_CLI_CONFIG_H
 
 #include "common/args.h"
-#include "config/options.h"
+#include "config/sections.h"
 
 /* Room for every text at its longest. */
 #define CONFIG_ROOM_U32(max) 0
@@ -12,21 +12,25 @@
 #define CONFIG_ROOM(kind, name, def, min, max, unit, help) \
     +CONFIG_ROOM_##kind(max)
 enum {
-    CONFIG_TEXT_BYTES = 4096 /* db */
-    POSTBAG_OPTION_MAP(CONFIG_ROOM) POSTBAG_PAHO_OPTION_MAP(CONFIG_ROOM)
+    CONFIG_TEXT_BYTES = 4096 /* db */ + 256 /* inbound_client_id */ +
+                        SECTION_TEXT_BYTES POSTBAG_OPTION_MAP(CONFIG_ROOM)
+                            POSTBAG_PAHO_OPTION_MAP(CONFIG_ROOM)
 };
 
 /* Too large for a stack. */
 struct config {
     struct postbag_config engine;
     struct postbag_paho_config mqtt;
+    const char *inbound_client_id;
     const char *path;        /* borrowed; for messages */
     int lines[OPTION_COUNT]; /* where each option stands; 0: nowhere */
     size_t used;
-    char texts[CONFIG_TEXT_BYTES]; /* what the options point to */
+    int section_count;
+    struct section sections[SECTIONS_MOST]; /* in the file's order */
+    char texts[CONFIG_TEXT_BYTES];          /* what the options point to */
 };
 
-/* [postbag] and [mqtt] with the keys of options.h.  Unknown keys, bad values
+/* [postbag] and [mqtt] with the keys of options.h, and the sections of sections.h.  Unknown keys, bad values
  * and a file that shows a password to others are errors: a line on stderr
  * that names file, line and key, and an exit code.  Warnings go there, too. */
 int config_read(struct config *out, const char *path);
@@ -42,6 +46,9 @@ int config_fail(
 /* A copy with this name for the * of db and each %n of the others, but for
  * passwords (databases.h); "": as it is.  An exit code. */
 int config_for(const struct config *c, const char *name, struct config *out);
+
+/* How many sections of this kind it has. */
+int config_count(const struct config *c, enum section_type type);
 
 /* Do both say the same? */
 int config_is_same(const struct config *a, const struct config *b);

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "config/command_line.h"
 #include "text.h"
 
 static int ends_with(const char *name, const char *end)
@@ -101,14 +102,16 @@ struct config_value config_value_read(
     const struct option_row *o, const char *rest)
 {
     int is_quoted;
-    struct span plain =
-        ini_value(rest, strstr(o->name, "_topic") != NULL, &is_quoted);
+    struct span plain = ini_value(rest,
+        strstr(o->name, "_topic") != NULL || option_is_filter(o), &is_quoted);
     struct span literal = ini_literal(rest);
     const char *extra = surplus(literal, plain, is_quoted);
     int says_none = o->is_text && !is_quoted && span_is(plain, "none");
     /* An option with a default has the word as a value: dest, run_dir. */
     int is_none = says_none && o->standard[0] == '\0';
 
+    if (strcmp(o->name, "exec") == 0 && !is_none)
+        return (struct config_value){.span = command_line_of(rest)};
     if (is_identity(o) || is_opaque(o) ||
         (is_path(o) && (extra != NULL || is_none) && exists(literal)))
         return (struct config_value){

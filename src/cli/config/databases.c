@@ -29,6 +29,9 @@ int databases_check(const struct config *c)
         return cli_complain(CLI_USAGE,
             "with a * in db, client_id and health_topic need %%n: "
             "each database needs its own value");
+    if (lacks_name(c->inbound_client_id))
+        return cli_complain(
+            CLI_USAGE, "with a * in db, inbound_client_id needs %%n");
     return CLI_OK;
 }
 

@@ -22,7 +22,12 @@
 const struct option_row option_rows[OPTION_COUNT] = {
     {"postbag", "db", 1, offsetof(struct postbag_config, db_path), 1, 4095, "",
         "", "the application's database; required"},
-    POSTBAG_OPTION_MAP(ENGINE_ROW) POSTBAG_PAHO_OPTION_MAP(PAHO_ROW)};
+    POSTBAG_OPTION_MAP(ENGINE_ROW) POSTBAG_PAHO_OPTION_MAP(PAHO_ROW)
+    /* The command's own; its field follows the library's struct. */
+    {"mqtt", "inbound_client_id", 1, sizeof(struct postbag_paho_config), 1, 255,
+        "", "",
+        "only in a file: client ID of the connection for commands; unset: "
+        "client_id followed by -commands"}};
 
 enum { NAME_BYTES = 64 };
 
@@ -57,24 +62,37 @@ static size_t distance(const char *typed, const char *name)
     return row[len];
 }
 
-const struct option_row *option_find(const char *section, const char *name)
+const struct option_row *option_among(
+    const struct option_row *rows, int count, const char *name)
 {
-    for (int i = 0; i < OPTION_COUNT; i++)
-        if (strcasecmp(section, option_rows[i].section) == 0 &&
-            strlen(name) == strlen(option_rows[i].name) &&
-            distance(name, option_rows[i].name) == 0)
-            return &option_rows[i];
+    for (int i = 0; i < count; i++)
+        if (strlen(name) == strlen(rows[i].name) &&
+            distance(name, rows[i].name) == 0)
+            return &rows[i];
     return NULL;
 }
 
+const struct option_row *option_find(const char *section, const char *name)
+{
+    const struct option_row *o = option_among(option_rows, OPTION_COUNT, name);
+
+    return o != NULL && strcasecmp(section, o->section) == 0 ? o : NULL;
+}
+
 const struct option_row *option_nearest(const char *name)
+{
+    return option_nearest_among(option_rows, OPTION_COUNT, name);
+}
+
+const struct option_row *option_nearest_among(
+    const struct option_row *rows, int count, const char *name)
 {
     const struct option_row *nearest = NULL;
     size_t len = strlen(name);
     size_t best = 2 + len / 3;
 
-    for (int i = 0; i < OPTION_COUNT; i++) {
-        const char *known = option_rows[i].name;
+    for (int i = 0; i < count; i++) {
+        const char *known = rows[i].name;
         size_t d = distance(name, known);
 
         /* Shortened or lengthened: user, db_path. */
@@ -82,7 +100,7 @@ const struct option_row *option_nearest(const char *name)
             d = least(d, 2);
         if (d < best) {
             best = d;
-            nearest = &option_rows[i];
+            nearest = &rows[i];
         }
     }
     return nearest;
@@ -113,6 +131,11 @@ int option_is_keyword(const struct option_row *o)
     return 0;
 }
 
+int option_is_filter(const struct option_row *o)
+{
+    return strcmp(o->name, "filter") == 0;
+}
+
 int option_is_secret(const struct option_row *o)
 {
     return strstr(o->name, "password") != NULL &&
@@ -131,12 +154,12 @@ static void print_row(const struct option_row *o)
         o->is_text ? "" : o->unit, o->help);
 }
 
-void options_print(void)
+void options_print_rows(const struct option_row *rows, int count)
 {
     const char *section = "";
 
-    for (int i = 0; i < OPTION_COUNT; i++) {
-        const struct option_row *o = &option_rows[i];
+    for (int i = 0; i < count; i++) {
+        const struct option_row *o = &rows[i];
 
         if (strcmp(section, o->section) != 0) {
             (void)printf("%s`[%s]`\n\n"

@@ -12,7 +12,7 @@
 
 #define OPTION_ONE(kind, name, def, min, max, unit, help) +1
 enum {
-    OPTION_COUNT = 1 /* db */
+    OPTION_COUNT = 2 /* db, inbound_client_id */
     POSTBAG_OPTION_MAP(OPTION_ONE) POSTBAG_PAHO_OPTION_MAP(OPTION_ONE)
 };
 
@@ -30,8 +30,16 @@ extern const struct option_row option_rows[OPTION_COUNT];
 /* In any case, and with - for _.  NULL: there is none. */
 const struct option_row *option_find(const char *section, const char *name);
 
+/* Likewise, in any table. */
+const struct option_row *option_among(
+    const struct option_row *rows, int count, const char *name);
+
 /* The option of any section that a mistyped name most resembles, or NULL. */
 const struct option_row *option_nearest(const char *name);
+
+/* Likewise, in any table. */
+const struct option_row *option_nearest_among(
+    const struct option_row *rows, int count, const char *name);
 
 /* How the value of an option that is no text may be written. */
 enum quantity option_quantity(const struct option_row *o);
@@ -39,10 +47,13 @@ enum quantity option_quantity(const struct option_row *o);
 /* Is its value one of a few fixed words, whose case does not matter? */
 int option_is_keyword(const struct option_row *o);
 
+/* One MQTT topic filter. */
+int option_is_filter(const struct option_row *o);
+
 /* A password itself, not the path of one. */
 int option_is_secret(const struct option_row *o);
 
-/* The table in Markdown, for docs/configuration.md. */
-void options_print(void);
+/* A table in Markdown, for docs/configuration.md. */
+void options_print_rows(const struct option_row *rows, int count);
 
 #endif

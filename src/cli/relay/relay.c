@@ -347,7 +347,8 @@ int cli_relay(const struct args *args)
     int code;
 
     if (args->options) {
-        options_print();
+        options_print_rows(option_rows, OPTION_COUNT);
+        sections_print();
         return CLI_OK;
     }
     if (args->check)

@@ -97,8 +97,11 @@ class Config(CliTest):
 
     def test_config_table_has_every_option_with_its_default(self):
         text = self.ok("relay", "--options")
-        keys = re.findall(r"^\| `(\w+)` \|", text, re.M)
-        self.assertEqual(len(keys), len(set(keys)))
+        tables = [re.findall(r"^\| `(\w+)` \|", part, re.M)
+                  for part in re.split(r"^`\[", text, flags=re.M)[1:]]
+        keys = tables[0] + tables[1]  # [postbag] and [mqtt] share no key
+        for table in (keys, *tables[2:]):
+            self.assertEqual(len(table), len(set(table)))
         for key in ("db", "window", "reply_topics", "uri", "key_password"):
             self.assertIn(key, keys)
         self.assertRegex(text, r"\| `window` \| `64` \| `16..1000` messages \|")

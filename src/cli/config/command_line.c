@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: MIT */
+/* See command_line.h. */
+#include "config/command_line.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "text.h"
+
+/* The quote that is open after character c; 0: none. */
+static char quote_after(char quote, char c)
+{
+    if (quote == 0 && (c == '"' || c == '\''))
+        return c;
+    if (c == quote)
+        return 0;
+    return quote;
+}
+
+/* Take the next word, with its quotes, from the front of *rest.  It is empty at
+ * the end and at a comment. */
+static struct span next_word(struct span *rest)
+{
+    size_t start = text_blanks(rest->text, rest->len);
+    size_t end = start;
+    char quote = 0;
+
+    if (start < rest->len && strchr("#;", rest->text[start]) == NULL)
+        while (end < rest->len && (quote != 0 || text_blanks(rest->text + end,
+                                                     rest->len - end) == 0))
+            quote = quote_after(quote, rest->text[end++]);
+    struct span word = {rest->text + start, end - start};
+    *rest = (struct span){rest->text + end, rest->len - end};
+    return word;
+}
+
+static int is_file(struct span path)
+{
+    char name[PATH_MAX];
+
+    (void)snprintf(name, sizeof(name), "%.*s", (int)path.len, path.text);
+    return access(name, F_OK) == 0;
+}
+
+struct span command_line_of(const char *rest)
+{
+    int is_quoted;
+    struct span inside = ini_value(rest, 0, &is_quoted);
+
+    /* Quotes around the whole value, as other keys may have them. */
+    if (is_quoted && !is_file(inside))
+        return inside;
+    struct span left = {rest, strlen(rest)};
+    struct span line = next_word(&left);
+    for (struct span word = line; word.len > 0; word = next_word(&left))
+        line.len = (size_t)(word.text + word.len - line.text);
+    return line;
+}
+
+static int is_shell_operator(struct span word)
+{
+    size_t digits = word.text[0] == '1' || word.text[0] == '2';
+
+    return strchr("|&", word.text[0]) != NULL ||
+           (digits < word.len && strchr("<>", word.text[digits]) != NULL);
+}
+
+const char *command_line_objection(const char *line)
+{
+    struct span rest = {line, strlen(line)};
+    struct span word = next_word(&rest);
+    char quote = 0;
+
+    if (word.len == 0)
+        return "names no program";
+    for (; word.len > 0; word = next_word(&rest)) {
+        if (is_shell_operator(word))
+            return "is not run by a shell, so |, &, < and > do not work: use a "
+                   "script, or quote the argument";
+        for (size_t i = 0; i < word.len; i++)
+            quote = quote_after(quote, word.text[i]);
+    }
+    return quote != 0 ? "has a quote that is not closed" : NULL;
+}
+
+/* Returns the end of the copy. */
+static char *copy_word(char *to, struct span word, const char *name)
+{
+    char quote = 0;
+
+    for (size_t i = 0; i < word.len; i++) {
+        char before = quote;
+
+        quote = quote_after(quote, word.text[i]);
+        if (quote != before)
+            continue;
+        if (name[0] != '\0' && strncmp(word.text + i, "%n", 2) == 0) {
+            to = stpcpy(to, name);
+            i++;
+        } else {
+            *to++ = word.text[i];
+        }
+    }
+    *to = '\0';
+    return to + 1;
+}
+
+char **command_line_split(const char *line, const char *name)
+{
+    struct span rest = {line, strlen(line)};
+    size_t most = rest.len / 2 + 2; /* words and the NULL, or marks */
+    char **words = (char **)calloc(
+        1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);
+
+    if (words == NULL)
+        return NULL;
+    char *text = (char *)(words + most);
+    struct span word;
+    for (size_t i = 0; (word = next_word(&rest)).len > 0; i++) {
+        words[i] = text;
+        text = copy_word(text, word, name);
+    }
+    return words;
+}

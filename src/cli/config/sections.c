@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: MIT */
+/* See sections.h.  A new key is a field in its struct and a row here. */
+#include "config/sections.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "text.h"
+
+#define COUNT(rows) ((int)(sizeof(rows) / sizeof((rows)[0])))
+#define IS_TEXT(field) _Generic((field), const char * : 1, uint32_t : 0)
+#define ROW(...) \
+    { \
+        __VA_ARGS__ \
+    }
+/* The last arguments are min, max, default, unit and help. */
+#define KEY(kind, name, field, ...) \
+    ROW(#kind, name, IS_TEXT(((struct kind##_keys *)0)->field), \
+        offsetof(struct kind##_keys, field), __VA_ARGS__)
+
+static const struct option_row consumer_rows[] = {
+    KEY(consumer, "filter", filter, 1, 65535, "", "",
+        "required: topic filter of the consumer's commands"),
+    KEY(consumer, "exec", exec, 1, 4095, "", "",
+        "program and arguments to run for each command; unset: applications "
+        "pull the commands"),
+    KEY(consumer, "exec_timeout_ms", exec_timeout_ms, 10, 86400000, "30000",
+        "ms", "kill the program after this long, and retry the command"),
+    KEY(consumer, "exec_max_output", exec_max_output, 1, 16777216, "65536",
+        "bytes",
+        "kill a program that prints more, and dead-letter the command"),
+    KEY(consumer, "reply_content_type", reply_content_type, 1, 255, "", "",
+        "MIME type of the program's replies"),
+    KEY(consumer, "version_gap", versions.gap, 1, 16, "", "",
+        "overrides option version_gap"),
+    KEY(consumer, "version_repeat", versions.repeat, 1, 16, "", "",
+        "overrides option version_repeat"),
+    KEY(consumer, "version_back", versions.back, 1, 16, "", "",
+        "overrides option version_back"),
+};
+_Static_assert(COUNT(consumer_rows) <= SECTION_KEYS_MOST, "too many keys");
+
+const struct section_kind section_kinds[SECTION_TYPES] = {
+    [SECTION_CONSUMER] = {"consumer", consumer_rows, COUNT(consumer_rows), 1},
+};
+
+int section_header_read(struct span header, struct span *name_out)
+{
+    size_t len = 0;
+
+    while (len < header.len &&
+           text_blanks(header.text + len, header.len - len) == 0)
+        len++;
+    size_t start = len + text_blanks(header.text + len, header.len - len);
+    struct span name = {header.text + start, header.len - start};
+
+    if (name.len >= 2 && strchr("\"'", name.text[0]) != NULL &&
+        name.text[name.len - 1] == name.text[0])
+        name = (struct span){name.text + 1, name.len - 2};
+    *name_out = name;
+    for (int type = 0; type < SECTION_TYPES; type++)
+        if (span_is((struct span){header.text, len}, section_kinds[type].name))
+            return type;
+    return -1;
+}
+
+int section_is_filter(const char *filter)
+{
+    for (const char *at = filter; (at = strpbrk(at, "+#")) != NULL; at++)
+        if ((at > filter && at[-1] != '/') ||
+            (at[1] != '\0' && (at[0] == '#' || at[1] != '/')))
+            return 0;
+    return filter[0] != '\0';
+}
+
+void sections_print(void)
+{
+    for (int type = 0; type < SECTION_TYPES; type++) {
+        (void)putchar('\n');
+        options_print_rows(
+            section_kinds[type].rows, section_kinds[type].row_count);
+    }
+}

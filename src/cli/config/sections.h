@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+/* Sections with a name, such as [consumer valve].  A file may have many of each
+ * kind, and each kind has its own table of keys. */
+#ifndef POSTBAG_CLI_SECTIONS_H
+#define POSTBAG_CLI_SECTIONS_H
+
+#include "config/ini_line.h"
+#include "config/options.h"
+#include "postbag/inbox.h"
+
+enum {
+    SECTIONS_MOST = 64,
+    SECTION_KEYS_MOST = 32,
+    SECTION_NAME_MAX = 64,
+    SECTION_TEXT_BYTES = 128 * 1024 /* for the values of all sections */
+};
+
+enum { EXEC_TIMEOUT_MS = 30000, EXEC_MAX_OUTPUT = 65536 };
+
+/* In the structs of keys, NULL and 0 mean "not given". */
+struct consumer_keys {
+    const char *filter;
+    const char *exec; /* see command_line.h */
+    uint32_t exec_timeout_ms, exec_max_output;
+    const char *reply_content_type;
+    struct postbag_version_rules versions;
+};
+
+/* Indexes of section_kinds. */
+enum section_type { SECTION_CONSUMER, SECTION_TYPES };
+
+struct section_kind {
+    const char *name;
+    const struct option_row *rows; /* with offsets into section.keys */
+    int row_count;
+    int required_count; /* so many of the first rows */
+};
+
+extern const struct section_kind section_kinds[SECTION_TYPES];
+
+struct section {
+    enum section_type type;
+    char name[SECTION_NAME_MAX + 1];
+    int line;
+    int lines[SECTION_KEYS_MOST]; /* where each key stands; 0: nowhere */
+    union {
+        struct consumer_keys consumer;
+    } keys;
+};
+
+/* Read the text between the brackets as "KIND NAME".  Returns an enum
+ * section_type, or -1 for any other section.  The name may be empty. */
+int section_header_read(struct span header, struct span *name_out);
+
+/* Is it a valid MQTT topic filter (MQTT 5, 4.7.1)? */
+int section_is_filter(const char *filter);
+
+/* The tables in Markdown, as options_print. */
+void sections_print(void);
+
+#endif
