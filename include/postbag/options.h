@@ -208,6 +208,9 @@
     X(U32, inbox_loop_limit, 128, 1, 4000000000, "steps", \
         "dead-letter a command as a feedback loop after handler output has " \
         "come back as a command this many times in a chain; a step that " \
-        "repeats topic and payload counts as 8")
+        "repeats topic and payload counts as 8") \
+    X(U32, single_connection, 0, 0, 1, "", \
+        "1: receive commands on the connection that sends messages; 0: only " \
+        "if the profile allows a device one connection")
 
 #endif

@@ -293,7 +293,8 @@ struct postbag_config {
     const struct postbag_port *port;     /**< borrowed until postbag_close() */
     struct postbag_transport *transport; /**< sends messages; taken */
     /** Receives commands; taken; NULL: no commands.  It has its own connection
-        and client ID, so a command that cannot be stored never stops sends. */
+        and client ID.  With option single_connection it is not needed, and is
+        not used. */
     struct postbag_transport *inbound;
     /** May be NULL.  Called on any thread; must not call Postbag.  The line is
         borrowed for the call. */

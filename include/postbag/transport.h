@@ -114,6 +114,7 @@ struct postbag_subscription {
         granted QoS, 0x80 or more for a refusal, 0 for an UNSUBACK of 3.1.1. */
     int reason;
     void *transport_data; /**< for the transport's own use */
+    unsigned qos0;        /**< 1: SUBSCRIBE with QoS 0 instead */
     /** 1: on MQTT 5, ask for RETAIN as published, and for the retained messages
         only if the subscription is new. */
     unsigned is_bridge;
@@ -180,6 +181,14 @@ struct postbag_transport_ops {
     /** Return the Session Expiry Interval in seconds: from CONNACK, else as
         requested.  Called after up, for MQTT 5. */
     uint32_t (*session_expiry)(struct postbag_transport *t);
+    /** Only called in arrived, for QoS 1.  Return 1 if the connection will stay
+        open without a PUBACK for this message, although arrived returns
+        POSTBAG_OK.  After 0, arrived returns an error. */
+    int (*withhold_puback)(struct postbag_transport *t);
+    /** Return 1 if t and other, which has the same ops, connect to different
+        brokers or log in as different devices. */
+    int (*is_other_device)(const struct postbag_transport *t,
+        const struct postbag_transport *other);
 };
 
 /** The first member of every implementation's own struct. */
@@ -198,8 +207,8 @@ struct postbag_transport {
  * drop a message without saying which one broke a rule, so Postbag checks them
  * in advance (docs/brokers.md):
  * - Every writer checks topic, size and RETAIN at the put.
- * - postbag_open() checks the window and the number of connections, and has the
- *   transport check keep alive, MQTT version and client ID.
+ * - postbag_open() checks the window, and has the transport check keep alive,
+ *   MQTT version and client ID.
  * - Before a send, the engine checks the bytes in flight, and the topic, size
  *   and RETAIN of messages that were queued before the profile was set.
  */
@@ -219,7 +228,7 @@ struct postbag_profile {
     uint32_t max_keepalive_s;
     uint32_t max_client_id;  /**< bytes */
     unsigned no_mqtt5;       /**< 1: MQTT 3.1.1 only */
-    unsigned one_connection; /**< 1: one per device, so no inbound transport */
+    unsigned one_connection; /**< 1: implies option single_connection */
 };
 
 /* ---- Helpers: any thread, never blocking ------------------------------- */

@@ -244,8 +244,9 @@ static int send_request(
         r.onFailure = on_refused;
     }
     return postbag__paho_error(
-        request->unsubscribe ? MQTTAsync_unsubscribe(t->handle, filter, &r)
-                             : MQTTAsync_subscribe(t->handle, filter, 1, &r));
+        request->unsubscribe
+            ? MQTTAsync_unsubscribe(t->handle, filter, &r)
+            : MQTTAsync_subscribe(t->handle, filter, !request->qos0, &r));
 }
 
 int postbag__paho_subscribe(

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/connection.h"
 
+#include "base/abi.h"
+#include "base/topicfilter.h"
 #include "base/utf8.h"
 
 enum {
     NO_MATCHING_SUBSCRIBERS = 0x10,
+    FIRST_ERROR = 0x80,
+    UNANSWERED_MAX = 3,
     RECEIVE_MAX = 16, /* bounds the burst of a redelivery */
     PACKET_HEADROOM = 4 << 20
 };
@@ -89,10 +93,19 @@ static int on_arrived(
     void *arg, uint32_t generation, const struct postbag_frame *f)
 {
     struct connection *c = arg;
-    int err = c->receive != NULL ? c->receive(c->receive_arg, generation, f)
-                                 : postbag__connection_drop(c, f, "");
+    const struct listener *l = &c->listener;
+    int err = POSTBAG_OK;
 
-    if (err == POSTBAG_OK)
+    if (l->deliver != NULL &&
+        postbag__filter_matches(l->request.filter, f->topic))
+        l->deliver(l->arg, f);
+    else if (c->receive != NULL)
+        err = c->receive(c->receive_arg, generation, f);
+    else
+        err = postbag__connection_drop(c, f, "");
+    if (err != POSTBAG_OK)
+        c->refused_generation = generation;
+    else
         postbag__link_note_arrived(&c->link);
     return err;
 }
@@ -151,6 +164,76 @@ void postbag__connection_attach_inbound(
     c->receive_arg = arg;
     c->link.options.session_expiry_s = c->ctx->config->session_expiry_s;
     c->link.options.receive_max = RECEIVE_MAX;
+}
+
+/* ---- the listener ---- */
+
+void postbag__connection_listen(struct connection *c, const char *filter,
+    connection_listener *deliver, void *arg)
+{
+    /* With QoS 1 its messages would queue in a persistent session, and would
+       wait behind a command that cannot be stored. */
+    c->listener = (struct listener){.deliver = deliver,
+        .arg = arg,
+        .request = {.filter = filter, .qos0 = 1}};
+}
+
+static void log_refusal(const struct connection *c, const char *why)
+{
+    postbag__log(c->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_EREFUSED,
+        "%s link: the broker refused the subscription to %s: %s",
+        c->link.options.name, c->listener.request.filter, why);
+}
+
+/* A broker may refuse a filter by disconnecting.  So that messages still leave,
+ * a connection does without it after several such failures. */
+static void request(struct connection *c, int64_t now_us)
+{
+    struct listener *l = &c->listener;
+
+    l->generation = c->link.generation;
+    l->is_pending = ++l->unanswered <= UNANSWERED_MAX;
+    if (!l->is_pending) {
+        l->request.reason = FIRST_ERROR;
+        log_refusal(c, "it repeatedly did not answer");
+    } else if (POSTBAG__TRANSPORT_HAS(
+                   c->link.transport->ops, update_subscriptions)) {
+        l->request.reason = POSTBAG_UNANSWERED;
+        postbag__link_update(&c->link, now_us, &l->request, 1);
+    } else { /* here a refusal ends the connection */
+        postbag__link_subscribe(&c->link, now_us, &l->request.filter, 1);
+        l->request.reason = 0;
+    }
+}
+
+void postbag__connection_subscribe(struct connection *c, int64_t now_us)
+{
+    struct listener *l = &c->listener;
+
+    if (l->deliver == NULL || !postbag__link_may_send(&c->link))
+        return;
+    if (l->generation != c->link.generation)
+        request(c, now_us);
+    else if (l->is_pending && l->request.reason >= FIRST_ERROR)
+        log_refusal(c, postbag_reason_text(l->request.reason, 0));
+    if (postbag__link_may_send(&c->link)) {
+        l->is_pending = 0;
+        l->unanswered = 0;
+    }
+}
+
+int postbag__connection_is_listening(const struct connection *c)
+{
+    const struct listener *l = &c->listener;
+
+    return c->link.state == LINK_UP && l->generation == c->link.generation &&
+           !l->is_pending && l->request.reason < FIRST_ERROR;
+}
+
+void postbag__connection_listen_again(struct connection *c)
+{
+    if (!c->listener.is_pending && !postbag__connection_is_listening(c))
+        c->listener.generation = 0;
 }
 
 const char *postbag__connection_state(const struct connection *c)

@@ -2,7 +2,7 @@
 /*
  * One broker connection: a link and the transport's callbacks.  The callbacks
  * run on the transport's threads and pass each event to the direction that is
- * attached for it.
+ * attached for it.  With a single connection, both directions are attached.
  */
 #ifndef POSTBAG_SRC_CONNECTION_H
 #define POSTBAG_SRC_CONNECTION_H
@@ -15,6 +15,19 @@
 typedef int connection_receiver(
     void *arg, uint32_t generation, const struct postbag_frame *f);
 
+/* Runs on the transport's thread.  Must not block or use the database. */
+typedef void connection_listener(void *arg, const struct postbag_frame *f);
+
+/* A subscription whose messages are not commands and are not stored. */
+struct listener {
+    connection_listener *deliver; /* NULL: there is none */
+    void *arg;
+    struct postbag_subscription request;
+    uint32_t generation; /* of the connection that was last asked */
+    unsigned unanswered; /* requests in a row */
+    int is_pending;
+};
+
 struct connection {
     const struct engine_context *ctx;
     struct link link;
@@ -22,6 +35,10 @@ struct connection {
     struct mailbox *results;      /* NULL: nothing is published here */
     connection_receiver *receive; /* NULL: no command is accepted here */
     void *receive_arg;
+    struct listener listener;
+    enum link_change change; /* what this step did to the link */
+    /* the last connection on which a command could not be stored */
+    atomic_uint refused_generation;
 };
 
 /* transport may be NULL.  max_payload is the database's. */
@@ -34,6 +51,16 @@ void postbag__connection_attach_outbound(struct connection *c,
 /* Ask for a persistent session, and pass incoming messages to `receive`. */
 void postbag__connection_attach_inbound(
     struct connection *c, connection_receiver *receive, void *arg);
+/* Subscribe to `filter`, which is borrowed, on every connection, and pass its
+ * messages to `deliver`.  Call before the link starts. */
+void postbag__connection_listen(struct connection *c, const char *filter,
+    connection_listener *deliver, void *arg);
+/* Send that SUBSCRIBE if it is due.  Call after both directions were polled. */
+void postbag__connection_subscribe(struct connection *c, int64_t now_us);
+/* The link is up, and the broker has granted the listener's filter. */
+int postbag__connection_is_listening(const struct connection *c);
+/* If the broker refused the filter, ask once more in the next step. */
+void postbag__connection_listen_again(struct connection *c);
 /* Count and log a message that nobody wants; advice ends the log line.  Returns
  * OK: refusing it would end the connection and interrupt other work. */
 int postbag__connection_drop(

@@ -61,18 +61,20 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
         .link = &e->out.link,
         .profile = e->settings.profile};
     uint32_t max_payload = e->settings.max_payload;
+    int is_single = e->settings.is_single;
     int err;
 
     postbag__connection_init(
         &e->out, &e->ctx, "outbound", c->transport, max_payload);
     postbag__connection_init(
-        &e->in, &e->ctx, "inbound", c->inbound, max_payload);
+        &e->in, &e->ctx, "inbound", is_single ? NULL : c->inbound, max_payload);
     err = postbag__sender_open(&e->sender, &setup);
     if (err == POSTBAG_OK)
         err =
             postbag__outbound_open(&e->outbound, &e->ctx, &e->out, &e->sender);
     if (err == POSTBAG_OK)
-        err = postbag__inbound_open(&e->inbound, &e->ctx, &e->in, consumers);
+        err = postbag__inbound_open(
+            &e->inbound, &e->ctx, is_single ? &e->out : &e->in, consumers);
     return err;
 }
 
@@ -315,6 +317,7 @@ static int poll_links(struct engine *e, int64_t now_us)
     assert(!postbag__in_transaction(&e->db));
     postbag__worst_note(&worst, postbag__outbound_poll(&e->outbound, now_us));
     postbag__inbound_poll(&e->inbound, now_us);
+    postbag__connection_subscribe(&e->out, now_us);
     return postbag__worst(&worst);
 }
 

@@ -117,10 +117,8 @@ void postbag__health_settle(
 
 static int is_on(const struct health *h)
 {
-    const struct link *l = h->link;
-
-    return h->ctx->config->health_topic[0] != '\0' && l->state == LINK_UP &&
-           !l->is_leaving;
+    return h->ctx->config->health_topic[0] != '\0' &&
+           postbag__link_may_send(h->link);
 }
 
 static int is_same(const struct health_news *a, const struct health_news *b)

@@ -43,9 +43,8 @@ int postbag__inbound_open(struct inbound *in, const struct engine_context *ctx,
     in->session.lease = ctx->lease;
     in->session.meter = &ctx->shared->meter;
     in->session.consumers = consumers;
-    if (ctx->config->inbound == NULL)
+    if (connection->link.transport == NULL)
         return POSTBAG_OK;
-    postbag__connection_attach_inbound(connection, receive, in);
     err = postbag__qos0_open(
         &in->qos0, ctx->shared, ctx->log, ctx->config->inbox_accept_ms);
     if (err != POSTBAG_OK)
@@ -86,8 +85,10 @@ int postbag__inbound_prepare(struct inbound *in, uint32_t max_payload)
             in->ctx->log, POSTBAG_LOG_ERROR, "prepare for commands", &why);
         postbag__worker_pool_close(in->workers);
         in->workers = NULL;
+        return err;
     }
-    return err;
+    postbag__connection_attach_inbound(in->connection, receive, in);
+    return POSTBAG_OK;
 }
 
 void postbag__inbound_close(struct inbound *in)
@@ -108,6 +109,11 @@ void postbag__inbound_poll(struct inbound *in, int64_t now_us)
 {
     struct link *l = &in->connection->link;
 
+    if (in->connection->results != NULL) { /* outbound has stepped the link */
+        if (in->receiver != NULL)
+            postbag__session_step(&in->session, in->connection->change, now_us);
+        return;
+    }
     postbag__session_step(&in->session, postbag__link_step(l, now_us), now_us);
     if (l->is_leaving) /* no PUBACK to wait for */
         postbag__link_leave(l, now_us);
@@ -145,8 +151,10 @@ void postbag__inbound_report(const struct inbound *in, struct live_facts *facts)
     facts->inbound_error = s->down_us == 0 ? "" : l->error;
     facts->inbound_down_ms = s->down_us / 1000;
     facts->session_expiry_s = s->has_expiry ? s->granted_s : -1;
-    if (in->receiver == NULL)
+    if (in->receiver == NULL) {
+        facts->inbound = "off";
         return;
+    }
     postbag__receiver_counts(in->receiver, &counts);
     set_metric(&m->accepted, counts.accepted);
     set_metric(&m->duplicates, counts.duplicates);

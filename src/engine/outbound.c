@@ -74,8 +74,11 @@ static int end_connection(
     uint32_t in_flight = postbag__sender_status(o->sender).in_flight;
     int err = record_results(o, now_us, 1);
 
+    o->is_up = 0;
     if (o->health.cut == l->generation)
         end = SUSPICION_NO_ROWS; /* the health message may be the cause */
+    if (l->suback_us != 0 || o->connection->refused_generation == l->generation)
+        end = SUSPICION_NO_ROWS; /* or a filter, or a command */
     if (end == SUSPICION_BLAME && in_flight > 0)
         postbag__log(o->ctx->log, POSTBAG_LOG_WARNING, l->error_code,
             "the reason may be one of the %lu messages in flight",
@@ -108,7 +111,9 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
     int end_err = POSTBAG_OK;
     enum suspicion_end end;
 
-    if (why != NULL) {
+    if (o->is_up && l->state != LINK_UP) { /* a SUBSCRIBE could not be sent */
+        end = SUSPICION_NO_ROWS;
+    } else if (why != NULL) {
         end = sender.has_id_conflict ? SUSPICION_NO_ROWS : SUSPICION_SILENCE;
         postbag__link_fail(l, now_us, why);
     } else {
@@ -121,8 +126,11 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
         end = SUSPICION_NO_ROWS;
         change = LINK_WENT_DOWN;
     }
-    if (change == LINK_CAME_UP)
+    o->connection->change = change;
+    if (change == LINK_CAME_UP) {
+        o->is_up = 1;
         postbag__sender_link_up(o->sender, now_us);
+    }
     if (change == LINK_WENT_DOWN)
         end_err = end_connection(o, now_us, end);
     return err == POSTBAG_OK ? end_err : err;

@@ -19,6 +19,7 @@ struct outbound {
     struct mailbox results;
     struct settled result; /* taken from results ... */
     int is_result_pending; /* ... but not yet recorded in the database */
+    int is_up;             /* as the sender was last told */
 };
 
 /* *o must be all zeros.  Close after a failure too. */

@@ -87,7 +87,7 @@ static int add_consumer(struct postbag *p, const struct consumer *one)
     struct postbag_fault why;
     int err;
 
-    if (p->is_prepared || p->config.inbound == NULL)
+    if (p->is_prepared || p->engine.inbound.connection->link.transport == NULL)
         return POSTBAG_ESTATE;
     err = postbag__consumers_add(&p->consumers, one, &why);
     if (err != POSTBAG_OK)

@@ -38,7 +38,8 @@ static int check_inbox(
     int err = postbag__identity_check_options(
         c->identity, c->no_identity, &ctx->db->fault);
 
-    if (c->inbound != NULL && c->inbox_keep_s < c->session_expiry_s)
+    if ((c->inbound != NULL || c->single_connection) &&
+        c->inbox_keep_s < c->session_expiry_s)
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "inbox_keep_s (%lu) is less than session_expiry_s (%lu): a command"
             " that is redelivered after a longer outage is handled twice",
@@ -61,11 +62,6 @@ static int check_profile_limits(
             "option window is %lu; profile %s: at most %lu messages without"
             " PUBACK",
             (unsigned long)c->window, p->name, (unsigned long)p->max_inflight);
-    if (p->one_connection && c->inbound != NULL)
-        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
-            "profile %s: one connection per device, so option inbound cannot be"
-            " used",
-            p->name);
     return POSTBAG_OK;
 }
 
@@ -126,30 +122,46 @@ static int check_health(
         &ctx->db->fault, POSTBAG_EINVAL, "option health_topic: %s", why.text);
 }
 
-static int check_profile(
-    const struct engine_context *ctx, const struct postbag_profile *p)
+/* A device may send to a cloud service and take commands from elsewhere. */
+static int has_two_devices(const struct postbag_config *c)
 {
+    const struct postbag_transport_ops *ops = c->transport->ops;
+
+    return c->inbound != NULL && c->inbound->ops == ops &&
+           POSTBAG__TRANSPORT_HAS(ops, is_other_device) &&
+           ops->is_other_device(c->transport, c->inbound);
+}
+
+static int check_profile(struct settings *s)
+{
+    const struct engine_context *ctx = s->ctx;
+    const struct postbag_profile *p = s->profile;
     int err = check_profile_limits(ctx, p);
 
+    if (p->one_connection && !has_two_devices(ctx->config))
+        s->is_single = 1;
     if (err == POSTBAG_OK)
         err = check_health(ctx, p);
     if (err == POSTBAG_OK)
         err = check_transport(ctx, ctx->config->transport, p);
-    return err == POSTBAG_OK ? check_transport(ctx, ctx->config->inbound, p)
-                             : err;
+    if (err == POSTBAG_OK && !s->is_single)
+        err = check_transport(ctx, ctx->config->inbound, p);
+    return err;
 }
 
 static int check_broker_options(struct settings *s)
 {
     const struct engine_context *ctx = s->ctx;
-    int err = check_client_ids(ctx);
+    int err = POSTBAG_OK;
 
     log_transport_warning(ctx);
-    if (err != POSTBAG_OK || ctx->config->profile[0] == '\0')
-        return err;
-    err = postbag__profile_named(
-        ctx->config->profile, &s->profile, &ctx->db->fault);
-    return err == POSTBAG_OK ? check_profile(ctx, s->profile) : err;
+    s->is_single = ctx->config->single_connection != 0;
+    if (ctx->config->profile[0] != '\0')
+        err = postbag__profile_named(
+            ctx->config->profile, &s->profile, &ctx->db->fault);
+    if (err == POSTBAG_OK && s->profile != NULL)
+        err = check_profile(s);
+    return err == POSTBAG_OK && !s->is_single ? check_client_ids(ctx) : err;
 }
 
 static int check_overflow(const struct engine_context *ctx)
@@ -301,7 +313,7 @@ static int store_profile(struct settings *s)
     if (s->profile != NULL)
         return postbag__profile_set(ctx->db, ctx->config->dest, s->profile);
     err = postbag__profile_read(ctx->db, ctx->config->dest, &s->profile);
-    return err == POSTBAG_OK ? check_profile(ctx, s->profile) : err;
+    return err == POSTBAG_OK ? check_profile(s) : err;
 }
 
 int postbag__settings_store(struct settings *s)

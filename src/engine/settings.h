@@ -16,6 +16,7 @@ struct settings {
     const struct postbag_profile *profile; /* the option's or the stored one */
     struct order_rules order; /* for consumers without their own rules */
     uint32_t max_payload;     /* the database's */
+    int is_single;            /* config.transport also receives commands */
 };
 
 /* Check what a range cannot express.  Touches no storage. */

@@ -391,7 +391,7 @@ void postbag__session_step(
         take_answers(s, now_us);
     if (change == LINK_CAME_UP)
         begin_connection(s, now_us);
-    else if (is_up && s->pending == 0 && s->retry_us != 0 &&
+    else if (is_up && l->suback_us == 0 && s->retry_us != 0 &&
              now_us >= s->retry_us)
         request_refused(s, now_us);
     if (s->save_us != 0 && now_us >= s->save_us)
@@ -408,8 +408,8 @@ int64_t postbag__session_deadline(const struct session *s)
 
     if (s->save_us != 0 && s->save_us < at_us)
         at_us = s->save_us;
-    if (s->link->state == LINK_UP && s->pending == 0 && s->retry_us != 0 &&
-        s->retry_us < at_us)
+    if (s->link->state == LINK_UP && s->link->suback_us == 0 &&
+        s->retry_us != 0 && s->retry_us < at_us)
         return s->retry_us;
     return at_us;
 }

@@ -106,6 +106,13 @@ void postbag__link_update(struct link *l, int64_t now_us,
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 
+/* Messages wait for a pending SUBACK.  A broker may disconnect over a filter or
+ * over a message, and this way it is clear which. */
+static inline int postbag__link_may_send(const struct link *l)
+{
+    return l->state == LINK_UP && !l->is_leaving && l->suback_us == 0;
+}
+
 /* Events, any thread. */
 void postbag__link_note_up(
     struct link *l, uint32_t generation, const struct postbag_link *info);

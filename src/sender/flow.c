@@ -72,14 +72,9 @@ void postbag__flow_link_down(struct flow *f)
 
 /* ---- sending ---- */
 
-static int is_up(const struct link *link)
-{
-    return link->state == LINK_UP && !link->is_leaving;
-}
-
 int postbag__flow_begin(struct flow *f, int64_t now_us)
 {
-    if (!is_up(f->ctx->link) || now_us < f->retry_us ||
+    if (!postbag__link_may_send(f->ctx->link) || now_us < f->retry_us ||
         now_us < f->throttled_us)
         return 0;
     f->has_more = 0;
@@ -319,7 +314,7 @@ int64_t postbag__flow_deadline(
     int64_t not_before = later(f->retry_us, f->throttled_us);
     int64_t at = INT64_MAX;
 
-    if (!is_up(f->ctx->link))
+    if (!postbag__link_may_send(f->ctx->link))
         return at;
     if (f->window.used > 0)
         at = postbag__ack_timeout_deadline(

@@ -67,22 +67,21 @@ static void test_engine_profile_defaults_suit_every_profile(void **state)
     }
 }
 
-static void test_engine_profile_commands_on_one_connection_are_refused(
+static void test_engine_profile_with_one_connection_leaves_inbound_unused(
     void **state)
 {
     struct bench *b = *state;
-    struct postbag_fault why;
     struct fake_transport *inbound = fake_transport_new();
     unsigned destroyed = 0;
 
     inbound->destroyed = &destroyed;
     b->r.options.profile = "iothub";
     b->r.options.inbound = &inbound->base;
-    assert_int_equal(relay_cannot_open(&b->r, &why), POSTBAG_EINVAL);
-    assert_has(why.text, "profile iothub: one connection per device");
-    assert_int_equal(destroyed, 1);
-    b->r.options.inbound = NULL;
     (void)bench_up(b);
+    assert_ptr_equal(b->r.e.inbound.connection, &b->r.e.out);
+    assert_null(b->r.e.in.link.transport);
+    close_for_another(b);
+    assert_int_equal(destroyed, 1);
 }
 
 static void test_engine_profile_asks_each_transport(void **state)
@@ -168,7 +167,7 @@ int main(void)
         BENCH(test_engine_profile_unknown_lists_those_there_are),
         BENCH(test_engine_profile_window_above_the_profile_is_refused),
         BENCH(test_engine_profile_defaults_suit_every_profile),
-        BENCH(test_engine_profile_commands_on_one_connection_are_refused),
+        BENCH(test_engine_profile_with_one_connection_leaves_inbound_unused),
         BENCH(test_engine_profile_asks_each_transport),
         BENCH(test_engine_profile_two_of_one_client_are_refused),
         BENCH(test_engine_profile_with_an_older_transport_asks_nothing),
