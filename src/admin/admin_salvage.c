@@ -12,6 +12,7 @@
 #include "base/side_file.h"
 #include "postbag/admin.h"
 #include "recovery/salvage.h"
+#include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
 /* Can it be read at all?  In a transaction, so that it stays as it is.  Of our
@@ -53,7 +54,9 @@ static int refuse_other_version(struct db *db)
     int64_t was_updated;
 
     if (postbag__schema_read(db, &found) != POSTBAG_OK || found.version < 1 ||
-        found.version == found.known)
+        found.version == found.known ||
+        (found.version == POSTBAG__SCHEMA_RECEIPTS &&
+            postbag__has_receipts(db)))
         return POSTBAG_OK;
     if (found.version > found.known &&
         postbag__query_i64(db,

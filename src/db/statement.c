@@ -252,6 +252,12 @@ int postbag__exec_all(struct db *db, const char *const *sql, size_t count)
     return err;
 }
 
+int postbag__has_column(struct db *db, const char *table, const char *column)
+{
+    return sqlite3_table_column_metadata(db->handle, "main", table, column,
+               NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
+}
+
 int64_t postbag__changes(struct db *db)
 {
     return sqlite3_changes(db->handle);

@@ -82,6 +82,8 @@ POSTBAG_CHECK int postbag__exec_all(
     struct db *db, const char *const *sql, size_t count);
 #define POSTBAG__EXEC_ALL(db, list) \
     postbag__exec_all(db, list, sizeof(list) / sizeof((list)[0]))
+/* By the schema of "main" as the last statement saw it. */
+int postbag__has_column(struct db *db, const char *table, const char *column);
 int64_t postbag__changes(struct db *db);
 int64_t postbag__last_rowid(struct db *db);
 

@@ -8,6 +8,7 @@
 #include "base/moment.h"
 #include "db/query.h"
 #include "outbox/held_store.h"
+#include "outbox/receipt_store.h"
 
 enum {
     GRACE_US = 60 * 1000 * 1000,
@@ -206,7 +207,8 @@ static int pass_rows(struct jump *j, int lane, int64_t upto)
     return err < 0 ? err : record(j);
 }
 
-/* The entry of outbox_acks lets the purge go on where rows are kept. */
+/* The entry of outbox_acks lets the purge go on where rows are kept.
+ * Unconfirmed rows would stop it, so they become dead letters first. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -215,13 +217,20 @@ static int jump_lane(struct jump *j, int lane)
 
     if (l->acked >= upto)
         return POSTBAG_OK;
-    if (j->rows == BATCH_ROWS) {
+    err = j->rows == BATCH_ROWS ? 1
+                                : postbag__receipt_abandon(j->d->db,
+                                      j->d->other, lane, j->now.wall_ms);
+    if (err == 1) {
+        j->rows = BATCH_ROWS;
         j->is_cut = 1;
         return POSTBAG_OK;
     }
-    err = pass_rows(j, lane, upto);
+    if (err == POSTBAG_OK)
+        err = pass_rows(j, lane, upto);
     if (err == POSTBAG_OK)
         err = postbag__outbox_save(&j->outbox, lane, l, l->acked);
+    if (err == POSTBAG_OK && postbag__has_receipts(j->d->db))
+        err = postbag__receipt_save(j->d->db, j->d->other, lane, l->acked);
     if (err == POSTBAG_OK)
         err = postbag__outbox_note_ack(&j->outbox, lane, l->acked, &j->now);
     return err;

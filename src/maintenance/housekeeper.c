@@ -477,7 +477,7 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
     h->purge_us = 0;
     if (h->purge.more)
         h->purge_us = now_us + BETWEEN_US;
-    else if (h->purge.keep_ms != 0)
+    else if (h->purge.keep_ms != 0 || h->purge.awaits_receipts)
         h->purge_us = now_us + AGEING_US;
     return POSTBAG_OK;
 }

@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "db/query.h"
 #include "outbox/oversize.h"
+#include "outbox/receipt_store.h"
 
 /* The columns that are needed after a row is removed or dead-lettered. */
 #define RETURNING_ROW \
@@ -359,6 +360,9 @@ int postbag__held_drop(
     err = count(h, &h->count_dropped, &h->remove);
     if (err == POSTBAG_OK)
         err = postbag__lost_note(h->lost, &lost, reason, wall_ms);
+    /* the trigger that keeps delivered rows has kept this one too */
+    if (err == POSTBAG_OK && postbag__has_receipts(h->db))
+        err = postbag__receipt_forget(h->db, h->dest, seq);
     if (err == POSTBAG_OK)
         return release_next(h, &h->remove);
     postbag__reset(&h->remove);

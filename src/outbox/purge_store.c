@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "db/query.h"
+#include "schema/receipt_schema.h"
 
 enum {
     LANES = 4,
@@ -98,6 +99,20 @@ static int find_expired(struct db *db, const struct purge *p, int lane,
         return err;
     err = run_for_i64(&s, limit);
     postbag__finalize(&s);
+    return err;
+}
+
+/* Lowers the limit to what every destination with receipts has confirmed. */
+static int keep_unconfirmed(
+    struct db *db, struct purge *p, int lane, int64_t *limit)
+{
+    int64_t wanted = *limit;
+    int err = POSTBAG__GET(db, limit,
+        "SELECT ifnull(min(confirmed), ?2) FROM outbox_receipt"
+        " WHERE lane = ?1 AND confirmed < ?2",
+        SQL_INT(lane), SQL_INT(wanted));
+
+    p->awaits_receipts |= wanted - *limit >= (int64_t)p->max_rows;
     return err;
 }
 
@@ -259,11 +274,15 @@ int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
     int64_t end = 0;
     int64_t limit;
     int err = find_end(db, &end);
+    int has_receipts = postbag__has_receipts(db);
 
+    p->awaits_receipts = 0;
     p->deleted = 0;
     p->more = 0;
     for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--) {
         err = find_limit(db, p, lane, now, &limit);
+        if (err == POSTBAG_OK && has_receipts)
+            err = keep_unconfirmed(db, p, lane, &limit);
         if (err == POSTBAG_OK)
             err = purge_lane(db, p, lane, limit < end ? limit : end);
     }

@@ -5,7 +5,8 @@
  * A row goes when every destination has settled it in its lane (cursors also
  * pass rows that are not theirs), but never the newest row, which marks the
  * end of the log, and never one above the newest outbox_sum, which the next
- * running total still has to count.  Held rows are copies and stay.
+ * running total still has to count.  Held rows are copies and stay.  With
+ * receipts, a row must also be confirmed.
  */
 #ifndef POSTBAG_SRC_PURGE_STORE_H
 #define POSTBAG_SRC_PURGE_STORE_H
@@ -26,7 +27,8 @@ struct purge {
     int64_t from[4];
     /* Result of the last call. */
     int64_t deleted;
-    int more; /* call again: perhaps there is more */
+    int more;            /* call again: perhaps there is more */
+    int awaits_receipts; /* call again later: many rows are unconfirmed */
 };
 
 /* One step, in a write transaction of the caller (NORMAL is enough: a purge

@@ -7,10 +7,13 @@
 #include "recovery/salvage.h"
 
 #include "base/error.h"
+#include "db/query.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
+#include "outbox/row.h"
 #include "recovery/salvage_ledger.h"
 #include "recovery/salvage_theirs.h"
+#include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
 /* ---- our triggers ---- */
@@ -71,6 +74,45 @@ static int copy_ours(struct salvage *s)
         err = postbag__salvage_copy(s, "inbox_key", NULL);
     return err == POSTBAG_OK ? postbag__salvage_copy(s, "inbox_sum", NULL)
                              : err;
+}
+
+/* ---- receipts ---- */
+
+/* The new database has schema 1, until a relay switches receipts on again.  So
+ * unconfirmed messages go back to pending or held, and are sent once more.  A
+ * cursor that is lost confirms nothing. */
+static int copy_receipts(struct salvage *s)
+{
+    int is_whole = 1;
+    int err;
+
+    if (!postbag__has_receipts(s->from))
+        return POSTBAG_OK;
+    err = postbag__receipt_schema_add(s->to);
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_copy(s, "outbox_receipt", &is_whole);
+    if (err == POSTBAG_OK)
+        err = postbag__salvage_copy(s, "outbox_owed", NULL);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__RUN(s->to,
+            "UPDATE outbox_cursor AS c SET acked = min(acked, ifnull((SELECT"
+            " confirmed FROM outbox_receipt WHERE dest = c.dest"
+            " AND lane = c.lane), acked * ?1))",
+            SQL_INT(is_whole));
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__exec(s->to,
+        "DELETE FROM outbox_receipt; UPDATE outbox_owed SET retain = 0;"
+        "INSERT OR IGNORE INTO outbox_held(dest, seq, state, replay,"
+        " " ROW_COLUMNS ") SELECT dest, seq, 'retry', 1, " ROW_COLUMNS
+        " FROM outbox_owed");
+}
+
+/* Only now, or they would be taken for the application's tables. */
+static int remove_receipts(struct salvage *s)
+{
+    return postbag__has_receipts(s->to) ? postbag__receipt_schema_remove(s->to)
+                                        : POSTBAG_OK;
 }
 
 /* ---- options ---- */
@@ -181,9 +223,9 @@ static int sweep(struct salvage *s)
 }
 
 static int (*const steps[])(struct salvage *s) = {open_lines, step_aside,
-    drop_triggers, copy_ours, postbag__salvage_ledger, restore_triggers,
-    postbag__salvage_note_lost, keep_stream, sweep, postbag__salvage_theirs,
-    look_at_options, set_max_payload};
+    drop_triggers, copy_ours, copy_receipts, postbag__salvage_ledger,
+    restore_triggers, postbag__salvage_note_lost, keep_stream, sweep,
+    postbag__salvage_theirs, remove_receipts, look_at_options, set_max_payload};
 
 static int copy_all(struct salvage *s)
 {

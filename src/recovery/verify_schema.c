@@ -12,6 +12,7 @@
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/room.h"
+#include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
 /* ---- the model ---- */
@@ -50,6 +51,8 @@ static int set_version(struct db *model, struct db *db, int *is_newer_out)
 
     if (err != POSTBAG_OK)
         return err;
+    if (found.version == POSTBAG__SCHEMA_RECEIPTS && postbag__has_receipts(db))
+        return of_model(model, db, postbag__receipt_schema_add(model));
     *is_newer_out = found.version > found.known;
     if (*is_newer_out || found.oldest <= 1)
         return POSTBAG_OK;

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: MIT */
+/* See receipt_schema.h.  The texts are part of the database format. */
+#include "schema/receipt_schema.h"
+
+#define MESSAGE(t) \
+    t "id, " t "topic, " t "payload, " t "key, " t "key_version, " t \
+      "type, " t "content_type, " t "headers, " t "priority, " t "retain, " t \
+      "ttl_ms, " t "coalesce, " t "created_ms, " t "boot, " t "mono_ms"
+
+/* clang-format off */
+static const char add[] =
+    "CREATE TABLE outbox_receipt( dest TEXT NOT NULL, lane INTEGER NOT NULL,"
+    " confirmed INTEGER NOT NULL, epoch INTEGER NOT NULL DEFAULT 0,"
+    " purge_upto INTEGER NOT NULL DEFAULT 0,"
+    " extra_rows INTEGER NOT NULL DEFAULT 0,"
+    " extra_bytes INTEGER NOT NULL DEFAULT 0,"
+    " paused INTEGER NOT NULL DEFAULT 0,"
+    " PRIMARY KEY(dest, lane)) STRICT, WITHOUT ROWID;"
+
+    "CREATE TABLE outbox_owed( dest TEXT NOT NULL, seq INTEGER NOT NULL,"
+    " attempts INTEGER NOT NULL, id BLOB NOT NULL, topic TEXT NOT NULL,"
+    " payload ANY NOT NULL, key TEXT, key_version INTEGER, type TEXT,"
+    " content_type TEXT, headers TEXT, priority INTEGER NOT NULL,"
+    " retain INTEGER NOT NULL, ttl_ms INTEGER, coalesce TEXT,"
+    " created_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
+    " PRIMARY KEY(dest, seq)) STRICT;"
+
+    /* The row is skipped silently, because after an error an older purge would
+       retry at every step.  That purge never comes back to the row, so
+       purge_upto leaves it to whoever saves the receipt. */
+    "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
+    " UPDATE outbox_receipt AS r SET purge_upto = max(purge_upto, OLD.seq)"
+    " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
+    " (SELECT acked FROM outbox_cursor WHERE dest = r.dest AND lane = r.lane);"
+    " SELECT RAISE(IGNORE) FROM outbox_receipt JOIN outbox_cursor"
+    " USING (dest, lane) WHERE lane = OLD.priority AND confirmed < OLD.seq"
+    " AND OLD.seq <= acked; END;"
+
+    "CREATE TRIGGER outbox_receipt_owe AFTER DELETE ON outbox_held"
+    " WHEN OLD.state <> 'dead' BEGIN"
+    " REPLACE INTO outbox_owed SELECT dest, OLD.seq, OLD.attempts + 1, "
+    MESSAGE("OLD.") " FROM outbox_receipt WHERE dest = OLD.dest AND lane = 0;"
+    " END;"
+
+    /* A relay without receipts has no window, and the limits do not count what
+       it has settled.  It is known by its epoch, and paused at the limits. */
+    "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
+    " BEGIN UPDATE outbox_receipt SET"
+    " extra_rows = extra_rows + NEW.settled_rows - OLD.settled_rows,"
+    " extra_bytes = extra_bytes + NEW.settled_bytes - OLD.settled_bytes"
+    " WHERE dest = NEW.dest AND lane = NEW.lane"
+    " AND epoch <> (SELECT epoch FROM outbox_dest WHERE name = NEW.dest); END;"
+
+    "CREATE TRIGGER outbox_receipt_pause AFTER UPDATE OF extra_rows"
+    " ON outbox_receipt WHEN NEW.extra_rows > OLD.extra_rows"
+    " AND NOT (SELECT paused FROM outbox_dest WHERE name = NEW.dest)"
+    " AND EXISTS (SELECT 1 FROM outbox_meta"
+    " WHERE key IN ('max_rows', 'max_bytes') AND value BETWEEN 1 AND"
+    " (SELECT sum(iif(key = 'max_rows', extra_rows, extra_bytes))"
+    " FROM outbox_receipt WHERE dest = NEW.dest)) BEGIN"
+    " UPDATE outbox_receipt SET paused = 1 WHERE dest = NEW.dest;"
+    " UPDATE outbox_dest SET paused = 1 WHERE name = NEW.dest; END;"
+
+    "CREATE TRIGGER outbox_receipt_gone AFTER DELETE ON outbox_dest BEGIN"
+    " DELETE FROM outbox_receipt WHERE dest = OLD.name;"
+    " DELETE FROM outbox_owed WHERE dest = OLD.name; END;"
+
+    "INSERT OR IGNORE INTO outbox_meta VALUES ('schema_oldest', 1);"
+    "UPDATE outbox_meta SET value = 2"
+    " WHERE key = 'schema_version' AND value = 1";
+/* clang-format on */
+
+static const char drop[] =
+    "DROP TRIGGER outbox_receipt_keep; DROP TRIGGER outbox_receipt_owe;"
+    "DROP TRIGGER outbox_receipt_extra; DROP TRIGGER outbox_receipt_gone;"
+    "DROP TABLE outbox_receipt; DROP TABLE outbox_owed;"
+    "UPDATE outbox_meta SET value = 1"
+    " WHERE key = 'schema_version' AND value = 2;"
+    "DELETE FROM outbox_meta WHERE key = 'schema_oldest' AND NOT EXISTS"
+    " (SELECT 1 FROM outbox_meta WHERE key = 'schema_filled')";
+
+/* By a column, since an application may have a table of this name. */
+int postbag__has_receipts(struct db *db)
+{
+    return postbag__has_column(db, "outbox_receipt", "purge_upto");
+}
+
+int postbag__receipt_schema_add(struct db *db)
+{
+    return postbag__exec(db, add);
+}
+
+int postbag__receipt_schema_remove(struct db *db)
+{
+    return postbag__exec(db, drop);
+}
