@@ -487,3 +487,17 @@ int postbag__paho_is_rival(
            strcmp(a->client_id, b->client_id) == 0 &&
            strcmp(a->uri, b->uri) == 0;
 }
+
+static int differ(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a != b : strcmp(a, b) != 0;
+}
+
+int postbag__paho_is_other_device(
+    const struct postbag_transport *base, const struct postbag_transport *other)
+{
+    const struct postbag_paho_config *a = &((const struct paho *)base)->config;
+    const struct postbag_paho_config *b = &((const struct paho *)other)->config;
+    return differ(a->uri, b->uri) || differ(a->username, b->username) ||
+           differ(a->cert_file, b->cert_file);
+}

@@ -215,6 +215,8 @@ static const struct postbag_transport_ops ops = {
     .update_subscriptions = postbag__paho_update_subscriptions,
     .arrived_qos = postbag__paho_arrived_qos,
     .session_expiry = postbag__paho_session_expiry,
+    .withhold_puback = postbag__paho_withhold_puback,
+    .is_other_device = postbag__paho_is_other_device,
 };
 
 int postbag_paho_new(struct postbag_transport **out,

@@ -96,6 +96,8 @@ struct paho {
     unsigned is_retain_refused;
     uint32_t session_expiry_s;         /* as granted; MQTT 5 */
     unsigned arrived_qos;              /* of the message being delivered */
+    unsigned arrived_id;               /* its packet ID */
+    int paho_fd;                       /* valid in Paho's callbacks */
     struct postbag_subscription plain; /* see receive.c */
     char *username, *password;         /* of the next CONNECT */
     struct tls *tls;                   /* NULL without TLS */
@@ -138,6 +140,8 @@ void postbag__paho_config_free(struct paho *t);
 int postbag__paho_check(struct postbag_transport *base,
     const struct postbag_profile *p, struct postbag_fault *why);
 int postbag__paho_is_rival(const struct postbag_transport *base,
+    const struct postbag_transport *other);
+int postbag__paho_is_other_device(const struct postbag_transport *base,
     const struct postbag_transport *other);
 
 /* target.c.  Choose the server of an attempt, then one of its addresses. */

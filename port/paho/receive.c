@@ -5,7 +5,8 @@
  * Paho sends the PUBACK when on_message has returned, whatever it returned.
  * So the event "arrived" has stored the message before that; and if it could
  * not, the socket is shut down first: the PUBACK cannot leave, the connection
- * dies, and the broker sends the message again on the next one.
+ * dies, and the broker sends the message again on the next one.  For a
+ * connection that must stay open, see workarounds/withhold.c.
  *
  * Once the socket is shut nothing more is handed up.  Paho may still find
  * messages in its buffers (or OpenSSL in its); they get no PUBACK either and
@@ -125,6 +126,7 @@ static int hand_up(
         take_property(&f, &x, &m->properties.array[i]);
     f.properties = x.users;
     t->arrived_qos = (unsigned)m->qos;
+    t->arrived_id = (unsigned)m->msgid;
     int err = t->up->arrived(t->up->ctx, t->generation, &f);
     free(x.block);
     return err;

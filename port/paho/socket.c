@@ -43,6 +43,7 @@ int postbag__paho_socket_adopt(struct paho *t, int fd)
     /* Otherwise a child process could keep the connection open after we exit.
        Until the CONNACK the descriptor is unknown and stays inheritable. */
     (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+    t->paho_fd = fd;
     fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0)
         return POSTBAG_EPROTO;

@@ -143,6 +143,7 @@ static void on_done(SSL *ssl, struct tls *s)
     SSL_get0_alpn_selected(ssl, &alpn, &alpn_len);
     postbag__paho_tls_write_guard(ssl);
     pthread_mutex_lock(&tls_lock);
+    s->ssl = ssl;
     s->server_end_s = end;
     s->is_alpn_missed = s->alpn_len > 0 && alpn_len == 0;
     pthread_mutex_unlock(&tls_lock);

@@ -49,3 +49,12 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t)
     (void)t;
     return 0;
 }
+
+int postbag__paho_tls_replace_write(
+    struct paho *t, const void *bytes, size_t len)
+{
+    (void)t;
+    (void)bytes;
+    (void)len;
+    return 0;
+}

@@ -32,6 +32,7 @@ struct tls {
     size_t psk_len;
 
     /* noticed in the handshake; these and owners are guarded by tls.c */
+    SSL *ssl; /* Paho's, for use in its callbacks */
     unsigned is_begun;
     unsigned is_alpn_missed;
     int64_t server_end_s;

@@ -37,7 +37,7 @@ struct connection {
     void *receive_arg;
     struct listener listener;
     enum link_change change; /* what this step did to the link */
-    /* the last connection on which a command could not be stored */
+    /* the last connection that was dropped to refuse a command */
     atomic_uint refused_generation;
 };
 

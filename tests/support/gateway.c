@@ -263,7 +263,9 @@ static void open_engine(struct gateway *g)
         die("transport: %s", why.text);
     if (g->own.deadly != NULL)
         deadly_make(g->engine.transport, g->own.deadly);
-    if (g->own.commands != NULL || g->own.pull != NULL) {
+    if (g->engine.single_connection) {
+        trouble_watch(g->engine.transport);
+    } else if (g->own.commands != NULL || g->own.pull != NULL) {
         if (postbag_paho_new(&g->engine.inbound, &in, &why) != POSTBAG_OK)
             die("inbound transport: %s", why.text);
         trouble_watch(g->engine.inbound);

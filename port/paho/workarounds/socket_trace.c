@@ -11,7 +11,8 @@
  * this thread thus belongs to the handle whose onSuccess is running.
  *
  * The trace level and callback are per process and cannot be read back, so the
- * application's own are lost.  Ours are set only while a transport connects.
+ * application's own are lost.  Ours are set only while a transport connects,
+ * and on a connection that has withheld a PUBACK (withhold.c).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -19,13 +20,14 @@
 #include "workarounds.h"
 
 static pthread_mutex_t trace_lock = PTHREAD_MUTEX_INITIALIZER;
-static unsigned tracing; /* transports that are connecting */
+static unsigned tracing; /* transports that need the trace */
 static _Thread_local int traced_fd = -1;
 
 /* Runs on any thread, with Paho's log mutex held; calls nothing of Paho. */
 static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
 {
     (void)level;
+    postbag__paho_withhold_end();
     const char *text = line != NULL ? strchr(line, ' ') : NULL;
     text = text != NULL ? strchr(text + 1, ' ') : NULL;
     if (text == NULL || text[1] < '0' || text[1] > '9')
@@ -37,8 +39,11 @@ static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
 void postbag__paho_trace_begin(struct paho *t)
 {
     pthread_mutex_lock(&t->lock);
+    unsigned was_traced = t->is_traced;
     t->is_traced = 1;
     pthread_mutex_unlock(&t->lock);
+    if (was_traced)
+        return;
     pthread_mutex_lock(&trace_lock);
     tracing++;
     MQTTAsync_setTraceCallback(on_trace);

@@ -7,9 +7,11 @@
  * after our handshake is done, with an alert, and hangs up.  If Paho saw its
  * CONNECT fail, it would give up without reading that alert.
  */
+#include <openssl/err.h>
 #include <sys/socket.h>
 
 #include "tls_state.h"
+#include "workarounds.h"
 
 /* NOLINTNEXTLINE(readability-function-size): the type is OpenSSL's */
 static long on_write(BIO *bio, int what, const char *data, size_t len, int i,
@@ -35,4 +37,39 @@ void postbag__paho_tls_write_guard(SSL *ssl)
        closes.  Truncation does no harm: MQTT packets state their length. */
     (void)SSL_set_options(ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
 #endif
+}
+
+/* NOLINTNEXTLINE(readability-function-size): the type is OpenSSL's */
+static long on_write_block(BIO *bio, int what, const char *data, size_t len,
+    int i, long l, int result, size_t *written)
+{
+    if (what != BIO_CB_WRITE)
+        return on_write(bio, what, data, len, i, l, result, written);
+    BIO_set_retry_write(bio);
+    return -1;
+}
+
+/*
+ * A write that would block stays in OpenSSL as an encrypted record.  The next
+ * write of that length counts as its retry: it sends the record, and its own
+ * bytes are never read.
+ *
+ * Ours fails if a write of Paho is unfinished, because the buffers differ.  It
+ * is not tried while a handshake message would take its place.
+ */
+int postbag__paho_tls_replace_write(
+    struct paho *t, const void *bytes, size_t len)
+{
+    SSL *ssl = t->tls->ssl;
+    if (!SSL_is_init_finished(ssl) || SSL_renegotiate_pending(ssl) ||
+        SSL_get_key_update_type(ssl) != SSL_KEY_UPDATE_NONE)
+        return 0;
+    ERR_clear_error();
+    (void)SSL_clear_mode(ssl, SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    BIO_set_callback_ex(SSL_get_wbio(ssl), on_write_block);
+    int error = SSL_get_error(ssl, SSL_write(ssl, bytes, (int)len));
+    BIO_set_callback_ex(SSL_get_wbio(ssl), on_write);
+    (void)SSL_set_mode(ssl, SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    ERR_clear_error();
+    return error == SSL_ERROR_WANT_WRITE && SSL_is_init_finished(ssl);
 }

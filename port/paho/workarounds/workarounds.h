@@ -82,6 +82,13 @@ void postbag__paho_trace_end(struct paho *t);
 void postbag__paho_tls_expect(struct paho *t);
 void postbag__paho_tls_forget(struct paho *t);
 
+/* withhold.c.  The trace calls end.  replace_write (tls_write_guard.c) returns
+   1 if Paho's next write, which must have this length, will send `bytes`. */
+int postbag__paho_withhold_puback(struct postbag_transport *base);
+void postbag__paho_withhold_end(void);
+int postbag__paho_tls_replace_write(
+    struct paho *t, const void *bytes, size_t len);
+
 /* write_guard.c.  Mark a socket as one that postbag_paho_writev protects. */
 void postbag__paho_write_guard_mark(int fd);
 const char *postbag__paho_write_guard_warning(struct postbag_transport *base);

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround for Paho 1.3.12 to 1.3.16: it writes the PUBACK as soon as its
+ * callback returns.  Shutting the socket down prevents that, but on a
+ * connection that also sends, the broker would repeat the command first thing
+ * after each reconnect, and no message would ever be acknowledged.
+ *
+ * So that write is replaced by two PINGREQs, which have the same length and
+ * keep Paho's idea of the keep alive right.  tls_write_guard.c does it for TLS.
+ *
+ * Without TLS, Paho's descriptor is pointed at a local socket.  Paho traces the
+ * PUBACK right after writing it.  If the local socket then holds exactly that
+ * packet, the descriptor is restored.  In any other case Paho reads an end of
+ * file and the connection ends, so the PUBACK never reaches the broker.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "workarounds.h"
+
+enum { PACKET_BYTES = 4, FRAME_HEADER = 2, MASK_BYTES = 4 };
+enum { FRAME_BYTES = FRAME_HEADER + MASK_BYTES + PACKET_BYTES };
+
+/* Two PINGREQs in a WebSocket frame whose mask changes nothing. */
+static const unsigned char pings[FRAME_BYTES] = {
+    0x82, 0x84, 0, 0, 0, 0, 0xc0, 0, 0xc0, 0};
+
+/* Of Paho's receiving thread, between the callback and the trace. */
+static _Thread_local struct diversion {
+    size_t len; /* of the expected write; 0: none */
+    unsigned packet_id;
+    int paho_fd, broker_fd, reader;
+    ino_t sink; /* what paho_fd was pointed at */
+} diversion;
+
+static const unsigned char *replacement(size_t len)
+{
+    return pings + FRAME_BYTES - len;
+}
+
+static ino_t socket_inode(int fd)
+{
+    struct stat s;
+    return fstat(fd, &s) == 0 && S_ISSOCK(s.st_mode) ? s.st_ino : 0;
+}
+
+static int has_only_puback(const struct diversion *d)
+{
+    const unsigned char puback[PACKET_BYTES] = {0x40, 2,
+        (unsigned char)(d->packet_id >> 8), (unsigned char)d->packet_id};
+    unsigned char bytes[FRAME_BYTES + 1];
+    unsigned char *packet = bytes + d->len - PACKET_BYTES;
+    if (recv(d->reader, bytes, sizeof(bytes), 0) != (ssize_t)d->len)
+        return 0;
+    for (size_t i = 0; d->len == FRAME_BYTES && i < MASK_BYTES; i++)
+        packet[i] ^= bytes[FRAME_HEADER + i];
+    return memcmp(packet, puback, PACKET_BYTES) == 0;
+}
+
+/* Once Paho has closed its descriptor, neither number is ours any more. */
+void postbag__paho_withhold_end(void)
+{
+    const struct diversion d = diversion;
+    if (d.len == 0)
+        return;
+    diversion.len = 0;
+    if (socket_inode(d.paho_fd) == d.sink && has_only_puback(&d) &&
+        send(d.broker_fd, replacement(d.len), d.len,
+            MSG_DONTWAIT | MSG_NOSIGNAL) == (ssize_t)d.len)
+        (void)dup3(d.broker_fd, d.paho_fd, O_CLOEXEC);
+    (void)close(d.reader);
+}
+
+static int divert(struct paho *t, size_t len)
+{
+    int pair[2];
+    postbag__paho_withhold_end();
+    if (socketpair(
+            AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
+        return 0;
+    postbag__paho_trace_begin(t);
+    diversion = (struct diversion){.len = len,
+        .packet_id = t->arrived_id,
+        .paho_fd = t->paho_fd,
+        .broker_fd = t->fd,
+        .reader = pair[1],
+        .sink = socket_inode(pair[0])};
+    int is_done = diversion.sink != 0 && shutdown(pair[1], SHUT_WR) == 0 &&
+                  dup3(pair[0], t->paho_fd, O_CLOEXEC) >= 0;
+    (void)close(pair[0]);
+    if (!is_done) {
+        diversion.len = 0;
+        (void)close(pair[1]);
+    }
+    return is_done;
+}
+
+int postbag__paho_withhold_puback(struct postbag_transport *base)
+{
+    struct paho *t = postbag__paho_of(base);
+    char scheme[sizeof("ws")];
+    /* behind an unfinished write, Paho would queue the PUBACK for later */
+    if (postbag__paho_socket_ready(t) != POSTBAG_OK)
+        return 0;
+    postbag__paho_target_uri(t, scheme, sizeof(scheme));
+    size_t len = strcmp(scheme, "ws") == 0 ? FRAME_BYTES : PACKET_BYTES;
+    return t->servers.is_tls
+               ? postbag__paho_tls_replace_write(t, replacement(len), len)
+               : divert(t, len);
+}
