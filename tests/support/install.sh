@@ -6,6 +6,7 @@
 #   install.sh [--no-install] JOB...
 #
 #   demo   build the libraries, the command and the demo, and run them
+#   fleet  what the example back end needs on top of demo
 #   test   what tests/run needs
 #   full   what tests/run --full needs on top
 #   debs   what port/dist/debs needs
@@ -23,12 +24,13 @@ demo=(gcc libc6-dev cmake ninja-build pkg-config python3 openssl sqlite3
 test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
-full=(clang-tidy-14 flake8 mypy shellcheck devscripts zsh fish doxygen)
+full=(clang-tidy-14 flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen)
+fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
 debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
     python3-psycopg2 golang-go golang-github-mattn-go-sqlite3-dev prometheus
     prometheus-node-exporter lintian debootstrap systemd-container)
-bench=(valgrind perl strace e2fsprogs mount)
+bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
 # Debian's, unless they are there from elsewhere.
 command -v node >/dev/null || bench+=(nodejs)
 command -v npm >/dev/null || bench+=(npm)
@@ -45,6 +47,7 @@ for word; do
     --no-install) install=no ;;
     demo) wanted+=("${demo[@]}") ;;
     test) wanted+=("${test[@]}") ;;
+    fleet) wanted+=("${fleet[@]}") ;;
     debs) wanted+=("${debs[@]}") ;;
     prove) wanted+=("${prove[@]}") ;;
     bench) wanted+=("${bench[@]}") ;;

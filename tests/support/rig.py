@@ -256,6 +256,13 @@ class Broker(Process):
         return f"{scheme}://{host}:{self.port}"
 
 
+class DefaultBroker(Broker):
+    """mosquitto with its default limits, so it drops what it cannot queue."""
+
+    def _settings(self, lines):
+        return ["log_type all", "allow_anonymous true", *lines]
+
+
 class FakeBroker(Process):
     """fakebroker.py, which see."""
 

@@ -18,6 +18,9 @@ import rig
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 BACKEND = os.path.join(HERE, "../../../boards/host/examples/backend")
+sys.path.append(BACKEND)
+import fleet  # noqa: E402
+
 ROUNDS = 6 if rig.FULL else 3
 RELAY_KILLS = 3  # more in a row at one message, and the relay suspects it
 KEYS = 4
@@ -39,6 +42,13 @@ def python_with(module, package):
                               stderr=subprocess.DEVNULL).returncode == 0:
                 return python
     return skip(f"not installed: {package}")
+
+
+def need_postgresql():
+    try:
+        fleet.find("initdb")
+    except fleet.Failure:
+        skip("not installed: postgresql")
 
 
 def spoil(folder, changes):
@@ -111,19 +121,19 @@ class Proof:
         self.put_so_far = 0
         self.versions = {}
 
-    def start(self, stdout=None):
+    def start(self, stdout=None, topics="gw/#"):
         into = ["sh", "-c", 'exec "$@" >"$0"', stdout] if stdout else []
         return self.keep(rig.Process(self.folder, "consumer", [
             *into, *self.command(self.copy), "127.0.0.1",
-            str(self.server.port), "consumer", "gw/#", self.place()]))
+            str(self.server.port), "consumer", topics, self.place()]))
 
     def introduce(self):
         """From now on the broker keeps messages for it."""
         self.start_subscribed().kill()
 
-    def start_subscribed(self):
+    def start_subscribed(self, **options):
         before = self.subacks()
-        consumer = self.start()
+        consumer = self.start(**options)
         rig.wait_for(lambda: self.subacks() > before
                      or not consumer.is_running(), "SUBACK")
         self.assertTrue(consumer.is_running(), consumer.err())

@@ -10,6 +10,7 @@ import re
 import shutil
 import subprocess
 
+import exchange
 import proof
 import rig
 from test_sqlite import SqliteDatabase
@@ -19,7 +20,7 @@ FILES = ("package.json", "package-lock.json", ".npmrc")
 LEAST_NODE = 20
 
 
-class Node(SqliteDatabase, proof.Proof, rig.Case):
+class Node(SqliteDatabase, exchange.Exchange, proof.Proof, rig.Case):
     FILES = ("node/consumer.js",)
     OWN_MARKER = (
         ("consumer.js", """\
@@ -29,10 +30,9 @@ class Node(SqliteDatabase, proof.Proof, rig.Case):
     .get(event.source, event.id))
 """),
         ("consumer.js", """\
-  tell(event, take.immediate(event));
+    tell(event, take.immediate(event));
 """, """\
-  tell(event, take.immediate(event));
-  sql.mark.run(event.source, event.id);
+    tell(event, take.immediate(event)), sql.mark.run(event.source, event.id);
 """))
     EARLY_ACK = (("consumer.js", """\
   handle(packet);

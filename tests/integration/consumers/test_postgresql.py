@@ -1,57 +1,18 @@
 # SPDX-License-Identifier: MIT
 """The consumer in PostgreSQL, and its pipe."""
 import contextlib
-import glob
 import os
-import pwd
-import shutil
-import signal
 import subprocess
-import tempfile
 
+import exchange
 import proof
 import rig
-from test_sqlite import WORKER
-
-
-def find(program):
-    """Debian keeps a server's programs out of the PATH."""
-    path = shutil.which(program) or max(
-        glob.glob(f"/usr/lib/postgresql/*/bin/{program}"), default=None)
-    return path or proof.skip("not installed: postgresql")
-
-
-class Server(rig.Process):
-    """In a folder of its own, which is all that can reach it; as the owner of
-    that folder, since root is refused."""
-
-    def __init__(self, folder):
-        self.folder = folder
-        self.owner = {}
-        if os.geteuid() == 0:
-            user = pwd.getpwnam("nobody")
-            os.chown(folder, user.pw_uid, user.pw_gid)
-            self.owner = {"user": user.pw_uid, "group": user.pw_gid,
-                          "extra_groups": []}
-        data = os.path.join(folder, "data")
-        subprocess.run(
-            [find("initdb"), "--pgdata", data, "--username=app",
-             "--auth=trust", "--no-sync", "--encoding=UTF8", "--locale=C"],
-            check=True, cwd=folder, stdout=subprocess.DEVNULL, **self.owner)
-        super().__init__(folder, "postgres", [
-            find("postgres"), "-D", data, "-k", folder, "-h", "",
-            "-c", "fsync=off", "-c", "dynamic_shared_memory_type=mmap",
-        ], cwd=folder, **self.owner)
-        self.wait_err("ready to accept connections")
-
-    def clean_up(self):
-        """At once, and nothing of it stays."""
-        self.signal(signal.SIGQUIT)
-        self.popen.wait(rig.WAIT_S)
+from proof import fleet
+from test_sqlite import MARK_LATER, WORKER
 
 
 def run_psql(database, *words):
-    subprocess.run([*PSQL, "-d", database, *words], check=True,
+    subprocess.run([*PSQL, f"{SERVER} dbname={database}", *words], check=True,
                    timeout=rig.WAIT_S)
 
 
@@ -59,7 +20,7 @@ class Session(rig.Process):
     """psql; its transaction ends with it."""
 
     def __init__(self, folder, name, database):
-        super().__init__(folder, name, [*PSQL, "-d", database],
+        super().__init__(folder, name, [*PSQL, f"{SERVER} dbname={database}"],
                          stdin=subprocess.PIPE, text=True)
         self.asked = self.known = 0
 
@@ -84,8 +45,8 @@ class Session(rig.Process):
         self.popen.wait(rig.WAIT_S)
 
 
-class Postgresql(proof.Proof, rig.Case):
-    FILES = ("postbag_events.py", "consumer_postgresql.py",
+class Postgresql(exchange.Exchange, proof.Proof, rig.Case):
+    FILES = ("postbag_events.py", "postbag_wire.py", "consumer_postgresql.py",
              "consumer_postgresql.sql")
     OWN_MARKER = (
         ("consumer_postgresql.sql", """\
@@ -95,23 +56,13 @@ class Postgresql(proof.Proof, rig.Case):
 """, """\
   IF EXISTS (SELECT FROM seen WHERE source = of_source AND id = of_id) THEN
 """),
-        ("consumer_postgresql.py", """\
-    postbag_events.run(lambda event: take(db, event), host, int(port),
-                       client_id, topic_filter)
-""", """\
-    tell = postbag_events.tell
+        ("consumer_postgresql.py", "    def prune(", """\
+    def mark(self, event):
+        self.cursor.execute("INSERT INTO seen(source, id) VALUES (%s, %s)"
+                            " ON CONFLICT DO NOTHING",
+                            (event.source, event.id))
 
-    def tell_and_mark(event, found):
-        tell(event, found)
-        with db.cursor() as cursor:
-            cursor.execute("INSERT INTO seen(source, id) VALUES (%s, %s)"
-                           " ON CONFLICT DO NOTHING",
-                           (event.source, event.id))
-
-    postbag_events.tell = tell_and_mark
-    postbag_events.run(lambda event: take(db, event), host, int(port),
-                       client_id, topic_filter)
-"""))
+    def prune("""), MARK_LATER)
     EARLY_ACK = (("postbag_events.py", *WORKER),)
     FORBID = ("ALTER TABLE reading ADD CONSTRAINT no"
               " CHECK (payload <> 'poison')")
@@ -131,18 +82,18 @@ class Postgresql(proof.Proof, rig.Case):
     def session(self, name):
         return self.keep(Session(self.folder, name, self.name))
 
-    def start(self, stdout=None):
+    def start(self, **options):
         if not self.loaded:
             run_psql(self.name, "-f", os.path.join(
                 self.copy, "consumer_postgresql.sql"))
             self.loaded = True
-        return super().start(stdout)
+        return super().start(**options)
 
     def command(self, folder):
         return [PYTHON, "-B", os.path.join(folder, "consumer_postgresql.py")]
 
     def place(self):
-        return f"host={SERVER.folder} user=app dbname={self.name}"
+        return f"{SERVER} dbname={self.name}"
 
     @contextlib.contextmanager
     def locked(self):
@@ -183,11 +134,8 @@ if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "psql")
     PYTHON = proof.python_with("paho.mqtt.client, psycopg2",
                                "python3-paho-mqtt python3-psycopg2")
-    with tempfile.TemporaryDirectory(prefix="postbag-pg-") as FOLDER:
-        SERVER = Server(FOLDER)
-        PSQL = ["psql", "-qAtX", "-v", "ON_ERROR_STOP=1", "-h", FOLDER, "-U",
-                "app"]
-        try:
-            rig.main()
-        finally:
-            SERVER.clean_up()
+    proof.need_postgresql()
+    PSQL = ["psql", "-qAtX", "-v", "ON_ERROR_STOP=1"]
+    with contextlib.ExitStack() as STACK:
+        SERVER = fleet.start_postgresql(STACK, "--fsync=off")
+        rig.main()

@@ -4,23 +4,32 @@ import contextlib
 import os
 import sqlite3
 
+import exchange
 import proof
 import rig
 
 # The worker that many would write: the callback returns at once, and so the
 # PUBACK leaves.
-WORKER = ("""    client.on_message = lambda _client, _data, message: \
-handle(take, message)
-""", """    import queue
+WORKER = ("""\
+    client.on_message = on_message
+""", """\
+    import queue
     import threading
     waiting = queue.SimpleQueue()
 
     def work():
         while True:
-            handle(take, waiting.get())
+            on_message(*waiting.get())
 
     threading.Thread(target=work, daemon=True).start()
-    client.on_message = lambda _client, _data, message: waiting.put(message)
+    client.on_message = lambda *arguments: waiting.put(arguments)
+""")
+# Marks an event as seen after its effect was committed and reported.
+MARK_LATER = ("postbag_events.py", """\
+        report(item, store.take(item))
+""", """\
+        report(item, store.take(item))
+        store.mark(item)
 """)
 
 
@@ -51,33 +60,23 @@ class SqliteDatabase:
             yield
 
 
-class Sqlite(SqliteDatabase, proof.Proof, rig.Case):
-    FILES = ("postbag_events.py", "consumer_sqlite.py")
+class Sqlite(SqliteDatabase, exchange.Exchange, proof.Proof, rig.Case):
+    FILES = ("postbag_events.py", "postbag_wire.py", "consumer_sqlite.py")
     OWN_MARKER = (
         ("consumer_sqlite.py", """\
-        marked = db.execute("INSERT INTO seen(source, id) VALUES (?, ?)"
-                            " ON CONFLICT DO NOTHING",
-                            (event.source, event.id)).rowcount
-        if not marked:
+            if not db.execute("INSERT INTO seen(source, id) VALUES (?, ?)"
+                              " ON CONFLICT DO NOTHING",
+                              (event.source, event.id)).rowcount:
 """, """\
-        if db.execute("SELECT 1 FROM seen WHERE source = ? AND id = ?",
-                      (event.source, event.id)).fetchone():
+            if db.execute("SELECT 1 FROM seen WHERE source = ? AND id = ?",
+                          (event.source, event.id)).fetchone():
 """),
-        ("consumer_sqlite.py", """\
-    postbag_events.run(lambda event: take(db, event), host, int(port),
-                       client_id, topic_filter)
-""", """\
-    tell = postbag_events.tell
+        ("consumer_sqlite.py", "    def prune(", """\
+    def mark(self, event):
+        self.db.execute("INSERT OR IGNORE INTO seen(source, id) VALUES (?, ?)",
+                        (event.source, event.id))
 
-    def tell_and_mark(event, found):
-        tell(event, found)
-        db.execute("INSERT OR IGNORE INTO seen(source, id) VALUES (?, ?)",
-                   (event.source, event.id))
-
-    postbag_events.tell = tell_and_mark
-    postbag_events.run(lambda event: take(db, event), host, int(port),
-                       client_id, topic_filter)
-"""))
+    def prune("""), MARK_LATER)
     EARLY_ACK = (
         ("postbag_events.py", *WORKER),
         ("consumer_sqlite.py", "timeout=30,",
@@ -89,8 +88,8 @@ class Sqlite(SqliteDatabase, proof.Proof, rig.Case):
     def test_control_suppressed_exceptions_are_found_out(self):
         """paho-mqtt 1.6: with them the PUBACK leaves all the same."""
         proof.spoil(self.copy, [(
-            "postbag_events.py", "    client.on_connect = connected\n",
-            "    client.on_connect = connected\n"
+            "postbag_events.py", "    client.on_connect = on_connect\n",
+            "    client.on_connect = on_connect\n"
             "    client.suppress_exceptions = True\n")])
         with self.assertRaisesRegex(AssertionError, r"\['last'\] != "):
             self.fails_once()

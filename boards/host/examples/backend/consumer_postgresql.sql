@@ -1,36 +1,46 @@
 -- SPDX-License-Identifier: MIT
--- A consumer whose effects happen once, in PostgreSQL: one statement,
---
---     SELECT take(source, id, key, version, payload);
---
--- is one transaction with the effect and the mark that it was done; acknowledge
--- the message when it has returned.  Leave synchronous_commit on.
+-- The tables and functions of consumer_postgresql.py.  Each call is one
+-- transaction.  Use the primary server, and leave synchronous_commit on.
 
+-- Events that had their effect.
 CREATE TABLE IF NOT EXISTS seen(
   source text NOT NULL, id text NOT NULL,
   at timestamptz NOT NULL DEFAULT now(),
   PRIMARY KEY (source, id));
+CREATE INDEX IF NOT EXISTS seen_at ON seen(at);
+-- Sequence numbers that a gateway may still ask about.
+CREATE TABLE IF NOT EXISTS got(
+  source text NOT NULL, stream text NOT NULL, seq bigint NOT NULL,
+  at timestamptz NOT NULL DEFAULT now(),
+  PRIMARY KEY (source, stream, seq));
+CREATE INDEX IF NOT EXISTS got_at ON got(at);
 CREATE TABLE IF NOT EXISTS key_version(
   source text NOT NULL, key text NOT NULL, version bigint NOT NULL,
   PRIMARY KEY (source, key));
 CREATE TABLE IF NOT EXISTS reading(key text, payload bytea NOT NULL);
 
--- Yours goes here: whatever it writes happens once.
+-- Replace this.  Whatever it writes happens once.
 CREATE OR REPLACE FUNCTION effect(key text, payload bytea)
-RETURNS void LANGUAGE sql AS $$
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
   INSERT INTO reading(key, payload) VALUES ($1, $2);
+END;
 $$;
 
--- The highest version of each key so far; returns what is odd, or NULL.
+-- Records the highest version of each key; returns a remark or NULL.
 CREATE OR REPLACE FUNCTION note_version(
   of_source text, of_key text, new_version bigint)
 RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-  last bigint;
+  last numeric;
 BEGIN
+  -- A longer key would not fit into the index.
+  IF of_key IS NULL OR octet_length(of_key) > 2000 THEN
+    RETURN NULL;
+  END IF;
   SELECT version INTO last FROM key_version
     WHERE source = of_source AND key = of_key FOR UPDATE;
-  IF of_key IS NOT NULL AND new_version IS NOT NULL THEN
+  IF new_version IS NOT NULL THEN
     INSERT INTO key_version AS known VALUES (of_source, of_key, new_version)
       ON CONFLICT (source, key) DO UPDATE
       SET version = greatest(known.version, excluded.version);
@@ -47,13 +57,18 @@ BEGIN
 END;
 $$;
 
--- Returns what is worth telling ('duplicate ...', 'gap ...'), or NULL.
+-- Applies an event once; returns a remark ('duplicate ...', 'gap ...') or NULL.
 CREATE OR REPLACE FUNCTION take(
-  of_source text, of_id text, of_key text, new_version bigint, payload bytea)
+  of_source text, of_id text, of_key text, new_version bigint, payload bytea,
+  of_stream text DEFAULT NULL, of_seq bigint DEFAULT NULL)
 RETURNS text LANGUAGE plpgsql AS $$
 BEGIN
-  -- the constraint decides, not a SELECT before; another session that takes
-  -- the same event waits here until this one is through
+  IF of_stream IS NOT NULL THEN
+    INSERT INTO got(source, stream, seq) VALUES (of_source, of_stream, of_seq)
+      ON CONFLICT DO NOTHING;
+  END IF;
+  -- The constraint detects a duplicate.  Another worker with the same event
+  -- waits until this transaction ends.
   INSERT INTO seen(source, id) VALUES (of_source, of_id)
     ON CONFLICT DO NOTHING;
   IF NOT FOUND THEN
@@ -62,4 +77,30 @@ BEGIN
   PERFORM effect(of_key, payload);
   RETURN note_version(of_source, of_key, new_version);
 END;
+$$;
+
+-- Returns the asked numbers that are committed, and forgets those up to floor.
+-- Here and below, SKIP LOCKED keeps two deleting workers from a deadlock.
+CREATE OR REPLACE FUNCTION answer(
+  of_source text, of_stream text, floor bigint, asked bigint[])
+RETURNS bigint[] LANGUAGE sql AS $$
+  WITH forgotten AS (
+    DELETE FROM got WHERE ctid = ANY (ARRAY(
+      SELECT ctid FROM got
+      WHERE source = of_source AND stream = of_stream AND seq <= floor
+      FOR UPDATE SKIP LOCKED)))
+  SELECT ARRAY(
+    SELECT seq FROM got
+    WHERE source = of_source AND stream = of_stream AND seq = ANY (asked));
+$$;
+
+-- Keep `seen` for longer than a gateway may be offline.  Deleting from `got`
+-- can only cause a re-send.
+CREATE OR REPLACE FUNCTION prune() RETURNS void LANGUAGE sql AS $$
+  DELETE FROM seen WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM seen WHERE at < now() - interval '90 days'
+    ORDER BY at LIMIT 5000 FOR UPDATE SKIP LOCKED));
+  DELETE FROM got WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM got WHERE at < now() - interval '7 days'
+    ORDER BY at LIMIT 5000 FOR UPDATE SKIP LOCKED));
 $$;

@@ -1,111 +1,120 @@
 # SPDX-License-Identifier: MIT
-"""What Postbag sends, as a consumer in Python meets it: the envelope, and an
-MQTT client that acknowledges after the work is done.  For paho-mqtt 1.6.
+"""The MQTT side of the Python consumers, for paho-mqtt 1.6.
 
-A consumer is a function take(event): it does the effect and remembers the
-event in one transaction, and returns what is worth telling, as
-"duplicate" or "gap /gateways/gw1 valve-3: after 2 came 4", or None.
+It acknowledges a message after the store has committed it, and answers the
+gateways' receipt questions.
 """
-import re
+import itertools
+import socket
 import sys
 import time
-from dataclasses import dataclass
-from datetime import datetime
+from typing import Any, Protocol
 
 import paho.mqtt.client as mqtt
+import paho.mqtt.properties
 from paho.mqtt.packettypes import PacketTypes
-from paho.mqtt.properties import Properties
 
-# The broker keeps our messages for so long while we are away.
+from postbag_wire import Event, Question, decode, encode_answer
+
+# How long the broker keeps messages for an absent consumer.
 SESSION_S = 7 * 24 * 3600
-# Whoever is older than this has a clock that is wrong.
-OLDEST_MS = 90 * 24 * 3600 * 1000
+# A greater latency means that a clock is wrong.
+MAX_LATENCY_MS = 90 * 24 * 3600 * 1000
+PRUNE_EVERY = 1000  # messages
 
 
-@dataclass(frozen=True)
-class Event:
-    source: str
-    id: str
-    key: str | None
-    version: int | None
-    published_ms: float | None
-    payload: bytes
+class Store(Protocol):
+    def take(self, event: Event) -> str | None:
+        """Commits the effect, unless the event is a duplicate. Returns a
+        remark such as "duplicate ID" or "gap ...", or None."""
+
+    def answer(self, question: Question) -> list[int]:
+        """Returns the asked numbers that are committed, and forgets the
+        numbers up to the question's floor."""
+
+    def prune(self) -> None:
+        """Deletes expired rows, up to several times PRUNE_EVERY."""
 
 
-def read(message):
-    """The event in an MQTT message; ValueError if there is none."""
-    said = dict(getattr(message.properties, "UserProperty", ()))
-    if not said.get("source") or not said.get("id"):
-        raise ValueError("no source, or no id")
-    version = said.get("keyversion")
-    if version is not None and not re.fullmatch(r"-?[0-9]{1,18}", version):
-        raise ValueError("a keyversion that is no number")
-    # the time of a replay says when it was sent first
-    published = None if "replay" in said else milliseconds(said.get("time"))
-    return Event(said["source"], said["id"], said.get("partitionkey"),
-                 None if version is None else int(version), published,
-                 message.payload)
+def report(event: Event, remark: str | None) -> None:
+    """One line per effect on standard output; remarks on standard error."""
+    if remark is not None:
+        print(remark, file=sys.stderr, flush=True)
+    if remark == f"duplicate {event.id}":
+        return
+    latency = ""
+    if event.published_ms is not None:
+        elapsed = time.time() * 1000 - event.published_ms
+        if 0 <= elapsed <= MAX_LATENCY_MS:
+            latency = f"{elapsed:.1f} ms"
+    print(f"effect {event.id} {latency}", flush=True)
 
 
-def milliseconds(text):
-    """A time of the envelope since 1970, or None: applications may set it."""
+def handle(client: Any, store: Store, message: Any) -> None:
+    properties = dict(getattr(message.properties, "UserProperty", ()))
     try:
-        when = datetime.fromisoformat(text)
-    except (TypeError, ValueError):
-        return None
-    return None if when.tzinfo is None else when.timestamp() * 1000
-
-
-def latency_ms(event, now_ms):
-    """From publish to effect; None where the clocks cannot say."""
-    if event.published_ms is None:
-        return None
-    took = now_ms - event.published_ms
-    return took if 0 <= took <= OLDEST_MS else None
-
-
-def tell(event, found):
-    """On standard output a line for each effect, the rest beside it."""
-    if found is not None:
-        print(found, file=sys.stderr, flush=True)
-    if found != f"duplicate {event.id}":
-        took = latency_ms(event, time.time() * 1000)
-        print("effect", event.id, "" if took is None else f"{took:.1f} ms",
-              flush=True)
-
-
-def handle(take, message):
-    try:
-        event = read(message)
+        item = decode(message.topic, properties, message.payload)
     except ValueError as error:
-        # would come again for ever, and nobody could tell it from others
+        # Acknowledged, or it would return for ever. It gets no receipt, so a
+        # gateway that asks for one keeps it.
         print(f"malformed {message.topic}: {error}", file=sys.stderr,
               flush=True)
         return
-    tell(event, take(event))
+    if isinstance(item, Event):
+        report(item, store.take(item))
+    elif isinstance(item, Question):
+        client.publish(item.answer_topic,
+                       encode_answer(item, store.answer(item)))
 
 
-def must(reason):
+def read_string(buffer: bytes, maxlen: int) -> tuple[str, int]:
+    """Replaces paho's reader, which raises on U+FEFF although MQTT allows it.
+    One such key would stop the consumer at every start."""
+    end = 2 + int.from_bytes(buffer[:2], "big")
+    if end > maxlen:
+        raise ValueError("a string is longer than its packet")
+    return buffer[2:end].decode(), end
+
+
+def exit_if_refused(reason: Any) -> None:
     if reason.value >= 0x80:
         sys.exit(f"the broker refuses: {reason}")
 
 
-def run(take, host, port, client_id, topic_filter):
-    """Returns never.  An exception of take ends the process, and the message,
-    for which no PUBACK left, comes again when the process is started again."""
+def run(store: Store, host: str, port: int, client_id: str,
+        topic_filter: str) -> None:
+    """Never returns. An error of the store ends the process before the
+    message is acknowledged."""
+    paho.mqtt.properties.readUTF = read_string
     client = mqtt.Client(client_id, protocol=mqtt.MQTTv5)
+    received = itertools.count()
 
-    def connected(_client, _data, _flags, reason, _properties):
-        must(reason)
+    def on_connect(client: Any, _data: Any, _flags: Any, reason: Any,
+                   _properties: Any) -> None:
+        exit_if_refused(reason)
+        # An answer must not wait for the TCP acknowledgement of a PUBACK.
+        client.socket().setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         client.subscribe(topic_filter, qos=1)
 
-    client.on_connect = connected
-    client.on_subscribe = lambda _client, _data, _mid, reasons, _properties: \
-        must(reasons[0])
-    # The PUBACK leaves when this has returned, and not if it raises.  So the
-    # work is done in here, not handed to a queue or to another thread.
-    client.on_message = lambda _client, _data, message: handle(take, message)
-    keep = Properties(PacketTypes.CONNECT)
-    keep.SessionExpiryInterval = SESSION_S
-    client.connect(host, port, clean_start=False, properties=keep)
+    def on_subscribe(_client: Any, _data: Any, _mid: int, reasons: Any,
+                     _properties: Any) -> None:
+        exit_if_refused(reasons[0])
+
+    def on_message(_client: Any, _data: Any, message: Any) -> None:
+        if next(received) % PRUNE_EVERY == 0:
+            store.prune()
+        handle(client, store, message)
+
+    client.on_connect = on_connect
+    client.on_subscribe = on_subscribe
+    # The PUBACK is sent when this returns, so do not hand the work to a queue
+    # or to another thread.
+    client.on_message = on_message
+    # A worker has no session: the broker would keep giving an absent worker
+    # its share. Receipts recover what a worker loses.
+    is_worker = topic_filter.startswith("$share/")
+    session = paho.mqtt.properties.Properties(PacketTypes.CONNECT)
+    session.SessionExpiryInterval = 0 if is_worker else SESSION_S
+    client.reconnect_delay_set(max_delay=10)
+    client.connect(host, port, clean_start=is_worker, properties=session)
     client.loop_forever()

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: MIT
+"""Receipt questions, structured events and invalid input, for each consumer.
+
+Mixed into a proof.Proof. The questions are hand-made; test_receipts.py has
+those of a real gateway.
+"""
+import json
+import random
+
+import mqtt5
+import rig
+
+STREAM = "9f" * 16
+LARGEST = 2**63 - 1
+ASK = "gw/7/receipt/ask"
+
+
+def event(seq, **members):
+    return json.dumps({
+        "specversion": "1.0", "source": "/7", "id": f"id{seq}",
+        "sequence": f"{STREAM}-{seq:020}", "data": seq, **members})
+
+
+def question(ask, **members):
+    return json.dumps({"source": "/7", "stream": STREAM, "nonce": "n",
+                       "floor": 0, "ask": ask, **members})
+
+
+class Exchange:
+    def connect_gateway(self):
+        self.answers = []
+        self.client = mqtt5.Client(self.server.port, "asker",
+                                   "gw/+/receipt/answer", self.answers.append)
+        self.addCleanup(self.client.close)
+
+    def ask(self, ranges, **members):
+        """Returns the answer's ranges."""
+        nonce = str(self.random.random())
+        self.client.publish(ASK, question(ranges, nonce=nonce, **members))
+        rig.wait_for(lambda: self.client.pump(0.01) or self.answers, "answer")
+        message = self.answers.pop()
+        answer = json.loads(message.payload)
+        self.assertEqual((message.topic, answer["nonce"], answer["stream"]), (
+            "gw/7/receipt/answer", nonce, members.get("stream", STREAM)))
+        return answer["have"]
+
+    def numbers(self, table):
+        return sorted(map(int, self.sql(f"SELECT seq FROM {table}")))
+
+    def test_answer_names_what_is_committed_and_was_asked(self):
+        self.start_subscribed()
+        self.connect_gateway()
+        for seq in (1, 2, 3, 5, 6, 9, LARGEST):
+            self.client.publish("gw/7/x", event(seq))
+        self.client.publish("gw/7/x", event(7, id="id1"))  # a duplicate
+        self.assertEqual(self.ask([[2, 8], [LARGEST - 1, LARGEST]]),
+                         [[2, 3], [5, 7], [LARGEST, LARGEST]])
+        self.assertEqual(self.ask([[1, 1024]], source="/8", floor=9), [])
+        self.assertEqual(self.ask([[1, 9]], stream="0" * 32, floor=9), [])
+        self.assertEqual(self.ask([[6, 9]], floor=5), [[6, 7], [9, 9]])
+        self.assertEqual(self.numbers("got"), [6, 7, 9, LARGEST])
+        # The floor can go down again.
+        self.client.publish("gw/7/x", event(2))
+        self.assertEqual(self.ask([[2, 3]], floor=1), [[2, 2]])
+        self.assertEqual(self.told(), ["duplicate id1", "duplicate id2"])
+        self.assertEqual(len(self.effects()), 7)
+
+    def test_invalid_input_is_reported_and_not_confirmed(self):
+        consumer = self.start_subscribed()
+        self.connect_gateway()
+        invalid = [
+            "", "null", "[]", "{", "[" * 100000, '{"nonce":"n"}',
+            *(question(ask) for ask in (
+                None, "1", [1], [[1]], [[1, 2, 3]], [[2, 1]], [[0, 1]],
+                [["1", "2"]], [[1, 2.5]], [[True, True]], [[1, 1025]],
+                [[1, LARGEST]], [[LARGEST, LARGEST + 1]],
+                [[n, n] for n in range(1, 130)])),
+            *(question([[1, 1]], **members) for members in (
+                {"floor": None}, {"floor": -1}, {"floor": 10**30},
+                {"source": "a\0"}, {"source": "\ud800"}, {"stream": {}},
+                {"nonce": 5}, {"nonce": "n" * 256}, {"more": "x" * 65536})),
+            *(event(1, **members) for members in (
+                {"id": None}, {"id": ""}, {"id": "i" * 256}, {"source": []},
+                {"source": "a\0"}, {"partitionkey": "\ud800"},
+                {"keyversion": str(LARGEST + 1)}, {"keyversion": ["1"]},
+                {"data_base64": "?"}, {"sequence": f"{STREAM}-{'9' * 20}"}))]
+        for payload in invalid:
+            self.client.publish(ASK, payload)
+        self.client.publish("gw/" + "t" * 65528 + "/ask", question([[1, 1]]))
+        self.assertEqual(self.ask([[1, 1]]), [])
+        self.assertEqual(len(self.told("malformed ")), len(invalid) + 1)
+        self.assertEqual(self.effects(), [])
+        self.assertTrue(consumer.is_running())
+
+    def test_unusual_events_arrive_intact_on_both_mqtt_versions(self):
+        self.start_subscribed()
+        long_key = random.Random(1).randbytes(5000).hex()
+        messages = [
+            {"payload": '{"a":1.10,"data":12345678901234567890123}'},
+            {"payload": '"text"'}, {"payload": "9" * 5000}, {"payload": ""},
+            {"payload": '"text"', "content_type": "text/plain"},
+            {"payload": '"text"', "content_type": "a/b+json; charset=utf-8"},
+            {"payload": "not JSON é", "content_type": "application/json"},
+            {"payload": "x" * 65536},
+            {"payload": '{"nonce":"n","ask":[[1,1]]}', "topic": ASK},
+            {"payload": '{"nonce":"n","have":[]}', "topic": "gw/answer"},
+            {"payload": "mark", "key": "\ufeff'"},
+            {"payload": "long", "key": long_key, "version": 1},
+            {"payload": "top", "key": "k", "version": LARGEST},
+            {"payload": "bottom", "key": "k", "version": -LARGEST - 1}]
+        expected = []
+        for version in (5, 4):
+            relay = self.relay(f"mqtt_version={version}")
+            own = self.database()
+            for message in messages:
+                self.put_one(own, **message)
+                expected.append(message["payload"])
+            rig.wait_for(lambda: len(self.effects()) >= len(expected)
+                         or self.told("malformed"), "all effects")
+            self.assertEqual(self.told("malformed"), [])
+            self.assertEqual(sorted(self.effects()), sorted(expected))
+            relay.end()
+
+    def test_old_rows_are_pruned(self):
+        self.introduce()
+        self.sql("INSERT INTO seen VALUES ('/7', 'old', '2020-01-01')")
+        self.sql(f"INSERT INTO got VALUES ('/7', '{STREAM}', 1, '2020-01-01')")
+        self.sql("INSERT INTO seen(source, id) VALUES ('/7', 'new')")
+        self.sql(f"INSERT INTO got(source, stream, seq)"
+                 f" VALUES ('/7', '{STREAM}', 2)")
+        self.start_subscribed()
+        self.connect_gateway()
+        self.assertEqual(self.ask([[1, 2]]), [[2, 2]])
+        self.assertEqual(self.sql("SELECT id FROM seen"), ["new"])
+
+    def test_worker_leaves_no_session(self):
+        self.start_subscribed(topics="$share/backend/gw/#").kill()
+        self.server.wait_err("Client consumer closed its connection")
+        self.connect_gateway()
+        self.client.publish("gw/7/x", event(1))
+        self.client.barrier()
+        self.start_subscribed(topics="$share/backend/gw/#")
+        self.client.publish("gw/7/x", event(2))
+        self.assertEqual(self.ask([[1, 2]]), [[2, 2]])
