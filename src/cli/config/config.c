@@ -324,17 +324,16 @@ static void check_inbound_id(struct reading *r)
     const char *outbound = r->out->mqtt.client_id;
     const char *inbound = r->out->inbound_client_id;
 
-    if (outbound == NULL && inbound == NULL)
+    if (outbound == NULL)
         refuse(r, "a consumer needs client_id in [mqtt], so that the broker "
                   "keeps its commands while the device is offline");
-    else if (outbound != NULL && inbound != NULL &&
-             strcmp(outbound, inbound) == 0)
+    else if (inbound != NULL && strcmp(outbound, inbound) == 0)
         refuse(r, "inbound_client_id must differ from client_id");
 }
 
-/* will_topic = none switches the will off, whatever else describes it. */
-static void drop_will(struct postbag_paho_config *mqtt)
+void config_drop_will(struct postbag_paho_config *mqtt)
 {
+    mqtt->will_topic = NULL;
     mqtt->will_payload = NULL;
     mqtt->will_retain = 0;
     mqtt->will_delay_s = 0;
@@ -441,7 +440,7 @@ int config_read(struct config *out, const char *path)
         return cli_errno(errno == ENOENT ? CLI_NOT_FOUND : CLI_ERROR, path);
     take_lines(&r);
     if (r.has_no_will)
-        drop_will(&out->mqtt);
+        config_drop_will(&out->mqtt);
     check_required(&r);
     check_will(&r);
     check_mode(&r);

@@ -47,6 +47,9 @@ int config_fail(
  * passwords (databases.h); "": as it is.  An exit code. */
 int config_for(const struct config *c, const char *name, struct config *out);
 
+/* Switch the will off, whatever describes it. */
+void config_drop_will(struct postbag_paho_config *mqtt);
+
 /* How many sections of this kind it has. */
 int config_count(const struct config *c, enum section_type type);
 

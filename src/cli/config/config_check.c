@@ -6,12 +6,17 @@
  */
 #include "config/config_check.h"
 
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cli.h"
+#include "config/command_line.h"
 #include "config/databases.h"
-#include "config/no_proxy.h"
+#include "config/transports.h"
 #include "postbag/linux.h"
 
 static int no_storage(void *ctx, const char *path)
@@ -21,22 +26,92 @@ static int no_storage(void *ctx, const char *path)
     return POSTBAG_ESTORAGE;
 }
 
-static int check_options(const struct config *c)
+static int try_engine(const struct config *c, struct postbag_config engine,
+    struct postbag_fault *why)
 {
     struct postbag_port port = *postbag_linux_port();
-    struct postbag_config engine = c->engine;
-    struct postbag_fault why = {0};
     struct postbag *p = NULL;
     int err;
 
     port.storage_check = no_storage;
     engine.port = &port;
-    no_proxy_apply(c->mqtt.uri);
-    err = postbag_paho_new(&engine.transport, &c->mqtt, &why);
+    err = transports_new(&engine, c, why);
     if (err == POSTBAG_OK)
-        err = postbag_open(&p, &engine, &why);
+        err = postbag_open(&p, &engine, why);
     postbag_close(p);
-    return err == POSTBAG_ESTORAGE ? CLI_OK : config_fail(c, c->path, &why);
+    return err == POSTBAG_ESTORAGE;
+}
+
+/* A consumer's own values are tried as the engine's options. */
+static struct postbag_config with_overrides(
+    struct postbag_config engine, const struct consumer_keys *keys)
+{
+    engine.version_gap = keys->versions.gap;
+    engine.version_repeat = keys->versions.repeat;
+    engine.version_back = keys->versions.back;
+    return engine;
+}
+
+static int check_options(const struct config *c)
+{
+    struct postbag_fault why = {0};
+
+    if (!try_engine(c, c->engine, &why))
+        return config_fail(c, c->path, &why);
+    for (int i = 0; i < c->section_count; i++) {
+        const struct section *s = &c->sections[i];
+
+        if (s->type == SECTION_CONSUMER &&
+            !try_engine(c, with_overrides(c->engine, &s->keys.consumer), &why))
+            return cli_complain(CLI_USAGE, "%s:%d: [consumer %s]: %s", c->path,
+                s->line, s->name, why.text);
+    }
+    return CLI_OK;
+}
+
+static int is_executable(const char *path)
+{
+    struct stat info;
+
+    return stat(path, &info) == 0 && S_ISREG(info.st_mode) &&
+           access(path, X_OK) == 0;
+}
+
+static int program_exists(const char *name)
+{
+    const char *at = getenv("PATH"); /* NOLINT(concurrency-mt-unsafe) */
+    char path[PATH_MAX];
+
+    if (strchr(name, '/') != NULL)
+        return is_executable(name);
+    for (at = at != NULL ? at : "/bin:/usr/bin";; at++) {
+        int len = (int)strcspn(at, ":");
+
+        (void)snprintf(
+            path, sizeof(path), "%.*s%s%s", len, at, len > 0 ? "/" : "", name);
+        if (is_executable(path))
+            return 1;
+        at += len;
+        if (*at == '\0')
+            return 0;
+    }
+}
+
+void config_warn_of_programs(const struct config *c, const char *name)
+{
+    for (int i = 0; i < c->section_count; i++) {
+        const struct section *s = &c->sections[i];
+
+        if (s->type != SECTION_CONSUMER || s->keys.consumer.exec == NULL)
+            continue;
+        char **words = command_line_split(s->keys.consumer.exec, name);
+        if (words != NULL && strstr(words[0], "%n") == NULL &&
+            !program_exists(words[0]))
+            (void)cli_complain(CLI_OK,
+                "%s:%d: warning: exec: %s is missing or not executable",
+                c->path, s->line, words[0]);
+        free((void *)words);
+    }
 }
 
 /* The relay waits for such a file, so it is no error. */
@@ -77,5 +152,6 @@ int config_check(const struct config *c)
             "%s: warning: db: %s is missing; the relay would create it",
             c->path, c->engine.db_path);
     warn_of_files(c);
+    config_warn_of_programs(c, "");
     return CLI_OK;
 }

@@ -9,4 +9,8 @@
  * files that are missing.  An exit code, as of config_read. */
 int config_check(const struct config *c);
 
+/* Warn of each exec whose program is missing; it may be installed later.  name:
+ * as in databases.h. */
+void config_warn_of_programs(const struct config *c, const char *name);
+
 #endif

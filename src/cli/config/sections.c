@@ -31,6 +31,9 @@ static const struct option_row consumer_rows[] = {
         "kill a program that prints more, and dead-letter the command"),
     KEY(consumer, "reply_content_type", reply_content_type, 1, 255, "", "",
         "MIME type of the program's replies"),
+    KEY(consumer, "reply_priority", reply_priority, 0, 3, "0", "",
+        "priority of the program's replies; above 0 they overtake a bulk "
+        "backlog"),
     KEY(consumer, "version_gap", versions.gap, 1, 16, "", "",
         "overrides option version_gap"),
     KEY(consumer, "version_repeat", versions.repeat, 1, 16, "", "",

@@ -110,6 +110,7 @@ static int catch_signals(struct relay *r)
     (void)sigaddset(&set, SIGUSR2);
     (void)sigaddset(&set, SIGHUP);
     (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGCHLD, SIG_DFL); /* if ignored, exit codes are lost */
     if (pthread_sigmask(SIG_BLOCK, &set, NULL) == 0)
         r->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     if (r->signals < 0)
@@ -144,8 +145,11 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
         return 0;
     take_signals(r, &came);
     r->must_end = has_come(&came, SIGTERM) || has_come(&came, SIGINT);
-    if (r->must_end)
+    if (r->must_end) {
+        /* Leave it pending: that tells running programs (program.h). */
+        (void)kill(getpid(), SIGTERM);
         return 1;
+    }
     if (has_come(&came, SIGUSR1) || has_come(&came, SIGUSR2))
         for (int i = 0; i < r->count; i++)
             postbag_link_hint(r->served[i].postbag, has_come(&came, SIGUSR1));
@@ -237,6 +241,32 @@ static int go_back(struct relay *r, struct plan *old)
     return start(r);
 }
 
+static int has_consumer(const struct config *c, const char *name)
+{
+    for (int i = 0; i < c->section_count; i++)
+        if (c->sections[i].type == SECTION_CONSUMER &&
+            strcmp(c->sections[i].name, name) == 0)
+            return 1;
+    return 0;
+}
+
+static void warn_of_removed(const struct config *old, const struct config *now)
+{
+    char text[256];
+
+    for (int i = 0; i < old->section_count; i++) {
+        const struct section *s = &old->sections[i];
+
+        if (s->type != SECTION_CONSUMER || has_consumer(now, s->name))
+            continue;
+        (void)snprintf(text, sizeof(text),
+            "consumer %s was removed; its stored commands stay: see postbag "
+            "inbox ls",
+            s->name);
+        say(POSTBAG_LOG_WARNING, text);
+    }
+}
+
 static int restart(struct relay *r, struct plan *next)
 {
     struct plan *old = r->plan;
@@ -247,6 +277,7 @@ static int restart(struct relay *r, struct plan *next)
     code = start(r);
     if (code != CLI_OK)
         return go_back(r, old);
+    warn_of_removed(&old->config, &next->config);
     return CLI_OK;
 }
 

@@ -9,7 +9,8 @@
 #include <unistd.h>
 
 #include "common/journal.h"
-#include "config/no_proxy.h"
+#include "config/config_check.h"
+#include "config/transports.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
 
@@ -162,8 +163,7 @@ static int open_engine(struct served *d)
     struct postbag_fault why = {0};
     int err;
 
-    no_proxy_apply(d->config.mqtt.uri);
-    err = postbag_paho_new(&c->transport, &d->config.mqtt, &why);
+    err = transports_new(c, &d->config, &why);
     if (err != POSTBAG_OK)
         return config_fail(&d->config, d->config.path, &why);
     c->port = postbag_linux_port();
@@ -197,6 +197,7 @@ static void close_all(struct served *d)
 {
     postbag_admin_close(d->admin);
     postbag_close(d->postbag);
+    consumers_free(&d->handlers);
     d->admin = NULL;
     d->postbag = NULL;
 }
@@ -205,6 +206,11 @@ int served_start(struct served *d)
 {
     int code = open_engine(d);
 
+    if (code == CLI_OK) {
+        config_warn_of_programs(&d->config, d->name);
+        code =
+            consumers_subscribe(&d->handlers, d->postbag, &d->config, d->name);
+    }
     if (code == CLI_OK && d->args->once)
         code = open_admin(d);
     if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)

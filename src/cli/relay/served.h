@@ -8,6 +8,7 @@
 
 #include "common/cli.h"
 #include "config/config.h"
+#include "relay/consumers.h"
 
 /* Fill the first three. */
 struct served {
@@ -16,6 +17,7 @@ struct served {
     struct config config;
     struct postbag *postbag;     /* NULL: it does not run */
     struct postbag_admin *admin; /* with --once */
+    struct exec_handler *handlers;
     int64_t dead_before;
     atomic_int is_refused;
 };

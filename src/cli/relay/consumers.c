@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: MIT */
+/* See consumers.h.  The program runs as the slow part, outside any transaction.
+ * The handler then only queues its output as the reply. */
+#include "relay/consumers.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+
+#include "common/error.h"
+#include "common/journal.h"
+#include "config/command_line.h"
+#include "postbag/transport.h"
+#include "relay/environment.h"
+#include "relay/program.h"
+
+enum { KEPT_OUTPUTS = 64, LOGGED_LINES = 8 };
+
+/* Of a successful run.  It is kept until the reply is queued, so that a full
+ * outbox does not make the program run again. */
+struct output {
+    char *bytes; /* NULL: unused */
+    size_t len;
+    int64_t arrival, received_ms; /* identify the command */
+};
+
+/* Used only by the consumer's thread. */
+struct exec_handler {
+    struct exec_handler *next;
+    const struct consumer_keys *keys;
+    const char *db_path, *db_name;
+    char **argv;
+    struct output outputs[KEPT_OUTPUTS];
+};
+
+__attribute__((format(printf, 4, 5))) static void say(
+    const struct exec_handler *h, const struct postbag_command *cmd, int level,
+    const char *format, ...)
+{
+    char text[1280];
+    va_list args;
+    int len = snprintf(text, sizeof(text),
+        "consumer %s, command %lld: ", cmd->consumer, (long long)cmd->arrival);
+
+    va_start(args, format);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, just above */
+    (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);
+    va_end(args);
+    journal_say(level, h->db_name, text);
+}
+
+static struct output *output_of(
+    struct exec_handler *h, const struct postbag_command *cmd)
+{
+    return &h->outputs[(uint64_t)cmd->arrival % KEPT_OUTPUTS];
+}
+
+static void forget(struct output *o)
+{
+    free(o->bytes);
+    o->bytes = NULL;
+}
+
+/* ---- the slow part ----------------------------------------------------- */
+
+/* Only the last lines, since the log may be on flash. */
+static void log_errors(const struct exec_handler *h,
+    const struct postbag_command *cmd, const struct program_result *r)
+{
+    const char *end = r->errors + r->errors_len;
+    const char *at = end;
+
+    for (int lines = 0; at > r->errors; at--)
+        if (at < end && at[-1] == '\n' && ++lines == LOGGED_LINES)
+            break;
+    while (at < end) {
+        const char *stop = memchr(at, '\n', (size_t)(end - at));
+        int len = (int)((stop != NULL ? stop : end) - at);
+
+        if (len > 0)
+            say(h, cmd, POSTBAG_LOG_NOTICE, "%.*s", len, at);
+        at += len + (stop != NULL);
+    }
+}
+
+static enum postbag_outcome judge(const struct exec_handler *h,
+    const struct postbag_command *cmd, const struct program_result *r)
+{
+    const int level = POSTBAG_LOG_WARNING;
+    const char *name = h->argv[0];
+
+    switch (r->end) {
+    case PROGRAM_EXITED:
+        if (r->number == 0)
+            return POSTBAG_DONE;
+        say(h, cmd, level, "%s exited with %d", name, r->number);
+        return r->number == EX_DATAERR ? POSTBAG_REJECT : POSTBAG_RETRY;
+    case PROGRAM_SIGNALLED:
+        say(h, cmd, level, "%s died of signal %d", name, r->number);
+        return POSTBAG_RETRY;
+    case PROGRAM_NOT_STARTED:
+        if (r->number == E2BIG) {
+            say(h, cmd, level,
+                "its attributes are too large for the environment");
+            return POSTBAG_REJECT;
+        }
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe): known numbers are safe */
+        say(h, cmd, level, "cannot run %s: %s", name, strerror(r->number));
+        return POSTBAG_RETRY;
+    case PROGRAM_TIMED_OUT:
+        say(h, cmd, level, "%s was killed after exec_timeout_ms", name);
+        return POSTBAG_RETRY;
+    case PROGRAM_OVERFLOWED:
+        say(h, cmd, level, "%s printed more than exec_max_output", name);
+        return POSTBAG_REJECT;
+    case PROGRAM_INTERRUPTED:
+    default:
+        say(h, cmd, level, "%s was killed because the relay is stopping", name);
+        return POSTBAG_RETRY;
+    }
+}
+
+static uint32_t given_or(uint32_t given, uint32_t standard)
+{
+    return given != 0 ? given : standard;
+}
+
+static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
+{
+    struct exec_handler *h = ctx;
+    struct output *kept = output_of(h, cmd);
+
+    if (kept->bytes != NULL && kept->arrival == cmd->arrival &&
+        kept->received_ms == cmd->received_ms)
+        return POSTBAG_DONE;
+
+    struct environment env;
+    struct program_result r = {.end = PROGRAM_NOT_STARTED, .number = ENOMEM};
+    struct program p = {.argv = h->argv,
+        .env = env.variables,
+        .input = cmd->payload,
+        .input_len = cmd->payload_len,
+        .output_max = given_or(h->keys->exec_max_output, EXEC_MAX_OUTPUT),
+        .timeout_ms = given_or(h->keys->exec_timeout_ms, EXEC_TIMEOUT_MS)};
+
+    p.output = malloc(p.output_max + 1);
+    if (environment_make(&env, cmd, h->db_path) == 0 && p.output != NULL)
+        program_run(&p, &r);
+    free(env.text);
+    log_errors(h, cmd, &r);
+    enum postbag_outcome outcome = judge(h, cmd, &r);
+    if (outcome != POSTBAG_DONE) {
+        free(p.output);
+        return outcome;
+    }
+    char *smaller = realloc(p.output, r.output_len + 1);
+    forget(kept);
+    *kept = (struct output){smaller != NULL ? smaller : p.output, r.output_len,
+        cmd->arrival, cmd->received_ms};
+    return POSTBAG_DONE;
+}
+
+/* ---- the handler ------------------------------------------------------- */
+
+static enum postbag_outcome reply(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    struct exec_handler *h = ctx;
+    struct output *o = output_of(h, cmd);
+    const struct postbag_message m = {.struct_size = sizeof(m),
+        .payload = o->bytes,
+        .payload_len = o->len,
+        .is_text = postbag_is_mqtt_text(o->bytes, o->len) != 0,
+        .content_type = h->keys->reply_content_type,
+        .priority = h->keys->reply_priority};
+    int err = postbag_reply(w, cmd, &m, NULL);
+
+    /* The program has acted, so an impossible reply does not fail the command. */
+    if (err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
+        err == POSTBAG_EINVAL)
+        say(h, cmd, POSTBAG_LOG_WARNING, "done without a reply: %s",
+            postbag_writer_fault(w)->text);
+    else if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
+        return POSTBAG_RETRY;
+    forget(o);
+    return POSTBAG_DONE;
+}
+
+/* ---- subscribing ------------------------------------------------------- */
+
+static struct exec_handler *add_handler(struct exec_handler **list,
+    const struct consumer_keys *keys, const char *db_path, const char *name)
+{
+    struct exec_handler *h = calloc(1, sizeof(*h));
+
+    if (h == NULL)
+        return NULL;
+    h->next = *list;
+    h->keys = keys;
+    h->db_path = db_path;
+    h->db_name = name;
+    h->argv = command_line_split(keys->exec, name);
+    *list = h;
+    return h->argv != NULL ? h : NULL;
+}
+
+/* h is NULL for a consumer whose commands are pulled. */
+static int subscribe(
+    struct postbag *p, const struct section *s, struct exec_handler *h)
+{
+    const struct consumer_keys *keys = &s->keys.consumer;
+    struct postbag_version_rules versions = keys->versions;
+    int err = h != NULL
+                  ? postbag_on_slow(p, s->name, keys->filter, run, reply, h)
+                  : postbag_on(p, s->name, keys->filter, NULL, NULL);
+
+    versions.struct_size = sizeof(versions);
+    return err == POSTBAG_OK ? postbag_on_versions(p, s->name, &versions) : err;
+}
+
+int consumers_subscribe(struct exec_handler **list, struct postbag *p,
+    const struct config *c, const char *name)
+{
+    for (int i = 0; i < c->section_count; i++) {
+        const struct section *s = &c->sections[i];
+        struct exec_handler *h = NULL;
+
+        if (s->type != SECTION_CONSUMER)
+            continue;
+        if (s->keys.consumer.exec != NULL) {
+            h = add_handler(list, &s->keys.consumer, c->engine.db_path, name);
+            if (h == NULL)
+                return cli_complain(CLI_ERROR, "out of memory");
+        }
+        int err = subscribe(p, s, h);
+        /* The library has logged the cause. */
+        if (err != POSTBAG_OK)
+            return cli_complain(err == POSTBAG_EINVAL ? CLI_USAGE : CLI_ERROR,
+                "%s:%d: cannot use [consumer %s]", c->path, s->line, s->name);
+    }
+    return CLI_OK;
+}
+
+void consumers_free(struct exec_handler **list)
+{
+    while (*list != NULL) {
+        struct exec_handler *h = *list;
+
+        *list = h->next;
+        for (int i = 0; i < KEPT_OUTPUTS; i++)
+            forget(&h->outputs[i]);
+        free((void *)h->argv);
+        free(h);
+    }
+}

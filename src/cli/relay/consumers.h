@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+/* The [consumer NAME] sections of one database: their subscriptions, and the
+ * handler that runs a section's program for each command. */
+#ifndef POSTBAG_CLI_CONSUMERS_H
+#define POSTBAG_CLI_CONSUMERS_H
+
+#include "config/config.h"
+
+struct exec_handler;
+
+/* Add them to an engine that has not started.  c and name (databases.h) are
+ * borrowed until consumers_free.  Returns an exit code. */
+int consumers_subscribe(struct exec_handler **list, struct postbag *p,
+    const struct config *c, const char *name);
+
+/* After postbag_close, also if consumers_subscribe failed. */
+void consumers_free(struct exec_handler **list);
+
+#endif

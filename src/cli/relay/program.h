@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Runs a program with limits on its time and output.  It gets a session of its
+ * own, three pipes and no other descriptor, and default signal handling.  It is
+ * killed if the calling thread ends.  Processes that it leaves in the
+ * background when it exits are neither killed nor waited for.
+ */
+#ifndef POSTBAG_CLI_PROGRAM_H
+#define POSTBAG_CLI_PROGRAM_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct program {
+    char *const *argv; /* the first is looked up in PATH */
+    char *const *env;
+    const char *input;
+    size_t input_len;
+    char *output; /* room for output_max + 1 bytes */
+    size_t output_max;
+    uint32_t timeout_ms;
+};
+
+enum program_end {
+    PROGRAM_EXITED,      /* number is the exit code */
+    PROGRAM_SIGNALLED,   /* number is the signal */
+    PROGRAM_NOT_STARTED, /* number is errno */
+    /* These end it and its process group with SIGTERM, then SIGKILL. */
+    PROGRAM_TIMED_OUT,
+    PROGRAM_OVERFLOWED,
+    PROGRAM_INTERRUPTED /* SIGTERM or SIGINT has been pending for 3 s */
+};
+
+struct program_result {
+    enum program_end end;
+    int number;
+    size_t output_len;
+    char errors[1024]; /* the end of its standard error, without a NUL */
+    size_t errors_len;
+};
+
+/* Any thread.  SIGPIPE must be ignored, and SIGCHLD must not be. */
+void program_run(const struct program *p, struct program_result *out);
+
+#endif
