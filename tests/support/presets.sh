@@ -17,3 +17,15 @@ build_and_test() {
         ctest --preset "$2" "${@:3}" -j $((3 * $(nproc))) \
             --output-junit "$PWD/build/$1/tests.xml"
 }
+
+# Many tests mostly wait, so the sanitizer builds run beside them at the lowest
+# priority.  If one of those builds fails, its own stage reports the error.
+test_debug_and_build_ahead() {
+    local status=0
+    rm -f build/debug/tests.xml
+    build debug || return
+    (renice -n 19 -p "$BASHPID" && build asan && build tsan) >/dev/null 2>&1 &
+    build_and_test debug full || status=$?
+    wait
+    return "$status"
+}
