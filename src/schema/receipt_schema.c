@@ -29,9 +29,10 @@ static const char add[] =
        retry at every step.  That purge never comes back to the row, so
        purge_upto leaves it to whoever saves the receipt. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
-    " UPDATE outbox_receipt AS r SET purge_upto = max(purge_upto, OLD.seq)"
+    " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
-    " (SELECT acked FROM outbox_cursor WHERE dest = r.dest AND lane = r.lane);"
+    " (SELECT acked FROM outbox_cursor"
+    " WHERE dest = outbox_receipt.dest AND lane = OLD.priority);"
     " SELECT RAISE(IGNORE) FROM outbox_receipt JOIN outbox_cursor"
     " USING (dest, lane) WHERE lane = OLD.priority AND confirmed < OLD.seq"
     " AND OLD.seq <= acked; END;"
