@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /**
  * @file
- * More ways to receive commands than postbag_on(): slow handlers, version rules
- * per consumer, pulling, and requests that do not arrive over MQTT.
+ * More ways to receive commands than postbag_on(): slow handlers, options per
+ * consumer, pulling, and requests that do not arrive over MQTT.
  *
  * Where a call here runs in your transaction, SQLite may have rolled that back
  * after EIO, ENOSPC or ENOMEM.  After a plain BEGIN, the first call that writes
@@ -86,6 +86,33 @@ struct postbag_version_rules {
  */
 POSTBAG_API POSTBAG_CHECK int postbag_on_versions(struct postbag *p,
     const char *consumer, const struct postbag_version_rules *rules);
+
+/* ---- Ids and reply topics per consumer ---------------------------------- */
+
+/** NULL keeps what the engine's options and the profile say. */
+struct postbag_consumer_options {
+    size_t struct_size;
+    const char *identity;    /**< as the option */
+    const char *no_identity; /**< as the option */
+    /** The response topic of every command, whatever the command itself names.
+        A location of option identity in braces stands for its value, as in
+        `res/{topic:3}/{json:$.ticket}`.  A command gets no response topic if a
+        value is missing, has over 255 bytes, starts with `$`, or contains a
+        control character or one of `/ + # ? & = %`.  Option reply_topics must
+        allow the result. */
+    const char *reply_topic;
+};
+
+/**
+ * Set one consumer's options, after its postbag_on() and before postbag_start()
+ * or the first postbag_step().  The last call wins.
+ * @param options  copied
+ * @return POSTBAG_OK, or with the options unchanged: EINVAL (the log says why),
+ *         ENOTFOUND (unknown consumer), ESTATE (running), EVERSION, ENOMEM
+ * @note The thread that opened the engine.  Does not block.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_on_options(struct postbag *p,
+    const char *consumer, const struct postbag_consumer_options *options);
 
 /* ---- Pulling commands -------------------------------------------------- */
 

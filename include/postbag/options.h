@@ -5,6 +5,9 @@
 #ifndef POSTBAG_OPTIONS_H
 #define POSTBAG_OPTIONS_H
 
+/** The default of option identity. */
+#define POSTBAG_IDENTITY_DEFAULT "cloudevents,id,correlation,json:$.id"
+
 /**
  * X(kind, name, default, min, max, unit, help).  kind is U32 (0 selects the
  * default) or STR (NULL does).  min and max bound the value or the string's
@@ -154,10 +157,11 @@
         "only what detects duplicates") \
     X(U32, inbox_accept_ms, 100, 1, 1000, "ms", \
         "longest wait for the write lock to store a command") \
-    X(STR, identity, "cloudevents,id,correlation,json:$.id", 1, 255, "", \
+    X(STR, identity, POSTBAG_IDENTITY_DEFAULT, 1, 255, "", \
         "where to find a command's ID, first match of up to 8: cloudevents " \
         "(id with source), id (user property), correlation (data), json:PATH " \
-        "(SQLite path in the payload), topic:N (Nth level)") \
+        "(SQLite path in the payload), topic:N (Nth level), query:NAME " \
+        "(URL query in the last level)") \
     X(STR, no_identity, "dead", 1, 16, "", \
         "for a command without an ID: dead (store it unhandled), hash (use a " \
         "hash of topic and payload) or unprotected (handle every delivery)") \
@@ -211,6 +215,9 @@
         "repeats topic and payload counts as 8") \
     X(U32, single_connection, 0, 0, 1, "", \
         "1: receive commands on the connection that sends messages; 0: only " \
-        "if the profile allows a device one connection")
+        "if the profile allows a device one connection") \
+    X(STR, raw_topics, "", 0, 1000, "", \
+        "comma-separated topic filters of messages and replies to send as " \
+        "with envelope raw")
 
 #endif

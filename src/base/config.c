@@ -114,6 +114,7 @@ static int check_texts(
         {"envelope", c->envelope},
         {"identity", c->identity},
         {"reply_topics", c->reply_topics},
+        {"raw_topics", c->raw_topics},
         {"profile", c->profile},
         {"health_topic", c->health_topic},
     };
@@ -151,6 +152,9 @@ int postbag__config_copy(struct postbag_config *out,
     if (!postbag__filters_are_valid(out->reply_topics))
         return postbag__fail(why, POSTBAG_EINVAL,
             "option reply_topics is not a list of MQTT topic filters");
+    if (!postbag__filters_are_valid(out->raw_topics))
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option raw_topics is not a list of MQTT topic filters");
     if (strpbrk(out->health_topic, "+#") != NULL)
         return postbag__fail(
             why, POSTBAG_EINVAL, "option health_topic must not contain + or #");

@@ -1,8 +1,40 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/inbound.h"
 
+#include <stdio.h>
+
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/utf8.h"
+#include "inbox/template.h"
+
+/* A message that no consumer wants, unless it is a service's verdict. */
+static int drop(struct inbound *in, const struct postbag_frame *f,
+    const struct request_rule *rule)
+{
+    const struct engine_context *ctx = in->ctx;
+    char raw[160];
+    char text[sizeof(raw)];
+
+    if (rule->is_receipt)
+        return POSTBAG_OK;
+    if (rule->is_rejection) {
+        (void)snprintf(raw, sizeof(raw), "%.*s",
+            (int)(f->payload_len < sizeof(raw) ? f->payload_len : sizeof(raw)),
+            f->payload_len == 0 ? "" : (const char *)f->payload);
+        postbag__printable(text, sizeof(text), raw);
+        postbag__printable(raw, sizeof(raw), f->topic);
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "the service rejects our message: %s %s", raw, text);
+        return POSTBAG_OK;
+    }
+    (void)postbag__meter_count(&ctx->shared->meter.commands_unmatched,
+        ctx->port->mono_us(ctx->port->ctx));
+    return postbag__connection_drop(in->connection, f,
+        ", which no consumer wants. That ends by itself after a filter was"
+        " narrowed; if it recurs, the session has a filter unknown to us:"
+        " change the client id");
+}
 
 /* Runs on the transport's thread. */
 static int receive(
@@ -10,18 +42,21 @@ static int receive(
 {
     struct inbound *in = arg;
     struct postbag_transport *t = in->connection->link.transport;
+    struct postbag_frame renamed = *f;
+    char topic[TEMPLATE_RESULT_SIZE];
     unsigned qos = 1;
     int err;
 
     if (!postbag__consumers_match(in->consumers, f->topic)) {
-        const struct engine_context *ctx = in->connection->ctx;
+        const struct request_rule *rule =
+            postbag__request_rule(in->consumers->profile, f->topic);
 
-        (void)postbag__meter_count(&ctx->shared->meter.commands_unmatched,
-            ctx->port->mono_us(ctx->port->ctx));
-        return postbag__connection_drop(in->connection, f,
-            ", which no consumer wants. That ends by itself after a filter was"
-            " narrowed; if it recurs, the session has a filter unknown to us:"
-            " change the client id");
+        if (rule->alias == NULL ||
+            !postbag__topic_sibling(topic, f->topic, 2, rule->alias) ||
+            !postbag__consumers_match(in->consumers, topic))
+            return drop(in, f, rule);
+        renamed.topic = topic;
+        f = &renamed;
     }
     if (POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos))
         qos = t->ops->arrived_qos(t);
@@ -43,6 +78,8 @@ int postbag__inbound_open(struct inbound *in, const struct engine_context *ctx,
     in->session.lease = ctx->lease;
     in->session.meter = &ctx->shared->meter;
     in->session.consumers = consumers;
+    if (connection->results != NULL) /* it also sends */
+        in->session.poll_topics = ctx->config->reply_topics;
     if (connection->link.transport == NULL)
         return POSTBAG_OK;
     err = postbag__qos0_open(

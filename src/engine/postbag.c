@@ -76,6 +76,7 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
     atomic_init(&p->stop, 0);
     atomic_init(&p->due_s, UINT32_MAX);
     p->consumers.versions = p->engine.settings.order;
+    p->consumers.profile = p->engine.settings.profile;
     *out = p;
     return POSTBAG_OK;
 }
@@ -151,6 +152,31 @@ int postbag_on_versions(struct postbag *p, const char *consumer,
     if (err == POSTBAG_OK)
         who->versions = read;
     else
+        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "consumer %s: %s",
+            consumer, why.text);
+    return err;
+}
+
+int postbag_on_options(struct postbag *p, const char *consumer,
+    const struct postbag_consumer_options *options)
+{
+    struct postbag_consumer_options mine;
+    struct postbag_fault why;
+    struct consumer *who;
+    int err;
+
+    if (p == NULL || consumer == NULL || options == NULL)
+        return POSTBAG_EINVAL;
+    if (p->is_prepared)
+        return POSTBAG_ESTATE;
+    err = postbag__adopt(&mine, sizeof(mine), options);
+    if (err != POSTBAG_OK)
+        return err;
+    who = postbag__consumers_find(&p->consumers, consumer);
+    if (who == NULL)
+        return POSTBAG_ENOTFOUND;
+    err = postbag__consumer_set_options(who, &mine, &why);
+    if (err != POSTBAG_OK)
         postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "consumer %s: %s",
             consumer, why.text);
     return err;

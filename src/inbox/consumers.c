@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/topicfilter.h"
+#include "inbox/identity.h"
 
 enum { NAME_MAX_BYTES = 64 };
 
@@ -28,6 +29,13 @@ static int check(const struct consumers *c, const struct consumer *one,
     return POSTBAG_OK;
 }
 
+static void drop_options(const struct consumer *one)
+{
+    postbag__free(one->identity);
+    postbag__free(one->no_identity);
+    postbag__free(one->reply_topic);
+}
+
 static void drop_texts(const struct consumer *one)
 {
     union {
@@ -37,6 +45,37 @@ static void drop_texts(const struct consumer *one)
 
     postbag__free(name.out);
     postbag__free(filter.out);
+    drop_options(one);
+}
+
+/* 0: no memory. */
+static int copy_option(char **to, const char *text)
+{
+    *to = text == NULL ? NULL : postbag__copy(text);
+    return text == NULL || *to != NULL;
+}
+
+int postbag__consumer_set_options(struct consumer *who,
+    const struct postbag_consumer_options *o, struct postbag_fault *why)
+{
+    struct consumer changed = *who;
+    int copied;
+    int err = postbag__identity_check_options(
+        o->identity == NULL ? "id" : o->identity,
+        o->no_identity == NULL ? "dead" : o->no_identity, why);
+
+    if (err == POSTBAG_OK && o->reply_topic != NULL)
+        err = postbag__reply_topic_check(o->reply_topic, why);
+    if (err != POSTBAG_OK)
+        return err;
+    copied = copy_option(&changed.identity, o->identity);
+    copied &= copy_option(&changed.no_identity, o->no_identity);
+    copied &= copy_option(&changed.reply_topic, o->reply_topic);
+    drop_options(copied ? who : &changed);
+    if (!copied)
+        return postbag__fail(why, POSTBAG_ENOMEM, "no memory for its options");
+    *who = changed;
+    return POSTBAG_OK;
 }
 
 size_t postbag__consumers_quick(const struct consumers *c)
@@ -96,12 +135,20 @@ int postbag__consumers_match(const struct consumers *c, const char *topic)
     return 0;
 }
 
+const char *postbag__consumers_subscription(const struct consumers *c, size_t n)
+{
+    const struct request_rule *rule =
+        postbag__subscription_rule(c->profile, c->list[n].filter);
+
+    return rule == NULL ? c->list[n].filter : rule->filter;
+}
+
 const char **postbag__consumers_filters(const struct consumers *c)
 {
     const char **filters = postbag__alloc((c->count + 1) * sizeof(*filters));
 
     for (size_t i = 0; filters != NULL && i < c->count; i++)
-        filters[i] = c->list[i].filter;
+        filters[i] = postbag__consumers_subscription(c, i);
     return filters;
 }
 

@@ -11,6 +11,7 @@
 #include <stddef.h>
 
 #include "inbox/order.h"
+#include "mqtt/service.h"
 #include "postbag/inbox.h"
 
 struct consumer {
@@ -20,6 +21,7 @@ struct consumer {
     void *ctx;
     postbag_slow_part slow;      /* goes before the handler; NULL: none */
     struct order_rules versions; /* as the list's when it was added */
+    char *identity, *no_identity, *reply_topic; /* its own, or NULL */
 };
 
 /* All zero is the empty list.  The slow ones stand last. */
@@ -27,18 +29,25 @@ struct consumers {
     struct consumer *list;
     size_t count;
     struct order_rules versions; /* of those without rules of their own */
+    const struct postbag_profile *profile; /* of the broker; may be NULL */
 };
 
 /* name and filter are copied.  OK, EINVAL (also a name that is there), ENOMEM;
  * *why (may be NULL) tells. */
 POSTBAG_CHECK int postbag__consumers_add(
     struct consumers *c, const struct consumer *one, struct postbag_fault *why);
+/* Replace a consumer's own options by copies.  OK, EINVAL or ENOMEM. */
+POSTBAG_CHECK int postbag__consumer_set_options(struct consumer *who,
+    const struct postbag_consumer_options *o, struct postbag_fault *why);
 /* How many have no slow part. */
 size_t postbag__consumers_quick(const struct consumers *c);
 /* NULL: there is none of that name. */
 struct consumer *postbag__consumers_find(struct consumers *c, const char *name);
 /* Does any consumer's filter match this topic? */
 int postbag__consumers_match(const struct consumers *c, const char *topic);
+/* The filter that the broker accepts for consumer n: its own, or a wider one. */
+const char *postbag__consumers_subscription(
+    const struct consumers *c, size_t n);
 /* The filters, for a transport's subscribe: count of them, borrowed from the
  * list; the array is yours.  NULL: no memory. */
 const char **postbag__consumers_filters(const struct consumers *c);

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "base/hex.h"
+#include "base/mem.h"
 #include "base/utf8.h"
 
 /* SQLite cuts a text at a NUL, so two ids might become one.  Extracting the
@@ -108,8 +109,9 @@ static int is_path(const char *at, size_t len)
     return at != NULL;
 }
 
-static int parse_location(struct id_location *p, const char *word, size_t len)
+static int parse_field(struct id_location *p, const char *word, size_t len)
 {
+    static const char query[] = "query:";
     static const char json[] = "json:";
     static const char topic[] = "topic:";
 
@@ -130,9 +132,56 @@ static int parse_location(struct id_location *p, const char *word, size_t len)
         p->segment =
             parse_segment(word + sizeof(topic) - 1, len - (sizeof(topic) - 1));
         return p->segment > 0;
+    } else if (has_prefix(word, len, query)) {
+        p->kind = ID_IN_QUERY;
+        p->path = word + sizeof(query) - 1;
+        p->path_len = len - (sizeof(query) - 1);
     } else
         return 0;
     return 1;
+}
+
+/* A template_lookup that gives each valid field some value. */
+static int check_field(
+    void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE])
+{
+    struct id_location field;
+
+    (void)ctx;
+    if (parse_field(&field, name, len))
+        memcpy(value, "x", 2);
+    return POSTBAG_OK;
+}
+
+static int is_template(
+    const char *text, size_t len, char sample[TEMPLATE_RESULT_SIZE])
+{
+    return postbag__template_expand(sample, text, len, check_field, NULL) ==
+               POSTBAG_OK &&
+           sample[0] != '\0';
+}
+
+static int parse_location(struct id_location *p, const char *word, size_t len)
+{
+    char sample[TEMPLATE_RESULT_SIZE];
+
+    if (word[0] != '{')
+        return parse_field(p, word, len);
+    *p = (struct id_location){ID_IN_TEMPLATE, .path = word, .path_len = len};
+    return is_template(word, len, sample);
+}
+
+int postbag__reply_topic_check(const char *text, struct postbag_fault *why)
+{
+    char sample[TEMPLATE_RESULT_SIZE];
+
+    if (is_template(text, strlen(text), sample) &&
+        strpbrk(sample, "+#") == NULL &&
+        postbag_is_mqtt_text(text, strlen(text)))
+        return POSTBAG_OK;
+    return postbag__fail(why, POSTBAG_EINVAL,
+        "reply_topic must be a topic of 1..511 bytes without + or #, with"
+        " fields such as {topic:3}, {query:NAME} or {json:$.member}");
 }
 
 int postbag__id_locations_parse(
@@ -149,7 +198,7 @@ int postbag__id_locations_parse(
         if (!parse_location(&out->list[out->count], text, len))
             return postbag__fail(why, POSTBAG_EINVAL,
                 "option identity: '%.*s' is not cloudevents, id, correlation,"
-                " json:$... or topic:N",
+                " json:$..., topic:N, query:NAME or a template of those",
                 (int)len, text);
         out->count++;
         if (text[len] == '\0')
@@ -209,6 +258,7 @@ int postbag__identifier_open(struct identifier *i, struct db *db,
     int err = postbag__id_locations_parse(&i->locations, identity, &db->fault);
 
     i->port = port;
+    i->is_default = strcmp(identity, POSTBAG_IDENTITY_DEFAULT) == 0;
     if (err == POSTBAG_OK)
         err = postbag__no_id_parse(&i->no_id, no_identity, &db->fault);
     if (err == POSTBAG_OK)
@@ -275,6 +325,22 @@ static void search_topic(const struct postbag_frame *f,
 
     if (len > 0)
         postbag__identity_set_id(out, id, len, 1);
+}
+
+static int search_query(struct identifier *i, const struct postbag_frame *f,
+    const struct id_location *at, struct identity *out)
+{
+    char *id = postbag__alloc(strlen(f->topic) + 1);
+    size_t len;
+
+    if (id == NULL)
+        return postbag__fail(
+            &i->json.db->fault, POSTBAG_ENOMEM, "no memory for a command id");
+    len = postbag__topic_query(id, f->topic, at->path, at->path_len);
+    if (len > 0)
+        postbag__identity_set_id(out, id, len, 1);
+    postbag__free(id);
+    return POSTBAG_OK;
 }
 
 static const char no_source[] = "no id: the event has no source";
@@ -391,8 +457,47 @@ static int search_location(struct identifier *i, const struct postbag_frame *f,
     case ID_IN_TOPIC:
         search_topic(f, at, out);
         break;
+    case ID_IN_QUERY:
+        return search_query(i, f, at, out);
+    case ID_IN_TEMPLATE: /* not nested */
+        break;
     }
     return POSTBAG_OK;
+}
+
+/* A template_lookup in the frame last identified. */
+static int look_up(
+    void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE])
+{
+    struct identifier *i = ctx;
+    struct id_location field;
+    struct identity found = {0};
+    int err = POSTBAG_OK;
+
+    if (parse_field(&field, name, len))
+        err = search_location(i, &i->event.frame, &field, &found);
+    if (found.id_is_text) {
+        memcpy(value, found.id, found.id_len);
+        value[found.id_len] = '\0';
+    }
+    return err;
+}
+
+int postbag__identifier_expand(
+    struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE])
+{
+    return postbag__template_expand(out, text, strlen(text), look_up, i);
+}
+
+static int search_template(
+    struct identifier *i, const struct id_location *at, struct identity *out)
+{
+    char id[TEMPLATE_RESULT_SIZE];
+    int err = postbag__template_expand(id, at->path, at->path_len, look_up, i);
+
+    if (id[0] != '\0')
+        postbag__identity_set_id(out, id, strlen(id), 1);
+    return err;
 }
 
 /* ---- hashes ------------------------------------------------------------ */
@@ -463,27 +568,57 @@ static int random_id(struct identifier *i, struct identity *out)
 static int substitute_id(
     struct identifier *i, const struct postbag_frame *f, struct identity *out)
 {
-    if (i->no_id == NO_ID_UNPROTECTED)
+    enum no_id_policy no_id = i->no_id;
+    int err = POSTBAG_OK;
+
+    if (i->own_no_identity != NULL)
+        err = postbag__no_id_parse(&no_id, i->own_no_identity, NULL);
+    else if (i->rule != NULL && i->rule->is_sent_once)
+        no_id = NO_ID_UNPROTECTED;
+    if (no_id == NO_ID_UNPROTECTED)
         return random_id(i, out);
     id_from_content(f, out);
-    out->found = i->no_id == NO_ID_HASH;
-    return POSTBAG_OK;
+    out->found = no_id == NO_ID_HASH;
+    return err;
+}
+
+static int search_list(struct identifier *i, const struct postbag_frame *f,
+    const struct id_locations *all, struct identity *out)
+{
+    int err = POSTBAG_OK;
+
+    for (size_t n = 0; n < all->count && err == POSTBAG_OK && !out->found;
+         n++) {
+        const struct id_location *at = &all->list[n];
+
+        err = at->kind == ID_IN_TEMPLATE ? search_template(i, at, out)
+                                         : search_location(i, f, at, out);
+        if (out->found && at->kind == ID_IN_CORRELATION)
+            i->requester = f->response_topic == NULL ? "" : f->response_topic;
+    }
+    return err;
 }
 
 static int search_all(
     struct identifier *i, const struct postbag_frame *f, struct identity *out)
 {
     const char *source = postbag__frame_property(f, "source");
+    const char *text = i->own_identity;
+    struct id_locations other = {.count = 0};
     int err = POSTBAG_OK;
 
     if (source != NULL)
         set_source(out, source, strlen(source));
-    for (size_t n = 0;
-         n < i->locations.count && err == POSTBAG_OK && !out->found; n++) {
-        err = search_location(i, f, &i->locations.list[n], out);
-        if (out->found && i->locations.list[n].kind == ID_IN_CORRELATION)
-            i->requester = f->response_topic == NULL ? "" : f->response_topic;
-    }
+    if (text == NULL && i->rule != NULL)
+        text = i->rule->identity;
+    if (text != NULL)
+        err = postbag__id_locations_parse(&other, text, NULL);
+    if (err == POSTBAG_OK && i->own_identity == NULL && !i->is_default)
+        err = search_list(i, f, &i->locations, out);
+    if (err == POSTBAG_OK)
+        err = search_list(i, f, &other, out);
+    if (err == POSTBAG_OK && i->own_identity == NULL && i->is_default)
+        err = search_list(i, f, &i->locations, out);
     return err;
 }
 
@@ -514,7 +649,10 @@ int postbag__identify(
     if (err != POSTBAG_OK)
         return err;
     hash_content(i, f->topic, NULL, out->content);
-    if (out->found && i->event.stable != NULL)
+    if (out->found && i->rule != NULL && i->rule->match != MATCH_ALL)
+        hash_content(i, "", i->rule->match == MATCH_ID ? "" : i->event.stable,
+            out->stable);
+    else if (out->found && i->event.stable != NULL)
         hash_content(i, f->topic, i->event.stable, out->stable);
     else
         memcpy(out->stable, out->content, SHA256_BYTES);

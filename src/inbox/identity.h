@@ -9,12 +9,17 @@
  *   correlation  MQTT 5 correlation data
  *   json:PATH    a string or integer in a JSON payload
  *   topic:N      the N-th level of the topic
+ *   query:NAME   a parameter of the URL query that ends the topic
+ *   {...}/{...}  several of these, as a template (template.h)
  * An empty value is no id.  The source is the payload's member `source` if the
  * id is in the payload too, else user property `source`, else "".  If no
  * location has an id, all are tried again with the attributes of a structured
  * event as user properties (event.h).  That comes last, so that a command keeps
  * the id under which an earlier release stored it.  Trace ids and
  * `correlationid` span many commands and are never used.
+ *
+ * A consumer's own list replaces the option.  Otherwise the location that a
+ * service's rule names comes before the default list, or after any other.
  *
  * For a command without an id, option no_identity decides:
  *   dead         found is 0; the id is a hash of topic and payload, so that a
@@ -26,7 +31,8 @@
  * correlation data it also covers the response topic, because two requesters
  * may use the same number.  The inbox stores the stable hash.  It differs only
  * for a structured event with an id, where it omits the attributes that change
- * between deliveries.  Rows of release 0.1.0 hold the content hash.
+ * between deliveries, and where a service's rule leaves parts out.  Rows of
+ * release 0.1.0 hold the content hash.
  *
  * One thread at a time.
  */
@@ -39,6 +45,8 @@
 #include "base/sha256.h"
 #include "db/db.h"
 #include "inbox/event.h"
+#include "inbox/template.h"
+#include "mqtt/service.h"
 #include "postbag/port.h"
 #include "postbag/transport.h"
 
@@ -63,9 +71,11 @@ struct id_location {
         ID_IN_PROPERTY,
         ID_IN_CORRELATION,
         ID_IN_JSON,
-        ID_IN_TOPIC
+        ID_IN_TOPIC,
+        ID_IN_QUERY,
+        ID_IN_TEMPLATE
     } kind;
-    const char *path; /* ID_IN_JSON: points into the option's text */
+    const char *path; /* or the name, or the template; in the option's text */
     size_t path_len;
     uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
 };
@@ -85,8 +95,12 @@ struct identifier {
     uint32_t max_payload;  /* larger events are not parsed; 0: no limit */
     const char *requester; /* its response topic, if the hashes cover it */
     struct id_locations locations;
+    int is_default; /* locations are those of the option's default */
     enum no_id_policy no_id;
     const struct postbag_port *port;
+    /* For the next frame; the caller sets them.  NULL: none. */
+    const struct request_rule *rule;
+    const char *own_identity, *own_no_identity; /* a consumer's, validated */
 };
 
 /* Parse option identity, option no_identity, or validate both.  OK or EINVAL.
@@ -100,6 +114,10 @@ POSTBAG_CHECK int postbag__no_id_parse(
 POSTBAG_CHECK int postbag__identity_check_options(
     const char *identity, const char *no_identity, struct postbag_fault *why);
 
+/* Is this a template for a topic name?  OK or EINVAL. */
+POSTBAG_CHECK int postbag__reply_topic_check(
+    const char *text, struct postbag_fault *why);
+
 /* The options and the port are borrowed until close.  Returns OK, EINVAL or an
  * SQLite error. */
 POSTBAG_CHECK int postbag__identifier_open(struct identifier *i, struct db *db,
@@ -109,6 +127,9 @@ void postbag__identifier_close(struct identifier *i);
 /* Returns OK, or an error of SQLite or the port.  *out borrows nothing. */
 POSTBAG_CHECK int postbag__identify(
     struct identifier *i, const struct postbag_frame *f, struct identity *out);
+/* Fill a template from the frame last identified, as template.h says. */
+POSTBAG_CHECK int postbag__identifier_expand(
+    struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
 /* Would the frame last identified have this hash, had it come on that topic? */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);

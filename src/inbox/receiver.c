@@ -36,6 +36,7 @@ struct tally {
     uint32_t duplicates;
     uint32_t conflicts;
     uint32_t dead;
+    uint32_t unanswerable; /* accepted, but its template could not be filled */
 };
 
 struct receiver {
@@ -45,7 +46,8 @@ struct receiver {
     struct identifier identifier;
     struct postbag_writer *writer; /* of replies; NULL: none are allowed */
     struct deferral deferral;
-    struct arena response_topic; /* where it is derived from the topic */
+    struct arena rpc_topic; /* the response topic by rpc.h, or ... */
+    char reply_topic[TEMPLATE_RESULT_SIZE]; /* ... by a template */
     uint8_t boot[16];
     struct stmt fill;
     int has_warned_of_health;
@@ -146,7 +148,7 @@ void postbag__receiver_close(struct receiver *r)
     postbag__finalize(&r->fill);
     postbag__inbox_close(&r->inbox);
     postbag__db_close(&r->db);
-    postbag__arena_free(&r->response_topic);
+    postbag__arena_free(&r->rpc_topic);
     postbag__free(r);
 }
 
@@ -194,18 +196,44 @@ static void fill_payload(const struct receiver *r, struct inbox_arrival *a,
         f->is_text && postbag__utf8_is_valid(a->payload, a->payload_len);
 }
 
-/* An RPC that names no response topic is answered by its request number, if
- * reply_topics allows that. */
-static const char *response_topic_of(
-    struct receiver *r, const struct postbag_frame *f)
+static int may_reply(const struct receiver *r, const char *topic)
 {
-    const char *topic =
-        postbag__rpc_response_topic(&r->response_topic, f->topic);
+    return topic != NULL && r->writer != NULL &&
+           postbag__filters_match(r->config.reply_topics, topic);
+}
 
-    if (f->response_topic == NULL && topic != NULL && r->writer != NULL &&
-        postbag__filters_match(r->config.reply_topics, topic))
-        return topic;
-    return f->response_topic;
+static const char *reply_template(
+    const struct receiver *r, const struct consumer *who)
+{
+    return who->reply_topic != NULL ? who->reply_topic
+                                    : r->identifier.rule->reply_topic;
+}
+
+/* A template overrides what the command says.  The topic of a service or an RPC
+ * is used only if reply_topics allows it, because nobody asked for it. */
+static int find_response_topic(
+    struct receiver *r, const struct consumer *who, const char **out)
+{
+    const struct postbag_frame *f = &r->identifier.event.frame;
+    const char *text = reply_template(r, who);
+    const char *rpc = postbag__rpc_response_topic(&r->rpc_topic, f->topic);
+    int err;
+
+    *out = f->response_topic;
+    if (r->rpc_topic.err != POSTBAG_OK)
+        return postbag__fail(
+            &r->db.fault, POSTBAG_ENOMEM, "no memory for the response topic");
+    if (text == NULL) {
+        if (*out == NULL && may_reply(r, rpc))
+            *out = rpc;
+        return POSTBAG_OK;
+    }
+    err = postbag__identifier_expand(&r->identifier, text, r->reply_topic);
+    if (r->reply_topic[0] == '\0')
+        *out = NULL;
+    else if (who->reply_topic != NULL || may_reply(r, r->reply_topic))
+        *out = r->reply_topic;
+    return err;
 }
 
 static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
@@ -225,12 +253,52 @@ static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
     a->key = postbag__frame_property(f, "partitionkey");
     a->has_key_version =
         read_number(postbag__frame_property(f, "keyversion"), &a->key_version);
-    a->response_topic = response_topic_of(r, f);
     a->is_retained = f->retain != 0;
     a->correlation = f->correlation;
     a->correlation_len = f->correlation_len;
     a->expires_ms = (int64_t)f->expiry_s * 1000;
+    if (f->expiry_s == 0)
+        a->expires_ms = (int64_t)r->identifier.rule->ttl_s * 1000;
     a->now = postbag__inbox_now(r->config.port, r->boot);
+}
+
+/* A frame as one consumer sees it. */
+struct view {
+    const struct consumer *who;
+    struct identity identity;
+    struct inbox_arrival arrival;
+    char *headers;
+};
+
+static int has_options(const struct consumer *who)
+{
+    return who->identity != NULL || who->no_identity != NULL ||
+           who->reply_topic != NULL;
+}
+
+/* Consumers without options of their own share a view. */
+static int make_view(struct receiver *r, const struct postbag_frame *f,
+    const struct consumer *who, struct view *v)
+{
+    struct identifier *i = &r->identifier;
+    int err;
+
+    if (v->who == who ||
+        (v->who != NULL && !has_options(v->who) && !has_options(who)))
+        return POSTBAG_OK;
+    v->who = who;
+    i->rule = postbag__request_rule(r->config.consumers->profile, f->topic);
+    i->own_identity = who->identity;
+    i->own_no_identity = who->no_identity;
+    err = postbag__identify(i, f, &v->identity);
+    if (err != POSTBAG_OK)
+        return err;
+    fill_arrival(r, &v->arrival, &i->event.frame, &v->identity);
+    if (v->headers == NULL && !make_headers(&i->event.frame, &v->headers))
+        return postbag__fail(
+            &r->db.fault, POSTBAG_ENOMEM, "no memory for the headers");
+    v->arrival.headers = v->headers;
+    return find_response_topic(r, who, &v->arrival.response_topic);
 }
 
 /* ---- one transaction --------------------------------------------------- */
@@ -272,6 +340,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
     case INBOX_NEW:
         if (a->dead == NULL) {
             t->accepted++;
+            t->unanswerable +=
+                r->reply_topic[0] == '\0' && reply_template(r, who) != NULL;
             return postbag__deferral_stored(&r->deferral, who, a);
         }
         t->dead++;
@@ -298,6 +368,8 @@ static int store_for(struct receiver *r, const struct consumer *who,
     int err = POSTBAG_OK;
 
     a.consumer = who->name;
+    if (!identity->found && r->identifier.rule->may_be_empty)
+        return POSTBAG_OK;
     /* The message that clears a retained command is no command. */
     if (!identity->found && r->identifier.event.frame.payload_len == 0) {
         int found = postbag__retained_has_topic(&r->db, who->name, a.topic);
@@ -355,16 +427,19 @@ static int check_room(
 }
 
 static int store_all(struct receiver *r, const struct postbag_frame *f,
-    const struct inbox_arrival *a, const struct identity *identity,
-    struct tally *t)
+    struct view *v, struct tally *t)
 {
     const struct consumers *c = r->config.consumers;
     struct inbox_fill before;
     int err = postbag__inbox_fill_read(&r->fill, &before);
 
-    for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++)
-        if (is_for(r, &c->list[i], f->topic))
-            err = store_for(r, &c->list[i], *a, identity, t);
+    for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
+        if (!is_for(r, &c->list[i], f->topic))
+            continue;
+        err = make_view(r, f, &c->list[i], v);
+        if (err == POSTBAG_OK)
+            err = store_for(r, &c->list[i], v->arrival, &v->identity, t);
+    }
     return err == POSTBAG_OK ? check_room(r, &before, t) : err;
 }
 
@@ -403,43 +478,36 @@ static int end(struct receiver *r, int err)
     return err;
 }
 
+/* The first view is made before the write lock is taken. */
 static int store(struct receiver *r, const struct postbag_frame *f,
-    uint32_t wait_ms, struct tally *t)
+    const struct consumer *first, uint32_t wait_ms, struct tally *t)
 {
-    struct identity identity;
-    struct inbox_arrival a;
-    char *headers = NULL;
-    int err = postbag__identify(&r->identifier, f, &identity);
+    struct view v = {0};
+    int err = make_view(r, f, first, &v);
 
-    if (err != POSTBAG_OK)
-        return err;
-    f = &r->identifier.event.frame;
-    fill_arrival(r, &a, f, &identity);
-    if (r->response_topic.err != POSTBAG_OK || !make_headers(f, &headers))
-        return postbag__fail(
-            &r->db.fault, POSTBAG_ENOMEM, "no memory for the headers");
-    a.headers = headers;
-    err = begin(r, wait_ms);
+    if (err == POSTBAG_OK)
+        err = begin(r, wait_ms);
     if (err == POSTBAG_OK) {
-        err = store_all(r, f, &a, &identity, t);
+        err = store_all(r, f, &v, t);
         hook(r, "accept.stored");
         err = end(r, err);
         hook(r, "accept.committed");
     }
-    postbag__free(headers);
+    postbag__free(v.headers);
     return err;
 }
 
 /* ---- accept ------------------------------------------------------------ */
 
-static int is_wanted(const struct receiver *r, const struct postbag_frame *f)
+static const struct consumer *first_consumer(
+    const struct receiver *r, const struct postbag_frame *f)
 {
     const struct consumers *c = r->config.consumers;
 
     for (size_t i = 0; i < c->count; i++)
         if (is_for(r, &c->list[i], f->topic))
-            return 1;
-    return 0;
+            return &c->list[i];
+    return NULL;
 }
 
 static void warn_of_health(struct receiver *r, const char *topic)
@@ -497,6 +565,17 @@ static void warn_of_expirytime(struct receiver *r)
         text);
 }
 
+static void warn_of_reply_topic(struct receiver *r, const char *topic)
+{
+    char text[128];
+
+    postbag__printable(text, sizeof(text), topic);
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "a command gets no reply: a value for its reply topic is missing or not"
+        " allowed there; it came on %s",
+        text);
+}
+
 static void count(struct receiver *r, const struct tally *t)
 {
     atomic_fetch_add(&r->accepted, t->accepted);
@@ -519,21 +598,24 @@ int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms)
 {
     const struct postbag_port *port = r->config.port;
+    const struct consumer *first = first_consumer(r, f);
     struct tally tally = {0};
     int err;
 
-    if (!is_wanted(r, f)) {
+    if (first == NULL) {
         atomic_fetch_add(&r->unmatched, 1);
         warn_of_health(r, f->topic);
         return POSTBAG_OK;
     }
-    err = store(r, f, wait_ms, &tally);
+    err = store(r, f, first, wait_ms, &tally);
     if (err != POSTBAG_OK)
         return err;
     count(r, &tally);
     warn_of_own_output(r);
     if (tally.accepted > 0)
         warn_of_expirytime(r);
+    if (tally.unanswerable > 0)
+        warn_of_reply_topic(r, f->topic);
     for (size_t i = 0; tally.accepted > 0 && i < r->config.wake_count; i++)
         port->wake(port->ctx, r->config.wakes[i]);
     return POSTBAG_OK;

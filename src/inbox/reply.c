@@ -10,8 +10,12 @@
 #include "base/error.h"
 #include "base/topicfilter.h"
 #include "db/query.h"
+#include "inbox/identity.h"
+#include "mqtt/service.h"
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
+
+enum { REPLY_PRIORITY = 3 };
 
 #define INHERITED(name) \
     "'" name "', iif(json_valid(?3), json_extract(?3, '$." name "'), NULL)"
@@ -22,7 +26,7 @@
  * The headers of a reply; NULL if ?4 is not JSON.  ?1 is the correlation data
  * and ?2 the command's id, each as text if valid in a header, else as blob.  ?3
  * are the command's headers and ?4 the reply's own.  The merge (RFC 7396) drops
- * null members and prefers the reply's own.
+ * null members and prefers the reply's own.  Column 1 is its header `status`.
  */
 static const char merge_sql[] =
     "SELECT iif(?4 IS NULL OR json_valid(?4), json_patch(json_patch('{}',"
@@ -30,7 +34,8 @@ static const char merge_sql[] =
     " 'correlation_data', iif(typeof(?1) = 'text', ?1, NULL),"
     " 'correlation_data_hex', iif(typeof(?1) = 'blob', lower(hex(?1)), NULL),"
     " 'causationid', iif(typeof(?2) = 'blob', lower(hex(?2)), ?2),"
-    " " CORRELATION_ID ", " TRACE ")), ifnull(?4, '{}')), NULL)";
+    " " CORRELATION_ID ", " TRACE ")), ifnull(?4, '{}')), NULL),"
+    " iif(json_valid(?4), json_extract(?4, '$.status'), NULL)";
 
 /* json_patch drops the members that are NULL. */
 static const char save_sql[] =
@@ -86,6 +91,14 @@ static int merge_headers(struct stmt *merge, const struct postbag_command *cmd,
     return POSTBAG_OK;
 }
 
+static int check_topic(struct postbag_writer *w, const char *topic)
+{
+    if (!postbag__filters_match(w->reply_topics, topic))
+        return postbag__fail(&w->db.fault, POSTBAG_EREFUSED,
+            "option reply_topics does not allow the response topic");
+    return POSTBAG_OK;
+}
+
 static int check(struct postbag_writer *w, const struct postbag_command *cmd,
     const struct postbag_message *m)
 {
@@ -98,10 +111,55 @@ static int check(struct postbag_writer *w, const struct postbag_command *cmd,
     if (cmd->response_topic == NULL)
         return postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
             "the command names no response topic");
-    if (!postbag__filters_match(w->reply_topics, cmd->response_topic))
-        return postbag__fail(&w->db.fault, POSTBAG_EREFUSED,
-            "option reply_topics does not allow the response topic");
-    return POSTBAG_OK;
+    return check_topic(w, cmd->response_topic);
+}
+
+/* `buffer` gets the topic with another three-digit status in that level. */
+static void set_status(struct postbag_message *m, unsigned level,
+    const char *status, char buffer[TEMPLATE_RESULT_SIZE])
+{
+    size_t size = strlen(m->topic) + 1;
+    size_t len;
+    const char *old = postbag__topic_segment(m->topic, level, &len);
+
+    if (len != 3 || size > TEMPLATE_RESULT_SIZE || strlen(status) != len ||
+        strspn(status, "0123456789") != len)
+        return;
+    memcpy(buffer, m->topic, size);
+    memcpy(buffer + (old - m->topic), status, len);
+    m->topic = buffer;
+}
+
+/* Give the reply the form that a service expects.  It is urgent, because its
+ * caller would not wait for a backlog. */
+static void adapt(struct postbag_message *m, const char *status,
+    char buffer[TEMPLATE_RESULT_SIZE])
+{
+    const struct reply_rule *rule = postbag__reply_rule(m->topic);
+    const char *payload;
+
+    if (rule == NULL)
+        return;
+    payload = rule->done;
+    if (strcmp(status, "rejected") == 0) {
+        payload = rule->rejected;
+        status = "400";
+    } else if (strcmp(status, "failed") == 0 ||
+               strcmp(status, "expired") == 0) {
+        payload = rule->failed;
+        status = "500";
+    }
+    if (m->payload_len == 0 && payload != NULL) {
+        m->payload = payload;
+        m->payload_len = strlen(payload);
+        m->is_text = 1;
+    }
+    if (rule->status_level != 0)
+        set_status(m, rule->status_level, status, buffer);
+    if (m->ttl_ms == 0)
+        m->ttl_ms = (int64_t)rule->ttl_s * 1000;
+    if (m->priority == 0)
+        m->priority = REPLY_PRIORITY;
 }
 
 /* The topic and the inherited headers come from the command. */
@@ -109,6 +167,7 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     const struct postbag_message *m, struct postbag_id *id_out)
 {
     struct postbag_message reply = *m;
+    char topic[TEMPLATE_RESULT_SIZE];
     struct stmt merge;
     int err = check(w, cmd, m);
 
@@ -118,6 +177,10 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
         return err;
     reply.topic = cmd->response_topic;
     err = merge_headers(&merge, cmd, m->headers, &reply.headers);
+    if (err == POSTBAG_OK) {
+        adapt(&reply, postbag__col_string(&merge, 1), topic);
+        err = check_topic(w, reply.topic);
+    }
     if (err == POSTBAG_OK)
         err = postbag_put(w, &reply, id_out);
     postbag__finalize(&merge);

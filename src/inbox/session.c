@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
+#include "inbox/template.h"
 
 /* Some brokers refuse a filter by closing the connection.  One that was the
  * first without an answer so many times in a row counts as refused. */
@@ -201,8 +202,12 @@ static void take_unsuback(
 /* Logs changes only. */
 static void take_suback(struct session *s, struct session_filter *f, int reason)
 {
+    const struct request_rule *rule =
+        postbag__subscription_rule(s->consumers->profile, f->text);
     int was_refused = is_refused(f);
 
+    if (reason == 0 && rule != NULL && rule->is_sent_once)
+        reason = GRANTED_QOS_1; /* the service has nothing better */
     if (reason >= FIRST_ERROR && reason != f->reason)
         log_filter(s, POSTBAG_LOG_ERROR, f,
             "the broker refused the subscription: ",
@@ -282,6 +287,37 @@ static void take_answers(struct session *s, int64_t now_us)
     save(s, now_us);
 }
 
+/* Runs after the SUBACKs, so that no command falls between the answer and the
+ * service's notifications.  A full outbox or disk only delays it. */
+static void poll_services(struct session *s, int64_t now_us)
+{
+    const struct consumers *c = s->consumers;
+
+    s->poll_us = 0;
+    for (size_t i = 0; s->poll_topics != NULL && i < c->count; i++) {
+        const char *filter = c->list[i].filter;
+        const char *poll = postbag__request_rule(c->profile, filter)->poll;
+        char topic[TEMPLATE_RESULT_SIZE];
+
+        if (poll == NULL || !postbag__topic_sibling(topic, filter, 1, poll) ||
+            !postbag__filters_match(s->poll_topics, topic))
+            continue;
+        if (postbag__session_put_poll(s->lease, topic) == POSTBAG_OK)
+            s->has_put = 1;
+        else
+            s->poll_us = now_us + SAVE_AGAIN_US;
+    }
+}
+
+static int64_t poll_due_us(const struct session *s)
+{
+    const struct link *l = s->link;
+
+    return s->poll_us != 0 && l->state == LINK_UP && l->is_subscribed
+               ? s->poll_us
+               : INT64_MAX;
+}
+
 /* ---- a new connection ---- */
 
 static void check_expiry(struct session *s)
@@ -322,7 +358,7 @@ static int gather_filters(struct session *s)
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < s->consumers->count && err == POSTBAG_OK; i++)
-        err = add(s, s->consumers->list[i].filter, 0);
+        err = add(s, postbag__consumers_subscription(s->consumers, i), 0);
     if (err != POSTBAG_OK)
         return err;
     err = load(s);
@@ -339,6 +375,7 @@ static void begin_connection(struct session *s, int64_t now_us)
     int had_one = s->has_connected && s->server == l->info.server;
 
     s->has_connected = 1;
+    s->poll_us = 1; /* as soon as it is subscribed */
     s->server = l->info.server;
     if (gather_filters(s) != POSTBAG_OK) {
         postbag__link_fail(l, now_us, "no memory to subscribe");
@@ -396,6 +433,8 @@ void postbag__session_step(
         request_refused(s, now_us);
     if (s->save_us != 0 && now_us >= s->save_us)
         save(s, now_us);
+    if (now_us >= poll_due_us(s))
+        poll_services(s, now_us);
     if (l->state == LINK_OFF || (l->state == LINK_UP && l->is_subscribed))
         s->down_us = 0;
     else if (s->down_us == 0)
@@ -406,6 +445,8 @@ int64_t postbag__session_deadline(const struct session *s)
 {
     int64_t at_us = refusal_ends_us(s, s->refused_generation);
 
+    if (poll_due_us(s) < at_us)
+        at_us = poll_due_us(s);
     if (s->save_us != 0 && s->save_us < at_us)
         at_us = s->save_us;
     if (s->link->state == LINK_UP && s->link->suback_us == 0 &&

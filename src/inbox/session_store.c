@@ -52,3 +52,16 @@ int postbag__session_save(
         SQL_BLOB(list->bytes, list->len));
     return postbag__lease_end(lease, err);
 }
+
+int postbag__session_put_poll(struct lease *lease, const char *topic)
+{
+    int err = postbag__lease_begin(lease, DB_NORMAL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = POSTBAG__RUN(lease->db,
+        "INSERT INTO outbox(topic, payload, dest, priority, coalesce)"
+        " VALUES (?1, '{}', ?2, 3, printf('%.255s', ?1))",
+        SQL_TEXT(topic), SQL_TEXT(lease->dest));
+    return postbag__lease_end(lease, err);
+}

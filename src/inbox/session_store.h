@@ -21,5 +21,9 @@ POSTBAG_CHECK int postbag__session_load(
 /* In a transaction of its own. */
 POSTBAG_CHECK int postbag__session_save(
     struct lease *lease, uint32_t server, const struct filter_list *list);
+/* Queue an urgent message `{}` for the lease's destination.  It replaces one to
+ * the same topic that is still waiting. */
+POSTBAG_CHECK int postbag__session_put_poll(
+    struct lease *lease, const char *topic);
 
 #endif

@@ -61,6 +61,7 @@ static const struct postbag_profile profiles[] = {
         .topic_prefixes = "v1/,v2/",
         .max_packet = 64 * 1024, /* NETTY_MAX_PAYLOAD_SIZE, its default */
         .max_inflight = 100,     /* queued for a device that logs in */
+        .one_connection = 1,     /* max_concurrent_sessions_per_device */
     },
 };
 

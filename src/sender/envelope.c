@@ -9,6 +9,7 @@
 #include "base/base64.h"
 #include "base/error.h"
 #include "base/hex.h"
+#include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db_json5.h"
 #include "db/query.h"
@@ -276,7 +277,8 @@ static int headers_start(const struct row *row, const char *text)
 
 static int is_raw(const struct envelope *e, const struct row *row)
 {
-    return e->kind == ENVELOPE_RAW || headers_start(row, forwarded_with_id);
+    return e->kind == ENVELOPE_RAW || headers_start(row, forwarded_with_id) ||
+           postbag__filters_match(e->raw_topics, row->topic);
 }
 
 static int build_properties(struct envelope *e, const struct row *row,
@@ -673,7 +675,8 @@ static int build(struct envelope *e, const struct row *row,
     out->retain = row->retain != 0;
     out->is_text =
         row->is_text && postbag__utf8_is_valid(row->payload, row->payload_len);
-    if (rule->id_parameter != NULL && e->kind != ENVELOPE_RAW)
+    if (rule->id_parameter != NULL && e->kind != ENVELOPE_RAW &&
+        !postbag__filters_match(e->raw_topics, row->topic))
         err = add_id_to_topic(e, row, rule, out);
     if (err != POSTBAG_OK)
         return err;

@@ -18,7 +18,8 @@ enum { ENVELOPE_PROPERTIES_MAX = 64 };
 struct envelope {
     struct db *db;
     enum envelope_kind kind;
-    const char *source;                    /* borrowed */
+    const char *raw_topics; /* exceptions to kind; borrowed, or NULL */
+    const char *source;     /* borrowed */
     const struct postbag_profile *profile; /* "any" until the owner sets it */
     char stream[33];                       /* hex id of this log */
     struct stmt each_header, structured, is_json;

@@ -79,6 +79,8 @@ static int open_stores(struct sender *s)
         err = postbag__envelope_open(&s->transmit.envelope, ctx->db,
             s->transmit.kind, ctx->config->source);
     s->transmit.envelope.profile = ctx->profile;
+    if (ctx->config->raw_topics != NULL && ctx->config->raw_topics[0] != '\0')
+        s->transmit.envelope.raw_topics = ctx->config->raw_topics;
     return err;
 }
 

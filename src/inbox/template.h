@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Takes values out of a topic, and fills them into templates such as
+ * `res/{topic:3}/?id={query:id}`.  Pure.
+ *
+ * The values come from whoever sent a command.  One that could change the
+ * structure of a topic or of its query is refused, never escaped or shortened.
+ */
+#ifndef POSTBAG_SRC_TEMPLATE_H
+#define POSTBAG_SRC_TEMPLATE_H
+
+#include <stddef.h>
+
+#include "postbag/postbag.h"
+
+enum { TEMPLATE_VALUE_SIZE = 256, TEMPLATE_RESULT_SIZE = 512 };
+
+/* Store the value of the field `name`, or leave it empty.  OK or an error. */
+typedef int template_lookup(
+    void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE]);
+
+/*
+ * Returns OK or an error of lookup.  `out` is empty if a brace has no partner,
+ * the result is too long, or a value is empty, starts with $, or has one of
+ * / + # ? & = % or a control character.
+ */
+POSTBAG_CHECK int postbag__template_expand(char out[TEMPLATE_RESULT_SIZE],
+    const char *text, size_t len, template_lookup *lookup, void *ctx);
+
+/*
+ * The last level of a topic as a URL query, with or without a leading `?`:
+ * decode the value of the first parameter of that name into `out`, which has
+ * room for the topic.  Returns its length; 0 if there is none.
+ */
+size_t postbag__topic_query(
+    char *out, const char *topic, const char *name, size_t name_len);
+
+/* Replace the last `levels` levels of a topic by `tail`.  0: it has too few, or
+ * the result is too long. */
+int postbag__topic_sibling(char out[TEMPLATE_RESULT_SIZE], const char *topic,
+    unsigned levels, const char *tail);
+
+#endif

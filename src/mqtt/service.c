@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * See service.h.  Sources, besides those in profile.c:
+ *
+ * aws     iot/latest/developerguide: reserved-topics, jobs-mqtt-api
+ * iothub  azure/iot-hub: iot-hub-devguide-messages-c2d, -direct-methods
+ */
+#include "mqtt/service.h"
+
+#include <string.h>
+
+#include "base/topicfilter.h"
+
+#define EXECUTION "$aws/commands/+/+/executions/+/"
+#define JOBS "$aws/things/+/jobs/"
+#define JOB_ID "{json:$.execution.jobId}/{json:$.execution.executionNumber}"
+
+/* The first match applies. */
+static const struct request_rule requests[] = {
+    {"aws", EXECUTION "request/#", .identity = "topic:6",
+        .reply_topic = "$aws/commands/{topic:3}/{topic:4}/executions/{topic:6}"
+                       "/response/json"},
+    {"aws", EXECUTION "response/accepted/#", .is_receipt = 1},
+    {"aws", EXECUTION "response/rejected/#", .is_rejection = 1},
+    /* The name of a deleted job can be used again, hence queuedAt.  Times,
+       status and presigned URLs change from one delivery to the next. */
+    {"aws", JOBS "notify-next",
+        .identity = JOB_ID "/{json:$.execution.queuedAt}," JOB_ID,
+        .reply_topic =
+            "$aws/things/{topic:3}/jobs/{json:$.execution.jobId}/update",
+        .match = MATCH_ID, .may_be_empty = 1, .poll = "start-next"},
+    {"aws", JOBS "start-next/accepted", .alias = "notify-next"},
+    {"aws", JOBS "start-next/rejected", .is_rejection = 1},
+    {"aws", JOBS "+/update/accepted", .is_receipt = 1},
+    {"aws", JOBS "+/update/rejected", .is_rejection = 1},
+    /* The topic ends in the message's properties. */
+    {"iothub", "devices/+/messages/devicebound/#", .identity = "query:$.mid",
+        .match = MATCH_PAYLOAD},
+    /* $rid is no id: nothing says that the hub will not use it again. */
+    {"iothub", "$iothub/methods/POST/#",
+        .reply_topic = "$iothub/methods/res/200/?$rid={query:$rid}",
+        .ttl_s = 300, .is_sent_once = 1, .is_only_filter = 1},
+    /* Nor is the request number, which restarts with the server. */
+    {"thingsboard", "v1/devices/me/rpc/request/+",
+        .identity = "json:$.params.id",
+        .reply_topic = "v1/devices/me/rpc/response/{topic:6}"},
+};
+
+#define STATUS(word) "{\"status\":\"" word "\"}"
+#define REASON(word) \
+    "{\"status\":\"" word "\",\"statusReason\":{\"reasonCode\":\"" word "\"}}"
+
+/* The lifetimes are the services' default timeouts. */
+static const struct reply_rule replies[] = {
+    {EXECUTION "response/json", .done = STATUS("SUCCEEDED"),
+        .rejected = REASON("REJECTED"), .failed = REASON("FAILED")},
+    {JOBS "+/update", .done = STATUS("SUCCEEDED"),
+        .rejected = STATUS("REJECTED"), .failed = STATUS("FAILED")},
+    {"$iothub/methods/res/+/+", .ttl_s = 30, .status_level = 4},
+    {"v1/devices/me/rpc/response/+", .ttl_s = 10, .done = "{}",
+        .rejected = "{\"error\":\"rejected\"}",
+        .failed = "{\"error\":\"failed\"}"},
+};
+
+enum { REQUESTS = sizeof(requests) / sizeof(requests[0]) };
+
+static int is_of(const struct request_rule *r, const struct postbag_profile *p)
+{
+    return p != NULL && strcmp(r->profile, p->name) == 0;
+}
+
+const struct request_rule *postbag__request_rule(
+    const struct postbag_profile *p, const char *topic)
+{
+    static const struct request_rule ordinary;
+
+    for (const struct request_rule *r = requests; r < requests + REQUESTS; r++)
+        if (is_of(r, p) && postbag__filter_matches(r->filter, topic))
+            return r;
+    return &ordinary;
+}
+
+const struct request_rule *postbag__subscription_rule(
+    const struct postbag_profile *p, const char *filter)
+{
+    for (const struct request_rule *r = requests; r < requests + REQUESTS; r++)
+        if (is_of(r, p) && r->is_only_filter &&
+            strncmp(filter, r->filter, strlen(r->filter) - 1) == 0)
+            return r;
+    return NULL;
+}
+
+const struct reply_rule *postbag__reply_rule(const char *topic)
+{
+    for (size_t i = 0; i < sizeof(replies) / sizeof(replies[0]); i++)
+        if (postbag__filter_matches(replies[i].filter, topic))
+            return &replies[i];
+    return NULL;
+}

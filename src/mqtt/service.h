@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+/* How cloud services send commands and expect replies: two constant tables. */
+#ifndef POSTBAG_SRC_SERVICE_H
+#define POSTBAG_SRC_SERVICE_H
+
+#include "postbag/transport.h"
+
+/* What two deliveries of one id must share, or else they conflict. */
+enum request_match { MATCH_ALL, MATCH_PAYLOAD, MATCH_ID };
+
+/* The messages that a service sends on some of its topics. */
+struct request_rule {
+    const char *profile;
+    const char *filter;
+    const char *identity;    /* as the option; NULL: it has no id of its own */
+    const char *reply_topic; /* a template (inbox/template.h); NULL: none */
+    uint16_t ttl_s;          /* nobody waits longer for the result; 0: none */
+    uint8_t match;           /* enum request_match */
+    uint8_t is_sent_once;    /* with QoS 0, so it needs no id */
+    uint8_t may_be_empty;    /* a message without an id is no command */
+    uint8_t is_only_filter;  /* it ends in #; narrower ones are refused */
+    uint8_t is_receipt;      /* no command: the service took a reply ... */
+    uint8_t is_rejection;    /* ... or refused it */
+    /* The service announces only changes.  To learn of a waiting command,
+       publish to the topic with this last level instead. */
+    const char *poll;
+    /* The answer to that: handled as if `alias` replaced its last two levels. */
+    const char *alias;
+};
+
+/* The replies that a service expects on a topic. */
+struct reply_rule {
+    const char *filter;
+    uint16_t ttl_s;       /* a later reply might answer another request */
+    uint8_t status_level; /* the level, from 1, that holds an HTTP status */
+    /* Payloads for an empty reply, by the command's outcome; NULL: empty. */
+    const char *done, *rejected, *failed;
+};
+
+/* Never NULL: an ordinary topic has a rule that is all zero.  p may be NULL. */
+const struct request_rule *postbag__request_rule(
+    const struct postbag_profile *p, const char *topic);
+/* The rule whose filter must be subscribed to instead of this one, or NULL. */
+const struct request_rule *postbag__subscription_rule(
+    const struct postbag_profile *p, const char *filter);
+/* NULL for an ordinary topic.  The topic names the service, so that writers in
+ * any process find the rule. */
+const struct reply_rule *postbag__reply_rule(const char *topic);
+
+#endif
