@@ -47,6 +47,11 @@ static int receive(
     unsigned qos = 1;
     int err;
 
+    if (POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos))
+        qos = t->ops->arrived_qos(t);
+    if (qos > 0 && postbag__redelivery_is_due(&in->redelivery, generation))
+        return postbag__redelivery_note(
+            &in->redelivery, generation, f, POSTBAG_ESTATE);
     if (!postbag__consumers_match(in->consumers, f->topic)) {
         const struct request_rule *rule =
             postbag__request_rule(in->consumers->profile, f->topic);
@@ -58,12 +63,11 @@ static int receive(
         renamed.topic = topic;
         f = &renamed;
     }
-    if (POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos))
-        qos = t->ops->arrived_qos(t);
     err = postbag__qos0_accept(&in->qos0, in->receiver, generation, f, qos);
-    if (qos > 0)
-        postbag__session_note_command(&in->session, generation, err);
-    return err;
+    if (qos == 0)
+        return err;
+    postbag__session_note_command(&in->session, generation, err);
+    return postbag__redelivery_note(&in->redelivery, generation, f, err);
 }
 
 int postbag__inbound_open(struct inbound *in, const struct engine_context *ctx,
@@ -74,6 +78,7 @@ int postbag__inbound_open(struct inbound *in, const struct engine_context *ctx,
     in->ctx = ctx;
     in->connection = connection;
     in->consumers = consumers;
+    in->redelivery.connection = connection;
     in->session.link = &connection->link;
     in->session.lease = ctx->lease;
     in->session.meter = &ctx->shared->meter;
@@ -149,6 +154,7 @@ void postbag__inbound_poll(struct inbound *in, int64_t now_us)
     if (in->connection->results != NULL) { /* outbound has stepped the link */
         if (in->receiver != NULL)
             postbag__session_step(&in->session, in->connection->change, now_us);
+        postbag__redelivery_step(&in->redelivery, now_us);
         return;
     }
     postbag__session_step(&in->session, postbag__link_step(l, now_us), now_us);
@@ -172,6 +178,7 @@ int64_t postbag__inbound_deadline(const struct inbound *in)
     if (!in->ctx->lease->is_owner)
         return at;
     at = earlier(at, postbag__link_deadline(&in->connection->link));
+    at = earlier(at, postbag__redelivery_deadline(&in->redelivery));
     return earlier(at, postbag__session_deadline(&in->session));
 }
 

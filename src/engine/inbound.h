@@ -8,6 +8,7 @@
 
 #include "engine/connection.h"
 #include "engine/live.h"
+#include "engine/redelivery.h"
 #include "inbox/qos0_queue.h"
 #include "inbox/session.h"
 #include "inbox/worker_pool.h"
@@ -17,6 +18,7 @@ struct inbound {
     struct connection *connection;
     const struct consumers *consumers;
     struct session session;
+    struct redelivery redelivery;
     struct qos0_queue qos0;
     struct receiver *receiver;   /* NULL: no consumers */
     struct worker_pool *workers; /* likewise */

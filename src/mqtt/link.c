@@ -389,9 +389,11 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
 {
     if (atomic_load(&l->subscribed_generation) == l->generation) {
         l->suback_us = 0;
-        l->proved = 1; /* there may be no command for weeks */
-        if (!l->is_subscribed)
-            log_notice(l, "subscribed");
+        l->proved = 1;         /* there may be no command for weeks */
+        if (!l->is_subscribed) /* a link with a session receives commands */
+            postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+                "%s link: subscribed",
+                l->options.session_expiry_s != 0 ? "inbound" : l->options.name);
         l->is_subscribed = 1;
         return LINK_SAME;
     }

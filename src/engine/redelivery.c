@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/redelivery.h"
+
+#include "base/abi.h"
+#include "base/backoff.h"
+#include "db/query.h"
+#include "inbox/inbox_limit.h"
+
+enum { CHECK_US = 500 * 1000, COMMIT_BYTES = 64 * 1024 };
+
+int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation)
+{
+    return r->generation == generation;
+}
+
+int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
+    const struct postbag_frame *f, int err)
+{
+    const struct engine_context *ctx = r->connection->ctx;
+    struct postbag_transport *t = r->connection->link.transport;
+
+    if (err == POSTBAG_OK) {
+        r->failures = 0;
+        return POSTBAG_OK;
+    }
+    if (r->connection->results == NULL ||
+        !POSTBAG__TRANSPORT_HAS(t->ops, withhold_puback) ||
+        !t->ops->withhold_puback(t))
+        return err;
+    if (!postbag__redelivery_is_due(r, generation)) {
+        r->err = err;
+        r->bytes = (unsigned)f->payload_len;
+        r->failures++;
+        r->generation = generation;
+        ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
+    }
+    return POSTBAG_OK;
+}
+
+/* Pages that the purge has freed count as room, unless they did not help
+ * before: then it is the WAL that cannot grow.  Unknown counts as enough. */
+static int has_disk_room(const struct redelivery *r)
+{
+    const struct engine_context *ctx = r->connection->ctx;
+    const struct postbag_port *port = ctx->port;
+    struct postbag_room room = {0};
+    int64_t pages = 0;
+    int64_t page_bytes = 0;
+
+    if (port->room == NULL ||
+        port->room(port->ctx, postbag__db_path(ctx->db), &room) != POSTBAG_OK)
+        return 1;
+    if (r->failures <= 2 &&
+        postbag__query_i64(ctx->db, "PRAGMA freelist_count", &pages) ==
+            POSTBAG_OK &&
+        postbag__query_i64(ctx->db, "PRAGMA page_size", &page_bytes) ==
+            POSTBAG_OK)
+        room.free_bytes += pages * page_bytes;
+    return room.free_bytes >= (int64_t)r->bytes + COMMIT_BYTES;
+}
+
+static int is_locked(const struct engine_context *ctx)
+{
+    int err = postbag__lease_begin(ctx->lease, DB_NORMAL);
+
+    if (err == POSTBAG_OK)
+        postbag__lease_rollback(ctx->lease);
+    return err == POSTBAG_EBUSY;
+}
+
+static int reaches(int64_t amount, int64_t limit)
+{
+    return limit > 0 && amount >= limit;
+}
+
+/* The tests for room and for the lock can err, so they only delay the attempt.
+ * A nearly full inbox delays it too: it would take one command of many. */
+static int is_worth_trying(const struct redelivery *r, int64_t waited_ms)
+{
+    const struct engine_context *ctx = r->connection->ctx;
+    struct inbox_fill f;
+
+    if (r->err == POSTBAG_EFULL &&
+        postbag__inbox_fill(ctx->db, &f) == POSTBAG_OK) {
+        if (reaches(f.rows, f.max_rows) || reaches(f.bytes, f.max_bytes))
+            return 0;
+        return waited_ms >= ctx->config->stable_ms ||
+               !(reaches(2 * f.rows - 1, f.max_rows) ||
+                   reaches(2 * f.bytes - 1, f.max_bytes));
+    }
+    return waited_ms >= ctx->config->reconnect_cap_ms ||
+           ((r->err != POSTBAG_ENOSPC || has_disk_room(r)) && !is_locked(ctx));
+}
+
+static int is_waiting(const struct redelivery *r)
+{
+    const struct link *l = &r->connection->link;
+
+    return l->state == LINK_UP && !l->is_leaving &&
+           postbag__redelivery_is_due(r, l->generation);
+}
+
+void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
+{
+    const struct engine_context *ctx = r->connection->ctx;
+    struct link *l = &r->connection->link;
+
+    if (!is_waiting(r))
+        return;
+    if (r->planned != l->generation) {
+        /* the longest delay, not a random one: each attempt costs a delivery */
+        uint32_t delay_ms =
+            postbag__backoff_ms(r->failures, l->options.reconnect_base_ms,
+                l->options.reconnect_cap_ms, UINT32_MAX);
+
+        r->planned = l->generation;
+        r->since_us = now_us;
+        r->check_us = now_us + INT64_C(1000) * delay_ms;
+        postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "inbound link: commands wait at the broker until they can be"
+            " stored; sending goes on");
+    }
+    if (now_us < r->check_us)
+        return;
+    r->check_us = now_us + CHECK_US;
+    if (!is_worth_trying(r, (now_us - r->since_us) / 1000))
+        return;
+    postbag__link_note_renewal(l);
+    ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
+}
+
+int64_t postbag__redelivery_deadline(const struct redelivery *r)
+{
+    return is_waiting(r) ? r->check_us : INT64_MAX;
+}

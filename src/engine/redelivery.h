@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Commands that cannot be stored, on a connection that also sends.
+ *
+ * The connection stays open, so that messages drain, and no further command on
+ * it is acknowledged.  Only a new connection makes the broker send them again.
+ * Services limit the deliveries of a command, so that reconnect waits until
+ * storing is likely to work.
+ */
+#ifndef POSTBAG_SRC_REDELIVERY_H
+#define POSTBAG_SRC_REDELIVERY_H
+
+#include "engine/connection.h"
+
+/* Set connection and zero the rest. */
+struct redelivery {
+    struct connection *connection;
+    /* The transport's thread writes these, generation last. */
+    atomic_int err;         /* why the first command was not stored */
+    atomic_uint bytes;      /* of its payload */
+    atomic_uint failures;   /* connections since a command was last stored */
+    atomic_uint generation; /* of the last connection that withheld a PUBACK */
+
+    uint32_t planned; /* the generation that the times are for */
+    int64_t since_us, check_us;
+};
+
+/* Is a PUBACK withheld on this connection?  Later ones must not overtake it. */
+int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation);
+/* Storing a QoS 1 command ended with err.  Returns the result for the event
+ * `arrived`.  Both run on the transport's thread. */
+POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
+    uint32_t generation, const struct postbag_frame *f, int err);
+/* Start the reconnect when it is time.  Both run on the engine's thread. */
+void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
+int64_t postbag__redelivery_deadline(const struct redelivery *r);
+
+#endif

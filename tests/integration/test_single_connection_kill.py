@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: MIT
+"""The kills of test_commands_kill on one connection, while the firmware also
+commits messages: each command takes effect once, and each message arrives."""
+import rig
+import test_commands_kill
+
+
+class Kill(test_commands_kill.Commands):
+    def firmware(self, *words):
+        is_killed = "fail_commits=0" not in words
+        more = ((*rig.OFTEN_KILLED, "work=1000", "gap_us=5000", "tolerate=1")
+                if is_killed else rig.LAST_LIFE)
+        return super().firmware("single_connection=1", *more, *words)
+
+    def test_no_command_is_doubled_and_no_message_is_lost(self):
+        subscriber = self.subscriber(self.link, topic="gw/data")
+        self.kill_and_compare()
+        self.firmware("fail_commits=0")
+        own = self.database()
+        own.wait_drained()
+        committed = {str(n) for n, in own.rows("SELECT n FROM state")}
+        rig.wait_for(lambda: set(subscriber.payloads()) >= committed,
+                     "every committed message has arrived")
+        self.assertGreater(len(committed), self.KILLS)
+        self.assertEqual(set(subscriber.payloads()), committed)
+        self.assertEqual(len(set(subscriber.ids())), len(committed))
+        self.assertNotIn("gateway-in", self.link.err())
+        print(f"  {len(committed)} messages", flush=True)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub")
+    rig.main()
