@@ -494,6 +494,82 @@ CREATE VIEW outbox_status AS SELECT o.seq, d.name AS dest, o.id, o.topic,
    NULL, NULL FROM outbox_held h WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE
    o.seq = h.seq);
 
+-- Schema 2: only while receipts are on
+
+CREATE TABLE outbox_owed(
+   dest TEXT NOT NULL,
+   seq INTEGER NOT NULL,
+   attempts INTEGER NOT NULL,
+   id BLOB NOT NULL,
+   topic TEXT NOT NULL,
+   payload ANY NOT NULL,
+   key TEXT,
+   key_version INTEGER,
+   type TEXT,
+   content_type TEXT,
+   headers TEXT,
+   priority INTEGER NOT NULL,
+   retain INTEGER NOT NULL,
+   ttl_ms INTEGER,
+   coalesce TEXT,
+   created_ms INTEGER NOT NULL,
+   boot BLOB,
+   mono_ms INTEGER,
+   PRIMARY KEY(dest, seq)) STRICT;
+
+CREATE TABLE outbox_receipt(
+   dest TEXT NOT NULL,
+   lane INTEGER NOT NULL,
+   confirmed INTEGER NOT NULL,
+   epoch INTEGER NOT NULL DEFAULT 0,
+   purge_upto INTEGER NOT NULL DEFAULT 0,
+   extra_rows INTEGER NOT NULL DEFAULT 0,
+   extra_bytes INTEGER NOT NULL DEFAULT 0,
+   paused INTEGER NOT NULL DEFAULT 0,
+   PRIMARY KEY(dest, lane)) STRICT, WITHOUT ROWID;
+
+CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox
+   BEGIN UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq) WHERE
+   lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <= (SELECT acked
+   FROM outbox_cursor WHERE dest = outbox_receipt.dest AND lane =
+   OLD.priority);
+   SELECT RAISE(IGNORE) FROM outbox_receipt JOIN outbox_cursor USING (dest,
+   lane) WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <=
+   acked;
+   END;
+
+CREATE TRIGGER outbox_receipt_owe AFTER DELETE ON outbox_held
+   WHEN OLD.state <> 'dead'
+   BEGIN REPLACE INTO outbox_owed SELECT dest, OLD.seq, OLD.attempts + 1,
+   OLD.id, OLD.topic, OLD.payload, OLD.key, OLD.key_version, OLD.type,
+   OLD.content_type, OLD.headers, OLD.priority, OLD.retain, OLD.ttl_ms,
+   OLD.coalesce, OLD.created_ms, OLD.boot, OLD.mono_ms FROM outbox_receipt
+   WHERE dest = OLD.dest AND lane = 0;
+   END;
+
+CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor
+   BEGIN UPDATE outbox_receipt SET extra_rows = extra_rows + NEW.settled_rows -
+   OLD.settled_rows, extra_bytes = extra_bytes + NEW.settled_bytes -
+   OLD.settled_bytes WHERE dest = NEW.dest AND lane = NEW.lane AND epoch <>
+   (SELECT epoch FROM outbox_dest WHERE name = NEW.dest);
+   END;
+
+CREATE TRIGGER outbox_receipt_pause AFTER UPDATE OF extra_rows ON
+   outbox_receipt
+   WHEN NEW.extra_rows > OLD.extra_rows AND NOT (SELECT paused FROM outbox_dest
+   WHERE name = NEW.dest) AND EXISTS (SELECT 1 FROM outbox_meta WHERE key IN
+   ('max_rows', 'max_bytes') AND value BETWEEN 1 AND (SELECT sum(iif(key =
+   'max_rows', extra_rows, extra_bytes)) FROM outbox_receipt WHERE dest =
+   NEW.dest))
+   BEGIN UPDATE outbox_receipt SET paused = 1 WHERE dest = NEW.dest;
+   UPDATE outbox_dest SET paused = 1 WHERE name = NEW.dest;
+   END;
+
+CREATE TRIGGER outbox_receipt_gone AFTER DELETE ON outbox_dest
+   BEGIN DELETE FROM outbox_receipt WHERE dest = OLD.name;
+   DELETE FROM outbox_owed WHERE dest = OLD.name;
+   END;
+
 /* Triggers that depend on options.  $N stands for a subquery that is
    written out at the end.
 

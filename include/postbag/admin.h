@@ -195,7 +195,11 @@ struct postbag_status {
     /** Pending or held messages suspected of crashing the relay: in flight at
         the crash and not answered since. */
     int64_t on_trial;
-    int64_t paused; /**< 1: paused by postbag_admin_pause() */
+    int64_t paused;   /**< 1: paused by postbag_admin_pause() */
+    int64_t receipts; /**< 1: receipts are on (option receipt_topic) */
+    /** Delivered messages that are kept until the consumer confirms them. */
+    int64_t unconfirmed;
+    int64_t unconfirmed_age_ms; /**< of the oldest, like oldest_age_ms */
 };
 
 /**
@@ -715,7 +719,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
 /* ---- Schema upgrades --------------------------------------------------- */
 
 /**
- * Schema versions; all are equal unless an upgrade is under way.  Its steps:
+ * Schema versions; all are equal unless receipts are on (version 2) or an
+ * upgrade is under way.  Its steps:
  * 1. Expand: postbag_open() or postbag_admin_init() adds what is new.  Until
  *    then, writers and admins of the new version get ESCHEMA.
  * 2. Backfill: new engines update old rows, a few at a time.

@@ -14,6 +14,7 @@
 #include "db/query.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/limit_store.h"
+#include "outbox/receipt_store.h"
 #include "outbox/row.h"
 #include "schema/schema.h"
 
@@ -236,6 +237,18 @@ static int read_reserved(
     return err;
 }
 
+static int read_receipts(struct db *db, const char *dest,
+    const struct moment *now, struct postbag_status *out)
+{
+    struct receipt_backlog backlog;
+    int err = postbag__receipt_backlog(db, dest, now, &backlog);
+
+    out->receipts = backlog.is_on;
+    out->unconfirmed = backlog.rows;
+    out->unconfirmed_age_ms = backlog.oldest_age_ms;
+    return err;
+}
+
 /* ---- rate of puts ---- */
 
 static int64_t per_1000_s(int64_t rows, int64_t ms)
@@ -323,6 +336,8 @@ int postbag__status_read(struct db *db, const char *dest,
         err = read_oldest_held(db, dest, now, out);
     if (err == POSTBAG_OK)
         err = read_rate(db, now, out);
+    if (err == POSTBAG_OK)
+        err = read_receipts(db, dest, now, out);
     out->ledger_gap = out->put + out->replayed -
                       (out->delivered + out->pending + out->held + out->dead +
                           out->dropped + out->passed);

@@ -22,6 +22,13 @@ groups:
         annotations:
           summary: A message has been waiting for more than 15 minutes
 
+      - alert: PostbagUnconfirmed
+        expr: postbag_unconfirmed_age_seconds > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The consumer has not confirmed a message for 15 minutes
+
       - alert: PostbagBacklogGrowing
         expr: >-
           sum without (lane) (deriv(postbag_pending_messages[10m])) > 0

@@ -41,11 +41,13 @@ struct check {
     struct survey survey;
     struct bounds age, dead, wal;
     int64_t pending, oldest_s, most_dead; /* of the worst destination */
+    int64_t unconfirmed, unconfirmed_s;   /* likewise */
+    int has_receipts;                     /* any destination */
     const char *dest;                     /* at hand */
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[5 + (6 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[5 + (7 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -97,6 +99,20 @@ static void check_ledger(struct check *c, const struct report *r)
         find(c, WARNING, "paused", "paused");
 }
 
+static void check_receipts(struct check *c, const struct report *r)
+{
+    int64_t age_s = r->unconfirmed_due_ms / 1000;
+    struct words w;
+
+    c->has_receipts |= r->status.receipts != 0;
+    raise_to(&c->unconfirmed, r->status.unconfirmed);
+    raise_to(&c->unconfirmed_s, age_s);
+    find(c, grade_of(age_s, &c->age), "unconfirmed",
+        "unconfirmed messages: %lld, the oldest has waited for %s",
+        (long long)r->status.unconfirmed,
+        words_span(&w, r->unconfirmed_due_ms));
+}
+
 static void check_live(struct check *c, const struct live *l)
 {
     int64_t now_s = when_boot_ms() / 1000;
@@ -145,6 +161,7 @@ static void check_dest(struct check *c, const struct report *r)
         check_live(c, &r->live);
     check_problems(c, r);
     check_ledger(c, r);
+    check_receipts(c, r);
     c->bulk_waits |= report_bulk_waits(r);
 }
 
@@ -214,6 +231,10 @@ static void tell_plain(const struct check *c)
         put_figure("age", c->oldest_s, "s", &c->age);
         put_figure("dead", c->most_dead, "", &c->dead);
         put_figure("wal", c->survey.database.wal_used_bytes, "B", &c->wal);
+    }
+    if (c->survey.has_database && c->has_receipts) {
+        (void)printf(" unconfirmed=%lld", (long long)c->unconfirmed);
+        put_figure("unconfirmed_age", c->unconfirmed_s, "s", &c->age);
     }
 }
 

@@ -140,6 +140,12 @@ static const struct series {
     {"due_age_seconds",
         "Age of the oldest message, excluding its wait for the bulk window",
         NULL, offsetof(struct report, due_age_ms), OF_STATUS, 1000},
+    {"unconfirmed_messages", "Delivered messages that wait for a receipt", NULL,
+        STATUS(unconfirmed, 1)},
+    {"unconfirmed_age_seconds",
+        "Age of the oldest unconfirmed message, excluding its wait for the bulk"
+        " window",
+        NULL, offsetof(struct report, unconfirmed_due_ms), OF_STATUS, 1000},
     {"bulk_waits", "Whether the bulk window is closed", NULL,
         STATS(bulk_waits)},
     {"put_total", "Messages queued in the database", NULL, STATUS(put, 1)},

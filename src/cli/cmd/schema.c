@@ -43,8 +43,10 @@ static int print_schema(const struct args *args, const char *done)
 
     if (code != CLI_OK)
         return code;
+    /* nothing is done to a higher version, such as that of receipts */
     if (postbag_admin_schema(a, &s) == POSTBAG_OK)
-        (void)printf("schema %lld: %s\n", (long long)s.version, done);
+        (void)printf("schema %lld: %s\n", (long long)s.version,
+            s.version > s.known ? "nothing to do" : done);
     else
         code = cli_fail(args->words[0], postbag_admin_fault(a));
     postbag_admin_close(a);
@@ -52,8 +54,9 @@ static int print_schema(const struct args *args, const char *done)
         (void)puts("the backfill is not finished: a relay of that version will "
                    "finish it");
     if (s.oldest < s.version)
-        (void)printf("programs of schema %lld can use it, until --contract\n",
-            (long long)s.oldest);
+        (void)printf("programs of schema %lld can use it%s\n",
+            (long long)s.oldest,
+            s.version > s.known ? "" : ", until --contract");
     return code;
 }
 

@@ -145,6 +145,13 @@ static void ledger_plain(const struct report *r)
         (void)printf("%s (%s)\n", words_span(&w, s->oldest_age_ms),
             words_time(&at, s->oldest_ms));
     }
+    if (s->receipts) {
+        label("unconfirmed");
+        (void)printf("%lld", (long long)s->unconfirmed);
+        if (s->unconfirmed != 0)
+            (void)printf(", oldest %s", words_span(&w, s->unconfirmed_age_ms));
+        (void)fputc('\n', stdout);
+    }
     held_plain(r);
     label("so far");
     (void)printf("%lld put, %lld delivered, %lld dropped, %lld passed",
@@ -499,6 +506,10 @@ static void dest_json(struct json *j, const struct report *r)
     json_time(j, "oldest", s->oldest_ms);
     json_maybe(j, "oldest_age_ms", s->oldest_age_ms, s->oldest_ms != 0);
     json_maybe(j, "due_age_ms", r->due_age_ms, s->oldest_ms != 0);
+    json_number(j, "receipts", s->receipts);
+    json_number(j, "unconfirmed", s->unconfirmed);
+    json_maybe(
+        j, "unconfirmed_age_ms", s->unconfirmed_age_ms, s->unconfirmed != 0);
     json_maybe(j, "put_per_1000s", s->put_rate_milli, s->put_rate_milli >= 0);
     j->is_unknown = 0;
     json_maybe(j, "drain_per_1000s", drain, drain >= 0);

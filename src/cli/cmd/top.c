@@ -158,6 +158,19 @@ static void put_latency(const struct postbag_stats *s)
         (void)printf("%s to PUBACK", words_span(&w, mean_ms));
 }
 
+static void put_unconfirmed(const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    struct words w;
+
+    if (!s->receipts)
+        return;
+    (void)printf("  %lld unconfirmed", (long long)s->unconfirmed);
+    if (s->unconfirmed != 0)
+        (void)printf(", oldest %s", words_span(&w, s->unconfirmed_age_ms));
+    (void)fputc('\n', stdout);
+}
+
 static void put_rates(const struct top *t, int i)
 {
     const struct report *r = &t->now.dests[i];
@@ -179,6 +192,7 @@ static void put_rates(const struct top *t, int i)
         (void)fputs("; no relay state: see --run-dir", stdout);
     }
     (void)fputc('\n', stdout);
+    put_unconfirmed(r);
 }
 
 static void put_dests(const struct top *t)

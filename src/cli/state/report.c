@@ -122,15 +122,20 @@ int survey_note(struct survey *s, int err)
 
 /* Bulk is due from when its window opens.  What a whole window has left behind
  * stays due after it: the window is too short, or the link was down. */
-static int64_t bulk_due_ms(const struct report *r)
+static int64_t since_window_ms(const struct report *r, int64_t age_ms)
 {
     const struct postbag_stats *s = &r->live.stats;
-    int64_t age_ms = r->status.oldest_age_ms;
     int64_t opened_ms = when_boot_ms() - (int64_t)s->bulk_began_s * 1000;
 
-    if (s->bulk_began_s != 0 && opened_ms < age_ms)
-        return opened_ms;
-    return s->bulk_waits ? 0 : age_ms;
+    return s->bulk_began_s != 0 && opened_ms < age_ms ? opened_ms : age_ms;
+}
+
+static int64_t bulk_due_ms(const struct report *r)
+{
+    int64_t age_ms = r->status.oldest_age_ms;
+    int64_t due_ms = since_window_ms(r, age_ms);
+
+    return due_ms == age_ms && r->live.stats.bulk_waits ? 0 : due_ms;
 }
 
 static int read_due_age(struct survey *s, struct report *r)
@@ -139,6 +144,9 @@ static int read_due_age(struct survey *s, struct report *r)
     int64_t bulk_ms = bulk_due_ms(r);
     int err;
 
+    r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
+    if (report_link_is_known(r))
+        r->unconfirmed_due_ms = since_window_ms(r, r->unconfirmed_due_ms);
     r->due_age_ms = r->status.oldest_age_ms;
     if (!report_link_is_known(r) || bulk_ms == r->due_age_ms)
         return POSTBAG_OK;

@@ -13,8 +13,9 @@ struct report {
     const struct args *args;
     char dest[65];
     struct postbag_status status;
-    int has_status;     /* else it cannot be read */
-    int64_t due_age_ms; /* of the oldest, less its wait for a window */
+    int has_status;             /* else it cannot be read */
+    int64_t due_age_ms;         /* of the oldest, less its wait for a window */
+    int64_t unconfirmed_due_ms; /* likewise, of the oldest unconfirmed */
     struct live live;
     int relay; /* enum relay_life */
 };

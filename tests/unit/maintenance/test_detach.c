@@ -10,6 +10,7 @@
 
 #include "outbox/dest_store.h"
 #include "query/status_store.h"
+#include "receipt_steps.h"
 #include "relay.h"
 #include "schema/schema.h"
 #include "sound.h"
@@ -451,6 +452,24 @@ static void test_detach_owner_that_keeps_up_is_left_alone(void **state)
     assert_int_equal(status(p, "cloud").delivered, 100);
 }
 
+static void test_detach_keeps_unconfirmed_rows_as_dead_letters(void **state)
+{
+    struct pair *p = *state;
+    struct db db;
+
+    put(p, 1000, 0, "");
+    assert_ok(postbag__db_open(&db, p->w.t.path, DB_WRITE, DB_NORMAL, 0));
+    receipts_on(&db, "cloud");
+    deliver(&db, "cloud", 0, 300);
+    postbag__db_close(&db);
+    open_a(p, 0, 100);
+    look(p);
+    assert_string_equal(lost(p), "cloud|301|1000|700|7000|detached");
+    assert_int_equal(status(p, "cloud").dead, 300);
+    assert_int_equal(status(p, "cloud").unconfirmed, 0);
+    assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 256);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +487,7 @@ int main(void)
         TEST_IN(test_detach_passes_rows_of_others_without_a_loss),
         TEST_IN(test_detach_of_much_is_one_entry_and_one_line),
         TEST_IN(test_detach_lets_the_purge_with_keep_s_go_on),
+        TEST_IN(test_detach_keeps_unconfirmed_rows_as_dead_letters),
         TEST_IN(test_detach_makes_room_below_the_limit),
         TEST_IN(test_detach_with_a_failing_table_changes_nothing),
         TEST_IN(test_detach_of_one_that_is_removed_meanwhile_ends),

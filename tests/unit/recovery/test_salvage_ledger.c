@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Our tables fit each other again, whatever of them is missing. */
+#include "receipt_steps.h"
 #include "salvage_world.h"
 
 static void spoil(struct world *w, const char *sql)
@@ -234,10 +235,56 @@ static void test_salvage_ledger_duplicates_of_commands_stay_known(void **state)
         "1|1|77");
 }
 
+/* Rows 1 to 60 are delivered, 1 to 40 confirmed, but for the owed row 7. */
+static void await_receipts(struct world *w)
+{
+    struct db db;
+
+    put_messages(w, 100);
+    assert_ok(postbag__db_open(&db, w->t.path, DB_WRITE, DB_NORMAL, 0));
+    receipts_on(&db, "main");
+    deliver(&db, "main", 0, 60);
+    assert_ok(postbag__receipt_owe(&db, "main", 7));
+    assert_ok(postbag__receipt_save(&db, "main", 0, 40));
+    postbag__db_close(&db);
+}
+
+static void test_salvage_ledger_sends_unconfirmed_rows_again(void **state)
+{
+    struct world *w = *state;
+
+    await_receipts(w);
+    settle_file(w);
+    assert_ok(salvage(w));
+    assert_saved_is_sound(w);
+    assert_string_equal(w->told, "");
+    assert_string_equal(
+        sql_text(w->out, "SELECT state, min(seq), count(*) FROM outbox_status"
+                         " GROUP BY state IN ('pending', 'sending')"),
+        "retry|7|1 sending|41|60");
+    assert_int_equal(sql_get(w->out, "SELECT count(*) FROM sqlite_schema"
+                                     " WHERE sql LIKE '%%outbox_receipt%%'"),
+        0);
+}
+
+static void test_salvage_ledger_without_receipts_sends_all_again(void **state)
+{
+    struct world *w = *state;
+
+    await_receipts(w);
+    spoil_leaf(w, "outbox_receipt", 1);
+    assert_saved_is_sound(w);
+    assert_int_equal(sql_get(w->out, "SELECT count(*) FROM outbox"), 100);
+    assert_int_equal(
+        sql_get(w->out, "SELECT max(acked) FROM outbox_cursor"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_salvage_ledger_what_was_delivered_is_not_sent_again),
+        TEST_IN(test_salvage_ledger_sends_unconfirmed_rows_again),
+        TEST_IN(test_salvage_ledger_without_receipts_sends_all_again),
         TEST_IN(test_salvage_ledger_damaged_counter_is_cut),
         TEST_IN(test_salvage_ledger_what_was_dropped_before_is_passed),
         TEST_IN(test_salvage_ledger_without_a_cursor_sends_all_again),
