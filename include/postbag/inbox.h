@@ -114,6 +114,13 @@ struct postbag_consumer_options {
 POSTBAG_API POSTBAG_CHECK int postbag_on_options(struct postbag *p,
     const char *consumer, const struct postbag_consumer_options *options);
 
+/**
+ * Validate such options without an engine.  Any thread.
+ * @return POSTBAG_OK, EINVAL (the fault names the option), EVERSION
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
+    const struct postbag_consumer_options *options, struct postbag_fault *why);
+
 /* ---- Pulling commands -------------------------------------------------- */
 
 /**

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/abi.h"
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/topicfilter.h"
@@ -48,6 +49,24 @@ static void drop_texts(const struct consumer *one)
     drop_options(one);
 }
 
+int postbag_consumer_options_check(
+    const struct postbag_consumer_options *options, struct postbag_fault *why)
+{
+    struct postbag_consumer_options o;
+    int err = options == NULL ? POSTBAG_EINVAL
+                              : postbag__adopt(&o, sizeof(o), options);
+
+    if (err != POSTBAG_OK)
+        return postbag__fail(
+            why, err, "consumer options: NULL, or unsupported struct_size");
+    err =
+        postbag__identity_check_options(o.identity == NULL ? "id" : o.identity,
+            o.no_identity == NULL ? "dead" : o.no_identity, why);
+    if (err == POSTBAG_OK && o.reply_topic != NULL)
+        err = postbag__reply_topic_check(o.reply_topic, why);
+    return err;
+}
+
 /* 0: no memory. */
 static int copy_option(char **to, const char *text)
 {
@@ -60,12 +79,8 @@ int postbag__consumer_set_options(struct consumer *who,
 {
     struct consumer changed = *who;
     int copied;
-    int err = postbag__identity_check_options(
-        o->identity == NULL ? "id" : o->identity,
-        o->no_identity == NULL ? "dead" : o->no_identity, why);
+    int err = postbag_consumer_options_check(o, why);
 
-    if (err == POSTBAG_OK && o->reply_topic != NULL)
-        err = postbag__reply_topic_check(o->reply_topic, why);
     if (err != POSTBAG_OK)
         return err;
     copied = copy_option(&changed.identity, o->identity);

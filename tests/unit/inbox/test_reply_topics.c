@@ -45,6 +45,7 @@ static int set(struct fixture *f, struct postbag_consumer_options options)
 {
     struct consumers *c = &f->w->consumers;
 
+    options.struct_size = sizeof(options);
     return postbag__consumer_set_options(
         &c->list[c->count - 1], &options, NULL);
 }

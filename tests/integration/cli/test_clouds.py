@@ -1,0 +1,269 @@
+# SPDX-License-Identifier: MIT
+"""The examples in boards/host/examples/clouds against mocks of the services.
+Only the address and the credentials differ from the committed files."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+import unittest
+
+from harness import CliTest, Relay, wait_for
+import mockclouds
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+EXAMPLES = ROOT / "boards/host/examples/clouds"
+OPEN, CLOSE = {"open": True}, {"open": False}
+certificates = tempfile.TemporaryDirectory(prefix="postbag-clouds-")
+
+
+def setUpModule():
+    unittest.addModuleCleanup(certificates.cleanup)
+    subprocess.run(["sh", ROOT / "tests/support/certificates.sh"], check=True,
+                   cwd=certificates.name, capture_output=True)
+
+
+class Case(CliTest):
+    CREDENTIALS = {}
+
+    def setUp(self):
+        super().setUp()
+        self.db = self.path("gateway.db")
+        self.cloud = self.MOCK(certificates.name)
+        self.addCleanup(self.cloud.close)
+        shutil.copytree(EXAMPLES, self.folder, dirs_exist_ok=True)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.folder)
+        self.init()
+
+    def start(self):
+        config = (EXAMPLES / self.CONFIG).read_text()
+        address = (f"ssl://127.0.0.1:{self.cloud.port}\n"
+                   f"ca_file = {certificates.name}/ca.pem")
+        for key, value in {"uri": address, **self.CREDENTIALS}.items():
+            config, count = re.subn(f"(?m)^{key} = .*", f"{key} = {value}",
+                                    config)
+            self.assertEqual(count, 1)
+        self.relay = Relay(self.write(self.CONFIG, config, 0o600),
+                           self.path("relay.log"))
+        self.addCleanup(self.relay.close)
+        self.wait(lambda: all(map(self.cloud.has, self.FILTERS)), "SUBSCRIBE")
+
+    def tearDown(self):
+        self.assertEqual(self.cloud.violations, [])
+
+    def wait(self, condition, what):
+        try:
+            wait_for(condition, what)
+        except AssertionError as error:
+            self.fail(f"{error}\n{self.cloud.violations} {self.cloud.replies}"
+                      f"\n{self.inbox()}\n{self.relay.log_text()}")
+
+    def inbox(self):
+        return self.sql("SELECT state, seen FROM inbox ORDER BY arrival")
+
+    def wait_inbox(self, *rows):
+        self.wait(lambda: self.inbox() == list(rows), f"inbox {rows}")
+
+    def wait_replies(self, *replies):
+        """Also until the relay has their PUBACKs."""
+        self.wait(lambda: len(self.cloud.replies) >= len(replies)
+                  and self.status()["pending"] == 0, "replies")
+        self.assertEqual(self.cloud.replies, list(replies))
+
+    def telemetry(self, topic, body):
+        self.put(topic, json.dumps(body), "--content-type", "application/json")
+        self.wait(lambda: self.cloud.telemetry, "telemetry")
+        return self.cloud.telemetry.pop()
+
+    def assert_valve(self, *states):
+        self.assertEqual(pathlib.Path("valve.log").read_text().split(),
+                         [f"open={state}" for state in states])
+
+    def assert_no_warning(self):
+        """The live state that check reads can be a second old."""
+        def is_ok():
+            time.sleep(0.3)
+            return self.run_cli("check", self.db, "--run-dir",
+                                self.run_dir).returncode == 0
+        self.wait(is_ok, "check")
+        self.assertNotRegex(self.relay.log_text(), "(?i)warning|error")
+
+
+class IotHub(Case):
+    MOCK, CONFIG = mockclouds.IotHub, "iothub.ini"
+    FILTERS = MOCK.MESSAGES, MOCK.METHODS
+    EVENTS = "devices/gw1/messages/events/$.ct=application%2Fjson&$.ce=utf-8"
+
+    def setUp(self):
+        super().setUp()
+        self.write_token(2000)
+
+    def write_token(self, expiry):
+        os.rename(self.write("new", self.MOCK.token(expiry) + "\n", 0o600),
+                  "sas-token")
+
+    def test_telemetry_and_a_repeated_message(self):
+        self.start()
+        properties, payload = self.telemetry(self.EVENTS, {"celsius": 21.5})
+        event = json.loads(payload)
+        self.assertEqual(event["data"], {"celsius": 21.5})
+        self.assertEqual(properties, {"$.ct": "application/json",
+                                      "$.ce": "utf-8", "$.mid": event["id"]})
+        self.assert_no_warning()
+        self.cloud.loses_pubacks = True
+        self.cloud.send_message("a/b&c=ü", {**OPEN, "id": 7}, note="$.mid=x")
+        self.wait(lambda: self.cloud.pubacks, "PUBACK")
+        self.cloud.hang_up()
+        self.wait_inbox(("done", 2))
+        # the back end repeats it with other properties; then a new message
+        self.cloud.send_message("a/b&c=ü", {**OPEN, "id": 7}, attempt="2")
+        self.cloud.send_message("next", {**CLOSE, "id": 7})
+        self.wait_inbox(("done", 3), ("done", 1))
+        self.assertEqual(self.sql("SELECT id FROM inbox ORDER BY arrival"),
+                         [("a/b&c=ü",), ("next",)])
+        self.assert_valve("true", "false")
+        self.assertEqual(self.cloud.replies, [])
+
+    def test_methods(self):
+        self.start()
+        replies = []
+        for body, status, answer in (
+                ({**OPEN, "id": "m1"}, 200, OPEN),
+                ({**OPEN, "id": "m1"}, 200, OPEN),  # the caller tries again
+                (CLOSE, 200, CLOSE), (CLOSE, 200, CLOSE),  # no id: two calls
+                ({"open": "half"}, 400, None)):
+            replies.append((self.cloud.invoke("valve", body), status, answer))
+            self.wait_replies(*replies)
+        self.assert_valve("true", "false", "false")
+
+    def test_request_cannot_steer_the_reply(self):
+        self.start()
+        rids = "1%2F2", "%23", "%2B", "1%26x%3D2", "%00", "%FF", "9" * 300
+        for rid in rids:
+            self.cloud.invoke("valve", OPEN, rid)
+        self.cloud.invoke("valve/?$rid=666", {
+            **CLOSE, "specversion": "1.0",
+            "responsetopic": "$iothub/methods/res/200/?$rid=667"}, "5")
+        self.wait_replies(("5", 200, CLOSE))
+        self.assertEqual(self.relay.log_text().count("gets no reply"),
+                         len(rids))
+
+    def test_reply_overtakes_a_backlog(self):
+        self.sql("INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
+                 " (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)"
+                 f" SELECT '{self.EVENTS}', '1' FROM n")
+        self.start()
+        rid = self.cloud.invoke("valve", OPEN)
+        self.wait(lambda: self.cloud.replies, "the reply")
+        self.assertEqual(self.cloud.replies, [(rid, 200, OPEN)])
+        self.assertLess(len(self.cloud.telemetry), 1000)
+
+    def test_token_is_renewed(self):
+        self.start()
+        self.write_token(3000)
+        self.cloud.set_clock(2000)
+        self.telemetry(self.EVENTS, 1)
+        self.assertEqual(self.cloud.refusals, 0)
+        # too late: the hub refuses, until there is a new token and a signal
+        self.cloud.set_clock(3000)
+        self.cloud.send_message("waits", OPEN)
+        self.wait(lambda: self.cloud.refusals, "a refusal")
+        self.write_token(4000)
+        self.relay.process.send_signal(signal.SIGHUP)
+        self.wait_inbox(("done", 1))
+        self.assertEqual(sorted({c.expiry for c in self.cloud.connections}),
+                         [2000, 3000, 4000])
+        self.assertNotIn("sig=", self.relay.log_text())
+
+
+class ThingsBoard(Case):
+    MOCK, CONFIG = mockclouds.ThingsBoard, "thingsboard.ini"
+    FILTERS = MOCK.RPC,
+    CREDENTIALS = {"username": MOCK.TOKEN}
+
+    def test_telemetry_and_a_renumbered_call(self):
+        self.start()
+        reading = {"ts": 1796083200000, "values": {"celsius": 21.5}}
+        self.assertEqual(self.telemetry("v1/devices/me/telemetry", reading),
+                         reading)
+        self.cloud.call("valve", CLOSE)
+        self.wait_replies((0, CLOSE))
+        self.assert_no_warning()
+        self.cloud.loses_pubacks = True
+        self.cloud.call("valve", {**OPEN, "id": "r1"})
+        self.wait_replies((0, CLOSE), (1, OPEN))
+        self.cloud.restart()
+        self.wait_replies((0, CLOSE), (1, OPEN), (0, OPEN))
+        # a number that was used before is a new call
+        self.cloud.call("valve", {"id": "r2"})
+        self.wait_replies((0, CLOSE), (1, OPEN), (0, OPEN),
+                          (1, {"error": "rejected"}))
+        self.assert_valve("false", "true")
+
+
+class Aws(Case):
+    MOCK, CONFIG = mockclouds.Aws, "aws.ini"
+    FILTERS = MOCK.COMMANDS, MOCK.NEXT
+    CREDENTIALS = {"cert_file": f"{certificates.name}/client.pem",
+                   "key_file": f"{certificates.name}/client.key"}
+
+    def test_telemetry_and_a_repeated_command(self):
+        self.start()
+        topic = "$aws/rules/store/gw/gw1/door"
+        got, properties, payload = self.telemetry(topic, OPEN)
+        self.assertEqual((got, json.loads(payload)), (topic, OPEN))
+        self.assertRegex(properties["id"], "^[0-9a-f-]{36}$")
+        # executions of one command have the same payload
+        replies = [("e1", "SUCCEEDED"), ("e2", "SUCCEEDED")]
+        self.cloud.execute("e1", {**OPEN, "id": 7})
+        self.wait_replies(replies[0])
+        self.assert_no_warning()
+        self.cloud.loses_pubacks = True
+        self.cloud.execute("e2", {**OPEN, "id": 7})
+        self.wait_replies(*replies)
+        self.cloud.hang_up()
+        self.wait_replies(*replies, replies[1])
+        self.wait(lambda: "TerminalStateReached" in self.relay.log_text(),
+                  "the rejection in the log")
+        self.cloud.execute("e3", {})
+        self.wait_replies(*replies, replies[1], ("e3", "REJECTED"))
+        self.assert_valve("true", "true")
+
+    def test_jobs(self):
+        self.cloud.add_job("early", OPEN)  # nobody is notified of this one
+        self.cloud.add_job("bad", {})
+        self.start()
+        replies = [("early", "SUCCEEDED"), ("bad", "REJECTED")]
+        self.wait_replies(*replies)
+        # another execution, and a new job with the name of a deleted one
+        for execution in 2, 1:
+            self.cloud.add_job("early", CLOSE, execution)
+            replies.append(("early", "SUCCEEDED"))
+            self.wait_replies(*replies)
+        self.assertEqual(self.inbox(), [("done", 1), ("dead", 1), ("done", 1),
+                                        ("done", 1)])
+        self.assert_valve("true", "false", "false")
+
+    def test_job_that_is_delivered_again_runs_once(self):
+        self.start()
+        self.wait(lambda: self.cloud.polls, "start-next")
+        self.ok("pause", self.db)  # so that the job stays open
+        self.cloud.add_job("j", OPEN)
+        self.wait_inbox(("done", 1))
+        self.cloud.notify()
+        self.wait_inbox(("done", 2))
+        self.cloud.hang_up()
+        self.ok("resume", self.db)
+        self.wait(lambda: self.cloud.polls > 1 and not self.cloud.jobs,
+                  "the end of the job")
+        self.assertEqual(set(self.cloud.replies), {("j", "SUCCEEDED")})
+        self.assert_valve("true")
+
+
+if __name__ == "__main__":
+    unittest.main()
