@@ -218,6 +218,17 @@
         "if the profile allows a device one connection") \
     X(STR, raw_topics, "", 0, 1000, "", \
         "comma-separated topic filters of messages and replies to send as " \
-        "with envelope raw")
+        "with envelope raw") \
+    X(STR, receipt_topic, "", 0, 255, "", \
+        "keep delivered messages until the consumer confirms them, in an " \
+        "exchange below this topic; one per device and destination; unset: " \
+        "no receipts") \
+    X(STR, receipt_topics, "#", 1, 1000, "", \
+        "comma-separated topic filters of the messages that need a receipt") \
+    X(U32, receipt_s, 60, 1, 86400, "s", \
+        "ask for a receipt at most this long after a delivery") \
+    X(U32, receipt_window, 500, 8, 10000, "messages", \
+        "maximum unconfirmed messages per lane; a message counts once more " \
+        "for each 4 KiB, or for less if max_bytes is small")
 
 #endif

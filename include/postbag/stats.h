@@ -149,6 +149,15 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
         "Commands that cannot be stored now and wait, here or at the broker") \
     X(commands_unmatched, COUNTER, WARNING, \
         "Commands dropped because no consumer's filter matches their topic") \
+    X(receipts_unanswered, STATE, WARNING, \
+        "Questions for receipts that no consumer has answered in receipt_s") \
+    X(receipts_resent, COUNTER, OK, \
+        "Messages sent again because the consumer lacked them") \
+    X(receipts_lapsed, COUNTER, OK, \
+        "Messages that the consumer lacked, but that had expired or were " \
+        "replaced") \
+    X(receipts_ignored, COUNTER, OK, \
+        "Answers ignored as malformed, stale, repeated, oversized or foreign") \
     X(forwarded, COUNTER, OK, \
         "Messages from a local broker that were put into the outbox") \
     X(forward_redelivered, COUNTER, OK, \

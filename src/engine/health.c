@@ -99,7 +99,7 @@ static void publish(struct health *h, int64_t now_us)
 void postbag__health_settle(
     struct health *h, const struct settled *result, int64_t now_us)
 {
-    if (result->token != SENDER_ASIDE_TOKEN)
+    if (result->token != SENDER_ASIDE_TOKEN || h->answer_us == 0)
         return;
     h->answer_us = 0;
     if (result->err == POSTBAG_ELINK)

@@ -18,6 +18,10 @@ int postbag__outbound_open(struct outbound *o, const struct engine_context *ctx,
         .ctx = ctx, .sender = sender, .link = &connection->link};
     postbag__connection_attach_outbound(
         connection, &o->results, topic[0] == '\0' ? NULL : topic, HEALTH_WILL);
+    if (postbag__sender_answer_topic(sender) != NULL)
+        postbag__connection_listen(connection,
+            postbag__sender_answer_topic(sender), postbag__sender_take_answer,
+            sender);
     return POSTBAG_OK;
 }
 
@@ -160,8 +164,16 @@ int postbag__outbound_stop(struct outbound *o, int64_t now_us, int allows_will)
 int postbag__outbound_send(
     struct outbound *o, int64_t now_us, const char *stall_reason)
 {
+    uint32_t questions = postbag__sender_status(o->sender).questions;
+    int err;
+
     postbag__health_step(&o->health, now_us, stall_reason);
-    return postbag__sender_step(o->sender, now_us);
+    err = postbag__sender_step(o->sender, now_us);
+    /* the broker may have refused the subscription to the answers */
+    if (questions > 0 &&
+        postbag__sender_status(o->sender).questions > questions)
+        postbag__connection_listen_again(o->connection);
+    return err;
 }
 
 int64_t postbag__outbound_deadline(

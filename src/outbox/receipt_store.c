@@ -18,8 +18,10 @@ enum { BATCH_ROWS = 128 };
 
 /* The columns of both listings; the last three give the row's age. */
 #define LISTED(attempts) \
-    "SELECT seq, topic, priority, " attempts ", created_ms, boot, mono_ms"
-enum { AGE_COLUMN = 4 };
+    "SELECT seq, topic, priority, " attempts \
+    ", length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))," \
+    " created_ms, boot, mono_ms"
+enum { AGE_COLUMN = 5 };
 
 /* The index of urgent rows is used only with a literal "priority > 0". */
 #define DELIVERED(urgent) \
@@ -71,7 +73,8 @@ static int list(struct stmt *s, int err, unconfirmed_fn *each, void *ctx)
         const struct unconfirmed row = {.seq = postbag__col_i64(s, 0),
             .topic = postbag__col_string(s, 1),
             .lane = (int)(postbag__col_i64(s, 2) & (POSTBAG__LANES - 1)),
-            .attempts = (int)postbag__col_i64(s, 3)};
+            .attempts = (int)postbag__col_i64(s, 3),
+            .bytes = (uint32_t)postbag__col_i64(s, 4)};
 
         err = each(ctx, &row);
         if (err != 0)

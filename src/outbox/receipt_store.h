@@ -45,7 +45,8 @@ struct unconfirmed {
     int64_t seq;
     const char *topic; /* valid during the callback */
     int lane;
-    int attempts; /* sends from the held table; 0 for a log row */
+    uint32_t bytes; /* topic and payload */
+    int attempts;   /* sends from the held table; 0 for a log row */
 };
 
 /* A result other than 0 ends the listing, which returns it. */

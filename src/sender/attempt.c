@@ -3,6 +3,7 @@
 #include "sender/attempt.h"
 
 #include "outbox/oversize.h"
+#include "outbox/receipt_store.h"
 
 /* Commit the row's crash mark, if it needs one. */
 static int mark(struct attempt *a, int which, int64_t seq, int deaths)
@@ -133,6 +134,8 @@ static int fetch_and_send(
         return err;
     if (postbag__expiry_left_ms(a->expiry, &row, t->now_us) == 0)
         return drop(a, t->lane, e, OUTCOME_EXPIRED);
+    if (!postbag__receipts_admit(a->receipts, t->lane, &row))
+        return ATTEMPT_END_LANE;
     err = mark(a, t->lane, e->seq,
         postbag__trial_deaths(&a->poison->crashes, t->lane, e->seq));
     if (err == POSTBAG_OK)
@@ -186,6 +189,8 @@ static int send_held(
 
     if (err != ATTEMPT_PROCEED)
         return err;
+    if (!postbag__receipts_admit(a->receipts, t->lane, row))
+        return ATTEMPT_END_LANE;
     is_alone = against.is_suspect || postbag__trial_is_alone(against.deaths);
     err = postbag__flow_admit(a->flow, t, postbag__row_bytes(row), is_alone);
     if (err != ATTEMPT_PROCEED)
@@ -223,4 +228,61 @@ int postbag__attempt_held_row(
         return is_replaced;
     return is_replaced ? drop_held(a, row->seq, "coalesced")
                        : send_held(a, t, row);
+}
+
+/* ---- a row that the consumer lacks ---- */
+
+/* Returns 1 and the row, 0 if it is no longer worth sending, or an error. */
+static int fetch_lost(struct attempt *a, const struct turn *t,
+    const struct receipt *lost, struct row *row)
+{
+    struct sender_context *ctx = a->ctx;
+    int err =
+        lost->is_owed
+            ? postbag__receipt_fetch_owed(
+                  ctx->db, ctx->config->dest, lost->seq, &ctx->arena, row)
+            : postbag__outbox_fetch(&ctx->outbox, lost->seq, &ctx->arena, row);
+
+    if (row->is_damaged || err == (lost->is_owed ? 0 : POSTBAG_ENOTFOUND))
+        return 0;
+    if (err < 0)
+        return err;
+    if (!postbag__transmit_needs_receipt(a->transmit, row) ||
+        postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0)
+        return 0;
+    err = row->coalesces ? postbag__coalesce_newer(&a->coalesce, row->seq) : 0;
+    return err < 0 ? err : !err;
+}
+
+int postbag__attempt_lost_row(
+    struct attempt *a, const struct turn *t, struct receipt *lost)
+{
+    struct row row = {0};
+    int err = fetch_lost(a, t, lost, &row);
+
+    if (err == 0) {
+        (void)postbag__meter_count(
+            &a->ctx->shared->meter.receipts_lapsed, t->now_us);
+        postbag__receipts_remove(a->receipts, lost);
+        return ATTEMPT_SETTLED;
+    }
+    if (err == 1)
+        err = postbag__receipts_give_up(a->receipts, lost);
+    if (err != 0)
+        return err < 0 ? err : ATTEMPT_SETTLED;
+    err = postbag__flow_admit(a->flow, t, postbag__row_bytes(&row), 0);
+    if (err != ATTEMPT_PROCEED)
+        return err;
+    row.is_replay = 1;
+    row.retain = 0; /* it must not replace a newer retained value */
+    err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
+    if (postbag__flow_defers(a->flow, t, err))
+        return ATTEMPT_END_STEP;
+    if (err != POSTBAG_OK && err != POSTBAG_EINVAL)
+        return err;
+    postbag__receipts_resending(a->receipts, lost);
+    if (err == POSTBAG_OK)
+        return ATTEMPT_SENT;
+    postbag__receipts_resent(a->receipts, row.seq); /* as if refused */
+    return ATTEMPT_SETTLED;
 }

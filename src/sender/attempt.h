@@ -10,7 +10,7 @@
 #include "outbox/coalesce_store.h"
 #include "sender/expiry.h"
 #include "sender/quarantine.h"
-#include "sender/transmit.h"
+#include "sender/receipts.h"
 
 struct attempt {
     struct sender_context *ctx;
@@ -21,14 +21,17 @@ struct attempt {
     const struct expiry *expiry;
     const struct quarantine *quarantine;
     struct transmit *transmit;
+    struct receipts *receipts;
 
     struct coalesce_store coalesce;
 };
 
-/* Both return an attempt_result or an error. */
+/* These return an attempt_result or an error. */
 POSTBAG_CHECK int postbag__attempt_log_row(
     struct attempt *a, const struct turn *t, struct entry *e);
 POSTBAG_CHECK int postbag__attempt_held_row(
     struct attempt *a, const struct turn *t, const struct row *row);
+POSTBAG_CHECK int postbag__attempt_lost_row(
+    struct attempt *a, const struct turn *t, struct receipt *lost);
 
 #endif

@@ -83,7 +83,8 @@ int postbag__cursor_has_backlog(const struct cursor *c)
 /* Will this lane send nothing for a long time? */
 static int is_idle(const struct cursor *c, int lane)
 {
-    return c->is_offline || (lane == 0 && c->pauses->bulk_waits) ||
+    return c->is_offline || c->is_stalled[lane] ||
+           (lane == 0 && c->pauses->bulk_waits) ||
            (c->pauses->is_paused && c->flow->window.used == 0);
 }
 

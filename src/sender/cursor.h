@@ -30,6 +30,7 @@ struct cursor {
     int64_t unsaved_us; /* time of the first unsaved move; 0: none */
     uint32_t saves;     /* lets other parts notice a save */
     int is_offline;
+    int is_stalled[POSTBAG__LANES]; /* for want of receipts */
 };
 
 POSTBAG_CHECK int postbag__cursor_init(struct cursor *c);

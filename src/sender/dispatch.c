@@ -10,6 +10,7 @@ enum { KEY_BUCKETS = 1024 };
 
 struct pass {
     int is_over;        /* this lane sends no more in this step */
+    int has_lost;       /* rows may wait for a resend */
     int has_held;       /* held rows may be due ... */
     int64_t held_skip;  /* ... after this many that were tried */
     uint32_t at;        /* the next entry of the look-ahead */
@@ -96,7 +97,7 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
         p->next = e;
         return;
     }
-    p->is_over = !p->has_held;
+    p->is_over = !p->has_held && !p->has_lost;
 }
 
 static int ends_lane(int result)
@@ -117,6 +118,16 @@ static int try_held(struct dispatch *d, const struct turn *t, struct pass *p)
         result = postbag__attempt_held_row(d->attempt, t, &row);
     p->held_skip += result != ATTEMPT_SETTLED;
     p->is_over = ends_lane(result);
+    return result;
+}
+
+static int try_lost(struct dispatch *d, const struct turn *t, struct pass *p)
+{
+    struct receipt *lost = postbag__receipts_next_lost(d->receipts, t->lane);
+    int result = lost == NULL ? ATTEMPT_SKIPPED
+                              : postbag__attempt_lost_row(d->attempt, t, lost);
+
+    p->has_lost = lost != NULL && !ends_lane(result);
     return result;
 }
 
@@ -164,8 +175,12 @@ static int take_turn(struct dispatch *d, struct round *r, unsigned waiting)
     struct pass *p = &r->passes[lane];
     unsigned bit = 1u << lane;
     int is_held = p->has_held && (p->next == NULL || (d->held_last & bit) == 0);
-    int result = is_held ? try_held(d, &t, p) : try_log(d, &t, p);
+    int result;
 
+    if (p->has_lost)
+        result = try_lost(d, &t, p);
+    else
+        result = is_held ? try_held(d, &t, p) : try_log(d, &t, p);
     if (result == ATTEMPT_SENT) {
         d->held_last = is_held ? d->held_last | bit : d->held_last & ~bit;
         postbag__lane_scheduler_note_sent(&d->scheduler, lane, waiting);
@@ -185,6 +200,7 @@ static void run_passes(struct dispatch *d, struct round *r)
             postbag__cursor_scan(d->cursor, i, d->held->stats.newest));
         r->passes[i].is_over = i == 0 && d->pauses->bulk_waits;
         r->passes[i].has_held = r->has_held && !r->passes[i].is_over;
+        r->passes[i].has_lost = d->receipts->list.lanes[i].lost > 0;
     }
     while (result != ATTEMPT_END_STEP && r->worst.err != POSTBAG_EFENCED &&
            (waiting = waiting_lanes(d, r)) != 0) {

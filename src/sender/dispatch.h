@@ -5,7 +5,7 @@
  * The lanes take turns (lane_scheduler.h).  A pass walks a lane's look-ahead
  * from the oldest unsettled row, alternating with its held rows that are due.
  * It remembers the keys that it has met: a row whose key was met has an older
- * row unsettled, and waits.
+ * row unsettled, and waits.  Rows that the consumer lacks go first.
  */
 #ifndef POSTBAG_SRC_SENDER_DISPATCH_H
 #define POSTBAG_SRC_SENDER_DISPATCH_H
@@ -19,6 +19,7 @@ struct dispatch {
     struct flow *flow;
     struct cursor *cursor;
     struct held_queue *held;
+    struct receipts *receipts;
     struct attempt *attempt;
 
     struct lane_scheduler scheduler;

@@ -642,13 +642,29 @@ static int must_stay_bare(const struct row *row, const struct topic_rule *rule)
            headers_start(row, forwarded);
 }
 
+static int is_sent_as_event(const struct envelope *e, const struct row *row,
+    const struct topic_rule *rule, unsigned mqtt_version)
+{
+    return e->kind == ENVELOPE_CLOUDEVENTS && !is_raw(e, row) &&
+           (mqtt_version >= 5 || !must_stay_bare(row, rule));
+}
+
+int postbag__envelope_has_sequence(
+    const struct envelope *e, const struct row *row, unsigned mqtt_version)
+{
+    if (headers_start(row, forwarded) &&
+        strstr(row->headers, ":sequence\":") != NULL)
+        return 0; /* it has its own */
+    return is_sent_as_event(
+        e, row, postbag__profile_rule(e->profile, row->topic), mqtt_version);
+}
+
 static int build(struct envelope *e, const struct row *row,
     unsigned mqtt_version, const struct moment *now, struct postbag_frame *out)
 {
     const struct topic_rule *rule =
         postbag__profile_rule(e->profile, row->topic);
-    int makes_event = e->kind == ENVELOPE_CLOUDEVENTS && !is_raw(e, row) &&
-                      (mqtt_version >= 5 || !must_stay_bare(row, rule));
+    int makes_event = is_sent_as_event(e, row, rule, mqtt_version);
     int err = check_texts(e, row);
 
     if (err != POSTBAG_OK)

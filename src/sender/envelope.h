@@ -55,6 +55,10 @@ POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
     struct postbag_frame *out);
 
+/* Does the row's message carry our attribute `sequence`? */
+int postbag__envelope_has_sequence(
+    const struct envelope *e, const struct row *row, unsigned mqtt_version);
+
 /* Bytes that the frame takes on the wire, at most. */
 size_t postbag__frame_size(const struct postbag_frame *f);
 

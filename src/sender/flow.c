@@ -160,6 +160,8 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     slot->waited_ms = message->waited_ms;
     slot->lane = (uint8_t)t->lane;
     slot->is_held = message->is_held;
+    slot->is_resend = message->is_resend;
+    slot->needs_receipt = message->needs_receipt;
     slot->bytes = message->bytes;
     slot->packet = message->packet;
     f->window.bytes += slot->bytes;

@@ -379,6 +379,13 @@ void postbag__held_queue_unwatch(struct held_queue *h, int64_t seq)
 
 /* ---- dead letters ---- */
 
+void postbag__held_queue_note_dead(struct held_queue *h, const char *error)
+{
+    postbag__held_queue_try_refresh(h);
+    postbag__delivery_log_dead(h->log, error);
+    h->may_trim = 1;
+}
+
 int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
 {
     struct sender_context *ctx = h->ctx;

@@ -91,6 +91,8 @@ void postbag__held_queue_unwatch(struct held_queue *h, int64_t seq);
 
 /* Dead letters. */
 
+/* After another part has committed one. */
+void postbag__held_queue_note_dead(struct held_queue *h, const char *error);
 POSTBAG_CHECK int postbag__held_queue_requeue(
     struct held_queue *h, int64_t now_us);
 /* Drop a batch of the oldest beyond dead_max_rows and dead_max_bytes. */

@@ -74,6 +74,8 @@ static int apply_to_log(const struct puback *p, const struct slot *slot,
         return POSTBAG_OK;
     if (result->err == POSTBAG_OK) {
         postbag__cursor_settle(p->cursor, slot->lane, e, OUTCOME_DELIVERED);
+        if (slot->needs_receipt)
+            postbag__receipts_delivered(p->receipts, slot);
         return POSTBAG_OK;
     }
     if (!is_judged(result) &&
@@ -158,12 +160,33 @@ static void note_result(const struct puback *p, struct slot *slot,
 {
     slot->is_answered = 1;
     postbag__delivery_log_attempt(p->log, slot, result, now_us);
-    postbag__poison_note_result(
-        p->poison, slot, result->err, is_judged(result));
+    if (!slot->is_resend) /* max_attempts bounds those */
+        postbag__poison_note_result(
+            p->poison, slot, result->err, is_judged(result));
     if (result->err == POSTBAG_OK)
         postbag__flow_note_puback(p->flow);
     else if (is_turned_down(result))
         postbag__flow_note_turned_down(p->flow, result->reason, now_us);
+}
+
+static int apply(const struct puback *p, const struct slot *slot,
+    const struct settled *result)
+{
+    int err = p->receipts->is_on ? postbag__receipts_reserve(p->receipts)
+                                 : POSTBAG_OK;
+
+    if (slot->is_resend) {
+        postbag__receipts_resent(p->receipts, slot->seq);
+        return POSTBAG_OK;
+    }
+    if (err != POSTBAG_OK)
+        return err;
+    if (!slot->is_held)
+        return apply_to_log(p, slot, result);
+    err = apply_to_held(p, slot->seq, result);
+    if (err == POSTBAG_OK && result->err == POSTBAG_OK && p->receipts->is_on)
+        postbag__receipts_delivered(p->receipts, slot);
+    return err;
 }
 
 int postbag__puback_apply(
@@ -176,8 +199,7 @@ int postbag__puback_apply(
         return POSTBAG_OK;
     if (!slot->is_answered)
         note_result(p, slot, result, now_us);
-    err = slot->is_held ? apply_to_held(p, slot->seq, result)
-                        : apply_to_log(p, slot, result);
+    err = apply(p, slot, result);
     if (!postbag__puback_is_retryable(err))
         postbag__flow_release(p->flow, result->token);
     if (err != POSTBAG_OK && err != POSTBAG_EBUSY)

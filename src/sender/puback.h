@@ -7,7 +7,7 @@
 #ifndef POSTBAG_SRC_SENDER_PUBACK_H
 #define POSTBAG_SRC_SENDER_PUBACK_H
 
-#include "sender/held_queue.h"
+#include "sender/receipts.h"
 
 struct puback {
     struct sender_context *ctx;
@@ -16,6 +16,7 @@ struct puback {
     struct flow *flow;
     struct cursor *cursor;
     struct held_queue *held;
+    struct receipts *receipts;
 };
 
 /* After a retryable error the row is still in flight: call again with the same

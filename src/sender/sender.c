@@ -3,8 +3,30 @@
 #include "sender/sender.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/error.h"
+#include "base/topicfilter.h"
+
+static int configure_receipts(struct sender *s, struct postbag_fault *why)
+{
+    const struct postbag_config *config = s->ctx.config;
+    const char *topic = config->receipt_topic;
+
+    if (s->transmit.kind != ENVELOPE_CLOUDEVENTS)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option receipt_topic needs envelope cloudevents");
+    if (strpbrk(topic, "+#") != NULL || strncmp(topic, "$share/", 7) == 0 ||
+        !postbag_is_mqtt_text(topic, strlen(topic)))
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option receipt_topic must be a topic, without wildcards");
+    if (!postbag__filters_are_valid(config->receipt_topics))
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option receipt_topics must be comma-separated topic filters");
+    (void)snprintf(
+        s->answer_topic, sizeof(s->answer_topic), "%s/answer", topic);
+    return POSTBAG_OK;
+}
 
 int postbag__sender_configure(struct sender *s,
     const struct postbag_config *config, struct postbag_fault *why)
@@ -15,6 +37,9 @@ int postbag__sender_configure(struct sender *s,
         return postbag__fail(why, POSTBAG_EINVAL,
             "option envelope is %s; it must be cloudevents, minimal or raw",
             config->envelope);
+    if (config->receipt_topic[0] != '\0' &&
+        configure_receipts(s, why) != POSTBAG_OK)
+        return POSTBAG_EINVAL;
     return postbag__schedule_read(&s->pauses.schedule, config->bulk_hours, why);
 }
 
@@ -38,8 +63,15 @@ static void connect_parts(struct sender *s)
         .window = &s->flow.window};
     s->expiry =
         (struct expiry){.ctx = ctx, .cursor = &s->cursor, .held = &s->held};
+    s->receipts = (struct receipts){.ctx = ctx,
+        .pauses = &s->pauses,
+        .flow = &s->flow,
+        .cursor = &s->cursor,
+        .held = &s->held,
+        .question = {
+            .ctx = ctx, .transmit = &s->transmit, .list = &s->receipts.list}};
     s->puback = (struct puback){
-        ctx, &s->log, &s->poison, &s->flow, &s->cursor, &s->held};
+        ctx, &s->log, &s->poison, &s->flow, &s->cursor, &s->held, &s->receipts};
     s->quarantine =
         (struct quarantine){ctx, &s->poison, &s->flow, &s->cursor, &s->held};
     s->attempt = (struct attempt){.ctx = ctx,
@@ -49,12 +81,14 @@ static void connect_parts(struct sender *s)
         .held = &s->held,
         .expiry = &s->expiry,
         .quarantine = &s->quarantine,
-        .transmit = &s->transmit};
+        .transmit = &s->transmit,
+        .receipts = &s->receipts};
     s->dispatch = (struct dispatch){.ctx = ctx,
         .pauses = &s->pauses,
         .flow = &s->flow,
         .cursor = &s->cursor,
         .held = &s->held,
+        .receipts = &s->receipts,
         .attempt = &s->attempt,
         .scheduler.share = ctx->config->lane_share};
 }
@@ -116,6 +150,7 @@ void postbag__sender_close(struct sender *s)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
         postbag__lane_free(&s->cursor.lanes[i]);
+    postbag__receipts_abandon(&s->receipts);
     postbag__window_free(&s->flow.window);
     postbag__arena_free(&s->ctx.arena);
     postbag__envelope_close(&s->transmit.envelope);
@@ -135,6 +170,8 @@ int postbag__sender_load(struct sender *s)
     int err = postbag__cursor_load(&s->cursor);
 
     if (err == POSTBAG_OK)
+        err = postbag__receipts_load(&s->receipts);
+    if (err == POSTBAG_OK)
         err = postbag__expiry_load(&s->expiry);
     if (err == POSTBAG_OK)
         err = postbag__held_queue_load(&s->held);
@@ -151,6 +188,7 @@ int postbag__sender_load(struct sender *s)
 void postbag__sender_abandon(struct sender *s)
 {
     postbag__cursor_abandon(&s->cursor);
+    postbag__receipts_abandon(&s->receipts);
     postbag__poison_forget_crashes(&s->poison);
     postbag__held_queue_unwatch(&s->held, s->held.watched.seq);
 }
@@ -159,8 +197,11 @@ void postbag__sender_abandon(struct sender *s)
 int postbag__sender_release(struct sender *s)
 {
     int held = postbag__held_queue_add_overtaken(&s->held);
-    int err = postbag__cursor_release(&s->cursor);
+    int err;
 
+    if (held == POSTBAG_OK && s->receipts.is_on)
+        held = postbag__sender_save(s, sender_now_us(&s->ctx), 1);
+    err = postbag__cursor_release(&s->cursor);
     return err == POSTBAG_OK ? held : err;
 }
 
@@ -192,6 +233,7 @@ void postbag__sender_link_up(struct sender *s, int64_t now_us)
     postbag__cursor_set_offline(&s->cursor, 0);
     postbag__suspicion_link_up(&s->poison.disconnects);
     postbag__flow_link_up(&s->flow, now_us);
+    postbag__question_link_up(&s->receipts.question);
 }
 
 int postbag__sender_settle(
@@ -199,6 +241,8 @@ int postbag__sender_settle(
 {
     int err = postbag__puback_apply(&s->puback, result, now_us);
 
+    if (result->token == SENDER_ASIDE_TOKEN)
+        postbag__question_settle(&s->receipts.question, result);
     postbag__expiry_plan(&s->expiry);
     return err;
 }
@@ -210,11 +254,15 @@ int postbag__sender_may_settle_later(int err)
 
 const char *postbag__sender_gives_up(struct sender *s, int64_t now_us)
 {
+    if (now_us >= postbag__question_timeout(&s->receipts.question))
+        return "no PUBACK in time for the question for receipts";
     return postbag__flow_gives_up(&s->flow, now_us);
 }
 
 int postbag__sender_judge(struct sender *s, enum suspicion_end end)
 {
+    if (s->receipts.question.was_cut)
+        end = SUSPICION_NO_ROWS; /* the question may be the cause */
     return postbag__quarantine_disconnect(&s->quarantine, end);
 }
 
@@ -243,6 +291,7 @@ int postbag__sender_step(struct sender *s, int64_t now_us)
     struct worst worst = {.last = &s->ctx.db->fault};
 
     postbag__worst_note(&worst, postbag__expiry_step(&s->expiry, now_us));
+    postbag__worst_note(&worst, postbag__receipts_step(&s->receipts, now_us));
     postbag__worst_note(&worst, postbag__dispatch_step(&s->dispatch, now_us));
     postbag__expiry_plan(&s->expiry);
     return postbag__worst(&worst);
@@ -254,6 +303,8 @@ int postbag__sender_save(struct sender *s, int64_t now_us, int force)
 
     if (err == POSTBAG_OK)
         err = postbag__held_queue_trim(&s->held);
+    if (err == POSTBAG_OK)
+        err = postbag__receipts_save(&s->receipts, now_us, force);
     postbag__expiry_plan(&s->expiry);
     return err;
 }
@@ -271,11 +322,14 @@ int64_t postbag__sender_cork_deadline(const struct sender *s)
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
 {
     int64_t at = postbag__cursor_deadline(&s->cursor);
+    int64_t receipts_us = postbag__receipts_deadline(&s->receipts);
     int64_t send_us = postbag__flow_deadline(&s->flow, now_us,
         s->pauses.may_be_paused, postbag__held_queue_deadline(&s->held));
 
     if (postbag__held_queue_must_trim(&s->held))
         return now_us;
+    if (receipts_us < at)
+        at = receipts_us;
     if (s->expiry.due_us < at)
         at = s->expiry.due_us;
     return send_us < at ? send_us : at;
@@ -293,6 +347,7 @@ struct sender_status postbag__sender_status(const struct sender *s)
     return (struct sender_status){.in_flight = s->flow.window.used,
         .delivered = s->flow.delivered,
         .sends = s->flow.window.sends,
+        .questions = s->receipts.question.copies,
         .newest = s->cursor.newest,
         .last_puback_ms = s->flow.last_puback_ms,
         .held = s->held.stats.live,
@@ -327,6 +382,16 @@ void postbag__sender_allow_bulk(
 }
 
 /* ---- frames that are not rows ---- */
+
+const char *postbag__sender_answer_topic(const struct sender *s)
+{
+    return s->answer_topic[0] == '\0' ? NULL : s->answer_topic;
+}
+
+void postbag__sender_take_answer(void *sender, const struct postbag_frame *f)
+{
+    postbag__question_arrived(&((struct sender *)sender)->receipts.question, f);
+}
 
 int postbag__sender_can_send_aside(const struct sender *s)
 {

@@ -30,11 +30,13 @@ struct sender {
     struct cursor cursor;
     struct held_queue held;
     struct expiry expiry;
+    struct transmit transmit;
+    struct receipts receipts;
     struct puback puback;
     struct quarantine quarantine;
-    struct transmit transmit;
     struct attempt attempt;
     struct dispatch dispatch;
+    char answer_topic[QUESTION_TOPIC_SIZE];
 };
 
 /* What the sender borrows from the engine. */
@@ -52,6 +54,7 @@ struct sender_status {
     uint32_t in_flight;      /* messages that wait for their PUBACK */
     uint32_t delivered;      /* PUBACKs since the start */
     uint64_t sends;          /* on this connection */
+    uint32_t questions;      /* copies of the open one */
     int64_t newest;          /* highest seq of the log at the last refresh */
     int64_t last_puback_ms;  /* wall clock */
     int64_t held, dead;      /* rows of outbox_held */
@@ -124,6 +127,11 @@ int postbag__sender_keeps_up(const struct sender *s);
 /* See postbag_allow_bulk.  Any thread. */
 void postbag__sender_allow_bulk(
     struct sender *s, int is_allowed, uint32_t for_s);
+
+/* With receipts: the topic of the answers, else NULL. */
+const char *postbag__sender_answer_topic(const struct sender *s);
+/* A message on that topic; `sender` is the struct.  Any thread. */
+void postbag__sender_take_answer(void *sender, const struct postbag_frame *f);
 
 /* A frame that is not a row, such as the health message.  One at a time. */
 #define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT

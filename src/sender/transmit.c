@@ -3,6 +3,7 @@
 #include "sender/transmit.h"
 
 #include "base/error.h"
+#include "base/topicfilter.h"
 
 /* A row that was put before the profile applied may break its rules, and the
  * broker would disconnect. */
@@ -36,6 +37,17 @@ static int publish(struct sender_context *ctx,
             : "malformed: MQTT cannot carry it");
 }
 
+int postbag__transmit_needs_receipt(
+    const struct transmit *x, const struct row *row)
+{
+    const struct postbag_config *config = x->ctx->config;
+
+    return config->receipt_topic[0] != '\0' &&
+           postbag__filters_match(config->receipt_topics, row->topic) &&
+           postbag__envelope_has_sequence(
+               &x->envelope, row, x->ctx->link->info.mqtt_version);
+}
+
 int postbag__transmit_row(struct transmit *x, const struct turn *t,
     const struct row *row, int is_held, int is_alone)
 {
@@ -44,7 +56,9 @@ int postbag__transmit_row(struct transmit *x, const struct turn *t,
     struct slot message = {.seq = row->seq,
         .waited_ms = postbag__row_waited_ms(row, &now),
         .bytes = postbag__row_bytes(row),
-        .is_held = (uint8_t)is_held};
+        .is_held = (uint8_t)is_held,
+        .is_resend = row->is_replay && !is_held,
+        .needs_receipt = (uint8_t)postbag__transmit_needs_receipt(x, row)};
     struct postbag_frame frame;
     uint32_t token;
     int err = postbag__envelope_build(

@@ -14,6 +14,9 @@ struct transmit {
     struct envelope envelope;
 };
 
+/* Will the consumer be asked about this row? */
+int postbag__transmit_needs_receipt(
+    const struct transmit *x, const struct row *row);
 /* No transaction may be open.  EAGAIN, ELINK, EFULL: not now.  EINVAL: never;
  * db->fault says why. */
 POSTBAG_CHECK int postbag__transmit_row(struct transmit *x,

@@ -24,7 +24,9 @@ struct slot {
     uint32_t generation;
     uint8_t used;
     uint8_t lane;
-    uint8_t is_held;     /* a row of outbox_held, not of the log */
+    uint8_t is_held;   /* a row of outbox_held, not of the log */
+    uint8_t is_resend; /* it was delivered before, but got no receipt */
+    uint8_t needs_receipt;
     uint8_t is_answered; /* what the answer means is not written yet */
 };
 

@@ -6,18 +6,18 @@ if(POSTBAG_SANITIZE STREQUAL "thread")
 endif()
 file(GLOB memdisk CONFIGURE_DEPENDS ../../support/memdisk*.c)
 add_library(postbag_sim STATIC
-  book.c broker.c episode.c firmware.c invariants.c invariants_rows.c look.c
-  marks.c operator.c port.c process.c stranger.c trials.c wire.c world.c
+  backend.c book.c broker.c episode.c firmware.c invariants.c invariants_rows.c
+  look.c marks.c operator.c port.c process.c stranger.c trials.c wire.c world.c
   ${memdisk})
 target_include_directories(postbag_sim PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests/support)
 target_link_libraries(postbag_sim PRIVATE postbag postbag_build)
-foreach(name episodes faults controls)
+foreach(name episodes faults controls receipts)
   postbag_add_test(sim_${name} test_${name}.c postbag_sim)
   target_compile_definitions(sim_${name} PRIVATE
     SIM_SEEDS="${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 COST 300)
 endforeach()
 
-postbag_label(prove sim_faults sim_controls)
+postbag_label(prove sim_faults sim_controls sim_receipts)
 set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 3)

@@ -56,6 +56,10 @@ struct message {
     unsigned ends, deaths;
     unsigned answered_to; /* the process that had the last answer */
 
+    /* the consumer */
+    int is_consumed;
+    unsigned denials; /* answers that lacked it */
+
     /* operators */
     int is_discarded, was_released, was_dead, is_requeued;
     unsigned attempts_base; /* refusals before it was requeued */

@@ -97,7 +97,7 @@ static void answer_subscriptions(struct world *w, struct wire *wire)
         wire->granted += !is_refused;
     }
     wire->suback_us = 0;
-    wire->is_subscribed = wire->granted >= CONSUMERS;
+    wire->is_subscribed = wire->is_inbound && wire->granted >= CONSUMERS;
     wire->up->subscribed(wire->up->ctx, wire->connect.generation);
 }
 
@@ -146,7 +146,10 @@ static void answer_publishes(struct world *w, struct wire *wire)
         struct flight f = wire->flights[i];
 
         wire->flights[i] = wire->flights[--wire->flight_count];
-        answer(w, wire, &f);
+        if (f.message < 0) /* a question */
+            wire->up->settled(wire->up->ctx, f.token, POSTBAG_OK, 0, NULL);
+        else
+            answer(w, wire, &f);
     }
 }
 

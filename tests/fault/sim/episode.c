@@ -267,7 +267,7 @@ static int64_t earlier(int64_t a, int64_t b)
 
 static int64_t next_us(const struct world *w)
 {
-    int64_t at = broker_next_us(w);
+    int64_t at = earlier(broker_next_us(w), backend_next_us(w));
 
     for (unsigned i = 0; i < w->p.processes; i++) {
         const struct process *p = &w->processes[i];
@@ -319,6 +319,7 @@ static void begin_step(struct world *w)
     w->nested_owner = NULL;
     wake_up(w);
     broker_step(w);
+    backend_step(w);
 }
 
 /* Somebody does something, or time passes. */
@@ -379,7 +380,7 @@ static int is_at_rest(const struct world *w)
         if (!b->commands[i].is_acked ||
             (!b->commands[i].is_done && !b->commands[i].is_dead))
             return 0;
-    return w->seen.waiting == 0 && w->seen.held == 0;
+    return w->seen.waiting == 0 && w->seen.held == 0 && backend_is_at_rest(w);
 }
 
 static void rest_step(struct world *w)

@@ -104,7 +104,7 @@ void S3_no_false_mark(struct world *w)
     int64_t acked = 0;
 
     for (int i = 0; i < LANES; i++)
-        delivered += w->seen.lanes[i].delivered;
+        delivered += w->seen.lanes[i].delivered - w->seen.lanes[i].replayed;
     for (int i = 0; i < w->book.message_count; i++)
         acked += w->book.messages[i].is_reply ? w->book.messages[i].acked
                                               : w->book.messages[i].acked > 0;
@@ -134,6 +134,21 @@ void S4_no_loss(struct world *w)
         broken(w, "S4_no_loss",
             "%" PRId64 " are missing, only %" PRId64 " count as dropped",
             missing, w->seen.lost);
+}
+
+void R1_consumer_has_all(struct world *w)
+{
+    for (int i = 0; w->p.loses != 0 && i < w->book.message_count; i++) {
+        const struct message *m = &w->book.messages[i];
+        /* drop_oldest is no excuse for a message that was delivered */
+        int is_excused = m->acked == 0 || m->is_discarded ||
+                         book_may_expire(w, m) || book_may_be_replaced(w, m);
+
+        if (book_stands(w, m) && !m->is_consumed &&
+            !(is_excused && book_may_drop(w, m)))
+            broken(w, "R1_consumer_has_all", "m%d seq %" PRId64 " is lost", i,
+                m->seq);
+    }
 }
 
 static void note_news(struct world *w)
@@ -378,5 +393,6 @@ void check_rest(struct world *w)
     w->must_look_at_all = 1;
     check_step(w);
     S7_first_deliveries_ascend(w);
+    R1_consumer_has_all(w);
     S14_verified(w);
 }

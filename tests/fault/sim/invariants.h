@@ -67,5 +67,7 @@ void S12_bounds(struct world *w);
 void S13_clocks_that_jump(struct world *w);
 void S14_sqlite(struct world *w);
 void S15_accounting(struct world *w);
+/* At rest, behind a broker that loses messages: see backend.h. */
+void R1_consumer_has_all(struct world *w);
 
 #endif

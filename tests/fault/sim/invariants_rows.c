@@ -127,7 +127,8 @@ void check_attempt(
         S6_repeated_for_a_reason(w, m);
         S9_not_before_it_is_due(w, m);
     }
-    S7_key_in_order(w, m);
+    if (m->denials == 0) /* a loss ends the promise */
+        S7_key_in_order(w, m);
     S8_sent_by_the_owner(w, p, m);
     m->last_process = p->index;
 }
@@ -181,6 +182,8 @@ static int is_a_reason(const struct world *w, const struct message *m,
 {
     uint32_t most = w->p.config.max_attempts;
 
+    if (is_like(error, "no receipt"))
+        return m->denials >= 2 * (most + 1);
     if (is_like(error, "refused: topic name invalid"))
         return m->is_hopeless;
     if (is_like(error, "refused:"))

@@ -95,6 +95,15 @@ static void take_member(char *event, const char *name, char *out)
     memmove(begin, value, strlen(value) + 1);
 }
 
+static void take_replay(char *event)
+{
+    static const char member[] = ",\"replay\":true";
+    char *at = strstr(event, member);
+
+    if (at != NULL)
+        memmove(at, at + strlen(member), strlen(at + strlen(member)) + 1);
+}
+
 /* Of MQTT 3.1.1, where the event is one JSON object. */
 static uint64_t print_of_event(
     uint64_t print, const struct postbag_frame *f, char *id)
@@ -103,6 +112,7 @@ static uint64_t print_of_event(
 
     (void)snprintf(event, sizeof(event), "%.*s", (int)f->payload_len,
         (const char *)f->payload);
+    take_replay(event);
     take_member(event, "id", id);
     take_member(event, "time", NULL);
     take_member(event, "timequality", NULL);
@@ -110,8 +120,8 @@ static uint64_t print_of_event(
     return mix_text(print, event);
 }
 
-/* All but time and timequality, which are put right once the clock is set.
- * The id goes to id[40]. */
+/* All but replay, and time and timequality, which are put right once the clock
+ * is set.  The id goes to id[40]. */
 static uint64_t print_of(const struct postbag_frame *f, char *id)
 {
     uint64_t print = mix_text(UINT64_C(14695981039346656037), f->topic);
@@ -127,7 +137,7 @@ static uint64_t print_of(const struct postbag_frame *f, char *id)
 
         if (strcmp(p->name, "id") == 0)
             (void)snprintf(id, 40, "%s", p->value);
-        if (strncmp(p->name, "time", 4) != 0)
+        if (strncmp(p->name, "time", 4) != 0 && strcmp(p->name, "replay") != 0)
             print = mix_text(mix_text(print, p->name), p->value);
     }
     return mix(print, &f->retain, sizeof(f->retain));
@@ -237,6 +247,16 @@ static int may_send(struct wire *wire)
     return POSTBAG_OK;
 }
 
+static int send_question(
+    struct wire *wire, const struct postbag_frame *f, uint32_t token)
+{
+    if (!wire->is_mute)
+        backend_accept(wire->world, f, NULL);
+    wire->flights[wire->flight_count++] = (struct flight){
+        .token = token, .message = -1, .ack_us = soon(wire->world, 20)};
+    return POSTBAG_OK;
+}
+
 static int wire_send(
     struct postbag_transport *t, const struct postbag_frame *f, uint32_t token)
 {
@@ -251,6 +271,8 @@ static int wire_send(
 
     if (err != POSTBAG_OK)
         return err;
+    if (strcmp(f->topic, BACKEND_TOPIC "/ask") == 0)
+        return send_question(wire, f, token);
     if (postbag_id_parse(&id, text) == POSTBAG_OK)
         m = book_find(w, id.b);
     if (m == NULL) {
@@ -264,6 +286,8 @@ static int wire_send(
     check_attempt(w, wire->process, m, print);
     if (!wire->is_mute)
         reach_broker(wire, m, &flight, print);
+    if (flight.ack_us != 0 && flight.reason == 0)
+        backend_accept(w, f, m);
     m->may_repeat = 0;
     m->last_disruption = w->disruptions;
     line_up(wire, &flight);
@@ -302,18 +326,23 @@ static int wire_update_subscriptions(struct postbag_transport *t,
 
 /* ---- the end of a connection ---- */
 
+static void note_unanswered(struct message *m, int is_death)
+{
+    m->may_repeat = 1;
+    if (is_death)
+        m->deaths++;
+    else
+        m->ends++;
+}
+
 static void forget_flights(struct wire *wire, int is_told)
 {
     struct world *w = wire->world;
 
     for (int i = 0; i < wire->flight_count; i++) {
-        struct message *m = &w->book.messages[wire->flights[i].message];
-
-        m->may_repeat = 1;
-        if (wire->process->is_dying || !is_told)
-            m->deaths++;
-        else
-            m->ends++;
+        if (wire->flights[i].message >= 0)
+            note_unanswered(&w->book.messages[wire->flights[i].message],
+                wire->process->is_dying || !is_told);
         if (is_told)
             wire->up->settled(
                 wire->up->ctx, wire->flights[i].token, POSTBAG_ELINK, 0, NULL);

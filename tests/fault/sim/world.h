@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "backend.h"
 #include "book.h"
 #include "broker.h"
 #include "look.h"
@@ -35,6 +36,8 @@ struct params {
     int has_no_relay;               /* before all is healed */
     int disk_lies;                  /* it takes no sync for one */
     unsigned mqtt_version;          /* of all connections: 4 is 3.1.1 */
+    unsigned loses;                 /* permille, after the PUBACK: backend.h */
+    int consumer_lies;              /* it confirms whatever is asked */
     void (*spoil)(struct world *w); /* what a control does before the end */
     struct postbag_config config;
 };
@@ -68,6 +71,7 @@ struct world {
     int64_t stranger_until_us;
 
     struct broker broker;
+    struct backend backend;
     struct book book;
     struct look seen, before;
     struct process bystander; /* the port of who only looks */

@@ -1,0 +1,328 @@
+/* SPDX-License-Identifier: MIT */
+/* See question.h. */
+#include "sender/question.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/error.h"
+#include "base/jsonobject.h"
+#include "base/mem.h"
+#include "db/query.h"
+
+/* Limits of the wire format. */
+enum { MAX_RANGES = 128, MAX_NUMBERS = 1024, MAX_ANSWER_BYTES = 65536 };
+enum { NONCE_SIZE = 17 };
+enum { FIRST_REPEAT_MS = 2000, MAX_FIRST_MS = 30000, REPEAT_CAP_INTERVALS = 5 };
+
+static void format_nonce(const struct question *q, char out[NONCE_SIZE])
+{
+    (void)snprintf(out, NONCE_SIZE, "%08x%08x", atomic_load(&q->nonce[0]),
+        atomic_load(&q->nonce[1]));
+}
+
+/* ---- asking ---- */
+
+/* Rows that are not due only fill a question up.  After one that was too small
+ * they are left out, or they could keep later rows out for ever. */
+static int may_ask(
+    const struct question *q, const struct receipt *row, int64_t now_us)
+{
+    if (row->state == RECEIPT_SENT)
+        return 1;
+    if (row->state == RECEIPT_MISSING && row->due_us <= now_us)
+        return 1;
+    return row->state <= RECEIPT_LOST && !q->was_truncated;
+}
+
+int postbag__question_open(struct question *q, int64_t now_us)
+{
+    const struct postbag_port *port = q->ctx->port;
+    struct unconfirmed_list *u = q->list;
+    uint32_t bits[2];
+    uint32_t ranges = 0;
+    uint32_t numbers = 0;
+    int64_t last = -1;
+    size_t i = 0;
+    int err = port->random(port->ctx, bits, sizeof(bits));
+
+    if (err != POSTBAG_OK)
+        return postbag__fail(&q->ctx->db->fault, err, "no random nonce");
+    atomic_store(&q->nonce[0], bits[0]);
+    atomic_store(&q->nonce[1], bits[1]);
+    for (; i < u->count; i++) {
+        struct receipt *row = &u->rows[i];
+
+        if (!may_ask(q, row, now_us))
+            continue;
+        ranges += row->seq != last + 1;
+        if (ranges > MAX_RANGES || ++numbers > MAX_NUMBERS)
+            break;
+        row->is_asked = 1;
+        last = row->seq;
+    }
+    postbag__unconfirmed_update(u);
+    q->was_truncated = i < u->count;
+    q->is_open = 1;
+    q->opened_us = q->repeat_us = now_us;
+    return POSTBAG_OK;
+}
+
+/* Appends the ranges of asked rows, and returns their number. */
+static int append_ranges(const struct unconfirmed_list *u, struct arena *out)
+{
+    char text[48];
+    int ranges = 0;
+
+    for (size_t i = 0; i < u->count && ranges < MAX_RANGES; i++) {
+        int64_t low = u->rows[i].seq;
+
+        if (!u->rows[i].is_asked)
+            continue;
+        while (i + 1 < u->count && u->rows[i + 1].is_asked &&
+               u->rows[i + 1].seq == u->rows[i].seq + 1)
+            i++;
+        (void)snprintf(text, sizeof(text), "%s[%lld,%lld]",
+            ranges++ == 0 ? "" : ",", (long long)low,
+            (long long)u->rows[i].seq);
+        postbag__arena_append(out, text, strlen(text));
+    }
+    return ranges;
+}
+
+/* Into ctx->arena.  Returns the number of ranges, or ENOMEM. */
+static int format_question(const struct question *q, int64_t floor)
+{
+    struct arena *out = &q->ctx->arena;
+    struct jsonobject texts = {0};
+    char text[48];
+    char *head;
+    int ranges;
+
+    format_nonce(q, text);
+    postbag__jsonobject_add(&texts, "source", q->ctx->config->source);
+    postbag__jsonobject_add(&texts, "stream", q->transmit->envelope.stream);
+    postbag__jsonobject_add(&texts, "nonce", text);
+    head = postbag__jsonobject_end(&texts);
+    if (head == NULL)
+        return POSTBAG_ENOMEM;
+    postbag__arena_reset(out);
+    (void)postbag__arena_add(out, head, strlen(head) - 1); /* without the } */
+    postbag__free(head);
+    (void)snprintf(
+        text, sizeof(text), ",\"floor\":%lld,\"ask\":[", (long long)floor);
+    postbag__arena_append(out, text, strlen(text));
+    ranges = append_ranges(q->list, out);
+    postbag__arena_append(out, "]}", 2);
+    return out->err == POSTBAG_OK ? ranges : out->err;
+}
+
+/* Starts at twice the last round trip, so that a slow consumer is not asked
+ * everything twice.  Half of the delay is jitter. */
+static int64_t repeat_delay_us(const struct question *q)
+{
+    const struct postbag_port *port = q->ctx->port;
+    uint32_t cap_ms = REPEAT_CAP_INTERVALS * 1000 * q->ctx->config->receipt_s;
+    int64_t base_ms = FIRST_REPEAT_MS + 2 * q->round_trip_us / 1000;
+    uint32_t base = base_ms < MAX_FIRST_MS ? (uint32_t)base_ms : MAX_FIRST_MS;
+    uint32_t bits = 0;
+
+    (void)port->random(port->ctx, &bits, sizeof(bits));
+    return 500 *
+           (int64_t)(postbag__backoff_ms(q->copies, base, cap_ms, bits) +
+                     postbag__backoff_ms(q->copies, base, cap_ms, UINT32_MAX));
+}
+
+static void log_failure(const struct question *q, const char *why)
+{
+    postbag__log(q->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "cannot ask for receipts on %s/ask: %s", q->ctx->config->receipt_topic,
+        why);
+}
+
+static int publish(struct question *q)
+{
+    char topic[QUESTION_TOPIC_SIZE];
+    const char *text = postbag__arena_at(&q->ctx->arena, 0);
+    const struct postbag_frame frame = {
+        .topic = topic, .payload = text, .payload_len = strlen(text)};
+
+    (void)snprintf(
+        topic, sizeof(topic), "%s/ask", q->ctx->config->receipt_topic);
+    return postbag__transmit_aside(q->transmit, &frame);
+}
+
+void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
+{
+    int result = format_question(q, floor);
+
+    if (result == 0) { /* all its rows were sent again meanwhile */
+        postbag__question_close(q);
+        return;
+    }
+    if (result > 0)
+        result = publish(q);
+    if (result != POSTBAG_OK)
+        log_failure(q, result == POSTBAG_EINVAL ? q->ctx->db->fault.text
+                                                : postbag_error_text(result));
+    q->is_in_flight = result == POSTBAG_OK;
+    q->copies++;
+    q->sent_us = now_us;
+    q->repeat_us = now_us + repeat_delay_us(q);
+}
+
+void postbag__question_close(struct question *q)
+{
+    q->is_open = 0;
+    q->copies = 0;
+    for (int i = 0; i < QUESTION_ARRIVALS; i++)
+        postbag__free(atomic_exchange(&q->arrivals[i], NULL));
+}
+
+/* The answer was probably lost with the last connection.  But if the question
+ * may have ended that, the backoff goes on, so that messages go in between. */
+void postbag__question_link_up(struct question *q)
+{
+    if (!q->was_cut) {
+        q->copies = 0;
+        q->repeat_us = 0;
+    }
+    q->was_cut = 0;
+}
+
+void postbag__question_settle(struct question *q, const struct settled *result)
+{
+    if (!q->is_in_flight)
+        return;
+    q->is_in_flight = 0;
+    q->was_cut = result->err == POSTBAG_ELINK;
+    if (result->err == POSTBAG_EREFUSED)
+        log_failure(q, postbag_reason_text(result->reason, 0));
+}
+
+/* While messages are in flight, their timeout applies. */
+int64_t postbag__question_timeout(const struct question *q)
+{
+    const struct flow *flow = q->transmit->flow;
+    int64_t wait_us = postbag__flow_ack_timeout_us(flow);
+    int64_t at = postbag__ack_timeout_deadline(&flow->ack_timeout, wait_us);
+
+    if (!q->is_in_flight || flow->window.used > 0)
+        return INT64_MAX;
+    return at > q->sent_us + wait_us ? at : q->sent_us + wait_us;
+}
+
+/* ---- answers ---- */
+
+static void ignore(const struct question *q)
+{
+    (void)postbag__meter_count(
+        &q->ctx->shared->meter.receipts_ignored, sender_now_us(q->ctx));
+}
+
+/* A copy of the payload as a string, if it could be the answer; else NULL.
+ * Looking for the nonce here keeps a flood from crowding the answer out. */
+static char *copy_candidate(
+    const struct question *q, const struct postbag_frame *frame)
+{
+    size_t len = frame->payload_len;
+    char *text =
+        len == 0 || len > MAX_ANSWER_BYTES ? NULL : postbag__alloc(len + 1);
+    char nonce[NONCE_SIZE];
+
+    if (text == NULL)
+        return NULL;
+    memcpy(text, frame->payload, len);
+    format_nonce(q, nonce);
+    if (strlen(text) == len && strstr(text, nonce) != NULL)
+        return text;
+    postbag__free(text);
+    return NULL;
+}
+
+static int enqueue(struct question *q, char *text)
+{
+    for (int i = 0; i < QUESTION_ARRIVALS; i++) {
+        char *none = NULL;
+
+        if (atomic_compare_exchange_strong(&q->arrivals[i], &none, text))
+            return 1;
+    }
+    return 0;
+}
+
+void postbag__question_arrived(
+    struct question *q, const struct postbag_frame *frame)
+{
+    const struct shared *shared = q->ctx->shared;
+    char *text = copy_candidate(q, frame);
+
+    if (text == NULL || !enqueue(q, text)) {
+        ignore(q);
+        postbag__free(text);
+    }
+    shared->port->wake(shared->port->ctx, shared->wake);
+}
+
+/* 1, 0 or an error. */
+static int is_the_answer(const struct question *q, const char *text)
+{
+    char nonce[NONCE_SIZE];
+
+    format_nonce(q, nonce);
+    return POSTBAG__FIND(q->ctx->db, NULL,
+        "SELECT 1 WHERE iif(json_valid(?1), json_extract(?1, '$.stream') = ?2"
+        " AND json_extract(?1, '$.nonce') = ?3"
+        " AND json_type(?1, '$.have') = 'array'"
+        " AND NOT EXISTS (SELECT 1 FROM json_each(?1, '$.have')"
+        "  WHERE NOT iif(type = 'array', json_array_length(value) = 2"
+        "   AND json_type(value, '$[0]') || json_type(value, '$[1]')"
+        "    || typeof(json_extract(value, '$[1]')) = 'integerintegerinteger'"
+        "   AND json_extract(value, '$[0]')"
+        "    BETWEEN 0 AND json_extract(value, '$[1]'), 0)), 0)",
+        SQL_TEXT(text), SQL_TEXT(q->transmit->envelope.stream),
+        SQL_TEXT(nonce));
+}
+
+static int mark_confirmed(const struct question *q, const char *text)
+{
+    struct unconfirmed_list *u = q->list;
+    struct stmt s;
+    int err = POSTBAG__SELECT(q->ctx->db, &s,
+        "SELECT json_extract(value, '$[0]'), json_extract(value, '$[1]')"
+        " FROM json_each(?1, '$.have')",
+        SQL_TEXT(text));
+
+    for (; err == 1; err = postbag__row(&s)) {
+        int64_t high = postbag__col_i64(&s, 1);
+        size_t i = postbag__unconfirmed_seek(u, postbag__col_i64(&s, 0));
+
+        for (; i < u->count && u->rows[i].seq <= high; i++)
+            u->rows[i].is_confirmed = u->rows[i].is_asked;
+    }
+    postbag__finalize(&s);
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+int postbag__question_take_answer(struct question *q, int64_t now_us)
+{
+    int result = 0;
+
+    for (int i = 0; i < QUESTION_ARRIVALS && result >= 0; i++) {
+        char *text = atomic_exchange(&q->arrivals[i], NULL);
+        int is_valid = text != NULL && q->is_open ? is_the_answer(q, text) : 0;
+
+        if (is_valid != 0)
+            result = is_valid == 1 ? mark_confirmed(q, text) : is_valid;
+        else if (text != NULL)
+            ignore(q);
+        postbag__free(text);
+        if (is_valid == 1 && result == 1) {
+            q->is_open = 0;
+            q->copies = 0;
+            q->round_trip_us = now_us - q->sent_us;
+        }
+    }
+    return result;
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT */
+/* See unconfirmed.h. */
+#include "sender/unconfirmed.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+enum { FIRST_SIZE = 64 };
+
+static void summarize(struct unconfirmed_list *u, const struct receipt *row)
+{
+    struct lane_receipts *lane = &u->lanes[row->lane];
+
+    if (row->state == RECEIPT_DONE) {
+        u->done++;
+        return;
+    }
+    lane->all += row->weight;
+    if (row->state == RECEIPT_LOST)
+        lane->lost += row->weight;
+    if (row->state == RECEIPT_MISSING && row->resends > 0)
+        lane->resting += row->weight;
+    if (row->state == RECEIPT_SENT && !row->is_asked)
+        lane->unasked += row->weight;
+    if (row->state <= RECEIPT_MISSING && row->due_us < u->due_us)
+        u->due_us = row->due_us;
+    if (row->is_owed)
+        return;
+    lane->in_log++;
+    if (row->seq < lane->oldest)
+        lane->oldest = row->seq;
+}
+
+void postbag__unconfirmed_update(struct unconfirmed_list *u)
+{
+    size_t kept = 0;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        u->lanes[i] = (struct lane_receipts){.oldest = INT64_MAX};
+    u->due_us = INT64_MAX;
+    u->done = 0;
+    for (size_t i = 0; i < u->count; i++) {
+        if (u->rows[i].state == RECEIPT_DONE && !u->rows[i].is_owed)
+            continue;
+        summarize(u, &u->rows[i]);
+        u->rows[kept++] = u->rows[i];
+    }
+    u->count = kept;
+}
+
+int postbag__unconfirmed_reserve(struct unconfirmed_list *u)
+{
+    size_t size = u->size == 0 ? FIRST_SIZE : 2 * u->size;
+    struct receipt *rows;
+
+    if (u->count < u->size)
+        return POSTBAG_OK;
+    rows = postbag__resize(u->rows, size * sizeof(*rows));
+    if (rows == NULL)
+        return POSTBAG_ENOMEM;
+    u->rows = rows;
+    u->size = size;
+    return POSTBAG_OK;
+}
+
+size_t postbag__unconfirmed_seek(const struct unconfirmed_list *u, int64_t seq)
+{
+    size_t low = 0;
+    size_t high = u->count;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (u->rows[middle].seq < seq)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+void postbag__unconfirmed_add(
+    struct unconfirmed_list *u, const struct receipt *row)
+{
+    size_t at = postbag__unconfirmed_seek(u, row->seq);
+
+    if (at < u->count && u->rows[at].seq == row->seq) {
+        u->rows[at] = *row;
+        postbag__unconfirmed_update(u);
+        return;
+    }
+    memmove(&u->rows[at + 1], &u->rows[at], (u->count - at) * sizeof(*row));
+    u->rows[at] = *row;
+    u->count++;
+    summarize(u, row);
+}

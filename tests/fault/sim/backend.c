@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: MIT */
+/* See backend.h. */
+#include "backend.h"
+
+#include <inttypes.h>
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "world.h"
+
+static int is_lost(struct world *w)
+{
+    return !w->is_healed && luck_hits(&w->luck, w->p.loses);
+}
+
+/* What follows "name": in JSON without whitespace, after any opening quote. */
+static const char *member(const char *json, const char *name)
+{
+    char head[32];
+    const char *at;
+
+    (void)snprintf(head, sizeof(head), "\"%s\":", name);
+    at = strstr(json, head);
+    if (at == NULL)
+        return "";
+    at += strlen(head);
+    return at + (*at == '"');
+}
+
+/* ---- the broker's queue ---- */
+
+static void read_sequence(const struct postbag_frame *f, struct queued *q)
+{
+    const char *sequence = member(q->text, "sequence");
+
+    for (size_t i = 0; i < f->property_count; i++)
+        if (strcmp(f->properties[i].name, "sequence") == 0)
+            sequence = f->properties[i].value;
+    q->seq = strtoll(sequence + 33, NULL, 10);
+    memmove(q->text, sequence, 32);
+    q->text[32] = '\0';
+}
+
+void backend_accept(
+    struct world *w, const struct postbag_frame *f, const struct message *m)
+{
+    struct backend *b = &w->backend;
+    struct queued *q = &b->queue[b->count];
+
+    if (w->p.loses == 0)
+        return;
+    if (b->count == BACKEND_QUEUE || is_lost(w)) {
+        say(w, "the broker loses %s", f->topic);
+        return;
+    }
+    q->at_us = w->now_us + luck_between(&w->luck, 1, 300000);
+    q->message = m == NULL ? -1 : (int)(m - w->book.messages);
+    (void)snprintf(q->text, sizeof(q->text), "%.*s", (int)f->payload_len,
+        (const char *)f->payload);
+    if (m != NULL)
+        read_sequence(f, q);
+    b->count++;
+}
+
+/* ---- the consumer ---- */
+
+static void follow_stream(struct backend *b, const char *stream)
+{
+    if (strncmp(b->stream, stream, 32) != 0)
+        memset(b->got, 0, sizeof(b->got));
+    memcpy(b->stream, stream, 32);
+}
+
+static void commit(struct world *w, const struct queued *q)
+{
+    follow_stream(&w->backend, q->text);
+    if (q->seq <= BOOK_MESSAGES)
+        w->backend.got[q->seq] = 1;
+    w->book.messages[q->message].is_consumed = 1;
+}
+
+static void send_answer(struct world *w, const char *text, size_t len)
+{
+    const struct postbag_frame f = {
+        .topic = BACKEND_TOPIC "/answer", .payload = text, .payload_len = len};
+
+    for (int i = 0; i < WIRES; i++) {
+        struct wire *wire = &w->broker.wires[i];
+        struct process *before;
+
+        if (wire->state != WIRE_UP || wire->is_inbound || wire->is_deaf ||
+            wire->granted == 0 || wire->process->thaws_us != 0)
+            continue;
+        before = process_enter(wire->process);
+        if (wire->up->arrived(wire->up->ctx, wire->connect.generation, &f) != 0)
+            broken(w, "transport", "an answer ended a connection");
+        process_leave(w, before);
+    }
+}
+
+/* Appends the numbers that it has.  Two answers without a message are a reason
+ * to send it again. */
+static size_t look_up(struct world *w, int64_t low, int64_t high, char *out)
+{
+    size_t len = 0;
+
+    for (int64_t seq = low; seq <= high && seq <= BOOK_MESSAGES; seq++) {
+        struct message *m = book_at(w, seq);
+
+        if (w->backend.got[seq] || w->p.consumer_lies)
+            len += (size_t)sprintf(
+                out + len, "[%" PRId64 ",%" PRId64 "],", seq, seq);
+        else if (m != NULL && ++m->denials >= 2)
+            m->may_repeat = 1;
+    }
+    return len;
+}
+
+static void answer(struct world *w, const char *question)
+{
+    static char text[65536];
+    int64_t floor = strtoll(member(question, "floor"), NULL, 10);
+    const char *at = member(question, "ask");
+    size_t len = (size_t)sprintf(text,
+        "{\"stream\":\"%.32s\",\"nonce\":\"%.16s\",\"have\":[",
+        member(question, "stream"), member(question, "nonce"));
+
+    follow_stream(&w->backend, member(question, "stream"));
+    while ((at = strchr(at + 1, '[')) != NULL) {
+        char *comma;
+        int64_t low = strtoll(at + 1, &comma, 10);
+
+        if (low <= floor)
+            broken(
+                w, "R2_floor", "%" PRId64 " is asked, and not above it", low);
+        len += look_up(w, low, strtoll(comma + 1, NULL, 10), text + len);
+    }
+    len -= text[len - 1] == ',';
+    len += (size_t)sprintf(text + len, "]}");
+    memset(w->backend.got, 0,
+        (size_t)(floor < BOOK_MESSAGES ? floor : BOOK_MESSAGES) + 1);
+    say(w, "question %.300s", member(question, "floor"));
+    if (is_lost(w)) /* malformed */
+        send_answer(w, text, len - 1);
+    if (!is_lost(w))
+        send_answer(w, text, len);
+    if (is_lost(w)) /* repeated */
+        send_answer(w, text, len);
+}
+
+/* ---- time ---- */
+
+static void strike(struct world *w)
+{
+    struct backend *b = &w->backend;
+
+    if (w->is_healed)
+        b->away_until_us = 0;
+    if (!is_lost(w) || !luck_hits(&w->luck, 30))
+        return;
+    if (luck_hits(&w->luck, 500)) {
+        say(w, "the broker loses its queue");
+        b->count = 0;
+    } else {
+        say(w, "the consumer is away");
+        b->away_until_us = w->now_us + luck_between(&w->luck, 1, 30000000);
+    }
+}
+
+void backend_step(struct world *w)
+{
+    struct backend *b = &w->backend;
+
+    if (w->p.loses == 0)
+        return;
+    strike(w);
+    for (int i = b->count; i-- > 0 && w->now_us >= b->away_until_us;) {
+        struct queued *q = &b->queue[i];
+
+        if (q->at_us > w->now_us)
+            continue;
+        if (q->message < 0)
+            answer(w, q->text);
+        else
+            commit(w, q);
+        *q = b->queue[--b->count];
+    }
+}
+
+int64_t backend_next_us(const struct world *w)
+{
+    const struct backend *b = &w->backend;
+    int64_t at = INT64_MAX;
+
+    for (int i = 0; i < b->count; i++)
+        if (b->queue[i].at_us < at)
+            at = b->queue[i].at_us;
+    return at > b->away_until_us ? at : b->away_until_us;
+}
+
+int backend_is_at_rest(const struct world *w)
+{
+    sqlite3_stmt *s = NULL;
+    int rc;
+
+    if (w->backend.count > 0 || w->p.config.receipt_topic == NULL)
+        return w->backend.count == 0;
+    (void)sqlite3_prepare_v2(w->seen.db,
+        "SELECT 1 FROM outbox_owed UNION ALL SELECT 1 FROM outbox_receipt"
+        " JOIN outbox_cursor USING (dest, lane) WHERE confirmed < acked",
+        -1, &s, NULL);
+    rc = sqlite3_step(s);
+    (void)sqlite3_finalize(s);
+    return rc == SQLITE_DONE;
+}

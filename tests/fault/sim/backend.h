@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A model of the consumer behind a broker that loses what it has acknowledged.
+ * The consumer follows "Receipts" in docs/wire-format.md.  Its workers take
+ * random times, so a question can overtake a message.  Without params.loses
+ * nothing here runs.
+ */
+#ifndef POSTBAG_SIM_BACKEND_H
+#define POSTBAG_SIM_BACKEND_H
+
+#include "book.h"
+#include "postbag/transport.h"
+
+#define BACKEND_TOPIC "receipts"
+
+enum { BACKEND_QUEUE = 200, BACKEND_TEXT = 4096 };
+
+/* What the broker has acknowledged, and the consumer has yet to process. */
+struct queued {
+    int64_t at_us;
+    int message; /* -1: a question */
+    int64_t seq;
+    char text[BACKEND_TEXT]; /* the question, or the message's stream */
+};
+
+struct backend {
+    struct queued queue[BACKEND_QUEUE];
+    int count;
+    int64_t away_until_us;
+    char stream[33];
+    uint8_t got[BOOK_MESSAGES + 1]; /* by seq */
+};
+
+/* The broker has accepted a message; with m NULL, a question. */
+void backend_accept(
+    struct world *w, const struct postbag_frame *f, const struct message *m);
+void backend_step(struct world *w);
+/* INT64_MAX: never. */
+int64_t backend_next_us(const struct world *w);
+/* Is nothing queued, and no message unconfirmed in the database? */
+int backend_is_at_rest(const struct world *w);
+
+#endif

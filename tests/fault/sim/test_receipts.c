@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: MIT */
+/* Episodes with a broker that loses messages after their PUBACK. */
+#include "unit.h"
+
+#include "trials.h"
+
+static void tune_lossy(struct params *p, struct luck *l)
+{
+    static const unsigned permille[] = {20, 100, 300, 700};
+
+    p->loses = permille[luck_below(l, 4)];
+}
+
+static void tune_receipts(struct params *p, struct luck *l)
+{
+    static const uint32_t windows[] = {8, 30, 500};
+
+    tune_lossy(p, l);
+    p->config.receipt_topic = BACKEND_TOPIC;
+    p->config.receipt_s = 1 + luck_below(l, 5);
+    p->config.receipt_window = windows[luck_below(l, 3)];
+}
+
+static void tune_liar(struct params *p, struct luck *l)
+{
+    tune_receipts(p, l);
+    p->consumer_lies = 1;
+}
+
+static void test_receipts_recover_what_the_broker_loses(void **state)
+{
+    (void)state;
+    trials_run(&(struct trials){.test = __func__,
+        .row = "R_sim",
+        .tune = tune_receipts,
+        .first_seed = 300000,
+        .episodes = 12,
+        .marks = {REPEATED, MARKS}});
+}
+
+static void assert_loss_is_noticed(episode_tune tune)
+{
+    struct tally tally = {0};
+
+    for (uint64_t seed = 300000; seed < 300012 && !tally.broken[0]; seed++)
+        episode_run(seed, tune, &tally);
+    assert_non_null(strstr(tally.broken, "R1_consumer_has_all"));
+}
+
+static void test_control_without_receipts_loses_messages(void **state)
+{
+    (void)state;
+    assert_loss_is_noticed(tune_lossy);
+}
+
+static void test_control_with_false_receipts_loses_messages(void **state)
+{
+    (void)state;
+    assert_loss_is_noticed(tune_liar);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_receipts_recover_what_the_broker_loses),
+        cmocka_unit_test(test_control_without_receipts_loses_messages),
+        cmocka_unit_test(test_control_with_false_receipts_loses_messages),
+    };
+
+    trials_filter(argc, argv);
+    episode_install();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
