@@ -16,6 +16,7 @@
 #include "common/cli.h"
 #include "config/command_line.h"
 #include "config/databases.h"
+#include "config/forward_check.h"
 #include "config/transports.h"
 #include "postbag/linux.h"
 
@@ -66,7 +67,7 @@ static int check_options(const struct config *c)
             return cli_complain(CLI_USAGE, "%s:%d: [consumer %s]: %s", c->path,
                 s->line, s->name, why.text);
     }
-    return CLI_OK;
+    return forwards_check(c);
 }
 
 static int is_executable(const char *path)
@@ -115,15 +116,16 @@ void config_warn_of_programs(const struct config *c, const char *name)
 }
 
 /* The relay waits for such a file, so it is no error. */
-static void warn_of_files(const struct config *c)
+static void warn_of_files(
+    const struct config *c, const struct postbag_paho_config *mqtt)
 {
     const char *const files[][2] = {
-        {"password_file", c->mqtt.password_file},
-        {"ca_file", c->mqtt.ca_file},
-        {"ca_path", c->mqtt.ca_path},
-        {"cert_file", c->mqtt.cert_file},
-        {"key_file", c->mqtt.key_file},
-        {"psk_file", c->mqtt.psk_file},
+        {"password_file", mqtt->password_file},
+        {"ca_file", mqtt->ca_file},
+        {"ca_path", mqtt->ca_path},
+        {"cert_file", mqtt->cert_file},
+        {"key_file", mqtt->key_file},
+        {"psk_file", mqtt->psk_file},
     };
 
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
@@ -151,7 +153,10 @@ int config_check(const struct config *c)
         (void)cli_complain(CLI_OK,
             "%s: warning: db: %s is missing; the relay would create it",
             c->path, c->engine.db_path);
-    warn_of_files(c);
+    warn_of_files(c, &c->mqtt);
+    for (int i = 0; i < c->section_count; i++)
+        if (c->sections[i].type == SECTION_FORWARD)
+            warn_of_files(c, &c->sections[i].keys.forward.mqtt);
     config_warn_of_programs(c, "");
     return CLI_OK;
 }

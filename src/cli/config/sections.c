@@ -43,8 +43,44 @@ static const struct option_row consumer_rows[] = {
 };
 _Static_assert(COUNT(consumer_rows) <= SECTION_KEYS_MOST, "too many keys");
 
+#define LOCAL(name, min, max, standard, unit) \
+    KEY(forward, #name, mqtt.name, min, max, standard, unit, "as in [mqtt]")
+
+static const struct option_row forward_rows[] = {
+    KEY(forward, "uri", mqtt.uri, 1, 4095, "", "",
+        "required: the local broker, such as tcp://127.0.0.1:1883"),
+    KEY(forward, "filter", filter, 1, FORWARD_TOPIC_MAX, "", "",
+        "required: topic filter of the messages to forward"),
+    KEY(forward, "prefix", prefix, 1, FORWARD_TOPIC_MAX, "", "",
+        "text to put before each topic, such as gw/7/"),
+    KEY(forward, "priority", priority, 0, 3, "0", "",
+        "priority of the messages; 0 is bulk"),
+    KEY(forward, "ttl_ms", ttl_ms, 0, 4000000000, "0", "ms",
+        "time to live, unless a message's own expiry is shorter; 0: unlimited"),
+    KEY(forward, "topic_as_key", topic_as_key, 0, 1, "0", "",
+        "1: keep each topic's order also through retries"),
+    KEY(forward, "client_id", mqtt.client_id, 1, 255, "", "",
+        "client ID at the local broker; unset: made from the database's path "
+        "and the section's name"),
+    LOCAL(username, 1, 1023, "", ""),
+    LOCAL(password, 1, 65535, "", ""),
+    LOCAL(password_file, 1, 4095, "", ""),
+    LOCAL(mqtt_version, 4, 5, "5", ""),
+    LOCAL(keepalive_s, 5, 65535, "60", "s"),
+    LOCAL(server_name, 1, 255, "", ""),
+    LOCAL(ca_file, 1, 4095, "", ""),
+    LOCAL(ca_path, 1, 4095, "", ""),
+    LOCAL(cert_file, 1, 4095, "", ""),
+    LOCAL(key_file, 1, 4095, "", ""),
+    LOCAL(key_password, 1, 1023, "", ""),
+    LOCAL(psk_identity, 1, 128, "", ""),
+    LOCAL(psk_file, 1, 4095, "", ""),
+};
+_Static_assert(COUNT(forward_rows) <= SECTION_KEYS_MOST, "too many keys");
+
 const struct section_kind section_kinds[SECTION_TYPES] = {
     [SECTION_CONSUMER] = {"consumer", consumer_rows, COUNT(consumer_rows), 1},
+    [SECTION_FORWARD] = {"forward", forward_rows, COUNT(forward_rows), 2},
 };
 
 int section_header_read(struct span header, struct span *name_out)

@@ -27,8 +27,19 @@ struct consumer_keys {
     struct postbag_version_rules versions;
 };
 
+enum { FORWARD_TOPIC_MAX = 4095 };
+
+struct forward_keys {
+    const char *filter;
+    const char *prefix;
+    uint32_t priority;
+    uint32_t ttl_ms;
+    uint32_t topic_as_key;
+    struct postbag_paho_config mqtt; /* of the local broker */
+};
+
 /* Indexes of section_kinds. */
-enum section_type { SECTION_CONSUMER, SECTION_TYPES };
+enum section_type { SECTION_CONSUMER, SECTION_FORWARD, SECTION_TYPES };
 
 struct section_kind {
     const char *name;
@@ -46,6 +57,7 @@ struct section {
     int lines[SECTION_KEYS_MOST]; /* where each key stands; 0: nowhere */
     union {
         struct consumer_keys consumer;
+        struct forward_keys forward;
     } keys;
 };
 

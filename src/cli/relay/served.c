@@ -10,6 +10,7 @@
 
 #include "common/journal.h"
 #include "config/config_check.h"
+#include "config/forward_check.h"
 #include "config/transports.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
@@ -195,6 +196,7 @@ static int open_admin(struct served *d)
 
 static void close_all(struct served *d)
 {
+    forwards_stop(&d->forwards);
     postbag_admin_close(d->admin);
     postbag_close(d->postbag);
     consumers_free(&d->handlers);
@@ -204,8 +206,10 @@ static void close_all(struct served *d)
 
 int served_start(struct served *d)
 {
-    int code = open_engine(d);
+    int code = forwards_check(&d->config);
 
+    if (code == CLI_OK)
+        code = open_engine(d);
     if (code == CLI_OK) {
         config_warn_of_programs(&d->config, d->name);
         code =
@@ -213,6 +217,8 @@ int served_start(struct served *d)
     }
     if (code == CLI_OK && d->args->once)
         code = open_admin(d);
+    if (code == CLI_OK && !d->args->once)
+        code = forwards_start(&d->forwards, &d->config, d->postbag, d->name);
     if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
         code = cli_complain(CLI_ERROR, "cannot start the relay's thread");
     if (code == CLI_OK)
@@ -226,6 +232,7 @@ void served_stop(struct served *d)
 {
     if (d->postbag == NULL)
         return;
+    forwards_stop(&d->forwards);
     if (postbag_stop(d->postbag, GRACE_MS) != POSTBAG_OK)
         say(d, POSTBAG_LOG_WARNING,
             "stopped with messages in flight; they will be sent again");

@@ -8,6 +8,7 @@
 
 #include "common/cli.h"
 #include "config/config.h"
+#include "forward/forward.h"
 #include "relay/consumers.h"
 
 /* Fill the first three. */
@@ -18,6 +19,7 @@ struct served {
     struct postbag *postbag;     /* NULL: it does not run */
     struct postbag_admin *admin; /* with --once */
     struct exec_handler *handlers;
+    struct forward *forwards;
     int64_t dead_before;
     atomic_int is_refused;
 };
