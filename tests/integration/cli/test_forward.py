@@ -1,0 +1,315 @@
+# SPDX-License-Identifier: MIT
+"""[forward NAME] between two real brokers."""
+import collections
+import json
+import signal
+import sqlite3
+import subprocess
+import unittest
+
+from forwarding import ForwardCase
+from harness import USAGE, need, rig, wait_for
+
+import mqtt5
+from mqttwire import PUBLISH, SUBACK, SUBSCRIBE, Reader, packet, text, varint
+
+UUID = "0a3c7d1e-5b2f-4c8a-9d6e-1f2a3b4c5d6e"
+EVENT = json.dumps({"specversion": "1.0", "id": UUID, "source": "/s",
+                    "type": "t"})
+IS_TEXT, EXPIRY, CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION = 1, 2, 3, 8, 9
+USER = 0x26
+
+LONG = unittest.skipUnless(rig.FULL, "runs with POSTBAG_FULL=1")
+
+Message = collections.namedtuple(
+    "Message", "topic payload retain properties user")
+
+
+def user(pairs):
+    return b"".join(bytes([USER]) + text(name) + text(value)
+                    for name, value in pairs)
+
+
+class Client(mqtt5.Client):
+    """Subscribes with RETAIN as published, and keeps all properties."""
+
+    def __init__(self, broker, name, topic):
+        self.messages = []
+        super().__init__(broker.port, name, topic)
+
+    def _subscribe(self, topic):
+        self.socket.sendall(packet(SUBSCRIBE, 2,
+                                   b"\0\1\0" + text(topic) + b"\x09"))
+        self._wait(lambda: self.answered[SUBACK])
+
+    def _one(self, first, body):
+        if first >> 4 != PUBLISH:
+            return super()._one(first, body)
+        topic, mid, properties, payload = Reader(body).publish(first)
+        self.messages.append(Message(
+            topic, payload, first & 1, dict(properties),
+            [value for code, value in properties if code == USER]))
+        return packet(mqtt5.PUBACK, 0, mid.to_bytes(2, "big"))
+
+    def send(self, topic, payload, properties=b"", retain=0):
+        self.unacknowledged.add(1)
+        self.socket.sendall(packet(
+            PUBLISH, 2 | retain, text(topic) + b"\0\1"
+            + varint(len(properties)) + properties + payload))
+        self._wait(lambda: not self.unacknowledged)
+
+    def until(self, last):
+        """The payloads so far, once this one has come."""
+        def payloads():
+            return [one.payload.decode("latin-1") for one in self.messages]
+        self._wait(lambda: last in payloads())
+        return payloads()
+
+
+class Case(ForwardCase):
+    def setUp(self):
+        super().setUp()
+        self.start_brokers()
+        self.cloud = self.client(self.upstream, "cloud", "#")
+
+    def client(self, *args):
+        client = Client(*args)
+        self.addCleanup(client.close)
+        return client
+
+
+class Content(Case):
+    def test_payload_properties_and_own_ids_survive(self):
+        self.forward(forward="prefix = gw/7/\nttl_ms = 1h\npriority = 2\n"
+                     "topic_as_key = yes")
+        sensor = self.client(self.local, "sensor", None)
+        odd = [("tag", "a"), ("tag", "b"), ("type", "mine"), ("data", "d"),
+               ("baggage", "k=v"), ("response_topic", "#"), ("", ""),
+               ('q"\\:ü', "$(x)'\"\\"), ("time", "noon")]
+        own = [("specversion", "1.0"), ("id", "A-1"), ("source", "/s"),
+               ("type", "t")]
+        binary = bytes(range(256))
+        sensor.send("a", binary, user(odd) + b"\3\0\3x/y" b"\x08\0\3r/1"
+                    b"\x09\0\2\0\xff" b"\2\0\0\0\x64", retain=1)
+        sensor.send("b", "ü".encode(), user(own) + b"\1\1")
+        sensor.send("c", b"\xff", b"\1\1")
+        sensor.send("d", b"{}", b"\3" + text("application/cloudevents+json"))
+        sensor.send("e", EVENT.encode())
+        self.cloud.until(EVENT)
+        a, b, c, d, e = self.cloud.messages
+
+        self.assertEqual((a.topic, a.payload, a.retain), ("gw/7/a", binary, 1))
+        self.assertEqual([a.properties[code] for code in (
+            CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION)],
+            [b"x/y", b"r/1", b"\0\xff"])
+        self.assertIn(a.properties[EXPIRY], range(1, 101))
+        self.assertEqual(a.user[:len(odd)], odd)
+        added = dict(a.user[len(odd):])
+        self.assertEqual(sorted(added), ["id", "partitionkey", "sequence",
+                                         "source", "specversion"])
+        self.assertEqual(added["partitionkey"], "gw/7/a")
+
+        self.assertEqual((b.retain, b.properties[IS_TEXT]), (0, 1))
+        self.assertIn(b.properties[EXPIRY], range(101, 3601))
+        self.assertEqual(b.user[:-1], own)
+        self.assertEqual((c.payload, d.payload), (b"\xff", b"{}"))
+        for event in (d, e):
+            self.assertEqual(list(dict(event.user)), ["postbagvia"])
+        self.assertEqual(self.sql("SELECT lower(hex(id)), priority FROM outbox"
+                                  " WHERE topic = 'gw/7/e'"),
+                         [(UUID.replace("-", ""), 2)])
+
+    def test_mqtt_3_1_1_on_both_sides_and_qos_0(self):
+        self.publish("old", "retained", "-r")
+        self.forward(mqtt="mqtt_version = 4", forward="mqtt_version = 4",
+                     postbag="single_process = 1\nsector_padding = 1")
+        self.publish("t", "not wrapped", "-q", "0")
+        self.assertEqual(self.cloud.until("not wrapped"),
+                         ["retained", "not wrapped"])
+        self.assertEqual([one.retain for one in self.cloud.messages], [1, 0])
+
+    def test_what_cannot_be_stored_is_counted_and_blocks_nothing(self):
+        relay = self.forward(postbag="max_payload = 100",
+                             forward="prefix = " + "p" * 600)
+        self.publish("big", "x" * 101)
+        self.publish("t" * 65000, "long topic")
+        self.publish("t", "last")
+        self.assertEqual(self.cloud.until("last"), ["last"])
+        self.wait_counters(forward_lost=2, forwarded=1)
+        self.assertRegex(relay.log_text(),
+                         "dropped a message on big: .*max_payload")
+        self.assertEqual(self.status()["forward_lost"], 2)
+        self.assertRegex(self.ok("metrics", self.db, "--run-dir",
+                                 self.run_dir), r"postbag_forwarded_total.* 1")
+
+
+class Session(Case):
+    def test_the_broker_keeps_messages_and_repeats_no_retained_ones(self):
+        self.publish("state", "retained", "-r")
+        relay = self.forward()
+        self.cloud.until("retained")
+        self.assertEqual(relay.stop(), 0)
+        self.publish("t", "while away")
+        self.forward()
+        self.publish("t", "last")
+        self.assertEqual(self.cloud.until("last"),
+                         ["retained", "while away", "last"])
+
+    @LONG
+    def test_a_lost_session_is_counted_and_renewed(self):
+        self.forward()
+        self.local.restart()
+        self.wait_counters(forward_sessions_lost=1, forwards_blocked=0)
+        self.publish("t", "after the restart")
+        self.cloud.until("after the restart")
+
+    def test_sighup_applies_a_changed_section(self):
+        relay = self.forward(filter="a/#")
+        self.configure(filter="b/#", forward="prefix = new/")
+        relay.process.send_signal(signal.SIGHUP)
+        self.wait_log(relay, "subscribed to b/#")
+        self.publish("a/1", "old filter")
+        self.publish("b/1", "last")
+        self.assertEqual(self.cloud.until("last"), ["last"])
+        self.assertEqual(self.cloud.messages[0].topic, "new/b/1")
+
+    @LONG
+    def test_a_standby_leaves_the_session_to_the_owner(self):
+        owner = self.forward()
+        standby = self.start_relay("standby.log")
+        self.wait_log(standby, "relaying")
+        self.publish("t", "first")
+        self.cloud.until("first")
+        self.assertEqual(self.local.err().count(" as postbag-"), 1)
+        self.assertEqual(owner.stop(), 0)
+        self.publish("t", "last")
+        self.assertEqual(self.cloud.until("last"), ["first", "last"])
+
+    @LONG
+    def test_login_and_tls(self):
+        users = self.write("users", "")
+        subprocess.run(["mosquitto_passwd", "-b", users, "me", "secret"],
+                       check=True)
+        port = rig.free_port()
+        self.local = self.start_broker(
+            "secure", f"password_file {users}", f"listener {port} 127.0.0.1",
+            "psk_hint local", "psk_file " + self.write("keys", "gw:abcdef\n"))
+        password = self.write("password", "wrong\n", 0o600)
+        relay = self.start_relay(
+            local=f"ssl://127.0.0.1:{port}",
+            forward=f"username = me\npassword_file = {password}\n"
+            "psk_identity = gw\n"
+            "psk_file = " + self.write("psk", "abcdef\n", 0o600))
+        self.wait_log(relay, "forward local: the broker refused")
+        self.wait_counters(forwards_blocked=1)
+        self.write("password", "secret\n", 0o600)
+        self.wait_log(relay, "subscribed to")
+        self.publish("t", "last")
+        self.cloud.until("last")
+
+
+class Full(Case):
+    PAYLOADS = [str(i) for i in range(12)]
+
+    def test_reject_pushes_back_without_reconnecting(self):
+        self.ok("pause", self.db)
+        relay = self.forward(postbag="max_rows = 8")
+        self.publish("t", self.PAYLOADS)
+        self.wait_log(relay, "leaving messages at the local broker")
+        self.wait_counters(forwards_blocked=1, forwarded=7)
+        self.assertEqual(self.local.err().count(" as postbag-"), 1)
+        self.ok("resume", self.db)
+        self.assertEqual(list(dict.fromkeys(self.cloud.until("11"))),
+                         self.PAYLOADS)
+        self.wait_counters(forwards_blocked=0, forward_lost=0)
+        self.assertGreater(self.status()["forward_redelivered"], 0)
+
+    def test_reject_counts_qos_0_as_lost(self):
+        self.forward(postbag="max_rows = 8", upstream=rig.nowhere())
+        self.publish("t", self.PAYLOADS, "-q", "0")
+        self.wait_counters(forwarded=7, forward_lost=5, forwards_blocked=0)
+
+    def test_drop_oldest(self):
+        self.forward(postbag="max_rows = 8\noverflow = drop_oldest",
+                     upstream=rig.nowhere())
+        self.publish("t", self.PAYLOADS)
+        wait_for(lambda: self.stored() == 12, "all are stored")
+        self.assertEqual(self.status()["dropped"], 5)
+
+    def test_no_puback_before_the_commit(self):
+        relay = self.forward()
+        other = sqlite3.connect(self.db, isolation_level=None, timeout=20)
+        self.addCleanup(other.close)
+        other.execute("BEGIN IMMEDIATE")
+        self.publish("t", "last")
+        self.wait_log(relay, "leaving messages at the local broker")
+        self.assertNotIn("Received PUBACK from postbag-", self.local.err())
+        other.execute("ROLLBACK")
+        self.assertEqual(self.cloud.until("last"), ["last"])
+
+
+class Loops(Case):
+    def bridge_back(self):
+        self.local = self.start_broker(
+            "bridged", "connection down", "topic # in 1",
+            f"address 127.0.0.1:{self.upstream.port}",
+            "bridge_protocol_version mqttv50", "notifications false")
+        self.local.wait_err("Received SUBACK")
+
+    def test_our_messages_are_recognized(self):
+        self.bridge_back()
+        self.forward()
+        self.put("reply", "of the application")
+        self.publish("t", "without id")
+        self.publish("t", EVENT)
+        self.wait_counters(forward_loops=3, forwarded=2)
+
+    @LONG
+    def test_without_an_envelope_the_prefix_and_health_topic_tell(self):
+        self.bridge_back()
+        self.forward(postbag="envelope = raw\nhealth_topic = health",
+                     forward="prefix = up/")
+        self.publish("t", "x")
+        self.wait_counters(forward_loops=2, forwarded=2)
+
+
+class Check(ForwardCase):
+    def check(self, error=None, local="mqtt://localhost", **parts):
+        config = self.configure(
+            local=local, upstream="tcp://127.0.0.2, tcp://127.0.0.1:1883",
+            **parts)
+        if error is None:
+            self.ok("relay", "--check", "--config", config)
+        else:
+            self.refused(USAGE, error, "relay", "--check", "--config", config)
+
+    def test_loops_on_one_broker(self):
+        for topics, prefix, loops in (
+                ("a", "none", True), ("#", "up/", True), ("a/#", "a/", True),
+                ("+/+/#", "up/", True), ("+", "up-", True),
+                ("$share/g/a/#", "a/b/", True), ("a/#", "up/", False),
+                ("+/t", "up/", False), ("a/+", "x", False)):
+            with self.subTest(filter=topics, prefix=prefix):
+                self.check("a loop" if loops else None, filter=topics,
+                           forward=f"prefix = {prefix}")
+        self.check(local="tcp://localhost:1884")
+        self.check("filter of [forward b]", filter="a/#",
+                   forward="prefix = b/\n[forward b]\nuri = tcp://[::1]\n"
+                   "filter = b/#\nprefix = a/")
+
+    def test_mistakes(self):
+        other = "tcp://localhost:1884"
+        self.check("prefix must", other, forward="prefix = a/+/")
+        self.check("one broker", f"{other},{other}")
+        self.check("gw.ini:11: [forward local]: uri", "localhost")
+        self.check("must differ", forward="client_id = gw")
+        self.check("same client_id", other,
+                   forward=f"client_id = x\n[forward b]\nuri = {other}\n"
+                   "filter = b\nclient_id = x")
+        self.check("filter is missing in [forward b]",
+                   forward=f"[forward b]\nuri = {other}")
+
+
+if __name__ == "__main__":
+    need("mosquitto_pub", "mosquitto_passwd")
+    unittest.main()
