@@ -2,8 +2,8 @@
 """[forward] beside a mosquitto bridge, while the upstream broker is away.
 
 A backlog is loaded first.  Then a publisher sends further messages, each after
-the PUBACK of the last, and all processes are killed.  Postbag's figures are the
-sum of the relay and its local broker, and its time runs to the last commit.
+the PUBACK of the last, and all processes are killed.  Postbag's figures are
+the sum of the relay and its local broker; its time runs to the last commit.
 """
 import contextlib
 import pathlib

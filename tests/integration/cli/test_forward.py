@@ -222,7 +222,7 @@ class Full(Case):
         self.assertEqual(list(dict.fromkeys(self.cloud.until("11"))),
                          self.PAYLOADS)
         self.wait_counters(forwards_blocked=0, forward_lost=0)
-        self.assertGreater(self.status()["forward_redelivered"], 0)
+        wait_for(lambda: self.status()["forward_redelivered"], "a redelivery")
 
     def test_reject_counts_qos_0_as_lost(self):
         self.forward(postbag="max_rows = 8", upstream=rig.nowhere())
