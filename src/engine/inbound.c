@@ -28,6 +28,9 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
             "the service rejects our message: %s %s", raw, text);
         return POSTBAG_OK;
     }
+    if (rule->is_only_filter) /* we had to subscribe to more than we want */
+        return postbag__connection_drop(
+            in->connection, f, ", which no consumer wants");
     (void)postbag__meter_count(&ctx->shared->meter.commands_unmatched,
         ctx->port->mono_us(ctx->port->ctx));
     return postbag__connection_drop(in->connection, f,

@@ -131,6 +131,7 @@ class IotHub(Case):
 
     def test_methods(self):
         self.start()
+        self.cloud.invoke("other", OPEN)  # no consumer
         replies = []
         for body, status, answer in (
                 ({**OPEN, "id": "m1"}, 200, OPEN),
@@ -140,6 +141,7 @@ class IotHub(Case):
             replies.append((self.cloud.invoke("valve", body), status, answer))
             self.wait_replies(*replies)
         self.assert_valve("true", "false", "false")
+        self.assertRegex(self.relay.log_text(), "other.*no consumer wants\n")
 
     def test_request_cannot_steer_the_reply(self):
         self.start()
