@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * postbag_demo_firmware DB URI RUN_DIR
+ * postbag_demo_firmware DB URI RUN_DIR [RECEIPT_TOPIC]
  *
  * A gateway's firmware on a PC: reads one sensor after the other, and each
  * reading is one transaction.  The engine relays on threads of its own.  Ends
@@ -65,6 +65,8 @@ static int open_engine(struct postbag **out, char **argv)
         .run_dir = argv[3],
         .source = SOURCE,
         .reply_topics = REPLY_TOPICS,
+        .receipt_topic = argv[4], /* NULL: no receipts */
+        .receipt_s = 1,
         /* a cable costs nothing: try again soon, and forget old trouble soon;
            the defaults suit a modem */
         .reconnect_base_ms = 200,
@@ -154,8 +156,10 @@ int main(int argc, char **argv)
     sigset_t ends;
     int err;
 
-    if (argc != 4) {
-        (void)fputs("usage: postbag_demo_firmware DB URI RUN_DIR\n", stderr);
+    if (argc != 4 && argc != 5) {
+        (void)fputs(
+            "usage: postbag_demo_firmware DB URI RUN_DIR [RECEIPT_TOPIC]\n",
+            stderr);
         return 2;
     }
     /* before any thread starts, so that all inherit it */

@@ -16,7 +16,9 @@ from wire import Wire
 
 WAIT_S = 10
 DEVICE = "gw/host"
-TOPICS = [f"{DEVICE}/evt/#", f"{DEVICE}/alarm/#", f"{DEVICE}/cmd/+/res"]
+RECEIPTS = f"{DEVICE}/receipt"
+TOPICS = [f"{DEVICE}/evt/#", f"{DEVICE}/alarm/#", f"{DEVICE}/cmd/+/res",
+          f"{RECEIPTS}/ask"]
 
 
 class Trouble(Exception):
@@ -72,6 +74,7 @@ class Stage:
         self.broker = self.subscriber = self.firmware = self.wire = None
         self.heard = {}        # id: how often
         self.heard_first = []  # (id, message), each id once, in order
+        self.sequences = set()  # of the messages heard
         self.db = self.path("gateway.db")
 
     def path(self, name):
@@ -148,17 +151,29 @@ class Stage:
         self.broker.terminate()
         self.broker.wait(WAIT_S)
 
+    def kill_broker(self):
+        self.broker.kill()
+        self.broker.wait()
+
     # ---- subscriber --------------------------------------------------------
 
     def start_subscriber(self, topics):
         """mosquitto_sub: not our library, a session that the broker keeps."""
         filters = [word for topic in topics for word in ("-t", topic)]
+        subscribed = f"checker 1 {topics[-1]}"
+        before = self.text("broker.log").count(subscribed)
         self.subscriber = self.run(
             "subscriber.log", program("mosquitto_sub"), "-h", "127.0.0.1",
             "-p", str(self.port), "-V", "5", "-i", "checker", "-c", "-x",
             "3600", "-q", "1", *filters, "-F", "%j", stdout=subprocess.PIPE)
-        threading.Thread(target=self._listen, daemon=True).start()
-        self.wait_for_subscription("checker", topics[-1])
+        self.listener = threading.Thread(target=self._listen, daemon=True)
+        self.listener.start()
+        wait_for("the subscriber has subscribed", lambda:
+                 self.text("broker.log").count(subscribed) > before)
+
+    def stop_subscriber(self):
+        self.subscriber.kill()
+        self.listener.join()
 
     def wait_for_subscription(self, client, topic):
         """Before that the broker keeps nothing for the client."""
@@ -167,15 +182,34 @@ class Stage:
 
     def _listen(self):
         for line in self.subscriber.stdout:
+            if not line.endswith(b"\n"):  # it was killed while printing
+                break
             message = json.loads(line)
-            name = message["properties"]["user-properties"]["id"]
+            if message["topic"] == f"{RECEIPTS}/ask":
+                self._answer(json.loads(message["payload"]))
+                continue
+            properties = message["properties"]["user-properties"]
+            self.sequences.add(properties["sequence"])
+            name = properties["id"]
             if name not in self.heard:
                 self.heard_first.append((name, message))
             self.heard[name] = self.heard.get(name, 0) + 1
 
+    def _answer(self, question):
+        """A real back end answers from its database; see examples/backend."""
+        stream = question["stream"]
+        have = [[seq, seq] for first, last in question["ask"]
+                for seq in range(first, last + 1)
+                if f"{stream}-{seq:020}" in self.sequences]
+        answer = {"stream": stream, "nonce": question["nonce"], "have": have}
+        subprocess.run(
+            [program("mosquitto_pub"), "-h", "127.0.0.1", "-p", str(self.port),
+             "-t", f"{RECEIPTS}/answer", "-m", json.dumps(answer)],
+            check=False, timeout=WAIT_S)  # the gateway asks again
+
     # ---- firmware ----------------------------------------------------------
 
-    def start_firmware(self):
+    def start_firmware(self, *receipt_topic):
         environment = without_proxies() | {
             # Not as a path: there a space would end it.
             "LD_PRELOAD": "postbag_count_io.so",
@@ -187,7 +221,7 @@ class Stage:
                 "firmware.log",
                 os.path.join(self.bin, "postbag_demo_firmware"), self.db,
                 f"tcp://127.0.0.1:{self.wire.port}", self.path("run"),
-                stdout=commits, env=environment)
+                *receipt_topic, stdout=commits, env=environment)
 
     def kill_firmware(self):
         if self.firmware.poll() is not None:

@@ -4,7 +4,7 @@ import json
 import time
 import uuid
 
-from stage import DEVICE, comes_true, wait_for
+from stage import DEVICE, RECEIPTS, TOPICS, comes_true, wait_for
 from verdict import Ledger, rows_committed
 from wire import now_us
 
@@ -23,6 +23,7 @@ class Story:
         self.oldest_age_ms = 0
         self.commands = []
         self.once = []         # of these only one copy was sent
+        self.lost_by_broker = set()  # ids that it had acknowledged
         self.status = None
         self.begun = self.said = time.monotonic()
 
@@ -31,7 +32,8 @@ class Story:
         self._kill_in_traffic()
         self._cut_the_cable()
         self._stop_the_broker()
-        self._kill_in_traffic()
+        self._kill_in_traffic(RECEIPTS)
+        self._kill_the_broker()
         self._finish()
 
     # ---- acts --------------------------------------------------------------
@@ -46,12 +48,12 @@ class Story:
         self.watch(4)
         self.send_second()
 
-    def _kill_in_traffic(self):
+    def _kill_in_traffic(self, *receipt_topic):
         self.send_first(3)
         self.watch(1 + self.random.random())
         self.kill("in mid-run")
         self.send_second()  # it is dead: the broker keeps them
-        self.stage.start_firmware()
+        self.stage.start_firmware(*receipt_topic)
         self.watch(2)
 
     def _cut_the_cable(self):
@@ -92,6 +94,32 @@ class Story:
         self.stage.start_firmware()
         self.wait_for_drain(mended)
 
+    def _kill_the_broker(self):
+        stage = self.stage
+        # Receipts cover messages; a command in the broker would be lost.
+        wait_for("all commands so far are done", self._commands_are_done)
+        self.act("receipts are on now; the subscriber goes away, and the"
+                 " broker queues its messages")
+        stage.stop_subscriber()
+        wait_for("the broker has acknowledged messages",
+                 lambda: self.look() or len(self.unheard()) >= 50)
+        self.note_broken()
+        stage.kill_broker()
+        self.lost_by_broker = self.unheard()
+        self.act(f"kill -9 the broker, with {len(self.lost_by_broker)}"
+                 " acknowledged messages in its memory")
+        stage.start_broker()
+        stage.start_subscriber(TOPICS)
+        self.act("broker and subscriber are back; the firmware asks what"
+                 " arrived and sends the rest again")
+        comes_true(lambda: self.look() or
+                   self.lost_by_broker <= set(stage.heard), 30)
+
+    def unheard(self):
+        """The ids of acknowledged messages that the subscriber lacks."""
+        with self.stage.wire.lock:
+            return set(self.stage.wire.puback_us) - set(self.stage.heard)
+
     def _finish(self):
         self.send_first(COMMANDS - 1 - len(self.commands))
         self.act("the last command asks for one reading a minute")
@@ -111,7 +139,7 @@ class Story:
     def _commands_are_done(self):
         self.look()
         inbox = self.status["inbox"]
-        return inbox["done"] + inbox["dead"] >= COMMANDS
+        return inbox["done"] + inbox["dead"] >= len(self.commands)
 
     # ---- the firmware ------------------------------------------------------
 

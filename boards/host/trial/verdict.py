@@ -44,7 +44,8 @@ def out_of_order(heard_first):
     last, wrong = {}, 0
     for _, message in heard_first:
         p = message["properties"]["user-properties"]
-        if "partitionkey" not in p:
+        # What the broker lost arrives late, marked as a replay.
+        if "partitionkey" not in p or "replay" in p:
             continue
         version = int(p["keyversion"])
         wrong += version <= last.get(p["partitionkey"], 0)
@@ -135,6 +136,8 @@ class Verdict:
         yield ("duplicates on the wire", wire.publishes - len(wire.ids),
                "sent again after an outage or a kill, or a command that "
                "came again, with the same id")
+        yield ("lost by the broker", len(self.story.lost_by_broker),
+               "after its PUBACK; sent again for lack of a receipt")
         yield ("lost", self.lost, "committed but never heard")
         yield ("heard, never committed", self.ghosts, "")
         yield ("state without message", self.halves, "or the other way round")

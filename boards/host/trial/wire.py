@@ -134,6 +134,8 @@ class Wire:
         if kind != PUBLISH or not flags & 0x06:
             return
         packet, properties = read_publish(body)
+        if "id" not in properties:  # a receipt question
+            return
         with self.lock:
             sent[packet] = properties["id"]
             self.ids.add(properties["id"])
