@@ -1,0 +1,18 @@
+# SPDX-License-Identifier: MIT
+"""consumer_sqlite.py, with an effect that takes 2 ms longer."""
+import pathlib
+import sys
+import time
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2]
+                    / "boards/host/examples/backend"))
+import consumer_sqlite  # noqa: E402
+
+
+def slow_effect(db, event, effect=consumer_sqlite.effect):
+    time.sleep(0.002)
+    effect(db, event)
+
+
+consumer_sqlite.effect = slow_effect
+consumer_sqlite.main(*sys.argv[1:])
