@@ -32,6 +32,10 @@ struct postbag_property {
     const char *value;
 };
 
+/** Stands for a NUL in a text of an inbound frame, which MQTT forbids.  Such a
+    command is stored as dead. */
+#define POSTBAG_ENCODED_NUL "\xC0\x80"
+
 /** An inbound or outbound MQTT message.  Pointers are borrowed for the call. */
 struct postbag_frame {
     const char *topic;

@@ -26,35 +26,46 @@
 
 /* ---- messages ------------------------------------------------------------ */
 
-/* Property texts come without NUL; this holds copies until arrived returns. */
+/* Texts come without a final NUL; this holds copies until arrived returns. */
 struct texts {
     struct postbag_property *users;
     char *next;
     void *block;
 };
 
+/* MQTT forbids a NUL in a text, but a broker may pass one on.  It must not end
+ * the text, so it becomes two bytes: see struct postbag_frame. */
+static size_t copy_bytes(const MQTTLenString *s)
+{
+    size_t bytes = (size_t)s->len + 1;
+    for (int i = 0; i < s->len; i++)
+        bytes += s->data[i] == '\0';
+    return bytes;
+}
+
 static size_t text_bytes(const MQTTProperty *p)
 {
     switch (MQTTProperty_getType(p->identifier)) {
     case MQTTPROPERTY_TYPE_UTF_8_STRING_PAIR:
-        return (size_t)p->value.data.len + (size_t)p->value.value.len + 2;
+        return copy_bytes(&p->value.data) + copy_bytes(&p->value.value);
     case MQTTPROPERTY_TYPE_UTF_8_ENCODED_STRING:
-        return (size_t)p->value.data.len + 1;
+        return copy_bytes(&p->value.data);
     default:
         return 0;
     }
 }
 
-static int make_room(struct texts *x, const MQTTProperties *p)
+static int make_room(
+    struct texts *x, const MQTTLenString *topic, const MQTTProperties *p)
 {
     size_t users = 0;
-    size_t bytes = 0;
+    size_t bytes = copy_bytes(topic);
     for (int i = 0; i < p->count; i++) {
         users += p->array[i].identifier == MQTTPROPERTY_CODE_USER_PROPERTY;
         bytes += text_bytes(&p->array[i]);
     }
     size_t table = users * sizeof(*x->users);
-    x->block = malloc(table + bytes + 1);
+    x->block = malloc(table + bytes);
     if (x->block == NULL)
         return POSTBAG_ENOMEM;
     x->users = x->block;
@@ -65,9 +76,12 @@ static int make_room(struct texts *x, const MQTTProperties *p)
 static const char *copy_text(struct texts *x, const MQTTLenString *s)
 {
     char *text = x->next;
-    memcpy(text, s->data, (size_t)s->len);
-    text[s->len] = '\0';
-    x->next += s->len + 1;
+    for (int i = 0; i < s->len; i++)
+        if (s->data[i] == '\0')
+            x->next = stpcpy(x->next, POSTBAG_ENCODED_NUL);
+        else
+            *x->next++ = s->data[i];
+    *x->next++ = '\0';
     return text;
 }
 
@@ -110,18 +124,18 @@ static void take_property(
 }
 
 static int hand_up(
-    struct paho *t, const char *topic, const MQTTAsync_message *m)
+    struct paho *t, const MQTTLenString *topic, const MQTTAsync_message *m)
 {
     struct texts x = {0};
     struct postbag_frame f = {
-        .topic = topic,
         .payload = m->payload,
         .payload_len = (size_t)m->payloadlen,
         .retain = m->retained != 0,
         .dup = m->dup != 0,
     };
-    if (make_room(&x, &m->properties) != POSTBAG_OK)
+    if (make_room(&x, topic, &m->properties) != POSTBAG_OK)
         return POSTBAG_ENOMEM;
+    f.topic = copy_text(&x, topic);
     for (int i = 0; i < m->properties.count; i++)
         take_property(&f, &x, &m->properties.array[i]);
     f.properties = x.users;
@@ -149,8 +163,10 @@ int postbag__paho_on_message(
     void *ctx, char *topic, int topic_len, MQTTAsync_message *m)
 {
     struct paho *t = ctx;
-    (void)topic_len; /* a topic has no NUL (MQTT 5, 1.5.4) */
-    if (!is_shut(t) && hand_up(t, topic, m) < 0)
+    /* Paho may give 0 for the length of a topic without a NUL. */
+    const MQTTLenString name = {
+        topic_len > 0 ? topic_len : (int)strlen(topic), topic};
+    if (!is_shut(t) && hand_up(t, &name, m) < 0)
         postbag__paho_link_drop(t, POSTBAG_ELINK, 0,
             "could not store an incoming message; the broker will resend it");
     MQTTAsync_freeMessage(&m);

@@ -236,6 +236,20 @@ static int find_response_topic(
     return err;
 }
 
+static int has_nul(const char *text)
+{
+    return text != NULL && strstr(text, POSTBAG_ENCODED_NUL) != NULL;
+}
+
+static int frame_has_nul(const struct postbag_frame *f)
+{
+    for (size_t i = 0; i < f->property_count; i++)
+        if (has_nul(f->properties[i].name) || has_nul(f->properties[i].value))
+            return 1;
+    return has_nul(f->topic) || has_nul(f->content_type) ||
+           has_nul(f->response_topic);
+}
+
 static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
     const struct postbag_frame *f, const struct identity *identity)
 {
@@ -247,6 +261,8 @@ static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
     a->content_hash = identity->stable;
     if (!identity->found)
         a->dead = identity->missing;
+    if (frame_has_nul(f))
+        a->dead = "the topic or a property contains a NUL character";
     fill_payload(r, a, f);
     a->topic = f->topic;
     a->content_type = f->content_type;
