@@ -70,6 +70,7 @@ const struct command command_table[] = {
     {"relay", "[DB]", 0, 1, " config uri check once options ", "345",
         "postbag relay --config gw.ini",
         "Send queued messages until SIGTERM or SIGINT.\n"
+        "With [consumer NAME] sections it also receives commands.\n"
         "Give --config FILE, or DB and --uri URI to use the default options.\n"
         "At startup the relay waits until the database is unlocked.\n"
         "A second relay for the same destination waits as a standby.\n"
@@ -149,6 +150,23 @@ const struct command command_table[] = {
     {"inbox show", "DB [ARRIVAL]", 1, 2, PRINT "id payload ", "34",
         "postbag inbox show gw.db 3 --payload text",
         "Show a command, or all commands with an --id.", cli_inbox_show},
+    {"inbox next", "DB CONSUMER", 2, 2, " output out" OPEN, "34",
+        "postbag inbox next gw.db doors --wait 1s -o json",
+        "Print the arrival number of the next command.\n"
+        "-o json prints the whole command. Exits with 3 if none is due.\n"
+        "It stays the next one until inbox done or inbox fail.",
+        cli_inbox_next},
+    {"inbox done", "DB ARRIVAL", 2, 2,
+        " message file content-type priority reply-topics" OPEN, "347",
+        "postbag inbox done gw.db 3 -m ok --reply-topics 'res/#'",
+        "Mark a command as done, and queue its reply.\n"
+        "Both commit together. Exits with 3 if the command is not due.",
+        cli_inbox_done},
+    {"inbox fail", "DB ARRIVAL", 2, 2, " message reject" OPEN, "347",
+        "postbag inbox fail gw.db 3 -m 'valve is stuck'",
+        "Retry a command later, or reject it.\n"
+        "The defaults of retry_base_ms, retry_cap_ms and max_attempts apply.",
+        cli_inbox_fail},
     {"inbox requeue", "DB", 1, 1, " id arrival all consumer" OPEN, "347",
         "postbag inbox requeue gw.db --all --consumer doors",
         "Retry dead commands: --id, --arrival or --all.\n"

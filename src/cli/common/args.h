@@ -19,7 +19,7 @@ struct args {
     const char *dest, *run_dir, *config, *uri;
     const char *message, *file, *profile;
     const char *key, *type, *content_type, *headers, *coalesce;
-    const char *state, *topic, *consumer, *payload, *reason;
+    const char *state, *topic, *consumer, *payload, *reason, *reply_topics;
     const char *id, *from, *to, *salvage, *out;
     int64_t max_payload, wait_ms, prepare, page_size;
     int64_t size, per_day, ack_delay_ms;
@@ -28,7 +28,7 @@ struct args {
     int64_t warn_age_s, crit_age_s, warn_dead, crit_dead, warn_wal, crit_wal;
     int64_t offline_s, interval_ms, count;
     int no_color, retain, all, yes, options, once, lines, follow, help;
-    int contract, check;
+    int contract, reject, check;
     int single_process, sector_padding;
 };
 

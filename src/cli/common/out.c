@@ -30,6 +30,18 @@ static size_t decode(const unsigned char *s, size_t left, unsigned *code)
     return len;
 }
 
+int out_is_utf8(const char *text, size_t len)
+{
+    unsigned code;
+
+    for (size_t at = 0, n; at < len; at += n) {
+        n = decode((const unsigned char *)text + at, len - at, &code);
+        if (n == 0)
+            return 0;
+    }
+    return 1;
+}
+
 /* C0, DEL or C1 */
 static int is_control(unsigned code)
 {

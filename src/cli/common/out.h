@@ -14,6 +14,9 @@
 /* Print text, with control characters and invalid UTF-8 as \xNN. */
 void out_plain(FILE *to, const char *text, size_t len);
 
+/* Is it valid UTF-8, which json_text_n prints without loss? */
+int out_is_utf8(const char *text, size_t len);
+
 /* Hex digits for as many bytes as fit; fills and returns out. */
 const char *hex_of(char *out, size_t size, const void *bytes, size_t len);
 

@@ -27,6 +27,7 @@ COMMANDS = ["init", "put", "status", "check", "top", "metrics", "relay",
             "pause", "resume", "ls", "tail", "show", "dead ls",
             "dead show", "dead requeue", "dead discard", "lost ls", "dest ls",
             "dest add", "dest remove", "inbox ls", "inbox show",
+            "inbox next", "inbox done", "inbox fail",
             "inbox requeue", "inbox discard", "purge", "archive", "replay",
             "vacuum", "verify", "doctor", "bench", "migrate", "completion",
             "manual", "version"]

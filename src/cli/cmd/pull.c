@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: MIT */
+/* The commands inbox next, inbox done and inbox fail, with which a script pulls
+ * commands.  They are the calls of postbag/inbox.h, on a writer. */
+#include <poll.h>
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/cmd.h"
+#include "common/quantity.h"
+#include "common/when.h"
+#include "postbag/inbox.h"
+#include "postbag/linux.h"
+#include "postbag/transport.h"
+
+enum { BUSY_MS = 5000, LOOK_MS = 100, MOST_BYTES = 16777216 };
+
+/* ---- the writer -------------------------------------------------------- */
+
+struct puller {
+    const struct args *args;
+    struct postbag_admin *admin; /* checks the file, and reads whole rows */
+    sqlite3 *db;
+    struct postbag_writer *writer;
+};
+
+/* Only a URI can carry psow. */
+static char *uri_of(const struct args *args)
+{
+    sqlite3_str *uri = sqlite3_str_new(NULL);
+
+    sqlite3_str_appendall(uri, "file:");
+    for (const char *at = args->words[0]; *at != '\0'; at++)
+        sqlite3_str_appendf(uri, "%%%02x", (unsigned char)*at);
+    sqlite3_str_appendall(uri, args->sector_padding ? "?psow=0" : "");
+    return sqlite3_str_finish(uri);
+}
+
+static int open_writer(struct puller *p)
+{
+    const struct args *args = p->args;
+    struct postbag_fault why = {0};
+    int code = cli_open(&p->admin, args, 1);
+
+    if (code != CLI_OK)
+        return code;
+    char *uri = uri_of(args);
+    int rc = uri == NULL ? SQLITE_NOMEM
+                         : sqlite3_open_v2(uri, &p->db,
+                               SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
+                               args->single_process ? "unix-excl" : NULL);
+    sqlite3_free(uri);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_busy_timeout(
+            p->db, args->wait_ms > 0 ? (int)args->wait_ms : BUSY_MS);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(p->db,
+            "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0", NULL,
+            NULL, NULL);
+    if (rc != SQLITE_OK)
+        return cli_complain(rc == SQLITE_BUSY ? CLI_LOCKED : CLI_ERROR,
+            "%s: %s", args->words[0], sqlite3_errstr(rc));
+
+    const struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .db = p->db,
+        .port = postbag_linux_port(),
+        .reply_topics = args->reply_topics};
+    if (postbag_writer_open(&p->writer, &config, &why) != POSTBAG_OK)
+        return cli_fail(args->words[0], &why);
+    return CLI_OK;
+}
+
+static int close_writer(struct puller *p, int code)
+{
+    postbag_writer_close(p->writer);
+    (void)sqlite3_close(p->db);
+    postbag_admin_close(p->admin);
+    return code;
+}
+
+/* ---- next -------------------------------------------------------------- */
+
+/* As a string if JSON can hold it unchanged, else null. */
+static void put_if_text(
+    struct json *j, const char *name, const void *bytes, size_t len)
+{
+    if (out_is_utf8(bytes, len))
+        json_text_n(j, name, len == 0 ? "" : bytes, len);
+    else
+        json_text(j, name, NULL);
+}
+
+static void print_json(const struct postbag_command *cmd)
+{
+    struct json j = {.to = stdout, .is_first = 1};
+    int has_version = cmd->order != POSTBAG_ORDER_NONE;
+
+    json_open(&j, NULL, '{');
+    json_number(&j, "arrival", cmd->arrival);
+    json_text(&j, "consumer", cmd->consumer);
+    json_text(&j, "source", cmd->source);
+    put_if_text(&j, "id", cmd->id, cmd->id_len);
+    json_bytes(&j, "id_hex", hex_print, cmd->id, cmd->id_len);
+    json_text(&j, "topic", cmd->topic);
+    json_text(&j, "key", cmd->key);
+    json_maybe(&j, "key_version", cmd->key_version, has_version);
+    json_maybe(&j, "previous_version", cmd->previous_version,
+        has_version && cmd->order != POSTBAG_ORDER_FIRST);
+    json_text(&j, "content_type", cmd->content_type);
+    json_text(&j, "headers", cmd->headers);
+    json_text(&j, "response_topic", cmd->response_topic);
+    json_time(&j, "received", cmd->received_ms);
+    json_number(&j, "attempt", cmd->attempt);
+    put_if_text(&j, "payload", cmd->payload, cmd->payload_len);
+    json_bytes(
+        &j, "payload_base64", base64_print, cmd->payload, cmd->payload_len);
+    json_close(&j, '}');
+    (void)putchar('\n');
+}
+
+static int save_payload(const char *path, const struct postbag_command *cmd)
+{
+    FILE *to = fopen(path, "wbe");
+
+    if (to == NULL)
+        return cli_errno(CLI_ERROR, path);
+    int is_short = cmd->payload_len > 0 &&
+                   fwrite(cmd->payload, cmd->payload_len, 1, to) != 1;
+    return fclose(to) != 0 || is_short ? cli_errno(CLI_ERROR, path) : CLI_OK;
+}
+
+/* A look takes no lock and writes nothing. */
+static int print_next(struct puller *p, int64_t deadline_ms)
+{
+    const struct args *args = p->args;
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+    int err;
+
+    while ((err = postbag_inbox_next(p->writer, args->words[1], &cmd)) ==
+               POSTBAG_ENOTFOUND &&
+           when_boot_ms() < deadline_ms)
+        (void)poll(NULL, 0, LOOK_MS);
+    if (err != POSTBAG_OK)
+        return cli_fail(args->words[1], postbag_writer_fault(p->writer));
+    if (args->out != NULL && save_payload(args->out, &cmd) != CLI_OK)
+        return CLI_ERROR;
+    if (args->format == FORMAT_TABLE)
+        (void)printf("%lld\n", (long long)cmd.arrival);
+    else
+        print_json(&cmd);
+    return CLI_OK;
+}
+
+int cli_inbox_next(const struct args *args)
+{
+    int64_t deadline_ms = when_boot_ms() + args->wait_ms;
+    struct puller p = {.args = args};
+    int code = open_writer(&p);
+
+    return close_writer(
+        &p, code == CLI_OK ? print_next(&p, deadline_ms) : code);
+}
+
+/* ---- done and fail ----------------------------------------------------- */
+
+static int read_arrival(const struct args *args, int64_t *out)
+{
+    if (quantity_read(QUANTITY_COUNT, args->words[1], out) == 0 && *out > 0)
+        return CLI_OK;
+    return cli_complain(
+        CLI_USAGE, "\"%s\" is not an arrival number", args->words[1]);
+}
+
+static int report(const struct puller *p, int err)
+{
+    const char *arrival = p->args->words[1];
+    const struct postbag_fault *why = postbag_writer_fault(p->writer);
+
+    if (err == POSTBAG_OK)
+        return CLI_OK;
+    if (err == POSTBAG_ENOTFOUND)
+        return cli_complain(CLI_NOT_FOUND,
+            "command %s is not due: another process may have finished it",
+            arrival);
+    return cli_undone(arrival, "check with postbag inbox show", why);
+}
+
+struct completion {
+    struct puller *puller;
+    const struct postbag_message *reply; /* NULL: none */
+    int err;
+};
+
+/* A response topic that is not allowed is the sender's mistake, and must not
+ * make the script repeat its work. */
+static int queue_reply(struct postbag_writer *w,
+    const struct postbag_inbox_detail *d, const struct postbag_message *m)
+{
+    const struct postbag_command cmd = {.struct_size = sizeof(cmd),
+        .consumer = d->row.consumer,
+        .source = d->row.source,
+        .id = d->row.id,
+        .id_len = d->row.id_len,
+        .topic = d->row.topic,
+        .response_topic = d->response_topic,
+        .correlation = d->correlation,
+        .correlation_len = d->correlation_len,
+        .headers = d->headers,
+        .arrival = d->row.arrival};
+    int err = postbag_reply(w, &cmd, m, NULL);
+
+    if (err == POSTBAG_EREFUSED)
+        (void)cli_complain(CLI_OK,
+            "warning: no reply: --reply-topics does not allow %s",
+            d->response_topic);
+    return err == POSTBAG_EREFUSED || err == POSTBAG_ENOTFOUND ? POSTBAG_OK
+                                                               : err;
+}
+
+/* Under the write lock, so the row is current. */
+static int complete(void *ctx, const struct postbag_inbox_detail *d)
+{
+    struct completion *c = ctx;
+    struct postbag_writer *w = c->puller->writer;
+
+    if (c->reply != NULL && strcmp(d->row.state, "due") == 0)
+        c->err = queue_reply(w, d, c->reply);
+    if (c->err == POSTBAG_OK)
+        c->err = postbag_inbox_done(w, d->row.arrival);
+    return 0;
+}
+
+static int mark_done(
+    struct puller *p, int64_t arrival, const struct postbag_message *reply)
+{
+    struct completion c = {p, reply, postbag_begin(p->writer)};
+    int code;
+
+    if (c.err == POSTBAG_OK && postbag_admin_inbox_show(p->admin, arrival, NULL,
+                                   0, complete, &c) != POSTBAG_OK)
+        code = cli_fail(p->args->words[1], postbag_admin_fault(p->admin));
+    else
+        code =
+            report(p, c.err == POSTBAG_OK ? postbag_commit(p->writer) : c.err);
+    postbag_rollback(p->writer);
+    return code;
+}
+
+/* *buffer is for free().  Untouched pages of it use no memory. */
+static int read_reply(const char *path, char **buffer, size_t *len)
+{
+    int is_stdin = strcmp(path, "-") == 0;
+    FILE *from = is_stdin ? stdin : fopen(path, "rbe");
+    int code = CLI_OK;
+
+    if (from == NULL)
+        return cli_errno(CLI_ERROR, path);
+    *buffer = malloc(MOST_BYTES + 1);
+    if (*buffer != NULL)
+        *len = fread(*buffer, 1, MOST_BYTES + 1, from);
+    if (*buffer == NULL || ferror(from))
+        code = cli_errno(CLI_ERROR, path);
+    if (!is_stdin)
+        (void)fclose(from);
+    return code;
+}
+
+int cli_inbox_done(const struct args *args)
+{
+    struct puller p = {.args = args};
+    struct postbag_message m = {.struct_size = sizeof(m),
+        .payload_len = args->message != NULL ? strlen(args->message) : 0,
+        .content_type = args->content_type,
+        .priority = (unsigned)args->priority};
+    int replies = (args->message != NULL) + (args->file != NULL);
+    char *buffer = NULL;
+    int64_t arrival = 0;
+
+    if (replies > 1)
+        return cli_complain(CLI_USAGE, "give the reply once: -m or -f");
+    if (replies == 1 && args->reply_topics == NULL)
+        return cli_complain(CLI_USAGE,
+            "a reply needs --reply-topics, since the sender chooses its topic");
+    int code = read_arrival(args, &arrival);
+    if (code == CLI_OK && args->file != NULL)
+        code = read_reply(args->file, &buffer, &m.payload_len);
+    if (code == CLI_OK)
+        code = open_writer(&p);
+    if (code == CLI_OK) {
+        m.payload = buffer != NULL ? buffer : args->message;
+        m.is_text =
+            replies == 1 && postbag_is_mqtt_text(m.payload, m.payload_len);
+        code = mark_done(&p, arrival, replies == 1 ? &m : NULL);
+    }
+    free(buffer);
+    return close_writer(&p, code);
+}
+
+int cli_inbox_fail(const struct args *args)
+{
+    const struct postbag_put_off how = {.struct_size = sizeof(how),
+        .why = args->message,
+        .for_good = args->reject != 0};
+    struct puller p = {.args = args};
+    int64_t arrival = 0;
+    int code = read_arrival(args, &arrival);
+
+    if (code == CLI_OK)
+        code = open_writer(&p);
+    if (code == CLI_OK)
+        code = report(&p, postbag_inbox_put_off(p.writer, arrival, &how, NULL));
+    return close_writer(&p, code);
+}

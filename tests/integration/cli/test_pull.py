@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: MIT
+"""postbag inbox next, done and fail, beside a relay that stores commands."""
+import base64
+import json
+import subprocess
+import unittest
+
+from consumer_case import ConsumerCase, section
+from harness import (DEADLINE_S, ERROR, NOT_FOUND, OK, POSTBAG, USAGE, end)
+
+ALLOW = ("--reply-topics", "res/#")
+BINARY = bytes(range(256))
+
+
+class Pull(ConsumerCase):
+    def setUp(self):
+        super().setUp()
+        self.db = self.path("a?b %41#.db")  # none of it is a URI's syntax
+        self.init()
+        self.start(section("a"))
+
+    def background(self, *args):
+        process = subprocess.Popen([POSTBAG, "inbox", *args],
+                                   stdout=subprocess.PIPE,
+                                   stderr=subprocess.DEVNULL)
+        self.addCleanup(process.stdout.close)
+        self.addCleanup(end, process)
+        return process
+
+    def next(self, *args):
+        return self.ok("inbox", "next", self.db, "a", "--wait", "15s", *args)
+
+    def test_next_waits_and_a_repeat_gets_the_reply_of_done(self):
+        self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "a")
+        waiting = self.background("next", self.db, "a", "--wait", "1m",
+                                  "--out", self.path("payload"))
+        self.send("a", "c1", BINARY, "-D", "publish", "correlation-data", "x")
+        self.assertEqual(waiting.communicate(timeout=DEADLINE_S)[0], b"1\n")
+        self.assertEqual(self.read("payload"), BINARY)
+        self.ok("inbox", "done", self.db, "1", "-f", "-", *ALLOW,
+                "--content-type", "a/b", "--sector-padding", stdin=BINARY)
+        self.send("a", "c1", BINARY, "-D", "publish", "correlation-data", "x")
+        self.assertEqual([(r.payload, r.content_type, r.correlation)
+                          for r in self.wait_for_replies(2)],
+                         2 * [(BINARY, "a/b", "x")])
+        self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "a",
+                     "--wait", "10ms")
+
+    def test_json_has_every_payload_without_loss(self):
+        for i, (payload, text) in enumerate((
+                (BINARY, None), (b"", ""), (b'"\0\n\xc3\xa9', '"\0\né')), 1):
+            self.send("a/x", f"c{i}", payload)
+            command = json.loads(self.next("-o", "json"))
+            self.assertEqual(
+                [command[key] for key in ("arrival", "id", "topic", "attempt",
+                                          "payload")],
+                [i, f"c{i}", "cmd/a/x", 1, text])
+            self.assertEqual(base64.b64decode(command["payload_base64"]),
+                             payload)
+            self.ok("inbox", "done", self.db, str(i))
+        self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
+
+    def test_one_of_several_pullers_finishes_and_replies(self):
+        self.send("a", "c1")
+        self.assertEqual([self.next(), self.next()], ["1\n", "1\n"])
+        pullers = [self.background("done", self.db, "1", "-m", "x", *ALLOW)
+                   for _ in range(4)]
+        self.assertEqual(sorted(p.wait(DEADLINE_S) for p in pullers),
+                         [OK] + 3 * [NOT_FOUND])
+        self.assertEqual(self.sql("SELECT max(seq) FROM outbox"), [(1,)])
+
+    def test_fail_retries_or_rejects(self):
+        self.send("a", "c1")
+        self.next()
+        self.ok("inbox", "fail", self.db, "1", "-m", "busy")
+        self.wait_for_inbox("state, error", ("due", "busy"))
+        self.assertEqual(json.loads(self.next("-o", "json"))["attempt"], 2)
+        self.ok("inbox", "fail", self.db, "1", "--reject", "-m", "never")
+        self.wait_for_inbox("state, error", ("dead", "never"))
+        for verb in ("fail", "done"):
+            self.refused(NOT_FOUND, "not due", "inbox", verb, self.db, "1")
+
+    def test_a_failed_done_changes_nothing_but_a_bad_topic_is_no_failure(self):
+        self.send("a", "c1", reply_to="res/1")
+        self.next()
+        done = ("inbox", "done", self.db)
+        self.refused(USAGE, "--reply-topics", *done, "1", "-m", "x")
+        self.refused(USAGE, "not an arrival number", *done, "one")
+        self.refused(NOT_FOUND, "7", *done, "7")
+        self.refused(ERROR, "max_payload", *done, "1", "-f", "-", *ALLOW,
+                     stdin=bytes(65537))
+        self.wait_for_inbox("state, attempts", ("due", 0))
+        self.refused(OK, "does not allow res/1", *done, "1", "-m", "x",
+                     "--reply-topics", "other/#")
+        self.wait_for_inbox("state, result", ("done", None))
+
+
+if __name__ == "__main__":
+    unittest.main()
