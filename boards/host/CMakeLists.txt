@@ -23,11 +23,7 @@ add_executable(postbag_example_mainloop examples/mainloop.c)
 target_link_libraries(postbag_example_mainloop PRIVATE
   postbag::paho postbag::linux postbag::postbag postbag_build)
 
-# Plain SQL from C, and a relay for programs in other languages; those are run
-# by tests/integration/test_examples.py.
-add_executable(postbag_example_relay examples/relay.c)
-target_link_libraries(postbag_example_relay PRIVATE
-  postbag::paho postbag::linux postbag::postbag postbag_build)
+# Plain SQL from C, run by tests/integration/test_examples.py.
 foreach(name readings commands)
   add_executable(postbag_example_${name} examples/${name}.c)
   target_link_libraries(postbag_example_${name} PRIVATE

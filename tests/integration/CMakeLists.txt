@@ -63,7 +63,8 @@ if(TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT POSTBAG_SANITIZE)
 endif()
 # boards/host/examples.  Node's package is that of consumers_node, and compiled
 # by whichever comes first.
-if(TARGET postbag_example_relay AND TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
+if(TARGET postbag_example_commands AND TARGET postbag_cli
+    AND NOT POSTBAG_SANITIZE)
   foreach(language C Python Shell Sql Readme Node Go)
     string(TOLOWER ${language} name)
     postbag_add_process_test(integration_examples_${name}

@@ -39,6 +39,16 @@ def kill_at(kind, n):
     return {"LD_PRELOAD": KILLPOINT, "KILLPOINT": f"{kind}:{n}"}
 
 
+def write_relay_ini(folder, broker, db_path):
+    """The example's, for this broker and database.  Returns its path."""
+    with open(os.path.join(EXAMPLES, "relay.ini"), encoding="utf-8") as file:
+        text = file.read().replace("tcp://127.0.0.1:1883", broker.uri())
+    path = os.path.join(folder, "relay.ini")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(text.replace("gateway.db", f"{db_path}\nrun_dir = none"))
+    return path
+
+
 class Example(rig.Case):
     FILES = ()
 
@@ -259,11 +269,10 @@ class Commands:
         self.prepare_valves()
         broker = self.broker()
         answers = self.subscriber(broker, topic="gw/gw1/res/#")
-        self.keep(rig.Process(self.folder, "gw1", [
-            os.path.join(os.path.dirname(rig.COMMAND),
-                         "postbag_example_relay"),
-            broker.uri(), self.db_path, "valve", "gw/gw1/cmd/#"]))
-        broker.wait_err("Sending SUBACK to gw1-commands\n")
+        config = write_relay_ini(self.folder, broker, self.db_path)
+        self.keep(rig.Process(self.folder, "gw1",
+                              [rig.COMMAND, "relay", "--config", config]))
+        broker.wait_err("Sending SUBACK to gw1-commands\n", 2)
         send = lambda: self.publish(
             broker, "gw/gw1/cmd/valve", '{"valve":"inlet","open":true}',
             "-D", "publish", "user-property", "id", "c1",

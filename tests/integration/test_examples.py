@@ -13,7 +13,8 @@ import subprocess
 import sys
 
 import rig
-from example_cases import Commands, Example, EXAMPLES, Readings
+from example_cases import (Commands, Example, EXAMPLES, Readings,
+                           write_relay_ini)
 
 BUILD_S = 240  # a compiler on a busy machine
 GO_PATH = "/usr/share/gocode"
@@ -186,7 +187,7 @@ class Sql(Example):
 class Readme(Example):
     """Its commands, one after the other, but for where the broker is."""
 
-    STAY = ("postbag_example_relay", "mosquitto_sub", "python3 commands.py")
+    STAY = ("postbag relay", "mosquitto_sub", "python3 commands.py")
 
     def lines(self):
         with open(os.path.join(EXAMPLES, "README.md"),
@@ -201,6 +202,7 @@ class Readme(Example):
         self.here = shutil.copytree(EXAMPLES,
                                     os.path.join(self.folder, "examples"))
         self.server = self.broker()
+        write_relay_ini(self.here, self.server, "gateway.db")
         for name in ("mosquitto_sub", "mosquitto_pub"):  # their own files
             with open(os.path.join(self.folder, name), "w",
                       encoding="utf-8") as file:
@@ -210,7 +212,6 @@ class Readme(Example):
             "PATH": os.path.dirname(rig.COMMAND) + ":" + os.environ["PATH"]}
 
     def follow(self, line):
-        line = line.replace("tcp://127.0.0.1:1883", self.server.uri())
         if not line.startswith(self.STAY):
             subprocess.run(["sh", "-ec", line], cwd=self.here, env=self.env,
                            check=True, timeout=rig.WAIT_S)
@@ -221,13 +222,14 @@ class Readme(Example):
             ["stdbuf", "-oL", "sh", "-ec", f"exec {line}"], self.env,
             cwd=self.here))
         if not line.startswith("python3"):
-            self.server.wait_err("Sending SUBACK", subacks + 1)
+            filters = 2 if line.startswith("postbag") else 1
+            self.server.wait_err("Sending SUBACK", subacks + filters)
 
-    def answers(self):
+    def answers(self, name="valve"):
         with open(os.path.join(self.folder, "mosquitto_sub.out"),
                   encoding="utf-8") as file:
             return [line for line in file.read().splitlines()
-                    if line.startswith("gw/gw1/res/valve")]
+                    if line.startswith("gw/gw1/res/" + name)]
 
     def test_commands_do_what_it_says(self):
         lines = self.lines()
@@ -238,7 +240,15 @@ class Readme(Example):
         rig.wait_for(lambda: len(self.answers()) == 2, "the same answer")
         first, again = (re.search(r" id:(\S+)", a)[1] for a in self.answers())
         self.assertEqual(first, again)
+        note, = rig.wait_for(lambda: self.answers("note"), "the script's")
+        self.assertIn(" stored ", note)
+        # as the relay would after a crash
+        subprocess.run(["./commands.sh"], input=b"again", cwd=self.here, env={
+            **self.env, "POSTBAG_DB": "gateway.db", "POSTBAG_SOURCE": "",
+            "POSTBAG_ID_HEX": b"41".hex()}, check=True, capture_output=True)
         database = rig.Database(os.path.join(self.here, "gateway.db"))
+        self.assertEqual(database.rows("SELECT text FROM note"),
+                         [("filter replaced",)])
         self.assertEqual(database.rows("SELECT * FROM valve"),
                          [("inlet", 1, None)])
         self.assertEqual(

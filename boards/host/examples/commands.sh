@@ -1,0 +1,24 @@
+#!/bin/sh
+# SPDX-License-Identifier: MIT
+# A program for exec in relay.ini: stores the payload as a note, and replies.
+#
+# After a crash it can run again for the same command.  The command's source and
+# id are the note's key, so the second run changes nothing.
+set -eu
+
+# Text from the sender enters the SQL only as hex digits.
+hex() { od -An -v -tx1 | tr -d ' \n'; }
+
+text=$(hex)
+if [ -z "$text" ]; then
+    echo "the note is empty" >&2
+    exit 65 # reject; any other failure is retried
+fi
+source=$(printf %s "$POSTBAG_SOURCE" | hex)
+
+sqlite3 -bail -cmd '.timeout 5000' "$POSTBAG_DB" <<SQL
+CREATE TABLE IF NOT EXISTS note(source, id, text, PRIMARY KEY (source, id));
+INSERT OR IGNORE INTO note
+VALUES (x'$source', x'$POSTBAG_ID_HEX', CAST(x'$text' AS TEXT));
+SQL
+printf stored
