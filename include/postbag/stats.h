@@ -160,8 +160,8 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
         "Answers ignored as malformed, stale, repeated, oversized or foreign") \
     X(forwarded, COUNTER, OK, \
         "Messages from a local broker that were put into the outbox") \
-    X(forward_redelivered, COUNTER, OK, \
-        "Forwarded messages that were redelivered and may be duplicates") \
+    X(forward_duplicates, COUNTER, OK, \
+        "Forwarded messages stored twice because the local PUBACK was lost") \
     X(forward_lost, COUNTER, CRITICAL, \
         "Messages from a local broker that could not be stored (see the log)") \
     X(forward_loops, COUNTER, WARNING, \

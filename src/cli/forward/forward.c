@@ -29,7 +29,7 @@ enum {
     CONNECT_TIMEOUT_MS = 10000,
     LEASE_CHECK_MS = 2000,
     QUIET_MS = 600000,
-    RECEIVE_MAX = 16, /* bounds the duplicates of a crash */
+    RECEIVE_MAX = 16,
     SUBACK_REFUSED = 0x80,
     TEXT_BYTES = 512
 };
@@ -143,18 +143,22 @@ static int on_arrived(
 {
     struct forward *f = ctx;
     struct postbag_fault why;
+    int is_duplicate;
 
     (void)generation;
     if (convert_is_loop(&f->store.converter, frame))
         return drop(f, frame, POSTBAG_PROBLEM_forward_loops, &f->loops,
             "it came from this relay and would loop");
-    int err = forward_store_put(&f->store, frame, &why);
+    int err = forward_store_put(&f->store, frame, &is_duplicate, &why);
     if (err == POSTBAG_OK) {
         f->events |= STORED;
         postbag_problem_add(f->engine, POSTBAG_PROBLEM_forwarded, 1);
-        if (frame->dup)
+        if (is_duplicate) {
             postbag_problem_add(
-                f->engine, POSTBAG_PROBLEM_forward_redelivered, 1);
+                f->engine, POSTBAG_PROBLEM_forward_duplicates, 1);
+            say(f, POSTBAG_LOG_NOTICE, "a lost PUBACK caused a duplicate on ",
+                frame->topic);
+        }
         return POSTBAG_OK;
     }
     /* The broker would repeat the first kind for ever, and QoS 0 never. */

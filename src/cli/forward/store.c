@@ -138,16 +138,39 @@ static int put(struct forward_store *s, struct postbag_message *m,
     return err;
 }
 
+/* The DUP flag alone says little: mosquitto sets it on its whole backlog. */
+static int is_stored(sqlite3 *db, const struct postbag_message *m)
+{
+    sqlite3_stmt *stmt = NULL;
+
+    (void)sqlite3_prepare_v2(db,
+        "SELECT 1 FROM (SELECT topic, payload, headers FROM outbox"
+        " ORDER BY seq DESC LIMIT 1000)"
+        " WHERE topic = ?1 AND headers = ?2 AND CAST(payload AS BLOB) = ?3",
+        -1, &stmt, NULL);
+    (void)sqlite3_bind_text(stmt, 1, m->topic, -1, NULL);
+    (void)sqlite3_bind_text(stmt, 2, m->headers, -1, NULL);
+    (void)sqlite3_bind_blob(stmt, 3, m->payload_len > 0 ? m->payload : "",
+        (int)m->payload_len, NULL);
+    int is_found = sqlite3_step(stmt) == SQLITE_ROW;
+    (void)sqlite3_finalize(stmt);
+    return is_found;
+}
+
 int forward_store_put(struct forward_store *s, const struct postbag_frame *f,
-    struct postbag_fault *why)
+    int *is_duplicate_out, struct postbag_fault *why)
 {
     struct converted m;
     int err;
 
     (void)pthread_mutex_lock(&s->lock);
     err = convert(&s->converter, f, &m);
+    *is_duplicate_out =
+        s->may_repeat && f->dup && is_stored(s->converter.db, &m.message);
     err = err == POSTBAG_OK ? put(s, &m.message, why)
                             : forward_fail(why, err, "out of memory");
+    if (err == POSTBAG_OK && !*is_duplicate_out)
+        s->may_repeat = 0;
     sqlite3_free(s->refused_topic);
     s->refused_topic = NULL;
     if (err != POSTBAG_OK && !forward_store_is_permanent(err)) {
@@ -181,6 +204,7 @@ int forward_store_prepare(struct forward_store *s, struct postbag_fault *why)
     int err;
 
     (void)pthread_mutex_lock(&s->lock);
+    s->may_repeat = 1;
     err = s->refused_topic != NULL ? try_put(s, why) : POSTBAG_OK;
     if (err == POSTBAG_OK)
         err = query(s,

@@ -13,6 +13,7 @@ struct forward_store {
     struct postbag_writer *writer;
     pthread_mutex_t lock;
     char *refused_topic; /* of the last message that has to wait */
+    int may_repeat;      /* nothing new has arrived on this connection */
 };
 
 /* Fill `why`, and return the code. */
@@ -23,9 +24,10 @@ int forward_store_open(
     struct forward_store *s, struct postbag *engine, struct postbag_fault *why);
 void forward_store_close(struct forward_store *s);
 
-/* Queue the message, with an fsync. */
+/* Queue the message, with an fsync.  A duplicate is queued too: it cannot be
+ * told for certain from a reading that did not change. */
 int forward_store_put(struct forward_store *s, const struct postbag_frame *f,
-    struct postbag_fault *why);
+    int *is_duplicate_out, struct postbag_fault *why);
 
 /* Does this error of a put mean that the message can never be stored? */
 int forward_store_is_permanent(int err);

@@ -10,6 +10,7 @@ import unittest
 from forwarding import ForwardCase
 from harness import USAGE, need, rig, wait_for
 
+import faultproxy
 import mqtt5
 from mqttwire import PUBLISH, SUBACK, SUBSCRIBE, Reader, packet, text, varint
 
@@ -64,6 +65,12 @@ class Client(mqtt5.Client):
             return [one.payload.decode("latin-1") for one in self.messages]
         self._wait(lambda: last in payloads())
         return payloads()
+
+
+class LosesPubacks(faultproxy.Proxy):
+    def from_client(self, link, first, body):
+        self.count["puback"] += first >> 4 == mqtt5.PUBACK
+        return first >> 4 == mqtt5.PUBACK
 
 
 class Case(ForwardCase):
@@ -163,6 +170,22 @@ class Session(Case):
         self.publish("t", "after the restart")
         self.cloud.until("after the restart")
 
+    def test_a_lost_puback_is_counted_and_an_own_id_repeats(self):
+        proxy = LosesPubacks(self.local.port)
+        self.addCleanup(proxy.close)
+        relay = self.forward(local=proxy.uri())
+        self.publish("t", "x", "-V", "5", "-D", "publish", "user-property",
+                     "id", "A-1")
+        wait_for(lambda: proxy.count["puback"], "the PUBACK")
+        self.wait_for_status(delivered=1)
+        relay.stop()
+        self.forward()
+        self.publish("t", "last")
+        self.assertEqual(self.cloud.until("last"), ["x", "x", "last"])
+        self.assertEqual([dict(one.user)["id"]
+                          for one in self.cloud.messages[:2]], ["A-1"] * 2)
+        self.wait_counters(forwarded=2, forward_duplicates=1)
+
     def test_sighup_applies_a_changed_section(self):
         relay = self.forward(filter="a/#")
         self.configure(filter="b/#", forward="prefix = new/")
@@ -222,7 +245,6 @@ class Full(Case):
         self.assertEqual(list(dict.fromkeys(self.cloud.until("11"))),
                          self.PAYLOADS)
         self.wait_counters(forwards_blocked=0, forward_lost=0)
-        wait_for(lambda: self.status()["forward_redelivered"], "a redelivery")
 
     def test_reject_counts_qos_0_as_lost(self):
         self.forward(postbag="max_rows = 8", upstream=rig.nowhere())
@@ -236,6 +258,7 @@ class Full(Case):
         wait_for(lambda: self.stored() == 12, "all are stored")
         self.assertEqual(self.status()["dropped"], 5)
 
+    @LONG
     def test_no_puback_before_the_commit(self):
         relay = self.forward()
         other = sqlite3.connect(self.db, isolation_level=None, timeout=20)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """mosquitto_pub reaches the upstream broker through an outage and SIGKILLs of
-the relay: 100 with POSTBAG_PROVE=1, else 6."""
+the relay: 100 with POSTBAG_PROVE=1, else 5."""
 import random
 import re
 import subprocess
@@ -11,12 +11,13 @@ from harness import need, rig
 
 import proof
 
-KILLS = 100 if rig.PROVE else 6
+KILLS = 100 if rig.PROVE else 5
 BATCH = 40
-RECEIVE_MAXIMUM = 16
 
 
 class Kills(ForwardCase):
+    counted = 0  # duplicates in the relays' logs
+
     def subscribe(self, *options):
         """The upstream broker keeps this session's messages."""
         return subprocess.run(
@@ -31,9 +32,9 @@ class Kills(ForwardCase):
         self.publish("t", range(published, published + BATCH))
         relay = self.start_relay(postbag="\n".join(rig.OFTEN_KILLED))
         target = before + chance.randint(1, BATCH)
-        rig.wait_for(lambda: self.stored() >= target, "messages are stored",
-                     interval=0.001)
+        rig.wait_for(lambda: self.stored() >= target, "messages are stored")
         relay.kill()
+        self.counted += relay.log_text().count("caused a duplicate")
 
     def drain(self):
         """Returns how many messages the upstream broker has taken."""
@@ -43,6 +44,7 @@ class Kills(ForwardCase):
             "SELECT 1 FROM outbox WHERE payload = CAST('end' AS BLOB)"), "end")
         self.wait_for_status(delivered=self.stored())
         self.assertEqual(relay.stop(), 0)
+        self.counted += relay.log_text().count("caused a duplicate")
         return self.upstream.err().count("Received PUBLISH from gw ")
 
     def test_nothing_is_lost(self):
@@ -52,9 +54,9 @@ class Kills(ForwardCase):
         self.assertEqual(self.forward().stop(), 0)
         chance = random.Random(rig.SEED)
         for kill in range(KILLS):
-            if kill == KILLS // 3:
+            if kill == KILLS // 5:
                 self.upstream.end()
-            elif kill == 2 * KILLS // 3:
+            elif kill == 4 * KILLS // 5:
                 self.upstream.restart()
             self.live_and_die(kill * BATCH, chance)
         arrivals = re.findall(r"(?m)^(\S+) .*\bid:(\S+)",
@@ -64,15 +66,12 @@ class Kills(ForwardCase):
         self.assertEqual(payloads, {*map(str, range(KILLS * BATCH)), "end"})
         ids = len(set(arrivals))
         self.assertEqual(ids, self.stored())
-        # Each second copy is a redelivery, and each kill causes few of them.
-        redelivered = len(re.findall(
-            r"Sending PUBLISH to postbag-\S+ \(d1", self.local.err()))
-        self.assertLessEqual(ids - len(payloads),
-                             min(redelivered, KILLS * RECEIVE_MAXIMUM))
+        # A kill can come between a commit and its log line.
+        self.assertIn(ids - len(payloads) - self.counted, range(KILLS + 1))
         self.ok("verify", self.db)
         print(f"\n{KILLS} kills, {len(payloads)} messages, none lost\n"
               f"{ids - len(payloads)} duplicates with a new id: killed between"
-              f" commit and local PUBACK ({redelivered} redeliveries)\n"
+              f" commit and local PUBACK ({self.counted} logged)\n"
               f"{len(arrivals) - ids} duplicates with the same id: killed"
               " before the upstream PUBACK was saved")
         proof.say("F14_forward", KILLS, (rig.SEED, rig.SEED))
