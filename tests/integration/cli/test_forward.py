@@ -170,6 +170,7 @@ class Session(Case):
         self.publish("t", "after the restart")
         self.cloud.until("after the restart")
 
+    @LONG
     def test_a_lost_puback_is_counted_and_an_own_id_repeats(self):
         proxy = LosesPubacks(self.local.port)
         self.addCleanup(proxy.close)
