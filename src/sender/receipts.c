@@ -15,6 +15,8 @@ enum {
     UNIT_BYTES = 4096,
     /* A question can overtake a message that another worker has queued. */
     GRACE_US = 1000 * 1000,
+    /* When no answer prompts a save: rows that need no receipt have passed. */
+    SAVE_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16
 };
 
@@ -530,7 +532,7 @@ static int64_t plan_save(const struct receipts *r, int64_t now_us)
         return now_us;
     if (rows == 0)
         return r->save_us > now_us ? r->save_us : INT64_MAX;
-    return lesser(r->save_us, now_us + interval_us(r));
+    return lesser(r->save_us, now_us + SAVE_US);
 }
 
 int postbag__receipts_save(struct receipts *r, int64_t now_us, int force)

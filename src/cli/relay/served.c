@@ -135,7 +135,9 @@ int served_outcome(struct served *d)
         return code;
     if (atomic_load(&d->is_refused))
         return report_refusal(d, &s);
-    if ((s.pending == 0 || only_bulk) && tried)
+    /* lost bulk could not be resent while its window is closed */
+    if ((s.pending == 0 || only_bulk) && tried &&
+        (s.unconfirmed == 0 || bulk_waits))
         return s.held > 0 || s.dead > d->dead_before ? report_refusal(d, &s)
                                                      : CLI_OK;
     if (s.paused)

@@ -1,0 +1,393 @@
+/* SPDX-License-Identifier: MIT */
+/* Receipts, with a mock transport and a consumer that the tests script. */
+#include "relay.h"
+#include "unit.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "db/query.h"
+
+static struct {
+    struct postbag_transport_ops ops;
+    const struct postbag_transport_ops *inner;
+    char question[8192]; /* the last one */
+    unsigned questions, messages, replays;
+} wire;
+
+static int record(
+    struct postbag_transport *t, const struct postbag_frame *f, uint32_t token)
+{
+    if (strcmp(f->topic, "r/ask") == 0) {
+        (void)snprintf(wire.question, sizeof(wire.question), "%.*s",
+            (int)f->payload_len, (const char *)f->payload);
+        wire.questions++;
+    } else {
+        wire.messages++;
+    }
+    for (size_t i = 0; i < f->property_count; i++)
+        wire.replays += strcmp(f->properties[i].name, "replay") == 0;
+    return wire.inner->send(t, f, token);
+}
+
+static struct relay *up(void **state)
+{
+    struct bench *b = *state;
+
+    memset(&wire, 0, sizeof(wire));
+    wire.inner = b->r.out->base.ops;
+    wire.ops = *wire.inner;
+    wire.ops.send = record;
+    b->r.out->base.ops = &wire.ops;
+    b->r.out->auto_settle = 1;
+    b->r.options.receipt_topic = "r";
+    b->r.options.receipt_window = 20;
+    return bench_up(b);
+}
+
+static struct relay *options(void **state)
+{
+    return &((struct bench *)*state)->r;
+}
+
+static void sql(struct relay *r, const char *text)
+{
+    assert_int_equal(postbag__exec(&r->e.db, text), POSTBAG_OK);
+    postbag__sender_invalidate(r->sender);
+}
+
+static int64_t number(struct relay *r, const char *text)
+{
+    int64_t value = -1;
+
+    assert_int_equal(postbag__query_i64(&r->e.db, text, &value), POSTBAG_OK);
+    return value;
+}
+
+static int64_t confirmed(struct relay *r)
+{
+    return number(r, "SELECT confirmed FROM outbox_receipt WHERE lane = 0");
+}
+
+static void arrive(struct relay *r, const char *text, size_t len)
+{
+    const struct postbag_frame f = {
+        .topic = "r/answer", .payload = text, .payload_len = len};
+
+    assert_int_equal(
+        r->out->up->arrived(r->out->up->ctx, r->out->connect.generation, &f),
+        POSTBAG_OK);
+    relay_run_ms(r, 1);
+}
+
+static char *format_answer(const char *have)
+{
+    static char text[70000];
+
+    (void)snprintf(text, sizeof(text), "{%.70s,\"have\":%s}",
+        strstr(wire.question, "\"stream\""), have);
+    return text;
+}
+
+static void answer(struct relay *r, const char *have)
+{
+    const char *text = format_answer(have);
+
+    arrive(r, text, strlen(text));
+}
+
+static void await_question(struct relay *r)
+{
+    unsigned before = wire.questions;
+
+    for (int i = 0; i < 1000 && wire.questions == before; i++)
+        relay_idle_ms(r, 100);
+    assert_int_equal(wire.questions, before + 1);
+}
+
+static void answer_next(struct relay *r, const char *have)
+{
+    await_question(r);
+    answer(r, have);
+}
+
+static void test_confirmed_rows_move_the_cursor_and_the_floor(void **state)
+{
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 3);
+    relay_run_ms(r, 1);
+    await_question(r);
+    assert_has(wire.question, "\"floor\":0,\"ask\":[[1,3]]}");
+    answer(r, "[ [3, 3], [1, 2], [4, 9223372036854775807] ], \"more\": {}");
+    relay_idle_ms(r, 3600000);
+    assert_int_equal(confirmed(r), 3);
+    assert_int_equal(wire.questions, 1);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 2000);
+    assert_has(wire.question, "\"floor\":3,\"ask\":[[4,4]]}");
+}
+
+static void test_silence_closes_the_window_and_resends_nothing(void **state)
+{
+    struct relay *r = up(state);
+    char first[sizeof(wire.question)];
+
+    relay_put(r, "t", 100);
+    relay_run_ms(r, 1000);
+    memcpy(first, wire.question, sizeof(first));
+    relay_idle_ms(r, 3600000);
+    assert_int_equal(wire.messages, 20);
+    assert_in_range(wire.questions, 12, 30);
+    assert_string_equal(wire.question, first);
+    assert_int_equal(r->e.shared.meter.receipts_unanswered.count, 1);
+    answer(r, "[[1,20]]");
+    assert_int_equal(wire.messages, 40);
+    assert_int_equal(r->e.shared.meter.receipts_unanswered.count, 0);
+}
+
+static void test_unconfirmed_bulk_does_not_hold_up_an_alarm(void **state)
+{
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 100);
+    relay_run_ms(r, 60000);
+    sql(r, "INSERT INTO outbox(topic, payload, priority)"
+           " VALUES ('alarm', '', 3)");
+    relay_run_ms(r, 1);
+    assert_int_equal(fake_count(r->out, "alarm"), 1);
+}
+
+static void test_a_row_is_resent_after_two_answers_without_it(void **state)
+{
+    struct relay *r = up(state);
+    const struct fake_sent *again;
+
+    sql(r, "INSERT INTO outbox(topic, payload, retain) VALUES ('a', 'x', 1)");
+    relay_run_ms(r, 1);
+    answer_next(r, "[]");
+    assert_int_equal(wire.messages, 1);
+    answer_next(r, "[]");
+    assert_int_equal(wire.replays, 1);
+    again = &r->out->sent[r->out->count - 1];
+    assert_string_equal(again->id, r->out->sent[0].id);
+    assert_int_equal(again->seq, 1);
+    assert_false(again->retain);
+    answer_next(r, "[[1,1]]");
+    relay_idle_ms(r, 2000);
+    assert_int_equal(confirmed(r), 1);
+    assert_int_equal(number(r, "SELECT sum(delivered) FROM outbox_cursor"), 1);
+}
+
+static void test_a_row_without_a_receipt_dies_after_max_attempts(void **state)
+{
+    struct relay *r;
+
+    options(state)->options.max_attempts = 2;
+    r = up(state);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 1);
+    for (int i = 0; i < 6; i++)
+        answer_next(r, "[]");
+    relay_idle_ms(r, 120000);
+    assert_int_equal(wire.messages, 3);
+    assert_int_equal(confirmed(r), 1);
+    assert_int_equal(number(r, "SELECT count(*) FROM outbox_held WHERE"
+                               " state = 'dead' AND error = 'no receipt'"),
+        1);
+}
+
+static void test_expired_and_replaced_rows_are_not_resent(void **state)
+{
+    struct relay *r = up(state);
+
+    assert_int_equal(
+        POSTBAG__RUN(&r->e.db,
+            "INSERT INTO outbox(topic, payload, ttl_ms, boot, mono_ms)"
+            " VALUES ('a', '', 500, ?1, ?2)",
+            SQL_BLOB(r->sender->ctx.boot, BOOT_MARK),
+            SQL_INT(sender_now_us(&r->sender->ctx) / 1000)),
+        POSTBAG_OK);
+    sql(r,
+        "INSERT INTO outbox(topic, payload, coalesce) VALUES ('b', '', 'c')");
+    relay_run_ms(r, 1);
+    sql(r,
+        "INSERT INTO outbox(topic, payload, coalesce) VALUES ('b', '', 'c')");
+    relay_run_ms(r, 1);
+    answer_next(r, "[[3,3]]");
+    answer_next(r, "[]");
+    relay_idle_ms(r, 2000);
+    assert_int_equal(wire.messages, 3);
+    assert_int_equal(r->e.shared.meter.receipts_lapsed.count, 2);
+    assert_int_equal(confirmed(r), 3);
+}
+
+static void test_bad_answers_are_counted_and_ignored(void **state)
+{
+    static const char *const bad[] = {"[[1,1]", "null", "{}", "[1]", "[[1]]",
+        "[[1,1,1]]", "[[2,1]]", "[[-1,1]]", "[[1.0,1]]", "[[\"1\",1]]",
+        "[[true,1]]", "[[1,1],\"[1,1]\"]", "[[1,99999999999999999999]]"};
+    static char large[66000];
+    const size_t count = sizeof(bad) / sizeof(bad[0]);
+    struct relay *r = up(state);
+    char *text;
+
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 1);
+    await_question(r);
+    for (size_t i = 0; i < count; i++)
+        answer(r, bad[i]);
+    (void)snprintf(large, sizeof(large), "[[1,1]]%*s", 65536, "");
+    answer(r, large);
+    arrive(r, NULL, 0);
+    text = format_answer("[[1,1]]");
+    arrive(r, text, strlen(text) + 1);
+    strstr(text, "stream")[9] ^= 1;
+    arrive(r, text, strlen(text));
+    text = format_answer("[[1,1]]");
+    strstr(text, "nonce")[8] ^= 1;
+    arrive(r, text, strlen(text));
+    relay_idle_ms(r, 120000);
+    assert_int_equal(r->e.shared.meter.receipts_ignored.count, count + 5);
+    assert_int_equal(confirmed(r), 0);
+    assert_int_equal(wire.messages, 1);
+    answer(r, "[[1,1]]");
+    answer(r, "[]"); /* repeated */
+    relay_idle_ms(r, 2000);
+    assert_int_equal(r->e.shared.meter.receipts_ignored.count, count + 6);
+    assert_int_equal(confirmed(r), 1);
+    assert_int_equal(r->errors, 0);
+}
+
+static void test_only_rows_with_a_sequence_and_a_filter_are_asked(void **state)
+{
+    struct relay *r;
+
+    options(state)->options.receipt_topics = "up/#";
+    options(state)->out->link.mqtt_version = 4;
+    r = up(state);
+    sql(r, "INSERT INTO outbox(topic, payload, retain) VALUES ('up/a', 'x', 0),"
+           " ('reply', 'x', 0), ('up/b', '', 1), ('up/c', 'x', 1)");
+    relay_run_ms(r, 2000);
+    assert_has(wire.question, "\"ask\":[[1,1],[4,4]]}");
+}
+
+static void test_a_held_row_is_asked_about_below_the_cursor(void **state)
+{
+    struct relay *r = up(state);
+
+    r->out->refuse_topic = "t1";
+    r->out->refuse_reason = 0x87;
+    relay_put(r, "t", 2);
+    relay_run_ms(r, 1);
+    answer_next(r, "[[2,2]]");
+    relay_idle_ms(r, 2000);
+    assert_int_equal(confirmed(r), 2);
+    r->out->refuse_topic = NULL;
+    await_question(r);
+    assert_has(wire.question, "\"floor\":0,\"ask\":[[1,1]]}");
+    answer(r, "[]");
+    answer_next(r, "[]");
+    assert_int_equal(wire.replays, 1);
+    answer_next(r, "[[1,1]]");
+    relay_idle_ms(r, 2000);
+    assert_int_equal(number(r, "SELECT count(*) FROM outbox_owed"), 0);
+}
+
+static void test_a_restart_asks_again_and_resends_nothing(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 100);
+    relay_run_ms(r, 2000);
+    relay_kill(r);
+    relay_init(r, &b->w);
+    r = up(state);
+    relay_run_ms(r, 60000);
+    assert_has(wire.question, "\"floor\":0,\"ask\":[[1,20]]}");
+    assert_int_equal(wire.messages, 0);
+}
+
+static void test_other_rows_are_purged_behind_an_unconfirmed_one(void **state)
+{
+    struct relay *r;
+
+    options(state)->options.receipt_topics = "up1";
+    r = up(state);
+    relay_put(r, "up", 1);
+    relay_run_ms(r, 60000);
+    relay_put(r, "other", 1500);
+    relay_run_ms(r, 120000);
+    assert_in_range(number(r, "SELECT count(*) FROM outbox"), 1, 512);
+    answer(r, "[]");
+    answer_next(r, "[]");
+    assert_int_equal(fake_count(r->out, "up1"), 2);
+}
+
+static void test_max_bytes_bounds_the_unconfirmed_bytes(void **state)
+{
+    struct relay *r;
+
+    options(state)->options.max_bytes = 400000;
+    r = up(state);
+    for (int i = 0; i < 15; i++)
+        sql(r,
+            "INSERT INTO outbox(topic, payload) VALUES ('a', zeroblob(20000))");
+    relay_run_ms(r, 10000);
+    assert_in_range(wire.messages * 20000, 1, 400000 / 4);
+}
+
+static void test_health_and_questions_do_not_mix_up_pubacks(void **state)
+{
+    struct relay *r;
+
+    options(state)->options.health_topic = "h";
+    r = up(state);
+    r->out->refuse_topic = "r/ask";
+    r->out->refuse_reason = 0x87;
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 30000);
+    assert_has(r->log, "cannot ask for receipts on r/ask: not authorized");
+    assert_int_equal(fake_count(r->out, "h"), 1);
+}
+
+static void test_wrong_options_are_refused(void **state)
+{
+    struct relay *r = options(state);
+    struct postbag_fault why;
+
+    r->options.receipt_topic = "r/+";
+    assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
+    assert_has(why.text, "without wildcards");
+    r->options.receipt_topic = "r";
+    r->options.receipt_topics = "a/#/b";
+    assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
+    assert_has(why.text, "receipt_topics");
+    r->options.envelope = "raw";
+    assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
+    assert_has(why.text, "needs envelope cloudevents");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_confirmed_rows_move_the_cursor_and_the_floor),
+        BENCH(test_silence_closes_the_window_and_resends_nothing),
+        BENCH(test_unconfirmed_bulk_does_not_hold_up_an_alarm),
+        BENCH(test_a_row_is_resent_after_two_answers_without_it),
+        BENCH(test_a_row_without_a_receipt_dies_after_max_attempts),
+        BENCH(test_expired_and_replaced_rows_are_not_resent),
+        BENCH(test_bad_answers_are_counted_and_ignored),
+        BENCH(test_only_rows_with_a_sequence_and_a_filter_are_asked),
+        BENCH(test_a_held_row_is_asked_about_below_the_cursor),
+        BENCH(test_a_restart_asks_again_and_resends_nothing),
+        BENCH(test_other_rows_are_purged_behind_an_unconfirmed_one),
+        BENCH(test_max_bytes_bounds_the_unconfirmed_bytes),
+        BENCH(test_health_and_questions_do_not_mix_up_pubacks),
+        BENCH(test_wrong_options_are_refused),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
