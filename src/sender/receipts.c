@@ -189,6 +189,8 @@ void postbag__receipts_abandon(struct receipts *r)
     postbag__free(r->list.rows);
     memset(&r->list, 0, sizeof(r->list));
     postbag__unconfirmed_update(&r->list);
+    if (r->is_on)
+        r->ctx->shared->meter.receipts_unanswered.count = 0;
     r->is_on = 0;
     r->save_us = INT64_MAX;
 }

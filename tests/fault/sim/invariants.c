@@ -307,8 +307,8 @@ void S15_accounting(struct world *w)
     for (int i = 0; i < LANES; i++) {
         const struct lane_seen *l = &w->seen.lanes[i];
 
-        settled += l->settled + l->replayed;
-        fates += l->delivered + l->dropped + l->passed;
+        settled += l->settled;
+        fates += l->delivered + l->dropped + l->passed - l->replayed;
         dropped += l->dropped;
     }
     if (settled != fates)

@@ -16,6 +16,7 @@ static void tune_receipts(struct params *p, struct luck *l)
     static const uint32_t windows[] = {8, 30, 500};
 
     tune_lossy(p, l);
+    p->steps *= 3; /* an exchange takes seconds */
     p->config.receipt_topic = BACKEND_TOPIC;
     p->config.receipt_s = 1 + luck_below(l, 5);
     p->config.receipt_window = windows[luck_below(l, 3)];

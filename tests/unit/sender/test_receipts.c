@@ -339,6 +339,23 @@ static void test_max_bytes_bounds_the_unconfirmed_bytes(void **state)
     assert_in_range(wire.messages * 20000, 1, 400000 / 4);
 }
 
+static void test_drop_oldest_goes_on_while_nobody_answers(void **state)
+{
+    struct relay *r;
+
+    options(state)->options.max_rows = 40;
+    options(state)->options.overflow = "drop_oldest";
+    r = up(state);
+    relay_put(r, "t", 30);
+    relay_run_ms(r, 10000);
+    for (int i = 0; i < 20; i++) {
+        relay_put(r, "t", 10);
+        relay_run_ms(r, 1000);
+    }
+    assert_int_equal(wire.messages, 20);
+    assert_in_range(number(r, "SELECT count(*) FROM outbox"), 21, 20 + 40);
+}
+
 static void test_health_and_questions_do_not_mix_up_pubacks(void **state)
 {
     struct relay *r;
@@ -385,6 +402,7 @@ int main(void)
         BENCH(test_a_restart_asks_again_and_resends_nothing),
         BENCH(test_other_rows_are_purged_behind_an_unconfirmed_one),
         BENCH(test_max_bytes_bounds_the_unconfirmed_bytes),
+        BENCH(test_drop_oldest_goes_on_while_nobody_answers),
         BENCH(test_health_and_questions_do_not_mix_up_pubacks),
         BENCH(test_wrong_options_are_refused),
     };
