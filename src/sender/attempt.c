@@ -274,7 +274,8 @@ int postbag__attempt_lost_row(
     if (err != ATTEMPT_PROCEED)
         return err;
     row.is_replay = 1;
-    row.retain = 0; /* it must not replace a newer retained value */
+    /* it must not replace a newer retained value */
+    row.retain = 0;
     err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
     if (postbag__flow_defers(a->flow, t, err))
         return ATTEMPT_END_STEP;
