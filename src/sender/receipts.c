@@ -340,6 +340,7 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     }
     postbag__unconfirmed_update(&r->list);
     adapt_window(r, confirmed, lost);
+    r->delivered_us = now_us; /* waiting for an answer is not a pause */
     /* by then the lane's cursor is saved too */
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }

@@ -147,6 +147,19 @@ static void test_silence_closes_the_window_and_resends_nothing(void **state)
     assert_int_equal(r->e.shared.meter.receipts_unanswered.count, 0);
 }
 
+static void test_a_slow_answer_does_not_delay_the_last_question(void **state)
+{
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 12);
+    relay_run_ms(r, 1);
+    relay_put(r, "t", 9);
+    relay_run_ms(r, 1500);
+    answer(r, "[[1,12]]");
+    relay_idle_ms(r, 1500);
+    assert_has(wire.question, "\"ask\":[[13,21]]}");
+}
+
 static void test_unconfirmed_bulk_does_not_hold_up_an_alarm(void **state)
 {
     struct relay *r = up(state);
@@ -392,6 +405,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_confirmed_rows_move_the_cursor_and_the_floor),
         BENCH(test_silence_closes_the_window_and_resends_nothing),
+        BENCH(test_a_slow_answer_does_not_delay_the_last_question),
         BENCH(test_unconfirmed_bulk_does_not_hold_up_an_alarm),
         BENCH(test_a_row_is_resent_after_two_answers_without_it),
         BENCH(test_a_row_without_a_receipt_dies_after_max_attempts),
