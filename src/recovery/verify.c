@@ -7,6 +7,7 @@
 
 #include "recovery/verify_schema.h"
 #include "recovery/verify_values.h"
+#include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
 #define PUT VERIFY_PUT
@@ -241,6 +242,14 @@ static const struct verify_rule rules[] = {
               " AND integrity_check LIKE '% index %'"},
 };
 
+static const struct verify_rule receipt_rule = {"receipt",
+    "SELECT dest, printf('lane %d is confirmed up to %s, but settled up to"
+    " %lld', lane, quote(confirmed), acked) FROM outbox_cursor"
+    " LEFT JOIN outbox_receipt USING (dest, lane)"
+    " WHERE dest IN (SELECT dest FROM outbox_receipt)"
+    " AND NOT ifnull(confirmed BETWEEN 0 AND acked, 0)"
+    " UNION ALL " STRAY("outbox_receipt") " UNION ALL " STRAY("outbox_owed")};
+
 int postbag__verify(struct db *db, const struct postbag_verify *v)
 {
     int err = postbag__verify_schema(db, v);
@@ -251,5 +260,7 @@ int postbag__verify(struct db *db, const struct postbag_verify *v)
         err = postbag__verify_values(db, v);
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]) && err == 0; i++)
         err = postbag__verify_run(db, v, &rules[i]);
+    if (err == 0 && postbag__has_receipts(db))
+        err = postbag__verify_run(db, v, &receipt_rule);
     return err;
 }

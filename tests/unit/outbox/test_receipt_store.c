@@ -281,6 +281,31 @@ static void test_tables_stay_while_a_destination_uses_them(void **state)
     assert_false(postbag__has_receipts(&t->db));
 }
 
+static int count_finding(
+    void *ctx, const char *check, const char *dest, const char *text)
+{
+    assert_string_equal(check, "receipt");
+    assert_string_equal(dest, "main");
+    assert_has(text, "is confirmed up to");
+    ++*(int *)ctx;
+    return 0;
+}
+
+static void test_verify_finds_a_wrong_or_missing_cursor(void **state)
+{
+    struct temp_db *t = *state;
+    int findings = 0;
+    const struct postbag_verify v = {
+        .struct_size = sizeof(v), .finding = count_finding, .ctx = &findings};
+
+    receipts_on(&t->db, "main");
+    temp_db_run(t, "UPDATE outbox_receipt SET confirmed = 9 WHERE lane = 0;"
+                   "DELETE FROM outbox_receipt WHERE lane = 2");
+    assert_ok(postbag__verify(&t->db, &v));
+    assert_int_equal(findings, 2);
+    assert_int_equal(receipts_on(&t->db, "main"), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -296,6 +321,7 @@ int main(void)
         TEST(test_held_row_is_owed_after_its_puback),
         TEST(test_off_sends_all_unconfirmed_once_more),
         TEST(test_tables_stay_while_a_destination_uses_them),
+        TEST(test_verify_finds_a_wrong_or_missing_cursor),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: MIT
+"""Receipts without a consumer, as the operator sees them, and switching off."""
+import unittest
+
+from harness import OK, RelayCase
+
+RECEIPTS = "[postbag]\nreceipt_topic = gw/receipts\n"
+SCHEMA = "SELECT type, name, sql FROM sqlite_schema ORDER BY name"
+HOUR_OLD = """
+    INSERT INTO outbox(topic, payload, created_ms)
+    VALUES ('gw/old', 'x', (strftime('%s', 'now') - 3700) * 1000)"""
+
+
+class Unconfirmed(RelayCase):
+    def setUp(self):
+        super().setUp()
+        self.port = self.broker().port
+
+    def deliver_three(self):
+        self.sql(HOUR_OLD)
+        self.put_many(2)
+        relay = self.relay(self.port, more=RECEIPTS)
+        self.wait_for_status(delivered=3, unconfirmed=3, receipts=1)
+        return relay
+
+    def test_every_report_shows_count_and_age(self):
+        self.deliver_three()
+        self.assertGreater(self.status()["unconfirmed_age_ms"], 3600_000)
+        self.assertRegex(self.ok("status", self.db),
+                         r"\nunconfirmed +3, oldest 1 ?h")
+        self.at_terminal("top", self.db).shows("3 unconfirmed, oldest 1")
+        check = self.run_cli("check", self.db)
+        self.assertEqual(check.returncode, 2)
+        self.assertRegex(check.out, r"unconfirmed messages: 3, .*\| .*"
+                                    r" unconfirmed=3 unconfirmed_age=3\d{3}s")
+        metrics = self.ok("metrics", self.db)
+        self.assertRegex(metrics, r"postbag_unconfirmed_messages{.*} 3\n")
+        self.assertRegex(metrics, r"unconfirmed_age_seconds{.*} 3\d{3}\b")
+
+    def test_tools_accept_schema_2_and_leave_it(self):
+        self.assertEqual(self.deliver_three().stop(), OK)
+        before = self.sql(SCHEMA)
+        self.put("gw/a", "x")
+        for command in "init", "verify", "doctor", "vacuum", "ls":
+            self.ok(command, self.db)
+        for flags in [], ["--contract"]:
+            self.assertEqual(self.ok("migrate", self.db, *flags),
+                             "schema 2: nothing to do\n"
+                             "programs of schema 1 can use it\n")
+        self.assertEqual(self.sql(SCHEMA), before)
+        self.assertEqual(self.status()["unconfirmed"], 3)
+
+    def test_off_sends_them_once_more_and_returns_to_schema_1(self):
+        self.assertEqual(self.once(self.config(self.port)).returncode, OK)
+        before = self.sql(SCHEMA)
+        self.assertEqual(self.deliver_three().stop(), OK)
+        result = self.once(self.config(self.port))
+        self.assertEqual(result.returncode, OK)
+        self.assertIn("3 unconfirmed messages", result.err)
+        self.wait_for_status(delivered=6, replayed=3, held=0, receipts=0)
+        self.assertEqual(self.sql(SCHEMA), before)
+        self.assertIn("schema 1\n", self.ok("status", self.db))
+        self.ok("verify", self.db)
+
+
+if __name__ == "__main__":
+    unittest.main()
