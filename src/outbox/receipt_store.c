@@ -8,6 +8,8 @@
 
 /* Rows that one transaction copies to outbox_held. */
 enum { BATCH_ROWS = 128 };
+/* In place of a lane: the owed rows of all lanes. */
+enum { OWED = POSTBAG__LANES };
 
 #define OF_LANE " WHERE dest = ?1 AND lane = ?2"
 #define ACKED "(SELECT acked FROM outbox_cursor" OF_LANE ")"
@@ -41,23 +43,22 @@ static int select_delivered(struct db *db, struct stmt *s, const char *dest,
         SQL_TEXT(dest), SQL_INT(lane), SQL_INT(after), SQL_INT(upto));
 }
 
-static int select_owed(struct db *db, struct stmt *s, const char *dest)
-{
-    return POSTBAG__SELECT(db, s,
-        LISTED("attempts") " FROM outbox_owed WHERE dest = ?1 ORDER BY seq",
-        SQL_TEXT(dest));
-}
-
-/* The rows between the lane's saved cursors; none if receipts are off. */
+/* The rows between the lane's saved cursors, or the owed rows.  None if the
+ * destination has no receipts. */
 static int select_unconfirmed(
     struct db *db, struct stmt *s, const char *dest, int lane)
 {
-    int err = POSTBAG__SELECT(db, s,
-        "SELECT confirmed, " ACKED " FROM outbox_receipt" OF_LANE,
-        SQL_TEXT(dest), SQL_INT(lane));
     int64_t confirmed;
     int64_t acked;
+    int err;
 
+    if (lane == OWED)
+        return POSTBAG__SELECT(db, s,
+            LISTED("attempts") " FROM outbox_owed WHERE dest = ?1 ORDER BY seq",
+            SQL_TEXT(dest));
+    err = POSTBAG__SELECT(db, s,
+        "SELECT confirmed, " ACKED " FROM outbox_receipt" OF_LANE,
+        SQL_TEXT(dest), SQL_INT(lane));
     if (err != 1)
         return err;
     confirmed = postbag__col_i64(s, 0);
@@ -98,41 +99,30 @@ int postbag__receipt_list_owed(
 {
     struct stmt s;
 
-    return list(&s, select_owed(db, &s, dest), each, ctx);
+    return list(&s, select_unconfirmed(db, &s, dest, OWED), each, ctx);
 }
 
-int postbag__receipt_owed_count(struct db *db, const char *dest, int64_t *rows)
+int postbag__receipt_status(struct db *db, const char *dest,
+    const struct moment *now, struct postbag_status *out)
 {
-    return POSTBAG__GET(db, rows,
-        "SELECT count(*) FROM outbox_owed WHERE dest = ?1", SQL_TEXT(dest));
-}
+    int err = postbag__has_receipts(db);
 
-/* 1, 0 or an error. */
-static int uses_receipts(struct db *db, const char *dest)
-{
-    if (!postbag__has_receipts(db))
-        return 0;
-    return POSTBAG__FIND(db, NULL,
-        "SELECT 1 FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
-}
-
-int postbag__receipt_backlog(struct db *db, const char *dest,
-    const struct moment *now, struct receipt_backlog *out)
-{
-    int err = uses_receipts(db, dest);
-
-    *out = (struct receipt_backlog){.is_on = err == 1};
-    for (int i = 0; i <= POSTBAG__LANES && out->is_on && err >= 0; i++) {
+    if (err == 1)
+        err = POSTBAG__FIND(db, NULL,
+            "SELECT 1 FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
+    out->receipts = err == 1;
+    out->unconfirmed = 0;
+    out->unconfirmed_age_ms = 0;
+    for (int i = 0; i <= OWED && out->receipts && err >= 0; i++) {
         struct stmt s;
 
-        err = i < POSTBAG__LANES ? select_unconfirmed(db, &s, dest, i)
-                                 : select_owed(db, &s, dest);
-        for (; err == 1; err = postbag__row(&s)) {
+        for (err = select_unconfirmed(db, &s, dest, i); err == 1;
+             err = postbag__row(&s)) {
             int64_t age = postbag__row_age_ms(&s, AGE_COLUMN, now);
 
-            out->rows++;
-            if (age > out->oldest_age_ms)
-                out->oldest_age_ms = age;
+            out->unconfirmed++;
+            if (age > out->unconfirmed_age_ms)
+                out->unconfirmed_age_ms = age;
         }
         postbag__finalize(&s);
     }
@@ -207,13 +197,14 @@ int postbag__receipt_save(
         "SELECT confirmed FROM outbox_receipt" OF_LANE
         " AND purge_upto > confirmed",
         SQL_TEXT(dest), SQL_INT(lane));
-    int err = is_skipped < 0
-                  ? is_skipped
-                  : POSTBAG__RUN(db,
-                        "UPDATE outbox_receipt SET epoch = " EPOCH
-                        ", confirmed = min(?3, " ACKED ")" OF_LANE,
-                        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(confirmed));
+    int err;
 
+    if (is_skipped < 0)
+        return is_skipped;
+    err = POSTBAG__RUN(db,
+        "UPDATE outbox_receipt SET epoch = " EPOCH ","
+        " confirmed = min(?3, " ACKED ")" OF_LANE,
+        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(confirmed));
     if (err != POSTBAG_OK || !is_skipped)
         return err;
     return POSTBAG__RUN(db,
@@ -235,17 +226,14 @@ static int collect(void *ctx, const struct unconfirmed *row)
     return b->count == BATCH_ROWS;
 }
 
-/* Requeues a batch of a lane's unconfirmed rows and moves its cursor past them;
- * with lane POSTBAG__LANES, of the owed rows.  Returns how many, or an error. */
+/* Requeues a batch of a lane's unconfirmed rows and moves its cursor past them.
+ * Returns how many, or an error. */
 static int requeue_batch(
     struct db *db, const char *dest, int lane, int is_dead, int64_t wall_ms)
 {
     struct batch b = {.count = 0};
     struct stmt s;
-    int err = list(&s,
-        lane < POSTBAG__LANES ? select_unconfirmed(db, &s, dest, lane)
-                              : select_owed(db, &s, dest),
-        collect, &b);
+    int err = list(&s, select_unconfirmed(db, &s, dest, lane), collect, &b);
 
     for (int i = 0; i < b.count && err >= 0; i++)
         err = postbag__receipt_requeue(db, dest, b.seq[i], is_dead, wall_ms);
@@ -312,7 +300,7 @@ int postbag__receipt_off(
     int64_t others = 0;
     int err = POSTBAG_OK;
 
-    for (int i = 0; i <= POSTBAG__LANES && err == 0; i++)
+    for (int i = 0; i <= OWED && err == 0; i++)
         err = requeue_batch(db, dest, i, 0, wall_ms);
     if (err > 0) {
         *requeued += err;

@@ -13,6 +13,7 @@
 
 #include "outbox/lane.h"
 #include "outbox/row.h"
+#include "postbag/admin.h"
 #include "schema/receipt_schema.h"
 
 /* ---- switching ---- */
@@ -58,18 +59,10 @@ POSTBAG_CHECK int postbag__receipt_list(struct db *db, const char *dest,
     int lane, int64_t after, int64_t upto, unconfirmed_fn *each, void *ctx);
 POSTBAG_CHECK int postbag__receipt_list_owed(
     struct db *db, const char *dest, unconfirmed_fn *each, void *ctx);
-POSTBAG_CHECK int postbag__receipt_owed_count(
-    struct db *db, const char *dest, int64_t *rows);
 
-struct receipt_backlog {
-    int is_on;
-    int64_t rows;
-    int64_t oldest_age_ms; /* since its put */
-};
-
-/* Both kinds together, by the saved cursors.  Also works on schema 1. */
-POSTBAG_CHECK int postbag__receipt_backlog(struct db *db, const char *dest,
-    const struct moment *now, struct receipt_backlog *out);
+/* Fills in the fields about receipts, by the saved cursors. */
+POSTBAG_CHECK int postbag__receipt_status(struct db *db, const char *dest,
+    const struct moment *now, struct postbag_status *out);
 
 /* Copies a log row to outbox_owed, so that the cursor may pass it. */
 POSTBAG_CHECK int postbag__receipt_owe(

@@ -237,18 +237,6 @@ static int read_reserved(
     return err;
 }
 
-static int read_receipts(struct db *db, const char *dest,
-    const struct moment *now, struct postbag_status *out)
-{
-    struct receipt_backlog backlog;
-    int err = postbag__receipt_backlog(db, dest, now, &backlog);
-
-    out->receipts = backlog.is_on;
-    out->unconfirmed = backlog.rows;
-    out->unconfirmed_age_ms = backlog.oldest_age_ms;
-    return err;
-}
-
 /* ---- rate of puts ---- */
 
 static int64_t per_1000_s(int64_t rows, int64_t ms)
@@ -337,7 +325,7 @@ int postbag__status_read(struct db *db, const char *dest,
     if (err == POSTBAG_OK)
         err = read_rate(db, now, out);
     if (err == POSTBAG_OK)
-        err = read_receipts(db, dest, now, out);
+        err = postbag__receipt_status(db, dest, now, out);
     out->ledger_gap = out->put + out->replayed -
                       (out->delivered + out->pending + out->held + out->dead +
                           out->dropped + out->passed);

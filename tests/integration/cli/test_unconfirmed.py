@@ -29,7 +29,7 @@ class Unconfirmed(RelayCase):
         self.assertRegex(self.ok("status", self.db),
                          r"\nunconfirmed +3, oldest 1 ?h")
         self.at_terminal("top", self.db).shows("3 unconfirmed, oldest 1")
-        check = self.run_cli("check", self.db)
+        check = self.run_cli("check", self.db, "--run-dir", self.run_dir)
         self.assertEqual(check.returncode, 2)
         self.assertRegex(check.out, r"unconfirmed messages: 3, .*\| .*"
                                     r" unconfirmed=3 unconfirmed_age=3\d{3}s")
