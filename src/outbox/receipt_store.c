@@ -174,7 +174,7 @@ int postbag__receipt_requeue(
         err = POSTBAG__RUN(db,
             "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
             " state, error, held_ms, dead_ms, " ROW_COLUMNS
-            ") SELECT dest, seq, attempts, 1, iif(?3, 'dead', 'retry'),"
+            ") SELECT dest, seq, ?3 * attempts, 1, iif(?3, 'dead', 'retry'),"
             " iif(?3, 'no receipt', NULL), ?4, iif(?3, ?4, NULL), " ROW_COLUMNS
             " FROM outbox_owed" OF_ROW,
             SQL_TEXT(dest), SQL_INT(seq), SQL_INT(is_dead), SQL_INT(wall_ms));

@@ -233,7 +233,7 @@ static void test_held_row_is_owed_after_its_puback(void **state)
     end_held(t, 3, DELIVER);
     assert_string_equal(
         sql_text(t->db.handle, "SELECT seq, attempts, topic FROM outbox_owed"),
-        "3|7|t/3");
+        "3|1|t/3");
     assert_ok(postbag__receipt_forget(&t->db, "main", 3));
     assert_int_equal(status(t).unconfirmed, 0);
 }
