@@ -53,6 +53,16 @@ static struct postbag_config with_overrides(
     return engine;
 }
 
+static int try_consumer(const struct config *c,
+    const struct consumer_keys *keys, struct postbag_fault *why)
+{
+    struct postbag_consumer_options options = keys->options;
+
+    options.struct_size = sizeof(options);
+    return postbag_consumer_options_check(&options, why) == POSTBAG_OK &&
+           try_engine(c, with_overrides(c->engine, keys), why);
+}
+
 static int check_options(const struct config *c)
 {
     struct postbag_fault why = {0};
@@ -63,7 +73,7 @@ static int check_options(const struct config *c)
         const struct section *s = &c->sections[i];
 
         if (s->type == SECTION_CONSUMER &&
-            !try_engine(c, with_overrides(c->engine, &s->keys.consumer), &why))
+            !try_consumer(c, &s->keys.consumer, &why))
             return cli_complain(CLI_USAGE, "%s:%d: [consumer %s]: %s", c->path,
                 s->line, s->name, why.text);
     }

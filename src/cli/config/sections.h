@@ -23,7 +23,8 @@ struct consumer_keys {
     const char *exec; /* see command_line.h */
     uint32_t exec_timeout_ms, exec_max_output;
     const char *reply_content_type;
-    uint32_t reply_priority;
+    uint32_t reply_priority, reply_ttl_ms;
+    struct postbag_consumer_options options;
     struct postbag_version_rules versions;
 };
 

@@ -175,6 +175,7 @@ static enum postbag_outcome reply(
         .payload_len = o->len,
         .is_text = postbag_is_mqtt_text(o->bytes, o->len) != 0,
         .content_type = h->keys->reply_content_type,
+        .ttl_ms = h->keys->reply_ttl_ms,
         .priority = h->keys->reply_priority};
     int err = postbag_reply(w, cmd, &m, NULL);
 
@@ -213,11 +214,15 @@ static int subscribe(
 {
     const struct consumer_keys *keys = &s->keys.consumer;
     struct postbag_version_rules versions = keys->versions;
+    struct postbag_consumer_options options = keys->options;
     int err = h != NULL
                   ? postbag_on_slow(p, s->name, keys->filter, run, reply, h)
                   : postbag_on(p, s->name, keys->filter, NULL, NULL);
 
     versions.struct_size = sizeof(versions);
+    options.struct_size = sizeof(options);
+    if (err == POSTBAG_OK)
+        err = postbag_on_options(p, s->name, &options);
     return err == POSTBAG_OK ? postbag_on_versions(p, s->name, &versions) : err;
 }
 

@@ -70,10 +70,17 @@ class Case(CliTest):
         self.wait(lambda: self.inbox() == list(rows), f"inbox {rows}")
 
     def wait_replies(self, *replies):
-        """Also until the relay has their PUBACKs."""
-        self.wait(lambda: len(self.cloud.replies) >= len(replies)
-                  and self.status()["pending"] == 0, "replies")
+        self.wait(lambda: len(self.cloud.replies) >= len(replies), "replies")
         self.assertEqual(self.cloud.replies, list(replies))
+
+    def wait_command(self, condition, what):
+        """For a condition that runs the command, and reads state that the
+        relay writes once a second."""
+        self.wait(lambda: time.sleep(0.3) or condition(), what)
+
+    def wait_drained(self):
+        """After this, a hang-up repeats no reply."""
+        self.wait_command(lambda: self.status()["pending"] == 0, "PUBACKs")
 
     def telemetry(self, topic, body):
         self.put(topic, json.dumps(body), "--content-type", "application/json")
@@ -85,12 +92,9 @@ class Case(CliTest):
                          [f"open={state}" for state in states])
 
     def assert_no_warning(self):
-        """The live state that check reads can be a second old."""
-        def is_ok():
-            time.sleep(0.3)
-            return self.run_cli("check", self.db, "--run-dir",
-                                self.run_dir).returncode == 0
-        self.wait(is_ok, "check")
+        self.wait_command(lambda: self.run_cli(
+            "check", self.db, "--run-dir", self.run_dir).returncode == 0,
+            "check")
         self.assertNotRegex(self.relay.log_text(), "(?i)warning|error")
 
 
@@ -199,6 +203,7 @@ class ThingsBoard(Case):
         self.cloud.loses_pubacks = True
         self.cloud.call("valve", {**OPEN, "id": "r1"})
         self.wait_replies((0, CLOSE), (1, OPEN))
+        self.wait_drained()
         self.cloud.restart()
         self.wait_replies((0, CLOSE), (1, OPEN), (0, OPEN))
         # a number that was used before is a new call
@@ -228,6 +233,7 @@ class Aws(Case):
         self.cloud.loses_pubacks = True
         self.cloud.execute("e2", {**OPEN, "id": 7})
         self.wait_replies(*replies)
+        self.wait_drained()
         self.cloud.hang_up()
         self.wait_replies(*replies, replies[1])
         self.wait(lambda: "TerminalStateReached" in self.relay.log_text(),
@@ -247,8 +253,7 @@ class Aws(Case):
             self.cloud.add_job("early", CLOSE, execution)
             replies.append(("early", "SUCCEEDED"))
             self.wait_replies(*replies)
-        self.assertEqual(self.inbox(), [("done", 1), ("dead", 1), ("done", 1),
-                                        ("done", 1)])
+        self.wait_inbox(("done", 1), ("dead", 1), ("done", 1), ("done", 1))
         self.assert_valve("true", "false", "false")
 
     def test_job_that_is_delivered_again_runs_once(self):
