@@ -80,9 +80,7 @@ class Kills(unittest.TestCase):
         duplicates = sum(worker.output().count("duplicate ")
                          for worker in self.fleet.workers)
         print(f"{self.fleet.queued} effects and {duplicates} duplicates in"
-              f" {time.monotonic() - begun:.0f} s; PostgreSQL holds",
-              self.fleet.sql("SELECT pg_total_relation_size('seen') / count(*)"
-                             " FROM seen").strip(), "bytes per row of seen")
+              f" {time.monotonic() - begun:.0f} s")
 
     def wait_for_effects(self, least):
         def enough():

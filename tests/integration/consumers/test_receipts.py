@@ -63,7 +63,7 @@ class Backlog(SqliteDatabase, rig.Case):
         """Returns the number of messages sent, including re-sends."""
         rig.wait_long(self.is_confirmed, "all is confirmed",
                       lambda: self.sql("SELECT count(*) FROM reading"),
-                      interval=0.3)
+                      seconds=120, interval=0.3)
         self.assertEqual(
             sorted(map(int, self.sql(f"SELECT {self.TEXT} FROM reading"))),
             list(range(1, MESSAGES + 1)))

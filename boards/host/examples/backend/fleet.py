@@ -250,6 +250,28 @@ class Fleet:
         distinct = int(self.sql("SELECT count(DISTINCT payload) FROM reading"))
         return self.queued - distinct, self.effects() - distinct
 
+    def print_costs(self) -> None:
+        """Includes starting the processes, so use many messages."""
+        pids = {
+            "workers": [worker.process.pid for worker in self.workers],
+            "PostgreSQL": list(map(int, self.sql(
+                "SELECT pid FROM pg_stat_activity").split())),
+            "broker": [self.broker.process.pid]}
+        for name, group in pids.items():
+            ms = 1000 * sum(map(cpu_seconds, group)) / self.queued
+            print(f"{name}: {ms:.2f} ms of CPU per message")
+        size = int(self.sql("SELECT pg_total_relation_size('seen')"))
+        print(f"table seen: {size // self.queued} bytes per message")
+
+
+def cpu_seconds(pid: int) -> float:
+    try:
+        stat = Path(f"/proc/{pid}/stat").read_text()
+    except OSError:  # it has ended
+        return 0
+    user, system = stat.rpartition(")")[2].split()[11:13]
+    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+
 
 def run(stack: contextlib.ExitStack, args: argparse.Namespace) -> int:
     fleet = Fleet(stack, args.postbag, start_postgresql(stack))
@@ -262,6 +284,7 @@ def run(stack: contextlib.ExitStack, args: argparse.Namespace) -> int:
     for number in range(args.gateways):
         fleet.start_gateway(args.messages, "3.1.1" if number % 2 else "5")
     fleet.wait_until_confirmed()
+    fleet.print_costs()
     lost, doubled = fleet.lost_and_doubled()
     print(f"all confirmed: {lost} lost, {doubled} doubled", flush=True)
     if args.stay:
