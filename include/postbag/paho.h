@@ -25,7 +25,8 @@
  *   callback that chains to their SSL_CTX's.  Paho and Postbag must use the
  *   same copy of OpenSSL, or no broker is trusted.
  *
- * A connection uses two descriptors: Paho's socket and a duplicate.
+ * A connection uses two descriptors: Paho's socket and a duplicate.  WebSocket
+ * and option proxy add three more, a thread and a loopback connection.
  *
  * Each attempt resolves the host name on a temporary thread (at most one per
  * transport, 128 KiB of stack), so a hung resolver delays only that attempt.
@@ -48,8 +49,9 @@ extern "C" {
 /** X(kind, name, default, min, max, unit, help), as in options.h. */
 #define POSTBAG_PAHO_OPTION_MAP(X) \
     X(STR, uri, "", 1, 4095, "", \
-        "required: tcp://host:1883 or ssl://host:8883, or a comma-separated " \
-        "list with one scheme, preferred broker first") \
+        "required: tcp://host:1883, ssl://host:8883, ws://host:80/mqtt or " \
+        "wss://host:443/mqtt, or a comma-separated list, all with TLS or " \
+        "none, preferred broker first") \
     X(STR, client_id, "", 1, 255, "", \
         "MQTT client ID, unique per device and direction; if not given, an " \
         "MQTT 5 broker assigns one for the life of the process") \
@@ -80,13 +82,18 @@ extern "C" {
     X(STR, cert_file, "", 1, 4095, "", \
         "PEM file with the client certificate chain") \
     X(STR, key_file, "", 1, 4095, "", \
-        "PEM file with the client's private key; unset: it is in cert_file") \
-    X(STR, key_password, "", 1, 1023, "", "password of the private key") \
+        "PEM file with the client's private key, or a pkcs11: URI; unset: " \
+        "the key is in cert_file") \
+    X(STR, key_password, "", 1, 1023, "", \
+        "password of the private key, or PIN of its token") \
     X(STR, alpn, "", 1, 255, "", \
         "comma-separated ALPN protocols, such as x-amzn-mqtt-ca") \
     X(STR, psk_identity, "", 1, 128, "", \
         "identity for TLS with a pre-shared key instead of certificates") \
-    X(STR, psk_file, "", 1, 4095, "", "file with the pre-shared key, in hex")
+    X(STR, psk_file, "", 1, 4095, "", "file with the pre-shared key, in hex") \
+    X(STR, proxy, "", 1, 1023, "", \
+        "HTTP proxy, http://[user:password@]host:port, for each broker that " \
+        "no_proxy does not list")
 
 /**
  * Filled by the credentials callback.  NULL keeps the configured value.  The
@@ -114,12 +121,13 @@ struct postbag_paho_config {
  * Create a transport for one connection at a time, without connecting.
  * `mqtt://` means `tcp://`; `mqtts://`, `tls://`, `mqtt+ssl://` and
  * `mqtt+tls://` mean `ssl://`, which always verifies the server's name.  The
- * scheme is case-insensitive, and a final slash is ignored.
+ * scheme is case-insensitive, and a final slash is ignored, except in the path
+ * of `ws://` or `wss://`.
  *
- * Fails if Paho would use a web proxy: if http_proxy (https_proxy for TLS) is
- * set, even if empty and despite no_proxy.  From Paho 1.3.14 that also takes
- * PAHO_C_CLIENT_USE_HTTP_PROXY=TRUE.  Unset the variable first; Postbag does
- * not change your environment.
+ * Without option proxy, `tcp://` fails if http_proxy is set and `ssl://` if
+ * https_proxy is, even if empty and despite no_proxy, since Paho would use it.
+ * From Paho 1.3.14 that also takes PAHO_C_CLIENT_USE_HTTP_PROXY=TRUE.  Unset
+ * the variable first; Postbag does not change your environment.
  * @param out     pass it to postbag_open(), or free it with its destroy
  * @param config  copied
  * @return POSTBAG_OK, EINVAL (the fault names the option), EVERSION, ENOMEM

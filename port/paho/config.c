@@ -3,13 +3,12 @@
  * The options of postbag_paho_new: copy them, fill in the defaults and validate
  * them.  An error names the option and never shows a secret.
  */
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "postbag/profile.h"
 
+#include "text.h"
 #include "workarounds/workarounds.h"
 
 /* ---- copying ------------------------------------------------------------- */
@@ -62,6 +61,7 @@ static int copy_str(const char **out, const char *in, const struct range *range,
     if (err == POSTBAG_OK) \
         err = COPY_##kind(name, def, min, max);
 
+/* NOLINTNEXTLINE(readability-function-cognitive-complexity): one per option */
 static int copy_values(struct postbag_paho_config *out,
     const struct postbag_paho_config *in, struct postbag_fault *why)
 {
@@ -86,170 +86,6 @@ static int copy_struct(struct postbag_paho_config *out,
     }
     memcpy(out, in, size < sizeof(*out) ? size : sizeof(*out));
     return POSTBAG_OK;
-}
-
-/* ---- the uri option ------------------------------------------------------ */
-
-#define BLANKS " \t"
-/* How much of an invalid URI its error message shows. */
-#define SHOWN_BYTES 60
-
-/* One URI of the comma-separated list; points into the option. */
-struct entry {
-    const char *text;
-    size_t len;
-    size_t number; /* from 1 */
-};
-
-static int bad_uri(
-    const struct entry *entry, const char *what, struct postbag_fault *why)
-{
-    int shown = entry->len < SHOWN_BYTES ? (int)entry->len : SHOWN_BYTES;
-    return postbag__paho_refuse(why, POSTBAG_EINVAL,
-        "uri: entry %zu, \"%.*s\": %s", entry->number, shown, entry->text,
-        what);
-}
-
-static const struct scheme {
-    const char *prefix;
-    unsigned is_tls;
-    unsigned port;
-} schemes[] = {
-    {"tcp://", 0, 1883},
-    {"mqtt://", 0, 1883},
-    {"ssl://", 1, 8883},
-    {"mqtts://", 1, 8883},
-    {"tls://", 1, 8883},
-    {"mqtt+ssl://", 1, 8883},
-    {"mqtt+tls://", 1, 8883},
-};
-
-static const struct scheme *scheme_of(const struct entry *entry)
-{
-    for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
-        size_t len = strlen(schemes[i].prefix);
-        if (entry->len >= len &&
-            strncasecmp(entry->text, schemes[i].prefix, len) == 0)
-            return &schemes[i];
-    }
-    return NULL;
-}
-
-/* Parse "" or ":1" to ":65535"; 0 if the text is invalid. */
-static unsigned parse_port(const char *text, size_t len, unsigned otherwise)
-{
-    unsigned port = 0;
-    if (len == 0)
-        return otherwise;
-    if (text[0] != ':' || len > 6)
-        return 0;
-    for (size_t i = 1; i < len; i++) {
-        if (text[i] < '0' || text[i] > '9')
-            return 0;
-        port = port * 10 + (unsigned)(text[i] - '0');
-    }
-    return port <= 65535 ? port : 0;
-}
-
-static unsigned is_address(int family, const char *text)
-{
-    unsigned char bytes[sizeof(struct in6_addr)];
-    return inet_pton(family, text, bytes) == 1;
-}
-
-/* The length of the host without brackets; 0 if there is none. */
-static size_t host_len(const char *text, size_t len)
-{
-    const char *end = text[0] == '[' ? "]" : ":/?#[]" BLANKS;
-    size_t n = 0;
-    while (n < len && strchr(end, text[n]) == NULL)
-        n++;
-    if (text[0] != '[')
-        return n;
-    return n < len ? n - 1 : 0;
-}
-
-static int parse_server(struct server *out, const struct entry *entry,
-    const struct scheme *scheme, struct postbag_fault *why)
-{
-    size_t skip = strlen(scheme->prefix);
-    const char *rest = entry->text + skip;
-    size_t len = entry->len - skip;
-    if (len > 0 && rest[len - 1] == '/')
-        len--; /* an empty path */
-    size_t host = len > 0 ? host_len(rest, len) : 0;
-    /* For ".example" OpenSSL would accept any subdomain. */
-    if (host == 0 || host >= sizeof(out->host) || rest[0] == '.')
-        return bad_uri(
-            entry, "expected host or host:port after the scheme", why);
-    unsigned is_bracketed = rest[0] == '[';
-    size_t used = host + 2 * (size_t)is_bracketed;
-    memcpy(out->host, rest + is_bracketed, host);
-    out->port = parse_port(rest + used, len - used, scheme->port);
-    if (out->port == 0)
-        return bad_uri(
-            entry, "only a port, :1 to :65535, may follow the host", why);
-    unsigned is_v6 = is_address(AF_INET6, out->host);
-    if (is_bracketed && !is_v6)
-        return bad_uri(entry, "expected an IPv6 address between [ and ]", why);
-    out->is_numeric = is_v6 || is_address(AF_INET, out->host);
-    return POSTBAG_OK;
-}
-
-/* The next entry from *at on; *at is NULL after the last. */
-static struct entry next_entry(const char **at, size_t number)
-{
-    const char *from = *at + strspn(*at, BLANKS);
-    size_t len = strcspn(from, ",");
-    *at = from[len] == ',' ? from + len + 1 : NULL;
-    while (len > 0 && strchr(BLANKS, from[len - 1]) != NULL)
-        len--;
-    return (struct entry){.text = from, .len = len, .number = number};
-}
-
-static size_t count_entries(const char *text)
-{
-    size_t count = 1;
-    for (; *text != '\0'; text++)
-        count += *text == ',';
-    return count;
-}
-
-static int add_server(
-    struct servers *out, const struct entry *entry, struct postbag_fault *why)
-{
-    const struct scheme *scheme = scheme_of(entry);
-    if (scheme == NULL)
-        return bad_uri(entry, "must begin with tcp:// or ssl://", why);
-    int err = parse_server(&out->list[out->count], entry, scheme, why);
-    if (err != POSTBAG_OK)
-        return err;
-    if (out->count > 0 && scheme->is_tls != out->is_tls)
-        return bad_uri(entry, "all must use TLS, or none", why);
-    out->is_tls = scheme->is_tls;
-    out->count++;
-    return POSTBAG_OK;
-}
-
-static int parse_servers(
-    struct servers *out, const char *uri, struct postbag_fault *why)
-{
-    if (uri == NULL)
-        return postbag__paho_refuse(why, POSTBAG_EINVAL, "uri: is required");
-    /* Do not quote the URI: it may hold a password, even one with a comma. */
-    if (strchr(uri, '@') != NULL)
-        return postbag__paho_refuse(why, POSTBAG_EINVAL,
-            "uri: must not contain credentials; use the options username and "
-            "password");
-    out->list = calloc(count_entries(uri), sizeof(*out->list));
-    if (out->list == NULL)
-        return postbag__paho_no_memory(why);
-    int err = POSTBAG_OK;
-    while (uri != NULL && err == POSTBAG_OK) {
-        struct entry entry = next_entry(&uri, out->count + 1);
-        err = add_server(out, &entry, why);
-    }
-    return err;
 }
 
 /* ---- validation ---------------------------------------------------------- */
@@ -286,18 +122,29 @@ static const char *tls_option(const struct postbag_paho_config *c)
     return NULL;
 }
 
-static int check_tls(const struct postbag_paho_config *c, unsigned is_tls,
-    struct postbag_fault *why)
+static int check_tls(const struct postbag_paho_config *c,
+    const struct servers *servers, struct postbag_fault *why)
 {
 #ifndef POSTBAG_WITH_TLS
-    if (is_tls)
+    if (servers->is_tls || servers->has_tunnel)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
-            "uri: ssl:// needs a build with POSTBAG_WITH_TLS");
+            "%s needs a build with POSTBAG_WITH_TLS",
+            c->proxy != NULL      ? "proxy:"
+            : servers->has_tunnel ? "uri: WebSocket"
+                                  : "uri: ssl://");
 #endif
+#ifndef POSTBAG_WITH_PKCS11
+    if (text_is_pkcs11(c->key_file))
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "key_file: pkcs11: needs a build with POSTBAG_WITH_PKCS11");
+#endif
+    if (text_is_pkcs11(c->cert_file))
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "cert_file: must be a PEM file; only key_file takes a pkcs11: URI");
     const char *needs_tls = tls_option(c);
-    if (needs_tls != NULL && !is_tls)
-        return postbag__paho_refuse(
-            why, POSTBAG_EINVAL, "%s: needs a uri with ssl://", needs_tls);
+    if (needs_tls != NULL && !servers->is_tls)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "%s: needs a uri with ssl:// or wss://", needs_tls);
     return is_alpn(c->alpn) ? POSTBAG_OK
                             : postbag__paho_refuse(why, POSTBAG_EINVAL,
                                   "alpn: the list contains an empty name");
@@ -386,16 +233,16 @@ static int check_texts(
 static int check(const struct postbag_paho_config *c, struct servers *servers,
     struct postbag_fault *why)
 {
-    int err = parse_servers(servers, c->uri, why);
+    int err = postbag__paho_servers_parse(servers, c, why);
     if (err == POSTBAG_OK)
-        err = check_tls(c, servers->is_tls, why);
+        err = check_tls(c, servers, why);
     if (err == POSTBAG_OK)
         err = check_pairs(c, why);
     if (err == POSTBAG_OK)
         err = check_texts(c, why);
     if (err == POSTBAG_OK)
         err = check_will(c, why);
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK && servers->has_direct)
         err = postbag__paho_proxy_check(servers->is_tls, why);
     if (err != POSTBAG_OK)
         return err;
@@ -438,6 +285,10 @@ void postbag__paho_config_free(struct paho *t)
     struct postbag_paho_config *c = &t->config;
     wipe(c->password);
     wipe(c->key_password);
+    wipe(c->key_file); /* a pkcs11: URI may hold the PIN */
+    wipe(c->proxy);
+    wipe(t->servers.proxy_login);
+    free(t->servers.proxy_login);
     POSTBAG_PAHO_OPTION_MAP(FREE)
     for (size_t i = 0; i < t->servers.count; i++)
         free(t->servers.list[i].assigned_id);

@@ -207,7 +207,11 @@ static void failed(struct paho *t, int code, const char *message)
         refused_by(t, code, where);
         return;
     }
-    if (postbag__paho_tls_why(t, why, sizeof(why)))
+    if (t->tunnel != NULL &&
+        postbag__paho_tunnel_why(t->tunnel, why, sizeof(why)))
+        (void)snprintf(
+            text, sizeof(text), "no connection: %s, at %s", why, where);
+    else if (postbag__paho_tls_why(t, why, sizeof(why)))
         (void)snprintf(text, sizeof(text), "TLS: %s, at %s", why, where);
     else
         (void)snprintf(text, sizeof(text), "no connection: %s: %s", where,
@@ -402,7 +406,10 @@ int postbag__paho_link_begin(
         fill_v5(&o, is_clean, &parts.properties);
     else
         fill_v3(&o, is_clean);
-    if (t->servers.is_tls) {
+    if (t->tunnel != NULL) {
+        if (postbag__paho_proxy_needs_override())
+            o.httpProxy = postbag__paho_tunnel_address(t->tunnel);
+    } else if (t->servers.is_tls) {
         postbag__paho_tls_options(t, &parts.tls);
         o.ssl = &parts.tls;
     }

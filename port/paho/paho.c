@@ -52,9 +52,14 @@ static int create_handle(struct paho *t)
 static int start_attempt(struct paho *t)
 {
     struct sigpipe sigpipe;
-    postbag__paho_tls_expect(t);
+    int err = POSTBAG_OK;
+    if (t->servers.list[t->server].is_tunneled)
+        err = postbag__paho_tunnel_start(t);
+    else
+        postbag__paho_tls_expect(t);
     postbag__paho_handles_lock(&sigpipe);
-    int err = postbag__paho_idle_handle_acquire(t);
+    if (err == POSTBAG_OK)
+        err = postbag__paho_idle_handle_acquire(t);
     if (err == POSTBAG_OK)
         err = create_handle(t);
     if (err == POSTBAG_OK) {
@@ -69,8 +74,8 @@ static int start_attempt(struct paho *t)
 static void fail_attempt(struct paho *t, const char *why)
 {
     char text[TEXT_BYTES + 2 * HOST_BYTES];
-    (void)snprintf(
-        text, sizeof(text), "no connection: %s: %s", t->host_name, why);
+    (void)snprintf(text, sizeof(text), "no connection: %s%s: %s",
+        t->hop == &t->servers.proxy ? "proxy " : "", t->hop->host, why);
     postbag__paho_link_drop(t, POSTBAG_ELINK, 0, text);
 }
 
@@ -140,6 +145,9 @@ static void end_connection(struct paho *t)
     set_state(t, LINK_LOST); /* suppresses further up and lost events */
     postbag__paho_resolver_forget(t->resolver);
     destroy_handle(t);
+    if (t->tunnel != NULL)
+        postbag__paho_tunnel_free(t->tunnel);
+    t->tunnel = NULL;
     postbag__paho_trace_end(t);
     postbag__paho_tls_end(t);
     postbag__paho_credentials_wipe(t);

@@ -5,12 +5,14 @@
  *
  * Threads.  The engine's thread connects, sends and disconnects.  Paho's two
  * threads, one pair per process, run the callbacks; while the transport is
- * corked they also send.  Each DNS lookup has a thread of its own.
+ * corked they also send.  Each DNS lookup and each tunnel has a thread of
+ * its own.
  *
  * Lock order, outermost first: the resolver's lock, the handle lock, Paho's
- * global mutex, paho.lock or the TLS hook's lock, the lock of tls.c.  Paho
- * takes its mutex in every call and holds it around every callback.  To avoid a
- * deadlock, never call Paho or raise an event while holding a later lock.
+ * global mutex, paho.lock or the TLS hook's lock, the lock of tls.c or of a
+ * tunnel.  Paho takes its mutex in every call and holds it around every
+ * callback.  To avoid a deadlock, never call Paho or raise an event while
+ * holding a later lock.
  */
 #ifndef POSTBAG_PAHO_TRANSPORT_H
 #define POSTBAG_PAHO_TRANSPORT_H
@@ -32,7 +34,7 @@
 
 struct addrinfo;
 
-/* One broker of the uri option. */
+/* One broker of the uri option, or the proxy. */
 struct server {
     char host[HOST_BYTES]; /* without brackets */
     unsigned is_numeric;   /* host is an IP address */
@@ -40,12 +42,19 @@ struct server {
     char good[HOST_BYTES]; /* the address that worked last, see target.c */
     size_t tries;
     char *assigned_id; /* client ID from this broker; it names our session */
+    const char *path;  /* of a WebSocket, not terminated; else NULL */
+    size_t path_len;
+    unsigned is_tunneled; /* see tunnel.c */
+    unsigned is_proxied;
 };
 
 struct servers {
     struct server *list;
     size_t count; /* at least 1 */
     unsigned is_tls;
+    unsigned has_tunnel, has_direct; /* some are tunneled; some are not */
+    struct server proxy;             /* port 0: none */
+    char *proxy_login;               /* "user:password", or NULL */
 };
 
 /* The callback context of one send.  Paho's own token cannot serve: it is the
@@ -87,8 +96,9 @@ struct paho {
     size_t property_capacity;
     uint32_t server;              /* index into servers */
     const char *host_name;        /* that server's host */
-    char target_host[HOST_BYTES]; /* the chosen address, without brackets */
-    unsigned target_port;
+    struct server *hop;           /* that server, or its proxy */
+    char target_host[HOST_BYTES]; /* the hop's address, without brackets */
+    struct tunnel *tunnel;        /* NULL: Paho connects to the broker itself */
     struct postbag_connect request;
     const struct postbag_transport_events *up;
     uint32_t generation;
@@ -144,7 +154,17 @@ int postbag__paho_is_rival(const struct postbag_transport *base,
 int postbag__paho_is_other_device(const struct postbag_transport *base,
     const struct postbag_transport *other);
 
-/* target.c.  Choose the server of an attempt, then one of its addresses. */
+/* uri.c.  The result points into c. */
+int postbag__paho_servers_parse(struct servers *out,
+    const struct postbag_paho_config *c, struct postbag_fault *why);
+/* "host:port", with brackets around an IPv6 address; port 0 is left out. */
+void postbag__paho_host_and_port(
+    const char *host, unsigned port, char *out, size_t size);
+/* In place; 0 for an invalid escape or %00. */
+unsigned postbag__paho_percent_decode(char *text);
+
+/* target.c.  Choose the server of an attempt and return its first hop; then
+   choose one of the hop's addresses. */
 const struct server *postbag__paho_target_server(struct paho *t, uint32_t n);
 /* ELINK: Paho can use none of these. */
 int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list);
@@ -154,6 +174,19 @@ void postbag__paho_target_worked(struct paho *t);
 void postbag__paho_target_uri(const struct paho *t, char *out, size_t size);
 /* For messages: "broker.example (192.0.2.1:1883)". */
 void postbag__paho_target_text(const struct paho *t, char *out, size_t size);
+
+/* tunnel.c, or tls_none.c.  start sets t->tunnel; the others need it. */
+int postbag__paho_tunnel_start(struct paho *t);
+/* Where Paho must connect: "127.0.0.1:40000". */
+const char *postbag__paho_tunnel_address(const struct tunnel *n);
+/* The socket that leads to the broker; valid once the broker has answered. */
+int postbag__paho_tunnel_socket(struct tunnel *n);
+/* Describe why the tunnel failed; 0 if nothing is known. */
+unsigned postbag__paho_tunnel_why(struct tunnel *n, char *out, size_t size);
+/* Pass on what Paho has written so far, and nothing after it. */
+void postbag__paho_tunnel_shut(struct tunnel *n);
+/* Call after destroying the handle. */
+void postbag__paho_tunnel_free(struct tunnel *n);
 
 /* file.c.  Fill why from errno and return ELINK. */
 int postbag__paho_refuse_file(
@@ -202,6 +235,11 @@ int postbag__paho_socket_ready(struct paho *t);
 void postbag__paho_socket_shut(struct paho *t);
 void postbag__paho_socket_close(struct paho *t);
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);
+
+/* tcp.c */
+void postbag__paho_socket_no_delay(int fd);
+/* After POLLERR: is the connection healthy all the same? */
+int postbag__paho_socket_is_alive(int fd);
 
 /* send.c */
 void postbag__paho_send_init(struct paho *t);

@@ -3,7 +3,8 @@
  * The connection's socket: its options, its state, and shutting it down.
  *
  * We keep a duplicate of the descriptor, because Paho closes its own without
- * notice and the number may then be reused.
+ * notice and the number may then be reused.  With a tunnel, Paho's socket is
+ * only the first of two on the way to the broker.
  */
 #include <fcntl.h>
 #include <linux/sockios.h>
@@ -11,7 +12,6 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <stddef.h>
-#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -21,14 +21,18 @@
 /* Give up on a peer that acknowledges no data for this long. */
 #define USER_TIMEOUT_MS 30000
 
+/* The socket that leads to the broker, given our duplicate of Paho's. */
+static int remote_of(const struct paho *t, int fd)
+{
+    return t->tunnel != NULL ? postbag__paho_tunnel_socket(t->tunnel) : fd;
+}
+
 /* Paho sets no options, so a dead peer would be noticed late.  Errors are
    ignored: none of these is worth losing the connection. */
 static void set_options(int fd)
 {
     int on = 1;
     unsigned timeout = USER_TIMEOUT_MS;
-    /* else a PUBLISH waits for the TCP acknowledgement of the last one */
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
     (void)setsockopt(
         fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
@@ -47,7 +51,8 @@ int postbag__paho_socket_adopt(struct paho *t, int fd)
     fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0)
         return POSTBAG_EPROTO;
-    set_options(fd);
+    postbag__paho_socket_no_delay(fd);
+    set_options(remote_of(t, fd));
     postbag__paho_write_guard_mark(fd);
     pthread_mutex_lock(&t->lock);
     t->fd = fd;
@@ -60,44 +65,38 @@ void postbag__paho_socket_shut(struct paho *t)
     pthread_mutex_lock(&t->lock);
     if (t->fd >= 0) {
         t->is_shut = 1;
-        /* fails only if the peer has closed it already */
-        (void)shutdown(t->fd, SHUT_RDWR);
+        if (t->tunnel != NULL)
+            postbag__paho_tunnel_shut(t->tunnel);
+        else /* fails only if the peer has closed it already */
+            (void)shutdown(t->fd, SHUT_RDWR);
     }
     pthread_mutex_unlock(&t->lock);
 }
 
-/* An ICMP message received while connecting stays in the error queue, and poll
-   then reports POLLERR for the life of a healthy connection (seen on Linux
-   6.18).  So drain the queue and ask the socket for its real error. */
-static int is_alive(int fd)
+static int state_of(struct paho *t, int fd)
 {
-    char control[512];
-    int err = 0;
-    socklen_t len = sizeof(err);
-    struct msghdr message;
-    do {
-        memset(&message, 0, sizeof(message));
-        message.msg_control = control;
-        message.msg_controllen = sizeof(control);
-    } while (recvmsg(fd, &message, MSG_ERRQUEUE | MSG_DONTWAIT) >= 0);
-    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &err, &len) == 0 && err == 0;
-}
-
-int postbag__paho_socket_ready(struct paho *t)
-{
-    pthread_mutex_lock(&t->lock);
-    struct pollfd p = {.fd = t->fd, .events = POLLOUT | POLLRDHUP};
-    pthread_mutex_unlock(&t->lock);
+    struct pollfd p = {.fd = fd, .events = POLLOUT | POLLRDHUP};
     if (p.fd < 0 || poll(&p, 1, 0) < 0)
         return POSTBAG_ELINK;
     if (p.revents & (POLLHUP | POLLRDHUP | POLLNVAL))
         return POSTBAG_ELINK;
-    if ((p.revents & POLLERR) && !is_alive(p.fd)) {
+    if ((p.revents & POLLERR) && !postbag__paho_socket_is_alive(p.fd)) {
         /* we consumed the error, so Paho would not see it */
         postbag__paho_socket_shut(t);
         return POSTBAG_ELINK;
     }
     return p.revents & POLLOUT ? POSTBAG_OK : POSTBAG_EAGAIN;
+}
+
+int postbag__paho_socket_ready(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    int fd = t->fd;
+    pthread_mutex_unlock(&t->lock);
+    int err = state_of(t, fd);
+    if (err == POSTBAG_OK && t->tunnel != NULL)
+        err = state_of(t, remote_of(t, fd));
+    return err;
 }
 
 void postbag__paho_socket_close(struct paho *t)
@@ -118,8 +117,9 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
     socklen_t len = sizeof(info);
     int waiting = 0;
     pthread_mutex_lock(&t->lock);
-    int is_known = t->fd >= 0 && ioctl(t->fd, SIOCOUTQ, &waiting) == 0 &&
-                   getsockopt(t->fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0;
+    int fd = t->fd >= 0 ? remote_of(t, t->fd) : -1;
+    int is_known = fd >= 0 && ioctl(fd, SIOCOUTQ, &waiting) == 0 &&
+                   getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0;
     pthread_mutex_unlock(&t->lock);
     /* an older kernel fills in less */
     if (!is_known || len < offsetof(struct tcp_info, tcpi_bytes_received))

@@ -29,9 +29,9 @@ const struct server *postbag__paho_target_server(struct paho *t, uint32_t n)
     t->server = (uint32_t)(n % t->servers.count);
     struct server *s = &t->servers.list[t->server];
     t->host_name = s->host;
-    t->target_port = s->port;
-    set_host(t, s->host);
-    return s;
+    t->hop = s->is_proxied ? &t->servers.proxy : s;
+    set_host(t, t->hop->host);
+    return t->hop;
 }
 
 /* Paho drops the interface that a link-local address needs. */
@@ -75,7 +75,7 @@ static unsigned contains(const struct addrinfo *list, const char *address)
 
 int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list)
 {
-    struct server *s = &t->servers.list[t->server];
+    struct server *s = t->hop;
     size_t usable = count(list);
     if (usable == 0)
         return POSTBAG_ELINK;
@@ -91,23 +91,20 @@ int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list)
 
 void postbag__paho_target_worked(struct paho *t)
 {
-    struct server *s = &t->servers.list[t->server];
+    struct server *s = t->hop;
     (void)snprintf(s->good, sizeof(s->good), "%s", t->target_host);
-}
-
-static void host_and_port(
-    const struct paho *t, const char *host, char *out, size_t size)
-{
-    unsigned is_v6 = strchr(host, ':') != NULL;
-    (void)snprintf(out, size, "%s%s%s:%u", is_v6 ? "[" : "", host,
-        is_v6 ? "]" : "", t->target_port);
 }
 
 void postbag__paho_target_uri(const struct paho *t, char *out, size_t size)
 {
+    if (t->tunnel != NULL) {
+        (void)snprintf(
+            out, size, "tcp://%s", postbag__paho_tunnel_address(t->tunnel));
+        return;
+    }
     const char *host = t->servers.is_tls ? t->tls_alias : t->target_host;
     char where[ALIAS_BYTES + 8];
-    host_and_port(t, host, where, sizeof(where));
+    postbag__paho_host_and_port(host, t->hop->port, where, sizeof(where));
     (void)snprintf(
         out, size, "%s://%s", t->servers.is_tls ? "ssl" : "tcp", where);
 }
@@ -115,8 +112,11 @@ void postbag__paho_target_uri(const struct paho *t, char *out, size_t size)
 void postbag__paho_target_text(const struct paho *t, char *out, size_t size)
 {
     char where[HOST_BYTES + 8];
-    host_and_port(t, t->target_host, where, sizeof(where));
-    if (strcmp(t->host_name, t->target_host) == 0)
+    postbag__paho_host_and_port(
+        t->target_host, t->hop->port, where, sizeof(where));
+    if (t->hop == &t->servers.proxy)
+        (void)snprintf(out, size, "%s (through proxy %s)", t->host_name, where);
+    else if (strcmp(t->host_name, t->target_host) == 0)
         (void)snprintf(out, size, "%s", where);
     else
         (void)snprintf(out, size, "%s (%s)", t->host_name, where);

@@ -9,6 +9,7 @@
 
 #include <stddef.h>
 #include <string.h>
+#include <strings.h>
 
 /* The length of prefix if the text begins with it, else 0. */
 static inline size_t text_prefix(
@@ -54,6 +55,12 @@ static inline size_t text_blanks(const char *text, size_t len)
     while ((n = text_blank(text + at, len - at)) > 0)
         at += n;
     return at;
+}
+
+/* Is this value of key_file a PKCS#11 URI (RFC 7512)?  It may be NULL. */
+static inline int text_is_pkcs11(const char *value)
+{
+    return value != NULL && strncasecmp(value, "pkcs11:", 7) == 0;
 }
 
 /* Why a file that begins with these bytes cannot be read as text, or NULL. */

@@ -257,3 +257,24 @@ void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out)
     out->ssl_error_cb = on_error;
     out->ssl_error_context = t;
 }
+
+/* Like Paho's, the context has no trust store. */
+SSL *postbag__paho_tls_client(struct paho *t, int fd)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = context != NULL ? SSL_new(context) : NULL;
+    SSL_CTX_free(context);
+    if (ssl == NULL || SSL_set_fd(ssl, fd) != 1) {
+        SSL_free(ssl);
+        return NULL;
+    }
+    SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+    SSL_set_connect_state(ssl);
+    postbag__paho_tls_attach(ssl, t->tls);
+    return ssl;
+}
+
+void postbag__paho_tls_record_errors(struct paho *t)
+{
+    ERR_print_errors_cb(on_error, t);
+}

@@ -228,9 +228,27 @@ static int load_chain(
     return err;
 }
 
+#ifdef POSTBAG_WITH_PKCS11
+static int load_token_key(struct tls *s, const struct postbag_paho_config *c,
+    struct postbag_fault *why)
+{
+    int err = postbag__paho_pkcs11_load(&s->key, c, why);
+    if (err != POSTBAG_OK ||
+        X509_check_private_key(s->certificate, s->key) == 1)
+        return err;
+    return postbag__paho_refuse(why, POSTBAG_ELINK,
+        "key_file: the token's key is not that of the certificate in "
+        "cert_file");
+}
+#endif
+
 static int load_key(struct tls *s, const struct postbag_paho_config *c,
     struct postbag_fault *why)
 {
+#ifdef POSTBAG_WITH_PKCS11
+    if (text_is_pkcs11(c->key_file))
+        return load_token_key(s, c, why);
+#endif
     const char *option = c->key_file != NULL ? "key_file" : "cert_file";
     const char *path = c->key_file != NULL ? c->key_file : c->cert_file;
     struct bytes file;

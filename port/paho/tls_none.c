@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* In place of tls*.c where the build has no TLS: config.c has refused it. */
+/* Replaces tls*.c and tunnel*.c without OpenSSL: config.c has refused both. */
 #include "workarounds/workarounds.h"
 
 int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)
@@ -57,4 +57,40 @@ int postbag__paho_tls_replace_write(
     (void)bytes;
     (void)len;
     return 0;
+}
+
+int postbag__paho_tunnel_start(struct paho *t)
+{
+    (void)t;
+    return POSTBAG_EINVAL;
+}
+
+const char *postbag__paho_tunnel_address(const struct tunnel *n)
+{
+    (void)n;
+    return "";
+}
+
+int postbag__paho_tunnel_socket(struct tunnel *n)
+{
+    (void)n;
+    return -1;
+}
+
+unsigned postbag__paho_tunnel_why(struct tunnel *n, char *out, size_t size)
+{
+    (void)n;
+    (void)out;
+    (void)size;
+    return 0;
+}
+
+void postbag__paho_tunnel_shut(struct tunnel *n)
+{
+    (void)n;
+}
+
+void postbag__paho_tunnel_free(struct tunnel *n)
+{
+    (void)n;
 }

@@ -50,8 +50,19 @@ struct tls_hook {
 };
 /* May be repeated with the same callbacks.  OK or ENOMEM. */
 int postbag__paho_tls_hook(const struct tls_hook *callbacks);
+/* Report the handshake of an SSL object that we created ourselves. */
+void postbag__paho_tls_attach(SSL *ssl, struct tls *s);
 /* NULL if the SSL object is not ours. */
 struct tls *postbag__paho_tls_of(const SSL *ssl);
+
+/* tls.c, for a tunnel: a client for this attempt on fd, or NULL. */
+SSL *postbag__paho_tls_client(struct paho *t, int fd);
+/* Record the errors in this thread's OpenSSL queue. */
+void postbag__paho_tls_record_errors(struct paho *t);
+
+/* tls_pkcs11.c: load the key that key_file names; ELINK or ENOMEM. */
+int postbag__paho_pkcs11_load(EVP_PKEY **out,
+    const struct postbag_paho_config *c, struct postbag_fault *why);
 
 /* workarounds/tls_write_guard.c: call when the handshake is done. */
 void postbag__paho_tls_write_guard(SSL *ssl);

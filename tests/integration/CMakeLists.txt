@@ -39,6 +39,14 @@ list(REMOVE_ITEM tests days upgrade examples mainloop)
 if(POSTBAG_SANITIZE)
   list(REMOVE_ITEM tests clock cloudevents fsync single_process soak)
 endif()
+if(NOT POSTBAG_WITH_TLS OR NOT TARGET postbag_cli)
+  list(REMOVE_ITEM tests routes routes_long)
+endif()
+# A sanitizer would report the engine's memory, which is never freed.
+if(NOT (POSTBAG_WITH_PKCS11 AND POSTBAG_HAVE_ENGINE AND TARGET postbag_cli)
+    OR POSTBAG_SANITIZE)
+  list(REMOVE_ITEM tests token_key)
+endif()
 foreach(name ${tests})
   postbag_add_process_test(integration_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
@@ -94,6 +102,7 @@ postbag_label(threads integration_commands integration_commands_slow
   integration_links integration_takeover)
 postbag_label(prove integration_session_hangups integration_ends
   integration_single_process integration_examples_c integration_examples_python)
+postbag_label(prove integration_routes_long)
 postbag_label(prove integration_clock integration_cloudevents
   integration_commands_rabbitmq integration_examples_go
   integration_examples_node integration_netns integration_network

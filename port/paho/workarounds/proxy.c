@@ -3,7 +3,7 @@
  * Workaround for Paho 1.3.12 to 1.3.16: it takes a web proxy from the
  * environment and would send MQTT there (issues 1283, 1344, 1473).  No option
  * turns that off, and a library must not change the environment, so we refuse
- * to start.
+ * to start.  A tunnel needs no refusal: Paho is told that it is the proxy.
  *
  * Up to 1.3.13 Paho always uses http_proxy or https_proxy, even an empty one,
  * and ignores no_proxy.  From 1.3.14 it does so only on request; then it uses
@@ -51,6 +51,12 @@ int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why)
         return POSTBAG_OK;
     return postbag__paho_refuse(why, POSTBAG_EINVAL,
         "uri: the environment has %s, and Paho would send MQTT there; unset %s"
-        " for this program to connect directly",
+        " for this program to connect directly, or set option proxy",
         name, needs_request() ? REQUEST : name);
+}
+
+unsigned postbag__paho_proxy_needs_override(void)
+{
+    /* Only if needed: Paho sleeps 250 ms while it waits for a proxy. */
+    return proxy_variable(0) != NULL;
 }

@@ -106,19 +106,18 @@ static void *look_up(void *arg)
 }
 
 /* Signals are for the application's threads. */
-static int start_thread(struct resolver *r)
+int postbag__paho_thread_start(
+    pthread_t *out, size_t stack_bytes, void *(*run)(void *), void *arg)
 {
-    pthread_t thread;
     pthread_attr_t attributes;
     sigset_t all;
     sigset_t before;
     if (pthread_attr_init(&attributes) != 0)
         return POSTBAG_ENOMEM;
-    (void)pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
-    (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);
+    (void)pthread_attr_setstacksize(&attributes, stack_bytes);
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(&thread, &attributes, look_up, r);
+    int error = pthread_create(out, &attributes, run, arg);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)pthread_attr_destroy(&attributes);
     return error == 0 ? POSTBAG_OK : POSTBAG_ENOMEM;
@@ -140,11 +139,13 @@ int postbag__paho_resolver_ask(
     if (r->is_asking)
         return POSTBAG_OK;
     (void)snprintf(r->host, sizeof(r->host), "%s", host);
-    int err = start_thread(r);
+    pthread_t thread;
+    int err = postbag__paho_thread_start(&thread, STACK_BYTES, look_up, r);
     if (err != POSTBAG_OK) {
         r->answer = NULL;
         return err;
     }
+    (void)pthread_detach(thread);
     r->is_asking = 1;
     r->owners++;
     return POSTBAG_OK;

@@ -22,18 +22,25 @@
 static pthread_mutex_t trace_lock = PTHREAD_MUTEX_INITIALIZER;
 static unsigned tracing; /* transports that need the trace */
 static _Thread_local int traced_fd = -1;
+static _Thread_local void (*listener)(void);
 
 /* Runs on any thread, with Paho's log mutex held; calls nothing of Paho. */
 static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
 {
     (void)level;
-    postbag__paho_withhold_end();
+    if (listener != NULL)
+        listener();
     const char *text = line != NULL ? strchr(line, ' ') : NULL;
     text = text != NULL ? strchr(text + 1, ' ') : NULL;
     if (text == NULL || text[1] < '0' || text[1] > '9')
         return;
     long fd = strtol(text + 1, NULL, 10);
     traced_fd = fd <= INT32_MAX ? (int)fd : -1;
+}
+
+void postbag__paho_trace_listen(void (*on_line)(void))
+{
+    listener = on_line;
 }
 
 void postbag__paho_trace_begin(struct paho *t)

@@ -91,9 +91,9 @@ static struct tls *find_attempt(const SSL *ssl)
     return found;
 }
 
-static void attach(SSL *ssl)
+/* Takes over the reference to s, which may be NULL. */
+static void attach(SSL *ssl, struct tls *s)
 {
-    struct tls *s = find_attempt(ssl);
     if (s == NULL)
         return;
     if (SSL_set_ex_data(ssl, slot_index, s) == 1)
@@ -109,13 +109,20 @@ static void on_info(const SSL *ssl, int where, int value)
         SSL_CTX_get_info_callback(SSL_get_SSL_CTX(ssl));
     struct tls *s = postbag__paho_tls_of(ssl);
     if (s == NULL && (where & SSL_CB_HANDSHAKE_START))
-        attach((SSL *)(uintptr_t)ssl);
+        attach((SSL *)(uintptr_t)ssl, find_attempt(ssl));
     else if (s != NULL && (where & SSL_CB_HANDSHAKE_DONE))
         hook->on_done((SSL *)(uintptr_t)ssl, s);
     else if (s != NULL && (where & SSL_CB_READ_ALERT) == SSL_CB_READ_ALERT)
         hook->on_alert(s, value);
     if (next != NULL)
         next(ssl, where, value);
+}
+
+void postbag__paho_tls_attach(SSL *ssl, struct tls *s)
+{
+    hook->retain(s);
+    attach(ssl, s);
+    SSL_set_info_callback(ssl, on_info);
 }
 
 static void on_ssl_new(void *ssl, void *value, CRYPTO_EX_DATA *data, int index,

@@ -8,10 +8,11 @@
  * So that write is replaced by two PINGREQs, which have the same length and
  * keep Paho's idea of the keep alive right.  tls_write_guard.c does it for TLS.
  *
- * Without TLS, Paho's descriptor is pointed at a local socket.  Paho traces the
- * PUBACK right after writing it.  If the local socket then holds exactly that
- * packet, the descriptor is restored.  In any other case Paho reads an end of
- * file and the connection ends, so the PUBACK never reaches the broker.
+ * Without TLS or with a tunnel, Paho's descriptor is pointed at a local socket.
+ * Paho traces the PUBACK right after writing it.  If the local socket then
+ * holds exactly that packet, the descriptor is restored.  In any other case Paho
+ * reads an end of file and the connection ends, so the PUBACK never reaches the
+ * broker.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -21,25 +22,17 @@
 
 #include "workarounds.h"
 
-enum { PACKET_BYTES = 4, FRAME_HEADER = 2, MASK_BYTES = 4 };
-enum { FRAME_BYTES = FRAME_HEADER + MASK_BYTES + PACKET_BYTES };
+enum { PACKET_BYTES = 4 };
 
-/* Two PINGREQs in a WebSocket frame whose mask changes nothing. */
-static const unsigned char pings[FRAME_BYTES] = {
-    0x82, 0x84, 0, 0, 0, 0, 0xc0, 0, 0xc0, 0};
+static const unsigned char pings[PACKET_BYTES] = {0xc0, 0, 0xc0, 0};
 
 /* Of Paho's receiving thread, between the callback and the trace. */
 static _Thread_local struct diversion {
-    size_t len; /* of the expected write; 0: none */
+    unsigned is_active;
     unsigned packet_id;
     int paho_fd, broker_fd, reader;
     ino_t sink; /* what paho_fd was pointed at */
 } diversion;
-
-static const unsigned char *replacement(size_t len)
-{
-    return pings + FRAME_BYTES - len;
-}
 
 static ino_t socket_inode(int fd)
 {
@@ -51,38 +44,35 @@ static int has_only_puback(const struct diversion *d)
 {
     const unsigned char puback[PACKET_BYTES] = {0x40, 2,
         (unsigned char)(d->packet_id >> 8), (unsigned char)d->packet_id};
-    unsigned char bytes[FRAME_BYTES + 1];
-    unsigned char *packet = bytes + d->len - PACKET_BYTES;
-    if (recv(d->reader, bytes, sizeof(bytes), 0) != (ssize_t)d->len)
-        return 0;
-    for (size_t i = 0; d->len == FRAME_BYTES && i < MASK_BYTES; i++)
-        packet[i] ^= bytes[FRAME_HEADER + i];
-    return memcmp(packet, puback, PACKET_BYTES) == 0;
+    unsigned char bytes[PACKET_BYTES + 1];
+    return recv(d->reader, bytes, sizeof(bytes), 0) == PACKET_BYTES &&
+           memcmp(bytes, puback, PACKET_BYTES) == 0;
 }
 
 /* Once Paho has closed its descriptor, neither number is ours any more. */
-void postbag__paho_withhold_end(void)
+static void end_diversion(void)
 {
     const struct diversion d = diversion;
-    if (d.len == 0)
+    if (!d.is_active)
         return;
-    diversion.len = 0;
+    diversion.is_active = 0;
     if (socket_inode(d.paho_fd) == d.sink && has_only_puback(&d) &&
-        send(d.broker_fd, replacement(d.len), d.len,
-            MSG_DONTWAIT | MSG_NOSIGNAL) == (ssize_t)d.len)
+        send(d.broker_fd, pings, PACKET_BYTES, MSG_DONTWAIT | MSG_NOSIGNAL) ==
+            PACKET_BYTES)
         (void)dup3(d.broker_fd, d.paho_fd, O_CLOEXEC);
     (void)close(d.reader);
 }
 
-static int divert(struct paho *t, size_t len)
+static int divert(struct paho *t)
 {
     int pair[2];
-    postbag__paho_withhold_end();
+    end_diversion();
     if (socketpair(
             AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
         return 0;
+    postbag__paho_trace_listen(end_diversion);
     postbag__paho_trace_begin(t);
-    diversion = (struct diversion){.len = len,
+    diversion = (struct diversion){.is_active = 1,
         .packet_id = t->arrived_id,
         .paho_fd = t->paho_fd,
         .broker_fd = t->fd,
@@ -92,7 +82,7 @@ static int divert(struct paho *t, size_t len)
                   dup3(pair[0], t->paho_fd, O_CLOEXEC) >= 0;
     (void)close(pair[0]);
     if (!is_done) {
-        diversion.len = 0;
+        diversion.is_active = 0;
         (void)close(pair[1]);
     }
     return is_done;
@@ -101,13 +91,10 @@ static int divert(struct paho *t, size_t len)
 int postbag__paho_withhold_puback(struct postbag_transport *base)
 {
     struct paho *t = postbag__paho_of(base);
-    char scheme[sizeof("ws")];
     /* behind an unfinished write, Paho would queue the PUBACK for later */
     if (postbag__paho_socket_ready(t) != POSTBAG_OK)
         return 0;
-    postbag__paho_target_uri(t, scheme, sizeof(scheme));
-    size_t len = strcmp(scheme, "ws") == 0 ? FRAME_BYTES : PACKET_BYTES;
-    return t->servers.is_tls
-               ? postbag__paho_tls_replace_write(t, replacement(len), len)
-               : divert(t, len);
+    return t->servers.is_tls && t->tunnel == NULL
+               ? postbag__paho_tls_replace_write(t, pings, PACKET_BYTES)
+               : divert(t);
 }

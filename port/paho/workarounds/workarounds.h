@@ -10,6 +10,7 @@
  * - MQTTAsync_isConnected, _waitForCompletion and similar calls: within a
  *   callback they run without Paho's lock.
  * - MQTTAsync_reconnect (see handles.c) and _subscribeMany (see receive.c).
+ * - ws://, wss:// and real proxies (see tunnel.c).
  * - packet_type of a failure: in 1.3.12 it is read from freed memory.
  *
  * The core covers these faults, all seen in 1.3.12:
@@ -50,6 +51,8 @@ void postbag__paho_idle_handle_release(struct paho *t);
 
 /* proxy.c.  EINVAL if Paho would connect to a proxy instead of the broker. */
 int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
+/* Must a tunnel be named as httpProxy, for Paho to connect to it? */
+unsigned postbag__paho_proxy_needs_override(void);
 
 /* puback_reason.c.  In the callback of a successful PUBACK: its reason code. */
 int postbag__paho_puback_reason(const MQTTAsync_successData5 *d);
@@ -72,20 +75,25 @@ int postbag__paho_resolver_ask(
     struct resolver *r, const char *host, resolver_answer *answer, void *ctx);
 void postbag__paho_resolver_forget(struct resolver *r);
 
+/* Also for tunnels: start a thread with all signals blocked.  OK or ENOMEM. */
+int postbag__paho_thread_start(
+    pthread_t *out, size_t stack_bytes, void *(*run)(void *), void *arg);
+
 /* socket_trace.c.  In a CONNACK's callback, socket returns Paho's, or -1. */
 void postbag__paho_trace_begin(struct paho *t);
 int postbag__paho_trace_socket(void);
 void postbag__paho_trace_end(struct paho *t);
+/* Call on_line for each line that Paho traces on this thread. */
+void postbag__paho_trace_listen(void (*on_line)(void));
 
 /* tls_hook.c, or tls_none.c.  Expect a handshake with t->target_host, and set
    t->tls_alias; forget it once the attempt has succeeded or failed. */
 void postbag__paho_tls_expect(struct paho *t);
 void postbag__paho_tls_forget(struct paho *t);
 
-/* withhold.c.  The trace calls end.  replace_write (tls_write_guard.c) returns
-   1 if Paho's next write, which must have this length, will send `bytes`. */
+/* withhold.c.  replace_write (tls_write_guard.c) returns 1 if Paho's next
+   write, which must have this length, will send `bytes`. */
 int postbag__paho_withhold_puback(struct postbag_transport *base);
-void postbag__paho_withhold_end(void);
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len);
 

@@ -13,6 +13,7 @@
  * With TLS, OpenSSL has a callback for this (tls_write_guard.c).  Over plain
  * TCP, Paho calls writev directly.  A library must not replace that in its
  * host's process, so the program decides: see postbag_paho_writev in paho.h.
+ * A write to a tunnel cannot fail, since the tunnel never closes first.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -62,7 +63,8 @@ const char *postbag__paho_write_guard_warning(struct postbag_transport *base)
 {
     unsigned is_high_performance = 0;
     (void)postbag_paho_version(&is_high_performance);
-    if (!is_high_performance || postbag__paho_of(base)->servers.is_tls ||
+    const struct servers *servers = &postbag__paho_of(base)->servers;
+    if (!is_high_performance || servers->is_tls || !servers->has_direct ||
         writev(-1, &probe, 1) == 0)
         return NULL;
     return "Paho was built with PAHO_HIGH_PERFORMANCE: over tcp:// a connection"

@@ -191,6 +191,18 @@ static void refuse_key(struct reading *r, const char *name)
     refuse(r, "there is no key \"%s\" in [%s]%s", name, r->section, hint);
 }
 
+/* A password option, or a URL with a password or a PIN in it. */
+static int holds_secret(const struct option_row *o, struct span value)
+{
+    const char *mark = strcmp(o->name, "proxy") == 0      ? "@"
+                       : strcmp(o->name, "key_file") == 0 ? "pin-value="
+                                                          : NULL;
+
+    return option_is_secret(o) ||
+           (mark != NULL &&
+               memmem(value.text, value.len, mark, strlen(mark)) != NULL);
+}
+
 static void take_value(
     struct reading *r, const struct option_row *o, const char *rest)
 {
@@ -202,7 +214,7 @@ static void take_value(
     r->has_no_will |= value.is_none && strcmp(o->name, "will_topic") == 0;
     if (value.span.len == 0)
         return;
-    r->has_secret |= option_is_secret(o);
+    r->has_secret |= holds_secret(o, value.span);
     if (o->is_text)
         set_text(r, o, value.span);
     else

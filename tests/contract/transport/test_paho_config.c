@@ -162,9 +162,9 @@ static void test_paho_new_bad_uris_are_refused(void **state)
     static const char *const uris[] = {"h", "http://h", "tcp://", "tcp://:1883",
         "tcp://h:", "tcp://h:0", "tcp://h:65536", "tcp://h:18x", "tcp://h/t",
         "tcp://me:secret@h:1883", "tcp://h h", "tcp://[]:1", "tcp://[::1",
-        "tcp://[::1]1", "ws://h", "tcp://h//", "tcp://[h]", "tcp://[::1%lo]",
-        "tcp://h]", "tcp://.h", "tcp://h:1:2", "tcp://h:000001", "tcp://h?a",
-        " "};
+        "tcp://[::1]1", "ws://h/a b", "tcp://h//", "tcp://[h]",
+        "tcp://[::1%lo]", "tcp://h]", "tcp://.h", "tcp://h:1:2",
+        "tcp://h:000001", "tcp://h?a", " "};
     (void)state;
     struct postbag_paho_config c = good();
     for (size_t i = 0; i < sizeof(uris) / sizeof(uris[0]); i++) {

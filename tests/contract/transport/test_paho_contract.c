@@ -1,11 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* The contract of transports, over Paho and the scripted broker: MQTT 5, then
-   3.1.1. */
+/*
+ * The contract of transports, over Paho and the scripted broker: MQTT 5, then
+ * 3.1.1.
+ *
+ *   test_paho_contract [PREFIX CA_FILE PROXY]
+ *
+ * The URI is PREFIX and the broker's port.  An empty argument is unset.  With
+ * ssl:// the broker speaks TLS itself and has its own CA.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -13,15 +21,27 @@
 #include "postbag/paho.h"
 #include "transport_contract.h"
 
+static const char *prefix = "tcp://127.0.0.1:";
+static const char *ca_file;
+static const char *proxy;
+
 struct peer {
     struct broker *broker;
     uint32_t mqtt_version;
+    char ca_file[256];
 };
 
 static void start(void *ctx)
 {
     struct peer *p = ctx;
-    p->broker = broker_start_fake(NULL);
+    static const char *const tls[] = {"tls=server", NULL};
+    int is_tls = strncmp(prefix, "ssl://", strlen("ssl://")) == 0;
+    p->broker = broker_start_fake(is_tls ? tls : NULL);
+    if (is_tls) {
+        (void)snprintf(p->ca_file, sizeof(p->ca_file), "%s",
+            broker_file(p->broker, "ca.pem"));
+        ca_file = p->ca_file;
+    }
 }
 
 static void stop(void *ctx)
@@ -30,14 +50,18 @@ static void stop(void *ctx)
     broker_stop(p->broker);
 }
 
-static struct postbag_transport *make_for(const struct peer *p, const char *uri)
+static struct postbag_transport *make_for(const struct peer *p, int port)
 {
+    char uri[128];
+    (void)snprintf(uri, sizeof(uri), "%s%d", prefix, port);
     struct postbag_transport *t = NULL;
     struct postbag_paho_config c = {
         .struct_size = sizeof(c),
         .uri = uri,
         .client_id = "contract",
         .mqtt_version = p->mqtt_version,
+        .ca_file = ca_file,
+        .proxy = proxy,
     };
     return postbag_paho_new(&t, &c, NULL) == POSTBAG_OK ? t : NULL;
 }
@@ -45,14 +69,12 @@ static struct postbag_transport *make_for(const struct peer *p, const char *uri)
 static struct postbag_transport *make(void *ctx)
 {
     struct peer *p = ctx;
-    return make_for(p, broker_uri(p->broker));
+    return make_for(p, broker_port(p->broker));
 }
 
 static struct postbag_transport *make_unreachable(void *ctx)
 {
-    char uri[64];
-    (void)snprintf(uri, sizeof(uri), "tcp://127.0.0.1:%d", broker_free_port());
-    return make_for(ctx, uri);
+    return make_for(ctx, broker_free_port());
 }
 
 static void hold_acks(void *ctx, int on)
@@ -139,7 +161,12 @@ static int run(const char *name, uint32_t mqtt_version)
     return contract_run(&peer);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    if (argc == 4) {
+        prefix = argv[1];
+        ca_file = argv[2][0] != '\0' ? argv[2] : NULL;
+        proxy = argv[3][0] != '\0' ? argv[3] : NULL;
+    }
     return run("paho, MQTT 5", 5) + run("paho, MQTT 3.1.1", 4);
 }

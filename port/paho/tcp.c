@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/* What Paho's socket and those of a tunnel have in common. */
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "paho_transport.h"
+
+/* Otherwise a PUBLISH waits for the TCP acknowledgement of the last one. */
+void postbag__paho_socket_no_delay(int fd)
+{
+    int on = 1;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+}
+
+/* An ICMP message received while connecting stays in the error queue, and poll
+   then reports POLLERR for the life of a healthy connection (seen on Linux
+   6.18).  So drain the queue and ask the socket for its real error. */
+int postbag__paho_socket_is_alive(int fd)
+{
+    char control[512];
+    int err = 0;
+    socklen_t len = sizeof(err);
+    struct msghdr message;
+    do {
+        memset(&message, 0, sizeof(message));
+        message.msg_control = control;
+        message.msg_controllen = sizeof(control);
+    } while (recvmsg(fd, &message, MSG_ERRQUEUE | MSG_DONTWAIT) >= 0);
+    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &err, &len) == 0 && err == 0;
+}

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * WebSocket frames (RFC 6455, 5).  MQTT treats them as a byte stream, so no
+ * frame is collected and its size does not matter.
+ */
+#include <sys/random.h>
+
+#include "tunnel_state.h"
+
+#define FINAL 0x80
+#define MASKED 0x80
+#define RESERVED 0x70
+#define OPCODE 0x0F
+#define CONTINUATION 0x0
+#define LENGTH 0x7F
+#define LENGTH_16 126
+#define LENGTH_64 127
+
+unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode)
+{
+    size_t len = b->end - b->at;
+    unsigned char *payload = b->bytes + b->at;
+    unsigned char *mask = payload - 4;
+    /* Not RAND_bytes, which may ask a TPM each time. */
+    if (getrandom(mask, 4, 0) != 4)
+        return 0;
+    for (size_t i = 0; i < len; i++)
+        payload[i] ^= mask[i % 4];
+    b->at -= len < LENGTH_16 ? 6 : 8;
+    unsigned char *header = b->bytes + b->at;
+    header[0] = (unsigned char)(FINAL | opcode);
+    header[1] = (unsigned char)(MASKED | (len < LENGTH_16 ? len : LENGTH_16));
+    if (len >= LENGTH_16) {
+        header[2] = (unsigned char)(len >> 8);
+        header[3] = (unsigned char)len;
+    }
+    return 1;
+}
+
+static unsigned has_header(const struct ws_reader *r)
+{
+    unsigned length = r->header[1] & LENGTH;
+    return r->header_len == (length == LENGTH_64      ? 10u
+                                : length == LENGTH_16 ? 4u
+                                                      : 2u);
+}
+
+static unsigned is_valid(const unsigned char *header)
+{
+    unsigned opcode = header[0] & OPCODE;
+    if ((header[0] & RESERVED) || (header[1] & MASKED))
+        return 0;
+    if (opcode >= WS_CLOSE && opcode <= WS_PONG)
+        return (header[0] & FINAL) && header[1] <= WS_CONTROL_BYTES;
+    return opcode == WS_BINARY || opcode == CONTINUATION;
+}
+
+static void begin_frame(struct ws_reader *r)
+{
+    unsigned opcode = r->header[0] & OPCODE;
+    r->left = r->header_len == 2 ? r->header[1] : 0;
+    for (size_t i = 2; i < r->header_len; i++)
+        r->left = r->left << 8 | r->header[i];
+    r->is_invalid = !is_valid(r->header);
+    r->is_closed = r->is_invalid || opcode == WS_CLOSE;
+    if (opcode == WS_PING) {
+        /* Only the latest ping needs an answer. */
+        r->ping_len = 0;
+        r->is_pong_due = 0;
+    }
+}
+
+size_t postbag__paho_ws_unwrap(
+    struct ws_reader *r, unsigned char *bytes, size_t len)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < len && !r->is_closed; i++) {
+        unsigned opcode = r->header[0] & OPCODE;
+        if (r->left == 0) {
+            r->header[r->header_len++] = bytes[i];
+            if (!has_header(r))
+                continue;
+            begin_frame(r);
+        } else {
+            r->left--;
+            if (opcode == WS_PING)
+                r->ping[r->ping_len++] = bytes[i];
+            else if (opcode != WS_PONG)
+                bytes[kept++] = bytes[i];
+        }
+        if (r->left == 0) {
+            r->is_pong_due |= opcode == WS_PING;
+            r->header_len = 0;
+        }
+    }
+    return kept;
+}

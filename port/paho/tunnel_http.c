@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The HTTP of a tunnel: CONNECT (RFC 9110, 9.3.6) and the WebSocket handshake
+ * (RFC 6455, 4.1).  Errors show only the status code of a response, since its
+ * text could repeat our credentials.
+ */
+#include <openssl/evp.h>
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/socket.h>
+
+#include "tunnel_state.h"
+
+#define LINE_BYTES 128 /* longer lines are cut; we need none of them */
+#define HEAD_MAX_BYTES 65536
+#define BASE64_BYTES(n) (((n) + 2) / 3 * 4 + 1)
+#define LOGIN_BYTES 1024 /* the limit of option proxy */
+#define NONCE_BYTES 16
+#define WS_GUID "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+#define WS_ACCEPT "Sec-WebSocket-Accept:"
+
+enum { CLOSED = -1, NOT_HTTP = 0 }; /* in place of a status code */
+
+/* Formats into n->out, which the limits of the options cannot fill. */
+__attribute__((format(printf, 3, 4))) static unsigned send_text(
+    struct tunnel *n, struct stream *s, const char *format, ...)
+{
+    char *text = (char *)n->out.bytes;
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(n->out.bytes), format, args);
+    va_end(args);
+    size_t len = strlen(text);
+    size_t at = 0;
+    while (at < len) {
+        ssize_t sent = postbag__paho_stream_write(s, text + at, len - at);
+        if (sent < 0 || (sent == 0 && !postbag__paho_stream_wait(n, s)))
+            break;
+        at += (size_t)sent;
+    }
+    explicit_bzero(text, len);
+    return at == len;
+}
+
+/* Reads byte by byte, to leave what follows the head in the stream.  Returns 0
+   if the stream ends or *budget is used up. */
+static unsigned read_line(
+    struct tunnel *n, struct stream *s, char line[LINE_BYTES], size_t *budget)
+{
+    size_t len = 0;
+    line[0] = '\0';
+    while (*budget > 0) {
+        char c = 0;
+        ssize_t got = postbag__paho_stream_read(s, &c, 1);
+        if (got < 0 || (got == 0 && !postbag__paho_stream_wait(n, s)))
+            return 0;
+        *budget -= (size_t)got;
+        if (c == '\n')
+            return 1;
+        /* Blanks do not matter in the lines that we look at. */
+        if (c > ' ' && len < LINE_BYTES - 1) {
+            line[len++] = c;
+            line[len] = '\0';
+        }
+    }
+    return 0;
+}
+
+/* Read up to the empty line.  accept, if not NULL, gets that header's value. */
+static unsigned read_headers(
+    struct tunnel *n, struct stream *s, char accept[LINE_BYTES])
+{
+    char line[LINE_BYTES];
+    size_t budget = HEAD_MAX_BYTES;
+    while (read_line(n, s, line, &budget)) {
+        if (line[0] == '\0')
+            return 1;
+        if (accept != NULL &&
+            strncasecmp(line, WS_ACCEPT, strlen(WS_ACCEPT)) == 0)
+            (void)snprintf(accept, LINE_BYTES, "%s", line + strlen(WS_ACCEPT));
+    }
+    return 0;
+}
+
+/* The status code of the response, CLOSED or NOT_HTTP. */
+static int read_response(struct tunnel *n, char accept[LINE_BYTES])
+{
+    char line[LINE_BYTES];
+    char *code = line + strlen("HTTP/1.x");
+    size_t budget = HEAD_MAX_BYTES;
+    if (!read_line(n, &n->remote, line, &budget) && budget == HEAD_MAX_BYTES)
+        return CLOSED;
+    if (strncmp(line, "HTTP/1.", strlen("HTTP/1.")) != 0 ||
+        strlen(line) < strlen("HTTP/1.x200"))
+        return NOT_HTTP;
+    code[3] = '\0';
+    if (strspn(code, "0123456789") != 3)
+        return NOT_HTTP;
+    int status = (int)strtol(code, NULL, 10);
+    return status >= 300 || read_headers(n, &n->remote, accept) ? status
+                                                                : CLOSED;
+}
+
+/* Paho skips its CONNECT request if no_proxy lists the loopback address. */
+unsigned postbag__paho_http_answer_paho(struct tunnel *n)
+{
+    char first = 0;
+    n->paho.events = POLLIN;
+    if (!postbag__paho_stream_wait(n, &n->paho) ||
+        recv(n->paho.fd, &first, 1, MSG_PEEK) != 1)
+        return 0;
+    return first != 'C' ||
+           (read_headers(n, &n->paho, NULL) &&
+               send_text(n, &n->paho, "HTTP/1.1 200 OK\r\n\r\n"));
+}
+
+/* ---- the proxy ----------------------------------------------------------- */
+
+static const char *proxy_hint(int status, unsigned has_login)
+{
+    if (status == 407)
+        return has_login ? "it rejects the user name or password, or Basic "
+                           "authentication"
+                         : "it needs user:password@ in option proxy";
+    if (status == 401)
+        return "it rejects the user name or password";
+    if (status == 403)
+        return "it forbids this client, host or port; try wss:// on port 443";
+    return status >= 500 ? "it cannot reach the broker"
+                         : "it does not allow CONNECT";
+}
+
+unsigned postbag__paho_http_connect(struct tunnel *n)
+{
+    const char *login = n->owner->servers.proxy_login;
+    unsigned char encoded[BASE64_BYTES(LOGIN_BYTES)] = "";
+    char target[HOST_BYTES + 8];
+    postbag__paho_host_and_port(
+        n->broker->host, n->broker->port, target, sizeof(target));
+    if (login != NULL)
+        (void)EVP_EncodeBlock(
+            encoded, (const unsigned char *)login, (int)strlen(login));
+    unsigned is_sent = send_text(n, &n->remote,
+        "CONNECT %s HTTP/1.1\r\nHost: %s%s%s\r\n\r\n", target, target,
+        login != NULL ? "\r\nProxy-Authorization: Basic " : "",
+        (char *)encoded);
+    explicit_bzero(encoded, sizeof(encoded));
+    int status = is_sent ? read_response(n, NULL) : CLOSED;
+    if (status == CLOSED || status == NOT_HTTP)
+        return postbag__paho_tunnel_fail(n, "the proxy sent no HTTP response");
+    return status / 100 == 2 ||
+           postbag__paho_tunnel_fail(n, "the proxy answered %d: %s", status,
+               proxy_hint(status, login != NULL));
+}
+
+/* ---- WebSocket ----------------------------------------------------------- */
+
+/* A new Sec-WebSocket-Key, and the Sec-WebSocket-Accept that answers it. */
+static unsigned make_key(char *key, char *accept)
+{
+    unsigned char nonce[NONCE_BYTES];
+    unsigned char digest[SHA_DIGEST_LENGTH];
+    char text[BASE64_BYTES(NONCE_BYTES) + sizeof(WS_GUID)];
+    if (RAND_bytes(nonce, sizeof(nonce)) != 1)
+        return 0;
+    (void)EVP_EncodeBlock((unsigned char *)key, nonce, sizeof(nonce));
+    (void)snprintf(text, sizeof(text), "%s" WS_GUID, key);
+    if (EVP_Digest(text, strlen(text), digest, NULL, EVP_sha1(), NULL) != 1)
+        return 0;
+    (void)EVP_EncodeBlock((unsigned char *)accept, digest, sizeof(digest));
+    return 1;
+}
+
+static unsigned refuse_upgrade(struct tunnel *n, int status)
+{
+    char text[TLS_TEXT_BYTES];
+    /* With TLS 1.3, a refusal of our certificate arrives only now. */
+    if (status == CLOSED && postbag__paho_tls_why(n->owner, text, sizeof(text)))
+        return 0;
+    if (status == CLOSED || status == NOT_HTTP)
+        return postbag__paho_tunnel_fail(n,
+            "no HTTP response; is this a port for %s?",
+            n->owner->servers.is_tls ? "wss://" : "ws://");
+    return postbag__paho_tunnel_fail(n,
+        "WebSocket refused with HTTP status %d; %s", status,
+        status == 401 || status == 403 ? "access is denied"
+                                       : "is the path in uri right?");
+}
+
+unsigned postbag__paho_http_upgrade(struct tunnel *n)
+{
+    const struct paho *t = n->owner;
+    const struct server *s = n->broker;
+    char key[BASE64_BYTES(NONCE_BYTES)];
+    char expected[BASE64_BYTES(SHA_DIGEST_LENGTH)];
+    char accept[LINE_BYTES] = "";
+    char host[HOST_BYTES + 8];
+    if (!make_key(key, expected))
+        return postbag__paho_tunnel_fail(
+            n, "OpenSSL has no random numbers or no SHA-1");
+    /* The same name as in SNI, and no default port: some servers insist. */
+    postbag__paho_host_and_port(t->tls != NULL ? t->tls->name : s->host,
+        s->port == (t->tls != NULL ? 443 : 80) ? 0 : s->port, host,
+        sizeof(host));
+    unsigned is_sent = send_text(n, &n->remote,
+        "GET %.*s HTTP/1.1\r\nHost: %s\r\n"
+        "Upgrade: websocket\r\nConnection: Upgrade\r\n"
+        "Sec-WebSocket-Key: %s\r\nSec-WebSocket-Version: 13\r\n"
+        "Sec-WebSocket-Protocol: mqtt\r\n\r\n",
+        (int)s->path_len, s->path, host, key);
+    int status = is_sent ? read_response(n, accept) : CLOSED;
+    if (status != 101)
+        return refuse_upgrade(n, status);
+    return strcmp(accept, expected) == 0 ||
+           postbag__paho_tunnel_fail(
+               n, "the WebSocket handshake has a wrong Sec-WebSocket-Accept");
+}

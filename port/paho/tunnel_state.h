@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: MIT */
+/* The state of a tunnel, shared by the tunnel*.c files; see tunnel.c. */
+#ifndef POSTBAG_PAHO_TUNNEL_STATE_H
+#define POSTBAG_PAHO_TUNNEL_STATE_H
+
+#include <netinet/in.h>
+
+#include "tls_state.h"
+
+#define TUNNEL_BUFFER_BYTES 16384 /* one TLS record */
+#define WS_HEADER_BYTES 8         /* of a frame that we send, at most */
+#define WS_CONTROL_BYTES 125      /* RFC 6455, 5.5 */
+#define WS_BINARY 0x2
+#define WS_CLOSE 0x8
+#define WS_PING 0x9
+#define WS_PONG 0xA
+
+/* A non-blocking socket, with or without TLS. */
+struct stream {
+    int fd;
+    SSL *ssl;
+    short events; /* what the calls that made no progress wait for */
+};
+
+/* The bytes from at to end are still to be written. */
+struct buffer {
+    size_t at, end;
+    unsigned char bytes[TUNNEL_BUFFER_BYTES];
+};
+
+/* The frame that is arriving. */
+struct ws_reader {
+    unsigned char header[10];
+    size_t header_len;
+    uint64_t left; /* of its payload */
+    unsigned char ping[WS_CONTROL_BYTES];
+    size_t ping_len;
+    unsigned is_pong_due;
+    unsigned is_closed; /* by a close frame or an invalid one */
+    unsigned is_invalid;
+};
+
+struct tunnel {
+    struct paho *owner; /* the thread reads only what is fixed for an attempt */
+    const struct server *broker;
+    pthread_t thread;
+    int wake; /* an eventfd */
+    struct sockaddr_in local;
+    char address[sizeof("127.0.0.1:65535")];
+    unsigned is_paho_proxy; /* workarounds/proxy.c */
+
+    /* The thread's own. */
+    int listener;
+    struct stream paho, remote;
+    struct buffer out, in;
+    struct ws_reader reader;
+
+    pthread_mutex_t lock; /* guards remote.fd and the fields below */
+    pthread_cond_t closed;
+    enum { TUNNEL_OPEN, TUNNEL_SHUTTING, TUNNEL_ENDING } request;
+    unsigned is_closed;    /* nothing more goes to the broker */
+    char text[TEXT_BYTES]; /* the first error, or "" */
+};
+
+/* tunnel_stream.c.  Bytes moved; 0: wait for s->events; -1: the end. */
+ssize_t postbag__paho_stream_read(struct stream *s, void *bytes, size_t size);
+ssize_t postbag__paho_stream_write(
+    struct stream *s, const void *bytes, size_t len);
+/* One step of the TLS handshake; 1 when it is done. */
+ssize_t postbag__paho_stream_handshake(struct stream *s);
+/* Wait for s->events.  0 if the tunnel was told to stop. */
+unsigned postbag__paho_stream_wait(const struct tunnel *n, struct stream *s);
+/* Record an error, and return 0. */
+unsigned postbag__paho_tunnel_fail(struct tunnel *n, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* tunnel_setup.c.  These wait, and return 0 after a failure or a stop. */
+unsigned postbag__paho_tunnel_accept(struct tunnel *n);
+unsigned postbag__paho_tunnel_connect(struct tunnel *n);
+
+/* tunnel_http.c, likewise. */
+unsigned postbag__paho_http_answer_paho(struct tunnel *n);
+unsigned postbag__paho_http_connect(struct tunnel *n);
+unsigned postbag__paho_http_upgrade(struct tunnel *n);
+
+/* tunnel_frames.c.  Turn b's bytes into a frame; WS_HEADER_BYTES before them
+   must be free.  0 if there is no random mask. */
+unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode);
+/* Reduce received bytes to their MQTT data, in place; returns its length. */
+size_t postbag__paho_ws_unwrap(
+    struct ws_reader *r, unsigned char *bytes, size_t len);
+
+#endif

@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: MIT
+"""The transport contract and connection resets, over WebSocket and through
+tinyproxy.  The contract needs the scripted broker, so its WebSocket end is the
+mock routes.Front; the resets use mosquitto's own listeners."""
+import os
+import subprocess
+
+import faultproxy
+import rig
+import routes
+
+RESETS = 40
+BATCH = 300
+TRACE = {"MQTT_C_CLIENT_TRACE": "ON", "MQTT_C_CLIENT_TRACE_LEVEL": "ERROR"}
+
+
+class Contract(routes.Case):
+    def passes(self, prefix, ca_file="", proxy=""):
+        program = os.path.join(os.path.dirname(rig.COMMAND),
+                               "test_paho_contract")
+        subprocess.run([*routes.LAUNCHER, program, prefix, ca_file, proxy],
+                       env={**os.environ, **self.DIRECT}, check=True)
+
+    def test_ws(self):
+        front = self.keep(routes.Front())
+        self.passes(f"ws://localhost:{front.port}/")
+        self.assertTrue(front.pongs)
+
+    def test_wss(self):
+        certificate, key = self.certify("front")
+        front = self.keep(routes.Front(certificate, key))
+        self.passes(f"wss://localhost:{front.port}/", certificate)
+        self.assertTrue(front.pongs)
+
+    def test_tls_through_tinyproxy(self):
+        proxy = self.keep(routes.Tinyproxy(self.folder))
+        self.passes("ssl://localhost:", proxy=proxy.url())
+        proxy.wait_out("CONNECT localhost:")
+
+
+class Resets(routes.Case):
+    """The firmware does not replace writev, so only the tunnel keeps Paho
+    from its double free."""
+
+    def survives(self, scheme, is_proxied=False):
+        subscriber = self.subscriber(self.listeners())
+        port = self.ports[scheme]
+        proxy = is_proxied and self.keep(routes.Tinyproxy(self.folder))
+        faults = faultproxy.Proxy(
+            proxy.port if proxy else port,
+            faultproxy.Faults(end="rst", end_after=(4000, 12000)), rig.SEED,
+            framed=False)
+        self.addCleanup(faults.close)
+        words = [f"ca_file={self.ca}"] * (scheme != "ws")
+        if proxy:
+            words += [f"proxy={routes.LOGIN}@127.0.0.1:{faults.port}"]
+        sender = self.gateway(
+            f"{scheme}://localhost:{port if proxy else faults.port}", *words,
+            "reconnect_base_ms=10", "reconnect_cap_ms=10", "window=256",
+            *rig.LAST_LIFE, prefix=routes.LAUNCHER,
+            env={**TRACE, **self.DIRECT})
+        database = self.database()
+
+        def keep_draining():
+            self.assertTrue(sender.is_running())
+            now = database.counts()
+            if now["put"] - now["settled"] < BATCH:
+                database.put_many(now["put"], BATCH, 200)
+            return faults.count["rst"] >= RESETS
+
+        rig.wait_long(keep_draining, "the resets", lambda: faults.count["rst"])
+        faults.heal()
+        database.wait_drained()
+        put = set(range(database.counts()["put"]))
+        rig.wait_for(lambda: set(map(int, subscriber.payloads())) == put,
+                     "every message arrives")
+        self.assertLess(len(os.listdir(f"/proc/{sender.pid}/fd")), RESETS)
+        self.assertEqual(sender.end(), 0)
+        self.assertNotIn("Failed to remove heap item", sender.out())
+        self.assertNotIn("PAHO_HIGH_PERFORMANCE", sender.err())
+
+    def test_ws(self):
+        self.survives("ws")
+
+    def test_wss(self):
+        self.survives("wss")
+
+    def test_tls_through_tinyproxy(self):
+        self.survives("ssl", is_proxied=True)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "tinyproxy", "openssl")
+    rig.main()
