@@ -107,6 +107,8 @@ class TokenKey(routes.Case):
                  key)):
             said = self.assert_fails(text, *self.route("ssl"), *mqtt,
                                      env={**self.env, **env})
+            said += self.tool(rig.COMMAND, "relay", "--check", "--config",
+                              self.path("relay.ini"))
             self.assertNotIn("b4711", said)
             self.assertNotIn(PIN, said)
 

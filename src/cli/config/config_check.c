@@ -19,6 +19,7 @@
 #include "config/forward_check.h"
 #include "config/transports.h"
 #include "postbag/linux.h"
+#include "text.h"
 
 static int no_storage(void *ctx, const char *path)
 {
@@ -134,7 +135,8 @@ static void warn_of_files(
         {"ca_file", mqtt->ca_file},
         {"ca_path", mqtt->ca_path},
         {"cert_file", mqtt->cert_file},
-        {"key_file", mqtt->key_file},
+        /* a URI names no file, and may hold the PIN */
+        {"key_file", text_is_pkcs11(mqtt->key_file) ? NULL : mqtt->key_file},
         {"psk_file", mqtt->psk_file},
     };
 
