@@ -164,6 +164,37 @@ int postbag__db_grow_ahead(
     return POSTBAG_OK;
 }
 
+int postbag__db_check_growth(
+    struct db *db, const struct postbag_port *port, int64_t bytes)
+{
+    enum { SPARE_BYTES = 32 * 1024 }; /* for the records of the drain */
+    sqlite3_file *file = postbag__db_file(db);
+    struct postbag_room room = {0};
+    sqlite3_int64 size = 0;
+    int64_t free_pages = 0;
+    int64_t pages = 0;
+    int64_t page_size = 0;
+    int err;
+
+    if (!POSTBAG__PORT_HAS(port, room) ||
+        port->room(port->ctx, postbag__db_path(db), &room) != POSTBAG_OK ||
+        room.free_bytes >= 2 * bytes + AHEAD_BYTES || file == NULL ||
+        file->pMethods->xFileSize(file, &size) != SQLITE_OK)
+        return POSTBAG_OK;
+    err = postbag__query_i64(db, "PRAGMA main.freelist_count", &free_pages);
+    if (err == POSTBAG_OK)
+        err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+    if (err == POSTBAG_OK)
+        err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
+    if (room.free_bytes > bytes) /* the WAL may take that much */
+        size += room.free_bytes - bytes;
+    if (err != POSTBAG_OK || free_pages > 0 ||
+        pages * page_size + SPARE_BYTES <= size)
+        return err;
+    return postbag__fail(&db->fault, POSTBAG_ENOSPC,
+        "the disk is full: the database cannot grow");
+}
+
 int postbag__wal_bytes(struct db *db, int64_t *out)
 {
     sqlite3_file *wal = postbag__db_wal(db);

@@ -23,6 +23,7 @@
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db.h"
+#include "db/wal.h"
 #include "inbox/deferral.h"
 #include "inbox/duplicates.h"
 #include "inbox/inbox_limit.h"
@@ -447,6 +448,7 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
 {
     const struct consumers *c = r->config.consumers;
     struct inbox_fill before;
+    int64_t rows;
     int err = postbag__inbox_fill_read(&r->fill, &before);
 
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
@@ -456,7 +458,13 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
         if (err == POSTBAG_OK)
             err = store_for(r, &c->list[i], v->arrival, &v->identity, t);
     }
-    return err == POSTBAG_OK ? check_room(r, &before, t) : err;
+    if (err == POSTBAG_OK)
+        err = check_room(r, &before, t);
+    rows = (int64_t)t->accepted + t->dead + t->conflicts;
+    if (err != POSTBAG_OK || rows == 0)
+        return err;
+    return postbag__db_check_growth(
+        &r->db, r->config.port, rows * (int64_t)f->payload_len);
 }
 
 /* The wait for our own threads and the one for other processes share

@@ -203,10 +203,15 @@ static void deliver(struct world *w, struct wire *wire)
     if (!c->is_sent || c->is_acked)
         return;
     c->deliveries++;
+    wire->is_withheld = 0;
     err = hand_up(wire, nth, c);
     say(w, "p%d command c%d delivered: %d", wire->process->index, nth, err);
     if (wire->process->is_dying)
         return; /* no PUBACK leaves */
+    if (wire->is_withheld) {
+        happened(w, NOT_ACCEPTED);
+        return;
+    }
     if (err != POSTBAG_OK) {
         happened(w, NOT_ACCEPTED);
         wire->is_mute = wire->is_deaf = 1;

@@ -49,6 +49,7 @@ struct wire {
     size_t request_count;
     int granted;       /* filters, on this connection */
     int is_subscribed; /* all are granted */
+    int is_withheld;   /* the PUBACK of the command being delivered */
     int next_command;  /* of those to deliver */
     uint32_t receive_max;
     int failures;       /* of attempts, in a row */

@@ -216,8 +216,8 @@ static int open_bag(struct process *p)
     c.port = &p->port;
     c.log = log_line;
     c.log_ctx = p;
-    c.transport = wire_new(p->world, p, 0);
-    c.inbound = wire_new(p->world, p, 1);
+    c.transport = wire_new(p->world, p, c.single_connection != 0);
+    c.inbound = c.single_connection ? NULL : wire_new(p->world, p, 1);
     err = postbag_open(&p->bag, &c, NULL);
     if (err != POSTBAG_OK) {
         p->bag = NULL;

@@ -324,6 +324,13 @@ static int wire_update_subscriptions(struct postbag_transport *t,
     return wire_subscribe(t, &list[0].filter, count);
 }
 
+/* Now and then it fails, as Paho's does on a full socket. */
+static int wire_withhold_puback(struct postbag_transport *t)
+{
+    self(t)->is_withheld = luck_hits(&self(t)->world->luck, 900);
+    return self(t)->is_withheld;
+}
+
 /* ---- the end of a connection ---- */
 
 static void note_unanswered(struct message *m, int is_death)
@@ -397,6 +404,7 @@ static const struct postbag_transport_ops ops = {
     .destroy = wire_destroy,
     .is_rival = wire_is_rival,
     .update_subscriptions = wire_update_subscriptions,
+    .withhold_puback = wire_withhold_puback,
 };
 
 struct postbag_transport *wire_new(

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: MIT
+"""Both directions on one connection to mosquitto.  A command that cannot be
+stored is not acknowledged, and messages leave meanwhile."""
+import os
+import subprocess
+
+import rig
+import test_disk_full
+
+SINGLE = ("single_connection=1", "commands=cmd/#")
+CONNECTED = "outbound link: connected"
+WITHHELD = "commands wait at the broker"
+
+
+class Case(rig.Case):
+    def command(self, name, topic="cmd/1", size=0):
+        subprocess.run(
+            ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.link.port),
+             "-q", "1", "-t", topic, "-s"], check=True, text=True,
+            timeout=rig.WAIT_S, input=f'{{"id":"{name}","p":"{"p" * size}"}}')
+
+    def start(self, *words, uri=None):
+        self.firmware = self.gateway(uri or self.link.uri(), *words)
+        self.firmware.wait_err("link: subscribed")
+        self.own = self.database()
+
+    def wait_effects(self, *names):
+        rig.wait_for(
+            lambda: self.own.rows("SELECT command FROM effect ORDER BY rowid")
+            == [(name,) for name in names], f"effects of {names}")
+
+    def count(self, what):
+        return self.link.err().count(f"{what} gateway ")
+
+
+class Modes(Case):
+    def setUp(self):
+        super().setUp()
+        self.link = self.broker()
+
+    def test_session_keeps_commands_and_state_shows_both_directions(self):
+        self.start(*SINGLE)
+        self.assertEqual(self.firmware.end(), 0)
+        self.command("offline")
+        self.start(*SINGLE)
+        self.own.put("message")
+        self.wait_effects("offline")
+        self.assertEqual(self.own.wait_settled()["delivered"], 1)
+        rig.wait_for(lambda: self.live_state().get("inbound") == "up" ==
+                     self.live_state()["link"], "both directions are up")
+        self.assertNotIn("gateway-in", self.link.err())
+
+    def test_without_consumers_there_is_no_session(self):
+        self.gateway(self.link.uri(), "single_connection=1")
+        self.link.wait_err("as gateway (p5, c1,")
+        rig.wait_for(lambda: self.live_state().get("link") == "up", "it is up")
+        self.assertEqual(self.live_state()["inbound"], "off")
+
+    def test_profile_uses_one_of_two_transports_also_when_stored(self):
+        for name, words in (("given", ["profile=iothub"]), ("stored", [])):
+            self.start("commands=cmd/#", "mqtt_version=4", "window=16", *words)
+            self.command(name)
+            rig.wait_for(lambda: (name,) in self.own.rows(
+                "SELECT command FROM effect"), "it is handled")
+            self.assertEqual(self.firmware.end(), 0)
+        self.assertNotIn("gateway-in", self.link.err())
+
+
+class FullInbox(Case):
+    def listener(self, scheme):
+        """The URI of a second listener, and the firmware's options for it."""
+        port, lines, words = rig.free_port(), [], []
+        if scheme in ("ws", "wss"):
+            lines += ["protocol websockets", "socket_domain ipv4"]
+        if scheme in ("ssl", "wss"):
+            subprocess.run(
+                ["sh", os.path.join(rig.HERE, "certificates.sh")], check=True,
+                cwd=self.folder, capture_output=True, timeout=rig.WAIT_S)
+            lines += [f"certfile {self.folder}/server.pem",
+                      f"keyfile {self.folder}/server.key"]
+            words += [f"ca_file={self.folder}/ca.pem"]
+        self.link = self.broker(lines=[f"listener {port} 127.0.0.1", *lines])
+        return f"{scheme}://localhost:{port}", words
+
+    def check(self, scheme, *words):
+        uri, more = self.listener(scheme)
+        self.start(*SINGLE, "failing=stuck/#", "inbox_max_rows=1",
+                   "retry_base_ms=300000", *words, *more, uri=uri)
+        self.command("stuck", "stuck/bad")
+        self.link.wait_err("Received PUBACK from gateway ")
+        self.command("a")
+        self.command("b")
+        self.firmware.wait_err(WITHHELD)
+        self.own.put_many(1, 200)
+        self.assertEqual(self.own.wait_settled()["delivered"], 200)
+        self.assertEqual(self.count("Received PUBACK from"), 1)
+        self.assertEqual(self.firmware.err().count(CONNECTED), 1)
+        self.own.run("UPDATE inbox_sum SET max_rows = 10")
+        self.wait_effects("a", "b")
+        self.link.wait_err("Received PUBACK from gateway ", 3)
+        self.assertEqual(self.count("Sending PUBLISH to"), 1 + 2 * 2)
+
+    def test_tcp(self):
+        self.check("tcp")
+
+    def test_tls_and_mqtt_3_1_1(self):
+        self.check("ssl", "mqtt_version=4")
+
+
+class Storage(Case):
+    def test_locked_database_costs_one_more_delivery(self):
+        self.link = self.broker()
+        self.start(*SINGLE, "reconnect_cap_ms=300000")
+        self.own.run("BEGIN IMMEDIATE")
+        self.command("a")
+        self.firmware.wait_err(WITHHELD)
+        self.own.run("COMMIT")
+        self.wait_effects("a")
+        self.assertEqual(self.count("Sending PUBLISH to"), 2)
+
+    def test_full_disk_with_a_pending_command_drains_and_recovers(self):
+        """Only the drain makes room: the other file stays."""
+        messages, size = 3000, 600000
+        volume = test_disk_full.Volume(self.folder, "tmpfs")
+        self.addCleanup(volume.remove)
+        self.db_path = os.path.join(volume.at, "gw.db")
+        self.link = self.broker()
+        words = (*SINGLE, f"max_payload={2 * size}", "reconnect_cap_ms=300000")
+        self.start(*words)
+        self.assertEqual(self.firmware.end(), 0)
+        # the WAL will have room for the command, but not the database file
+        for first in range(1, messages, 600):
+            self.own.put_many(first, 600, 1000)
+            self.own.run("PRAGMA wal_checkpoint(RESTART)")
+        self.command("a", size=size)
+        self.link.pause()
+        self.firmware = self.gateway(self.link.uri(), *words)
+        volume.fill(0)
+        self.link.resume()
+        self.firmware.wait_err(WITHHELD)
+        counts = self.own.wait_settled()
+        self.assertEqual((counts["delivered"], counts["held"]), (messages, 0))
+        self.wait_effects("a")
+        self.assertNotIn("suspect", self.firmware.err())
+        self.assertLessEqual(self.count("Sending PUBLISH to"), 3)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub", "openssl")
+    test_disk_full.need_mounts()
+    rig.main()

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: MIT */
+/* One connection for both directions, on a mock transport and a virtual clock:
+ * what a refused command costs, and who is blamed for a disconnect. */
+#include "desk.h"
+
+static struct postbag_transport_ops ops;
+static unsigned withheld;
+
+static int withhold(struct postbag_transport *t)
+{
+    (void)t;
+    withheld++;
+    return 1;
+}
+
+static int is_other(
+    const struct postbag_transport *t, const struct postbag_transport *other)
+{
+    return t != other;
+}
+
+static void let_withhold(struct desk *d)
+{
+    ops = *d->out->base.ops;
+    ops.withhold_puback = withhold;
+    d->out->base.ops = &ops;
+    withheld = 0;
+}
+
+static int deliver(struct desk *d, const char *payload)
+{
+    const struct postbag_frame f = {
+        .topic = "cmd/a", .payload = payload, .payload_len = strlen(payload)};
+
+    return d->out->up->arrived(d->out->up->ctx, d->out->connect.generation, &f);
+}
+
+static void wait_up(struct desk *d)
+{
+    for (int i = 0; i < 1000 && !d->out->is_up; i++)
+        step_ms(d, 20);
+    step_ms(d, 20);
+    assert_true(d->out->is_up);
+}
+
+static void open_single(struct desk *d)
+{
+    d->c.single_connection = 1;
+    d->c.reconnect_cap_ms = 2000;
+    open_with_commands(d);
+    wait_up(d);
+}
+
+/* Nothing handles commands here, so these stay open. */
+static void fill_inbox(struct desk *d, unsigned rows)
+{
+    char payload[32];
+
+    d->c.inbox_max_rows = rows;
+    open_single(d);
+    for (unsigned i = 0; i < rows; i++) {
+        (void)snprintf(payload, sizeof(payload), "{\"id\":\"%u\"}", i);
+        assert_ok(deliver(d, payload));
+    }
+}
+
+static void handle_some(struct desk *d, int count)
+{
+    for (int i = 0, did = 0; i < count; i++) {
+        assert_ok(postbag_work(d->p, &did));
+        assert_true(did);
+    }
+}
+
+/* Isolating a suspect shows as one message in flight. */
+static void assert_full_window(struct desk *d)
+{
+    wait_up(d);
+    assert_int_equal(d->out->in_flight, 2);
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox_held"), 0);
+}
+
+static void test_single_full_inbox_costs_no_delivery(void **state)
+{
+    struct desk *d = *state;
+
+    let_withhold(d);
+    fill_inbox(d, 4);
+    assert_ok(deliver(d, "{\"id\":\"late\"}"));
+    assert_ok(deliver(d, "{\"id\":\"0\"}")); /* a repeat waits, too */
+    assert_int_equal(withheld, 2);
+    put(d);
+    step_ms(d, 600 * 1000);
+    assert_int_equal(cursor(d), 1);
+    assert_int_equal(d->out->connects, 1);
+    handle_some(d, 1);
+    step_ms(d, 1000);
+    assert_int_equal(d->out->connects, 2);
+    assert_ok(deliver(d, "{\"id\":\"late\"}"));
+    assert_int_equal(withheld, 2);
+}
+
+static void test_single_nearly_full_inbox_waits_for_more_room(void **state)
+{
+    struct desk *d = *state;
+
+    let_withhold(d);
+    fill_inbox(d, 4);
+    assert_ok(deliver(d, "{\"id\":\"late\"}"));
+    handle_some(d, 1);
+    step_ms(d, 10 * 1000);
+    assert_int_equal(d->out->connects, 1);
+    handle_some(d, 1);
+    step_ms(d, 1000);
+    assert_int_equal(d->out->connects, 2);
+}
+
+static void test_single_refusing_by_disconnect_blames_no_message(void **state)
+{
+    struct desk *d = *state;
+
+    d->out->auto_settle = 0;
+    fill_inbox(d, 1);
+    put(d);
+    put(d);
+    for (int i = 0; i < 10; i++) {
+        assert_full_window(d);
+        assert_int_equal(deliver(d, "{\"id\":\"late\"}"), POSTBAG_EFULL);
+        fake_lose(d->out, POSTBAG_ELINK, 0);
+    }
+}
+
+static void test_single_disconnect_over_a_filter_blames_no_message(void **state)
+{
+    struct desk *d = *state;
+
+    d->out->auto_settle = 0;
+    d->out->is_suback_kept_back = 1;
+    put(d);
+    put(d);
+    open_single(d);
+    for (int i = 0; i < 10; i++) {
+        wait_up(d);
+        assert_int_equal(d->out->count, 0);
+        fake_lose(d->out, POSTBAG_ELINK, 0);
+    }
+    d->out->is_suback_kept_back = 0;
+    assert_full_window(d);
+}
+
+/* The control of the two above. */
+static void test_single_suspects_a_message_while_a_command_waits(void **state)
+{
+    struct desk *d = *state;
+
+    let_withhold(d);
+    d->out->auto_settle = 0;
+    fill_inbox(d, 1);
+    put(d);
+    put(d);
+    for (int i = 0; i < 2; i++) {
+        assert_full_window(d);
+        assert_ok(deliver(d, "{\"id\":\"late\"}"));
+        fake_lose(d->out, POSTBAG_ELINK, 0);
+    }
+    wait_up(d);
+    assert_int_equal(d->out->in_flight, 1);
+}
+
+static void test_single_profile_keeps_commands_from_another_broker(void **state)
+{
+    struct desk *d = *state;
+
+    add_inbound(d);
+    let_withhold(d);
+    ops.is_other_device = is_other;
+    d->in->base.ops = &ops;
+    d->c.profile = "thingsboard";
+    open_with_commands(d);
+    step_ms(d, 1000);
+    assert_int_equal(d->in->subscribes, 1);
+    assert_int_equal(d->out->subscribes, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_single_full_inbox_costs_no_delivery),
+        TEST_IN(test_single_nearly_full_inbox_waits_for_more_room),
+        TEST_IN(test_single_refusing_by_disconnect_blames_no_message),
+        TEST_IN(test_single_disconnect_over_a_filter_blames_no_message),
+        TEST_IN(test_single_suspects_a_message_while_a_command_waits),
+        TEST_IN(test_single_profile_keeps_commands_from_another_broker),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
