@@ -125,6 +125,7 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     r->check_us = now_us + CHECK_US;
     if (!is_worth_trying(r, (now_us - r->since_us) / 1000))
         return;
+    r->needs_checkpoint = r->err == POSTBAG_ENOSPC;
     postbag__link_note_renewal(l);
     ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
 }
@@ -132,4 +133,12 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
 int64_t postbag__redelivery_deadline(const struct redelivery *r)
 {
     return is_waiting(r) ? r->check_us : INT64_MAX;
+}
+
+int postbag__redelivery_needs_checkpoint(struct redelivery *r)
+{
+    int needs = r->needs_checkpoint;
+
+    r->needs_checkpoint = 0;
+    return needs;
 }

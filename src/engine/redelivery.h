@@ -23,6 +23,7 @@ struct redelivery {
 
     uint32_t planned; /* the generation that the times are for */
     int64_t since_us, check_us;
+    int needs_checkpoint;
 };
 
 /* Is a PUBACK withheld on this connection?  Later ones must not overtake it. */
@@ -34,5 +35,7 @@ POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
 /* Start the reconnect when it is time.  Both run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
+/* 1, once, before an attempt on a full disk: it may need the whole WAL. */
+int postbag__redelivery_needs_checkpoint(struct redelivery *r);
 
 #endif
