@@ -140,5 +140,9 @@ int postbag__redelivery_needs_checkpoint(struct redelivery *r)
     int needs = r->needs_checkpoint;
 
     r->needs_checkpoint = 0;
+    if (r->failures == 0 && r->err == POSTBAG_ENOSPC) {
+        r->err = POSTBAG_OK;
+        return 1;
+    }
     return needs;
 }

@@ -35,7 +35,8 @@ POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
 /* Start the reconnect when it is time.  Both run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
-/* 1, once, before an attempt on a full disk: it may need the whole WAL. */
+/* On a full disk: 1 before an attempt, and after the command was stored.  Both
+ * storing and handling it may need the whole WAL, which cannot grow. */
 int postbag__redelivery_needs_checkpoint(struct redelivery *r);
 
 #endif
