@@ -35,12 +35,13 @@ enum { AGE_COLUMN = 5 };
     "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_lost l WHERE dest = ?1" \
     "  AND " POSTBAG__LOST_NAMES_ROW ") ORDER BY seq"
 
-static int select_delivered(struct db *db, struct stmt *s, const char *dest,
-    int lane, int64_t after, int64_t upto)
+static int select_delivered(
+    struct db *db, struct stmt *s, const char *dest, struct lane_range range)
 {
     return POSTBAG__SELECT(db, s,
-        lane == 0 ? DELIVERED("") : DELIVERED(" AND priority > 0"),
-        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(after), SQL_INT(upto));
+        range.lane == 0 ? DELIVERED("") : DELIVERED(" AND priority > 0"),
+        SQL_TEXT(dest), SQL_INT(range.lane), SQL_INT(range.after),
+        SQL_INT(range.upto));
 }
 
 /* The rows between the lane's saved cursors, or the owed rows.  None if the
@@ -48,8 +49,7 @@ static int select_delivered(struct db *db, struct stmt *s, const char *dest,
 static int select_unconfirmed(
     struct db *db, struct stmt *s, const char *dest, int lane)
 {
-    int64_t confirmed;
-    int64_t acked;
+    struct lane_range range = {.lane = lane};
     int err;
 
     if (lane == OWED)
@@ -61,10 +61,10 @@ static int select_unconfirmed(
         SQL_TEXT(dest), SQL_INT(lane));
     if (err != 1)
         return err;
-    confirmed = postbag__col_i64(s, 0);
-    acked = postbag__col_i64(s, 1);
+    range.after = postbag__col_i64(s, 0);
+    range.upto = postbag__col_i64(s, 1);
     postbag__finalize(s);
-    return select_delivered(db, s, dest, lane, confirmed, acked);
+    return select_delivered(db, s, dest, range);
 }
 
 /* err: the result of the select.  Finalizes s. */
@@ -85,13 +85,12 @@ static int list(struct stmt *s, int err, unconfirmed_fn *each, void *ctx)
     return err;
 }
 
-int postbag__receipt_list(struct db *db, const char *dest, int lane,
-    int64_t after, int64_t upto, unconfirmed_fn *each, void *ctx)
+int postbag__receipt_list(struct db *db, const char *dest,
+    struct lane_range range, unconfirmed_fn *each, void *ctx)
 {
     struct stmt s;
 
-    return list(
-        &s, select_delivered(db, &s, dest, lane, after, upto), each, ctx);
+    return list(&s, select_delivered(db, &s, dest, range), each, ctx);
 }
 
 int postbag__receipt_list_owed(

@@ -53,10 +53,15 @@ struct unconfirmed {
 /* A result other than 0 ends the listing, which returns it. */
 typedef int unconfirmed_fn(void *ctx, const struct unconfirmed *row);
 
-/* The lane's log rows in (after, upto] that were delivered to the destination
- * and are not owed, in order.  `upto` must not pass the saved `acked`. */
+struct lane_range {
+    int lane;
+    int64_t after, upto;
+};
+
+/* The log rows in the range that were delivered to the destination and are not
+ * owed, in order.  `upto` must not pass the saved `acked`. */
 POSTBAG_CHECK int postbag__receipt_list(struct db *db, const char *dest,
-    int lane, int64_t after, int64_t upto, unconfirmed_fn *each, void *ctx);
+    struct lane_range range, unconfirmed_fn *each, void *ctx);
 POSTBAG_CHECK int postbag__receipt_list_owed(
     struct db *db, const char *dest, unconfirmed_fn *each, void *ctx);
 

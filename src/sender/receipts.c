@@ -119,8 +119,9 @@ static int read_log(struct receipts *r)
 
         if (!has_unread(r, i))
             continue;
-        err = postbag__receipt_list(r->ctx->db, r->ctx->config->dest, i,
-            r->lanes[i].read, r->lanes[i].read_end, add_from_log, r);
+        err = postbag__receipt_list(r->ctx->db, r->ctx->config->dest,
+            (struct lane_range){i, r->lanes[i].read, r->lanes[i].read_end},
+            add_from_log, r);
         if (err < 0)
             return err;
         if (err == POSTBAG_OK)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Receipts without a consumer, as the operator sees them, and switching off."""
+"""What an operator sees of receipts without a consumer, and switching off."""
 import unittest
 
 from harness import OK, RelayCase
