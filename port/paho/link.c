@@ -368,6 +368,7 @@ struct connect_parts {
     MQTTAsync_willOptions will;
     MQTTProperties properties, will_properties;
     MQTTAsync_SSLOptions tls;
+    char proxy[sizeof("http://127.0.0.1:65535")];
 };
 
 static int fill_will(
@@ -407,8 +408,11 @@ int postbag__paho_link_begin(
     else
         fill_v3(&o, is_clean);
     if (t->tunnel != NULL) {
+        /* Paho 1.3.15 and 1.3.16 need the scheme. */
+        (void)snprintf(parts.proxy, sizeof(parts.proxy), "http://%s",
+            postbag__paho_tunnel_address(t->tunnel));
         if (postbag__paho_proxy_needs_override())
-            o.httpProxy = postbag__paho_tunnel_address(t->tunnel);
+            o.httpProxy = parts.proxy;
     } else if (t->servers.is_tls) {
         postbag__paho_tls_options(t, &parts.tls);
         o.ssl = &parts.tls;
