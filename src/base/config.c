@@ -101,6 +101,23 @@ int postbag__config_u32(
     return t.err;
 }
 
+const char *postbag__config_default(const char *name)
+{
+#define ROW(kind, field, def, low, high, what, help) ROW_##kind(field, def)
+#define ROW_U32(field, def)
+#define ROW_STR(field, def) #field "\0" def "\0"
+    const char *at = POSTBAG_OPTION_MAP(ROW);
+#undef ROW_STR
+#undef ROW_U32
+#undef ROW
+
+    while (strcmp(at, name) != 0) {
+        at += strlen(at) + 1;
+        at += strlen(at) + 1;
+    }
+    return at + strlen(at) + 1;
+}
+
 /* These leave with messages or stand for topics.  A broker hangs up on a
  * control character (MQTT 5, 1.5.4), and every message would be dead. */
 static int check_texts(

@@ -15,5 +15,7 @@ void postbag__config_free(struct postbag_config *c);
  * names it): out of its range. */
 POSTBAG_CHECK int postbag__config_u32(
     const char *name, uint32_t *value, struct postbag_fault *why);
+/* The default of a text option, which must exist. */
+const char *postbag__config_default(const char *name);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/config.h"
 #include "base/error.h"
 #include "base/hex.h"
 #include "base/mem.h"
@@ -258,7 +259,7 @@ int postbag__identifier_open(struct identifier *i, struct db *db,
     int err = postbag__id_locations_parse(&i->locations, identity, &db->fault);
 
     i->port = port;
-    i->is_default = strcmp(identity, POSTBAG_IDENTITY_DEFAULT) == 0;
+    i->is_default = strcmp(identity, postbag__config_default("identity")) == 0;
     if (err == POSTBAG_OK)
         err = postbag__no_id_parse(&i->no_id, no_identity, &db->fault);
     if (err == POSTBAG_OK)

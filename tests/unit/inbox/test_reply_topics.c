@@ -3,6 +3,8 @@
  * rule, and the form of the replies. */
 #include "inbox_world.h"
 
+#include "base/config.h"
+
 struct fixture {
     struct inbox_world *w;
     int runs, reply_err;
@@ -26,7 +28,7 @@ static int set_up(void **state)
     struct fixture *f = calloc(1, sizeof(*f));
 
     f->w = world_new();
-    f->w->identity = POSTBAG_IDENTITY_DEFAULT;
+    f->w->identity = postbag__config_default("identity");
     f->w->again_topics = "res/#,$iothub/methods/res/#,$aws/#";
     *state = f;
     return 0;
