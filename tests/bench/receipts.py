@@ -2,13 +2,10 @@
 """What receipts cost and what they prevent: `postbag relay` drains a backlog
 through mosquitto with default limits to consumer_sqlite.py."""
 import contextlib
-import dataclasses
-import json
 import pathlib
 import re
 import sqlite3
 import tempfile
-import time
 
 import faultproxy
 import rig
@@ -17,7 +14,7 @@ from targets import ROOT, run
 
 CONSUMER = f"{ROOT}/boards/host/examples/backend/consumer_sqlite.py"
 SLOW_CONSUMER = f"{ROOT}/tests/support/slow_consumer.py"
-COST_MESSAGES, LOSS_MESSAGES = 10000, 5000
+COST_MESSAGES, LOSS_MESSAGES = 20000, 5000
 PAYLOAD = 256
 PURGE_ROWS = 256  # the relay deletes only whole batches
 PATIENCE_S = 120
@@ -41,21 +38,21 @@ class CountingProxy(faultproxy.Proxy):
         self.bytes += len(data)
 
 
-@dataclasses.dataclass
-class Result:
-    arrived: int
-    file_bytes: float  # this and the next: per message
-    wire_bytes: float
-    rate: float
-
-
 class Drain(contextlib.ExitStack):
-    def __init__(self, folder):
+    """A broker and a subscribed consumer, for one run."""
+
+    def __init__(self, lab, program, has_receipts):
         super().__init__()
-        self.folder = pathlib.Path(folder)
+        self.has_receipts = has_receipts
+        self.folder = pathlib.Path(self.enter_context(lab.empty()))
         # In memory, so that the consumer's speed does not depend on the disk.
         self.backend = pathlib.Path(self.enter_context(
             tempfile.TemporaryDirectory(dir="/dev/shm")), "backend.db")
+        self.broker = self.keep(rig.DefaultBroker(self.folder))
+        self.consumer = self.keep(rig.Process(self.folder, "consumer", [
+            "/usr/bin/python3", "-B", program, "127.0.0.1",
+            str(self.broker.port), "consumer", "#", self.backend]))
+        self.broker.wait_err("Sending SUBACK to consumer")
 
     def keep(self, process):
         self.callback(process.clean_up)
@@ -65,81 +62,68 @@ class Drain(contextlib.ExitStack):
         with contextlib.closing(sqlite3.connect(self.folder / name)) as db:
             return db.execute(f"SELECT count(*) FROM {table}").fetchone()[0]
 
-    def is_confirmed(self):
-        status = json.loads(run(POSTBAG, "status", "db", "-o", "json",
-                                cwd=self.folder))["destinations"][0]
-        return not (status["pending"] or status.get("unconfirmed"))
+    def relay(self, *wrapper):
+        """Runs until everything is delivered and, with receipts, confirmed."""
+        run(*wrapper, POSTBAG, "relay", "--config", "gw.ini", "--once",
+            cwd=self.folder, timeout=PATIENCE_S)
 
-    def relay(self, until):
-        """Returns the bytes that it wrote to the database and the WAL."""
-        trace = self.folder / "trace"
-        (self.folder / "relay.err").unlink(missing_ok=True)
-        relay = self.keep(rig.Process(self.folder, "relay", [
-            "strace", "-Dfq", "--seccomp-bpf", "-ys0", "-o", trace,
-            "-e", "trace=pwrite64", POSTBAG, "relay", "--config", "gw.ini"],
-            cwd=self.folder))
-        relay.wait_err("connected")
-        rig.wait_for(until, "the relay is done", PATIENCE_S, 0.25)
-        if relay.end() != 0:
-            raise AssertionError(relay.err())
-        rig.wait_for(lambda: re.search(rf"(?m)^{relay.pid} +\+\+\+ exited",
-                                       trace.read_text()), "strace ends")
-        return sum(map(int, re.findall(r'/db(?:-wal)?>, ""\.*, (\d+),',
-                                       trace.read_text())))
-
-    def wait_for_consumer(self, broker, consumer):
-        """Until it has read everything that the broker kept for it."""
-        def has_read_marker():
-            run("mosquitto_pub", "-h", "127.0.0.1", "-p", str(broker.port),
-                "-q", "1", "-t", "marker", "-n")
-            return "malformed marker" in consumer.err()
-        rig.wait_for(has_read_marker, "the consumer is done", PATIENCE_S, 0.5)
-
-    def measure(self, program, messages, has_receipts):
-        broker = self.keep(rig.DefaultBroker(self.folder))
-        proxy = CountingProxy(broker.port, framed=False)
-        self.callback(proxy.close)
-        consumer = self.keep(rig.Process(self.folder, "consumer", [
-            "/usr/bin/python3", "-B", program, "127.0.0.1", str(broker.port),
-            "consumer", "#", self.backend]))
-        broker.wait_err("Sending SUBACK to consumer")
+    def queue(self, messages, uri):
         (self.folder / "gw.ini").write_text(CONFIG.format(
-            uri=proxy.uri(),
-            receipts="receipt_topic = gw/gw1/receipt" * has_receipts))
-        self.relay(until=lambda: True)  # creates or migrates the tables
+            uri=uri,
+            receipts="receipt_topic = gw/gw1/receipt" * self.has_receipts))
+        self.relay()  # creates the tables
         gateway = rig.Database(self.folder / "db")
         gateway.put_many(1, messages, PAYLOAD)
         gateway.connection.close()
-        proxy.bytes, begun = 0, time.monotonic()
-        written = self.relay(until=self.is_confirmed)
-        self.wait_for_consumer(broker, consumer)
-        seconds, wire_bytes = time.monotonic() - begun, proxy.bytes
-        # A new relay finishes the purge, so all runs end in the same state.
-        written += self.relay(
-            until=lambda: self.count("db", "outbox") <= PURGE_ROWS)
-        arrived = self.count(self.backend, "reading")
-        return Result(arrived, written / messages, wire_bytes / messages,
-                      arrived / seconds)
+
+    def file_bytes(self):
+        """What a run of the relay writes to the database and the WAL."""
+        # strace stops a thread at every system call until it has made a traced
+        # one, and each thread starts with set_robust_list.
+        self.relay("strace", "-fqy", "-s0", "--seccomp-bpf", "-o", "trace",
+                   "-e", "trace=pwrite64,set_robust_list")
+        return sum(map(int, re.findall(r'/db(?:-wal)?>, ""\.*, (\d+),',
+                                       (self.folder / "trace").read_text())))
+
+    def consumer_is_done(self):
+        run("mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.broker.port),
+            "-q", "1", "-t", "marker", "-n")
+        return "malformed marker" in self.consumer.err()
 
 
-def without_and_with(lab, program, messages):
-    for has_receipts in (False, True):
-        with lab.empty() as folder, Drain(folder) as drain:
-            yield drain.measure(program, messages, has_receipts)
+def cost(lab, has_receipts):
+    """File bytes and wire bytes per message."""
+    with Drain(lab, CONSUMER, has_receipts) as drain:
+        proxy = CountingProxy(drain.broker.port, framed=False)
+        drain.callback(proxy.close)
+        drain.queue(COST_MESSAGES, proxy.uri())
+        proxy.bytes = 0
+        written = drain.file_bytes()
+        wire_bytes = proxy.bytes
+        # Both runs must end with the same rows purged.
+        for _ in range(10):
+            if drain.count("db", "outbox") <= PURGE_ROWS:
+                return written / COST_MESSAGES, wire_bytes / COST_MESSAGES
+            written += drain.file_bytes()
+    raise AssertionError("the relay does not finish its purge")
+
+
+def lost(lab, has_receipts):
+    """Without strace and the proxy, which would slow the relay down."""
+    with Drain(lab, SLOW_CONSUMER, has_receipts) as drain:
+        drain.queue(LOSS_MESSAGES, drain.broker.uri())
+        drain.relay()
+        rig.wait_for(drain.consumer_is_done, "the consumer is done",
+                     PATIENCE_S, interval=0.5)
+        return LOSS_MESSAGES - drain.count(drain.backend, "reading")
 
 
 def rows(lab):
-    off, on = without_and_with(lab, CONSUMER, COST_MESSAGES)
-    yield Row("receipts: extra file bytes per message",
-              on.file_bytes - off.file_bytes,
-              f"{on.file_bytes:.0f} B / {off.file_bytes:.0f} B", most=25)
-    yield Row("receipts: extra wire bytes per message",
-              on.wire_bytes - off.wire_bytes,
-              f"{on.wire_bytes:.1f} B / {off.wire_bytes:.1f} B;"
-              f" {on.rate:.0f} messages/s", most=3)
-    off, on = without_and_with(lab, SLOW_CONSUMER, LOSS_MESSAGES)
-    yield Row(f"slow consumer, lost of {LOSS_MESSAGES}, without receipts",
-              LOSS_MESSAGES - off.arrived,
+    for kind, most, off, on in zip(("file", "wire"), (25, 3),
+                                   cost(lab, False), cost(lab, True)):
+        yield Row(f"receipts: extra {kind} bytes per message", on - off,
+                  f"{on:.1f} B / {off:.1f} B", most=most)
+    name = f"slow consumer, lost of {LOSS_MESSAGES}"
+    yield Row(f"{name}, without receipts", lost(lab, False),
               "2 ms per message, default mosquitto")
-    yield Row(f"slow consumer, lost of {LOSS_MESSAGES}, with receipts",
-              LOSS_MESSAGES - on.arrived, f"{on.rate:.0f} messages/s", most=0)
+    yield Row(f"{name}, with receipts", lost(lab, True), most=0)
