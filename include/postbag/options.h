@@ -229,6 +229,9 @@
         "ask for a receipt at most this long after a delivery") \
     X(U32, receipt_window, 500, 8, 10000, "messages", \
         "maximum unconfirmed messages per lane; a message counts once more " \
-        "for each 4 KiB, or for less if max_bytes is small")
+        "for each 4 KiB, or for less if max_bytes is small") \
+    X(STR, key_order, "strict", 1, 16, "", \
+        "strict (a key has one packet in flight) or pipelined (many; later " \
+        "messages can overtake one that the broker refuses)")
 
 #endif

@@ -58,6 +58,7 @@ struct entry *postbag__lane_push(
     e->outcome = OUTCOME_DELIVERED;
     e->coalesces = 0;
     e->turned_down = 0;
+    e->topic = 0;
     return e;
 }
 
@@ -181,7 +182,7 @@ static void advance(struct lane *l)
 void postbag__lane_settle(struct lane *l, struct entry *e, enum outcome outcome)
 {
     e->state = ENTRY_SETTLED;
-    e->outcome = (unsigned)outcome & 0x7fu;
+    e->outcome = (unsigned)outcome & 7u;
     advance(l);
 }
 

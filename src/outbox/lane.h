@@ -38,10 +38,13 @@ struct entry {
     uint32_t bytes; /* topic and payload */
     uint32_t key;   /* hash of its key, not 0; 0: no key */
     uint8_t state;
-    unsigned outcome : 7;
+    uint8_t turned_down; /* so often, others being taken in between */
+    unsigned outcome : 3;
     unsigned coalesces : 1; /* and so may be replaced by a newer row */
-    uint8_t turned_down;    /* so often, others being taken in between */
-    uint32_t taken_then;    /* how many had been, at the last time */
+    union {
+        uint32_t taken_then; /* if turned down: how many had been taken */
+        uint32_t topic;      /* otherwise: see sender/key_order.h */
+    };
 };
 
 /* Rows that were dropped one after the other; n is 0: none. */

@@ -87,8 +87,8 @@ void postbag__outbox_scan(
         postbag__bind_i64(s, 4, lane);
 }
 
-/* FNV-1a; two keys of one hash only wait for each other. */
-static uint32_t hash_of(const char *key)
+/* FNV-1a. */
+uint32_t postbag__outbox_hash(const char *key)
 {
     uint32_t hash = 2166136261u;
 
@@ -109,7 +109,7 @@ int postbag__outbox_scan_next(
     key = postbag__col_text(s, 2);
     out->seq = postbag__col_i64(s, 0);
     out->bytes = (uint32_t)postbag__col_i64(s, 1);
-    out->key = key == NULL ? 0 : hash_of(key);
+    out->key = key == NULL ? 0 : postbag__outbox_hash(key);
     out->is_ours = postbag__col_i64(s, 3) != 0;
     out->coalesces = postbag__col_i64(s, 4) != 0;
     return 1;

@@ -57,4 +57,7 @@ POSTBAG_CHECK int postbag__outbox_release(
 POSTBAG_CHECK int postbag__outbox_note_ack(
     struct outbox_store *o, int lane, int64_t upto, const struct moment *now);
 
+/* Of a key or a topic; never 0.  Keys of one hash only wait for each other. */
+uint32_t postbag__outbox_hash(const char *key);
+
 #endif

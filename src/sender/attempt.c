@@ -4,6 +4,7 @@
 
 #include "outbox/oversize.h"
 #include "outbox/receipt_store.h"
+#include "sender/key_order.h"
 
 /* Commit the row's crash mark, if it needs one. */
 static int mark(struct attempt *a, int which, int64_t seq, int deaths)
@@ -115,6 +116,12 @@ static int dead_letter(struct attempt *a, int lane, struct entry *e)
                                a->held, lane, e, a->ctx->db->fault.text, 0));
 }
 
+static int must_wait(struct attempt *a, int lane, const struct entry *e)
+{
+    return a->ctx->is_pipelined &&
+           !postbag__key_may_follow(&a->cursor->lanes[lane], e);
+}
+
 static int fetch_and_send(
     struct attempt *a, const struct turn *t, struct entry *e)
 {
@@ -134,6 +141,10 @@ static int fetch_and_send(
         return err;
     if (postbag__expiry_left_ms(a->expiry, &row, t->now_us) == 0)
         return drop(a, t->lane, e, OUTCOME_EXPIRED);
+    if (a->ctx->is_pipelined)
+        postbag__key_note_topic(e, &row);
+    if (must_wait(a, t->lane, e))
+        return ATTEMPT_SKIPPED;
     if (!postbag__receipts_admit(a->receipts, t->lane, &row))
         return ATTEMPT_END_LANE;
     err = mark(a, t->lane, e->seq,
@@ -156,6 +167,8 @@ int postbag__attempt_log_row(
 {
     int result;
 
+    if (must_wait(a, t->lane, e))
+        return ATTEMPT_SKIPPED;
     if (!postbag__held_queue_has_room(a->held, t->lane, e))
         return ATTEMPT_END_LANE;
     result = postbag__flow_admit(a->flow, t, e->bytes, 0);

@@ -18,6 +18,7 @@ struct sender_context {
     struct link *link;
     const struct postbag_config *config;
     const struct postbag_profile *profile;
+    int is_pipelined; /* option key_order */
     uint8_t boot[16];
     struct outbox_store outbox;
     struct lost_store lost;

@@ -84,8 +84,9 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
         uint32_t k = p->at++;
         struct entry *e = postbag__lane_at(l, k);
 
-        if (e->state == ENTRY_SETTLED || waits_for_key(p, l, k) ||
-            e->state == ENTRY_FLYING)
+        if (e->state == ENTRY_SETTLED ||
+            (e->state == ENTRY_FLYING && d->ctx->is_pipelined) ||
+            waits_for_key(p, l, k) || e->state == ENTRY_FLYING)
             continue;
         /* Turned down, and nothing was accepted since: only other rows can show
            whether the rate or this row is the cause. */
@@ -141,6 +142,8 @@ static int try_log(struct dispatch *d, const struct turn *t, struct pass *p)
     p->next = NULL;
     if (result == ATTEMPT_SKIPPED)
         add_to(p->stays, key);
+    if (result == ATTEMPT_SENT && d->ctx->is_pipelined)
+        remove_from(p->met, key); /* the attempt checks its followers */
     if (result == ATTEMPT_SETTLED) { /* the next row of its key may go */
         remove_from(p->met, key);
         p->at -= count - l->count; /* entries that left the look-ahead */

@@ -37,6 +37,11 @@ int postbag__sender_configure(struct sender *s,
         return postbag__fail(why, POSTBAG_EINVAL,
             "option envelope is %s; it must be cloudevents, minimal or raw",
             config->envelope);
+    s->ctx.is_pipelined = strcmp(config->key_order, "pipelined") == 0;
+    if (!s->ctx.is_pipelined && strcmp(config->key_order, "strict") != 0)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option key_order is %s; it must be strict or pipelined",
+            config->key_order);
     if (config->receipt_topic[0] != '\0' &&
         configure_receipts(s, why) != POSTBAG_OK)
         return POSTBAG_EINVAL;

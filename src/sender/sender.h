@@ -10,7 +10,8 @@
  *
  * Invariants: nothing above the reservation is sent; no transaction is open
  * while the transport is called; a cursor is the settled prefix of its lane; a
- * key has one message in flight, and none while an older one of it is held.
+ * key has one packet in flight unless it is pipelined (key_order.h), and sends
+ * none while an older message of it is held.
  */
 #ifndef POSTBAG_SRC_SENDER_H
 #define POSTBAG_SRC_SENDER_H
