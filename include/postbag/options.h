@@ -232,6 +232,11 @@
         "for each 4 KiB, or for less if max_bytes is small") \
     X(STR, key_order, "strict", 1, 16, "", \
         "strict (a key has one packet in flight) or pipelined (many; later " \
-        "messages can overtake one that the broker refuses)")
+        "messages can overtake one that the broker refuses)") \
+    X(U32, batch_max, 1, 1, 1000, "messages", \
+        "send up to this many waiting messages of a topic in one packet, " \
+        "which consumers must unpack") \
+    X(STR, compress, "none", 1, 16, "", \
+        "compression of batches: none or deflate")
 
 #endif

@@ -126,6 +126,11 @@ struct postbag_port {
     /** OPTIONAL.  If the last directory of path is missing, create it with the
         owner and permissions of the file `from`. */
     void (*make_directory)(void *ctx, const char *path, const char *from);
+    /** OPTIONAL, for option compress.  Compress to the zlib format (RFC 1950)
+        with a window of 32 KiB.  *out_len is the size of out, and then of the
+        result.  POSTBAG_ETOOBIG: it does not fit. */
+    int (*deflate)(
+        void *ctx, const void *in, size_t len, void *out, size_t *out_len);
 };
 
 #ifdef __cplusplus

@@ -5,3 +5,8 @@ add_library(postbag_linux ${postbag_linux_sources})
 postbag_library(postbag_linux linux)
 target_link_libraries(postbag_linux PUBLIC postbag
   PRIVATE $<BUILD_INTERFACE:postbag_build> postbag::uuid Threads::Threads)
+if(POSTBAG_WITH_ZLIB)
+  postbag_find_zlib()
+  target_compile_definitions(postbag_linux PRIVATE POSTBAG_WITH_ZLIB)
+  target_link_libraries(postbag_linux PRIVATE postbag::zlib)
+endif()

@@ -78,6 +78,10 @@ int postbag__linux_file_id(void *ctx, const char *path, uint64_t *out);
 int postbag__linux_storage_check(void *ctx, const char *path);
 int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out);
 
+/* deflate.c */
+int postbag__linux_deflate(
+    void *ctx, const void *in, size_t len, void *out, size_t *out_len);
+
 /* pages.c */
 int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len);
 

@@ -35,6 +35,9 @@ static const struct postbag_port v2 = {
     V1_FUNCTIONS,
     .inherit_access = postbag__linux_inherit_access,
     .make_directory = postbag__linux_make_directory,
+#ifdef POSTBAG_WITH_ZLIB
+    .deflate = postbag__linux_deflate,
+#endif
 };
 
 const struct postbag_port *postbag_linux_port_v2(void)

@@ -107,6 +107,19 @@ const struct topic_rule *postbag__profile_rule(
     return &ordinary;
 }
 
+int postbag__profile_takes_batches(const struct postbag_profile *p)
+{
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        const struct topic_rule *r = &rules[i];
+
+        if (r->profile != NULL && strcmp(r->profile, p->name) == 0 &&
+            (r->id_parameter != NULL ||
+                (r->is_fixed_format && r->filter[0] == '#')))
+            return 0;
+    }
+    return 1;
+}
+
 const struct postbag_profile *postbag_profile_find(const char *name)
 {
     if (name == NULL)

@@ -31,6 +31,9 @@ struct topic_rule {
 const struct topic_rule *postbag__profile_rule(
     const struct postbag_profile *p, const char *topic);
 
+/* Not if the service reads every payload, or takes an id from the topic. */
+int postbag__profile_takes_batches(const struct postbag_profile *p);
+
 /* OK, or EINVAL with a fault that names profile and rule. */
 POSTBAG_CHECK int postbag__profile_check(const struct postbag_profile *p,
     const struct profile_subject *m, struct postbag_fault *why);

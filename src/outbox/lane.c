@@ -51,14 +51,8 @@ struct entry *postbag__lane_push(
 
     l->count++;
     l->scanned = seq;
-    e->seq = seq;
-    e->bytes = bytes;
-    e->key = key;
-    e->state = ENTRY_READY;
-    e->outcome = OUTCOME_DELIVERED;
-    e->coalesces = 0;
-    e->turned_down = 0;
-    e->topic = 0;
+    *e = (struct entry){
+        .seq = seq, .bytes = bytes, .key = key, .state = ENTRY_READY};
     return e;
 }
 

@@ -33,6 +33,9 @@ enum outcome {
     OUTCOME_GONE      /* from the log: whoever deleted it has counted it */
 };
 
+/* Instead of a slot, while a batch is put together. */
+enum { ENTRY_NEXT_BATCH = 1023 };
+
 struct entry {
     int64_t seq;
     uint32_t bytes; /* topic and payload */
@@ -41,6 +44,8 @@ struct entry {
     uint8_t turned_down; /* so often, others being taken in between */
     unsigned outcome : 3;
     unsigned coalesces : 1; /* and so may be replaced by a newer row */
+    unsigned splits : 2;    /* how far its failed batches were split */
+    unsigned batch : 10;    /* in flight: its batch's slot, from 1; or 0 */
     union {
         uint32_t taken_then; /* if turned down: how many had been taken */
         uint32_t topic;      /* otherwise: see sender/key_order.h */

@@ -119,7 +119,20 @@ static int dead_letter(struct attempt *a, int lane, struct entry *e)
 static int must_wait(struct attempt *a, int lane, const struct entry *e)
 {
     return a->ctx->is_pipelined &&
-           !postbag__key_may_follow(&a->cursor->lanes[lane], e);
+           !postbag__key_may_follow(&a->cursor->lanes[lane], e, 1);
+}
+
+static int send_batch(struct attempt *a, const struct turn *t, int more)
+{
+    int err = make_durable(a, a->batch->members[more]->seq);
+
+    if (err == POSTBAG_OK)
+        err = postbag__batch_send(a->batch, t);
+    if (err == POSTBAG_OK)
+        return ATTEMPT_SENT;
+    if (postbag__flow_defers(a->flow, t, err))
+        return ATTEMPT_END_STEP;
+    return err == POSTBAG_EINVAL ? restart_lane(a, POSTBAG_OK) : err;
 }
 
 static int fetch_and_send(
@@ -149,12 +162,17 @@ static int fetch_and_send(
         return ATTEMPT_END_LANE;
     err = mark(a, t->lane, e->seq,
         postbag__trial_deaths(&a->poison->crashes, t->lane, e->seq));
+    if (err == POSTBAG_OK && a->batch->members != NULL)
+        err = postbag__batch_gather(a->batch, t, e, &row);
+    if (err > 0)
+        return send_batch(a, t, err);
     if (err == POSTBAG_OK)
         err = make_durable(a, e->seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
     if (err == POSTBAG_OK) {
         e->state = ENTRY_FLYING;
+        e->batch = 0;
         return ATTEMPT_SENT;
     }
     if (postbag__flow_defers(a->flow, t, err))
@@ -171,7 +189,10 @@ int postbag__attempt_log_row(
         return ATTEMPT_SKIPPED;
     if (!postbag__held_queue_has_room(a->held, t->lane, e))
         return ATTEMPT_END_LANE;
-    result = postbag__flow_admit(a->flow, t, e->bytes, 0);
+    result = postbag__flow_admit(a->flow, t,
+        a->batch->members == NULL ? e->bytes
+                                  : postbag__batch_bytes(a->batch, t->lane, e),
+        0);
     if (result == ATTEMPT_PROCEED)
         result = postbag__cursor_reserve(a->cursor, t->lane, e->seq);
     if (result == ATTEMPT_PROCEED && e->coalesces)

@@ -8,9 +8,8 @@
 #define POSTBAG_SRC_SENDER_ATTEMPT_H
 
 #include "outbox/coalesce_store.h"
-#include "sender/expiry.h"
+#include "sender/batch.h"
 #include "sender/quarantine.h"
-#include "sender/receipts.h"
 
 struct attempt {
     struct sender_context *ctx;
@@ -22,6 +21,7 @@ struct attempt {
     const struct quarantine *quarantine;
     struct transmit *transmit;
     struct receipts *receipts;
+    struct batch *batch;
 
     struct coalesce_store coalesce;
 };

@@ -6,17 +6,20 @@
 
 #include "base/error.h"
 
-enum { LOOK_AHEAD_WINDOWS = 4, NO_LANE = -1 };
+enum { LOOK_AHEAD_WINDOWS = 4, LOOK_AHEAD_BATCHES = 8, NO_LANE = -1 };
 /* Urgent and replaced rows leave small gaps in the bulk lane all the time. */
 enum { SMALL_JUMP = 4 };
 
 int postbag__cursor_init(struct cursor *c)
 {
+    const struct postbag_config *config = c->ctx->config;
+    uint32_t size = config->window * LOOK_AHEAD_WINDOWS;
     int err = POSTBAG_OK;
 
+    if (config->batch_max > 1)
+        size += config->batch_max * LOOK_AHEAD_BATCHES;
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        err = postbag__lane_init(
-            &c->lanes[i], c->ctx->config->window * LOOK_AHEAD_WINDOWS);
+        err = postbag__lane_init(&c->lanes[i], size);
     return err;
 }
 
@@ -331,6 +334,13 @@ static int add_scanned(struct cursor *c, struct lane *l,
     return is_held < 0 ? is_held : POSTBAG_OK;
 }
 
+/* Rows that entered the look-ahead a few at a time would make small batches. */
+static int awaits_room(const struct cursor *c, struct lane *l)
+{
+    return c->ctx->config->batch_max > 1 && l->count > l->size / 2 &&
+           postbag__lane_at(l, 0)->state == ENTRY_FLYING;
+}
+
 int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
 {
     struct outbox_store *outbox = &c->ctx->outbox;
@@ -341,7 +351,7 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct scanned row;
     int err;
 
-    if (l->scanned >= c->newest || limit == 0)
+    if (l->scanned >= c->newest || limit == 0 || awaits_room(c, l))
         return POSTBAG_OK;
     postbag__outbox_scan(outbox, lane, l->scanned, limit);
     while ((err = postbag__outbox_scan_next(outbox, lane, &row)) == 1) {

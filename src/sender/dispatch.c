@@ -143,7 +143,7 @@ static int try_log(struct dispatch *d, const struct turn *t, struct pass *p)
     if (result == ATTEMPT_SKIPPED)
         add_to(p->stays, key);
     if (result == ATTEMPT_SENT && d->ctx->is_pipelined)
-        remove_from(p->met, key); /* the attempt checks its followers */
+        remove_from(p->met, key);    /* the attempt checks its followers */
     if (result == ATTEMPT_SETTLED) { /* the next row of its key may go */
         remove_from(p->met, key);
         p->at -= count - l->count; /* entries that left the look-ahead */

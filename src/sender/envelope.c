@@ -659,6 +659,23 @@ int postbag__envelope_has_sequence(
         e, row, postbag__profile_rule(e->profile, row->topic), mqtt_version);
 }
 
+int postbag__envelope_has_batches(const struct envelope *e, const char *topic)
+{
+    return !postbag__profile_rule(e->profile, topic)->is_fixed_format &&
+           !postbag__filters_match(e->raw_topics, topic);
+}
+
+/* Requests, replies and forwarded messages have peers that expect them bare. */
+int postbag__envelope_may_batch(const struct envelope *e, const struct row *row)
+{
+    if (row->headers != NULL &&
+        (headers_start(row, forwarded) ||
+            strstr(row->headers, "response_topic") != NULL ||
+            strstr(row->headers, "correlation_data") != NULL))
+        return 0;
+    return postbag__envelope_has_batches(e, row->topic);
+}
+
 static int build(struct envelope *e, const struct row *row,
     unsigned mqtt_version, const struct moment *now, struct postbag_frame *out)
 {

@@ -59,6 +59,11 @@ POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
 int postbag__envelope_has_sequence(
     const struct envelope *e, const struct row *row, unsigned mqtt_version);
 
+/* May this topic carry batches, and this row be part of one? */
+int postbag__envelope_has_batches(const struct envelope *e, const char *topic);
+int postbag__envelope_may_batch(
+    const struct envelope *e, const struct row *row);
+
 /* Bytes that the frame takes on the wire, at most. */
 size_t postbag__frame_size(const struct postbag_frame *f);
 

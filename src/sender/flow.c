@@ -103,6 +103,12 @@ static int fits(
     return f->window.used == 0 || bytes <= limit;
 }
 
+int postbag__flow_has_bytes(
+    const struct flow *f, const struct turn *t, uint32_t bytes)
+{
+    return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
+}
+
 /* A throttled message does not count as blocking others. */
 static void note_no_room(struct flow *f)
 {
@@ -164,6 +170,8 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     slot->needs_receipt = message->needs_receipt;
     slot->bytes = message->bytes;
     slot->packet = message->packet;
+    slot->more = message->more;
+    f->window.more += slot->more;
     f->window.bytes += slot->bytes;
     f->window.packets += slot->packet;
     return POSTBAG_OK;
@@ -182,7 +190,7 @@ void postbag__flow_sent(
     f->is_alone = is_alone;
     if (!is_paced(f, t))
         return;
-    postbag__bucket_take(&f->pace_rows, 1, t->now_us);
+    postbag__bucket_take(&f->pace_rows, 1u + slot->more, t->now_us);
     postbag__bucket_take(&f->pace_bytes, slot->packet, t->now_us);
 }
 

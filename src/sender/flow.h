@@ -71,6 +71,9 @@ void postbag__flow_note_more(struct flow *f);
 /* Check pacing and room for a row of this size.  Returns an attempt_result. */
 int postbag__flow_admit(
     struct flow *f, const struct turn *t, uint32_t bytes, int is_alone);
+/* Is there room for so many more bytes of rows? */
+int postbag__flow_has_bytes(
+    const struct flow *f, const struct turn *t, uint32_t bytes);
 /* Take a slot like *message.  EFULL, EAGAIN: no room. */
 POSTBAG_CHECK int postbag__flow_take(struct flow *f, const struct turn *t,
     const struct slot *message, uint32_t *token_out);

@@ -15,7 +15,8 @@ uint32_t postbag__key_topic(const struct entry *e)
     return e->coalesces || e->turned_down != 0 ? TOPIC_ALONE : e->topic;
 }
 
-int postbag__key_may_follow(struct lane *l, const struct entry *e)
+int postbag__key_may_follow(
+    struct lane *l, const struct entry *e, int is_pipelined)
 {
     uint32_t topic = postbag__key_topic(e);
 
@@ -25,9 +26,11 @@ int postbag__key_may_follow(struct lane *l, const struct entry *e)
 
         if (older == e)
             break;
-        if (older->key != e->key || older->state == ENTRY_SETTLED)
+        if (older->key != e->key || older->state == ENTRY_SETTLED ||
+            older->batch == ENTRY_NEXT_BATCH)
             continue;
-        if (older->state != ENTRY_FLYING || theirs == TOPIC_ALONE ||
+        if (!is_pipelined || older->state != ENTRY_FLYING ||
+            theirs == TOPIC_ALONE ||
             (topic != TOPIC_UNKNOWN && topic != theirs))
             return 0;
     }

@@ -19,8 +19,9 @@ enum { TOPIC_UNKNOWN, TOPIC_ALONE };
 void postbag__key_note_topic(struct entry *e, const struct row *row);
 /* The hash, TOPIC_UNKNOWN, or TOPIC_ALONE if the row goes one at a time. */
 uint32_t postbag__key_topic(const struct entry *e);
-/* May the row be sent beside the older unsettled rows of its key?  If its topic
- * is unknown, ask again after the fetch. */
-int postbag__key_may_follow(struct lane *l, const struct entry *e);
+/* May the row be sent beside the older unsettled rows of its key, or in the next
+ * batch with them?  If its topic is unknown, ask again after the fetch. */
+int postbag__key_may_follow(
+    struct lane *l, const struct entry *e, int is_pipelined);
 
 #endif

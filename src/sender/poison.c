@@ -7,7 +7,7 @@
 void postbag__poison_forget_crashes(struct poison *p)
 {
     memset(&p->crashes, 0, sizeof(p->crashes));
-    p->is_probing = 0;
+    p->is_probing = p->has_probed = 0;
 }
 
 int postbag__poison_load(
@@ -22,7 +22,7 @@ int postbag__poison_load(
     if (err != POSTBAG_OK)
         return err;
     postbag__trial_begin(&p->crashes, p->ctx->config->window);
-    p->is_probing = postbag__trial_isolates(&p->crashes);
+    p->is_probing = p->has_probed = postbag__trial_isolates(&p->crashes);
     if (p->is_probing)
         postbag__log(p->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the relay crashed twice with the same messages in flight; sending"
@@ -34,6 +34,13 @@ int postbag__poison_isolates(const struct poison *p)
 {
     return postbag__suspicion_isolates(&p->disconnects) ||
            postbag__trial_isolates(&p->crashes);
+}
+
+/* Batches hold more rows than the window that is probed after two crashes. */
+int postbag__poison_allows_batch(const struct poison *p, int lane, int64_t seq)
+{
+    return !postbag__poison_isolates(p) &&
+           !(p->has_probed && seq <= p->crashes.marks[lane].upto);
 }
 
 /* A crash counts against a suspect only if the broker has accepted others. */
@@ -54,6 +61,7 @@ void postbag__poison_note_result(
 {
     if (err != POSTBAG_OK && err != POSTBAG_EREFUSED) {
         postbag__suspicion_lost(&p->disconnects, slot->seq, slot->nth);
+        p->lost_batch |= slot->more != 0;
         return;
     }
     postbag__trial_answered(

@@ -18,6 +18,8 @@ struct poison {
     struct suspicion disconnects;
     struct trial crashes;
     int is_probing; /* after crashes: one message at a time, each save synced */
+    int has_probed; /* since the load */
+    int lost_batch; /* on this connection: no single message is to blame */
 };
 
 /* Read the crash marks if the last relay did not stop cleanly. */
@@ -26,6 +28,8 @@ POSTBAG_CHECK int postbag__poison_load(
 void postbag__poison_forget_crashes(struct poison *p);
 /* Must messages be sent one at a time? */
 int postbag__poison_isolates(const struct poison *p);
+/* May a batch start with this row of the log? */
+int postbag__poison_allows_batch(const struct poison *p, int lane, int64_t seq);
 /* This row is sent next.  which: its lane, or TRIAL_HELD.  Returns 1 if a crash
  * mark must be committed first. */
 int postbag__poison_mark(

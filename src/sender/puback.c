@@ -151,7 +151,56 @@ static int apply_to_held(
     return settle_held(p, seq, result);
 }
 
-/* ---- either ---- */
+/* ---- a batch ---- */
+
+/* The slot that the row would have had alone. */
+static struct slot slot_of(const struct slot *batch, const struct entry *e)
+{
+    struct slot slot = *batch;
+
+    slot.seq = e->seq;
+    slot.bytes = e->bytes;
+    return slot;
+}
+
+static void log_batch(const struct puback *p, const struct slot *slot,
+    const struct settled *result, int64_t now_us)
+{
+    uint32_t at = 0;
+    const struct entry *e;
+
+    while ((e = postbag__batch_next(p->batch, slot, &at)) != NULL) {
+        const struct slot row = slot_of(slot, e);
+
+        postbag__delivery_log_attempt(p->log, &row, result, now_us);
+    }
+}
+
+/* The rows of a batch that has failed are no longer in flight. */
+static int apply_to_batch(const struct puback *p, const struct slot *slot,
+    const struct settled *result)
+{
+    const struct lane *l = &p->cursor->lanes[slot->lane];
+    int err = POSTBAG_OK;
+    uint32_t at = 0;
+    const struct entry *e;
+
+    while (err == POSTBAG_OK &&
+           (e = postbag__batch_next(p->batch, slot, &at)) != NULL) {
+        const struct slot row = slot_of(slot, e);
+        uint32_t count = l->count;
+
+        if (row.needs_receipt)
+            err = postbag__receipts_reserve(p->receipts);
+        if (err == POSTBAG_OK)
+            err = apply_to_log(p, &row, result);
+        if (l->count != count) /* it has left the look-ahead */
+            at = 0;
+    }
+    return err;
+}
+
+/* ---- any result ---- */
 
 /* The effects on metrics, poison detection and flow control.  They happen once,
  * however often the write has to be retried. */
@@ -159,7 +208,12 @@ static void note_result(const struct puback *p, struct slot *slot,
     const struct settled *result, int64_t now_us)
 {
     slot->is_answered = 1;
-    postbag__delivery_log_attempt(p->log, slot, result, now_us);
+    if (slot->more == 0)
+        postbag__delivery_log_attempt(p->log, slot, result, now_us);
+    else
+        log_batch(p, slot, result, now_us);
+    if (p->batch->members != NULL)
+        postbag__batch_note_result(p->batch, slot, result->err);
     if (!slot->is_resend) /* max_attempts bounds those */
         postbag__poison_note_result(
             p->poison, slot, result->err, is_judged(result));
@@ -199,7 +253,8 @@ int postbag__puback_apply(
         return POSTBAG_OK;
     if (!slot->is_answered)
         note_result(p, slot, result, now_us);
-    err = apply(p, slot, result);
+    err = slot->more == 0 ? apply(p, slot, result)
+                          : apply_to_batch(p, slot, result);
     if (!postbag__puback_is_retryable(err))
         postbag__flow_release(p->flow, result->token);
     if (err != POSTBAG_OK && err != POSTBAG_EBUSY)

@@ -7,7 +7,7 @@
 #ifndef POSTBAG_SRC_SENDER_PUBACK_H
 #define POSTBAG_SRC_SENDER_PUBACK_H
 
-#include "sender/receipts.h"
+#include "sender/batch.h"
 
 struct puback {
     struct sender_context *ctx;
@@ -17,6 +17,7 @@ struct puback {
     struct cursor *cursor;
     struct held_queue *held;
     struct receipts *receipts;
+    struct batch *batch;
 };
 
 /* After a retryable error the row is still in flight: call again with the same

@@ -52,16 +52,16 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     for (uint32_t i = 0; i < w->size; i++)
         if (w->slots[i].used && w->slots[i].lane == lane &&
             w->slots[i].needs_receipt && !w->slots[i].is_resend)
-            weight += weight_of(r, w->slots[i].bytes);
+            weight += weight_of(r, w->slots[i].bytes) + w->slots[i].more;
     return weight;
 }
 
 /* A few rows that the consumer never gets must not stop the lane, so those that
  * rest count only against the option. */
-static int has_room(const struct receipts *r, int lane)
+static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
-    uint32_t used = sums->all + first_sends_in_flight(r, lane);
+    uint32_t used = sums->all + first_sends_in_flight(r, lane) + unsent;
 
     return !has_unread(r, lane) && used - sums->resting < r->window &&
            used < r->ctx->config->receipt_window;
@@ -71,7 +71,14 @@ int postbag__receipts_admit(
     const struct receipts *r, int lane, const struct row *row)
 {
     return !postbag__transmit_needs_receipt(r->question.transmit, row) ||
-           has_room(r, lane);
+           has_room(r, lane, 0);
+}
+
+int postbag__receipts_admit_batch(
+    const struct receipts *r, int lane, const struct slot *batch)
+{
+    return !batch->needs_receipt ||
+           has_room(r, lane, weight_of(r, batch->bytes) + batch->more);
 }
 
 /* ---- loading ---- */
@@ -442,7 +449,7 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         err = ask(r, now_us);
     report_silence(r, now_us);
     for (int i = 0; i < POSTBAG__LANES; i++)
-        r->cursor->is_stalled[i] = r->question.copies > 1 && !has_room(r, i);
+        r->cursor->is_stalled[i] = r->question.copies > 1 && !has_room(r, i, 0);
     return err;
 }
 

@@ -53,6 +53,9 @@ int64_t postbag__receipts_deadline(const struct receipts *r);
 /* Does the window allow this row's first send? */
 int postbag__receipts_admit(
     const struct receipts *r, int lane, const struct row *row);
+/* Does it allow one more row in this batch, which is not in flight yet? */
+int postbag__receipts_admit_batch(
+    const struct receipts *r, int lane, const struct slot *batch);
 /* Call before a PUBACK is recorded, so that _delivered cannot fail. */
 POSTBAG_CHECK int postbag__receipts_reserve(struct receipts *r);
 void postbag__receipts_delivered(struct receipts *r, const struct slot *slot);

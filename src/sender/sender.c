@@ -28,6 +28,27 @@ static int configure_receipts(struct sender *s, struct postbag_fault *why)
     return POSTBAG_OK;
 }
 
+static int configure_batches(struct sender *s, struct postbag_fault *why)
+{
+    const struct postbag_config *config = s->ctx.config;
+    int deflates = strcmp(config->compress, "deflate") == 0;
+
+    if (!deflates && strcmp(config->compress, "none") != 0)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option compress is %s; it must be none or deflate",
+            config->compress);
+    if (deflates && config->batch_max == 1)
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "option compress needs batch_max above 1");
+    if (config->batch_max > 1 && s->transmit.kind == ENVELOPE_MINIMAL)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option batch_max needs envelope cloudevents or raw");
+    s->transmit.pack = (struct pack){.ctx = &s->ctx,
+        .envelope = &s->transmit.envelope,
+        .deflates = deflates};
+    return POSTBAG_OK;
+}
+
 int postbag__sender_configure(struct sender *s,
     const struct postbag_config *config, struct postbag_fault *why)
 {
@@ -42,6 +63,8 @@ int postbag__sender_configure(struct sender *s,
         return postbag__fail(why, POSTBAG_EINVAL,
             "option key_order is %s; it must be strict or pipelined",
             config->key_order);
+    if (configure_batches(s, why) != POSTBAG_OK)
+        return POSTBAG_EINVAL;
     if (config->receipt_topic[0] != '\0' &&
         configure_receipts(s, why) != POSTBAG_OK)
         return POSTBAG_EINVAL;
@@ -75,8 +98,16 @@ static void connect_parts(struct sender *s)
         .held = &s->held,
         .question = {
             .ctx = ctx, .transmit = &s->transmit, .list = &s->receipts.list}};
-    s->puback = (struct puback){
-        ctx, &s->log, &s->poison, &s->flow, &s->cursor, &s->held, &s->receipts};
+    s->batch = (struct batch){.ctx = ctx,
+        .poison = &s->poison,
+        .flow = &s->flow,
+        .cursor = &s->cursor,
+        .held = &s->held,
+        .expiry = &s->expiry,
+        .transmit = &s->transmit,
+        .receipts = &s->receipts};
+    s->puback = (struct puback){ctx, &s->log, &s->poison, &s->flow, &s->cursor,
+        &s->held, &s->receipts, &s->batch};
     s->quarantine =
         (struct quarantine){ctx, &s->poison, &s->flow, &s->cursor, &s->held};
     s->attempt = (struct attempt){.ctx = ctx,
@@ -87,7 +118,8 @@ static void connect_parts(struct sender *s)
         .expiry = &s->expiry,
         .quarantine = &s->quarantine,
         .transmit = &s->transmit,
-        .receipts = &s->receipts};
+        .receipts = &s->receipts,
+        .batch = &s->batch};
     s->dispatch = (struct dispatch){.ctx = ctx,
         .pauses = &s->pauses,
         .flow = &s->flow,
@@ -148,7 +180,7 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
         err = postbag__cursor_init(&s->cursor);
     if (err != POSTBAG_OK)
         return postbag__fail(&ctx->db->fault, err, "no memory for the window");
-    return POSTBAG_OK;
+    return postbag__batch_open(&s->batch);
 }
 
 void postbag__sender_close(struct sender *s)
@@ -158,6 +190,8 @@ void postbag__sender_close(struct sender *s)
     postbag__receipts_abandon(&s->receipts);
     postbag__window_free(&s->flow.window);
     postbag__arena_free(&s->ctx.arena);
+    postbag__batch_close(&s->batch);
+    postbag__pack_close(&s->transmit.pack);
     postbag__envelope_close(&s->transmit.envelope);
     postbag__trial_store_close(&s->poison.store);
     postbag__coalesce_close(&s->attempt.coalesce);
@@ -236,6 +270,7 @@ void postbag__sender_invalidate(struct sender *s)
 void postbag__sender_link_up(struct sender *s, int64_t now_us)
 {
     postbag__cursor_set_offline(&s->cursor, 0);
+    s->poison.lost_batch = 0;
     postbag__suspicion_link_up(&s->poison.disconnects);
     postbag__flow_link_up(&s->flow, now_us);
     postbag__question_link_up(&s->receipts.question);
@@ -266,8 +301,8 @@ const char *postbag__sender_gives_up(struct sender *s, int64_t now_us)
 
 int postbag__sender_judge(struct sender *s, enum suspicion_end end)
 {
-    if (s->receipts.question.was_cut)
-        end = SUSPICION_NO_ROWS; /* the question may be the cause */
+    if (s->receipts.question.was_cut || s->poison.lost_batch)
+        end = SUSPICION_NO_ROWS; /* the question or a batch may be the cause */
     return postbag__quarantine_disconnect(&s->quarantine, end);
 }
 
@@ -349,7 +384,8 @@ int64_t postbag__sender_log_deadline(const struct sender *s)
 
 struct sender_status postbag__sender_status(const struct sender *s)
 {
-    return (struct sender_status){.in_flight = s->flow.window.used,
+    return (struct sender_status){
+        .in_flight = s->flow.window.used + s->flow.window.more,
         .delivered = s->flow.delivered,
         .sends = s->flow.window.sends,
         .questions = s->receipts.question.copies,
@@ -377,7 +413,7 @@ int postbag__sender_keeps_up(const struct sender *s)
     for (int i = 0; i < POSTBAG__LANES; i++)
         unsettled += s->cursor.lanes[i].count;
     return s->ctx.link->state == LINK_UP && !s->flow.has_more &&
-           unsettled <= s->flow.window.used;
+           unsettled <= s->flow.window.used + s->flow.window.more;
 }
 
 void postbag__sender_allow_bulk(

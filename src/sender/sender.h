@@ -33,6 +33,7 @@ struct sender {
     struct expiry expiry;
     struct transmit transmit;
     struct receipts receipts;
+    struct batch batch;
     struct puback puback;
     struct quarantine quarantine;
     struct attempt attempt;

@@ -48,43 +48,61 @@ int postbag__transmit_needs_receipt(
                &x->envelope, row, x->ctx->link->info.mqtt_version);
 }
 
-int postbag__transmit_row(struct transmit *x, const struct turn *t,
-    const struct row *row, int is_held, int is_alone)
+struct slot postbag__transmit_slot(
+    const struct transmit *x, const struct row *row, const struct moment *now)
+{
+    return (struct slot){.seq = row->seq,
+        .waited_ms = postbag__row_waited_ms(row, now),
+        .bytes = postbag__row_bytes(row),
+        .needs_receipt = (uint8_t)postbag__transmit_needs_receipt(x, row)};
+}
+
+int postbag__transmit_frame(struct transmit *x, const struct turn *t,
+    const struct postbag_frame *frame, struct slot *message, int is_alone,
+    uint32_t *token_out)
 {
     struct sender_context *ctx = x->ctx;
-    struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
-    struct slot message = {.seq = row->seq,
-        .waited_ms = postbag__row_waited_ms(row, &now),
-        .bytes = postbag__row_bytes(row),
-        .is_held = (uint8_t)is_held,
-        .is_resend = row->is_replay && !is_held,
-        .needs_receipt = (uint8_t)postbag__transmit_needs_receipt(x, row)};
-    struct postbag_frame frame;
-    uint32_t token;
-    int err = postbag__envelope_build(
-        &x->envelope, row, ctx->link->info.mqtt_version, &now, &frame);
+    int err;
 
-    if (err != POSTBAG_OK)
-        return err;
-    message.packet = (uint32_t)postbag__frame_size(&frame);
-    err = check_frame(ctx, &frame, message.packet);
+    message->packet = (uint32_t)postbag__frame_size(frame);
+    err = check_frame(ctx, frame, message->packet);
     if (err != POSTBAG_OK)
         return err;
     if (postbag__in_transaction(ctx->db))
         return postbag__fail(&ctx->db->fault, POSTBAG_ESTATE,
             "a transaction is open before a send");
-    err = postbag__flow_take(x->flow, t, &message, &token);
+    err = postbag__flow_take(x->flow, t, message, token_out);
     if (err != POSTBAG_OK)
         return err;
-    err = publish(ctx, &frame, token);
+    err = publish(ctx, frame, *token_out);
     ctx->link->was_used = 1;
     if (err != POSTBAG_OK) {
-        postbag__flow_release(x->flow, token);
+        postbag__flow_release(x->flow, *token_out);
         return err;
     }
-    postbag__flow_sent(x->flow, t, &message, is_alone);
-    ctx->shared->meter.sent++;
+    postbag__flow_sent(x->flow, t, message, is_alone);
+    ctx->shared->meter.sent += 1u + message->more;
     return POSTBAG_OK;
+}
+
+int postbag__transmit_row(struct transmit *x, const struct turn *t,
+    const struct row *row, int is_held, int is_alone)
+{
+    struct sender_context *ctx = x->ctx;
+    struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
+    struct slot message = postbag__transmit_slot(x, row, &now);
+    struct postbag_frame frame;
+    uint32_t token;
+    int err = postbag__envelope_build(
+        &x->envelope, row, ctx->link->info.mqtt_version, &now, &frame);
+
+    if (err == POSTBAG_OK && ctx->config->batch_max > 1)
+        err = postbag__pack_escape(&x->pack, row, &frame);
+    if (err != POSTBAG_OK)
+        return err;
+    message.is_held = (uint8_t)is_held;
+    message.is_resend = row->is_replay && !is_held;
+    return postbag__transmit_frame(x, t, &frame, &message, is_alone, &token);
 }
 
 int postbag__transmit_aside(

@@ -3,8 +3,8 @@
 #ifndef POSTBAG_SRC_SENDER_TRANSMIT_H
 #define POSTBAG_SRC_SENDER_TRANSMIT_H
 
-#include "sender/envelope.h"
 #include "sender/flow.h"
+#include "sender/pack.h"
 
 struct transmit {
     struct sender_context *ctx;
@@ -12,6 +12,7 @@ struct transmit {
 
     enum envelope_kind kind;
     struct envelope envelope;
+    struct pack pack;
 };
 
 /* Will the consumer be asked about this row? */
@@ -21,7 +22,13 @@ int postbag__transmit_needs_receipt(
  * db->fault says why. */
 POSTBAG_CHECK int postbag__transmit_row(struct transmit *x,
     const struct turn *t, const struct row *row, int is_held, int is_alone);
-/* Likewise for a frame that is not a row. */
+/* Its two halves, for a batch: describe the row to the window, and send. */
+struct slot postbag__transmit_slot(
+    const struct transmit *x, const struct row *row, const struct moment *now);
+POSTBAG_CHECK int postbag__transmit_frame(struct transmit *x,
+    const struct turn *t, const struct postbag_frame *frame,
+    struct slot *message, int is_alone, uint32_t *token_out);
+/* Send a frame that is not a row. */
 POSTBAG_CHECK int postbag__transmit_aside(
     struct transmit *x, const struct postbag_frame *frame);
 

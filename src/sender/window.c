@@ -26,6 +26,7 @@ void postbag__window_restart(struct window *w, uint32_t generation)
 {
     memset(w->slots, 0, sizeof(*w->slots) * w->size);
     w->used = 0;
+    w->more = 0;
     w->bytes = 0;
     w->packets = 0;
     w->sends = 0;
@@ -64,6 +65,7 @@ void postbag__window_give_back(struct window *w, struct slot *slot)
 {
     slot->used = 0;
     w->used--;
+    w->more -= slot->more;
     w->bytes -= slot->bytes;
     w->packets -= slot->packet;
 }

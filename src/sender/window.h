@@ -22,6 +22,7 @@ struct slot {
     uint32_t bytes;    /* of the row */
     uint32_t packet;   /* bytes of the whole PUBLISH */
     uint32_t generation;
+    uint16_t more; /* of a batch: its rows after the first, which is seq */
     uint8_t used;
     uint8_t lane;
     uint8_t is_held;   /* a row of outbox_held, not of the log */
@@ -34,6 +35,7 @@ struct window {
     struct slot *slots;
     uint32_t size; /* slots there are */
     uint32_t used;
+    uint32_t more;       /* sum of the used slots' */
     uint64_t bytes;      /* in flight: of the rows */
     uint64_t packets;    /* bytes in flight: of the whole PUBLISHes */
     uint64_t sends;      /* slots taken on this connection */

@@ -181,6 +181,7 @@ static void record(
     if (len > 0)
         memcpy(s->payload, f->payload, len);
     read_properties(s, f);
+    s->frame = f;
     if (t->on_send != NULL)
         t->on_send(t->on_send_ctx, s);
     t->count++;

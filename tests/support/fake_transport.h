@@ -30,6 +30,7 @@ struct fake_sent {
     long long seq; /* from sequence; 0 without */
     uint32_t expiry_s;
     uint64_t print; /* differs where two frames do, but for expiry_s */
+    const struct postbag_frame *frame; /* only during on_send */
 };
 
 struct fake_transport {

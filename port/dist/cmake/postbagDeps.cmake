@@ -41,6 +41,10 @@ macro(postbag_find_uuid)
   postbag_import(postbag::uuid uuid/uuid.h uuid)
 endmacro()
 
+macro(postbag_find_zlib)
+  postbag_import(postbag::zlib zlib.h z)
+endmacro()
+
 # Debian's CMake package of Paho misreports its version, so the header and the
 # library are looked up by name.
 macro(postbag_find_paho with_tls)

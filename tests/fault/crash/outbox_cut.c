@@ -32,18 +32,35 @@ static void name_file(struct world *w, const struct memdisk *disk)
     (void)snprintf(w->t.path, sizeof(w->t.path), "%s", power_cut_file(disk));
 }
 
-static void note_sent(void *ctx, const struct fake_sent *s)
+static void note_message(struct outbox_cut *b, const char *data, const char *id)
 {
-    struct outbox_cut *b = ctx;
-    struct cut_told *told = &b->told[(int)strtol(s->payload, NULL, 10)];
+    struct cut_told *told = &b->told[(int)strtol(data, NULL, 10)];
 
     if (!told->is_sent)
         told->rank = ++b->ranks;
     told->is_sent = 1;
+    told->packet = b->relay.out->count + 1;
     b->cut->promises++;
     if (told->id[0] != '\0')
-        assert_string_equal(told->id, s->id);
-    (void)snprintf(told->id, sizeof(told->id), "%s", s->id);
+        assert_memory_equal(told->id, id, 36);
+    (void)snprintf(told->id, sizeof(told->id), "%.36s", id);
+}
+
+static int is_batch(const struct fake_sent *s)
+{
+    return s->payload[0] == '[';
+}
+
+static void note_sent(void *ctx, const struct fake_sent *s)
+{
+    static const char id[] = "\"id\":\"";
+    static const char data[] = "\"data\":\"";
+    const char *at = s->frame->payload;
+
+    if (!is_batch(s))
+        note_message(ctx, s->payload, s->id);
+    while (is_batch(s) && (at = strstr(at + 1, id)) != NULL)
+        note_message(ctx, strstr(at, data) + strlen(data), at + strlen(id));
 }
 
 static void listen(struct outbox_cut *b)
@@ -145,9 +162,9 @@ void outbox_cut_answer(struct outbox_cut *b, size_t i, int reason)
     struct cut_told *told = &b->told[(int)strtol(s->payload, NULL, 10)];
 
     assert_true(i < b->relay.out->count);
-    if (reason == 0)
-        told->is_acknowledged = 1;
-    else
+    for (int number = 1; number <= b->count && reason == 0; number++)
+        b->told[number].is_acknowledged |= b->told[number].packet == i + 1;
+    if (reason != 0 && !is_batch(s))
         told->is_refused = 1;
     fake_settle(b->relay.out, i, reason);
     relay_run_ms(&b->relay, 1);

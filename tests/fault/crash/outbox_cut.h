@@ -27,6 +27,7 @@ struct cut_told {
     int is_in_hand; /* an operator's, whose order may be on disk already */
     int key;        /* 0: none */
     int rank;       /* of its first send: the how many-th */
+    size_t packet;  /* the index of its last send, plus 1 */
     char id[40];
 };
 

@@ -12,12 +12,12 @@ add_library(postbag_sim STATIC
 target_include_directories(postbag_sim PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests/support)
 target_link_libraries(postbag_sim PRIVATE postbag postbag_build)
-foreach(name episodes faults controls receipts)
+foreach(name episodes faults controls receipts batches)
   postbag_add_test(sim_${name} test_${name}.c postbag_sim)
   target_compile_definitions(sim_${name} PRIVATE
     SIM_SEEDS="${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 COST 300)
 endforeach()
 
-postbag_label(prove sim_faults sim_controls sim_receipts)
+postbag_label(prove sim_faults sim_controls sim_receipts sim_batches)
 set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 3)

@@ -99,6 +99,13 @@ void book_end(struct world *w, int txn, enum outcome outcome, int is_durable)
             w->book.txns[i].is_durable = 1;
 }
 
+int book_topic(const struct world *w, const struct message *m)
+{
+    int number = (int)(m - w->book.messages);
+
+    return w->p.topics == 0 ? number : number / 3 % (int)w->p.topics;
+}
+
 int book_stands(const struct world *w, const struct message *m)
 {
     return !m->is_back && w->book.txns[m->txn].outcome == COMMITTED;

@@ -46,9 +46,10 @@ struct message {
     unsigned published, acked, refused;
     int is_hopeless; /* refused for good */
     int is_poison;
-    uint64_t print;         /* of the first packet */
-    uint64_t first_place;   /* among all first deliveries; 0: none */
-    unsigned refusals_left; /* how often the broker will refuse it */
+    uint64_t prints[2]; /* of its first packet; of it in its first batch */
+    uint64_t connection, packet; /* that carried it last */
+    uint64_t first_place;        /* among all first deliveries; 0: none */
+    unsigned refusals_left;      /* how often the broker will refuse it */
     int last_process;
     uint64_t last_disruption;
     int may_repeat; /* the last attempt ended without a PUBACK of success */
@@ -105,6 +106,8 @@ void book_take_back(struct world *w, struct message *m);
 void book_end(struct world *w, int txn, enum outcome outcome, int is_durable);
 struct message *book_find(struct world *w, const uint8_t id[16]);
 struct message *book_at(struct world *w, int64_t seq);
+/* The number in its topic. */
+int book_topic(const struct world *w, const struct message *m);
 /* Does it count: committed, and not taken back with a savepoint? */
 int book_stands(const struct world *w, const struct message *m);
 /* Might a rule or an operator have dropped it by now? */

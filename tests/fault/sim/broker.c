@@ -103,12 +103,13 @@ static void answer_subscriptions(struct world *w, struct wire *wire)
 
 /* ---- PUBACKs ---- */
 
-static void answer(struct world *w, struct wire *wire, const struct flight *f)
+static void answer(
+    struct world *w, struct wire *wire, const struct flight *f, int number)
 {
-    struct message *m = &w->book.messages[f->message];
+    struct message *m = &w->book.messages[number];
     int is_refused = f->reason >= 0x80;
 
-    say(w, "p%d m%d PUBACK 0x%02x", wire->process->index, f->message,
+    say(w, "p%d m%d PUBACK 0x%02x", wire->process->index, number,
         (unsigned)f->reason);
     if (is_refused)
         m->may_repeat = 1;
@@ -118,11 +119,10 @@ static void answer(struct world *w, struct wire *wire, const struct flight *f)
         happened(w, f->reason == 0x90 ? REFUSE_FOR_GOOD : REFUSE);
     else
         happened(w, DELIVERED);
-    m->refused += is_refused ? 1u : 0u;
+    /* a refused batch must cost none of its messages an attempt */
+    m->refused += is_refused && f->count == 1 ? 1u : 0u;
     m->acked += is_refused ? 0u : 1u;
     m->answered_to = wire->process->number;
-    wire->up->settled(wire->up->ctx, f->token,
-        is_refused ? POSTBAG_EREFUSED : POSTBAG_OK, f->reason, NULL);
 }
 
 /* The one that is due first, so that late ones are overtaken. */
@@ -146,10 +146,10 @@ static void answer_publishes(struct world *w, struct wire *wire)
         struct flight f = wire->flights[i];
 
         wire->flights[i] = wire->flights[--wire->flight_count];
-        if (f.message < 0) /* a question */
-            wire->up->settled(wire->up->ctx, f.token, POSTBAG_OK, 0, NULL);
-        else
-            answer(w, wire, &f);
+        for (int k = 0; k < f.count; k++)
+            answer(w, wire, &f, f.messages[k]);
+        wire->up->settled(wire->up->ctx, f.token,
+            f.reason >= 0x80 ? POSTBAG_EREFUSED : POSTBAG_OK, f.reason, NULL);
     }
 }
 

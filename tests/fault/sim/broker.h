@@ -17,11 +17,12 @@
 struct process;
 struct world;
 
-enum { FLIGHTS = 256, WIRES = 6 };
+enum { FLIGHTS = 256, WIRES = 6, FLIGHT_MESSAGES = 20 };
 
 struct flight {
     uint32_t token;
-    int message;
+    int count; /* 0: a question; more than 1: a batch */
+    int messages[FLIGHT_MESSAGES];
     int64_t ack_us; /* when the PUBACK comes; 0: never */
     int reason;
 };
@@ -62,6 +63,8 @@ struct broker {
     struct wire wires[WIRES];
     int64_t away_until_us, heal_us;
     uint64_t publishes, acks;
+    uint64_t connection, packet; /* of the send that is being checked */
+    int is_batch;
 };
 
 /* Taken by postbag_open. */

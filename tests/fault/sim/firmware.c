@@ -156,8 +156,7 @@ struct texts {
 
 static void spell(struct world *w, const struct message *m, struct texts *out)
 {
-    (void)snprintf(
-        out->topic, sizeof(out->topic), "up/m%d", (int)(m - w->book.messages));
+    (void)snprintf(out->topic, sizeof(out->topic), "up/m%d", book_topic(w, m));
     (void)snprintf(out->key, sizeof(out->key), "k%d", m->key);
     (void)snprintf(out->coalesce, sizeof(out->coalesce), "v%d", m->coalesce);
     memset(out->payload, 'x', sizeof(out->payload));

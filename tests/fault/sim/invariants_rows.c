@@ -15,7 +15,9 @@ static int number_of(const struct world *w, const struct message *m)
 
 void S5_same_bytes(struct world *w, const struct message *m, uint64_t print)
 {
-    if (m->published > 0 && m->print != print)
+    uint64_t before = m->prints[w->broker.is_batch];
+
+    if (before != 0 && before != print)
         broken(w, "S5_same_bytes", "m%d differs from what was sent before",
             number_of(w, m));
 }
@@ -43,6 +45,22 @@ static int lets_go(struct world *w, struct message *m)
     return 1;
 }
 
+/* In the same batch, or pipelined behind it on one connection and topic. */
+static int may_follow(
+    struct world *w, const struct message *older, const struct message *m)
+{
+    if (older->coalesce != 0 || m->coalesce != 0 ||
+        book_topic(w, older) != book_topic(w, m))
+        return 0;
+    if (older->packet == w->broker.packet)
+        return 1;
+    if (w->p.config.key_order == NULL ||
+        older->connection != w->broker.connection)
+        return 0;
+    happened(w, PIPELINED);
+    return 1;
+}
+
 void S7_key_in_order(struct world *w, const struct message *m)
 {
     struct book *b = &w->book;
@@ -51,7 +69,8 @@ void S7_key_in_order(struct world *w, const struct message *m)
         struct message *e = &b->messages[i];
 
         if (e->key == m->key && e->lane == m->lane && e->seq > 0 &&
-            e->seq < m->seq && book_stands(w, e) && !lets_go(w, e))
+            e->seq < m->seq && book_stands(w, e) && !lets_go(w, e) &&
+            !may_follow(w, e, m))
             broken(w, "S7_key_in_order", "m%d is sent before m%d of its key",
                 number_of(w, m), i);
     }

@@ -86,7 +86,10 @@
     X(REPLIED, "a handler answered") \
     X(PURGED, "settled rows were deleted") \
     X(BUSY, "a call found the database locked") \
-    X(QUIET, "all came to rest after healing")
+    X(QUIET, "all came to rest after healing") \
+    X(PIPELINED, "two messages of a key were in flight") \
+    X(BATCHED, "a batch was sent") \
+    X(BATCH_FAILED, "a batch was refused, or got no PUBACK")
 
 enum sim_mark {
 #define SIM_MARK_FAULT(name, rate, text) name,

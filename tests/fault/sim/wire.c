@@ -193,10 +193,9 @@ static void reach_broker(
     w->broker.publishes++;
     m->published++;
     happened(w, m->published == 1 ? PUBLISHED : REPEATED);
-    if (m->published == 1) {
+    if (m->published == 1)
         m->first_place = ++w->book.first_deliveries;
-        m->print = print;
-    }
+    m->prints[w->broker.is_batch] = print;
     plan_answer(wire, m, flight);
     if (m->is_poison && !w->is_healed) {
         happened(w, POISON);
@@ -252,8 +251,68 @@ static int send_question(
 {
     if (!wire->is_mute)
         backend_accept(wire->world, f, NULL);
-    wire->flights[wire->flight_count++] = (struct flight){
-        .token = token, .message = -1, .ack_us = soon(wire->world, 20)};
+    wire->flights[wire->flight_count++] =
+        (struct flight){.token = token, .ack_us = soon(wire->world, 20)};
+    return POSTBAG_OK;
+}
+
+/* The events of a batch, or else the frame itself.  No payload has a brace. */
+static int unpack(
+    struct wire *wire, const struct postbag_frame *f, struct postbag_frame *out)
+{
+    const char *at = f->payload;
+    const char *end;
+    int count = 0;
+
+    *out = *f;
+    if (f->payload_len == 0 || *at != '[')
+        return 1;
+    while (*at != ']' && count < FLIGHT_MESSAGES) {
+        end = strchr(at, '}') + 1;
+        out[count++] = (struct postbag_frame){.topic = f->topic,
+            .payload = at + 1,
+            .payload_len = (size_t)(end - at - 1)};
+        at = end;
+    }
+    demand(wire,
+        *at == ']' && count > 1 &&
+            count <= (int)wire->world->p.config.batch_max,
+        "a batch has too few or too many messages");
+    happened(wire->world, BATCHED);
+    return count;
+}
+
+/* A packet is refused, or not answered, if one of its messages is. */
+static int carry(
+    struct wire *wire, const struct postbag_frame *f, struct flight *flight)
+{
+    struct world *w = wire->world;
+    char text[40] = "";
+    uint64_t print = print_of(f, text);
+    struct flight alone = {0};
+    struct postbag_id id;
+    struct message *m = NULL;
+
+    if (postbag_id_parse(&id, text) == POSTBAG_OK)
+        m = book_find(w, id.b);
+    if (m == NULL) {
+        broken(w, "S1_atomicity", "a message was sent that nobody put");
+        return POSTBAG_ELINK;
+    }
+    say(w, "p%d sends m%d seq %" PRId64 "%s", wire->process->index,
+        (int)(m - w->book.messages), m->seq, wire->is_mute ? " in vain" : "");
+    check_attempt(w, wire->process, m, print);
+    if (!wire->is_mute)
+        reach_broker(wire, m, &alone, print);
+    if (flight->count == 0 || alone.ack_us == 0)
+        flight->ack_us = alone.ack_us;
+    if (flight->reason == 0)
+        flight->reason = alone.reason;
+    flight->messages[flight->count++] = (int)(m - w->book.messages);
+    m->may_repeat = 0;
+    m->last_disruption = w->disruptions;
+    m->connection = w->broker.connection;
+    m->packet = w->broker.packet;
     return POSTBAG_OK;
 }
 
@@ -262,34 +321,31 @@ static int wire_send(
 {
     struct wire *wire = self(t);
     struct world *w = wire->world;
-    char text[40] = "";
-    uint64_t print = print_of(f, text);
-    struct postbag_id id;
+    struct postbag_frame events[FLIGHT_MESSAGES];
     struct flight flight = {.token = token};
-    struct message *m = NULL;
     int err = may_send(wire);
+    int count;
 
     if (err != POSTBAG_OK)
         return err;
     if (strcmp(f->topic, BACKEND_TOPIC "/ask") == 0)
         return send_question(wire, f, token);
-    if (postbag_id_parse(&id, text) == POSTBAG_OK)
-        m = book_find(w, id.b);
-    if (m == NULL) {
-        broken(w, "S1_atomicity", "a message was sent that nobody put");
-        return POSTBAG_ELINK;
-    }
-    flight.message = (int)(m - w->book.messages);
-    say(w, "p%d sends m%d seq %" PRId64 "%s", wire->process->index,
-        flight.message, m->seq, wire->is_mute ? " in vain" : "");
+    count = unpack(wire, f, events);
     process_nest(w);
-    check_attempt(w, wire->process, m, print);
-    if (!wire->is_mute)
-        reach_broker(wire, m, &flight, print);
+    w->broker.connection =
+        (uint64_t)wire->process->number << 32 | wire->connect.generation;
+    w->broker.packet++;
+    w->broker.is_batch = count > 1;
+    for (int i = 0; i < count && err == POSTBAG_OK; i++)
+        err = carry(wire, &events[i], &flight);
+    if (err != POSTBAG_OK)
+        return err;
     if (flight.ack_us != 0 && flight.reason == 0)
-        backend_accept(w, f, m);
-    m->may_repeat = 0;
-    m->last_disruption = w->disruptions;
+        for (int i = 0; i < count; i++)
+            backend_accept(
+                w, &events[i], &w->book.messages[flight.messages[i]]);
+    else if (count > 1)
+        happened(w, BATCH_FAILED);
     line_up(wire, &flight);
     wire->flights[wire->flight_count++] = flight;
     if (strikes(w, KILL_AT_PUBLISH)) {
@@ -333,12 +389,13 @@ static int wire_withhold_puback(struct postbag_transport *t)
 
 /* ---- the end of a connection ---- */
 
-static void note_unanswered(struct message *m, int is_death)
+/* The loss of a batch is no evidence against any of its messages. */
+static void note_unanswered(struct message *m, int is_death, int is_batch)
 {
     m->may_repeat = 1;
     if (is_death)
         m->deaths++;
-    else
+    else if (!is_batch)
         m->ends++;
 }
 
@@ -347,9 +404,11 @@ static void forget_flights(struct wire *wire, int is_told)
     struct world *w = wire->world;
 
     for (int i = 0; i < wire->flight_count; i++) {
-        if (wire->flights[i].message >= 0)
-            note_unanswered(&w->book.messages[wire->flights[i].message],
-                wire->process->is_dying || !is_told);
+        const struct flight *f = &wire->flights[i];
+
+        for (int k = 0; k < f->count; k++)
+            note_unanswered(&w->book.messages[f->messages[k]],
+                wire->process->is_dying || !is_told, f->count > 1);
         if (is_told)
             wire->up->settled(
                 wire->up->ctx, wire->flights[i].token, POSTBAG_ELINK, 0, NULL);

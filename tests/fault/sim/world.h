@@ -25,6 +25,7 @@ struct params {
     unsigned steps;     /* of the chaos */
     unsigned processes; /* 1..3, each with a relay */
     unsigned keys, page_size, sector;
+    unsigned topics;                     /* 0: each message has its own */
     unsigned max_commands, command_rate; /* percent of steps */
     uint32_t leaps;                      /* one in so many pauses is long */
     int64_t most_messages;

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: MIT */
+/* See batch.h. */
+#include "sender/batch.h"
+
+#include "base/abi.h"
+#include "base/error.h"
+#include "base/mem.h"
+#include "outbox/oversize.h"
+#include "sender/key_order.h"
+
+enum {
+    SPLITS_MAX = 3, /* each leaves a quarter; after the last, rows go alone */
+    BACKOFF_MIN = 16,
+    BACKOFF_MAX = 65536
+};
+
+/* So that several batches are in flight. */
+static uint32_t full_bytes(const struct batch *b)
+{
+    return b->ctx->config->window_bytes / 4;
+}
+
+int postbag__batch_open(struct batch *b)
+{
+    struct sender_context *ctx = b->ctx;
+
+    if (ctx->config->batch_max == 1)
+        return POSTBAG_OK;
+    if (b->transmit->pack.deflates && !POSTBAG__PORT_HAS(ctx->port, deflate))
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "option compress is deflate, but this build has no zlib"
+            " (POSTBAG_WITH_ZLIB)");
+    if (!postbag__profile_takes_batches(ctx->profile))
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "option batch_max: profile %s takes no batches",
+            ctx->profile->name);
+    b->max_bytes = full_bytes(b);
+    b->backoff = BACKOFF_MIN;
+    b->members =
+        postbag__alloc(sizeof(struct entry *) * ctx->config->batch_max);
+    if (b->members == NULL)
+        return postbag__fail(
+            &ctx->db->fault, POSTBAG_ENOMEM, "no memory for a batch");
+    return POSTBAG_OK;
+}
+
+void postbag__batch_close(struct batch *b)
+{
+    postbag__free(b->members);
+    postbag__arena_free(&b->arena);
+}
+
+/* ---- gathering ---- */
+
+static uint32_t max_rows(const struct batch *b, unsigned splits)
+{
+    return splits == SPLITS_MAX ? 1 : b->ctx->config->batch_max >> 2 * splits;
+}
+
+/* If bulk took each byte as it came free, its batches would become ever
+ * smaller.  Urgent rows do not wait. */
+uint32_t postbag__batch_bytes(
+    const struct batch *b, int lane, const struct entry *e)
+{
+    int64_t rows = b->cursor->lanes[lane].scanned - e->seq + 1;
+    int64_t bytes;
+
+    if (rows > max_rows(b, e->splits))
+        rows = max_rows(b, e->splits);
+    bytes = rows * e->bytes < b->max_bytes ? rows * e->bytes : b->max_bytes;
+    return lane == 0 && bytes > e->bytes ? (uint32_t)bytes : e->bytes;
+}
+
+static int fetch(struct batch *b, struct entry *e, struct row *row)
+{
+    int err =
+        postbag__fetch_unless_oversize(&b->ctx->outbox, e->seq, &b->arena, row);
+
+    if (err == POSTBAG_OK)
+        postbag__key_note_topic(e, row);
+    return err;
+}
+
+/* A row that cannot be read is left for an attempt of its own. */
+static int may_join(struct batch *b, struct lane *l, struct entry *e)
+{
+    const struct entry *first = b->members[0];
+    struct row row;
+
+    if (e->state != ENTRY_READY || e->splits != first->splits)
+        return 0;
+    if (postbag__key_topic(e) == TOPIC_UNKNOWN &&
+        fetch(b, e, &row) != POSTBAG_OK)
+        return 0;
+    return postbag__key_topic(e) == postbag__key_topic(first) &&
+           postbag__key_may_follow(l, e, b->ctx->is_pipelined) &&
+           (e->key == 0 || b->held->stats.live == 0 ||
+               postbag__held_before(&b->ctx->held, e->seq, 1) == 0);
+}
+
+/* Returns 1, 0 if the batch ends before this row, or EFENCED. */
+static int join(struct batch *b, const struct turn *t, struct entry *e,
+    const struct moment *now)
+{
+    struct slot grown = b->message;
+    struct row row;
+    int err;
+
+    grown.bytes += e->bytes;
+    grown.more++;
+    if (grown.bytes > b->max_bytes ||
+        !postbag__flow_has_bytes(b->flow, t, grown.bytes) ||
+        !postbag__receipts_admit_batch(b->receipts, t->lane, &b->message))
+        return 0;
+    err = postbag__cursor_reserve(b->cursor, t->lane, e->seq);
+    if (err == POSTBAG_OK) /* only now can no trigger drop it */
+        err = fetch(b, e, &row);
+    if (err != POSTBAG_OK)
+        return err == POSTBAG_EFENCED ? err : 0;
+    if (postbag__expiry_left_ms(b->expiry, &row, t->now_us) == 0 ||
+        !postbag__pack_add(&b->transmit->pack, &row, now))
+        return 0;
+    b->message = grown;
+    b->members[grown.more] = e;
+    e->batch = ENTRY_NEXT_BATCH;
+    return 1;
+}
+
+int postbag__batch_gather(struct batch *b, const struct turn *t,
+    struct entry *first, const struct row *row)
+{
+    struct sender_context *ctx = b->ctx;
+    struct lane *l = &b->cursor->lanes[t->lane];
+    struct pack *pack = &b->transmit->pack;
+    struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
+    uint32_t limit = max_rows(b, first->splits);
+    int result = 1;
+
+    postbag__key_note_topic(first, row);
+    if (postbag__key_topic(first) == TOPIC_ALONE ||
+        !postbag__poison_allows_batch(b->poison, t->lane, first->seq))
+        return 0;
+    b->message = postbag__transmit_slot(b->transmit, row, &now);
+    b->members[0] = first;
+    first->batch = ENTRY_NEXT_BATCH;
+    pack->count = 0;
+    for (uint32_t k = 0;
+         k < l->count && result == 1 && b->message.more + 1u < limit; k++) {
+        struct entry *e = postbag__lane_at(l, k);
+
+        if (e->seq <= first->seq || !may_join(b, l, e))
+            continue;
+        if (pack->count == 0 && !postbag__pack_add(pack, row, &now))
+            break;
+        result = join(b, t, e, &now);
+    }
+    for (uint32_t i = 0; i <= b->message.more; i++)
+        b->members[i]->batch = 0;
+    return result < 0 ? result : b->message.more;
+}
+
+/* ---- sending ---- */
+
+static void split(const struct batch *b, struct entry *e, uint32_t others)
+{
+    while (max_rows(b, e->splits) > others)
+        e->splits = (e->splits + 1u) & SPLITS_MAX;
+}
+
+static unsigned number_of(const struct batch *b, const struct slot *slot)
+{
+    return (unsigned)(slot - b->flow->window.slots) + 1;
+}
+
+int postbag__batch_send(struct batch *b, const struct turn *t)
+{
+    struct pack *pack = &b->transmit->pack;
+    uint32_t token = 0;
+    int err = postbag__pack_finish(pack);
+
+    if (err == POSTBAG_OK)
+        err = postbag__transmit_frame(
+            b->transmit, t, &pack->frame, &b->message, 0, &token);
+    for (uint32_t i = 0; i <= b->message.more; i++) {
+        struct entry *e = b->members[i];
+
+        if (err == POSTBAG_OK) {
+            e->state = ENTRY_FLYING;
+            e->batch =
+                number_of(b, postbag__window_of(&b->flow->window, token)) &
+                ENTRY_NEXT_BATCH;
+        } else if (err == POSTBAG_EINVAL || err == POSTBAG_ENOMEM) {
+            split(b, e, b->message.more);
+        }
+    }
+    return err;
+}
+
+/* ---- results ---- */
+
+struct entry *postbag__batch_next(
+    const struct batch *b, const struct slot *slot, uint32_t *at)
+{
+    struct lane *l = &b->cursor->lanes[slot->lane];
+
+    while (*at < l->count) {
+        struct entry *e = postbag__lane_at(l, (*at)++);
+
+        if (e->state == ENTRY_FLYING && e->batch == number_of(b, slot))
+            return e;
+    }
+    return NULL;
+}
+
+static void note_accepted(struct batch *b, const struct slot *slot)
+{
+    if (slot->more != 0 && slot->bytes > b->accepted_bytes)
+        b->accepted_bytes = slot->bytes;
+    if (b->pubacks_left == 0 || --b->pubacks_left != 0)
+        return;
+    b->max_bytes = full_bytes(b);
+    if (b->backoff < BACKOFF_MAX)
+        b->backoff *= 2;
+}
+
+void postbag__batch_note_result(
+    struct batch *b, const struct slot *slot, int err)
+{
+    uint32_t bytes = slot->bytes / 2;
+    uint32_t at = 0;
+    struct entry *e;
+
+    if (err == POSTBAG_OK)
+        note_accepted(b, slot);
+    if (err == POSTBAG_OK || slot->more == 0)
+        return;
+    while ((e = postbag__batch_next(b, slot, &at)) != NULL) {
+        e->state = ENTRY_READY;
+        split(b, e, slot->more);
+    }
+    if (bytes < b->accepted_bytes)
+        bytes = b->accepted_bytes;
+    if (bytes < slot->bytes && bytes < b->max_bytes) {
+        b->max_bytes = bytes;
+        b->pubacks_left = b->backoff;
+    }
+}

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: MIT */
+/* See pack.h. */
+#include "sender/pack.h"
+
+#include <string.h>
+
+#include "base/error.h"
+
+enum {
+    UNPACKED_MAX = 1024 * 1024, /* what every consumer must accept */
+    MAGIC_SIZE = 3,
+    HEADER_SIZE = 4, /* of a raw batch: the magic, and whether it is deflated */
+    LENGTH_SIZE = 4
+};
+
+static const char raw_header[HEADER_SIZE] = {'\xff', 'P', 'B', 0};
+
+static int is_raw(const struct pack *p)
+{
+    return p->envelope->kind == ENVELOPE_RAW;
+}
+
+static void begin(struct pack *p, const struct postbag_frame *first)
+{
+    struct postbag_property *property = p->properties;
+
+    postbag__arena_reset(&p->body);
+    p->first_expiry_s = first->expiry_s;
+    p->content_type = first->content_type;
+    p->frame = (struct postbag_frame){.topic = first->topic,
+        .content_type = "application/cloudevents-batch+json",
+        .properties = property};
+    if (is_raw(p)) {
+        postbag__arena_append(&p->body, raw_header, HEADER_SIZE);
+        p->frame.content_type = "application/vnd.postbag.batch";
+        *property =
+            (struct postbag_property){"datacontenttype", p->content_type};
+        p->frame.property_count = p->content_type != NULL;
+    } else { /* counts for the size; _finish removes it if it is untrue */
+        *property = (struct postbag_property){"content-encoding", "deflate"};
+        p->frame.property_count = 1;
+    }
+}
+
+static void append(struct pack *p, const struct postbag_frame *f)
+{
+    size_t len = f->payload_len;
+    const uint8_t length[LENGTH_SIZE] = {(uint8_t)(len >> 24),
+        (uint8_t)(len >> 16), (uint8_t)(len >> 8), (uint8_t)len};
+
+    if (is_raw(p))
+        postbag__arena_append(&p->body, length, LENGTH_SIZE);
+    else
+        postbag__arena_append(&p->body, p->count == 0 ? "[" : ",", 1);
+    if (len != 0)
+        postbag__arena_append(&p->body, f->payload, len);
+    if (f->expiry_s > p->frame.expiry_s)
+        p->frame.expiry_s = f->expiry_s;
+    p->count++;
+}
+
+static int is_same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+/* A packet has one set of MQTT 5 properties.  It expires with its last message,
+ * and none may outlive its TTL at the broker by more than an eighth. */
+static int shares_properties(
+    const struct pack *p, const struct postbag_frame *f)
+{
+    if (p->ctx->link->info.mqtt_version < 5)
+        return 1;
+    if (f->expiry_s < p->first_expiry_s ||
+        f->expiry_s - p->first_expiry_s > p->first_expiry_s / 8)
+        return 0;
+    return !is_raw(p) || (f->property_count == 0 &&
+                             is_same_text(f->content_type, p->content_type));
+}
+
+static int is_within(size_t size, uint32_t limit)
+{
+    return limit == 0 || size <= limit;
+}
+
+/* Before compression, whose result is not known yet. */
+static int fits(const struct pack *p, const struct postbag_frame *f)
+{
+    size_t size = postbag__frame_size(&p->frame) + p->body.used + LENGTH_SIZE +
+                  f->payload_len;
+
+    return size <= UNPACKED_MAX &&
+           is_within(size, p->ctx->link->info.max_packet) &&
+           is_within(size, p->ctx->profile->max_packet);
+}
+
+int postbag__pack_add(
+    struct pack *p, const struct row *row, const struct moment *now)
+{
+    /* as for MQTT 3.1.1, an event is one JSON object */
+    unsigned version = is_raw(p) ? p->ctx->link->info.mqtt_version : 4;
+    struct postbag_frame f;
+
+    if (row->payload_len > UNPACKED_MAX ||
+        !postbag__envelope_may_batch(p->envelope, row) ||
+        postbag__envelope_build(p->envelope, row, version, now, &f) !=
+            POSTBAG_OK)
+        return 0;
+    if (p->count == 0)
+        begin(p, &f);
+    if (strcmp(f.topic, p->frame.topic) != 0 || !shares_properties(p, &f) ||
+        !fits(p, &f))
+        return 0;
+    append(p, &f);
+    return 1;
+}
+
+/* Returns 0, and changes nothing, unless the result is smaller. */
+static int deflate_body(struct pack *p)
+{
+    const struct postbag_port *port = p->ctx->port;
+    size_t header = is_raw(p) ? HEADER_SIZE : 0;
+    size_t len = p->frame.payload_len - header;
+    size_t room = len - 1;
+    char *out;
+
+    postbag__arena_reset(&p->deflated);
+    out = postbag__arena_at(
+        &p->deflated, postbag__arena_reserve(&p->deflated, header + room));
+    if (out == NULL || port->deflate(port->ctx, p->body.bytes + header, len,
+                           out + header, &room) != POSTBAG_OK)
+        return 0;
+    if (is_raw(p)) {
+        memcpy(out, raw_header, MAGIC_SIZE);
+        out[MAGIC_SIZE] = 1;
+    }
+    p->frame.payload = out;
+    p->frame.payload_len = header + room;
+    return 1;
+}
+
+int postbag__pack_finish(struct pack *p)
+{
+    if (!is_raw(p))
+        postbag__arena_append(&p->body, "]", 1);
+    if (p->body.err != POSTBAG_OK)
+        return postbag__fail(
+            &p->ctx->db->fault, POSTBAG_ENOMEM, "no memory for a batch");
+    p->frame.payload = p->body.bytes;
+    p->frame.payload_len = p->body.used - 1; /* less the arena's NUL */
+    if (!(p->deflates && deflate_body(p)) && !is_raw(p))
+        p->frame.property_count = 0;
+    return POSTBAG_OK;
+}
+
+int postbag__pack_escape(
+    struct pack *p, const struct row *row, struct postbag_frame *frame)
+{
+    int err;
+
+    if (!is_raw(p) || frame->payload_len < MAGIC_SIZE ||
+        memcmp(frame->payload, raw_header, MAGIC_SIZE) != 0 ||
+        p->ctx->link->info.mqtt_version >= 5 ||
+        !postbag__envelope_has_batches(p->envelope, row->topic))
+        return POSTBAG_OK;
+    p->count = 0;
+    begin(p, frame);
+    append(p, frame);
+    err = postbag__pack_finish(p);
+    frame->payload = p->frame.payload;
+    frame->payload_len = p->frame.payload_len;
+    return err;
+}
+
+void postbag__pack_close(struct pack *p)
+{
+    postbag__arena_free(&p->body);
+    postbag__arena_free(&p->deflated);
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+/* Episodes with pipelined keys and with batches. */
+#include "unit.h"
+
+#include "trials.h"
+
+/* Backlogs of few topics and keys, so that messages travel together. */
+static void tune_backlogs(struct params *p, struct luck *l)
+{
+    p->topics = 1 + luck_below(l, 3);
+    p->batch = 40;
+    p->most_messages = 300;
+}
+
+static void tune_pipelined(struct params *p, struct luck *l)
+{
+    tune_backlogs(p, l);
+    p->keys = 1 + luck_below(l, 3);
+    p->config.key_order = "pipelined";
+}
+
+static void tune_batches(struct params *p, struct luck *l)
+{
+    tune_backlogs(p, l);
+    p->config.batch_max = 2 + luck_below(l, FLIGHT_MESSAGES - 1);
+    if (luck_hits(l, 500))
+        p->config.key_order = "pipelined";
+}
+
+static void tune_receipts(struct params *p, struct luck *l)
+{
+    tune_batches(p, l);
+    p->loses = 100;
+    p->steps *= 3;
+    p->config.receipt_topic = BACKEND_TOPIC;
+    p->config.receipt_s = 1 + luck_below(l, 5);
+    p->config.receipt_window = luck_hits(l, 500) ? 30 : 500;
+}
+
+static void run(const char *test, episode_tune tune, enum sim_mark mark)
+{
+    struct tally tally = trials_run(&(struct trials){.test = test,
+        .tune = tune,
+        .first_seed = 400000,
+        .episodes = 12,
+        .marks = {mark, MARKS}});
+
+    assert_true(tally.count[mark] > 0);
+}
+
+static void test_pipelined_keys_keep_their_order(void **state)
+{
+    (void)state;
+    run(__func__, tune_pipelined, PIPELINED);
+}
+
+static void test_batches_keep_every_guarantee(void **state)
+{
+    (void)state;
+    run(__func__, tune_batches, BATCH_FAILED);
+}
+
+static void test_receipts_recover_lost_batches(void **state)
+{
+    (void)state;
+    run(__func__, tune_receipts, BATCHED);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_pipelined_keys_keep_their_order),
+        cmocka_unit_test(test_batches_keep_every_guarantee),
+        cmocka_unit_test(test_receipts_recover_lost_batches),
+    };
+
+    trials_filter(argc, argv);
+    episode_install();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
