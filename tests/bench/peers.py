@@ -9,7 +9,10 @@ import contextlib
 import functools
 import os
 import shutil
+import types
 
+import links
+import rig
 from lab import BUILD, Broker, Table
 from targets import ROOT, run
 
@@ -93,6 +96,21 @@ def device_bytes(lab, peer):
     return figures.device_bytes / figures.acks or None
 
 
+def slow_link(lab, peer):
+    """Messages a second and wire bytes each, counted on the link.  The peer
+    takes the link for the broker."""
+    link = links.Link(lab.broker.port, links.ROUND_TRIP_MS)
+    far = types.SimpleNamespace(folder=lab.folder, broker=link)
+    with contextlib.closing(link), lab.empty() as folder, \
+            peer(far, folder) as words:
+        count = 4 if words["system"] == "habit" else 252
+        if words["system"] != "child":
+            words.setdefault("uri", link.uri())
+        lab.work(folder, commits=count, acks=count, **words)
+        rig.wait_for(lambda: link.pubacks >= count, "the last PUBACK")
+        return link.rate(), link.bytes / link.pubacks
+
+
 def table(lab):
     """The outboxes are close to each other, and get more rounds."""
     ours, *others = (functools.partial(rate, lab, peer) for _, _, peer in PEERS)
@@ -100,8 +118,11 @@ def table(lab):
         + lab.by_turns(ours, *others[2:], rounds=lab.size(3, 1))[1:]
     return Table(
         "Peers", ("system", "at a power cut it", "messages/s", "/ Postbag",
-                  "device bytes a message"),
-        [(name, durability, *both, device_bytes(lab, peer))
+                  "device bytes a message",
+                  f"messages/s at {links.ROUND_TRIP_MS} ms",
+                  "wire bytes a message"),
+        [(name, durability, *both, device_bytes(lab, peer),
+          *slow_link(lab, peer))
          for (name, durability, peer), both in zip(PEERS, rates)])
 
 

@@ -63,7 +63,8 @@ class Debs(unittest.TestCase):
         needed = self.related("SPDXRef-Package-libpostbag0", "DEPENDS_ON")
         self.assertEqual(
             {package["name"] for package in needed},
-            {"libc6", "libpaho-mqtt1.3", "libsqlite3-0", "libssl3", "libuuid1"})
+            {"libc6", "libpaho-mqtt1.3", "libsqlite3-0", "libssl3", "libuuid1",
+             "zlib1g"})
 
     def test_bill_of_what_is_no_package_is_refused(self):
         done = subprocess.run([HERE / "../../port/dist/sbom.py", __file__],

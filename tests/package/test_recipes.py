@@ -117,6 +117,7 @@ class Buildroot(unittest.TestCase):
 
     def test_each_choice_selects_what_it_is_built_with(self):
         for choice, option, needs in (("TLS", "WITH_TLS", {"openssl"}),
+                                      ("ZLIB", "WITH_ZLIB", {"zlib"}),
                                       ("TOOLS", "TOOLS", set())):
             for state, more in (("OFF", ()), ("ON", (f"{OURS}_{choice}",))):
                 symbols = self.configure(*TOOLCHAIN, OURS, *more)

@@ -19,7 +19,7 @@
 set -euo pipefail
 
 demo=(gcc libc6-dev cmake ninja-build pkg-config python3 openssl sqlite3
-    libsqlite3-dev libpaho-mqtt-dev libssl-dev uuid-dev
+    libsqlite3-dev libpaho-mqtt-dev libssl-dev uuid-dev zlib1g-dev
     mosquitto mosquitto-clients)
 test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux

@@ -67,7 +67,8 @@ class Client:
         self.unacknowledged.add(self.packet_id)
         self.socket.sendall(packet(
             PUBLISH, 2, text(topic) + self.packet_id.to_bytes(2, "big")
-            + bytes([len(properties)]) + properties + payload.encode()))
+            + bytes([len(properties)]) + properties
+            + (payload if isinstance(payload, bytes) else payload.encode())))
 
     def barrier(self):
         self.markers += 1

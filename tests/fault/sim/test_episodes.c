@@ -48,7 +48,7 @@ static int missing(uint64_t least)
 {
     int count = 0;
 
-    for (int i = 0; i < MARKS; i++)
+    for (int i = 0; i <= QUIET; i++) /* test_batches.c has the rest */
         count += all.count[i] < least;
     return count;
 }

@@ -6,6 +6,7 @@ those of a real gateway.
 """
 import json
 import random
+import zlib
 
 import mqtt5
 import rig
@@ -109,17 +110,41 @@ class Exchange:
             {"payload": "top", "key": "k", "version": LARGEST},
             {"payload": "bottom", "key": "k", "version": -LARGEST - 1}]
         expected = []
-        for version in (5, 4):
-            relay = self.relay(f"mqtt_version={version}")
+        for version, *options in ((5,), (4,), (4, "batch_max=8"),
+                                  (5, "batch_max=8", "compress=deflate")):
+            relay = self.relay(f"mqtt_version={version}", *options)
             own = self.database()
+            own.run("BEGIN IMMEDIATE")
             for message in messages:
                 self.put_one(own, **message)
                 expected.append(message["payload"])
+            own.run("COMMIT")
             rig.wait_for(lambda: len(self.effects()) >= len(expected)
                          or self.told("malformed"), "all effects")
             self.assertEqual(self.told("malformed"), [])
             self.assertEqual(sorted(self.effects()), sorted(expected))
             relay.end()
+
+    def test_batches_are_unpacked_within_limits(self):
+        def array(*events):
+            return f"[{','.join(events)}]".encode()
+
+        def raw(seq):
+            return len(event(seq)).to_bytes(4, "big") + event(seq).encode()
+        self.start_subscribed()
+        self.connect_gateway()
+        large = array(event(9, data="x" * 2**20))
+        invalid = [
+            large, zlib.compress(large), array(*[event(9)] * 1001),
+            zlib.compress(array(event(9)))[:-5], b"x?", array(event(9))[:-1],
+            b"\xffPB\0" + raw(9)[:-1], b"\xffPB\0", b'["' + b'\\"' * 200000,
+            # only its second event is invalid
+            array(event(1, data='],"\\'), event(9, id=None), event(2))]
+        for payload in (*invalid, zlib.compress(array(event(3), event(4))),
+                        b"\xffPB\1" + zlib.compress(raw(5) + raw(6))):
+            self.client.publish("gw/7/x", payload)
+        self.assertEqual(self.ask([[1, 9]]), [[1, 6]])
+        self.assertEqual(len(self.told("malformed ")), len(invalid))
 
     def test_old_rows_are_pruned(self):
         self.introduce()

@@ -36,12 +36,12 @@ class Backlog(SqliteDatabase, rig.Case):
         self.server.wait_err(subscribed, before + 1)
         return consumer
 
-    def send_backlog(self):
+    def send_backlog(self, *options):
         subprocess.run([rig.COMMAND, "init", self.db_path], check=True,
                        stdout=subprocess.DEVNULL)
         self.database().put_many(1, MESSAGES)
         self.gateway(self.server.uri(), "receipt_topic=receipt",
-                     f"mqtt_version={self.version}", *OPTIONS)
+                     f"mqtt_version={self.version}", *OPTIONS, *options)
 
     def published(self, topic):
         return sum("Received PUBLISH from gateway" in line
@@ -92,6 +92,13 @@ class Backlog(SqliteDatabase, rig.Case):
         self.server.restart()
         self.consumer()
         self.assertGreater(self.assert_one_effect_each(), MESSAGES)
+
+    def test_lost_batches(self):
+        self.send_backlog("batch_max=8", "compress=deflate")
+        rig.wait_for(lambda: self.published("receipt/ask"), "a question",
+                     interval=0.1)
+        self.consumer()
+        self.assertLess(self.assert_one_effect_each(), MESSAGES / 2)
 
     def test_one_of_two_workers_away(self):
         self.consumer("stays", "$share/backend/#")

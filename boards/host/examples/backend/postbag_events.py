@@ -14,7 +14,7 @@ import paho.mqtt.client as mqtt
 import paho.mqtt.properties
 from paho.mqtt.packettypes import PacketTypes
 
-from postbag_wire import Event, Question, decode, encode_answer
+from postbag_wire import Event, Question, decode, encode_answer, unpack
 
 # How long the broker keeps messages for an absent consumer.
 SESSION_S = 7 * 24 * 3600
@@ -50,15 +50,18 @@ def report(event: Event, remark: str | None) -> None:
     print(f"effect {event.id} {latency}", flush=True)
 
 
-def handle(client: Any, store: Store, message: Any) -> None:
-    properties = dict(getattr(message.properties, "UserProperty", ()))
+def report_malformed(topic: str, error: ValueError) -> None:
+    """It is acknowledged, or it would return for ever. It gets no receipt, so
+    a gateway that asks for one keeps it."""
+    print(f"malformed {topic}: {error}", file=sys.stderr, flush=True)
+
+
+def handle(client: Any, store: Store, topic: str, properties: dict[str, str],
+           payload: bytes) -> None:
     try:
-        item = decode(message.topic, properties, message.payload)
+        item = decode(topic, properties, payload)
     except ValueError as error:
-        # Acknowledged, or it would return for ever. It gets no receipt, so a
-        # gateway that asks for one keeps it.
-        print(f"malformed {message.topic}: {error}", file=sys.stderr,
-              flush=True)
+        report_malformed(topic, error)
         return
     if isinstance(item, Event):
         report(item, store.take(item))
@@ -101,9 +104,16 @@ def run(store: Store, host: str, port: int, client_id: str,
         exit_if_refused(reasons[0])
 
     def on_message(_client: Any, _data: Any, message: Any) -> None:
-        if next(received) % PRUNE_EVERY == 0:
-            store.prune()
-        handle(client, store, message)
+        properties = dict(getattr(message.properties, "UserProperty", ()))
+        try:
+            payloads = unpack(properties, message.payload)
+        except ValueError as error:
+            report_malformed(message.topic, error)
+            return
+        for payload in payloads:
+            if next(received) % PRUNE_EVERY == 0:
+                store.prune()
+            handle(client, store, message.topic, properties, payload)
 
     client.on_connect = on_connect
     client.on_subscribe = on_subscribe

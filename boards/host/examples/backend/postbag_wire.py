@@ -4,9 +4,11 @@
 This follows docs/wire-format.md and does no I/O.
 """
 import base64
+import itertools
 import json
 import re
-from collections.abc import Iterable
+import zlib
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -17,6 +19,11 @@ MAX_QUESTION_BYTES = 65536
 MAX_RANGES = 128
 MAX_ASKED = 1024
 MAX_INTEGER = 2**63 - 1
+MAX_BATCH_BYTES = 1024 * 1024  # unpacked
+MAX_BATCH_MESSAGES = 1000
+RAW_BATCH = b"\xffPB"
+# A JSON string, or a character that gives JSON its structure.
+TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"?|[][{},]', re.DOTALL)
 # A member of a JSON object, up to its value.
 MEMBER = re.compile(r'\s*[{,]\s*("(?:[^"\\]|\\.)*")\s*:\s*')
 
@@ -41,6 +48,63 @@ class Question:
     floor: int
     numbers: list[int]
     answer_topic: str
+
+
+def unpack(properties: dict[str, str], payload: bytes) -> list[bytes]:
+    """The messages of a batch, or else the payload itself; decode each one.
+    Raises ValueError for a batch that is invalid or too large."""
+    if "specversion" in properties or "id" in properties:
+        return [payload]
+    if payload.startswith((RAW_BATCH + b"\0", RAW_BATCH + b"\1")):
+        body = inflate(payload[4:]) if payload[3] else payload[4:]
+        parts = split_raw(body)
+    elif payload.startswith((b"[", b"\x78")):
+        body = payload if payload.startswith(b"[") else inflate(payload)
+        parts = split_array(body)
+    else:
+        return [payload]
+    if len(body) > MAX_BATCH_BYTES:
+        raise ValueError(f"the batch has more than {MAX_BATCH_BYTES} bytes")
+    messages = list(itertools.islice(parts, MAX_BATCH_MESSAGES + 1))
+    if not 0 < len(messages) <= MAX_BATCH_MESSAGES:
+        raise ValueError(f"a batch has 1 to {MAX_BATCH_MESSAGES} messages")
+    return messages
+
+
+def inflate(data: bytes) -> bytes:
+    """Stops one byte beyond the limit: a few bytes can expand to very many."""
+    stream = zlib.decompressobj()
+    try:
+        body = stream.decompress(data, MAX_BATCH_BYTES + 1)
+    except zlib.error as error:
+        raise ValueError(f"the batch is damaged: {error}") from error
+    if len(body) <= MAX_BATCH_BYTES and not stream.eof:
+        raise ValueError("the batch is cut short")
+    return body
+
+
+def split_raw(body: bytes) -> Iterator[bytes]:
+    end = 0
+    while end < len(body):
+        start = end + 4
+        end = start + int.from_bytes(body[end:start], "big")
+        if end > len(body):
+            raise ValueError("the batch is cut short")
+        yield body[start:end]
+
+
+def split_array(body: bytes) -> Iterator[bytes]:
+    """Does not parse the events, so that a bad one spoils no other."""
+    depth, start = 0, 1
+    for token in TOKEN.finditer(body):
+        depth += (token[0] in b"[{") - (token[0] in b"]}")
+        if depth == 0 or depth == 1 and token[0] == b",":
+            yield body[start:token.start()]
+            start = token.end()
+        if depth == 0:
+            break
+    if depth != 0 or not body.startswith(b"[") or body[start:].strip():
+        raise ValueError("the batch is not a JSON array")
 
 
 def decode(topic: str, properties: dict[str, str],

@@ -6,6 +6,7 @@
 
 const Database = require("better-sqlite3");
 const mqtt = require("mqtt");
+const zlib = require("zlib");
 
 // The broker keeps our messages for so long while we are away.
 const SESSION_S = 7 * 24 * 3600;
@@ -18,6 +19,8 @@ const MAX_QUESTION_BYTES = 65536;
 const MAX_RANGES = 128;
 const MAX_ASKED = 1024;
 const MAX_INTEGER = 2n ** 63n - 1n;
+const MAX_BATCH_BYTES = 1024 * 1024; // unpacked
+const MAX_BATCH_MESSAGES = 1000;
 
 const [host, port, clientId, topicFilter, path] = process.argv.slice(2);
 
@@ -164,6 +167,59 @@ function parseObject(document) {
   }
 }
 
+function* splitRaw(body) {
+  for (let start = 4, end; start < body.length + 4; start = end + 4) {
+    if (start > body.length
+        || (end = start + body.readUInt32BE(start - 4)) > body.length)
+      throw new Error("the batch is cut short");
+    yield body.subarray(start, end);
+  }
+}
+
+// Does not parse the events, so that a bad one spoils no other.
+function* splitArray(body) {
+  const json = body.toString("latin1").trimEnd();
+  let depth = 1, start = 1, isString = false;
+  for (let i = 1; i < json.length && depth > 0; i++) {
+    if (json[i] === "\\")
+      i++;
+    else if (json[i] === '"')
+      isString = !isString;
+    else if (!isString) {
+      depth += "[{".includes(json[i]) - "]}".includes(json[i]);
+      if (depth === 0 || depth === 1 && json[i] === ",") {
+        yield body.subarray(start, i);
+        start = i + 1;
+      }
+    }
+  }
+  if (depth !== 0 || json[0] !== "[" || start !== json.length)
+    throw new Error("the batch is not a JSON array");
+}
+
+// The messages of a batch, or else the payload itself.  Throws for a batch that
+// is invalid or too large.
+function unpack({ properties, payload }) {
+  const attributes = properties?.userProperties ?? {};
+  const head = payload.toString("latin1", 0, 4);
+  const isRaw = head === "\xffPB\x00" || head === "\xffPB\x01";
+  if ("specversion" in attributes || "id" in attributes
+      || !(isRaw || head[0] === "[" || head[0] === "\x78"))
+    return [payload];
+  let body = payload.subarray(isRaw ? 4 : 0);
+  if (isRaw ? payload[3] === 1 : head[0] !== "[")
+    body = zlib.inflateSync(body, { maxOutputLength: MAX_BATCH_BYTES });
+  if (body.length > MAX_BATCH_BYTES)
+    throw new Error(`the batch has more than ${MAX_BATCH_BYTES} bytes`);
+  const messages = [];
+  for (const message of isRaw ? splitRaw(body) : splitArray(body))
+    if (messages.push(message) > MAX_BATCH_MESSAGES)
+      break;
+  if (messages.length === 0 || messages.length > MAX_BATCH_MESSAGES)
+    throw new Error(`a batch has 1 to ${MAX_BATCH_MESSAGES} messages`);
+  return messages;
+}
+
 // Returns { event }, { question }, or {} for a consumer's answer.  Throws for
 // anything invalid.
 function decode({ topic, properties, payload }) {
@@ -246,17 +302,26 @@ function answer({ source, stream, nonce, floor, numbers, answerTopic }) {
 
 let received = 0;
 
+// A malformed message is acknowledged, or it would return for ever.  It gets no
+// receipt, so a gateway that asks for one keeps it.
+function unlessMalformed(read, packet) {
+  try {
+    return read(packet);
+  } catch (error) {
+    console.error(`malformed ${packet.topic}: ${error.message}`);
+    return null;
+  }
+}
+
 function handle(packet) {
+  for (const payload of unlessMalformed(unpack, packet) ?? [])
+    handleOne({ ...packet, payload });
+}
+
+function handleOne(packet) {
   if (received++ % PRUNE_EVERY === 0)
     db.exec(PRUNE);
-  let event, question;
-  try {
-    ({ event, question } = decode(packet));
-  } catch (error) {
-    // Acknowledged, or it would return for ever.  It gets no receipt, so a
-    // gateway that asks for one keeps it.
-    console.error(`malformed ${packet.topic}: ${error.message}`);
-  }
+  const { event, question } = unlessMalformed(decode, packet) ?? {};
   if (event)
     tell(event, take.immediate(event));
   else if (question)
