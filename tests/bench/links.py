@@ -107,11 +107,11 @@ def rows(lab):
     yield Row(f"one key / no keys at {ROUND_TRIP_MS} ms, pipelined",
               pipelined / free, f"{pipelined:.1f} / {free:.1f} messages/s;"
               f" strict: {strict / free:.3f}", least=0.9)
-    bare = wire_bytes(lab, "raw", "3.1.1")
+    bare = wire_bytes(lab, "raw", 4)
     for envelope, most in (("cloudevents", 55), ("raw", 20)):
-        for version in ("5", "3.1.1"):
+        for version, name in ((5, "5"), (4, "3.1.1")):
             yield Row(
-                f"wire bytes per reading, batched, {envelope}, MQTT {version}",
+                f"wire bytes per reading, batched, {envelope}, MQTT {name}",
                 wire_bytes(lab, envelope, version, BATCHES),
                 f"unbatched: {wire_bytes(lab, envelope, version):.0f};"
                 f" bare MQTT: {bare:.0f}", most=most)
