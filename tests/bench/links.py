@@ -31,8 +31,7 @@ BATCHES = "batch_max = 64\ncompress = deflate"
 
 
 class Link(faultproxy.Proxy):
-    """Counts the PUBLISH and PUBACK packets of the topics gw/#, without TCP, IP
-    or TLS."""
+    """Counts the PUBLISH and PUBACK packets of gw/#, without TCP or TLS."""
 
     def __init__(self, port, round_trip_ms=0):
         self.bytes = self.pubacks = 0
@@ -74,8 +73,8 @@ def readings():
                   for value, (step, low, high) in zip(values, (
                       (0.05, 10, 40), (0.2, 10, 90), (5, 100, 999),
                       (8, 400, 999)))]
-        yield at_ms, ('{{"temperature":{:.2f},"humidity":{:.2f},'
-                      '"light":{:.0f},"co2":{:.2f}}}').format(*values).ljust(65)
+        yield at_ms, ('{{"temperature":{:.2f},"humidity":{:.3f},'
+                      '"light":{:.1f},"co2":{:.1f}}}').format(*values)
 
 
 def wire_bytes(lab, envelope, version, batches=""):

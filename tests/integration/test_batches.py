@@ -245,7 +245,7 @@ class Batches(rig.Case):
                 ("compress=deflate", "needs batch_max"),
                 ("batch_max=2 envelope=minimal", "cloudevents or raw"),
                 ("batch_max=2 profile=thingsboard", "takes no batches"),
-                ("batch_max=2 profile=iothub", "takes no batches")):
+                ("batch_max=2 profile=iothub mqtt_version=4", "no batches")):
             done = subprocess.run(
                 [rig.GATEWAY, self.db_path, f"uri={rig.nowhere()}",
                  "client_id=gw", "run_dir=none", *options.split()],

@@ -13,7 +13,7 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
     ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests/support)
   target_link_libraries(postbag_power_cut PRIVATE
     postbag_unit_support postbag_linux postbag postbag_build)
-  foreach(name inbox outbox keep receipts recovery salvage schema)
+  foreach(name batches inbox outbox keep receipts recovery salvage schema)
     postbag_add_test(crash_power_cut_${name} test_power_cut_${name}.c
       postbag_power_cut postbag_unit_support)
     target_include_directories(crash_power_cut_${name} PRIVATE
@@ -31,7 +31,8 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
 endif()
 postbag_label(quick crash_memdisk crash_memdisk_deaths crash_memdisk_sqlite
   crash_power_cut_schema)
-postbag_label(prove crash_power_cut_keep crash_power_cut_recovery crash_damage)
+postbag_label(prove crash_power_cut_keep crash_power_cut_recovery crash_damage
+  crash_power_cut_batches)
 # The firmware is killed at random points, by a message and by a command.
 if(NOT POSTBAG_WITH_PAHO)
   return()

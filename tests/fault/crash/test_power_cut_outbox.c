@@ -88,50 +88,6 @@ static void requeue(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* The second of a key is refused when later ones are already in flight. */
-static void pipeline(struct power_cut *c)
-{
-    struct outbox_cut b;
-
-    outbox_cut_begin(&b, c, c->seed % 2 == 0 ? "FULL" : "NORMAL");
-    b.relay.options.key_order = "pipelined";
-    outbox_cut_up(&b);
-    for (int i = 0; i < 3; i++)
-        outbox_cut_put(&b, 1, 2);
-    outbox_cut_run_ms(&b, 1000);
-    assert_int_equal(b.relay.out->in_flight, 6);
-    outbox_cut_answer(&b, 0, 0);
-    outbox_cut_answer(&b, 1, 0x87);
-    outbox_cut_settle(&b);
-    outbox_cut_put(&b, 1, 1);
-    outbox_cut_run_ms(&b, 3000);
-    outbox_cut_settle(&b);
-    outbox_cut_run_ms(&b, 2000);
-    outbox_cut_end(&b);
-}
-
-/* One batch is acknowledged; one is refused and split, and a part of it dies. */
-static void batches(struct power_cut *c)
-{
-    struct outbox_cut b;
-
-    outbox_cut_begin(&b, c, c->seed % 2 == 0 ? "FULL" : "NORMAL");
-    b.relay.options.batch_max = 4;
-    outbox_cut_up(&b);
-    for (int i = 0; i < 3; i++) {
-        outbox_cut_put(&b, i, 2);
-        outbox_cut_run_ms(&b, 1000);
-    }
-    assert_int_equal(b.relay.out->count, 3);
-    outbox_cut_answer(&b, 0, 0);
-    outbox_cut_answer(&b, 1, 0x99);
-    outbox_cut_answer(&b, 3, 0x99);
-    outbox_cut_settle(&b);
-    outbox_cut_run_ms(&b, 2000);
-    outbox_cut_put(&b, 1, 2);
-    outbox_cut_end(&b);
-}
-
 /* ---- every moment ------------------------------------------------------ */
 
 static void test_power_cut_keeps_what_a_full_writer_committed(void **state)
@@ -163,18 +119,6 @@ static void test_power_cut_keeps_what_an_operator_requeued(void **state)
 {
     (void)state;
     power_cut_prove("F11_requeue", requeue, 10);
-}
-
-static void test_power_cut_loses_nothing_of_a_pipelined_key(void **state)
-{
-    (void)state;
-    power_cut_prove("F11_pipelined", pipeline, 2);
-}
-
-static void test_power_cut_loses_nothing_of_a_batch(void **state)
-{
-    (void)state;
-    power_cut_prove("F11_batch", batches, 2);
 }
 
 /* ---- what must be noticed ---------------------------------------------- */
@@ -298,8 +242,6 @@ int main(void)
         cmocka_unit_test(test_power_cut_sends_again_what_no_puback_is_known_of),
         cmocka_unit_test(test_power_cut_keeps_what_is_dead_and_what_waits),
         cmocka_unit_test(test_power_cut_keeps_what_an_operator_requeued),
-        cmocka_unit_test(test_power_cut_loses_nothing_of_a_pipelined_key),
-        cmocka_unit_test(test_power_cut_loses_nothing_of_a_batch),
         cmocka_unit_test(test_power_cut_of_a_normal_writer_loses_commits),
         cmocka_unit_test(test_power_cut_of_a_disk_that_lies_is_noticed),
         cmocka_unit_test(test_power_cut_after_a_send_without_a_sync_is_noticed),

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT */
+/* Power cuts with pipelined keys and with batches: see outbox_cut.h. */
+#include "outbox_cut.h"
+
+/* The second of a key is refused when later ones are already in flight. */
+static void pipeline(struct power_cut *c)
+{
+    struct outbox_cut b;
+
+    outbox_cut_begin(&b, c, c->seed % 2 == 0 ? "FULL" : "NORMAL");
+    b.relay.options.key_order = "pipelined";
+    outbox_cut_up(&b);
+    for (int i = 0; i < 3; i++)
+        outbox_cut_put(&b, 1, 2);
+    outbox_cut_run_ms(&b, 1000);
+    assert_int_equal(b.relay.out->in_flight, 6);
+    outbox_cut_answer(&b, 0, 0);
+    outbox_cut_answer(&b, 1, 0x87);
+    outbox_cut_settle(&b);
+    outbox_cut_put(&b, 1, 1);
+    outbox_cut_run_ms(&b, 3000);
+    outbox_cut_settle(&b);
+    outbox_cut_run_ms(&b, 2000);
+    outbox_cut_end(&b);
+}
+
+/* One batch is acknowledged; one is refused and split, and a part of it dies. */
+static void batches(struct power_cut *c)
+{
+    struct outbox_cut b;
+
+    outbox_cut_begin(&b, c, c->seed % 2 == 0 ? "FULL" : "NORMAL");
+    b.relay.options.batch_max = 4;
+    outbox_cut_up(&b);
+    for (int i = 0; i < 3; i++) {
+        outbox_cut_put(&b, i, 2);
+        outbox_cut_run_ms(&b, 1000);
+    }
+    assert_int_equal(b.relay.out->count, 3);
+    outbox_cut_answer(&b, 0, 0);
+    outbox_cut_answer(&b, 1, 0x99);
+    outbox_cut_answer(&b, 3, 0x99);
+    outbox_cut_settle(&b);
+    outbox_cut_run_ms(&b, 2000);
+    outbox_cut_put(&b, 1, 2);
+    outbox_cut_end(&b);
+}
+
+static void test_power_cut_loses_nothing_of_a_pipelined_key(void **state)
+{
+    (void)state;
+    power_cut_prove("F11_pipelined", pipeline, 5);
+}
+
+static void test_power_cut_loses_nothing_of_a_batch(void **state)
+{
+    (void)state;
+    power_cut_prove("F11_batch", batches, 5);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_power_cut_loses_nothing_of_a_pipelined_key),
+        cmocka_unit_test(test_power_cut_loses_nothing_of_a_batch),
+    };
+
+    power_cut_install();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
