@@ -162,17 +162,18 @@ static int fetch_and_send(
         return ATTEMPT_END_LANE;
     err = mark(a, t->lane, e->seq,
         postbag__trial_deaths(&a->poison->crashes, t->lane, e->seq));
-    if (err == POSTBAG_OK && a->batch->members != NULL)
+    if (err == POSTBAG_OK && a->batch->members != NULL) {
         err = postbag__batch_gather(a->batch, t, e, &row);
-    if (err > 0)
-        return send_batch(a, t, err);
+        if (err > 0)
+            return send_batch(a, t, err);
+    }
     if (err == POSTBAG_OK)
         err = make_durable(a, e->seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
     if (err == POSTBAG_OK) {
-        e->state = ENTRY_FLYING;
         e->batch = 0;
+        e->state = ENTRY_FLYING;
         return ATTEMPT_SENT;
     }
     if (postbag__flow_defers(a->flow, t, err))

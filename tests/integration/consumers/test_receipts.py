@@ -123,7 +123,7 @@ def load_tests(loader, _tests, _pattern):
         names = ["Mqtt5", "Mqtt311"]
     else:
         names = ["Mqtt5.test_slow_consumer", "Mqtt311.test_absent_consumer",
-                 "Mqtt311.test_killed_broker",
+                 "Mqtt311.test_killed_broker", "Mqtt311.test_lost_batches",
                  "Mqtt5.test_one_of_two_workers_away"]
     return loader.loadTestsFromNames(f"__main__.{name}" for name in names)
 
