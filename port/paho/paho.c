@@ -73,7 +73,7 @@ static int start_attempt(struct paho *t)
 
 static void fail_attempt(struct paho *t, const char *why)
 {
-    char text[TEXT_BYTES + 2 * HOST_BYTES];
+    char text[TEXT_BYTES + 3 * HOST_BYTES];
     (void)snprintf(text, sizeof(text), "no connection: %s%s: %s",
         t->hop == &t->servers.proxy ? "proxy " : "", t->hop->host, why);
     postbag__paho_link_drop(t, POSTBAG_ELINK, 0, text);
