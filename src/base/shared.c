@@ -30,6 +30,15 @@ int postbag__is_durable(struct shared *s, int64_t seq)
     return !is_ahead(mine, atomic_load(&s->durable));
 }
 
+void postbag__note_full(struct shared *s)
+{
+    if (s == NULL)
+        return;
+    atomic_store(&s->is_full, 1);
+    if (s->wake != NULL)
+        s->port->wake(s->port->ctx, s->wake);
+}
+
 unsigned postbag__shared_traits(const struct shared *s)
 {
     return s == NULL ? 0 : s->traits;

@@ -22,6 +22,7 @@ struct shared {
        synchronous=FULL returned after it.  32 bits, because some targets have
        no 64-bit atomics; compared modulo 2^32 (see postbag__is_durable). */
     atomic_uint durable;
+    atomic_uint is_full; /* see postbag__note_full */
     struct meter meter;
     unsigned traits; /* that each connection must have: enum db_trait */
 };
@@ -34,6 +35,10 @@ void postbag__note_durable(struct shared *s, int64_t seq);
 /* Is the row known to be on disk?  seq must be within 2^31 of the truth,
  * which it is: it is newer than the cursor. */
 int postbag__is_durable(struct shared *s, int64_t seq);
+
+/* A write found no room.  The engine's next step checkpoints, so that the space
+ * of the WAL can be used again.  Any thread; s may be NULL. */
+void postbag__note_full(struct shared *s);
 
 /* s->traits; none without an engine (NULL). */
 unsigned postbag__shared_traits(const struct shared *s);

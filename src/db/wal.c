@@ -160,36 +160,62 @@ int postbag__db_grow_ahead(
     if (err != POSTBAG_OK || size >= wanted)
         return err;
     (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
-    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted);
+    if (file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted) ==
+            SQLITE_OK ||
+        size % CHUNK_BYTES == 0)
+        return POSTBAG_OK;
+    /* a checkpoint would round the size up with a hole, which is no room */
+    chunk = 0;
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
     return POSTBAG_OK;
 }
 
-int postbag__db_check_growth(
-    struct db *db, const struct postbag_port *port, int64_t bytes)
+/* By how much the database file is too small to have `bytes` unused. */
+static int file_shortfall(struct db *db, int64_t bytes, int64_t *out)
 {
-    enum { SPARE_BYTES = 32 * 1024 }; /* for the records of the drain */
     sqlite3_file *file = postbag__db_file(db);
-    struct postbag_room room = {0};
     sqlite3_int64 size = 0;
     int64_t free_pages = 0;
     int64_t pages = 0;
     int64_t page_size = 0;
     int err;
 
-    if (!POSTBAG__PORT_HAS(port, room) ||
-        port->room(port->ctx, postbag__db_path(db), &room) != POSTBAG_OK ||
-        room.free_bytes >= 2 * bytes + AHEAD_BYTES || file == NULL ||
-        file->pMethods->xFileSize(file, &size) != SQLITE_OK)
+    if (file == NULL || file->pMethods->xFileSize(file, &size) != SQLITE_OK)
         return POSTBAG_OK;
     err = postbag__query_i64(db, "PRAGMA main.freelist_count", &free_pages);
     if (err == POSTBAG_OK)
         err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
     if (err == POSTBAG_OK)
         err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
-    if (room.free_bytes > bytes) /* the WAL may take that much */
-        size += room.free_bytes - bytes;
-    if (err != POSTBAG_OK || free_pages > 0 ||
-        pages * page_size + SPARE_BYTES <= size)
+    *out = pages * page_size - size;
+    if (bytes > free_pages * page_size)
+        *out += bytes - free_pages * page_size;
+    return err;
+}
+
+int postbag__db_check_room(
+    struct db *db, const struct postbag_port *port, int64_t bytes)
+{
+    enum { DRAIN_BYTES = 32 * 1024, PLENTY_BYTES = 16 * 1024 * 1024 };
+    /* pages and frames have headers */
+    int64_t wanted = bytes + bytes / 64 + DRAIN_BYTES;
+    struct postbag_room room = {0};
+    int64_t shortfall = 0;
+    int64_t wal = 0;
+    int err;
+
+    if (!POSTBAG__PORT_HAS(port, room) ||
+        port->room(port->ctx, postbag__db_path(db), &room) != POSTBAG_OK ||
+        room.free_bytes >= 3 * wanted + PLENTY_BYTES)
+        return POSTBAG_OK;
+    err = file_shortfall(db, wanted, &shortfall);
+    if (err == POSTBAG_OK)
+        err = postbag__wal_bytes(db, &wal);
+    /* The WAL grows first, and again if the row is updated before the database
+     * file has grown. */
+    if (err != POSTBAG_OK ||
+        room.free_bytes >=
+            (shortfall > 0 ? shortfall + 2 * wanted : wanted - wal))
         return err;
     return postbag__fail(&db->fault, POSTBAG_ENOSPC,
         "the disk is full: the database cannot grow");

@@ -42,10 +42,11 @@ enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
  * `checkpoints` then keeps that size.  frames: see postbag__wal_frames. */
 POSTBAG_CHECK int postbag__db_grow_ahead(
     struct db *db, struct db *checkpoints, int64_t page_size, int64_t frames);
-/* In a transaction that has written about `bytes`.  ENOSPC if it has added
- * pages that the file could not take: its commit might fit into the WAL, but no
- * checkpoint would succeed again, and soon nobody could write. */
-POSTBAG_CHECK int postbag__db_check_growth(
+/* ENOSPC unless the files or the disk can take what the open transaction has
+ * written and a row of `bytes`, and still leave the drain some room.  SQLite
+ * commits what fits into the WAL.  If the database file cannot take it too, no
+ * checkpoint succeeds again, and soon nobody can write. */
+POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Frames written since the WAL last restarted, committed or not; 0 without a
  * WAL.  An estimate, because writers keep running. */

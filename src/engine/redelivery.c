@@ -3,10 +3,10 @@
 
 #include "base/abi.h"
 #include "base/backoff.h"
-#include "db/query.h"
+#include "db/wal.h"
 #include "inbox/inbox_limit.h"
 
-enum { CHECK_US = 500 * 1000, COMMIT_BYTES = 64 * 1024 };
+enum { CHECK_US = 500 * 1000 };
 
 int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation)
 {
@@ -20,6 +20,9 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     struct postbag_transport *t = r->connection->link.transport;
 
     if (err == POSTBAG_OK) {
+        /* it may have filled the WAL, which its consumer needs next */
+        if (r->failures > 0 && r->err == POSTBAG_ENOSPC)
+            postbag__note_full(ctx->shared);
         r->failures = 0;
         return POSTBAG_OK;
     }
@@ -37,26 +40,19 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     return POSTBAG_OK;
 }
 
-/* Pages that the purge has freed count as room, unless they did not help
- * before: then it is the WAL that cannot grow.  Unknown counts as enough. */
+/* If the room in the files did not help before, a reader may keep the WAL from
+ * being reused: then only free disk space counts.  Unknown counts as enough. */
 static int has_disk_room(const struct redelivery *r)
 {
     const struct engine_context *ctx = r->connection->ctx;
     const struct postbag_port *port = ctx->port;
     struct postbag_room room = {0};
-    int64_t pages = 0;
-    int64_t page_bytes = 0;
 
-    if (port->room == NULL ||
-        port->room(port->ctx, postbag__db_path(ctx->db), &room) != POSTBAG_OK)
-        return 1;
-    if (r->failures <= 2 &&
-        postbag__query_i64(ctx->db, "PRAGMA freelist_count", &pages) ==
-            POSTBAG_OK &&
-        postbag__query_i64(ctx->db, "PRAGMA page_size", &page_bytes) ==
-            POSTBAG_OK)
-        room.free_bytes += pages * page_bytes;
-    return room.free_bytes >= (int64_t)r->bytes + COMMIT_BYTES;
+    if (r->failures > 2 && POSTBAG__PORT_HAS(port, room) &&
+        port->room(port->ctx, postbag__db_path(ctx->db), &room) == POSTBAG_OK &&
+        room.free_bytes <= (int64_t)r->bytes)
+        return 0;
+    return postbag__db_check_room(ctx->db, port, r->bytes) != POSTBAG_ENOSPC;
 }
 
 static int is_locked(const struct engine_context *ctx)
@@ -125,7 +121,8 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     r->check_us = now_us + CHECK_US;
     if (!is_worth_trying(r, (now_us - r->since_us) / 1000))
         return;
-    r->needs_checkpoint = r->err == POSTBAG_ENOSPC;
+    if (r->err == POSTBAG_ENOSPC) /* the command may need the whole WAL */
+        postbag__note_full(ctx->shared);
     postbag__link_note_renewal(l);
     ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
 }
@@ -137,12 +134,5 @@ int64_t postbag__redelivery_deadline(const struct redelivery *r)
 
 int postbag__redelivery_needs_checkpoint(struct redelivery *r)
 {
-    int needs = r->needs_checkpoint;
-
-    r->needs_checkpoint = 0;
-    if (r->failures == 0 && r->err == POSTBAG_ENOSPC) {
-        r->err = POSTBAG_OK;
-        return 1;
-    }
-    return needs;
+    return atomic_exchange(&r->connection->ctx->shared->is_full, 0) != 0;
 }

@@ -23,7 +23,6 @@ struct redelivery {
 
     uint32_t planned; /* the generation that the times are for */
     int64_t since_us, check_us;
-    int needs_checkpoint;
 };
 
 /* Is a PUBACK withheld on this connection?  Later ones must not overtake it. */
@@ -35,8 +34,7 @@ POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
 /* Start the reconnect when it is time.  Both run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
-/* On a full disk: 1 before an attempt, and after the command was stored.  Both
- * storing and handling it may need the whole WAL, which cannot grow. */
+/* 1, once, after a command found no room or before it comes again. */
 int postbag__redelivery_needs_checkpoint(struct redelivery *r);
 
 #endif

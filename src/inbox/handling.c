@@ -19,6 +19,7 @@
 
 #include "base/error.h"
 #include "base/utf8.h"
+#include "db/wal.h"
 #include "inbox/reply.h"
 #include "outbox/writer.h"
 
@@ -93,6 +94,15 @@ static int abandon(struct handling *h, int err)
     postbag__rollback(&h->db);
     postbag_rollback(h->writer); /* it forgets the messages that were put */
     return err;
+}
+
+/* Commit, unless err is an error or the drain would be left without room.  Even
+ * a small update needs room for a second copy of the whole row. */
+static int end(struct handling *h, int err)
+{
+    if (err == POSTBAG_OK)
+        err = postbag__db_check_room(&h->db, h->config.port, 0);
+    return postbag__db_end(&h->db, err);
 }
 
 /* ---- open and close ---------------------------------------------------- */
@@ -238,7 +248,7 @@ static int record_failure(
     err = mark_failed(h, row, o);
     if (err == POSTBAG_OK && dead)
         err = finish_dead(h, row, o);
-    err = postbag__db_end(&h->db, err);
+    err = end(h, err);
     if (err == POSTBAG_ENOTFOUND) /* another process finished it meanwhile */
         return POSTBAG_OK;
     if (err == POSTBAG_OK) {
@@ -277,7 +287,7 @@ static int record_done(
         err = postbag__feedback_note(&h->inbox.feedback, &h->echo, first_seq);
     hook(h, "handle.marked");
     if (err == POSTBAG_OK)
-        err = postbag__commit(&h->db);
+        err = end(h, err);
     hook(h, "handle.committed");
     if (err == POSTBAG_OK)
         h->open_attempt = 0;
@@ -311,6 +321,8 @@ static struct outcome call_handler(struct handling *h,
     o.is = consumer->handler(consumer->ctx, &row->command, h->writer);
     h->in_handler = 0;
     fault = handler_fault(h);
+    if (fault->code == POSTBAG_ENOSPC)
+        postbag__note_full(h->config.shared);
     if (!postbag__in_transaction(&h->db)) {
         o.is = POSTBAG_RETRY;
         (void)postbag__fail(&o.why, POSTBAG_ENOTXN,
@@ -425,7 +437,12 @@ static int count_attempt_first(
 
     if (is_proven && row->attempts == 0)
         return POSTBAG_OK;
-    err = postbag__inbox_count_attempt(&h->inbox, row, &at, delay_ms, CRASHED);
+    /* first, so that waiting for room does not write the row again and again */
+    err = postbag__db_check_room(
+        &h->db, h->config.port, (int64_t)row->command.payload_len);
+    if (err == POSTBAG_OK)
+        err = postbag__inbox_count_attempt(
+            &h->inbox, row, &at, delay_ms, CRASHED);
     if (err == POSTBAG_OK)
         err = postbag__commit(&h->db);
     if (err != POSTBAG_OK)
@@ -450,7 +467,7 @@ static int undo_open_attempt(struct handling *h)
     at = postbag__handling_now(h);
     err = postbag__inbox_retry(&h->inbox, h->open_attempt, &at, 0, -1,
         "the storage failed while the handler ran, or it lost its turn");
-    err = postbag__db_end(&h->db, err);
+    err = end(h, err);
     if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* or finished by now */
         return err;
     h->open_attempt = 0;
@@ -569,8 +586,7 @@ int postbag__handling_release_overdue(
     at = postbag__handling_now(h);
     err = postbag__begin(&h->db, DB_NORMAL);
     if (err == POSTBAG_OK)
-        err = postbag__db_end(
-            &h->db, postbag__deferral_give_up(&h->deferral, consumer, &at));
+        err = end(h, postbag__deferral_give_up(&h->deferral, consumer, &at));
     leave_gate(h);
     return err;
 }

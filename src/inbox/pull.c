@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "base/utf8.h"
 #include "db/query.h"
+#include "db/wal.h"
 #include "inbox/inbox_store.h"
 #include "outbox/writer.h"
 
@@ -38,6 +39,8 @@ static int end_own(struct postbag_writer *w, int is_own, int err)
 {
     if (!is_own)
         return err;
+    if (err == POSTBAG_OK) /* the update has made a copy of the row */
+        err = postbag__db_check_room(&w->db, w->port, 0);
     if (err == POSTBAG_OK)
         return postbag_commit(w);
     postbag_rollback(w);

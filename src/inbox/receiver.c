@@ -346,8 +346,13 @@ static int store_row(struct receiver *r, const struct consumer *who,
     struct inbox_arrival *a, const struct identity *identity, struct tally *t)
 {
     enum inbox_accepted what;
-    int err = postbag__deferral_check(&r->deferral, who, a);
+    size_t bytes =
+        a->payload_len + (a->headers == NULL ? 0 : strlen(a->headers));
+    /* also for a duplicate: counting it rewrites the row */
+    int err = postbag__db_check_room(&r->db, r->config.port, (int64_t)bytes);
 
+    if (err == POSTBAG_OK)
+        err = postbag__deferral_check(&r->deferral, who, a);
     if (err == POSTBAG_OK)
         err = postbag__store_unless_duplicate(
             &r->inbox, a, &r->identifier, identity, &what);
@@ -448,7 +453,6 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
 {
     const struct consumers *c = r->config.consumers;
     struct inbox_fill before;
-    int64_t rows;
     int err = postbag__inbox_fill_read(&r->fill, &before);
 
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
@@ -458,13 +462,7 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
         if (err == POSTBAG_OK)
             err = store_for(r, &c->list[i], v->arrival, &v->identity, t);
     }
-    if (err == POSTBAG_OK)
-        err = check_room(r, &before, t);
-    rows = (int64_t)t->accepted + t->dead + t->conflicts;
-    if (err != POSTBAG_OK || rows == 0)
-        return err;
-    return postbag__db_check_growth(
-        &r->db, r->config.port, rows * (int64_t)f->payload_len);
+    return err == POSTBAG_OK ? check_room(r, &before, t) : err;
 }
 
 /* The wait for our own threads and the one for other processes share
@@ -517,6 +515,8 @@ static int store(struct receiver *r, const struct postbag_frame *f,
         err = end(r, err);
         hook(r, "accept.committed");
     }
+    if (err == POSTBAG_ENOSPC)
+        postbag__note_full(r->config.shared);
     postbag__free(v.headers);
     return err;
 }

@@ -163,6 +163,8 @@ static int pause_after(struct worker *w, int err, int64_t *next_us_out)
 {
     uint32_t pause_ms;
 
+    if (err == POSTBAG_ENOSPC)
+        postbag__note_full(w->handling.config.shared);
     w->failed++;
     pause_ms = postbag__inbox_backoff_ms(
         w->port, w->failed, PAUSE_BASE_MS, PAUSE_CAP_MS);

@@ -172,6 +172,8 @@ int postbag_commit(struct postbag_writer *w)
     leave_gate(w);
     if (err == POSTBAG_OK)
         postbag__writer_committed(w, is_full);
+    else if (err == POSTBAG_ENOSPC)
+        postbag__note_full(w->shared);
     return err;
 }
 

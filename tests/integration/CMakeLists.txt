@@ -108,4 +108,5 @@ postbag_label(prove integration_clock integration_cloudevents
   integration_examples_node integration_netns integration_network
   integration_others integration_outages integration_prometheus
   integration_rabbitmq integration_rabbitmq_cluster integration_soak)
-postbag_label(prove integration_single_connection_kill)
+postbag_label(prove integration_single_connection_kill
+  integration_single_connection_long)

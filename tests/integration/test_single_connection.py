@@ -32,6 +32,25 @@ class Case(rig.Case):
     def count(self, what):
         return self.link.err().count(f"{what} gateway ")
 
+    def start_on_full_disk(self, messages, size, *words):
+        """Only the drain makes room: the other file stays."""
+        self.volume = volume = test_disk_full.Volume(self.folder, "tmpfs")
+        self.addCleanup(volume.remove)
+        self.db_path = os.path.join(volume.at, "gw.db")
+        self.link = self.broker()
+        words = (f"max_payload={2 * size}", "reconnect_cap_ms=300000", *words)
+        self.start(*words)
+        self.assertEqual(self.firmware.end(), 0)
+        # the WAL will have room for the command, but not the database file
+        for first in range(1, messages, 600):
+            self.own.put_many(first, 600, 1000)
+            self.own.run("PRAGMA wal_checkpoint(RESTART)")
+        self.command("a", size=size)
+        self.link.pause()
+        self.firmware = self.gateway(self.link.uri(), *words)
+        volume.fill(0)
+        self.link.resume()
+
 
 class Modes(Case):
     def setUp(self):
@@ -66,7 +85,7 @@ class Modes(Case):
         self.assertNotIn("gateway-in", self.link.err())
 
 
-class FullInbox(Case):
+class InboxCase(Case):
     def listener(self, scheme):
         """The URI of a second listener, and the firmware's options for it."""
         port, lines, words = rig.free_port(), [], []
@@ -100,6 +119,8 @@ class FullInbox(Case):
         self.link.wait_err("Received PUBACK from gateway ", 3)
         self.assertEqual(self.count("Sending PUBLISH to"), 1 + 2 * 2)
 
+
+class FullInbox(InboxCase):
     def test_tcp(self):
         self.check("tcp")
 
@@ -119,24 +140,8 @@ class Storage(Case):
         self.assertEqual(self.count("Sending PUBLISH to"), 2)
 
     def test_full_disk_with_a_pending_command_drains_and_recovers(self):
-        """Only the drain makes room: the other file stays."""
-        messages, size = 3000, 600000
-        volume = test_disk_full.Volume(self.folder, "tmpfs")
-        self.addCleanup(volume.remove)
-        self.db_path = os.path.join(volume.at, "gw.db")
-        self.link = self.broker()
-        words = (*SINGLE, f"max_payload={2 * size}", "reconnect_cap_ms=300000")
-        self.start(*words)
-        self.assertEqual(self.firmware.end(), 0)
-        # the WAL will have room for the command, but not the database file
-        for first in range(1, messages, 600):
-            self.own.put_many(first, 600, 1000)
-            self.own.run("PRAGMA wal_checkpoint(RESTART)")
-        self.command("a", size=size)
-        self.link.pause()
-        self.firmware = self.gateway(self.link.uri(), *words)
-        volume.fill(0)
-        self.link.resume()
+        messages = 3000
+        self.start_on_full_disk(messages, 600000, *SINGLE)
         self.firmware.wait_err(WITHHELD)
         counts = self.own.wait_settled()
         self.assertEqual((counts["delivered"], counts["held"]), (messages, 0))
