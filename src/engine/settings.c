@@ -62,6 +62,9 @@ static int check_profile_limits(
             "option window is %lu; profile %s: at most %lu messages without"
             " PUBACK",
             (unsigned long)c->window, p->name, (unsigned long)p->max_inflight);
+    if (c->batch_max > 1 && !postbag__profile_takes_batches(p))
+        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+            "option batch_max: profile %s takes no batches", p->name);
     return POSTBAG_OK;
 }
 
@@ -175,6 +178,16 @@ static int check_overflow(const struct engine_context *ctx)
         "option overflow is %s; it must be reject or drop_oldest", name);
 }
 
+static int check_compress(const struct engine_context *ctx)
+{
+    if (strcmp(ctx->config->compress, "deflate") != 0 ||
+        POSTBAG__PORT_HAS(ctx->port, deflate))
+        return POSTBAG_OK;
+    return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
+        "option compress is deflate, but this build has no zlib"
+        " (POSTBAG_WITH_ZLIB)");
+}
+
 int postbag__settings_check(
     struct settings *s, const struct engine_context *ctx)
 {
@@ -185,6 +198,8 @@ int postbag__settings_check(
         err = check_inbox(ctx, &s->order);
     if (err == POSTBAG_OK)
         err = check_broker_options(s);
+    if (err == POSTBAG_OK)
+        err = check_compress(ctx);
     return err == POSTBAG_OK ? check_overflow(ctx) : err;
 }
 

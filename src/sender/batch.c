@@ -2,7 +2,6 @@
 /* See batch.h. */
 #include "sender/batch.h"
 
-#include "base/abi.h"
 #include "base/error.h"
 #include "base/mem.h"
 #include "outbox/oversize.h"
@@ -26,14 +25,6 @@ int postbag__batch_open(struct batch *b)
 
     if (ctx->config->batch_max == 1)
         return POSTBAG_OK;
-    if (b->transmit->pack.deflates && !POSTBAG__PORT_HAS(ctx->port, deflate))
-        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
-            "option compress is deflate, but this build has no zlib"
-            " (POSTBAG_WITH_ZLIB)");
-    if (!postbag__profile_takes_batches(ctx->profile))
-        return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
-            "option batch_max: profile %s takes no batches",
-            ctx->profile->name);
     b->max_bytes = full_bytes(b);
     b->backoff = BACKOFF_MIN;
     b->members =
@@ -198,16 +189,22 @@ int postbag__batch_send(struct batch *b, const struct turn *t)
 
 /* ---- results ---- */
 
-struct entry *postbag__batch_next(
-    const struct batch *b, const struct slot *slot, uint32_t *at)
+/* The batch's next row that is still in flight, from index *at on, and the slot
+ * that it would have had alone. */
+static struct entry *next_row(const struct batch *b, const struct slot *slot,
+    uint32_t *at, struct slot *alone)
 {
     struct lane *l = &b->cursor->lanes[slot->lane];
 
     while (*at < l->count) {
         struct entry *e = postbag__lane_at(l, (*at)++);
 
-        if (e->state == ENTRY_FLYING && e->batch == number_of(b, slot))
-            return e;
+        if (e->state != ENTRY_FLYING || e->batch != number_of(b, slot))
+            continue;
+        *alone = *slot;
+        alone->seq = e->seq;
+        alone->bytes = e->bytes;
+        return e;
     }
     return NULL;
 }
@@ -223,25 +220,60 @@ static void note_accepted(struct batch *b, const struct slot *slot)
         b->backoff *= 2;
 }
 
-void postbag__batch_note_result(
-    struct batch *b, const struct slot *slot, int err)
+static void note_failed(struct batch *b, const struct slot *slot)
 {
     uint32_t bytes = slot->bytes / 2;
-    uint32_t at = 0;
-    struct entry *e;
 
-    if (err == POSTBAG_OK)
-        note_accepted(b, slot);
-    if (err == POSTBAG_OK || slot->more == 0)
-        return;
-    while ((e = postbag__batch_next(b, slot, &at)) != NULL) {
-        e->state = ENTRY_READY;
-        split(b, e, slot->more);
-    }
     if (bytes < b->accepted_bytes)
         bytes = b->accepted_bytes;
     if (bytes < slot->bytes && bytes < b->max_bytes) {
         b->max_bytes = bytes;
         b->pubacks_left = b->backoff;
     }
+}
+
+void postbag__batch_note_result(struct batch *b, const struct slot *slot,
+    const struct settled *result, int64_t now_us)
+{
+    uint32_t at = 0;
+    struct slot alone;
+    struct entry *e;
+
+    if (result->err == POSTBAG_OK)
+        note_accepted(b, slot);
+    if (slot->more == 0) {
+        postbag__delivery_log_attempt(b->log, slot, result, now_us);
+        return;
+    }
+    if (result->err != POSTBAG_OK)
+        note_failed(b, slot);
+    while ((e = next_row(b, slot, &at, &alone)) != NULL) {
+        postbag__delivery_log_attempt(b->log, &alone, result, now_us);
+        if (result->err == POSTBAG_OK)
+            continue;
+        e->state = ENTRY_READY;
+        split(b, e, slot->more);
+    }
+}
+
+int postbag__batch_deliver(struct batch *b, const struct slot *slot)
+{
+    const struct lane *l = &b->cursor->lanes[slot->lane];
+    uint32_t at = 0;
+    struct slot alone;
+    struct entry *e;
+
+    while ((e = next_row(b, slot, &at, &alone)) != NULL) {
+        uint32_t count = l->count;
+
+        if (slot->needs_receipt &&
+            postbag__receipts_reserve(b->receipts) != POSTBAG_OK)
+            return POSTBAG_ENOMEM;
+        postbag__cursor_settle(b->cursor, slot->lane, e, OUTCOME_DELIVERED);
+        if (slot->needs_receipt)
+            postbag__receipts_delivered(b->receipts, &alone);
+        if (l->count != count) /* it has left the look-ahead */
+            at = 0;
+    }
+    return POSTBAG_OK;
 }

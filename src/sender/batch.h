@@ -15,13 +15,14 @@
 
 struct batch {
     struct sender_context *ctx;
+    struct delivery_log *log;
     const struct poison *poison;
     struct flow *flow;
     struct cursor *cursor;
     const struct held_queue *held;
     const struct expiry *expiry;
     struct transmit *transmit;
-    const struct receipts *receipts;
+    struct receipts *receipts;
 
     struct entry **members; /* of the next batch; NULL: batches are off */
     struct slot message;    /* what it is to the window */
@@ -34,7 +35,6 @@ struct batch {
     uint32_t backoff;        /* doubles each time */
 };
 
-/* ENOMEM; EINVAL if the port or the profile does not allow the options. */
 POSTBAG_CHECK int postbag__batch_open(struct batch *b);
 void postbag__batch_close(struct batch *b);
 
@@ -48,11 +48,12 @@ POSTBAG_CHECK int postbag__batch_gather(struct batch *b, const struct turn *t,
 /* Errors as of postbag__transmit_row.  After EINVAL the batch is split. */
 POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t);
 
-/* The next row of this slot that is still in flight, from index *at on. */
-struct entry *postbag__batch_next(
-    const struct batch *b, const struct slot *slot, uint32_t *at);
-/* The result of any send.  Splits a batch that has failed. */
-void postbag__batch_note_result(
-    struct batch *b, const struct slot *slot, int err);
+/* Once for the result of any send: log it for each row, and split a batch that
+ * has failed. */
+void postbag__batch_note_result(struct batch *b, const struct slot *slot,
+    const struct settled *result, int64_t now_us);
+/* Then settle the rows of an accepted batch.  After ENOMEM, call it again. */
+POSTBAG_CHECK int postbag__batch_deliver(
+    struct batch *b, const struct slot *slot);
 
 #endif

@@ -151,55 +151,6 @@ static int apply_to_held(
     return settle_held(p, seq, result);
 }
 
-/* ---- a batch ---- */
-
-/* The slot that the row would have had alone. */
-static struct slot slot_of(const struct slot *batch, const struct entry *e)
-{
-    struct slot slot = *batch;
-
-    slot.seq = e->seq;
-    slot.bytes = e->bytes;
-    return slot;
-}
-
-static void log_batch(const struct puback *p, const struct slot *slot,
-    const struct settled *result, int64_t now_us)
-{
-    uint32_t at = 0;
-    const struct entry *e;
-
-    while ((e = postbag__batch_next(p->batch, slot, &at)) != NULL) {
-        const struct slot row = slot_of(slot, e);
-
-        postbag__delivery_log_attempt(p->log, &row, result, now_us);
-    }
-}
-
-/* The rows of a batch that has failed are no longer in flight. */
-static int apply_to_batch(const struct puback *p, const struct slot *slot,
-    const struct settled *result)
-{
-    const struct lane *l = &p->cursor->lanes[slot->lane];
-    int err = POSTBAG_OK;
-    uint32_t at = 0;
-    const struct entry *e;
-
-    while (err == POSTBAG_OK &&
-           (e = postbag__batch_next(p->batch, slot, &at)) != NULL) {
-        const struct slot row = slot_of(slot, e);
-        uint32_t count = l->count;
-
-        if (row.needs_receipt)
-            err = postbag__receipts_reserve(p->receipts);
-        if (err == POSTBAG_OK)
-            err = apply_to_log(p, &row, result);
-        if (l->count != count) /* it has left the look-ahead */
-            at = 0;
-    }
-    return err;
-}
-
 /* ---- any result ---- */
 
 /* The effects on metrics, poison detection and flow control.  They happen once,
@@ -208,12 +159,10 @@ static void note_result(const struct puback *p, struct slot *slot,
     const struct settled *result, int64_t now_us)
 {
     slot->is_answered = 1;
-    if (slot->more == 0)
+    if (p->batch->members == NULL)
         postbag__delivery_log_attempt(p->log, slot, result, now_us);
     else
-        log_batch(p, slot, result, now_us);
-    if (p->batch->members != NULL)
-        postbag__batch_note_result(p->batch, slot, result->err);
+        postbag__batch_note_result(p->batch, slot, result, now_us);
     if (!slot->is_resend) /* max_attempts bounds those */
         postbag__poison_note_result(
             p->poison, slot, result->err, is_judged(result));
@@ -254,7 +203,7 @@ int postbag__puback_apply(
     if (!slot->is_answered)
         note_result(p, slot, result, now_us);
     err = slot->more == 0 ? apply(p, slot, result)
-                          : apply_to_batch(p, slot, result);
+                          : postbag__batch_deliver(p->batch, slot);
     if (!postbag__puback_is_retryable(err))
         postbag__flow_release(p->flow, result->token);
     if (err != POSTBAG_OK && err != POSTBAG_EBUSY)

@@ -99,6 +99,7 @@ static void connect_parts(struct sender *s)
         .question = {
             .ctx = ctx, .transmit = &s->transmit, .list = &s->receipts.list}};
     s->batch = (struct batch){.ctx = ctx,
+        .log = &s->log,
         .poison = &s->poison,
         .flow = &s->flow,
         .cursor = &s->cursor,

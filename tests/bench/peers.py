@@ -103,7 +103,7 @@ def slow_link(lab, peer):
     far = types.SimpleNamespace(folder=lab.folder, broker=link)
     with contextlib.closing(link), lab.empty() as folder, \
             peer(far, folder) as words:
-        count = 4 if words["system"] == "habit" else 252
+        count = 4 if words["system"] == "habit" else lab.size(1024, 256)
         if words["system"] != "child":
             words.setdefault("uri", link.uri())
         lab.work(folder, commits=count, acks=count, **words)
