@@ -129,6 +129,7 @@ int postbag__batch_gather(struct batch *b, const struct turn *t,
 
     postbag__key_note_topic(first, row);
     if (postbag__key_topic(first) == TOPIC_ALONE ||
+        first->bytes >= b->max_bytes ||
         !postbag__poison_allows_batch(b->poison, t->lane, first->seq))
         return 0;
     b->message = postbag__transmit_slot(b->transmit, row, &now);
