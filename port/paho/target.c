@@ -114,9 +114,12 @@ void postbag__paho_target_text(const struct paho *t, char *out, size_t size)
     char where[HOST_BYTES + 8];
     postbag__paho_host_and_port(
         t->target_host, t->hop->port, where, sizeof(where));
-    if (t->hop == &t->servers.proxy)
-        (void)snprintf(out, size, "%s (through proxy %s)", t->host_name, where);
-    else if (strcmp(t->host_name, t->target_host) == 0)
+    if (t->hop == &t->servers.proxy) {
+        char broker[HOST_BYTES + 8];
+        postbag__paho_host_and_port(t->host_name,
+            t->servers.list[t->server].port, broker, sizeof(broker));
+        (void)snprintf(out, size, "%s (through proxy %s)", broker, where);
+    } else if (strcmp(t->host_name, t->target_host) == 0)
         (void)snprintf(out, size, "%s", where);
     else
         (void)snprintf(out, size, "%s (%s)", t->host_name, where);

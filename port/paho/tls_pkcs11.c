@@ -151,8 +151,8 @@ static int refuse_pin(
 {
     return refuse(why, rejection->is_locked
                            ? "the token's PIN is locked; unlock it and restart"
-                           : "the token rejected the PIN; it is not tried "
-                             "again, to avoid a lockout");
+                           : "the token rejected the PIN; to avoid a "
+                             "lockout, only a changed PIN is presented");
 }
 
 static unsigned digest_of(const struct request *r, unsigned char *out)

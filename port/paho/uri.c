@@ -13,16 +13,22 @@
 struct entry {
     const char *text;
     size_t len;
-    size_t number; /* from 1 */
+    size_t number;     /* from 1 */
+    const char *query; /* the option's first '?', or its end */
 };
 
+/* A query may hold a token, even one with a comma, so none of it is quoted. */
 static int bad_uri(
     const struct entry *entry, const char *what, struct postbag_fault *why)
 {
-    int shown = entry->len < SHOWN_BYTES ? (int)entry->len : SHOWN_BYTES;
+    size_t shown = entry->len < SHOWN_BYTES ? entry->len : SHOWN_BYTES;
+    if (entry->query < entry->text)
+        shown = 0;
+    else if (entry->query < entry->text + shown)
+        shown = (size_t)(entry->query - entry->text);
     return postbag__paho_refuse(why, POSTBAG_EINVAL,
-        "uri: entry %zu, \"%.*s\": %s", entry->number, shown, entry->text,
-        what);
+        "uri: entry %zu, \"%.*s%s\": %s", entry->number, (int)shown,
+        entry->text, shown < entry->len ? "..." : "", what);
 }
 
 static const struct scheme {
@@ -132,6 +138,8 @@ static const char *parse_server(
         out->path_len =
             slash != NULL ? len - (size_t)(slash - rest) : strlen(scheme->path);
         len -= slash != NULL ? out->path_len : 0;
+        if (memchr(rest, '?', len) != NULL)
+            return "a query needs a path before it, such as /mqtt";
     }
     return parse_address(out, rest, len, scheme->port);
 }
@@ -159,6 +167,12 @@ static int add_server(
     struct servers *out, const struct entry *entry, struct postbag_fault *why)
 {
     const struct scheme *scheme = scheme_of(entry);
+    if (scheme == NULL && out->count > 0 &&
+        out->list[out->count - 1].path != NULL)
+        return bad_uri(entry,
+            "must begin with a scheme; in a path or query, write a comma as "
+            "%2C",
+            why);
     if (scheme == NULL)
         return bad_uri(
             entry, "must begin with tcp://, ssl://, ws:// or wss://", why);
@@ -191,13 +205,15 @@ static int parse_servers(
     if (strchr(uri, '@') != NULL)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "uri: must not contain credentials; use the options username and "
-            "password");
+            "password, or in a path or query, write @ as %%40");
     out->list = calloc(count_entries(uri), sizeof(*out->list));
     if (out->list == NULL)
         return postbag__paho_no_memory(why);
+    const char *query = uri + strcspn(uri, "?");
     int err = POSTBAG_OK;
     while (uri != NULL && err == POSTBAG_OK) {
         struct entry entry = next_entry(&uri, out->count + 1);
+        entry.query = query;
         err = add_server(out, &entry, why);
     }
     return err;

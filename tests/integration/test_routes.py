@@ -14,6 +14,16 @@ class Routes(routes.Case):
     def proxy(self, *lines):
         return self.keep(routes.Tinyproxy(self.folder, *lines))
 
+    def assert_invalid(self, text, *mqtt, mode=0o600):
+        config = self.config(*mqtt)
+        os.chmod(config, mode)
+        done = subprocess.run(
+            [rig.COMMAND, "relay", "--check", "--config", config],
+            capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 2)
+        self.assertNotIn("s3cret", done.stdout + done.stderr)
+        self.assertIn(text, done.stderr)
+
     def test_each_route_delivers_and_disconnects_cleanly(self):
         broker = self.listeners()
         subscriber = self.subscriber(broker)
@@ -96,7 +106,8 @@ class Routes(routes.Case):
         for uri, target in (("wss://broker.invalid/x", "broker.invalid:443"),
                             ("ws://[::1]", "[::1]:80")):
             self.assert_fails(
-                "502: it cannot reach the broker", f"uri = {uri}",
+                f"502: it cannot reach the broker, at {target} (through proxy",
+                f"uri = {uri}",
                 f"proxy = dom%5Cgw:p%40%3a%25/@127.0.0.1:{mock.port}")
             line, headers = mock.requests[-1]
             self.assertEqual(line, f"CONNECT {target} HTTP/1.1")
@@ -123,14 +134,21 @@ class Routes(routes.Case):
                 ("percent-encoding", "http://gw:s3cret%@h", 0o600),
                 ("only a port", "http://gw:s3cret", 0o600),
                 ("chmod 600", "http://gw:s3cret@h", 0o644)):
-            config = self.config(f"uri = {rig.nowhere()}", f"proxy = {url}")
-            os.chmod(config, mode)
-            done = subprocess.run(
-                [rig.COMMAND, "relay", "--check", "--config", config],
-                capture_output=True, text=True, check=False)
-            self.assertEqual(done.returncode, 2)
-            self.assertIn(text, done.stderr)
-            self.assertNotIn("s3cret", done.stdout + done.stderr)
+            self.assert_invalid(text, f"uri = {rig.nowhere()}",
+                                f"proxy = {url}", mode=mode)
+
+    def test_invalid_uri_is_refused_without_its_query(self):
+        for text, uri in (
+                ('"wss://h:0/m...": only a port', "wss://h:0/m?t=s3cret"),
+                ("must begin with tcp://", "https://h/m?t=s3cret"),
+                ("only a port", "ssl://h/m?t=s3cret"),
+                ("percent-encode blanks", "wss://h/m?t=s3cret x"),
+                ("all must use TLS", "wss://h,ws://h/m?t=s3cret"),
+                ("needs a path", "wss://h?t=s3cret"),
+                ("a comma as %2C", "wss://h/m?t=1,s3cret"),
+                ("@ as %40", "wss://h/m?u=a@b&t=s3cret")):
+            with self.subTest(uri):
+                self.assert_invalid(text, f"uri = {uri}")
 
     def test_failed_upgrade_names_the_cause(self):
         for text, answer in (
