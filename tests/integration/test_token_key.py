@@ -92,6 +92,17 @@ class TokenKey(routes.Case):
         self.assertEqual(relay.end(), 0)
         self.assertNotIn("4712", relay.err())
 
+    def test_check_warns_of_a_missing_pin_file(self):
+        pin = self.path("pin")
+        for source in (f"?pin-source=file:{pin}", f";pin-source={pin};id=%01"):
+            check = (rig.COMMAND, "relay", "--check", "--config", self.config(
+                "uri = ssl://localhost", "cert_file = device.pem",
+                f"key_file = {KEY}{source}"))
+            self.assertIn(f"pin-source: {pin} is missing", self.tool(*check))
+            self.write_pin(PIN)
+            self.assertNotIn("pin-source", self.tool(*check))
+            os.remove(pin)
+
     def test_errors_name_the_cause_and_not_the_pin(self):
         self.make_token()
         key = f"key_file = {KEY};pin-value=pin%3b4711"

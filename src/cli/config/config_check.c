@@ -126,10 +126,26 @@ void config_warn_of_programs(const struct config *c, const char *name)
     }
 }
 
+/* The PIN file of a pkcs11: URI; NULL if none, or if it is percent-encoded. */
+static const char *pin_file(const char *key_file, char path[PATH_MAX])
+{
+    static const char attribute[] = "pin-source=";
+    const char *at =
+        text_is_pkcs11(key_file) ? strstr(key_file, attribute) : NULL;
+
+    if (at == NULL)
+        return NULL;
+    at += strlen(attribute);
+    at += text_prefix(at, strlen(at), "file:");
+    (void)snprintf(path, PATH_MAX, "%.*s", (int)strcspn(at, ";?&"), at);
+    return strchr(path, '%') == NULL ? path : NULL;
+}
+
 /* The relay waits for such a file, so it is no error. */
 static void warn_of_files(
     const struct config *c, const struct postbag_paho_config *mqtt)
 {
+    char pin_path[PATH_MAX];
     const char *const files[][2] = {
         {"password_file", mqtt->password_file},
         {"ca_file", mqtt->ca_file},
@@ -137,6 +153,7 @@ static void warn_of_files(
         {"cert_file", mqtt->cert_file},
         /* a URI names no file, and may hold the PIN */
         {"key_file", text_is_pkcs11(mqtt->key_file) ? NULL : mqtt->key_file},
+        {"key_file: pin-source", pin_file(mqtt->key_file, pin_path)},
         {"psk_file", mqtt->psk_file},
     };
 
