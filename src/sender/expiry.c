@@ -186,18 +186,31 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
         plan_in(x, now_us, SOON_MS);
 }
 
+/* With receipts, a delivered row may be resent, so its age is still needed.
+ * The store knows of such rows only up to the saved cursor. */
+static int64_t find_settled(const struct expiry *x)
+{
+    int has_receipts = x->ctx->config->receipt_topic[0] != '\0';
+    int64_t settled = INT64_MAX;
+
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        const struct lane *l = &x->cursor->lanes[i];
+        int64_t seq = has_receipts && l->gain.rows > 0 ? l->saved : l->acked;
+
+        if (seq < settled)
+            settled = seq;
+    }
+    return settled;
+}
+
 /* A mark is saved one pass later, and only if its rows are still there, so
  * rows that are sent at once cost no write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    struct live_rows live = {.settled = INT64_MAX};
+    struct live_rows live = {.settled = find_settled(x)};
     int64_t newest = 0;
-    int err;
+    int err = postbag__ttl_unstamped(&x->store, &newest, &live);
 
-    for (int i = 0; i < POSTBAG__LANES; i++)
-        if (x->cursor->lanes[i].acked < live.settled)
-            live.settled = x->cursor->lanes[i].acked;
-    err = postbag__ttl_unstamped(&x->store, &newest, &live);
     if (err != POSTBAG_OK)
         return err;
     if (postbag__first_seen_forget(&x->seen, &live))

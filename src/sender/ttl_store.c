@@ -11,6 +11,7 @@
 
 #include "db/query.h"
 #include "schema/fragments.h"
+#include "schema/receipt_schema.h"
 
 #define AGE_COLUMNS "SELECT seq, ttl_ms, created_ms, boot, mono_ms, priority"
 #define HELD \
@@ -108,6 +109,28 @@ int postbag__ttl_held(struct ttl_store *t, int64_t after, struct ageing *out)
 
 /* ---- what was seen ---- */
 
+/* Unconfirmed rows count as not settled, and owed ones as held. */
+static int add_unconfirmed(struct ttl_store *t, struct live_rows *who)
+{
+    struct stmt s;
+    int err = POSTBAG__SELECT(t->db, &s,
+        "SELECT (SELECT min(ifnull(min(confirmed), ?2), ?2) FROM outbox_receipt"
+        "  JOIN outbox_cursor USING (dest, lane)"
+        "  WHERE dest = ?1 AND confirmed < acked), min(seq), max(seq)"
+        " FROM (SELECT seq FROM outbox_owed"
+        "  WHERE dest = ?1 AND " POSTBAG__UNSTAMPED
+        "  UNION ALL VALUES (nullif(?3, 0)), (nullif(?4, 0)))",
+        SQL_TEXT(t->dest), SQL_INT(who->settled), SQL_INT(who->first_held),
+        SQL_INT(who->last_held));
+
+    if (err == 1)
+        *who = (struct live_rows){.settled = postbag__col_i64(&s, 0),
+            .first_held = postbag__col_i64(&s, 1),
+            .last_held = postbag__col_i64(&s, 2)};
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 int postbag__ttl_unstamped(
     struct ttl_store *t, int64_t *newest, struct live_rows *who)
 {
@@ -120,7 +143,7 @@ int postbag__ttl_unstamped(
     who->first_held = postbag__col_i64(&t->unstamped, 1);
     who->last_held = postbag__col_i64(&t->unstamped, 2);
     postbag__reset(&t->unstamped);
-    return POSTBAG_OK;
+    return postbag__has_receipts(t->db) ? add_unconfirmed(t, who) : POSTBAG_OK;
 }
 
 static void read_mark(struct stmt *s, struct first_seen *out)

@@ -236,6 +236,47 @@ static void test_expired_and_replaced_rows_are_not_resent(void **state)
     assert_int_equal(confirmed(r), 3);
 }
 
+static void put_plain_rows_with_a_ttl(struct relay *r)
+{
+    sql(r, "INSERT INTO outbox(topic, payload, ttl_ms)"
+           " VALUES ('short', '', 30000), ('long', '', 3600000)");
+    relay_run_ms(r, 60000);
+}
+
+static void assert_only_the_long_ttl_is_resent(struct relay *r)
+{
+    answer(r, "[]");
+    answer_next(r, "[]");
+    assert_int_equal(wire.replays, 1);
+    assert_int_equal(r->e.shared.meter.receipts_lapsed.count, 1);
+}
+
+static void test_a_plain_sql_row_expires_while_unconfirmed(void **state)
+{
+    struct relay *r = up(state);
+
+    put_plain_rows_with_a_ttl(r);
+    assert_only_the_long_ttl_is_resent(r);
+}
+
+static void test_an_owed_row_keeps_its_age_in_a_restart(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    options(state)->options.receipt_topics = "short,long";
+    r = up(state);
+    put_plain_rows_with_a_ttl(r);
+    relay_put(r, "other", 600);
+    relay_run_ms(r, 60000);
+    assert_int_equal(number(r, "SELECT count(*) FROM outbox_owed"), 2);
+    relay_kill(r);
+    relay_init(r, &b->w);
+    r = up(state);
+    relay_run_ms(r, 5000);
+    assert_only_the_long_ttl_is_resent(r);
+}
+
 static void test_bad_answers_are_counted_and_ignored(void **state)
 {
     static const char *const bad[] = {"[[1,1]", "null", "{}", "[1]", "[[1]]",
@@ -410,6 +451,8 @@ int main(void)
         BENCH(test_a_row_is_resent_after_two_answers_without_it),
         BENCH(test_a_row_without_a_receipt_dies_after_max_attempts),
         BENCH(test_expired_and_replaced_rows_are_not_resent),
+        BENCH(test_a_plain_sql_row_expires_while_unconfirmed),
+        BENCH(test_an_owed_row_keeps_its_age_in_a_restart),
         BENCH(test_bad_answers_are_counted_and_ignored),
         BENCH(test_only_rows_with_a_sequence_and_a_filter_are_asked),
         BENCH(test_a_held_row_is_asked_about_below_the_cursor),
