@@ -119,12 +119,23 @@ static int report_refusal(struct served *d, const struct postbag_status *s)
     return CLI_REFUSED;
 }
 
+/* The engine connects only after it has loaded the destination, which ends a
+ * pause that the database began for a relay without receipts. */
+static int has_tried_to_connect(struct served *d)
+{
+    struct postbag_stats s = {.struct_size = sizeof(s)};
+
+    return postbag_stats(d->postbag, &s) != POSTBAG_OK || s.connects > 0 ||
+           s.lost_network > 0 || s.lost_refused > 0 || s.lost_timeout > 0;
+}
+
 int served_outcome(struct served *d)
 {
     struct postbag_status s;
     int tried = 0;
     unsigned bulk_waits = 0;
     int only_bulk = 0;
+    int is_loaded = has_tried_to_connect(d);
     int code = look_at_window(d, &bulk_waits, &only_bulk);
 
     if (code == CLI_OK)
@@ -140,7 +151,7 @@ int served_outcome(struct served *d)
         (s.unconfirmed == 0 || bulk_waits))
         return s.held > 0 || s.dead > d->dead_before ? report_refusal(d, &s)
                                                      : CLI_OK;
-    if (s.paused)
+    if (s.paused && (is_loaded || !s.receipts))
         return cli_complain(CLI_ERROR, "%s: paused: see postbag resume",
             d->config.engine.db_path);
     return SERVED_NOT_YET;

@@ -62,6 +62,22 @@ class Unconfirmed(RelayCase):
         self.assertIn("schema 1\n", self.ok("status", self.db))
         self.ok("verify", self.db)
 
+    def test_once_resumes_what_the_database_paused_for_an_old_relay(self):
+        self.assertEqual(self.deliver_three().stop(), OK)
+        self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",
+                 "UPDATE outbox_receipt SET extra_rows = 1000")
+        self.assertEqual(self.status()["paused"], 1)
+        result = self.once(self.config(self.port))
+        self.assertEqual(result.returncode, OK, result.err)
+        self.wait_for_status(delivered=6, paused=0)
+
+    def test_once_still_fails_after_postbag_pause(self):
+        self.assertEqual(self.deliver_three().stop(), OK)
+        self.ok("pause", self.db)
+        result = self.once(self.config(self.port, more=RECEIPTS))
+        self.assertEqual(result.returncode, 1)
+        self.assertIn("paused: see postbag resume", result.err)
+
 
 if __name__ == "__main__":
     unittest.main()
