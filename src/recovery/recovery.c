@@ -6,7 +6,9 @@
 
 #include "base/error.h"
 #include "db/query.h"
+#include "outbox/lost_store.h"
 #include "recovery/rebuild.h"
+#include "schema/receipt_schema.h"
 
 enum { GATE_MS = 50, BUSY_US = 500 * 1000, FIRST_US = 3 * 1000 * 1000 };
 static const int64_t longest_pause_us = INT64_C(3600) * 1000 * 1000;
@@ -46,7 +48,7 @@ static int note_damage(struct db *db)
 struct job {
     struct db *db;
     struct db reader;
-    int is_log_damaged, is_held_damaged;
+    int is_log_damaged, is_held_damaged, is_owed_damaged;
     int64_t newest;
     struct rebuilt log;
 };
@@ -80,29 +82,111 @@ static int rebuild_log(struct job *j)
                              : err;
 }
 
-static int rebuild_held(struct job *j)
+static int rebuild(struct job *j, const char *table)
 {
-    struct rebuilt held;
-    int err = postbag__table_copy(j->db, &j->reader, "outbox_held", &held);
+    struct rebuilt rows;
+    int err = postbag__table_copy(j->db, &j->reader, table, &rows);
 
-    return err == POSTBAG_OK ? postbag__table_install_copy(j->db, "outbox_held")
-                             : err;
+    return err == POSTBAG_OK ? postbag__table_install_copy(j->db, table) : err;
+}
+
+/* ---- unconfirmed messages ---- */
+
+/* The lane of a lost row is unknown, so this can include other rows. */
+static int count_unconfirmed_in_gaps(
+    struct job *j, const char *dest, int64_t *n)
+{
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < j->log.gaps.count && err == POSTBAG_OK; i++)
+        err = POSTBAG__GET(j->db, n,
+            "SELECT ?2 + max(0, max(min(acked, ?4) - max(confirmed, ?3 - 1)))"
+            " FROM outbox_receipt JOIN outbox_cursor USING (dest, lane)"
+            " WHERE dest = ?1",
+            SQL_TEXT(dest), SQL_INT(*n), SQL_INT(j->log.gaps.list[i].lo),
+            SQL_INT(j->log.gaps.list[i].hi));
+    return err;
+}
+
+/* The reader still sees the old table, and counts its rows in the index. */
+static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
+{
+    static const char sql[] =
+        "SELECT count(*) FROM outbox_owed WHERE dest = ?1";
+    int64_t before = 0;
+    int64_t after = 0;
+    int err = POSTBAG__GET(&j->reader, &before, sql, SQL_TEXT(dest));
+
+    if (err != POSTBAG_OK && err != POSTBAG_ECORRUPT)
+        return postbag__pass(&j->db->fault, &j->reader.fault);
+    err = POSTBAG__GET(j->db, &after, sql, SQL_TEXT(dest));
+    *n += before > after ? before - after : 0;
+    return err;
+}
+
+/* The ledger has counted them as delivered, so they are dropped replays. */
+static int record_unconfirmed(
+    struct job *j, const char *dest, struct ledger_fix *fix)
+{
+    struct lost lost = {.lo = 1, .is_replay = 1};
+    struct lost_store store;
+    int err = count_unconfirmed_in_gaps(j, dest, &lost.n);
+
+    if (err == POSTBAG_OK && j->is_owed_damaged)
+        err = count_lost_owed(j, dest, &lost.n);
+    if (err != POSTBAG_OK || lost.n == 0)
+        return err;
+    fix->lost += lost.n;
+    err = postbag__lost_open(&store, j->db, dest);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__GET(j->db, &lost.hi,
+            "UPDATE outbox_cursor SET dropped = dropped + ?2,"
+            " replayed = replayed + ?2 WHERE dest = ?1 AND lane = 0"
+            " RETURNING (SELECT max(seq) FROM outbox)",
+            SQL_TEXT(dest), SQL_INT(lost.n));
+    if (err == POSTBAG_OK)
+        err = postbag__lost_note(&store, &lost, fix->reason, fix->wall_ms);
+    postbag__lost_close(&store);
+    return err;
+}
+
+static int record_all_unconfirmed(struct job *j, struct ledger_fix *fix)
+{
+    struct stmt s;
+    int err = postbag__prepare(
+        j->db, &s, "SELECT dest FROM outbox_receipt WHERE lane = 0");
+
+    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
+        err = record_unconfirmed(j, postbag__col_string(&s, 0), fix);
+    postbag__finalize(&s);
+    return err;
+}
+
+/* ---- a run ---- */
+
+static int damaged_tables(const struct job *j)
+{
+    return j->is_log_damaged + j->is_held_damaged + j->is_owed_damaged;
 }
 
 static int repair(
     struct job *j, const struct recovery *r, struct ledger_fix *fix)
 {
-    int is_rebuilt = j->is_log_damaged || j->is_held_damaged;
+    int is_rebuilt = damaged_tables(j) > 0;
     int err = POSTBAG_OK;
 
     if (j->is_log_damaged)
         err = rebuild_log(j);
     if (err == POSTBAG_OK && j->is_held_damaged)
-        err = rebuild_held(j);
+        err = rebuild(j, "outbox_held");
+    if (err == POSTBAG_OK && j->is_owed_damaged)
+        err = rebuild(j, "outbox_owed");
     fix->reason = is_rebuilt ? "damaged" : "discarded";
     fix->gaps = &j->log.gaps;
     if (err == POSTBAG_OK)
         err = postbag__ledger_fix_all(j->db, fix);
+    if (err == POSTBAG_OK && postbag__has_receipts(j->db))
+        err = record_all_unconfirmed(j, fix);
     if (err == POSTBAG_OK && (is_rebuilt || r->has_dropped))
         err = note_damage(j->db);
     return err;
@@ -119,6 +203,9 @@ static int check(struct job *j)
     if (err >= 0)
         err = j->is_held_damaged =
             postbag__table_is_damaged(&j->reader, "outbox_held");
+    if (err >= 0 && postbag__has_receipts(&j->reader))
+        err = j->is_owed_damaged =
+            postbag__table_is_damaged(&j->reader, "outbox_owed");
     return err < 0 ? postbag__pass(&j->db->fault, &j->reader.fault)
                    : POSTBAG_OK;
 }
@@ -194,15 +281,14 @@ int postbag__recovery_run(struct recovery *r, struct db *db,
         err = check(&j);
     if (err == POSTBAG_OK && j.is_log_damaged)
         err = check_room(&j, port);
-    if (err == POSTBAG_OK && (j.is_log_damaged || j.is_held_damaged ||
-                                 r->has_dropped || r->is_unbalanced))
+    if (err == POSTBAG_OK &&
+        (damaged_tables(&j) > 0 || r->has_dropped || r->is_unbalanced))
         err = transact(&j, r, shared, &fix);
     postbag__db_close(&j.reader);
     plan(r, port->mono_us(port->ctx), err);
     if (err == POSTBAG_OK)
-        *out =
-            (struct recovered){.tables = j.is_log_damaged + j.is_held_damaged,
-                .lost = fix.lost,
-                .is_end_lost = j.log.is_end_lost};
+        *out = (struct recovered){.tables = damaged_tables(&j),
+            .lost = fix.lost,
+            .is_end_lost = j.log.is_end_lost};
     return err;
 }

@@ -235,6 +235,37 @@ static void test_purge_passes_damage_among_delivered_rows(void **state)
     assert_recovered(b);
 }
 
+/* Runs the relay with receipts.  Nobody answers. */
+static void run_unconfirmed(struct bench *b)
+{
+    b->r.options.receipt_topic = "r";
+    b->r.options.receipt_window = 1000;
+    run(b);
+    relay_close(&b->r);
+    relay_init(&b->r, &b->w);
+}
+
+static void assert_lost_and_sound(struct bench *b, int64_t rows)
+{
+    assert_int_equal(lost(b), rows);
+    sql_run(app(b), "VACUUM");
+    assert_sound(&b->w.t);
+}
+
+static void test_lost_unconfirmed_rows_are_counted(void **state)
+{
+    struct bench *b = *state;
+    int64_t rows;
+
+    put(b, ROWS, 100, 0);
+    run_unconfirmed(b);
+    sql_run(app(b), "UPDATE outbox_receipt SET confirmed = 10 WHERE lane = 0");
+    rows = zero_leaf(b, "outbox", 0) - 10;
+    rows += zero_leaf(b, "outbox", 4);
+    run_unconfirmed(b);
+    assert_lost_and_sound(b, rows);
+}
+
 static void hold_rows(struct bench *b, int rows)
 {
     put(b, rows, 200, 0);
@@ -245,6 +276,37 @@ static void hold_rows(struct bench *b, int rows)
     relay_close(&b->r);
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_held"), rows);
     relay_init(&b->r, &b->w);
+}
+
+static void owe_rows(struct bench *b, int rows)
+{
+    hold_rows(b, rows);
+    run_unconfirmed(b);
+    assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), rows);
+}
+
+static void test_owed_leaf(void **state)
+{
+    struct bench *b = *state;
+    int64_t rows;
+
+    owe_rows(b, 60);
+    rows = zero_leaf(b, "outbox_owed", 2);
+    run_unconfirmed(b);
+    assert_lost_and_sound(b, rows);
+    assert_int_equal(
+        sql_get(app(b), "SELECT count(*) FROM outbox_owed"), 60 - rows);
+}
+
+static void test_owed_index_loses_no_row(void **state)
+{
+    struct bench *b = *state;
+
+    owe_rows(b, 60);
+    (void)zero_leaf(b, "sqlite_autoindex_outbox_owed_1", 0);
+    run_unconfirmed(b);
+    assert_lost_and_sound(b, 0);
+    assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), 60);
 }
 
 static void test_held_leaf(void **state)
@@ -418,6 +480,9 @@ int main(void)
         BENCH(test_later_leaf_in_the_wrong_place),
         BENCH(test_index_page_loses_no_row),
         BENCH(test_purge_passes_damage_among_delivered_rows),
+        BENCH(test_lost_unconfirmed_rows_are_counted),
+        BENCH(test_owed_leaf),
+        BENCH(test_owed_index_loses_no_row),
         BENCH(test_held_leaf),
         BENCH(test_held_index_loses_no_row),
         BENCH(test_auto_vacuum),
