@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Gets an unattended relay past damage in the log or in outbox_held.
+ * Gets an unattended relay past damage in the tables of messages.
  *
  * When the engine meets damage, or its counters do not add up, it only notes a
- * suspicion.  A little later both tables are checked through a new connection,
+ * suspicion.  A little later the tables are checked through a new connection,
  * so that neither a failed read nor a stale cache is taken for damage.  What is
  * damaged is rebuilt (rebuild.h) and what is missing is recorded (ledger.h), in
  * one transaction.  Checks are spaced out more and more.  Engine thread.

@@ -42,7 +42,8 @@ POSTBAG_CHECK int postbag__ttl_held(
 
 /* The newest row of the log with a ttl_ms whose stamps may not tell its age, in
  * this boot or the next; 0: there is none.  And the first and last of such held
- * ones, also dead: they may be requeued. */
+ * ones, also dead or owed: they may be sent again.  Lowers who->settled below
+ * the unconfirmed rows. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     struct ttl_store *t, int64_t *newest, struct live_rows *who);
 /* Read, and in a fenced transaction replace, what was seen. */
