@@ -3,12 +3,18 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#include "common/when.h"
+
+static pthread_mutex_t feed_lock = PTHREAD_MUTEX_INITIALIZER;
+static int64_t next_feed_ms = INT64_MAX;
 
 /* Nobody here changes the environment. */
 static const char *told(const char *name)
@@ -75,4 +81,21 @@ int notify_watchdog_ms(void)
     if (us < 2000)
         return -1;
     return us / 2000 < INT_MAX ? (int)(us / 2000) : INT_MAX;
+}
+
+void notify_set_waiting(int is_waiting)
+{
+    (void)pthread_mutex_lock(&feed_lock);
+    next_feed_ms = is_waiting && notify_watchdog_ms() > 0 ? 0 : INT64_MAX;
+    (void)pthread_mutex_unlock(&feed_lock);
+}
+
+void notify_program_runs(void)
+{
+    int64_t now_ms = when_boot_ms();
+
+    (void)pthread_mutex_lock(&feed_lock);
+    if (now_ms >= next_feed_ms && notify("WATCHDOG=1") == 0)
+        next_feed_ms = now_ms + notify_watchdog_ms();
+    (void)pthread_mutex_unlock(&feed_lock);
 }

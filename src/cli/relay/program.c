@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/when.h"
+#include "relay/notify.h"
 
 enum { STOP_GRACE_MS = 3000, KILL_AFTER_MS = 1000, LOOK_MS = 100 };
 
@@ -221,6 +222,7 @@ static enum program_end serve(struct child *c)
         write_input(c);
         read_output(c);
         read_errors(c);
+        notify_program_runs();
         if (stop_ms == INT64_MAX && is_stop_pending())
             stop_ms = now_ms + STOP_GRACE_MS;
         if (c->result->output_len > c->program->output_max)

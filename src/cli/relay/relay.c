@@ -272,7 +272,9 @@ static int restart(struct relay *r, struct plan *next)
     struct plan *old = r->plan;
     int code;
 
+    notify_set_waiting(1);
     stop(r);
+    notify_set_waiting(0);
     r->plan = next;
     code = start(r);
     if (code != CLI_OK)
