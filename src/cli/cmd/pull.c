@@ -155,6 +155,10 @@ int cli_inbox_next(const struct args *args)
 {
     int64_t deadline_ms = when_boot_ms() + args->wait_ms;
     struct puller p = {.args = args};
+
+    if (args->out != NULL && strcmp(args->out, "-") == 0)
+        return cli_complain(CLI_USAGE,
+            "--out needs a file; -o json prints the command with its payload");
     int code = open_writer(&p);
 
     return close_writer(

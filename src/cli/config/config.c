@@ -126,6 +126,11 @@ static void check_text(
                     "level, and # only for the last";
     if (objection != NULL)
         refuse(r, "%s %s", o->name, objection);
+    else if (strcmp(o->name, "filter") == 0 && strchr(text, ',') != NULL)
+        (void)cli_complain(CLI_OK,
+            "%s:%d: warning: filter is one topic filter, and the comma is "
+            "part of it; use a section for each filter",
+            r->path, r->line);
 }
 
 static void set_text(

@@ -94,13 +94,18 @@ static int overlaps(const char *output, const char *filter)
     return 1;
 }
 
+static const char *prefix_of(const struct forward_keys *keys)
+{
+    return keys->prefix != NULL ? keys->prefix : "";
+}
+
 static int feeds(const struct config *c, const struct forward_keys *from,
     const struct forward_keys *to)
 {
     char output[2 * FORWARD_TOPIC_MAX + 1];
 
-    (void)snprintf(output, sizeof(output), "%s%s",
-        from->prefix != NULL ? from->prefix : "", topics_of(from->filter));
+    (void)snprintf(output, sizeof(output), "%s%s", prefix_of(from),
+        topics_of(from->filter));
     return is_among(from->mqtt.uri, c->mqtt.uri) &&
            is_among(to->mqtt.uri, c->mqtt.uri) &&
            overlaps(output, topics_of(to->filter));
@@ -115,6 +120,15 @@ static int is_same_client(
            strcmp(a->client_id, b->client_id) == 0 && is_among(a->uri, b->uri);
 }
 
+/* Each section has its own session, so both get a message that both match. */
+static int duplicates(
+    const struct forward_keys *a, const struct forward_keys *b)
+{
+    return is_among(a->mqtt.uri, b->mqtt.uri) &&
+           strcmp(prefix_of(a), prefix_of(b)) == 0 && a->filter[0] != '$' &&
+           b->filter[0] != '$' && overlaps(a->filter, b->filter);
+}
+
 static int check_pair(
     const struct config *c, const struct section *s, const struct section *to)
 {
@@ -123,6 +137,11 @@ static int check_pair(
     if (s != to &&
         is_same_client(&s->keys.forward.mqtt, &to->keys.forward.mqtt))
         return refuse(c, s, "another forward has the same client_id");
+    if (to < s && duplicates(&s->keys.forward, &to->keys.forward))
+        (void)cli_complain(CLI_OK,
+            "%s:%d: warning: [forward %s]: topics that also match [forward %s] "
+            "are forwarded twice",
+            c->path, s->line, s->name, to->name);
     if (!feeds(c, &s->keys.forward, &to->keys.forward))
         return CLI_OK;
     (void)snprintf(text, sizeof(text),

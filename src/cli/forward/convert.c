@@ -22,6 +22,15 @@ static int is_our_mark(
            strncmp(p->value, c->stream, VIA_DIGITS) == 0;
 }
 
+/* Questions and answers have no envelope, and so no mark. */
+static int is_about_receipts(const char *receipt_topic, const char *topic)
+{
+    if (receipt_topic == NULL || !starts_with(topic, receipt_topic))
+        return 0;
+    topic += strlen(receipt_topic);
+    return strcmp(topic, "/ask") == 0 || strcmp(topic, "/answer") == 0;
+}
+
 int convert_is_loop(const struct converter *c, const struct postbag_frame *f)
 {
     const char *health = c->engine->health_topic;
@@ -31,6 +40,8 @@ int convert_is_loop(const struct converter *c, const struct postbag_frame *f)
         if (is_our_mark(c, &f->properties[i]))
             return 1;
     if (health != NULL && strcmp(f->topic, health) == 0)
+        return 1;
+    if (is_about_receipts(c->engine->receipt_topic, f->topic))
         return 1;
     /* Once can be a coincidence. */
     return prefix != NULL && starts_with(f->topic, prefix) &&
