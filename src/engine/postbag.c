@@ -297,9 +297,9 @@ static void run(void *arg)
 /* The workers first, so that their last replies still find a relay. */
 static void halt(struct postbag *p, uint32_t grace_ms)
 {
+    postbag__worker_pool_stop(p->engine.inbound.workers);
     p->stop_us = now_us(p) + (int64_t)grace_ms * 1000;
     p->is_drained = 0;
-    postbag__worker_pool_stop(p->engine.inbound.workers);
     atomic_store(&p->stop, 1);
     postbag_wake(p);
     if (p->thread != NULL)

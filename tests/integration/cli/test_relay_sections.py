@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: MIT
+"""[consumer] and [forward] sections together with the relay's other features,
+and mistakes in them that would otherwise go unnoticed."""
+import os
+import signal
+import socket
+import unittest
+from unittest import mock
+
+from consumer_case import ENGINE, ConsumerCase, section
+from forwarding import ForwardCase
+from harness import DEADLINE_S, OK, USAGE, wait_for
+
+GRACE_S = 5  # for PUBACKs, at a stop or reload
+WATCHDOG_S = 0.4
+
+
+class LongReload(ConsumerCase):
+    """The service manager is a mock."""
+
+    def start_program(self):
+        self.manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.addCleanup(self.manager.close)
+        self.manager.bind(self.path("notify"))
+        self.manager.settimeout(DEADLINE_S)
+        program = self.script(
+            "a", "echo >started; until [ -e go ]; do sleep 0.2; done")
+        with mock.patch.dict(os.environ, NOTIFY_SOCKET=self.path("notify"),
+                             WATCHDOG_USEC=str(int(WATCHDOG_S * 1e6))):
+            self.start(section("a", program, "exec_timeout_ms = 1h"))
+        self.send("a", "1", reply_to=None)
+        wait_for(lambda: self.read("started"), "its start")
+
+    def reload(self):
+        self.config(self.mosquitto.port, more=ENGINE + section("b"))
+        self.manager.setblocking(False)
+        with self.assertRaises(BlockingIOError):  # make room in its queue
+            while True:
+                self.manager.recv(64)
+        self.manager.settimeout(DEADLINE_S)
+        self.running.process.send_signal(signal.SIGHUP)
+        while self.manager.recv(64) != b"RELOADING=1":
+            continue
+
+    def test_watchdog_is_fed_and_pubacks_are_awaited_after_the_program(self):
+        self.start_program()
+        broker = self.mosquitto.popen
+        broker.send_signal(signal.SIGSTOP)
+        self.addCleanup(broker.send_signal, signal.SIGCONT)
+        self.put("t", "in flight")
+        self.wait_for_status(in_flight=1)
+        self.reload()
+        for _ in range(int((GRACE_S + 1) / (WATCHDOG_S / 2))):
+            self.assertEqual(self.manager.recv(64), b"WATCHDOG=1")
+        self.write("go", "")
+        self.wait_for_inbox("state", ("done",))
+        broker.send_signal(signal.SIGCONT)
+        self.wait_for_log("consumer a was removed")
+        self.assertNotIn("messages in flight", self.running.log_text())
+
+
+class Receipts(ForwardCase):
+    def test_questions_and_answers_that_come_back_are_not_forwarded(self):
+        """Each would need a receipt, and so cause the next question."""
+        self.start_brokers()
+        self.forward(postbag="receipt_topic = gw/receipts")
+        for level in ("ask", "answer", "asked"):
+            self.publish("gw/receipts/" + level, "{}")
+        self.wait_counters(forward_loops=2, forwarded=1)
+
+
+class Mistakes(ConsumerCase):
+    def warnings(self, text):
+        self.init()
+        result = self.run_cli(
+            "relay", "--check", "--config", self.config(1, more=text))
+        self.assertEqual(result.returncode, OK, result.err)
+        return result.err
+
+    def test_list_of_filters_causes_a_warning(self):
+        for header in ("[consumer a]", "[forward a]\nuri = tcp://127.0.0.1:2"):
+            for topics in ("a/b, a/c", "a/b,a/c"):
+                self.assertIn("warning: filter is one topic filter",
+                              self.warnings(f"{header}\nfilter = {topics}"))
+
+    def test_forwards_that_duplicate_messages_cause_a_warning(self):
+        first = "[forward a]\nuri = tcp://127.0.0.1:2\nfilter = a/#\n"
+        for port, more, warns in (
+                (2, "filter = a/alarm\npriority = 1", True),
+                (2, "filter = +/b", True), (2, "filter = b/#", False),
+                (3, "filter = a/#", False),
+                (2, "filter = a/#\nprefix = copy/", False)):
+            with self.subTest(more):
+                text = self.warnings(
+                    f"{first}[forward b]\n{more}\n"
+                    f"uri = tcp://127.0.0.1:{port}")
+                self.assertEqual(text.count("forwarded twice"), warns, text)
+
+    def test_next_does_not_create_a_file_named_dash(self):
+        self.init()
+        self.refused(USAGE, "--out needs a file",
+                     "inbox", "next", self.db, "a", "--out", "-")
+
+
+if __name__ == "__main__":
+    unittest.main()
