@@ -186,6 +186,8 @@ static void back_off(struct link *l, int64_t now_us)
     int is_taken = l->verdict == LINK_TAKEN_OVER;
     int is_elsewhere = l->verdict == LINK_OTHER_SERVER;
     int was_stable = is_stable(l, now_us);
+    /* the attempt may have used the credentials from before the renewal */
+    int was_stale = l->state == LINK_CONNECTING && l->is_renewing;
 
     l->ends++;
     l->refusals += l->error_code == POSTBAG_EREFUSED;
@@ -200,7 +202,8 @@ static void back_off(struct link *l, int64_t now_us)
     /* follow a redirect at once, but not two in a row: they may form a loop */
     l->is_hasty = is_elsewhere && !l->is_hasty;
     l->has_learned = 0;
-    wait_until(l, now_us, now_us + ms(l->is_hasty ? 0 : draw_delay(l)));
+    wait_until(
+        l, now_us, now_us + ms(l->is_hasty || was_stale ? 0 : draw_delay(l)));
     log_failure(l, now_us);
 }
 
@@ -329,6 +332,7 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->server = l->info.server;
     l->up_us = now_us;
     l->hold_us = 0; /* there is a network */
+    l->is_renewing = 0;
     l->suback_us = 0;
     l->is_subscribed = 0;
     l->proved = 0;
@@ -436,6 +440,8 @@ static void take_renewal(struct link *l, int64_t now_us)
     l->hold_us = 0; /* the request implies that there is a network */
     if (l->state == LINK_WAITING)
         retry_now(l, now_us);
+    if (l->state == LINK_CONNECTING)
+        l->is_renewing = 1;
     if (l->state != LINK_UP || l->is_leaving)
         return;
     l->is_renewing = 1;

@@ -224,6 +224,26 @@ static void test_link_renewal_leaves_an_attempt_alone(void **state)
     assert_int_equal(w->t->connects, 1);
 }
 
+/* The attempt may have read the old password. */
+static void test_link_renewal_retries_once_after_a_failed_attempt(void **state)
+{
+    struct wire *w = *state;
+
+    w->t->auto_up = 0;
+    postbag__link_start(&w->l, w->sim.mono_us);
+    (void)step(w);
+    renew(w);
+    for (int connects = 1; connects <= 2; connects++) {
+        assert_int_equal(w->t->connects, connects);
+        postbag__link_note_lost(
+            &w->l, w->l.generation, POSTBAG_EREFUSED, 5, "refused");
+        assert_int_equal(step(w), LINK_WENT_DOWN);
+        (void)step(w);
+    }
+    assert_int_equal(w->t->connects, 2);
+    assert_int_equal(w->l.state, LINK_WAITING);
+}
+
 static void test_link_renewal_before_a_start_is_of_no_use(void **state)
 {
     struct wire *w = *state;
@@ -320,6 +340,7 @@ int main(void)
         TEST_IN(test_link_renewal_connects_anew_to_the_same_server),
         TEST_IN(test_link_renewal_ends_a_wait),
         TEST_IN(test_link_renewal_leaves_an_attempt_alone),
+        TEST_IN(test_link_renewal_retries_once_after_a_failed_attempt),
         TEST_IN(test_link_renewal_before_a_start_is_of_no_use),
         TEST_IN(test_link_that_comes_up_knows_that_there_is_a_network),
         TEST_IN(test_link_first_try_is_hurried_by_nothing),
