@@ -142,21 +142,24 @@ class Lab(contextlib.ExitStack):
                                 **words)
         return figures
 
-    @functools.cached_property
-    def device(self):
+    def mount(self, options, size):
         """(folder, words for bench_work) of an ext4 that nobody else writes to;
         without root there is none, and device_bytes is 0."""
         if os.geteuid() != 0 or not os.path.exists("/dev/loop-control"):
             return None, {}
-        image, folder = f"{self.folder}/image", f"{self.folder}/mounted"
-        os.mkdir(folder)
+        folder = tempfile.mkdtemp(dir=self.folder)
+        image = f"{folder}.image"
         run("mkfs.ext4", "-q", "-b", "4096", "-E",
-            "lazy_itable_init=0,lazy_journal_init=0", image, "512M")
-        run("mount", "-o", "loop,noatime", image, folder)
+            "lazy_itable_init=0,lazy_journal_init=0", image, size)
+        run("mount", "-o", f"loop,{options}", image, folder)
         self.callback(run, "umount", folder)
         number = os.stat(folder).st_dev
         return folder, {"device": f"/sys/dev/block/{os.major(number)}:"
                                   f"{os.minor(number)}/stat"}
+
+    @functools.cached_property
+    def device(self):
+        return self.mount("noatime", "512M")
 
     def worn(self, commits, **words):
         """A steady life on that device."""

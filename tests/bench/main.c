@@ -9,6 +9,7 @@
  *   writers=N      threads, or with processes=1 processes
  *   lockstep=1     a writer waits for the PUBACK before it goes on
  *   acks=N         the work ends when so many PUBACKs have come
+ *   purged=N       ... and the log spans at most N rows; writers stop then
  *   synchronous=LEVEL (FULL), page=BYTES (4096), flash=1, device=STAT-FILE
  */
 #include <pthread.h>
@@ -26,7 +27,7 @@
 enum { WRITERS = 8, PAYLOAD = 65536 };
 
 static const struct system *the;
-static long commits, puts_each, keys, writers, is_lockstep;
+static long commits, puts_each, keys, writers, is_lockstep, purged_rows;
 static int64_t *begin_ns, *commit_ns, *puback_ns;
 static struct {
     pthread_barrier_t all; /* the writers and main */
@@ -91,6 +92,18 @@ static void transact(struct writer *w, sqlite3_stmt *update)
         puback_ns[n] = acks_wait(n + 1) - begun - commit_ns[n];
 }
 
+static int is_purged(sqlite3 *db)
+{
+    sqlite3_stmt *s = sql_prepare(db, "SELECT (SELECT max(seq) FROM outbox)"
+                                      " - (SELECT min(seq) FROM outbox)");
+    int is_short;
+
+    must(sqlite3_step(s) != SQLITE_ROW, "the log's length");
+    is_short = sqlite3_column_int64(s, 0) < purged_rows;
+    must(sqlite3_finalize(s), "the log's length");
+    return is_short;
+}
+
 static void meet(void)
 {
     (void)pthread_barrier_wait(&tally->all);
@@ -115,6 +128,8 @@ static void *write_all(void *arg)
     for (long i = 0; i < commits; i++) {
         transact(&w, update);
         pause_us(pause);
+        if (purged_rows > 0 && is_purged(w.db))
+            break;
     }
     tally->syncs += costs_own_syncs();
     meet(); /* done */
@@ -158,6 +173,18 @@ static int64_t percentile(int64_t *ns, long percent)
     return ns[tally->commits * percent / 100];
 }
 
+static void wait_for_purge(void)
+{
+    int64_t until = now_ns() + (int64_t)60 * 1000000000;
+    sqlite3 *db = sql_open("NORMAL");
+
+    while (!is_purged(db)) {
+        must(now_ns() > until, "the log is not purged");
+        pause_us(10000);
+    }
+    must(sqlite3_close(db), "close");
+}
+
 static void measure(void)
 {
     struct costs before = costs_now();
@@ -171,6 +198,8 @@ static void measure(void)
     if (the->drive != NULL)
         the->drive(number_of("acks", 0));
     (void)acks_wait(number_of("acks", 0));
+    if (purged_rows > 0)
+        wait_for_purge();
     say("ns", now_ns() - begun);
     say("acks", acks_count() - acks);
     say("longest_gap_ns", acks_longest_gap_ns());
@@ -188,6 +217,7 @@ static void measure(void)
     say("begin_p99_ns", percentile(begin_ns, 99));
     say("commit_p50_ns", percentile(commit_ns, 50));
     say("commit_p99_ns", percentile(commit_ns, 99));
+    say("commit_max_ns", commit_ns[tally->commits - (tally->commits > 0)]);
     say("puback_p50_ns", percentile(puback_ns, 50));
 }
 
@@ -206,6 +236,7 @@ static void prepare(void)
     keys = number_of("keys", 0);
     writers = number_of("writers", commits > 0);
     is_lockstep = number_of("lockstep", 0);
+    purged_rows = number_of("purged", 0);
     must(writers > WRITERS, "writers");
     begin_ns = one_for_each_commit();
     commit_ns = one_for_each_commit();

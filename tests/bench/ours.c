@@ -6,7 +6,12 @@
  *          counts as a PUBACK is a command handled.
  * stepped  for what is counted, the same in each run: a step after each commit,
  *          in the world of sink.h.  offline=1: it never connects.
+ *
+ * sqlite_version=N makes Postbag believe that it runs on that SQLite.
  */
+#include <stdio.h>
+#include <unistd.h>
+
 #include "cmd/sink.h"
 #include "postbag/linux.h"
 #include "postbag/paho.h"
@@ -16,6 +21,14 @@
 static struct postbag *engine;
 static struct postbag_port port;
 static struct postbag_fault why;
+
+int real_version(void) __asm__("__real_sqlite3_libversion_number");
+int claimed_version(void) __asm__("__wrap_sqlite3_libversion_number");
+
+int claimed_version(void)
+{
+    return (int)number_of("sqlite_version", real_version());
+}
 
 /* ---- the engine, whose PUBACKs are overheard ---- */
 
@@ -140,9 +153,18 @@ static enum postbag_outcome handle(
     return POSTBAG_DONE;
 }
 
+/* Several runs may share a broker. */
+static const char *own_client_id(void)
+{
+    static char id[16];
+
+    (void)snprintf(id, sizeof(id), "b%07d", (int)getpid());
+    return id;
+}
+
 static void start_thread(void)
 {
-    struct postbag_config c = {.transport = new_paho("bench")};
+    struct postbag_config c = {.transport = new_paho(own_client_id())};
     struct postbag_stats stats = {.struct_size = sizeof(stats)};
 
     if (number_of("commands", 0))

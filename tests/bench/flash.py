@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: MIT
+"""What the relay costs the firmware and its flash: the write lock, commit
+latency, bytes and syncs.  Each figure is measured beside its baseline."""
+import concurrent.futures
+import contextlib
+import functools
+import sqlite3
+import statistics
+import time
+
+from lab import Row
+
+# A running relay purges in batches, so this many rows may stay in the log.
+PURGED = 640
+SLOW_FLASH = {"flash": 1, "pause_us": 5000}
+FIXED_SQLITE = 3051003
+RECOMMENDED = {"page": 1024, "ack_delay_ms": 60000}
+
+
+def together(*trials):
+    """For measurements that mostly sleep."""
+    with concurrent.futures.ThreadPoolExecutor(len(trials)) as pool:
+        return list(pool.map(lambda trial: trial(), trials))
+
+
+def starvation(lab):
+    commits = lab.size(20000, 10000)
+    near, far = (lab.fresh(commits=commits, processes=n) for n in (0, 1))
+    yield Row("delivered / committed, another process never pauses",
+              far.acks / far.commits,
+              f"{far.commits * 1e9 / far.ns:.0f} commits/s; a thread of the"
+              f" relay's process: {near.acks / near.commits:.3f}", least=0.95)
+
+
+def latency_rows(when, alone, beside):
+    p99, quiet = beside.commit_p99_ns / 1e6, alone.commit_p99_ns / 1e6
+    yield Row(f"slow flash: commit p99 {when} / no relay", p99 / quiet,
+              f"{p99:.1f} / {quiet:.1f} ms; {beside.commits} commits,"
+              f" {beside.acks} PUBACKs in {beside.ns / 1e9:.0f} s", most=3)
+    yield Row(f"slow flash: longest commit {when}, ms",
+              beside.commit_max_ns / 1e6,
+              f"no relay: {alone.commit_max_ns / 1e6:.0f} ms", most=40)
+
+
+def slow_flash(lab):
+    """The databases are in memory, so that only the emulation delays."""
+    def trial(backlog, **words):
+        with lab.empty("/dev/shm") as folder:
+            lab.fill(folder, backlog)
+            return lab.work(folder, **SLOW_FLASH, **words)
+
+    backlog = lab.size(4000, 2500)
+    alone, purged = together(
+        lambda: trial(backlog, relay=0, commits=2000),
+        lambda: trial(backlog, commits=20000, purged=PURGED))
+    yield from latency_rows("until the log is purged", alone, purged)
+    yield from latency_rows("while a backlog is sent", alone,
+                            trial(100000, commits=800))
+
+
+def written_bytes():
+    with open("/proc/thread-self/io", encoding="ascii") as file:
+        return int(dict(line.split(": ") for line in file)["wchar"])
+
+
+def plain_delete(lab, rows, batch):
+    """The floor: SQLite deletes the rows, with no trigger and no cursor.
+    Returns the bytes per row and the median transaction's milliseconds."""
+    with lab.backlog(rows) as folder, contextlib.closing(
+            sqlite3.connect(f"{folder}/db", isolation_level=None)) as db:
+        db.executescript("DROP TRIGGER outbox_newest;"
+                         "PRAGMA synchronous = OFF;"
+                         "PRAGMA secure_delete = FAST;"
+                         "PRAGMA temp_store = MEMORY;"
+                         "PRAGMA wal_autocheckpoint = 250")
+        before, times = written_bytes(), []
+        for done in range(0, rows, batch):
+            begun = time.thread_time()
+            db.execute("DELETE FROM outbox"
+                       + f" WHERE seq <= {done + batch}" * (batch < rows))
+            times.append((time.thread_time() - begun) * 1000)
+        db.execute("PRAGMA wal_checkpoint")
+        return (written_bytes() - before) / rows, statistics.median(times)
+
+
+def purge_bytes(lab):
+    rows = 20000
+    floor, _ = plain_delete(lab, rows, 256)
+    alone = lab.drain(rows, purged=256).bytes / rows
+    limit = {"most": 200, "held_by": "SQLite writes each emptied page twice"}
+    yield Row("bytes to settle and purge, until the log is purged", alone,
+              f"a plain DELETE of 256 rows at a time: {floor:.0f} B", **limit)
+    yield Row("the same / that DELETE", alone / floor, most=1.15)
+    both = lab.drain(2500, commits=20000, pause_us=5000, purged=PURGED)
+    with lab.backlog(2500) as folder:
+        puts = lab.work(folder, system="stepped", offline=1,
+                        commits=both.commits)
+    yield Row("bytes to settle and purge, beside a writer",
+              (both.bytes - puts.bytes) / (both.acks - PURGED),
+              f"without the {puts.bytes // puts.commits} B of each commit",
+              **limit)
+    (least, short), (_, long) = (plain_delete(lab, count, count)
+                                 for count in (rows, 10 * rows))
+    yield Row("bytes to empty the whole log in one transaction", least,
+              f"not used: it locks for {short:.0f} ms of CPU time at {rows}"
+              f" rows and {long:.0f} ms at {10 * rows}")
+
+
+def syncs(lab):
+    def per_commit(**words):
+        figures = lab.fresh(commits=1500, acks=1500, **SLOW_FLASH, **words)
+        return figures.syncs / figures.commits
+
+    fixed, installed = together(
+        lambda: per_commit(sqlite_version=FIXED_SQLITE), per_commit)
+    yield Row("syncs per commit, SQLite without the WAL-reset bug", fixed,
+              "the installed one, reporting 3.51.3; under its own version:"
+              f" {installed:.3f}", most=1.05)
+
+
+def every_ten_seconds(lab, device, **words):
+    """Device bytes per commit.  The pauses are real, because ext4 commits its
+    journal by the clock."""
+    inside, stat = device
+    if inside is None:
+        return None
+    commits = lab.size(18, 12)
+    puts = words.get("puts", 1)
+
+    def device_bytes(count, **more):
+        return lab.work(inside, commits=count, acks=count * puts, **words,
+                        **stat, **more).device_bytes
+
+    device_bytes(1280)  # gives the files their size
+    device_bytes(1)  # purges and checkpoints what that run left
+    # The first message of a run also pays for the start: the witness file.
+    first, whole = (device_bytes(count, pause_us=10000000)
+                    for count in (1, 1 + commits))
+    return (whole - first) / commits
+
+
+def wear_rows(state, default, lazy_state, recommended):
+    def beside(alone):
+        return f"the state alone: {alone:.0f} B" if alone else ""
+
+    yield Row("device bytes, a message every 10 s, defaults", default,
+              beside(state))
+    yield Row("the same with lazytime, 1 KiB pages, ack_delay_ms 60000",
+              recommended, beside(lazy_state), most=13000)
+
+
+def rows(lab):
+    state = {"relay": 0, "puts": 0}
+    trials = [functools.partial(every_ten_seconds, lab,
+                                lab.mount(options, "128M"), **words)
+              for options, words in (
+                  ("noatime", state), ("noatime", {}),
+                  ("noatime,lazytime", {**state, "page": 1024}),
+                  ("noatime,lazytime", RECOMMENDED))]
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        wear = pool.submit(together, *trials)
+        for part in (syncs, slow_flash, purge_bytes, starvation):
+            yield from part(lab)
+        yield from wear_rows(*wear.result())
