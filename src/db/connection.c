@@ -14,7 +14,7 @@
 #include "db/wal.h"
 #include "postbag/port.h"
 
-enum { MIN_SQLITE_VERSION = 3037000 };
+enum { MIN_SQLITE_VERSION = 3037000, SHORT_WAIT_MS = 20, BURST_TRIES = 16 };
 
 /* ---- the library ---- */
 
@@ -158,16 +158,25 @@ unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
 /*
  * SQLite's own busy handler sleeps up to 100 ms and then starves beside a
  * writer that commits back to back.  Ours sleeps 0.2 to 1 ms, jittered.
+ * A short wait must meet the microseconds between two commits, so it tries in
+ * bursts, at about 10 us a try.  It still sleeps between them, or the writer
+ * could not run on a single CPU.
  */
 static int wait_for_lock(void *arg, int tries)
 {
     struct db *db = arg;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    int is_short = db->busy_ms <= SHORT_WAIT_MS;
+    uint64_t waited_us = (uint64_t)tries * (is_short ? 10u : 600u);
+    unsigned us;
 
-    if ((uint64_t)tries * 600u >= (uint64_t)db->busy_ms * 1000u)
+    if (waited_us >= (uint64_t)db->busy_ms * 1000u)
         return 0;
+    if (is_short && tries % BURST_TRIES != 0)
+        return 1;
     db->random = db->random * 1664525u + 1013904223u;
-    (void)vfs->xSleep(vfs, (int)(200u + (db->random >> 16) % 801u));
+    us = 200u + (db->random >> 16) % 801u;
+    (void)vfs->xSleep(vfs, (int)(is_short ? us / 8 : us));
     return 1;
 }
 

@@ -11,7 +11,7 @@
 #include "schema/backfill.h"
 #include "schema/schema.h"
 
-enum { OPEN_BUSY_MS = 5000 };
+enum { OPEN_BUSY_MS = 5000, CONTENDED_BUSY_MS = 20 };
 
 /* ---- opening and closing ---- */
 
@@ -354,6 +354,21 @@ static int serve(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
+/* A writer that commits back to back frees the lock for microseconds, which one
+ * try per step seldom meets.  So if the last step was locked out and another
+ * connection has committed since, this one keeps trying for a moment. */
+static int serve_contended(struct engine *e, int64_t now_us, int changed)
+{
+    int err;
+
+    if (e->was_locked_out && changed)
+        e->db.busy_ms = CONTENDED_BUSY_MS;
+    err = serve(e, now_us);
+    e->db.busy_ms = 0;
+    e->was_locked_out = err == POSTBAG_EBUSY;
+    return err;
+}
+
 /* The jobs that need no lease.  Returns the housekeeper's error. */
 static int maintain(struct engine *e, int64_t now_us, int changed)
 {
@@ -365,6 +380,9 @@ static int maintain(struct engine *e, int64_t now_us, int changed)
     postbag__inbound_flush(&e->inbound, now_us);
     handle_error(e, now_us, "backfill new columns",
         postbag__backfill_step(&e->db, &e->shared, now_us, &e->backfill_us));
+    if (changed)
+        postbag__housekeeper_note_commit(
+            &e->housekeeper, now_us, postbag__sender_status(&e->sender).newest);
     changed |= e->db.commits != e->commits;
     e->commits = e->db.commits;
     postbag__housekeeper_note_damage(
@@ -436,7 +454,7 @@ int postbag__engine_step(
     changed = refresh(e, now_us, reasons);
     commits = e->db.commits;
     sends = postbag__sender_status(&e->sender).sends;
-    err = serve(e, now_us);
+    err = serve_contended(e, now_us, changed);
     has_sent = postbag__sender_status(&e->sender).sends != sends;
     postbag__storage_note_writes(&e->storage, now_us, err,
         e->db.commits != commits || !e->lease.is_owner);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/abi.h"
 #include "base/backoff.h"
 #include "base/error.h"
 #include "base/mem.h"
@@ -26,6 +27,17 @@ enum {
     WAL_IS_LONG = 4,       /* times checkpoint_frames */
     CHECKPOINT_TRIES = 50, /* of microseconds each */
     LOCK_WAIT_MS = 20      /* when the WAL is far too long, and at the end */
+};
+
+enum {
+    LONG_COPY_FRAMES = 1000, /* worth two more syncs to spare the writers */
+    /* The purge beside a writer: see purge_allowance. */
+    QUIET_US = 2 * 1000 * 1000,
+    PACED_ROWS = 64,
+    PACED_US = 500 * 1000,
+    PACED_FRAMES = 50,
+    PACED_WAL_FRAMES = 500,
+    AMPLE_ROOM_BYTES = 16 * 1024 * 1024
 };
 
 static char *lock_path(const char *db_path)
@@ -58,13 +70,13 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     memset(h, 0, sizeof(*h));
     h->db = db;
     h->counted = -1;
+    h->pacing.newest = -1;
     h->shm_frames = SHM_FRAMES;
     h->shared = shared;
     h->log = log;
     h->options = *options;
     h->purge.keep_ms = (int64_t)options->keep_s * 1000;
     h->purge.keep_rows = options->keep_rows;
-    h->purge.max_rows = PURGE_ROWS;
     h->is_sound =
         postbag__db_checkpoint_is_sound(postbag__db_library_version());
     h->lock_path = lock_path(db_path);
@@ -128,6 +140,25 @@ void postbag__housekeeper_note_full(struct housekeeper *h)
     h->is_tight = 1;
 }
 
+/* Each new row earns the purge two, so it gains on any writer.  Credit is not
+ * saved up while there is nothing to purge, as during an outage. */
+void postbag__housekeeper_note_commit(
+    struct housekeeper *h, int64_t now_us, int64_t newest)
+{
+    struct pacing *p = &h->pacing;
+
+    if (p->newest >= 0)
+        p->commit_us = now_us;
+    if (p->newest >= 0 && newest > p->newest) {
+        if (!h->purge.more && p->credit > PURGE_ROWS)
+            p->credit = PURGE_ROWS;
+        p->credit += 2 * (int64_t)(uint32_t)(newest - p->newest);
+    }
+    p->newest = newest;
+    /* right after a commit, the next one is furthest away */
+    p->wants_checkpoint = p->is_on && p->frames >= PACED_FRAMES;
+}
+
 void postbag__housekeeper_rewind(struct housekeeper *h, int64_t now_us)
 {
     memset(h->purge.from, 0, sizeof(h->purge.from));
@@ -173,6 +204,8 @@ static int run_checkpoint(struct housekeeper *h, int *left_out)
 
     *left_out = err == POSTBAG_OK ? frames - done : 0;
     h->frames_left = *left_out;
+    h->pacing.frames = 0;
+    h->pacing.wants_checkpoint = 0;
     return pass_on(h, &h->own, err);
 }
 
@@ -200,12 +233,24 @@ static int move_pin(struct housekeeper *h)
     return err == POSTBAG_OK ? pinned : err;
 }
 
+/* A checkpoint delays one commit, by the time that its distinct pages take.
+ * Beside a paced purge it is therefore due by the purge's frames, and the WAL
+ * may grow longer with the others, which mostly repeat a few pages. */
+static int is_wal_long(const struct housekeeper *h)
+{
+    int64_t limit = h->options.checkpoint_frames;
+
+    if (h->pacing.is_on && limit < PACED_WAL_FRAMES)
+        limit *= 2;
+    return h->frames >= limit || h->pacing.wants_checkpoint;
+}
+
 /* Enough frames, or no pin yet, which only a checkpoint can place, or no room
  * for more frames: those that are there can be used again when copied. */
 static int is_due(const struct housekeeper *h)
 {
-    return h->frames >= (int64_t)h->options.checkpoint_frames ||
-           (!h->is_sound && !h->is_pinned) || (h->is_tight && h->frames > 0);
+    return is_wal_long(h) || (!h->is_sound && !h->is_pinned) ||
+           (h->is_tight && h->frames > 0);
 }
 
 /*
@@ -235,16 +280,16 @@ static int locked_checkpoint(struct housekeeper *h)
     return err;
 }
 
-/* Fixed versions: copy while writers run; only if frames are left take the
- * lock for the rest, so that the WAL can start anew. */
-static int two_step_checkpoint(struct housekeeper *h)
+/* Fixed versions copy a long WAL while writers run.  The locked checkpoint must
+ * still follow: the WAL restarts only if nothing was committed meanwhile. */
+static int copy_ahead(struct housekeeper *h)
 {
     int left = 0;
-    int err = run_checkpoint(h, &left);
 
-    if (err != POSTBAG_OK || left == 0)
-        return err;
-    return locked_checkpoint(h);
+    if (!h->is_sound || h->frames - h->copied < LONG_COPY_FRAMES)
+        return POSTBAG_OK;
+    h->copied = h->frames;
+    return run_checkpoint(h, &left);
 }
 
 /* The -shm file grows with the WAL, and must not meet a full disk; the first
@@ -284,8 +329,10 @@ static int shrink_wal(struct housekeeper *h)
 
 static int checkpoint(struct housekeeper *h)
 {
-    int err = h->is_sound ? two_step_checkpoint(h) : locked_checkpoint(h);
+    int err = copy_ahead(h);
 
+    if (err == POSTBAG_OK)
+        err = locked_checkpoint(h);
     if (err == POSTBAG_ENOSPC)
         h->is_tight = 1;
     return err == POSTBAG_OK ? shrink_wal(h) : err;
@@ -297,6 +344,8 @@ static int see_wal(struct housekeeper *h)
 
     if (err != POSTBAG_OK)
         return err;
+    if (h->frames < h->copied) /* the WAL has restarted */
+        h->copied = 0;
     back_shm(h);
     return postbag__db_grow_ahead(h->db, &h->own, h->page_size, h->frames);
 }
@@ -423,7 +472,9 @@ int postbag__housekeeper_shut(struct housekeeper *h)
 
 /* ---- purges ---- */
 
-static int purge_some(struct housekeeper *h)
+/* A purge that falls behind waits for the lock of a writer that is seen to
+ * commit, or the log would grow without end beside one that never pauses. */
+static int purge_some(struct housekeeper *h, int64_t now_us)
 {
     struct moment now = postbag__moment_now(h->shared->port, h->boot);
     struct purge before = h->purge;
@@ -431,7 +482,10 @@ static int purge_some(struct housekeeper *h)
 
     if (err != POSTBAG_OK)
         return err;
+    if (h->pacing.commit_us == now_us && h->settled >= (int64_t)4 * PURGE_ROWS)
+        h->db->busy_ms = LOCK_WAIT_MS;
     err = postbag__begin(h->db, DB_NORMAL);
+    h->db->busy_ms = 0;
     if (err == POSTBAG_OK)
         err = postbag__db_end(h->db, postbag__purge(h->db, &h->purge, &now));
     postbag__gate_leave(h->shared);
@@ -457,23 +511,74 @@ static int count_settled(struct housekeeper *h)
     return POSTBAG_OK;
 }
 
+static int is_short_of_room(const struct housekeeper *h)
+{
+    const struct postbag_port *port = h->shared->port;
+    struct postbag_room room = {0};
+
+    return POSTBAG__PORT_HAS(port, room) &&
+           port->room(port->ctx, postbag__db_path(h->db), &room) ==
+               POSTBAG_OK &&
+           room.free_bytes >= 0 &&
+           room.free_bytes < h->room.min_free_bytes + AMPLE_ROOM_BYTES;
+}
+
+/* How many rows may be purged now.  Every emptied page is written to the WAL
+ * and to the file, and on slow flash other commits wait for that.  So while
+ * others commit, a drained backlog is purged in small, spaced steps. */
+static uint32_t purge_allowance(struct housekeeper *h, int64_t now_us)
+{
+    struct pacing *p = &h->pacing;
+
+    if (p->commit_us == 0 || now_us - p->commit_us >= QUIET_US ||
+        !p->has_caught_up || p->credit >= PURGE_ROWS || h->is_tight)
+        return PURGE_ROWS;
+    if (now_us < p->next_us && p->credit < PACED_ROWS)
+        return 0;
+    return is_short_of_room(h) ? PURGE_ROWS : PACED_ROWS;
+}
+
+static void note_purged(struct housekeeper *h, int64_t now_us)
+{
+    struct pacing *p = &h->pacing;
+    int is_small = h->purge.max_rows == PACED_ROWS;
+    int64_t frames = 0;
+
+    p->credit = p->credit > h->purge.deleted ? p->credit - h->purge.deleted : 0;
+    p->is_on = is_small && h->purge.more;
+    p->has_caught_up |= !h->purge.more;
+    if (is_small)
+        p->next_us = now_us + PACED_US;
+    /* an estimate; the next look at the WAL reports any error */
+    if (h->purge.deleted > 0 &&
+        postbag__wal_frames(h->db, &frames) == POSTBAG_OK)
+        p->frames += frames >= h->frames ? frames - h->frames : frames;
+}
+
 /* After each 256 settled rows one purge of as many, so that purging keeps up
  * under any load; with keep_s rows also become old without any news. */
 static int purge_if_due(struct housekeeper *h, int64_t now_us)
 {
+    uint32_t rows;
     int err;
 
     if (h->is_damaged ||
         (h->settled < PURGE_ROWS && (h->purge_us == 0 || now_us < h->purge_us)))
         return POSTBAG_OK;
-    err = purge_some(h);
+    rows = purge_allowance(h, now_us);
+    if (rows == 0) {
+        h->purge_us = h->pacing.next_us;
+        return POSTBAG_OK;
+    }
+    h->purge.max_rows = rows;
+    err = purge_some(h, now_us);
     if (err != POSTBAG_OK) {
         h->purge_us = again_at(h, now_us, err);
         h->is_tight |= err == POSTBAG_ENOSPC;
         return err;
     }
-    h->settled =
-        h->purge.more && h->settled > PURGE_ROWS ? h->settled - PURGE_ROWS : 0;
+    note_purged(h, now_us);
+    h->settled = h->purge.more && h->settled > rows ? h->settled - rows : 0;
     h->purge_us = 0;
     if (h->purge.more)
         h->purge_us = now_us + BETWEEN_US;

@@ -58,6 +58,17 @@ struct housekeeper {
     int64_t counted;       /* ... when last looked at; -1: never */
     int64_t settled;       /* since the last purge */
     int64_t room_us;       /* look at what is free again; 0: at a change */
+    int64_t copied;        /* frames at the last copy without the lock */
+    struct pacing {
+        int64_t commit_us;    /* another connection's last commit; 0: none */
+        int64_t newest;       /* the log's highest seq then; -1: not seen yet */
+        int64_t credit;       /* rows that may be purged at full speed */
+        int64_t next_us;      /* the next small purge */
+        int64_t frames;       /* written by purges since the last checkpoint */
+        int is_on;            /* the last purge was small, and left rows */
+        int wants_checkpoint; /* those frames are enough for one */
+        int has_caught_up;    /* with what the last process left */
+    } pacing;
     struct room room;
     struct purge purge;
     struct inbox_retention inbox;
@@ -76,6 +87,10 @@ void postbag__housekeeper_close(struct housekeeper *h);
 void postbag__housekeeper_note_damage(struct housekeeper *h, int is_damaged);
 /* A write of the relay's found no room for the WAL. */
 void postbag__housekeeper_note_full(struct housekeeper *h);
+/* Another connection has committed, and the log now ends at seq `newest`.  The
+ * first call only tells where the log ends. */
+void postbag__housekeeper_note_commit(
+    struct housekeeper *h, int64_t now_us, int64_t newest);
 /* The database was restored: restart both purges from the beginning. */
 void postbag__housekeeper_rewind(struct housekeeper *h, int64_t now_us);
 /* Do what is due.  did_change: the database was written since the last step.
