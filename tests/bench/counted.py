@@ -3,7 +3,7 @@
 import re
 
 from lab import KIB, WORK, Row
-from targets import NAMED, run
+from targets import NAMED, ROOT, run
 
 COMMITS = 2048
 OFFLINE = {"system": "stepped", "offline": 1}
@@ -49,10 +49,10 @@ def of_a_delivery(lab):
         ours, least, theirs = (
             lab.worn(COMMITS, system=system, page=page).device_bytes // COMMITS
             for system in ("stepped", "floor", "textbook"))
-        yield Row(f"device bytes, put to purge / textbook, page {page}",
-                  ours / theirs if theirs else None,
-                  f"{ours} B / {theirs} B; the floor {least} B", most=0.5,
-                  held_by="whole pages", own=ours)
+        yield Row(f"device bytes, put to purge / the floor, page {page}",
+                  ours / least if least else None,
+                  f"{ours} B / {least} B; textbook {theirs} B", most=1.1,
+                  own=ours)
 
 
 def instructions(lab, folder, **words):
@@ -80,21 +80,24 @@ def hot_paths(lab):
                   sum(drain[f"postbag__{part}"] for part in parts) / 4000)
 
 
-def text(name, target, *files, **bound):
+def text(name, target, *files):
     sections = re.findall(r"(?m)^\.(text|rodata)\S* +(\d+)",
                           run(target.tool("size"), "-A", *files))
     code, constants = (sum(int(size) for kind, size in sections if kind == of)
                        for of in ("text", "rodata"))
     return Row(name, (code + constants) / KIB,
-               f"code {code // KIB}, SQL and other constants {constants // KIB}",
-               **bound)
+               f"code {code // KIB}, SQL and other constants {constants // KIB}")
 
 
 def on_armhf(lab):
     target, = NAMED["armhf"]
     target.build("bench")
-    yield text("library text, -Os, armhf, KiB", target, *target.libraries(),
-               most=128, held_by="what the library does")
+    ours = text("library text, -Os, armhf, KiB", target, *target.libraries())
+    yield ours
+    least = text("SQLite", target, f"{ROOT}/build/sysroot/armhf/usr/lib/"
+                 "arm-linux-gnueabihf/libsqlite3.so.0").value
+    yield Row("library text / SQLite's, armhf", ours.value / least,
+              f"SQLite: {least:.0f} KiB", most=0.6)
     linked = f"{lab.folder}/linked.o"
     run(target.tool("ld"), "-r", "-o", linked,
         *(f"--require-defined=postbag_{name}"

@@ -124,7 +124,7 @@ def every_ten_seconds(lab, device, **words):
     inside, stat = device
     if inside is None:
         return None
-    commits = lab.size(18, 12)
+    commits = 18  # with fewer, single journal commits distort the mean
     puts = words.get("puts", 1)
 
     def device_bytes(count, **more):

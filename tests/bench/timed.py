@@ -80,8 +80,9 @@ def commit_p99(lab):
 
     with lab.backlog(1000000) as ours:
         yield row("commit p99, relay at full speed / no relay",
-                  p99(ours, relay=0), p99(ours), most=1.25,
-                  held_by="CPUs and one write lock")
+                  p99(ours, relay=0), p99(ours))
+        yield row("commit p99, relay at full speed / the floor at full speed",
+                  lambda: floor(1), p99(ours), most=2)
         yield row("p99 of its BEGIN alone / commit p99, no relay",
                   p99(ours, relay=0), p99(ours, "begin"))
         yield row("commit p99, bulk_rate 100 / no relay",
