@@ -236,7 +236,7 @@ static int add_worker(struct worker_pool *pool, const struct inbox_config *c,
     m->consumers.count = count;
     own.consumers = &m->consumers;
     err = postbag__worker_open(&m->worker, &own, why);
-    if (err != POSTBAG_OK)
+    if (m->worker == NULL)
         return err;
     pool->wakes[pool->count++] = m->worker->wake;
     return POSTBAG_OK;
