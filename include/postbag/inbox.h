@@ -101,6 +101,10 @@ struct postbag_consumer_options {
         control character or one of `/ + # ? & = %`.  Option reply_topics must
         allow the result. */
     const char *reply_topic;
+    /** Called with the consumer's ctx, on its thread, directly after a slow part
+        has failed.  Returns the reason for `inbox.error` and the log, of which
+        199 bytes are copied, or NULL for a general one. */
+    const char *(*slow_error)(void *ctx);
 };
 
 /**

@@ -89,6 +89,7 @@ int postbag__consumer_set_options(struct consumer *who,
     drop_options(copied ? who : &changed);
     if (!copied)
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for its options");
+    changed.slow_error = o->slow_error;
     *who = changed;
     return POSTBAG_OK;
 }

@@ -22,6 +22,7 @@ struct consumer {
     postbag_slow_part slow;      /* goes before the handler; NULL: none */
     struct order_rules versions; /* as the list's when it was added */
     char *identity, *no_identity, *reply_topic; /* its own, or NULL */
+    const char *(*slow_error)(void *ctx);       /* or NULL */
 };
 
 /* All zero is the empty list.  The slow ones stand last. */

@@ -371,6 +371,18 @@ static int handle(struct handling *h, const struct consumer *consumer,
 
 /* ---- slow parts -------------------------------------------------------- */
 
+static void explain_slow(const struct consumer *consumer, struct outcome *o)
+{
+    const char *text = consumer->slow_error != NULL
+                           ? consumer->slow_error(consumer->ctx)
+                           : NULL;
+
+    if (text == NULL)
+        text = o->is == POSTBAG_REJECT ? "the slow part rejected the command"
+                                       : "the slow part asked for another try";
+    postbag__printable(o->why.text, sizeof(o->why.text), text);
+}
+
 static int begin_after_slow(struct handling *h)
 {
     int err = enter_gate(h, AFTER_SLOW_LOCK_WAIT_MS);
@@ -403,6 +415,8 @@ static int handle_slow(
         return postbag__fail(&h->db.fault, err, "no memory for a command");
     leave_gate(h);
     o.is = consumer->slow(consumer->ctx, &copy);
+    if (o.is != POSTBAG_DONE)
+        explain_slow(consumer, &o);
     err = begin_after_slow(h);
     if (err == POSTBAG_OK)
         err = postbag__inbox_reload(&h->inbox, row, &found);
@@ -410,9 +424,6 @@ static int handle_slow(
         return abandon(h, err);
     if (o.is == POSTBAG_DONE)
         return handle(h, consumer, row);
-    (void)postbag__fail(&o.why, POSTBAG_OK, "the slow part %s",
-        o.is == POSTBAG_REJECT ? "rejected the command"
-                               : "asked for another try");
     return record_failure(h, row, &o);
 }
 

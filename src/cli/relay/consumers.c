@@ -34,6 +34,7 @@ struct exec_handler {
     const char *db_path, *db_name;
     char **argv;
     struct output outputs[KEPT_OUTPUTS];
+    char error[1024]; /* why the last run failed */
 };
 
 __attribute__((format(printf, 4, 5))) static void say(
@@ -86,41 +87,53 @@ static void log_errors(const struct exec_handler *h,
     }
 }
 
-static enum postbag_outcome judge(const struct exec_handler *h,
-    const struct postbag_command *cmd, const struct program_result *r)
+static enum postbag_outcome judge(
+    struct exec_handler *h, const struct program_result *r)
 {
-    const int level = POSTBAG_LOG_WARNING;
     const char *name = h->argv[0];
 
     switch (r->end) {
     case PROGRAM_EXITED:
         if (r->number == 0)
             return POSTBAG_DONE;
-        say(h, cmd, level, "%s exited with %d", name, r->number);
+        (void)snprintf(
+            h->error, sizeof(h->error), "%s exited with %d", name, r->number);
         return r->number == EX_DATAERR ? POSTBAG_REJECT : POSTBAG_RETRY;
     case PROGRAM_SIGNALLED:
-        say(h, cmd, level, "%s died of signal %d", name, r->number);
+        (void)snprintf(h->error, sizeof(h->error), "%s died of signal %d", name,
+            r->number);
         return POSTBAG_RETRY;
     case PROGRAM_NOT_STARTED:
         if (r->number == E2BIG) {
-            say(h, cmd, level,
+            (void)snprintf(h->error, sizeof(h->error),
                 "its attributes are too large for the environment");
             return POSTBAG_REJECT;
         }
-        /* NOLINTNEXTLINE(concurrency-mt-unsafe): known numbers are safe */
-        say(h, cmd, level, "cannot run %s: %s", name, strerror(r->number));
+        (void)snprintf(h->error, sizeof(h->error), "cannot run %s: %s", name,
+            /* NOLINTNEXTLINE(concurrency-mt-unsafe): known numbers are safe */
+            strerror(r->number));
         return POSTBAG_RETRY;
     case PROGRAM_TIMED_OUT:
-        say(h, cmd, level, "%s was killed after exec_timeout_ms", name);
+        (void)snprintf(h->error, sizeof(h->error),
+            "%s was killed after exec_timeout_ms", name);
         return POSTBAG_RETRY;
     case PROGRAM_OVERFLOWED:
-        say(h, cmd, level, "%s printed more than exec_max_output", name);
+        (void)snprintf(h->error, sizeof(h->error),
+            "%s printed more than exec_max_output", name);
         return POSTBAG_REJECT;
     case PROGRAM_INTERRUPTED:
     default:
-        say(h, cmd, level, "%s was killed because the relay is stopping", name);
+        (void)snprintf(h->error, sizeof(h->error),
+            "%s was killed because the relay is stopping", name);
         return POSTBAG_RETRY;
     }
+}
+
+static const char *last_error(void *ctx)
+{
+    const struct exec_handler *h = ctx;
+
+    return h->error;
 }
 
 static uint32_t given_or(uint32_t given, uint32_t standard)
@@ -151,8 +164,9 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
         program_run(&p, &r);
     free(env.text);
     log_errors(h, cmd, &r);
-    enum postbag_outcome outcome = judge(h, cmd, &r);
+    enum postbag_outcome outcome = judge(h, &r);
     if (outcome != POSTBAG_DONE) {
+        say(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
         free(p.output);
         return outcome;
     }
@@ -221,6 +235,7 @@ static int subscribe(
 
     versions.struct_size = sizeof(versions);
     options.struct_size = sizeof(options);
+    options.slow_error = last_error;
     if (err == POSTBAG_OK)
         err = postbag_on_options(p, s->name, &options);
     return err == POSTBAG_OK ? postbag_on_versions(p, s->name, &versions) : err;

@@ -59,6 +59,24 @@ class LongReload(ConsumerCase):
         self.assertNotIn("messages in flight", self.running.log_text())
 
 
+class Failures(ConsumerCase):
+    def test_inbox_says_why_a_program_failed(self):
+        cases = {
+            "sh -c 'exit 3'": "sh exited with 3",
+            "sh -c 'exit 65'": "sh exited with 65",
+            "sh -c 'kill -TERM $$'": "sh died of signal 15",
+            "/no/file": "cannot run /no/file: No such file or directory",
+            "yes": "yes printed more than exec_max_output",
+            "sleep 600\nexec_timeout_ms = 10":
+                "sleep was killed after exec_timeout_ms",
+        }
+        self.start(*(section(i, program) for i, program in enumerate(cases)))
+        for i in range(len(cases)):
+            self.send(str(i), "1")
+        self.wait_for_inbox("state, error",
+                            *(("dead", text) for text in cases.values()))
+
+
 class Receipts(ForwardCase):
     def test_questions_and_answers_that_come_back_are_not_forwarded(self):
         """Each would need a receipt, and so cause the next question."""
