@@ -139,6 +139,32 @@ static int64_t pages_by_wal(struct db *db, int64_t page_size, int64_t frames)
     return big_endian(pages);
 }
 
+/* Where fallocate is missing, as on UBIFS, SQLite or libc grows a file by
+ * writing zeros, which could hit pages that a checkpoint is copying. */
+static int checkpoint_lock(struct db *db, int action)
+{
+    enum { WAL_CKPT_LOCK = 1 };
+    sqlite3_file *file = postbag__db_file(db);
+
+    return file->pMethods->xShmLock(
+        file, WAL_CKPT_LOCK, 1, action | SQLITE_SHM_EXCLUSIVE);
+}
+
+static void allocate_file(
+    sqlite3_file *file, sqlite3_int64 size, sqlite3_int64 wanted)
+{
+    int chunk = CHUNK_BYTES;
+
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
+    if (file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted) ==
+            SQLITE_OK ||
+        size % CHUNK_BYTES == 0)
+        return;
+    /* a checkpoint would round the size up with a hole, which is no room */
+    chunk = 0;
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
+}
+
 /* Checks the real size, because other connections' checkpoints truncate the
  * file.  A failure is ignored: the next checkpoint reports its cause. */
 int postbag__db_grow_ahead(
@@ -146,7 +172,6 @@ int postbag__db_grow_ahead(
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
     int64_t pages = pages_by_wal(db, page_size, frames);
-    int chunk = CHUNK_BYTES;
     sqlite3_int64 size = 0;
     sqlite3_int64 wanted;
     int err;
@@ -159,14 +184,12 @@ int postbag__db_grow_ahead(
     wanted = pages * page_size + AHEAD_BYTES;
     if (err != POSTBAG_OK || size >= wanted)
         return err;
-    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
-    if (file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted) ==
-            SQLITE_OK ||
-        size % CHUNK_BYTES == 0)
-        return POSTBAG_OK;
-    /* a checkpoint would round the size up with a hole, which is no room */
-    chunk = 0;
-    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
+    if (db == checkpoints) { /* a new database, which nobody else uses yet */
+        allocate_file(file, size, wanted);
+    } else if (checkpoint_lock(db, SQLITE_SHM_LOCK) == SQLITE_OK) {
+        allocate_file(file, size, wanted);
+        (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
+    }
     return POSTBAG_OK;
 }
 

@@ -169,6 +169,32 @@ static void test_housekeeper_grows_a_file_that_was_cut_again(void **state)
                 sql_get(b->w.t.app, "PRAGMA page_count") * 4096 + AHEAD_BYTES);
 }
 
+/* Without fallocate, growing writes zeros, which could hit a copied page. */
+static void test_housekeeper_grows_no_file_during_a_checkpoint(void **state)
+{
+    struct bench *b = *state;
+    sqlite3_file *file = NULL;
+    int64_t before;
+
+    b->r.options.checkpoint_frames = 100000;
+    (void)bench_up(b);
+    postbag__rollback(&b->r.e.housekeeper.pins);
+    relay_put(&b->r, "t", 1);
+    (void)sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)");
+    before = file_bytes(b);
+    (void)sqlite3_file_control(
+        b->w.t.app, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    assert_int_equal(file->pMethods->xShmLock(
+                         file, 1, 1, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE),
+        SQLITE_OK);
+    commit_and_step(b, 1);
+    assert_int_equal(file_bytes(b), before);
+    (void)file->pMethods->xShmLock(
+        file, 1, 1, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
+    commit_and_step(b, 1);
+    assert_true(file_bytes(b) >= before + AHEAD_BYTES);
+}
+
 static void test_housekeeper_looks_for_room_only_when_that_may_matter(
     void **state)
 {
@@ -466,6 +492,7 @@ int main(void)
         BENCH(test_housekeeper_catches_up_after_a_long_reader),
         BENCH(test_housekeeper_grows_the_file_ahead_of_the_wal),
         BENCH(test_housekeeper_grows_a_file_that_was_cut_again),
+        BENCH(test_housekeeper_grows_no_file_during_a_checkpoint),
         BENCH(test_housekeeper_looks_for_room_only_when_that_may_matter),
         BENCH(test_housekeeper_full_disk_makes_a_short_wal_usable_again),
         BENCH(test_housekeeper_shrinks_a_wal_that_met_a_full_disk),
