@@ -75,6 +75,8 @@ static int act_relay(struct torture *t)
     NOTE(t, postbag_allow_bulk, t->p, 1, 1);
     NOTE(t, postbag_late_s, t->p);
     NOTE(t, postbag_reconnect, t->p);
+    NOTE(t, postbag_is_owner, t->p);
+    NOTE(t, postbag_problem_add, t->p, POSTBAG_PROBLEM_forwarded, 1);
     if (err == POSTBAG_OK)
         err = scene_run_ms(t, LONG_MS);
     stopped = CALL(t, postbag_stop, t->p, 500);
@@ -180,16 +182,22 @@ static int subscribe(struct torture *t)
 {
     const struct postbag_version_rules rules = {
         .struct_size = sizeof(rules), .gap = "defer", .repeat = "refuse"};
+    const struct postbag_consumer_options options = {
+        .struct_size = sizeof(options), .identity = "id,json:$.id"};
     int err = POSTBAG_OK;
 
-    for (; t->numbers[3] < 3 && err == POSTBAG_OK; t->numbers[3]++) {
+    for (; t->numbers[3] < 5 && err == POSTBAG_OK; t->numbers[3]++) {
         if (t->numbers[3] == 0)
             err = CALL(t, postbag_on, t->p, "fast", "cmd/a", handle, t);
         else if (t->numbers[3] == 1)
             err = CALL(
                 t, postbag_on_slow, t->p, "slow", "cmd/b", slow, handle, t);
-        else
+        else if (t->numbers[3] == 2)
             err = CALL(t, postbag_on_versions, t->p, "fast", &rules);
+        else if (t->numbers[3] == 3)
+            err = CALL(t, postbag_consumer_options_check, &options, NULL);
+        else
+            err = CALL(t, postbag_on_options, t->p, "slow", &options);
         if (err != POSTBAG_OK)
             return err;
     }
