@@ -190,7 +190,8 @@ static int storage_check(void *ctx, const char *path)
    room          without it option min_free_bytes and the figures of the file
                  system are not there
    inherit_access  without these two, the files and folders that Postbag creates
-   make_directory  do not get the database's owner and mode */
+   make_directory  do not get the database's owner and mode
+   deflate       without it option compress is refused */
 static const struct postbag_port template_port = {
     .struct_size = sizeof(template_port),
     /* FILL: .ctx, if your functions need something; they all get it */
