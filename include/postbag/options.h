@@ -5,9 +5,6 @@
 #ifndef POSTBAG_OPTIONS_H
 #define POSTBAG_OPTIONS_H
 
-/** The default of option identity. */
-#define POSTBAG_IDENTITY_DEFAULT "cloudevents,id,correlation,json:$.id"
-
 /**
  * X(kind, name, default, min, max, unit, help).  kind is U32 (0 selects the
  * default) or STR (NULL does).  min and max bound the value or the string's
@@ -157,7 +154,7 @@
         "only what detects duplicates") \
     X(U32, inbox_accept_ms, 100, 1, 1000, "ms", \
         "longest wait for the write lock to store a command") \
-    X(STR, identity, POSTBAG_IDENTITY_DEFAULT, 1, 255, "", \
+    X(STR, identity, "cloudevents,id,correlation,json:$.id", 1, 255, "", \
         "where to find a command's ID, first match of up to 8: cloudevents " \
         "(id with source), id (user property), correlation (data), json:PATH " \
         "(SQLite path in the payload), topic:N (Nth level), query:NAME " \

@@ -575,7 +575,8 @@ POSTBAG_API void postbag_link_hint(struct postbag *p, int is_up);
  * passwords.  An open connection stops sending, waits up to 5 s for PUBACKs,
  * disconnects cleanly and reconnects at once to the same server; this is not
  * counted as a failure.  A waiting one retries now, even after a network-down
- * hint, except during option start_jitter_ms.  A running attempt continues.
+ * hint, except during option start_jitter_ms.  A running attempt continues,
+ * and is repeated at once if it fails.
  * @note Threads as for postbag_link_hint().  Does not block.
  */
 POSTBAG_API void postbag_reconnect(struct postbag *p);

@@ -462,8 +462,7 @@ int postbag__engine_step(
         lose_lease(e, now_us);
     else
         handle_error(e, now_us, "relay", err);
-    if (postbag__redelivery_needs_checkpoint(&e->inbound.redelivery) ||
-        err == POSTBAG_ENOSPC)
+    if (atomic_exchange(&e->shared.is_full, 0) != 0 || err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(&e->housekeeper);
     maintain_err = maintain(e, now_us, changed);
     report(e, now_us);

@@ -131,8 +131,3 @@ int64_t postbag__redelivery_deadline(const struct redelivery *r)
 {
     return is_waiting(r) ? r->check_us : INT64_MAX;
 }
-
-int postbag__redelivery_needs_checkpoint(struct redelivery *r)
-{
-    return atomic_exchange(&r->connection->ctx->shared->is_full, 0) != 0;
-}

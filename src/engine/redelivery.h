@@ -34,7 +34,5 @@ POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
 /* Start the reconnect when it is time.  Both run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
-/* 1, once, after a command found no room or before it comes again. */
-int postbag__redelivery_needs_checkpoint(struct redelivery *r);
 
 #endif

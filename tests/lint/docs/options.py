@@ -28,8 +28,6 @@ def rows_of(header, macro):
     found = re.search(rf"#define {macro}\(X\)((?:[^\n]*\\\n)*[^\n]*)",
                       read(header))
     body = found[1].replace("\\\n", "\n") if found else ""
-    for name, text in re.findall(rf"#define (\w+) ({TEXT})", read(header)):
-        body = body.replace(name, text)
     rows = []
     for match in ROW.finditer(body):
         kind, name, default, low, high, unit, text = match.groups()
