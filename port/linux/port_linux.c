@@ -4,6 +4,10 @@
 #include "linux_port.h"
 #include "postbag/linux.h"
 
+/* A static link takes deflate.c only on request, which our CMake target and
+ * pkg-config file make.  So a link line without zlib still works. */
+#pragma weak postbag__linux_deflate
+
 #define V1_FUNCTIONS \
     .wall_ms = postbag__linux_wall_ms, .mono_us = postbag__linux_mono_us, \
     .boot_id = postbag__linux_boot_id, .random = postbag__linux_random, \

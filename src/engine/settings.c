@@ -184,8 +184,8 @@ static int check_compress(const struct engine_context *ctx)
         POSTBAG__PORT_HAS(ctx->port, deflate))
         return POSTBAG_OK;
     return postbag__fail(&ctx->db->fault, POSTBAG_EINVAL,
-        "option compress is deflate, but this build has no zlib"
-        " (POSTBAG_WITH_ZLIB)");
+        "option compress is deflate, but this program was built or linked"
+        " without zlib (POSTBAG_WITH_ZLIB)");
 }
 
 int postbag__settings_check(

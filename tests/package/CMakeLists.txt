@@ -25,8 +25,14 @@ foreach(flavour static shared)
       ${work}/${way}_${flavour})
     set_tests_properties(package_${way}_${flavour} PROPERTIES
       FIXTURES_REQUIRED package_${flavour})
+    if(POSTBAG_WITH_ZLIB)
+      set_tests_properties(package_${way}_${flavour} PROPERTIES
+        FAIL_REGULAR_EXPRESSION "no compression")
+    endif()
   endforeach()
 endforeach()
+package_test(by_hand ${here}/consume by_hand ${work}/static ${work}/by_hand)
+set_tests_properties(package_by_hand PROPERTIES FIXTURES_REQUIRED package_static)
 if(TARGET postbag_cli)
   package_test(command ${work}/static/${CMAKE_INSTALL_BINDIR}/postbag version)
   set_tests_properties(package_command PROPERTIES

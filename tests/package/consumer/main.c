@@ -51,5 +51,7 @@ int main(void)
     int transport = transport_answers();
 
     printf("core %d, port %d, transport %d\n", core, port, transport);
+    if (postbag_linux_port()->deflate == NULL)
+        puts("no compression");
     return core && port && transport ? 0 : 1;
 }
