@@ -3,7 +3,7 @@
  * Workaround for Paho 1.3.12 to 1.3.16: it takes a web proxy from the
  * environment and would send MQTT there (issues 1283, 1344, 1473).  No option
  * turns that off, and a library must not change the environment, so we refuse
- * to start.  A tunnel needs no refusal: Paho is told that it is the proxy.
+ * to start.  With a tunnel we can start, by naming it as Paho's proxy.
  *
  * Up to 1.3.13 Paho always uses http_proxy or https_proxy, even an empty one,
  * and ignores no_proxy.  From 1.3.14 it does so only on request; then it uses
