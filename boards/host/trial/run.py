@@ -47,7 +47,7 @@ def show(verdict, seconds):
         say(colour(32, f"OK: nothing was lost and no effect doubled "
                        f"({seconds:.0f} s)"))
     else:
-        say(colour(31, "FAILED: a number above that must be 0 is not"))
+        say(colour(31, "FAILED: the report shows a broken guarantee"))
 
 
 def run(folder, arguments):

@@ -39,7 +39,7 @@ class Story:
     # ---- acts --------------------------------------------------------------
 
     def _calm(self):
-        self.act("the firmware starts; all is well")
+        self.act("the firmware starts")
         self.stage.start_firmware()
         self.stage.wait_for_subscription("host-in", f"{DEVICE}/cmd/")
         # No counter can be reset that was never read.
@@ -51,15 +51,15 @@ class Story:
     def _kill_in_traffic(self, *receipt_topic):
         self.send_first(3)
         self.watch(1 + self.random.random())
-        self.kill("in mid-run")
+        self.kill("while it runs normally")
         self.send_second()  # it is dead: the broker keeps them
         self.stage.start_firmware(*receipt_topic)
         self.watch(2)
 
     def _cut_the_cable(self):
         wire = self.stage.wire
-        self.act("the cable breaks: first no answer comes through any more,"
-                 " then all connections are reset")
+        self.act("the network fails: first packets are dropped, then all"
+                 " connections are reset")
         self.note_broken()
         wire.mute()
         self.watch(0.5)
@@ -70,7 +70,7 @@ class Story:
         self.stage.start_firmware()
         self.send_second()
         self.watch(2.5)
-        self.act("the cable is mended")
+        self.act("the network is back")
         wire.mend()
         self.wait_for_drain(now_us())
 
@@ -90,7 +90,7 @@ class Story:
         self.stage.start_broker()
         wait_for("the firmware sends again",
                  lambda: self.pubacks_after(mended))
-        self.kill("while it sends what had to wait")
+        self.kill("while it sends its backlog")
         self.stage.start_firmware()
         self.wait_for_drain(mended)
 
@@ -110,8 +110,8 @@ class Story:
                  " acknowledged messages in its memory")
         stage.start_broker()
         stage.start_subscriber(TOPICS)
-        self.act("broker and subscriber are back; the firmware asks what"
-                 " arrived and sends the rest again")
+        self.act("the broker and the subscriber are back; the firmware resends"
+                 " the messages that have no receipt")
         comes_true(lambda: self.look() or
                    self.lost_by_broker <= set(stage.heard), 30)
 
@@ -144,7 +144,7 @@ class Story:
     # ---- the firmware ------------------------------------------------------
 
     def kill(self, when):
-        self.act(f"kill -9 {when}")
+        self.act(f"kill -9 the firmware {when}")
         self.note_broken()
         self.stage.kill_firmware()
         self.kills += 1
@@ -217,6 +217,6 @@ class Story:
         committed = rows_committed(self.stage.db)
         # pending: until the cursor is saved
         waiting = max(0, min(s["pending"], committed - heard))
-        self.say(f"{self.stamp()}committed {committed:5}   heard {heard:5}"
+        self.say(f"{self.stamp()}committed {committed:5}   received {heard:5}"
                  f"   waiting {waiting:4}"
                  f"   link {s['link']}")

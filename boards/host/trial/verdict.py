@@ -134,20 +134,21 @@ class Verdict:
                f"{kinds['reply']} replies")
         yield ("delivered distinct", len(self.stage.heard), "")
         yield ("duplicates on the wire", wire.publishes - len(wire.ids),
-               "sent again after an outage or a kill, or a command that "
-               "came again, with the same id")
+               "resent with the same id after an outage, a kill or a "
+               "repeated command")
         yield ("lost by the broker", len(self.story.lost_by_broker),
                "after its PUBACK; sent again for lack of a receipt")
-        yield ("lost", self.lost, "committed but never heard")
-        yield ("heard, never committed", self.ghosts, "")
-        yield ("state without message", self.halves, "or the other way round")
+        yield ("lost", self.lost, "committed but never received")
+        yield ("received, not committed", self.ghosts, "")
+        yield ("state without message", self.halves,
+               "includes messages without state")
         yield ("out of order in a key", self.disorder, "")
 
     def _commands(self):
         yield ("commands",)
         yield ("commands sent", len(self.story.commands),
-               f"each twice; {self.ledger.copies} copies were stored or "
-               "recognised")
+               f"each twice; {self.ledger.copies} copies reached the "
+               "inbox")
         yield ("effects", len(self.ledger.effects),
                f"{self.doubled} doubled, {self.no_effect} missing")
         yield ("answered", len(self.story.commands) - self.no_reply, "")
@@ -160,9 +161,9 @@ class Verdict:
         yield ("oldest age in an outage",
                f"{self.story.oldest_age_ms / 1000:.1f} s", "")
         yield ("commit, p50 / p99", half_and_worst(commits),
-               f"{len(commits)} transactions: begin to on disk")
+               f"{len(commits)} transactions, from BEGIN until synced")
         yield ("put to PUBACK, p50 / p99", half_and_worst(pubacks),
-               f"{len(pubacks)} messages that met no outage")
+               f"{len(pubacks)} messages sent without an outage")
 
     def _disk(self):
         with open(self.stage.path("io.counts"), "rb") as f:
