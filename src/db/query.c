@@ -59,3 +59,20 @@ int postbag__get_once(
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND, "no such row");
     return found == 1 ? POSTBAG_OK : found;
 }
+
+int postbag__prepare_insert(
+    struct db *db, struct stmt *out, const char *table, int *columns_out)
+{
+    struct stmt s;
+    int err = POSTBAG__SELECT(db, &s,
+        "SELECT 'INSERT INTO ' || ?1 || ' VALUES (' || group_concat('?')"
+        " || ')', count(*) FROM pragma_table_info(?1)",
+        SQL_TEXT(table));
+
+    if (err == 1) {
+        *columns_out = (int)postbag__col_i64(&s, 1);
+        err = postbag__prepare(db, out, postbag__col_string(&s, 0));
+    }
+    postbag__finalize(&s);
+    return err;
+}

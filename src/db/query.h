@@ -59,4 +59,8 @@ POSTBAG_CHECK int postbag__select(
     struct db *db, struct stmt *s, const char *sql, const struct sql_arg *args);
 struct stmt *postbag__bind_all(struct stmt *s, const struct sql_arg *args);
 
+/* Prepares an INSERT with one parameter for each column of one of our tables. */
+POSTBAG_CHECK int postbag__prepare_insert(
+    struct db *db, struct stmt *out, const char *table, int *columns_out);
+
 #endif

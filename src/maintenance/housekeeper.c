@@ -494,6 +494,18 @@ static int purge_some(struct housekeeper *h, int64_t now_us)
     return err;
 }
 
+static int truncate_log(struct housekeeper *h, int64_t now_us)
+{
+    struct worst worst = {.last = &h->db->fault};
+    int err = postbag__db_enable_triggers(h->db, 0);
+
+    postbag__worst_note(
+        &worst, err == POSTBAG_OK ? purge_some(h, now_us) : err);
+    postbag__worst_note(&worst, postbag__db_enable_triggers(h->db, 1));
+    postbag__worst_note(&worst, pass_on(h, &h->own, postbag__db_slim(&h->own)));
+    return postbag__worst(&worst);
+}
+
 /* Other processes' relays settle rows, too.  A destination that is removed
  * takes its count along. */
 static int count_settled(struct housekeeper *h)
@@ -538,6 +550,14 @@ static uint32_t purge_allowance(struct housekeeper *h, int64_t now_us)
     return is_short_of_room(h) ? PURGE_ROWS : PACED_ROWS;
 }
 
+/* A truncation makes delivered rows wait, which needs room.  After a failure,
+ * as with a damaged row that cannot be put back, the DELETE takes over. */
+static int may_truncate(const struct housekeeper *h)
+{
+    return h->purge.keep_ms == 0 && h->purge.keep_rows == 0 &&
+           h->failing_us == 0 && !h->is_tight && !is_short_of_room(h);
+}
+
 static void note_purged(struct housekeeper *h, int64_t now_us)
 {
     struct pacing *p = &h->pacing;
@@ -571,10 +591,11 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
         return POSTBAG_OK;
     }
     h->purge.max_rows = rows;
-    err = purge_some(h, now_us);
+    h->purge.truncation.reader = may_truncate(h) ? &h->own : NULL;
+    err = h->purge.truncation.is_due ? truncate_log(h, now_us)
+                                     : purge_some(h, now_us);
     if (err != POSTBAG_OK) {
         h->purge_us = again_at(h, now_us, err);
-        h->is_tight |= err == POSTBAG_ENOSPC;
         return err;
     }
     note_purged(h, now_us);
@@ -582,7 +603,8 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
     h->purge_us = 0;
     if (h->purge.more)
         h->purge_us = now_us + BETWEEN_US;
-    else if (h->purge.keep_ms != 0 || h->purge.awaits_receipts)
+    else if (h->purge.keep_ms != 0 || h->purge.awaits_receipts ||
+             h->purge.truncation.is_waiting)
         h->purge_us = now_us + AGEING_US;
     return POSTBAG_OK;
 }

@@ -269,22 +269,40 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
+static int find_limits(
+    struct db *db, struct purge *p, const struct moment *now, int64_t *limits)
 {
     int64_t end = 0;
-    int64_t limit;
     int err = find_end(db, &end);
     int has_receipts = postbag__has_receipts(db);
 
-    p->awaits_receipts = 0;
-    p->deleted = 0;
-    p->more = 0;
     for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--) {
-        err = find_limit(db, p, lane, now, &limit);
+        err = find_limit(db, p, lane, now, &limits[lane]);
         if (err == POSTBAG_OK && has_receipts)
-            err = keep_unconfirmed(db, p, lane, &limit);
-        if (err == POSTBAG_OK)
-            err = purge_lane(db, p, lane, limit < end ? limit : end);
+            err = keep_unconfirmed(db, p, lane, &limits[lane]);
+        if (limits[lane] > end)
+            limits[lane] = end;
     }
+    return err;
+}
+
+int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
+{
+    int64_t limits[LANES] = {0};
+    int lacks_triggers = p->truncation.is_due;
+    int err;
+
+    p->awaits_receipts = 0;
+    err = find_limits(db, p, now, limits);
+    if (err == POSTBAG_OK)
+        err =
+            postbag__truncation_step(db, &p->truncation, limits, now->mono_ms);
+    p->deleted = p->truncation.deleted;
+    p->more = p->truncation.is_due || (lacks_triggers && p->deleted == 0);
+    if (err != POSTBAG_OK || p->more || p->truncation.is_waiting)
+        return err;
+    if (!lacks_triggers)
+        for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--)
+            err = purge_lane(db, p, lane, limits[lane]);
     return err == POSTBAG_OK ? delete_sums(db, p) : err;
 }

@@ -13,6 +13,7 @@
 
 #include "base/moment.h"
 #include "db/db.h"
+#include "outbox/truncate_store.h"
 
 struct purge {
     /* Set once.  A settled row stays while the outbox_acks entry that settled
@@ -25,6 +26,7 @@ struct purge {
        lane, so that a row which pins the low end is passed once, not each
        time. */
     int64_t from[4];
+    struct truncation truncation;
     /* Result of the last call. */
     int64_t deleted;
     int more;            /* call again: perhaps there is more */

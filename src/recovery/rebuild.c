@@ -52,7 +52,7 @@ int postbag__table_is_damaged(struct db *reader, const char *table)
 struct copy {
     struct db *db, *reader;
     struct stmt seek, below, fetch, insert;
-    int64_t columns;
+    int columns;
     struct rebuilt *out;
 };
 
@@ -178,23 +178,6 @@ static int prepare_read(struct copy *c, struct stmt *s, const char *what,
     return postbag__pass(&c->db->fault, &c->reader->fault);
 }
 
-static int prepare_insert(struct copy *c)
-{
-    struct stmt s;
-    int err = postbag__prepare(c->db, &s,
-        "SELECT 'INSERT INTO " COPY " VALUES (' || group_concat('?') || ')',"
-        " count(*) FROM pragma_table_info('" COPY "')");
-
-    if (err == POSTBAG_OK)
-        err = postbag__only_row(&s);
-    if (err == POSTBAG_OK) {
-        c->columns = postbag__col_i64(&s, 1);
-        err = postbag__prepare(c->db, &c->insert, postbag__col_string(&s, 0));
-    }
-    postbag__finalize(&s);
-    return err;
-}
-
 static int copy_table(struct copy *c, const char *table)
 {
     int err = prepare_read(c, &c->seek, "rowid", table, ">= ?1 ORDER BY rowid");
@@ -205,7 +188,7 @@ static int copy_table(struct copy *c, const char *table)
     if (err == POSTBAG_OK)
         err = prepare_read(c, &c->fetch, "*", table, "= ?1");
     if (err == POSTBAG_OK)
-        err = prepare_insert(c);
+        err = postbag__prepare_insert(c->db, &c->insert, COPY, &c->columns);
     if (err == POSTBAG_OK)
         err = copy_rows(c);
     postbag__finalize(&c->seek);

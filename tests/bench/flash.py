@@ -84,26 +84,28 @@ def plain_delete(lab, rows, batch):
 
 
 def purge_bytes(lab):
-    rows = 20000
+    """The first backlog is short enough to be truncated, the second is not."""
+    rows, many = 20000, 100000
     floor, _ = plain_delete(lab, rows, 256)
-    alone = lab.drain(rows, purged=256).bytes / rows
-    limit = {"most": 200, "held_by": "SQLite writes each emptied page twice"}
-    yield Row("bytes to settle and purge, until the log is purged", alone,
-              f"a plain DELETE of 256 rows at a time: {floor:.0f} B", **limit)
-    yield Row("the same / that DELETE", alone / floor, most=1.15)
-    both = lab.drain(2500, commits=20000, pause_us=5000, purged=PURGED)
-    with lab.backlog(2500) as folder:
+    yield Row("bytes to settle and purge, until the log is purged",
+              lab.drain(rows, purged=256).bytes / rows,
+              f"a plain DELETE of 256 rows at a time: {floor:.0f} B", most=200)
+    both = lab.drain(rows, commits=20000, pause_us=5000, purged=PURGED)
+    with lab.backlog(rows) as folder:
         puts = lab.work(folder, system="stepped", offline=1,
                         commits=both.commits)
     yield Row("bytes to settle and purge, beside a writer",
               (both.bytes - puts.bytes) / (both.acks - PURGED),
               f"without the {puts.bytes // puts.commits} B of each commit",
-              **limit)
-    (least, short), (_, long) = (plain_delete(lab, count, count)
-                                 for count in (rows, 10 * rows))
-    yield Row("bytes to empty the whole log in one transaction", least,
-              f"not used: it locks for {short:.0f} ms of CPU time at {rows}"
-              f" rows and {long:.0f} ms at {10 * rows}")
+              most=200)
+    long = lab.drain(many, purged=256).bytes / many
+    (_, short_ms), (_, long_ms) = (plain_delete(lab, count, count)
+                                   for count in (rows, many))
+    yield Row(f"bytes to settle and purge a backlog of {many}", long,
+              f"truncating locks for {short_ms:.0f} ms of CPU time at {rows}"
+              f" cached rows, {long_ms:.0f} ms at {many}", most=200,
+              held_by="a truncation reads the whole log under the write lock")
+    yield Row("the same / a plain DELETE", long / floor, most=1.15)
 
 
 def syncs(lab):

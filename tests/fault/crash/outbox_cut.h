@@ -18,7 +18,7 @@
 #include "power_cut.h"
 #include "relay.h"
 
-enum { CUT_NUMBERS = 600, CUT_KEYS = 3, CUT_PER_TRANSACTION = 2 };
+enum { CUT_NUMBERS = 800, CUT_KEYS = 3, CUT_PER_TRANSACTION = 2 };
 
 /* A message is known by its number, which is also its change of the state. */
 struct cut_told {

@@ -121,6 +121,11 @@ void power_cut_watch(struct power_cut *c)
 {
     memdisk_cut(c->disk, MEMDISK_ALL, 0);
     memdisk_process(c->disk, 1);
+    power_cut_resume(c);
+}
+
+void power_cut_resume(struct power_cut *c)
+{
     memdisk_watch(c->disk, before_change, c);
 }
 

@@ -66,6 +66,8 @@ void power_cut_begin(struct power_cut *c);
 void power_cut_watch(struct power_cut *c);
 /* The last look; then no more. */
 void power_cut_rest(struct power_cut *c);
+/* After a rest, as for a long preparation: look at each cut again. */
+void power_cut_resume(struct power_cut *c);
 void power_cut_end(struct power_cut *c);
 /* The path of a file on one of its disks; until the next call. */
 const char *power_cut_file(const struct memdisk *disk);

@@ -173,11 +173,14 @@ static void commit_for_ms(struct relay *r, int ms, int puts_each_50_ms)
     }
 }
 
-/* A backlog has built up, and the broker begins to answer. */
+/* A backlog has built up, and the broker begins to answer.  With keep_rows the
+ * log is not truncated, so its rows are deleted one by one. */
 static struct relay *start_drain(struct bench *b)
 {
-    struct relay *r = start(b);
+    struct relay *r;
 
+    b->r.options.keep_rows = 1;
+    r = start(b);
     r->out->auto_settle = 0;
     commit_for_ms(r, BACKLOG / 100 * 50, 100);
     r->out->auto_settle = 1;
