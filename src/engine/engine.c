@@ -464,6 +464,8 @@ int postbag__engine_step(
         handle_error(e, now_us, "relay", err);
     if (atomic_exchange(&e->shared.is_full, 0) != 0 || err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(&e->housekeeper);
+    if (reasons & POSTBAG_FILE_CHANGED)
+        postbag__housekeeper_note_wal_write(&e->housekeeper);
     maintain_err = maintain(e, now_us, changed);
     report(e, now_us);
     *next_us_out = plan_next_step(e, now_us, err, has_sent);

@@ -19,7 +19,7 @@
 #include "postbag/stats.h"
 
 enum { ALL_REASONS = POSTBAG_WOKEN | POSTBAG_FILE_CHANGED };
-enum { DRAIN_POLL_US = 50 * 1000 };
+enum { DRAIN_POLL_US = 50 * 1000, FAILURE_NAP_US = 50 * 1000 };
 
 struct postbag {
     struct postbag_config config;
@@ -255,8 +255,9 @@ static int has_stopped(struct postbag *p)
 }
 
 /* During a burst, nap to batch work; but not while messages wait for room in
- * the window, since the link would idle. */
-static unsigned wait_until(struct postbag *p, int64_t until_us)
+ * the window, since the link would idle.  Nap after a failed write too: its
+ * first bytes may have reached the WAL, which would wake us at once. */
+static unsigned wait_until(struct postbag *p, int64_t until_us, int step_err)
 {
     const struct postbag_port *port = p->config.port;
     const struct sender *s = &p->engine.sender;
@@ -266,6 +267,9 @@ static unsigned wait_until(struct postbag *p, int64_t until_us)
             &p->burst, begun_us, postbag__sender_status(s).newest) &&
         p->nap != NULL && postbag__sender_keeps_up(s))
         (void)port->wait(port->ctx, p->nap, begun_us + BURST_NAP_US);
+    if (p->nap != NULL &&
+        (step_err == POSTBAG_ENOSPC || step_err == POSTBAG_EIO))
+        (void)port->wait(port->ctx, p->nap, begun_us + FAILURE_NAP_US);
     return port->wait(port->ctx, p->engine.shared.wake, until_us);
 }
 
@@ -278,15 +282,16 @@ static void run(void *arg)
         postbag__live_start(&p->engine.live);
     while (!has_stopped(p)) {
         int64_t next_us;
+        int err;
 
         note_due(p, now_us(p));
         /* the step has logged its error and scheduled a retry */
-        (void)postbag__engine_step(&p->engine, reasons, &next_us);
+        err = postbag__engine_step(&p->engine, reasons, &next_us);
         atomic_store(&p->is_owner, p->engine.lease.is_owner);
         if (atomic_load(&p->stop) && next_us > now_us(p) + DRAIN_POLL_US)
             next_us = now_us(p) + DRAIN_POLL_US;
         note_due(p, next_us);
-        reasons = wait_until(p, next_us);
+        reasons = wait_until(p, next_us, err);
     }
     atomic_store(&p->is_owner, 0);
     postbag__live_stop(&p->engine.live);

@@ -37,7 +37,8 @@ enum {
     PACED_US = 500 * 1000,
     PACED_FRAMES = 50,
     PACED_WAL_FRAMES = 500,
-    AMPLE_ROOM_BYTES = 16 * 1024 * 1024
+    AMPLE_ROOM_BYTES = 16 * 1024 * 1024,
+    WAL_ROOM_BYTES = 64 * 1024
 };
 
 static char *lock_path(const char *db_path)
@@ -138,6 +139,11 @@ void postbag__housekeeper_note_damage(struct housekeeper *h, int is_damaged)
 void postbag__housekeeper_note_full(struct housekeeper *h)
 {
     h->is_tight = 1;
+}
+
+void postbag__housekeeper_note_wal_write(struct housekeeper *h)
+{
+    h->is_wal_written = 1;
 }
 
 /* Each new row earns the purge two, so it gains on any writer.  Credit is not
@@ -333,8 +339,6 @@ static int checkpoint(struct housekeeper *h)
 
     if (err == POSTBAG_OK)
         err = locked_checkpoint(h);
-    if (err == POSTBAG_ENOSPC)
-        h->is_tight = 1;
     return err == POSTBAG_OK ? shrink_wal(h) : err;
 }
 
@@ -419,6 +423,35 @@ static int cut_wal_if_oversized(struct housekeeper *h, int64_t now_us)
 }
 
 /* ---- what is free on the disk ---- */
+
+static int has_less_room_than(const struct housekeeper *h, int64_t bytes)
+{
+    const struct postbag_port *port = h->shared->port;
+    struct postbag_room room = {0};
+
+    return POSTBAG__PORT_HAS(port, room) &&
+           port->room(port->ctx, postbag__db_path(h->db), &room) ==
+               POSTBAG_OK &&
+           room.free_bytes >= 0 && room.free_bytes < bytes;
+}
+
+/* A plain SQL commit that finds no room in the WAL shows only as a write to
+ * that file.  So after any write, a WAL that cannot grow is checkpointed. */
+static int watch_wal_room(struct housekeeper *h, int64_t now_us)
+{
+    int64_t used = h->frames * (h->page_size + FRAME_HEADER);
+    int64_t bytes = 0;
+    int err;
+
+    if (!h->is_wal_written || now_us < h->look_us)
+        return POSTBAG_OK;
+    h->is_wal_written = 0;
+    h->look_us = now_us + CONTEND_US;
+    err = postbag__wal_bytes(h->db, &bytes);
+    if (err == POSTBAG_OK)
+        h->is_tight |= has_less_room_than(h, used + WAL_ROOM_BYTES - bytes);
+    return err;
+}
 
 /* Plain SQL may be using up the last of the room: so wait for the write lock
  * when the guard is to be set. */
@@ -525,14 +558,7 @@ static int count_settled(struct housekeeper *h)
 
 static int is_short_of_room(const struct housekeeper *h)
 {
-    const struct postbag_port *port = h->shared->port;
-    struct postbag_room room = {0};
-
-    return POSTBAG__PORT_HAS(port, room) &&
-           port->room(port->ctx, postbag__db_path(h->db), &room) ==
-               POSTBAG_OK &&
-           room.free_bytes >= 0 &&
-           room.free_bytes < h->room.min_free_bytes + AMPLE_ROOM_BYTES;
+    return has_less_room_than(h, h->room.min_free_bytes + AMPLE_ROOM_BYTES);
 }
 
 /* How many rows may be purged now.  Every emptied page is written to the WAL
@@ -650,6 +676,7 @@ static int run_duties(struct housekeeper *h, int64_t now_us, int did_change)
         err = contend(h, now_us);
     if (err != POSTBAG_OK || h->lock == NULL)
         return err;
+    postbag__worst_note(&worst, watch_wal_room(h, now_us));
     if (did_change || (h->room_us != 0 && now_us >= h->room_us))
         postbag__worst_note(&worst, guard_room(h, now_us));
     if (did_change || h->is_tight || h->checkpoint_us != 0)
@@ -668,6 +695,7 @@ int postbag__housekeeper_step(
 {
     int err = run_duties(h, now_us, did_change);
 
+    h->is_tight |= err == POSTBAG_ENOSPC;
     if (err != POSTBAG_OK)
         h->failing_us = now_us + FAILING_US;
     else if (now_us >= h->failing_us)

@@ -50,7 +50,8 @@ struct housekeeper {
     int frames_left;      /* that the last checkpoint could not copy */
     int is_damaged;     /* nothing is deleted: it might free what others use */
     int is_tight;       /* the disk was full, and no checkpoint has run since */
-    int64_t look_us;    /* contend for the lock, or look at the WAL again */
+    int is_wal_written; /* since the last look at the disk */
+    int64_t look_us;    /* contend for the lock, or look at the disk again */
     int64_t changed_us; /* when the database was written last */
     int64_t checkpoint_us; /* not before, after a failure */
     int64_t purge_us;      /* purge again */
@@ -87,6 +88,8 @@ void postbag__housekeeper_close(struct housekeeper *h);
 void postbag__housekeeper_note_damage(struct housekeeper *h, int is_damaged);
 /* A write of the relay's found no room for the WAL. */
 void postbag__housekeeper_note_full(struct housekeeper *h);
+/* Somebody wrote to the WAL, perhaps without committing. */
+void postbag__housekeeper_note_wal_write(struct housekeeper *h);
 /* Another connection has committed, and the log now ends at seq `newest`.  The
  * first call only tells where the log ends. */
 void postbag__housekeeper_note_commit(

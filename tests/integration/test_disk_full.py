@@ -12,6 +12,7 @@ import sqlite3
 import subprocess
 import sys
 import tempfile
+import time
 
 import proof
 import rig
@@ -328,6 +329,59 @@ class DiskFull(rig.Case):
 
     def test_relay_drains_in_the_room_that_is_left_on_ext4(self):
         self.drain_in_the_room_that_is_left("ext4-1024")
+
+    def idle_relay(self):
+        """Returns a plain SQL writer, beside a relay with nothing to send."""
+        self.set_up("tmpfs")
+        self.assertTrue(self.firmware(ALL, work=0).starts())
+        own = self.database()
+        own.run("PRAGMA wal_autocheckpoint = 0")
+        own.run("CREATE TABLE counter AS SELECT 0 AS n")
+        own.put("first")
+        own.wait_settled()
+        return own
+
+    def can_commit(self, own):
+        try:
+            own.run("UPDATE counter SET n = n + 1")
+        except sqlite3.OperationalError as error:
+            self.assertIn("disk is full", str(error))
+            return False
+        return True
+
+    def test_idle_relay_frees_the_wal_for_plain_sql(self):
+        own = self.idle_relay()
+        self.volume.fill(0)
+        for _ in range(60):
+            rig.wait_for(lambda: self.can_commit(own), "the WAL is free again")
+        self.assertEqual(own.value("SELECT n FROM counter"), 60)
+        own.connection.close()
+        self.assertEqual(self.lives[-1].end(), 0, self.lives[-1].err())
+
+    def test_relay_does_not_spin_while_its_writes_fail(self):
+        """A write that fails halfway still causes an inotify event."""
+        own = self.idle_relay()
+        own.run("BEGIN")  # this reader keeps the WAL from restarting
+        own.value("SELECT n FROM counter")
+        other = rig.Database(self.db_path)
+        other.run("PRAGMA wal_autocheckpoint = 0")
+        self.lives[-1].pause()
+        other.put("second")
+        self.volume.fill(0)
+        while self.can_commit(other):
+            pass
+        self.lives[-1].resume()
+        other.connection.close()
+        self.lives[-1].wait_err("ENOSPC")
+
+        def writes():
+            with open(f"/proc/{self.lives[-1].pid}/io", "rb") as file:
+                return int(dict(line.split() for line in file)[b"syscw:"])
+        before, begun = writes(), time.monotonic()
+        time.sleep(1)
+        self.assertLess(writes() - before, 500 * (time.monotonic() - begun))
+        own.connection.close()
+        self.assertEqual(self.lives[-1].end(), 0, self.lives[-1].err())
 
     def test_prepared_files_need_no_room(self):
         self.set_up("tmpfs")

@@ -107,6 +107,26 @@ static void test_housekeeper_room_guard_follows_a_held_lock_soon(void **state)
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
 }
 
+/* The writer's commit fails if the WAL must grow, and the relay sees only
+ * a write.  The next commit must find a WAL that it can start again. */
+static void test_housekeeper_room_idle_relay_frees_the_wal(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    (void)sql_text(b->w.t.app, "PRAGMA wal_autocheckpoint=0");
+    sql_run(b->w.t.app, "CREATE TABLE state AS SELECT zeroblob(100000) AS n");
+    relay_run_ms(r, 20000);
+    assert_true(r->e.housekeeper.frames > 20);
+    b->w.sim.room.free_bytes = 0;
+    assert_ok(postbag__engine_step(&r->e, POSTBAG_FILE_CHANGED, &r->next_us));
+    relay_idle_ms(r, 11000);
+    sql_run(b->w.t.app, "PRAGMA user_version = 1");
+    relay_step(r);
+    assert_in_range(r->e.housekeeper.frames, 1, 5);
+    assert_int_equal(r->errors, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +137,7 @@ int main(void)
             test_housekeeper_room_lets_plain_sql_in_that_the_last_one_kept_out),
         BENCH(test_housekeeper_room_looks_again_after_a_quick_change),
         BENCH(test_housekeeper_room_guard_follows_a_held_lock_soon),
+        BENCH(test_housekeeper_room_idle_relay_frees_the_wal),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

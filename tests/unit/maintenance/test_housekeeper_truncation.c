@@ -132,7 +132,7 @@ static void test_old_urgent_row_survives_while_bulk_rows_drain(void **state)
     drain_to(r, BACKLOG);
     relay_idle_ms(r, 70000);
     assert_int_equal(first_row(), 1000);
-    assert_true(sql_get(app, "SELECT count(*) FROM outbox") < 2 * 256);
+    assert_true(sql_get(app, "SELECT count(*) FROM outbox") < 512);
 }
 
 static void test_delivered_rows_go_when_the_drain_stalls(void **state)
