@@ -261,12 +261,10 @@ void postbag__db_defend(struct db *db, int is_on)
         db->handle, SQLITE_DBCONFIG_DEFENSIVE, is_on, (int *)NULL);
 }
 
-int postbag__db_enable_triggers(struct db *db, int is_on)
+void postbag__db_disable_triggers(struct db *db)
 {
     (void)sqlite3_db_config(
-        db->handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, is_on, (int *)NULL);
-    (void)sqlite3_finalize(db->rollback);
-    return postbag__rollback_prepare(db);
+        db->handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
 }
 
 static int refuse_read_only(struct db *db)

@@ -44,10 +44,8 @@ void postbag__db_close(struct db *db);
 /* Sets SQLite's defensive mode, which forbids writes to sqlite_schema and to
  * shadow tables.  It is on after open. */
 void postbag__db_defend(struct db *db, int is_on);
-/* Switches this connection's triggers on or off, even if it then fails.  They
- * are on after open.  Not in a transaction: the prepared ROLLBACK expires, and
- * must be prepared again. */
-POSTBAG_CHECK int postbag__db_enable_triggers(struct db *db, int is_on);
+/* For the rest of this connection's life. */
+void postbag__db_disable_triggers(struct db *db);
 
 /* Wraps the application's connection.  It must belong to this SQLite library
  * and use WAL and UTF-8. */

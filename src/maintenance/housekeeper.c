@@ -436,21 +436,15 @@ static int has_less_room_than(const struct housekeeper *h, int64_t bytes)
 }
 
 /* A plain SQL commit that finds no room in the WAL shows only as a write to
- * that file.  So after any write, a WAL that cannot grow is checkpointed. */
-static int watch_wal_room(struct housekeeper *h, int64_t now_us)
+ * that file.  So after any write, a WAL that cannot grow is checkpointed,
+ * unless postbag_prepare has made room in it. */
+static void watch_wal_room(struct housekeeper *h, int64_t now_us)
 {
-    int64_t used = h->frames * (h->page_size + FRAME_HEADER);
-    int64_t bytes = 0;
-    int err;
-
-    if (!h->is_wal_written || now_us < h->look_us)
-        return POSTBAG_OK;
+    if (!h->is_wal_written || h->wal_prepared != 0 || now_us < h->look_us)
+        return;
     h->is_wal_written = 0;
     h->look_us = now_us + CONTEND_US;
-    err = postbag__wal_bytes(h->db, &bytes);
-    if (err == POSTBAG_OK)
-        h->is_tight |= has_less_room_than(h, used + WAL_ROOM_BYTES - bytes);
-    return err;
+    h->is_tight |= has_less_room_than(h, WAL_ROOM_BYTES);
 }
 
 /* Plain SQL may be using up the last of the room: so wait for the write lock
@@ -505,6 +499,26 @@ int postbag__housekeeper_shut(struct housekeeper *h)
 
 /* ---- purges ---- */
 
+/* On a connection of its own, since switching off the triggers would make the
+ * engine prepare all its statements again. */
+static int truncate_log(struct housekeeper *h, const struct moment *now)
+{
+    struct db db;
+    int err = postbag__db_open(&db, postbag__db_path(h->db),
+        DB_WRITE | h->db->traits, DB_NORMAL, LOCK_WAIT_MS);
+
+    if (err == POSTBAG_OK) {
+        postbag__db_disable_triggers(&db);
+        err = postbag__begin(&db, DB_NORMAL);
+    }
+    if (err == POSTBAG_OK)
+        err = postbag__db_end(
+            &db, postbag__purge_by_truncation(&db, h->db, &h->purge, now));
+    err = pass_on(h, &db, err);
+    postbag__db_close(&db);
+    return err;
+}
+
 /* A purge that falls behind waits for the lock of a writer that is seen to
  * commit, or the log would grow without end beside one that never pauses. */
 static int purge_some(struct housekeeper *h, int64_t now_us)
@@ -521,22 +535,12 @@ static int purge_some(struct housekeeper *h, int64_t now_us)
     h->db->busy_ms = 0;
     if (err == POSTBAG_OK)
         err = postbag__db_end(h->db, postbag__purge(h->db, &h->purge, &now));
+    if (err == POSTBAG_OK && h->purge.truncation.is_due)
+        err = truncate_log(h, &now);
     postbag__gate_leave(h->shared);
     if (err != POSTBAG_OK)
         h->purge = before;
     return err;
-}
-
-static int truncate_log(struct housekeeper *h, int64_t now_us)
-{
-    struct worst worst = {.last = &h->db->fault};
-    int err = postbag__db_enable_triggers(h->db, 0);
-
-    postbag__worst_note(
-        &worst, err == POSTBAG_OK ? purge_some(h, now_us) : err);
-    postbag__worst_note(&worst, postbag__db_enable_triggers(h->db, 1));
-    postbag__worst_note(&worst, pass_on(h, &h->own, postbag__db_slim(&h->own)));
-    return postbag__worst(&worst);
 }
 
 /* Other processes' relays settle rows, too.  A destination that is removed
@@ -592,7 +596,7 @@ static void note_purged(struct housekeeper *h, int64_t now_us)
 
     p->credit = p->credit > h->purge.deleted ? p->credit - h->purge.deleted : 0;
     p->is_on = is_small && h->purge.more;
-    p->has_caught_up |= !h->purge.more;
+    p->has_caught_up |= !h->purge.more && !h->purge.truncation.is_waiting;
     if (is_small)
         p->next_us = now_us + PACED_US;
     /* an estimate; the next look at the WAL reports any error */
@@ -617,9 +621,8 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
         return POSTBAG_OK;
     }
     h->purge.max_rows = rows;
-    h->purge.truncation.reader = may_truncate(h) ? &h->own : NULL;
-    err = h->purge.truncation.is_due ? truncate_log(h, now_us)
-                                     : purge_some(h, now_us);
+    h->purge.truncation.is_allowed = may_truncate(h);
+    err = purge_some(h, now_us);
     if (err != POSTBAG_OK) {
         h->purge_us = again_at(h, now_us, err);
         return err;
@@ -676,7 +679,7 @@ static int run_duties(struct housekeeper *h, int64_t now_us, int did_change)
         err = contend(h, now_us);
     if (err != POSTBAG_OK || h->lock == NULL)
         return err;
-    postbag__worst_note(&worst, watch_wal_room(h, now_us));
+    watch_wal_room(h, now_us);
     if (did_change || (h->room_us != 0 && now_us >= h->room_us))
         postbag__worst_note(&worst, guard_room(h, now_us));
     if (did_change || h->is_tight || h->checkpoint_us != 0)

@@ -269,13 +269,17 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-static int find_limits(
+/* Finds each lane's limit, and whether to truncate instead. */
+static int plan(
     struct db *db, struct purge *p, const struct moment *now, int64_t *limits)
 {
     int64_t end = 0;
     int err = find_end(db, &end);
     int has_receipts = postbag__has_receipts(db);
 
+    p->awaits_receipts = 0;
+    p->deleted = 0;
+    p->more = 0;
     for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--) {
         err = find_limit(db, p, lane, now, &limits[lane]);
         if (err == POSTBAG_OK && has_receipts)
@@ -283,26 +287,32 @@ static int find_limits(
         if (limits[lane] > end)
             limits[lane] = end;
     }
-    return err;
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__truncation_plan(db, &p->truncation, limits, now->mono_ms);
 }
 
 int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
 {
     int64_t limits[LANES] = {0};
-    int lacks_triggers = p->truncation.is_due;
-    int err;
+    int err = plan(db, p, now, limits);
 
-    p->awaits_receipts = 0;
-    err = find_limits(db, p, now, limits);
-    if (err == POSTBAG_OK)
-        err =
-            postbag__truncation_step(db, &p->truncation, limits, now->mono_ms);
-    p->deleted = p->truncation.deleted;
-    p->more = p->truncation.is_due || (lacks_triggers && p->deleted == 0);
-    if (err != POSTBAG_OK || p->more || p->truncation.is_waiting)
+    if (err != POSTBAG_OK || p->truncation.is_due || p->truncation.is_waiting)
         return err;
-    if (!lacks_triggers)
-        for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--)
-            err = purge_lane(db, p, lane, limits[lane]);
+    for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--)
+        err = purge_lane(db, p, lane, limits[lane]);
+    return err == POSTBAG_OK ? delete_sums(db, p) : err;
+}
+
+int postbag__purge_by_truncation(
+    struct db *db, struct db *reader, struct purge *p, const struct moment *now)
+{
+    int64_t limits[LANES] = {0};
+    int err = plan(db, p, now, limits);
+
+    p->more = !p->truncation.is_due;
+    if (err != POSTBAG_OK || p->more)
+        return err;
+    err = postbag__truncate(db, reader, &p->truncation, &p->deleted);
     return err == POSTBAG_OK ? delete_sums(db, p) : err;
 }

@@ -35,8 +35,12 @@ struct purge {
 
 /* One step, in a write transaction of the caller (NORMAL is enough: a purge
  * undone by a power cut is done again).  If that transaction rolls back, take
- * back *p too. */
+ * back *p too.  Deletes nothing if p->truncation then waits or is due. */
 POSTBAG_CHECK int postbag__purge(
     struct db *db, struct purge *p, const struct moment *now);
+/* The step after one that found a truncation due; it ignores max_rows.  See
+ * postbag__truncate for the two connections. */
+POSTBAG_CHECK int postbag__purge_by_truncation(struct db *db, struct db *reader,
+    struct purge *p, const struct moment *now);
 
 #endif

@@ -14,24 +14,25 @@
 #include "outbox/lane.h"
 
 struct truncation {
-    /* Set before each step: a second, idle connection to the database, which
-       still sees the rows to put back.  NULL: neither truncate nor wait. */
-    struct db *reader;
-    /* Kept between steps; zero at first. */
+    int is_allowed; /* set before each plan */
+    /* Kept between plans; zero at first. */
     int64_t least_backlog; /* since the wait began; 0: it has not */
     int64_t shrunk_ms;     /* when it was reached */
-    /* Result of the last step. */
-    int64_t deleted;
-    int is_waiting; /* delete nothing now, and ask again later */
-    /* The next step truncates, if it still can.  The caller must switch off
-       the connection's triggers for it, or SQLite would delete row by row and
-       count the kept rows a second time. */
-    int is_due;
+    /* Result of the last plan. */
+    int is_waiting; /* delete nothing now, and plan again later */
+    int is_due;     /* truncate now */
+    int64_t oldest, newest;
+    int64_t cut; /* every row up to here may be purged */
 };
 
-/* In a write transaction that has changed nothing yet.  `limits` has the
- * highest seq that may be purged in each lane, which is never the newest. */
-POSTBAG_CHECK int postbag__truncation_step(struct db *db, struct truncation *t,
+/* `limits` has the highest seq that may be purged in each lane, which is never
+ * the newest. */
+POSTBAG_CHECK int postbag__truncation_plan(struct db *db, struct truncation *t,
     const int64_t limits[POSTBAG__LANES], int64_t now_ms);
+/* In the write transaction of a plan that is due.  The triggers of `db` must be
+ * off, or SQLite would delete row by row and count the kept rows again.
+ * `reader` is an idle connection, which still sees the rows to put back. */
+POSTBAG_CHECK int postbag__truncate(struct db *db, struct db *reader,
+    const struct truncation *t, int64_t *deleted_out);
 
 #endif

@@ -221,14 +221,3 @@ struct relay *bench_up(struct bench *b)
     assert_int_equal(b->r.link->state, LINK_UP);
     return &b->r;
 }
-
-int relay_pages_written(const struct relay *r)
-{
-    int pages = 0;
-    int ignored = 0;
-
-    assert_int_equal(sqlite3_db_status(r->e.db.handle,
-                         SQLITE_DBSTATUS_CACHE_WRITE, &pages, &ignored, 0),
-        SQLITE_OK);
-    return pages;
-}

@@ -66,9 +66,6 @@ void relay_run_ms(struct relay *r, int64_t ms);
  * the deadlines that it named. */
 void relay_idle_ms(struct relay *r, int64_t ms);
 
-/* Pages that the engine's connection has written to the WAL. */
-int relay_pages_written(const struct relay *r);
-
 /* A world with one relay in it, for most tests. */
 struct bench {
     struct world w;

@@ -54,11 +54,7 @@ static void truncation(struct power_cut *c)
     power_cut_resume(c);
     outbox_cut_restart(&b);
     assert_int_equal(rows(&b), 12);
-    /* A DELETE would have written 1 MB.  Larger pages overflow the cache, and
-       are then written repeatedly. */
-    if (c->page_size <= 4096)
-        assert_in_range(
-            relay_pages_written(&b.relay), 1, 250000 / c->page_size);
+    assert_true(b.relay.e.housekeeper.purge.truncation.is_due);
     outbox_cut_put(&b, 1, 2);
     outbox_cut_end(&b);
 }

@@ -119,6 +119,9 @@ static void test_housekeeper_room_idle_relay_frees_the_wal(void **state)
     relay_run_ms(r, 20000);
     assert_true(r->e.housekeeper.frames > 20);
     b->w.sim.room.free_bytes = 0;
+    /* like a failed commit, this leaves frames after the last good one */
+    sql_run(b->w.t.app, "PRAGMA cache_size = 2; BEGIN;"
+                        "UPDATE state SET n = randomblob(200000); ROLLBACK");
     assert_ok(postbag__engine_step(&r->e, POSTBAG_FILE_CHANGED, &r->next_us));
     relay_idle_ms(r, 11000);
     sql_run(b->w.t.app, "PRAGMA user_version = 1");

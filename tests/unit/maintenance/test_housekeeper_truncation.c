@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The purge of a drained backlog: what it writes, and what it must keep. */
 #include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "relay.h"
@@ -71,19 +73,32 @@ static void assert_rows_are_unchanged(void)
         sql_get(app, "SELECT max(seq) FROM was"));
 }
 
-/* A DELETE would write every page of the log; each save of the cursor writes
- * one more. */
+static int64_t bytes_written(void)
+{
+    char text[256] = "";
+    FILE *io = fopen("/proc/self/io", "r");
+
+    assert_non_null(io);
+    assert_true(fread(text, 1, sizeof(text) - 1, io) > 0);
+    (void)fclose(io);
+    return strtoll(strstr(text, "wchar:") + strlen("wchar:"), NULL, 10);
+}
+
+/* A DELETE would write each payload to the WAL, and again to the file. */
 static void assert_drain_is_cheap(struct bench *b)
 {
-    struct relay *r = start(b);
-    int64_t before = relay_pages_written(r);
+    struct relay *r;
+    int64_t before;
 
+    b->r.options.checkpoint_frames = 100;
+    r = start(b);
     put(BACKLOG, PAYLOAD, "0");
     remember_log();
+    relay_run_ms(r, 10); /* checkpoints the puts */
+    before = bytes_written();
     drain_to(r, BACKLOG);
+    assert_in_range(bytes_written() - before, 1, BACKLOG * PAYLOAD);
     assert_log_is_purged();
-    assert_in_range(
-        relay_pages_written(r) - before, 1, BACKLOG * PAYLOAD / 4096);
     assert_rows_are_unchanged();
     assert_sound(&b->w.t);
 }
@@ -155,6 +170,37 @@ static void test_log_that_is_too_long_is_purged_as_it_drains(void **state)
     assert_in_range(first_row(), 257, 513);
 }
 
+static void test_headers_count_towards_that_length(void **state)
+{
+    struct relay *r = start(*state);
+
+    sql_run(app,
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n"
+        " WHERE i < %d) INSERT INTO outbox(topic, payload, headers)"
+        " SELECT 't', '', json_object('h', hex(zeroblob(1900))) FROM n",
+        BACKLOG);
+    put(1, PAYLOAD, "0");
+    drain_to(r, 512);
+    assert_in_range(first_row(), 257, 513);
+}
+
+/* As `postbag relay` does when it is told to drain and exit. */
+static void test_relay_that_stops_at_once_still_purges(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.keep_rows = BACKLOG;
+    r = start(b);
+    put(BACKLOG, PAYLOAD, "0");
+    drain_to(r, BACKLOG);
+    relay_close(r);
+    relay_init(r, &b->w);
+    relay_open(r);
+    relay_step(r);
+    assert_log_is_purged();
+}
+
 static void test_purge_does_not_wait_when_room_is_short(void **state)
 {
     struct relay *r = start(*state);
@@ -179,37 +225,26 @@ static void test_application_trigger_sees_each_purged_row(void **state)
         sql_get(app, "SELECT count(*) FROM seen"), first_row() - 1);
 }
 
-static int deny_insert(void *denials, int action, const char *table,
-    const char *column, const char *schema, const char *trigger)
-{
-    (void)column;
-    (void)schema;
-    (void)trigger;
-    if (action != SQLITE_INSERT || strcmp(table, "outbox") != 0)
-        return SQLITE_OK;
-    ++*(int *)denials;
-    return SQLITE_DENY;
-}
-
+/* The index refuses the newest row when it is put back. */
 static void test_failed_truncation_loses_nothing_and_purge_goes_on(void **state)
 {
     struct bench *b = *state;
     struct relay *r = start(b);
-    int denials = 0;
-    int has_triggers = 0;
 
     put(BACKLOG, PAYLOAD, "0");
     remember_log();
-    (void)sqlite3_set_authorizer(r->e.db.handle, deny_insert, &denials);
+    sql_run(app,
+        "CREATE INDEX refuses ON outbox(topic) WHERE seq >= %d;"
+        "PRAGMA writable_schema = ON;"
+        "UPDATE sqlite_schema SET sql = replace(sql, 'INDEX', 'UNIQUE INDEX')"
+        " WHERE name = 'refuses'; PRAGMA writable_schema = RESET",
+        BACKLOG - 1);
     drain_to(r, BACKLOG);
-    (void)sqlite3_set_authorizer(r->e.db.handle, NULL, NULL);
-    assert_true(denials > 0);
+    assert_has(r->log, "UNIQUE");
     assert_log_is_purged();
     assert_rows_are_unchanged();
+    sql_run(app, "DROP INDEX refuses");
     assert_sound(&b->w.t);
-    (void)sqlite3_db_config(
-        r->e.db.handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, -1, &has_triggers);
-    assert_true(has_triggers);
 }
 
 int main(void)
@@ -221,6 +256,8 @@ int main(void)
         BENCH(test_old_urgent_row_survives_while_bulk_rows_drain),
         BENCH(test_delivered_rows_go_when_the_drain_stalls),
         BENCH(test_log_that_is_too_long_is_purged_as_it_drains),
+        BENCH(test_headers_count_towards_that_length),
+        BENCH(test_relay_that_stops_at_once_still_purges),
         BENCH(test_purge_does_not_wait_when_room_is_short),
         BENCH(test_application_trigger_sees_each_purged_row),
         BENCH(test_failed_truncation_loses_nothing_and_purge_goes_on),
