@@ -49,7 +49,9 @@ def slow_flash(lab):
             lab.fill(folder, backlog)
             return lab.work(folder, **SLOW_FLASH, **words)
 
-    backlog = lab.size(4000, 2500)
+    # A part is deleted and the rest truncated.  A much shorter backlog is gone
+    # after too few commits for a p99.
+    backlog = 27000
     alone, purged = together(
         lambda: trial(backlog, relay=0, commits=2000),
         lambda: trial(backlog, commits=20000, purged=PURGED))
