@@ -581,11 +581,13 @@ static uint32_t purge_allowance(struct housekeeper *h, int64_t now_us)
 }
 
 /* A truncation makes delivered rows wait, which needs room.  After a failure,
- * as with a damaged row that cannot be put back, the DELETE takes over. */
+ * as with a damaged row that cannot be put back, the DELETE takes over.
+ * It also does if the database's path may now name another file. */
 static int may_truncate(const struct housekeeper *h)
 {
     return h->purge.keep_ms == 0 && h->purge.keep_rows == 0 &&
-           h->failing_us == 0 && !h->is_tight && !is_short_of_room(h);
+           h->failing_us == 0 && !h->is_tight && !is_short_of_room(h) &&
+           !postbag__db_has_moved(h->db);
 }
 
 static void note_purged(struct housekeeper *h, int64_t now_us)

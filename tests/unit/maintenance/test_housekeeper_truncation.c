@@ -184,10 +184,9 @@ static void test_headers_count_towards_that_length(void **state)
     assert_in_range(first_row(), 257, 513);
 }
 
-/* As `postbag relay` does when it is told to drain and exit. */
-static void test_relay_that_stops_at_once_still_purges(void **state)
+/* Opens a relay on a log that is delivered but not purged. */
+static struct relay *open_after_drain(struct bench *b)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.keep_rows = BACKLOG;
@@ -197,8 +196,29 @@ static void test_relay_that_stops_at_once_still_purges(void **state)
     relay_close(r);
     relay_init(r, &b->w);
     relay_open(r);
-    relay_step(r);
+    return r;
+}
+
+/* A relay that is told to drain and exit may take only one step. */
+static void test_first_step_purges_the_whole_log(void **state)
+{
+    relay_step(open_after_drain(*state));
     assert_log_is_purged();
+}
+
+/* The engine notices a moved file only after some seconds. */
+static void test_path_of_a_moved_file_is_not_opened_again(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = open_after_drain(b);
+    char aside[160];
+
+    (void)snprintf(aside, sizeof(aside), "%s.aside", b->w.t.path);
+    assert_int_equal(rename(b->w.t.path, aside), 0);
+    assert_ok(
+        postbag__housekeeper_step(&r->e.housekeeper, b->w.sim.mono_us, 0));
+    assert_int_equal(rename(aside, b->w.t.path), 0);
+    assert_int_equal(first_row(), 257);
 }
 
 static void test_purge_does_not_wait_when_room_is_short(void **state)
@@ -257,7 +277,8 @@ int main(void)
         BENCH(test_delivered_rows_go_when_the_drain_stalls),
         BENCH(test_log_that_is_too_long_is_purged_as_it_drains),
         BENCH(test_headers_count_towards_that_length),
-        BENCH(test_relay_that_stops_at_once_still_purges),
+        BENCH(test_first_step_purges_the_whole_log),
+        BENCH(test_path_of_a_moved_file_is_not_opened_again),
         BENCH(test_purge_does_not_wait_when_room_is_short),
         BENCH(test_application_trigger_sees_each_purged_row),
         BENCH(test_failed_truncation_loses_nothing_and_purge_goes_on),
