@@ -90,7 +90,7 @@ def main():
     # nothing.
     folder = tempfile.mkdtemp(
         prefix="demo-", dir=os.path.dirname(os.path.abspath(arguments.bin)))
-    say(f"seed {arguments.seed}, files in {folder}")
+    say(f"seed {arguments.seed}, temporary files in {folder}")
     keep = arguments.keep
     try:
         is_good = run(folder, arguments)

@@ -141,7 +141,7 @@ class Verdict:
         yield ("lost", self.lost, "committed but never received")
         yield ("received, not committed", self.ghosts, "")
         yield ("state without message", self.halves,
-               "includes messages without state")
+               "or messages without a state change")
         yield ("out of order in a key", self.disorder, "")
 
     def _commands(self):
