@@ -173,6 +173,7 @@ int postbag__db_grow_ahead(
     sqlite3_file *file = postbag__db_file(checkpoints);
     int64_t pages = pages_by_wal(db, page_size, frames);
     sqlite3_int64 size = 0;
+    sqlite3_int64 grown = 0;
     sqlite3_int64 wanted;
     int err;
 
@@ -190,7 +191,7 @@ int postbag__db_grow_ahead(
         allocate_file(file, size, wanted);
         (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
     }
-    return POSTBAG_OK;
+    return file->pMethods->xFileSize(file, &grown) == SQLITE_OK && grown > size;
 }
 
 /* By how much the database file is too small to have `bytes` unused. */

@@ -39,7 +39,8 @@ enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
 /* Grows the database file 256 KiB beyond its pages, in 128 KiB chunks, as far
  * as there is space.  Otherwise the WAL could take all free space, and the
  * checkpoint that would shrink it could never run.  The connection
- * `checkpoints` then keeps that size.  frames: see postbag__wal_frames. */
+ * `checkpoints` then keeps that size.  frames: see postbag__wal_frames.
+ * Returns 1 if the file has grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__db_grow_ahead(
     struct db *db, struct db *checkpoints, int64_t page_size, int64_t frames);
 /* ENOSPC unless the files or the disk can take what the open transaction has

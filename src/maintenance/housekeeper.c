@@ -298,6 +298,13 @@ static int copy_ahead(struct housekeeper *h)
     return run_checkpoint(h, &left);
 }
 
+/* Our own growth may reach min_free_bytes, with no commit to prompt a check. */
+static void note_growth(struct housekeeper *h)
+{
+    if (h->room_us == 0)
+        h->room_us = h->room.next_us;
+}
+
 /* The -shm file grows with the WAL, and must not meet a full disk; the first
  * of its pieces was made sure of at open.  Where there is no room it is done
  * again: all the more the WAL must be emptied. */
@@ -306,8 +313,10 @@ static void back_shm(struct housekeeper *h)
     int64_t frames = h->frames + (int64_t)2 * SHM_AHEAD_FRAMES;
 
     if (h->frames + SHM_AHEAD_FRAMES > h->shm_frames &&
-        postbag__shm_back(h->db, h->shared->port, frames) == POSTBAG_OK)
+        postbag__shm_back(h->db, h->shared->port, frames) == POSTBAG_OK) {
         h->shm_frames = frames;
+        note_growth(h);
+    }
 }
 
 /* A WAL that grew while the disk was full gives its room back.  Sound with the
@@ -351,7 +360,10 @@ static int see_wal(struct housekeeper *h)
     if (h->frames < h->copied) /* the WAL has restarted */
         h->copied = 0;
     back_shm(h);
-    return postbag__db_grow_ahead(h->db, &h->own, h->page_size, h->frames);
+    err = postbag__db_grow_ahead(h->db, &h->own, h->page_size, h->frames);
+    if (err == 1)
+        note_growth(h);
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 static int look_at_wal(struct housekeeper *h, int64_t now_us)

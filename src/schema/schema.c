@@ -160,8 +160,9 @@ static int grow_ahead(struct db *db)
     int64_t page_size;
     int err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
 
-    return err == POSTBAG_OK ? postbag__db_grow_ahead(db, db, page_size, 0)
-                             : err;
+    if (err == POSTBAG_OK)
+        err = postbag__db_grow_ahead(db, db, page_size, 0);
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 /* The mark commits with the tables, so they never exist without it. */

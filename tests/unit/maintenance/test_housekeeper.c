@@ -201,12 +201,55 @@ static void test_housekeeper_looks_for_room_only_when_that_may_matter(
     struct bench *b = *state;
 
     b->r.options.min_free_bytes = 8000;
-    (void)bench_up(b);
+    relay_idle_ms(bench_up(b), 20); /* the start has grown the file */
     b->w.sim.calls[SIM_ROOM] = 0;
     relay_idle_ms(&b->r, 60000);
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 0);
     commit_and_step(b, 100); /* in no time: one look */
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 1);
+}
+
+/* The last step took the last of the room, and no commit follows. */
+static void assert_guard_follows(struct bench *b)
+{
+    b->w.sim.room.free_bytes = 0;
+    relay_idle_ms(&b->r, 20);
+    assert_int_equal(sql_get(b->w.t.app, "SELECT count(*) FROM sqlite_schema"
+                                         " WHERE name = 'outbox_limit_room'"),
+        1);
+}
+
+static void test_housekeeper_looks_for_room_after_growing_the_file(void **state)
+{
+    struct bench *b = *state;
+    int64_t before;
+
+    relay_idle_ms(bench_up(b), 200);
+    before = file_bytes(b);
+    sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(200000)");
+    relay_step(&b->r);
+    assert_true(file_bytes(b) > before);
+    assert_guard_follows(b);
+}
+
+static void test_housekeeper_looks_for_room_after_growing_the_shm(void **state)
+{
+    struct bench *b = *state;
+    int64_t bytes;
+    unsigned reserved;
+
+    b->r.options.checkpoint_frames = 100000;
+    (void)bench_up(b);
+    (void)sql_text(b->w.t.app, "PRAGMA wal_autocheckpoint=0");
+    sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(1100 * 4096) a");
+    relay_run_ms(&b->r, 200);
+    bytes = file_bytes(b);
+    reserved = b->w.sim.calls[SIM_RESERVE_PAGES];
+    sql_run(b->w.t.app, "UPDATE big SET a = randomblob(1100 * 4096)");
+    relay_step(&b->r);
+    assert_int_equal(file_bytes(b), bytes);
+    assert_true(b->w.sim.calls[SIM_RESERVE_PAGES] > reserved);
+    assert_guard_follows(b);
 }
 
 static void test_housekeeper_full_disk_makes_a_short_wal_usable_again(
@@ -494,6 +537,8 @@ int main(void)
         BENCH(test_housekeeper_grows_a_file_that_was_cut_again),
         BENCH(test_housekeeper_grows_no_file_during_a_checkpoint),
         BENCH(test_housekeeper_looks_for_room_only_when_that_may_matter),
+        BENCH(test_housekeeper_looks_for_room_after_growing_the_file),
+        BENCH(test_housekeeper_looks_for_room_after_growing_the_shm),
         BENCH(test_housekeeper_full_disk_makes_a_short_wal_usable_again),
         BENCH(test_housekeeper_shrinks_a_wal_that_met_a_full_disk),
         BENCH(test_housekeeper_keeps_the_shm_ahead_of_a_long_wal),
