@@ -24,6 +24,7 @@ class Life(rig.Case):
             self.link.uri(), "commands=gw/cmd", "ack_timeout_ms=2000",
             "connect_timeout_ms=2000", "keepalive_s=5", "stable_ms=100")
         self.link.wait_err("Sending SUBACK to gateway-in\n")
+        self.relay.wait_err("outbound link: connected")
         self.own = self.database()
         self.committed, self.sent = [], 0
 
@@ -90,9 +91,11 @@ class Life(rig.Case):
         """What waits in the session is lost with it, and what comes before
         we subscribe again nobody keeps for us."""
         self.wait_effects()
-        before = self.link.err().count("Sending SUBACK to gateway-in\n")
         self.take_over("gateway-in")
-        self.link.wait_err("Sending SUBACK to gateway-in\n", before + 2)
+        # a stranger that is thrown out before its SUBACK comes again
+        rig.wait_for(lambda: "\tgw/cmd (QoS 1)" in
+                     self.link.err().rpartition("\tnone (QoS 0)")[2],
+                     "the relay subscribes after the stranger")
 
     # ---- the end ----------------------------------------------------------
 

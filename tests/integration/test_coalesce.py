@@ -41,8 +41,10 @@ class Coalesce(rig.Case):
         gateway.wait_err("no connection")
         for number in range(COUNT):
             self.put(own, "a", number)
+        gateway.pause()  # until the subscriber is there
         broker.restart()
         again = self.subscriber(broker, name="again")
+        gateway.resume()
         again.wait_payload(f"a{COUNT - 1}")
         own.wait_settled()
         self.assertEqual(again.payloads(), [f"a{COUNT - 1}"])

@@ -47,18 +47,19 @@ class Handlers(rig.Case):
     def test_failing_handler_holds_up_only_its_own_key(self):
         """It sees other keys and, once the bad one is dead, later commands of
         its key; the other consumer of the same message waits for nothing."""
-        self.set_up("failing=cmd/#")
+        self.set_up("failing=cmd/#", "inbox_accept_ms=1000")
+        self.firmware.pause()  # so that all three come before the retries
         self.send("bad", "cmd/bad", "k0")
         self.send("behind", "cmd/good", "k0")
         self.send("beside", "cmd/good", "k1")
+        self.firmware.resume()
         done = {"bad": "done", "behind": "done", "beside": "done"}
         self.wait_states("app", done)
-        rig.wait_for(lambda: self.states("failing")["beside"] == "done",
-                     "the other key goes on")
-        attempts = self.own.value("SELECT attempts FROM inbox WHERE"
-                                  " consumer = 'failing' AND id = 'bad'")
-        self.assertLess(attempts, MAX_ATTEMPTS)
         self.wait_states("failing", {**done, "bad": "dead"})
+        ended_ms = dict(self.own.rows(
+            "SELECT id, processed_ms FROM inbox WHERE consumer = 'failing'"))
+        self.assertLess(ended_ms["beside"], ended_ms["bad"],
+                        "the other key goes on before the last attempt")
         # what it did before it failed is taken back
         self.assertEqual(self.effects(), ["bad", "behind", "beside"])
         self.assertEqual(

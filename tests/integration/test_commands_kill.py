@@ -101,6 +101,7 @@ class Commands(rig.Case):
 
     def settle(self, cloud):
         firmware = self.firmware("fail_commits=0")
+        firmware.wait_out("ready")  # for SIGTERM, should nothing be left
         own = self.database()
 
         def at():

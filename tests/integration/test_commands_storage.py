@@ -26,6 +26,7 @@ class Storage(rig.Case):
         self.firmware = self.gateway(
             self.proxy.uri(), "commands=cmd/#", "reconnect_cap_ms=300")
         self.link.wait_err("Sending SUBACK to gateway-in\n")
+        self.firmware.wait_err("outbound link: connected")
         self.own = self.database()
         self.send("before")
         self.wait_effects(1)

@@ -47,6 +47,7 @@ class Destinations(rig.Case):
         own.put_many(0, 10)
         for dest in ("main", "cloud"):
             self.wait_ledger(own, dest, delivered=10, pending=0)
+        self.subs[1].wait_payload("9")  # before its broker is killed
         return own, relays
 
     def miss(self, own):

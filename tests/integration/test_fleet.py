@@ -40,7 +40,7 @@ class Fleet(rig.Case):
         self.start(broker)
         broker.wait_log("> CONNACK", RELAYS)
         begun = time.monotonic()
-        broker.restart()
+        broker.tell("cut")
         broker.wait_log("> CONNACK", 2 * RELAYS)
         delays = [at - begun for at in self.connects(broker)[RELAYS:]]
         parts = self.show(delays)

@@ -94,7 +94,9 @@ class Pace(Lanes):
         self.assert_sound(self.own)
 
     def test_relay_without_a_pace_is_too_fast(self):
-        self.fake = self.fake_broker(f"maxrate={ALLOWED}")
+        # slow to answer, so that the flood outlasts the second in which a
+        # broker that was held up does not count
+        self.fake = self.fake_broker(f"maxrate={ALLOWED}", "ackdelay=400")
         self.start()
         self.own = self.database()
         self.fake.wait_log("CONNACK")

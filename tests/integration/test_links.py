@@ -62,6 +62,7 @@ class Servers(rig.Case):
         home = self.subscriber(first, name="home")
         own.put("for the first")
         home.wait_payload("for the first")
+        first.wait_err("Sending SUBACK to gateway-in\n")
         self.publish(first, "cmd/a", "go", "-D", "publish", "user-property",
                      "id", "1")
         rig.wait_for(lambda: own.value("SELECT count(*) FROM effect") == 1,

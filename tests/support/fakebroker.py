@@ -393,12 +393,14 @@ class Broker:
         self.sessions, self.connections, self.publishes = {}, [], 0
         self.random = random.Random(1)
         self.arrivals, self.blind_until = collections.deque(), 0
+        self.awake = 0
 
     def log(self, *words):
         print(*words, file=self.file, flush=True)
 
     def is_too_fast(self):
         """More than maxrate in the last second, this one included."""
+        self.note_own_delay()  # after one, packets come before the timer
         most, now = self.settings.get("maxrate"), time.monotonic()
         if not most or now < self.blind_until:
             self.arrivals.clear()
@@ -408,14 +410,17 @@ class Broker:
             self.arrivals.popleft()
         return len(self.arrivals) > int(most)
 
-    async def watch_own_delays(self):
+    def note_own_delay(self):
         """Who was held up himself finds all at once what came meanwhile."""
+        before, self.awake = self.awake, time.monotonic()
+        if self.awake - before > 0.1:
+            self.log("held up itself")
+            self.blind_until = self.awake + 1
+
+    async def watch_own_delays(self):
         while True:
-            before = time.monotonic()
             await asyncio.sleep(0.02)
-            if time.monotonic() - before > 0.1:
-                self.log("held up itself")
-                self.blind_until = time.monotonic() + 1
+            self.note_own_delay()
 
     async def accept(self, reader, writer):
         writer.get_extra_info("socket").setsockopt(
@@ -480,6 +485,7 @@ class Broker:
         print("port", server.sockets[0].getsockname()[1], flush=True)
         lines = asyncio.StreamReader()
         loop = asyncio.get_running_loop()
+        self.awake = time.monotonic()
         own = loop.create_task(self.watch_own_delays())
         await loop.connect_read_pipe(
             lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
