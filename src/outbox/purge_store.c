@@ -2,7 +2,8 @@
 /*
  * Purge.  Lane by lane: how far may rows go, then at most max_rows from the
  * low end.  Urgent lanes are read through their index; the bulk lane walks
- * the log itself and passes urgent rows that must stay.  Called by the
+ * the log itself and passes urgent rows that must stay.  A drained backlog
+ * may be removed at once instead: see truncate_store.h.  Called by the
  * housekeeper and by tools, each on the thread of its connection.
  */
 #include "outbox/purge_store.h"
