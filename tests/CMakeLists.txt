@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
 # Labels put a test into a tier (see CMakePresets.json and docs/testing.md):
 #
-#   quick     tests/run, and again under ASan and UBSan in tests/run --full
-#   (none)    tests/run --full
-#   prove     tests/run --prove only
-#   slow_asan quick, but under ASan only in tests/run --prove
-#   threads   also under TSan in tests/run --full
+#   quick      tests/run, and again under ASan and UBSan in tests/run --full
+#   (none)     tests/run --full
+#   prove      tests/run --prove only
+#   quick_unit quick, and tests/run --full runs it with sanitizers only
+#   slow_asan  quick, but under ASan only in tests/run --prove
+#   threads    also under TSan in tests/run --full
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
 

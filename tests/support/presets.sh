@@ -3,6 +3,10 @@
 # Building and testing with the presets of CMakePresets.json.  To be sourced in
 # the root of the repository.
 
+# Debian's Python has the modules that install.sh installs, and it starts several
+# times faster than one behind a version manager.
+export Python3_ROOT_DIR=${Python3_ROOT_DIR:-/usr}
+
 # build PRESET: warnings are errors.
 build() {
     cmake --preset "$1" -DPOSTBAG_WERROR=ON && cmake --build --preset "$1"
@@ -25,7 +29,7 @@ test_debug_and_build_ahead() {
     rm -f build/debug/tests.xml
     build debug || return
     (renice -n 19 -p "$BASHPID" && build asan && build tsan) >/dev/null 2>&1 &
-    build_and_test debug full || status=$?
+    build_and_test debug ci || status=$?
     wait
     return "$status"
 }
