@@ -81,7 +81,7 @@ class Forbidden(rig.Case):
         with open(acl, "w", encoding="utf-8") as file:
             file.write("topic readwrite good/#\n")
         broker = self.broker(lines=(f"acl_file {acl}",))
-        relay = self.gateway(broker.uri())
+        relay = self.gateway(broker.uri(), "ack_delay_ms=50")
         own = self.database()
         own.run("BEGIN IMMEDIATE")
         own.put("bad", "forbidden/t")

@@ -27,7 +27,8 @@ class PlainSql(rig.Case):
         for i in range(10):
             payload = f"x{i}"
             subprocess.run(
-                ["sqlite3", self.db_path, "INSERT INTO outbox(topic,payload) "
+                ["sqlite3", "-cmd", ".timeout 10000", self.db_path,
+                 "INSERT INTO outbox(topic,payload) "
                  f"VALUES('t','{payload}')"], check=True)
             self.assert_arrives(payload, time.monotonic())
 

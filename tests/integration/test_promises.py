@@ -45,9 +45,9 @@ class Executioner(faultproxy.WitnessProxy):
         self.after -= 1
         if self.after >= 0:
             return False
-        self.victim.signal(rig.signal.SIGKILL)
+        victim, self.victim = self.victim, None
         self.count["killed"] += 1
-        self.victim = None
+        victim.signal(rig.signal.SIGKILL)  # last: the test goes on at once
         return True
 
     def from_client(self, link, first, body):

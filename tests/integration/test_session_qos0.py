@@ -37,6 +37,7 @@ class Losses(session_cases.Case):
                      topic="bad")  # never done, so its row stays whole
         self.wait_live("qos0_lost", 1)
         self.own.run("COMMIT")
+        rig.wait_for(lambda: self.own.rows("SELECT 1 FROM inbox"), "a row")
         self.wait_live("commands_blocked", 0)
         self.assertEqual(
             self.own.rows("SELECT content_type, headers, correlation_data"

@@ -40,12 +40,14 @@ class Ttl(rig.Case):
         self.put(own, "old, behind it", 500)
         self.put(own, "young", 60000)
         gateway.kill()
-        self.gateway(broker.uri(), name="second")
+        second = self.gateway(broker.uri(), name="second")
         rig.wait_for(lambda: own.value(
             "SELECT (SELECT max(seq) FROM outbox_seen)"
             " = (SELECT max(seq) FROM outbox)"), "all to be seen")
+        second.pause()  # or it may send before anybody has subscribed
         broker.restart()
         again = self.subscriber(broker, name="again")
+        second.resume()
         again.wait_payload("sql-young")
         own.wait_settled()
         self.wait_dropped(own, 4)
@@ -57,11 +59,13 @@ class Ttl(rig.Case):
         self.gateway(rig.nowhere(),
                      f"max_rows={LIMIT + 1}")  # one is for urgent ones
         own = self.database()
+        own.run("BEGIN IMMEDIATE")  # none expires before the refusal
         for _ in range(LIMIT):
             own.run("INSERT INTO outbox(topic, payload, ttl_ms)"
                     " VALUES ('t', 'old', 1500)")
         with self.assertRaisesRegex(sqlite3.IntegrityError, "outbox is full"):
             own.put("no room")
+        own.run("COMMIT")
         self.wait_dropped(own, LIMIT)
         for _ in range(LIMIT):
             own.put("room")

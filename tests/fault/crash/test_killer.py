@@ -59,6 +59,7 @@ class Killer(rig.Case):
                          [("bad", "dead", 1, 5 + MAX_ATTEMPTS)])
         self.assertIn("the relay died with it in flight", rows[0][4])
         self.sub.wait_payload(str(self.puts))
+        self.sub.wait_payload("4")  # held behind it, so it may come later
         topics = [m.topic for m in self.sub.messages()]
         self.assertNotIn("bad", topics)
         arrived = {m.payload.strip() for m in self.sub.messages()}

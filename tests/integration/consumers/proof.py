@@ -222,6 +222,7 @@ class Proof:
             if round_ < RELAY_KILLS:
                 relay.kill()
                 relay = self.relay(*unsaved)
+                relay.wait_out("thread ", round_ + 2)  # all share one file
             self.kill_between_commit_and_puback()
             self.kill_somewhere(self.random.randrange(self.put_so_far))
         self.assertEqual(relay.end(), 0)
