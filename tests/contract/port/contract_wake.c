@@ -384,7 +384,6 @@ static void test_watch_set_while_file_is_made_misses_nothing(void **state)
     struct making m = {.path = in_folder(*state, "a-wal")};
     struct postbag_wake *w;
     struct postbag_thread *t;
-    int64_t until_us = in_ms(PATIENCE_MS);
     int missed = 0;
     int i;
 
@@ -392,6 +391,8 @@ static void test_watch_set_while_file_is_made_misses_nothing(void **state)
     w = make_watching(m.path);
     t = start(make_each_round, &m);
     for (i = 1; i <= 1000 && missed == 0; i++) {
+        int64_t until_us = in_ms(PATIENCE_MS);
+
         (void)unlink(m.path);
         atomic_store(&m.round, i);
         spin(i % 25);

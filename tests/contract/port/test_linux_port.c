@@ -165,17 +165,26 @@ static int catch_alarms(void **state)
     return sigaction(SIGALRM, &action, NULL);
 }
 
+/* Those that come while the process stands still melt into one. */
+static bool needs_more_alarms(int64_t end_us)
+{
+    return atomic_load(&alarms) <= 5 && now_us() < end_us;
+}
+
 static void test_wait_interrupted_by_signals_ends_not_early(void **state)
 {
     struct postbag_wake *w = NULL;
-    int64_t until_us;
+    int64_t end_us = in_ms(PATIENCE_MS);
 
     (void)state;
     assert_int_equal(port->wake_new(port->ctx, &w), POSTBAG_OK);
     ring_every_ms(1);
-    until_us = in_ms(100);
-    assert_int_equal(port->wait(port->ctx, w, until_us), 0);
-    assert_true(now_us() >= until_us);
+    do {
+        int64_t until_us = in_ms(100);
+
+        assert_int_equal(port->wait(port->ctx, w, until_us), 0);
+        assert_true(now_us() >= until_us);
+    } while (needs_more_alarms(end_us));
     ring_every_ms(0);
     assert_true(atomic_load(&alarms) > 5);
     port->wake_free(port->ctx, w);
@@ -204,15 +213,19 @@ static void test_random_interrupted_by_signals_is_filled_to_the_end(
 static void test_gate_interrupted_by_signals_ends_not_early(void **state)
 {
     struct postbag_gate *g = NULL;
-    int64_t until_us;
+    int64_t end_us = in_ms(PATIENCE_MS);
 
     (void)state;
     assert_int_equal(port->gate_new(port->ctx, &g), POSTBAG_OK);
     assert_int_equal(port->gate_enter(port->ctx, g, 0), POSTBAG_OK);
     ring_every_ms(1);
-    until_us = in_ms(100);
-    assert_int_equal(port->gate_enter(port->ctx, g, until_us), POSTBAG_EBUSY);
-    assert_true(now_us() >= until_us);
+    do {
+        int64_t until_us = in_ms(100);
+
+        assert_int_equal(
+            port->gate_enter(port->ctx, g, until_us), POSTBAG_EBUSY);
+        assert_true(now_us() >= until_us);
+    } while (needs_more_alarms(end_us));
     ring_every_ms(0);
     assert_true(atomic_load(&alarms) > 5);
     port->gate_leave(port->ctx, g);
@@ -233,7 +246,7 @@ struct customer {
     struct line *line;
     unsigned number;
     int64_t until_us;
-    int err;
+    atomic_int err;
     atomic_int tid; /* 0: not at the gate yet */
 };
 
@@ -269,14 +282,14 @@ static char thread_state(int tid)
     return after_name != NULL ? after_name[2] : '?';
 }
 
-/* At the gate and asleep: in the queue. */
+/* At the gate and asleep: in the queue.  Or it has given up already. */
 static void await_queued(struct customer *c)
 {
     int64_t until_us = in_ms(PATIENCE_MS);
 
     while (atomic_load(&c->tid) == 0)
         assert_true(now_us() < until_us);
-    while (thread_state(atomic_load(&c->tid)) != 'S')
+    while (thread_state(atomic_load(&c->tid)) != 'S' && c->err == POSTBAG_OK)
         assert_true(now_us() < until_us);
 }
 

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -34,17 +35,24 @@ static unsigned entries(const char *folder)
     return count;
 }
 
-static void *nothing(void *ctx)
+static void *note_id(void *id)
 {
-    return ctx;
+    *(long *)id = syscall(SYS_gettid);
+    return NULL;
 }
 
 void resources_begin(void)
 {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, nothing, NULL) != 0 ||
+    long id = 0;
+    char path[64];
+    if (pthread_create(&thread, NULL, note_id, &id) != 0 ||
         pthread_join(thread, NULL) != 0)
         die("thread");
+    /* the join returns before the kernel has removed the thread */
+    (void)snprintf(path, sizeof(path), "/proc/self/task/%ld", id);
+    while (access(path, F_OK) == 0)
+        (void)poll(NULL, 0, 1);
 }
 
 unsigned resources_threads(void)

@@ -223,6 +223,11 @@ static void test_paho_stalled_link_takes_no_more(void **state)
     assert_true(sent < 1000);
     assert_int_equal(transfers(rig, &taken), 1);
     assert_int_equal(transfers(rig, &later), 1);
+    /* the broker's kernel acknowledges late, until its buffer is full */
+    for (int i = 0; i < 100 && later > taken; i++) {
+        taken = later;
+        assert_int_equal(transfers(rig, &later), 1);
+    }
     assert_true(taken > 0);
     assert_int_equal(taken, later);
     rig_disconnect(rig, 1);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The relay delivers and stops whatever its diagnostics are written to."""
 import contextlib
+import fcntl
 import glob
 import os
 import pty
@@ -100,6 +101,8 @@ class Blocked(RelayCase):
                 text += os.read(reader, 65536)
             return wanted in text
         wait_for(lambda: has_read(b"<7>"), "the queued lines come")
+        # room for the rest: a relay that ends waits only a second for us
+        fcntl.fcntl(pipe, 1031, 512 * 1024)  # F_SETPIPE_SZ
         relay.terminate()
         wait_for(lambda: has_read(b"stopped\n"), "the last line comes")
         self.assertRegex(text, rb"\n<4>\d+ lines were dropped")

@@ -9,6 +9,7 @@ import re
 import shutil
 import sqlite3
 import subprocess
+import time
 import unittest
 import uuid
 
@@ -294,10 +295,12 @@ class Status(CliTest):
 
     def test_status_says_it_for_people(self):
         self.init()
+        began = time.time()
         self.put("t", "xyz")
         text = self.ok("status", self.db, "--run-dir", self.run_dir)
         self.assertRegex(text, r"(?m)^pending +1 \(4 B\)")
-        self.assertRegex(text, r"(?m)^oldest +0\.\d s")
+        oldest = re.search(r"(?m)^oldest +(\d+\.\d) s", text)
+        self.assertLessEqual(float(oldest[1]), time.time() - began)
         self.assertRegex(text, r"(?m)^link +down \(no relay is running\)")
         self.assertNotIn("LEDGER", text)
 

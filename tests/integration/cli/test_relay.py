@@ -5,7 +5,7 @@ import subprocess
 import unittest
 
 from harness import (Broker, DEADLINE_S, LOCKED, OK, Relay, RelayCase,
-                     free_port, wait_for)
+                     wait_for)
 
 
 class RelayTest(RelayCase):
@@ -86,9 +86,7 @@ class RelayTest(RelayCase):
         self.assertIsNone(self.status()["bulk_rate"])
 
     def test_relay_without_a_broker_says_why_and_still_stops(self):
-        broker = self.broker()
-        broker.stop()
-        relay = self.relay(broker.port)
+        relay = self.relay(self.nowhere())
         status = wait_for(
             lambda: (s := self.status())["link_attempts"] and s, "an attempt")
         self.assertEqual(status["relay"], "running")
@@ -103,12 +101,16 @@ class RelayTest(RelayCase):
         broker.stop()
         relay = self.relay(broker.port, base_ms=300000)
         wait_for(lambda: self.status()["link_attempts"], "an attempt")
-        self.assertRegex(
-            self.ok("status", self.db, "--run-dir", self.run_dir),
-            r"(?m)^link +down, failed once: ")
         relay.process.send_signal(signal.SIGUSR2)
         wait_for(lambda: "that the network is gone" in relay.log_text(),
                  "the relay was told")
+        # the backoff has full jitter, so it may have tried again by now
+        tries = relay.log_text().count("next try in")
+        self.wait_for_status(link="down", link_attempts=tries)
+        often = "once" if tries == 1 else f"{tries} times"
+        self.assertRegex(
+            self.ok("status", self.db, "--run-dir", self.run_dir),
+            f"(?m)^link +down, failed {often}: ")
         self.addCleanup(Broker(self.folder, "allow_anonymous true",
                                port=broker.port).stop)
         relay.process.send_signal(signal.SIGUSR1)
@@ -146,7 +148,8 @@ class RelayTest(RelayCase):
         with open(config, encoding="utf-8") as file:
             text = file.read().replace(
                 f"uri = tcp://127.0.0.1:{port}",
-                f"uri = ssl://localhost:{free_port()},ssl://localhost:{port}")
+                f"uri = ssl://localhost:{self.nowhere()},"
+                f"ssl://localhost:{port}")
         self.write("gw.ini", text, 0o600)
         relay = Relay(config, self.path("gw.log"))
         self.addCleanup(relay.close)

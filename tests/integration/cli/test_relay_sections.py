@@ -44,6 +44,7 @@ class LongReload(ConsumerCase):
 
     def test_watchdog_is_fed_and_pubacks_are_awaited_after_the_program(self):
         self.start_program()
+        self.wait_for_log("outbound link: connected")
         broker = self.mosquitto.popen
         broker.send_signal(signal.SIGSTOP)
         self.addCleanup(broker.send_signal, signal.SIGCONT)
