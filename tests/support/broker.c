@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Child processes that are brokers; see broker.h.
- *
- * A port is chosen by binding to port 0 and letting go of it, so another
- * process may snatch it; a mosquitto that ends at once is started again on
- * another port.  The scripted broker binds to port 0 itself and says which.
  */
 #include "broker.h"
 
@@ -94,14 +90,23 @@ static int open_socket(struct sockaddr_in *a, int port)
     return fd;
 }
 
+/* A connection in TIME_WAIT reserves the port for a minute: no other test gets
+ * it, but a server can bind it with SO_REUSEADDR.  An open socket would do the
+ * same, but some tests count descriptors. */
 int broker_free_port(void)
 {
     struct sockaddr_in a;
     socklen_t len = sizeof(a);
+    int on = 1;
+    int client = open_socket(&a, 0);
     int fd = open_socket(&a, 0);
-    if (bind(fd, (struct sockaddr *)&a, sizeof(a)) != 0 ||
-        getsockname(fd, (struct sockaddr *)&a, &len) != 0)
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
+        bind(fd, (struct sockaddr *)&a, sizeof(a)) != 0 || listen(fd, 1) != 0 ||
+        getsockname(fd, (struct sockaddr *)&a, &len) != 0 ||
+        connect(client, (struct sockaddr *)&a, sizeof(a)) != 0 ||
+        close(accept(fd, NULL, NULL)) != 0)
         die("no free port");
+    close(client);
     close(fd);
     return ntohs(a.sin_port);
 }
@@ -297,6 +302,7 @@ static struct broker *make(void)
     if (b == NULL)
         die("out of memory");
     make_folder(b);
+    b->port = broker_free_port();
     return b;
 }
 
@@ -313,16 +319,12 @@ struct broker *broker_start_mosquitto(const struct broker_options *options)
         broker_write(b, "psk", o->psk);
     if (o->user != NULL)
         write_passwords(b, o);
-    for (int tries = 0; tries < 5; tries++) {
-        b->port = broker_free_port();
-        write_config(b, o);
-        start_mosquitto(b);
-        if (wait_until_accepting(b)) {
-            name_uri(b);
-            return b;
-        }
-    }
-    die("mosquitto ends at once, see %s", b->log);
+    write_config(b, o);
+    start_mosquitto(b);
+    if (!wait_until_accepting(b))
+        die("mosquitto ends at once, see %s", b->log);
+    name_uri(b);
+    return b;
 }
 
 /* ---- the scripted one ---------------------------------------------------- */
@@ -343,7 +345,7 @@ static void read_port(struct broker *b, int fd)
 
 static void start_fake(struct broker *b)
 {
-    char python[] = "python3";
+    char python[] = POSTBAG_PYTHON;
     char script[] = POSTBAG_FAKEBROKER;
     char port[24];
     char *argv[SETTING_COUNT + 5] = {python, script, b->log, port};

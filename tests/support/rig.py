@@ -95,10 +95,16 @@ def wait_long(condition, what, progress, seconds=WAIT_S, interval=POLL_S):
         time.sleep(interval)
 
 
+_reserved = []
+
+
 def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    """Reserved while this test runs, so no other test gets it, even during a
+    restart.  The server must bind with SO_REUSEADDR."""
+    _reserved.append(socket.socket())
+    _reserved[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    _reserved[-1].bind(("127.0.0.1", 0))
+    return _reserved[-1].getsockname()[1]
 
 
 def listens(port):
@@ -106,15 +112,12 @@ def listens(port):
         return s.connect_ex(("127.0.0.1", port)) == 0
 
 
-_refusing = []
-
-
 def refusing_port():
     """Where nobody listens, nor ever will while this test runs: the broker of
     another test would take our messages for its own."""
-    _refusing.append(socket.socket())
-    _refusing[-1].bind(("127.0.0.1", 0))
-    return _refusing[-1].getsockname()[1]
+    _reserved.append(socket.socket())
+    _reserved[-1].bind(("127.0.0.1", 0))
+    return _reserved[-1].getsockname()[1]
 
 
 @functools.lru_cache(maxsize=None)
@@ -206,13 +209,11 @@ class Broker(Process):
     def __init__(self, folder, name="broker", lines=(), port=None):
         self.folder = folder
         self.conf = os.path.join(folder, name + ".conf")
-        for _ in range(5):
-            self.port = port or free_port()
-            self._write(lines)
-            super().__init__(folder, name, self._command())
-            if self._accepts():
-                return
-        raise AssertionError(f"no mosquitto: {self.err()[-2000:]}")
+        self.port = port or free_port()
+        self._write(lines)
+        super().__init__(folder, name, self._command())
+        if not self._accepts():
+            raise AssertionError(f"no mosquitto: {self.err()[-2000:]}")
 
     def _settings(self, lines):
         return [
@@ -233,7 +234,7 @@ class Broker(Process):
         return [MOSQUITTO, "-c", self.conf]
 
     def _accepts(self):
-        """False if it ended at once: another took its port."""
+        """False if it ended at once."""
         wait_for(lambda: not self.is_running() or listens(self.port),
                  "mosquitto accepts")
         return self.is_running()
@@ -269,14 +270,14 @@ class FakeBroker(Process):
     def __init__(self, folder, *settings):
         self.folder, self.settings = folder, settings
         self.log_path = os.path.join(folder, "fake.log")
-        self._start("port=0", 1)
-        self.port = int(self.out().split()[1])
+        self.port = free_port()
+        self._start(1)
 
-    def _start(self, port, starts):
+    def _start(self, starts):
         super().__init__(
             self.folder, "fake",
             [sys.executable, os.path.join(HERE, "fakebroker.py"),
-             self.log_path, port, *self.settings],
+             self.log_path, f"port={self.port}", *self.settings],
             stdin=subprocess.PIPE, text=True)
         self.wait_out("\n", starts)
 
@@ -284,7 +285,7 @@ class FakeBroker(Process):
         """The same port and settings; sessions are forgotten."""
         FakeBroker.clean_up(self)
         self.popen.wait()
-        self._start(f"port={self.port}", self.out().count("\n") + 1)
+        self._start(self.out().count("\n") + 1)
 
     def log(self):
         return self._read(self.log_path)

@@ -3,6 +3,7 @@
 add_library(postbag_test_broker STATIC ${support}/broker.c)
 target_include_directories(postbag_test_broker PUBLIC ${support})
 target_compile_definitions(postbag_test_broker PRIVATE
+  POSTBAG_PYTHON="${Python3_EXECUTABLE}"
   POSTBAG_FAKEBROKER="${support}/fakebroker.py"
   POSTBAG_CERTIFICATES="${support}/certificates.sh")
 target_link_libraries(postbag_test_broker PRIVATE postbag_build)
