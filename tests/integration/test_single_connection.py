@@ -51,6 +51,11 @@ class Case(rig.Case):
         volume.fill(0)
         self.link.resume()
 
+    def wait_stored(self):
+        """Without a query: a reader that stands still keeps the WAL from being
+        reused, and the command then waits for free disk space."""
+        self.link.wait_err("Received PUBACK from gateway")
+
 
 class Modes(Case):
     def setUp(self):
@@ -143,6 +148,7 @@ class Storage(Case):
         messages = 3000
         self.start_on_full_disk(messages, 600000, *SINGLE)
         self.firmware.wait_err(WITHHELD)
+        self.wait_stored()
         counts = self.own.wait_settled()
         self.assertEqual((counts["delivered"], counts["held"]), (messages, 0))
         self.wait_effects("a")

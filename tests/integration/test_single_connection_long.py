@@ -16,6 +16,7 @@ TWO = ("commands=cmd/#", "reconnect_cap_ms=1000")
 class FullDisk(single.Case):
     def recovers(self, size, words):
         self.start_on_full_disk(3000, size, *words)
+        self.wait_stored()
         counts = self.own.wait_settled()
         self.assertEqual((counts["delivered"], counts["held"]), (3000, 0))
         self.wait_effects("a")
