@@ -161,8 +161,9 @@ class Process:
     def wait_text(self, read, text, count=1, seconds=WAIT_S):
         """Until read() holds the text so often."""
         def seen():
+            was_running = self.is_running()
             found = read().count(text) >= count
-            if not found and not self.is_running():
+            if not found and not was_running:
                 raise AssertionError(f"{self.name} ended before {text!r}: "
                                      f"{self.err()[-2000:]}")
             return found
