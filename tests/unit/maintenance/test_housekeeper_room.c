@@ -22,8 +22,8 @@ static void test_housekeeper_room_plain_sql_is_refused_while_there_is_no_room(
     b->r.options.min_free_bytes = 8000;
     (void)bench_up(b);
     (void)sql_text(b->w.t.app, "PRAGMA wal_autocheckpoint=0");
-    b->w.sim.room.free_bytes = 8000;
     relay_idle_ms(&b->r, 200);
+    b->w.sim.room.free_bytes = 8000;
     assert_int_equal(plain_put(b), SQLITE_OK); /* nobody has looked yet */
     relay_step(&b->r);
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
@@ -41,8 +41,8 @@ static void with_no_room(struct bench *b)
 {
     b->r.options.min_free_bytes = 8000;
     (void)bench_up(b);
-    b->w.sim.room.free_bytes = 0;
     relay_idle_ms(&b->r, 200);
+    b->w.sim.room.free_bytes = 0;
     assert_int_equal(plain_put(b), SQLITE_OK);
     relay_step(&b->r);
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
