@@ -162,10 +162,14 @@ class End(asyncio.Protocol):
 
     def connection_made(self, transport):
         self.transport = transport
-        if self.line.to is None:  # the other end is not there yet
-            transport.pause_reading()
+        # Python 3.11.2 ignores a pause_reading() made here.
+        self.link.proxy.loop.call_soon(self._wait_for_other_end)
         transport.get_extra_info("socket").setsockopt(
             socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def _wait_for_other_end(self):
+        if self.line.to is None:
+            self.transport.pause_reading()
 
     def data_received(self, data):
         if self.link.gone:

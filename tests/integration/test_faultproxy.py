@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: MIT
+"""The proxy that other tests rely on adds no fault of its own."""
+import socket
+import unittest
+
+import faultproxy
+import rig
+
+
+class FaultProxy(unittest.TestCase):
+    def test_bytes_sent_before_the_accept_arrive(self):
+        with socket.create_server(("127.0.0.1", 0)) as server, \
+                socket.socket() as client:
+            proxy = faultproxy.Proxy(server.getsockname()[1], framed=False)
+            self.addCleanup(proxy.close)
+
+            def connect_and_send():
+                client.connect(("127.0.0.1", proxy.port))
+                client.sendall(b"x")
+                client.shutdown(socket.SHUT_WR)
+            proxy.call(connect_and_send)  # its thread cannot accept meanwhile
+            server.settimeout(rig.WAIT_S)
+            with server.accept()[0] as peer:
+                peer.settimeout(rig.WAIT_S)
+                self.assertEqual(peer.recv(1), b"x")
+
+
+if __name__ == "__main__":
+    rig.main()
