@@ -354,7 +354,7 @@ static void make_folder(void)
 static void remove_folder(void)
 {
     static const char *const ends[] = {"", "-wal", "-shm", "-housekeeper",
-        "-relay-main", "-relay-main.standby"};
+        "-relay-main", "-relay-main.standby", "-relay2-main", "-witness"};
     char name[120];
 
     for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
