@@ -11,6 +11,10 @@ target_include_directories(postbag_unit_support PUBLIC
 target_link_libraries(postbag_unit_support PRIVATE postbag_linux postbag
   postbag_build)
 
+# Unit tests need no disk, and run faster in memory if it has a GiB to spare.
+execute_process(COMMAND stat -f -c %a /dev/shm
+  OUTPUT_VARIABLE shm_free_pages OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+
 # Every test_NAME.c is the test unit_test_NAME, in the quick tier unless it is
 # listed here.
 set(full_tier no_statement attempt_coalesce quarantine_mixed puback
@@ -26,6 +30,9 @@ foreach(source ${unit_tests})
   endif()
   get_filename_component(name ${source} NAME_WE)
   postbag_add_test(unit_${name} ${source} postbag_unit_support)
+  if(shm_free_pages GREATER 262144)
+    set_tests_properties(unit_${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
+  endif()
   string(REGEX REPLACE "^test_" "" module ${name})
   if(module IN_LIST prove_tier)
     postbag_label(prove unit_${name})
