@@ -9,12 +9,12 @@ export Python3_ROOT_DIR=${Python3_ROOT_DIR:-/usr}
 
 # build PRESET: warnings are errors.
 build() {
-    local options=(-DPOSTBAG_WERROR=ON)
+    local defines=(-DPOSTBAG_WERROR=ON)
     # gold links the hundreds of sanitized programs three times as fast.
     if [[ $1 == ?san ]] && command -v ld.gold >/dev/null; then
-        options+=(-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=gold)
+        defines+=(-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=gold)
     fi
-    cmake --preset "$1" "${options[@]}" && cmake --build --preset "$1"
+    cmake --preset "$1" "${defines[@]}" && cmake --build --preset "$1"
 }
 
 # build_and_test PRESET TEST-PRESET [CTEST-OPTION ...]
