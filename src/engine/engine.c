@@ -388,6 +388,8 @@ static int maintain(struct engine *e, int64_t now_us, int changed)
     postbag__housekeeper_note_damage(
         &e->housekeeper, postbag__storage_is_damaged(&e->storage, now_us) ||
                              postbag__repair_suspects_damage(&e->repair));
+    postbag__housekeeper_pause_purge(&e->housekeeper,
+        postbag__redelivery_needs_wal(&e->inbound.redelivery, now_us));
     err = postbag__housekeeper_step(&e->housekeeper, now_us, changed);
     handle_error(e, now_us, "housekeeping", err);
     handle_error(e, now_us, "read the outbox's fill level",

@@ -6,7 +6,7 @@
 #include "db/wal.h"
 #include "inbox/inbox_limit.h"
 
-enum { CHECK_US = 500 * 1000 };
+enum { CHECK_US = 500 * 1000, EXPECT_US = 30 * 1000 * 1000 };
 
 int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation)
 {
@@ -24,6 +24,7 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
         if (r->failures > 0 && r->err == POSTBAG_ENOSPC)
             postbag__note_full(ctx->shared);
         r->failures = 0;
+        r->has_arrived = 1;
         return POSTBAG_OK;
     }
     if (r->connection->results == NULL ||
@@ -34,6 +35,7 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
         r->err = err;
         r->bytes = (unsigned)f->payload_len;
         r->failures++;
+        r->has_arrived = 1;
         r->generation = generation;
         ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
     }
@@ -121,8 +123,11 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     r->check_us = now_us + CHECK_US;
     if (!is_worth_trying(r, (now_us - r->since_us) / 1000))
         return;
-    if (r->err == POSTBAG_ENOSPC) /* the command may need the whole WAL */
+    if (r->err == POSTBAG_ENOSPC) { /* the command may need the whole WAL */
         postbag__note_full(ctx->shared);
+        r->has_arrived = 0;
+        r->expected_us = now_us + EXPECT_US;
+    }
     postbag__link_note_renewal(l);
     ctx->port->wake(ctx->port->ctx, ctx->shared->wake);
 }
@@ -130,4 +135,9 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
 int64_t postbag__redelivery_deadline(const struct redelivery *r)
 {
     return is_waiting(r) ? r->check_us : INT64_MAX;
+}
+
+int postbag__redelivery_needs_wal(const struct redelivery *r, int64_t now_us)
+{
+    return !r->has_arrived && now_us < r->expected_us;
 }

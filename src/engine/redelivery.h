@@ -20,9 +20,11 @@ struct redelivery {
     atomic_uint bytes;      /* of its payload */
     atomic_uint failures;   /* connections since a command was last stored */
     atomic_uint generation; /* of the last connection that withheld a PUBACK */
+    atomic_int has_arrived; /* a command, since the engine cleared this */
 
     uint32_t planned; /* the generation that the times are for */
     int64_t since_us, check_us;
+    int64_t expected_us; /* end of the wait for a command that found no room */
 };
 
 /* Is a PUBACK withheld on this connection?  Later ones must not overtake it. */
@@ -31,8 +33,10 @@ int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation);
  * `arrived`.  Both run on the transport's thread. */
 POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
     uint32_t generation, const struct postbag_frame *f, int err);
-/* Start the reconnect when it is time.  Both run on the engine's thread. */
+/* Start the reconnect when it is time.  These run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
+/* Is a command on its way that needs the WAL just emptied for it? */
+int postbag__redelivery_needs_wal(const struct redelivery *r, int64_t now_us);
 
 #endif

@@ -136,6 +136,11 @@ void postbag__housekeeper_note_damage(struct housekeeper *h, int is_damaged)
     h->is_damaged = is_damaged;
 }
 
+void postbag__housekeeper_pause_purge(struct housekeeper *h, int is_paused)
+{
+    h->is_purge_paused = is_paused;
+}
+
 void postbag__housekeeper_note_full(struct housekeeper *h)
 {
     h->is_tight = 1;
@@ -629,6 +634,10 @@ static int purge_if_due(struct housekeeper *h, int64_t now_us)
     if (h->is_damaged ||
         (h->settled < PURGE_ROWS && (h->purge_us == 0 || now_us < h->purge_us)))
         return POSTBAG_OK;
+    if (h->is_purge_paused) {
+        h->purge_us = now_us + ROOM_US;
+        return POSTBAG_OK;
+    }
     rows = purge_allowance(h, now_us);
     if (rows == 0) {
         h->purge_us = h->pacing.next_us;

@@ -70,6 +70,7 @@ struct housekeeper {
         int wants_checkpoint; /* those frames are enough for one */
         int has_caught_up;    /* with what the last process left */
     } pacing;
+    int is_purge_paused;
     struct room room;
     struct purge purge;
     struct inbox_retention inbox;
@@ -86,6 +87,8 @@ void postbag__housekeeper_close(struct housekeeper *h);
 
 /* Is the database damaged?  Then it is left as it is, but for checkpoints. */
 void postbag__housekeeper_note_damage(struct housekeeper *h, int is_damaged);
+/* The purge waits while a large write needs the WAL on a full disk. */
+void postbag__housekeeper_pause_purge(struct housekeeper *h, int is_paused);
 /* A write of the relay's found no room for the WAL. */
 void postbag__housekeeper_note_full(struct housekeeper *h);
 /* Somebody wrote to the WAL, perhaps without committing. */

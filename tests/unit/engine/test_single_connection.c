@@ -3,6 +3,8 @@
  * what a refused command costs, and who is blamed for a disconnect. */
 #include "desk.h"
 
+enum { DRAINED = 300 };
+
 static struct postbag_transport_ops ops;
 static unsigned withheld;
 
@@ -115,6 +117,60 @@ static void test_single_nearly_full_inbox_waits_for_more_room(void **state)
     assert_int_equal(d->out->connects, 2);
 }
 
+static const char *large_command(void)
+{
+    static char text[600100];
+
+    (void)snprintf(text, sizeof(text), "{\"id\":\"a\",\"p\":\"%0600000d\"}", 0);
+    return text;
+}
+
+static int64_t log_rows(struct desk *d)
+{
+    return sql_get(d->t.app, "SELECT count(*) FROM outbox");
+}
+
+/* A command found the disk full and is on its way again, and meanwhile enough
+ * rows for a purge are delivered. */
+static void drain_during_redelivery(struct desk *d)
+{
+    let_withhold(d);
+    d->c.max_payload = 1 << 20;
+    open_single(d);
+    d->sim.room.free_bytes = 0;
+    assert_ok(deliver(d, large_command()));
+    assert_int_equal(withheld, 1);
+    d->sim.room.free_bytes = 4 << 20;
+    for (int i = 0; i < 100 && d->out->connects == 1; i++)
+        step_ms(d, 100);
+    assert_int_equal(d->out->connects, 2);
+    for (int i = 0; i < DRAINED; i++)
+        put(d);
+    step_ms(d, 5000);
+    assert_int_equal(cursor(d), DRAINED);
+    assert_int_equal(log_rows(d), DRAINED);
+}
+
+static void test_single_purge_leaves_the_wal_to_a_redelivery(void **state)
+{
+    struct desk *d = *state;
+
+    drain_during_redelivery(d);
+    assert_ok(deliver(d, large_command()));
+    assert_int_equal(withheld, 1);
+    step_ms(d, 3000);
+    assert_true(log_rows(d) < DRAINED);
+}
+
+static void test_single_purge_resumes_if_no_command_comes(void **state)
+{
+    struct desk *d = *state;
+
+    drain_during_redelivery(d);
+    step_ms(d, 30 * 1000);
+    assert_true(log_rows(d) < DRAINED);
+}
+
 static void test_single_refusing_by_disconnect_blames_no_message(void **state)
 {
     struct desk *d = *state;
@@ -187,6 +243,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_single_full_inbox_costs_no_delivery),
         TEST_IN(test_single_nearly_full_inbox_waits_for_more_room),
+        TEST_IN(test_single_purge_leaves_the_wal_to_a_redelivery),
+        TEST_IN(test_single_purge_resumes_if_no_command_comes),
         TEST_IN(test_single_refusing_by_disconnect_blames_no_message),
         TEST_IN(test_single_disconnect_over_a_filter_blames_no_message),
         TEST_IN(test_single_suspects_a_message_while_a_command_waits),
