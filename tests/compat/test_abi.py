@@ -37,7 +37,10 @@ class Abi(unittest.TestCase):
 
     def test_current_headers_keep_the_released_abi(self):
         found = abi.breaks(self.baseline, abi.describe(INCLUDE))
-        self.assertFalse(found, f"\n{found}")
+        if found:
+            self.fail("The released ABI changed. Undo that: add a function "
+                      "instead, or a field at the end of a struct that has "
+                      f"struct_size.\n{found}")
 
     def breaks(self, edits):
         """What the comparison says of the released headers, so edited."""

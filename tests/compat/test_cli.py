@@ -54,7 +54,8 @@ def metrics(text):
 class Case(release.Case):
     def assert_kept(self, released, current):
         gone = [item for item in released if item not in current]
-        self.assertFalse(gone, "released, but now gone or changed")
+        self.assertFalse(gone, "released, but now gone or changed. Scripts "
+                         "depend on it: keep it, and add new names beside it")
 
     def command_line(self, line, env=None):
         return self.postbag(*(self.db_path if word == "DB" else word

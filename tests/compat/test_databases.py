@@ -23,6 +23,7 @@ import rig
 
 WIRE = json.loads((release.FROZEN / "wire.json").read_text("utf-8"))
 DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
+MIGRATE = "changed DDL needs a new schema version and a migration"
 
 
 def query(path, sql):
@@ -142,9 +143,9 @@ class Databases(release.Case):
                 self.create_like(name)
                 old = dict(frozen(name, DDL))
                 new = dict(query(self.db_path, DDL))
-                self.assertEqual(sorted(new), sorted(old))
+                self.assertEqual(sorted(new), sorted(old), MIGRATE)
                 for key, sql in old.items():
-                    self.assertEqual(new[key], sql, key)
+                    self.assertEqual(new[key], sql, f"{key}: {MIGRATE}")
 
 
 if __name__ == "__main__":
