@@ -30,7 +30,7 @@ PROOF = re.compile(r"^proof: (\w+) trials=(\d+) seeds=(\d+)\.\.(\d+)$")
 CONTROL = re.compile(r"^control: (\w+) (\w+) hits=(\d+) trials=(\d+)$")
 HEAD = ("row", "what", "trials", "seeds", "failures", "3/n", "controls",
         "section, commit")
-LEGEND = """A trial that fails ends its test, and then its row is "not shown".
+LEGEND = """A trial that fails ends its test, and then its row is "unproven".
 3/n: after n trials without a failure one fails, 95 % sure, less often than
 that.  Controls: how often what was broken on purpose was noticed, of how many
 tries.
@@ -132,7 +132,7 @@ def cells(rows, is_long=True):
     for name, what in wanted(is_long).items():
         row = rows.get(name, Row())
         yield (name, what, str(row.trials), row.seed_text(),
-               "0" if row.trials else "not shown", row.bound(),
+               "0" if row.trials else "unproven", row.bound(),
                row.control_text(), ", ".join(sorted(row.sources)) or "-")
 
 
@@ -257,7 +257,7 @@ def report():
     return complain(blind(rows) + unknown(rows) + [
         f"{result['section']} failed: {' '.join(result['failed'])}"
         for result in results if not result["passed"]] + [
-        f"not shown: {len(missing(rows))} rows"] * bool(missing(rows)))
+        f"unproven: {len(missing(rows))} rows"] * bool(missing(rows)))
 
 
 def sections():
