@@ -36,7 +36,7 @@ POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
 /* Start the reconnect when it is time.  These run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
-/* Is a command on its way that needs the WAL just emptied for it? */
+/* True while the WAL must stay empty so that a redelivered command fits. */
 int postbag__redelivery_needs_wal(const struct redelivery *r, int64_t now_us);
 
 #endif
