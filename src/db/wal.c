@@ -2,6 +2,7 @@
 #include "db/wal.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -150,19 +151,22 @@ static int checkpoint_lock(struct db *db, int action)
         file, WAL_CKPT_LOCK, 1, action | SQLITE_SHM_EXCLUSIVE);
 }
 
+/* SQLite rounds each new size of the file up to a multiple of this; 0: none. */
+static void set_chunk(sqlite3_file *file, int bytes)
+{
+    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &bytes);
+}
+
 static void allocate_file(
     sqlite3_file *file, sqlite3_int64 size, sqlite3_int64 wanted)
 {
-    int chunk = CHUNK_BYTES;
-
-    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
+    set_chunk(file, CHUNK_BYTES);
     if (file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted) ==
             SQLITE_OK ||
         size % CHUNK_BYTES == 0)
         return;
     /* a checkpoint would round the size up with a hole, which is no room */
-    chunk = 0;
-    (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &chunk);
+    set_chunk(file, 0);
 }
 
 /* Checks the real size, because other connections' checkpoints truncate the
@@ -192,6 +196,38 @@ int postbag__db_grow_ahead(
         (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
     }
     return file->pMethods->xFileSize(file, &grown) == SQLITE_OK && grown > size;
+}
+
+/* A complete checkpoint truncates the file to its pages, rounded up to a chunk.
+ * So the chunk becomes the size to keep, or an equal part that fits an int. */
+int postbag__db_keep_ahead(
+    struct db *db, struct db *checkpoints, int64_t page_size)
+{
+    sqlite3_file *file = postbag__db_file(checkpoints);
+    sqlite3_int64 size = 0;
+    int64_t pages = 0;
+    int64_t keep;
+    int err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+
+    if (err != POSTBAG_OK || file == NULL ||
+        file->pMethods->xFileSize(file, &size) != SQLITE_OK)
+        return err;
+    keep = pages * page_size + AHEAD_BYTES + CHUNK_BYTES - 1;
+    keep -= keep % CHUNK_BYTES;
+    if (keep > size)
+        keep = size > pages * page_size ? size : 0;
+    while (keep > INT_MAX)
+        keep /= 2;
+    set_chunk(file, (int)keep);
+    return POSTBAG_OK;
+}
+
+void postbag__db_end_keep_ahead(struct db *checkpoints)
+{
+    sqlite3_file *file = postbag__db_file(checkpoints);
+
+    if (file != NULL)
+        set_chunk(file, 0);
 }
 
 /* By how much the database file is too small to have `bytes` unused. */

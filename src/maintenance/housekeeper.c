@@ -244,6 +244,17 @@ static int move_pin(struct housekeeper *h)
     return err == POSTBAG_OK ? pinned : err;
 }
 
+/* The write lock is held. */
+static int copy_wal(struct housekeeper *h)
+{
+    int err = postbag__db_keep_ahead(h->db, &h->own, h->page_size);
+
+    if (err == POSTBAG_OK)
+        err = move_pin(h);
+    postbag__db_end_keep_ahead(&h->own);
+    return err;
+}
+
 /* A checkpoint delays one commit, by the time that its distinct pages take.
  * Beside a paced purge it is therefore due by the purge's frames, and the WAL
  * may grow longer with the others, which mostly repeat a few pages. */
@@ -284,7 +295,7 @@ static int locked_checkpoint(struct housekeeper *h)
         /* whom we have waited for may have begun the WAL anew */
         err = postbag__wal_frames(h->db, &h->frames);
         if (err == POSTBAG_OK && is_due(h))
-            err = move_pin(h);
+            err = copy_wal(h);
         postbag__rollback(h->db);
     }
     postbag__gate_leave(h->shared);
@@ -411,7 +422,7 @@ static int cut_wal(struct housekeeper *h, int64_t bytes)
     h->db->busy_ms = LOCK_WAIT_MS;
     err = postbag__begin(h->db, h->db->sync);
     if (err == POSTBAG_OK) {
-        err = move_pin(h);
+        err = copy_wal(h);
         postbag__rollback(h->db);
     }
     if (err == POSTBAG_OK && h->frames_left == 0)

@@ -152,6 +152,40 @@ static void test_housekeeper_grows_the_file_ahead_of_the_wal(void **state)
     assert_string_equal(sql_text(b->w.t.app, "PRAGMA integrity_check"), "ok");
 }
 
+static int64_t bytes_ahead(struct bench *b)
+{
+    return file_bytes(b) - sql_get(b->w.t.app, "PRAGMA page_count") * 4096;
+}
+
+/* Or that space counts as free for a moment, and the WAL can take it. */
+static void test_housekeeper_checkpoint_keeps_the_space_ahead(void **state)
+{
+    struct bench *b = *state;
+
+    (void)small_wal(b);
+    sql_run(b->w.t.app, "PRAGMA wal_autocheckpoint=0; CREATE TABLE big(a)");
+    for (int i = 0; i < 100; i++) {
+        sql_run(b->w.t.app, "INSERT INTO big VALUES (zeroblob(10000))");
+        relay_step(&b->r);
+        assert_in_range(bytes_ahead(b), AHEAD_BYTES, AHEAD_BYTES * 3 / 2);
+    }
+    assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
+}
+
+static void test_housekeeper_checkpoint_shrinks_a_vacuumed_file(void **state)
+{
+    struct bench *b = *state;
+
+    (void)small_wal(b);
+    sql_run(b->w.t.app, "PRAGMA wal_autocheckpoint=0;"
+                        "CREATE TABLE big AS SELECT zeroblob(2000000)");
+    relay_step(&b->r);
+    sql_run(b->w.t.app, "DROP TABLE big; VACUUM");
+    relay_step(&b->r);
+    assert_in_range(bytes_ahead(b), AHEAD_BYTES, AHEAD_BYTES * 3 / 2);
+    assert_string_equal(sql_text(b->w.t.app, "PRAGMA integrity_check"), "ok");
+}
+
 /* A checkpoint of others cuts the file to its pages. */
 static void test_housekeeper_grows_a_file_that_was_cut_again(void **state)
 {
@@ -534,6 +568,8 @@ int main(void)
         BENCH(test_housekeeper_bounds_the_wal_on_a_sound_sqlite),
         BENCH(test_housekeeper_catches_up_after_a_long_reader),
         BENCH(test_housekeeper_grows_the_file_ahead_of_the_wal),
+        BENCH(test_housekeeper_checkpoint_keeps_the_space_ahead),
+        BENCH(test_housekeeper_checkpoint_shrinks_a_vacuumed_file),
         BENCH(test_housekeeper_grows_a_file_that_was_cut_again),
         BENCH(test_housekeeper_grows_no_file_during_a_checkpoint),
         BENCH(test_housekeeper_looks_for_room_only_when_that_may_matter),
