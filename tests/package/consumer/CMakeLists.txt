@@ -10,7 +10,13 @@ elseif(POSTBAG_URL)
   FetchContent_Declare(postbag URL ${POSTBAG_URL})
   FetchContent_MakeAvailable(postbag)
 else()
+  # Requests for a later version fail; those for any release succeed.
+  find_package(postbag 0.99 QUIET)
+  if(postbag_FOUND)
+    message(FATAL_ERROR "postbag ${postbag_VERSION} was accepted as 0.99")
+  endif()
   find_package(postbag 0.1 REQUIRED)
+  find_package(postbag 0.2 REQUIRED)
 endif()
 add_executable(consumer main.c)
 target_link_libraries(consumer PRIVATE
