@@ -1,30 +1,47 @@
 # SPDX-License-Identifier: MIT
 # The compatibility gate: what was written for a release, or stored by it, works
-# with today's sources.  The files in 0.1.0/ come from that release and never
-# change.
+# with today's sources.  The files in a release's folder come from that release
+# and never change.
 if(NOT TARGET postbag_cli)
   return()
 endif()
-set(release ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
-execute_process(COMMAND ${CMAKE_COMMAND} -E tar xf ${release}/include.tar.gz
-  WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-set(released_include ${CMAKE_CURRENT_BINARY_DIR}/include)
+set(releases 0.1.0 0.2.0)
+set(first ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
 
-# The same firmware twice: as it was built for the release, and built today.
-foreach(headers released current)
-  add_executable(compat_firmware_${headers}
-    ${release}/firmware.c ${release}/port.c ${release}/transport.c)
-  target_link_libraries(compat_firmware_${headers} PRIVATE postbag postbag_build)
+# The firmware of a release, built with the headers of a release or "current".
+# All share the first port and transport.
+function(compat_firmware release headers)
+  set(name compat_firmware_${release}_${headers})
+  add_executable(${name} ${release}/firmware.c ${first}/port.c ${first}/transport.c)
+  target_include_directories(${name} PRIVATE ${first})
+  if(NOT headers STREQUAL current)
+    target_include_directories(${name} BEFORE PRIVATE
+      ${CMAKE_CURRENT_BINARY_DIR}/${headers}/include)
+  endif()
+  target_link_libraries(${name} PRIVATE postbag_linux postbag postbag_build)
+  set_target_properties(${name} PROPERTIES OUTPUT_NAME firmware_${headers}
+    RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/${release})
+  add_dependencies(compat_firmware ${name})
+endfunction()
+
+add_custom_target(compat_firmware)
+set(later ${releases} current)
+foreach(release ${releases})
+  file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/${release})
+  execute_process(COMMAND ${CMAKE_COMMAND} -E tar xf
+    ${CMAKE_CURRENT_SOURCE_DIR}/${release}/include.tar.gz
+    WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/${release})
+  foreach(headers ${later})
+    compat_firmware(${release} ${headers})
+  endforeach()
+  list(REMOVE_AT later 0)
 endforeach()
-target_include_directories(compat_firmware_released BEFORE PRIVATE
-  ${released_include})
 
 set(environment
-  POSTBAG_RELEASED_INCLUDE=${released_include}
-  POSTBAG_FIRMWARE_RELEASED=$<TARGET_FILE:compat_firmware_released>
-  POSTBAG_FIRMWARE_CURRENT=$<TARGET_FILE:compat_firmware_current>
-  POSTBAG_LIBRARIES=$<TARGET_FILE:postbag>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag_paho>)
-foreach(name abi cli databases firmware headers)
+  POSTBAG_COMPAT_BUILD=${CMAKE_CURRENT_BINARY_DIR}
+  POSTBAG_LIBRARIES=$<TARGET_FILE:postbag>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag_paho>
+  POSTBAG_WITH_ZLIB=$<BOOL:${POSTBAG_WITH_ZLIB}>)
+foreach(name abi cli databases firmware headers receipts wire)
   postbag_add_process_test(compat_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
   set_property(TEST compat_${name} APPEND PROPERTY ENVIRONMENT ${environment})

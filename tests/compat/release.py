@@ -1,25 +1,75 @@
 # SPDX-License-Identifier: MIT
-"""The files of release 0.1.0, and a test case that works on copies."""
+"""The files of the releases, and a test case that works on copies.
+
+To freeze a release:
+
+1. Give it a folder, with files produced by its own build: include.tar.gz,
+   abi.xml (abi.describe) and a firmware.c that uses its new functions.  Lists,
+   databases and wire samples hold only what the release added; the tests join
+   those of all releases.  Names of databases and samples must be unique.
+2. Add it to CMakeLists.txt, test_firmware.py and test_headers.py.
+3. Raise the version in the top CMakeLists.txt, postbag.h and port/dist, so
+   that no later build reports the released one.
+"""
+import json
 import os
 import shutil
+import sqlite3
 import subprocess
+from contextlib import closing
 from pathlib import Path
 
 import rig
 
 HERE = Path(__file__).resolve().parent
-FROZEN = HERE / "0.1.0"
 INCLUDE = HERE.parent.parent / "include"
-RELEASED_INCLUDE = Path(os.environ["POSTBAG_RELEASED_INCLUDE"])
-RELEASED_FIRMWARE = os.environ["POSTBAG_FIRMWARE_RELEASED"]
+BUILD = Path(os.environ["POSTBAG_COMPAT_BUILD"])
+RELEASES = sorted((path.parent.name for path in HERE.glob("*/abi.xml")),
+                  key=lambda name: [int(part) for part in name.split(".")])
+
+
+def include(version):
+    """The folder with a release's headers."""
+    return BUILD / version / "include"
+
+
+def firmware(version, headers):
+    """A release's firmware, built with these headers or "current" ones."""
+    return BUILD / version / f"firmware_{headers}"
+
+
+def files(pattern):
+    """The matching files of all releases, oldest release first."""
+    found = [path for version in RELEASES
+             for path in sorted((HERE / version).glob(pattern))]
+    assert found, f"no release has {pattern}"
+    return found
 
 
 def lines(name):
-    """The lines of a frozen list, without comments."""
-    found = [line for line in (FROZEN / name).read_text("utf-8").splitlines()
+    """The lines of a list of all releases, without comments."""
+    found = [line for path in files(name)
+             for line in path.read_text("utf-8").splitlines()
              if line and not line.startswith("#")]
     assert found, f"{name} is empty"
     return found
+
+
+def samples(name):
+    """The members of a JSON file of all releases."""
+    return {key: value for path in files(name)
+            for key, value in json.loads(path.read_text("utf-8")).items()}
+
+
+def query(path, sql):
+    with closing(sqlite3.connect(f"file:{path}", uri=True)) as db:
+        return db.execute(sql).fetchall()
+
+
+def frozen(name, sql):
+    """Query a frozen database."""
+    path, = files(name)
+    return query(f"{path}?immutable=1", sql)
 
 
 class Case(rig.Case):
@@ -33,7 +83,8 @@ class Case(rig.Case):
     def copy(self, name):
         """Continue on a copy of a frozen database."""
         self.new_path()
-        shutil.copyfile(FROZEN / name, self.db_path)
+        path, = files(name)
+        shutil.copyfile(path, self.db_path)
 
     def postbag(self, *words, env=None):
         return subprocess.run(
@@ -47,7 +98,7 @@ class Case(rig.Case):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
-    def config(self, uri, mqtt_version=5, **options):
+    def config(self, uri, mqtt_version=5, sections="", **options):
         """Write a relay's configuration file and return its path."""
         path = Path(self.db_path + ".ini")
         options = {"db": self.db_path, "ack_delay_ms": 10,
@@ -55,8 +106,12 @@ class Case(rig.Case):
         path.write_text("\n".join([
             "[postbag]", *(f"{k} = {v}" for k, v in options.items()),
             "[mqtt]", f"uri = {uri}", "client_id = gw",
-            f"mqtt_version = {mqtt_version}", ""]), "utf-8")
+            f"mqtt_version = {mqtt_version}", sections, ""]), "utf-8")
         return str(path)
+
+    def relay(self, uri, **options):
+        return self.keep(rig.Process(self.folder, "relay", [
+            rig.COMMAND, "relay", "--config", self.config(uri, **options)]))
 
     def relay_once(self, uri, **options):
         done = self.postbag("relay", "--once", "--config",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Functions, structs and enums are laid out as in the release."""
+"""Functions, structs and enums are laid out as in each release."""
 import shutil
 import sys
 import tempfile
@@ -7,8 +7,10 @@ import unittest
 from pathlib import Path
 
 import abi
-from release import FROZEN, INCLUDE, RELEASED_INCLUDE
+import release
 
+# The comparison itself is tested on the headers of this release.
+EDITED = "0.1.0"
 OPTIONS = "    POSTBAG_OPTION_MAP(POSTBAG_FIELD)\n"
 APPENDED = ("postbag.h", OPTIONS, OPTIONS + "const char *later;\n")
 FUNCTION = "POSTBAG_API const char *postbag_error_name(int code);\n"
@@ -31,27 +33,32 @@ BREAKING = [{
 }]
 
 
+def baseline(version):
+    return (release.HERE / version / "abi.xml").read_text(encoding="utf-8")
+
+
 @unittest.skipIf(sys.maxsize < 2**32, "the baseline is that of 64-bit CPUs")
 class Abi(unittest.TestCase):
-    baseline = (FROZEN / "abi.xml").read_text(encoding="utf-8")
-
     def test_current_headers_keep_the_released_abi(self):
-        found = abi.breaks(self.baseline, abi.describe(INCLUDE))
-        if found:
-            self.fail("The released ABI changed. Undo that: add a function "
-                      "instead, or a field at the end of a struct that has "
-                      f"struct_size.\n{found}")
+        current = abi.describe(release.INCLUDE)
+        for version in release.RELEASES:
+            found = abi.breaks(baseline(version), current)
+            if found:
+                self.fail(f"The ABI of {version} changed. Undo that: add a "
+                          "function instead, or a field at the end of a "
+                          f"struct that has struct_size.\n{found}")
 
     def breaks(self, edits):
         """What the comparison says of the released headers, so edited."""
         with tempfile.TemporaryDirectory() as work:
-            include = shutil.copytree(RELEASED_INCLUDE, Path(work, "include"))
+            include = shutil.copytree(release.include(EDITED),
+                                      Path(work, "include"))
             for name, old, new in edits:
                 path = include / "postbag" / name
                 text = path.read_text(encoding="utf-8")
                 self.assertIn(old, text)
                 path.write_text(text.replace(old, new), encoding="utf-8")
-            return abi.breaks(self.baseline, abi.describe(include))
+            return abi.breaks(baseline(EDITED), abi.describe(include))
 
     def test_abi_that_grows_passes(self):
         self.assertEqual(self.breaks(COMPATIBLE), "")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Scripts written for the released command keep working.
+"""Scripts written for a released command keep working.
 
 Each list is checked by running the command, never by reading its help.
 Additions pass; what is removed, renamed or retyped fails.
@@ -17,13 +17,13 @@ JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
 
 
 def groups(name):
-    """A frozen list of headings, each followed by indented items."""
+    """The frozen lists of headings, each followed by indented items."""
     found = {}
     for line in release.lines(name):
-        if line.startswith(" "):
-            found[next(reversed(found))].append(line.strip())
+        if not line.startswith(" "):
+            items = found.setdefault(line, [])
         else:
-            found[line] = []
+            items.append(line.strip())
     return found
 
 
@@ -111,6 +111,12 @@ class ExitCodes(Case):
         Path(self.folder, "text").write_text("no database" * 100, "utf-8")
         self.check("sound")
 
+    def test_waiting_commands(self):
+        self.copy("receipts.db")
+        self.ok("init")
+        os.rename(self.config(rig.nowhere()), Path(self.folder, "gw.ini"))
+        self.check("commands wait")
+
     def test_locked_database(self):
         self.database().run("BEGIN IMMEDIATE")
         self.check("locked")
@@ -143,14 +149,22 @@ class Output(Case):
         return set().union(*(json_keys(json.loads(one))
                              for one in done.stdout.splitlines()))
 
-    def test_json_keys(self):
-        self.copy("states.db")
-        self.ok("init")
-        for line, keys in groups("json-keys.txt").items():
+    def check_keys(self, released):
+        for line, keys in released.items():
             with self.subTest(line):
                 self.assert_kept(keys, self.keys_printed_by(line))
 
-    def test_json_keys_of_a_damaged_database(self):
+    def test_json_keys(self):
+        self.copy("states.db")
+        self.ok("init")
+        self.check_keys(groups("json-keys.txt"))
+
+    def test_json_keys_with_receipts(self):
+        self.copy("receipts.db")
+        self.ok("init")
+        self.check_keys(groups("json-keys-receipts.txt"))
+
+    def damage(self):
         self.copy("reject.db")
         own = self.database()
         own.connection.create_collation("unknown", lambda a, b: 0)
@@ -160,19 +174,21 @@ class Output(Case):
         with open(self.db_path, "r+b") as file:
             file.seek((page - 1) * 1024)
             file.write(bytes(1024))
-        for line, keys in groups("json-keys-damaged.txt").items():
-            with self.subTest(line):
-                self.assert_kept(keys, self.keys_printed_by(line))
+
+    def test_json_keys_of_a_damaged_database(self):
+        self.damage()
+        self.check_keys(groups("json-keys-damaged.txt"))
         self.new_path()
 
     def test_csv_columns_keep_their_places(self):
         self.copy("states.db")
         self.ok("init")
-        for line, (names,) in groups("csv-columns.txt").items():
+        for line, headings in groups("csv-columns.txt").items():
             with self.subTest(line):
-                columns = names.split(",")
                 heading = self.command_line(line).stdout.split("\n")[0]
-                self.assertEqual(heading.split(",")[:len(columns)], columns)
+                for columns in (names.split(",") for names in headings):
+                    self.assertEqual(heading.split(",")[:len(columns)],
+                                     columns)
 
     def start_relay(self):
         """Returns its health message, once it has sent something."""
@@ -181,9 +197,7 @@ class Output(Case):
         broker = self.broker()
         health = self.subscriber(broker, topic="health")
         os.mkdir(Path(self.folder, "run"))
-        relay = self.keep(rig.Process(self.folder, "relay", [
-            rig.COMMAND, "relay", "--config",
-            self.config(broker.uri(), health_topic="health")]))
+        relay = self.relay(broker.uri(), health_topic="health")
         message = rig.wait_for(health.payloads, "a health message")[0]
         rig.wait_for(lambda: self.live_state().get("last_puback_ms", "0")
                      != "0", "the relay reports a PUBACK")
@@ -199,11 +213,24 @@ class Output(Case):
         health = self.start_relay()
         released = groups("json-keys-relay.txt")
         self.assert_kept(released.pop("health message"), json_keys(health))
-        for line, keys in released.items():
-            with self.subTest(line):
-                self.assert_kept(keys, self.keys_printed_by(line))
+        self.check_keys(released)
         self.assert_kept(release.lines("metrics.txt"),
                          metrics(self.ok("metrics", "--run-dir", "run")))
+
+    def environment_of_a_program(self):
+        """The lines that env prints for the second command of receipts.db."""
+        self.copy("receipts.db")
+        self.ok("init")
+        broker = self.broker()
+        replies = self.subscriber(broker, topic="res/#")
+        self.relay(broker.uri(), reply_topics="res/#", sections=(
+            "[consumer valve]\nfilter = cmd/valve\nexec = env"))
+        rig.wait_for(lambda: len(replies.payloads()) >= 2, "two replies")
+        return replies.payloads()[1].replace(self.db_path, "DB").splitlines()
+
+    def test_stored_commands_reach_a_program(self):
+        self.assert_kept(release.lines("exec-environment.txt"),
+                         self.environment_of_a_program())
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Databases that the release wrote are accepted, drained and defined alike.
+"""Databases that the releases wrote are accepted, drained and defined alike.
 
+0.1.0:
   schema-1.db     a few messages and a command; max_rows alone
   states.db       three destinations, messages and commands in every state;
                   its relay crashed with a message in flight
@@ -9,61 +10,41 @@
   disk-full.db    with the trigger that a relay leaves on a full disk
   profiles.db     a destination for each broker profile
   salvaged.db     made from a damaged one by doctor --salvage
+0.2.0:
+  unsent.db       schema 1; pending messages with each kind of payload
+  receipts.db     schema 2; unconfirmed, owed, held, pending and dead ("no
+                  receipt") messages, and two commands for consumer valve
+  false-range.db  schema 2; max_rows 80 with drop_oldest.  None of its 70
+                  delivered rows is confirmed, and 29 of them lie in an exact
+                  range of outbox_lost
 
-wire.json has what the released relay sent from each.
+wire.json has what the released relay sent from each, without receipts.
 """
-import json
-import re
-import sqlite3
 import subprocess
-from contextlib import closing
 
 import release
 import rig
+import wire
+from release import frozen, query
 
-WIRE = json.loads((release.FROZEN / "wire.json").read_text("utf-8"))
+NAMES = [path.name for path in release.files("*.db")]
+WIRE = release.samples("wire.json")
+# 0.2.0 skipped the rows in the false range, so what it sent is no reference.
+WITHOUT_WIRE = ["false-range.db"]
 DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
 MIGRATE = "changed DDL needs a new schema version and a migration"
-
-
-def query(path, sql):
-    with closing(sqlite3.connect(f"file:{path}", uri=True)) as db:
-        return db.execute(sql).fetchall()
-
-
-def frozen(name, sql):
-    return query(f"{release.FROZEN / name}?immutable=1", sql)
 
 
 def destinations(name):
     return frozen(name, "SELECT name, ifnull(profile, 'any') FROM outbox_dest")
 
 
-class Publish:
-    """A line of mosquitto_sub."""
-
-    FORMAT = "%t\t%r\t%F\t%C\t%R\t%D\t%x\t%P"
-    FIELDS = ("topic", "retain", "is_text", "content_type", "response_topic",
-              "correlation_data", "payload")
-
-    def __init__(self, line):
-        *values, properties = line.split("\t")
-        self.payload = bytes.fromhex(values[-1]).decode(errors="replace")
-        # each copy of a database gets a stream id of its own
-        properties = re.sub("(?<=sequence:)[0-9a-f]{32}", "STREAM", properties)
-        # IoT Hub takes what follows its telemetry topic as added properties
-        values[0] = re.sub("(?<=/messages/events/).*", "", values[0])
-        self.fields = dict(zip(self.FIELDS, values),
-                           properties=sorted(properties.split()))
-
-
 class Databases(release.Case):
     def test_all_frozen_databases_are_covered(self):
-        self.assertEqual(
-            sorted(WIRE), sorted(p.name for p in release.FROZEN.glob("*.db")))
+        self.assertCountEqual([*WIRE, *WITHOUT_WIRE], NAMES)
 
     def test_verify_accepts_them(self):
-        for name in WIRE:
+        for name in NAMES:
             with self.subTest(name):
                 self.copy(name)
                 self.ok("verify")
@@ -87,13 +68,15 @@ class Databases(release.Case):
 
     def test_relay_sends_what_the_release_sent(self):
         broker = self.broker()
-        subscriber = self.subscriber(broker, kind=Publish,
+        subscriber = self.subscriber(broker, kind=wire.Publish,
                                      login=["--retain-as-published"])
         for name, expected in WIRE.items():
             with self.subTest(name):
                 sent = self.drain(name, broker, subscriber)
                 for dest in expected:
-                    self.assertCountEqual(sent[dest], expected[dest], dest)
+                    self.assertCountEqual(
+                        wire.without_additions(sent[dest]),
+                        map(wire.decoded, expected[dest]), dest)
                 self.assertEqual(query(
                     self.db_path, "SELECT seq, dest, state FROM outbox_status"
                     " WHERE state NOT IN ('published', 'dropped', 'passed')"),
@@ -133,12 +116,20 @@ class Databases(release.Case):
             self.gateway(rig.nowhere(), *(
                 f"{key}={meta[key]}" for key in
                 ("max_rows", "max_bytes", "overflow")), name=name).end()
+        if meta["schema_version"] == 2:
+            gateway = self.gateway(rig.nowhere(), "receipt_topic=gw/r",
+                                   name="receipts-" + name)
+            rig.wait_for(lambda: query(
+                self.db_path, "SELECT 1 FROM outbox_meta"
+                " WHERE key = 'schema_version' AND value = 2"), "schema 2")
+            gateway.end()
         if name == "disk-full.db":
-            subprocess.run([release.RELEASED_FIRMWARE, self.db_path, "full"],
+            firmware = release.firmware("0.1.0", "0.1.0")
+            subprocess.run([firmware, self.db_path, "full"],
                            capture_output=True, check=True, timeout=rig.WAIT_S)
 
     def test_ddl_created_today_is_the_released_ddl(self):
-        for name in WIRE:
+        for name in NAMES:
             with self.subTest(name):
                 self.create_like(name)
                 old = dict(frozen(name, DDL))

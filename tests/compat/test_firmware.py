@@ -1,31 +1,36 @@
 # SPDX-License-Identifier: MIT
-"""Firmware, port and transport of the release run with today's library."""
-import os
+"""Firmware, port and transport of each release run with today's library."""
 import subprocess
 
 import release
 import rig
 
-EXPECTED = """\
+EXPECTED = {"0.1.0": """\
 subscribed cmd/#
 sent readings 21.5 text/plain -
 handled cmd/echo c1 attempt 1
 sent replies/1 ping - r1
 accepted 1
 delivered 2 pending 0 done 1
-"""
+""", "0.2.0": """\
+handled c1
+sent replies/c1 ping - -
+receipts 1 delivered 1 unconfirmed 1
+forwards_blocked 1
+receipts 1 delivered 1 unconfirmed 0
+"""}
 
 
 class Firmware(release.Case):
-    def check(self, program):
-        self.assertEqual(subprocess.check_output(
-            [program, self.db_path], text=True, timeout=rig.WAIT_S), EXPECTED)
-
-    def test_compiled_with_the_released_headers(self):
-        self.check(release.RELEASED_FIRMWARE)
-
-    def test_compiled_with_the_current_headers(self):
-        self.check(os.environ["POSTBAG_FIRMWARE_CURRENT"])
+    def test_compiled_with_its_own_and_all_later_headers(self):
+        for at, version in enumerate(release.RELEASES):
+            for headers in (*release.RELEASES[at:], "current"):
+                with self.subTest(version, headers=headers):
+                    self.new_path()
+                    self.assertEqual(subprocess.check_output(
+                        [release.firmware(version, headers), self.db_path],
+                        text=True, timeout=rig.WAIT_S), EXPECTED[version])
+                    self.verify()
 
 
 if __name__ == "__main__":

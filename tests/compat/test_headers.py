@@ -6,9 +6,9 @@ import subprocess
 import unittest
 
 import headers
-from release import INCLUDE, RELEASED_INCLUDE
+import release
 
-PATHS = headers.paths(RELEASED_INCLUDE)
+PATH_COUNTS = {"0.1.0": 22, "0.2.0": 23}
 INCLUDE_GUARD = re.compile(r"POSTBAG_\w+_H")
 VERSION = re.compile(r"POSTBAG_(SCHEMA_)?VERSION.*")
 NUMBER = re.compile(r" (\d+|INT64_C\(\d+\))")
@@ -36,21 +36,24 @@ def program(old):
 def errors(source):
     return subprocess.run(
         ["gcc", "-std=c11", "-Wall", "-Wextra", "-Wpedantic", "-fsyntax-only",
-         f"-I{INCLUDE}", "-xc", "-"], input=source, text=True, check=False,
-        stderr=subprocess.PIPE).stderr
+         f"-I{release.INCLUDE}", "-xc", "-"], input=source, text=True,
+        check=False, stderr=subprocess.PIPE).stderr
 
 
 class Headers(unittest.TestCase):
     def test_each_path_declares_what_it_did_without_a_warning(self):
-        self.assertEqual(len(PATHS), 22)
-        for path in PATHS:
-            with self.subTest(path):
-                old = headers.Declarations(RELEASED_INCLUDE, path)
-                found = errors(program(old))
-                self.assertFalse(found, f"\n{found}")
+        for version in release.RELEASES:
+            include = release.include(version)
+            paths = headers.paths(include)
+            self.assertEqual(len(paths), PATH_COUNTS[version])
+            for path in paths:
+                with self.subTest(path, release=version):
+                    old = headers.Declarations(include, path)
+                    found = errors(program(old))
+                    self.assertFalse(found, f"\n{found}")
 
     def test_missing_declarations_are_noticed(self):
-        old = headers.Declarations(RELEASED_INCLUDE, "stats.h")
+        old = headers.Declarations(release.include("0.1.0"), "stats.h")
         old.includes = []
         found = errors(program(old))
         for name in ("postbag_admin_backlog", "postbag_handler",
@@ -61,9 +64,10 @@ class Headers(unittest.TestCase):
         defined = subprocess.check_output(
             ["nm", "--defined-only", "--extern-only",
              *os.environ["POSTBAG_LIBRARIES"].split(":")], text=True)
-        old = headers.Declarations(RELEASED_INCLUDE, *PATHS)
-        self.assertIn("postbag_put", old.functions)
-        self.assertEqual(set(old.functions) - set(defined.split()), set())
+        for include in map(release.include, release.RELEASES):
+            old = headers.Declarations(include, *headers.paths(include))
+            self.assertIn("postbag_put", old.functions)
+            self.assertEqual(set(old.functions) - set(defined.split()), set())
 
 
 if __name__ == "__main__":

@@ -5,7 +5,8 @@
     scripts.py [ROOT]
 
 The file `exempt` lists the scripts that are older than this check.  A listed
-script that has moved is recognised by its file name.
+script that has moved is recognised by its file name.  The frozen files of
+releases cannot change, so they are not checked.
 """
 import os
 import re
@@ -14,6 +15,7 @@ import sys
 from pathlib import Path
 
 FOLDERS = (".ci", "src", "include", "port", "boards", "tests", "docs")
+FROZEN = re.compile(r"tests/compat/\d+\.\d+\.\d+/")
 
 
 def language(path):
@@ -34,6 +36,7 @@ def new_scripts():
     for folder in FOLDERS:
         for path in sorted(Path(folder).rglob("*")):
             if (path.is_file() and "node_modules" not in path.parts
+                    and not FROZEN.match(str(path))
                     and path not in exempt and path.name not in moved):
                 found[language(path)].append(str(path))
     return found["python"], found["shell"]

@@ -76,6 +76,10 @@ class Checks(unittest.TestCase):
             "tests/a.py\ntests/old/b.py")
         self.assertEqual(code, 0, output)
 
+    def test_frozen_scripts_are_exempt(self):
+        code, output = self.scripts({"tests/compat/0.2.0/a.py": "import os\n"})
+        self.assertEqual(code, 0, output)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: MIT
+"""The MQTT side of the Python consumers, for paho-mqtt 1.6.
+
+It acknowledges a message after the store has committed it, and answers the
+gateways' receipt questions.
+"""
+import itertools
+import socket
+import sys
+import time
+from typing import Any, Protocol
+
+import paho.mqtt.client as mqtt
+import paho.mqtt.properties
+from paho.mqtt.packettypes import PacketTypes
+
+from postbag_wire import Event, Question, decode, encode_answer, unpack
+
+# How long the broker keeps messages for an absent consumer.
+SESSION_S = 7 * 24 * 3600
+# A greater latency means that a clock is wrong.
+MAX_LATENCY_MS = 90 * 24 * 3600 * 1000
+PRUNE_EVERY = 1000  # messages
+
+
+class Store(Protocol):
+    def take(self, event: Event) -> str | None:
+        """Commits the effect, unless the event is a duplicate. Returns a
+        remark such as "duplicate ID" or "gap ...", or None."""
+
+    def answer(self, question: Question) -> list[int]:
+        """Returns the asked numbers that are committed, and forgets the
+        numbers up to the question's floor."""
+
+    def prune(self) -> None:
+        """Deletes expired rows, up to several times PRUNE_EVERY."""
+
+
+def report(event: Event, remark: str | None) -> None:
+    """One line per effect on standard output; remarks on standard error."""
+    if remark is not None:
+        print(remark, file=sys.stderr, flush=True)
+    if remark == f"duplicate {event.id}":
+        return
+    latency = ""
+    if event.published_ms is not None:
+        elapsed = time.time() * 1000 - event.published_ms
+        if 0 <= elapsed <= MAX_LATENCY_MS:
+            latency = f"{elapsed:.1f} ms"
+    print(f"effect {event.id} {latency}", flush=True)
+
+
+def report_malformed(topic: str, error: ValueError) -> None:
+    """It is acknowledged, or it would return for ever. It gets no receipt, so
+    a gateway that asks for one keeps it."""
+    print(f"malformed {topic}: {error}", file=sys.stderr, flush=True)
+
+
+def handle(client: Any, store: Store, topic: str, properties: dict[str, str],
+           payload: bytes) -> None:
+    try:
+        item = decode(topic, properties, payload)
+    except ValueError as error:
+        report_malformed(topic, error)
+        return
+    if isinstance(item, Event):
+        report(item, store.take(item))
+    elif isinstance(item, Question):
+        client.publish(item.answer_topic,
+                       encode_answer(item, store.answer(item)))
+
+
+def read_string(buffer: bytes, maxlen: int) -> tuple[str, int]:
+    """Replaces paho's reader, which raises on U+FEFF although MQTT allows it.
+    One such key would stop the consumer at every start."""
+    end = 2 + int.from_bytes(buffer[:2], "big")
+    if end > maxlen:
+        raise ValueError("a string is longer than its packet")
+    return buffer[2:end].decode(), end
+
+
+def exit_if_refused(reason: Any) -> None:
+    if reason.value >= 0x80:
+        sys.exit(f"the broker refuses: {reason}")
+
+
+def run(store: Store, host: str, port: int, client_id: str,
+        topic_filter: str) -> None:
+    """Never returns. An error of the store ends the process before the
+    message is acknowledged."""
+    paho.mqtt.properties.readUTF = read_string
+    client = mqtt.Client(client_id, protocol=mqtt.MQTTv5)
+    received = itertools.count()
+
+    def on_connect(client: Any, _data: Any, _flags: Any, reason: Any,
+                   _properties: Any) -> None:
+        exit_if_refused(reason)
+        # An answer must not wait for the TCP acknowledgement of a PUBACK.
+        client.socket().setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client.subscribe(topic_filter, qos=1)
+
+    def on_subscribe(_client: Any, _data: Any, _mid: int, reasons: Any,
+                     _properties: Any) -> None:
+        exit_if_refused(reasons[0])
+
+    def on_message(_client: Any, _data: Any, message: Any) -> None:
+        properties = dict(getattr(message.properties, "UserProperty", ()))
+        try:
+            payloads = unpack(properties, message.payload)
+        except ValueError as error:
+            report_malformed(message.topic, error)
+            return
+        for payload in payloads:
+            if next(received) % PRUNE_EVERY == 0:
+                store.prune()
+            handle(client, store, message.topic, properties, payload)
+
+    client.on_connect = on_connect
+    client.on_subscribe = on_subscribe
+    # The PUBACK is sent when this returns, so do not hand the work to a queue
+    # or to another thread.
+    client.on_message = on_message
+    # A worker has no session: the broker would keep giving an absent worker
+    # its share. Receipts recover what a worker loses.
+    is_worker = topic_filter.startswith("$share/")
+    session = paho.mqtt.properties.Properties(PacketTypes.CONNECT)
+    session.SessionExpiryInterval = 0 if is_worker else SESSION_S
+    client.reconnect_delay_set(max_delay=10)
+    client.connect(host, port, clean_start=is_worker, properties=session)
+    client.loop_forever()

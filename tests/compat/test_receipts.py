@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: MIT
+"""Today's relay and the consumer of 0.2.0 finish the work in receipts.db."""
+import json
+import os
+import subprocess
+import sys
+import uuid
+
+import release
+import rig
+
+CONSUMER = release.HERE / "0.2.0" / "consumer" / "consumer_sqlite.py"
+MESSAGES = "SELECT id, CAST(payload AS BLOB) FROM "
+UNCONFIRMED_OR_PENDING = (MESSAGES + """outbox WHERE seq > (
+  SELECT confirmed FROM outbox_receipt WHERE lane = priority)""")
+OWED = MESSAGES + "outbox_owed"
+HELD = MESSAGES + "outbox_held WHERE state <> 'dead'"
+DEAD = MESSAGES + "outbox_held WHERE state = 'dead'"
+
+
+def python_with_paho():
+    for python in (sys.executable, "/usr/bin/python3"):
+        if os.path.exists(python) and subprocess.run(
+                [python, "-c", "import paho.mqtt.client"], check=False,
+                stderr=subprocess.DEVNULL).returncode == 0:
+            return python
+    print("skipped: not installed: python3-paho-mqtt")
+    sys.exit(77)
+
+
+def messages(name, *queries):
+    """Payloads by id, from a frozen database."""
+    return {str(uuid.UUID(bytes=raw)): payload for sql in queries
+            for raw, payload in release.frozen(name, sql)}
+
+
+class Case(release.Case):
+    def start_consumer(self, broker):
+        self.backend = os.path.join(self.folder, "backend.db")
+        self.keep(rig.Process(self.folder, "consumer", [
+            PYTHON, "-B", CONSUMER, "127.0.0.1", str(broker.port), "backend",
+            "gw/#", self.backend]))
+        broker.wait_err("Sending SUBACK to backend\n")
+
+    def status(self):
+        dest, = json.loads(self.ok("status", "-o", "json"))["destinations"]
+        return dest
+
+    def finish(self, broker, expected, **options):
+        """Run a relay until the consumer has confirmed these messages."""
+        def seen():
+            return {one for one, in release.query(self.backend,
+                                                  "SELECT id FROM seen")}
+
+        self.relay_once(broker.uri(), receipt_topic="gw/r", receipt_s=1,
+                        retry_base_ms=10, retry_cap_ms=10, **options)
+        self.assertEqual(seen(), set(expected))
+        self.assertCountEqual([payload for payload, in release.query(
+            self.backend, "SELECT payload FROM reading")], expected.values())
+        status = self.status()
+        for count in ("unconfirmed", "pending", "held"):
+            self.assertEqual(status[count], 0, count)
+        self.verify()
+
+
+class Receipts(Case):
+    def setUp(self):
+        super().setUp()
+        self.copy("receipts.db")
+        self.ok("init")
+        self.assertEqual(self.status()["unconfirmed"], 8)
+        self.mosquitto = self.broker()
+        self.start_consumer(self.mosquitto)
+        self.expected = messages("receipts.db", UNCONFIRMED_OR_PENDING, OWED,
+                                 HELD)
+        self.assertEqual(len(self.expected), 13)
+
+    def test_upgrade_in_place(self):
+        # With its own inode, the file does not count as a copy.
+        self.database().run(
+            "UPDATE outbox_meta SET value = iif(key = 'file', ?, zeroblob("
+            "length(value))) WHERE key IN ('file', 'machine')",
+            os.stat(self.db_path).st_ino)
+        self.finish(self.mosquitto, self.expected)
+        self.assertEqual(self.status()["dead"], 2)
+
+    def test_copy_with_requeued_dead_messages_and_batches(self):
+        self.ok("dead requeue", "--all")
+        self.expected.update(messages("receipts.db", DEAD))
+        self.finish(self.mosquitto, self.expected, batch_max=10)
+        self.assertEqual(self.status()["dead"], 0)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto")
+    PYTHON = python_with_paho()
+    rig.main()

@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: MIT
+"""What a relay publishes, in the form of the frozen samples."""
+import functools
+import json
+import re
+import zlib
+
+import release
+
+# Random for each copy of a database, or for each question.
+STREAM = re.compile(r"\b[0-9a-f]{32}(?=-\d{20}\b)")
+RANDOM_MEMBERS = ("stream", "nonce")
+RAW_DEFLATED = b"\xffPB\x01"
+
+
+class Publish:
+    """A line of mosquitto_sub."""
+
+    FORMAT = "%t\t%r\t%F\t%C\t%R\t%D\t%x\t%P"
+    FIELDS = ("topic", "retain", "is_text", "content_type", "response_topic",
+              "correlation_data", "payload")
+
+    def __init__(self, line):
+        *values, properties = line.split("\t")
+        self.payload = bytes.fromhex(values[-1]).decode(errors="replace")
+        # IoT Hub takes what follows its telemetry topic as added properties
+        values[0] = re.sub("(?<=/messages/events/).*", "", values[0])
+        self.fields = decoded(dict(
+            zip(self.FIELDS, values),
+            properties=sorted(STREAM.sub("STREAM", properties).split())))
+
+
+def decoded(fields):
+    """With the payload inflated, since zlib versions differ, and with events
+    and questions as member "json", without their random parts."""
+    fields = dict(fields)
+    payload = bytes.fromhex(fields.get("payload", ""))
+    if payload.startswith(RAW_DEFLATED):
+        fields["payload"] = (RAW_DEFLATED + zlib.decompress(payload[4:])).hex()
+    elif is_deflated(payload):
+        payload = zlib.decompress(payload)
+        fields["deflated"] = True
+    if payload and fields["topic"].endswith("/ask"):
+        fields["json"] = {
+            name: name.upper() if name in RANDOM_MEMBERS else value
+            for name, value in json.loads(payload).items()}
+    elif b'"specversion"' in payload:
+        fields["json"] = json.loads(STREAM.sub("STREAM", payload.decode()))
+    if "json" in fields:
+        fields.pop("payload", None)
+    return fields
+
+
+def is_deflated(payload):
+    try:
+        return bool(zlib.decompress(payload))
+    except zlib.error:
+        return False
+
+
+def objects(fields):
+    """The events or the question in a payload."""
+    value = fields.get("json", [])
+    return value if isinstance(value, list) else [value]
+
+
+def property_name(text):
+    return text.split(":")[0]
+
+
+@functools.lru_cache(maxsize=None)
+def released_names():
+    """Of all properties and members in the frozen samples."""
+    groups = [sample["sent"]
+              for sample in release.samples("wire-options.json").values()]
+    for destinations in release.samples("wire.json").values():
+        groups += destinations.values()
+    names = set()
+    for fields in sum(groups, []):
+        names.update(map(property_name, fields["properties"]),
+                     *objects(fields))
+    return names
+
+
+def without_additions(sent):
+    """Remove the attributes whose names no frozen sample has."""
+    known = released_names()
+    for fields in sent:
+        fields["properties"] = [text for text in fields["properties"]
+                                if property_name(text) in known]
+        for members in objects(fields):
+            for name in set(members) - known:
+                del members[name]
+    return sent
