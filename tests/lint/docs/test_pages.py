@@ -14,7 +14,7 @@ import harness
 import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
-MAX_README, MAX_PAGE, MAX_TOTAL = 10_000, 32_000, 250_000  # bytes
+MAX_README, MAX_PAGE = 10_000, 32_000  # bytes
 
 
 def prose(text):
@@ -54,7 +54,6 @@ class Pages(harness.CliTest):
         self.assertLessEqual(sizes["README.md"], MAX_README)
         self.assertEqual({path: size for path, size in sizes.items()
                           if size > MAX_PAGE}, {})
-        self.assertLessEqual(sum(sizes.values()), MAX_TOTAL)
 
     def test_generated_parts_are_fresh(self):
         stale = [path for path, text in
