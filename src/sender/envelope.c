@@ -377,19 +377,36 @@ static int is_json(struct envelope *e, const struct row *row)
     return err < 0 ? err : valid;
 }
 
+static int is_json_space(char c)
+{
+    return c == ' ' || c == '\t' || c == '\n' || c == '\r';
+}
+
+/* Does it begin or end with whitespace, and is no object or array?  Bytes such
+ * as 0a 31 are valid JSON only by chance, and would lose the whitespace. */
+static int is_padded_scalar(const char *text, size_t len)
+{
+    size_t i = 0;
+
+    while (i + 1 < len && is_json_space(text[i]))
+        i++;
+    return (i > 0 || is_json_space(text[len - 1])) && text[i] != '{' &&
+           text[i] != '[';
+}
+
 /* An enum data_form or an error.  Without a content type, JSON is implied
  * (CloudEvents, JSON format, 3.1). */
 static int find_form(struct envelope *e, const struct row *row)
 {
-    int may_be_json =
-        row->content_type == NULL || names_json(row->content_type);
     int valid;
 
     if (row->payload_len == 0)
         return DATA_NONE;
     if (!postbag__utf8_is_valid(row->payload, row->payload_len))
         return DATA_BASE64;
-    if (!may_be_json)
+    if (row->content_type == NULL
+            ? is_padded_scalar(row->payload, row->payload_len)
+            : !names_json(row->content_type))
         return DATA_TEXT;
     valid = is_json(e, row);
     if (valid != 0)
