@@ -11,7 +11,11 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "db/query.h"
 #include "schema/drop_sql.h"
+
+#define TOO_WIDE \
+    "FROM outbox_lost WHERE dest = ?1 AND " POSTBAG__LOST_IS_TOO_WIDE
 
 static const struct stmt_plan plan[] = {
     {offsetof(struct lost_store, grow),
@@ -21,6 +25,8 @@ static const struct stmt_plan plan[] = {
     {offsetof(struct lost_store, add),
         "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)"
         " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)" DROP_MERGE},
+    {offsetof(struct lost_store, too_wide),
+        "SELECT 1 " TOO_WIDE " AND hi > ?2 AND lo <= ?3"},
 };
 enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
 
@@ -60,4 +66,25 @@ int postbag__lost_note(struct lost_store *l, const struct lost *lost,
     if (err != POSTBAG_OK || postbag__changes(l->db) != 0)
         return err;
     return run(l, &l->add, lost, reason, at_ms);
+}
+
+/* Damage must not keep the relay from starting, or from saving its cursor. */
+int postbag__lost_is_too_wide(struct lost_store *l, int64_t after, int64_t upto)
+{
+    int found = postbag__has_row(POSTBAG__BIND(
+        &l->too_wide, SQL_TEXT(l->dest), SQL_INT(after), SQL_INT(upto)));
+
+    return found == POSTBAG_ECORRUPT ? 0 : found;
+}
+
+int postbag__lost_correct(struct lost_store *l)
+{
+    int err = POSTBAG__RUN(l->db,
+        "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)"
+        " SELECT dest, lo, hi, n, bytes, reason, at_ms, 0 " TOO_WIDE DROP_MERGE,
+        SQL_TEXT(l->dest));
+
+    return err == POSTBAG_OK
+               ? POSTBAG__RUN(l->db, "DELETE " TOO_WIDE, SQL_TEXT(l->dest))
+               : err;
 }

@@ -16,10 +16,18 @@
     "'ttl', 'limit', 'coalesced', 'detached', 'discarded', 'dead_overflow'," \
     " 'damaged'"
 
+/* An entry of outbox_lost for a limit spans a row that was not dropped.  The
+ * released trigger for drop_oldest skips rows with the new row's `coalesce`,
+ * but still marks its range as exact. */
+#define POSTBAG__LOST_IS_TOO_WIDE \
+    "(exact AND reason = 'limit' AND EXISTS (SELECT 1 FROM outbox o" \
+    " WHERE o.seq BETWEEN lo AND hi AND o.priority = 0" \
+    " AND ifnull(o.dest = outbox_lost.dest, 1)))"
+
 struct lost_store {
     struct db *db;
     const char *dest; /* borrowed */
-    struct stmt grow, add;
+    struct stmt grow, add, too_wide;
 };
 
 POSTBAG_CHECK int postbag__lost_open(
@@ -31,5 +39,12 @@ void postbag__lost_close(struct lost_store *l);
  * them, and replays, are summed up. */
 POSTBAG_CHECK int postbag__lost_note(struct lost_store *l,
     const struct lost *lost, const char *reason, int64_t at_ms);
+
+/* Is an entry that overlaps (after, upto] too wide?  1, 0 or an error. */
+POSTBAG_CHECK int postbag__lost_is_too_wide(
+    struct lost_store *l, int64_t after, int64_t upto);
+/* Moves all such entries into the summary.  Call it before the cursor passes
+ * their rows, or the view outbox_status shows those as dropped. */
+POSTBAG_CHECK int postbag__lost_correct(struct lost_store *l);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "db/query.h"
+#include "outbox/lost_store.h"
 
 /* ---- commands ---- */
 
@@ -118,7 +119,8 @@ int postbag__list_lost(struct db *db, const struct postbag_lost_filter *filter,
     struct postbag_lost lost = {.dest = filter->dest};
     struct stmt s;
     int err = POSTBAG__SELECT(db, &s,
-        "SELECT reason, lo, hi, n, bytes, exact, at_ms FROM outbox_lost"
+        "SELECT reason, lo, hi, n, bytes,"
+        " exact AND NOT " POSTBAG__LOST_IS_TOO_WIDE ", at_ms FROM outbox_lost"
         " WHERE dest = ?1 AND hi > ?2 AND (?3 IS NULL OR reason = ?3)"
         " ORDER BY hi, lo, reason LIMIT ?4",
         SQL_TEXT(filter->dest), SQL_INT(filter->after_hi),

@@ -48,19 +48,19 @@ static int state_of(const char *name)
 
 /* ---- columns, the same from either table ---- */
 
+#define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW)
 #define COLUMNS(t) \
     "SELECT " t ".seq, " t ".id, " t ".topic, " t ".key, " t ".priority, " t \
     ".created_ms, length(CAST(" t ".payload AS BLOB)), "
 #define OF_LOG \
-    POSTBAG__ROW_PUBLISHED_AT ", " POSTBAG__ROW_STATE \
-                              ", " POSTBAG__ROW_ATTEMPTS ", NULL, NULL"
+    POSTBAG__ROW_PUBLISHED_AT(STATE) \
+    ", " STATE ", " POSTBAG__ROW_ATTEMPTS ", NULL, NULL"
 #define OF_HELD "NULL, h.state, h.attempts, h.error, h.dead_ms"
 #define DETAILS(t) \
     ", " t ".payload, " t ".type, " t ".content_type, " t ".headers, " t \
     ".key_version, " t ".ttl_ms, " t ".retain, "
 #define WHY_DROPPED \
-    "CASE " POSTBAG__ROW_STATE \
-    " WHEN 'dropped' THEN (SELECT l.reason FROM outbox_lost l" \
+    "CASE " STATE " WHEN 'dropped' THEN (SELECT l.reason FROM outbox_lost l" \
     "  WHERE l.dest = d.name AND " POSTBAG__LOST_NAMES_ROW " LIMIT 1) END"
 
 /* The log with what a row's state takes; each lane is walked by seq. */
@@ -167,7 +167,7 @@ static void bounds(const struct list *l, int lane, int64_t *lo, int64_t *hi)
     COLUMNS("o") \
     OF_LOG FROM_LOG " AND " condition " AND o.seq > ?2 AND o.seq <= ?3" TOPIC( \
         "o") " AND CASE WHEN ?6 IS NULL THEN NOT " POSTBAG__ROW_IS_PASSED \
-             "  ELSE " POSTBAG__ROW_STATE " = ?6 END ORDER BY o.seq"
+             "  ELSE " STATE " = ?6 END ORDER BY o.seq"
 
 /* NULL: any. */
 static const char *wanted(const struct list *l)

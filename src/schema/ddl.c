@@ -107,26 +107,35 @@ static const char *const outbox_triggers[] = {
     " END",
 };
 
+#define VIEW_STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW_IN_VIEW)
+
 /* The columns of a conventional outbox table, per destination and row. */
 static const char status_view[] =
     "CREATE VIEW outbox_status AS"
     " SELECT o.seq, d.name AS dest, o.id, o.topic, o.key, o.priority,"
     "  o.created_ms,"
-    "  " POSTBAG__ROW_STATE " AS state,"
-    "  " POSTBAG__ROW_PUBLISHED_AT " AS published_at,"
-    "  " POSTBAG__ROW_ATTEMPTS " AS attempts,"
-    "  h.due_ms AS next_attempt_at, h.error AS last_error,"
-    "  h.dead_ms AS dead_lettered_at,"
-    "  CASE WHEN o.seq > c.acked THEN d.owner END AS lock_id,"
-    "  CASE WHEN o.seq > c.acked THEN d.lease_until END AS locked_until"
-    " FROM outbox o JOIN outbox_dest d"
-    " JOIN outbox_cursor c ON c.dest = d.name AND c.lane = o.priority"
-    " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq"
-    " UNION ALL"
-    " SELECT h.seq, h.dest, h.id, h.topic, h.key, h.priority, h.created_ms,"
-    "  h.state, NULL, h.attempts, h.due_ms, h.error, h.dead_ms, NULL, NULL"
-    " FROM outbox_held h"
-    " WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)";
+    "  " VIEW_STATE " AS state,"
+    "  " POSTBAG__ROW_PUBLISHED_AT(
+        VIEW_STATE) " AS published_at,"
+                    "  " POSTBAG__ROW_ATTEMPTS " AS attempts,"
+                    "  h.due_ms AS next_attempt_at, h.error AS last_error,"
+                    "  h.dead_ms AS dead_lettered_at,"
+                    "  CASE WHEN o.seq > c.acked THEN d.owner END AS lock_id,"
+                    "  CASE WHEN o.seq > c.acked THEN d.lease_until END AS "
+                    "locked_until"
+                    " FROM outbox o JOIN outbox_dest d"
+                    " JOIN outbox_cursor c ON c.dest = d.name AND c.lane = "
+                    "o.priority"
+                    " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = "
+                    "o.seq"
+                    " UNION ALL"
+                    " SELECT h.seq, h.dest, h.id, h.topic, h.key, h.priority, "
+                    "h.created_ms,"
+                    "  h.state, NULL, h.attempts, h.due_ms, h.error, "
+                    "h.dead_ms, NULL, NULL"
+                    " FROM outbox_held h"
+                    " WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = "
+                    "h.seq)";
 
 /* Validation is a trigger, because under INSERT OR IGNORE a CHECK would drop
  * the row silently while the caller's state change commits; RAISE(ABORT) always

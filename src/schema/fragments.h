@@ -45,24 +45,28 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * any. */
 #define POSTBAG__ROW_IS_PASSED \
     "(o.seq < d.first_seq OR ifnull(o.dest <> d.name, 0))"
-/* Entry l of outbox_lost covers row o.  Summary entries cover no row, and
- * entries for a limit cover only priority 0. */
+/* Entry l of outbox_lost covers row o.  Summary entries cover no row.  Neither
+ * do entries for a limit, whose rows are deleted.  The stored view lacks that
+ * rule; see postbag__lost_correct. */
 #define POSTBAG__LOST_NAMES_ROW \
+    "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
+#define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"
-#define POSTBAG__ROW_STATE \
+/* names_row: one of the two conditions above. */
+#define POSTBAG__ROW_STATE(names_row) \
     "CASE WHEN h.seq IS NOT NULL THEN h.state" \
     " WHEN " POSTBAG__ROW_IS_PASSED " THEN 'passed'" \
     " WHEN o.seq > c.acked" \
     "  THEN iif(o.seq <= c.sent_hi, 'sending', 'pending')" \
     " WHEN EXISTS (SELECT 1 FROM outbox_lost l WHERE l.dest = d.name" \
-    "  AND " POSTBAG__LOST_NAMES_ROW ") THEN 'dropped'" \
+    "  AND " names_row ") THEN 'dropped'" \
     " ELSE 'published' END"
 #define POSTBAG__OF_ROW_LATE \
     " FROM outbox_late k WHERE k.dest = d.name AND k.lane = o.priority" \
     " AND k.seq = o.seq)"
-#define POSTBAG__ROW_PUBLISHED_AT \
-    "CASE " POSTBAG__ROW_STATE " WHEN 'published' THEN ifnull(" \
+#define POSTBAG__ROW_PUBLISHED_AT(state) \
+    "CASE " state " WHEN 'published' THEN ifnull(" \
     "(SELECT k.at_ms" POSTBAG__OF_ROW_LATE \
     ", (SELECT a.at_ms FROM outbox_acks a WHERE a.dest = d.name" \
     "   AND a.lane = o.priority AND a.upto >= o.seq" \

@@ -23,6 +23,19 @@ int postbag__cursor_init(struct cursor *c)
     return err;
 }
 
+/* For the ranges that a relay of release 0.2.0 or earlier has passed. */
+static int correct_lost(struct sender_context *ctx, int64_t acked)
+{
+    int err = postbag__lost_is_too_wide(&ctx->lost, 0, acked);
+
+    if (err != 1)
+        return err;
+    err = postbag__lease_begin(ctx->lease, DB_NORMAL);
+    return err == POSTBAG_OK ? postbag__lease_end(ctx->lease,
+                                   postbag__lost_correct(&ctx->lost))
+                             : err;
+}
+
 int postbag__cursor_load(struct cursor *c)
 {
     int64_t acked = 0;
@@ -36,7 +49,7 @@ int postbag__cursor_load(struct cursor *c)
             acked = c->lanes[i].acked;
     postbag__start_durable(c->ctx->shared, acked);
     c->ctx->lease->anchor.lanes = c->lanes;
-    return POSTBAG_OK;
+    return correct_lost(c->ctx, c->lanes[0].acked);
 }
 
 int postbag__cursor_refresh(struct cursor *c)
@@ -127,6 +140,10 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
 
     if (err == POSTBAG_OK && l->gain.dropped != 0)
         err = write_lost(ctx, &l->gain);
+    if (err == POSTBAG_OK && lane == 0)
+        err = postbag__lost_is_too_wide(&ctx->lost, l->saved, l->acked);
+    if (err == 1)
+        err = postbag__lost_correct(&ctx->lost);
     if (err != POSTBAG_OK || !keeps_rows || l->gain.rows == 0)
         return err;
     now = postbag__moment_now(ctx->port, ctx->boot);

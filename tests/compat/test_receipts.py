@@ -91,6 +91,36 @@ class Receipts(Case):
         self.assertEqual(self.status()["dead"], 0)
 
 
+class FalseRange(Case):
+    """Its range for `limit` is marked exact, but spans 29 stored rows."""
+
+    def setUp(self):
+        super().setUp()
+        self.copy("false-range.db")
+        self.ok("init")
+
+    def test_tools_call_no_stored_row_dropped(self):
+        self.assertEqual(self.status()["unconfirmed"], 70)
+        rows = json.loads(self.ok("ls", "--limit", "99", "-o", "json"))
+        self.assertEqual([row["state"] for row in rows], 70 * ["published"])
+        lost, = json.loads(self.ok("lost ls", "-o", "json"))
+        self.assertEqual((lost["messages"], lost["exact"]), (30, "no"))
+        archive = os.path.join(self.folder, "archive")
+        self.ok("archive", "--to", archive)
+        with open(archive, encoding="utf-8") as lines:
+            self.assertEqual(len(list(lines)), 70)
+        self.ok("replay", "--from", "1")
+        self.assertEqual(self.status()["held"], 70)
+
+    def test_relay_corrects_the_view_and_delivers_all(self):
+        broker = self.broker()
+        self.start_consumer(broker)
+        self.finish(broker, messages("false-range.db", MESSAGES + "outbox"))
+        self.assertEqual(release.query(
+            self.db_path, "SELECT DISTINCT state FROM outbox_status"),
+            [("published",)])
+
+
 if __name__ == "__main__":
     rig.need("mosquitto")
     PYTHON = python_with_paho()
