@@ -330,6 +330,12 @@ struct postbag_row {
     const char *reason; /**< why it was dropped, as in outbox_lost */
 };
 
+/**
+ * Return 1 if the message was published and still waits for its receipt.
+ * @param row  the pointer that a callback got from this library; not a copy
+ */
+POSTBAG_API int postbag_row_is_unconfirmed(const struct postbag_row *row);
+
 /** Which messages to list. */
 struct postbag_row_filter {
     size_t struct_size;

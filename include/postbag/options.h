@@ -234,6 +234,9 @@
         "send up to this many waiting messages of a topic in one packet, " \
         "which consumers must unpack") \
     X(STR, compress, "none", 1, 16, "", \
-        "compression of batches: none or deflate")
+        "compression of batches: none or deflate") \
+    X(U32, receipt_inherit, 0, 0, 1, "", \
+        "1: without receipt_topic, do not switch receipts off, but use the " \
+        "receipt options, raw_topics and source of the last relay")
 
 #endif

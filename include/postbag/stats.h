@@ -169,7 +169,9 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(forward_sessions_lost, COUNTER, WARNING, \
         "Sessions that a local broker lost, with any messages in them") \
     X(forwards_blocked, STATE, WARNING, \
-        "Forwards that are disconnected, refused or waiting for room")
+        "Forwards that are disconnected, refused or waiting for room") \
+    X(receipts_expired, COUNTER, WARNING, \
+        "Messages that expired before the consumer had them (see lost ls)")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

@@ -18,10 +18,6 @@ int postbag__outbound_open(struct outbound *o, const struct engine_context *ctx,
         .ctx = ctx, .sender = sender, .link = &connection->link};
     postbag__connection_attach_outbound(
         connection, &o->results, topic[0] == '\0' ? NULL : topic, HEALTH_WILL);
-    if (postbag__sender_answer_topic(sender) != NULL)
-        postbag__connection_listen(connection,
-            postbag__sender_answer_topic(sender), postbag__sender_take_answer,
-            sender);
     return POSTBAG_OK;
 }
 
@@ -143,6 +139,7 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
 void postbag__outbound_start(struct outbound *o, int64_t now_us)
 {
     struct meter *m = &o->ctx->shared->meter;
+    const char *answers = postbag__sender_answer_topic(o->sender);
     uint32_t now_s = (uint32_t)(now_us / 1000000);
 
     set_metric(&m->since_s, now_s);
@@ -150,6 +147,8 @@ void postbag__outbound_start(struct outbound *o, int64_t now_us)
         m->takeovers++;
         set_metric(&m->takeover_s, now_s);
     }
+    postbag__connection_listen(o->connection, answers,
+        answers == NULL ? NULL : postbag__sender_take_answer, o->sender);
     postbag__link_start(&o->connection->link, now_us);
 }
 

@@ -47,7 +47,7 @@ static const char *const sql[FEEDBACK_STATEMENTS] = {
                    " AND NOT EXISTS (SELECT 1 FROM main.inbox"
                    "  WHERE consumer = substr(m.key, 10))",
     [IS_OWN] = "SELECT 1 FROM main.outbox_meta WHERE key = 'stream'"
-               " AND lower(hex(value)) = substr(?1, 1, 32)",
+               " AND lower(substr(hex(value), 1, 12)) = substr(?1, 1, 12)",
     [COMMAND] = "SELECT consumer, topic, payload, id, instr(payload,"
                 " 'specversion') FROM (SELECT consumer, topic, payload,"
                 "  " COMMAND_ID " AS id FROM main.inbox WHERE arrival = ?1"

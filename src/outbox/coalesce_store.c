@@ -9,30 +9,31 @@
 #include <stddef.h>
 #include <string.h>
 
-#define ALIKE(newer, older) \
-    newer ".coalesce = " older ".coalesce AND " newer ".seq > " older \
-          ".seq AND " newer ".key IS " older ".key AND " newer \
-          ".priority = " older ".priority"
+/* An operator's replay is wanted as it was.  A copy that is queued for lack of
+ * a receipt has `revived`, and gives way. */
+#define MAY_REPLACE " AND (NOT h.replay OR h.revived)"
 #define WAITS(alias) alias ".state IN ('retry', 'behind')"
 
+/* clang-format off */
 static const struct stmt_plan plan[] = {
     {offsetof(struct coalesce_store, newer),
-        "SELECT 1 FROM outbox o JOIN outbox n ON " ALIKE(
-            "n", "o") " AND (n.dest IS NULL OR n.dest = ?1) WHERE o.seq = ?2 "
-                      "LIMIT 1"},
+        "SELECT 1 FROM outbox o JOIN outbox n ON " COALESCE_ALIKE("n", "o")
+        " AND (n.dest IS NULL OR n.dest = ?1) WHERE o.seq = ?2 LIMIT 1"},
     {offsetof(struct coalesce_store, newer_than_held),
         "SELECT 1 FROM outbox_held h WHERE h.dest = ?1 AND h.seq = ?2"
-        " AND (EXISTS (SELECT 1 FROM outbox n WHERE " ALIKE("n",
-            "h") "   AND (n.dest IS NULL OR n.dest = ?1) AND NOT EXISTS"
-                 "    (SELECT 1 FROM outbox_held x WHERE x.dest = ?1"
-                 "     AND x.seq = n.seq AND x.state = 'dead'))"
-                 "  OR EXISTS (SELECT 1 FROM outbox_held n WHERE n.dest = ?1"
-                 "   AND " ALIKE("n", "h") " AND " WAITS("n") "))"},
+        MAY_REPLACE
+        " AND (EXISTS (SELECT 1 FROM outbox n WHERE " COALESCE_ALIKE("n", "h")
+        "   AND (n.dest IS NULL OR n.dest = ?1) AND NOT EXISTS"
+        "    (SELECT 1 FROM outbox_held x WHERE x.dest = ?1"
+        "     AND x.seq = n.seq AND x.state = 'dead'))"
+        "  OR EXISTS (SELECT 1 FROM outbox_held n WHERE n.dest = ?1"
+        "   AND " COALESCE_ALIKE("n", "h") " AND " WAITS("n") "))"},
     {offsetof(struct coalesce_store, older_held),
         "SELECT h.seq FROM outbox o JOIN outbox_held h ON h.dest = ?1"
-        " AND " ALIKE("o", "h") " AND " WAITS(
-            "h") " WHERE o.seq = ?2 AND NOT h.replay ORDER BY h.seq LIMIT 1"},
+        " AND " COALESCE_ALIKE("o", "h") " AND " WAITS("h")
+        " WHERE o.seq = ?2" MAY_REPLACE " ORDER BY h.seq LIMIT 1"},
 };
+/* clang-format on */
 enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
 
 int postbag__coalesce_open(

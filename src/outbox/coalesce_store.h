@@ -11,6 +11,12 @@
 
 #include "outbox/row.h"
 
+/* In SQL: one row replaces another, if it goes to the same destination. */
+#define COALESCE_ALIKE(newer, older) \
+    newer ".coalesce = " older ".coalesce AND " newer ".seq > " older \
+          ".seq AND " newer ".key IS " older ".key AND " newer \
+          ".priority = " older ".priority"
+
 struct coalesce_store {
     struct db *db;
     const char *dest; /* borrowed */
@@ -28,8 +34,7 @@ POSTBAG_CHECK int postbag__coalesce_newer(
  */
 POSTBAG_CHECK int postbag__coalesce_newer_than_held(
     struct coalesce_store *c, int64_t seq);
-/* The oldest retry or behind row, no replay, that this row of the log replaces:
- * 1 and its
+/* The oldest retry or behind row that this row of the log replaces: 1 and its
  * seq, 0, or an error. */
 POSTBAG_CHECK int postbag__coalesce_older_held(
     struct coalesce_store *c, int64_t seq, int64_t *out);

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "db/query.h"
 #include "outbox/profile_store.h"
+#include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
 enum { NAME_MAX_BYTES = 64 };
@@ -90,6 +91,7 @@ static const char *const removal[] = {
     "DELETE FROM outbox_late WHERE dest = ?1",
     "DELETE FROM outbox_lost WHERE dest = ?1",
     "DELETE FROM outbox_seen WHERE dest = ?1",
+    RECEIPT_FORGET_META,
     "DELETE FROM outbox_dest WHERE name = ?1",
 };
 

@@ -310,7 +310,7 @@ static void tell_of_standby(struct lease *l)
     if (!l->is_told)
         postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
             "standing by: another relay owns destination %s", l->dest);
-    l->is_told = 1;
+    l->is_told = l->has_stood_by = 1;
 }
 
 /* Somebody else has become the owner since the last look. */

@@ -40,6 +40,7 @@ struct lease {
     int is_owner;
     int is_inherited; /* the owner before us did not end in order */
     int is_told;      /* that we stand by */
+    int has_stood_by; /* at any time */
     int has_warned;   /* that a lock file cannot be used */
     int64_t epoch;
     int64_t until_ms; /* our deadline */

@@ -4,129 +4,188 @@
 #include "outbox/receipt_store.h"
 
 #include "db/query.h"
-#include "schema/fragments.h"
+#include "outbox/coalesce_store.h"
+#include "outbox/receipt_options.h"
+#include "schema/drop_sql.h"
 
-/* Rows that one transaction copies to outbox_held. */
+/* Rows that one transaction copies. */
 enum { BATCH_ROWS = 128 };
-/* In place of a lane: the owed rows of all lanes. */
-enum { OWED = POSTBAG__LANES };
 
 #define OF_LANE " WHERE dest = ?1 AND lane = ?2"
 #define ACKED "(SELECT acked FROM outbox_cursor" OF_LANE ")"
 #define EPOCH "(SELECT epoch FROM outbox_dest WHERE name = ?1)"
 #define OF_ROW " WHERE dest = ?1 AND seq = ?2"
+/* Columns of message ?2, from its owed copy or else from the log. */
+#define OF_MESSAGE(columns) \
+    "SELECT " columns " FROM outbox_owed o" OF_ROW " UNION ALL" \
+    " SELECT " columns " FROM outbox o WHERE seq = ?2 LIMIT 1"
 
 /* ---- unconfirmed messages ---- */
 
-/* The columns of both listings; the last three give the row's age. */
-#define LISTED(attempts) \
-    "SELECT seq, topic, priority, " attempts \
-    ", length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))," \
-    " created_ms, boot, mono_ms"
-enum { AGE_COLUMN = 5 };
+/* clang-format off */
+#define LISTED \
+    "SELECT seq, topic, headers, priority, retain," \
+    " length(CAST(topic AS BLOB)), " DROP_BYTES "," \
+    " ttl_ms, created_ms, boot, mono_ms"
 
 /* The index of urgent rows is used only with a literal "priority > 0". */
 #define DELIVERED(urgent) \
-    LISTED("0") \
-    " FROM outbox o WHERE priority = ?2 AND seq > ?3 AND seq <= ?4" urgent \
-    " AND ifnull(o.dest = ?1, 1)" \
+    LISTED " FROM outbox o WHERE priority = ?2 AND seq > ?3 AND seq <= ?4" \
+    urgent " AND ifnull(o.dest = ?1, 1)" \
     " AND NOT EXISTS (SELECT 1 FROM outbox_held WHERE dest = ?1" \
     "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_owed WHERE dest = ?1" \
     "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_lost l WHERE dest = ?1" \
     "  AND " POSTBAG__LOST_NAMES_ROW ") ORDER BY seq"
+/* clang-format on */
 
-static int select_delivered(
-    struct db *db, struct stmt *s, const char *dest, struct lane_range range)
+static const char *sql_of(int lane)
 {
-    return POSTBAG__SELECT(db, s,
-        range.lane == 0 ? DELIVERED("") : DELIVERED(" AND priority > 0"),
-        SQL_TEXT(dest), SQL_INT(range.lane), SQL_INT(range.after),
-        SQL_INT(range.upto));
+    if (lane == RECEIPT_OWED)
+        return LISTED " FROM outbox_owed o WHERE dest = ?1"
+                      " AND seq > ?3 AND seq <= ?4 ORDER BY seq";
+    return lane == 0 ? DELIVERED("") : DELIVERED(" AND priority > 0");
 }
 
-/* The rows between the lane's saved cursors, or the owed rows.  None if the
- * destination has no receipts. */
-static int select_unconfirmed(
-    struct db *db, struct stmt *s, const char *dest, int lane)
-{
-    struct lane_range range = {.lane = lane};
-    int err;
+/* The stored rules. */
+struct stored {
+    struct arena texts; /* free it */
+    struct receipt_options options;
+    const struct wire_rules *rules; /* NULL: unknown, so every row counts */
+};
 
-    if (lane == OWED)
-        return POSTBAG__SELECT(db, s,
-            LISTED("attempts") " FROM outbox_owed WHERE dest = ?1 ORDER BY seq",
-            SQL_TEXT(dest));
-    err = POSTBAG__SELECT(db, s,
-        "SELECT confirmed, " ACKED " FROM outbox_receipt" OF_LANE,
-        SQL_TEXT(dest), SQL_INT(lane));
-    if (err != 1)
-        return err;
-    range.after = postbag__col_i64(s, 0);
-    range.upto = postbag__col_i64(s, 1);
-    postbag__finalize(s);
-    return select_delivered(db, s, dest, range);
+static int read_stored(struct db *db, const char *dest, struct stored *out)
+{
+    int found =
+        postbag__receipt_options_read(db, dest, &out->texts, &out->options);
+
+    out->rules = found == RECEIPT_OPTIONS_CURRENT ? &out->options.rules : NULL;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
-/* err: the result of the select.  Finalizes s. */
-static int list(struct stmt *s, int err, unconfirmed_fn *each, void *ctx)
+static int is_needed(const struct wire_rules *rules, const struct row *row)
 {
-    for (; err == 1; err = postbag__row(s)) {
-        const struct unconfirmed row = {.seq = postbag__col_i64(s, 0),
-            .topic = postbag__col_string(s, 1),
-            .lane = (int)(postbag__col_i64(s, 2) & (POSTBAG__LANES - 1)),
-            .attempts = (int)postbag__col_i64(s, 3),
-            .bytes = (uint32_t)postbag__col_i64(s, 4)};
+    return rules == NULL || postbag__needs_receipt(rules, row);
+}
 
-        err = each(ctx, &row);
+static int list(struct db *db, const char *dest, struct lane_range range,
+    const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
+{
+    struct stmt s;
+    int err = POSTBAG__SELECT(db, &s, sql_of(range.lane), SQL_TEXT(dest),
+        SQL_INT(range.lane), SQL_INT(range.after), SQL_INT(range.upto));
+
+    for (; err == 1; err = postbag__row(&s)) {
+        struct row row = {.seq = postbag__col_i64(&s, 0),
+            .topic = postbag__col_string(&s, 1),
+            .headers = postbag__col_text(&s, 2),
+            .priority = (int)(postbag__col_i64(&s, 3) & (POSTBAG__LANES - 1)),
+            .retain = postbag__col_i64(&s, 4) != 0,
+            .topic_len = (size_t)postbag__col_i64(&s, 5)};
+
+        row.payload_len = (size_t)postbag__col_i64(&s, 6) - row.topic_len;
+        postbag__row_read_age(&s, 7, &row);
+        err = is_needed(rules, &row) ? each(ctx, &row) : 0;
         if (err != 0)
             break;
     }
-    postbag__finalize(s);
+    postbag__finalize(&s);
     return err;
+}
+
+/* The part of the range that is between the lane's saved cursors, or owed. */
+static int list_saved(struct db *db, const char *dest, struct lane_range range,
+    const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
+{
+    struct stmt s;
+    int err = 1;
+
+    if (range.lane != RECEIPT_OWED) {
+        err = POSTBAG__SELECT(db, &s,
+            "SELECT max(confirmed, ?3), min(" ACKED ", ?4)"
+            " FROM outbox_receipt" OF_LANE,
+            SQL_TEXT(dest), SQL_INT(range.lane), SQL_INT(range.after),
+            SQL_INT(range.upto));
+        if (err == 1) {
+            range.after = postbag__col_i64(&s, 0);
+            range.upto = postbag__col_i64(&s, 1);
+        }
+        postbag__finalize(&s);
+    }
+    return err == 1 ? list(db, dest, range, rules, each, ctx) : err;
+}
+
+static struct lane_range all_of(int lane)
+{
+    return (struct lane_range){.lane = lane, .upto = INT64_MAX};
 }
 
 int postbag__receipt_list(struct db *db, const char *dest,
     struct lane_range range, unconfirmed_fn *each, void *ctx)
 {
-    struct stmt s;
+    struct stored stored = {0};
+    int err = read_stored(db, dest, &stored);
 
-    return list(&s, select_delivered(db, &s, dest, range), each, ctx);
+    if (err == POSTBAG_OK)
+        err = list(db, dest, range, stored.rules, each, ctx);
+    postbag__arena_free(&stored.texts);
+    return err;
 }
 
-int postbag__receipt_list_owed(
-    struct db *db, const char *dest, unconfirmed_fn *each, void *ctx)
+int postbag__receipt_list_all(struct db *db, const char *dest, int64_t after,
+    int64_t upto, unconfirmed_fn *each, void *ctx)
 {
-    struct stmt s;
+    struct stored stored = {0};
+    int err = postbag__receipt_is_used(db, dest);
 
-    return list(&s, select_unconfirmed(db, &s, dest, OWED), each, ctx);
+    if (err != 1)
+        return err;
+    err = read_stored(db, dest, &stored);
+    for (int i = 0; i <= RECEIPT_OWED && err == POSTBAG_OK; i++)
+        err = list_saved(db, dest, (struct lane_range){i, after, upto},
+            stored.rules, each, ctx);
+    postbag__arena_free(&stored.texts);
+    return err;
+}
+
+struct tally {
+    const struct moment *now;
+    struct postbag_status *status;
+};
+
+static int count_row(void *ctx, const struct row *row)
+{
+    const struct tally *t = ctx;
+    /* also by a wall clock that is not set: a guess is better than no alarm */
+    int64_t age = row->mono_ms > 0 && postbag__moment_is_in(t->now, row->boot)
+                      ? t->now->mono_ms - row->mono_ms
+                      : t->now->wall_ms - row->created_ms;
+
+    t->status->unconfirmed++;
+    if (age > t->status->unconfirmed_age_ms)
+        t->status->unconfirmed_age_ms = age;
+    return 0;
 }
 
 int postbag__receipt_status(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
-    int err = postbag__has_receipts(db);
+    struct tally t = {now, out};
+    int err = postbag__receipt_is_used(db, dest);
 
-    if (err == 1)
-        err = POSTBAG__FIND(db, NULL,
-            "SELECT 1 FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
     out->receipts = err == 1;
     out->unconfirmed = 0;
     out->unconfirmed_age_ms = 0;
-    for (int i = 0; i <= OWED && out->receipts && err >= 0; i++) {
-        struct stmt s;
-
-        for (err = select_unconfirmed(db, &s, dest, i); err == 1;
-             err = postbag__row(&s)) {
-            int64_t age = postbag__row_age_ms(&s, AGE_COLUMN, now);
-
-            out->unconfirmed++;
-            if (age > out->unconfirmed_age_ms)
-                out->unconfirmed_age_ms = age;
-        }
-        postbag__finalize(&s);
-    }
-    return err;
+    return err == 1 ? postbag__receipt_list_all(
+                          db, dest, 0, INT64_MAX, count_row, &t)
+                    : err;
 }
+
+/* ---- one message ---- */
+
+/* The log has a row that replaces o. */
+#define HAS_SUCCESSOR \
+    "EXISTS (SELECT 1 FROM outbox n WHERE ifnull(n.dest = ?1, 1)" \
+    " AND " COALESCE_ALIKE("n", "o") ")"
 
 int postbag__receipt_owe(struct db *db, const char *dest, int64_t seq)
 {
@@ -136,13 +195,12 @@ int postbag__receipt_owe(struct db *db, const char *dest, int64_t seq)
         SQL_TEXT(dest), SQL_INT(seq));
 }
 
-int postbag__receipt_fetch_owed(struct db *db, const char *dest, int64_t seq,
+int postbag__receipt_fetch(struct db *db, const char *dest, int64_t seq,
     struct arena *arena, struct row *out)
 {
     struct stmt s;
-    int found = POSTBAG__SELECT(db, &s,
-        "SELECT " ROW_COLUMNS " FROM outbox_owed" OF_ROW, SQL_TEXT(dest),
-        SQL_INT(seq));
+    int found = POSTBAG__SELECT(
+        db, &s, OF_MESSAGE(ROW_COLUMNS), SQL_TEXT(dest), SQL_INT(seq));
     int err = POSTBAG_OK;
 
     out->is_damaged = 0;
@@ -153,14 +211,55 @@ int postbag__receipt_fetch_owed(struct db *db, const char *dest, int64_t seq,
     return err == POSTBAG_OK ? found : err;
 }
 
+/* An owed row is marked before its successor can be purged.  Release 0.2.0 did
+ * not mark, but the successor may be owed too. */
+int postbag__receipt_is_replaced(struct db *db, const char *dest, int64_t seq)
+{
+    /* clang-format off */
+    static const char sql[] =
+        "SELECT 1 FROM outbox_owed" OF_ROW " AND " RECEIPT_IS_REPLACED
+        " UNION ALL SELECT 1"
+        " FROM (" OF_MESSAGE("seq, coalesce, key, priority") ") o"
+        " WHERE o.coalesce NOT NULL AND (" HAS_SUCCESSOR
+        "  OR EXISTS (SELECT 1 FROM outbox_owed n WHERE n.dest = ?1"
+        "   AND " COALESCE_ALIKE("n", "o") "))";
+    /* clang-format on */
+
+    return POSTBAG__FIND(db, NULL, sql, SQL_TEXT(dest), SQL_INT(seq));
+}
+
 int postbag__receipt_forget(struct db *db, const char *dest, int64_t seq)
 {
     return POSTBAG__RUN(
         db, "DELETE FROM outbox_owed" OF_ROW, SQL_TEXT(dest), SQL_INT(seq));
 }
 
+/* The ledger has counted the message as delivered, so what is dropped is a
+ * replay.  Its exact entry keeps a log row from being asked about again. */
+int postbag__receipt_drop(
+    struct lost_store *lost, int64_t seq, const char *reason, int64_t wall_ms)
+{
+    /* clang-format off */
+    static const char count[] =
+        "UPDATE outbox_cursor SET replayed = replayed + 1,"
+        " dropped = dropped + 1 WHERE dest = ?1"
+        " AND lane = (" OF_MESSAGE("ifnull(priority & 3, 0)") ")"
+        " RETURNING (" OF_MESSAGE(DROP_BYTES) ")";
+    /* clang-format on */
+    struct lost entry = {.lo = seq, .hi = seq, .n = 1};
+    int err = POSTBAG__FIND(
+        lost->db, &entry.bytes, count, SQL_TEXT(lost->dest), SQL_INT(seq));
+
+    if (err == 1)
+        err = postbag__lost_note(lost, &entry, reason, wall_ms);
+    return err == POSTBAG_OK
+               ? postbag__receipt_forget(lost->db, lost->dest, seq)
+               : err;
+}
+
 /* The ledger has counted the message as delivered, so the copy is a replay.  A
- * late copy must not replace the broker's newer retained value. */
+ * late copy must not replace a newer value: it loses RETAIN, and `revived` lets
+ * a newer row coalesce it. */
 int postbag__receipt_requeue(
     struct db *db, const char *dest, int64_t seq, int is_dead, int64_t wall_ms)
 {
@@ -172,8 +271,8 @@ int postbag__receipt_requeue(
     if (err == POSTBAG_OK)
         err = POSTBAG__RUN(db,
             "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
-            " state, error, held_ms, dead_ms, " ROW_COLUMNS
-            ") SELECT dest, seq, ?3 * attempts, 1, iif(?3, 'dead', 'retry'),"
+            " revived, state, error, held_ms, dead_ms, " ROW_COLUMNS
+            ") SELECT dest, seq, ?3 * attempts, 1, 1, iif(?3, 'dead', 'retry'),"
             " iif(?3, 'no receipt', NULL), ?4, iif(?3, ?4, NULL), " ROW_COLUMNS
             " FROM outbox_owed" OF_ROW,
             SQL_TEXT(dest), SQL_INT(seq), SQL_INT(is_dead), SQL_INT(wall_ms));
@@ -187,7 +286,20 @@ int postbag__receipt_requeue(
 
 /* ---- the cursor ---- */
 
-/* Also deletes the confirmed rows that an older purge had to skip. */
+int postbag__receipt_load(
+    struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES])
+{
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
+        err = POSTBAG__GET(db, &confirmed[i],
+            "SELECT confirmed FROM outbox_receipt" OF_LANE, SQL_TEXT(dest),
+            SQL_INT(i));
+    return err;
+}
+
+/* Also marks the owed rows whose successor may now be purged, and deletes the
+ * confirmed rows that an older purge had to skip. */
 int postbag__receipt_save(
     struct db *db, const char *dest, int lane, int64_t confirmed)
 {
@@ -201,9 +313,14 @@ int postbag__receipt_save(
     if (is_skipped < 0)
         return is_skipped;
     err = POSTBAG__RUN(db,
-        "UPDATE outbox_receipt SET epoch = " EPOCH ","
-        " confirmed = min(?3, " ACKED ")" OF_LANE,
-        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(confirmed));
+        "UPDATE outbox_owed AS o SET " RECEIPT_IS_REPLACED " WHERE dest = ?1"
+        " AND priority = ?2 AND NOT " RECEIPT_IS_REPLACED " AND " HAS_SUCCESSOR,
+        SQL_TEXT(dest), SQL_INT(lane));
+    if (err == POSTBAG_OK)
+        err = POSTBAG__RUN(db,
+            "UPDATE outbox_receipt SET epoch = " EPOCH ","
+            " confirmed = min(?3, " ACKED ")" OF_LANE,
+            SQL_TEXT(dest), SQL_INT(lane), SQL_INT(confirmed));
     if (err != POSTBAG_OK || !is_skipped)
         return err;
     return POSTBAG__RUN(db,
@@ -212,44 +329,50 @@ int postbag__receipt_save(
         SQL_TEXT(dest), SQL_INT(lane), SQL_INT(skipped_after));
 }
 
+/* Rows are collected first, since their tables then change. */
 struct batch {
-    int64_t seq[BATCH_ROWS];
+    const struct wire_rules *from, *to;
     int count;
+    struct {
+        int64_t seq;
+        uint8_t was_needed, is_needed;
+    } rows[BATCH_ROWS];
 };
 
-static int collect(void *ctx, const struct unconfirmed *row)
+static int collect(void *ctx, const struct row *row)
 {
     struct batch *b = ctx;
 
-    b->seq[b->count++] = row->seq;
-    return b->count == BATCH_ROWS;
+    b->rows[b->count].seq = row->seq;
+    b->rows[b->count].was_needed = (uint8_t)is_needed(b->from, row);
+    b->rows[b->count].is_needed = b->to != NULL && is_needed(b->to, row);
+    return ++b->count == BATCH_ROWS;
 }
 
-/* Requeues a batch of a lane's unconfirmed rows and moves its cursor past them.
- * Returns how many, or an error. */
-static int requeue_batch(
-    struct db *db, const char *dest, int lane, int is_dead, int64_t wall_ms)
+/* How far the listing is complete. */
+static int64_t end_of(const struct batch *b)
 {
-    struct batch b = {.count = 0};
-    struct stmt s;
-    int err = list(&s, select_unconfirmed(db, &s, dest, lane), collect, &b);
-
-    for (int i = 0; i < b.count && err >= 0; i++)
-        err = postbag__receipt_requeue(db, dest, b.seq[i], is_dead, wall_ms);
-    if (err >= 0)
-        err = postbag__receipt_save(db, dest, lane,
-            b.count == BATCH_ROWS ? b.seq[BATCH_ROWS - 1] : INT64_MAX);
-    return err < 0 ? err : b.count;
+    return b->count == BATCH_ROWS ? b->rows[BATCH_ROWS - 1].seq : INT64_MAX;
 }
 
 int postbag__receipt_abandon(
     struct db *db, const char *dest, int lane, int64_t wall_ms)
 {
-    int rows = postbag__has_receipts(db)
-                   ? requeue_batch(db, dest, lane, 1, wall_ms)
-                   : 0;
+    struct stored stored = {0};
+    struct batch b = {0};
+    int err = postbag__receipt_is_used(db, dest);
 
-    return rows < 0 ? rows : rows == BATCH_ROWS;
+    if (err != 1)
+        return err;
+    err = read_stored(db, dest, &stored);
+    if (err == POSTBAG_OK)
+        err = list_saved(db, dest, all_of(lane), stored.rules, collect, &b);
+    postbag__arena_free(&stored.texts);
+    for (int i = 0; i < b.count && err >= 0; i++)
+        err = postbag__receipt_requeue(db, dest, b.rows[i].seq, 1, wall_ms);
+    if (err >= 0)
+        err = postbag__receipt_save(db, dest, lane, end_of(&b));
+    return err < 0 ? err : b.count == BATCH_ROWS;
 }
 
 /* ---- switching ---- */
@@ -283,6 +406,14 @@ int postbag__receipt_on(
     return err;
 }
 
+int postbag__receipt_is_used(struct db *db, const char *dest)
+{
+    if (!postbag__has_receipts(db))
+        return 0;
+    return POSTBAG__FIND(db, NULL,
+        "SELECT 1 FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
+}
+
 /* The tables are also left empty when their destination is removed. */
 int postbag__receipt_is_on(struct db *db, const char *dest)
 {
@@ -293,23 +424,87 @@ int postbag__receipt_is_on(struct db *db, const char *dest)
         SQL_TEXT(dest));
 }
 
-int postbag__receipt_off(
-    struct db *db, const char *dest, int64_t wall_ms, int64_t *requeued)
+static int replay(
+    struct lost_store *lost, int64_t seq, struct receipt_change *c)
 {
-    int64_t others = 0;
+    int is_replaced = postbag__receipt_is_replaced(lost->db, lost->dest, seq);
+
+    if (is_replaced < 0)
+        return is_replaced;
+    if (is_replaced)
+        return postbag__receipt_drop(lost, seq, "coalesced", c->wall_ms);
+    c->requeued++;
+    return postbag__receipt_requeue(lost->db, lost->dest, seq, 0, c->wall_ms);
+}
+
+static int change_rows(
+    struct lost_store *lost, const struct batch *b, struct receipt_change *c)
+{
     int err = POSTBAG_OK;
 
-    for (int i = 0; i <= OWED && err == 0; i++)
-        err = requeue_batch(db, dest, i, 0, wall_ms);
-    if (err > 0) {
-        *requeued += err;
-        return POSTBAG_OK;
+    for (int i = 0; i < b->count && err == POSTBAG_OK; i++) {
+        int64_t seq = b->rows[i].seq;
+
+        if (!b->rows[i].was_needed)
+            err = postbag__receipt_forget(lost->db, lost->dest, seq);
+        else if (b->rows[i].is_needed)
+            err = postbag__receipt_owe(lost->db, lost->dest, seq);
+        else
+            err = replay(lost, seq, c);
     }
+    return err;
+}
+
+/* The owed rows come first, because the lanes add to them. */
+static int change_batch(struct lost_store *lost, const struct wire_rules *from,
+    struct receipt_change *c)
+{
+    const struct lane_range owed = {RECEIPT_OWED, c->owed_after, INT64_MAX};
+    int is_same =
+        from != NULL && c->to != NULL && postbag__wire_rules_equal(from, c->to);
+    struct batch b = {.from = from, .to = c->to};
+    int err = list(lost->db, lost->dest, owed, NULL, collect, &b);
+
+    if (err >= 0)
+        err = change_rows(lost, &b, c);
+    c->owed_after = end_of(&b);
+    for (int i = 0; i < POSTBAG__LANES && !is_same && err == POSTBAG_OK &&
+                    b.count < BATCH_ROWS;
+         i++) {
+        b.count = 0;
+        err = list_saved(lost->db, lost->dest, all_of(i), from, collect, &b);
+        if (err >= 0)
+            err = change_rows(lost, &b, c);
+        if (err == POSTBAG_OK)
+            err = postbag__receipt_save(lost->db, lost->dest, i, end_of(&b));
+    }
+    c->is_done = b.count < BATCH_ROWS;
+    return err;
+}
+
+int postbag__receipt_change(struct lost_store *lost, struct receipt_change *c)
+{
+    struct stored stored = {0};
+    int err = read_stored(lost->db, lost->dest, &stored);
+
+    if (c->to != NULL && stored.options.rules.mqtt_version == 0)
+        stored.options.rules.mqtt_version = c->to->mqtt_version;
     if (err == POSTBAG_OK)
-        err = resume(db, dest);
+        err = change_batch(lost, stored.rules, c);
+    postbag__arena_free(&stored.texts);
+    return err;
+}
+
+int postbag__receipt_off(struct db *db, const char *dest)
+{
+    int64_t others = 0;
+    int err = resume(db, dest);
+
     if (err == POSTBAG_OK)
         err = POSTBAG__RUN(
             db, "DELETE FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
+    if (err == POSTBAG_OK)
+        err = POSTBAG__RUN(db, RECEIPT_FORGET_META, SQL_TEXT(dest));
     if (err == POSTBAG_OK)
         err = postbag__query_i64(
             db, "SELECT count(*) FROM outbox_receipt", &others);

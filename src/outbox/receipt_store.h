@@ -4,15 +4,16 @@
  *
  * Each lane has a second cursor, confirmed <= acked, at which the purge stops.
  * Unconfirmed messages outside that range are copies in outbox_owed.  A trigger
- * puts a held row there when it is delivered.
+ * puts a held row there when it is delivered.  Of the rows in both places, the
+ * stored options (receipt_options.h) select those that need a receipt.
  *
  * Functions that write run in the caller's fenced transaction.
  */
 #ifndef POSTBAG_SRC_RECEIPT_STORE_H
 #define POSTBAG_SRC_RECEIPT_STORE_H
 
-#include "outbox/lane.h"
-#include "outbox/row.h"
+#include "outbox/lost_store.h"
+#include "outbox/wire_form.h"
 #include "postbag/admin.h"
 #include "schema/receipt_schema.h"
 
@@ -22,16 +23,33 @@
  * if receipts were off, and loads the cursors. */
 POSTBAG_CHECK int postbag__receipt_on(
     struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES]);
+/* Does the destination use receipts?  1, 0 or an error. */
+POSTBAG_CHECK int postbag__receipt_is_used(struct db *db, const char *dest);
 /* Is there anything for postbag__receipt_off to do?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_on(struct db *db, const char *dest);
-/* One step of switching off; repeat it while postbag__receipt_is_on.  Queues a
- * batch of unconfirmed messages as replays and adds their number to *requeued.
- * The last destination returns the database to schema 1. */
-POSTBAG_CHECK int postbag__receipt_off(
-    struct db *db, const char *dest, int64_t wall_ms, int64_t *requeued);
+
+struct receipt_change {
+    const struct wire_rules *to; /* NULL: no message needs a receipt */
+    int64_t wall_ms;
+    /* Zero at first: */
+    int64_t owed_after; /* the owed rows up to here are done */
+    int64_t requeued;
+    int is_done;
+};
+
+/* One step from the stored rules to others; repeat it until is_done.  An
+ * unconfirmed message becomes owed if it still needs a receipt.  Otherwise it
+ * is queued as a replay, or dropped if a newer one has replaced it. */
+POSTBAG_CHECK int postbag__receipt_change(
+    struct lost_store *lost, struct receipt_change *c);
+/* After the change to no rules.  The last destination returns the database to
+ * schema 1. */
+POSTBAG_CHECK int postbag__receipt_off(struct db *db, const char *dest);
 
 /* ---- the cursor ---- */
 
+POSTBAG_CHECK int postbag__receipt_load(
+    struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES]);
 /* Stores min(confirmed, acked), so write `acked` first.  Costs one page. */
 POSTBAG_CHECK int postbag__receipt_save(
     struct db *db, const char *dest, int lane, int64_t confirmed);
@@ -42,42 +60,49 @@ POSTBAG_CHECK int postbag__receipt_abandon(
 
 /* ---- unconfirmed messages ---- */
 
-struct unconfirmed {
-    int64_t seq;
-    const char *topic; /* valid during the callback */
-    int lane;
-    uint32_t bytes; /* topic and payload */
-    int attempts;   /* sends from the held table; 0 for a log row */
-};
-
-/* A result other than 0 ends the listing, which returns it. */
-typedef int unconfirmed_fn(void *ctx, const struct unconfirmed *row);
+/* In place of a lane: the owed rows of all lanes. */
+enum { RECEIPT_OWED = POSTBAG__LANES };
 
 struct lane_range {
     int lane;
     int64_t after, upto;
 };
 
-/* The log rows in the range that were delivered to the destination and are not
- * owed, in order.  `upto` must not pass the saved `acked`. */
+/* The row has its seq, topic, headers, priority, retain, lengths and age, and
+ * is valid during the call.  A result other than 0 ends the listing, which
+ * returns it. */
+typedef int unconfirmed_fn(void *ctx, const struct row *row);
+
+/* The rows in the range that were delivered and need a receipt, in order.  A
+ * lane's range omits owed rows, and must not pass the saved `acked`. */
 POSTBAG_CHECK int postbag__receipt_list(struct db *db, const char *dest,
     struct lane_range range, unconfirmed_fn *each, void *ctx);
-POSTBAG_CHECK int postbag__receipt_list_owed(
-    struct db *db, const char *dest, unconfirmed_fn *each, void *ctx);
-
-/* Fills in the fields about receipts, by the saved cursors. */
+/* Those in (after, upto] by the saved cursors, lane by lane, and then the owed
+ * ones.  None without receipts. */
+POSTBAG_CHECK int postbag__receipt_list_all(struct db *db, const char *dest,
+    int64_t after, int64_t upto, unconfirmed_fn *each, void *ctx);
+/* Fills in the fields about receipts. */
 POSTBAG_CHECK int postbag__receipt_status(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out);
+
+/* ---- one message ---- */
 
 /* Copies a log row to outbox_owed, so that the cursor may pass it. */
 POSTBAG_CHECK int postbag__receipt_owe(
     struct db *db, const char *dest, int64_t seq);
-/* 1 and the owed row, 0, or an error. */
-POSTBAG_CHECK int postbag__receipt_fetch_owed(struct db *db, const char *dest,
+/* 1 and the owed row or the log row, 0, or an error. */
+POSTBAG_CHECK int postbag__receipt_fetch(struct db *db, const char *dest,
     int64_t seq, struct arena *arena, struct row *out);
+/* Has a newer message replaced it by coalescing?  1, 0 or an error. */
+POSTBAG_CHECK int postbag__receipt_is_replaced(
+    struct db *db, const char *dest, int64_t seq);
 /* Deletes an owed row, if there is one. */
 POSTBAG_CHECK int postbag__receipt_forget(
     struct db *db, const char *dest, int64_t seq);
+/* Records in outbox_lost that the consumer will not get it.  The saved `acked`
+ * must have passed it. */
+POSTBAG_CHECK int postbag__receipt_drop(
+    struct lost_store *lost, int64_t seq, const char *reason, int64_t wall_ms);
 /* Moves an owed row, or copies a log row, to outbox_held as a replay without
  * RETAIN.  is_dead: as a dead letter with the error "no receipt". */
 POSTBAG_CHECK int postbag__receipt_requeue(

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Listing.  Five sources, each in the order of seq and each found by a seek:
- * the four lanes of the log, bounded by what their cursors say, and the held
- * table.  They are merged here.  Any thread, on its own connection.
+ * Listing.  Six sources, each in the order of seq and each found by a seek:
+ * the four lanes of the log, bounded by what their cursors say, the held table
+ * and the owed rows.  They are merged here.  Any thread, on its own connection.
  */
 #include "query/list_store.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "db/query.h"
+#include "outbox/receipt_store.h"
 #include "schema/schema.h"
 
-enum { LANES = 4, HELD = LANES, SOURCES = LANES + 1 };
+enum { LANES = 4, HELD = LANES, OWED, SOURCES };
 
 struct cursor {
     int64_t acked, sent_hi;
@@ -25,7 +27,20 @@ struct list {
     struct cursor cursors[LANES];
     struct stmt sources[SOURCES];
     int has_row[SOURCES];
+    struct arena unconfirmed; /* seqs, sorted */
+    size_t unconfirmed_count;
 };
+
+/* What a callback's row is part of.  The released struct cannot grow. */
+struct listed {
+    struct postbag_row row;
+    int is_unconfirmed;
+};
+
+int postbag_row_is_unconfirmed(const struct postbag_row *row)
+{
+    return ((const struct listed *)row)->is_unconfirmed;
+}
 
 static const char *const names[] = {"any", "pending", "sending", "published",
     "retry", "behind", "suspect", "dead", "passed", "dropped"};
@@ -69,6 +84,59 @@ static int state_of(const char *name)
     "  ON c.dest = d.name AND c.lane = o.priority" \
     " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq" \
     " WHERE d.name = ?1 AND h.seq IS NULL"
+
+/* Owed rows that are stored nowhere else. */
+#define OF_OWED "NULL, 'published', max(w.attempts, 1), NULL, NULL"
+#define FROM_OWED \
+    " FROM outbox_owed w WHERE w.dest = ?1" \
+    " AND NOT EXISTS (SELECT 1 FROM outbox WHERE seq = w.seq UNION ALL" \
+    "  SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = w.seq)"
+
+/* ---- unconfirmed rows ---- */
+
+static int note_unconfirmed(void *ctx, const struct row *row)
+{
+    struct list *l = ctx;
+
+    postbag__arena_append(&l->unconfirmed, &row->seq, sizeof(row->seq));
+    l->unconfirmed_count++;
+    return l->unconfirmed.err == POSTBAG_OK
+               ? POSTBAG_OK
+               : postbag__fail(&l->db->fault, POSTBAG_ENOMEM, "no memory");
+}
+
+static int compare_seqs(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a;
+    int64_t y = *(const int64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+static int read_unconfirmed(struct list *l, int64_t after, int64_t upto)
+{
+    int err = postbag__receipt_list_all(
+        l->db, l->filter->dest, after, upto, note_unconfirmed, l);
+
+    if (err == POSTBAG_OK && l->unconfirmed_count > 0)
+        qsort(l->unconfirmed.bytes, l->unconfirmed_count, sizeof(int64_t),
+            compare_seqs);
+    return err;
+}
+
+static int call(const struct list *l, const struct postbag_row *row,
+    postbag__each_row each, void *ctx)
+{
+    const struct listed listed = {.row = *row,
+        .is_unconfirmed =
+            l->unconfirmed_count > 0 &&
+            bsearch(&row->seq, l->unconfirmed.bytes, l->unconfirmed_count,
+                sizeof(int64_t), compare_seqs) != NULL};
+
+    return each(ctx, &listed.row);
+}
+
+/* ---- reading a row ---- */
 
 static void read_id(struct stmt *s, int col, struct postbag_id *out)
 {
@@ -196,14 +264,19 @@ static int prepare_lane(struct list *l, int lane)
     return POSTBAG_OK;
 }
 
-static int prepare_held(struct list *l)
+static int prepare_copies(struct list *l, int source)
 {
-    struct stmt *s = &l->sources[HELD];
-    int err = postbag__prepare(l->db, s,
-        COLUMNS("h") OF_HELD
-        " FROM outbox_held h WHERE h.dest = ?1"
+    /* clang-format off */
+    static const char held[] =
+        COLUMNS("h") OF_HELD " FROM outbox_held h WHERE h.dest = ?1"
         " AND h.seq > ?2" TOPIC("h") " AND (?3 IS NULL OR h.state = ?3)"
-                                     " ORDER BY h.seq");
+        " ORDER BY h.seq";
+    static const char owed[] =
+        COLUMNS("w") OF_OWED FROM_OWED " AND w.seq > ?2" TOPIC("w")
+        " AND ifnull(?3 = 'published', 1) ORDER BY w.seq";
+    /* clang-format on */
+    struct stmt *s = &l->sources[source];
+    int err = postbag__prepare(l->db, s, source == HELD ? held : owed);
 
     if (err != POSTBAG_OK)
         return err;
@@ -223,7 +296,9 @@ static int prepare_sources(struct list *l)
         err = prepare_lane(l, i);
     if (err == POSTBAG_OK &&
         (l->filter->state == POSTBAG_ROW_ANY || !is_of_log(l->filter->state)))
-        err = prepare_held(l);
+        err = prepare_copies(l, HELD);
+    if (err == POSTBAG_OK && l->unconfirmed_count > 0)
+        err = prepare_copies(l, OWED);
     return err;
 }
 
@@ -262,7 +337,7 @@ static int walk(struct list *l, postbag__each_row each, void *ctx)
             err = advance(l, i);
     while (err == POSTBAG_OK && left-- > 0 && (i = lowest(l)) >= 0) {
         read_row(&l->sources[i], &row);
-        err = each(ctx, &row);
+        err = call(l, &row, each, ctx);
         if (err == 0)
             err = advance(l, i);
     }
@@ -278,12 +353,15 @@ int postbag__list_rows(struct db *db, const struct postbag_row_filter *filter,
     if (err == POSTBAG_OK)
         err = read_cursors(&l);
     if (err == POSTBAG_OK)
+        err = read_unconfirmed(&l, filter->after_seq, INT64_MAX);
+    if (err == POSTBAG_OK)
         err = prepare_sources(&l);
     if (err == POSTBAG_OK)
         err = walk(&l, each, ctx);
     for (int i = 0; i < SOURCES; i++)
         if (l.sources[i].handle != NULL)
             postbag__finalize(&l.sources[i]);
+    postbag__arena_free(&l.unconfirmed);
     return err;
 }
 
@@ -306,6 +384,10 @@ static int seq_of_id(
         find_seq(db, "SELECT seq FROM outbox_held WHERE id = ?1 AND dest = ?2",
             dest, id, seq);
 
+    if (err == 0 && postbag__has_receipts(db))
+        err = find_seq(db,
+            "SELECT seq FROM outbox_owed WHERE id = ?1 AND dest = ?2", dest, id,
+            seq);
     return err != 0 ? err
                     : find_seq(db,
                           "SELECT seq FROM outbox WHERE id = ?1"
@@ -339,7 +421,7 @@ static int show_from(struct list *l, const char *sql, int64_t seq,
     if (err == 1) {
         read_row(&s, &row);
         read_details(&s, &row);
-        result = each(ctx, &row);
+        result = call(l, &row, each, ctx);
         err = result == 0 ? 1 : result;
     }
     postbag__finalize(&s);
@@ -359,6 +441,8 @@ int postbag__show_row(struct db *db, const char *dest, int64_t seq,
         found = err == 1;
         err = found ? POSTBAG_OK : err;
     }
+    if (err == POSTBAG_OK && found && seq > 0)
+        err = read_unconfirmed(&l, seq - 1, seq);
     if (err == POSTBAG_OK && found)
         err = show_from(&l,
             COLUMNS("h")
@@ -370,6 +454,12 @@ int postbag__show_row(struct db *db, const char *dest, int64_t seq,
             COLUMNS("o") OF_LOG DETAILS("o") WHY_DROPPED FROM_LOG
             " AND o.seq = ?2",
             seq, each, ctx);
+    if (err == POSTBAG_OK && l.unconfirmed_count > 0)
+        err = show_from(&l,
+            COLUMNS("w") OF_OWED DETAILS("w") "NULL" FROM_OWED
+                                              " AND w.seq = ?2",
+            seq, each, ctx);
+    postbag__arena_free(&l.unconfirmed);
     if (err == POSTBAG_OK)
         return postbag__fail(
             &db->fault, POSTBAG_ENOTFOUND, "there is no such message");

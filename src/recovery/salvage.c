@@ -102,9 +102,11 @@ static int copy_receipts(struct salvage *s)
     if (err != POSTBAG_OK)
         return err;
     return postbag__exec(s->to,
-        "DELETE FROM outbox_receipt; UPDATE outbox_owed SET retain = 0;"
-        "INSERT OR IGNORE INTO outbox_held(dest, seq, state, replay,"
-        " " ROW_COLUMNS ") SELECT dest, seq, 'retry', 1, " ROW_COLUMNS
+        "DELETE FROM outbox_receipt;"
+        "DELETE FROM outbox_owed WHERE " RECEIPT_IS_REPLACED ";"
+        "UPDATE outbox_owed SET retain = 0;"
+        "INSERT OR IGNORE INTO outbox_held(dest, seq, state, replay, revived,"
+        " " ROW_COLUMNS ") SELECT dest, seq, 'retry', 1, 1, " ROW_COLUMNS
         " FROM outbox_owed");
 }
 

@@ -9,6 +9,14 @@
 
 #include "db/db.h"
 
+/* Marks an owed row that a newer message has replaced.  Owed rows are resent
+ * without RETAIN, so release 0.2.0 ignores the value. */
+#define RECEIPT_IS_REPLACED "retain = -1"
+/* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */
+#define RECEIPT_FORGET_META \
+    "DELETE FROM outbox_meta WHERE key IN ('receipts/' || ?1, 'streams/' || " \
+    "?1)"
+
 enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
 
 /* Runs no SQL, so the answer is as of the connection's last query. */

@@ -257,7 +257,7 @@ int postbag__attempt_held_row(
         return ATTEMPT_SKIPPED;
     if (postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0)
         return drop_held(a, row->seq, "ttl");
-    if (row->coalesces && !row->is_replay) /* a replay is wanted as it was */
+    if (row->coalesces)
         is_replaced = postbag__coalesce_newer_than_held(&a->coalesce, row->seq);
     if (is_replaced < 0)
         return is_replaced;
@@ -267,41 +267,40 @@ int postbag__attempt_held_row(
 
 /* ---- a row that the consumer lacks ---- */
 
-/* Returns 1 and the row, 0 if it is no longer worth sending, or an error. */
-static int fetch_lost(struct attempt *a, const struct turn *t,
-    const struct receipt *lost, struct row *row)
+/* Fetches the row.  Returns RECEIPT_LOST if it should be sent again, the state
+ * that it ends in, or an error. */
+static int fetch_lost(
+    struct attempt *a, const struct turn *t, int64_t seq, struct row *row)
 {
     struct sender_context *ctx = a->ctx;
-    int err =
-        lost->is_owed
-            ? postbag__receipt_fetch_owed(
-                  ctx->db, ctx->config->dest, lost->seq, &ctx->arena, row)
-            : postbag__outbox_fetch(&ctx->outbox, lost->seq, &ctx->arena, row);
+    int found = postbag__receipt_fetch(
+        ctx->db, ctx->config->dest, seq, &ctx->arena, row);
 
-    if (row->is_damaged || err == (lost->is_owed ? 0 : POSTBAG_ENOTFOUND))
-        return 0;
-    if (err < 0)
-        return err;
-    if (!postbag__transmit_needs_receipt(a->transmit, row) ||
-        postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0)
-        return 0;
-    err = row->coalesces ? postbag__coalesce_newer(&a->coalesce, row->seq) : 0;
-    return err < 0 ? err : !err;
+    if (row->is_damaged)
+        return RECEIPT_DAMAGED;
+    if (found <= 0) /* the rebuild of its table has recorded it */
+        return found < 0 ? found : RECEIPT_DONE;
+    found = row->coalesces
+                ? postbag__receipt_is_replaced(ctx->db, ctx->config->dest, seq)
+                : 0;
+    if (found != 0)
+        return found < 0 ? found : RECEIPT_REPLACED;
+    return postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0
+               ? RECEIPT_EXPIRED
+               : RECEIPT_LOST;
 }
 
 int postbag__attempt_lost_row(
     struct attempt *a, const struct turn *t, struct receipt *lost)
 {
     struct row row = {0};
-    int err = fetch_lost(a, t, lost, &row);
+    int err = fetch_lost(a, t, lost->seq, &row);
 
-    if (err == 0) {
-        (void)postbag__meter_count(
-            &a->ctx->shared->meter.receipts_lapsed, t->now_us);
-        postbag__receipts_remove(a->receipts, lost);
+    if (err > RECEIPT_LOST) {
+        postbag__receipts_lapse(a->receipts, lost, (enum receipt_state)err);
         return ATTEMPT_SETTLED;
     }
-    if (err == 1)
+    if (err == RECEIPT_LOST)
         err = postbag__receipts_give_up(a->receipts, lost);
     if (err != 0)
         return err < 0 ? err : ATTEMPT_SETTLED;

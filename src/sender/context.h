@@ -8,6 +8,7 @@
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
 #include "outbox/outbox_store.h"
+#include "outbox/wire_form.h"
 
 struct sender_context {
     struct db *db;
@@ -34,6 +35,16 @@ static inline int64_t sender_now_us(const struct sender_context *ctx)
 static inline int64_t sender_wall_ms(const struct sender_context *ctx)
 {
     return ctx->port->wall_ms(ctx->port->ctx);
+}
+
+static inline struct wire_rules sender_rules(
+    const struct sender_context *ctx, unsigned mqtt_version)
+{
+    return (struct wire_rules){.raw_topics = ctx->config->raw_topics,
+        .receipt_topics = ctx->config->receipt_topics,
+        .source = ctx->config->source,
+        .profile = ctx->profile,
+        .mqtt_version = mqtt_version};
 }
 
 /* The monotonic time `ms` from now. */

@@ -86,6 +86,11 @@ void postbag__cursor_set_offline(struct cursor *c, int is_offline)
         postbag__lane_release(&c->lanes[i]);
 }
 
+void postbag__cursor_set_stalled(struct cursor *c, int lane, int is_stalled)
+{
+    c->is_stalled[lane] = is_stalled;
+}
+
 int postbag__cursor_has_backlog(const struct cursor *c)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)

@@ -40,6 +40,7 @@ POSTBAG_CHECK int postbag__cursor_refresh(struct cursor *c);
 void postbag__cursor_begin(struct cursor *c);
 void postbag__cursor_abandon(struct cursor *c);
 void postbag__cursor_set_offline(struct cursor *c, int is_offline);
+void postbag__cursor_set_stalled(struct cursor *c, int lane, int is_stalled);
 /* Does the log have unsettled rows? */
 int postbag__cursor_has_backlog(const struct cursor *c);
 

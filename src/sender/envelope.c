@@ -14,6 +14,7 @@
 #include "db/db_json5.h"
 #include "db/query.h"
 #include "outbox/message.h"
+#include "outbox/wire_form.h"
 #include "sender/envelope_names.h"
 
 /* For the rows of json_each: which headers are sent, and their text. */
@@ -33,12 +34,6 @@ struct attributes {
 };
 
 static const char default_type[] = "postbag.message";
-
-/* The first header of a forwarded message (docs/wire-format.md), and the start
- * of its value if the message has an id of its own. */
-#define FORWARDED "postbag.forwarded"
-static const char forwarded[] = "{\"" FORWARDED "\":";
-static const char forwarded_with_id[] = "{\"" FORWARDED "\":\"own";
 
 enum { STRING_MAX = 65535 }; /* MQTT 5, 1.5.4 */
 
@@ -70,10 +65,15 @@ static void set_time(
 static void get_attributes(const struct envelope *e, const struct row *row,
     const struct moment *now, struct attributes *out)
 {
+    char stream[33];
+
     postbag_id_format(&row->id, out->id);
     set_time(row, now, out);
     (void)snprintf(out->sequence, sizeof(out->sequence), "%s-%020lld",
-        e->stream, (long long)row->seq);
+        e->streams == NULL
+            ? e->stream
+            : postbag__streams_name(e->streams, row->seq, stream),
+        (long long)row->seq);
     if (row->key_version != 0)
         (void)snprintf(out->version, sizeof(out->version), "%lld",
             (long long)row->key_version);
@@ -269,16 +269,9 @@ static uint32_t expiry_s(const struct row *row, const struct moment *now)
     return left_s == 0 ? 1 : (uint32_t)left_s;
 }
 
-static int headers_start(const struct row *row, const char *text)
-{
-    return row->headers != NULL &&
-           strncmp(row->headers, text, strlen(text)) == 0;
-}
-
 static int is_raw(const struct envelope *e, const struct row *row)
 {
-    return e->kind == ENVELOPE_RAW || headers_start(row, forwarded_with_id) ||
-           postbag__filters_match(e->raw_topics, row->topic);
+    return e->kind == ENVELOPE_RAW || postbag__is_raw(e->raw_topics, row);
 }
 
 static int build_properties(struct envelope *e, const struct row *row,
@@ -651,29 +644,14 @@ static int add_id_to_topic(struct envelope *e, const struct row *row,
 
 /* ---- the frame ---- */
 
-/* Wrapping would change these payloads' meaning.  An empty retained payload
- * deletes the topic's retained message (MQTT 3.1.1, 3.3.1.3). */
-static int must_stay_bare(const struct row *row, const struct topic_rule *rule)
-{
-    return rule->is_fixed_format || (row->retain && row->payload_len == 0) ||
-           headers_start(row, forwarded);
-}
-
-static int is_sent_as_event(const struct envelope *e, const struct row *row,
-    const struct topic_rule *rule, unsigned mqtt_version)
-{
-    return e->kind == ENVELOPE_CLOUDEVENTS && !is_raw(e, row) &&
-           (mqtt_version >= 5 || !must_stay_bare(row, rule));
-}
-
-int postbag__envelope_has_sequence(
+static int is_sent_as_event(
     const struct envelope *e, const struct row *row, unsigned mqtt_version)
 {
-    if (headers_start(row, forwarded) &&
-        strstr(row->headers, ":sequence\":") != NULL)
-        return 0; /* it has its own */
-    return is_sent_as_event(
-        e, row, postbag__profile_rule(e->profile, row->topic), mqtt_version);
+    const struct wire_rules rules = {.raw_topics = e->raw_topics,
+        .profile = e->profile,
+        .mqtt_version = mqtt_version};
+
+    return e->kind == ENVELOPE_CLOUDEVENTS && postbag__is_event(&rules, row);
 }
 
 int postbag__envelope_has_batches(const struct envelope *e, const char *topic)
@@ -686,7 +664,7 @@ int postbag__envelope_has_batches(const struct envelope *e, const char *topic)
 int postbag__envelope_may_batch(const struct envelope *e, const struct row *row)
 {
     if (row->headers != NULL &&
-        (headers_start(row, forwarded) ||
+        (postbag__is_forwarded(row) ||
             strstr(row->headers, "response_topic") != NULL ||
             strstr(row->headers, "correlation_data") != NULL))
         return 0;
@@ -698,7 +676,7 @@ static int build(struct envelope *e, const struct row *row,
 {
     const struct topic_rule *rule =
         postbag__profile_rule(e->profile, row->topic);
-    int makes_event = is_sent_as_event(e, row, rule, mqtt_version);
+    int makes_event = is_sent_as_event(e, row, mqtt_version);
     int err = check_texts(e, row);
 
     if (err != POSTBAG_OK)
@@ -710,7 +688,7 @@ static int build(struct envelope *e, const struct row *row,
     postbag__arena_reset(&e->text);
     e->count = 0;
     e->header_count = 0;
-    e->is_forwarded = headers_start(row, forwarded);
+    e->is_forwarded = postbag__is_forwarded(row);
     e->has_time = 0;
     e->has_quality = 0;
     e->response_topic = ARENA_NONE;

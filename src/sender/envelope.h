@@ -10,6 +10,7 @@
 #include "base/rfc3339.h"
 #include "mqtt/profile.h"
 #include "outbox/row.h"
+#include "outbox/streams.h"
 #include "postbag/transport.h"
 
 enum envelope_kind { ENVELOPE_CLOUDEVENTS, ENVELOPE_MINIMAL, ENVELOPE_RAW };
@@ -22,6 +23,7 @@ struct envelope {
     const char *source;     /* borrowed */
     const struct postbag_profile *profile; /* "any" until the owner sets it */
     char stream[33];                       /* hex id of this log */
+    const struct streams *streams;         /* with receipts, these replace it */
     struct stmt each_header, structured, is_json;
     struct arena text;
     struct arena renamed; /* the headers, if some needed a new name */
@@ -54,10 +56,6 @@ void postbag__envelope_close(struct envelope *e);
 POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
     struct postbag_frame *out);
-
-/* Does the row's message carry our attribute `sequence`? */
-int postbag__envelope_has_sequence(
-    const struct envelope *e, const struct row *row, unsigned mqtt_version);
 
 /* May this topic carry batches, and this row be part of one? */
 int postbag__envelope_has_batches(const struct envelope *e, const char *topic);

@@ -14,6 +14,8 @@
 /* Limits of the wire format. */
 enum { MAX_RANGES = 128, MAX_NUMBERS = 1024, MAX_ANSWER_BYTES = 65536 };
 enum { NONCE_SIZE = 17 };
+/* Bytes beside the texts and ranges: packet header, member names and floor. */
+enum { FRAMING_BYTES = 72, MIN_COST = 256 };
 enum { FIRST_REPEAT_MS = 2000, MAX_FIRST_MS = 30000, REPEAT_CAP_INTERVALS = 5 };
 
 static void format_nonce(const struct question *q, char out[NONCE_SIZE])
@@ -24,27 +26,45 @@ static void format_nonce(const struct question *q, char out[NONCE_SIZE])
 
 /* ---- asking ---- */
 
+static int is_due(const struct receipt *row, int64_t now_us)
+{
+    return row->state == RECEIPT_SENT ||
+           (row->state == RECEIPT_MISSING && row->due_us <= now_us);
+}
+
 /* Rows that are not due only fill a question up.  After one that was too small
  * they are left out, or they could keep later rows out for ever. */
 static int may_ask(
     const struct question *q, const struct receipt *row, int64_t now_us)
 {
-    if (row->state == RECEIPT_SENT)
-        return 1;
-    if (row->state == RECEIPT_MISSING && row->due_us <= now_us)
-        return 1;
-    return row->state <= RECEIPT_LOST && !q->was_truncated;
+    return is_due(row, now_us) ||
+           (row->state <= RECEIPT_LOST && !q->was_truncated);
+}
+
+/* Where the question begins.  If not all rows fit, those that have waited
+ * longest come first, so that a backlog cannot keep alarms out. */
+static size_t find_first(const struct question *q, int64_t now_us)
+{
+    const struct unconfirmed_list *u = q->list;
+    size_t first = u->count;
+
+    for (size_t i = 0; i < u->count; i++)
+        if (is_due(&u->rows[i], now_us) &&
+            (first == u->count || u->rows[i].due_us < u->rows[first].due_us))
+            first = i;
+    return q->was_truncated && first < u->count ? first : 0;
 }
 
 int postbag__question_open(struct question *q, int64_t now_us)
 {
     const struct postbag_port *port = q->ctx->port;
     struct unconfirmed_list *u = q->list;
+    size_t i = find_first(q, now_us);
+    int64_t first = u->rows[i].seq;
+    size_t stream = postbag__streams_find(q->streams, first);
     uint32_t bits[2];
-    uint32_t ranges = 0;
     uint32_t numbers = 0;
-    int64_t last = -1;
-    size_t i = 0;
+    int is_partial = i > 0;
     int err = port->random(port->ctx, bits, sizeof(bits));
 
     if (err != POSTBAG_OK)
@@ -56,32 +76,79 @@ int postbag__question_open(struct question *q, int64_t now_us)
 
         if (!may_ask(q, row, now_us))
             continue;
-        ranges += row->seq != last + 1;
-        if (ranges > MAX_RANGES || ++numbers > MAX_NUMBERS)
+        if (++numbers > MAX_NUMBERS ||
+            postbag__streams_find(q->streams, row->seq) != stream)
             break;
         row->is_asked = 1;
-        last = row->seq;
     }
     postbag__unconfirmed_update(u);
-    q->was_truncated = i < u->count;
+    (void)postbag__streams_name(q->streams, first, q->stream);
+    q->was_truncated = is_partial || i < u->count;
+    q->upto = INT64_MAX;
+    q->cost = 0;
     q->is_open = 1;
     q->opened_us = q->repeat_us = now_us;
     return POSTBAG_OK;
 }
 
-/* Appends the ranges of asked rows, and returns their number. */
-static int append_ranges(const struct unconfirmed_list *u, struct arena *out)
+/* The most that a number adds to an answer: "[N, N], ". */
+static size_t number_cost(int64_t seq)
 {
-    char text[48];
-    int ranges = 0;
+    size_t cost = sizeof("[, ], ") - 1;
 
-    for (size_t i = 0; i < u->count && ranges < MAX_RANGES; i++) {
-        int64_t low = u->rows[i].seq;
+    for (; seq > 0; seq /= 10)
+        cost += 2;
+    return cost;
+}
+
+/* Lowers q->upto until the asked rows fit.  One row always does. */
+static void cut_to_fit(struct question *q, size_t head_bytes)
+{
+    const struct unconfirmed_list *u = q->list;
+    size_t limit = q->ctx->link->info.max_packet;
+    size_t room = q->max_cost == 0 ? SIZE_MAX : q->max_cost;
+    uint32_t ranges = 0;
+    int64_t last = -1;
+
+    if (limit != 0 && (limit < head_bytes || limit - head_bytes < room))
+        room = limit < head_bytes ? 0 : limit - head_bytes;
+    q->cost = 0;
+    for (size_t i = 0; i < u->count && u->rows[i].seq <= q->upto; i++) {
+        int64_t seq = u->rows[i].seq;
 
         if (!u->rows[i].is_asked)
             continue;
-        while (i + 1 < u->count && u->rows[i + 1].is_asked &&
-               u->rows[i + 1].seq == u->rows[i].seq + 1)
+        ranges += seq != last + 1;
+        if (ranges > MAX_RANGES ||
+            (q->cost > 0 && q->cost + number_cost(seq) > room)) {
+            q->upto = last;
+            q->was_truncated = 1;
+            return;
+        }
+        q->cost += number_cost(seq);
+        last = seq;
+    }
+}
+
+static int is_named(const struct question *q, size_t i)
+{
+    return i < q->list->count && q->list->rows[i].is_asked &&
+           q->list->rows[i].seq <= q->upto;
+}
+
+/* Appends the ranges of the rows that it names, and returns their number. */
+static int append_ranges(const struct question *q, struct arena *out)
+{
+    const struct unconfirmed_list *u = q->list;
+    char text[48];
+    int ranges = 0;
+
+    for (size_t i = 0; i < u->count; i++) {
+        int64_t low = u->rows[i].seq;
+
+        if (!is_named(q, i))
+            continue;
+        while (is_named(q, i + 1) && u->rows[i + 1].seq == u->rows[i].seq + 1)
             i++;
         (void)snprintf(text, sizeof(text), "%s[%lld,%lld]",
             ranges++ == 0 ? "" : ",", (long long)low,
@@ -92,8 +159,9 @@ static int append_ranges(const struct unconfirmed_list *u, struct arena *out)
 }
 
 /* Into ctx->arena.  Returns the number of ranges, or ENOMEM. */
-static int format_question(const struct question *q, int64_t floor)
+static int format_question(struct question *q, int64_t floor)
 {
+    const struct postbag_config *config = q->ctx->config;
     struct arena *out = &q->ctx->arena;
     struct jsonobject texts = {0};
     char text[48];
@@ -101,19 +169,20 @@ static int format_question(const struct question *q, int64_t floor)
     int ranges;
 
     format_nonce(q, text);
-    postbag__jsonobject_add(&texts, "source", q->ctx->config->source);
-    postbag__jsonobject_add(&texts, "stream", q->transmit->envelope.stream);
+    postbag__jsonobject_add(&texts, "source", config->source);
+    postbag__jsonobject_add(&texts, "stream", q->stream);
     postbag__jsonobject_add(&texts, "nonce", text);
     head = postbag__jsonobject_end(&texts);
     if (head == NULL)
         return POSTBAG_ENOMEM;
+    cut_to_fit(q, strlen(head) + strlen(config->receipt_topic) + FRAMING_BYTES);
     postbag__arena_reset(out);
     (void)postbag__arena_add(out, head, strlen(head) - 1); /* without the } */
     postbag__free(head);
     (void)snprintf(
         text, sizeof(text), ",\"floor\":%lld,\"ask\":[", (long long)floor);
     postbag__arena_append(out, text, strlen(text));
-    ranges = append_ranges(q->list, out);
+    ranges = append_ranges(q, out);
     postbag__arena_append(out, "]}", 2);
     return out->err == POSTBAG_OK ? ranges : out->err;
 }
@@ -155,8 +224,11 @@ static int publish(struct question *q)
 
 void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
 {
-    int result = format_question(q, floor);
+    int result;
 
+    if (q->cost > MIN_COST) /* the last copy may have been too large */
+        q->max_cost = q->cost / 4 > MIN_COST ? q->cost / 4 : MIN_COST;
+    result = format_question(q, floor);
     if (result == 0) { /* all its rows were sent again meanwhile */
         postbag__question_close(q);
         return;
@@ -174,6 +246,11 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
 
 void postbag__question_close(struct question *q)
 {
+    if (q->is_open) {
+        for (size_t i = 0; i < q->list->count; i++)
+            q->list->rows[i].is_asked = 0;
+        postbag__unconfirmed_update(q->list);
+    }
     q->is_open = 0;
     q->copies = 0;
     for (int i = 0; i < QUESTION_ARRIVALS; i++)
@@ -281,11 +358,10 @@ static int is_the_answer(const struct question *q, const char *text)
         "    || typeof(json_extract(value, '$[1]')) = 'integerintegerinteger'"
         "   AND json_extract(value, '$[0]')"
         "    BETWEEN 0 AND json_extract(value, '$[1]'), 0)), 0)",
-        SQL_TEXT(text), SQL_TEXT(q->transmit->envelope.stream),
-        SQL_TEXT(nonce));
+        SQL_TEXT(text), SQL_TEXT(q->stream), SQL_TEXT(nonce));
 }
 
-static int mark_confirmed(const struct question *q, const char *text)
+static int mark_confirmed(struct question *q, const char *text)
 {
     struct unconfirmed_list *u = q->list;
     struct stmt s;
@@ -298,8 +374,11 @@ static int mark_confirmed(const struct question *q, const char *text)
         int64_t high = postbag__col_i64(&s, 1);
         size_t i = postbag__unconfirmed_seek(u, postbag__col_i64(&s, 0));
 
-        for (; i < u->count && u->rows[i].seq <= high; i++)
+        for (; i < u->count && u->rows[i].seq <= high; i++) {
             u->rows[i].is_confirmed = u->rows[i].is_asked;
+            if (u->rows[i].is_asked && u->rows[i].seq > q->upto)
+                q->max_cost = 0; /* a larger copy has got through */
+        }
     }
     postbag__finalize(&s);
     return err == POSTBAG_OK ? 1 : err;
@@ -322,6 +401,8 @@ int postbag__question_take_answer(struct question *q, int64_t now_us)
             q->is_open = 0;
             q->copies = 0;
             q->round_trip_us = now_us - q->sent_us;
+            if (q->cost > q->max_cost / 2)
+                q->max_cost += q->max_cost / 8;
         }
     }
     return result;

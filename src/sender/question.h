@@ -4,6 +4,9 @@
  * question until an answer comes, and marks what the answer confirms.  See
  * "Receipts" in docs/wire-format.md.  One question is open at a time.  Like the
  * health message, it bypasses the outbox.
+ *
+ * The question and its answer must both fit the broker's size limit.  Not every
+ * broker announces that, so each repeat also names fewer rows.
  */
 #ifndef POSTBAG_SRC_SENDER_QUESTION_H
 #define POSTBAG_SRC_SENDER_QUESTION_H
@@ -19,9 +22,14 @@ struct question {
     struct sender_context *ctx;
     struct transmit *transmit;
     struct unconfirmed_list *list;
+    const struct streams *streams;
 
     int is_open;
     int was_truncated;     /* the last one could not name every row */
+    char stream[33];       /* all its rows have the same one */
+    int64_t upto;          /* every copy has named its rows up to here */
+    size_t cost;           /* of the last copy; see number_cost */
+    size_t max_cost;       /* learnt from unanswered copies; 0: no limit */
     int64_t opened_us;     /* rows were marked as asked */
     int64_t sent_us;       /* its last copy */
     int64_t repeat_us;     /* its next copy */

@@ -6,7 +6,6 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "base/topicfilter.h"
 #include "outbox/limit_store.h"
 #include "outbox/receipt_store.h"
 
@@ -17,7 +16,8 @@ enum {
     GRACE_US = 1000 * 1000,
     /* When no answer prompts a save: rows that need no receipt have passed. */
     SAVE_US = 5 * 1000 * 1000,
-    SPARSE_ROWS = 16
+    SPARSE_ROWS = 16,
+    READ_ROWS = 10000 /* of a lane: the largest receipt_window */
 };
 
 static int64_t lesser(int64_t a, int64_t b)
@@ -63,13 +63,16 @@ static int has_room(const struct receipts *r, int lane, uint32_t unsent)
     const struct lane_receipts *sums = &r->list.lanes[lane];
     uint32_t used = sums->all + first_sends_in_flight(r, lane) + unsent;
 
-    return !has_unread(r, lane) && used - sums->resting < r->window &&
+    return !has_unread(r, lane) &&
+           used - sums->resting < r->lanes[lane].window &&
            used < r->ctx->config->receipt_window;
 }
 
 int postbag__receipts_admit(
     const struct receipts *r, int lane, const struct row *row)
 {
+    if (r->is_on && !r->is_adopted)
+        return 0;
     return !postbag__transmit_needs_receipt(r->question.transmit, row) ||
            has_room(r, lane, 0);
 }
@@ -83,42 +86,39 @@ int postbag__receipts_admit_batch(
 
 /* ---- loading ---- */
 
-/* Whether a row was sent with its sequence is only checked if it is missing. */
-static int add_stored(void *arg, const struct unconfirmed *stored, int is_owed)
+static int add_stored(struct receipts *r, const struct row *row, int is_owed)
 {
-    struct receipts *r = arg;
-    struct receipt entry = {.seq = stored->seq,
-        .weight = weight_of(r, stored->bytes),
-        .lane = (uint8_t)stored->lane,
+    const struct receipt entry = {.seq = row->seq,
+        .weight = weight_of(r, postbag__row_bytes(row)),
+        .lane = (uint8_t)row->priority,
         .is_owed = is_owed != 0};
     int err = postbag__receipts_reserve(r);
 
-    if (!postbag__filters_match(r->ctx->config->receipt_topics, stored->topic))
-        entry.state = RECEIPT_DONE;
-    if (err == POSTBAG_OK && (is_owed || entry.state != RECEIPT_DONE))
+    if (err == POSTBAG_OK)
         postbag__unconfirmed_add(&r->list, &entry);
     return err;
 }
 
-static int add_owed(void *arg, const struct unconfirmed *stored)
+static int add_owed(void *arg, const struct row *row)
 {
-    return add_stored(arg, stored, 1);
+    return add_stored(arg, row, 1);
 }
 
-static int add_from_log(void *arg, const struct unconfirmed *stored)
+static int add_from_log(void *arg, const struct row *row)
 {
     struct receipts *r = arg;
     int err;
 
-    if (r->list.lanes[stored->lane].all >= r->ctx->config->receipt_window)
+    if (r->list.lanes[row->priority].all >= READ_ROWS &&
+        r->list.count >= READ_ROWS)
         return 1;
-    err = add_stored(r, stored, 0);
+    err = add_stored(r, row, 0);
     if (err == POSTBAG_OK)
-        r->lanes[stored->lane].read = stored->seq;
+        r->lanes[row->priority].read = row->seq;
     return err;
 }
 
-/* A window at a time: a relay without receipts may have delivered many. */
+/* A part at a time: release 0.1.0 may have delivered very many. */
 static int read_log(struct receipts *r)
 {
     for (int i = 0; i < POSTBAG__LANES; i++) {
@@ -137,69 +137,74 @@ static int read_log(struct receipts *r)
     return POSTBAG_OK;
 }
 
-static int switch_off(const struct sender_context *ctx)
+static void clear_list(struct receipts *r)
 {
-    int64_t requeued = 0;
-    int err;
+    postbag__free(r->list.rows);
+    memset(&r->list, 0, sizeof(r->list));
+    postbag__unconfirmed_update(&r->list);
+}
 
-    while ((err = postbag__receipt_is_on(ctx->db, ctx->config->dest)) == 1) {
-        err = postbag__lease_begin(ctx->lease, DB_FULL);
-        if (err == POSTBAG_OK)
-            err = postbag__lease_end(
-                ctx->lease, postbag__receipt_off(ctx->db, ctx->config->dest,
-                                sender_wall_ms(ctx), &requeued));
-        if (err != POSTBAG_OK)
-            return err;
+/* The rows of the log follow in the next step. */
+static int load_list(struct receipts *r, const int64_t *confirmed)
+{
+    const struct lane_range owed = {RECEIPT_OWED, 0, INT64_MAX};
+
+    clear_list(r);
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        r->lanes[i].confirmed = r->lanes[i].read = confirmed[i];
+        r->lanes[i].read_end = r->cursor->lanes[i].saved;
+        r->lanes[i].window = r->ctx->config->receipt_window;
     }
-    if (requeued > 0)
-        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "receipts are off: %lld unconfirmed messages are sent once more",
-            (long long)requeued);
-    return err;
+    return postbag__receipt_list(
+        r->ctx->db, r->ctx->config->dest, owed, add_owed, r);
 }
 
 int postbag__receipts_load(struct receipts *r)
 {
-    struct sender_context *ctx = r->ctx;
     int64_t confirmed[POSTBAG__LANES] = {0};
     struct limits limits = {0};
     uint32_t unit;
     int err;
 
     postbag__receipts_abandon(r);
-    if (ctx->config->receipt_topic[0] == '\0')
-        return switch_off(ctx);
-    err = postbag__lease_begin(ctx->lease, DB_FULL);
-    if (err == POSTBAG_OK)
-        err = postbag__lease_end(ctx->lease,
-            postbag__receipt_on(ctx->db, ctx->config->dest, confirmed));
-    if (err == POSTBAG_OK)
-        err = postbag__limits_read(ctx->db, &limits);
-    if (err != POSTBAG_OK)
+    err = postbag__receipt_setup_begin(r->ctx, &r->streams, confirmed);
+    if (err != 1)
         return err;
+    err = postbag__limits_read(r->ctx->db, &limits);
     /* the windows of all lanes together hold no more than max_bytes */
-    r->window = ctx->config->receipt_window;
-    unit = limits.max_bytes / POSTBAG__LANES / r->window + 1;
+    unit =
+        limits.max_bytes / POSTBAG__LANES / r->ctx->config->receipt_window + 1;
     r->unit_bytes =
         limits.max_bytes != 0 && unit < UNIT_BYTES ? unit : UNIT_BYTES;
-    for (int i = 0; i < POSTBAG__LANES; i++) {
-        r->lanes[i].confirmed = r->lanes[i].read = confirmed[i];
-        r->lanes[i].read_end = r->cursor->lanes[i].saved;
-    }
-    err = postbag__receipt_list_owed(ctx->db, ctx->config->dest, add_owed, r);
+    if (err == POSTBAG_OK)
+        err = load_list(r, confirmed);
     r->is_on = err == POSTBAG_OK;
     return err;
+}
+
+/* The list is read again after an error too: some rows may have moved. */
+static int adopt_options(struct receipts *r)
+{
+    struct worst worst = {.last = &r->ctx->db->fault};
+    int64_t confirmed[POSTBAG__LANES] = {0};
+
+    postbag__worst_note(
+        &worst, postbag__receipt_setup_adopt(r->ctx, confirmed));
+    for (int i = 0; i < POSTBAG__LANES && worst.err != POSTBAG_OK; i++)
+        confirmed[i] = r->lanes[i].confirmed;
+    postbag__held_queue_invalidate(r->held);
+    postbag__worst_note(&worst, load_list(r, confirmed));
+    r->is_adopted = worst.err == POSTBAG_OK;
+    return postbag__worst(&worst);
 }
 
 void postbag__receipts_abandon(struct receipts *r)
 {
     postbag__question_close(&r->question);
-    postbag__free(r->list.rows);
-    memset(&r->list, 0, sizeof(r->list));
-    postbag__unconfirmed_update(&r->list);
+    clear_list(r);
     if (r->is_on)
         r->ctx->shared->meter.receipts_unanswered.count = 0;
-    r->is_on = 0;
+    r->is_on = r->is_adopted = 0;
     r->save_us = INT64_MAX;
 }
 
@@ -233,7 +238,8 @@ struct receipt *postbag__receipts_next_lost(struct receipts *r, int lane)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
 
-    if (sums->lost == 0 || sums->all - sums->lost - sums->resting >= r->window)
+    if (sums->lost == 0 ||
+        sums->all - sums->lost - sums->resting >= r->lanes[lane].window)
         return NULL;
     for (size_t i = 0; i < r->list.count; i++)
         if (r->list.rows[i].state == RECEIPT_LOST &&
@@ -259,14 +265,28 @@ int postbag__receipts_give_up(struct receipts *r, struct receipt *lost)
                             lost->seq, 1, sender_wall_ms(ctx)));
     if (err != POSTBAG_OK)
         return err;
-    postbag__receipts_remove(r, lost);
+    lost->state = RECEIPT_DONE;
+    postbag__unconfirmed_update(&r->list);
     postbag__held_queue_note_dead(r->held, "no receipt");
     return 1;
 }
 
-void postbag__receipts_remove(struct receipts *r, struct receipt *lost)
+void postbag__receipts_lapse(
+    struct receipts *r, struct receipt *lost, enum receipt_state state)
 {
-    lost->state = RECEIPT_DONE;
+    struct meter *m = &r->ctx->shared->meter;
+    int64_t now_us = sender_now_us(r->ctx);
+
+    (void)postbag__meter_count(&m->receipts_lapsed, now_us);
+    if (state == RECEIPT_EXPIRED &&
+        postbag__meter_count(&m->receipts_expired, now_us))
+        postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "messages expired before the consumer had them: see postbag lost "
+            "ls");
+    if (state == RECEIPT_DAMAGED)
+        postbag__delivery_log_count(r->cursor->log, LOSS_DAMAGED, 1);
+    lost->state = state & 7u;
+    lost->is_asked = 0;
     postbag__unconfirmed_update(&r->list);
 }
 
@@ -309,22 +329,27 @@ static void note_missing(
     row->due_us = now_us + lesser(wait_us, interval_us(r));
 }
 
-/* It shrinks by what was lost, at most to a half. */
-static void adapt_window(struct receipts *r, uint32_t confirmed, uint32_t lost)
+/* It shrinks by what was lost, at most to a half.  Once the lane has caught up,
+ * that loss no longer says anything about the broker. */
+static void adapt_window(
+    struct receipts *r, int lane, uint32_t confirmed, uint32_t lost)
 {
-    int64_t window = lost > 0 ? r->window - lesser(lost, r->window / 2)
-                              : r->window + (confirmed + 7) / 8;
+    uint32_t most = r->ctx->config->receipt_window;
+    int64_t window = r->lanes[lane].window;
 
-    r->window = (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window,
-        r->ctx->config->receipt_window);
+    if (r->list.lanes[lane].all == 0 && r->cursor->lanes[lane].count == 0)
+        window = most;
+    window += lost > 0 ? -lesser(lost, window / 2) : (confirmed + 7) / 8;
+    r->lanes[lane].window =
+        (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window, most);
 }
 
 /* If a row that was missing has turned up, the consumer is still working
  * through a queue, and later rows get more time. */
 static void apply_answer(struct receipts *r, int64_t now_us)
 {
-    uint32_t confirmed = 0;
-    uint32_t lost = 0;
+    uint32_t confirmed[POSTBAG__LANES] = {0};
+    uint32_t lost[POSTBAG__LANES] = {0};
     int is_catching_up = 0;
 
     for (size_t i = 0; i < r->list.count; i++) {
@@ -337,17 +362,20 @@ static void apply_answer(struct receipts *r, int64_t now_us)
         if (row->is_confirmed) {
             is_catching_up |= row->state != RECEIPT_SENT;
             row->state = RECEIPT_DONE;
-            confirmed += row->weight;
+            confirmed[row->lane] += row->weight;
+        } else if (row->seq > r->question.upto) {
+            continue; /* the answer may be to a copy without it */
         } else if (row->state == RECEIPT_SENT) {
             note_missing(r, row, now_us);
         } else if (row->state == RECEIPT_MISSING && is_due) {
             row->state = is_catching_up ? RECEIPT_MISSING : RECEIPT_LOST;
             row->due_us = now_us + GRACE_US;
-            lost += is_catching_up ? 0 : row->weight;
+            lost[row->lane] += is_catching_up ? 0 : row->weight;
         }
     }
     postbag__unconfirmed_update(&r->list);
-    adapt_window(r, confirmed, lost);
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        adapt_window(r, i, confirmed[i], lost[i]);
     r->delivered_us = now_us; /* waiting for an answer is not a pause */
     /* by then the lane's cursor is saved too */
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
@@ -373,10 +401,12 @@ static int64_t find_floor(const struct receipts *r)
     return floor;
 }
 
-static int has_unasked(const struct receipts *r, uint32_t weight)
+/* Has a lane any row to ask about, or else half a window of them? */
+static int has_unasked(const struct receipts *r, int is_any_enough)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
-        if (r->list.lanes[i].unasked >= weight)
+        if (r->list.lanes[i].unasked >=
+            (is_any_enough ? 1 : r->lanes[i].window / 2))
             return 1;
     return 0;
 }
@@ -387,12 +417,12 @@ static int64_t ask_deadline(const struct receipts *r)
 {
     int64_t pause_us = r->delivered_us + GRACE_US;
 
-    if (!postbag__link_may_send(r->ctx->link) || r->pauses->may_be_paused ||
-        !postbag__flow_has_room_aside(r->flow))
+    if (!r->is_adopted || !postbag__link_may_send(r->ctx->link) ||
+        r->pauses->may_be_paused || !postbag__flow_has_room_aside(r->flow))
         return INT64_MAX;
     if (r->question.is_open)
         return r->question.repeat_us;
-    if (has_unasked(r, r->window / 2))
+    if (has_unasked(r, 0))
         return 0;
     if (!has_unasked(r, 1))
         return r->list.due_us;
@@ -403,21 +433,21 @@ static int64_t ask_deadline(const struct receipts *r)
 static int ask(struct receipts *r, int64_t now_us)
 {
     struct question *q = &r->question;
+    int is_new = !q->is_open;
+    int is_backlog = has_unasked(r, 0);
+    int64_t due_us = r->list.due_us;
     int err = postbag__lease_verify(r->ctx->lease, now_us);
 
-    if (err == POSTBAG_OK && !q->is_open) {
-        int is_backlog = has_unasked(r, r->window / 2);
-        int64_t due_us = r->list.due_us;
-
+    if (err == POSTBAG_OK && is_new)
         err = postbag__question_open(q, now_us);
-        if (is_backlog || q->was_truncated)
-            r->pause_ask_us = 0;
-        else if (now_us < due_us)
-            r->pause_ask_us = now_us + interval_us(r);
-    }
-    if (err == POSTBAG_OK)
-        postbag__question_send(q, find_floor(r), now_us);
-    return err;
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__question_send(q, find_floor(r), now_us);
+    if (q->was_truncated || (is_new && is_backlog))
+        r->pause_ask_us = 0;
+    else if (is_new && now_us < due_us)
+        r->pause_ask_us = now_us + interval_us(r);
+    return POSTBAG_OK;
 }
 
 static void report_silence(struct receipts *r, int64_t now_us)
@@ -444,12 +474,16 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         return err;
     if (err == 1)
         apply_answer(r, now_us);
-    err = read_log(r);
+    if (!r->is_adopted && postbag__link_may_send(r->ctx->link))
+        err = adopt_options(r);
+    if (err >= 0)
+        err = read_log(r);
     if (err == POSTBAG_OK && now_us >= ask_deadline(r))
         err = ask(r, now_us);
     report_silence(r, now_us);
     for (int i = 0; i < POSTBAG__LANES; i++)
-        r->cursor->is_stalled[i] = r->question.copies > 1 && !has_room(r, i, 0);
+        postbag__cursor_set_stalled(
+            r->cursor, i, r->question.copies > 1 && !has_room(r, i, 0));
     return err;
 }
 
@@ -468,31 +502,44 @@ static int64_t new_confirmed(const struct receipts *r, int lane)
 }
 
 /* Rows that need no receipt, such as expired ones, still pass the lane's cursor
- * while a row waits for long.  The row is then copied to outbox_owed, so that
- * the purge can go on. */
+ * while a row waits.  Once they are the majority, the row is copied to
+ * outbox_owed, so that the purge can go on. */
 static int must_leave_log(const struct receipts *r, const struct receipt *row)
 {
     const struct lane_receipts *sums = &r->list.lanes[row->lane];
     int64_t end = reach(r, row->lane);
 
     return !row->is_owed && row->seq <= end &&
-           end - sums->oldest >= 2 * (int64_t)sums->in_log + SPARSE_ROWS &&
-           (r->ctx->link->state != LINK_UP || r->question.copies > 2 ||
-               row->resends > 2);
+           end - sums->oldest >= 2 * (int64_t)sums->in_log + SPARSE_ROWS;
+}
+
+/* A row ahead of the saved cursor must wait: after a crash it would be dropped
+ * from the log too, and counted twice. */
+static int may_record(const struct receipts *r, const struct receipt *row)
+{
+    return row->state > RECEIPT_DONE &&
+           row->seq <= r->cursor->lanes[row->lane].saved;
 }
 
 static int write_rows(const struct receipts *r)
 {
-    const char *dest = r->ctx->config->dest;
+    static const char *const reasons[] = {[RECEIPT_EXPIRED] = "ttl",
+        [RECEIPT_REPLACED] = "coalesced",
+        [RECEIPT_DAMAGED] = "damaged"};
+    struct sender_context *ctx = r->ctx;
+    int64_t wall_ms = sender_wall_ms(ctx);
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < r->list.count && err == POSTBAG_OK; i++) {
         const struct receipt *row = &r->list.rows[i];
 
-        if (row->state == RECEIPT_DONE)
-            err = postbag__receipt_forget(r->ctx->db, dest, row->seq);
+        if (may_record(r, row))
+            err = postbag__receipt_drop(
+                &ctx->lost, row->seq, reasons[row->state], wall_ms);
+        else if (row->state == RECEIPT_DONE)
+            err = postbag__receipt_forget(ctx->db, ctx->config->dest, row->seq);
         else if (must_leave_log(r, row))
-            err = postbag__receipt_owe(r->ctx->db, dest, row->seq);
+            err = postbag__receipt_owe(ctx->db, ctx->config->dest, row->seq);
     }
     return err;
 }
@@ -516,6 +563,8 @@ static void note_saved(struct receipts *r)
     for (size_t i = 0; i < r->list.count; i++) {
         struct receipt *row = &r->list.rows[i];
 
+        if (may_record(r, row))
+            row->state = RECEIPT_DONE;
         if (row->state == RECEIPT_DONE)
             row->is_owed = 0;
         else if (must_leave_log(r, row))

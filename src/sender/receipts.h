@@ -14,6 +14,7 @@
 
 #include "sender/held_queue.h"
 #include "sender/question.h"
+#include "sender/receipt_setup.h"
 
 struct receipts {
     struct sender_context *ctx;
@@ -22,7 +23,9 @@ struct receipts {
     struct cursor *cursor;
     struct held_queue *held;
 
-    int is_on; /* and loaded */
+    int is_on;      /* and loaded */
+    int is_adopted; /* the stored options are ours, so messages may leave */
+    struct streams streams;
     struct unconfirmed_list list;
     struct question question;
     struct {
@@ -30,8 +33,8 @@ struct receipts {
         /* Rows in (read, read_end] were delivered before the load, and are not
            in the list yet. */
         int64_t read, read_end;
+        uint32_t window; /* shrinks on loss; up to option receipt_window */
     } lanes[POSTBAG__LANES];
-    uint32_t window;     /* shrinks on loss; up to option receipt_window */
     uint32_t unit_bytes; /* a row counts once, and again for each of these */
     int64_t delivered_us;
     int64_t pause_ask_us; /* a pause in deliveries causes no question before */
@@ -67,8 +70,9 @@ struct receipt *postbag__receipts_next_lost(struct receipts *r, int lane);
  * may be resent, or an error. */
 POSTBAG_CHECK int postbag__receipts_give_up(
     struct receipts *r, struct receipt *lost);
-/* Expect no receipt for it any more. */
-void postbag__receipts_remove(struct receipts *r, struct receipt *lost);
+/* It will not be sent again.  state: RECEIPT_DONE or a later one. */
+void postbag__receipts_lapse(
+    struct receipts *r, struct receipt *lost, enum receipt_state state);
 void postbag__receipts_resending(struct receipts *r, struct receipt *lost);
 /* The resend has ended, with whatever result: the next answers will tell. */
 void postbag__receipts_resent(struct receipts *r, int64_t seq);

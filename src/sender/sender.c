@@ -23,8 +23,6 @@ static int configure_receipts(struct sender *s, struct postbag_fault *why)
     if (!postbag__filters_are_valid(config->receipt_topics))
         return postbag__fail(why, POSTBAG_EINVAL,
             "option receipt_topics must be comma-separated topic filters");
-    (void)snprintf(
-        s->answer_topic, sizeof(s->answer_topic), "%s/answer", topic);
     return POSTBAG_OK;
 }
 
@@ -52,7 +50,7 @@ static int configure_batches(struct sender *s, struct postbag_fault *why)
 int postbag__sender_configure(struct sender *s,
     const struct postbag_config *config, struct postbag_fault *why)
 {
-    s->ctx.config = config;
+    s->ctx.config = s->own_config = config;
     if (postbag__envelope_kind(config->envelope, &s->transmit.kind) !=
         POSTBAG_OK)
         return postbag__fail(why, POSTBAG_EINVAL,
@@ -96,8 +94,10 @@ static void connect_parts(struct sender *s)
         .flow = &s->flow,
         .cursor = &s->cursor,
         .held = &s->held,
-        .question = {
-            .ctx = ctx, .transmit = &s->transmit, .list = &s->receipts.list}};
+        .question = {.ctx = ctx,
+            .transmit = &s->transmit,
+            .list = &s->receipts.list,
+            .streams = &s->receipts.streams}};
     s->batch = (struct batch){.ctx = ctx,
         .log = &s->log,
         .poison = &s->poison,
@@ -151,9 +151,32 @@ static int open_stores(struct sender *s)
         err = postbag__envelope_open(&s->transmit.envelope, ctx->db,
             s->transmit.kind, ctx->config->source);
     s->transmit.envelope.profile = ctx->profile;
-    if (ctx->config->raw_topics != NULL && ctx->config->raw_topics[0] != '\0')
-        s->transmit.envelope.raw_topics = ctx->config->raw_topics;
     return err;
+}
+
+/* A relay without receipt_topic switches receipts off, unless it has been a
+ * standby or is told to inherit them. */
+static int choose_config(struct sender *s)
+{
+    const struct postbag_config *config = s->own_config;
+    struct envelope *envelope = &s->transmit.envelope;
+    int inherits = 0;
+
+    if (config->receipt_topic[0] == '\0' &&
+        (config->receipt_inherit || s->ctx.lease->has_stood_by))
+        inherits =
+            postbag__receipt_setup_inherit(s->ctx.db, config, &s->inherited);
+    if (inherits == POSTBAG_ENOTFOUND && !config->receipt_inherit)
+        inherits = 0; /* a standby must take over */
+    if (inherits == 1)
+        config = &s->inherited.config;
+    s->ctx.config = config;
+    envelope->source = config->source;
+    envelope->raw_topics =
+        config->raw_topics[0] == '\0' ? NULL : config->raw_topics;
+    (void)snprintf(s->answer_topic, sizeof(s->answer_topic), "%s/answer",
+        config->receipt_topic);
+    return inherits < 0 ? inherits : POSTBAG_OK;
 }
 
 int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
@@ -171,6 +194,8 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     connect_parts(s);
     postbag__held_queue_init(&s->held);
     err = open_stores(s);
+    if (err == POSTBAG_OK)
+        err = choose_config(s);
     if (err != POSTBAG_OK)
         return err;
     err = ctx->port->boot_id(ctx->port->ctx, ctx->boot);
@@ -191,6 +216,7 @@ void postbag__sender_close(struct sender *s)
     postbag__receipts_abandon(&s->receipts);
     postbag__window_free(&s->flow.window);
     postbag__arena_free(&s->ctx.arena);
+    postbag__arena_free(&s->inherited.texts);
     postbag__batch_close(&s->batch);
     postbag__pack_close(&s->transmit.pack);
     postbag__envelope_close(&s->transmit.envelope);
@@ -207,8 +233,10 @@ void postbag__sender_close(struct sender *s)
 int postbag__sender_load(struct sender *s)
 {
     struct envelope *envelope = &s->transmit.envelope;
-    int err = postbag__cursor_load(&s->cursor);
+    int err = choose_config(s);
 
+    if (err == POSTBAG_OK)
+        err = postbag__cursor_load(&s->cursor);
     if (err == POSTBAG_OK)
         err = postbag__receipts_load(&s->receipts);
     if (err == POSTBAG_OK)
@@ -222,6 +250,12 @@ int postbag__sender_load(struct sender *s)
     postbag__cursor_begin(&s->cursor);
     (void)snprintf(envelope->stream, sizeof(envelope->stream), "%s",
         s->ctx.lease->anchor.stream);
+    envelope->streams = s->receipts.is_on ? &s->receipts.streams : NULL;
+    if (s->ctx.config != s->own_config)
+        postbag__log(s->ctx.log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "receipts stay on, with the last relay's receipt_topic %s and"
+            " source %s",
+            s->ctx.config->receipt_topic, s->ctx.config->source);
     return postbag__poison_load(&s->poison, s->cursor.lanes);
 }
 
@@ -427,7 +461,7 @@ void postbag__sender_allow_bulk(
 
 const char *postbag__sender_answer_topic(const struct sender *s)
 {
-    return s->answer_topic[0] == '\0' ? NULL : s->answer_topic;
+    return s->ctx.config->receipt_topic[0] == '\0' ? NULL : s->answer_topic;
 }
 
 void postbag__sender_take_answer(void *sender, const struct postbag_frame *f)

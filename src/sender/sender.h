@@ -38,6 +38,8 @@ struct sender {
     struct quarantine quarantine;
     struct attempt attempt;
     struct dispatch dispatch;
+    const struct postbag_config *own_config;
+    struct inherited_config inherited; /* ctx.config is one of these two */
     char answer_topic[QUESTION_TOPIC_SIZE];
 };
 

@@ -3,7 +3,6 @@
 #include "sender/transmit.h"
 
 #include "base/error.h"
-#include "base/topicfilter.h"
 
 /* A row that was put before the profile applied may break its rules, and the
  * broker would disconnect. */
@@ -40,12 +39,11 @@ static int publish(struct sender_context *ctx,
 int postbag__transmit_needs_receipt(
     const struct transmit *x, const struct row *row)
 {
-    const struct postbag_config *config = x->ctx->config;
+    const struct wire_rules rules =
+        sender_rules(x->ctx, x->ctx->link->info.mqtt_version);
 
-    return config->receipt_topic[0] != '\0' &&
-           postbag__filters_match(config->receipt_topics, row->topic) &&
-           postbag__envelope_has_sequence(
-               &x->envelope, row, x->ctx->link->info.mqtt_version);
+    return x->ctx->config->receipt_topic[0] != '\0' &&
+           postbag__needs_receipt(&rules, row);
 }
 
 struct slot postbag__transmit_slot(

@@ -12,7 +12,7 @@ static void summarize(struct unconfirmed_list *u, const struct receipt *row)
 {
     struct lane_receipts *lane = &u->lanes[row->lane];
 
-    if (row->state == RECEIPT_DONE) {
+    if (row->state >= RECEIPT_DONE) {
         u->done++;
         return;
     }

@@ -6,6 +6,7 @@
  *     PUBACK --> SENT --> MISSING --> LOST --> RESENDING --> SENT
  *                  |         |         |
  *                  +---------+---------+--> DONE
+ *                                      +--> EXPIRED, REPLACED, DAMAGED
  */
 #ifndef POSTBAG_SRC_SENDER_UNCONFIRMED_H
 #define POSTBAG_SRC_SENDER_UNCONFIRMED_H
@@ -19,7 +20,11 @@ enum receipt_state {
     RECEIPT_MISSING, /* in one answer */
     RECEIPT_LOST,    /* missing again: send it again */
     RECEIPT_RESENDING,
-    RECEIPT_DONE /* stays in the list only while it is owed */
+    RECEIPT_DONE, /* stays in the list only while it is owed */
+    /* Lapsed: these stay until they are recorded in outbox_lost. */
+    RECEIPT_EXPIRED,
+    RECEIPT_REPLACED,
+    RECEIPT_DAMAGED
 };
 
 struct receipt {
@@ -51,7 +56,7 @@ struct unconfirmed_list {
     /* Summaries; call _update after changing a row. */
     struct lane_receipts lanes[POSTBAG__LANES];
     int64_t due_us; /* INT64_MAX: none */
-    uint32_t done;
+    uint32_t done;  /* rows that are DONE or have lapsed */
 };
 
 /* Remove the rows that are DONE and not owed, and compute the summaries. */

@@ -35,7 +35,8 @@ static const struct column row_columns[] = {
     {"bytes", 8, CELL_NUMBER},
     {"key", 12, CELL_TEXT},
     {"topic", 24, CELL_TEXT},
-    {"error", 0, CELL_TEXT},
+    {"error", 16, CELL_TEXT},
+    {"unconfirmed", 0, CELL_NUMBER},
 };
 enum { ROW_COLUMNS = sizeof(row_columns) / sizeof(row_columns[0]) };
 
@@ -53,6 +54,7 @@ static int add_row(void *ctx, const struct postbag_row *row)
         {.text = row->key},
         {.text = row->topic},
         {.text = row->error},
+        {.number = postbag_row_is_unconfirmed(row)},
     };
 
     postbag_id_format(&row->id, id);

@@ -21,6 +21,7 @@ static int print_message(void *ctx, const struct postbag_row *row)
     detail_text(d, "id", id);
     detail_message(d, row);
     detail_time(d, "published", row->published_ms);
+    detail_flag(d, "unconfirmed", postbag_row_is_unconfirmed(row));
     detail_time(d, "dead", row->dead_ms);
     detail_number(d, "attempts", row->attempts);
     detail_text(d, "error", row->error);

@@ -482,6 +482,7 @@ int config_of_args(struct config *out, const struct args *args)
             CLI_USAGE, "give --config FILE, or DB and --uri URI");
     begin(out, "command line");
     out->engine.db_path = db;
+    out->engine.receipt_inherit = 1; /* only a file switches receipts off */
     out->mqtt.uri = args->uri;
     return CLI_OK;
 }

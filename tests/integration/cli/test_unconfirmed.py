@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
 """What an operator sees of receipts without a consumer, and switching off."""
+import subprocess
 import unittest
 
-from harness import OK, RelayCase
+from harness import OK, POSTBAG, RelayCase, end
 
 RECEIPTS = "[postbag]\nreceipt_topic = gw/receipts\n"
 SCHEMA = "SELECT type, name, sql FROM sqlite_schema ORDER BY name"
@@ -36,6 +37,37 @@ class Unconfirmed(RelayCase):
         metrics = self.ok("metrics", self.db)
         self.assertRegex(metrics, r"postbag_unconfirmed_messages{.*} 3\n")
         self.assertRegex(metrics, r"unconfirmed_age_seconds{.*} 3\d{3}\b")
+
+    def listed(self):
+        return [(row["seq"], row["state"], row["unconfirmed"]) for row
+                in self.json("ls", self.db, "--limit", "999")]
+
+    def test_ls_and_show_mark_what_waits_for_a_receipt(self):
+        self.put("gw/event", "x")
+        self.put("gw/other", "x")
+        relay = self.relay(self.port,
+                           more=RECEIPTS + "receipt_topics = gw/event\n")
+        self.wait_for_status(delivered=2)
+        self.assertEqual(self.listed(), [(1, "published", 1),
+                                         (2, "published", 0)])
+        self.assertRegex(self.ok("ls", self.db),
+                         r"UNCONFIRMED\n.* 1\n.* 0\n")
+        self.put_many(600)
+        self.wait_for_status(delivered=602, unconfirmed=1)
+        self.assertEqual(relay.stop(), OK)
+        self.ok("purge", self.db, "--yes")
+        self.assertEqual(self.sql("SELECT 1 FROM outbox WHERE seq = 1"), [])
+        self.assertEqual(self.listed()[0], (1, "published", 1))
+        self.assertRegex(self.ok("show", self.db, "1"), r"unconfirmed +yes")
+
+    def test_a_relay_without_a_file_keeps_receipts_on(self):
+        self.assertEqual(self.deliver_three().stop(), OK)
+        self.put("gw/a", "x")
+        self.addCleanup(end, subprocess.Popen(
+            [POSTBAG, "relay", self.db, "--uri",
+             f"tcp://127.0.0.1:{self.port}"], stderr=subprocess.DEVNULL))
+        self.wait_for_status(delivered=4, unconfirmed=4, receipts=1,
+                             replayed=0)
 
     def test_tools_accept_schema_2_and_leave_it(self):
         self.assertEqual(self.deliver_three().stop(), OK)

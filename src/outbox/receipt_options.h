@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+/* The options under which a destination's unconfirmed messages were sent.  They
+ * are stored, because only they tell which delivered rows need a receipt. */
+#ifndef POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
+#define POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
+
+#include "outbox/wire_form.h"
+
+struct receipt_options {
+    struct wire_rules rules;
+    const char *topic;
+    uint32_t receipt_s, window;
+};
+
+enum {
+    RECEIPT_OPTIONS_NONE,
+    /* A relay that does not store them has run since, or the destination was
+       detached. */
+    RECEIPT_OPTIONS_STALE,
+    RECEIPT_OPTIONS_CURRENT
+};
+
+/* Returns one of the values above, or an error.  The texts are in the arena. */
+POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
+    struct arena *texts, struct receipt_options *out);
+/* In a fenced transaction, after postbag__receipt_on. */
+POSTBAG_CHECK int postbag__receipt_options_write(
+    struct db *db, const char *dest, const struct receipt_options *o);
+
+#endif

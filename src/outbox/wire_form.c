@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: MIT */
+/* See wire_form.h. */
+#include "outbox/wire_form.h"
+
+#include <string.h>
+
+#include "base/topicfilter.h"
+
+/* The first header of a forwarded message (docs/wire-format.md). */
+#define FORWARDED "{\"postbag.forwarded\":"
+
+/* What follows `start` in the text; NULL if the text starts otherwise. */
+static const char *after(const char *text, const char *start)
+{
+    size_t len = strlen(start);
+
+    return text != NULL && strncmp(text, start, len) == 0 ? text + len : NULL;
+}
+
+int postbag__is_forwarded(const struct row *row)
+{
+    return after(row->headers, FORWARDED) != NULL;
+}
+
+int postbag__is_raw(const char *raw_topics, const struct row *row)
+{
+    return after(row->headers, FORWARDED "\"own") != NULL ||
+           postbag__filters_match(raw_topics, row->topic);
+}
+
+/* Wrapping would change these payloads' meaning.  An empty retained payload
+ * deletes the topic's retained message (MQTT 3.1.1, 3.3.1.3). */
+static int must_stay_bare(const struct wire_rules *rules, const struct row *row)
+{
+    return postbag__profile_rule(rules->profile, row->topic)->is_fixed_format ||
+           (row->retain && row->payload_len == 0) || postbag__is_forwarded(row);
+}
+
+int postbag__is_event(const struct wire_rules *rules, const struct row *row)
+{
+    return !postbag__is_raw(rules->raw_topics, row) &&
+           (rules->mqtt_version != 4 || !must_stay_bare(rules, row));
+}
+
+/* A forwarded property, stored as ,"N:name":"value", replaces our attribute of
+ * that name.  A consumer would record such a message under another source or
+ * sequence than the one that we ask about. */
+static int has_foreign_name(const char *headers, const char *source)
+{
+    for (const char *at = headers; (at = strstr(at, ",\"")) != NULL; at++) {
+        const char *name = at + 2 + strspn(at + 2, "0123456789");
+        const char *value = after(name, ":source\":\"");
+
+        if (after(name, ":sequence\":") != NULL ||
+            (value != NULL && after(after(value, source), "\"") == NULL))
+            return 1;
+    }
+    return 0;
+}
+
+int postbag__needs_receipt(
+    const struct wire_rules *rules, const struct row *row)
+{
+    return postbag__filters_match(rules->receipt_topics, row->topic) &&
+           postbag__is_event(rules, row) &&
+           !(postbag__is_forwarded(row) &&
+               has_foreign_name(row->headers, rules->source));
+}
+
+int postbag__wire_rules_equal(
+    const struct wire_rules *a, const struct wire_rules *b)
+{
+    return strcmp(a->raw_topics, b->raw_topics) == 0 &&
+           strcmp(a->receipt_topics, b->receipt_topics) == 0 &&
+           strcmp(a->source, b->source) == 0 && a->profile == b->profile &&
+           a->mqtt_version == b->mqtt_version;
+}

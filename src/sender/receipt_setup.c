@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: MIT */
+/* See receipt_setup.h. */
+#include "sender/receipt_setup.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "outbox/receipt_options.h"
+#include "outbox/receipt_store.h"
+
+int postbag__receipt_setup_inherit(struct db *db,
+    const struct postbag_config *own, struct inherited_config *out)
+{
+    struct receipt_options stored;
+    int result = postbag__receipt_is_used(db, own->dest);
+
+    if (result != 1)
+        return result;
+    result = postbag__receipt_options_read(db, own->dest, &out->texts, &stored);
+    if (result < 0)
+        return result;
+    if (result == RECEIPT_OPTIONS_NONE || stored.topic[0] == '\0' ||
+        strcmp(own->envelope, "cloudevents") != 0)
+        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+            "destination %s uses receipts, and this relay cannot continue them:"
+            " give it the option receipt_topic",
+            own->dest);
+    out->config = *own;
+    out->config.receipt_topic = stored.topic;
+    out->config.receipt_topics = stored.rules.receipt_topics;
+    out->config.receipt_s = stored.receipt_s;
+    out->config.receipt_window = stored.window;
+    out->config.raw_topics = stored.rules.raw_topics;
+    out->config.source = stored.rules.source;
+    return 1;
+}
+
+static struct receipt_options own_options(
+    const struct sender_context *ctx, unsigned mqtt_version)
+{
+    return (struct receipt_options){.rules = sender_rules(ctx, mqtt_version),
+        .topic = ctx->config->receipt_topic,
+        .receipt_s = ctx->config->receipt_s,
+        .window = ctx->config->receipt_window};
+}
+
+/* Another release stores no options; it is assumed to have had ours. */
+static int write_start(struct sender_context *ctx, struct streams *streams,
+    int64_t confirmed[POSTBAG__LANES])
+{
+    const char *dest = ctx->config->dest;
+    struct receipt_options options = own_options(ctx, 0);
+    struct receipt_options stored;
+    uint8_t random[STREAM_RANDOM_BYTES];
+    int found =
+        postbag__receipt_options_read(ctx->db, dest, &ctx->arena, &stored);
+    int err = ctx->port->random(ctx->port->ctx, random, sizeof(random));
+
+    if (found < 0)
+        return found;
+    if (err != POSTBAG_OK)
+        return postbag__fail(&ctx->db->fault, err, "no random stream id");
+    if (found == RECEIPT_OPTIONS_CURRENT)
+        options.rules = stored.rules;
+    err = postbag__streams_renew(
+        ctx->db, dest, found == RECEIPT_OPTIONS_CURRENT, random, streams);
+    if (err == POSTBAG_OK)
+        err = postbag__receipt_on(ctx->db, dest, confirmed);
+    return err == POSTBAG_OK
+               ? postbag__receipt_options_write(ctx->db, dest, &options)
+               : err;
+}
+
+/* The last step stores `to`, or switches receipts off if that is NULL. */
+static int write_change(struct sender_context *ctx, struct receipt_change *c,
+    const struct receipt_options *to, int64_t confirmed[POSTBAG__LANES])
+{
+    const char *dest = ctx->config->dest;
+    int err = postbag__receipt_change(&ctx->lost, c);
+
+    if (err != POSTBAG_OK || !c->is_done)
+        return err;
+    if (to == NULL)
+        return postbag__receipt_off(ctx->db, dest);
+    err = postbag__receipt_options_write(ctx->db, dest, to);
+    return err == POSTBAG_OK ? postbag__receipt_load(ctx->db, dest, confirmed)
+                             : err;
+}
+
+static int change(struct sender_context *ctx, const struct receipt_options *to,
+    int64_t confirmed[POSTBAG__LANES])
+{
+    struct receipt_change c = {
+        .to = to == NULL ? NULL : &to->rules, .wall_ms = sender_wall_ms(ctx)};
+    int err = POSTBAG_OK;
+
+    while (err == POSTBAG_OK && !c.is_done) {
+        err = postbag__lease_begin(ctx->lease, DB_FULL);
+        if (err == POSTBAG_OK)
+            err = postbag__lease_end(
+                ctx->lease, write_change(ctx, &c, to, confirmed));
+    }
+    if (err == POSTBAG_OK && c.requeued > 0)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "receipts are off%s: %lld unconfirmed messages are sent once more",
+            to == NULL ? "" : " for some topics", (long long)c.requeued);
+    return err;
+}
+
+int postbag__receipt_setup_begin(struct sender_context *ctx,
+    struct streams *streams, int64_t confirmed[POSTBAG__LANES])
+{
+    int is_wanted = ctx->config->receipt_topic[0] != '\0';
+    int err =
+        is_wanted ? 1 : postbag__receipt_is_on(ctx->db, ctx->config->dest);
+
+    if (err != 1)
+        return err;
+    err = postbag__lease_begin(ctx->lease, DB_FULL);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(
+            ctx->lease, write_start(ctx, streams, confirmed));
+    if (err != POSTBAG_OK)
+        return err;
+    return is_wanted ? 1 : change(ctx, NULL, confirmed);
+}
+
+int postbag__receipt_setup_adopt(
+    struct sender_context *ctx, int64_t confirmed[POSTBAG__LANES])
+{
+    const struct receipt_options options =
+        own_options(ctx, ctx->link->info.mqtt_version);
+
+    return change(ctx, &options, confirmed);
+}

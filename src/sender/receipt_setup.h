@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Switches receipts on and off, and follows a change of their options.
+ *
+ * Which messages need a receipt depends on the MQTT version, so a run begins
+ * under the stored options and adopts its own at the first connection.  An
+ * unconfirmed message that needs no receipt any more is then sent once more.
+ * Switching off is the case in which no message needs one.
+ */
+#ifndef POSTBAG_SRC_SENDER_RECEIPT_SETUP_H
+#define POSTBAG_SRC_SENDER_RECEIPT_SETUP_H
+
+#include "outbox/streams.h"
+#include "sender/context.h"
+
+/* An engine's configuration with the receipt options that are stored. */
+struct inherited_config {
+    struct postbag_config config;
+    struct arena texts; /* free it */
+};
+
+/* Returns 1 and fills *out, 0 if the destination has no receipts, ENOTFOUND if
+ * their options are unknown or do not suit `own`, or another error. */
+POSTBAG_CHECK int postbag__receipt_setup_inherit(struct db *db,
+    const struct postbag_config *own, struct inherited_config *out);
+
+/* After each takeover.  Returns 1 if receipts are on, and then fills the
+ * arguments; 0 or an error. */
+POSTBAG_CHECK int postbag__receipt_setup_begin(struct sender_context *ctx,
+    struct streams *streams, int64_t confirmed[POSTBAG__LANES]);
+/* At the first connection, before any message is sent.  Call it again after an
+ * error.  It may move the confirmed cursors, and returns them. */
+POSTBAG_CHECK int postbag__receipt_setup_adopt(
+    struct sender_context *ctx, int64_t confirmed[POSTBAG__LANES]);
+
+#endif

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: MIT */
+/* Receipts across restarts, restores and copies that no relay notices. */
+#include "mock_consumer.h"
+
+static void copy_database(sqlite3 *to, sqlite3 *from)
+{
+    sqlite3_backup *copy = sqlite3_backup_init(to, "main", from, "main");
+
+    assert_non_null(copy);
+    assert_int_equal(sqlite3_backup_step(copy, -1), SQLITE_DONE);
+    assert_int_equal(sqlite3_backup_finish(copy), SQLITE_OK);
+}
+
+static sqlite3 *back_up(struct bench *b)
+{
+    sqlite3 *backup = NULL;
+
+    assert_int_equal(sqlite3_open(":memory:", &backup), SQLITE_OK);
+    copy_database(backup, b->w.t.app);
+    return backup;
+}
+
+static void restore(struct bench *b, sqlite3 *backup)
+{
+    copy_database(b->w.t.app, backup);
+    assert_int_equal(sqlite3_close(backup), SQLITE_OK);
+}
+
+/* The consumer still knows the numbers 1 to 100 of the old rows. */
+static void assert_new_rows_arrive(struct bench *b, sqlite3 *backup)
+{
+    struct relay *r = next_relay(b);
+
+    restore(b, backup);
+    relay_put(r, "new", 150);
+    consumer.loses = "*";
+    relay_run_ms(bench_up(b), 2000);
+    consumer.loses = NULL;
+    next_relay(b);
+    serve_s(bench_up(b), 60);
+    assert_int_equal(count_of("got WHERE topic GLOB 'new*'"), 150);
+}
+
+static void test_a_restore_confirms_no_new_row(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+    sqlite3 *backup = back_up(b);
+
+    relay_put(r, "old", 100);
+    serve_s(r, 10);
+    assert_new_rows_arrive(b, backup);
+}
+
+static void test_a_copy_from_before_receipts_confirms_no_new_row(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+    sqlite3 *backup;
+
+    b->r.options.receipt_topic = NULL;
+    r = bench_up(b);
+    backup = back_up(b);
+    relay_put(r, "old", 100);
+    serve_s(r, 10);
+    assert_new_rows_arrive(b, backup);
+}
+
+static void test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+    sqlite3 *backup;
+
+    b->r.options.receipt_topic = NULL;
+    r = bench_up(b);
+    backup = back_up(b);
+    relay_put(r, "old", 1);
+    serve_s(r, 2);
+    r = next_relay(b);
+    restore(b, backup);
+    relay_put(r, "new", 1);
+    r->options.receipt_topic = NULL;
+    r->out->reason = 0x87;
+    consumer.loses = "*";
+    relay_run_ms(bench_up(b), 2000);
+    next_relay(b);
+    serve_s(bench_up(b), 10);
+    consumer.loses = NULL;
+    serve_s(r, 60);
+    assert_string_equal(payloads_on("new1"), "payload");
+}
+
+/* Release 0.2.0 takes the lease and moves the cursors, but keeps no record of
+ * the streams. */
+static void test_rows_that_another_release_sent_are_not_confirmed(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+    sqlite3 *backup = back_up(b);
+
+    relay_put(r, "old", 10);
+    serve_s(r, 10);
+    r = next_relay(b);
+    restore(b, backup);
+    relay_put(r, "new", 10);
+    sql_run(b->w.t.app,
+        "UPDATE outbox_dest SET epoch = epoch + 1;"
+        "UPDATE outbox_receipt SET epoch = epoch + 1;"
+        "UPDATE outbox_cursor SET (acked, sent_hi, settled_rows, delivered,"
+        " settled_bytes) = (10, 10, 10, 10, 111) WHERE lane = 0");
+    serve_s(bench_up(b), 60);
+    assert_int_equal(count_of("got WHERE topic GLOB 'new*'"), 10);
+}
+
+static void run_without_answers(struct bench *b, int runs)
+{
+    consumer.is_away = 1;
+    for (int i = 0; i < runs; i++) {
+        char prefix[16];
+
+        (void)snprintf(prefix, sizeof(prefix), "t%d-", i);
+        relay_put(&b->r, prefix, 2);
+        relay_run_ms(bench_up(b), 2000);
+        if (i % 2 == 0)
+            relay_kill(&b->r);
+        next_relay(b);
+    }
+    consumer.is_away = 0;
+}
+
+static int64_t confirmed(struct bench *b)
+{
+    return sql_get(
+        b->w.t.app, "SELECT confirmed FROM outbox_receipt WHERE lane = 0");
+}
+
+static void test_restarts_resend_nothing_and_sequence_ascends(void **state)
+{
+    struct bench *b = *state;
+
+    run_without_answers(b, 30);
+    serve_s(bench_up(b), 30);
+    assert_int_equal(confirmed(b), 60);
+    assert_int_equal(count_of("wire"), 60);
+    assert_int_equal(count_of("wire a, wire z WHERE a.rowid < z.rowid"
+                              " AND a.sequence >= z.sequence"),
+        0);
+}
+
+static void test_rows_of_very_many_restarts_are_confirmed(void **state)
+{
+    struct bench *b = *state;
+
+    run_without_answers(b, 40);
+    serve_s(bench_up(b), 60);
+    assert_int_equal(confirmed(b), 80);
+    assert_in_range(count_of("wire"), 80, 100);
+}
+
+static void test_a_resend_after_a_restart_keeps_its_sequence(void **state)
+{
+    struct bench *b = *state;
+
+    consumer.loses = "*";
+    run_without_answers(b, 2);
+    consumer.loses = NULL;
+    serve_s(bench_up(b), 30);
+    assert_int_equal(count_of("got"), 4);
+    assert_int_equal(count_of("(SELECT DISTINCT sequence FROM wire)"), 4);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_a_restore_confirms_no_new_row),
+        TEST_IN(test_a_copy_from_before_receipts_confirms_no_new_row),
+        TEST_IN(test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin),
+        TEST_IN(test_rows_that_another_release_sent_are_not_confirmed),
+        TEST_IN(test_restarts_resend_nothing_and_sequence_ascends),
+        TEST_IN(test_rows_of_very_many_restarts_are_confirmed),
+        TEST_IN(test_a_resend_after_a_restart_keeps_its_sequence),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: MIT */
+/* Receipts together with coalescing, expiry and drop_oldest. */
+#include "mock_consumer.h"
+
+static void put_value(struct bench *b, const char *topic, const char *value)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, coalesce)"
+        " VALUES ('%s', '%s', 'state')",
+        topic, value);
+}
+
+static const char *losses(struct bench *b)
+{
+    return sql_text(b->w.t.app,
+        "SELECT reason, sum(n), sum(bytes) FROM outbox_lost GROUP BY 1");
+}
+
+/* Lets the purge pass everything that may go. */
+static void put_other_rows(struct relay *r)
+{
+    relay_put(r, "other", 600);
+    serve_s(r, 30);
+}
+
+/* The value "open" is lost, and has left the log. */
+static struct relay *lose_open(struct bench *b)
+{
+    struct relay *r = &b->r;
+
+    r->options.receipt_topics = "valve";
+    consumer.loses = "valve";
+    consumer.is_away = 1;
+    put_value(b, "valve", "open");
+    put_other_rows(bench_up(b));
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT count(*) FROM outbox WHERE seq = 1"), 0);
+    consumer.loses = NULL;
+    return r;
+}
+
+static void test_a_lost_value_does_not_follow_its_successor(void **state)
+{
+    struct relay *r = lose_open(*state);
+
+    put_value(*state, "valve", "closed");
+    consumer.is_away = 0;
+    serve_s(r, 60);
+    assert_string_equal(payloads_on("valve"), "closed");
+    assert_string_equal(losses(*state), "coalesced|1|9");
+}
+
+static void test_a_lost_value_does_not_follow_a_purged_successor(void **state)
+{
+    struct relay *r = lose_open(*state);
+
+    put_value(*state, "elsewhere", "closed");
+    put_other_rows(r);
+    next_relay(*state)->options.receipt_topics = "valve";
+    consumer.is_away = 0;
+    serve_s(bench_up(*state), 60);
+    assert_string_equal(payloads_on("valve"), "");
+    assert_string_equal(losses(*state), "coalesced|1|9");
+}
+
+static void test_a_lost_value_without_a_successor_is_resent(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = lose_open(b);
+
+    sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, coalesce, key)"
+                        " VALUES ('elsewhere', 'closed', 'state', 'k')");
+    put_other_rows(r);
+    consumer.is_away = 0;
+    serve_s(r, 60);
+    assert_string_equal(payloads_on("valve"), "open");
+    assert_string_equal(losses(b), "");
+}
+
+static void test_off_replays_no_replaced_value(void **state)
+{
+    struct relay *r = lose_open(*state);
+
+    put_value(*state, "elsewhere", "closed");
+    put_other_rows(r);
+    next_relay(*state)->options.receipt_topic = NULL;
+    serve_s(bench_up(*state), 10);
+    assert_string_equal(payloads_on("valve"), "");
+    assert_string_equal(losses(*state), "coalesced|1|9");
+}
+
+static void test_a_new_value_replaces_what_off_has_queued(void **state)
+{
+    struct relay *r;
+
+    lose_open(*state);
+    r = next_relay(*state);
+    r->options.receipt_topic = NULL;
+    r->out->refuse_topic = "valve";
+    r->out->refuse_reason = 0x87;
+    consumer.loses = "valve";
+    serve_s(bench_up(*state), 2);
+    put_value(*state, "elsewhere", "closed");
+    serve_s(r, 1);
+    r->out->refuse_topic = consumer.loses = NULL;
+    serve_s(r, 60);
+    assert_string_equal(payloads_on("valve"), "");
+    assert_string_equal(losses(*state), "coalesced|1|9");
+}
+
+static void test_lost_rows_that_expired_are_recorded_once(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    consumer.loses = "*";
+    consumer.is_away = 1;
+    relay_put(r, "lasting", 1);
+    for (int i = 0; i < 10; i++)
+        sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, ttl_ms)"
+                            " VALUES ('t', 'x', 20000)");
+    serve_s(r, 40);
+    consumer.is_away = 0;
+    serve_s(r, 10);
+    assert_string_equal(losses(b), "ttl|10|20");
+    assert_int_equal(r->e.shared.meter.receipts_expired.count, 10);
+    assert_int_equal(sql_get(b->w.t.app, "SELECT count(*) FROM outbox_status"
+                                         " WHERE state = 'dropped'"),
+        10);
+    consumer.loses = NULL;
+    next_relay(b);
+    serve_s(bench_up(b), 30);
+    assert_int_equal(count_of("got"), 1);
+    assert_string_equal(losses(b), "ttl|10|20");
+}
+
+static void test_drop_oldest_with_coalescing_cancels_no_receipt(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = &b->r;
+
+    r->options.max_rows = 80;
+    r->options.overflow = "drop_oldest";
+    relay_open(r);
+    for (int i = 1; i <= 65; i++) {
+        if (i <= 35)
+            relay_put(r, "t", 1);
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload, key, coalesce)"
+            " VALUES ('s', 'x', 'k%d', 'v')",
+            i);
+    }
+    consumer.loses = "*";
+    relay_run_ms(r, 2000);
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT state, count(*) FROM outbox_status"
+                             " GROUP BY 1"),
+        "published|70");
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT n, exact FROM outbox_lost"), "30|0");
+    consumer.loses = NULL;
+    next_relay(b);
+    serve_s(bench_up(b), 60);
+    assert_int_equal(count_of("got"), 70);
+}
+
+static void assert_a_pause_bounds_the_log(struct bench *b, struct relay *r)
+{
+    sql_run(b->w.t.app, "UPDATE outbox_dest SET paused = 1");
+    for (int i = 0; i < 4; i++) {
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload, ttl_ms) WITH RECURSIVE n(i) AS"
+            " (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 800)"
+            " SELECT 'x', '', 1 FROM n");
+        serve_s(r, 30);
+    }
+    assert_in_range(sql_get(b->w.t.app, "SELECT count(*) FROM outbox"), 1, 600);
+}
+
+static void test_expired_rows_are_purged_during_a_pause(void **state)
+{
+    struct relay *r = bench_up(*state);
+
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 10);
+    assert_a_pause_bounds_the_log(*state, r);
+}
+
+static void test_expired_rows_are_purged_after_a_smaller_window(void **state)
+{
+    struct relay *r = bench_up(*state);
+
+    consumer.is_away = 1;
+    relay_put(r, "t", 50);
+    relay_run_ms(r, 10);
+    next_relay(*state)->options.receipt_window = 8;
+    assert_a_pause_bounds_the_log(*state, bench_up(*state));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_a_lost_value_does_not_follow_its_successor),
+        TEST_IN(test_a_lost_value_does_not_follow_a_purged_successor),
+        TEST_IN(test_a_lost_value_without_a_successor_is_resent),
+        TEST_IN(test_off_replays_no_replaced_value),
+        TEST_IN(test_a_new_value_replaces_what_off_has_queued),
+        TEST_IN(test_lost_rows_that_expired_are_recorded_once),
+        TEST_IN(test_drop_oldest_with_coalescing_cancels_no_receipt),
+        TEST_IN(test_expired_rows_are_purged_during_a_pause),
+        TEST_IN(test_expired_rows_are_purged_after_a_smaller_window),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

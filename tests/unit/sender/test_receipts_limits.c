@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT */
+/* The receipt windows, and questions under a broker's size limit. */
+#include "mock_consumer.h"
+
+static void put_rows(struct bench *b, const char *topic, int lane, int count)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, priority) WITH RECURSIVE n(i) AS"
+        " (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < %d)"
+        " SELECT %s, 'x', %d FROM n",
+        count, topic, lane);
+}
+
+static void assert_alarms_leave_without_a_consumer(struct bench *b)
+{
+    consumer.is_away = 1;
+    put_rows(b, "'alarm'", 3, 100);
+    serve_s(&b->r, 1);
+    assert_int_equal(count_of("wire WHERE topic = 'alarm'"), 100);
+}
+
+static void test_lost_bulk_does_not_slow_alarms(void **state)
+{
+    consumer.loses = "bulk";
+    put_rows(*state, "'bulk'", 0, 2000);
+    serve_s(bench_up(*state), 20);
+    assert_alarms_leave_without_a_consumer(*state);
+}
+
+static void test_a_window_is_whole_again_after_the_loss(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.receipt_window = 120;
+    consumer.loses = "early";
+    put_rows(b, "'early'", 3, 40);
+    serve_s(bench_up(b), 20);
+    consumer.loses = NULL;
+    serve_s(&b->r, 60);
+    assert_int_equal(count_of("got"), 40);
+    assert_alarms_leave_without_a_consumer(b);
+}
+
+/* Every second message needs a receipt, so each number is a range. */
+static void assert_all_are_confirmed(struct bench *b, const char *topics)
+{
+    b->r.options.receipt_topics = topics;
+    put_rows(b, "'t' || (i % 2)", 0, 1200);
+    serve_s(bench_up(b), 90);
+    assert_int_equal(count_of("wire"), 1200);
+    assert_string_equal(
+        sql_text(b->w.t.app,
+            "SELECT confirmed, (SELECT count(*) FROM outbox_owed)"
+            " FROM outbox_receipt WHERE lane = 0"),
+        "1200|0");
+}
+
+static void test_a_question_fits_the_packet_limit(void **state)
+{
+    ((struct bench *)*state)->r.out->link.max_packet = 1024;
+    assert_all_are_confirmed(*state, "t1");
+}
+
+static void test_an_answer_fits_the_packet_limit(void **state)
+{
+    ((struct bench *)*state)->r.out->link.max_packet = 512;
+    assert_all_are_confirmed(*state, "#");
+}
+
+static void test_questions_shrink_to_a_limit_that_is_not_announced(void **state)
+{
+    consumer.max_payload = 700;
+    assert_all_are_confirmed(*state, "t1");
+}
+
+static void test_small_questions_also_reach_alarms(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.out->link.max_packet = 400;
+    consumer.loses = "alarm";
+    put_rows(b, "'bulk'", 0, 3000);
+    put_rows(b, "'alarm'", 3, 1);
+    serve_s(bench_up(b), 1);
+    consumer.loses = NULL;
+    serve_s(&b->r, 20);
+    assert_in_range(count_of("got WHERE topic = 'bulk'"), 501, 2999);
+    assert_int_equal(count_of("got WHERE topic = 'alarm'"), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_lost_bulk_does_not_slow_alarms),
+        TEST_IN(test_a_window_is_whole_again_after_the_loss),
+        TEST_IN(test_a_question_fits_the_packet_limit),
+        TEST_IN(test_an_answer_fits_the_packet_limit),
+        TEST_IN(test_questions_shrink_to_a_limit_that_is_not_announced),
+        TEST_IN(test_small_questions_also_reach_alarms),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: MIT */
+/* Which messages need a receipt, also when the options change. */
+#include "mock_consumer.h"
+
+#include "query/status_store.h"
+
+static struct postbag_status status(struct relay *r)
+{
+    const struct moment now = {0};
+    struct postbag_status s = {0};
+
+    assert_ok(postbag__status_read(&r->e.db, "main", &now, &s));
+    return s;
+}
+
+static void forward(struct bench *b, const char *topic, const char *properties)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, headers)"
+        " VALUES ('%s', 'x', '{\"postbag.forwarded\":\"no id\"%s}')",
+        topic, properties);
+}
+
+static void test_a_message_with_a_foreign_source_is_sent_once(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    forward(b, "a", ",\"1:source\":\"plc7\"");
+    forward(b, "b", ",\"1:source\":\"/gateways/postbag\",\"2:source\":\"x\"");
+    forward(b, "c", ",\"1:source\":\"/gateways/postbag7\"");
+    serve_s(r, 200);
+    assert_int_equal(count_of("wire"), 3);
+    assert_int_equal(status(r).dead, 0);
+    assert_int_equal(status(r).unconfirmed, 0);
+}
+
+static void test_other_forwarded_properties_keep_the_receipt(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    consumer.loses = "*";
+    forward(b, "a", ",\"1:app:source\":\"plc7\",\"2:app:sequence\":\"7\"");
+    forward(b, "b", ",\"1:source\":\"/gateways/postbag\"");
+    relay_run_ms(r, 10);
+    consumer.loses = NULL;
+    serve_s(r, 30);
+    assert_int_equal(count_of("got"), 2);
+}
+
+/* Leaves a lost event unconfirmed, before ten messages that need no receipt. */
+static struct relay *lose_an_event(struct bench *b)
+{
+    struct relay *r = &b->r;
+
+    r->options.receipt_topics = "event1,raw1";
+    r->options.raw_topics = "raw1";
+    r->options.source = "/gw/7";
+    consumer.loses = "event1";
+    relay_put(r, "event", 1);
+    relay_put(r, "raw", 1);
+    relay_put(r, "other", 9);
+    relay_run_ms(bench_up(b), 2000);
+    assert_int_equal(count_of("wire"), 11);
+    consumer.loses = NULL;
+    return r;
+}
+
+static void assert_each_arrived_once(struct relay *r)
+{
+    serve_s(r, 60);
+    assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
+    assert_int_equal(count_of("got"), 11);
+    assert_int_equal(status(r).unconfirmed, 0);
+}
+
+static void test_only_messages_that_need_a_receipt_are_unconfirmed(void **state)
+{
+    assert_int_equal(status(lose_an_event(*state)).unconfirmed, 1);
+}
+
+static void test_off_repeats_only_what_needed_a_receipt(void **state)
+{
+    struct relay *r = lose_an_event(*state);
+
+    next_relay(*state)->options.receipt_topic = NULL;
+    assert_each_arrived_once(bench_up(*state));
+    assert_false(status(r).receipts);
+}
+
+static void test_a_narrower_filter_forgets_no_unconfirmed_message(void **state)
+{
+    lose_an_event(*state);
+    next_relay(*state)->options.receipt_topics = "nothing";
+    assert_each_arrived_once(bench_up(*state));
+}
+
+static void test_a_new_raw_topic_forgets_no_unconfirmed_message(void **state)
+{
+    lose_an_event(*state);
+    next_relay(*state)->options.raw_topics = "event1";
+    assert_each_arrived_once(bench_up(*state));
+}
+
+static void test_a_wider_filter_repeats_nothing(void **state)
+{
+    lose_an_event(*state);
+    next_relay(*state)->options.source = "/gw/7";
+    assert_each_arrived_once(bench_up(*state));
+}
+
+static void test_mqtt_311_forgets_no_unconfirmed_forward(void **state)
+{
+    struct bench *b = *state;
+
+    consumer.loses = "*";
+    forward(b, "a", "");
+    relay_run_ms(bench_up(b), 2000);
+    consumer.loses = NULL;
+    next_relay(b)->out->link.mqtt_version = 4;
+    serve_s(bench_up(b), 30);
+    assert_string_equal(payloads_on("a"), "x");
+}
+
+static void test_a_standby_without_the_option_keeps_receipts(void **state)
+{
+    static struct relay standby;
+    struct bench *b = *state;
+
+    lose_an_event(b);
+    relay_init(&standby, &b->w);
+    attach_consumer(&standby);
+    standby.options.receipt_topic = NULL;
+    relay_open(&standby);
+    relay_run_ms(&standby, 10);
+    relay_close(&b->r);
+    assert_each_arrived_once(&standby);
+    assert_true(status(&standby).receipts);
+    assert_int_equal(
+        count_of("got WHERE topic <> 'raw1' AND source <> '/gw/7'"), 0);
+    relay_close(&standby);
+}
+
+static void test_inherit_refuses_receipts_with_unknown_options(void **state)
+{
+    struct bench *b = *state;
+    struct postbag_fault why;
+    struct relay *r;
+
+    lose_an_event(b);
+    r = next_relay(b);
+    sql_run(b->w.t.app, "DELETE FROM outbox_meta WHERE key = 'receipts/main'");
+    r->options.receipt_topic = NULL;
+    r->options.receipt_inherit = 1;
+    assert_int_equal(relay_cannot_open(r, &why), POSTBAG_ENOTFOUND);
+    assert_has(why.text, "give it the option receipt_topic");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_a_message_with_a_foreign_source_is_sent_once),
+        TEST_IN(test_other_forwarded_properties_keep_the_receipt),
+        TEST_IN(test_only_messages_that_need_a_receipt_are_unconfirmed),
+        TEST_IN(test_off_repeats_only_what_needed_a_receipt),
+        TEST_IN(test_a_narrower_filter_forgets_no_unconfirmed_message),
+        TEST_IN(test_a_new_raw_topic_forgets_no_unconfirmed_message),
+        TEST_IN(test_a_wider_filter_repeats_nothing),
+        TEST_IN(test_mqtt_311_forgets_no_unconfirmed_forward),
+        TEST_IN(test_a_standby_without_the_option_keeps_receipts),
+        TEST_IN(test_inherit_refuses_receipts_with_unknown_options),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
