@@ -73,7 +73,7 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
         err =
             postbag__outbound_open(&e->outbound, &e->ctx, &e->out, &e->sender);
     if (err == POSTBAG_OK)
-        err = postbag__inbound_open(
+        postbag__inbound_init(
             &e->inbound, &e->ctx, is_single ? &e->out : &e->in, consumers);
     return err;
 }

@@ -2,6 +2,9 @@
 /*
  * The inbound direction: steps the subscribing connection and its session, and
  * owns the receiver, which stores commands, and the workers, which run them.
+ *
+ * The inbox is called only through `ops`, which reception.c fills.  A direct
+ * call would link it into every program that has an engine.
  */
 #ifndef POSTBAG_SRC_INBOUND_H
 #define POSTBAG_SRC_INBOUND_H
@@ -13,7 +16,25 @@
 #include "inbox/session.h"
 #include "inbox/worker_pool.h"
 
+struct inbound;
+
+struct inbound_ops {
+    /* Open the receiver and the workers, once all consumers are registered. */
+    int (*prepare)(struct inbound *in, uint32_t max_payload);
+    void (*free_consumers)(struct consumers *c);
+    /* The rest only after prepare has succeeded. */
+    void (*close)(struct inbound *in);
+    void (*step)(struct inbound *in, enum link_change change, int64_t now_us);
+    void (*flush)(struct inbound *in, int64_t now_us);
+    int64_t (*deadline)(const struct inbound *in);
+    void (*report)(const struct inbound *in, struct live_facts *facts);
+    int (*start_workers)(struct worker_pool *pool);
+    void (*stop_workers)(struct worker_pool *pool);
+    int (*run_one)(struct worker_pool *pool, int *did_out);
+};
+
 struct inbound {
+    const struct inbound_ops *ops; /* NULL until a consumer is registered */
     const struct engine_context *ctx;
     struct connection *connection;
     const struct consumers *consumers;
@@ -26,12 +47,8 @@ struct inbound {
 };
 
 /* *in must be all zeros.  consumers is borrowed, and may grow until prepare. */
-POSTBAG_CHECK int postbag__inbound_open(struct inbound *in,
-    const struct engine_context *ctx, struct connection *connection,
-    const struct consumers *consumers);
-/* Open the receiver and the workers, once all consumers are registered. */
-POSTBAG_CHECK int postbag__inbound_prepare(
-    struct inbound *in, uint32_t max_payload);
+void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
+    struct connection *connection, const struct consumers *consumers);
 /* After the link and the workers have stopped.  Fine for all zeros. */
 void postbag__inbound_close(struct inbound *in);
 

@@ -21,27 +21,6 @@
 enum { ALL_REASONS = POSTBAG_WOKEN | POSTBAG_FILE_CHANGED };
 enum { DRAIN_POLL_US = 50 * 1000, FAILURE_NAP_US = 50 * 1000 };
 
-struct postbag {
-    struct postbag_config config;
-    struct consumers consumers;
-    struct engine engine;
-    struct postbag_thread *thread;
-    struct postbag_wake *nap; /* never signalled: for short sleeps */
-    struct burst burst;
-    int is_prepared; /* receiver and workers exist; no more consumers */
-    int is_running;
-    int is_drained;    /* what postbag_stop answers */
-    atomic_uint due_s; /* when the thread's next step begins, or its last did */
-    atomic_int is_owner; /* of the lease, after the thread's last step */
-    atomic_int stop;
-    int64_t stop_us; /* until when to wait for PUBACKs */
-};
-
-struct shared *postbag__engine_shared(struct postbag *p)
-{
-    return p == NULL ? NULL : &p->engine.shared;
-}
-
 static int64_t now_us(const struct postbag *p)
 {
     return p->config.port->mono_us(p->config.port->ctx);
@@ -83,112 +62,13 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
 
 /* ---- commands ---- */
 
-static int add_consumer(struct postbag *p, const struct consumer *one)
-{
-    struct postbag_fault why;
-    int err;
-
-    if (p->is_prepared || p->engine.inbound.connection->link.transport == NULL)
-        return POSTBAG_ESTATE;
-    err = postbag__consumers_add(&p->consumers, one, &why);
-    if (err != POSTBAG_OK)
-        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "%s", why.text);
-    return err;
-}
-
-int postbag_on(struct postbag *p, const char *consumer, const char *filter,
-    postbag_handler handler, void *ctx)
-{
-    const struct consumer one = {
-        .name = consumer, .filter = filter, .handler = handler, .ctx = ctx};
-
-    return p == NULL ? POSTBAG_EINVAL : add_consumer(p, &one);
-}
-
-int postbag_on_slow(struct postbag *p, const char *consumer, const char *filter,
-    postbag_slow_part slow, postbag_handler handler, void *ctx)
-{
-    const struct consumer one = {.name = consumer,
-        .filter = filter,
-        .handler = handler,
-        .ctx = ctx,
-        .slow = slow};
-
-    if (p == NULL || slow == NULL || handler == NULL)
-        return POSTBAG_EINVAL;
-    return add_consumer(p, &one);
-}
-
-/* The consumer's own rule, or else the option. */
-static const char *word(const char *own, const char *option)
-{
-    return own != NULL ? own : option;
-}
-
-int postbag_on_versions(struct postbag *p, const char *consumer,
-    const struct postbag_version_rules *rules)
-{
-    struct postbag_version_rules mine;
-    struct postbag_fault why;
-    struct order_rules read;
-    struct consumer *who;
-    int err;
-
-    if (p == NULL || consumer == NULL || rules == NULL)
-        return POSTBAG_EINVAL;
-    if (p->is_prepared)
-        return POSTBAG_ESTATE;
-    err = postbag__adopt(&mine, sizeof(mine), rules);
-    if (err != POSTBAG_OK)
-        return err;
-    who = postbag__consumers_find(&p->consumers, consumer);
-    if (who == NULL)
-        return POSTBAG_ENOTFOUND;
-    read = who->versions;
-    err =
-        postbag__order_rules_read(&read, word(mine.gap, p->config.version_gap),
-            word(mine.repeat, p->config.version_repeat),
-            word(mine.back, p->config.version_back), &why);
-    if (err == POSTBAG_OK)
-        who->versions = read;
-    else
-        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "consumer %s: %s",
-            consumer, why.text);
-    return err;
-}
-
-int postbag_on_options(struct postbag *p, const char *consumer,
-    const struct postbag_consumer_options *options)
-{
-    struct postbag_consumer_options mine;
-    struct postbag_fault why;
-    struct consumer *who;
-    int err;
-
-    if (p == NULL || consumer == NULL || options == NULL)
-        return POSTBAG_EINVAL;
-    if (p->is_prepared)
-        return POSTBAG_ESTATE;
-    err = postbag__adopt(&mine, sizeof(mine), options);
-    if (err != POSTBAG_OK)
-        return err;
-    who = postbag__consumers_find(&p->consumers, consumer);
-    if (who == NULL)
-        return POSTBAG_ENOTFOUND;
-    err = postbag__consumer_set_options(who, &mine, &why);
-    if (err != POSTBAG_OK)
-        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "consumer %s: %s",
-            consumer, why.text);
-    return err;
-}
-
 /* Once, when the list of consumers is complete. */
 static int prepare(struct postbag *p)
 {
     int err = POSTBAG_OK;
 
     if (!p->is_prepared && p->consumers.count > 0)
-        err = postbag__inbound_prepare(
+        err = p->engine.inbound.ops->prepare(
             &p->engine.inbound, p->engine.settings.max_payload);
     p->is_prepared = err == POSTBAG_OK;
     return err;
@@ -302,7 +182,8 @@ static void run(void *arg)
 /* The workers first, so that their last replies still find a relay. */
 static void halt(struct postbag *p, uint32_t grace_ms)
 {
-    postbag__worker_pool_stop(p->engine.inbound.workers);
+    if (p->engine.inbound.workers != NULL)
+        p->engine.inbound.ops->stop_workers(p->engine.inbound.workers);
     p->stop_us = now_us(p) + (int64_t)grace_ms * 1000;
     p->is_drained = 0;
     atomic_store(&p->stop, 1);
@@ -329,7 +210,7 @@ static int start_threads(struct postbag *p)
             port->ctx, &p->thread, "postbag-relay", niceness, run, p);
     if (err != POSTBAG_OK || p->engine.inbound.workers == NULL)
         return err;
-    return postbag__worker_pool_start(p->engine.inbound.workers);
+    return p->engine.inbound.ops->start_workers(p->engine.inbound.workers);
 }
 
 int postbag_start(struct postbag *p)
@@ -384,7 +265,7 @@ int postbag_work(struct postbag *p, int *did_out)
     err = prepare(p);
     if (err != POSTBAG_OK || p->engine.inbound.workers == NULL)
         return err;
-    return postbag__worker_pool_run_one(p->engine.inbound.workers, did_out);
+    return p->engine.inbound.ops->run_one(p->engine.inbound.workers, did_out);
 }
 
 void postbag_wake(struct postbag *p)
@@ -435,7 +316,8 @@ void postbag_close(struct postbag *p)
     if (p->is_running)
         halt(p, 0);
     postbag__engine_close(&p->engine);
-    postbag__consumers_free(&p->consumers);
+    if (p->engine.inbound.ops != NULL)
+        p->engine.inbound.ops->free_consumers(&p->consumers);
     postbag__config_free(&p->config);
     postbag__free(p);
 }

@@ -3,9 +3,32 @@
 #ifndef POSTBAG_SRC_POSTBAG_H
 #define POSTBAG_SRC_POSTBAG_H
 
-#include "base/shared.h"
+#include <stdatomic.h>
 
-/* The state that an engine shares with writers.  Returns NULL for NULL. */
-struct shared *postbag__engine_shared(struct postbag *p);
+#include "base/burst.h"
+#include "engine/engine.h"
+
+struct postbag {
+    struct postbag_config config;
+    struct consumers consumers;
+    struct engine engine;
+    struct postbag_thread *thread;
+    struct postbag_wake *nap; /* never signalled: for short sleeps */
+    struct burst burst;
+    int is_prepared; /* receiver and workers exist; no more consumers */
+    int is_running;
+    int is_drained;    /* what postbag_stop answers */
+    atomic_uint due_s; /* when the thread's next step begins, or its last did */
+    atomic_int is_owner; /* of the lease, after the thread's last step */
+    atomic_int stop;
+    int64_t stop_us; /* until when to wait for PUBACKs */
+};
+
+/* The state that an engine shares with writers.  Returns NULL for NULL.
+ * Inline, so that a program that only puts does not link the engine. */
+static inline struct shared *postbag__engine_shared(struct postbag *p)
+{
+    return p == NULL ? NULL : &p->engine.shared;
+}
 
 #endif

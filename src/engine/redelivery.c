@@ -136,8 +136,3 @@ int64_t postbag__redelivery_deadline(const struct redelivery *r)
 {
     return is_waiting(r) ? r->check_us : INT64_MAX;
 }
-
-int postbag__redelivery_needs_wal(const struct redelivery *r, int64_t now_us)
-{
-    return !r->has_arrived && now_us < r->expected_us;
-}

@@ -36,7 +36,13 @@ POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
 /* Start the reconnect when it is time.  These run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
-/* True while the WAL must stay empty so that a redelivered command fits. */
-int postbag__redelivery_needs_wal(const struct redelivery *r, int64_t now_us);
+
+/* True while the WAL must stay empty so that a redelivered command fits.
+ * Inline, so that an engine without consumers does not link this module. */
+static inline int postbag__redelivery_needs_wal(
+    const struct redelivery *r, int64_t now_us)
+{
+    return !r->has_arrived && now_us < r->expected_us;
+}
 
 #endif

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/reception.h"
+
+#include <stdio.h>
+
+#include "base/abi.h"
+#include "base/error.h"
+#include "base/utf8.h"
+#include "inbox/template.h"
+
+/* A message that no consumer wants, unless it is a service's verdict. */
+static int drop(struct inbound *in, const struct postbag_frame *f,
+    const struct request_rule *rule)
+{
+    const struct engine_context *ctx = in->ctx;
+    char raw[160];
+    char text[sizeof(raw)];
+
+    if (rule->is_receipt)
+        return POSTBAG_OK;
+    if (rule->is_rejection) {
+        (void)snprintf(raw, sizeof(raw), "%.*s",
+            (int)(f->payload_len < sizeof(raw) ? f->payload_len : sizeof(raw)),
+            f->payload_len == 0 ? "" : (const char *)f->payload);
+        postbag__printable(text, sizeof(text), raw);
+        postbag__printable(raw, sizeof(raw), f->topic);
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "the service rejects our message: %s %s", raw, text);
+        return POSTBAG_OK;
+    }
+    if (rule->is_only_filter) /* we had to subscribe to more than we want */
+        return postbag__connection_drop(
+            in->connection, f, ", which no consumer wants");
+    (void)postbag__meter_count(&ctx->shared->meter.commands_unmatched,
+        ctx->port->mono_us(ctx->port->ctx));
+    return postbag__connection_drop(in->connection, f,
+        ", which no consumer wants. That ends by itself after a filter was"
+        " narrowed; if it recurs, the session has a filter unknown to us:"
+        " change the client id");
+}
+
+/* Runs on the transport's thread. */
+static int receive(
+    void *arg, uint32_t generation, const struct postbag_frame *f)
+{
+    struct inbound *in = arg;
+    struct postbag_transport *t = in->connection->link.transport;
+    struct postbag_frame renamed = *f;
+    char topic[TEMPLATE_RESULT_SIZE];
+    unsigned qos = 1;
+    int err;
+
+    if (POSTBAG__TRANSPORT_HAS(t->ops, arrived_qos))
+        qos = t->ops->arrived_qos(t);
+    if (qos > 0 && postbag__redelivery_is_due(&in->redelivery, generation))
+        return postbag__redelivery_note(
+            &in->redelivery, generation, f, POSTBAG_ESTATE);
+    if (!postbag__consumers_match(in->consumers, f->topic)) {
+        const struct request_rule *rule =
+            postbag__request_rule(in->consumers->profile, f->topic);
+
+        if (rule->alias == NULL ||
+            !postbag__topic_sibling(topic, f->topic, 2, rule->alias) ||
+            !postbag__consumers_match(in->consumers, topic))
+            return drop(in, f, rule);
+        renamed.topic = topic;
+        f = &renamed;
+    }
+    err = postbag__qos0_accept(&in->qos0, in->receiver, generation, f, qos);
+    if (qos == 0)
+        return err;
+    postbag__session_note_command(&in->session, generation, err);
+    return postbag__redelivery_note(&in->redelivery, generation, f, err);
+}
+
+static int open_qos0(struct inbound *in, struct postbag_fault *why)
+{
+    const struct engine_context *ctx = in->ctx;
+    int err = postbag__qos0_open(
+        &in->qos0, ctx->shared, ctx->log, ctx->config->inbox_accept_ms);
+
+    return err == POSTBAG_OK ? POSTBAG_OK
+                             : postbag__fail(why, err, "the port has no gate");
+}
+
+static int prepare(struct inbound *in, uint32_t max_payload)
+{
+    const struct postbag_config *config = in->ctx->config;
+    struct inbox_config c = {
+        .db_path = config->db_path,
+        .port = config->port,
+        .log = *in->ctx->log,
+        .consumers = in->consumers,
+        .shared = in->ctx->shared,
+        .accept_ms = config->inbox_accept_ms,
+        .max_payload = max_payload,
+        .reply_topics = config->reply_topics,
+        .identity = config->identity,
+        .no_identity = config->no_identity,
+        .health_topic = config->health_topic,
+        .loop_limit = config->inbox_loop_limit,
+        .retry_base_ms = config->retry_base_ms,
+        .retry_cap_ms = config->retry_cap_ms,
+        .max_attempts = config->max_attempts,
+        .reply_dead = config->reply_dead,
+    };
+    struct postbag_fault why;
+    int err = open_qos0(in, &why);
+
+    if (err == POSTBAG_OK)
+        err = postbag__worker_pool_open(&in->workers, &c, &why);
+    if (err == POSTBAG_OK) {
+        c.wakes = postbag__worker_pool_wakes(in->workers, &c.wake_count);
+        err = postbag__receiver_open(&in->receiver, &c, &why);
+    }
+    if (err != POSTBAG_OK) {
+        postbag__log_fault(
+            in->ctx->log, POSTBAG_LOG_ERROR, "prepare for commands", &why);
+        postbag__qos0_close(&in->qos0, NULL);
+        postbag__worker_pool_close(in->workers);
+        in->workers = NULL;
+        return err;
+    }
+    postbag__connection_attach_inbound(in->connection, receive, in);
+    return POSTBAG_OK;
+}
+
+static void close_all(struct inbound *in)
+{
+    postbag__session_close(&in->session);
+    postbag__qos0_close(&in->qos0, in->receiver);
+    postbag__receiver_close(in->receiver);
+    postbag__worker_pool_close(in->workers);
+}
+
+static void step(struct inbound *in, enum link_change change, int64_t now_us)
+{
+    postbag__session_step(&in->session, change, now_us);
+    if (in->connection->results != NULL)
+        postbag__redelivery_step(&in->redelivery, now_us);
+}
+
+static void flush(struct inbound *in, int64_t now_us)
+{
+    postbag__qos0_step(&in->qos0, in->receiver, now_us);
+    in->log_us = postbag__receiver_log(in->receiver, now_us);
+}
+
+static int64_t deadline(const struct inbound *in)
+{
+    int64_t at = earlier(postbag__qos0_deadline(&in->qos0), in->log_us);
+
+    if (!in->ctx->lease->is_owner)
+        return at;
+    at = earlier(at, postbag__redelivery_deadline(&in->redelivery));
+    return earlier(at, postbag__session_deadline(&in->session));
+}
+
+static void report(const struct inbound *in, struct live_facts *facts)
+{
+    const struct link *l = &in->connection->link;
+    const struct session *s = &in->session;
+    struct meter *m = &in->ctx->shared->meter;
+    struct receiver_counts counts;
+
+    facts->inbound = l->state == LINK_UP && !l->is_subscribed
+                         ? "subscribing"
+                         : postbag__connection_state(in->connection);
+    facts->inbound_error = s->down_us == 0 ? "" : l->error;
+    facts->inbound_down_ms = s->down_us / 1000;
+    facts->session_expiry_s = s->has_expiry ? s->granted_s : -1;
+    postbag__receiver_counts(in->receiver, &counts);
+    set_metric(&m->accepted, counts.accepted);
+    set_metric(&m->duplicates, counts.duplicates);
+    set_metric(&m->conflicts, counts.conflicts);
+    set_metric(&m->nacks, counts.nacks);
+    set_metric(&m->commands_blocked.count,
+        in->qos0.count + (s->refused_generation != 0));
+}
+
+void postbag__reception_install(struct inbound *in)
+{
+    static const struct inbound_ops ops = {
+        .prepare = prepare,
+        .free_consumers = postbag__consumers_free,
+        .close = close_all,
+        .step = step,
+        .flush = flush,
+        .deadline = deadline,
+        .report = report,
+        .start_workers = postbag__worker_pool_start,
+        .stop_workers = postbag__worker_pool_stop,
+        .run_one = postbag__worker_pool_run_one,
+    };
+
+    in->ops = &ops;
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: MIT */
+/* postbag_on and its relatives.  They have their own file because calling one
+ * links the inbox into a program. */
+#include "base/abi.h"
+#include "engine/postbag.h"
+#include "engine/reception.h"
+#include "postbag/inbox.h"
+
+static int add_consumer(struct postbag *p, const struct consumer *one)
+{
+    struct postbag_fault why;
+    int err;
+
+    if (p->is_prepared || p->engine.inbound.connection->link.transport == NULL)
+        return POSTBAG_ESTATE;
+    postbag__reception_install(&p->engine.inbound);
+    err = postbag__consumers_add(&p->consumers, one, &why);
+    if (err != POSTBAG_OK)
+        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "%s", why.text);
+    return err;
+}
+
+int postbag_on(struct postbag *p, const char *consumer, const char *filter,
+    postbag_handler handler, void *ctx)
+{
+    const struct consumer one = {
+        .name = consumer, .filter = filter, .handler = handler, .ctx = ctx};
+
+    return p == NULL ? POSTBAG_EINVAL : add_consumer(p, &one);
+}
+
+int postbag_on_slow(struct postbag *p, const char *consumer, const char *filter,
+    postbag_slow_part slow, postbag_handler handler, void *ctx)
+{
+    const struct consumer one = {.name = consumer,
+        .filter = filter,
+        .handler = handler,
+        .ctx = ctx,
+        .slow = slow};
+
+    if (p == NULL || slow == NULL || handler == NULL)
+        return POSTBAG_EINVAL;
+    return add_consumer(p, &one);
+}
+
+/* The consumer's own rule, or else the option. */
+static const char *word(const char *own, const char *option)
+{
+    return own != NULL ? own : option;
+}
+
+int postbag_on_versions(struct postbag *p, const char *consumer,
+    const struct postbag_version_rules *rules)
+{
+    struct postbag_version_rules mine;
+    struct postbag_fault why;
+    struct order_rules read;
+    struct consumer *who;
+    int err;
+
+    if (p == NULL || consumer == NULL || rules == NULL)
+        return POSTBAG_EINVAL;
+    if (p->is_prepared)
+        return POSTBAG_ESTATE;
+    err = postbag__adopt(&mine, sizeof(mine), rules);
+    if (err != POSTBAG_OK)
+        return err;
+    who = postbag__consumers_find(&p->consumers, consumer);
+    if (who == NULL)
+        return POSTBAG_ENOTFOUND;
+    read = who->versions;
+    err =
+        postbag__order_rules_read(&read, word(mine.gap, p->config.version_gap),
+            word(mine.repeat, p->config.version_repeat),
+            word(mine.back, p->config.version_back), &why);
+    if (err == POSTBAG_OK)
+        who->versions = read;
+    else
+        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "consumer %s: %s",
+            consumer, why.text);
+    return err;
+}
+
+int postbag_on_options(struct postbag *p, const char *consumer,
+    const struct postbag_consumer_options *options)
+{
+    struct postbag_consumer_options mine;
+    struct postbag_fault why;
+    struct consumer *who;
+    int err;
+
+    if (p == NULL || consumer == NULL || options == NULL)
+        return POSTBAG_EINVAL;
+    if (p->is_prepared)
+        return POSTBAG_ESTATE;
+    err = postbag__adopt(&mine, sizeof(mine), options);
+    if (err != POSTBAG_OK)
+        return err;
+    who = postbag__consumers_find(&p->consumers, consumer);
+    if (who == NULL)
+        return POSTBAG_ENOTFOUND;
+    err = postbag__consumer_set_options(who, &mine, &why);
+    if (err != POSTBAG_OK)
+        postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "consumer %s: %s",
+            consumer, why.text);
+    return err;
+}
