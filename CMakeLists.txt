@@ -75,6 +75,8 @@ function(postbag_library target export_name)
     VERSION ${PROJECT_VERSION}
     SOVERSION ${PROJECT_VERSION_MAJOR}
     EXPORT_NAME ${export_name})
+  # For --gc-sections; see docs/porting.md, "What a program links".
+  target_compile_options(${target} PRIVATE -ffunction-sections -fdata-sections)
   get_target_property(type ${target} TYPE)
   if(type STREQUAL SHARED_LIBRARY)
     set(map ${postbag_SOURCE_DIR}/src/postbag.map)

@@ -17,6 +17,7 @@
 #include "outbox/writer.h"
 #include "query/inspect_store.h"
 #include "query/list_store.h"
+#include "query/report_store.h"
 #include "query/status_store.h"
 #include "schema/schema.h"
 

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "postbag/admin.h"
 #include "query/inspect_store.h"
+#include "query/report_store.h"
 #include "query/status_store.h"
 #include "schema/schema.h"
 

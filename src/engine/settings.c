@@ -6,7 +6,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
-#include "inbox/identity.h"
+#include "inbox/identity_options.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/dest_store.h"
 #include "outbox/limit_store.h"

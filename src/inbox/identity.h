@@ -45,6 +45,7 @@
 #include "base/sha256.h"
 #include "db/db.h"
 #include "inbox/event.h"
+#include "inbox/identity_options.h"
 #include "inbox/template.h"
 #include "mqtt/service.h"
 #include "postbag/port.h"
@@ -65,30 +66,6 @@ struct identity {
     uint8_t stable[SHA256_BYTES];
 };
 
-struct id_location {
-    enum {
-        ID_IN_CLOUDEVENT,
-        ID_IN_PROPERTY,
-        ID_IN_CORRELATION,
-        ID_IN_JSON,
-        ID_IN_TOPIC,
-        ID_IN_QUERY,
-        ID_IN_TEMPLATE
-    } kind;
-    const char *path; /* or the name, or the template; in the option's text */
-    size_t path_len;
-    uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
-};
-
-enum { ID_LOCATIONS_MAX = 8 };
-
-struct id_locations {
-    struct id_location list[ID_LOCATIONS_MAX];
-    size_t count;
-};
-
-enum no_id_policy { NO_ID_DEAD, NO_ID_HASH, NO_ID_UNPROTECTED };
-
 struct identifier {
     struct stmt json;
     struct event event;    /* the frame last identified */
@@ -102,21 +79,6 @@ struct identifier {
     const struct request_rule *rule;
     const char *own_identity, *own_no_identity; /* a consumer's, validated */
 };
-
-/* Parse option identity, option no_identity, or validate both.  OK or EINVAL.
- * A JSON path is $ followed by one or more of .member, ."member" and [number].
- * It is checked here because SQLite would report a mistake only for a command
- * that has the preceding members, and then refuse that command for ever. */
-POSTBAG_CHECK int postbag__id_locations_parse(
-    struct id_locations *out, const char *text, struct postbag_fault *why);
-POSTBAG_CHECK int postbag__no_id_parse(
-    enum no_id_policy *out, const char *text, struct postbag_fault *why);
-POSTBAG_CHECK int postbag__identity_check_options(
-    const char *identity, const char *no_identity, struct postbag_fault *why);
-
-/* Is this a template for a topic name?  OK or EINVAL. */
-POSTBAG_CHECK int postbag__reply_topic_check(
-    const char *text, struct postbag_fault *why);
 
 /* The options and the port are borrowed until close.  Returns OK, EINVAL or an
  * SQLite error. */

@@ -3,7 +3,7 @@
 #include "outbox/gauge.h"
 
 #include "base/error.h"
-#include "outbox/limit_store.h"
+#include "outbox/pressure_store.h"
 #include "outbox/row.h"
 
 /*

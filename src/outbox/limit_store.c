@@ -14,28 +14,13 @@
 #include "base/error.h"
 #include "db/query.h"
 #include "outbox/coalesce_store.h"
+#include "outbox/pressure_store.h"
 #include "schema/drop_sql.h"
 #include "schema/fragments.h"
 #include "schema/schema.h"
+#include "schema/sql_parts.h"
 
 /* ---- the trigger ---- */
-
-/*
- * Terms of the trigger and of the query for how full it is.  `in` is the
- * schema: a trigger names none and stays in its own, a query on the
- * application's connection must not meet its temporary tables.
- */
-
-/* The fewest that a destination has settled. */
-#define SETTLED(in, column) \
-    "(SELECT min(n) FROM (SELECT sum(" column ") AS n FROM " in \
-    "outbox_cursor GROUP BY dest))"
-
-/* Rows put: the log is dense, and its newest row always there. */
-#define ROWS_PUT(in) "ifnull((SELECT max(seq) FROM " in "outbox), 0)"
-
-#define ROWS_WAIT(in) ROWS_PUT(in) " - " SETTLED(in, "settled_rows")
-#define BYTES_WAIT(in) POSTBAG__BYTES_PUT(in) " - " SETTLED(in, "settled_bytes")
 
 /* What NEW brings, and what it replaces, whichever trigger comes first. */
 #define NEW_BYTES \
@@ -45,7 +30,7 @@
     " FROM outbox o WHERE " POSTBAG__REPLACED "))"
 
 /* A put makes room for itself and no more; one larger than its limit gets in
- * when nothing else waits.  bulk_part() in SQL. */
+ * when nothing else waits.  postbag__bulk_part() in SQL. */
 #define NEEDED \
     "min(" NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
     "  value - max(value / 8, value > 1)) FROM outbox_meta" \
@@ -65,17 +50,17 @@
 #define CUT_WITHIN(look, bytes) \
     "(SELECT seq FROM (SELECT seq, sum(b) OVER (ORDER BY seq" \
     "  ROWS UNBOUNDED PRECEDING) AS upto FROM (SELECT o.seq," \
-    "   iif(" MAY_DROP " AND o.seq < NEW.seq, " DROP_BYTES ", 0) AS b" \
+    "   iif({may_drop} AND o.seq < NEW.seq, {bytes}, 0) AS b" \
     "   FROM outbox o WHERE o.seq > " RESERVED " ORDER BY o.seq LIMIT " look \
     "))" \
     " WHERE upto >= " bytes " LIMIT 1)"
 #define CUT(bytes) \
     "ifnull(" CUT_WITHIN("16", bytes) ", " CUT_WITHIN("10000", bytes) ")"
 #define CUT_ONE \
-    "(SELECT seq FROM (SELECT o.seq, " MAY_DROP " AND o.seq < NEW.seq AS may" \
+    "(SELECT seq FROM (SELECT o.seq, {may_drop} AND o.seq < NEW.seq AS may" \
     " FROM outbox o WHERE o.seq > " RESERVED " ORDER BY o.seq LIMIT 10000)" \
     " WHERE may LIMIT 1)"
-#define OLDEST(cut) MAY_DROP " AND o.seq <= " cut
+#define OLDEST "{may_drop} AND o.seq <= {cut}"
 
 /* An entry may grow as long as nothing above it was sent: what it then spans
  * was dropped, is of other lanes, or for others. */
@@ -85,37 +70,21 @@
     "  AND x.exact)" \
     " AND outbox_lost.hi < l.lo AND outbox_lost.hi > " RESERVED
 #define GREW "reason = 'limit' AND hi = l.hi"
-#define DROP_ALL(rows) \
-    { \
-        DROP_COUNT(rows, "0"), DROP_EXTEND(rows, GROWS), \
-            DROP_RECORD(rows, "limit", GREW), DROP_DELETE(rows) \
-    }
+#define DROP "{count}" DROP_EXTEND(GROWS) DROP_RECORD("limit", GREW) "{delete}"
 
 /* One rule, one trigger. */
 struct rule {
     const char *name, *waits, *replaced, *brought; /* terms */
-    const char *option, *unit, *no_cut, *drop[4];
+    const char *option, *unit, *cut;
 };
 
 static const struct rule rules[] = {
     {"outbox_limit_rows", ROWS_WAIT(""), REPLACED("count(*)"), "1", "max_rows",
-        "messages", CUT_ONE " IS NULL", DROP_ALL(OLDEST(CUT_ONE))},
-    {"outbox_limit_bytes", BYTES_WAIT(""),
-        REPLACED("ifnull(sum(" DROP_BYTES "), 0)"), NEW_BYTES, "max_bytes",
-        "bytes", CUT(NEEDED) " IS NULL", DROP_ALL(OLDEST(CUT(NEEDED)))},
+        "messages", CUT_ONE},
+    {"outbox_limit_bytes", BYTES_WAIT(""), REPLACED("ifnull(sum({bytes}), 0)"),
+        NEW_BYTES, "max_bytes", "bytes", CUT("{needed}")},
 };
 enum { RULES = sizeof(rules) / sizeof(rules[0]), TRIGGER_SIZE = 12000 };
-
-/* What of a limit bulk may take: it leaves an eighth, and at least one, to what
- * is urgent. */
-static int64_t bulk_part(int64_t limit)
-{
-    int64_t urgent = limit / 8;
-
-    if (urgent == 0 && limit > 1)
-        urgent = 1;
-    return limit - urgent;
-}
 
 /* Is so much reached for NEW? */
 #define IS_REACHED " >= iif(NEW.priority > 0, %lu, %lu)"
@@ -133,23 +102,23 @@ static void write_trigger(
     char out[TRIGGER_SIZE], const struct rule *r, uint32_t most, int drops)
 {
     unsigned long limit = most;
-    unsigned long bulk = (unsigned long)bulk_part(most);
+    unsigned long bulk = (unsigned long)postbag__bulk_part(most);
+    const struct sql_part parts[] = {{"{cut}", r->cut},
+        {"{may_drop}", MAY_DROP}, {"{needed}", NEEDED}, {"{bytes}", DROP_BYTES},
+        {0}};
 
     out[0] = '\0';
-    if (limit != 0 && !drops)
-        (void)snprintf(out, TRIGGER_SIZE,
-            "CREATE TRIGGER %s BEFORE INSERT ON outbox"
-            " WHEN %s - %s" IS_REACHED " BEGIN " FULL "; END",
-            r->name, r->waits, r->replaced, limit, bulk, r->option, limit,
-            r->unit, r->option, limit, r->unit);
-    if (limit != 0 && drops)
-        (void)snprintf(out, TRIGGER_SIZE,
-            "CREATE TRIGGER %s AFTER INSERT ON outbox"
-            " WHEN %s - %s - %s" IS_REACHED " BEGIN " FULL
-            " WHERE %s; %s%s%s%s END",
-            r->name, r->waits, r->replaced, r->brought, limit, bulk, r->option,
-            limit, r->unit, r->option, limit, r->unit, r->no_cut, r->drop[0],
-            r->drop[1], r->drop[2], r->drop[3]);
+    if (limit == 0)
+        return;
+    (void)snprintf(out, TRIGGER_SIZE,
+        "CREATE TRIGGER %s %s INSERT ON outbox WHEN %s - %s%s%s" IS_REACHED
+        " BEGIN " FULL "%s END",
+        r->name, drops ? "AFTER" : "BEFORE", r->waits, r->replaced,
+        drops ? " - " : "", drops ? r->brought : "", limit, bulk, r->option,
+        limit, r->unit, r->option, limit, r->unit,
+        drops ? " WHERE {cut} IS NULL; " DROP : ";");
+    postbag__drop_expand(out, TRIGGER_SIZE, OLDEST, "0");
+    postbag__sql_expand(out, TRIGGER_SIZE, parts);
 }
 
 /* ---- setting them ---- */
@@ -331,38 +300,4 @@ int postbag__limits_set(struct db *db, const struct limits *l)
     struct limits now;
 
     return postbag__limits_take(db, &options, &was, &now);
-}
-
-/* ---- how full ---- */
-
-#define META(key) "(SELECT value FROM main.outbox_meta WHERE key = '" key "')"
-
-static const char pressure_sql[] = "SELECT " ROWS_WAIT("main.") ", " BYTES_WAIT(
-    "main.") ", " META("max_rows") ", " META("max_bytes");
-
-int postbag__pressure_prepare(struct db *db, struct stmt *s)
-{
-    return postbag__prepare(db, s, pressure_sql);
-}
-
-/* Of what bulk may take: below 1000 every put is taken. */
-static int64_t fill(int64_t waits, int64_t limit)
-{
-    return limit == 0 ? 0 : waits * 1000 / bulk_part(limit);
-}
-
-int postbag__pressure_read(struct stmt *s, struct postbag_pressure *out)
-{
-    int err = postbag__only_row(s);
-
-    if (err != POSTBAG_OK)
-        return err;
-    out->rows = postbag__col_i64(s, 0);
-    out->bytes = postbag__col_i64(s, 1);
-    out->max_rows = postbag__col_i64(s, 2);
-    out->max_bytes = postbag__col_i64(s, 3);
-    out->rows_fill = fill(out->rows, out->max_rows);
-    out->bytes_fill = fill(out->bytes, out->max_bytes);
-    postbag__reset(s);
-    return POSTBAG_OK;
 }

@@ -7,7 +7,6 @@
 #define POSTBAG_SRC_LIMIT_STORE_H
 
 #include "db/db.h"
-#include "postbag/stats.h"
 
 struct limits {
     uint32_t max_rows;  /* 0: any number */
@@ -38,12 +37,5 @@ POSTBAG_CHECK int postbag__limits_set(struct db *db, const struct limits *l);
 
 /* As the database has them; 0 where it has none. */
 POSTBAG_CHECK int postbag__limits_read(struct db *db, struct limits *out);
-
-/* The query for postbag__pressure_read; finalize it. */
-POSTBAG_CHECK int postbag__pressure_prepare(struct db *db, struct stmt *s);
-
-/* Fill all but struct_size. */
-POSTBAG_CHECK int postbag__pressure_read(
-    struct stmt *s, struct postbag_pressure *out);
 
 #endif

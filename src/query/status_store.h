@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reads the numbers for status, statistics and metrics.  Call these within one
- * read transaction, so that the numbers are consistent.
+ * Reads the status of a destination.  Call it within one read transaction, so
+ * that the numbers are consistent.
  */
 #ifndef POSTBAG_SRC_STATUS_STORE_H
 #define POSTBAG_SRC_STATUS_STORE_H
@@ -14,19 +14,10 @@
 /* The cost does not grow with the backlog.  ENOTFOUND: no such destination. */
 POSTBAG_CHECK int postbag__status_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out);
-/* The file and the inbox. */
-POSTBAG_CHECK int postbag__database_read(
-    struct db *db, struct postbag_database *out);
 
-/* Splits the backlog in `status` by lane.  Scans the pending urgent rows. */
-POSTBAG_CHECK int postbag__backlog_read(struct db *db, const char *dest,
-    const struct postbag_status *status, struct postbag_backlog *out);
-/* urgent_age_ms of struct postbag_backlog. */
-POSTBAG_CHECK int postbag__urgent_age_read(
-    struct db *db, const char *dest, const struct moment *now, int64_t *out);
-/* As postbag_admin_consumers.  Scans the inbox. */
-POSTBAG_CHECK int postbag__consumers_read(struct db *db,
-    const struct moment *now,
-    int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
+/* Stores the columns of a one-row query in *to[0], *to[1]... and finalizes it.
+ * err: the result of POSTBAG__SELECT. */
+POSTBAG_CHECK int postbag__read_integers(
+    struct stmt *s, int err, int64_t *const *to, int count);
 
 #endif

@@ -3,7 +3,8 @@
  * These texts are stored in users' databases, and `postbag verify` compares
  * them byte for byte, so they never change: add a step to migrations.c instead.
  * The triggers for limits and profiles are composed at run time in outbox/.
- * docs/schema.sql shows all of them.
+ * docs/schema.sql shows all of them.  A name in braces is an entry of `parts`
+ * below, or of drop_sql.h.
  */
 #include "schema/ddl.h"
 
@@ -13,6 +14,7 @@
 #include "postbag/port.h"
 #include "schema/drop_sql.h"
 #include "schema/fragments.h"
+#include "schema/sql_parts.h"
 
 /* ---- outbox ---- */
 
@@ -107,35 +109,33 @@ static const char *const outbox_triggers[] = {
     " END",
 };
 
-#define VIEW_STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW_IN_VIEW)
-
 /* The columns of a conventional outbox table, per destination and row. */
 static const char status_view[] =
     "CREATE VIEW outbox_status AS"
     " SELECT o.seq, d.name AS dest, o.id, o.topic, o.key, o.priority,"
     "  o.created_ms,"
-    "  " VIEW_STATE " AS state,"
+    "  {state} AS state,"
     "  " POSTBAG__ROW_PUBLISHED_AT(
-        VIEW_STATE) " AS published_at,"
-                    "  " POSTBAG__ROW_ATTEMPTS " AS attempts,"
-                    "  h.due_ms AS next_attempt_at, h.error AS last_error,"
-                    "  h.dead_ms AS dead_lettered_at,"
-                    "  CASE WHEN o.seq > c.acked THEN d.owner END AS lock_id,"
-                    "  CASE WHEN o.seq > c.acked THEN d.lease_until END AS "
-                    "locked_until"
-                    " FROM outbox o JOIN outbox_dest d"
-                    " JOIN outbox_cursor c ON c.dest = d.name AND c.lane = "
-                    "o.priority"
-                    " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = "
-                    "o.seq"
-                    " UNION ALL"
-                    " SELECT h.seq, h.dest, h.id, h.topic, h.key, h.priority, "
-                    "h.created_ms,"
-                    "  h.state, NULL, h.attempts, h.due_ms, h.error, "
-                    "h.dead_ms, NULL, NULL"
-                    " FROM outbox_held h"
-                    " WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = "
-                    "h.seq)";
+        "{state}") " AS published_at,"
+                   "  " POSTBAG__ROW_ATTEMPTS " AS attempts,"
+                   "  h.due_ms AS next_attempt_at, h.error AS last_error,"
+                   "  h.dead_ms AS dead_lettered_at,"
+                   "  CASE WHEN o.seq > c.acked THEN d.owner END AS lock_id,"
+                   "  CASE WHEN o.seq > c.acked THEN d.lease_until END AS "
+                   "locked_until"
+                   " FROM outbox o JOIN outbox_dest d"
+                   " JOIN outbox_cursor c ON c.dest = d.name AND c.lane = "
+                   "o.priority"
+                   " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = "
+                   "o.seq"
+                   " UNION ALL"
+                   " SELECT h.seq, h.dest, h.id, h.topic, h.key, h.priority, "
+                   "h.created_ms,"
+                   "  h.state, NULL, h.attempts, h.due_ms, h.error, "
+                   "h.dead_ms, NULL, NULL"
+                   " FROM outbox_held h"
+                   " WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = "
+                   "h.seq)";
 
 /* Validation is a trigger, because under INSERT OR IGNORE a CHECK would drop
  * the row silently while the caller's state change commits; RAISE(ABORT) always
@@ -224,16 +224,16 @@ static int write_check_trigger(struct db *db, uint32_t max_payload)
 #define COUNT_NEW \
     " UPDATE outbox_cursor SET" \
     "  held_rows = held_rows + (NEW.state <> 'dead')," \
-    "  held_bytes = held_bytes + (NEW.state <> 'dead') * " NEW_BYTES "," \
+    "  held_bytes = held_bytes + (NEW.state <> 'dead') * {new_bytes}," \
     "  dead_rows = dead_rows + (NEW.state = 'dead')," \
-    "  dead_bytes = dead_bytes + (NEW.state = 'dead') * " NEW_BYTES \
+    "  dead_bytes = dead_bytes + (NEW.state = 'dead') * {new_bytes}" \
     " WHERE dest = NEW.dest AND lane = NEW.priority;"
 #define DISCOUNT_OLD \
     " UPDATE outbox_cursor SET" \
     "  held_rows = held_rows - (OLD.state <> 'dead')," \
-    "  held_bytes = held_bytes - (OLD.state <> 'dead') * " OLD_BYTES "," \
+    "  held_bytes = held_bytes - (OLD.state <> 'dead') * {old_bytes}," \
     "  dead_rows = dead_rows - (OLD.state = 'dead')," \
-    "  dead_bytes = dead_bytes - (OLD.state = 'dead') * " OLD_BYTES \
+    "  dead_bytes = dead_bytes - (OLD.state = 'dead') * {old_bytes}" \
     " WHERE dest = OLD.dest AND lane = OLD.priority;"
 
 /* Only the oldest live row of a key may be in state 'retry', in whatever order
@@ -248,8 +248,8 @@ static int write_check_trigger(struct db *db, uint32_t max_payload)
 #define LINE_UP \
     " UPDATE outbox_held SET state = 'behind', due_boot = NULL, due_ms = NULL" \
     " WHERE dest = NEW.dest AND +state = 'retry'" \
-    "  AND seq IN (NEW.seq, " LIVE_OF_KEY " AND seq > NEW.seq))" \
-    "  AND seq <> " LIVE_OF_KEY ");"
+    "  AND seq IN (NEW.seq, {live_of_key} AND seq > NEW.seq))" \
+    "  AND seq <> {live_of_key});"
 
 static const char *const held_table[] = {
     "CREATE TABLE outbox_held("
@@ -283,22 +283,22 @@ static const char *const held_table[] = {
     " WHERE state = 'dead' AND due_ms IS NOT NULL",
 
     "CREATE TRIGGER outbox_held_in AFTER INSERT ON outbox_held"
-    " BEGIN" COUNT_NEW " END",
+    " BEGIN{count_new} END",
 
     "CREATE TRIGGER outbox_held_out AFTER DELETE ON outbox_held"
-    " BEGIN" DISCOUNT_OLD " END",
+    " BEGIN{discount_old} END",
 
     "CREATE TRIGGER outbox_held_turn AFTER UPDATE OF state ON outbox_held"
     " WHEN (OLD.state = 'dead') <> (NEW.state = 'dead')"
-    " BEGIN" DISCOUNT_OLD COUNT_NEW " END",
+    " BEGIN{discount_old}{count_new} END",
 
     "CREATE TRIGGER outbox_held_line AFTER INSERT ON outbox_held"
     " WHEN NEW.state = 'retry' AND NEW.key IS NOT NULL"
-    " BEGIN" LINE_UP " END",
+    " BEGIN{line_up} END",
 
     "CREATE TRIGGER outbox_held_back AFTER UPDATE OF state ON outbox_held"
     " WHEN OLD.state = 'dead' AND NEW.state = 'retry' AND NEW.key IS NOT NULL"
-    " BEGIN" LINE_UP " END",
+    " BEGIN{line_up} END",
 };
 
 /* ---- dropped messages ---- */
@@ -316,9 +316,10 @@ static const char *const held_table[] = {
     " AND " LOSSES " > 1000 ORDER BY hi, lo, reason LIMIT 1"
 #define SUM_UP_SURPLUS \
     " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)" \
-    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms" SURPLUS DROP_MERGE ";" \
+    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms{surplus}" DROP_MERGE \
+    ";" \
     " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)" \
-    "  = (SELECT dest, hi, lo, reason, exact" SURPLUS ");"
+    "  = (SELECT dest, hi, lo, reason, exact{surplus});"
 
 _Static_assert(POSTBAG__LOST_MOST == 1000, "as in SURPLUS");
 
@@ -348,9 +349,8 @@ static const char *const coalescing[] = {
 
     "CREATE TRIGGER outbox_replace AFTER INSERT ON outbox"
     " WHEN NEW.coalesce IS NOT NULL AND EXISTS"
-    " (SELECT 1 FROM outbox o WHERE " POSTBAG__REPLACED ")"
-    " BEGIN " DROP_COUNT(POSTBAG__REPLACED, "NEW.priority") DROP_SUM_UP(
-        POSTBAG__REPLACED, "coalesced") DROP_DELETE(POSTBAG__REPLACED) " END",
+    " (SELECT 1 FROM outbox o WHERE {rows})"
+    " BEGIN {count}" DROP_SUM_UP("coalesced") "{delete} END",
 };
 
 _Static_assert(
@@ -429,9 +429,9 @@ static const char *const inbox_tables[] = {
     " last_version INTEGER NOT NULL, arrival INTEGER NOT NULL,"
     " PRIMARY KEY(consumer, key)) STRICT, WITHOUT ROWID",
     "CREATE TRIGGER inbox_forget_key AFTER DELETE ON inbox"
-    " WHEN old.key IS NOT NULL BEGIN" FORGET_KEY " END",
+    " WHEN old.key IS NOT NULL BEGIN{forget_key} END",
     "CREATE TRIGGER inbox_forget_waiting AFTER UPDATE OF state ON inbox"
-    " WHEN old.state = 'deferred' BEGIN" FORGET_KEY " END",
+    " WHEN old.state = 'deferred' BEGIN{forget_key} END",
 
     /* totals that would otherwise need a scan, with the limits in the same
        row */
@@ -445,37 +445,74 @@ static const char *const inbox_tables[] = {
     " max_bytes INTEGER NOT NULL DEFAULT 67108864) STRICT",
     "INSERT INTO inbox_sum(only) VALUES (1)",
     "CREATE TRIGGER inbox_count_new AFTER INSERT ON inbox"
-    " WHEN NEW.state <> 'dead' BEGIN" COUNT_INBOX("+", "NEW") REFUSE_CLAIM
-    " END",
+    " WHEN NEW.state <> 'dead' BEGIN{inbox_add}" REFUSE_CLAIM " END",
     "CREATE TRIGGER inbox_count_change"
     " AFTER UPDATE OF state, payload, headers ON inbox"
-    " BEGIN" COUNT_INBOX("-", "OLD") COUNT_INBOX("+", "NEW") " END",
+    " BEGIN{inbox_subtract}{inbox_add} END",
     "CREATE TRIGGER inbox_count_gone AFTER DELETE ON inbox"
-    " WHEN OLD.state <> 'dead' BEGIN" COUNT_INBOX("-", "OLD") " END",
+    " WHEN OLD.state <> 'dead' BEGIN{inbox_subtract} END",
 };
 
 /* ---- applying them ---- */
 
+static const struct sql_part parts[] = {
+    {"{state}", POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW_IN_VIEW)},
+    {"{count_new}", COUNT_NEW},
+    {"{discount_old}", DISCOUNT_OLD},
+    {"{new_bytes}", NEW_BYTES},
+    {"{old_bytes}", OLD_BYTES},
+    {"{line_up}", LINE_UP},
+    {"{live_of_key}", LIVE_OF_KEY},
+    {"{surplus}", SURPLUS},
+    {"{forget_key}", FORGET_KEY},
+    {"{inbox_add}", COUNT_INBOX("+", "NEW")},
+    {"{inbox_subtract}", COUNT_INBOX("-", "OLD")},
+    {0},
+};
+
+static int create(struct db *db, const char *text)
+{
+    char sql[4096];
+
+    (void)snprintf(sql, sizeof(sql), "%s", text);
+    postbag__sql_expand(sql, sizeof(sql), parts);
+    /* for outbox_replace, the only trigger here that drops rows */
+    postbag__drop_expand(sql, sizeof(sql), POSTBAG__REPLACED, "NEW.priority");
+    return postbag__exec(db, sql);
+}
+
+static int create_all(struct db *db, const char *const *list, size_t count)
+{
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
+        err = create(db, list[i]);
+    return err;
+}
+
+#define CREATE_ALL(db, list) \
+    create_all(db, list, sizeof(list) / sizeof((list)[0]))
+
 int postbag__schema_create(struct db *db)
 {
-    int err = POSTBAG__EXEC_ALL(db, outbox_tables);
+    int err = CREATE_ALL(db, outbox_tables);
 
     if (err == POSTBAG_OK)
-        err = POSTBAG__EXEC_ALL(db, held_table);
+        err = CREATE_ALL(db, held_table);
     if (err == POSTBAG_OK)
-        err = POSTBAG__EXEC_ALL(db, outbox_triggers);
+        err = CREATE_ALL(db, outbox_triggers);
     if (err == POSTBAG_OK)
-        err = POSTBAG__EXEC_ALL(db, lost_table);
+        err = CREATE_ALL(db, lost_table);
     if (err == POSTBAG_OK)
-        err = POSTBAG__EXEC_ALL(db, coalescing);
+        err = CREATE_ALL(db, coalescing);
     if (err == POSTBAG_OK)
-        err = POSTBAG__EXEC_ALL(db, expiry);
+        err = CREATE_ALL(db, expiry);
     if (err == POSTBAG_OK)
         err = write_check_trigger(db, POSTBAG__MAX_PAYLOAD_DEFAULT);
     if (err == POSTBAG_OK)
-        err = POSTBAG__EXEC_ALL(db, inbox_tables);
+        err = CREATE_ALL(db, inbox_tables);
     if (err == POSTBAG_OK)
-        err = postbag__exec(db, status_view);
+        err = create(db, status_view);
     return err == POSTBAG_OK ? postbag__schema_add_dest(db, "main") : err;
 }
 

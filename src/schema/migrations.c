@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See migrations.h.  The one file of the library that knows which version it
- * is: the tests make the next version by putting another in its place. */
+/* Only this file and migration_count.c know the library's schema version: the
+ * tests make the next version by replacing both. */
 #include "schema/migrations.h"
 
 #include "schema/ddl.h"
@@ -8,11 +8,6 @@
 static const struct migration migrations[POSTBAG_SCHEMA_VERSION] = {
     {.expand = postbag__schema_create}, /* from nothing: no further step */
 };
-
-int postbag__migration_count(void)
-{
-    return POSTBAG_SCHEMA_VERSION;
-}
 
 const struct migration *postbag__migration(int64_t to)
 {

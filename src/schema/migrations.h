@@ -16,6 +16,7 @@
 #define POSTBAG_SRC_MIGRATIONS_H
 
 #include "db/db.h"
+#include "schema/migration_count.h"
 
 struct migration {
     /* Add what older versions do not notice: nullable columns, tables, and
@@ -29,9 +30,7 @@ struct migration {
     const char *contract;
 };
 
-/* The version of the tables that this library makes. */
-int postbag__migration_count(void);
-/* The one that leads to a version, from 1 up to that. */
+/* The migration to a version, from 1 up to postbag__migration_count. */
 const struct migration *postbag__migration(int64_t to);
 
 #endif

@@ -9,53 +9,6 @@
 #include "db/query.h"
 #include "schema/migrations.h"
 
-/* The schema_version of the target of a salvage in progress. */
-#define UNFINISHED "'unfinished'"
-
-int postbag__schema_check_finished(struct db *db)
-{
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.outbox_meta"
-        " WHERE key = 'schema_version' AND value = " UNFINISHED,
-        &n);
-
-    if (err == POSTBAG_OK && n > 0)
-        err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-            "this file is left over from an interrupted salvage: delete it and"
-            " salvage again");
-    return err;
-}
-
-/* The error for a schema_version that is missing or not a number. */
-static int missing_version(struct db *db)
-{
-    int err = postbag__schema_check_finished(db);
-
-    return err == POSTBAG_OK ? postbag__fail(&db->fault, POSTBAG_ECORRUPT,
-                                   "outbox_meta has no schema_version")
-                             : err;
-}
-
-/* *version is 0 if there is no outbox. */
-static int read_version(struct db *db, int64_t *version)
-{
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.sqlite_schema"
-        " WHERE type = 'table' AND name = 'outbox_meta'",
-        &n);
-
-    *version = 0;
-    if (err != POSTBAG_OK || n == 0)
-        return err;
-    err = postbag__query_i64(db,
-        "SELECT ifnull((SELECT value FROM main.outbox_meta"
-        "  WHERE key = 'schema_version' AND typeof(value) = 'integer'), 0)",
-        version);
-    return err == POSTBAG_OK && *version < 1 ? missing_version(db) : err;
-}
-
 /* Fails if the application has a table with one of our names. */
 static int check_names_free(struct db *db)
 {
@@ -75,54 +28,10 @@ static int check_names_free(struct db *db)
     return err;
 }
 
-int postbag__schema_read(struct db *db, struct postbag_schema *out)
-{
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
-        "SELECT v.value, ifnull(o.value, v.value), ifnull(f.value, v.value)"
-        " FROM main.outbox_meta v"
-        " LEFT JOIN main.outbox_meta o ON o.key = 'schema_oldest'"
-        "  AND o.value BETWEEN 1 AND v.value"
-        " LEFT JOIN main.outbox_meta f ON f.key = 'schema_filled'"
-        "  AND f.value BETWEEN 1 AND v.value"
-        " WHERE v.key = 'schema_version'");
-
-    if (err == POSTBAG_OK)
-        err = postbag__only_row(&s);
-    if (err == POSTBAG_OK) {
-        out->known = postbag__migration_count();
-        out->version = postbag__col_i64(&s, 0);
-        out->oldest = postbag__col_i64(&s, 1);
-        out->filled = postbag__col_i64(&s, 2);
-    }
-    postbag__finalize(&s);
-    return err;
-}
-
 int postbag__schema_note(struct db *db, const char *key, int64_t value)
 {
     return POSTBAG__RUN(db, "REPLACE INTO outbox_meta VALUES (?1, ?2)",
         SQL_TEXT(key), SQL_INT(value));
-}
-
-static int check_version(struct db *db, int64_t version)
-{
-    int known = postbag__migration_count();
-    struct postbag_schema found;
-    int err;
-
-    if (version == known)
-        return POSTBAG_OK;
-    if (version < known)
-        return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-            "the outbox has schema version %lld, not %d: see postbag migrate",
-            (long long)version, known);
-    err = postbag__schema_read(db, &found);
-    if (err != POSTBAG_OK || found.oldest <= known)
-        return err;
-    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-        "the outbox has schema version %lld; this library knows up to %d",
-        (long long)version, known);
 }
 
 /* Expanding changes neither the oldest usable version nor the backfill
@@ -145,13 +54,13 @@ static int expand(struct db *db, int64_t to)
 static int migrate(struct db *db)
 {
     int64_t version;
-    int err = read_version(db, &version);
+    int err = postbag__version_read(db, &version);
 
     if (err == POSTBAG_OK && version == 0)
         err = check_names_free(db);
     while (err == POSTBAG_OK && version < postbag__migration_count())
         err = expand(db, ++version);
-    return err == POSTBAG_OK ? check_version(db, version) : err;
+    return err == POSTBAG_OK ? postbag__version_check(db, version) : err;
 }
 
 /* For a new database, whose pages are still only in the WAL. */
@@ -174,8 +83,9 @@ int postbag__schema_begin(struct db *db)
         return err;
     err = migrate(db);
     if (err == POSTBAG_OK)
-        err = postbag__exec(db, "UPDATE outbox_meta SET value = " UNFINISHED
-                                " WHERE key = 'schema_version'");
+        err = postbag__exec(db,
+            "UPDATE outbox_meta SET value = " SCHEMA_UNFINISHED
+            " WHERE key = 'schema_version'");
     err = postbag__db_end(db, err);
     return err == POSTBAG_OK ? grow_ahead(db) : err;
 }
@@ -194,11 +104,11 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
 {
     int64_t limit = 0;
     int64_t version = 0;
-    int err = read_version(db, &version);
+    int err = postbag__version_read(db, &version);
     int is_up = version >= postbag__migration_count();
 
     if (err == POSTBAG_OK && is_up)
-        err = check_version(db, version);
+        err = postbag__version_check(db, version);
     /* the usual open writes nothing */
     if (err == POSTBAG_OK && is_up)
         err = postbag__query_i64(db,
@@ -214,37 +124,6 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
         err = postbag__schema_set_max_payload(db, max_payload);
     err = postbag__db_end(db, err);
     return err == POSTBAG_OK && version == 0 ? grow_ahead(db) : err;
-}
-
-/* The error for an outbox that is missing, entirely or in part. */
-static int missing_outbox(struct db *db)
-{
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.sqlite_schema"
-        " WHERE type = 'table'"
-        "  AND name IN ('outbox_dest', 'outbox_cursor', 'outbox_held')",
-        &n);
-
-    if (err != POSTBAG_OK)
-        return err;
-    if (n == 3)
-        return postbag__fail(
-            &db->fault, POSTBAG_ECORRUPT, "table outbox_meta is missing");
-    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-        "no outbox in the connection's main database"
-        " (it must be the file of the application's own tables,"
-        " not an attached one); postbag init makes it");
-}
-
-int postbag__schema_check(struct db *db)
-{
-    int64_t version;
-    int err = read_version(db, &version);
-
-    if (err == POSTBAG_OK && version == 0)
-        err = missing_outbox(db);
-    return err == POSTBAG_OK ? check_version(db, version) : err;
 }
 
 int postbag__schema_contract(struct db *db, int64_t from, int64_t to)

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks the schema version, and creates or migrates the tables.  See
- * docs/database-format.md. */
+/* Creates or migrates the tables.  See docs/database-format.md. */
 #ifndef POSTBAG_SRC_SCHEMA_H
 #define POSTBAG_SRC_SCHEMA_H
 
@@ -8,6 +7,7 @@
 #include "postbag/admin.h"
 #include "schema/ddl.h"
 #include "schema/fragments.h"
+#include "schema/version.h"
 
 /* Creates or expands the tables to POSTBAG_SCHEMA_VERSION in one transaction.
  * The application's tables are not touched.  max_payload 0 keeps the stored
@@ -18,15 +18,7 @@ POSTBAG_CHECK int postbag__schema_ensure(struct db *db, uint32_t max_payload);
  * is marked as unfinished, and opening it fails with ESCHEMA. */
 POSTBAG_CHECK int postbag__schema_begin(struct db *db);
 POSTBAG_CHECK int postbag__schema_finish(struct db *db);
-/* ESCHEMA if the database has that mark. */
-POSTBAG_CHECK int postbag__schema_check_finished(struct db *db);
 
-/* ESCHEMA unless "main" holds an outbox that this library can use. */
-POSTBAG_CHECK int postbag__schema_check(struct db *db);
-
-/* Reads the version numbers of an existing outbox. */
-POSTBAG_CHECK int postbag__schema_read(
-    struct db *db, struct postbag_schema *out);
 /* Sets a key of outbox_meta, in the caller's transaction. */
 POSTBAG_CHECK int postbag__schema_note(
     struct db *db, const char *key, int64_t value);

@@ -10,7 +10,8 @@ int real_count(void);
 const struct migration *real_migration(int64_t to);
 #define postbag__migration_count real_count
 #define postbag__migration real_migration
-#include "schema/migrations.c" /* NOLINT(bugprone-suspicious-include) */
+#include "schema/migration_count.c" /* NOLINT(bugprone-suspicious-include) */
+#include "schema/migrations.c"      /* NOLINT(bugprone-suspicious-include) */
 #undef postbag__migration
 #undef postbag__migration_count
 

@@ -3,6 +3,7 @@
 #include "outbox/dest_store.h"
 
 #include "outbox/limit_store.h"
+#include "outbox/pressure_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
 #include "query/status_store.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "outbox/limit_store.h"
+#include "query/report_store.h"
 #include "query/status_store.h"
 
 #include <string.h>

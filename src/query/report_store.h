@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/* The numbers that only tools read; the engine needs just status_store.h.  Call
+ * these within one read transaction, so that the numbers are consistent. */
+#ifndef POSTBAG_SRC_REPORT_STORE_H
+#define POSTBAG_SRC_REPORT_STORE_H
+
+#include "base/moment.h"
+#include "db/db.h"
+#include "postbag/admin.h"
+#include "postbag/stats.h"
+
+/* The file and the inbox. */
+POSTBAG_CHECK int postbag__database_read(
+    struct db *db, struct postbag_database *out);
+
+/* Splits the backlog in `status` by lane.  Scans the pending urgent rows. */
+POSTBAG_CHECK int postbag__backlog_read(struct db *db, const char *dest,
+    const struct postbag_status *status, struct postbag_backlog *out);
+/* urgent_age_ms of struct postbag_backlog. */
+POSTBAG_CHECK int postbag__urgent_age_read(
+    struct db *db, const char *dest, const struct moment *now, int64_t *out);
+/* As postbag_admin_consumers.  Scans the inbox. */
+POSTBAG_CHECK int postbag__consumers_read(struct db *db,
+    const struct moment *now,
+    int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
+
+#endif

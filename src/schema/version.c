@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: MIT */
+#include "schema/version.h"
+
+#include "base/error.h"
+#include "schema/migration_count.h"
+
+int postbag__schema_check_finished(struct db *db)
+{
+    int64_t n;
+    int err = postbag__query_i64(db,
+        "SELECT count(*) FROM main.outbox_meta"
+        " WHERE key = 'schema_version' AND value = " SCHEMA_UNFINISHED,
+        &n);
+
+    if (err == POSTBAG_OK && n > 0)
+        err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+            "this file is left over from an interrupted salvage: delete it and"
+            " salvage again");
+    return err;
+}
+
+/* The error for a schema_version that is missing or not a number. */
+static int missing_version(struct db *db)
+{
+    int err = postbag__schema_check_finished(db);
+
+    return err == POSTBAG_OK ? postbag__fail(&db->fault, POSTBAG_ECORRUPT,
+                                   "outbox_meta has no schema_version")
+                             : err;
+}
+
+int postbag__version_read(struct db *db, int64_t *version)
+{
+    int64_t n;
+    int err = postbag__query_i64(db,
+        "SELECT count(*) FROM main.sqlite_schema"
+        " WHERE type = 'table' AND name = 'outbox_meta'",
+        &n);
+
+    *version = 0;
+    if (err != POSTBAG_OK || n == 0)
+        return err;
+    err = postbag__query_i64(db,
+        "SELECT ifnull((SELECT value FROM main.outbox_meta"
+        "  WHERE key = 'schema_version' AND typeof(value) = 'integer'), 0)",
+        version);
+    return err == POSTBAG_OK && *version < 1 ? missing_version(db) : err;
+}
+
+int postbag__schema_read(struct db *db, struct postbag_schema *out)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "SELECT v.value, ifnull(o.value, v.value), ifnull(f.value, v.value)"
+        " FROM main.outbox_meta v"
+        " LEFT JOIN main.outbox_meta o ON o.key = 'schema_oldest'"
+        "  AND o.value BETWEEN 1 AND v.value"
+        " LEFT JOIN main.outbox_meta f ON f.key = 'schema_filled'"
+        "  AND f.value BETWEEN 1 AND v.value"
+        " WHERE v.key = 'schema_version'");
+
+    if (err == POSTBAG_OK)
+        err = postbag__only_row(&s);
+    if (err == POSTBAG_OK) {
+        out->known = postbag__migration_count();
+        out->version = postbag__col_i64(&s, 0);
+        out->oldest = postbag__col_i64(&s, 1);
+        out->filled = postbag__col_i64(&s, 2);
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
+int postbag__version_check(struct db *db, int64_t version)
+{
+    int known = postbag__migration_count();
+    struct postbag_schema found;
+    int err;
+
+    if (version == known)
+        return POSTBAG_OK;
+    if (version < known)
+        return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+            "the outbox has schema version %lld, not %d: see postbag migrate",
+            (long long)version, known);
+    err = postbag__schema_read(db, &found);
+    if (err != POSTBAG_OK || found.oldest <= known)
+        return err;
+    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+        "the outbox has schema version %lld; this library knows up to %d",
+        (long long)version, known);
+}
+
+/* The error for an outbox that is missing, entirely or in part. */
+static int missing_outbox(struct db *db)
+{
+    int64_t n;
+    int err = postbag__query_i64(db,
+        "SELECT count(*) FROM main.sqlite_schema"
+        " WHERE type = 'table'"
+        "  AND name IN ('outbox_dest', 'outbox_cursor', 'outbox_held')",
+        &n);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (n == 3)
+        return postbag__fail(
+            &db->fault, POSTBAG_ECORRUPT, "table outbox_meta is missing");
+    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+        "no outbox in the connection's main database"
+        " (it must be the file of the application's own tables,"
+        " not an attached one); postbag init makes it");
+}
+
+int postbag__schema_check(struct db *db)
+{
+    int64_t version;
+    int err = postbag__version_read(db, &version);
+
+    if (err == POSTBAG_OK && version == 0)
+        err = missing_outbox(db);
+    return err == POSTBAG_OK ? postbag__version_check(db, version) : err;
+}

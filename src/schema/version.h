@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* Reads and checks the schema version.  Apart from schema.c, so that a program
+ * that only puts does not link the DDL. */
+#ifndef POSTBAG_SRC_VERSION_H
+#define POSTBAG_SRC_VERSION_H
+
+#include "db/db.h"
+#include "postbag/admin.h"
+
+/* The schema_version of the target of a salvage in progress. */
+#define SCHEMA_UNFINISHED "'unfinished'"
+
+/* ESCHEMA if the database has that mark. */
+POSTBAG_CHECK int postbag__schema_check_finished(struct db *db);
+
+/* ESCHEMA unless "main" holds an outbox that this library can use. */
+POSTBAG_CHECK int postbag__schema_check(struct db *db);
+
+/* Reads the version numbers of an existing outbox. */
+POSTBAG_CHECK int postbag__schema_read(
+    struct db *db, struct postbag_schema *out);
+
+/* *version is 0 if there is no outbox. */
+POSTBAG_CHECK int postbag__version_read(struct db *db, int64_t *version);
+/* ESCHEMA unless this library can use tables of that version. */
+POSTBAG_CHECK int postbag__version_check(struct db *db, int64_t version);
+
+#endif
