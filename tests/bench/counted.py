@@ -2,6 +2,7 @@
 """Bytes, syncs, instructions, memory: the same however busy the machine is."""
 import re
 
+import sizes
 from lab import KIB, WORK, Row
 from targets import NAMED, ROOT, run
 
@@ -98,12 +99,7 @@ def on_armhf(lab):
                  "arm-linux-gnueabihf/libsqlite3.so.0").value
     yield Row("library text / SQLite's, armhf", ours.value / least,
               f"SQLite: {least:.0f} KiB", most=0.6)
-    linked = f"{lab.folder}/linked.o"
-    run(target.tool("ld"), "-r", "-o", linked,
-        *(f"--require-defined=postbag_{name}"
-          for name in ("open", "put", "paho_new", "linux_port")),
-        "--start-group", *target.libraries(), "--end-group")
-    yield text("of that, linked into a firmware", target, linked)
+    yield from sizes.rows(target)
     life = {"system": "stepped", "commits": 768, "acks": 768}
     yield Row("heap of engine + writer with SQLite, armhf, KiB",
               lab.fresh(program=target.program("bench_work"), **life).heap / KIB,

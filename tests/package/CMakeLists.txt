@@ -66,6 +66,19 @@ package_test(symbols ${Python3_EXECUTABLE} ${here}/symbols.py ${CMAKE_NM}
 package_test(hardening ${here}/hardening ${work}/shared)
 set_tests_properties(package_symbols package_hardening PROPERTIES
   FIXTURES_REQUIRED package_shared)
+if(NOT BUILD_SHARED_LIBS)
+  set(examples ${PROJECT_SOURCE_DIR}/boards/host/examples)
+  add_executable(linked_receiver ${examples}/valve.c)
+  add_executable(linked_sender ${examples}/quickstart.c)
+  add_executable(linked_writer writer.c)
+  foreach(program linked_receiver linked_sender linked_writer)
+    target_link_libraries(${program} PRIVATE
+      postbag::paho postbag::linux postbag::postbag postbag_build)
+  endforeach()
+  add_test(NAME package_linked COMMAND ${Python3_EXECUTABLE} ${here}/linked.py
+    ${CMAKE_NM} $<TARGET_FILE:linked_receiver> $<TARGET_FILE:linked_sender>
+    $<TARGET_FILE:linked_writer> $<TARGET_OBJECTS:postbag> COMMAND_EXPAND_LISTS)
+endif()
 package_test(run_path ${Python3_EXECUTABLE} ${here}/test_run_path.py)
 package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})

@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""How much of Postbag a program links on armhf.  Part of `run --only counted`;
+run by itself, it prints only these figures and fails if one misses its bound.
+"""
+import pathlib
+import re
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path += [str(HERE.parent / "support"), str(HERE.parent / "package/cross")]
+from lab import KIB, Row  # noqa: E402
+from targets import NAMED, ROOT, run  # noqa: E402
+
+# name, source, the most KiB
+PROGRAMS = (("sender", "boards/host/examples/quickstart.c", 250),
+            ("writer", "tests/package/writer.c", 25))
+NEEDED = ("-Wl,-u,postbag__linux_deflate", "-lz", "-lpaho-mqtt3as", "-lssl",
+          "-lcrypto", "-lsqlite3", "-luuid", "-pthread")
+SECTION = r"(?m)^ \.(?:text|rodata)\S*\s+(0x\w+) +(0x\w+) (.+)"
+
+
+def our_bytes(link_map):
+    """Code and constants.  A section whose strings were merged into another
+    may still show its size, so none counts beyond the start of the next."""
+    placed = link_map.split("Linker script and memory map")[1]
+    sections = [(int(at, 16), int(size, 16), file)
+                for at, size, file in re.findall(SECTION, placed)]
+    ends = [at for at, _, _ in sections[1:]] + [sys.maxsize]
+    return sum(min(size, end - at) for (at, size, file), end
+               in zip(sections, ends) if re.search(r"libpostbag\w*\.a", file))
+
+
+def linked_kib(target, source, *flags):
+    with tempfile.TemporaryDirectory() as folder:
+        run(target.tool("gcc"), "-Os", "-Iinclude", source, *flags,
+            f"--sysroot={ROOT}/build/sysroot/{target.name}",
+            "-o", f"{folder}/program",
+            f"-Wl,-Map={folder}/map", *reversed(target.libraries()), *NEEDED)
+        return our_bytes(pathlib.Path(folder, "map").read_text()) / KIB
+
+
+def rows(target):
+    for name, source, most in PROGRAMS:
+        yield Row(f"linked into a {name}, armhf, KiB",
+                  linked_kib(target, source, "-Wl,--gc-sections"), most=most)
+        yield Row(f"linked into a {name} without --gc-sections, KiB",
+                  linked_kib(target, source))
+
+
+def main():
+    target, = NAMED["armhf"]
+    target.build()
+    found = list(rows(target))
+    for row in found:
+        print(f"{row.name}: {row.value:.3f}")
+    return 0 if all(row.holds() for row in found) else "a bound is missed"
+
+
+if __name__ == "__main__":
+    sys.exit(main())

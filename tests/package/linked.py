@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Check what a static link takes from the core, without --gc-sections.
+
+    linked.py NM RECEIVER SENDER WRITER OBJECT...
+
+The three programs register a consumer, only send, and only put.
+"""
+import re
+import subprocess
+import sys
+
+# Every engine checks the inbox's options, stores its limits and purges its old
+# rows, since another process may be the one that receives or pulls commands.
+FOR_ANY_ENGINE = ("identity_options|template|order|inbox_limit"
+                  "|inbox_retention|retained")
+INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"
+         "|engine/(reception|redelivery|registration)")
+ENGINE = ("engine/(?!writer_open$)|sender/|inbox/|maintenance/|recovery/"
+          "|query/|schema/ddl")
+
+
+def main(nm, receiver, sender, writer, *objects):
+    text = subprocess.check_output([nm, "-Ag", "--defined-only", *objects],
+                                   text=True)
+    module_of = {symbol: module for module, symbol in re.findall(
+        r"(?m)/(\w+/\w+)\.c\.o:\w+ \w (postbag_\w+)$", text)}
+
+    def linked(program, pattern):
+        symbols = subprocess.check_output([nm, program], text=True).split()
+        modules = {module_of[name] for name in symbols if name in module_of}
+        return sorted(name for name in modules if re.match(pattern, name))
+
+    if not linked(receiver, INBOX) or not linked(sender, ENGINE):
+        return "the check finds nothing even where it should"
+    return "\n".join(
+        [f"the sender links {name}" for name in linked(sender, INBOX)]
+        + [f"the writer links {name}" for name in linked(writer, ENGINE)]) or 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
