@@ -232,9 +232,7 @@ static int vacuum(struct db *db, int64_t *before, int64_t *after)
     if (err == POSTBAG_OK)
         err = file_bytes(db, before);
     if (err == POSTBAG_OK)
-        err = postbag__exec(db, "VACUUM");
-    if (err == POSTBAG_OK) /* it has read every page that is in use */
-        err = postbag__damage_clear(db);
+        err = postbag__damage_vacuum(db);
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA main.wal_checkpoint(TRUNCATE)");
     return err == POSTBAG_OK ? file_bytes(db, after) : err;

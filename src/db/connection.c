@@ -261,6 +261,12 @@ void postbag__db_defend(struct db *db, int is_on)
         db->handle, SQLITE_DBCONFIG_DEFENSIVE, is_on, (int *)NULL);
 }
 
+void postbag__db_run_triggers(struct db *db, int is_on)
+{
+    (void)sqlite3_db_config(
+        db->handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, is_on, (int *)NULL);
+}
+
 void postbag__db_disable_triggers(struct db *db)
 {
     (void)sqlite3_db_config(

@@ -44,6 +44,8 @@ void postbag__db_close(struct db *db);
 /* Sets SQLite's defensive mode, which forbids writes to sqlite_schema and to
  * shadow tables.  It is on after open. */
 void postbag__db_defend(struct db *db, int is_on);
+/* Triggers run after open.  A change makes all statements compile again. */
+void postbag__db_run_triggers(struct db *db, int is_on);
 /* For the rest of this connection's life. */
 void postbag__db_disable_triggers(struct db *db);
 

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "db/query.h"
 
-#define COPY REBUILD_COPY
+#define BLANK "postbag_rebuild"
 
 /* Every rowid of a damaged range is tried, up to EACH_ROWID of them.  Beyond
  * that the stride grows with the distance, and the search ends at max_gap. */
@@ -45,6 +45,26 @@ int postbag__table_is_damaged(struct db *reader, const char *table)
         result = unless_read_failed(reader, result);
     postbag__finalize(&s);
     return result;
+}
+
+/* Only a check of the whole file finds a page that is both free and in use.  Its
+ * first row has the findings on pages, at most 100, with unused pages last. */
+int postbag__freelist_is_damaged(struct db *reader)
+{
+    int64_t is_damaged = 0;
+    int err;
+
+    errno = 0;
+    err = postbag__query_i64(reader,
+        "SELECT t LIKE '%freelist%' OR t LIKE '%2nd reference%'"
+        " OR t NOT LIKE '%never used%'"
+        "  AND length(t) - length(replace(t, char(10), '')) >= 99"
+        " FROM (SELECT quick_check AS t FROM pragma_quick_check LIMIT 1)",
+        &is_damaged);
+    /* ESCHEMA: a table has a collation or function that we lack */
+    if (err == POSTBAG_ECORRUPT || err == POSTBAG_ESCHEMA || is_damaged)
+        return unless_read_failed(reader, 1);
+    return err;
 }
 
 /* ---- copying the rows ---- */
@@ -110,7 +130,8 @@ static int copy_row(struct copy *c, int64_t rowid)
         postbag__bind_column(&c->insert, i + 1, &c->fetch, i);
     err = postbag__run(&c->insert);
     postbag__reset(&c->fetch);
-    if (err == POSTBAG_EINVAL) /* the table's constraints refuse it */
+    /* a constraint or the expression of an index refuses it */
+    if (err == POSTBAG_EINVAL || err == POSTBAG_ESCHEMA)
         return 0;
     return err == POSTBAG_OK ? 1 : err;
 }
@@ -188,7 +209,7 @@ static int copy_table(struct copy *c, const char *table)
     if (err == POSTBAG_OK)
         err = prepare_read(c, &c->fetch, "*", table, "= ?1");
     if (err == POSTBAG_OK)
-        err = postbag__prepare_insert(c->db, &c->insert, COPY, &c->columns);
+        err = postbag__prepare_insert(c->db, &c->insert, table, &c->columns);
     if (err == POSTBAG_OK)
         err = copy_rows(c);
     postbag__finalize(&c->seek);
@@ -200,53 +221,29 @@ static int copy_table(struct copy *c, const char *table)
 
 /* ---- the schema ---- */
 
-/* The copy of an index is named after the original's rowid in sqlite_schema. */
-static int create_copy(struct db *db, struct db *reader, const char *table)
+/* Creates an empty B-tree for the table and for each index, which is named
+ * after the original's rowid in sqlite_schema.  An empty B-tree does not depend
+ * on its columns. */
+static int create_blanks(struct db *db, struct db *reader, const char *table)
 {
     struct stmt s;
-    int err = postbag__prepare(reader, &s,
-        "SELECT iif(type = 'table', 'CREATE TABLE " COPY "', 'CREATE '"
-        "  || iif(sql LIKE 'CREATE UNIQUE%', 'UNIQUE ', '')"
-        "  || 'INDEX " COPY "_' || rowid || ' ON " COPY "')"
-        " || substr(sql, instr(sql, '(')) FROM sqlite_schema"
-        " WHERE tbl_name = ?1 AND rootpage > 0 AND sql NOT NULL"
-        " ORDER BY type = 'index'");
-
-    if (err == POSTBAG_OK)
-        postbag__bind_text(&s, 1, table);
-    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1) {
-        int created = postbag__exec(db, postbag__col_string(&s, 0));
-
-        if (created != POSTBAG_OK) {
-            postbag__finalize(&s);
-            return created;
-        }
-        err = POSTBAG_OK;
-    }
-    postbag__finalize(&s);
-    return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &reader->fault);
-}
-
-static int swap_roots(struct db *db, const char *table)
-{
-    int err = POSTBAG__RUN(db,
-        "UPDATE sqlite_schema AS old SET rootpage = (SELECT rootpage"
-        " FROM sqlite_schema WHERE name = CASE"
-        "  WHEN old.type = 'table' THEN '" COPY "'"
-        "  WHEN old.sql IS NULL THEN replace(old.name, ?1, '" COPY "')"
-        "  ELSE '" COPY "_' || old.rowid END)"
-        " WHERE tbl_name = ?1 AND rootpage > 0",
+    int err = POSTBAG__SELECT(reader, &s,
+        "SELECT 'CREATE TABLE " BLANK "(x);' || ifnull(group_concat("
+        " 'CREATE INDEX " BLANK "_' || rowid || ' ON " BLANK "(x)', ';'), '')"
+        " FROM sqlite_schema WHERE tbl_name = ?1 AND type = 'index'",
         SQL_TEXT(table));
 
-    if (err != POSTBAG_OK)
-        return err;
-    return postbag__exec(
-        db, "DELETE FROM sqlite_schema WHERE tbl_name = '" COPY "'");
+    if (err == 1)
+        err = postbag__exec(db, postbag__col_string(&s, 0));
+    else
+        err = postbag__pass(&db->fault, &reader->fault);
+    postbag__finalize(&s);
+    return err;
 }
 
-/* Creating the copy has changed the schema cookie, so other connections read
+/* Creating the blanks has changed the schema cookie, so other connections read
  * the schema again; RESET makes ours do so. */
-int postbag__table_install_copy(struct db *db, const char *table)
+static int swap_roots(struct db *db, const char *table)
 {
     int err;
     int reset;
@@ -254,18 +251,28 @@ int postbag__table_install_copy(struct db *db, const char *table)
     postbag__db_defend(db, 0);
     err = postbag__exec(db, "PRAGMA writable_schema = ON");
     if (err == POSTBAG_OK)
-        err = swap_roots(db, table);
+        err = POSTBAG__RUN(db,
+            "UPDATE sqlite_schema AS old SET rootpage = (SELECT rootpage"
+            " FROM sqlite_schema WHERE tbl_name = '" BLANK "' AND name ="
+            "  tbl_name || iif(old.type = 'table', '', '_' || old.rowid))"
+            " WHERE tbl_name = ?1 AND rootpage > 0",
+            SQL_TEXT(table));
+    if (err == POSTBAG_OK)
+        err = postbag__exec(
+            db, "DELETE FROM sqlite_schema WHERE tbl_name = '" BLANK "'");
     reset = postbag__exec(db, "PRAGMA writable_schema = RESET");
     postbag__db_defend(db, 1);
     return err == POSTBAG_OK ? reset : err;
 }
 
-int postbag__table_copy(
+int postbag__table_rebuild(
     struct db *db, struct db *reader, const char *table, struct rebuilt *out)
 {
     struct copy c = {.db = db, .reader = reader, .out = out};
-    int err = create_copy(db, reader, table);
+    int err = create_blanks(db, reader, table);
 
     memset(out, 0, sizeof(*out));
+    if (err == POSTBAG_OK)
+        err = swap_roots(db, table);
     return err == POSTBAG_OK ? copy_table(&c, table) : err;
 }

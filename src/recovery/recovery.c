@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/header_mask.h"
 #include "db/query.h"
 #include "outbox/lost_store.h"
 #include "recovery/rebuild.h"
@@ -32,10 +33,20 @@ int postbag__damage_count(struct db *db, int64_t *out)
         out);
 }
 
-int postbag__damage_clear(struct db *db)
+int postbag__damage_vacuum(struct db *db)
 {
-    return postbag__exec(
-        db, "DELETE FROM outbox_meta WHERE key = 'damage_found'");
+    int64_t mode = 0;
+    int err = postbag__find_once(db, &mode,
+        "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'", NULL);
+
+    if (err == 1)
+        err = postbag__exec(db,
+            mode == 1 ? "PRAGMA auto_vacuum = 1" : "PRAGMA auto_vacuum = 2");
+    if (err != POSTBAG_OK)
+        return err;
+    /* VACUUM has read every page that is in use, so no damage is left */
+    return postbag__exec(db, "VACUUM; DELETE FROM outbox_meta"
+                             " WHERE key IN ('damage_found', 'auto_vacuum')");
 }
 
 static int note_damage(struct db *db)
@@ -49,45 +60,75 @@ struct job {
     struct db *db;
     struct db reader;
     int is_log_damaged, is_held_damaged, is_owed_damaged;
+    int is_freelist_damaged;
+    int64_t auto_vacuum; /* the mode before the rebuild */
     int64_t newest;
     struct rebuilt log;
+    /* for transact_masked */
+    const struct recovery *recovery;
+    struct shared *shared;
+    struct ledger_fix *fix;
 };
 
 /* The newest row marks the end of the log, so a lost end needs a new one.  It
  * is for no destination, and stands above every seq that is known to be used.
- * At least one row was lost, else the end would not be. */
+ * At least one row was lost, else the end would not be.  Its topic and payload
+ * differ from all others, since the application may have a UNIQUE index.
+ * The lost numbers may have been sent, so the stream id changes in the same
+ * commit. */
 static int mark_end(struct job *j)
 {
     int err = POSTBAG__RUN(j->db,
-        "INSERT INTO " REBUILD_COPY "(seq, topic, payload, dest)"
-        " SELECT 1 + max(?1, ?2,"
+        "INSERT INTO outbox(seq, topic, payload, dest)"
+        " SELECT n, 'postbag/end/' || n, '{\"postbag_end\":' || n || '}', ''"
+        " FROM (SELECT 1 + max(?1, ?2,"
         " (SELECT ifnull(max(acked), 0) FROM outbox_cursor),"
-        " (SELECT ifnull(max(seq), 0) FROM outbox_sum)), 'end', x'', ''",
+        " (SELECT ifnull(max(seq), 0) FROM outbox_sum)) AS n)",
         SQL_INT(j->log.last + 1), SQL_INT(j->newest));
 
-    if (err == POSTBAG_OK)
-        postbag__gaps_add(
-            &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__gaps_add(
+        &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
     j->log.gaps.is_open_ended = 1;
-    return err;
+    return postbag__exec(j->db,
+        "UPDATE outbox_meta SET value = randomblob(16) WHERE key = 'stream'");
 }
 
-static int rebuild_log(struct job *j)
+/* Fails if the header is not masked, as under a VFS that encrypts it. */
+static int note_auto_vacuum(struct job *j)
 {
-    int err = postbag__table_copy(j->db, &j->reader, "outbox", &j->log);
+    int err = POSTBAG__FIND(j->db, NULL,
+        "SELECT 1 FROM pragma_auto_vacuum, pragma_freelist_count"
+        " WHERE auto_vacuum OR freelist_count AND ?1",
+        SQL_INT(j->is_freelist_damaged));
 
-    if (err == POSTBAG_OK && j->log.is_end_lost)
-        err = mark_end(j);
-    return err == POSTBAG_OK ? postbag__table_install_copy(j->db, "outbox")
-                             : err;
+    if (err == 1)
+        return postbag__fail(&j->db->fault, POSTBAG_ECORRUPT,
+            "the damaged table cannot be rebuilt in this file: salvage it");
+    if (err != POSTBAG_OK)
+        return err;
+    return POSTBAG__RUN(j->db,
+        "REPLACE INTO outbox_meta SELECT 'auto_vacuum', ?1 WHERE ?1",
+        SQL_INT(j->auto_vacuum));
 }
 
-static int rebuild(struct job *j, const char *table)
+static int rebuild(struct job *j)
 {
     struct rebuilt rows;
-    int err = postbag__table_copy(j->db, &j->reader, table, &rows);
+    int err = note_auto_vacuum(j);
 
-    return err == POSTBAG_OK ? postbag__table_install_copy(j->db, table) : err;
+    postbag__db_run_triggers(j->db, 0);
+    if (err == POSTBAG_OK && j->is_log_damaged)
+        err = postbag__table_rebuild(j->db, &j->reader, "outbox", &j->log);
+    if (err == POSTBAG_OK && j->log.is_end_lost)
+        err = mark_end(j);
+    if (err == POSTBAG_OK && j->is_held_damaged)
+        err = postbag__table_rebuild(j->db, &j->reader, "outbox_held", &rows);
+    if (err == POSTBAG_OK && j->is_owed_damaged)
+        err = postbag__table_rebuild(j->db, &j->reader, "outbox_owed", &rows);
+    postbag__db_run_triggers(j->db, 1);
+    return err;
 }
 
 /* ---- unconfirmed messages ---- */
@@ -173,14 +214,8 @@ static int repair(
     struct job *j, const struct recovery *r, struct ledger_fix *fix)
 {
     int is_rebuilt = damaged_tables(j) > 0;
-    int err = POSTBAG_OK;
+    int err = is_rebuilt ? rebuild(j) : POSTBAG_OK;
 
-    if (j->is_log_damaged)
-        err = rebuild_log(j);
-    if (err == POSTBAG_OK && j->is_held_damaged)
-        err = rebuild(j, "outbox_held");
-    if (err == POSTBAG_OK && j->is_owed_damaged)
-        err = rebuild(j, "outbox_owed");
     fix->reason = is_rebuilt ? "damaged" : "discarded";
     fix->gaps = &j->log.gaps;
     if (err == POSTBAG_OK)
@@ -206,6 +241,10 @@ static int check(struct job *j)
     if (err >= 0 && postbag__has_receipts(&j->reader))
         err = j->is_owed_damaged =
             postbag__table_is_damaged(&j->reader, "outbox_owed");
+    if (err >= 0 && damaged_tables(j) > 0)
+        err = j->is_freelist_damaged = postbag__freelist_is_damaged(&j->reader);
+    if (err >= 0)
+        err = postbag__db_pragma(&j->reader, "auto_vacuum", &j->auto_vacuum);
     return err < 0 ? postbag__pass(&j->db->fault, &j->reader.fault)
                    : POSTBAG_OK;
 }
@@ -222,14 +261,15 @@ static int check_room(struct job *j, const struct postbag_port *port)
     if (port->room == NULL ||
         port->room(port->ctx, postbag__db_path(j->db), &room) != POSTBAG_OK)
         return POSTBAG_OK;
-    err = postbag__query_i64(j->db,
+    err = POSTBAG__GET(j->db, &needed,
         "SELECT bytes + max(0, bytes - unused) FROM (SELECT"
-        " freelist_count * page_size AS unused,"
-        " min((page_count - freelist_count) * page_size, (SELECT 1.5 *"
+        " iif(?1, 0, freelist_count * page_size) AS unused,"
+        " min((page_count - iif(?1, 0, freelist_count)) * page_size,"
+        "  (SELECT 1.5 *"
         "  (max(bytes) - min(bytes) + 64 * (max(seq) - min(seq) + 256))"
         "  FROM outbox_sum)) AS bytes"
         " FROM pragma_page_count, pragma_freelist_count, pragma_page_size)",
-        &needed);
+        SQL_INT(j->is_freelist_damaged));
     if (err != POSTBAG_OK || needed <= room.free_bytes)
         return err;
     return postbag__fail(&j->db->fault, POSTBAG_ENOSPC,
@@ -252,6 +292,18 @@ static int transact(struct job *j, const struct recovery *r,
     return err;
 }
 
+static int transact_masked(void *ctx)
+{
+    struct job *j = ctx;
+    int err = transact(j, j->recovery, j->shared, j->fix);
+    /* a rollback leaves the new root pages in the connection's schema */
+    int reset = err == POSTBAG_OK
+                    ? POSTBAG_OK
+                    : postbag__exec(j->db, "PRAGMA writable_schema = RESET");
+
+    return reset == POSTBAG_OK ? err : reset;
+}
+
 static void plan(struct recovery *r, int64_t now_us, int err)
 {
     if (err == POSTBAG_EBUSY) {
@@ -272,7 +324,11 @@ int postbag__recovery_run(struct recovery *r, struct db *db,
 {
     const struct postbag_port *port = shared->port;
     struct ledger_fix fix = {.wall_ms = port->wall_ms(port->ctx)};
-    struct job j = {.db = db, .newest = newest};
+    struct job j = {.db = db,
+        .newest = newest,
+        .recovery = r,
+        .shared = shared,
+        .fix = &fix};
     /* what a bad read has left in the cache is read again */
     int err = postbag__exec(db, "PRAGMA shrink_memory");
 
@@ -281,8 +337,10 @@ int postbag__recovery_run(struct recovery *r, struct db *db,
         err = check(&j);
     if (err == POSTBAG_OK && j.is_log_damaged)
         err = check_room(&j, port);
-    if (err == POSTBAG_OK &&
-        (damaged_tables(&j) > 0 || r->has_dropped || r->is_unbalanced))
+    if (err == POSTBAG_OK && damaged_tables(&j) > 0)
+        err = postbag__with_masked_header(
+            db, j.is_freelist_damaged, transact_masked, &j);
+    else if (err == POSTBAG_OK && (r->has_dropped || r->is_unbalanced))
         err = transact(&j, r, shared, &fix);
     postbag__db_close(&j.reader);
     plan(r, port->mono_us(port->ctx), err);

@@ -7,6 +7,9 @@
  * so that neither a failed read nor a stale cache is taken for damage.  What is
  * damaged is rebuilt (rebuild.h) and what is missing is recorded (ledger.h), in
  * one transaction.  Checks are spaced out more and more.  Engine thread.
+ *
+ * A rebuild suspends auto-vacuum, which would fail at the damaged pages that
+ * stay in the file, and abandons a damaged freelist (header_mask.h).
  */
 #ifndef POSTBAG_SRC_RECOVERY_H
 #define POSTBAG_SRC_RECOVERY_H
@@ -37,6 +40,8 @@ POSTBAG_CHECK int postbag__recovery_run(struct recovery *r, struct db *db,
 
 /* How often damage was found in this file since its last vacuum. */
 POSTBAG_CHECK int postbag__damage_count(struct db *db, int64_t *out);
-POSTBAG_CHECK int postbag__damage_clear(struct db *db);
+/* Runs VACUUM, which destroys the pages that rebuilds have left.  Restores
+ * auto-vacuum and clears the count. */
+POSTBAG_CHECK int postbag__damage_vacuum(struct db *db);
 
 #endif

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "postbag/admin.h"
 #include "relay.h"
 #include "sound.h"
 #include "unit.h"
@@ -334,19 +335,6 @@ static void test_held_index_loses_no_row(void **state)
     assert_recovered(b);
 }
 
-static void test_auto_vacuum(void **state)
-{
-    struct bench *b = *state;
-    int64_t rows;
-
-    sql_run(app(b), "PRAGMA auto_vacuum = FULL; VACUUM");
-    put(b, ROWS, 100, 0);
-    rows = zero_leaf(b, "outbox", 10);
-    run(b);
-    assert_int_equal(b->r.out->count, ROWS - rows);
-    assert_recovered(b);
-}
-
 static void test_rebuild_waits_for_room(void **state)
 {
     struct bench *b = *state;
@@ -412,6 +400,259 @@ static void test_every_destination_records_the_loss(void **state)
     relay_close(other);
     free(other);
     assert_int_equal(lost(b), rows);
+}
+
+/* ---- the application's objects on our tables ---- */
+
+static void add_objects(struct bench *b, const char *table)
+{
+    static const char *const objects[] = {
+        "CREATE INDEX partial ON @(topic) WHERE @.priority = 0",
+        "CREATE INDEX qualified ON @(seq) WHERE main.\"@\".seq % 2",
+        "CREATE INDEX expression ON @(lower(topic) || ')', seq + 1)",
+        "create  unique  index spaced on @(seq, id)",
+        "CREATE UNIQUE INDEX \"odd (name\" ON [@](id DESC)",
+        "CREATE INDEX `it's` /* ( */ ON -- (\n @(topic COLLATE NOCASE DESC)",
+        "CREATE VIEW mine AS SELECT seq FROM @",
+        "CREATE TABLE seen(seq)",
+        "CREATE TRIGGER noted AFTER INSERT ON @"
+        " BEGIN INSERT INTO seen VALUES (new.seq); END",
+    };
+
+    for (size_t i = 0; i < COUNT(objects); i++) {
+        char sql[200] = "";
+
+        for (const char *c = objects[i]; *c != '\0'; c++)
+            (void)strncat(sql, *c == '@' ? table : c, *c == '@' ? 20 : 1);
+        sql_run(app(b), "%s", sql);
+    }
+}
+
+/* Rebuilds a table that has lost a leaf; the relay stays open. */
+static void rebuild_beside_objects(struct bench *b, const char *table)
+{
+    int64_t schema;
+    int64_t rows;
+
+    add_objects(b, table);
+    schema = schema_length(b);
+    rows = zero_leaf(b, table, 2);
+    run(b);
+    assert_int_equal(lost(b), rows);
+    assert_int_equal(schema_length(b), schema);
+    assert_string_equal(
+        sql_text(app(b), "PRAGMA integrity_check(%s)", table), "ok");
+    assert_int_equal(sql_get(app(b), "SELECT count(*) FROM mine"),
+        sql_get(app(b), "SELECT count(*) FROM %s", table));
+    assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 0);
+}
+
+static void test_objects_on_the_log(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, ROWS, 100, 0);
+    rebuild_beside_objects(b, "outbox");
+    assert_recovered(b);
+    assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 600);
+}
+
+static void test_objects_on_held(void **state)
+{
+    struct bench *b = *state;
+
+    hold_rows(b, 60);
+    rebuild_beside_objects(b, "outbox_held");
+    assert_recovered(b);
+}
+
+static void test_objects_on_owed(void **state)
+{
+    struct bench *b = *state;
+
+    owe_rows(b, 60);
+    b->r.options.receipt_topic = "r";
+    rebuild_beside_objects(b, "outbox_owed");
+}
+
+/* The row that marks a lost end must fit the application's indexes. */
+static void test_unique_index_accepts_the_end_mark(void **state)
+{
+    struct bench *b = *state;
+
+    sql_run(app(b), "CREATE UNIQUE INDEX topics ON outbox(topic);"
+                    "CREATE UNIQUE INDEX payloads ON outbox(payload);"
+                    "INSERT INTO outbox(topic, payload) VALUES ('end', x'')");
+    for (int i = 0; i < 100; i++)
+        sql_run(app(b),
+            "INSERT INTO outbox(topic, payload) VALUES (%d, randomblob(200))",
+            i);
+    (void)zero_leaf(b, "outbox", -1);
+    run(b);
+    assert_true(lost(b) > 0);
+    assert_string_equal(
+        sql_text(app(b), "PRAGMA integrity_check(outbox)"), "ok");
+}
+
+static int compare_lengths(
+    void *ctx, int len_a, const void *a, int len_b, const void *b)
+{
+    (void)ctx;
+    (void)a;
+    (void)b;
+    return len_a - len_b;
+}
+
+/* The relay cannot compute such an index, so it must not replace it. */
+static void test_unknown_collation_waits_for_the_drop(void **state)
+{
+    struct bench *b = *state;
+    int64_t rows;
+
+    put(b, ROWS, 100, 0);
+    assert_int_equal(sqlite3_create_collation(
+                         app(b), "length", SQLITE_UTF8, NULL, compare_lengths),
+        SQLITE_OK);
+    sql_run(app(b), "CREATE INDEX mine ON outbox(topic COLLATE length)");
+    rows = zero_leaf(b, "outbox", 4);
+    run(b);
+    assert_has(b->r.log, "no such collation sequence: length");
+    assert_int_equal(lost(b), 0);
+    sql_run(app(b), "DROP INDEX mine");
+    relay_run_ms(&b->r, 60000);
+    assert_int_equal(b->r.out->count, ROWS - rows);
+    assert_recovered(b);
+}
+
+/* ---- auto-vacuum and free pages ---- */
+
+static void add_table(struct bench *b, const char *name)
+{
+    sql_run(app(b),
+        "CREATE TABLE %s AS WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL"
+        " SELECT i + 1 FROM n WHERE i < 200)"
+        " SELECT i, printf('%%.900c%%d', 'x', i) AS text FROM n",
+        name);
+}
+
+static void assert_table_is_whole(struct bench *b, const char *name)
+{
+    assert_int_equal(sql_get(app(b),
+                         "SELECT count(*) FROM %s WHERE rowid = i"
+                         " AND text = printf('%%.900c%%d', 'x', i)",
+                         name),
+        200);
+}
+
+/* Freeing the pages below the damaged one would make SQLite move it. */
+static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
+{
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = b->w.t.path,
+        .port = &b->w.sim.port};
+    int64_t rows;
+
+    sql_run(app(b), "PRAGMA auto_vacuum = %d; VACUUM", mode);
+    sql_run(app(b), "CREATE TABLE early AS SELECT zeroblob(%d)", leaf * 100000);
+    put(b, ROWS, 100, 0);
+    add_table(b, "kept");
+    rows = zero_leaf(b, "outbox", leaf);
+    assert_table_is_whole(b, "kept"); /* the connection has seen the mode */
+    run(b);
+    assert_int_equal(b->r.out->count, ROWS - rows);
+    sql_run(app(b), "DROP TABLE early; PRAGMA incremental_vacuum");
+    for (int i = 0; i < 30; i++)
+        sql_run(app(b), "CREATE TABLE later%d(x)", i);
+    assert_table_is_whole(b, "kept");
+    sql_run(app(b), "DELETE FROM kept; PRAGMA incremental_vacuum");
+    relay_close(&b->r);
+
+    assert_int_equal(sqlite3_close(app(b)), SQLITE_OK);
+    assert_ok(postbag_admin_vacuum(&config, NULL, NULL, NULL));
+    b->w.t.app = tempdb_connect(&b->w.t);
+    assert_int_equal(sql_get(app(b), "PRAGMA auto_vacuum"), mode);
+    assert_sound(&b->w.t);
+}
+
+static void test_full_auto_vacuum(void **state)
+{
+    rebuild_with_auto_vacuum(*state, 1, 10);
+}
+
+static void test_incremental_auto_vacuum(void **state)
+{
+    rebuild_with_auto_vacuum(*state, 2, 10);
+}
+
+/* With auto-vacuum, a new root page displaces the page after the last one. */
+static void test_auto_vacuum_with_damage_next_to_the_roots(void **state)
+{
+    rebuild_with_auto_vacuum(*state, 1, 0);
+}
+
+/* Returns a number of the file, and replaces it unless value is negative. */
+static int64_t access_number(struct bench *b, int64_t at, int64_t value)
+{
+    FILE *file = fopen(b->w.t.path, "r+b");
+    int64_t was = 0;
+
+    assert_non_null(file);
+    assert_int_equal(fseek(file, (long)at, SEEK_SET), 0);
+    for (int i = 0; i < 4; i++)
+        was = was << 8 | fgetc(file);
+    assert_int_equal(fseek(file, (long)at, SEEK_SET), 0);
+    for (int shift = 24; shift >= 0 && value >= 0; shift -= 8)
+        assert_int_not_equal(fputc((int)(value >> shift & 255), file), EOF);
+    assert_int_equal(fclose(file), 0);
+    return was;
+}
+
+/* Returns the rows that the log has lost. */
+static int64_t damage_beside_free_pages(struct bench *b)
+{
+    put(b, ROWS, 100, 0);
+    add_table(b, "kept");
+    add_table(b, "gone");
+    sql_run(app(b), "DROP TABLE gone");
+    return zero_leaf(b, "outbox", 4);
+}
+
+/* Replaces the number at this offset of the first freelist page. */
+static void rebuild_with_bad_freelist(struct bench *b, int at, int is_live)
+{
+    int64_t rows = damage_beside_free_pages(b);
+    int64_t value = is_live ? find(b, "pageno", "kept", "leaf", 7) : 1 << 30;
+
+    assert_int_equal(sqlite3_close(app(b)), SQLITE_OK);
+    (void)access_number(b, (access_number(b, 32, -1) - 1) * PAGE + at, value);
+    b->w.t.app = tempdb_connect(&b->w.t);
+    run(b);
+    assert_int_equal(b->r.out->count, ROWS - rows);
+    add_table(b, "later");
+    assert_table_is_whole(b, "kept");
+    assert_recovered(b);
+}
+
+static void test_freelist_with_a_page_in_use(void **state)
+{
+    rebuild_with_bad_freelist(*state, 8, 1);
+}
+
+static void test_freelist_with_an_impossible_count(void **state)
+{
+    rebuild_with_bad_freelist(*state, 4, 0);
+}
+
+/* It may be all the room that there is, as after postbag_prepare. */
+static void test_sound_freelist_is_used(void **state)
+{
+    struct bench *b = *state;
+    int64_t rows = damage_beside_free_pages(b);
+    int64_t pages = sql_get(app(b), "PRAGMA page_count");
+
+    run(b);
+    assert_int_equal(b->r.out->count, ROWS - rows);
+    assert_int_equal(sql_get(app(b), "PRAGMA page_count"), pages);
 }
 
 /* ---- a read error, which SQLite reports as corruption ---- */
@@ -485,10 +726,20 @@ int main(void)
         BENCH(test_owed_index_loses_no_row),
         BENCH(test_held_leaf),
         BENCH(test_held_index_loses_no_row),
-        BENCH(test_auto_vacuum),
         BENCH(test_rebuild_waits_for_room),
         BENCH(test_first_leaf_of_an_old_log),
         BENCH(test_every_destination_records_the_loss),
+        BENCH(test_objects_on_the_log),
+        BENCH(test_objects_on_held),
+        BENCH(test_objects_on_owed),
+        BENCH(test_unique_index_accepts_the_end_mark),
+        BENCH(test_unknown_collation_waits_for_the_drop),
+        BENCH(test_full_auto_vacuum),
+        BENCH(test_incremental_auto_vacuum),
+        BENCH(test_auto_vacuum_with_damage_next_to_the_roots),
+        BENCH(test_freelist_with_a_page_in_use),
+        BENCH(test_freelist_with_an_impossible_count),
+        BENCH(test_sound_freelist_is_used),
         BENCH(test_read_error_is_retried),
         BENCH(test_read_error_beside_damage_loses_no_more),
     };

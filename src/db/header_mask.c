@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+#include "db/header_mask.h"
+
+#include <sqlite3.h>
+#include <string.h>
+
+/* Offsets in the header; see SQLite's "Database File Format". */
+enum {
+    FREELIST_AT = 32, /* first page, and number of pages */
+    LARGEST_ROOT_AT = 52,
+    INCREMENTAL_AT = 64,
+    HEADER_BYTES = 100
+};
+
+struct mask {
+    sqlite3_io_methods methods; /* first, so that a file leads to its mask */
+    const sqlite3_io_methods *real;
+    sqlite3_file *file;
+    int drops_freelist;
+};
+
+/* In the WAL, page 1 has no fixed offset.  No other page starts like it. */
+static int read_masked(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
+{
+    static const char magic[] = "SQLite format 3";
+    const struct mask *m = (const struct mask *)file->pMethods;
+    unsigned char *page = to;
+    int rc = m->real->xRead(file, to, len, at);
+
+    if (rc != SQLITE_OK || len < HEADER_BYTES ||
+        memcmp(page, magic, sizeof(magic)) != 0)
+        return rc;
+    memset(page + LARGEST_ROOT_AT, 0, 4);
+    memset(page + INCREMENTAL_AT, 0, 4);
+    if (m->drops_freelist)
+        memset(page + FREELIST_AT, 0, 8);
+    return rc;
+}
+
+int postbag__with_masked_header(
+    struct db *db, int drops_freelist, int (*transact)(void *ctx), void *ctx)
+{
+    struct mask masks[] = {
+        {.file = postbag__db_file(db)}, {.file = postbag__db_wal(db)}};
+    int err;
+
+    (void)sqlite3_db_release_memory(db->handle); /* empties the cache */
+    for (struct mask *m = masks; m < masks + 2 && m->file != NULL; m++) {
+        m->real = m->file->pMethods;
+        m->methods = *m->real;
+        m->methods.xRead = read_masked;
+        m->drops_freelist = drops_freelist;
+        m->file->pMethods = &m->methods;
+    }
+    err = transact(ctx);
+    for (struct mask *m = masks; m < masks + 2 && m->file != NULL; m++)
+        m->file->pMethods = m->real;
+    /* after a rollback, the masked page must not reach another transaction */
+    (void)sqlite3_db_release_memory(db->handle);
+    return err;
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Switches auto-vacuum off and empties the freelist, as part of a transaction.
+ *
+ * SQL can do either only by a VACUUM.  Both are fields of the file's header, so
+ * the connection's reads of page 1 are filtered to return them as zero.  A
+ * transaction that changes the schema then commits page 1 as it has read it.
+ * The result is a valid database in which the pointer maps and the formerly
+ * free pages are unused.  Nothing is written outside SQLite.
+ */
+#ifndef POSTBAG_SRC_DB_HEADER_MASK_H
+#define POSTBAG_SRC_DB_HEADER_MASK_H
+
+#include "db/handle.h"
+
+/* Calls `transact`, which runs one transaction on db, and returns its result.
+ * db has read the database before, and has no active statement. */
+POSTBAG_CHECK int postbag__with_masked_header(
+    struct db *db, int drops_freelist, int (*transact)(void *ctx), void *ctx);
+
+#endif
