@@ -84,8 +84,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init(
  * F2FS, btrfs) it guarantees nothing: use option min_free_bytes.
  *
  * Free space is checked first (the port's `room`).  If it still runs out, free
- * pages are released as by postbag_admin_vacuum().  A table outbox_filler may
- * then remain; the next call removes it.
+ * pages are released as by postbag_admin_vacuum(), unless the relay has
+ * repaired damage since the last vacuum.  A table outbox_filler may then
+ * remain; the next call removes it.
  *
  * Puts stay within db_bytes if option max_bytes and your own tables do.  SQLite
  * deletes the WAL and -shm files if the last connection to close is yours, so
@@ -134,6 +135,7 @@ struct postbag_database {
     int64_t inbox_forgotten; /**< done, deleted early by inbox_done_max_rows */
     int64_t wal_used_bytes;  /**< part of wal_bytes written since its reset */
     int64_t is_wal, auto_vacuum; /**< PRAGMA journal_mode is wal; auto_vacuum */
+    int64_t repairs; /**< of damage, since the last postbag_admin_vacuum() */
 };
 
 /**
@@ -651,6 +653,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_verify(
  * Run VACUUM to return free space in the database and WAL to the file system.
  * It rewrites the database and needs up to twice its size in free space.  No
  * other connection may be open in any process, and none can open meanwhile.
+ *
+ * If `repairs` in struct postbag_database is not 0, the file may still hold
+ * messages that the relay's rebuild could not reach.  This call destroys them
+ * without a warning, so copy the database and its -wal file first.  It also
+ * restores the auto_vacuum mode that the rebuild suspended.
  * @param before_out  optional; bytes of database and WAL before
  * @param after_out   optional; the same afterwards
  * @return POSTBAG_OK, or with the database unchanged: EBUSY (it is open),

@@ -144,7 +144,7 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(database_changes, COUNTER, WARNING, \
         "Restores or other outside changes of the database") \
     X(database_damage, STATE, CRITICAL, \
-        "Repairs of damage since the database was last vacuumed") \
+        "Repairs of damage since the last vacuum (copy the files before one)") \
     X(commands_blocked, STATE, WARNING, \
         "Commands that cannot be stored now and wait, here or at the broker") \
     X(commands_unmatched, COUNTER, WARNING, \

@@ -16,6 +16,7 @@
 #include "base/side_file.h"
 #include "db/query.h"
 #include "postbag/admin.h"
+#include "recovery/recovery.h"
 #include "schema/schema.h"
 
 /* ---- create ---- */
@@ -103,6 +104,7 @@ struct layout {
     int64_t rows;             /* in the next batch */
     int64_t missing, spare;   /* pages: still to add, and free */
     int64_t needed_mib;       /* free space needed at the start */
+    int64_t repairs;          /* of damage, since the last vacuum */
     int is_begun;
 };
 
@@ -252,9 +254,11 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
     return postbag__pass(&l->db.fault, &first);
 }
 
+/* After a repair, a vacuum destroys rows, so it is left to the operator. */
 static int undo_layout(const struct postbag_admin_config *c, struct layout *l)
 {
-    int err = postbag_admin_vacuum(c, NULL, NULL, NULL);
+    int err = l->repairs > 0 ? POSTBAG_ECORRUPT
+                             : postbag_admin_vacuum(c, NULL, NULL, NULL);
 
     return postbag__fail(&l->db.fault, POSTBAG_ENOSPC,
         "the file system is full: %lld MiB were needed; the preallocated space "
@@ -273,6 +277,8 @@ static int lay_out_alone(const struct postbag_admin_config *c, int64_t db_bytes,
     int err = postbag__db_open(
         &l.db, c->db_path, DB_ALONE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 
+    if (err == POSTBAG_OK)
+        err = postbag__damage_count(&l.db, &l.repairs);
     if (err == POSTBAG_OK)
         err = lay_out(&l, c, db_bytes, wal_bytes);
     if (err == POSTBAG_EBUSY)

@@ -197,10 +197,13 @@ const struct command command_table[] = {
         "and get the attribute replay.\n"
         "A TIME is RFC 3339 (2026-11-30T08:15:00.5+01:00) or a date in UTC.",
         cli_replay},
-    {"vacuum", "DB", 1, 1, OPEN, "34", "postbag vacuum gw.db",
+    {"vacuum", "DB", 1, 1, " yes" OPEN, "34", "postbag vacuum gw.db",
         "Shrink the database file (offline).\n"
         "No other process may have the database open.\n"
-        "It needs free space of up to twice the size of the database.",
+        "It needs free space of up to twice the size of the database.\n"
+        "After a repair of damage it destroys the messages that the rebuild\n"
+        "could not reach, so copy the files first. It then warns, and asks at\n"
+        "a terminal. Without a terminal it continues and needs no --yes.",
         cli_vacuum},
     {"verify", "DB", 1, 1, PRINT, "346", "postbag verify gw.db",
         "Check the message counts, tables and file.\n"

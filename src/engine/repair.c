@@ -172,7 +172,8 @@ static void after_rebuild(struct repair *r, const struct recovered *done)
 {
     postbag__log(r->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_ECORRUPT,
         "the outbox was damaged and is rebuilt from its readable rows: %lld%s"
-        " messages are lost, see postbag lost ls; run postbag doctor",
+        " messages are lost, see postbag lost ls; run postbag doctor, and copy"
+        " the database files before postbag vacuum destroys the old pages",
         (long long)done->lost, done->is_end_lost ? " or more" : "");
     postbag__storage_note_rebuild(r->storage);
     if (!done->is_end_lost)

@@ -115,6 +115,8 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(db, "main.auto_vacuum", &out->auto_vacuum);
     if (err == POSTBAG_OK)
+        err = read_meta(db, "damage_found", &out->repairs);
+    if (err == POSTBAG_OK)
         err = read_wal(db, out);
     if (err == POSTBAG_OK)
         err = read_inbox(db, out);

@@ -267,6 +267,33 @@ int cli_purge(const struct args *args)
 
 /* ---- vacuum ------------------------------------------------------------ */
 
+/* Scripts run vacuum without --yes, so only a terminal is asked.  Errors other
+ * than a lock are left to the vacuum, which meets them too. */
+static int warn_of_repairs(const struct args *args)
+{
+    const struct postbag_admin_config config = cli_config(args, 0);
+    struct postbag_database d = {.struct_size = sizeof(d)};
+    struct postbag_admin *a;
+    int err = postbag_admin_open(&a, &config, NULL);
+
+    if (err == POSTBAG_OK)
+        err = postbag_admin_database(a, &d);
+    postbag_admin_close(a);
+    if (err == POSTBAG_EBUSY)
+        return cli_complain(CLI_LOCKED,
+            "%s: the database is in use: stop the relay and the application"
+            " first",
+            config.db_path);
+    if (d.repairs == 0)
+        return CLI_OK;
+    (void)cli_complain(CLI_OK,
+        "warning: %s was repaired after damage and may still hold messages"
+        " that the rebuild could not reach; vacuum destroys them. To keep them,"
+        " copy the file and its -wal with cp first",
+        config.db_path);
+    return cli_can_ask() ? cli_agree(args, "this cannot be undone") : CLI_OK;
+}
+
 int cli_vacuum(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 1);
@@ -277,6 +304,8 @@ int cli_vacuum(const struct args *args)
     int64_t after = 0;
     int code = cli_find(args);
 
+    if (code == CLI_OK)
+        code = warn_of_repairs(args);
     if (code != CLI_OK)
         return code;
     progress_begin("vacuum");

@@ -88,11 +88,16 @@ static int says_yes(void)
            (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0);
 }
 
+int cli_can_ask(void)
+{
+    return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
 int cli_agree(const struct args *args, const char *what)
 {
     if (args->yes)
         return CLI_OK;
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+    if (!cli_can_ask())
         return cli_complain(CLI_USAGE, "%s: add --yes", what);
     (void)fprintf(stderr, "%s: %s.  Continue? [y/N] ", running, what);
     (void)fflush(stderr);

@@ -39,6 +39,8 @@ int cli_fail(const char *what, const struct postbag_fault *fault);
 int cli_undone(
     const char *what, const char *hint, const struct postbag_fault *fault);
 
+/* Is a user at a terminal? */
+int cli_can_ask(void);
 /* CLI_OK if --yes is given, or the user confirms `what` at the terminal. */
 int cli_agree(const struct args *args, const char *what);
 

@@ -90,6 +90,22 @@ class Agree(CliTest):
                 self.assertEqual(result.returncode, USAGE, args)
             self.assertEqual(self.count(query), before, args)
 
+    def test_agree_vacuum_warns_after_a_repair(self):
+        repair = "INSERT INTO outbox_meta VALUES ('damage_found', 1)"
+        repairs = "SELECT count(*) FROM outbox_meta WHERE key = 'damage_found'"
+        self.assertEqual(self.run_cli("vacuum", self.db).err, "")
+        self.sql(repair)
+        code, text = self.answered(b"n\n", "vacuum", self.db)
+        self.assertEqual((code, self.count(repairs)), (ERROR, 1))
+        self.assertRegex(text, rb"warning: .* copy the file")
+        code, _ = self.answered(b"y\n", "vacuum", self.db)
+        self.assertEqual((code, self.count(repairs)), (OK, 0))
+        for flags in ([], ["--yes"]):
+            self.sql(repair)
+            result = self.run_cli("vacuum", self.db, *flags)
+            self.assertEqual((result.returncode, self.count(repairs)), (OK, 0))
+            self.assertRegex(result.err, "warning: .* copy the file")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -188,6 +188,26 @@ static void test_prepare_gives_back_where_the_port_cannot_tell(void **state)
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
 }
 
+/* A vacuum would destroy the rows that a rebuild could not reach. */
+static void test_prepare_does_not_vacuum_after_a_repair(void **state)
+{
+    struct desk *d = *state;
+    sqlite3 *db;
+    int err;
+
+    assert_ok(prepare(d, 0, 0));
+    db = tempdb_connect(&d->t);
+    sql_run(db, "INSERT INTO outbox_meta VALUES ('damage_found', 1)");
+    assert_int_equal(sqlite3_close(db), SQLITE_OK);
+    d->sim.port.room = NULL;
+    assert_int_equal(
+        sqlite3_auto_extension((void (*)(void))limit_file), SQLITE_OK);
+    err = prepare(d, LARGE, 0);
+    sqlite3_reset_auto_extension();
+    assert_int_equal(err, POSTBAG_ENOSPC);
+    assert_has(d->why.text, "then run postbag vacuum");
+}
+
 static void test_prepare_errors_are_told(void **state)
 {
     struct desk *d = *state;
@@ -213,6 +233,7 @@ int main(void)
         TEST_IN(test_prepare_what_is_laid_out_needs_no_room_again),
         TEST_IN(test_prepare_gives_back_when_another_takes_the_room),
         TEST_IN(test_prepare_gives_back_where_the_port_cannot_tell),
+        TEST_IN(test_prepare_does_not_vacuum_after_a_repair),
         TEST_IN(test_prepare_errors_are_told),
     };
 
