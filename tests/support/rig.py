@@ -126,7 +126,7 @@ def nowhere():
     return f"tcp://127.0.0.1:{refusing_port()}"
 
 
-def _die_with_parent():
+def die_with_parent():
     ctypes.CDLL(None).prctl(1, signal.SIGKILL)
 
 
@@ -140,7 +140,7 @@ class Process:
         with open(self.out_path, "ab") as out, \
                 open(self.err_path, "ab") as err:
             self.popen = subprocess.Popen(
-                command, stdout=out, stderr=err, preexec_fn=_die_with_parent,
+                command, stdout=out, stderr=err, preexec_fn=die_with_parent,
                 env={**os.environ, **(env or {})}, **popen)
         self.pid = self.popen.pid
 

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: MIT
+# The black-box checker (docs/testing.md).
+if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
+  return()
+endif()
+postbag_add_process_test(checker_seeds ${CMAKE_CURRENT_SOURCE_DIR}/run)
+postbag_add_process_test(checker_model ${CMAKE_CURRENT_SOURCE_DIR}/test_model.py)
+set_tests_properties(checker_seeds PROPERTIES TIMEOUT 3000 COST 100)

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: MIT
+"""The example consumer, and the checker's own MQTT clients."""
+import contextlib
+import os
+import socket
+import sqlite3
+import subprocess
+import sys
+
+import rig
+from history import Commit
+from mqttwire import (CONNECT, DISCONNECT, PUBLISH, SUBSCRIBE, packet, packets,
+                      text, varint)
+
+CLIENT_ID = "consumer"
+# The example's table `reading` has no id, so a trigger notes it.
+JOURNAL = """
+CREATE TABLE journal(source, id);
+CREATE TRIGGER note AFTER INSERT ON seen BEGIN
+  INSERT INTO journal VALUES (NEW.source, NEW.id); END;
+"""
+
+
+def python_with_paho():
+    for python in (sys.executable, "/usr/bin/python3"):
+        with contextlib.suppress(FileNotFoundError):
+            if subprocess.run([python, "-c", "import paho.mqtt.client"],
+                              stderr=subprocess.DEVNULL).returncode == 0:
+                return python
+    return None
+
+
+def exchange(port, client_id, requests):
+    """Sends the packets in a lasting session, and waits for the answers."""
+    session_expiry = b"\5\x11\0\1\0\0"
+    with socket.create_connection(("127.0.0.1", port), rig.WAIT_S) as link:
+        link.sendall(packet(CONNECT, 0, text("MQTT") + b"\5\0\0\0"
+                            + session_expiry + text(client_id))
+                     + b"".join(requests))
+        data, answers = bytearray(), 0
+        while answers <= len(requests):
+            more = link.recv(1 << 16)
+            if not more:
+                raise ConnectionError("the broker has hung up")
+            data += more
+            answers += len(list(packets(data)))
+        link.sendall(packet(DISCONNECT, 0, b""))
+
+
+def publish(port, publications, response_topic=None):
+    requests = []
+    for mid, (topic, payload, pairs) in enumerate(publications, 1):
+        properties = b"".join(b"\x26" + text(name) + text(value)
+                              for name, value in pairs.items())
+        if response_topic:
+            properties += b"\x08" + text(response_topic)
+        requests.append(packet(
+            PUBLISH, 2, text(topic) + mid.to_bytes(2, "big")
+            + varint(len(properties)) + properties + payload))
+    exchange(port, "publisher", requests)
+
+
+class Consumer:
+    """consumer_sqlite.py, subscribed to every topic."""
+
+    def __init__(self, folder, python, code_folder, port):
+        self.folder, self.port = folder, port
+        path = os.path.join(folder, "backend.db")
+        self.command = [
+            python, "-B", os.path.join(code_folder, "consumer_sqlite.py"),
+            "127.0.0.1", str(port), CLIENT_ID, "#", path]
+        self.process = None
+        self._commits = {}
+        self.create_session()
+        self.start()
+        rig.wait_for(lambda: os.path.exists(path + "-wal"), "the consumer",
+                     interval=.05)
+        self.db = sqlite3.connect(path, timeout=rig.WAIT_S,
+                                  isolation_level=None)
+        rig.wait_for(lambda: self.db.execute(
+            "SELECT 1 FROM sqlite_master WHERE name = 'reading'").fetchall(),
+            "the consumer's tables")
+        self.db.executescript(JOURNAL)
+
+    def create_session(self):
+        """So that the broker queues messages before the consumer connects."""
+        # An error means that the consumer has connected meanwhile.
+        for _ in range(5):
+            with contextlib.suppress(ConnectionError):
+                return exchange(self.port, CLIENT_ID, [packet(
+                    SUBSCRIBE, 2, b"\0\1\0" + text("#") + b"\1")])
+        raise AssertionError("no session for the consumer")
+
+    def is_running(self):
+        return self.process is not None and self.process.is_running()
+
+    def start(self):
+        if not self.is_running():
+            self.process = rig.Process(self.folder, "consumer", self.command)
+
+    def kill(self):
+        self.process.kill()
+
+    def commits(self):
+        """(source, id): Commit"""
+        for number, source, id_, payload in self.db.execute(
+                "SELECT j.rowid, source, id, payload FROM journal j"
+                " JOIN reading r ON r.rowid = j.rowid WHERE j.rowid > ?",
+                (len(self._commits),)).fetchall():
+            self._commits[source, id_] = Commit(number, payload)
+        return self._commits

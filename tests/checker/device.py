@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: MIT
+"""A gateway's database: the firmware's puts, the operator's commands, and
+what SELECT shows."""
+import contextlib
+import json
+import os
+import sqlite3
+import subprocess
+import time
+import uuid
+
+import rig
+from history import Backlog, Held, Loss, Message, State
+
+SIZE = "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
+INSERT = """INSERT INTO outbox(id, topic, payload, content_type, key, priority,
+    ttl_ms, coalesce, retain, dest) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"""
+ABOVE_CURSOR = """outbox o JOIN outbox_cursor c
+    ON c.lane = o.priority AND o.seq > c.acked"""
+
+
+def connect(path):
+    return sqlite3.connect(path, timeout=rig.WAIT_S, isolation_level=None)
+
+
+@contextlib.contextmanager
+def transaction(db, kind=""):
+    db.execute(f"BEGIN {kind}")
+    with db:
+        yield
+
+
+def read_state(db, dest):
+    def rows(sql):
+        return db.execute(sql, (dest,) * sql.count("?")).fetchall()
+
+    def column(sql):
+        return {value for value, in rows(sql)}
+
+    state = State(at=time.time())
+    with transaction(db):
+        state.acked = dict(rows(
+            "SELECT lane, acked FROM outbox_cursor WHERE dest = ?"))
+        state.held = {seq: Held(*rest) for seq, *rest in rows(
+            "SELECT seq, state, error FROM outbox_held WHERE dest = ?")}
+        state.losses = [Loss(*row) for row in rows(
+            "SELECT lo, hi, n, reason, exact, at_ms / 1e3 FROM outbox_lost"
+            " WHERE dest = ?")]
+        state.pending = column(
+            f"SELECT seq FROM {ABOVE_CURSOR} WHERE c.dest = ?")
+        state.settled_rows, = column(
+            "SELECT count(*) FROM outbox WHERE seq NOT IN"
+            f" (SELECT seq FROM {ABOVE_CURSOR})")
+        state.paused, = column("SELECT paused FROM outbox_dest WHERE name = ?")
+        state.max_bytes, = column(
+            "SELECT value FROM outbox_meta WHERE key = 'max_bytes'")
+        if rows("SELECT 1 FROM sqlite_master WHERE name = 'outbox_receipt'"):
+            state.confirmed = dict(rows(
+                "SELECT lane, confirmed FROM outbox_receipt WHERE dest = ?"))
+            state.owed = column("SELECT seq FROM outbox_owed WHERE dest = ?")
+    return state
+
+
+class Device:
+    def __init__(self, folder, name, command):
+        self.name = name
+        self.disk = os.path.join(folder, name)
+        self.path = os.path.join(self.disk, "gw.db")
+        self.run_dir = os.path.join(folder, name + ".run")
+        # How its programs are started, and where they see the database.
+        self.command, self.seen_path = [command], self.path
+        self.db = None
+        self.messages = {}  # seq: Message; Trails share this dictionary
+        self.stored_by_relay = []  # also those that a restore erased
+        self.by_name = {}  # id, or payload if it is unique: Message
+        self.relays = []
+        self.backup = None
+        os.mkdir(self.disk)
+        os.mkdir(self.run_dir)
+
+    def open(self):
+        self.db = connect(self.path)
+
+    def cli(self, verb, *words, stdin=b""):
+        return subprocess.run(
+            [*self.command, *verb.split(), self.seen_path, *map(str, words)],
+            input=stdin, capture_output=True, timeout=2 * rig.WAIT_S)
+
+    def known_options(self):
+        """Their table in Markdown."""
+        return subprocess.check_output([*self.command, "relay", "--options"],
+                                       text=True)
+
+    def report(self, verb, *words):
+        """Of status or check; None if it fails."""
+        done = self.cli(verb, "--run-dir", self.run_dir, "-o", "json", *words)
+        return json.loads(done.stdout) if done.stdout else None
+
+    def rows(self, verb, dest):
+        """Of a command that lists."""
+        done = self.cli(verb, "--dest", dest, "-o", "json", "--limit", 100000)
+        return json.loads(done.stdout) if done.returncode == 0 else []
+
+    def limits(self):
+        return dict(self.db.execute(
+            "SELECT key, value FROM outbox_meta"
+            " WHERE key IN ('max_rows', 'max_bytes', 'overflow')"))
+
+    def backlog(self):
+        rows = self.db.execute(f"SELECT count(*), sum({SIZE})"
+                               f" FROM {ABOVE_CURSOR} GROUP BY c.dest")
+        return Backlog(*map(max, zip((0, 0), *rows)))
+
+    def note_overflow(self):
+        """Call it after puts: they may have dropped older messages."""
+        limits = self.limits()
+        if limits["overflow"] == "drop_oldest" and (
+                limits["max_rows"] or limits["max_bytes"]):
+            for message in self.messages.values():
+                message.may_overflow = True
+
+    def _add(self, message, seq):
+        message.seq, message.put_by = seq, time.time()
+        self.messages[seq] = message
+        self.by_name[message.id] = self.by_name[message.payload] = message
+
+    def scan(self, expected=()):
+        """Learns the new rows.  `expected` are those of `postbag put`, in
+        order; the relay has stored any others."""
+        newest = len(self.messages)
+        rows = {seq: row for seq, *row in self.db.execute(
+            "SELECT seq, id, topic, CAST(payload AS BLOB), priority, dest"
+            " FROM outbox WHERE seq > ?", (newest,))}
+        stored = {str(uuid.UUID(bytes=row[0])) for row in rows.values()}
+        expected = list(reversed(expected))
+        for seq in range(newest + 1, max(rows, default=0) + 1):
+            if seq in rows:
+                id_, topic, payload, lane, dest = rows[seq]
+                message = Message(topic, payload, lane=lane, dest=dest,
+                                  id=str(uuid.UUID(bytes=id_)))
+                is_ours = expected and expected[-1].id == message.id
+            else:
+                message = Message()
+                is_ours = expected and expected[-1].id not in stored
+            if is_ours:
+                message = expected.pop()
+            else:
+                message.put_at = time.time()
+                self.stored_by_relay.append(message)
+            self._add(message, seq)
+        if rows:
+            self.note_overflow()
+
+    def put_by_sql(self, messages):
+        """One transaction.  Returns (limits, backlog before and after,
+        accepted messages, first refused message and the backlog then)."""
+        accepted, refusal = {}, None
+        with transaction(self.db, "IMMEDIATE"):
+            self.scan()
+            limits, before = self.limits(), self.backlog()
+            for m in messages:
+                m.put_at = time.time()
+                try:
+                    accepted[self.db.execute(INSERT, (
+                        uuid.UUID(m.id).bytes, m.topic,
+                        m.payload.decode() if m.is_text else m.payload,
+                        m.content_type, m.key, m.lane, m.ttl_ms, m.coalesce,
+                        m.retain, m.dest)).lastrowid] = m
+                except sqlite3.IntegrityError as error:
+                    if "outbox is full" not in str(error):
+                        raise
+                    refusal = refusal or (m, self.backlog())
+            after = self.backlog()
+        for seq, message in accepted.items():
+            self._add(message, seq)
+        self.note_overflow()
+        return limits, before, after, list(accepted.values()), refusal
+
+    def put_by_cli(self, messages):
+        """Returns the error text, which is empty if all were accepted."""
+        self.scan()
+        first = messages[0]
+        flags = {"--key": first.key, "--priority": first.lane,
+                 "--content-type": first.content_type, "--ttl": first.ttl_ms,
+                 "--coalesce": first.coalesce, "--dest": first.dest}
+        words = [word for pair in flags.items() if pair[1] for word in pair]
+        words += ["--retain"] * first.retain + ["--lines"] * bool(messages[1:])
+        began = time.time()
+        done = self.cli("put", first.topic, "-", *words, stdin=b"\n".join(
+            message.payload for message in messages))
+        ids = done.stdout.decode().split()
+        for message, id_ in zip(messages, ids):
+            message.id, message.put_at = id_, began
+        self.scan(messages[:len(ids)])
+        return done.stderr.decode().strip() if done.returncode else ""

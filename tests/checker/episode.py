@@ -1,0 +1,184 @@
+# SPDX-License-Identifier: MIT
+"""Runs one plan, and applies each rule at the moments when it must hold."""
+import time
+
+import model
+from history import Message, Violation
+from world import World
+
+POLL_S = .2
+# How long a wrong state may last without any change.
+PATIENCE_S = 8
+STALL_S = 20
+# `check` is told to warn at 1 s, and is judged on messages older than this.
+OVERDUE_S = 3
+COUNTS = ("pending", "held", "unconfirmed")
+
+
+def lasting(violations_of, seconds, progress=lambda: None):
+    """The violations, once they have lasted so long without progress.  Polls
+    are counted instead of time, so a loaded machine gets longer."""
+    polls, last = 0, None
+    while violations := violations_of():
+        now = progress()
+        polls = polls + 1 if now == last else 0
+        if polls > seconds / POLL_S:
+            break
+        last = now
+        time.sleep(POLL_S)
+    return violations
+
+
+class Episode:
+    def __init__(self, plan, folder, tools):
+        self.plan = plan
+        self.world = World(plan, folder, tools)
+        self.log = []  # the events so far, as text
+        self.violations = {}  # text: the first Violation
+        self.has_waited_in_vain = False  # in an audit; once is enough
+        self.began = time.time()
+
+    def run(self):
+        try:
+            self.world.open()
+            for event in self.plan.events:
+                self._step(event)
+            self._note("the faults end")
+            self.world.heal()
+            if self._completes() and self._accepts_puts() \
+                    and self._completes():
+                self._judge_end()
+        finally:
+            self.world.close()
+
+    def _note(self, text):
+        self.log.append(f"{time.time() - self.began:5.1f} s  {text}")
+
+    def _record(self, violations):
+        for violation in violations:
+            if violation.text not in self.violations:
+                self.violations[violation.text] = violation
+                self._note(f"*** rule {violation.rule}: {violation.text}")
+        return not violations
+
+    def _view(self, relay, reported=False):
+        """The tables are read first: what they claim has happened before."""
+        state = relay.reported_state() if reported else relay.state()
+        relay.observe()
+        return model.View(relay.trail, state, self.world.consumer.commits())
+
+    def _step(self, event):
+        world = self.world
+        relay = world.relay_of(event)
+        self._note(f"{relay.name}: {event}")
+        if event.name == "audit":
+            self._audit()
+        else:
+            world.apply(event)
+        if event.name in ("wait", "audit"):
+            for relay in world.relays:
+                view = self._view(relay, reported=event.name == "audit")
+                for rule in model.AT_ANY_TIME:
+                    self._record(rule(view))
+        if not world.has_small_disk:
+            self._record(self._exited())
+        for relay in world.relays:
+            relay.proxy.raise_failure()
+
+    def _exited(self):
+        return [Violation(4, "the relay exited", [relay.process.err()[-500:]])
+                for relay in self.world.relays
+                if relay.process and not relay.is_running()]
+
+    def _audit(self):
+        """The rules for a relay that faults still affect."""
+        for relay in self.world.relays:
+            if relay.is_running() and not self.world.has_small_disk:
+                self._audit_relay(relay)
+
+    def _audit_relay(self, relay):
+        proxy, gateway = relay.proxy, relay.device
+        before = time.time() - OVERDUE_S
+        report = gateway.report("check", "--dest", relay.dest, "--warn-age", 1)
+        self._record(model.overdue(self._view(relay), report["state"], before))
+        if self.has_waited_in_vain:
+            return
+        trails = [each.trail for each in gateway.relays]
+        rules = [lambda: model.unbounded_log(trails, relay.state())]
+        if proxy.is_up and not proxy.refuse.share:
+            rules.append(lambda: model.held_up(self._view(relay)))
+        for rule in rules:
+            self.has_waited_in_vain |= not self._record(
+                lasting(rule, PATIENCE_S, lambda: relay.state().acked))
+
+    def _completes(self):
+        world = self.world
+        progress = []
+
+        def unfinished():
+            progress[:] = [len(world.consumer.commits())]
+            examples = []
+            for relay in world.relays:
+                relay.proxy.raise_failure()
+            for gateway in world.devices:
+                status = gateway.report("status")
+                for dest in status["destinations"]:
+                    counts = {name: dest[name] for name in COUNTS}
+                    progress.append([*counts.values(), dest["put"]])
+                    if any(counts.values()):
+                        examples.append(
+                            f"{gateway.name}-{dest['dest']}: {counts},"
+                            f" stalled: {dest['stalled']}")
+                if status["inbox"]["due"]:
+                    examples.append(f"{gateway.name}: commands are due")
+            if not examples and (queued := world.queued()):
+                examples.append(f"the consumer has not taken {queued[0]}")
+            return [Violation(4, "the work does not complete", examples)] \
+                if examples else self._not_stored()
+
+        return self._record(self._exited() or lasting(
+            unfinished, STALL_S, lambda: list(progress)))
+
+    def _not_stored(self):
+        world = self.world
+        world.devices[0].scan()
+        return model.not_stored(
+            [payload for payload in world.forwarded + world.commanded
+             if payload not in world.excused],
+            world.devices[0].stored_by_relay)
+
+    def _accepts_puts(self):
+        def refused(relay):
+            error = relay.device.put_by_cli([Message("gw/event", b"last")])
+            if error and self.world.has_small_disk:
+                self.world.requeue(relay, seed=0)  # dead messages take room
+            return [Violation(4, "a put is refused with nothing pending",
+                              [error])] if error else []
+
+        return all([self._record(lasting(lambda: refused(relay), STALL_S))
+                    for relay in self.world.relays])
+
+    def _judge_end(self):
+        world = self.world
+        self._record(model.wrong_limit(world.puts, world.has_small_disk))
+        self._record(model.answered_twice(
+            set(world.commanded) - world.excused,
+            world.devices[0].stored_by_relay))
+        for relay in world.relays:
+            view = self._view(relay, reported=True)
+            for rule in model.AT_THE_END:
+                self._record(rule(view))
+            self._record(lasting(lambda: self._judge_check(relay, view),
+                                 STALL_S))
+        if not world.has_small_disk:
+            self._audit()
+        for gateway in world.devices:
+            done = gateway.cli("verify")
+            if done.returncode:
+                self._record([Violation(1, "verify finds problems", (
+                    done.stdout + done.stderr).decode().splitlines())])
+
+    def _judge_check(self, relay, view):
+        report = relay.device.report("check", "--dest", relay.dest)
+        return (model.silent_loss(view, report["state"]) + model.false_alarm(
+            view, report, self.world.happened | self.plan.features))

@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: MIT
+"""A maximum matching of items to bins with a capacity."""
+
+
+class Matching:
+    """An item that has a place keeps one, though perhaps in another bin."""
+
+    def __init__(self, capacities):
+        self.capacities = capacities
+        self.contents = {name: {} for name in capacities}  # item: its bins
+        self.placed = set()
+        self._closed = set()  # full bins from which no item can move
+
+    def free(self, name):
+        return self.capacities[name] - len(self.contents[name])
+
+    def add(self, item, bins):
+        visited = set(self._closed)
+        if self._place(item, bins, visited):
+            self.placed.add(item)
+        else:
+            self._closed = visited
+
+    def _place(self, item, bins, visited):
+        name = next((name for name in bins if self.free(name) > 0), None) \
+            or next((name for name in bins if self._vacate(name, visited)),
+                    None)
+        if name is not None:
+            self.contents[name][item] = bins
+        return name is not None
+
+    def _vacate(self, name, visited):
+        if name in visited:
+            return False
+        visited.add(name)
+        for item, bins in self.contents[name].items():
+            if self._place(item, bins, visited):
+                del self.contents[name][item]
+                return True
+        return False

@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: MIT
+"""Random messages.  A run has a few styles, one for each program."""
+import itertools
+import random
+import uuid
+from collections import namedtuple
+
+from history import Message
+
+TRAITS = ("keys", "lanes", "ttl", "coalesce", "retain", "content_types",
+          "odd_payloads", "large_payloads")
+# Messages below act/ may leave without an id, so their payloads are unique.
+TOPICS = ("gw/event", "gw/value", "gw/alarm", "act/relay")
+CONTENT_TYPES = (None, "application/json", "application/senml+json",
+                 "text/plain", "application/octet-stream")
+JSON_VALUES = ('1', '-0.50', '1e3', 'true', 'null', '"a b"', '"\\u00e9 \\""',
+               '{"a": 1}', '{"a":[1,2]}', '[ 1,\n"b c" ]', '{ }', '[]')
+BLANKS = ("", "", " ", "\n", "\t", "\r\n")
+OWN_PROPERTIES = {"source": "plc7", "sequence": "42", "type": "reading",
+                  "unit": "kWh", "id": None}
+# The topic of forwarded messages with their own source, id or sequence.
+FOREIGN_TOPIC = "local/foreign"
+
+Publication = namedtuple("Publication", "topic payload properties")
+
+
+def odd_payload(rng):
+    kind = rng.randrange(5)
+    if kind == 0:
+        return rng.randbytes(rng.choice((1, 2, 2, 4, 30)))
+    if kind == 1:
+        return rng.choice(("", " ", "é\u2028\"\\", "{a", "01", "a\0b", "1 2",
+                           "{a:1}", "NaN", "[1,]")).encode()
+    return (rng.choice(BLANKS) + rng.choice(JSON_VALUES)
+            + rng.choice(BLANKS)).encode()
+
+
+def is_utf8(data):
+    return data.decode(errors="ignore").encode() == data
+
+
+class Style:
+    """The distributions of one program's messages."""
+
+    def __init__(self, seed, traits, dests):
+        rng = self.rng = random.Random(seed)
+        self.traits = traits
+        self.topics = rng.sample(TOPICS, rng.choice((1, 1, 2, 2, 4)))
+        self.topic = itertools.cycle(self.topics) if rng.random() < .5 else \
+            iter(lambda: rng.choice(self.topics), None)
+        self.lanes = rng.choice(([0], [0], [3], [1], [0, 0, 0, 2], range(4))) \
+            if "lanes" in traits else [0]
+        self.keys = rng.choice((1, 3, 20, 200))
+        self.ttls = rng.choice(([1], [300], [1000], [1, 500, 2000, 3600000]))
+        self.dests = rng.choice(([None], [None, None, *dests]))
+        self.share = {trait: rng.choice((0, .1, .5, 1, 1)) for trait in TRAITS}
+
+    def has(self, trait):
+        return trait in self.traits and self.rng.random() < self.share[trait]
+
+    def unique_payload(self, largest):
+        size = self.rng.randrange(largest) if self.has("large_payloads") else 0
+        return b"m%016x" % self.rng.getrandbits(64) + b"." * size
+
+    def message(self, largest):
+        rng = self.rng
+        message = Message(
+            topic=next(self.topic), payload=self.unique_payload(largest),
+            lane=rng.choice(self.lanes), dest=rng.choice(self.dests),
+            id=str(uuid.UUID(int=rng.getrandbits(128), version=4)))
+        if self.has("odd_payloads") and message.topic.startswith("gw/"):
+            message.payload = odd_payload(rng)
+        message.is_text = rng.random() < .5 and is_utf8(message.payload)
+        if self.has("coalesce"):
+            message.coalesce = rng.choice(("state", "state", "state", "level"))
+        if self.has("keys") or message.coalesce and self.keys > 1:
+            message.key = f"k{rng.randrange(self.keys)}"
+        if self.has("ttl"):
+            message.ttl_ms = rng.choice(self.ttls)
+        if self.has("content_types"):
+            message.content_type = rng.choice(CONTENT_TYPES)
+        message.retain = self.has("retain") and bool(message.payload)
+        return message
+
+
+def burst(style, seed, count, alike):
+    """alike: they differ only in their payloads, as for `put --lines`."""
+    style.rng.seed(seed)
+    largest = min(60000, 3000000 // count)
+    if not alike or count == 1:
+        return [style.message(largest) for _ in range(count)]
+    first = vars(style.message(largest))
+    return [Message(**{**first, "id": None,
+                       "payload": style.unique_payload(largest)})
+            for _ in range(count)]
+
+
+def publications(seed, count):
+    """For the local broker, from which the relay forwards."""
+    rng = random.Random(seed)
+    names = rng.sample(sorted(OWN_PROPERTIES), rng.choice((0, 1, 1, 2, 3)))
+    is_foreign = {"source", "id", "sequence"} & set(names)
+    for _ in range(count):
+        token = f"f{rng.getrandbits(64):016x}"
+        yield Publication(
+            FOREIGN_TOPIC if is_foreign else "local/plain", token.encode(),
+            {name: OWN_PROPERTIES[name] or token for name in names})

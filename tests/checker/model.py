@@ -1,0 +1,480 @@
+# SPDX-License-Identifier: MIT
+"""The rules, derived from the manual.  They read only the history.
+
+1. Every committed message reaches the consumer intact, or is in a lasting
+   record with a reason that applies to it.
+2. Nothing is reported as confirmed that the consumer has not committed.
+3. Order per key, the last coalesced value, repeats and size limits are as the
+   manual states them.
+4. When the faults end, all work completes and a put is accepted.
+5. `check` is not OK while messages are lost or held up against the user's
+   settings.  It is OK in a healthy run.
+
+Each rule yields Violations.
+"""
+import collections
+import functools
+import json
+import re
+
+import options
+from history import Violation
+from matching import Matching
+
+CLOCK_SLACK_S = .02
+# The envelope of a packet is smaller than this.
+ENVELOPE_BYTES = 450
+# The relay purges after every 256 rows, and only up to a multiple of 256.
+PURGE_SLACK_ROWS = 600
+RESTORE_NOTICE_S = 3
+JSON_BLANKS = " \t\r\n"
+
+
+def rule(number, text):
+    """Makes a rule of a generator of examples."""
+    def decorate(examples_of):
+        @functools.wraps(examples_of)
+        def violations(*arguments):
+            examples = list(examples_of(*arguments))
+            return [Violation(number, text, examples)] if examples else []
+        return violations
+    return decorate
+
+
+def is_json(text):
+    def refuse(name):
+        raise ValueError(name)
+    try:
+        json.loads(text, parse_constant=refuse)
+    except ValueError:
+        return False
+    return True
+
+
+def form_in_event(message):
+    """The payload as it arrives inside a JSON event."""
+    try:
+        text = message.payload.decode()
+    except UnicodeDecodeError:
+        return message.payload
+    if message.content_type is None:
+        is_embedded = text.lstrip(JSON_BLANKS).startswith(("{", "["))
+    else:
+        is_embedded = message.content_type.endswith(("/json", "+json"))
+    if not is_embedded or not is_json(text):
+        return message.payload
+    return re.sub(r'("(?:[^"\\]|\\.)*")|[ \t\r\n]', r"\1", text).encode()
+
+
+def alike(message):
+    return message.coalesce, message.key, message.lane
+
+
+class View:
+    """A trail at one moment, with the consumer's commits up to then."""
+
+    def __init__(self, trail, state, commits):
+        self.trail, self.state, self.commits = trail, state, commits
+        self.own = trail.own()
+        self.known = [message for message in self.own if message.topic]
+        self.newest = {alike(message): message for message in self.own}
+
+    def describe(self, message):
+        sends = " ".join(
+            send.fate + "(batch)" * send.batched + "(replay)" * send.replay
+            + "?" * send.doubted for send in self.trail.sent(message)[:8])
+        return f"{self.trail.name}: {message}; sent: {sends or 'never'}"
+
+    def commit(self, message):
+        keys = [(send.source, send.id) for send in self.trail.sent(message)]
+        keys.append((f"/gateways/{self.trail.dest}", message.id))
+        return next(filter(None, map(self.commits.get, keys)), None)
+
+    def has_arrived(self, message):
+        """A message without an envelope has arrived once it is at the
+        broker, where other subscribers get it."""
+        return self.commit(message) is not None or any(
+            send.fate == "passed" and send.acked and not send.is_readable
+            for send in self.trail.sent(message))
+
+    def had(self, message, fate):
+        return any(send.fate == fate for send in self.trail.sent(message))
+
+    def may_need_receipt(self, message):
+        return any(options.needs_receipt(chosen, message.topic or "")
+                   for _, chosen in self.trail.options)
+
+    def is_too_large(self, message):
+        limit = self.trail.packet_limit
+        return limit and len(message.payload) + ENVELOPE_BYTES > limit
+
+    def is_replaced(self, message):
+        return (message.coalesce is not None
+                and self.newest[alike(message)] is not message)
+
+    def applies(self, loss, message):
+        if message.topic is None:
+            return True
+        if loss.reason == "ttl":
+            return bool(message.ttl_ms) and (
+                message.put_at + message.ttl_ms / 1000
+                <= loss.at + CLOCK_SLACK_S)
+        if loss.reason == "coalesced":
+            return self.is_replaced(message)
+        if loss.reason == "limit":
+            return message.lane == 0 and message.may_overflow and (
+                message.rewound or all(send.doubted for send
+                                       in self.trail.sent(message)))
+        if loss.reason == "dead_overflow":
+            return bool(self.trail.ever("dead_max_rows")) and (
+                self.had(message, "refused") or self.had(message, "lost")
+                or self.is_too_large(message) or self.trail.kills >= 5)
+        return loss.reason == "discarded" and message.discarded
+
+    def within(self, loss):
+        for seq in range(loss.lo, min(loss.hi, len(self.trail.messages)) + 1):
+            message = self.trail.messages[seq]
+            if message.dest in (None, self.trail.dest):
+                yield message
+
+    @functools.cached_property
+    def records(self):
+        """Message: the rows of outbox_lost that could stand for it."""
+        found = collections.defaultdict(list)
+        for loss in self.state.losses:
+            for message in self.within(loss):
+                if self.applies(loss, message):
+                    found[message].append(loss)
+        return found
+
+    def may_count_as_dropped(self, message):
+        """Although it arrived.  The manual allows that for a message that
+        was sent but not acknowledged."""
+        return (message.rewound or message.discarded or any(
+            send.doubted and send.fate != "refused"
+            # a receipt was asked of it later, and the consumer has none
+            or not send.is_readable and self.may_need_receipt(message)
+            for send in self.trail.sent(message)))
+
+    def is_surely_delivered(self, message):
+        return (self.has_arrived(message)
+                and not (message.replays or message.handed_back)
+                and not self.may_count_as_dropped(message))
+
+    @functools.cached_property
+    def missing(self):
+        return [message for message in self.known
+                if not self.has_arrived(message)
+                and message.seq not in self.state.held]
+
+    @functools.cached_property
+    def matching(self):
+        """Gives each missing message a place in a record, and then fills the
+        other places with messages that may be counted."""
+        matching = Matching({loss: loss.n for loss in self.state.losses})
+        # If places are short, a message that was sent is the likelier victim.
+        for message in sorted(self.missing,
+                              key=lambda m: bool(self.trail.sent(m))):
+            matching.add(message, self.records[message])
+        missing = set(self.missing)
+        for message in self.own:
+            copies = message.replays + message.handed_back + message.rewound
+            copies += (
+                message not in missing and message.seq not in self.state.held
+                and (not self.has_arrived(message)
+                     or self.may_count_as_dropped(message)))
+            for copy in range(copies):
+                matching.add((message, copy), self.records[message])
+        return matching
+
+
+# Rule 1
+
+@rule(1, "neither delivered nor recorded")
+def unaccounted(view):
+    for message in view.missing:
+        if message not in view.matching.placed:
+            yield view.describe(message)
+
+
+@rule(1, "outbox_lost counts more messages than its reason applies to")
+def overcounted(view):
+    for loss in view.state.losses:
+        if free := view.matching.free(loss):
+            others = [m for m in view.within(loss)
+                      if m not in view.matching.placed]
+            others.sort(key=lambda m: not view.applies(loss, m))
+            suspects = [f"{view.describe(m)}; age {loss.at - m.put_at:.3f} s"
+                        for m in others]
+            yield (f"{view.trail.name}: {free} too many in {loss};"
+                   f" it covers {suspects[:2]}")
+
+
+@rule(1, "reported as dropped, but delivered or pending")
+def falsely_dropped(view):
+    named = {message: loss for loss in view.state.shown_losses if loss.exact
+             for message in view.within(loss)
+             if message.lane == 0 or loss.reason != "limit"}
+    for message in view.known:
+        if ((message in named or message.seq in view.state.shown_dropped)
+                and (view.is_surely_delivered(message)
+                     or message.seq in view.state.pending)):
+            yield (f"{view.describe(message)};"
+                   f" in {named.get(message, 'outbox_status')}")
+
+
+@rule(1, "dead for a reason that does not apply")
+def falsely_dead(view):
+    for seq, error in view.state.dead().items():
+        message = view.trail.messages[seq]
+        if message.topic is None or view.is_too_large(message):
+            continue
+        if error.startswith("refused"):
+            applies = view.had(message, "refused")
+        elif error.startswith("no receipt"):
+            applies = view.had(message, "lost")
+        else:
+            applies = error.startswith("suspect") and view.trail.kills >= 5
+        if not applies:
+            yield f"{view.describe(message)}; {error}"
+
+
+@rule(1, "the payload or topic changed")
+def changed(view):
+    for message, sends in view.trail.sends.items():
+        forms = {message.payload if send.payload is not None
+                 else form_in_event(message) for send in sends}
+        if message.rewound:  # a clone may have sent it in the other form
+            forms |= {message.payload, form_in_event(message)}
+        commit = view.commit(message)
+        if commit and commit.payload not in forms:
+            yield f"{view.describe(message)}; got {commit.payload[:24]!r}"
+        elif any(send.payload not in (None, message.payload)
+                 or send.topic != message.topic for send in sends):
+            yield view.describe(message)
+
+
+@rule(1, "accepted by a broker, but never stored")
+def not_stored(payloads, stored):
+    """Forwarded messages and the replies to commands."""
+    seen = {message.payload for message in stored}
+    missing = [payload for payload in payloads if payload not in seen]
+    if len(missing) > sum(message.topic is None for message in stored):
+        yield from missing
+
+
+# Rule 2
+
+@rule(2, "confirmed, but the consumer lacks it")
+def falsely_confirmed(view):
+    for message in view.missing:
+        sends = view.trail.sent(message)
+        if ((view.state.confirmed and not view.state.is_unfinished(message)
+             or message.seq in view.state.shown_confirmed)
+                and sends and all(send.receipt for send in sends)
+                and not view.records[message]):
+            yield view.describe(message)
+
+
+# Rule 3
+
+def groups(messages, name_of):
+    found = collections.defaultdict(list)
+    for message in messages:
+        found[name_of(message)].append(message)
+    return found.values()
+
+
+@rule(3, "a key's messages left out of order")
+def out_of_order(view):
+    trail = view.trail
+    first = {}
+    for message in view.known:
+        taken = [send for send in trail.sent(message)
+                 if send.fate != "refused"]
+        if (message.key and taken and not message.requeued
+                and not (message.replays or taken[0].replay)):
+            first[message] = taken[0].at
+    for group in groups(first, lambda m: (m.key, m.lane)):
+        newer = group[-1]  # the first to leave, of those after `message`
+        for message in reversed(group):
+            if first[message] <= first[newer]:
+                newer = message
+            elif not (trail.ever("key_order") and view.had(message, "refused")
+                      or any(first[newer] - RESTORE_NOTICE_S < at
+                             and message.rewound for at in trail.rewinds)):
+                yield f"{view.describe(message)}; after seq {newer.seq}"
+
+
+@rule(3, "a coalesced value arrived after a newer one")
+def stale_value(view):
+    def committed(message):
+        commit = view.commit(message)
+        return commit and commit.number
+
+    def published(message):
+        return next((send.at for send in view.trail.sent(message)
+                     if send.fate == "passed" and send.acked), None)
+
+    values = [message for message in view.known if message.coalesce]
+    for group in groups(values, alike):
+        for arrival in (committed, published):
+            newest = 0
+            for m in sorted(filter(arrival, group), key=arrival):
+                if m.seq < newest and not (m.replays or m.requeued
+                                           or m.rewound):
+                    yield f"{view.describe(m)}; after seq {newest}"
+                newest = max(newest, m.seq)
+
+
+@rule(3, "repeated without a cause, although it needs no receipt")
+def repeated(view):
+    twins = collections.Counter(message.payload for message in view.known)
+    for message in view.known:
+        taken = [send for send in view.trail.sent(message)
+                 if send.fate != "refused"]
+        if (len(taken) > 1 + message.replays + sum(s.doubted for s in taken)
+                and not message.rewound and not view.may_need_receipt(message)
+                # without an id, a forwarded duplicate looks like a repeat
+                and (taken[0].id == message.id or twins[message.payload] < 2)):
+            yield view.describe(message)
+
+
+@rule(3, "a command had two effects")
+def answered_twice(payloads, stored):
+    replies = groups(stored, lambda message: message.payload)
+    for group in replies:
+        if group[0].payload in payloads and len({m.id for m in group}) > 1:
+            yield str(group[0])
+
+
+@rule(3, "a put contradicts max_rows or max_bytes")
+def wrong_limit(puts, has_small_disk):
+    def limit_of(limits, name, lane):
+        limit = limits["max_" + name] or float("inf")
+        return limit if lane or not limits["max_" + name] \
+            else limit - limit // 8
+
+    for limits, before, after, accepted, refusal in puts:
+        lane = max((message.lane for message in accepted), default=0)
+        last = max((len(m.topic) + len(m.payload) for m in accepted),
+                   default=0)
+        if (after.rows > max(before.rows, limit_of(limits, "rows", lane))
+                or after.bytes > last + max(
+                    before.bytes, limit_of(limits, "bytes", lane))):
+            yield f"accepted from {before} to {after} with {limits}"
+        if refusal and not has_small_disk:
+            message, backlog = refusal
+            if (backlog.rows < limit_of(limits, "rows", message.lane) and
+                    backlog.bytes < limit_of(limits, "bytes", message.lane)):
+                yield f"refused at {backlog} with {limits}: {message}"
+
+
+@rule(3, "more dead messages than dead_max_rows")
+def too_many_dead(view):
+    dead = len(view.state.dead())
+    if dead > max(view.trail.ever("dead_max_rows"), default=dead):
+        yield f"{view.trail.name}: {dead}"
+
+
+def window_of(chosen):
+    return chosen.get("receipt_window", options.RECEIPT_WINDOW)
+
+
+@rule(3, "the log keeps settled rows without a bound")
+def unbounded_log(trails, state):
+    """Beyond the backlog, the manual allows receipt_window rows per lane."""
+    chosen = [one for trail in trails for _, one in trail.options]
+    if any("keep_s" in one or "keep_rows" in one for one in chosen):
+        return
+    lanes = {message.lane for message in trails[0].messages.values()}
+    bound = PURGE_SLACK_ROWS + len(lanes) * len(trails) * max(
+        window_of(one) * ("receipt_topic" in one) for one in chosen)
+    if state.settled_rows > bound:
+        yield f"{trails[0].name}: {state.settled_rows} rows, above {bound}"
+
+
+# Rule 5
+
+@rule(5, "a lane is held up below its receipt window")
+def held_up(view):
+    """For a connected relay whose broker refuses nothing.  `check` cannot
+    name this cause, so the delay itself is the violation."""
+    trail, state = view.trail, view.state
+    chosen = trail.options[-1][1]
+    if (state.paused or state.max_bytes or trail.rewinds
+            or len(state.held) > len(state.dead())):
+        return
+    for lane in groups(view.own, lambda message: message.lane):
+        waiting = [m for m in lane if m.seq in state.pending]
+        sends = [send for message in lane for send in trail.sent(message)]
+        # The lane's own losses shrink its window.
+        if not waiting or waiting[0].lane == 0 and "bulk_hours" in chosen \
+                or any(send.replay or send.fate == "lost"
+                       and send.at < trail.answered_at for send in sends):
+            continue
+        used = sum(1 + len(m.payload) // 4000 for m in lane
+                   if state.is_unfinished(m) and trail.sent(m)
+                   or m is waiting[0])
+        if used < window_of(chosen) * 3 // 4:
+            yield (f"{trail.name}: lane {waiting[0].lane} stays at seq"
+                   f" {waiting[0].seq} with {used - 1} unconfirmed")
+
+
+@rule(5, "check is OK although a message is overdue")
+def overdue(view, verdict, before):
+    """verdict: of a check that warns of messages put before that time."""
+    if verdict != "OK":
+        return
+    bulk_waits = view.trail.ever("bulk_hours")
+    for m in view.known:
+        is_lost = (view.state.confirmed and view.had(m, "lost")
+                   and not (m.ttl_ms or m.coalesce or view.has_arrived(m)))
+        if (m.put_by < before and (m.lane or not bulk_waits)
+                and (m.seq in view.state.pending
+                     or is_lost and view.state.is_unfinished(m))):
+            yield view.describe(m)
+
+
+def lapsed(view):
+    """Lost by the broker in this run of the relay, and then expired."""
+    for message in view.missing:
+        sends = view.trail.sent(message)
+        if (message.ttl_ms and sends and sends[-1].fate == "lost"
+                and sends[-1].at > view.trail.started_at
+                and not (message.coalesce or message.discarded
+                         or message.requeued or sends[-1].doubted
+                         or view.trail.ever("dead_max_rows")
+                         or view.trail.rewinds)):
+            yield message
+
+
+@rule(5, "check is OK although messages were lost")
+def silent_loss(view, verdict):
+    if verdict == "OK":
+        yield from map(view.describe, lapsed(view))
+        yield from (f"seq {seq} is dead" for seq in view.state.dead())
+
+
+@rule(5, "check is not OK although all is well")
+def false_alarm(view, report, happened):
+    """When all work is complete.  A finding needs a cause in the history."""
+    trail = view.trail
+    causes = {
+        "dead": view.state.dead(),
+        "lease": trail.kills or trail.rewinds,
+        "database_changes": trail.rewinds,
+        "sessions_lost": "kill_broker" in happened,
+        "receipts_expired": any(message.ttl_ms and (
+            view.had(message, "lost") or view.may_count_as_dropped(message))
+            for message in trail.sends) or trail.rewinds,
+        "pressure": "small_disk" in happened,
+    }
+    for finding in report["findings"]:
+        if finding["state"] != "OK" and not causes.get(finding["check"]):
+            yield f"{trail.name}: {finding['check']}: {finding['text']}"
+
+
+AT_ANY_TIME = (falsely_confirmed, falsely_dead, falsely_dropped)
+AT_THE_END = (*AT_ANY_TIME, unaccounted, overcounted, changed, out_of_order,
+              stale_value, repeated, too_many_dead)

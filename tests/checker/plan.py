@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: MIT
+"""Turns a seed into options and a sequence of events.
+
+Each seed enables a random subset of the features.  With few kinds of events in
+a run, each combination of them occurs often.
+"""
+import random
+from collections import namedtuple
+
+import messages
+import options
+
+# feature: the chance that a seed has it
+FAULTS = {"kill_relay": .3, "restart": .35, "kill_broker": .2, "outage": .35,
+          "consumer_away": .45, "lose": .65, "refuse": .35, "pause": .3,
+          "restore": .35, "clone": .15, "reload": .4, "operator": .3,
+          "small_disk": .12}
+SETUPS = {"packet_limit": .15, "forward": .2, "commands": .12,
+          "second_dest": .12, "released_consumer": .5}
+HEALTHY = .06  # the share of seeds without faults
+STANDBYS = .2  # the share in which a standby replaces a relay that stops
+# The sizes of a run's bursts.
+COUNTS = ((1, 3, 8, 30), (1, 8, 30, 100, 300), (1, 30, 100, 300, 900),
+          (8, 300, 900))
+MAX_MESSAGES = 4000
+MAX_WAIT_S = 12
+
+
+class Event(namedtuple("Event", "name relay values")):
+    """World has a method of that name.  `relay` selects one of the relays
+    that exist at the time, modulo their number."""
+
+    def __str__(self):
+        values = " ".join(f"{name}={value}"
+                          for name, value in self.values.items())
+        return f"{self.name} {values}".strip()
+
+
+class Plan:
+    def __init__(self, seed):
+        self.seed = seed
+        rng = self.rng = random.Random(seed)
+        chances = {**({} if rng.random() < HEALTHY else FAULTS), **SETUPS,
+                   **dict.fromkeys(messages.TRAITS, .5)}
+        self.features = {name for name, chance in chances.items()
+                         if rng.random() < chance}
+        self.excluded = set()
+        self.packet_limit = self.disk_bytes = None
+        if "small_disk" in self.features:
+            # Kept and oversized messages would fill the disk for good.
+            self.disk_bytes = rng.choice((3, 4, 8)) << 20
+            self.excluded |= {"keep_s", "keep_rows"}
+            self.features.discard("packet_limit")
+        if "packet_limit" in self.features:
+            # MQTT 3.1.1 does not announce the limit.
+            self.packet_limit = rng.choice((600, 1024, 4096))
+            self.excluded.add("mqtt.mqtt_version")
+        if "commands" in self.features:
+            self.excluded.add("mqtt.mqtt_version")  # for the response topic
+        if "restore" in self.features:
+            # The model does not know which options a backup has stored.
+            self.excluded.add("receipt_inherit")
+        self.options = options.draw(rng, self.excluded)
+        if self.disk_bytes and rng.random() < .5:
+            self.options["min_free_bytes"] = 1 << 20
+        self.dests = ["main"] + ["cloud"] * ("second_dest" in self.features)
+        self.events = []
+        self._messages_left, self._wait_left = MAX_MESSAGES, MAX_WAIT_S
+        self._endings = {}  # of the conditions that last: feature: Event
+        self._has_backup = False
+        self._styles = rng.choice((1, 2, 3, 3, 8))
+        self._counts = rng.choice(COUNTS)
+        self._generate()
+
+    def style(self, number):
+        return messages.Style(f"{self.seed}/{number}", self.features,
+                              self.dests)
+
+    def _generate(self):
+        rng = self.rng
+        weights = {name: rng.choice((1, 2, 3)) for name in (*FAULTS, *SETUPS)
+                   if name in self.features and hasattr(self, "_" + name)}
+        faults = max(sum(weights.values()), 4)
+        weights.update(put=faults * .7, wait=faults * .5, audit=faults * .1)
+        for _ in range(rng.randrange(25, 55)):
+            name, = rng.choices(list(weights), list(weights.values()))
+            self._relay = rng.randrange(12)
+            if name not in self._endings:
+                getattr(self, "_" + name)()
+            else:
+                if rng.random() < .5:
+                    self._wait()
+                self._audit()
+                self.events.append(self._endings.pop(name))
+        self._put()
+        self._wait()
+        self._audit()
+        if rng.random() < STANDBYS:
+            self.events = [self._with_standby(event) if event.name == "stop"
+                           else event for event in self.events]
+
+    def _with_standby(self, stop):
+        inherits = (self.rng.random() < .5
+                    and "receipt_inherit" not in self.excluded)
+        return Event("take_over", stop.relay,
+                     {**stop.values, "inherits": inherits})
+
+    def _add(self, name, **values):
+        self.events.append(Event(name, self._relay, values))
+
+    def _until(self, feature, name, **values):
+        """The next draw of this feature ends the condition."""
+        self._endings[feature] = Event(name, self._relay, values)
+
+    def _put(self):
+        rng = self.rng
+        count = round(rng.choice(self._counts) * rng.uniform(.7, 1.5))
+        count = min(count, max(self._messages_left, 5))
+        self._messages_left -= count
+        by = rng.choice(("sql", "sql", "cli"))
+        if count > 1 and self.features & {"forward", "commands"}:
+            by = "sql"  # `put --lines` does not print which seq a line got
+        self._add("put", count=count, by=by, style=rng.randrange(self._styles),
+                  seed=rng.getrandbits(32))
+
+    def _wait(self):
+        seconds = min(self.rng.choice((.05, .3, 1.2, 2.5)), self._wait_left)
+        if seconds > 0:
+            self._wait_left -= seconds
+            self._add("wait", seconds=round(seconds, 2))
+
+    def _audit(self):
+        self._add("audit")
+
+    def _while_stopped(self):
+        """The firmware may put before the relay is back."""
+        for _ in range(self.rng.choice((0, 1, 1, 2))):
+            self._put()
+        self._add("start")
+
+    def _kill_relay(self):
+        self._add("stop", kill=True)
+        self._while_stopped()
+
+    def _restart(self):
+        self._add("stop", kill=False)
+        self._while_stopped()
+
+    def _kill_broker(self):
+        self._add("kill_broker")
+
+    def _outage(self):
+        self._add("link", up=False)
+        self._until("outage", "link", up=True)
+
+    def _consumer_away(self):
+        self._add("kill_consumer")
+        self._until("consumer_away", "start_consumer")
+
+    def _trouble(self, feature, **values):
+        self._add(feature, share=self.rng.choice((.05, .3, .5, 1, 1)),
+                  topic=self.rng.choice(("#", "#", "#", *messages.TOPICS)),
+                  **values)
+        self._until(feature, feature, share=0)
+
+    def _lose(self):
+        self._trouble("lose")
+
+    def _refuse(self):
+        self._trouble("refuse", code=self.rng.choice((0x80, 0x87, 0x87, 0x99)))
+
+    def _pause(self):
+        self._add("pause")
+        self._until("pause", "resume")
+
+    def _restore(self):
+        rng = self.rng
+        if not self._has_backup or rng.random() < .2:
+            self._has_backup = True
+            self._add("backup")
+            return
+        how = rng.choice(("running", "stopped", "killed", "file", "image"))
+        self._add("restore", how=how)
+        self._while_stopped()
+
+    def _clone(self):
+        if not any(event.name == "clone" for event in self.events):
+            self._add("clone", beside=self.rng.random() < .7)
+
+    def _reload(self):
+        self._add("reload", by=self.rng.choice(("sighup", "restart")),
+                  changes=options.draw_changes(self.rng, self.excluded))
+
+    def _operator(self):
+        self._add(self.rng.choice(("requeue", "discard", "replay")),
+                  seed=self.rng.getrandbits(32))
+
+    def _small_disk(self):
+        self._add("fill_disk", leave=self.rng.choice((0, 100000, 600000)))
+        self._until("small_disk", "free_disk")
+
+    def _forward(self):
+        self._add("forward", count=self.rng.choice((1, 5, 30)),
+                  seed=self.rng.getrandbits(32))
+
+    def _commands(self):
+        self._add("commands", count=self.rng.choice((1, 5)))

@@ -1,0 +1,225 @@
+# SPDX-License-Identifier: MIT
+"""A proxy between one relay and the broker.  It records each message on the
+wire, and loses or refuses some."""
+import collections
+import contextlib
+import json
+import random
+import select
+import socket
+import threading
+import time
+import zlib
+
+import options
+from history import Send
+from messages import FOREIGN_TOPIC
+from mqttwire import (CONNECT, PUBACK, PUBLISH, SUBACK, Reader, packet,
+                      packets)
+
+MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
+# If a relay hangs up by itself, it may not have read PUBACKs of this age.
+UNREAD_S = 3
+
+Trouble = collections.namedtuple("Trouble", "share topic code",
+                                 defaults=(0, "#", 0))
+
+
+def decode(topic, attributes, payload):
+    """The Sends of a PUBLISH."""
+    batched = "id" not in attributes and payload.startswith((b"[", b"\x78"))
+    if batched:
+        events = json.loads(payload if payload.startswith(b"[")
+                            else zlib.decompress(payload))
+    elif "id" not in attributes and payload.startswith(b'{"'):
+        events = [json.loads(payload)]
+    else:
+        events = [attributes]
+    return [Send(time.time(), topic, event.get("id"), event.get("source"),
+                 payload if event is attributes else None,
+                 replay="replay" in event, batched=batched)
+            for event in events]
+
+
+def without_expiry(whole, properties, payload):
+    """mosquitto would drop an expired message that waits for the consumer.
+    Only the proxy may lose messages, so that each loss is known."""
+    for code, value in properties:
+        if code == MESSAGE_EXPIRY:
+            old = bytes([code]) + value.to_bytes(4, "big")
+            at = whole.index(old, 0, len(whole) - len(payload))
+            return whole[:at + 1] + b"\0\1\0\0" + whole[at + 5:]
+    return whole
+
+
+class Link:
+    """One connection of the relay."""
+
+    def __init__(self, relay, broker):
+        self.relay, self.broker = relay, broker
+        self.data = {relay: bytearray(), broker: bytearray()}
+        self.version = 5
+        self.is_for_commands = False
+        self.sends = []
+        # packet id: [Sends, PUBACK or None].  PUBACKs keep this order.
+        self.unanswered = {}
+        for end in self.data:
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+
+class Proxy:
+    def __init__(self, broker_port, seed):
+        self.broker_port = broker_port
+        self.rng = random.Random(seed)
+        self.lose = self.refuse = Trouble()
+        self.options = {}  # the relay's; None during a reload
+        self.sends = []
+        self.answered_at = 0
+        self.is_subscribed = False  # to commands
+        self.is_up = True
+        self._is_held = False
+        self._links = []
+        self._failure = None
+        self._lock = threading.Lock()
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self._listener.getsockname()[1]
+        threading.Thread(target=self._run, daemon=True).start()
+
+    def cut(self):
+        with self._lock:
+            for link in self._links[:]:
+                self._close(link)
+
+    @contextlib.contextmanager
+    def held(self):
+        """Accepts no connection meanwhile, and then ends the old ones."""
+        with self._lock:
+            self._is_held = True
+        try:
+            yield
+        finally:
+            self.cut()
+            self._is_held = False
+
+    def raise_failure(self):
+        if self._failure:
+            raise self._failure
+
+    def _run(self):
+        try:
+            self._serve()
+        except Exception as error:  # such as a packet that cannot be decoded
+            self._failure = error
+
+    def _serve(self):
+        while True:
+            ends = {end: link for link in self._links[:] for end in link.data}
+            try:
+                ready = select.select([self._listener, *ends], [], [], 1)[0]
+            except (OSError, ValueError):  # cut meanwhile
+                continue
+            with self._lock:
+                for end in ready:
+                    if end is self._listener:
+                        self._accept()
+                    elif ends[end] in self._links:
+                        self._read(ends[end], end)
+
+    def _accept(self):
+        relay, _ = self._listener.accept()
+        if self.is_up and not self._is_held:
+            with contextlib.suppress(OSError):
+                self._links.append(Link(relay, socket.create_connection(
+                    ("127.0.0.1", self.broker_port))))
+                return
+        relay.close()
+
+    def _close(self, link):
+        self._links.remove(link)
+        for end in link.data:
+            with contextlib.suppress(OSError):
+                end.shutdown(socket.SHUT_RDWR)
+            end.close()
+        for send in link.sends:
+            if (not send.acked or not self._is_held
+                    and send.at > time.time() - UNREAD_S):
+                send.doubted = True
+
+    def _read(self, link, end):
+        handle = self._from_relay if end is link.relay else self._from_broker
+        try:
+            more = end.recv(1 << 16)
+            link.data[end] += more
+            other = link.broker if end is link.relay else link.relay
+            other.sendall(b"".join([handle(link, *one)
+                                    for one in packets(link.data[end])]))
+            self._acknowledge(link)
+        except OSError:
+            more = b""
+        if not more:
+            self._close(link)
+
+    def _from_relay(self, link, first, body, whole):
+        """Returns the bytes for the broker."""
+        if first >> 4 == CONNECT:
+            link.version = body[6]
+            link.is_for_commands = b"-commands" in body
+        if first >> 4 != PUBLISH:
+            return whole
+        topic, mid, properties, payload = Reader(body).publish(
+            first, link.version)
+        sends = [] if topic.endswith("/ask") else decode(
+            topic, dict(value for code, value in properties
+                        if code == USER_PROPERTY), payload)
+        fate = self._fate(link, topic, sends) if sends else "passed"
+        for send in sends:
+            send.fate = fate
+        link.sends += sends
+        self.sends += sends
+        code = bytes([self.refuse.code]) if fate == "refused" else b""
+        link.unanswered[mid] = [sends, None if fate == "passed" else packet(
+            PUBACK, 0, mid.to_bytes(2, "big") + code)]
+        return without_expiry(whole, properties, payload) \
+            if fate == "passed" else b""
+
+    def _fate(self, link, topic, sends):
+        known = self.options
+        receipt = None
+        if known is not None and not topic.endswith(FOREIGN_TOPIC):
+            receipt = (options.needs_receipt(known, topic)
+                       and sends[0].is_readable)
+        for send in sends:
+            send.receipt = receipt
+        if link.version == 5 and self._strikes(self.refuse, topic):
+            return "refused"
+        return "lost" if receipt and self._strikes(self.lose, topic) \
+            else "passed"
+
+    def _strikes(self, trouble, topic):
+        return (options.matches(trouble.topic, topic)
+                and self.rng.random() < trouble.share)
+
+    def _from_broker(self, link, first, body, whole):
+        """Returns the bytes for the relay."""
+        if first >> 4 == PUBACK:
+            link.unanswered[int.from_bytes(body[:2], "big")][1] = whole
+            return b""
+        if first >> 4 == PUBLISH and Reader(body).text().endswith("/answer"):
+            self.answered_at = time.time()
+        if first >> 4 == SUBACK and link.is_for_commands:
+            self.is_subscribed = True
+        return whole
+
+    @staticmethod
+    def _acknowledge(link):
+        answers = b""
+        while link.unanswered:
+            mid, (sends, answer) = next(iter(link.unanswered.items()))
+            if answer is None:
+                break
+            del link.unanswered[mid]
+            answers += answer
+            for send in sends:
+                send.acked = len(answer) == 4 or answer[4] < 0x80
+        if answers:
+            link.relay.sendall(answers)

@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: MIT
+"""One `postbag relay` with its proxy and its history."""
+import contextlib
+import os
+import signal
+import time
+from datetime import datetime
+
+import device
+import options
+import rig
+from history import Loss, Trail
+from proxy import Proxy
+
+
+def write(path, settings):
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(options.ini(settings))
+
+
+class Relay:
+    def __init__(self, folder, gateway, dest, broker_port, seed):
+        self.folder, self.device, self.dest = folder, gateway, dest
+        self.name = f"{gateway.name}-{dest}"
+        self.proxy = Proxy(broker_port, seed)
+        self.trail = Trail(self.name, dest, messages=gateway.messages)
+        self.ini = os.path.join(folder, self.name + ".ini")
+        self.chosen = {}  # from the table of options
+        self.applied = {}  # with the inherited ones
+        self.sections = {}  # [forward] and [consumer]
+        self.process = None
+        self.was_standby = False  # the process reads another file
+        self._settings = {}
+        self._sends_read = 0
+        gateway.relays.append(self)
+
+    def configure(self, chosen):
+        """Leaves out the options that this build lacks."""
+        known = self.device.known_options()
+        self.chosen = chosen = {name: value for name, value in chosen.items()
+                                if f"`{name}`" in known}
+        self.applied = options.inherited(chosen, self.applied)
+        self.trail.options.append((time.time(), self.applied))
+        settings = {
+            **options.TIMERS, **options.effective(chosen),
+            "db": self.device.seen_path, "run_dir": self.device.run_dir,
+            "dest": self.dest, "source": f"/gateways/{self.dest}",
+            "mqtt.uri": f"tcp://127.0.0.1:{self.proxy.port}",
+            "mqtt.client_id": self.name, **self.sections}
+        if "receipt_topic" in settings:
+            settings["receipt_topic"] += "/" + self.dest
+            settings["receipt_s"] = options.RECEIPT_S
+        self._settings = settings
+        write(self.ini, settings)
+
+    def is_running(self):
+        return self.process is not None and self.process.is_running()
+
+    def _starts(self):
+        """With an unchanged file, SIGHUP only causes a reconnect."""
+        log = self.process.err()
+        return log.count("relaying\n") + log.count("reconnect requested")
+
+    def _wait_started(self, starts):
+        rig.wait_for(lambda: not self.is_running() or self._starts() > starts,
+                     f"{self.name} starts", interval=.01)
+        self.trail.started_at = time.time()
+
+    def start(self):
+        if self.is_running():
+            return
+        self.proxy.options = self.applied
+        self.process, self.was_standby = self._spawn(self.ini), False
+        self._wait_started(0)
+
+    def _spawn(self, ini):
+        return rig.Process(self.folder, f"{self.name}.{time.time():.3f}",
+                           [*self.device.command, "relay", "--config", ini])
+
+    def take_over(self, kill, inherits):
+        """inherits: the standby's file has no receipt options."""
+        if not self.is_running():
+            return
+        self.process.wait_err(", epoch ")
+        write(self.ini + ".standby", options.without_stored(self._settings)
+              if inherits and "receipt_topic" in self.applied
+              else self._settings)
+        standby = self._spawn(self.ini + ".standby")
+        standby.wait_err("standing by")
+        self.stop(kill)
+        self.process, self.was_standby = standby, True
+        standby.wait_err(", epoch ")
+        self.trail.started_at = time.time()
+
+    def stop(self, kill=False):
+        if self.is_running():
+            with self.interrupted():
+                self.process.kill() if kill else self.process.end()
+            self.trail.kills += kill
+        self.process = None
+
+    def reload(self):
+        with self.interrupted():
+            self.proxy.options = None
+            starts = self._starts()
+            self.process.signal(signal.SIGHUP)
+            self._wait_started(starts)
+        self.proxy.options = self.applied
+
+    @contextlib.contextmanager
+    def interrupted(self):
+        """Around anything that ends the relay's connection.  The relay may
+        repeat, or count as dropped, what it had not recorded before."""
+        before = self.state()
+        with self.proxy.held():
+            yield
+            self.proxy.cut()
+            self.observe()
+            for message, sends in self.trail.sends.items():
+                if before.is_unsettled(message):
+                    sends[-1].doubted = True
+
+    def state(self):
+        return device.read_state(self.device.db, self.dest)
+
+    def reported_state(self):
+        """With what `ls` and `lost ls` report.  They run before the tables
+        are read, so a row that they misreport is still there."""
+        rows = self.device.rows("ls", self.dest)
+        losses = [
+            Loss(row["first"], row["last"], row["messages"], row["reason"],
+                 row["exact"] == "yes",
+                 datetime.fromisoformat(row["at"][:-1] + "+00:00").timestamp())
+            for row in self.device.rows("lost ls", self.dest)]
+        dropped = {seq for seq, in self.device.db.execute(
+            "SELECT seq FROM outbox_status"
+            " WHERE dest = ? AND state = 'dropped'", (self.dest,))}
+        state = self.state()
+        state.shown_losses = losses
+        state.shown_dropped = dropped | {row["seq"] for row in rows
+                                         if row["state"] == "dropped"}
+        state.shown_confirmed = {
+            row["seq"] for row in rows if row["state"] == "published"
+            and not row.get("unconfirmed", True)}
+        return state
+
+    def observe(self):
+        """Adds the proxy's new Sends to the trail."""
+        new = self.proxy.sends[self._sends_read:]
+        self._sends_read += len(new)
+        self.device.scan()
+        for send in new:
+            message = (self.device.by_name.get(send.id)
+                       or self.device.by_name.get(send.payload or 0))
+            if message:
+                self.trail.sends.setdefault(message, []).append(send)
+        self.trail.answered_at = self.proxy.answered_at

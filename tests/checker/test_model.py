@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: MIT
+"""Negative controls: each rule accepts a correct history, and rejects it after
+one change."""
+import unittest
+
+import model
+from history import (Backlog, Commit, Held, Loss, Message, Send, State, Trail)
+from matching import Matching
+
+SOURCE = "/gateways/main"
+OPTIONS = {"receipt_topic": "r", "receipt_topics": "gw/#"}
+LANES = range(4)
+
+
+class Controls(unittest.TestCase):
+    def setUp(self):
+        self.trail = Trail("gw", "main", options=[(0, OPTIONS)])
+        self.state = State(acked=dict.fromkeys(LANES, 100),
+                           confirmed=dict.fromkeys(LANES, 100))
+        self.commits = {}
+        self.now = 10
+
+    def put(self, topic="gw/event", payload=b"x", **columns):
+        seq = len(self.trail.messages) + 1
+        message = Message(topic, payload, id=str(seq), seq=seq, put_at=10,
+                          **columns)
+        self.trail.messages[seq] = message
+        return message
+
+    def send(self, message, fate="passed"):
+        self.now += 1
+        send = Send(self.now, message.topic, message.id, SOURCE,
+                    message.payload, fate=fate, acked=fate != "refused",
+                    receipt=message.topic.startswith("gw/"))
+        self.trail.sends.setdefault(message, []).append(send)
+        if fate == "passed":
+            self.commits.setdefault((SOURCE, message.id),
+                                    Commit(self.now, message.payload))
+        return send
+
+    def record(self, lo, hi, n, reason, exact=True):
+        self.state.losses = self.state.shown_losses = [
+            Loss(lo, hi, n, reason, exact, 20)]
+
+    def view(self):
+        return model.View(self.trail, self.state, self.commits)
+
+    def expect(self, *rules):
+        self.assertEqual(
+            {rule.__name__ for rule in model.AT_THE_END if rule(self.view())},
+            set(rules))
+
+    def test_a_missing_message_needs_a_record(self):
+        message = self.put(ttl_ms=1000)
+        self.expect("unaccounted")
+        self.record(1, 1, 1, "ttl")
+        self.expect()
+        message.ttl_ms = 60000
+        self.expect("unaccounted", "overcounted")
+
+    def test_a_summary_must_have_the_right_count(self):
+        for _ in range(3):
+            newest = self.put(coalesce="v")
+        self.send(newest)
+        for n, rules in ((1, ["unaccounted"]), (2, []), (3, ["overcounted"])):
+            self.record(1, 3, n, "coalesced", exact=False)
+            self.expect(*rules)
+
+    def test_an_exact_range_names_no_delivered_message(self):
+        self.put(may_overflow=True)
+        self.send(self.put())
+        self.record(1, 1, 1, "limit")
+        self.expect()
+        self.record(1, 2, 1, "limit")
+        self.expect("falsely_dropped")
+
+    def test_a_dead_message_needs_a_cause(self):
+        message = self.put()
+        self.send(message, "refused")
+        self.state.held = {1: Held("dead", "refused: not authorized")}
+        self.expect()
+        self.state.held = {1: Held("dead", "no receipt")}
+        self.expect("falsely_dead")
+
+    def test_payloads(self):
+        for payload, arrives in ((b'\n{"a b": 1}', b'{"a b":1}'),
+                                 (b"\n1", b"\n1"), (b"{ a", b"{ a")):
+            message = self.put(payload=payload)
+            self.send(message).payload = None
+            self.commits[SOURCE, message.id] = Commit(message.seq, arrives)
+        self.expect()
+        self.commits[SOURCE, "2"] = Commit(2, b"1")
+        self.expect("changed")
+
+    def test_a_lost_message_is_not_confirmed(self):
+        self.send(self.put(), "lost")
+        self.assertTrue(model.falsely_confirmed(self.view()))
+        self.state.owed = {1}
+        self.assertFalse(model.falsely_confirmed(self.view()))
+
+    def test_order(self):
+        old, new = self.put(key="k"), self.put(key="k")
+        self.send(new)
+        self.send(old)
+        self.expect("out_of_order")
+        old.requeued = True
+        self.expect()
+
+    def test_the_latest_value_arrives_last(self):
+        old, new = self.put(coalesce="v"), self.put(coalesce="v")
+        self.send(old, "lost")
+        self.send(new)
+        self.send(old)
+        self.expect("stale_value")
+
+    def test_a_repeat_needs_a_cause(self):
+        message = self.put("act/relay")
+        first = self.send(message)
+        self.send(message)
+        self.expect("repeated")
+        first.doubted = True
+        self.expect()
+
+    def test_limits(self):
+        def put(rows):
+            return [({"max_rows": 80, "max_bytes": 0}, Backlog(0, 0),
+                     Backlog(rows, 0), [self.put()], None)]
+        self.assertFalse(model.wrong_limit(put(70), False))
+        self.assertTrue(model.wrong_limit(put(71), False))
+        self.assertFalse(model.unbounded_log([self.trail], self.state))
+        self.state.settled_rows = 3000
+        self.assertTrue(model.unbounded_log([self.trail], self.state))
+
+    def test_a_lane_may_wait_only_at_its_window(self):
+        self.put(lane=3)
+        self.state.pending = {1}
+        self.assertTrue(model.held_up(self.view()))
+        self.assertTrue(model.overdue(self.view(), "OK", 11))
+        self.assertFalse(model.overdue(self.view(), "WARNING", 11))
+        self.state.paused = True
+        self.assertFalse(model.held_up(self.view()))
+
+    def test_check_reports_a_lapse_and_nothing_else(self):
+        report = {"findings": [
+            {"state": "WARNING", "check": "receipts_expired", "text": ""}]}
+        self.assertTrue(model.false_alarm(self.view(), report, set()))
+        self.send(self.put(ttl_ms=1000), "lost")
+        self.assertFalse(model.false_alarm(self.view(), report, set()))
+        self.assertTrue(model.silent_loss(self.view(), "OK"))
+        self.assertFalse(model.silent_loss(self.view(), "WARNING"))
+
+    def test_a_placed_item_moves_to_make_room(self):
+        matching = Matching({"ttl": 1, "limit": 1})
+        matching.add("either", ["ttl", "limit"])
+        matching.add("expired", ["ttl"])
+        matching.add("too many", ["ttl", "limit"])
+        self.assertEqual(matching.placed, {"either", "expired"})
+
+
+if __name__ == "__main__":
+    unittest.main()

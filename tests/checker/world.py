@@ -1,0 +1,379 @@
+# SPDX-License-Identifier: MIT
+"""The processes of one seed, and the events that happen to them."""
+import collections
+import contextlib
+import copy
+import os
+import random
+import shutil
+import sqlite3
+import time
+
+import backend
+import device
+import messages
+import mounts
+import options
+import rig
+from proxy import Trouble
+from relay import Relay
+
+Backup = collections.namedtuple("Backup", "path messages states witness")
+REPLY_TOPIC = "gw/reply"
+
+
+class World:
+    """Each event is a method that takes a relay and the event's values."""
+
+    def __init__(self, plan, folder, tools):
+        self.plan, self.folder, self.tools = plan, folder, tools
+        self.relays, self.devices = [], []
+        self.broker = self.local_broker = self.consumer = None
+        self.puts = []  # the results of Device.put_by_sql
+        self.forwarded = []  # payloads that the local broker has accepted
+        self.commanded = []  # payloads that the broker has accepted
+        self.excused = set()  # of those, where a fault may lose or repeat it
+        self.has_small_disk = bool(plan.disk_bytes and tools.can_mount)
+        self.happened = set()  # names of events
+
+    def open(self):
+        plan, tools = self.plan, self.tools
+        self.broker = rig.Broker(self.folder, lines=[
+            f"max_packet_size {plan.packet_limit}"] * bool(plan.packet_limit))
+        self.consumer = backend.Consumer(
+            self.folder, tools.python, tools.consumer_for(plan),
+            self.broker.port)
+        gateway = self._add_device("gw")
+        if self.has_small_disk:
+            mounts.small_disk(gateway.disk, plan.disk_bytes)
+        gateway.cli("init").check_returncode()
+        gateway.open()
+        for dest in plan.dests[1:]:
+            gateway.cli("dest add", dest).check_returncode()
+        for dest in plan.dests:
+            self._add_relay(gateway, dest)
+        self.relays[0].sections = self._sections()
+        for relay in self.relays:
+            relay.configure(plan.options)
+            relay.start()
+        if self.local_broker:
+            self.local_broker.wait_err("Sending SUBACK")
+
+    def _add_device(self, name):
+        self.devices.append(
+            device.Device(self.folder, name, self.tools.command))
+        return self.devices[-1]
+
+    def _add_relay(self, gateway, dest):
+        relay = Relay(self.folder, gateway, dest, self.broker.port,
+                      self.plan.seed + len(self.relays))
+        relay.trail.packet_limit = self.plan.packet_limit
+        self.relays.append(relay)
+        return relay
+
+    def _sections(self):
+        sections = {}
+        if "forward" in self.plan.features:
+            self.local_broker = rig.Broker(self.folder, "local")
+            sections.update({"forward local.uri": self.local_broker.uri(),
+                             "forward local.filter": "local/#",
+                             "forward local.prefix": "gw/"})
+        if "commands" in self.plan.features:
+            sections.update({"consumer echo.filter": "command/#",
+                             "consumer echo.exec": "cat",
+                             "reply_topics": REPLY_TOPIC})
+        return sections
+
+    def close(self):
+        processes = [relay.process for relay in self.relays]
+        processes += [self.consumer and self.consumer.process, self.broker,
+                      self.local_broker]
+        for process in filter(None, processes):
+            process.kill()
+        if self.has_small_disk and self.devices:
+            disk = self.devices[0].disk
+            shutil.copytree(disk, disk + ".copy")
+            mounts.unmount(disk)
+
+    def relay_of(self, event):
+        return self.relays[event.relay % len(self.relays)]
+
+    def apply(self, event):
+        self.happened.add(event.name)
+        try:
+            getattr(self, event.name)(self.relay_of(event), **event.values)
+        except sqlite3.OperationalError as error:
+            if not self.has_small_disk or "disk" not in str(error):
+                raise
+
+    def heal(self):
+        """Ends every fault.  A running relay is not restarted."""
+        self.free_disk()
+        self.start_consumer()
+        for relay in self.relays:
+            relay.proxy.lose = relay.proxy.refuse = Trouble()
+            relay.proxy.is_up = True
+            if "bulk_hours" in relay.chosen:
+                self.reload(relay, "sighup", {"bulk_hours": "never"})
+            relay.start()
+            self.resume(relay)
+
+    # The firmware and other programs of the gateway
+
+    def put(self, relay, count, by, style, seed):
+        burst = messages.burst(self.plan.style(style), seed, count,
+                               alike=by == "cli")
+        if by == "cli":
+            relay.device.put_by_cli(burst)
+            return
+        size = random.Random(seed).choice((10, 100, 1000))
+        for first in range(0, count, size):
+            self.puts.append(
+                relay.device.put_by_sql(burst[first:first + size]))
+
+    def forward(self, _, count, seed):
+        publications = list(messages.publications(seed, count))
+        backend.publish(self.local_broker.port, publications)
+        self.forwarded += [one.payload for one in publications]
+
+    def commands(self, _, count):
+        if not self.relays[0].proxy.is_subscribed:
+            return
+        ids = [f"c{len(self.commanded) + n}" for n in range(count)]
+        backend.publish(self.broker.port, [
+            messages.Publication("command/echo", id_.encode(), {"id": id_})
+            for id_ in ids], REPLY_TOPIC)
+        self.commanded += [id_.encode() for id_ in ids]
+
+    def wait(self, _, seconds):
+        time.sleep(seconds)
+
+    def fill_disk(self, _, leave):
+        if self.has_small_disk:
+            disk = self.devices[0].disk
+            stat = os.statvfs(disk)
+            with contextlib.suppress(OSError), \
+                    open(os.path.join(disk, "filler"), "ab", 0) as file:
+                file.write(bytes(max(stat.f_bavail * stat.f_frsize - leave,
+                                     0)))
+
+    def free_disk(self, _=None):
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(os.path.join(self.devices[0].disk, "filler"))
+
+    # The relay
+
+    def start(self, relay):
+        for each in relay.device.relays:
+            each.start()
+
+    def stop(self, relay, kill):
+        relay.stop(kill)
+
+    def take_over(self, relay, kill, inherits):
+        if self.has_small_disk:  # a standby may be unable to start
+            relay.stop(kill)
+        relay.take_over(kill, inherits)
+
+    def reload(self, relay, by, changes):
+        self.free_disk()
+        old, state = relay.applied, relay.state()
+        relay.device.note_overflow()
+        if by == "restart" or relay.was_standby:
+            relay.stop()
+        relay.configure(options.changed(relay.chosen, changes))
+        relay.reload() if relay.is_running() else relay.start()
+        relay.observe()
+        # A message that no longer needs its receipt is sent once more.
+        for m in relay.trail.own():
+            m.handed_back += bool(
+                m.topic and state.is_unfinished(m)
+                and options.needs_receipt(old, m.topic)
+                and not options.needs_receipt(relay.applied, m.topic))
+
+    # The network, the broker and the consumer
+
+    def link(self, relay, up):
+        if up:
+            relay.proxy.is_up = True
+            return
+        with relay.interrupted():
+            relay.proxy.is_up = False
+
+    def lose(self, relay, **trouble):
+        relay.proxy.lose = Trouble(**trouble)
+
+    def refuse(self, relay, **trouble):
+        relay.proxy.refuse = Trouble(**trouble)
+
+    def kill_consumer(self, _):
+        self.consumer.kill()
+
+    def start_consumer(self, _=None):
+        self.consumer.start()
+
+    def queued(self):
+        """The Sends that wait at the broker for the consumer."""
+        commits = self.consumer.commits()
+        return [send for relay in self.relays for send in relay.proxy.sends[:]
+                if send.fate == "passed" and send.acked and send.is_readable
+                and (send.source, send.id) not in commits]
+
+    def kill_broker(self, _):
+        """It loses its queues.  If they hold a message without a receipt,
+        only the connections end."""
+        with contextlib.ExitStack() as stack:
+            for relay in self.relays:
+                stack.enter_context(relay.interrupted())
+                relay.proxy.cut()
+            if not all(send.receipt for send in self.queued()):
+                return
+            was_running = self.consumer.is_running()
+            self.broker.kill()
+            self.consumer.kill()  # faster than its delay before a reconnect
+            for send in self.queued():
+                send.fate = "lost"
+            self.relays[0].proxy.is_subscribed = False
+            self.excused.update(self.commanded)
+            self.broker.restart()
+            self.consumer.create_session()
+            if was_running:
+                self.consumer.start()
+
+    # The operator
+
+    def pause(self, relay):
+        relay.device.cli("pause", "--dest", relay.dest)
+
+    def resume(self, relay):
+        relay.device.cli("resume", "--dest", relay.dest)
+
+    def _some_held(self, relay, seed):
+        held = sorted(relay.state().held)
+        relay.observe()
+        return [relay.device.messages[seq] for seq
+                in random.Random(seed).sample(held, min(len(held), 5))]
+
+    def requeue(self, relay, seed):
+        if seed % 2:
+            for message in self._some_held(relay, seed):
+                message.requeued = True
+                relay.device.cli("dead requeue", "--dest", relay.dest,
+                                 "--seq", message.seq)
+            return
+        held = relay.state().held
+        relay.device.cli("dead requeue", "--dest", relay.dest, "--all")
+        relay.observe()
+        for message in relay.trail.own():
+            # It may have died since the table was read.
+            message.requeued |= message.seq in held or any(
+                send.fate != "passed" for send in relay.trail.sent(message))
+
+    def discard(self, relay, seed):
+        for message in self._some_held(relay, seed):
+            message.discarded = True
+            relay.device.cli("dead discard", "--dest", relay.dest, "--yes",
+                             "--seq", message.seq)
+
+    def replay(self, relay, seed):
+        rng, known = random.Random(seed), relay.device.messages
+        last = len(known) - rng.choice((0, 0, 20, 200))
+        seqs = range(max(last - rng.choice((1, 10, 100)), 1), last + 1)
+        for seq in seqs:
+            known[seq].replays += 1
+        if seqs:
+            relay.device.cli("replay", "--dest", relay.dest, "--from", seqs[0],
+                             "--to", last)
+
+    # Backups and images
+
+    def _take_backup(self, gateway):
+        path = os.path.join(self.folder, f"backup.{time.time():.3f}.db")
+        witness = None
+        with contextlib.suppress(FileNotFoundError), \
+                open(gateway.path + "-witness", "rb") as file:
+            witness = file.read()
+        with contextlib.closing(device.connect(path)) as db:
+            gateway.db.backup(db)
+            newest, = db.execute(
+                "SELECT ifnull(max(seq), 0) FROM outbox").fetchone()
+            states = {relay.dest: device.read_state(db, relay.dest)
+                      for relay in gateway.relays}
+        gateway.scan()
+        return Backup(path, {seq: gateway.messages[seq]
+                             for seq in range(1, newest + 1)}, states, witness)
+
+    def backup(self, relay):
+        relay.device.backup = self._take_backup(relay.device)
+
+    @staticmethod
+    def _rewind(gateway, backup):
+        for message in backup.messages.values():
+            message.rewound |= any(state.is_unfinished(message)
+                                   for state in backup.states.values())
+        for relay in gateway.relays:
+            relay.trail.rewinds.append(time.time())
+
+    @staticmethod
+    def _install(gateway, backup, with_witness):
+        for end in ("-wal", "-shm", "", *["-witness"] * with_witness):
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(gateway.path + end)
+        shutil.copyfile(backup.path, gateway.path)
+        if with_witness and backup.witness:
+            with open(gateway.path + "-witness", "wb") as file:
+                file.write(backup.witness)
+        gateway.open()
+
+    def restore(self, relay, how):
+        """running, stopped, killed: `.restore`, with the relays in that state.
+        file: replace the database.  image: replace the witness file too."""
+        gateway = relay.device if relay.device.backup else self.devices[0]
+        backup = gateway.backup
+        if backup is None:
+            return
+        self.free_disk()
+        for each in gateway.relays:
+            # A small disk may lack the room for `.restore`.
+            if how != "running" or self.has_small_disk:
+                each.stop(kill=how == "killed")
+            each.observe()
+        if how in ("file", "image") or self.has_small_disk:
+            gateway.db.close()
+            self._install(gateway, backup, with_witness=how == "image")
+        else:
+            with contextlib.closing(device.connect(backup.path)) as db:
+                db.backup(gateway.db)
+        gateway.messages.clear()
+        gateway.messages.update(backup.messages)
+        self._rewind(gateway, backup)
+        self.excused.update(self.forwarded, self.commanded)
+        if gateway is not relay.device:
+            self.start(gateway.relays[0])
+
+    def clone(self, relay, beside):
+        """The copy has the same source, machine id and path.  Unless it runs
+        beside the original, that one stays off until a later start."""
+        original = relay.device
+        backup = self._take_backup(original)
+        gateway = self._add_device("clone")
+        if self.tools.can_mount:
+            gateway.command[:0] = mounts.seeing(gateway.disk, original.disk)
+            gateway.seen_path = original.path
+        self._install(gateway, backup, with_witness=True)
+        gateway.messages.update(backup.messages)
+        gateway.by_name.update(original.by_name)
+        for old in original.relays:
+            if not beside:
+                old.stop()
+            old.observe()
+            new = self._add_relay(gateway, old.dest)
+            new.trail.sends = {message: copy.copy(sends)
+                               for message, sends in old.trail.sends.items()}
+            new.trail.options += old.trail.options
+            new.trail.kills = old.trail.kills + 1
+            new.applied = old.applied
+            new.configure(old.chosen)
+        self._rewind(original, backup)
+        self._rewind(gateway, backup)
+        self.start(gateway.relays[0])
