@@ -114,7 +114,7 @@ struct postbag_database {
     int64_t page_bytes;
     int64_t db_bytes;
     int64_t free_bytes; /**< part of db_bytes that is free for new rows */
-    int64_t wal_bytes;  /**< size of the -wal file, which is not shrunk */
+    int64_t wal_bytes;  /**< size of the -wal file */
     int64_t inbox_due;  /**< this and the next three: commands by state */
     int64_t inbox_deferred;
     int64_t inbox_done;
@@ -127,7 +127,7 @@ struct postbag_database {
     char bytes_dest[65];    /**< the destination with waiting_bytes */
     int64_t rows_fill;      /**< per mille, as in struct postbag_pressure */
     int64_t bytes_fill;     /**< likewise; priority 0 is refused from 1000 */
-    int64_t room_bytes;     /**< free on disk and in free pages; -1: unknown */
+    int64_t room_bytes;     /**< postbag_pressure::free_bytes; -1: unknown */
     int64_t min_free_bytes; /**< part of room_bytes that puts leave free */
     int64_t inbox_bytes; /**< payloads and headers: due, deferred or claimed */
     int64_t inbox_max_rows;  /**< limit for those commands; 0: none */
@@ -136,6 +136,7 @@ struct postbag_database {
     int64_t wal_used_bytes;  /**< part of wal_bytes written since its reset */
     int64_t is_wal, auto_vacuum; /**< PRAGMA journal_mode is wal; auto_vacuum */
     int64_t repairs; /**< of damage, since the last postbag_admin_vacuum() */
+    int64_t disk_free_bytes; /**< free on the file system; -1: unknown */
 };
 
 /**

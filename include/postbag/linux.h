@@ -14,12 +14,14 @@ extern "C" {
 /** Return the port's table, which is static.  Any thread. */
 POSTBAG_API const struct postbag_port *postbag_linux_port(void);
 
-/** Do not call this by name.  Programs copy the table, struct_size included, to
+/** Do not call these by name.  Programs copy the table, struct_size included, to
     replace a function.  Each table size therefore has its own symbol, and a
     binary gets the size that it was compiled for. */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v2(void);
+/** @copydoc postbag_linux_port_v2 */
+POSTBAG_API const struct postbag_port *postbag_linux_port_v3(void);
 /** @cond */
-#define postbag_linux_port postbag_linux_port_v2
+#define postbag_linux_port postbag_linux_port_v3
 /** @endcond */
 
 #ifdef __cplusplus

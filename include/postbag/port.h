@@ -131,6 +131,9 @@ struct postbag_port {
         result.  POSTBAG_ETOOBIG: it does not fit. */
     int (*deflate)(
         void *ctx, const void *in, size_t len, void *out, size_t *out_len);
+    /** OPTIONAL.  Return 1 if the file system of path needs free space to
+        overwrite part of a file, as flash file systems do; else 0. */
+    int (*is_copy_on_write)(void *ctx, const char *path);
 };
 
 #ifdef __cplusplus

@@ -165,7 +165,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
  *         limit), EFULL, EVERSION, EIO, ENOSPC, ENOMEM, ECORRUPT.
  *         After EFULL, just retry later.  The fault names the limit: max_rows
  *         or max_bytes for this priority, with nothing for option overflow to
- *         drop, or min_free_bytes, which is checked 100 times a second.
+ *         drop, min_free_bytes, or too little disk space for this message.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
     const struct postbag_message *m, struct postbag_id *id_out);

@@ -38,7 +38,8 @@ struct postbag_pressure {
         the wall clock across reboots. */
     int64_t oldest_age_ms;
     /** Available to an unprivileged process on the file system, plus the
-        database's free pages; -1: unknown. */
+        database's free pages; -1: unknown.  On a copy-on-write file system the
+        free pages do not count, and a margin is held back until they exist. */
     int64_t free_bytes;
     int64_t size_bytes;     /**< of the file system */
     int64_t min_free_bytes; /**< as stored in the database */

@@ -77,6 +77,7 @@ int postbag__linux_file_id(void *ctx, const char *path, uint64_t *out);
 /* storage.c */
 int postbag__linux_storage_check(void *ctx, const char *path);
 int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out);
+int postbag__linux_is_copy_on_write(void *ctx, const char *path);
 
 /* deflate.c */
 int postbag__linux_deflate(

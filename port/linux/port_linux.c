@@ -34,16 +34,34 @@ static const struct postbag_port v1 = {
     V1_FUNCTIONS,
 };
 
-static const struct postbag_port v2 = {
-    .struct_size = sizeof(v2),
-    V1_FUNCTIONS,
-    .inherit_access = postbag__linux_inherit_access,
-    .make_directory = postbag__linux_make_directory,
 #ifdef POSTBAG_WITH_ZLIB
-    .deflate = postbag__linux_deflate,
+#define DEFLATE postbag__linux_deflate
+#else
+#define DEFLATE NULL
 #endif
+
+#define V2_FUNCTIONS \
+    V1_FUNCTIONS, .inherit_access = postbag__linux_inherit_access, \
+                  .make_directory = postbag__linux_make_directory, \
+                  .deflate = DEFLATE
+
+static const struct postbag_port v2 = {
+    .struct_size = offsetof(struct postbag_port, is_copy_on_write),
+    V2_FUNCTIONS,
 };
 
+static const struct postbag_port v3 = {
+    .struct_size = sizeof(v3),
+    V2_FUNCTIONS,
+    .is_copy_on_write = postbag__linux_is_copy_on_write,
+};
+
+const struct postbag_port *postbag_linux_port_v3(void)
+{
+    return &v3;
+}
+
+/* For binaries that were compiled against release 0.2.0. */
 const struct postbag_port *postbag_linux_port_v2(void)
 {
     return &v2;

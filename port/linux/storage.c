@@ -12,6 +12,7 @@
 #define MAX_LINKS 40
 #define TMPFS 0x01021994u
 #define RAMFS 0x858458F6u
+#define OVERLAY 0x794C7630u
 
 static const uint32_t network_magic[] = {
     0x00006969, /* NFS */
@@ -23,6 +24,17 @@ static const uint32_t network_magic[] = {
     0x5346414F, /* OpenAFS */
     0x6B414653, /* kAFS */
     0x00C36400, /* Ceph */
+};
+
+static const uint32_t copy_on_write_magic[] = {
+    0x000072B6, /* JFFS2 */
+    0x24051905, /* UBIFS */
+    0x5941FF53, /* YAFFS */
+    0xF2F52010, /* f2fs */
+    0x9123683E, /* btrfs */
+    0x00003434, /* NILFS2 */
+    0x2FC12FC1, /* ZFS */
+    0xCA451A4E, /* bcachefs */
 };
 
 /* 0 or errno. */
@@ -129,4 +141,20 @@ int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
     out->is_in_ram =
         (uint32_t)fs.f_type == TMPFS || (uint32_t)fs.f_type == RAMFS;
     return POSTBAG_OK;
+}
+
+/* An overlay reports the figures of its upper layer, but not its type.  JFFS2,
+   UBIFS and btrfs can be told by their lack of an inode count. */
+int postbag__linux_is_copy_on_write(void *ctx, const char *path)
+{
+    struct statfs fs;
+
+    (void)ctx;
+    if (stat_fs(path, &fs) != 0)
+        return 0;
+    for (size_t i = 0;
+         i < sizeof(copy_on_write_magic) / sizeof(copy_on_write_magic[0]); i++)
+        if ((uint32_t)fs.f_type == copy_on_write_magic[i])
+            return 1;
+    return (uint32_t)fs.f_type == OVERLAY && fs.f_files == 0;
 }

@@ -11,6 +11,7 @@
 #include "base/live_path.h"
 #include "base/mem.h"
 #include "db/query.h"
+#include "db/write_turn.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
 #include "outbox/room.h"
@@ -21,7 +22,12 @@
 #include "query/status_store.h"
 #include "schema/schema.h"
 
-enum { BUSY_MS = 5000, PURGE_ROWS = 256, WAL_FRAMES = 250 };
+enum {
+    BUSY_MS = 5000,
+    PURGE_ROWS = 256,
+    SHORT_PURGE_ROWS = 16,
+    WAL_FRAMES = 250
+};
 
 const char *postbag__admin_dest(const char *dest)
 {
@@ -120,15 +126,15 @@ int postbag__admin_hand_out(
 
 static int read_room(struct postbag_admin *a, struct postbag_database *out)
 {
-    struct postbag_pressure now = {0};
-    struct room room = {0};
+    struct room room;
     int err = postbag__room_open(&room, &a->db, a->port);
 
     if (err == POSTBAG_OK)
-        err = postbag__room_fill(&room, &now);
+        err = postbag__room_measure(&room);
     postbag__room_close(&room);
-    out->room_bytes = now.free_bytes;
-    out->min_free_bytes = now.min_free_bytes;
+    out->room_bytes = room.bytes;
+    out->disk_free_bytes = room.disk_free_bytes;
+    out->min_free_bytes = room.min_free_bytes;
     return err;
 }
 
@@ -378,18 +384,19 @@ static int purge_step(struct postbag_admin *a, struct purge *p)
 /*
  * Without a relay nobody else would keep a long purge from growing the WAL.
  * With the write lock in our hand no commit can reset the WAL, so this is
- * sound on every version of SQLite (see housekeeper.h); it takes a second
+ * sound on every version of SQLite (see checkpointer.h); it takes a second
  * connection, because one that writes does not checkpoint.  A relay that
  * checkpoints just now is as good.
  */
-static int bound_wal(struct postbag_admin *a, struct db *second)
+static int bound_wal(
+    struct postbag_admin *a, struct db *second, int64_t most_frames)
 {
     int64_t in_wal = 0;
     int frames;
     int done;
     int err = postbag__wal_frames(&a->db, &in_wal);
 
-    if (err != POSTBAG_OK || in_wal < WAL_FRAMES)
+    if (err != POSTBAG_OK || in_wal < most_frames)
         return err;
     err = postbag__begin(&a->db, DB_NORMAL);
     if (err != POSTBAG_OK)
@@ -402,22 +409,47 @@ static int bound_wal(struct postbag_admin *a, struct db *second)
                              : postbag__pass(&a->db.fault, &second->fault);
 }
 
+/* A TRUNCATE checkpoint takes the write lock first, so it is sound too.  Beside
+ * a relay it may be refused; the relay then cuts the WAL itself. */
+static int empty_wal(struct postbag_admin *a, struct db *second)
+{
+    int64_t prepared = 0;
+    int err = postbag__wal_prepared(&a->db, &prepared);
+
+    if (err != POSTBAG_OK || prepared != 0)
+        return err;
+    postbag__set_lock_wait(second, 0);
+    err = postbag__wal_truncate(second);
+    return err == POSTBAG_OK || err == POSTBAG_EBUSY
+               ? POSTBAG_OK
+               : postbag__pass(&a->db.fault, &second->fault);
+}
+
+/* When space is short, it works in a small WAL, takes the newest rows too, and
+ * gives the WAL's space back. */
 static int purge_all(
     struct postbag_admin *a, struct db *second, int64_t left, int64_t *count)
 {
+    struct postbag_database d = {0};
     struct purge p = {.more = 1};
-    int err = POSTBAG_OK;
+    int err = read_room(a, &d);
+    int is_short = d.disk_free_bytes >= 0 &&
+                   d.disk_free_bytes < d.min_free_bytes + ROOM_AMPLE_BYTES;
+    int64_t rows = is_short ? SHORT_PURGE_ROWS : PURGE_ROWS;
 
+    p.takes_newest = is_short;
+    if (err == POSTBAG_OK && is_short)
+        err = bound_wal(a, second, 1);
     while (err == POSTBAG_OK && p.more && left > 0) {
-        p.max_rows = left < PURGE_ROWS ? (uint32_t)left : PURGE_ROWS;
+        p.max_rows = (uint32_t)(left < rows ? left : rows);
         err = purge_step(a, &p);
         if (err != POSTBAG_OK)
             break;
         *count += p.deleted;
         left -= p.deleted;
-        err = bound_wal(a, second);
+        err = bound_wal(a, second, is_short ? SHORT_PURGE_ROWS : WAL_FRAMES);
     }
-    return err;
+    return err == POSTBAG_OK && is_short ? empty_wal(a, second) : err;
 }
 
 int postbag_admin_purge(

@@ -267,12 +267,6 @@ void postbag__db_run_triggers(struct db *db, int is_on)
         db->handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, is_on, (int *)NULL);
 }
 
-void postbag__db_disable_triggers(struct db *db)
-{
-    (void)sqlite3_db_config(
-        db->handle, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
-}
-
 static int refuse_read_only(struct db *db)
 {
     (void)postbag__fail(
@@ -280,6 +274,18 @@ static int refuse_read_only(struct db *db)
     db->fault.cause = SQLITE_READONLY;
     postbag__db_name_file(db, NULL, 0);
     return POSTBAG_ESTORAGE;
+}
+
+int postbag__db_check_writable(struct db *db)
+{
+    uint32_t busy_ms = db->busy_ms;
+    int err;
+
+    db->busy_ms = 0;
+    err = postbag__begin(db, db->sync);
+    db->busy_ms = busy_ms;
+    postbag__rollback(db);
+    return (db->fault.cause & 0xff) == SQLITE_READONLY ? err : POSTBAG_OK;
 }
 
 static int configure(struct db *db, const struct postbag_port *port,

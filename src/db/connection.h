@@ -46,8 +46,9 @@ void postbag__db_close(struct db *db);
 void postbag__db_defend(struct db *db, int is_on);
 /* Triggers run after open.  A change makes all statements compile again. */
 void postbag__db_run_triggers(struct db *db, int is_on);
-/* For the rest of this connection's life. */
-void postbag__db_disable_triggers(struct db *db);
+/* SQLite opens a -wal or -shm file read-only if it must, and keeps it so.
+ * Fails if it has; waits for no lock. */
+POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
 
 /* Wraps the application's connection.  It must belong to this SQLite library
  * and use WAL and UTF-8. */

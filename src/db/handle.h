@@ -33,6 +33,7 @@ struct db {
     enum db_sync sync;
     unsigned traits;            /* enum db_trait */
     uint32_t busy_ms;           /* longest wait for another process's lock */
+    uint32_t own_busy_ms;       /* busy_ms outside a write turn */
     uint32_t random;            /* jitter of the waits */
     uint32_t commits;           /* calls of postbag__commit */
     struct postbag_fault fault; /* the last error */

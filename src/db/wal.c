@@ -13,7 +13,8 @@
 #include "db/statement.h"
 #include "postbag/port.h"
 
-enum { CHUNK_BYTES = 128 * 1024, AHEAD_BYTES = 2 * CHUNK_BYTES };
+/* The file grows by the smaller chunk when it has a size to aim at. */
+enum { CHUNK_BYTES = DB_AHEAD_BYTES / 2, SMALL_CHUNK_BYTES = 32 * 1024 };
 
 int postbag__db_slim(struct db *db)
 {
@@ -158,76 +159,105 @@ static void set_chunk(sqlite3_file *file, int bytes)
 }
 
 static void allocate_file(
-    sqlite3_file *file, sqlite3_int64 size, sqlite3_int64 wanted)
+    sqlite3_file *file, int chunk, int64_t size, sqlite3_int64 wanted)
 {
-    set_chunk(file, CHUNK_BYTES);
+    set_chunk(file, chunk);
     if (file->pMethods->xFileControl(file, SQLITE_FCNTL_SIZE_HINT, &wanted) ==
             SQLITE_OK ||
-        size % CHUNK_BYTES == 0)
+        size % chunk == 0)
         return;
     /* a checkpoint would round the size up with a hole, which is no room */
     set_chunk(file, 0);
 }
 
+int64_t postbag__db_file_bytes(struct db *db)
+{
+    sqlite3_file *file = postbag__db_file(db);
+    sqlite3_int64 size = 0;
+
+    return file != NULL && file->pMethods->xFileSize(file, &size) == SQLITE_OK
+               ? size
+               : 0;
+}
+
+int postbag__db_is_too_large(struct db *db, int64_t file_bytes)
+{
+    return file_bytes != 0 &&
+           postbag__db_file_bytes(db) > file_bytes + CHUNK_BYTES;
+}
+
+static int64_t wanted_size(int64_t used_bytes, int64_t file_bytes)
+{
+    if (file_bytes == 0)
+        return used_bytes + DB_AHEAD_BYTES;
+    return file_bytes > used_bytes ? file_bytes : used_bytes;
+}
+
 /* Checks the real size, because other connections' checkpoints truncate the
  * file.  A failure is ignored: the next checkpoint reports its cause. */
-int postbag__db_grow_ahead(
-    struct db *db, struct db *checkpoints, int64_t page_size, int64_t frames)
+int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
+    int64_t page_size, int64_t frames, int64_t file_bytes)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
+    int chunk = file_bytes == 0 ? CHUNK_BYTES : SMALL_CHUNK_BYTES;
     int64_t pages = pages_by_wal(db, page_size, frames);
     sqlite3_int64 size = 0;
-    sqlite3_int64 grown = 0;
-    sqlite3_int64 wanted;
+    int64_t wanted;
     int err;
 
     if (file == NULL || file->pMethods->xFileSize(file, &size) != SQLITE_OK ||
-        (pages > 0 && size >= pages * page_size + AHEAD_BYTES))
+        (pages > 0 && size >= wanted_size(pages * page_size, file_bytes)))
         return POSTBAG_OK;
     /* the frame's checksum was not verified, so only SQLite's count may grow */
     err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
-    wanted = pages * page_size + AHEAD_BYTES;
+    wanted = wanted_size(pages * page_size, file_bytes);
     if (err != POSTBAG_OK || size >= wanted)
         return err;
     if (db == checkpoints) { /* a new database, which nobody else uses yet */
-        allocate_file(file, size, wanted);
+        allocate_file(file, chunk, size, wanted);
     } else if (checkpoint_lock(db, SQLITE_SHM_LOCK) == SQLITE_OK) {
-        allocate_file(file, size, wanted);
+        allocate_file(file, chunk, size, wanted);
         (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
     }
-    return file->pMethods->xFileSize(file, &grown) == SQLITE_OK && grown > size;
+    return postbag__db_file_bytes(checkpoints) > size;
 }
 
 /* A complete checkpoint truncates the file to its pages, rounded up to a chunk.
- * So the chunk becomes the size to keep, or an equal part that fits an int. */
-int postbag__db_keep_ahead(
-    struct db *db, struct db *checkpoints, int64_t page_size)
+ * So the chunk becomes the size to keep; above 2 GiB it is halved to fit an
+ * int. */
+int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
+    int64_t page_size, int64_t file_bytes, int64_t *keep_out)
 {
-    sqlite3_file *file = postbag__db_file(checkpoints);
-    sqlite3_int64 size = 0;
+    int64_t size = postbag__db_file_bytes(checkpoints);
     int64_t pages = 0;
     int64_t keep;
     int err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
 
-    if (err != POSTBAG_OK || file == NULL ||
-        file->pMethods->xFileSize(file, &size) != SQLITE_OK)
+    *keep_out = 0;
+    if (err != POSTBAG_OK || size == 0)
         return err;
-    keep = pages * page_size + AHEAD_BYTES + CHUNK_BYTES - 1;
+    keep = wanted_size(pages * page_size, file_bytes) + CHUNK_BYTES - 1;
     keep -= keep % CHUNK_BYTES;
-    if (keep > size)
+    if (keep < size)
+        *keep_out = keep;
+    else
         keep = size > pages * page_size ? size : 0;
     while (keep > INT_MAX)
         keep /= 2;
-    set_chunk(file, (int)keep);
+    set_chunk(postbag__db_file(checkpoints), (int)keep);
     return POSTBAG_OK;
 }
 
-void postbag__db_end_keep_ahead(struct db *checkpoints)
+/* SQLite truncates only after it has copied a frame. */
+void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
 
-    if (file != NULL)
-        set_chunk(file, 0);
+    if (file == NULL)
+        return;
+    set_chunk(file, 0);
+    if (keep != 0 && postbag__db_file_bytes(checkpoints) > keep)
+        (void)file->pMethods->xTruncate(file, keep);
 }
 
 /* By how much the database file is too small to have `bytes` unused. */
@@ -262,6 +292,7 @@ int postbag__db_check_room(
     struct postbag_room room = {0};
     int64_t shortfall = 0;
     int64_t wal = 0;
+    int64_t needed;
     int err;
 
     if (!POSTBAG__PORT_HAS(port, room) ||
@@ -271,11 +302,11 @@ int postbag__db_check_room(
     err = file_shortfall(db, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
-    /* The WAL grows first, and again if the row is updated before the database
-     * file has grown. */
+    /* The WAL grows first, by all that the transaction has added, and again if
+     * the row is updated before the database file has grown. */
+    needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
     if (err != POSTBAG_OK ||
-        room.free_bytes >=
-            (shortfall > 0 ? shortfall + 2 * wanted : wanted - wal))
+        room.free_bytes >= (shortfall > 0 ? needed : wanted - wal))
         return err;
     return postbag__fail(&db->fault, POSTBAG_ENOSPC,
         "the disk is full: the database cannot grow");

@@ -36,19 +36,27 @@ POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
 POSTBAG_CHECK int postbag__wal_prepared(struct db *db, int64_t *bytes_out);
 POSTBAG_CHECK int postbag__wal_set_prepared(struct db *db, int64_t bytes);
 enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
-/* Grows the database file 256 KiB beyond its pages, in 128 KiB chunks, as far
- * as there is space.  Otherwise the WAL could take all free space, and the
- * checkpoint that would shrink it could never run.  It uses the file handle of
- * `checkpoints`.  frames: see postbag__wal_frames.
+
+/* The database file is kept larger than its pages.  Otherwise the WAL could take
+ * all free space, and the checkpoint that would shrink it could never run.
+ * file_bytes is the size to aim at; 0: DB_AHEAD_BYTES beyond the pages. */
+enum { DB_AHEAD_BYTES = 256 * 1024 };
+/* 0 if it is unknown. */
+int64_t postbag__db_file_bytes(struct db *db);
+/* Would a checkpoint shrink the file?  Never for file_bytes 0. */
+int postbag__db_is_too_large(struct db *db, int64_t file_bytes);
+/* Grows the file in chunks, as far as there is space.  It uses the file handle
+ * of `checkpoints`.  frames: see postbag__wal_frames.
  * Returns 1 if the file has grown, 0 if not, or an error. */
-POSTBAG_CHECK int postbag__db_grow_ahead(
-    struct db *db, struct db *checkpoints, int64_t page_size, int64_t frames);
-/* Between these two calls, checkpoints on `checkpoints` do not cut that space
- * off.  db must hold the write lock: if the database grew meanwhile, a
- * checkpoint could double the file. */
-POSTBAG_CHECK int postbag__db_keep_ahead(
-    struct db *db, struct db *checkpoints, int64_t page_size);
-void postbag__db_end_keep_ahead(struct db *checkpoints);
+POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
+    int64_t page_size, int64_t frames, int64_t file_bytes);
+/* Between these two calls, checkpoints on `checkpoints` do not cut the file
+ * below *keep_out.  db must hold the write lock: if the database grew
+ * meanwhile, a checkpoint could double the file.  Pass that size to the second
+ * call if the whole WAL was copied, and 0 otherwise. */
+POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
+    int64_t page_size, int64_t file_bytes, int64_t *keep_out);
+void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
 /* ENOSPC unless the files or the disk can take what the open transaction has
  * written and a row of `bytes`, and still leave the drain some room.  SQLite
  * commits what fits into the WAL.  If the database file cannot take it too, no

@@ -8,10 +8,11 @@
 #include "base/backoff.h"
 #include "base/error.h"
 #include "base/side_file.h"
+#include "db/write_turn.h"
 #include "schema/backfill.h"
 #include "schema/schema.h"
 
-enum { OPEN_BUSY_MS = 5000, CONTENDED_BUSY_MS = 20 };
+enum { OPEN_BUSY_MS = 5000, RELEASE_TRIES = 25 };
 
 /* ---- opening and closing ---- */
 
@@ -41,13 +42,15 @@ static int open_database(struct engine *e)
     err = postbag__db_open_backed(&e->db, c->port, c->db_path,
         DB_CREATE | e->shared.traits, DB_NORMAL, OPEN_BUSY_MS);
     if (err == POSTBAG_OK)
+        err = postbag__db_check_writable(&e->db);
+    if (err == POSTBAG_OK)
         err = postbag__schema_ensure(&e->db, c->max_payload);
     if (err == POSTBAG_OK)
         err = postbag__settings_store(&e->settings);
     if (err == POSTBAG_OK)
         err = postbag__witness_open(&e->witness, &e->db, c->port, &e->log);
     /* from here on a step reports a deadline instead of waiting */
-    e->db.busy_ms = 0;
+    postbag__set_lock_wait(&e->db, 0);
     return err;
 }
 
@@ -97,7 +100,7 @@ static int open_background_jobs(struct engine *e)
     postbag__detach_init(&e->detach, &e->db, &e->lease, &e->log, &detach);
     if (err == POSTBAG_OK)
         err = postbag__housekeeper_open(
-            &e->housekeeper, &e->db, &e->shared, &e->log, path, &house);
+            &e->housekeeper, &e->db, &e->shared, &e->log, &house);
     if (err == POSTBAG_OK)
         err = postbag__alarm_open(&e->alarm, &e->db, c);
     if (err == POSTBAG_OK)
@@ -222,7 +225,7 @@ static void report(struct engine *e, int64_t now_us)
     struct live_facts facts = {
         .is_owner = e->lease.is_owner,
         .stalled = postbag__storage_stall_reason(&e->storage, now_us),
-        .wal_frames = e->housekeeper.frames,
+        .wal_frames = e->housekeeper.checkpointer.frames,
         .bulk_rate = e->ctx.config->bulk_rate,
         .bulk_bytes_rate = e->ctx.config->bulk_bytes_rate,
         .pace_all = e->ctx.config->pace_all,
@@ -262,7 +265,7 @@ static int start_serving(struct engine *e, int64_t now_us)
     if (err == POSTBAG_OK)
         err = postbag__repair_read_damage(&e->repair);
     if (err != POSTBAG_OK) {
-        postbag__lease_lose(&e->lease, now_us);
+        postbag__lease_note_failed_start(&e->lease, now_us);
         return err;
     }
     postbag__detach_begin(&e->detach, now_us);
@@ -324,6 +327,14 @@ static int poll_links(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
+/* Only saved rows are purged, and a few large ones can fill a small disk. */
+static int must_save(const struct engine *e)
+{
+    return e->is_draining ||
+           (e->housekeeper.space.level >= SPACE_LOW &&
+               postbag__sender_status(&e->sender).in_flight == 0);
+}
+
 /* The part of a step that needs the lease. */
 static int serve(struct engine *e, int64_t now_us)
 {
@@ -347,7 +358,7 @@ static int serve(struct engine *e, int64_t now_us)
             &worst, postbag__outbound_send(&e->outbound, now_us,
                         postbag__storage_stall_reason(&e->storage, now_us)));
     postbag__worst_note(
-        &worst, postbag__sender_save(&e->sender, now_us, e->is_draining));
+        &worst, postbag__sender_save(&e->sender, now_us, must_save(e)));
     postbag__worst_note(&worst, postbag__detach_step(&e->detach, now_us));
     postbag__witness_step(
         &e->witness, now_us, postbag__sender_status(&e->sender).newest, 0);
@@ -362,16 +373,18 @@ static int serve_contended(struct engine *e, int64_t now_us, int changed)
     int err;
 
     if (e->was_locked_out && changed)
-        e->db.busy_ms = CONTENDED_BUSY_MS;
+        postbag__set_lock_wait(&e->db, TURN_POLL_MS);
     err = serve(e, now_us);
-    e->db.busy_ms = 0;
+    postbag__set_lock_wait(&e->db, 0);
     e->was_locked_out = err == POSTBAG_EBUSY;
     return err;
 }
 
 /* The jobs that need no lease.  Returns the housekeeper's error. */
-static int maintain(struct engine *e, int64_t now_us, int changed)
+static int maintain(
+    struct engine *e, int64_t now_us, int changed, unsigned reasons)
 {
+    struct housekeeper_news news;
     int err;
 
     handle_error(e, now_us, "repair the database",
@@ -385,12 +398,13 @@ static int maintain(struct engine *e, int64_t now_us, int changed)
             &e->housekeeper, now_us, postbag__sender_status(&e->sender).newest);
     changed |= e->db.commits != e->commits;
     e->commits = e->db.commits;
-    postbag__housekeeper_note_damage(
-        &e->housekeeper, postbag__storage_is_damaged(&e->storage, now_us) ||
-                             postbag__repair_suspects_damage(&e->repair));
-    postbag__housekeeper_pause_purge(&e->housekeeper,
-        postbag__redelivery_needs_wal(&e->inbound.redelivery, now_us));
-    err = postbag__housekeeper_step(&e->housekeeper, now_us, changed);
+    news = (struct housekeeper_news){.has_changed = changed,
+        .is_wal_written = (reasons & POSTBAG_FILE_CHANGED) != 0,
+        .is_damaged = postbag__storage_is_damaged(&e->storage, now_us) ||
+                      postbag__repair_suspects_damage(&e->repair),
+        .needs_wal =
+            postbag__redelivery_needs_wal(&e->inbound.redelivery, now_us)};
+    err = postbag__housekeeper_step(&e->housekeeper, now_us, &news);
     handle_error(e, now_us, "housekeeping", err);
     handle_error(e, now_us, "read the outbox's fill level",
         postbag__alarm_step(&e->alarm, now_us, changed));
@@ -459,16 +473,14 @@ int postbag__engine_step(
     err = serve_contended(e, now_us, changed);
     has_sent = postbag__sender_status(&e->sender).sends != sends;
     postbag__storage_note_writes(&e->storage, now_us, err,
-        e->db.commits != commits || !e->lease.is_owner);
+        e->db.commits != commits || e->lease.is_standby);
     if (err == POSTBAG_EFENCED && !must_reload(e))
         lose_lease(e, now_us);
     else
         handle_error(e, now_us, "relay", err);
     if (atomic_exchange(&e->shared.is_full, 0) != 0 || err == POSTBAG_ENOSPC)
-        postbag__housekeeper_note_full(&e->housekeeper);
-    if (reasons & POSTBAG_FILE_CHANGED)
-        postbag__housekeeper_note_wal_write(&e->housekeeper);
-    maintain_err = maintain(e, now_us, changed);
+        postbag__housekeeper_note_full(&e->housekeeper, now_us);
+    maintain_err = maintain(e, now_us, changed, reasons);
     report(e, now_us);
     *next_us_out = plan_next_step(e, now_us, err, has_sent);
     return err == POSTBAG_OK ? maintain_err : err;
@@ -481,21 +493,38 @@ int postbag__engine_is_drained(const struct engine *e)
     return status.in_flight == 0 && !status.has_unsaved;
 }
 
+/* There is no later step, so this waits for other writers. */
+static int release_lease(struct engine *e)
+{
+    int err = POSTBAG_EBUSY;
+
+    for (int i = 0; i < RELEASE_TRIES && err == POSTBAG_EBUSY; i++)
+        err = e->lease.is_owner ? postbag__sender_release(&e->sender)
+                                : postbag__lease_give_back(&e->lease);
+    if (err == POSTBAG_EBUSY && e->lease.is_owner)
+        postbag__log(&e->log, POSTBAG_LOG_WARNING, err,
+            "the database stays locked, so this stop counts as a crash: the"
+            " last messages may be sent again");
+    return err;
+}
+
 void postbag__engine_shut(struct engine *e)
 {
     int64_t now_us = e->ctx.port->mono_us(e->ctx.port->ctx);
-    int err = POSTBAG_OK;
+    int was_owner = e->lease.is_owner;
+    int err;
 
+    postbag__set_lock_wait(&e->db, TURN_POLL_MS);
     stop_links(e, now_us, 1);
     postbag__sender_log_losses(&e->sender, now_us, 1);
     postbag__live_hurry(&e->live);
     report(e, now_us); /* while the lease is still held */
-    if (e->lease.is_owner) {
-        err = postbag__sender_release(&e->sender);
+    err = release_lease(e);
+    if (was_owner)
         postbag__witness_step(
             &e->witness, now_us, postbag__sender_status(&e->sender).newest, 1);
-    }
     handle_error(e, now_us, "save the cursor at shutdown", err);
     handle_error(e, now_us, "remove the free-space guard at shutdown",
         postbag__housekeeper_shut(&e->housekeeper));
+    postbag__set_lock_wait(&e->db, 0);
 }

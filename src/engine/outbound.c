@@ -143,7 +143,7 @@ void postbag__outbound_start(struct outbound *o, int64_t now_us)
     uint32_t now_s = (uint32_t)(now_us / 1000000);
 
     set_metric(&m->since_s, now_s);
-    if (o->ctx->lease->is_inherited) {
+    if (o->ctx->lease->follows_crash) {
         m->takeovers++;
         set_metric(&m->takeover_s, now_s);
     }

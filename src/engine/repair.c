@@ -2,10 +2,11 @@
 #include "engine/repair.h"
 
 #include "db/query.h"
+#include "db/write_turn.h"
 #include "outbox/ledger.h"
 #include "schema/schema.h"
 
-enum { GATE_MS = 50, BUSY_US = 100 * 1000 };
+enum { BUSY_US = 100 * 1000 };
 
 static void count_change(struct repair *r, int64_t now_us)
 {
@@ -80,7 +81,8 @@ static int adopt_database(struct repair *r)
             postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
     if (err != POSTBAG_OK)
         return err;
-    anchor->change = ANCHOR_CURSORS; /* a retry needs no further stream id */
+    /* a retry needs no further stream id */
+    postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
 }
@@ -91,14 +93,14 @@ int postbag__repair_reload(struct repair *r, int64_t now_us)
 
     log_change(r, now_us);
     postbag__sender_abandon(r->sender);
-    err = postbag__gate_enter(r->ctx->shared, GATE_MS);
+    err = postbag__turn_take(r->ctx->db, r->ctx->shared, TURN_GATE_MS, 0);
     if (err != POSTBAG_OK)
         return err;
     err = adopt_database(r);
-    postbag__gate_leave(r->ctx->shared);
+    postbag__turn_release(r->ctx->db, r->ctx->shared);
     if (err != POSTBAG_OK)
         return err;
-    postbag__housekeeper_rewind(r->housekeeper, now_us);
+    postbag__housekeeper_rewind(r->housekeeper);
     postbag__anchor_reset(&r->ctx->lease->anchor);
     postbag__lease_freed(r->ctx->lease);
     postbag__sender_invalidate(r->sender);
@@ -137,8 +139,9 @@ static int is_unbalanced(const struct lease *lease)
 
 /* Every lane has scanned further than there were rows.  That also holds for a
  * moment after another connection has dropped rows, so the gap is confirmed
- * only when a save, which reads the counters again, has passed it. */
-static void look_for_gap(struct repair *r)
+ * only when a save, which reads the counters again, has passed it.  Returns
+ * whether it is confirmed. */
+static int look_for_gap(struct repair *r)
 {
     const struct anchor *anchor = &r->ctx->lease->anchor;
     int64_t settled = anchor->settled;
@@ -147,7 +150,7 @@ static void look_for_gap(struct repair *r)
     int is_saved = 0;
 
     if (anchor->is_partial)
-        return;
+        return 0;
     r->has_gap = anchor->lanes != NULL && anchor->epoch == r->ctx->lease->epoch;
     for (int i = 0; i < POSTBAG__LANES && r->has_gap; i++) {
         settled += anchor->lanes[i].gain.rows;
@@ -160,7 +163,7 @@ static void look_for_gap(struct repair *r)
         is_passed &= l->acked > settled;
         is_saved |= l->saved > settled;
     }
-    r->recovery.is_unbalanced |= r->has_gap && is_passed && is_saved;
+    return r->has_gap && is_passed && is_saved;
 }
 
 int postbag__repair_suspects_damage(const struct repair *r)
@@ -180,7 +183,7 @@ static void after_rebuild(struct repair *r, const struct recovered *done)
         return;
     /* the lost rows may have been sent: their numbers need another stream */
     if (r->ctx->lease->anchor.change < ANCHOR_LOG)
-        r->ctx->lease->anchor.change = ANCHOR_LOG;
+        postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_LOG);
     r->is_reload_logged = 1;
 }
 
@@ -191,14 +194,11 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
     int64_t newest = r->ctx->lease->anchor.newest;
     int err = POSTBAG_OK;
 
-    if (r->witness->has_lost_rows)
+    if (postbag__witness_take_loss(r->witness))
         count_change(r, now_us);
-    r->witness->has_lost_rows = 0;
-    check->has_dropped |= postbag__sender_status(r->sender).has_dropped_damaged;
-    check->is_unbalanced |= is_unbalanced(r->ctx->lease);
-    look_for_gap(r);
-    if (check->has_dropped || check->is_unbalanced)
-        postbag__recovery_suspect(check, now_us);
+    postbag__recovery_note(check,
+        postbag__sender_status(r->sender).has_dropped_damaged,
+        look_for_gap(r) || is_unbalanced(r->ctx->lease), now_us);
     if (check->due_us == 0 || now_us < check->due_us)
         return POSTBAG_OK;
     /* What is delivered should not count as lost, but the damage itself may
@@ -206,7 +206,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
     if (r->ctx->lease->is_owner)
         err = postbag__sender_save(r->sender, now_us, 1);
     if (err == POSTBAG_EBUSY) {
-        check->due_us = now_us + BUSY_US;
+        postbag__recovery_postpone(check, now_us + BUSY_US);
         return err;
     }
     if (newest < r->witness->noted)
@@ -215,7 +215,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         postbag__recovery_run(check, r->ctx->db, r->ctx->shared, newest, &done);
     r->has_check_failed = err != POSTBAG_OK && err != POSTBAG_EBUSY;
     if (err == POSTBAG_ENOSPC)
-        postbag__housekeeper_note_full(r->housekeeper);
+        postbag__housekeeper_note_full(r->housekeeper, now_us);
     if (err != POSTBAG_OK)
         return err;
     if (done.tables > 0) {
@@ -228,7 +228,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
     /* the counters are right now, so the lanes have overlooked rows */
     if (r->ctx->lease->anchor.change == ANCHOR_SAME &&
         is_unbalanced(r->ctx->lease))
-        r->ctx->lease->anchor.change = ANCHOR_CURSORS;
+        postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_CURSORS);
     return postbag__repair_read_damage(r);
 }
 

@@ -20,6 +20,7 @@
 #include "base/error.h"
 #include "base/utf8.h"
 #include "db/wal.h"
+#include "db/write_turn.h"
 #include "inbox/reply.h"
 #include "outbox/writer.h"
 
@@ -71,19 +72,16 @@ static int is_storage_error(int err)
 
 static int enter_gate(struct handling *h, uint32_t wait_ms)
 {
-    int err = postbag__gate_enter(h->config.shared, wait_ms);
+    int err = postbag__turn_take(&h->db, h->config.shared, wait_ms, wait_ms);
 
-    if (err != POSTBAG_OK)
-        return postbag__fail(
-            &h->db.fault, err, "timed out waiting for another writer");
-    h->holds_gate = 1;
-    return POSTBAG_OK;
+    h->holds_gate = err == POSTBAG_OK;
+    return err;
 }
 
 static void leave_gate(struct handling *h)
 {
     if (h->holds_gate)
-        postbag__gate_leave(h->config.shared);
+        postbag__turn_release(&h->db, h->config.shared);
     h->holds_gate = 0;
 }
 
@@ -387,12 +385,7 @@ static int begin_after_slow(struct handling *h)
 {
     int err = enter_gate(h, AFTER_SLOW_LOCK_WAIT_MS);
 
-    if (err != POSTBAG_OK)
-        return err;
-    h->db.busy_ms = AFTER_SLOW_LOCK_WAIT_MS;
-    err = postbag__begin(&h->db, DB_FULL);
-    h->db.busy_ms = HANDLING_LOCK_WAIT_MS;
-    return err;
+    return err == POSTBAG_OK ? postbag__begin(&h->db, DB_FULL) : err;
 }
 
 /*

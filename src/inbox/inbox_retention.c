@@ -6,11 +6,11 @@
 #include "inbox/inbox_retention.h"
 
 #include "db/query.h"
+#include "db/write_turn.h"
 #include "inbox/inbox_store.h"
 #include "inbox/retained.h"
 
 enum {
-    GATE_MS = 50,
     BATCH_ROWS = 64,
     BATCH_PAUSE_US = 2 * 1000, /* lets other writers in */
     INTERVAL_US = 10 * 1000 * 1000,
@@ -255,7 +255,7 @@ static int run_batch(struct inbox_retention *r, int64_t now_us)
     int64_t deleted = 0;
     int64_t discarded = 0;
     int more = 0;
-    int err = postbag__gate_enter(r->shared, GATE_MS);
+    int err = postbag__turn_take(r->db, r->shared, TURN_GATE_MS, 0);
 
     if (err != POSTBAG_OK)
         return err;
@@ -263,7 +263,7 @@ static int run_batch(struct inbox_retention *r, int64_t now_us)
     err = postbag__inbox_purge(r->db, &r->sweep, &p, &deleted, &more);
     if (err == POSTBAG_OK)
         err = postbag__inbox_cap_dead(r->db, &p, &discarded);
-    postbag__gate_leave(r->shared);
+    postbag__turn_release(r->db, r->shared);
     if (err == POSTBAG_OK)
         schedule(r, now_us, more, discarded);
     r->discarded += discarded;
@@ -290,6 +290,11 @@ int64_t postbag__inbox_retention_deadline(const struct inbox_retention *r)
     int64_t log_us = r->log_limit.next_us;
 
     return r->discarded > 0 && log_us < at ? log_us : at;
+}
+
+void postbag__inbox_retention_rewind(struct inbox_retention *r)
+{
+    r->sweep = (struct inbox_sweep){0};
 }
 
 void postbag__inbox_retention_end(struct inbox_retention *r)

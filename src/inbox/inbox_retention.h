@@ -45,10 +45,12 @@ struct inbox_retention {
 };
 
 /* Run a batch if one is due.  did_change: the database was written since the
- * last step.  After an error the caller sets next_us. */
+ * last step. */
 POSTBAG_CHECK int postbag__inbox_retention_step(
     struct inbox_retention *r, int64_t now_us, int did_change);
 int64_t postbag__inbox_retention_deadline(const struct inbox_retention *r);
+/* Start the sweep again, as after a restore. */
+void postbag__inbox_retention_rewind(struct inbox_retention *r);
 /* Log what the rate limit has held back. */
 void postbag__inbox_retention_end(struct inbox_retention *r);
 

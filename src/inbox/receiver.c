@@ -24,6 +24,7 @@
 #include "base/utf8.h"
 #include "db/db.h"
 #include "db/wal.h"
+#include "db/write_turn.h"
 #include "inbox/deferral.h"
 #include "inbox/duplicates.h"
 #include "inbox/inbox_limit.h"
@@ -465,34 +466,13 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
     return err == POSTBAG_OK ? check_room(r, &before, t) : err;
 }
 
-/* The wait for our own threads and the one for other processes share
- * wait_ms. */
-static int begin(struct receiver *r, uint32_t wait_ms)
-{
-    const struct postbag_port *port = r->config.port;
-    int64_t begun_us = port->mono_us(port->ctx);
-    int64_t left_ms;
-    int err = postbag__gate_enter(r->config.shared, wait_ms);
-
-    if (err != POSTBAG_OK)
-        return postbag__fail(
-            &r->db.fault, err, "timed out waiting for another writer");
-    left_ms = (int64_t)wait_ms - (port->mono_us(port->ctx) - begun_us) / 1000;
-    r->db.busy_ms = left_ms > 0 ? (uint32_t)left_ms : 0;
-    err = postbag__begin(&r->db, DB_FULL);
-    if (err != POSTBAG_OK)
-        postbag__gate_leave(r->config.shared);
-    return err;
-}
-
 static int end(struct receiver *r, int err)
 {
     /* Unacknowledged, the command is redelivered to the new file. */
     if (err == POSTBAG_OK && postbag__db_has_moved(&r->db))
         err = postbag__fail(&r->db.fault, POSTBAG_ESTORAGE,
             "the database was moved, deleted or replaced");
-    err = postbag__db_end(&r->db, err);
-    postbag__gate_leave(r->config.shared);
+    err = postbag__turn_end(&r->db, r->config.shared, err);
     if (r->writer != NULL && err == POSTBAG_OK)
         postbag__writer_committed(r->writer, 1);
     else if (r->writer != NULL)
@@ -508,7 +488,8 @@ static int store(struct receiver *r, const struct postbag_frame *f,
     int err = make_view(r, f, first, &v);
 
     if (err == POSTBAG_OK)
-        err = begin(r, wait_ms);
+        err = postbag__turn_begin_within(
+            &r->db, r->config.shared, DB_FULL, wait_ms);
     if (err == POSTBAG_OK) {
         err = store_all(r, f, &v, t);
         hook(r, "accept.stored");

@@ -287,7 +287,7 @@ static int run_batch(struct detach *d, struct jump *j, int64_t now_us)
         return err;
     err = work(d, j, now_us);
     if (err == 1) {
-        err = postbag__lease_commit(d->lease);
+        err = postbag__lease_end(d->lease, POSTBAG_OK);
         return err == POSTBAG_OK ? 1 : err;
     }
     postbag__lease_rollback(d->lease);

@@ -309,6 +309,14 @@ int postbag__witness_open(struct file_witness *w, struct db *db,
     return err == POSTBAG_OK ? compare(w) : err;
 }
 
+int postbag__witness_take_loss(struct file_witness *w)
+{
+    int has_lost = w->has_lost_rows;
+
+    w->has_lost_rows = 0;
+    return has_lost;
+}
+
 void postbag__witness_close(struct file_witness *w)
 {
     postbag__free(w->path);

@@ -43,7 +43,7 @@ struct file_witness {
     int64_t next_us; /* earliest next write */
     int is_failure_logged;
     int64_t noted;     /* the newest seq in the file, when it last matched */
-    int has_lost_rows; /* found at opening; whoever reports it clears it */
+    int has_lost_rows; /* found at opening, and not reported yet */
 };
 
 /* Compare, and assign a new stream id if needed.  Call before anything reads
@@ -54,6 +54,8 @@ POSTBAG_CHECK int postbag__witness_open(struct file_witness *w, struct db *db,
  * the same stream id, but has lost rows that the relay saw. */
 POSTBAG_CHECK int postbag__witness_recheck(
     struct file_witness *w, int is_older);
+/* Returns 1, once, if the database had lost rows when it was opened. */
+int postbag__witness_take_loss(struct file_witness *w);
 void postbag__witness_close(struct file_witness *w);
 
 /* Record the newest seq; called by the lease owner.  It costs a WAL sync, so it

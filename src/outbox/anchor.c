@@ -58,6 +58,21 @@ void postbag__anchor_reset(struct anchor *a)
     a->newest = 0;
 }
 
+void postbag__anchor_watch(struct anchor *a, const struct lane *lanes)
+{
+    a->lanes = lanes;
+}
+
+void postbag__anchor_note_settled(struct anchor *a, int64_t rows)
+{
+    a->settled += rows;
+}
+
+void postbag__anchor_set_change(struct anchor *a, enum anchor_change change)
+{
+    a->change = change;
+}
+
 /* The first 16 bytes of a column, padded with zeros.  0 if it has none. */
 static int read_id(struct stmt *s, int column, uint8_t out[16])
 {

@@ -26,7 +26,7 @@ struct anchor {
     struct stmt read, tail, cursors;
     const char *dest;         /* borrowed */
     const struct lane *lanes; /* loaded from the cursors; NULL: none are */
-    /* Set by a read, or by whoever knows; stays until postbag__anchor_reset. */
+    /* Stays until postbag__anchor_reset. */
     enum anchor_change change;
 
     /* As of the last read that found no change. */
@@ -47,6 +47,12 @@ POSTBAG_CHECK int postbag__anchor_check_all(struct anchor *a, int64_t epoch);
 /* The same after a commit of another connection.  It may set is_partial: then
  * call postbag__anchor_check_all before sending. */
 POSTBAG_CHECK int postbag__anchor_check(struct anchor *a, int64_t epoch);
+/* Compares the cursors with these lanes from now on; NULL: with none. */
+void postbag__anchor_watch(struct anchor *a, const struct lane *lanes);
+/* Our own commit has settled so many rows. */
+void postbag__anchor_note_settled(struct anchor *a, int64_t rows);
+/* Sets a->change, for a change that was found, or dealt with, elsewhere. */
+void postbag__anchor_set_change(struct anchor *a, enum anchor_change change);
 /* The next check accepts the database as it is. */
 void postbag__anchor_reset(struct anchor *a);
 

@@ -1,79 +1,71 @@
 /* SPDX-License-Identifier: MIT */
-/* See lease.h.  Engine thread. */
+/* See lease.h. */
 #include "outbox/lease.h"
 
 #include <stddef.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/error.h"
-#include "base/mem.h"
 #include "base/moment.h"
-#include "base/side_file.h"
+#include "db/query.h"
+#include "db/write_turn.h"
 
-enum { GATE_MS = 50 };
+enum {
+    CHECK_US = 1000 * 1000,
+    BUSY_US = 20 * 1000,
+    /* An owner without a lock file must get one before a standby's next check. */
+    UNLOCKED_US = 50 * 1000
+};
 
-static const int64_t look_us = 1000000;
-static const int64_t again_us = 20000;    /* the database was busy */
-static const int64_t lockless_us = 50000; /* well within a look of others */
-
-static char *path_with(
-    const char *db_path, const char *middle, const char *dest, const char *end)
-{
-    size_t size =
-        strlen(db_path) + strlen(middle) + strlen(dest) + strlen(end) + 1;
-    char *path = postbag__alloc(size);
-
-    if (path != NULL)
-        (void)snprintf(path, size, "%s%s%s%s", db_path, middle, dest, end);
-    return path;
-}
-
-char *postbag__lease_lock_path(
-    const char *db_path, const char *dest, int is_second)
-{
-    return path_with(db_path, is_second ? "-relay2-" : "-relay-", dest, "");
-}
+/* The destination's row, and the progress of its relay. */
+struct lease_row {
+    int64_t epoch, until_ms;
+    int64_t acked; /* the sum of the cursors */
+    int has_backlog;
+    int has_owner;
+    int is_ours;     /* we are that owner */
+    int is_orphaned; /* it has no owner in this boot */
+};
 
 static const struct stmt_plan plan[] = {
-    {offsetof(struct lease, look),
-        "SELECT d.epoch, d.owner IS NULL OR d.boot IS NOT ?2,"
-        " ifnull(d.lease_until, 0), (SELECT sum(settled_rows)"
-        "  FROM outbox_cursor c WHERE c.dest = d.name),"
-        " (SELECT sum(acked) FROM outbox_cursor c WHERE c.dest = d.name),"
-        " (SELECT ifnull(max(seq), 0) FROM outbox), d.owner IS NOT NULL"
-        " FROM outbox_dest d WHERE d.name = ?1"},
-    {offsetof(struct lease, take),
+    {offsetof(struct lease, read),
+        "SELECT epoch, ifnull(lease_until, 0),"
+        " (SELECT sum(acked) FROM outbox_cursor WHERE dest = ?1),"
+        " (SELECT ifnull(max(seq), 0) FROM outbox)"
+        "  > (SELECT total(settled_rows) FROM outbox_cursor WHERE dest = ?1),"
+        " owner IS NOT NULL, owner IS ?2, owner IS NULL OR boot IS NOT ?3"
+        " FROM outbox_dest WHERE name = ?1"},
+    {offsetof(struct lease, acquire),
         "UPDATE outbox_dest SET epoch = epoch + 1, owner = ?2,"
         " boot = ?3, lease_until = ?4"
         " WHERE name = ?1 AND epoch = ?5 AND ifnull(lease_until, 0) = ?6"},
-    {offsetof(struct lease, renew), "UPDATE outbox_dest SET lease_until = ?2"
-                                    " WHERE name = ?1"},
+    {offsetof(struct lease, renew),
+        "UPDATE outbox_dest SET lease_until = ?2 WHERE name = ?1"},
     {offsetof(struct lease, free),
-        "UPDATE outbox_dest SET owner = NULL WHERE name = ?1"},
+        "UPDATE outbox_dest SET owner = NULL WHERE name = ?1 AND owner = ?2"},
 };
 enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
+
+/* The first three parameters of `read` and `acquire`. */
+#define WHO(l) \
+    SQL_TEXT((l)->dest), SQL_BLOB((l)->owner, sizeof((l)->owner)), \
+        SQL_BLOB((l)->boot, sizeof((l)->boot))
 
 int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
     const struct log *log, const char *dest, uint32_t lease_ms)
 {
     const struct postbag_port *port = shared->port;
-    const char *db_path = postbag__db_path(db);
     int err;
 
-    memset(l, 0, sizeof(*l));
-    l->db = db;
-    l->shared = shared;
-    l->log = log;
-    l->dest = dest;
-    l->lease_ms = lease_ms;
-    l->seen_epoch = -1;
-    l->lock_path = postbag__lease_lock_path(db_path, dest, 0);
-    l->second_path = postbag__lease_lock_path(db_path, dest, 1);
-    l->standby_path = path_with(db_path, "-relay-", dest, ".standby");
-    if (l->lock_path == NULL || l->second_path == NULL ||
-        l->standby_path == NULL)
-        return postbag__fail(&db->fault, POSTBAG_ENOMEM, "no memory");
+    *l = (struct lease){.db = db,
+        .shared = shared,
+        .log = log,
+        .dest = dest,
+        .lease_ms = lease_ms,
+        .watch.epoch = -1};
+    err = postbag__lease_locks_open(
+        &l->locks, port, log, postbag__db_path(db), dest);
+    if (err != POSTBAG_OK)
+        return postbag__fail(&db->fault, err, "no memory");
     err = port->boot_id(port->ctx, l->boot);
     if (err == POSTBAG_OK)
         err = port->random(port->ctx, l->owner, sizeof(l->owner));
@@ -84,38 +76,15 @@ int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
                              : err;
 }
 
-static void unlock(struct lease *l, struct postbag_lock **lock)
-{
-    if (*lock != NULL)
-        l->shared->port->unlock_file(l->shared->port->ctx, *lock);
-    *lock = NULL;
-}
-
-static void unlock_both(struct lease *l)
-{
-    unlock(l, &l->lock);
-    unlock(l, &l->second);
-}
-
 void postbag__lease_close(struct lease *l)
 {
-    if (l->db == NULL)
-        return;
-    unlock_both(l);
-    unlock(l, &l->standby_lock);
+    postbag__lease_locks_close(&l->locks);
     postbag__anchor_close(&l->anchor);
     postbag__finalize_all(l, plan, STATEMENTS);
-    postbag__free(l->lock_path);
-    postbag__free(l->second_path);
-    postbag__free(l->standby_path);
-    l->lock_path = NULL;
-    l->second_path = NULL;
-    l->standby_path = NULL;
 }
 
-/* ---- fenced transactions ---- */
+/* ---- the fence ---- */
 
-/* The epoch now; in or outside a transaction. */
 static int check_epoch(struct lease *l)
 {
     int err = postbag__anchor_check_all(&l->anchor, l->epoch);
@@ -128,281 +97,24 @@ static int check_epoch(struct lease *l)
 
 int postbag__lease_begin(struct lease *l, enum db_sync sync)
 {
-    int err = postbag__gate_enter(l->shared, GATE_MS);
+    int err = postbag__turn_begin(l->db, l->shared, sync, 0);
 
     if (err != POSTBAG_OK)
-        return postbag__fail(&l->db->fault, err, "another thread is writing");
-    err = postbag__begin(l->db, sync);
-    if (err == POSTBAG_OK) {
-        err = check_epoch(l);
-        if (err == POSTBAG_OK)
-            return POSTBAG_OK;
-    }
-    postbag__lease_rollback(l);
+        return err;
+    err = check_epoch(l);
+    if (err != POSTBAG_OK)
+        postbag__lease_rollback(l);
     return err;
-}
-
-int postbag__lease_commit(struct lease *l)
-{
-    int err = postbag__commit(l->db);
-
-    postbag__gate_leave(l->shared);
-    return err;
-}
-
-void postbag__lease_rollback(struct lease *l)
-{
-    postbag__rollback(l->db);
-    postbag__gate_leave(l->shared);
 }
 
 int postbag__lease_end(struct lease *l, int err)
 {
-    if (err == POSTBAG_OK)
-        return postbag__lease_commit(l);
-    postbag__lease_rollback(l);
-    return err;
+    return postbag__turn_end(l->db, l->shared, err);
 }
 
-/* ---- taking over ---- */
-
-struct look {
-    int64_t epoch, until_ms, settled, acked, put;
-    int owner_is_gone, has_owner;
-};
-
-static int look(struct lease *l, struct look *out)
+void postbag__lease_rollback(struct lease *l)
 {
-    int err;
-
-    postbag__bind_text(&l->look, 1, l->dest);
-    postbag__bind_blob(&l->look, 2, l->boot, sizeof(l->boot));
-    err = postbag__row(&l->look);
-    if (err == POSTBAG_OK)
-        return postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
-            "destination %s was removed", l->dest);
-    if (err != 1)
-        return err;
-    out->epoch = postbag__col_i64(&l->look, 0);
-    out->owner_is_gone = postbag__col_i64(&l->look, 1) != 0;
-    out->until_ms = postbag__col_i64(&l->look, 2);
-    out->settled = postbag__col_i64(&l->look, 3);
-    out->acked = postbag__col_i64(&l->look, 4);
-    out->put = postbag__col_i64(&l->look, 5);
-    out->has_owner = postbag__col_i64(&l->look, 6) != 0;
-    postbag__reset(&l->look);
-    return POSTBAG_OK;
-}
-
-static int try_lock(
-    struct lease *l, const char *path, struct postbag_lock **lock)
-{
-    struct postbag_fault why;
-    int err;
-
-    if (*lock != NULL)
-        return POSTBAG_EBUSY; /* ours already: says nothing new */
-    err = postbag__side_lock(
-        l->shared->port, postbag__db_path(l->db), path, lock, &why);
-    if (err != POSTBAG_OK && err != POSTBAG_EBUSY && !l->has_warned) {
-        postbag__log_fault(
-            l->log, POSTBAG_LOG_WARNING, "a takeover may be slow", &why);
-        l->has_warned = 1;
-    }
-    return err;
-}
-
-static int keep(struct lease *l, const char *path, struct postbag_lock **lock)
-{
-    return *lock != NULL ? POSTBAG_OK : try_lock(l, path, lock);
-}
-
-/* Nobody else has either: nobody is alive who owns it, or who is about to take
- * over.  That is so for as long as we have them. */
-static int lock_both(struct lease *l)
-{
-    int err = try_lock(l, l->lock_path, &l->lock);
-
-    if (err == POSTBAG_OK)
-        err = try_lock(l, l->second_path, &l->second);
-    if (err != POSTBAG_OK)
-        unlock_both(l);
-    return err;
-}
-
-/* An owner has one: the second, while a silent one that it replaced still has
- * the first.  So it looks alive when that one dies. */
-static void lock_one(struct lease *l)
-{
-    if (keep(l, l->lock_path, &l->lock) == POSTBAG_OK)
-        unlock(l, &l->second);
-    else
-        (void)keep(l, l->second_path, &l->second);
-}
-
-/* Has work waited for one lease without a cursor moving?  Writers that drop
- * rows raise the settled counts, too: that is not the owner's doing. */
-static int has_waited(struct lease *l, const struct look *seen, int64_t now_ms)
-{
-    if (seen->put <= seen->settled || seen->acked != l->seen_acked ||
-        l->unmoved_since_ms == 0)
-        l->unmoved_since_ms = now_ms;
-    l->seen_acked = seen->acked;
-    return now_ms - l->unmoved_since_ms >= (int64_t)l->lease_ms;
-}
-
-static int may_take(struct lease *l, const struct look *seen, int64_t now_ms)
-{
-    int waited = has_waited(l, seen, now_ms);
-    int64_t furthest = postbag__moment_furthest(now_ms, l->lease_ms);
-    int expired = seen->until_ms <= now_ms || seen->until_ms > furthest;
-    int err = lock_both(l);
-
-    if (err == POSTBAG_OK || (err != POSTBAG_EBUSY && seen->owner_is_gone))
-        return 1;
-    return (expired || seen->owner_is_gone) && waited;
-}
-
-static int take(struct lease *l, const struct look *seen, int64_t now_ms)
-{
-    int64_t until = now_ms + (int64_t)l->lease_ms;
-    int err = postbag__gate_enter(l->shared, GATE_MS);
-
-    if (err != POSTBAG_OK)
-        return postbag__fail(&l->db->fault, err, "another thread is writing");
-    err = postbag__begin(l->db, DB_FULL);
-    if (err == POSTBAG_OK) {
-        postbag__bind_text(&l->take, 1, l->dest);
-        postbag__bind_blob(&l->take, 2, l->owner, sizeof(l->owner));
-        postbag__bind_blob(&l->take, 3, l->boot, sizeof(l->boot));
-        postbag__bind_i64(&l->take, 4, until);
-        postbag__bind_i64(&l->take, 5, seen->epoch);
-        postbag__bind_i64(&l->take, 6, seen->until_ms); /* not renewed since */
-        err = postbag__run(&l->take);
-    }
-    if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
-        err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
-            "another relay took or renewed the lease first");
-    err = postbag__lease_end(l, err);
-    if (err != POSTBAG_OK)
-        return err;
-    l->is_owner = 1;
-    l->is_told = 0;
-    l->is_inherited = seen->has_owner;
-    l->epoch = seen->epoch + 1;
-    l->until_ms = until;
-    unlock(l, &l->standby_lock);
-    postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-        "relay owns destination %s, epoch %lld", l->dest, (long long)l->epoch);
-    return POSTBAG_OK;
-}
-
-/* Our lock, or soon: one that wanted to take over, too, may have both. */
-static void own(struct lease *l, int64_t now_us)
-{
-    lock_one(l);
-    l->next_us =
-        now_us + (l->lock == NULL && l->second == NULL ? lockless_us : look_us);
-}
-
-static void tell_of_standby(struct lease *l)
-{
-    if (!l->is_told)
-        postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "standing by: another relay owns destination %s", l->dest);
-    l->is_told = l->has_stood_by = 1;
-}
-
-/* Somebody else has become the owner since the last look. */
-static int was_outrun(struct lease *l, const struct look *seen)
-{
-    int is_new = l->seen_epoch >= 0 && seen->epoch != l->seen_epoch;
-
-    l->seen_epoch = seen->epoch;
-    if (!is_new)
-        return 0;
-    l->unmoved_since_ms = 0;
-    return 1;
-}
-
-static int contend(struct lease *l, int64_t now_us)
-{
-    struct look seen = {0};
-    int err = look(l, &seen);
-
-    l->next_us = now_us + look_us;
-    if (err != POSTBAG_OK)
-        return err;
-    if (!was_outrun(l, &seen) && may_take(l, &seen, now_us / 1000)) {
-        err = take(l, &seen, now_us / 1000);
-        if (err == POSTBAG_OK)
-            own(l, now_us);
-        else
-            unlock_both(l);
-        if (err == POSTBAG_EBUSY)
-            l->next_us = now_us + again_us;
-        return err == POSTBAG_EBUSY ? POSTBAG_OK : err;
-    }
-    /* another standby may hold it already, which serves as well */
-    (void)try_lock(l, l->standby_path, &l->standby_lock);
-    tell_of_standby(l);
-    return POSTBAG_OK;
-}
-
-/* ---- keeping ---- */
-
-static int somebody_stands_by(struct lease *l)
-{
-    struct postbag_lock *probe = NULL;
-
-    if (try_lock(l, l->standby_path, &probe) != POSTBAG_OK)
-        return 1;
-    unlock(l, &probe);
-    return 0;
-}
-
-static int renew(struct lease *l, int64_t now_us)
-{
-    int64_t until = now_us / 1000 + (int64_t)l->lease_ms;
-    int err;
-
-    l->next_us = now_us + (int64_t)l->lease_ms * 1000 / 4;
-    if (!somebody_stands_by(l))
-        return POSTBAG_OK;
-    err = postbag__lease_begin(l, DB_NORMAL);
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&l->renew, 1, l->dest);
-    postbag__bind_i64(&l->renew, 2, until);
-    err = postbag__lease_end(l, postbag__run(&l->renew));
-    if (err == POSTBAG_OK)
-        l->until_ms = until;
-    return err;
-}
-
-int postbag__lease_step(struct lease *l, int64_t now_us, int has_work)
-{
-    if (now_us < l->next_us)
-        return POSTBAG_OK;
-    if (!l->is_owner)
-        return contend(l, now_us);
-    if (l->lock == NULL) /* held by an owner that was only silent */
-        own(l, now_us);
-    if (has_work && now_us / 1000 >= l->until_ms - (int64_t)l->lease_ms / 2)
-        return renew(l, now_us);
-    return POSTBAG_OK;
-}
-
-int64_t postbag__lease_deadline(const struct lease *l, int has_work)
-{
-    int64_t half_us;
-
-    if (!l->is_owner || l->lock == NULL)
-        return l->next_us;
-    if (!has_work)
-        return INT64_MAX;
-    half_us = (l->until_ms - (int64_t)l->lease_ms / 2) * 1000;
-    return half_us > l->next_us ? half_us : l->next_us;
+    postbag__turn_release(l->db, l->shared);
 }
 
 int postbag__lease_verify(struct lease *l, int64_t now_us)
@@ -412,28 +124,229 @@ int postbag__lease_verify(struct lease *l, int64_t now_us)
     return check_epoch(l);
 }
 
-void postbag__lease_lose(struct lease *l, int64_t now_us)
+/* ---- acquiring ---- */
+
+static int read_row(struct lease *l, struct lease_row *out)
+{
+    struct stmt *s = POSTBAG__BIND(&l->read, WHO(l));
+    int found = postbag__row(s);
+
+    if (found == 0)
+        return postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
+            "destination %s was removed", l->dest);
+    if (found < 0)
+        return found;
+    *out = (struct lease_row){.epoch = postbag__col_i64(s, 0),
+        .until_ms = postbag__col_i64(s, 1),
+        .acked = postbag__col_i64(s, 2),
+        .has_backlog = postbag__col_i64(s, 3) != 0,
+        .has_owner = postbag__col_i64(s, 4) != 0,
+        .is_ours = postbag__col_i64(s, 5) != 0,
+        .is_orphaned = postbag__col_i64(s, 6) != 0};
+    postbag__reset(s);
+    return POSTBAG_OK;
+}
+
+/* Has another relay become the owner since the last check? */
+static int has_new_owner(struct lease_watch *w, const struct lease_row *row)
+{
+    int is_new = w->epoch >= 0 && row->epoch != w->epoch;
+
+    w->epoch = row->epoch;
+    if (is_new)
+        w->stalled_ms = 0;
+    return is_new;
+}
+
+/* How long messages have waited without a cursor moving.  The settled counts
+ * would not do: writers raise them too, when they drop rows. */
+static int64_t stalled_for_ms(
+    struct lease_watch *w, const struct lease_row *row, int64_t now_ms)
+{
+    if (!row->has_backlog || row->acked != w->acked || w->stalled_ms == 0)
+        w->stalled_ms = now_ms;
+    w->acked = row->acked;
+    return now_ms - w->stalled_ms;
+}
+
+/* A new owner may not have its lock file yet, so it gets until the next check.
+ * A deadline further away than a lease comes from a wrong clock. */
+static int may_acquire(
+    struct lease *l, const struct lease_row *row, int64_t now_ms)
+{
+    int64_t furthest = postbag__moment_furthest(now_ms, l->lease_ms);
+    int has_expired = row->until_ms <= now_ms || row->until_ms > furthest;
+    int is_stalled;
+    int err;
+
+    if (has_new_owner(&l->watch, row))
+        return 0;
+    is_stalled = stalled_for_ms(&l->watch, row, now_ms) >= l->lease_ms;
+    err = postbag__lease_locks_claim(&l->locks);
+    if (err == POSTBAG_OK || (err != POSTBAG_EBUSY && row->is_orphaned))
+        return 1;
+    return (has_expired || row->is_orphaned) && is_stalled;
+}
+
+static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
+{
+    int64_t until_ms = now_ms + l->lease_ms;
+    int err = postbag__turn_begin(l->db, l->shared, DB_FULL, 0);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__run(POSTBAG__BIND(&l->acquire, WHO(l), SQL_INT(until_ms),
+        SQL_INT(row->epoch), SQL_INT(row->until_ms)));
+    if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
+        err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
+            "another relay took or renewed the lease first");
+    err = postbag__lease_end(l, err);
+    if (err != POSTBAG_OK)
+        return err;
+    l->is_owner = 1;
+    l->is_unused = 0;
+    l->is_standby = 0;
+    if (!row->is_ours) /* else our own start has failed, which is no crash */
+        l->follows_crash = row->has_owner;
+    l->epoch = row->epoch + 1;
+    l->until_ms = until_ms;
+    postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+        "relay owns destination %s, epoch %lld", l->dest, (long long)l->epoch);
+    return POSTBAG_OK;
+}
+
+/* A relay that also tried to take over may hold both files for a moment. */
+static void lock_as_owner(struct lease *l, int64_t now_us)
+{
+    struct postbag_lock *const *held = l->locks.held;
+
+    postbag__lease_locks_own(&l->locks);
+    l->check_us =
+        now_us + (held[LEASE_FIRST] == NULL && held[LEASE_SECOND] == NULL
+                         ? UNLOCKED_US
+                         : CHECK_US);
+}
+
+static void stand_by(struct lease *l)
+{
+    postbag__lease_locks_stand_by(&l->locks);
+    if (!l->is_standby)
+        postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "standing by: another relay owns destination %s", l->dest);
+    l->is_standby = l->has_stood_by = 1;
+}
+
+static int contend(struct lease *l, int64_t now_us)
+{
+    struct lease_row row = {0};
+    int err = read_row(l, &row);
+
+    l->check_us = now_us + CHECK_US;
+    if (err != POSTBAG_OK)
+        return err;
+    if (!may_acquire(l, &row, now_us / 1000)) {
+        stand_by(l);
+        return POSTBAG_OK;
+    }
+    err = acquire(l, &row, now_us / 1000);
+    if (err == POSTBAG_OK) {
+        lock_as_owner(l, now_us);
+        return POSTBAG_OK;
+    }
+    postbag__lease_locks_release(&l->locks);
+    if (err != POSTBAG_EBUSY)
+        return err;
+    l->check_us = now_us + BUSY_US;
+    return POSTBAG_OK;
+}
+
+/* ---- keeping ---- */
+
+static int64_t renewal_us(const struct lease *l)
+{
+    return (l->until_ms - l->lease_ms / 2) * 1000;
+}
+
+static int renew(struct lease *l, int64_t now_us)
+{
+    int64_t until_ms = now_us / 1000 + l->lease_ms;
+    int err;
+
+    l->check_us = now_us + (int64_t)l->lease_ms * 1000 / 4;
+    if (!postbag__lease_locks_see_standby(&l->locks))
+        return POSTBAG_OK;
+    err = postbag__lease_begin(l, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__lease_end(l, postbag__run(POSTBAG__BIND(&l->renew,
+                                    SQL_TEXT(l->dest), SQL_INT(until_ms))));
+    if (err == POSTBAG_OK)
+        l->until_ms = until_ms;
+    return err;
+}
+
+int postbag__lease_step(struct lease *l, int64_t now_us, int has_work)
+{
+    if (now_us < l->check_us)
+        return POSTBAG_OK;
+    if (!l->is_owner)
+        return contend(l, now_us);
+    if (l->locks.held[LEASE_FIRST] == NULL)
+        lock_as_owner(l, now_us);
+    return has_work && now_us >= renewal_us(l) ? renew(l, now_us) : POSTBAG_OK;
+}
+
+int64_t postbag__lease_deadline(const struct lease *l, int has_work)
+{
+    if (!l->is_owner || l->locks.held[LEASE_FIRST] == NULL)
+        return l->check_us;
+    if (!has_work)
+        return INT64_MAX;
+    return renewal_us(l) > l->check_us ? renewal_us(l) : l->check_us;
+}
+
+/* ---- ending ---- */
+
+static void end_ownership(struct lease *l, int64_t seen_epoch, int64_t check_us)
 {
     l->is_owner = 0;
-    l->anchor.lanes = NULL;
-    l->seen_epoch = l->epoch;
-    l->unmoved_since_ms = 0;
-    l->next_us = now_us + look_us;
-    unlock_both(l);
+    l->watch = (struct lease_watch){.epoch = seen_epoch};
+    l->check_us = check_us;
+    postbag__anchor_watch(&l->anchor, NULL);
+    postbag__lease_locks_release(&l->locks);
+}
+
+void postbag__lease_lose(struct lease *l, int64_t now_us)
+{
+    end_ownership(l, l->epoch, now_us + CHECK_US);
+}
+
+void postbag__lease_note_failed_start(struct lease *l, int64_t now_us)
+{
+    postbag__lease_lose(l, now_us);
+    l->is_unused = !l->follows_crash;
+}
+
+int postbag__lease_give_back(struct lease *l)
+{
+    int err;
+
+    if (!l->is_unused)
+        return POSTBAG_OK;
+    err = postbag__turn_begin(l->db, l->shared, DB_NORMAL, 0);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(l, postbag__lease_free(l));
+    l->is_unused = err != POSTBAG_OK;
+    return err;
 }
 
 int postbag__lease_free(struct lease *l)
 {
-    postbag__bind_text(&l->free, 1, l->dest);
-    return postbag__run(&l->free);
+    return postbag__run(POSTBAG__BIND(
+        &l->free, SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner))));
 }
 
 void postbag__lease_freed(struct lease *l)
 {
-    l->is_owner = 0;
-    l->anchor.lanes = NULL;
-    l->seen_epoch = -1;
-    l->unmoved_since_ms = 0;
-    l->next_us = 0;
-    unlock_both(l); /* or it would seem free to us alone */
+    end_ownership(l, -1, 0);
 }

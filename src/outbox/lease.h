@@ -1,90 +1,87 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One relay per destination sends; the others stand by.
+ * The lease: one relay per destination sends, and the others stand by.
  *
- * The owner is named in outbox_dest with a fencing epoch.  Whoever takes over
- * raises the epoch in a FULL commit before it connects; every later
- * transaction of the old owner begins by comparing the epoch and changes
- * nothing.  Deadlines are (boot id, CLOCK_BOOTTIME ms): an owner of an
- * earlier boot cannot be alive, and the wall clock may jump.
+ * outbox_dest names the owner, its epoch and its deadline.  A takeover raises
+ * the epoch in a FULL commit before the relay connects.  Every transaction of
+ * the owner first compares the epoch, so a replaced owner writes nothing.
  *
- * Who may take over:
- *   at once        its lock files are free (the kernel freed them when the
- *                  owner died); where they cannot be asked: nobody owns it, or
- *                  the owner is of another boot.  But not the look at which
- *                  the epoch has risen: who has just become the owner may find
- *                  both files locked, by one who wanted to, and needs the time
- *   after a lease  the owner lives but is silent: its deadline has passed AND
- *                  work has waited unmoved for one lease
- * An owner without waiting work writes nothing; with waiting work it renews,
- * but only while somebody stands by.
+ * A standby takes over:
+ * - at once, if the owner is dead.  The lock files show that (lease_locks.h).
+ *   If they cannot be used, the row must have no owner, or one of another boot;
+ * - if the owner is alive but hung: its deadline has passed, and messages have
+ *   waited for a whole lease without a cursor moving.
+ *
+ * To spare the flash, the owner renews its deadline only while messages wait
+ * and a standby exists.  Engine thread.
  */
 #ifndef POSTBAG_SRC_LEASE_H
 #define POSTBAG_SRC_LEASE_H
 
-#include "base/log.h"
 #include "base/shared.h"
 #include "db/db.h"
 #include "outbox/anchor.h"
+#include "outbox/lease_locks.h"
+
+/* What a standby has seen of the owner. */
+struct lease_watch {
+    int64_t epoch;      /* at the last check; -1: there was none */
+    int64_t acked;      /* the sum of the cursors then */
+    int64_t stalled_ms; /* since when messages wait in vain; 0: not known */
+};
 
 struct lease {
     struct db *db;
     struct shared *shared;
     const struct log *log;
     const char *dest; /* borrowed */
-    char *lock_path, *second_path;
-    char *standby_path;
     uint8_t owner[16], boot[16];
     uint32_t lease_ms;
 
     int is_owner;
-    int is_inherited; /* the owner before us did not end in order */
-    int is_told;      /* that we stand by */
-    int has_stood_by; /* at any time */
-    int has_warned;   /* that a lock file cannot be used */
-    int64_t epoch;
-    int64_t until_ms; /* our deadline */
-    int64_t next_us;  /* look again */
-    struct postbag_lock *lock, *second, *standby_lock;
-    /* standby: the epoch at the last look (-1: there was none), and since when
-       work waits without the cursor moving */
-    int64_t seen_epoch, unmoved_since_ms, seen_acked;
+    int is_standby;    /* another relay was found to be the owner */
+    int has_stood_by;  /* at any time */
+    int is_unused;     /* the row still names us after a failed start */
+    int follows_crash; /* the previous owner did not stop cleanly */
+    int64_t epoch;     /* ours */
+    int64_t until_ms;  /* our deadline */
+    int64_t check_us;  /* the next step that does something */
+    struct lease_watch watch;
+    struct lease_locks locks;
     struct anchor anchor; /* part of the fence */
-    struct stmt look, take, renew, free;
+    struct stmt read, acquire, renew, free;
 };
-
-/* The files one of whose locks the owner of a destination holds; the caller
- * frees it.  NULL: no memory. */
-char *postbag__lease_lock_path(
-    const char *db_path, const char *dest, int is_second);
 
 POSTBAG_CHECK int postbag__lease_open(struct lease *l, struct db *db,
     struct shared *shared, const struct log *log, const char *dest,
     uint32_t lease_ms);
-/* Frees the lock files: a standby takes over at once. */
+/* Frees the lock files, so a standby takes over at once. */
 void postbag__lease_close(struct lease *l);
 
-/* A standby looks whether it may take over; an owner for whom rows wait
- * (has_work) renews.  EFENCED: lost; then the standby's part begins. */
+/* Acquires the lease if that is allowed, or renews it.  has_work: messages
+ * wait.  EFENCED: it is lost; call postbag__lease_lose. */
 POSTBAG_CHECK int postbag__lease_step(
     struct lease *l, int64_t now_us, int has_work);
 int64_t postbag__lease_deadline(const struct lease *l, int has_work);
-/* Before sending, should the deadline have passed: OK or EFENCED. */
+/* Call before sending.  Compares the epoch if the deadline has passed: OK or
+ * EFENCED. */
 POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
-/* Become a standby. */
+/* Stops being the owner, and tries again in a second. */
 void postbag__lease_lose(struct lease *l, int64_t now_us);
-/* An orderly end.  In a fenced transaction: nobody owns it.  After the commit:
- * a standby takes over at once, or we, when we go on. */
+/* The same, if the new owner could not load its state. */
+void postbag__lease_note_failed_start(struct lease *l, int64_t now_us);
+/* A clean stop after that, so that the next owner counts no crash. */
+POSTBAG_CHECK int postbag__lease_give_back(struct lease *l);
+/* A clean stop: call _free in a fenced transaction, and _freed after its
+ * commit.  Any relay can then acquire the lease at once. */
 POSTBAG_CHECK int postbag__lease_free(struct lease *l);
 void postbag__lease_freed(struct lease *l);
 
-/* A write transaction that is fenced by epoch and anchor and took its turn at
- * the gate: OK, EBUSY (try again), EFENCED, or an error; then nothing is open.
- */
+/* Begins a fenced transaction.  After EBUSY, EFENCED or another error nothing
+ * is open. */
 POSTBAG_CHECK int postbag__lease_begin(struct lease *l, enum db_sync sync);
-POSTBAG_CHECK int postbag__lease_commit(struct lease *l);
-void postbag__lease_rollback(struct lease *l);
 /* Commits if err is POSTBAG_OK; else rolls back and returns err. */
 POSTBAG_CHECK int postbag__lease_end(struct lease *l, int err);
+void postbag__lease_rollback(struct lease *l);
 
 #endif

@@ -2,14 +2,14 @@
 /*
  * Purge.  Lane by lane: how far may rows go, then at most max_rows from the
  * low end.  Urgent lanes are read through their index; the bulk lane walks
- * the log itself and passes urgent rows that must stay.  A drained backlog
- * may be removed at once instead: see truncate_store.h.  Called by the
+ * the log itself and passes urgent rows that must stay.  Called by the
  * housekeeper and by tools, each on the thread of its connection.
  */
 #include "outbox/purge_store.h"
 
 #include "base/error.h"
 #include "db/query.h"
+#include "schema/fragments.h"
 #include "schema/receipt_schema.h"
 
 enum {
@@ -113,7 +113,8 @@ static int keep_unconfirmed(
         " WHERE lane = ?1 AND confirmed < ?2",
         SQL_INT(lane), SQL_INT(wanted));
 
-    p->awaits_receipts |= wanted - *limit >= (int64_t)p->max_rows;
+    p->awaits_receipts |=
+        wanted - *limit >= (p->takes_newest ? 1 : (int64_t)p->max_rows);
     return err;
 }
 
@@ -270,50 +271,52 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-/* Finds each lane's limit, and whether to truncate instead. */
-static int plan(
+/* As trigger outbox_total does, if a row up to `wanted` is held back by the
+ * lack of one. */
+static int write_total(struct db *db, int64_t wanted)
+{
+    return POSTBAG__RUN(db,
+        "INSERT INTO outbox_sum SELECT seq, " POSTBAG__BYTES_PUT(
+            "") " FROM (SELECT max(seq) AS seq FROM outbox)"
+                " WHERE min(seq - 1, ?1) > (SELECT max(seq) FROM outbox_sum)",
+        SQL_INT(wanted));
+}
+
+static int find_limits(
     struct db *db, struct purge *p, const struct moment *now, int64_t *limits)
 {
-    int64_t end = 0;
-    int err = find_end(db, &end);
     int has_receipts = postbag__has_receipts(db);
+    int64_t highest = 0;
+    int64_t end = 0;
+    int err = POSTBAG_OK;
 
-    p->awaits_receipts = 0;
-    p->deleted = 0;
-    p->more = 0;
-    for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--) {
+    for (int lane = 0; lane < LANES && err == POSTBAG_OK; lane++) {
         err = find_limit(db, p, lane, now, &limits[lane]);
         if (err == POSTBAG_OK && has_receipts)
             err = keep_unconfirmed(db, p, lane, &limits[lane]);
+        if (limits[lane] > highest)
+            highest = limits[lane];
+    }
+    if (err == POSTBAG_OK && p->takes_newest)
+        err = write_total(db, highest);
+    if (err == POSTBAG_OK)
+        err = find_end(db, &end);
+    for (int lane = 0; lane < LANES; lane++)
         if (limits[lane] > end)
             limits[lane] = end;
-    }
-    if (err != POSTBAG_OK)
-        return err;
-    return postbag__truncation_plan(db, &p->truncation, limits, now->mono_ms);
+    return err;
 }
 
 int postbag__purge(struct db *db, struct purge *p, const struct moment *now)
 {
     int64_t limits[LANES] = {0};
-    int err = plan(db, p, now, limits);
+    int err;
 
-    if (err != POSTBAG_OK || p->truncation.is_due || p->truncation.is_waiting)
-        return err;
+    p->awaits_receipts = 0;
+    p->deleted = 0;
+    p->more = 0;
+    err = find_limits(db, p, now, limits);
     for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--)
         err = purge_lane(db, p, lane, limits[lane]);
-    return err == POSTBAG_OK ? delete_sums(db, p) : err;
-}
-
-int postbag__purge_by_truncation(
-    struct db *db, struct db *reader, struct purge *p, const struct moment *now)
-{
-    int64_t limits[LANES] = {0};
-    int err = plan(db, p, now, limits);
-
-    p->more = !p->truncation.is_due;
-    if (err != POSTBAG_OK || p->more)
-        return err;
-    err = postbag__truncate(db, reader, &p->truncation, &p->deleted);
     return err == POSTBAG_OK ? delete_sums(db, p) : err;
 }

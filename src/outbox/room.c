@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See room.h.  The thread of the connection. */
+/* See room.h. */
 #include "outbox/room.h"
 
 #include <stddef.h>
@@ -8,9 +8,11 @@
 #include "base/error.h"
 #include "db/query.h"
 
-/* A put costs a look at the clock; a hundred times a second it costs a
- * statfs, of a few microseconds. */
-enum { LOOK_US = 10 * 1000 };
+enum {
+    MARGIN_BYTES = 128 * 1024,
+    /* The drain's pages, and the rounding of the database file's size. */
+    WAL_SLACK_BYTES = 160 * 1024
+};
 
 int postbag__room_set(struct db *db, uint32_t min_free_bytes)
 {
@@ -31,9 +33,11 @@ int postbag__room_set(struct db *db, uint32_t min_free_bytes)
 }
 
 static const struct stmt_plan plan[] = {
-    {offsetof(struct room, limit),
-        "SELECT value FROM main.outbox_meta WHERE key = 'min_free_bytes'"},
-    {offsetof(struct room, spare), "PRAGMA main.freelist_count"},
+    {offsetof(struct room, limits),
+        "SELECT (SELECT value FROM main.outbox_meta WHERE key = "
+        "'min_free_bytes'),"
+        " (SELECT value FROM main.outbox_meta WHERE key = 'max_payload')"},
+    {offsetof(struct room, free_pages), "PRAGMA main.freelist_count"},
 };
 enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
 
@@ -42,10 +46,13 @@ int postbag__room_open(
 {
     int err;
 
-    r->db = db;
-    r->port = port;
-    r->seen.free_bytes = -1;
-    r->guard = -1;
+    *r = (struct room){.db = db,
+        .port = port,
+        .is_copy_on_write =
+            POSTBAG__PORT_HAS(port, is_copy_on_write) &&
+            port->is_copy_on_write(port->ctx, postbag__db_path(db)),
+        .disk_free_bytes = -1,
+        .bytes = -1};
     err = postbag__query_i64(db, "PRAGMA main.page_size", &r->page_size);
     return err == POSTBAG_OK ? postbag__prepare_all(db, r, plan, STATEMENTS)
                              : err;
@@ -56,116 +63,135 @@ void postbag__room_close(struct room *r)
     postbag__finalize_all(r, plan, STATEMENTS);
 }
 
-/* What the database has laid out or freed can be taken on a full disk, too. */
-static int look_at_files(struct room *r)
+/* The file never shrinks below its pages.  So they must leave the WAL enough for
+ * the largest message, or for a third of all space if that is less. */
+static int measure_growth(struct room *r)
 {
-    static const struct postbag_room unknown = {.free_bytes = -1};
+    int64_t wal_needs = r->max_payload + r->max_payload / 32 + WAL_SLACK_BYTES;
+    int64_t pages = 0;
+    int64_t all = 0;
     int err;
 
-    if (!POSTBAG__PORT_HAS(r->port, room) ||
-        r->port->room(r->port->ctx, postbag__db_path(r->db), &r->seen) !=
-            POSTBAG_OK)
-        r->seen = unknown;
-    if (r->seen.free_bytes < 0)
+    r->growth_bytes = r->disk_free_bytes;
+    if (r->is_copy_on_write || r->disk_free_bytes >= 3 * wal_needs)
         return POSTBAG_OK;
-    err = postbag__row(&r->spare);
-    if (err < 0)
-        return err;
-    r->seen.free_bytes += postbag__col_i64(&r->spare, 0) * r->page_size;
-    postbag__reset(&r->spare);
-    return POSTBAG_OK;
-}
-
-static int look(struct room *r)
-{
-    int err = postbag__row(&r->limit);
-
-    if (err < 0)
-        return err;
-    r->min_free_bytes = err == 1 ? postbag__col_i64(&r->limit, 0) : 0;
-    postbag__reset(&r->limit);
-    return POSTBAG_OK;
-}
-
-static int refresh(struct room *r, int64_t now_us)
-{
-    int err;
-
-    if (r->next_us != 0 && now_us < r->next_us)
-        return POSTBAG_OK;
-    err = look(r);
-    if (err == POSTBAG_OK && r->min_free_bytes != 0)
-        err = look_at_files(r);
+    err = postbag__db_pragma(r->db, "main.page_count", &pages);
     if (err == POSTBAG_OK)
-        r->next_us = now_us + LOOK_US;
+        err = postbag__wal_bytes(r->db, &all);
+    all += r->disk_free_bytes + postbag__db_file_bytes(r->db);
+    all -= wal_needs < all / 3 ? wal_needs : all / 3;
+    r->growth_bytes =
+        all > pages * r->page_size ? all - pages * r->page_size : 0;
     return err;
 }
 
-static int is_low(const struct room *r, int64_t slack)
+/* A purge frees pages, but the file does not shrink.  So that puts are accepted
+ * again on a copy-on-write system, the file must stop growing a margin before
+ * min_free_bytes. */
+static int64_t room_of(const struct room *r)
 {
-    return r->min_free_bytes != 0 && r->seen.free_bytes >= 0 &&
-           r->seen.free_bytes <= r->min_free_bytes + slack;
+    int64_t margin = MARGIN_BYTES + 2 * r->max_payload;
+    int64_t most = r->growth_bytes + r->min_free_bytes;
+
+    if (!r->is_copy_on_write)
+        return r->free_page_bytes +
+               (r->disk_free_bytes < most ? r->disk_free_bytes : most);
+    if (margin > r->disk_size_bytes / 4)
+        margin = r->disk_size_bytes / 4;
+    margin = margin > r->free_page_bytes ? margin - r->free_page_bytes : 0;
+    return r->disk_free_bytes > margin ? r->disk_free_bytes - margin : 0;
 }
 
-int postbag__room_check(struct room *r, int64_t now_us)
+int postbag__room_measure(struct room *r)
 {
-    int err = refresh(r, now_us);
+    struct postbag_room disk = {0};
+    int err = postbag__only_row(&r->limits);
 
-    if (err != POSTBAG_OK || !is_low(r, 0))
+    if (err != POSTBAG_OK)
+        return err;
+    r->min_free_bytes = (uint32_t)postbag__col_i64(&r->limits, 0);
+    r->max_payload = (uint32_t)postbag__col_i64(&r->limits, 1);
+    postbag__reset(&r->limits);
+    if (!POSTBAG__PORT_HAS(r->port, room) ||
+        r->port->room(r->port->ctx, postbag__db_path(r->db), &disk) !=
+            POSTBAG_OK)
+        disk = (struct postbag_room){.free_bytes = -1};
+    r->disk_free_bytes = r->bytes = disk.free_bytes;
+    r->disk_size_bytes = disk.size_bytes;
+    if (disk.free_bytes < 0)
+        return POSTBAG_OK;
+    err = postbag__only_row(&r->free_pages);
+    if (err != POSTBAG_OK)
+        return err;
+    r->free_page_bytes = postbag__col_i64(&r->free_pages, 0) * r->page_size;
+    postbag__reset(&r->free_pages);
+    err = measure_growth(r);
+    r->bytes = room_of(r);
+    return err;
+}
+
+int postbag__room_is_below(const struct room *r, int64_t extra)
+{
+    return r->min_free_bytes != 0 && r->bytes >= 0 &&
+           r->bytes <= r->min_free_bytes + extra;
+}
+
+int postbag__room_is_short(const struct room *r)
+{
+    return r->disk_free_bytes >= 0 &&
+           r->disk_free_bytes < r->min_free_bytes + ROOM_AMPLE_BYTES;
+}
+
+/* The checkpoint that follows the commit must find room too.  A copy-on-write
+ * system needs it for every page in the WAL.  There, a message that grows the
+ * file must also leave enough for its successor after a purge.  OK, ENOSPC or
+ * another error. */
+static int check_message(struct room *r, int64_t bytes)
+{
+    int64_t lack = bytes > r->free_page_bytes ? bytes - r->free_page_bytes : 0;
+    int64_t growth = lack + (lack < DB_AHEAD_BYTES ? lack : DB_AHEAD_BYTES);
+    int64_t frames = 0;
+    int err = postbag__db_check_room(r->db, r->port, bytes);
+
+    if (err == POSTBAG_OK && lack > r->growth_bytes)
+        return POSTBAG_ENOSPC;
+    if (err != POSTBAG_OK || !r->is_copy_on_write)
+        return err;
+    err = postbag__wal_frames(r->db, &frames);
+    return err == POSTBAG_OK && r->disk_free_bytes <
+                                    frames * r->page_size + 2 * bytes + growth
+               ? POSTBAG_ENOSPC
+               : err;
+}
+
+int postbag__room_check(struct room *r, int64_t now_us, int64_t bytes)
+{
+    int is_near =
+        r->disk_free_bytes >= 0 &&
+        r->disk_free_bytes - 3 * bytes < r->min_free_bytes + ROOM_AMPLE_BYTES;
+    int err = POSTBAG_OK;
+
+    if (is_near || now_us >= r->refresh_us) {
+        err = postbag__room_measure(r);
+        r->refresh_us = err == POSTBAG_OK ? now_us + ROOM_REFRESH_US : 0;
+    }
+    if (err != POSTBAG_OK || r->bytes < 0)
+        return err;
+    if (postbag__room_is_below(r, 0))
+        return postbag__fail(&r->db->fault, POSTBAG_EFULL,
+            "outbox is full: %lld bytes are free on the file system%s,"
+            " min_free_bytes is %lld",
+            (long long)r->bytes,
+            r->is_copy_on_write ? " for new pages" : " and in the database",
+            (long long)r->min_free_bytes);
+    if (r->disk_free_bytes < 3 * bytes + ROOM_AMPLE_BYTES)
+        err = check_message(r, bytes);
+    if (err != POSTBAG_ENOSPC)
         return err;
     return postbag__fail(&r->db->fault, POSTBAG_EFULL,
-        "outbox is full: %lld bytes are free on the file system and in the"
-        " database, min_free_bytes is %lld",
-        (long long)r->seen.free_bytes, (long long)r->min_free_bytes);
-}
-
-/* Each turn is a write, so what stands goes only when there is some more. */
-int postbag__room_guard_is_due(struct room *r, int64_t now_us)
-{
-    int err = refresh(r, now_us);
-
-    if (err != POSTBAG_OK)
-        return err;
-    return is_low(r, r->guard == 1 ? r->min_free_bytes / 8 : 0) != r->guard;
-}
-
-int64_t postbag__room_next_look(const struct room *r, int64_t now_us)
-{
-    return r->next_us - LOOK_US < now_us ? r->next_us : 0;
-}
-
-/* Rows with a boot are of postbag_put, which has asked the file system itself:
- * a trigger that a dead relay left refuses none of them.  db/fault.c knows the
- * text by its beginning. */
-static int turn(struct db *db, int stands)
-{
-    int err = postbag__exec(db, "DROP TRIGGER IF EXISTS " POSTBAG__ROOM_GUARD);
-
-    if (err != POSTBAG_OK || !stands)
-        return err;
-    return postbag__exec(db, POSTBAG__CREATE_ROOM_GUARD);
-}
-
-static int set_guard(struct room *r, int stands)
-{
-    int err = postbag__begin(r->db, DB_NORMAL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__db_end(r->db, turn(r->db, stands));
-    if (err == POSTBAG_OK)
-        r->guard = stands;
-    return err;
-}
-
-int postbag__room_turn_guard(struct room *r)
-{
-    return set_guard(r, is_low(r, 0));
-}
-
-int postbag__room_drop_guard(struct room *r)
-{
-    return r->guard == 1 ? set_guard(r, 0) : POSTBAG_OK;
+        "outbox is full: a message of %lld bytes needs room in the WAL and in"
+        " the database, and %lld bytes are free on the file system",
+        (long long)bytes, (long long)r->disk_free_bytes);
 }
 
 /* Rounded down: 1000 if and only if puts are refused. */
@@ -178,13 +204,11 @@ static int64_t fill(int64_t min_free, int64_t free_bytes)
 
 int postbag__room_fill(struct room *r, struct postbag_pressure *out)
 {
-    int err = look(r);
+    int err = postbag__room_measure(r);
 
-    if (err == POSTBAG_OK)
-        err = look_at_files(r);
     out->min_free_bytes = r->min_free_bytes;
-    out->free_bytes = r->seen.free_bytes;
-    out->size_bytes = r->seen.size_bytes;
-    out->free_fill = fill(r->min_free_bytes, r->seen.free_bytes);
+    out->free_bytes = r->bytes;
+    out->size_bytes = r->disk_size_bytes;
+    out->free_fill = fill(r->min_free_bytes, r->bytes);
     return err;
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Room on the file system: the limit min_free_bytes in outbox_meta,
- * and a look at what is free that costs nothing at any rate of puts.
+ * Measures the room for puts, and compares it with the stored min_free_bytes.
  *
- * A trigger cannot ask the file system.  So while there is no room, a trigger
- * stands that refuses what is put by plain SQL; postbag_put looks itself.
+ * Room is the file system's free space plus the database's free pages.  A
+ * copy-on-write file system needs new space to reuse a page, so there the free
+ * pages do not count.
  */
 #ifndef POSTBAG_SRC_ROOM_H
 #define POSTBAG_SRC_ROOM_H
@@ -12,21 +12,29 @@
 #include "db/db.h"
 #include "postbag/port.h"
 #include "postbag/stats.h"
-#include "schema/fragments.h"
 
-/* Store the limit, in a transaction of its own; writes nothing if it is so
- * already. */
+enum {
+    ROOM_REFRESH_US = 10 * 1000,
+    /* With this much beyond min_free_bytes, no commit is likely to matter. */
+    ROOM_AMPLE_BYTES = 16 * 1024 * 1024
+};
+
+/* Stores the limit in a transaction of its own, unless it is unchanged. */
 POSTBAG_CHECK int postbag__room_set(struct db *db, uint32_t min_free_bytes);
 
 struct room {
     struct db *db;
     const struct postbag_port *port;
-    struct stmt limit, spare;
-    int64_t next_us; /* look again; 0: never looked */
-    int64_t min_free_bytes, page_size;
-    /* free_bytes: with the free pages of the database; -1: unknown */
-    struct postbag_room seen;
-    int guard; /* 1: the trigger stands; 0: not; -1: nobody has looked */
+    struct stmt limits, free_pages;
+    int64_t page_size;
+    int is_copy_on_write;
+    int64_t refresh_us; /* when the figures below are too old for a put */
+    int64_t min_free_bytes, max_payload;
+    int64_t disk_free_bytes; /* -1: unknown, and so is `bytes` */
+    int64_t disk_size_bytes;
+    int64_t free_page_bytes;
+    int64_t growth_bytes; /* by which the pages may still grow */
+    int64_t bytes;        /* the room */
 };
 
 /* db and port are borrowed until close. */
@@ -34,21 +42,17 @@ POSTBAG_CHECK int postbag__room_open(
     struct room *r, struct db *db, const struct postbag_port *port);
 void postbag__room_close(struct room *r);
 
-/* Look if the last look is old.  EFULL: no more than min_free_bytes are free;
- * never where the port cannot tell. */
-POSTBAG_CHECK int postbag__room_check(struct room *r, int64_t now_us);
+POSTBAG_CHECK int postbag__room_measure(struct room *r);
+/* Is at most min_free_bytes + extra left?  Never if either is unknown. */
+int postbag__room_is_below(const struct room *r, int64_t extra);
+/* Is less than ROOM_AMPLE_BYTES of the disk free, beyond min_free_bytes? */
+int postbag__room_is_short(const struct room *r);
 
-/* For the one that keeps house: looks as above, and 1 if the trigger stands and
- * should not, or does not and should; 0 or an error. */
-POSTBAG_CHECK int postbag__room_guard_is_due(struct room *r, int64_t now_us);
-/* When to look again, if the last look was before now_us; else 0. */
-int64_t postbag__room_next_look(const struct room *r, int64_t now_us);
-/* Then set it up or take it away, in a transaction of its own. */
-POSTBAG_CHECK int postbag__room_turn_guard(struct room *r);
-/* Nobody will look any more: take it away, if it stands. */
-POSTBAG_CHECK int postbag__room_drop_guard(struct room *r);
-
-/* Look now; fill what is of the file system. */
+/* EFULL if the open transaction should not put a message of this size.  With
+ * ample room it measures at most every ROOM_REFRESH_US. */
+POSTBAG_CHECK int postbag__room_check(
+    struct room *r, int64_t now_us, int64_t bytes);
+/* Measures, and fills in the fields about the file system. */
 POSTBAG_CHECK int postbag__room_fill(
     struct room *r, struct postbag_pressure *out);
 

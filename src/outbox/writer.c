@@ -277,6 +277,12 @@ static int take_id(struct postbag_writer *w, const struct postbag_message *m,
     return POSTBAG_OK;
 }
 
+static int64_t message_bytes(const struct postbag_message *m)
+{
+    return (int64_t)(m->payload_len + strlen(m->topic) +
+                     (m->headers == NULL ? 0 : strlen(m->headers)));
+}
+
 int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
@@ -302,7 +308,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     now_us = w->port->mono_us(w->port->ctx);
     err = check_file(w, now_us);
     if (err == POSTBAG_OK)
-        err = postbag__room_check(&w->gauge.room, now_us);
+        err = postbag__room_check(&w->gauge.room, now_us, message_bytes(&mine));
     if (err != POSTBAG_OK)
         return err;
     err = take_id(w, &mine, &id);

@@ -7,11 +7,12 @@
 #include "base/error.h"
 #include "db/header_mask.h"
 #include "db/query.h"
+#include "db/write_turn.h"
 #include "outbox/lost_store.h"
 #include "recovery/rebuild.h"
 #include "schema/receipt_schema.h"
 
-enum { GATE_MS = 50, BUSY_US = 500 * 1000, FIRST_US = 3 * 1000 * 1000 };
+enum { BUSY_US = 500 * 1000, FIRST_US = 3 * 1000 * 1000 };
 static const int64_t longest_pause_us = INT64_C(3600) * 1000 * 1000;
 
 void postbag__recovery_suspect(struct recovery *r, int64_t now_us)
@@ -23,6 +24,20 @@ void postbag__recovery_suspect(struct recovery *r, int64_t now_us)
         r->due_us = r->last_us + r->pause_us;
     if (now_us - r->last_us > longest_pause_us)
         r->pause_us = 0;
+}
+
+void postbag__recovery_note(
+    struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us)
+{
+    r->has_dropped |= has_dropped;
+    r->is_unbalanced |= is_unbalanced;
+    if (r->has_dropped || r->is_unbalanced)
+        postbag__recovery_suspect(r, now_us);
+}
+
+void postbag__recovery_postpone(struct recovery *r, int64_t due_us)
+{
+    r->due_us = due_us;
 }
 
 int postbag__damage_count(struct db *db, int64_t *out)
@@ -280,16 +295,11 @@ static int check_room(struct job *j, const struct postbag_port *port)
 static int transact(struct job *j, const struct recovery *r,
     struct shared *shared, struct ledger_fix *fix)
 {
-    int err = postbag__gate_enter(shared, GATE_MS);
+    int err = postbag__turn_begin(j->db, shared, DB_FULL, 0);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__begin(j->db, DB_FULL);
-    if (err == POSTBAG_OK)
-        err = repair(j, r, fix);
-    err = postbag__db_end(j->db, err);
-    postbag__gate_leave(shared);
-    return err;
+    return err == POSTBAG_OK
+               ? postbag__turn_end(j->db, shared, repair(j, r, fix))
+               : err;
 }
 
 static int transact_masked(void *ctx)

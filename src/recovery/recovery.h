@@ -33,6 +33,10 @@ struct recovered {
 };
 
 void postbag__recovery_suspect(struct recovery *r, int64_t now_us);
+/* Plans a check if either is set, or has been since the last check. */
+void postbag__recovery_note(
+    struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us);
+void postbag__recovery_postpone(struct recovery *r, int64_t due_us);
 /* When r->due_us has come.  newest: the highest seq that the caller has seen.
  * After an error nothing has changed, and another check is planned. */
 POSTBAG_CHECK int postbag__recovery_run(struct recovery *r, struct db *db,

@@ -2,10 +2,11 @@
 /* See backfill.h. */
 #include "schema/backfill.h"
 
+#include "db/write_turn.h"
 #include "schema/migrations.h"
 #include "schema/schema.h"
 
-enum { GATE_MS = 50, PAUSE_US = 10 * 1000, TROUBLE_US = 5 * 1000000 };
+enum { PAUSE_US = 10 * 1000, TROUBLE_US = 5 * 1000000 };
 
 /* The version whose rows are to be filled next; 0: none that we know. */
 static int find_next(struct db *db, int64_t *out)
@@ -64,15 +65,10 @@ static int fill_batch(struct db *db)
 
 static int commit_batch(struct db *db, struct shared *shared)
 {
-    int err = postbag__gate_enter(shared, GATE_MS);
+    int err = postbag__turn_begin(db, shared, DB_NORMAL, 0);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__begin(db, DB_NORMAL);
-    if (err == POSTBAG_OK)
-        err = postbag__db_end(db, fill_batch(db));
-    postbag__gate_leave(shared);
-    return err;
+    return err == POSTBAG_OK ? postbag__turn_end(db, shared, fill_batch(db))
+                             : err;
 }
 
 int postbag__backfill_step(

@@ -70,7 +70,7 @@ static int grow_ahead(struct db *db)
     int err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
 
     if (err == POSTBAG_OK)
-        err = postbag__db_grow_ahead(db, db, page_size, 0);
+        err = postbag__db_grow_ahead(db, db, page_size, 0, 0);
     return err < 0 ? err : POSTBAG_OK;
 }
 

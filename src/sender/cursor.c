@@ -48,7 +48,7 @@ int postbag__cursor_load(struct cursor *c)
         if (c->lanes[i].acked > acked)
             acked = c->lanes[i].acked;
     postbag__start_durable(c->ctx->shared, acked);
-    c->ctx->lease->anchor.lanes = c->lanes;
+    postbag__anchor_watch(&c->ctx->lease->anchor, c->lanes);
     return correct_lost(c->ctx, c->lanes[0].acked);
 }
 
@@ -176,7 +176,7 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
         if (l->gain.rows == 0 && i != wanted_lane)
             continue;
         l->saved = l->acked;
-        c->ctx->lease->anchor.settled += l->gain.rows;
+        postbag__anchor_note_settled(&c->ctx->lease->anchor, l->gain.rows);
         if (hi > l->sent_hi)
             l->sent_hi = hi;
         memset(&l->gain, 0, sizeof(l->gain));

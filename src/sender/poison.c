@@ -16,7 +16,7 @@ int postbag__poison_load(
     int err;
 
     postbag__poison_forget_crashes(p);
-    if (!p->ctx->lease->is_inherited)
+    if (!p->ctx->lease->follows_crash)
         return POSTBAG_OK;
     err = postbag__trial_store_load(&p->store, lanes, &p->crashes);
     if (err != POSTBAG_OK)

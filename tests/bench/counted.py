@@ -76,7 +76,7 @@ def hot_paths(lab):
         drain = instructions(lab, folder, system="stepped", acks=4000)
     for name, parts in (("fetch and send", ("dispatch_step",)),
                         ("settle", ("sender_settle", "sender_save")),
-                        ("purge", ("purge", "purge_by_truncation"))):
+                        ("purge", ("purge",))):
         yield Row(f"instructions to {name}, for each message",
                   sum(drain[f"postbag__{part}"] for part in parts) / 4000)
 

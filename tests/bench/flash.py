@@ -5,8 +5,6 @@ import concurrent.futures
 import contextlib
 import functools
 import sqlite3
-import statistics
-import time
 
 from lab import Row
 
@@ -49,8 +47,7 @@ def slow_flash(lab):
             lab.fill(folder, backlog)
             return lab.work(folder, **SLOW_FLASH, **words)
 
-    # A part is deleted and the rest truncated.  A much shorter backlog is gone
-    # after too few commits for a p99.
+    # A much shorter backlog is gone after too few commits for a p99.
     backlog = 27000
     alone, purged = together(
         lambda: trial(backlog, relay=0, commits=2000),
@@ -65,9 +62,9 @@ def written_bytes():
         return int(dict(line.split(": ") for line in file)["wchar"])
 
 
-def plain_delete(lab, rows, batch):
-    """The floor: SQLite deletes the rows, with no trigger and no cursor.
-    Returns the bytes per row and the median transaction's milliseconds."""
+def plain_delete(lab, rows):
+    """The floor, in bytes per row: SQLite deletes 256 rows at a time, with no
+    trigger and no cursor."""
     with lab.backlog(rows) as folder, contextlib.closing(
             sqlite3.connect(f"{folder}/db", isolation_level=None)) as db:
         db.executescript("DROP TRIGGER outbox_newest;"
@@ -75,39 +72,27 @@ def plain_delete(lab, rows, batch):
                          "PRAGMA secure_delete = FAST;"
                          "PRAGMA temp_store = MEMORY;"
                          "PRAGMA wal_autocheckpoint = 250")
-        before, times = written_bytes(), []
-        for done in range(0, rows, batch):
-            begun = time.thread_time()
-            db.execute("DELETE FROM outbox"
-                       + f" WHERE seq <= {done + batch}" * (batch < rows))
-            times.append((time.thread_time() - begun) * 1000)
+        before = written_bytes()
+        for done in range(0, rows, 256):
+            db.execute(f"DELETE FROM outbox WHERE seq <= {done + 256}")
         db.execute("PRAGMA wal_checkpoint")
-        return (written_bytes() - before) / rows, statistics.median(times)
+        return (written_bytes() - before) / rows
 
 
 def purge_bytes(lab):
-    """The first backlog is short enough to be truncated, the second is not."""
-    rows, many = 20000, 100000
-    floor, _ = plain_delete(lab, rows, 256)
-    yield Row("bytes to settle and purge, until the log is purged",
-              lab.drain(rows, purged=256).bytes / rows,
-              f"a plain DELETE of 256 rows at a time: {floor:.0f} B", most=200)
+    rows = 20000
+    floor = plain_delete(lab, rows)
+    alone = lab.drain(rows, purged=256).bytes / rows
+    yield Row("bytes to settle and purge / a plain DELETE", alone / floor,
+              f"{alone:.0f} / {floor:.0f} B", most=1.15)
     both = lab.drain(rows, commits=20000, pause_us=5000, purged=PURGED)
     with lab.backlog(rows) as folder:
         puts = lab.work(folder, system="stepped", offline=1,
                         commits=both.commits)
-    yield Row("bytes to settle and purge, beside a writer",
-              (both.bytes - puts.bytes) / (both.acks - PURGED),
-              f"without the {puts.bytes // puts.commits} B of each commit",
-              most=200)
-    long = lab.drain(many, purged=256).bytes / many
-    (_, short_ms), (_, long_ms) = (plain_delete(lab, count, count)
-                                   for count in (rows, many))
-    yield Row(f"bytes to settle and purge a backlog of {many}", long,
-              f"truncating locks for {short_ms:.0f} ms of CPU time at {rows}"
-              f" cached rows, {long_ms:.0f} ms at {many}", most=200,
-              held_by="a truncation reads the whole log under the write lock")
-    yield Row("the same / a plain DELETE", long / floor, most=1.15)
+    beside = (both.bytes - puts.bytes) / (both.acks - PURGED)
+    yield Row("the same beside a writer", beside / floor,
+              f"{beside:.0f} B, without the {puts.bytes // puts.commits} B of"
+              " each commit", most=1.15)
 
 
 def syncs(lab):

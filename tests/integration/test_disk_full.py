@@ -300,7 +300,8 @@ class DiskFull(rig.Case):
                 with contextlib.suppress(sqlite3.IntegrityError):
                     own.run(put)
             return own.value("SELECT count(*) FROM sqlite_schema"
-                             " WHERE name = 'outbox_limit_room'")
+                             " WHERE name = 'outbox_limit_room'"
+                             " AND sql LIKE '%min_free_bytes%'")
         rig.wait_long(is_guarded, "the guard is set", self.volume.free)
         with self.assertRaisesRegex(sqlite3.IntegrityError, "min_free_bytes"):
             own.run(put)
@@ -415,6 +416,7 @@ class DiskFull(rig.Case):
 
     def test_single_process_runs_out_of_room(self):
         self.set_up("ext4-1024")
+        self.volume.fill(1024 * KIB)  # the database reserves half of the rest
         firmware = self.firmware(ALL, "single_process=1",
                                  "checkpoint_frames=100000")
         self.assertTrue(firmware.starts())

@@ -71,7 +71,8 @@ class Cxx(unittest.TestCase):
             file.write(text.replace("#ifdef __cplusplus", "#if 0"))
         names, asked = self.asked_for("c++17")
         self.assertEqual(names - asked,
-                         {"postbag_linux_port", "postbag_linux_port_v2"})
+                         {"postbag_linux_port", "postbag_linux_port_v2",
+                          "postbag_linux_port_v3"})
 
 
 if __name__ == "__main__":

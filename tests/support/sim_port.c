@@ -264,6 +264,12 @@ static int room(void *ctx, const char *path, struct postbag_room *out)
     return err;
 }
 
+static int is_copy_on_write(void *ctx, const char *path)
+{
+    (void)path;
+    return ((struct sim_port *)ctx)->is_copy_on_write;
+}
+
 void sim_port_init(struct sim_port *s)
 {
     memset(s, 0, sizeof(*s));
@@ -299,6 +305,7 @@ void sim_port_init(struct sim_port *s)
         .file_id = file_id,
         .reserve_pages = reserve_pages,
         .room = room,
+        .is_copy_on_write = is_copy_on_write,
     };
     s->room = (struct postbag_room){.free_bytes = INT64_C(1) << 30,
         .size_bytes = INT64_C(1) << 31,

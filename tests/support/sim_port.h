@@ -47,6 +47,7 @@ struct sim_port {
     void *decide_ctx;
     int open_gates;           /* held now, of all gates */
     struct postbag_room room; /* 1 GiB of 2 */
+    int is_copy_on_write;     /* the file system's type; 0 at first */
     /* called once, by the next gate_enter: what happens in between */
     void (*at_gate)(void *ctx);
     void *at_gate_ctx;

@@ -61,3 +61,10 @@ foreach(program no_statement no_statement_inbox no_statement_salvage
     postbag_wrap_sql(unit_test_${program})
   endif()
 endforeach()
+# They choose the SQLite version that the library sees (fixtures/reset_bug.h).
+foreach(program checkpointer wal_file mutant_controls_db)
+  if(TARGET unit_test_${program})
+    target_link_options(unit_test_${program} PRIVATE
+      LINKER:--wrap=postbag__db_library_version)
+  endif()
+endforeach()

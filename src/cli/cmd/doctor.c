@@ -277,6 +277,7 @@ static int examine_configured(struct doctor *d, const struct args *args)
 
 static void files_plain(const struct postbag_database *d)
 {
+    struct words disk;
     struct words room;
     struct words least;
 
@@ -289,7 +290,9 @@ static void files_plain(const struct postbag_database *d)
         d->is_wal ? "wal" : "is NOT wal: a relay sets it",
         d->auto_vacuum == 0 ? "none" : "is on, and writes more to flash");
     if (d->room_bytes >= 0)
-        (void)printf("disk: %s available, min_free_bytes %s%s\n",
+        (void)printf(
+            "disk: %s available; %s of room for puts, min_free_bytes %s%s\n",
+            words_bytes(&disk, d->disk_free_bytes),
             words_bytes(&room, d->room_bytes),
             words_bytes(&least, d->min_free_bytes),
             d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
@@ -390,6 +393,7 @@ static void files_json(struct json *j, const struct survey *s)
     json_number(j, "journal_mode_wal", d->is_wal);
     json_number(j, "auto_vacuum", d->auto_vacuum);
     json_maybe(j, "room_bytes", d->room_bytes, d->room_bytes >= 0);
+    json_maybe(j, "disk_free_bytes", d->disk_free_bytes, d->room_bytes >= 0);
     j->is_unknown = 0;
 }
 

@@ -181,13 +181,11 @@ static void start_one(struct relay *r, int i)
     struct served *d = &r->served[i];
 
     d->args = r->args;
+    d->waits_for[0] = '\0';
     d->name = r->plan->databases.names[i];
     r->codes[i] = config_for(&r->plan->config, d->name, &d->config);
     if (r->codes[i] == CLI_OK)
         r->codes[i] = served_start(d);
-    if (r->codes[i] == CLI_LOCKED)
-        journal_say(POSTBAG_LOG_WARNING, d->name,
-            "another process keeps the database locked: waiting for it");
 }
 
 /* A migration of the application may run, and takes as long as it takes: each

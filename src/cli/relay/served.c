@@ -3,6 +3,7 @@
 #include "relay/served.h"
 
 #include <limits.h>
+#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -171,6 +172,18 @@ static void warn_if_created(const struct served *d)
     say(d, POSTBAG_LOG_WARNING, text);
 }
 
+/* The start is tried again and again, so only a new reason is logged. */
+static int wait_because(struct served *d, const char *reason)
+{
+    char text[sizeof(d->waits_for)];
+
+    (void)snprintf(text, sizeof(text), "%s: waiting for it", reason);
+    if (strcmp(text, d->waits_for) != 0)
+        say(d, POSTBAG_LOG_WARNING, text);
+    memcpy(d->waits_for, text, sizeof(text));
+    return CLI_LOCKED;
+}
+
 static int open_engine(struct served *d)
 {
     struct postbag_config *c = &d->config.engine;
@@ -188,7 +201,11 @@ static int open_engine(struct served *d)
     if (is_new)
         warn_if_created(d);
     if (err == POSTBAG_EBUSY)
-        return CLI_LOCKED;
+        return wait_because(d, "another process keeps the database locked");
+    /* the database is writable, but its -wal or -shm file is not */
+    if (err == POSTBAG_EIO && (why.cause & 0xff) == SQLITE_READONLY &&
+        !d->args->once)
+        return wait_because(d, why.text);
     return err == POSTBAG_OK ? CLI_OK
                              : config_fail(&d->config, c->db_path, &why);
 }

@@ -22,9 +22,10 @@ struct served {
     struct forward *forwards;
     int64_t dead_before;
     atomic_int is_refused;
+    char waits_for[256]; /* why the last start failed, as it was logged */
 };
 
-/* CLI_LOCKED: by another process; nothing is said, try again. */
+/* CLI_LOCKED: it cannot be written now, which has been logged; try again. */
 int served_start(struct served *d);
 /* In order, if it runs. */
 void served_stop(struct served *d);

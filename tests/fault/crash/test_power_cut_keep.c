@@ -37,28 +37,6 @@ static void purge(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* The last rows are never acknowledged, and must survive the truncation. */
-static void truncation(struct power_cut *c)
-{
-    struct outbox_cut b;
-
-    outbox_cut_begin(&b, c, c->seed % 2 == 0 ? "FULL" : "NORMAL");
-    power_cut_rest(c);
-    b.relay.options.keep_rows = CUT_NUMBERS; /* until the restart */
-    outbox_cut_up(&b);
-    outbox_cut_put(&b, 0, 3 * SUMMED + 12);
-    for (size_t i = 0; i < (size_t)3 * SUMMED; i++)
-        outbox_cut_answer(&b, i, 0);
-    outbox_cut_run_ms(&b, 2000);
-    assert_int_equal(rows(&b), 3 * SUMMED + 12);
-    power_cut_resume(c);
-    outbox_cut_restart(&b);
-    assert_int_equal(rows(&b), 12);
-    assert_true(b.relay.e.housekeeper.purge.truncation.is_due);
-    outbox_cut_put(&b, 1, 2);
-    outbox_cut_end(&b);
-}
-
 /* How often the WAL began anew: its checkpoint sequence number. */
 static int times_anew(struct memdisk *disk)
 {
@@ -93,12 +71,6 @@ static void test_power_cut_keeps_what_is_not_settled_from_a_purge(void **state)
 {
     (void)state;
     power_cut_prove("F11_purge", purge, 10);
-}
-
-static void test_power_cut_in_a_truncation_loses_nothing(void **state)
-{
-    (void)state;
-    power_cut_prove("F11_truncate", truncation, 1);
 }
 
 static void test_power_cut_in_a_checkpoint_loses_nothing(void **state)
@@ -165,7 +137,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_power_cut_keeps_what_is_not_settled_from_a_purge),
-        cmocka_unit_test(test_power_cut_in_a_truncation_loses_nothing),
         cmocka_unit_test(test_power_cut_in_a_checkpoint_loses_nothing),
         cmocka_unit_test(
             test_power_cut_after_a_purge_of_unsettled_rows_is_noticed),

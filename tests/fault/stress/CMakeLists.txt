@@ -22,20 +22,20 @@ endforeach()
 postbag_label(quick stress_wal_reset_alone)
 postbag_label(prove stress_wal_reset_foreign stress_wal_reset_hostile)
 
-# Controls: the same with a housekeeper that lacks the guard, linked before
+# Controls: the same with a checkpointer that lacks the guard, linked before
 # the library's own; where SQLite has the bug (3.44.6 is the first without).
 option(POSTBAG_STRESS_CONTROLS "Build the negative controls of the stress tests" OFF)
 if(NOT POSTBAG_STRESS_CONTROLS OR POSTBAG_SANITIZE OR
     BUILD_SHARED_LIBS OR SQLite3_VERSION VERSION_GREATER_EQUAL 3.44.6)
   return()
 endif()
-file(GLOB_RECURSE housekeeper ${PROJECT_SOURCE_DIR}/src/housekeeper.c)
+set(checkpointer ${PROJECT_SOURCE_DIR}/src/maintenance/checkpointer.c)
 foreach(variant unguarded unpinned)
   set(spoilt ${CMAKE_CURRENT_BINARY_DIR}/${variant}.c)
   add_custom_command(OUTPUT ${spoilt}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/unguard.py
-      ${variant} ${housekeeper} ${spoilt}
-    DEPENDS unguard.py ${housekeeper})
+      ${variant} ${checkpointer} ${spoilt}
+    DEPENDS unguard.py ${checkpointer})
   # what the change leaves unused is no news
   set_source_files_properties(${spoilt} PROPERTIES COMPILE_OPTIONS -w)
   add_wal_reset(test_wal_reset_${variant} ${spoilt})

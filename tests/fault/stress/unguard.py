@@ -1,20 +1,23 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Write a housekeeper without its guard, as a control for wal_reset.c.
+"""Write a checkpointer without its guard, as a control for wal_reset.c.
 
-    unguard.py unpinned|unguarded HOUSEKEEPER.C OUT.C
+    unguard.py unpinned|unguarded CHECKPOINTER.C OUT.C
 
 unpinned    checkpoints under the write lock, but nothing holds the WAL
 unguarded   checkpoints all the time, without lock and pin
 """
 import sys
 
-NO_PIN = ("    if (h->is_sound || h->is_pinned)\n        return POSTBAG_OK;\n",
-          "    h->is_pinned = 1;\n    return POSTBAG_OK;\n")
-NO_LOCK = ("    if (err == POSTBAG_OK && is_due(h))\n"
-           "        err = checkpoint(h);\n",
-           "    for (int i = 0, left; i < 2000 && err == POSTBAG_OK; i++)\n"
-           "        err = run_checkpoint(h, &left);\n")
+NO_PIN = ("    return c->pin.handle != NULL &&"
+          " !postbag__in_transaction(&c->pin);\n",
+          "    return 0;\n")
+NO_LOCK = ("    if (!is_due(c, plan))\n"
+           "        return 0;\n",
+           "    result = POSTBAG_OK;\n"
+           "    for (int i = 0, left; i < 2000 && result == POSTBAG_OK; i++)\n"
+           "        result = copy(c, &left);\n"
+           "    return result;\n")
 CHANGES = {"unpinned": [NO_PIN], "unguarded": [NO_PIN, NO_LOCK]}
 
 

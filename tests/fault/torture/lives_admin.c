@@ -101,6 +101,8 @@ static int count_row(void *ctx, const struct postbag_row *row)
 
     EXPECT(t, row->topic != NULL && row->topic[0] != '\0',
         "message %lld has no topic", (long long)row->seq);
+    EXPECT(t, !postbag_row_is_unconfirmed(row),
+        "message %lld is unconfirmed without receipts", (long long)row->seq);
     t->numbers[0]++;
     return 0;
 }
@@ -158,10 +160,13 @@ static int list(struct torture *t)
     const struct postbag_row_filter f = {.struct_size = sizeof(f)};
     int err = CALL(t, postbag_admin_list, t->a, &f, count_row, t);
 
-    if (err == POSTBAG_OK)
-        EXPECT(t, t->numbers[0] == STAGE_SETTLED + STAGE_WAITING,
-            "%lld messages", (long long)t->numbers[0]);
-    return err;
+    if (err != POSTBAG_OK)
+        return err;
+    EXPECT(t, t->numbers[0] == STAGE_SETTLED + STAGE_WAITING, "%lld messages",
+        (long long)t->numbers[0]);
+    /* count_row has called it.  A NOTE there would reset the outer call. */
+    torture_begin(t, "postbag_row_is_unconfirmed");
+    return POSTBAG_OK;
 }
 
 static int show(struct torture *t)

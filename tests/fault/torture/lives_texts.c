@@ -41,6 +41,10 @@ static int act_texts(struct torture *t)
     EXPECT(t, NOTE_BARE(t, postbag_linux_port)->uuid != NULL, "no port");
     EXPECT(t, NOTE_BARE(t, postbag_linux_port_v2)->inherit_access != NULL,
         "an old port");
+    EXPECT(t,
+        NOTE_BARE(t, postbag_linux_port_v3)->struct_size ==
+            sizeof(struct postbag_port),
+        "the newest port has another size");
     return POSTBAG_OK;
 }
 

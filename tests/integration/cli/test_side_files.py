@@ -4,12 +4,13 @@ import glob
 import json
 import os
 import shutil
+import signal
 import stat
 import subprocess
 import sys
 import unittest
 
-from harness import DEADLINE_S, POSTBAG, RelayCase, end
+from harness import DEADLINE_S, ERROR, OK, POSTBAG, RelayCase, end, wait_for
 
 USER, GROUP = 61001, 61002
 
@@ -19,7 +20,7 @@ def access(path):
     return info.st_uid, info.st_gid, stat.S_IMODE(info.st_mode)
 
 
-class SideFiles(RelayCase):
+class ServiceUserCase(RelayCase):
     """The database belongs to a service user; the test is root."""
 
     def setUp(self):
@@ -46,6 +47,8 @@ class SideFiles(RelayCase):
         process = self.start_as_user(*args, stderr=subprocess.PIPE)
         return process.communicate(timeout=DEADLINE_S)[1]
 
+
+class SideFiles(ServiceUserCase):
     def findings(self):
         result = self.run_cli("check", self.db, "--run-dir", self.run_dir,
                               "-o", "json")
@@ -135,6 +138,100 @@ class SideFiles(RelayCase):
         self.assertIn(".state: Permission denied", said)
         self.assertIn("-witness cannot be read (Is a directory)", said)
         self.assertIn("-witness cannot be written (Is a directory)", said)
+
+
+class WriteAccess(ServiceUserCase):
+    """A relay recovers once its write access is restored."""
+
+    def setUp(self):
+        super().setUp()
+        # only a first start writes while it opens the database
+        self.as_user("relay", "--once", "--config", self.ini)
+        self.log = self.write("log", "")
+        self.wal, self.shm = self.db + "-wal", self.db + "-shm"
+        self.everything = (self.db, self.wal, self.shm, self.folder)
+
+    def set_writable(self, is_writable, *paths):
+        for path in paths:
+            mode = access(path)[2]
+            os.chmod(path, mode | 0o220 if is_writable else mode & ~0o222)
+
+    def start_relay(self):
+        with open(self.log, "a", encoding="utf-8") as log:
+            return self.start_as_user("relay", "--config", self.ini,
+                                      stderr=log)
+
+    def logged(self):
+        with open(self.log, encoding="utf-8") as log:
+            return log.read()
+
+    def wait_for_denial(self, path):
+        line = path + ": Permission denied: waiting for it"
+        wait_for(lambda: line in self.logged(), line)
+
+    def assert_delivers(self, relay):
+        self.put("t", "later")
+        self.wait_for_status(link="up", pending=0)
+        self.assertIsNone(relay.poll())
+
+    def test_it_waits_for_the_wal_and_then_for_the_shm_file(self):
+        self.set_writable(False, self.wal, self.shm)
+        relay = self.start_relay()
+        self.wait_for_denial(self.wal)
+        self.set_writable(True, self.wal)
+        self.wait_for_denial(self.shm)
+        self.assertNotIn("relaying", self.logged())
+        self.set_writable(True, self.shm)
+        self.assert_delivers(relay)
+        self.assertEqual(self.logged().count(self.shm), 1)
+
+    def test_it_waits_for_a_directory_in_which_to_create_the_wal(self):
+        self.sql("SELECT 1 FROM outbox")  # closing removes -wal and -shm
+        self.assertFalse(os.path.exists(self.wal))
+        self.set_writable(False, self.folder)
+        relay = self.start_relay()
+        wait_for(lambda: "waiting for it" in self.logged(), "the wait")
+        self.set_writable(True, self.folder)
+        self.assert_delivers(relay)
+
+    def test_it_can_be_stopped_while_it_waits(self):
+        self.set_writable(False, self.wal)
+        relay = self.start_relay()
+        self.wait_for_denial(self.wal)
+        relay.terminate()
+        self.assertEqual(relay.wait(DEADLINE_S), OK)
+
+    def test_once_does_not_wait(self):
+        self.set_writable(False, self.wal)
+        relay = self.start_as_user("relay", "--once", "--config", self.ini,
+                                   stderr=subprocess.PIPE)
+        self.assertIn(self.wal + ": Permission denied",
+                      relay.communicate(timeout=DEADLINE_S)[1])
+        self.assertEqual(relay.returncode, ERROR)
+
+    def test_a_read_only_database_is_left_to_the_service_manager(self):
+        # the systemd unit restarts the relay after this exit code
+        self.set_writable(False, *self.everything)
+        self.assertEqual(self.start_relay().wait(DEADLINE_S), ERROR)
+        self.assertIn(self.db + ": Permission denied", self.logged())
+        self.set_writable(True, *self.everything)
+        self.assert_delivers(self.start_relay())
+
+    def test_a_running_relay_keeps_writing_through_its_open_files(self):
+        relay = self.start_relay()
+        self.assert_delivers(relay)
+        self.set_writable(False, *self.everything)
+        self.assert_delivers(relay)
+
+    def test_it_waits_when_a_reload_reopens_the_database(self):
+        relay = self.start_relay()
+        self.assert_delivers(relay)
+        self.set_writable(False, self.wal)
+        self.config(self.port, base_ms=60)
+        relay.send_signal(signal.SIGHUP)
+        self.wait_for_denial(self.wal)
+        self.set_writable(True, self.wal)
+        self.assert_delivers(relay)
 
 
 if __name__ == "__main__":

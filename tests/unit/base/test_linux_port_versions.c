@@ -21,6 +21,8 @@ static void test_old_binaries_get_the_table_of_their_release(void **state)
     assert_int_equal(port->struct_size,
         offsetof(struct postbag_port, room) + sizeof(port->room));
     assert_non_null(port->room);
+    assert_int_equal(postbag_linux_port_v2()->struct_size,
+        offsetof(struct postbag_port, deflate) + sizeof(port->deflate));
 }
 
 int main(void)

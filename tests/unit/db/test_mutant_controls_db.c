@@ -1,20 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Guards of the database that no SQLite of this machine would trip. */
-#include <sqlite3.h>
-
-#include "relay.h"
-#include "unit.h"
-
-/* ---- a VFS that calls the test in the middle of a checkpoint ---- */
-
-static sqlite3_vfs *real_vfs;
-static sqlite3_io_methods methods;
-static int (*real_shm_lock)(sqlite3_file *file, int offset, int n, int flags);
-/* Once, when a checkpoint has begun and is about to copy. */
-static void (*on_copy)(struct bench *b);
-static struct bench *on_copy_bench;
+/* Safeguards against SQLite versions and copies that may not be installed. */
+#include "hooked_vfs.h"
+#include "reset_bug.h"
+#include "upkeep.h"
 
 enum { WAL_READ_LOCK_0 = 3 }; /* SQLite's file format, WAL index */
+
+/* Called once, when a checkpoint has begun and is about to copy. */
+static void (*on_copy)(struct bench *b);
+static struct bench *on_copy_bench;
 
 static int shm_lock(sqlite3_file *file, int offset, int n, int flags)
 {
@@ -25,39 +19,12 @@ static int shm_lock(sqlite3_file *file, int offset, int n, int flags)
         on_copy = NULL;
         call(on_copy_bench);
     }
-    return real_shm_lock(file, offset, n, flags);
+    return hooked_db.real.xShmLock(file, offset, n, flags);
 }
 
-static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
-    int flags, int *flags_out)
-{
-    int rc = real_vfs->xOpen(real_vfs, name, file, flags, flags_out);
-
-    (void)vfs;
-    if (rc != SQLITE_OK || !(flags & SQLITE_OPEN_MAIN_DB))
-        return rc;
-    real_shm_lock = file->pMethods->xShmLock;
-    methods = *file->pMethods;
-    methods.xShmLock = shm_lock;
-    file->pMethods = &methods;
-    return rc;
-}
-
-static void install_vfs(void)
-{
-    static sqlite3_vfs vfs;
-
-    real_vfs = sqlite3_vfs_find(NULL);
-    vfs = *real_vfs;
-    vfs.zName = "calls-back";
-    vfs.pNext = NULL;
-    vfs.xOpen = open_file;
-    assert_int_equal(sqlite3_vfs_register(&vfs, 1), SQLITE_OK);
-}
-
-/* Another copy of SQLite in this process has VFSs of its own; here one that
- * has left the list of ours. */
-static void test_db_of_another_copy_of_sqlite_is_refused(void **state)
+/* Another copy of SQLite in the process has its own VFSs.  An unregistered VFS
+ * looks the same. */
+static void test_connection_of_another_sqlite_copy_is_refused(void **state)
 {
     struct bench *b = *state;
     sqlite3_vfs theirs = *sqlite3_vfs_find(NULL);
@@ -76,98 +43,74 @@ static void test_db_of_another_copy_of_sqlite_is_refused(void **state)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
 }
 
-/* The relay as on a version with the WAL-reset bug, whatever runs here. */
-static struct relay *pinning(struct bench *b)
+/* A pinned WAL that is due for a checkpoint at the relay's next step. */
+static void start_and_fill_wal(struct bench *b, void (*call)(struct bench *b))
 {
-    struct relay *r = &b->r;
-    struct housekeeper *h = &r->e.housekeeper;
-
-    r->options.checkpoint_frames = 16;
-    relay_open(r);
-    if (h->is_sound)
-        assert_ok(
-            postbag__db_open(&h->pins, b->w.t.path, DB_WRITE, DB_NORMAL, 0));
-    h->is_sound = 0;
-    relay_run_ms(r, 10);
-    return r;
+    (void)start_with_short_wal(b);
+    for (int i = 0; i < FRAMES; i++)
+        relay_put(&b->r, "t", 1);
+    assert_true(wal_frames(b) - copied_frames(b) >= FRAMES);
+    on_copy_bench = b;
+    on_copy = call;
 }
 
-static void test_db_wal_is_pinned_where_sqlite_is_not_sound(void **state)
+static void assert_checkpointed_and_pinned(struct bench *b)
 {
-    struct bench *b = *state;
-
-    relay_put(pinning(b), "t", 10);
+    assert_true(wal_frames(b) - copied_frames(b) < FRAMES);
+    relay_put(&b->r, "t", 1);
     (void)sqlite3_busy_timeout(b->w.t.app, 1);
-    /* busy, frames, done */
+    /* the first column is "busy" */
     assert_int_equal(
         sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)")[0], '1');
 }
 
-/* Rows as the pin sees them. */
-static int64_t pinned_rows(struct bench *b)
-{
-    int64_t n = -1;
-
-    assert_ok(postbag__query_i64(
-        &b->r.e.housekeeper.pins, "SELECT count(*) FROM outbox", &n));
-    return n;
-}
-
-static void want_a_checkpoint(struct bench *b)
+static void step_relay(struct bench *b)
 {
     relay_step(&b->r);
-    assert_true(b->r.e.housekeeper.frames >= 16);
-    assert_int_equal(pinned_rows(b), 0);
 }
 
-/* Somebody's checkpoint that has begun may believe in a WAL that is reset
- * meanwhile: only the pin as it stands keeps it from copying. */
-static void test_db_pin_stays_while_a_foreign_checkpoint_runs(void **state)
+/* The WAL may restart after another program's checkpoint has begun.  Only the
+ * old pin keeps that checkpoint from copying. */
+static void test_pin_stays_while_a_foreign_checkpoint_runs(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = pinning(b);
+    int64_t copied;
 
-    assert_int_equal(pinned_rows(b), 0);
-    for (int i = 0; i < 30; i++)
-        relay_put(r, "t", 1);
-    on_copy_bench = b;
-    on_copy = want_a_checkpoint;
+    start_and_fill_wal(b, step_relay);
+    copied = copied_frames(b);
     (void)sql_text(b->w.t.app, "PRAGMA wal_checkpoint(PASSIVE)");
     assert_null(on_copy);
-    relay_run_ms(r, 1000); /* now it can be moved */
-    assert_int_equal(pinned_rows(b), 30);
+    assert_int_equal(copied_frames(b), copied);
+    relay_run_ms(&b->r, 1000); /* now the pin can move */
+    assert_checkpointed_and_pinned(b);
 }
 
-static void expect_locked(struct bench *b)
+static void assert_locked(struct bench *b)
 {
     sql_fails(b->w.t.app, "locked", "BEGIN IMMEDIATE");
 }
 
-/* ... and a commit beside a checkpoint of ours could reset the WAL. */
-static void test_db_checkpoint_of_ours_lets_nobody_commit(void **state)
+/* A commit during the relay's checkpoint could restart the WAL. */
+static void test_checkpoint_holds_the_write_lock(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = pinning(b);
 
-    for (int i = 0; i < 30; i++)
-        relay_put(r, "t", 1);
+    start_and_fill_wal(b, assert_locked);
     (void)sqlite3_busy_timeout(b->w.t.app, 0);
-    on_copy_bench = b;
-    on_copy = expect_locked;
-    relay_run_ms(r, 1000);
+    relay_run_ms(&b->r, 1000);
     assert_null(on_copy);
-    assert_int_equal(pinned_rows(b), 30);
+    assert_checkpointed_and_pinned(b);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_db_of_another_copy_of_sqlite_is_refused),
-        BENCH(test_db_wal_is_pinned_where_sqlite_is_not_sound),
-        BENCH(test_db_pin_stays_while_a_foreign_checkpoint_runs),
-        BENCH(test_db_checkpoint_of_ours_lets_nobody_commit),
+        BENCH(test_connection_of_another_sqlite_copy_is_refused),
+        BENCH(test_pin_stays_while_a_foreign_checkpoint_runs),
+        BENCH(test_checkpoint_holds_the_write_lock),
     };
 
-    install_vfs();
+    hooked_db.hooks.xShmLock = shm_lock;
+    install_hooked_vfs();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

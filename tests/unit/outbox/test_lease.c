@@ -1,20 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Who may send: the one owner named in the database.  Two relays stand here
- * on one file; the locks are real.
+ * The lease, with two relays on one database.  Relay a starts as the owner and
+ * relay b as the standby.  Time is simulated; the file locks are real.
  */
 #include "outbox/lease.h"
 
 #include <sqlite3.h>
-#include <stdlib.h>
-#include <unistd.h>
 
-#include "relay.h"
-#include "unit.h"
+#include "lease_probes.h"
 
-enum { LEASE_MS = 30000 };
-
-/* Two relays beside each other; the first owns the destination. */
 struct pair {
     struct world w;
     struct relay a, b;
@@ -26,12 +20,10 @@ static int set_up(void **state)
 
     assert_non_null(p);
     world_make(&p->w);
-    relay_init(&p->a, &p->w);
-    relay_open(&p->a);
+    start_relay(&p->a, &p->w);
     relay_run_ms(&p->a, 10);
-    assert_int_equal(p->a.e.lease.is_owner, 1);
-    relay_init(&p->b, &p->w);
-    relay_open(&p->b);
+    assert_true(is_owner(&p->a));
+    start_relay(&p->b, &p->w);
     *state = p;
     return 0;
 }
@@ -40,261 +32,276 @@ static int tear_down(void **state)
 {
     struct pair *p = *state;
 
-    if (p->a.is_open)
-        relay_close(&p->a);
-    relay_close(&p->b);
+    close_if_open(&p->a);
+    close_if_open(&p->b);
     world_remove(&p->w);
     free(p);
     return 0;
 }
 
-static int64_t epoch(struct pair *p)
-{
-    return sql_get(p->w.t.app, "SELECT epoch FROM outbox_dest");
-}
-
-/* Both step each 100 ms. */
 static void run_both(struct pair *p, int64_t ms)
 {
-    for (int64_t at = 0; at < ms; at += 100) {
+    for (int64_t at = 0; at < ms; at += STEP_MS) {
         relay_step(&p->a);
-        relay_step(&p->b);
-        sim_pass_ms(&p->w.sim, 100);
+        run_alone(&p->b, STEP_MS);
     }
 }
 
-/* The first stands still, as after SIGSTOP: its locks are held. */
-static void run_b(struct pair *p, int64_t ms)
+static int64_t saved_cursor(struct pair *p)
 {
-    for (int64_t at = 0; at < ms; at += 100) {
-        relay_step(&p->b);
-        sim_pass_ms(&p->w.sim, 100);
-    }
+    return sql_get(
+        p->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0");
 }
 
-/* ---- taking over ---- */
+/* Relay a hangs while a message waits, until b has replaced it. */
+static void replace_hung_owner(struct pair *p)
+{
+    run_alone(&p->b, LEASE_MS + 2000);
+    assert_true(is_owner(&p->b));
+}
 
-static void test_lease_fresh_destination_is_taken_at_once(void **state)
+static void assert_replacement_noticed(const struct relay *r)
+{
+    assert_has(r->log, "another relay took destination main over");
+    assert_int_equal(times_acquired(r), 1);
+    assert_int_equal(r->link->state, LINK_OFF);
+}
+
+/* ---- acquiring ---- */
+
+static void test_first_relay_acquires_at_once(void **state)
 {
     struct pair *p = *state;
 
-    assert_int_equal(epoch(p), 1);
-    assert_string_equal(sql_text(p->w.t.app, "SELECT length(owner), hex(boot),"
-                                             " lease_until FROM outbox_dest"),
+    assert_int_equal(stored_epoch(&p->w), 1);
+    assert_string_equal(
+        sql_text(p->w.t.app,
+            "SELECT length(owner), hex(boot), lease_until FROM outbox_dest"),
         "16|01010101010101010101010101010101|90000");
+    assert_true(is_locked(&p->w, LEASE_FIRST));
+    assert_false(is_locked(&p->w, LEASE_SECOND));
+    assert_false(is_locked(&p->w, LEASE_STANDBY));
 }
 
-static void test_lease_second_relay_stands_by(void **state)
+static void test_second_relay_stands_by_and_logs_it_once(void **state)
 {
-    static const char told[] = "standing by: another relay owns destination";
     struct pair *p = *state;
-    const char *at;
 
     run_both(p, 5000);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
+    assert_int_equal(times_acquired(&p->b), 0);
     assert_int_equal(p->b.out->connects, 0);
-    assert_int_equal(epoch(p), 1);
-    at = strstr(p->b.log, told);
-    assert_non_null(at);
-    assert_null(strstr(at + 1, told));
+    assert_int_equal(stored_epoch(&p->w), 1);
+    assert_int_equal(
+        times_logged(&p->b, "standing by: another relay owns destination"), 1);
+    assert_true(is_locked(&p->w, LEASE_STANDBY));
 }
 
-static void test_lease_of_a_dead_owner_is_taken_at_once(void **state)
+static void test_dead_owner_is_replaced_at_the_next_check(void **state)
 {
     struct pair *p = *state;
 
     run_both(p, 2000);
     relay_kill(&p->a);
-    run_b(p, 1100);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
+    run_alone(&p->b, NEXT_CHECK_MS);
+    assert_true(is_owner(&p->b));
     assert_int_equal(p->b.out->connects, 1);
-    assert_int_equal(epoch(p), 2);
+    assert_int_equal(stored_epoch(&p->w), 2);
+    assert_false(is_locked(&p->w, LEASE_STANDBY));
 }
 
-static void end_boot(struct pair *p)
+static void store_lease_of_another_boot(struct pair *p)
 {
-    sql_run(p->w.t.app, "UPDATE outbox_dest SET boot = zeroblob(16),"
-                        " lease_until = 1 << 50");
+    sql_run(p->w.t.app,
+        "UPDATE outbox_dest SET boot = zeroblob(16), lease_until = 1 << 50");
 }
 
-/* After a reboot nobody of the boot before can be alive, whatever its
- * deadline says, and also where no lock file tells. */
-static void test_lease_of_an_earlier_boot_is_taken_at_once(void **state)
-{
-    struct pair *p = *state;
-
-    relay_kill(&p->a);
-    end_boot(p);
-    p->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
-    run_b(p, 1100);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
-    assert_int_equal(epoch(p), 2);
-}
-
-/* Who has its lock is about to take over.  If both did, both would send, the
- * one that came first until it next writes. */
-static void test_lease_of_an_earlier_boot_is_left_to_who_has_the_lock(
+/* No process survives a reboot, whatever its deadline says. */
+static void test_owner_of_another_boot_is_replaced_without_lock_files(
     void **state)
 {
     struct pair *p = *state;
 
-    end_boot(p);
-    run_b(p, 2000);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
-    relay_put(&p->b, "t", 1);
-    run_b(p, LEASE_MS + 3000);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
+    relay_kill(&p->a);
+    store_lease_of_another_boot(p);
+    p->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
+    run_alone(&p->b, NEXT_CHECK_MS);
+    assert_true(is_owner(&p->b));
+    assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-static void test_lease_of_a_silent_owner_is_taken_after_a_lease_of_work(
+/* The holder of the lock is about to take over.  If b did too, both would send
+ * until the earlier owner's next write. */
+static void test_lease_of_another_boot_is_left_to_the_lock_holder(void **state)
+{
+    struct pair *p = *state;
+
+    store_lease_of_another_boot(p);
+    run_alone(&p->b, 2000);
+    assert_int_equal(times_acquired(&p->b), 0);
+    relay_put(&p->b, "t", 1);
+    run_alone(&p->b, LEASE_MS + 3000);
+    assert_true(is_owner(&p->b));
+}
+
+static void test_hung_owner_is_replaced_after_messages_waited_a_lease(
     void **state)
 {
     struct pair *p = *state;
 
     run_both(p, 1000);
     relay_put(&p->a, "t", 1);
-    run_b(p, LEASE_MS - 1000);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
-    run_b(p, 3000);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
+    run_alone(&p->b, LEASE_MS - 1000);
+    assert_int_equal(times_acquired(&p->b), 0);
+    run_alone(&p->b, 3000);
+    assert_true(is_owner(&p->b));
     assert_string_equal(fake_topics(p->b.out, 0), "t1");
 }
 
-/* What writers drop is settled, and no sign of life of the owner. */
-static void test_lease_of_a_silent_owner_is_taken_while_values_are_replaced(
-    void **state)
+/* A writer settles the rows that it replaces.  That is not the owner's work. */
+static void test_hung_owner_is_replaced_while_a_writer_coalesces(void **state)
 {
     struct pair *p = *state;
 
     run_both(p, 1000);
-    for (int64_t at = 0; at < 2 * LEASE_MS; at += 1000) {
+    for (int at = 0; at < 2 * LEASE_MS; at += 1000) {
         sql_run(p->w.t.app, "INSERT INTO outbox(topic, payload, coalesce)"
                             " VALUES ('t', '', 'c')");
-        run_b(p, 1000);
+        run_alone(&p->b, 1000);
     }
-    assert_int_equal(p->b.e.lease.is_owner, 1);
+    assert_true(is_owner(&p->b));
 }
 
-static void test_lease_of_an_idle_owner_is_left_alone(void **state)
+static void test_idle_owner_is_not_replaced(void **state)
 {
     struct pair *p = *state;
 
     run_both(p, 1000);
-    run_b(p, 10 * LEASE_MS);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
-    assert_int_equal(epoch(p), 1);
+    run_alone(&p->b, (int64_t)10 * LEASE_MS);
+    assert_int_equal(times_acquired(&p->b), 0);
+    assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-/* A deadline further away than one lease is of a clock that went wrong. */
-static void test_lease_with_an_absurd_deadline_counts_as_expired(void **state)
+static void test_deadline_beyond_one_lease_counts_as_expired(void **state)
 {
     struct pair *p = *state;
 
     relay_put(&p->a, "t", 1);
     sql_run(p->w.t.app, "UPDATE outbox_dest SET lease_until = 1 << 50");
-    run_b(p, LEASE_MS + 2000);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
+    replace_hung_owner(p);
 }
 
-static void test_lease_is_taken_by_one_of_two_who_may(void **state)
+static void test_only_one_of_two_standbys_takes_over(void **state)
 {
     struct pair *p = *state;
 
     relay_kill(&p->a);
-    relay_init(&p->a, &p->w);
-    relay_open(&p->a);
+    start_relay(&p->a, &p->w);
     run_both(p, 3000);
-    assert_int_equal(p->a.e.lease.is_owner + p->b.e.lease.is_owner, 1);
-    assert_int_equal(epoch(p), 2);
+    assert_int_equal(times_acquired(&p->a) + times_acquired(&p->b), 1);
+    assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-static void test_lease_of_a_dead_owner_is_taken_once_the_database_is_free(
+static void test_takeover_follows_soon_after_the_write_lock_is_free(
     void **state)
 {
     struct pair *p = *state;
-    struct sqlite3 *foreign = tempdb_connect(&p->w.t);
 
     run_both(p, 2000);
     relay_kill(&p->a);
-    sql_run(foreign, "BEGIN IMMEDIATE");
-    run_b(p, 3000);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
-    sql_run(foreign, "ROLLBACK");
-    run_b(p, 200);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
-    (void)sqlite3_close(foreign);
+    sql_run(p->w.t.app, "BEGIN IMMEDIATE");
+    run_alone(&p->b, 3000);
+    assert_int_equal(times_acquired(&p->b), 0);
+    sql_run(p->w.t.app, "ROLLBACK");
+    run_alone(&p->b, 200);
+    assert_true(is_owner(&p->b));
 }
 
-static void take_first(void *ctx)
+static void raise_epoch(void *db)
 {
-    struct pair *p = ctx;
-
-    sql_run(p->w.t.app, "UPDATE outbox_dest SET epoch = epoch + 1");
+    sql_run(db, "UPDATE outbox_dest SET epoch = epoch + 1");
 }
 
-static void test_lease_that_another_took_in_between_is_not_taken(void **state)
+static void extend_deadline(void *db)
+{
+    sql_run(db, "UPDATE outbox_dest SET lease_until = lease_until + 1");
+}
+
+/* The row changes after b has read it, and before b's transaction. */
+static void race_with_takeover(struct pair *p, void (*change)(void *db))
+{
+    relay_kill(&p->a);
+    p->w.sim.at_gate = change;
+    p->w.sim.at_gate_ctx = p->w.t.app;
+    relay_step(&p->b);
+    assert_int_equal(times_acquired(&p->b), 0);
+    assert_false(is_locked(&p->w, LEASE_FIRST));
+    assert_false(is_locked(&p->w, LEASE_SECOND));
+}
+
+static void test_takeover_yields_to_a_faster_takeover(void **state)
+{
+    struct pair *p = *state;
+
+    race_with_takeover(p, raise_epoch);
+    assert_int_equal(stored_epoch(&p->w), 2);
+}
+
+static void test_takeover_yields_to_a_renewal(void **state)
+{
+    struct pair *p = *state;
+
+    race_with_takeover(p, extend_deadline);
+    assert_int_equal(stored_epoch(&p->w), 1);
+}
+
+static void test_standby_waits_while_lock_files_fail(void **state)
 {
     struct pair *p = *state;
 
     relay_kill(&p->a);
-    p->w.sim.at_gate = take_first;
-    p->w.sim.at_gate_ctx = p;
-    relay_step(&p->b);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
-    assert_null(p->b.e.lease.lock); /* left to the faster one */
-    assert_int_equal(epoch(p), 2);
+    p->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
+    run_alone(&p->b, 3000);
+    assert_int_equal(times_acquired(&p->b), 0);
+    assert_int_equal(times_logged(&p->b, "a takeover may be slow"), 1);
+    p->w.sim.fails[SIM_LOCK_FILE] = 0;
+    run_alone(&p->b, NEXT_CHECK_MS);
+    assert_true(is_owner(&p->b));
 }
 
-static void renew_first(void *ctx)
-{
-    struct pair *p = ctx;
-
-    sql_run(p->w.t.app,
-        "UPDATE outbox_dest SET lease_until = ifnull(lease_until, 0) + 1");
-}
-
-static void test_lease_that_was_renewed_in_between_is_not_taken(void **state)
+static void test_removed_destination_is_an_error(void **state)
 {
     struct pair *p = *state;
 
     relay_kill(&p->a);
-    p->w.sim.at_gate = renew_first;
-    p->w.sim.at_gate_ctx = p;
-    relay_step(&p->b);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
-    assert_int_equal(epoch(p), 1);
+    sql_run(p->w.t.app, "DELETE FROM outbox_dest");
+    run_alone(&p->b, NEXT_CHECK_MS);
+    assert_int_equal(p->b.err, POSTBAG_ENOTFOUND);
+    assert_has(p->b.log, "was removed");
 }
 
-/* ---- the fence ---- */
+/* ---- a replaced owner ---- */
 
-static void test_lease_fenced_owner_writes_nothing_and_stands_by(void **state)
+static void test_replaced_owner_saves_nothing_and_stands_by(void **state)
 {
     struct pair *p = *state;
 
     p->a.out->auto_settle = 1;
     relay_put(&p->a, "t", 3);
-    relay_run_ms(&p->a, 10); /* delivered, not saved yet */
-    run_b(p, LEASE_MS + 2000);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
+    relay_run_ms(&p->a, 10); /* acknowledged, but not yet saved */
+    replace_hung_owner(p);
     relay_run_ms(&p->a, 1500);
-    assert_int_equal(p->a.e.lease.is_owner, 0);
-    assert_int_equal(p->a.link->state, LINK_OFF);
-    assert_has(p->a.log, "another relay took");
-    assert_int_equal(
-        sql_get(p->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0"),
-        0);
+    assert_replacement_noticed(&p->a);
+    assert_int_equal(saved_cursor(p), 0);
     (void)fake_settle_all(p->b.out, 0);
     run_both(p, 5000);
-    assert_int_equal(p->a.e.lease.is_owner, 0);
-    assert_int_equal(
-        sql_get(p->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0"),
-        3);
-    assert_int_equal(epoch(p), 2);
+    assert_replacement_noticed(&p->a);
+    assert_int_equal(saved_cursor(p), 3);
+    assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* Past its deadline an owner looks at the epoch before it sends, even what its
- * reservation covers. */
-static void test_lease_silent_owner_sends_nothing_when_it_wakes(void **state)
+/* Reserved rows are sent without a transaction, so only the check after the
+ * deadline can stop them. */
+static void test_replaced_owner_sends_no_reserved_rows(void **state)
 {
     struct pair *p = *state;
 
@@ -302,116 +309,90 @@ static void test_lease_silent_owner_sends_nothing_when_it_wakes(void **state)
     relay_put(&p->a, "s", 1);
     relay_run_ms(&p->a, 3000);
     relay_put(&p->a, "t", 1);
-    assert_true(p->a.sender->cursor.lanes[0].sent_hi > 10);
-    run_b(p, LEASE_MS + 2000);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
+    assert_true(sql_get(
+        p->w.t.app, "SELECT sent_hi > 10 FROM outbox_cursor WHERE lane = 0"));
+    replace_hung_owner(p);
     relay_put(&p->a, "u", 5);
     relay_step(&p->a);
     assert_string_equal(fake_topics(p->a.out, 0), "s1");
-    assert_int_equal(p->a.e.lease.is_owner, 0);
+    assert_replacement_noticed(&p->a);
 }
 
-static void test_lease_fenced_owner_takes_over_again_later(void **state)
+static void test_replaced_owner_can_take_over_again(void **state)
 {
     struct pair *p = *state;
 
     relay_put(&p->a, "t", 1);
-    run_b(p, LEASE_MS + 2000);
+    replace_hung_owner(p);
     run_both(p, 2000);
-    assert_int_equal(p->a.e.lease.is_owner, 0);
+    assert_replacement_noticed(&p->a);
     relay_kill(&p->b);
     p->a.out->auto_settle = 1;
     relay_run_ms(&p->a, 5000);
-    assert_int_equal(p->a.e.lease.is_owner, 1);
-    assert_int_equal(epoch(p), 3);
-    assert_int_equal(
-        sql_get(p->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0"),
-        1);
-    relay_init(&p->b, &p->w);
-    relay_open(&p->b);
+    assert_true(is_owner(&p->a));
+    assert_int_equal(stored_epoch(&p->w), 3);
+    assert_int_equal(saved_cursor(p), 1);
 }
 
-/* The one that was silent held the lock all the time.  When it lets go, the
- * new owner must have it, idle or not, or look dead itself. */
-static void test_lease_new_owner_gets_the_lock_that_a_fenced_one_leaves(
+static void test_idle_new_owner_locks_the_first_file_once_it_is_free(
     void **state)
 {
     struct pair *p = *state;
 
     p->b.out->auto_settle = 1;
     relay_put(&p->a, "t", 1);
-    run_b(p, LEASE_MS + 2000);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
-    assert_null(p->b.e.lease.lock);
-    assert_int_equal(postbag__sender_has_work(p->b.sender), 0);
+    replace_hung_owner(p);
+    assert_true(is_locked(&p->w, LEASE_SECOND));
+    assert_false(postbag__sender_has_work(p->b.sender));
     relay_step(&p->a);
-    relay_idle_ms(&p->b, 1100);
-    assert_non_null(p->b.e.lease.lock);
+    assert_false(is_locked(&p->w, LEASE_FIRST));
+    relay_idle_ms(&p->b, NEXT_CHECK_MS);
+    assert_true(is_locked(&p->w, LEASE_FIRST));
     relay_run_ms(&p->a, 5000);
-    assert_int_equal(p->a.e.lease.is_owner, 0);
-    assert_int_equal(epoch(p), 2);
+    assert_replacement_noticed(&p->a);
+    assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* ---- keeping ---- */
+/* ---- renewal ---- */
 
-static void test_lease_is_renewed_while_work_waits_and_somebody_stands_by(
-    void **state)
+static void test_owner_renews_while_messages_wait_beside_a_standby(void **state)
 {
     struct pair *p = *state;
 
     relay_put(&p->a, "t", 1);
-    run_both(p, 4 * LEASE_MS);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
+    run_both(p, (int64_t)4 * LEASE_MS);
+    assert_int_equal(times_acquired(&p->b), 0);
     assert_true(sql_get(p->w.t.app, "SELECT lease_until FROM outbox_dest") >
                 p->w.sim.mono_us / 1000);
-    assert_int_equal(epoch(p), 1);
+    assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-static void test_lease_without_standby_is_not_written(void **state)
+static void test_owner_without_a_standby_writes_nothing(void **state)
 {
     struct pair *p = *state;
-    int64_t before;
+    int64_t version;
 
     relay_kill(&p->b);
     p->a.out->auto_up = 0;
     fake_lose(p->a.out, POSTBAG_ELINK, 0);
     relay_put(&p->a, "t", 1);
     relay_run_ms(&p->a, 2000);
-    before = sql_get(p->w.t.app, "PRAGMA data_version");
-    relay_run_ms(&p->a, 10 * LEASE_MS);
-    assert_int_equal(sql_get(p->w.t.app, "PRAGMA data_version"), before);
-    assert_int_equal(p->a.e.lease.is_owner, 1);
-    relay_init(&p->b, &p->w);
-    relay_open(&p->b);
+    version = sql_get(p->w.t.app, "PRAGMA data_version");
+    relay_run_ms(&p->a, (int64_t)10 * LEASE_MS);
+    assert_int_equal(sql_get(p->w.t.app, "PRAGMA data_version"), version);
+    assert_true(is_locked(&p->w, LEASE_FIRST));
+    assert_int_not_equal(p->a.link->state, LINK_OFF);
 }
 
-static void test_lease_of_a_removed_destination_is_an_error(void **state)
+/* ---- fenced transactions ---- */
+
+static void assert_nothing_held(struct pair *p)
 {
-    struct pair *p = *state;
-
-    relay_kill(&p->a);
-    sql_run(p->w.t.app, "DELETE FROM outbox_dest");
-    run_b(p, 1100);
-    assert_int_equal(p->b.err, POSTBAG_ENOTFOUND);
-    assert_has(p->b.log, "was removed");
+    assert_false(postbag__in_transaction(&p->a.e.db));
+    assert_int_equal(p->w.sim.open_gates, 0);
 }
 
-static void test_lease_without_a_lock_file_stands_by(void **state)
-{
-    struct pair *p = *state;
-
-    relay_kill(&p->a);
-    p->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
-    run_b(p, 3000);
-    assert_int_equal(p->b.e.lease.is_owner, 0);
-    p->w.sim.fails[SIM_LOCK_FILE] = 0;
-    run_b(p, 1100);
-    assert_int_equal(p->b.e.lease.is_owner, 1);
-}
-
-/* ---- transactions ---- */
-
-static void test_lease_transaction_takes_its_turn_at_the_gate(void **state)
+static void test_transaction_holds_the_gate_until_it_ends(void **state)
 {
     struct pair *p = *state;
     struct lease *l = &p->a.e.lease;
@@ -419,71 +400,192 @@ static void test_lease_transaction_takes_its_turn_at_the_gate(void **state)
     assert_ok(postbag__lease_begin(l, DB_NORMAL));
     assert_int_equal(p->w.sim.open_gates, 1);
     assert_int_equal(postbag__lease_begin(l, DB_NORMAL), POSTBAG_EBUSY);
-    assert_ok(postbag__lease_commit(l));
-    assert_int_equal(p->w.sim.open_gates, 0);
+    assert_ok(postbag__lease_end(l, POSTBAG_OK));
+    assert_nothing_held(p);
     assert_ok(postbag__lease_begin(l, DB_FULL));
     postbag__lease_rollback(l);
-    assert_int_equal(p->w.sim.open_gates, 0);
-    sql_run(p->w.t.app, "UPDATE outbox_dest SET epoch = epoch + 1");
+    assert_nothing_held(p);
+}
+
+static void test_refused_transaction_holds_nothing(void **state)
+{
+    struct pair *p = *state;
+    struct lease *l = &p->a.e.lease;
+
+    raise_epoch(p->w.t.app);
     assert_int_equal(postbag__lease_begin(l, DB_NORMAL), POSTBAG_EFENCED);
-    assert_false(postbag__in_transaction(&p->a.e.db));
-    assert_int_equal(p->w.sim.open_gates, 0);
+    assert_nothing_held(p);
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");
     assert_int_equal(postbag__lease_begin(l, DB_NORMAL), POSTBAG_EBUSY);
     sql_run(p->w.t.app, "ROLLBACK");
-    assert_int_equal(p->w.sim.open_gates, 0);
+    assert_nothing_held(p);
 }
 
-/* Who has the write lock commits while we wait for it. */
-static int let_go(void *ctx, int times)
+static int commit_other_writer(void *db, int earlier_calls)
 {
-    sql_run(ctx, "COMMIT");
-    return times == 0;
+    sql_run(db, "COMMIT");
+    return earlier_calls == 0;
 }
 
-static void test_lease_lost_while_a_transaction_waits_is_seen_in_it(
-    void **state)
+static void test_transaction_sees_a_takeover_during_its_lock_wait(void **state)
 {
     struct pair *p = *state;
-    struct sqlite3 *own = p->a.e.db.handle;
+    struct sqlite3 *engine = p->a.e.db.handle;
 
-    sql_run(p->w.t.app,
-        "BEGIN IMMEDIATE; UPDATE outbox_dest SET epoch = epoch + 1");
-    (void)sqlite3_busy_handler(own, let_go, p->w.t.app);
+    sql_run(p->w.t.app, "BEGIN IMMEDIATE");
+    raise_epoch(p->w.t.app);
+    (void)sqlite3_busy_handler(engine, commit_other_writer, p->w.t.app);
     assert_int_equal(
         postbag__lease_begin(&p->a.e.lease, DB_NORMAL), POSTBAG_EFENCED);
-    assert_false(postbag__in_transaction(&p->a.e.db));
-    assert_int_equal(p->w.sim.open_gates, 0);
-    (void)sqlite3_busy_handler(own, NULL, NULL);
+    assert_nothing_held(p);
+    (void)sqlite3_busy_handler(engine, NULL, NULL);
+}
+
+/* ---- a start that fails just after the lease was acquired ---- */
+
+static int refuse_one_write_in_epoch_2(void *ctx, enum sim_call call)
+{
+    struct world *w = ctx;
+
+    if (call != SIM_GATE_ENTER || stored_epoch(w) != 2)
+        return 0;
+    w->sim.decide = NULL;
+    return POSTBAG_EBUSY;
+}
+
+/* Restarts relay a with receipts, whose setup needs a write.  That write is
+ * refused, so the relay gives up the lease. */
+static void prepare_a_failed_start(struct pair *p)
+{
+    relay_kill(&p->b);
+    relay_init(&p->a, &p->w);
+    p->a.options.receipt_topic = "receipts";
+    p->a.options.source = "gw";
+    relay_open(&p->a);
+    p->w.sim.decide = refuse_one_write_in_epoch_2;
+    p->w.sim.decide_ctx = &p->w;
+}
+
+static void restart_with_a_failed_start(struct pair *p)
+{
+    prepare_a_failed_start(p);
+    relay_run_ms(&p->a, 3000);
+    assert_int_equal(times_acquired(&p->a), 2);
+    assert_true(is_owner(&p->a));
+    assert_true(fake_count(p->a.out, "t1") > 0);
+}
+
+/* Poison detection marks the messages that are sent after a crash. */
+static int64_t crash_marks(struct pair *p)
+{
+    return sql_get(p->w.t.app, "SELECT sum(tried > 0) FROM outbox_cursor");
+}
+
+static void test_failed_start_after_a_clean_stop_is_no_crash(void **state)
+{
+    struct pair *p = *state;
+
+    relay_put(&p->a, "t", 1);
+    relay_run_ms(&p->a, 10);
+    relay_close(&p->a);
+    restart_with_a_failed_start(p);
+    assert_int_equal(crash_marks(p), 0);
+    assert_int_equal(p->a.e.shared.meter.takeovers, 0);
+}
+
+static void test_failed_start_does_not_hide_an_earlier_crash(void **state)
+{
+    struct pair *p = *state;
+
+    relay_put(&p->a, "t", 1);
+    relay_run_ms(&p->a, 10);
+    relay_kill(&p->a);
+    restart_with_a_failed_start(p);
+    assert_int_equal(crash_marks(p), 1);
+    assert_int_equal(p->a.e.shared.meter.takeovers, 1);
+}
+
+/* ---- stopping ---- */
+
+static int64_t owners(struct pair *p)
+{
+    return sql_get(p->w.t.app, "SELECT count(owner) FROM outbox_dest");
+}
+
+static void test_stop_after_a_failed_start_frees_the_lease(void **state)
+{
+    struct pair *p = *state;
+
+    relay_close(&p->a);
+    prepare_a_failed_start(p);
+    relay_run_ms(&p->a, 100);
+    assert_int_equal(owners(p), 1);
+    relay_close(&p->a);
+    assert_int_equal(owners(p), 0);
+}
+
+static int commit_at_the_fourth_try(void *ctx, enum sim_call call)
+{
+    static int tries;
+
+    if (call == SIM_GATE_ENTER && ++tries == 4)
+        sql_run(ctx, "COMMIT");
+    return 0;
+}
+
+static void test_stop_waits_for_another_writer(void **state)
+{
+    struct pair *p = *state;
+
+    sql_run(p->w.t.app, "BEGIN IMMEDIATE");
+    p->w.sim.decide = commit_at_the_fourth_try;
+    p->w.sim.decide_ctx = p->w.t.app;
+    relay_close(&p->a);
+    assert_int_equal(owners(p), 0);
+}
+
+static void test_stop_behind_a_lasting_lock_warns(void **state)
+{
+    struct pair *p = *state;
+
+    sql_run(p->w.t.app, "BEGIN IMMEDIATE");
+    relay_close(&p->a);
+    sql_run(p->w.t.app, "COMMIT");
+    assert_int_equal(times_logged(&p->a, "this stop counts as a crash"), 1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_lease_fresh_destination_is_taken_at_once),
-        TEST_IN(test_lease_second_relay_stands_by),
-        TEST_IN(test_lease_of_a_dead_owner_is_taken_at_once),
-        TEST_IN(test_lease_of_an_earlier_boot_is_taken_at_once),
-        TEST_IN(test_lease_of_an_earlier_boot_is_left_to_who_has_the_lock),
-        TEST_IN(test_lease_of_a_silent_owner_is_taken_after_a_lease_of_work),
-        TEST_IN(
-            test_lease_of_a_silent_owner_is_taken_while_values_are_replaced),
-        TEST_IN(test_lease_of_an_idle_owner_is_left_alone),
-        TEST_IN(test_lease_with_an_absurd_deadline_counts_as_expired),
-        TEST_IN(test_lease_is_taken_by_one_of_two_who_may),
-        TEST_IN(test_lease_of_a_dead_owner_is_taken_once_the_database_is_free),
-        TEST_IN(test_lease_that_another_took_in_between_is_not_taken),
-        TEST_IN(test_lease_that_was_renewed_in_between_is_not_taken),
-        TEST_IN(test_lease_fenced_owner_writes_nothing_and_stands_by),
-        TEST_IN(test_lease_silent_owner_sends_nothing_when_it_wakes),
-        TEST_IN(test_lease_fenced_owner_takes_over_again_later),
-        TEST_IN(test_lease_new_owner_gets_the_lock_that_a_fenced_one_leaves),
-        TEST_IN(test_lease_is_renewed_while_work_waits_and_somebody_stands_by),
-        TEST_IN(test_lease_without_standby_is_not_written),
-        TEST_IN(test_lease_of_a_removed_destination_is_an_error),
-        TEST_IN(test_lease_without_a_lock_file_stands_by),
-        TEST_IN(test_lease_transaction_takes_its_turn_at_the_gate),
-        TEST_IN(test_lease_lost_while_a_transaction_waits_is_seen_in_it),
+        TEST_IN(test_first_relay_acquires_at_once),
+        TEST_IN(test_second_relay_stands_by_and_logs_it_once),
+        TEST_IN(test_dead_owner_is_replaced_at_the_next_check),
+        TEST_IN(test_owner_of_another_boot_is_replaced_without_lock_files),
+        TEST_IN(test_lease_of_another_boot_is_left_to_the_lock_holder),
+        TEST_IN(test_hung_owner_is_replaced_after_messages_waited_a_lease),
+        TEST_IN(test_hung_owner_is_replaced_while_a_writer_coalesces),
+        TEST_IN(test_idle_owner_is_not_replaced),
+        TEST_IN(test_deadline_beyond_one_lease_counts_as_expired),
+        TEST_IN(test_only_one_of_two_standbys_takes_over),
+        TEST_IN(test_takeover_follows_soon_after_the_write_lock_is_free),
+        TEST_IN(test_takeover_yields_to_a_faster_takeover),
+        TEST_IN(test_takeover_yields_to_a_renewal),
+        TEST_IN(test_standby_waits_while_lock_files_fail),
+        TEST_IN(test_removed_destination_is_an_error),
+        TEST_IN(test_replaced_owner_saves_nothing_and_stands_by),
+        TEST_IN(test_replaced_owner_sends_no_reserved_rows),
+        TEST_IN(test_replaced_owner_can_take_over_again),
+        TEST_IN(test_idle_new_owner_locks_the_first_file_once_it_is_free),
+        TEST_IN(test_owner_renews_while_messages_wait_beside_a_standby),
+        TEST_IN(test_owner_without_a_standby_writes_nothing),
+        TEST_IN(test_transaction_holds_the_gate_until_it_ends),
+        TEST_IN(test_refused_transaction_holds_nothing),
+        TEST_IN(test_transaction_sees_a_takeover_during_its_lock_wait),
+        TEST_IN(test_failed_start_after_a_clean_stop_is_no_crash),
+        TEST_IN(test_failed_start_does_not_hide_an_earlier_crash),
+        TEST_IN(test_stop_after_a_failed_start_frees_the_lease),
+        TEST_IN(test_stop_waits_for_another_writer),
+        TEST_IN(test_stop_behind_a_lasting_lock_warns),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,171 +1,147 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Three relays on one file: one owned it and stands still, as after SIGSTOP,
- * one took over after a lease, one stands by.  The locks are real.
+ * The lease's two owner files, with three relays on one database.  The first
+ * owner hangs and holds the first file.  The relay that has replaced it holds
+ * the second file.  The third relay stands by.
  */
-#include "outbox/lease.h"
+#include "outbox/lease_locks.h"
 
-#include <stdlib.h>
+#include "lease_probes.h"
 
-#include "relay.h"
-#include "unit.h"
-
-enum { LEASE_MS = 30000 };
-
-struct three {
+struct trio {
     struct world w;
-    struct relay still, owner, other;
+    struct relay hung, owner, standby;
 };
-
-static void run(struct three *t, struct relay *r, int64_t ms)
-{
-    for (int64_t at = 0; at < ms; at += 100) {
-        relay_step(r);
-        sim_pass_ms(&t->w.sim, 100);
-    }
-}
 
 static int set_up(void **state)
 {
-    struct three *t = calloc(1, sizeof(*t));
+    struct trio *t = calloc(1, sizeof(*t));
 
     assert_non_null(t);
     world_make(&t->w);
-    relay_init(&t->still, &t->w);
-    relay_open(&t->still);
-    relay_run_ms(&t->still, 10);
-    relay_put(&t->still, "t", 1);
-    relay_init(&t->owner, &t->w);
-    relay_open(&t->owner);
-    run(t, &t->owner, LEASE_MS + 2000);
-    assert_int_equal(t->owner.e.lease.is_owner, 1);
-    relay_init(&t->other, &t->w);
-    relay_open(&t->other);
+    start_relay(&t->hung, &t->w);
+    relay_run_ms(&t->hung, 10);
+    relay_put(&t->hung, "t", 1);
+    start_relay(&t->owner, &t->w);
+    run_alone(&t->owner, LEASE_MS + 2000);
+    assert_true(is_owner(&t->owner));
+    start_relay(&t->standby, &t->w);
     *state = t;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct three *t = *state;
+    struct trio *t = *state;
 
-    if (t->still.is_open)
-        relay_close(&t->still);
-    if (t->owner.is_open)
-        relay_close(&t->owner);
-    relay_close(&t->other);
+    close_if_open(&t->hung);
+    close_if_open(&t->owner);
+    close_if_open(&t->standby);
     world_remove(&t->w);
     free(t);
     return 0;
 }
 
-static void test_lease_owner_outlives_the_one_that_stood_still(void **state)
+static void assert_locked(struct trio *t, int first, int second)
 {
-    struct three *t = *state;
-
-    assert_null(t->owner.e.lease.lock);
-    relay_kill(&t->still);
-    run(t, &t->other, 3000);
-    assert_int_equal(t->other.e.lease.is_owner, 0);
-    run(t, &t->owner, 1100);
-    assert_non_null(t->owner.e.lease.lock);
-    assert_null(t->owner.e.lease.second);
-    run(t, &t->other, 3000);
-    assert_int_equal(t->other.e.lease.is_owner, 0);
+    assert_int_equal(is_locked(&t->w, LEASE_FIRST), first);
+    assert_int_equal(is_locked(&t->w, LEASE_SECOND), second);
 }
 
-static void test_lease_of_an_owner_that_outlived_it_and_died_is_free(
-    void **state)
+static void assert_no_takeover(struct trio *t, int64_t ms)
 {
-    struct three *t = *state;
+    run_alone(&t->standby, ms);
+    assert_int_equal(times_acquired(&t->standby), 0);
+}
 
-    relay_kill(&t->still);
+static void assert_takeover(struct trio *t, int64_t ms)
+{
+    run_alone(&t->standby, ms);
+    assert_true(is_owner(&t->standby));
+}
+
+static void test_owner_keeps_the_lease_when_the_hung_relay_dies(void **state)
+{
+    struct trio *t = *state;
+
+    relay_kill(&t->hung);
+    assert_locked(t, 0, 1);
+    assert_no_takeover(t, 3000);
+    run_alone(&t->owner, NEXT_CHECK_MS);
+    assert_locked(t, 1, 0);
+    assert_no_takeover(t, 3000);
+}
+
+static void test_standby_takes_over_at_once_when_both_have_died(void **state)
+{
+    struct trio *t = *state;
+
+    relay_kill(&t->hung);
     relay_kill(&t->owner);
-    run(t, &t->other, 1100);
-    assert_int_equal(t->other.e.lease.is_owner, 1);
+    assert_takeover(t, NEXT_CHECK_MS);
 }
 
-/* The first file is still locked, so it is left to the lease. */
-static void test_lease_beside_one_that_stands_still_is_not_free(void **state)
+static void test_standby_waits_a_lease_while_the_hung_relay_lives(void **state)
 {
-    struct three *t = *state;
+    struct trio *t = *state;
 
     relay_kill(&t->owner);
-    run(t, &t->other, 3000);
-    assert_int_equal(t->other.e.lease.is_owner, 0);
-    run(t, &t->other, LEASE_MS);
-    assert_int_equal(t->other.e.lease.is_owner, 1);
+    assert_no_takeover(t, 3000);
+    assert_takeover(t, LEASE_MS);
 }
 
-/* Else who takes over meanwhile, after a lease, finds no lock to hold. */
-static void test_lease_contender_has_no_lock_between_its_tries(void **state)
+/* Otherwise a relay that takes over meanwhile would find no file to lock. */
+static void test_standby_holds_no_owner_file_between_attempts(void **state)
 {
-    struct three *t = *state;
+    struct trio *t = *state;
 
-    relay_kill(&t->still);
+    relay_kill(&t->hung);
     relay_kill(&t->owner);
     sql_run(t->w.t.app, "BEGIN IMMEDIATE");
-    relay_step(&t->other);
-    assert_int_equal(t->other.e.lease.is_owner, 0);
-    assert_null(t->other.e.lease.lock);
-    assert_null(t->other.e.lease.second);
+    assert_no_takeover(t, STEP_MS);
+    assert_locked(t, 0, 0);
     sql_run(t->w.t.app, "COMMIT");
-    run(t, &t->other, 200);
-    assert_int_equal(t->other.e.lease.is_owner, 1);
+    assert_takeover(t, 200);
 }
 
-/* A relay that becomes the owner while both files are locked, by one that
- * stands still and one that wanted to take over, and then they are free. */
-static void become_owner_without_a_lock(struct three *t, struct relay *r)
+/* A new relay takes over while others hold both files.  They then free them. */
+static void replace_owner_without_a_lock(struct trio *t)
 {
-    const struct postbag_port *port = &t->w.sim.port;
-    char *path = postbag__lease_lock_path(t->w.t.path, "main", 1);
-    struct postbag_lock *second = NULL;
+    struct postbag_lock *second;
 
     relay_kill(&t->owner);
-    assert_ok(port->lock_file(port->ctx, path, &second));
-    relay_init(r, &t->w);
-    relay_open(r);
-    run(t, r, LEASE_MS + 2500);
-    assert_int_equal(r->e.lease.is_owner, 1);
-    assert_null(r->e.lease.lock);
-    assert_null(r->e.lease.second);
-    port->unlock_file(port->ctx, second);
-    relay_kill(&t->still);
-    free(path);
+    second = try_lock(&t->w, LEASE_SECOND);
+    assert_non_null(second);
+    start_relay(&t->owner, &t->w);
+    run_alone(&t->owner, LEASE_MS + 2500);
+    assert_true(is_owner(&t->owner));
+    t->w.sim.port.unlock_file(t->w.sim.port.ctx, second);
+    relay_kill(&t->hung);
+    assert_locked(t, 0, 0);
 }
 
-static void test_lease_of_who_has_just_become_the_owner_is_not_free(
-    void **state)
+static void test_new_owner_has_until_the_next_check_to_lock_a_file(void **state)
 {
-    struct three *t = *state;
-    struct relay *r = calloc(1, sizeof(*r));
+    struct trio *t = *state;
 
-    assert_non_null(r);
-    run(t, &t->other, 1100);
-    become_owner_without_a_lock(t, r);
-    relay_step(&t->other);
-    assert_int_equal(t->other.e.lease.is_owner, 0);
-    run(t, r, 100);
-    assert_non_null(r->e.lease.lock);
-    run(t, &t->other, 3000);
-    assert_int_equal(t->other.e.lease.is_owner, 0);
-    relay_kill(r);
-    run(t, &t->other, 1100);
-    assert_int_equal(t->other.e.lease.is_owner, 1);
-    free(r);
+    assert_no_takeover(t, NEXT_CHECK_MS);
+    replace_owner_without_a_lock(t);
+    assert_no_takeover(t, STEP_MS);
+    run_alone(&t->owner, STEP_MS);
+    assert_locked(t, 1, 0);
+    assert_no_takeover(t, 3000);
+    relay_kill(&t->owner);
+    assert_takeover(t, NEXT_CHECK_MS);
 }
-
-#define THREE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        THREE(test_lease_owner_outlives_the_one_that_stood_still),
-        THREE(test_lease_of_an_owner_that_outlived_it_and_died_is_free),
-        THREE(test_lease_beside_one_that_stands_still_is_not_free),
-        THREE(test_lease_contender_has_no_lock_between_its_tries),
-        THREE(test_lease_of_who_has_just_become_the_owner_is_not_free),
+        TEST_IN(test_owner_keeps_the_lease_when_the_hung_relay_dies),
+        TEST_IN(test_standby_takes_over_at_once_when_both_have_died),
+        TEST_IN(test_standby_waits_a_lease_while_the_hung_relay_lives),
+        TEST_IN(test_standby_holds_no_owner_file_between_attempts),
+        TEST_IN(test_new_owner_has_until_the_next_check_to_lock_a_file),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* What must stay free on the file system, and how seldom that is looked at. */
+/* How the room for puts is measured and compared with min_free_bytes. */
 #include "outbox/room.h"
 
 #include <sqlite3.h>
 
 #include "outbox/writer.h"
+#include "schema/fragments.h"
 #include "store_world.h"
 
 static struct room room;
@@ -26,7 +27,7 @@ static int tear_down(void **state)
 
 static int check(struct world *d)
 {
-    return postbag__room_check(&room, d->sim.mono_us);
+    return postbag__room_check(&room, d->sim.mono_us, 0);
 }
 
 static void test_room_limit_is_stored_once(void **state)
@@ -58,7 +59,7 @@ static void test_room_limit_that_cannot_be_stored_is_an_error(void **state)
     assert_ok(postbag__room_set(&d->db, 5));
 }
 
-static void test_room_no_more_than_the_limit_is_full(void **state)
+static void test_room_at_the_limit_is_full(void **state)
 {
     struct world *d = *state;
 
@@ -76,7 +77,7 @@ static void test_room_no_more_than_the_limit_is_full(void **state)
     assert_ok(check(d));
 }
 
-static void test_room_is_looked_at_a_hundred_times_a_second(void **state)
+static void test_room_is_measured_every_10_ms_while_ample(void **state)
 {
     struct world *d = *state;
 
@@ -86,11 +87,30 @@ static void test_room_is_looked_at_a_hundred_times_a_second(void **state)
         sim_pass_ms(&d->sim, 1);
     }
     assert_int_equal(d->sim.calls[SIM_ROOM], 100);
-    /* without a limit nothing is asked at all */
-    assert_ok(postbag__room_set(&d->db, 0));
-    sim_pass_ms(&d->sim, 100);
+}
+
+static void test_room_is_measured_for_each_put_while_short(void **state)
+{
+    struct world *d = *state;
+
+    assert_ok(postbag__room_set(&d->db, 1000));
+    d->sim.room.free_bytes = 1 << 20;
     assert_ok(check(d));
-    assert_int_equal(d->sim.calls[SIM_ROOM], 100);
+    d->sim.room.free_bytes = 1000;
+    assert_int_equal(check(d), POSTBAG_EFULL);
+}
+
+/* The check applies without min_free_bytes too. */
+static void test_room_must_hold_the_message_twice(void **state)
+{
+    struct world *d = *state;
+
+    assert_ok(postbag__room_set(&d->db, 0));
+    d->sim.room.free_bytes = 1500000;
+    assert_ok(postbag__room_check(&room, d->sim.mono_us, 400000));
+    assert_int_equal(
+        postbag__room_check(&room, d->sim.mono_us, 1000000), POSTBAG_EFULL);
+    assert_has(d->db.fault.text, "a message of 1000000 bytes needs room");
 }
 
 static void test_room_in_free_pages_of_the_database_counts(void **state)
@@ -109,7 +129,57 @@ static void test_room_in_free_pages_of_the_database_counts(void **state)
     assert_true(p.free_bytes >= 5 * 4096);
 }
 
-static void test_room_that_nobody_knows_refuses_nothing(void **state)
+static void use_copy_on_write(struct world *d)
+{
+    postbag__room_close(&room);
+    d->sim.is_copy_on_write = 1;
+    assert_ok(postbag__room_open(&room, &d->db, &d->sim.port));
+}
+
+static void test_room_excludes_free_pages_with_copy_on_write(void **state)
+{
+    struct world *d = *state;
+    struct postbag_pressure p;
+
+    use_copy_on_write(d);
+    sql_run(d->t.app,
+        "CREATE TABLE big AS SELECT zeroblob(2000000); DROP TABLE big");
+    d->sim.room.free_bytes = 100000;
+    assert_int_equal(check(d), POSTBAG_EFULL);
+    assert_has(d->db.fault.text, "100000 bytes are free");
+    assert_ok(postbag__room_fill(&room, &p));
+    assert_int_equal(p.free_bytes, 100000);
+}
+
+/* The file never shrinks, so it must stop growing before min_free_bytes.
+ * Otherwise a purge could not end the refusal. */
+static void test_room_returns_with_a_purge_with_copy_on_write(void **state)
+{
+    struct world *d = *state;
+
+    use_copy_on_write(d);
+    sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000)");
+    d->sim.room.free_bytes = 262144 + 100000;
+    assert_int_equal(check(d), POSTBAG_EFULL);
+    sql_run(d->t.app, "DROP TABLE big; PRAGMA wal_checkpoint(TRUNCATE)");
+    assert_ok(check(d));
+}
+
+static void test_room_must_hold_the_wal_again_with_copy_on_write(void **state)
+{
+    struct world *d = *state;
+
+    use_copy_on_write(d);
+    sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000) AS a;"
+                      "CREATE TABLE old AS SELECT zeroblob(2000000);"
+                      "DROP TABLE old; PRAGMA wal_checkpoint(TRUNCATE)");
+    d->sim.room.free_bytes = 1500000;
+    assert_ok(check(d));
+    sql_run(d->t.app, "UPDATE big SET a = randomblob(2000000)");
+    assert_int_equal(check(d), POSTBAG_EFULL);
+}
+
+static void test_room_that_is_unknown_refuses_nothing(void **state)
 {
     struct world *d = *state;
     struct postbag_pressure p;
@@ -167,7 +237,7 @@ static void test_room_put_is_refused_and_the_rest_commits(void **state)
     sql_run(d->t.app, "INSERT INTO app VALUES (7)");
     assert_int_equal(postbag_put(w, &m, NULL), POSTBAG_EFULL);
     assert_has(postbag_writer_fault(w)->text, "min_free_bytes");
-    /* a trigger cannot ask the file system; the housekeeper has not yet */
+    /* plain SQL passes until a relay installs the trigger */
     sql_run(d->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
     assert_ok(postbag_commit(w));
     assert_int_equal(sql_get(d->t.app, "SELECT v FROM app"), 7);
@@ -179,57 +249,8 @@ static void test_room_put_is_refused_and_the_rest_commits(void **state)
     postbag_writer_close(w);
 }
 
-static int is_guarded(struct world *d)
-{
-    return (int)sql_get(d->t.app,
-        "SELECT count(*) FROM sqlite_schema WHERE name ="
-        " '" POSTBAG__ROOM_GUARD "'");
-}
-
-static void turn_if_due(struct world *d, int is_due)
-{
-    sim_pass_ms(&d->sim, 100);
-    assert_int_equal(postbag__room_guard_is_due(&room, d->sim.mono_us), is_due);
-    if (is_due)
-        assert_ok(postbag__room_turn_guard(&room));
-}
-
-static void test_room_guard_stands_while_there_is_none(void **state)
-{
-    struct world *d = *state;
-
-    assert_ok(postbag__room_set(&d->db, 800));
-    turn_if_due(d, 1); /* whether one stands is not known */
-    assert_int_equal(is_guarded(d), 0);
-    turn_if_due(d, 0);
-    d->sim.room.free_bytes = 800;
-    turn_if_due(d, 1);
-    assert_int_equal(is_guarded(d), 1);
-    d->sim.room.free_bytes = 900;
-    turn_if_due(d, 0);
-    d->sim.room.free_bytes = 901;
-    turn_if_due(d, 1);
-    assert_int_equal(is_guarded(d), 0);
-}
-
-/* Of a process that died. */
-static void test_room_guard_that_was_left_goes(void **state)
-{
-    struct world *d = *state;
-
-    d->sim.room.free_bytes = 0;
-    turn_if_due(d, 1);
-    assert_int_equal(is_guarded(d), 1);
-    postbag__room_close(&room);
-    memset(&room, 0, sizeof(room));
-    d->sim.room.free_bytes = 1 << 20;
-    assert_ok(postbag__room_open(&room, &d->db, &d->sim.port));
-    turn_if_due(d, 1);
-    assert_int_equal(is_guarded(d), 0);
-}
-
-/* As when the relay was killed, and room came back. */
-static void test_room_guard_that_was_left_refuses_no_put(void **state)
+/* A killed relay has left the trigger, and space has come back. */
+static void test_room_trigger_refuses_no_postbag_put(void **state)
 {
     struct world *d = *state;
     struct postbag_writer_config c = {
@@ -238,7 +259,7 @@ static void test_room_guard_that_was_left_refuses_no_put(void **state)
     struct postbag_writer *w;
 
     d->sim.room.free_bytes = 0;
-    turn_if_due(d, 1);
+    sql_run(d->t.app, "%s", POSTBAG__CREATE_ROOM_GUARD);
     assert_ok(postbag_writer_open(&w, &c, NULL));
     assert_ok(postbag_begin(w));
     assert_int_equal(postbag_put(w, &m, NULL), POSTBAG_EFULL);
@@ -246,23 +267,9 @@ static void test_room_guard_that_was_left_refuses_no_put(void **state)
     d->sim.room.free_bytes = 1 << 20;
     assert_ok(postbag_put(w, &m, NULL));
     assert_ok(postbag_commit(w));
-    assert_int_equal(is_guarded(d), 1);
+    sql_fails(d->t.app, "min_free_bytes",
+        "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
     postbag_writer_close(w);
-}
-
-static void test_room_guard_that_cannot_be_turned_stays_due(void **state)
-{
-    struct world *d = *state;
-
-    turn_if_due(d, 1);
-    d->sim.room.free_bytes = 0;
-    sim_pass_ms(&d->sim, 100);
-    sql_run(d->t.app, "BEGIN IMMEDIATE");
-    assert_int_equal(postbag__room_guard_is_due(&room, d->sim.mono_us), 1);
-    assert_int_equal(postbag__room_turn_guard(&room), POSTBAG_EBUSY);
-    sql_run(d->t.app, "COMMIT");
-    turn_if_due(d, 1);
-    assert_int_equal(is_guarded(d), 1);
 }
 
 int main(void)
@@ -270,16 +277,18 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_room_limit_is_stored_once),
         TEST_IN(test_room_limit_that_cannot_be_stored_is_an_error),
-        TEST_IN(test_room_no_more_than_the_limit_is_full),
-        TEST_IN(test_room_is_looked_at_a_hundred_times_a_second),
+        TEST_IN(test_room_at_the_limit_is_full),
+        TEST_IN(test_room_is_measured_every_10_ms_while_ample),
+        TEST_IN(test_room_is_measured_for_each_put_while_short),
+        TEST_IN(test_room_must_hold_the_message_twice),
         TEST_IN(test_room_in_free_pages_of_the_database_counts),
-        TEST_IN(test_room_that_nobody_knows_refuses_nothing),
+        TEST_IN(test_room_excludes_free_pages_with_copy_on_write),
+        TEST_IN(test_room_returns_with_a_purge_with_copy_on_write),
+        TEST_IN(test_room_must_hold_the_wal_again_with_copy_on_write),
+        TEST_IN(test_room_that_is_unknown_refuses_nothing),
         TEST_IN(test_room_fill_is_1000_when_puts_are_refused),
         TEST_IN(test_room_put_is_refused_and_the_rest_commits),
-        TEST_IN(test_room_guard_stands_while_there_is_none),
-        TEST_IN(test_room_guard_that_was_left_goes),
-        TEST_IN(test_room_guard_that_was_left_refuses_no_put),
-        TEST_IN(test_room_guard_that_cannot_be_turned_stays_due),
+        TEST_IN(test_room_trigger_refuses_no_postbag_put),
     };
 
     return cmocka_run_group_tests_name("room", tests, NULL, NULL);

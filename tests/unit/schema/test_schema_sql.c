@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "maintenance/sql_guard.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/room.h"
@@ -159,20 +160,24 @@ static void print_limits(struct db *db, int drop_oldest)
     assert_int_equal(print_stored(db, "outbox_limit_*", 1), 2);
 }
 
-static void print_low_space(struct db *db)
+static void print_guard(struct db *db, int64_t free_bytes, const char *when)
 {
     struct sim_port sim;
-    struct room room = {0};
+    struct shared engine = {.port = &sim.port};
+    struct disk_space space;
+    struct sql_guard guard;
 
     sim_port_init(&sim);
-    sim.room.free_bytes = 0;
+    sim.room.free_bytes = free_bytes;
     assert_int_equal(postbag__room_set(db, 10000000), POSTBAG_OK);
-    assert_int_equal(postbag__room_open(&room, db, &sim.port), POSTBAG_OK);
-    assert_int_equal(postbag__room_guard_is_due(&room, 1), 1);
-    assert_int_equal(postbag__room_turn_guard(&room), POSTBAG_OK);
-    postbag__room_close(&room);
-    sqlite3_str_appendall(
-        page, "\n-- While free space is below min_free_bytes\n");
+    assert_int_equal(postbag__disk_space_open(&space, db, &engine), POSTBAG_OK);
+    assert_int_equal(postbag__disk_space_measure(&space, sim.mono_us), 1);
+    postbag__sql_guard_init(&guard, &space);
+    assert_int_equal(
+        postbag__sql_guard_step(&guard, sim.mono_us, 1), POSTBAG_OK);
+    postbag__sql_guard_close(&guard);
+    postbag__disk_space_close(&space);
+    sqlite3_str_appendf(page, "\n-- While free space is %s\n", when);
     assert_int_equal(print_stored(db, "outbox_limit_room", 1), 1);
 }
 
@@ -212,7 +217,8 @@ static void print_page(void)
                                 "   written out at the end.\n");
     print_limits(&db, 0);
     print_limits(&db, 1);
-    print_low_space(&db);
+    print_guard(&db, 11000000, "short");
+    print_guard(&db, 0, "below min_free_bytes");
     print_profiles(&db);
     sqlite3_str_appendall(page, "\n-- Subqueries\n\n");
     for (int i = 0; i < shared_count; i++)

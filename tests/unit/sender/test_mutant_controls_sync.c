@@ -118,7 +118,8 @@ static void test_sync_follows_the_lease(void **state)
     relay_open(&b->r);
     relay_put(&b->r, "t", 1); /* so that the WAL has begun */
     b->r.out->connect_err = POSTBAG_ELINK;
-    b->r.e.housekeeper.is_sound = 1; /* no checkpoint to place the pin */
+    /* without a pin to place, no checkpoint adds a sync */
+    postbag__db_close(&b->r.e.housekeeper.checkpointer.pin);
     b->r.e.witness.next_us = INT64_MAX;
     wal_syncs = 0;
     relay_run_ms(&b->r, 10);

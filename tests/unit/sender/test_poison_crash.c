@@ -88,7 +88,7 @@ static void test_trial_after_an_orderly_end_another_takes_over_at_once(
     postbag__engine_shut(&r->e);
     relay_run_ms(&other, 1100);
     assert_int_equal(other.e.lease.is_owner, 1);
-    assert_int_equal(other.e.lease.is_inherited, 0);
+    assert_int_equal(other.e.lease.follows_crash, 0);
     /* who was stopped and goes on stands by */
     relay_run_ms(r, 3000);
     assert_int_equal(r->e.lease.is_owner, 0);

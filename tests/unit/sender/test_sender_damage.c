@@ -179,7 +179,8 @@ static void test_engine_tell_nothing_is_purged_of_a_damaged_file(void **state)
     r = bench_up(b);
     relay_run_ms(r, 2500); /* before the log is rebuilt */
     assert_true(r->out->count > 256);
-    assert_true(r->e.housekeeper.is_damaged);
+    assert_true(postbag__storage_is_damaged(&r->e.storage, b->w.sim.mono_us) ||
+                postbag__repair_suspects_damage(&r->e.repair));
     assert_int_equal(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 1);
 }
 

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: MIT */
+/* See checkpointer.h. */
+#include "maintenance/checkpointer.h"
+
+#include "base/error.h"
+#include "db/write_turn.h"
+
+enum {
+    COPY_TRIES = 50,        /* of microseconds each */
+    LONG_COPY_FRAMES = 1000 /* worth two more syncs to spare the writers */
+};
+
+/* The engine reports the fault of its own connection. */
+static int pass_on(struct checkpointer *c, const struct db *from, int err)
+{
+    return err == POSTBAG_OK ? err : postbag__pass(&c->db->fault, &from->fault);
+}
+
+static int connect(struct checkpointer *c, struct db *out)
+{
+    int err = postbag__db_open(
+        out, postbag__db_path(c->db), DB_WRITE | c->db->traits, DB_NORMAL, 0);
+
+    return pass_on(c, out, err == POSTBAG_OK ? postbag__db_slim(out) : err);
+}
+
+int postbag__checkpointer_open(
+    struct checkpointer *c, struct db *db, struct shared *shared)
+{
+    int err;
+
+    *c = (struct checkpointer){.db = db, .shared = shared};
+    err = postbag__db_pragma(db, "main.page_size", &c->page_size);
+    if (err == POSTBAG_OK)
+        err = connect(c, &c->copier);
+    if (err == POSTBAG_OK &&
+        !postbag__db_checkpoint_is_sound(postbag__db_library_version()))
+        err = connect(c, &c->pin);
+    return err;
+}
+
+void postbag__checkpointer_close(struct checkpointer *c)
+{
+    postbag__rollback(&c->pin);
+    postbag__db_close(&c->pin);
+    postbag__db_close(&c->copier);
+}
+
+int postbag__checkpointer_count(struct checkpointer *c)
+{
+    int err = postbag__wal_frames(c->db, &c->frames);
+
+    if (c->frames < c->precopied) /* the WAL has restarted */
+        c->precopied = 0;
+    return err;
+}
+
+void postbag__checkpointer_request(struct checkpointer *c)
+{
+    c->is_requested = 1;
+}
+
+int postbag__checkpointer_grow_file(struct checkpointer *c, int64_t file_bytes)
+{
+    return postbag__db_grow_ahead(
+        c->db, &c->copier, c->page_size, c->frames, file_bytes);
+}
+
+/* ---- under the write lock ---- */
+
+static int lacks_pin(const struct checkpointer *c)
+{
+    return c->pin.handle != NULL && !postbag__in_transaction(&c->pin);
+}
+
+/* left_out: the frames that could not be copied. */
+static int copy(struct checkpointer *c, int *left_out)
+{
+    int frames = 0;
+    int done = 0;
+    int err = postbag__checkpoint(&c->copier, &frames, &done);
+
+    *left_out = frames - done;
+    return pass_on(c, &c->copier, err);
+}
+
+/*
+ * Another program's checkpoint that began before the last restart still has the
+ * old WAL in mind.  The old pin keeps it from copying anything, but a new one
+ * might not.  So the pin is released only after a checkpoint of ours has shown
+ * that no other is running.  One that begins later sees the WAL as it is.
+ */
+static int copy_and_move_pin(struct checkpointer *c, int *left_out)
+{
+    int err = copy(c, left_out);
+    int pin_err = POSTBAG_OK;
+
+    for (int i = 1; i < COPY_TRIES && err == POSTBAG_EBUSY; i++)
+        err = copy(c, left_out);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__rollback(&c->pin);
+    if (*left_out > 0)
+        err = copy(c, left_out);
+    if (lacks_pin(c))
+        pin_err = pass_on(c, &c->pin, postbag__pin_slim(&c->pin));
+    return err == POSTBAG_OK ? pin_err : err;
+}
+
+/* Returns 1 if everything is copied, 0 or an error. */
+static int checkpoint(struct checkpointer *c, int64_t file_bytes)
+{
+    int64_t keep = 0;
+    int left = 0;
+    int err = postbag__db_keep_ahead(
+        c->db, &c->copier, c->page_size, file_bytes, &keep);
+
+    if (err == POSTBAG_OK)
+        err = copy_and_move_pin(c, &left);
+    postbag__db_end_keep_ahead(
+        &c->copier, err == POSTBAG_OK && left == 0 ? keep : 0);
+    return err == POSTBAG_OK ? left == 0 : err;
+}
+
+int postbag__checkpointer_run(struct checkpointer *c, int64_t file_bytes)
+{
+    int err = postbag__begin(c->db, c->db->sync);
+
+    if (err == POSTBAG_OK)
+        err = checkpoint(c, file_bytes);
+    postbag__rollback(c->db);
+    return err;
+}
+
+/* ---- when it is due ---- */
+
+/* Only a checkpoint can place the pin. */
+static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
+{
+    return c->frames >= p->frames || lacks_pin(c) ||
+           (c->is_requested && c->frames > 0);
+}
+
+/* Fixed versions copy a long WAL while writers run.  The locked checkpoint must
+ * still follow: the WAL restarts only if nothing was committed meanwhile. */
+static int precopy(struct checkpointer *c)
+{
+    int left = 0;
+
+    if (c->pin.handle != NULL || c->frames - c->precopied < LONG_COPY_FRAMES)
+        return POSTBAG_OK;
+    c->precopied = c->frames;
+    return copy(c, &left);
+}
+
+int postbag__checkpointer_step(
+    struct checkpointer *c, const struct checkpoint_plan *plan)
+{
+    int result;
+
+    if (!is_due(c, plan))
+        return 0;
+    result = precopy(c);
+    if (result == POSTBAG_OK)
+        result = postbag__turn_begin(c->db, c->shared, c->db->sync,
+            c->frames > plan->urgent_frames ? TURN_POLL_MS : 0);
+    if (result != POSTBAG_OK)
+        return result;
+    /* the writer before us may have restarted the WAL */
+    result = postbag__checkpointer_count(c);
+    if (result == POSTBAG_OK && is_due(c, plan))
+        result = checkpoint(c, plan->file_bytes);
+    postbag__turn_release(c->db, c->shared);
+    if (result < 0)
+        return result;
+    c->is_requested = 0;
+    return 1;
+}

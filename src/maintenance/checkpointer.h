@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Checkpoints the WAL, safely on every version of SQLite.
+ *
+ * SQLite before 3.51.3 (except 3.50.7 and 3.44.6) has the WAL-reset bug: if a
+ * commit restarts a fully copied WAL just as a checkpoint begins, new frames
+ * are taken for copied ones and are lost.  Our own checkpoints hold the write
+ * lock, so no commit can interfere.  Those of other programs are made harmless
+ * by the "pin", a read transaction that is always open.  If it began while
+ * frames were left to copy, it keeps the WAL from restarting; otherwise it
+ * keeps checkpoints from writing to the database file.  The pin is moved only
+ * under the write lock.
+ */
+#ifndef POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
+#define POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
+
+#include "base/shared.h"
+#include "db/db.h"
+
+struct checkpointer {
+    struct db *db; /* the engine's connection, which takes the write lock */
+    struct shared *shared;
+    struct db copier; /* a connection that writes cannot checkpoint */
+    struct db pin;    /* open only on a version with the bug */
+    int64_t page_size;
+    int64_t frames;    /* in the WAL, when last counted */
+    int64_t precopied; /* frames at the last copy without the lock */
+    int is_requested;  /* whatever the WAL's length */
+};
+
+struct checkpoint_plan {
+    int64_t frames;        /* it is due at this length of the WAL */
+    int64_t urgent_frames; /* above this, it waits for the write lock */
+    int64_t file_bytes;    /* see postbag__db_keep_ahead */
+};
+
+POSTBAG_CHECK int postbag__checkpointer_open(
+    struct checkpointer *c, struct db *db, struct shared *shared);
+void postbag__checkpointer_close(struct checkpointer *c);
+
+/* Updates c->frames. */
+POSTBAG_CHECK int postbag__checkpointer_count(struct checkpointer *c);
+/* Makes a checkpoint due, so that the WAL's space can be used again. */
+void postbag__checkpointer_request(struct checkpointer *c);
+/* Returns 1 after a checkpoint, 0 if none was due, or an error. */
+POSTBAG_CHECK int postbag__checkpointer_step(
+    struct checkpointer *c, const struct checkpoint_plan *plan);
+/* A checkpoint within the caller's write turn, outside a transaction.  Returns
+ * 1 if the whole WAL is copied, 0 if a reader needs some of it, or an error. */
+POSTBAG_CHECK int postbag__checkpointer_run(
+    struct checkpointer *c, int64_t file_bytes);
+/* Grows the database file; see postbag__db_grow_ahead. */
+POSTBAG_CHECK int postbag__checkpointer_grow_file(
+    struct checkpointer *c, int64_t file_bytes);
+
+#endif

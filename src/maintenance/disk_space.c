@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: MIT */
+/* See disk_space.h. */
+#include "maintenance/disk_space.h"
+
+enum {
+    KIB = 1024,
+    LEAST_WAL_BYTES = 128 * KIB, /* enough for the relay to drain */
+    SLACK_BYTES = 64 * KIB,
+    /* Other programs fill and free the disk too. */
+    GUARDED_US = 1000 * 1000,
+    IDLE_US = 4 * 1000 * 1000,
+    LOW_US = 2 * 1000 * 1000
+};
+
+static int64_t lesser(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t greater(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+int postbag__disk_space_open(
+    struct disk_space *s, struct db *db, struct shared *shared)
+{
+    int err;
+
+    *s = (struct disk_space){.db = db,
+        .shared = shared,
+        .wal_bytes = INT64_MAX,
+        .wal_frames = INT64_MAX,
+        .spare_bytes = -1,
+        .measured_us = -IDLE_US};
+    err = postbag__wal_prepared(db, &s->prepared_wal_bytes);
+    return err == POSTBAG_OK ? postbag__room_open(&s->room, db, shared->port)
+                             : err;
+}
+
+void postbag__disk_space_close(struct disk_space *s)
+{
+    postbag__room_close(&s->room);
+}
+
+void postbag__disk_space_note_write(struct disk_space *s)
+{
+    s->is_stale = 1;
+}
+
+void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us)
+{
+    s->low_until_us = now_us + LOW_US;
+    s->measured_us = now_us - IDLE_US;
+}
+
+/* postbag_prepare lays out a little more than it is asked for.  Otherwise this
+ * and the file's share are together enough for the largest message. */
+static int64_t least_wal_bytes(const struct disk_space *s)
+{
+    const struct room *r = &s->room;
+
+    if (s->prepared_wal_bytes != 0)
+        return s->prepared_wal_bytes + s->prepared_wal_bytes / 8;
+    return greater(
+        LEAST_WAL_BYTES, lesser(r->max_payload / 2, r->disk_size_bytes / 8));
+}
+
+/* How much larger than its pages the file should be.  Above a floor, that must
+ * not bring min_free_bytes nearer. */
+static int64_t file_share(
+    const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
+{
+    const struct room *r = &s->room;
+    int64_t half =
+        (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2;
+    int64_t unused = ahead + r->bytes - r->min_free_bytes -
+                     r->min_free_bytes / 8 - SLACK_BYTES;
+    int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
+
+    return greater(lesser(half, greater(unused, floor)),
+        greater(DB_AHEAD_BYTES - r->free_page_bytes, 0));
+}
+
+/* capacity: the WAL file and the free space that the database file leaves. */
+static void limit_wal(struct disk_space *s, int64_t capacity)
+{
+    const struct room *r = &s->room;
+    int64_t bytes = least_wal_bytes(s);
+
+    if (s->level < SPACE_LOW)
+        bytes = greater(bytes, (capacity - r->min_free_bytes) / 2);
+    s->wal_frames = greater(lesser(bytes, capacity) / 2 / r->page_size, 1);
+    if (s->prepared_wal_bytes == 0)
+        bytes = lesser(bytes, greater(capacity, LEAST_WAL_BYTES / 2));
+    s->wal_bytes = bytes;
+}
+
+static int divide_space(struct disk_space *s, int64_t now_us)
+{
+    const struct room *r = &s->room;
+    int64_t few_puts = 2 * (r->max_payload + SLACK_BYTES);
+    int64_t pages = 0;
+    int64_t wal_bytes = 0;
+    int64_t ahead;
+    int64_t share;
+    int err = postbag__db_pragma(s->db, "main.page_count", &pages);
+
+    if (err == POSTBAG_OK)
+        err = postbag__wal_bytes(s->db, &wal_bytes);
+    if (err != POSTBAG_OK)
+        return err;
+    ahead = postbag__db_file_bytes(s->db) - pages * r->page_size;
+    /* without its share, the disk would not be short */
+    if (r->disk_free_bytes + ahead - DB_AHEAD_BYTES >=
+        r->min_free_bytes + ROOM_AMPLE_BYTES)
+        return POSTBAG_OK;
+    s->level = postbag__room_is_below(r, few_puts) || now_us < s->low_until_us
+                   ? SPACE_LOW
+                   : SPACE_SHORT;
+    /* free pages are room, but the WAL cannot use them */
+    s->is_tight = r->disk_free_bytes < r->min_free_bytes + few_puts;
+    share = ahead;
+    s->spare_bytes = r->disk_free_bytes / 3; /* if the file cannot grow ahead */
+    /* blocks that are allocated ahead are no use to a copy-on-write system */
+    if (!r->is_copy_on_write) {
+        share = file_share(s, ahead, wal_bytes);
+        s->file_bytes = pages * r->page_size + share;
+        s->spare_bytes = greater(s->spare_bytes, ahead + r->free_page_bytes);
+    }
+    s->spare_bytes =
+        lesser(s->spare_bytes, r->free_page_bytes + r->growth_bytes);
+    limit_wal(s, r->disk_free_bytes + wal_bytes + ahead - share);
+    return POSTBAG_OK;
+}
+
+int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
+{
+    /* each change of this level is a write, so it stays for an eighth longer */
+    int64_t stay = s->level == SPACE_FULL ? s->room.min_free_bytes / 8 : 0;
+    int err = postbag__room_measure(&s->room);
+
+    if (err != POSTBAG_OK)
+        return err;
+    s->level = SPACE_AMPLE;
+    s->is_tight = 0;
+    s->file_bytes = 0;
+    s->spare_bytes = -1;
+    s->wal_bytes = s->wal_frames = INT64_MAX;
+    if (postbag__room_is_short(&s->room))
+        err = divide_space(s, now_us);
+    /* a quota, or a port that cannot measure */
+    if (s->level == SPACE_AMPLE && now_us < s->low_until_us) {
+        s->level = SPACE_LOW;
+        s->wal_bytes = least_wal_bytes(s);
+    }
+    if (postbag__room_is_below(&s->room, stay))
+        s->level = SPACE_FULL;
+    if (err != POSTBAG_OK)
+        return err;
+    s->measured_us = now_us;
+    s->is_stale = 0;
+    return POSTBAG_OK;
+}
+
+/* On a small disk, each write can matter. */
+int64_t postbag__disk_space_deadline(const struct disk_space *s)
+{
+    if (s->is_stale)
+        return s->measured_us + (s->level == SPACE_AMPLE ? ROOM_REFRESH_US : 0);
+    return s->level >= SPACE_LOW ? s->measured_us + GUARDED_US : INT64_MAX;
+}
+
+/* An idle engine is not woken for this, but steps every poll_ms anyway. */
+int postbag__disk_space_measure(struct disk_space *s, int64_t now_us)
+{
+    int err;
+
+    if (now_us <
+        lesser(postbag__disk_space_deadline(s), s->measured_us + IDLE_US))
+        return 0;
+    err = postbag__disk_space_measure_now(s, now_us);
+    return err == POSTBAG_OK ? 1 : err;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Watches the free space, and divides a small disk between the database file
+ * and the WAL.
+ *
+ * A commit needs room twice: in the WAL, and at the checkpoint in the file.  If
+ * the WAL takes the last byte first, no checkpoint succeeds again.  So on a
+ * small disk the file is grown ahead by half of the space that is left.  A
+ * commit that fits into the WAL then also fits into the file.
+ */
+#ifndef POSTBAG_SRC_MAINTENANCE_DISK_SPACE_H
+#define POSTBAG_SRC_MAINTENANCE_DISK_SPACE_H
+
+#include "base/shared.h"
+#include "outbox/room.h"
+
+enum space_level {
+    SPACE_AMPLE,
+    SPACE_SHORT, /* see postbag__room_is_short */
+    SPACE_LOW,   /* a few more puts will be refused, or a write has failed */
+    SPACE_FULL   /* puts are refused */
+};
+
+struct disk_space {
+    struct db *db;
+    struct shared *shared;
+    struct room room;
+    int64_t prepared_wal_bytes; /* by postbag_prepare; 0: none */
+
+    /* The results of the last measurement. */
+    enum space_level level;
+    int64_t file_bytes;  /* for the database file; 0: the default */
+    int64_t wal_bytes;   /* the most for the WAL file; INT64_MAX: the default */
+    int64_t wal_frames;  /* checkpoint by this length at the latest */
+    int64_t spare_bytes; /* that the file can surely take; -1: space is ample */
+    int is_tight;        /* a file that is too large must shrink at once */
+
+    int64_t measured_us;
+    int is_stale;         /* something was written since */
+    int64_t low_until_us; /* after a failed write */
+};
+
+POSTBAG_CHECK int postbag__disk_space_open(
+    struct disk_space *s, struct db *db, struct shared *shared);
+void postbag__disk_space_close(struct disk_space *s);
+
+/* A file of the database was written or has changed its size. */
+void postbag__disk_space_note_write(struct disk_space *s);
+/* A write has failed for lack of space. */
+void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us);
+
+/* Returns 1 if it has measured, 0 if that was not due, or an error. */
+POSTBAG_CHECK int postbag__disk_space_measure(
+    struct disk_space *s, int64_t now_us);
+/* Whether due or not.  Under the write lock, the results are exact. */
+POSTBAG_CHECK int postbag__disk_space_measure_now(
+    struct disk_space *s, int64_t now_us);
+int64_t postbag__disk_space_deadline(const struct disk_space *s);
+
+#endif

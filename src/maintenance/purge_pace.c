@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT */
+/* See purge_pace.h. */
+#include "maintenance/purge_pace.h"
+
+enum {
+    QUIET_US = 2 * 1000 * 1000, /* after this, a writer counts as gone */
+    STEP_US = 500 * 1000,
+    CHECKPOINT_FRAMES = 50,
+    LONG_WAL_FRAMES = 500
+};
+
+/* Each new row earns the purge two, so it gains on any writer.  Credit is not
+ * saved up while there is nothing to purge, as during an outage. */
+void postbag__purge_pace_note_commit(
+    struct purge_pace *p, int64_t now_us, int64_t newest)
+{
+    if (p->has_newest)
+        p->commit_us = now_us;
+    if (p->has_newest && newest > p->newest) {
+        if (!p->has_more && p->credit > PURGE_ROWS)
+            p->credit = PURGE_ROWS;
+        p->credit += 2 * (int64_t)(uint32_t)(newest - p->newest);
+    }
+    p->has_newest = 1;
+    p->newest = newest;
+    /* right after a commit, the next one is furthest away */
+    p->wants_checkpoint = p->is_on && p->frames >= CHECKPOINT_FRAMES;
+}
+
+uint32_t postbag__purge_pace_allow(const struct purge_pace *p, int64_t now_us)
+{
+    if (p->commit_us == 0 || now_us - p->commit_us >= QUIET_US ||
+        !p->has_caught_up || p->credit >= PURGE_ROWS)
+        return PURGE_ROWS;
+    return now_us < p->next_us && p->credit < PURGE_PACED_ROWS
+               ? 0
+               : PURGE_PACED_ROWS;
+}
+
+void postbag__purge_pace_note_step(
+    struct purge_pace *p, int64_t now_us, const struct purge_step *step)
+{
+    int is_small = step->allowed == PURGE_PACED_ROWS;
+
+    p->credit = p->credit > step->rows ? p->credit - step->rows : 0;
+    p->frames += step->frames;
+    p->has_more = step->has_more;
+    p->is_on = is_small && step->has_more;
+    p->has_caught_up |= !step->has_more;
+    if (is_small)
+        p->next_us = now_us + STEP_US;
+}
+
+/* A checkpoint delays one commit, by the time that its distinct pages take.
+ * Beside a paced purge it is therefore due by the purge's frames, and the WAL
+ * may grow longer with the others, which mostly repeat a few pages. */
+int64_t postbag__purge_pace_checkpoint_frames(
+    const struct purge_pace *p, int64_t frames)
+{
+    if (p->wants_checkpoint)
+        return 0;
+    return p->is_on && frames < LONG_WAL_FRAMES ? 2 * frames : frames;
+}
+
+void postbag__purge_pace_note_checkpoint(struct purge_pace *p)
+{
+    p->frames = 0;
+    p->wants_checkpoint = 0;
+}

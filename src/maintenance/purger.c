@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: MIT */
+/* See purger.h. */
+#include "maintenance/purger.h"
+
+#include <string.h>
+
+#include "db/write_turn.h"
+
+enum {
+    BETWEEN_US = 2 * 1000, /* two steps: others get the write lock */
+    AGEING_US = 5 * 1000 * 1000,
+    LOG_US = 600 * 1000 * 1000,
+    ROW_OVERHEAD_BYTES = 64,
+    PUT_SLACK_BYTES = 64 * 1024,
+    ROOM_PARTS = 8, /* settled rows may take one such part of the room */
+    FAR_BEHIND_ROWS = 4 * PURGE_ROWS
+};
+
+int postbag__purger_open(struct purger *p)
+{
+    postbag__purger_rewind(p);
+    return postbag__prepare(p->db, &p->totals,
+        "SELECT sum(settled_rows), total(settled_bytes)"
+        " FROM main.outbox_cursor");
+}
+
+void postbag__purger_close(struct purger *p)
+{
+    postbag__finalize(&p->totals);
+}
+
+void postbag__purger_rewind(struct purger *p)
+{
+    memset(&p->purge, 0, sizeof(p->purge));
+    p->has_totals = 0;
+    p->due_us = 0;
+    p->most_rows = PURGE_ROWS;
+}
+
+void postbag__purger_note_commit(
+    struct purger *p, int64_t now_us, int64_t newest)
+{
+    postbag__purge_pace_note_commit(&p->pace, now_us, newest);
+}
+
+void postbag__purger_note_checkpoint(struct purger *p)
+{
+    postbag__purge_pace_note_checkpoint(&p->pace);
+}
+
+/* ---- when ---- */
+
+/* Other processes' relays settle rows too.  The totals fall when a destination
+ * is removed. */
+static int count_settled(struct purger *p)
+{
+    int64_t rows;
+    int64_t bytes;
+    int err = postbag__only_row(&p->totals);
+
+    if (err != POSTBAG_OK)
+        return err;
+    rows = postbag__col_i64(&p->totals, 0);
+    bytes = postbag__col_i64(&p->totals, 1);
+    postbag__reset(&p->totals);
+    if (p->has_totals && rows > p->total_rows)
+        p->rows += rows - p->total_rows;
+    if (p->has_totals && bytes > p->total_bytes)
+        p->bytes += bytes - p->total_bytes;
+    p->has_totals = 1;
+    p->total_rows = rows;
+    p->total_bytes = bytes;
+    return POSTBAG_OK;
+}
+
+/* A purge "when idle" would never run on a busy device. */
+static int has_enough_settled(const struct purger *p)
+{
+    const struct room *room = &p->space->room;
+
+    if (p->rows >= PURGE_ROWS || p->space->level >= SPACE_LOW)
+        return 1;
+    if (p->space->level == SPACE_SHORT && p->purge.awaits_receipts)
+        return 1;
+    return room->bytes >= 0 &&
+           p->bytes + p->rows * ROW_OVERHEAD_BYTES >
+               (room->bytes - room->min_free_bytes) / ROOM_PARTS;
+}
+
+static void plan_next(struct purger *p, int64_t now_us)
+{
+    const struct purge *done = &p->purge;
+
+    if (done->more) {
+        p->rows = p->rows > done->max_rows ? p->rows - done->max_rows : 0;
+        p->due_us = now_us + BETWEEN_US;
+        return;
+    }
+    p->rows = p->bytes = 0;
+    p->most_rows = PURGE_ROWS;
+    /* rows also become old, or are confirmed, without being settled */
+    p->due_us = p->keep_s != 0 || done->awaits_receipts ? now_us + AGEING_US
+                                                        : INT64_MAX;
+}
+
+/* ---- one step ---- */
+
+/* A purge that falls behind waits for the lock of a writer that has just
+ * committed.  Otherwise the log would grow beside one that never pauses. */
+static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
+{
+    struct moment now = postbag__moment_now(p->shared->port, p->boot);
+    int must_wait = p->pace.commit_us == now_us && p->rows >= FAR_BEHIND_ROWS;
+    int err = postbag__turn_begin(
+        p->db, p->shared, DB_NORMAL, must_wait ? TURN_POLL_MS : 0);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__turn_end(
+        p->db, p->shared, postbag__purge(p->db, next, &now));
+}
+
+/* A large message is refused before a small min_free_bytes is reached. */
+static int refuses_puts(const struct disk_space *space)
+{
+    const struct room *room = &space->room;
+
+    return space->level == SPACE_FULL ||
+           (space->level == SPACE_LOW && room->bytes >= 0 &&
+               room->bytes < 2 * (room->max_payload + PUT_SLACK_BYTES) &&
+               room->bytes < room->disk_size_bytes / 2);
+}
+
+/* Kept rows go only while puts are refused, and only when no others can. */
+static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
+{
+    struct purge next = p->purge;
+    int err;
+
+    next.max_rows = rows < p->most_rows ? rows : p->most_rows;
+    next.takes_newest = p->space->level != SPACE_AMPLE;
+    next.keep_ms = (int64_t)p->keep_s * 1000;
+    next.keep_rows = p->keep_rows;
+    err = commit_step(p, now_us, &next);
+    if (err == POSTBAG_OK && next.deleted == 0 && refuses_puts(p->space) &&
+        (p->keep_s || p->keep_rows)) {
+        next.keep_ms = next.keep_rows = 0;
+        err = commit_step(p, now_us, &next);
+        if (err == POSTBAG_OK && next.deleted > 0 &&
+            postbag__log_allow(&p->log_limit, now_us, LOG_US))
+            postbag__log(p->log, POSTBAG_LOG_WARNING, POSTBAG_ENOSPC,
+                "the disk is full: delivered messages are purged before keep_s"
+                " or keep_rows allows it");
+    }
+    if (err == POSTBAG_OK)
+        p->purge = next;
+    if (err == POSTBAG_ENOSPC)
+        p->most_rows = (next.max_rows + 3) / 4;
+    return err;
+}
+
+/* An estimate; the checkpointer reports any error. */
+static int64_t wal_frames(struct db *db)
+{
+    int64_t frames = 0;
+
+    return postbag__wal_frames(db, &frames) == POSTBAG_OK ? frames : 0;
+}
+
+static int run(struct purger *p, int64_t now_us, uint32_t rows)
+{
+    struct purge_step step = {.allowed = rows};
+    int64_t before = wal_frames(p->db);
+    int err = purge_some(p, now_us, rows);
+
+    if (err != POSTBAG_OK)
+        return err;
+    step.rows = p->purge.deleted;
+    step.has_more = p->purge.more;
+    step.frames = step.rows == 0 ? before : wal_frames(p->db);
+    if (step.frames >= before) /* or else the WAL has restarted */
+        step.frames -= before;
+    postbag__purge_pace_note_step(&p->pace, now_us, &step);
+    plan_next(p, now_us);
+    return POSTBAG_OK;
+}
+
+int postbag__purger_step(struct purger *p, int64_t now_us, int has_changed)
+{
+    int err = has_changed || !p->has_totals ? count_settled(p) : POSTBAG_OK;
+    uint32_t rows = p->space->level == SPACE_AMPLE
+                        ? postbag__purge_pace_allow(&p->pace, now_us)
+                        : PURGE_ROWS;
+
+    if (err != POSTBAG_OK ||
+        (now_us < p->due_us && !(has_changed && has_enough_settled(p))))
+        return err;
+    if (rows > 0)
+        return run(p, now_us, rows);
+    p->due_us = p->pace.next_us;
+    return POSTBAG_OK;
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Decides when settled rows are deleted from the log, and how many at a time.
+ *
+ * With ample space, a step deletes 256 rows after as many were settled.  With
+ * little, it runs as soon as the settled rows matter to the room.  On a full
+ * disk it also deletes rows that keep_s or keep_rows would keep.
+ */
+#ifndef POSTBAG_SRC_MAINTENANCE_PURGER_H
+#define POSTBAG_SRC_MAINTENANCE_PURGER_H
+
+#include "base/log.h"
+#include "maintenance/disk_space.h"
+#include "maintenance/purge_pace.h"
+#include "outbox/purge_store.h"
+
+struct purger {
+    /* The owner sets these, and zeroes the rest. */
+    struct db *db;
+    struct shared *shared;
+    const struct log *log;
+    const uint8_t *boot;
+    const struct disk_space *space;
+    uint32_t keep_s, keep_rows;
+
+    struct stmt totals;
+    int has_totals;
+    int64_t total_rows, total_bytes; /* settled by all relays, as last read */
+    int64_t rows, bytes;             /* settled and not yet purged, roughly */
+    int64_t due_us;                  /* INT64_MAX: wait for settled rows */
+    uint32_t most_rows;              /* lowered while the WAL has no room */
+    struct purge purge;
+    struct purge_pace pace;
+    struct log_limit log_limit;
+};
+
+POSTBAG_CHECK int postbag__purger_open(struct purger *p);
+void postbag__purger_close(struct purger *p);
+/* Starts again at the beginning of the log, as after a restore. */
+void postbag__purger_rewind(struct purger *p);
+
+/* See purge_pace.h. */
+void postbag__purger_note_commit(
+    struct purger *p, int64_t now_us, int64_t newest);
+void postbag__purger_note_checkpoint(struct purger *p);
+
+/* has_changed: the database or its room has, since the last successful step. */
+POSTBAG_CHECK int postbag__purger_step(
+    struct purger *p, int64_t now_us, int has_changed);
+
+#endif

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: MIT */
+/* See sql_guard.h. */
+#include "maintenance/sql_guard.h"
+
+#include <stdio.h>
+
+#include "db/query.h"
+#include "db/write_turn.h"
+#include "schema/fragments.h"
+#include "schema/sql_parts.h"
+
+/* For the pages of other tables, and the rest of the last row's page. */
+enum { SLACK_BYTES = 16 * 1024 };
+enum { SQL_BYTES = 1024 };
+
+/* {pages}: two upper bounds for the pages of all rows so far.  A row wastes at
+ * most its own size, and at most half a page. */
+static const struct sql_part parts[] = {
+    {"{left}", "SELECT max(value - iif(key = 'room_small', small, large))"
+               " FROM {pages} CROSS JOIN outbox_meta"
+               " WHERE key IN ('room_small', 'room_large')"},
+    {"{pages}",
+        "(SELECT 2 * b + 128 * n AS small, b + 2176 * n AS large FROM"
+        " (SELECT " POSTBAG__BYTES_PUT(
+            "") " AS b,"
+                " (SELECT ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1))"},
+    {NULL, NULL}};
+
+static const char *const triggers[] = {
+    [GUARD_OFF] = "",
+    [GUARD_METERED] =
+        "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox"
+        " WHEN NEW.boot IS NULL AND length(CAST(NEW.payload AS BLOB))"
+        " BETWEEN 1 + ({left})"
+        " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload')"
+        " BEGIN SELECT RAISE(ABORT, 'postbag: outbox is full: the file system"
+        " has no room for this much at once'); END",
+    [GUARD_CLOSED] = POSTBAG__CREATE_ROOM_GUARD,
+};
+
+static const char *expand(char sql[SQL_BYTES], const char *text)
+{
+    (void)snprintf(sql, SQL_BYTES, "%s", text);
+    postbag__sql_expand(sql, SQL_BYTES, parts);
+    return sql;
+}
+
+void postbag__sql_guard_init(struct sql_guard *g, struct disk_space *space)
+{
+    *g = (struct sql_guard){.space = space};
+}
+
+void postbag__sql_guard_close(struct sql_guard *g)
+{
+    postbag__finalize(&g->left);
+}
+
+void postbag__sql_guard_forget(struct sql_guard *g)
+{
+    g->state = GUARD_UNKNOWN;
+}
+
+static enum guard_state wanted_state(const struct disk_space *space)
+{
+    if (space->level == SPACE_FULL)
+        return GUARD_CLOSED;
+    return space->spare_bytes >= 0 ? GUARD_METERED : GUARD_OFF;
+}
+
+static int64_t allowance(const struct disk_space *space)
+{
+    return space->spare_bytes - SLACK_BYTES;
+}
+
+/* Each renewal is a write, so it waits until half is used, or until a large
+ * message would be refused.  Returns 1, 0 or an error. */
+static int needs_renewal(struct sql_guard *g)
+{
+    const struct disk_space *space = g->space;
+    int64_t wanted = allowance(space);
+    int64_t left;
+    char sql[SQL_BYTES];
+    int err = g->left.handle != NULL ? POSTBAG_OK
+                                     : postbag__prepare(space->db, &g->left,
+                                           expand(sql, "{left}"));
+
+    if (err == POSTBAG_OK)
+        err = postbag__only_row(&g->left);
+    if (err != POSTBAG_OK)
+        return err;
+    left = postbag__col_i64(&g->left, 0);
+    postbag__reset(&g->left);
+    if (left > wanted + SLACK_BYTES)
+        return 1;
+    return left < wanted - SLACK_BYTES &&
+           (left < wanted / 2 || left < space->room.max_payload);
+}
+
+static int write_state(struct sql_guard *g, enum guard_state state)
+{
+    struct db *db = g->space->db;
+    char sql[SQL_BYTES];
+    int err = POSTBAG_OK;
+
+    if (state != g->state)
+        err =
+            postbag__exec(db, "DROP TRIGGER IF EXISTS " POSTBAG__ROOM_GUARD ";"
+                              "DELETE FROM outbox_meta WHERE key IN "
+                              "('room_small', 'room_large')");
+    if (err == POSTBAG_OK && state != g->state)
+        err = postbag__exec(db, expand(sql, triggers[state]));
+    if (err != POSTBAG_OK || state != GUARD_METERED)
+        return err;
+    return POSTBAG__RUN(db,
+        expand(sql, "REPLACE INTO outbox_meta SELECT column1,"
+                    " ?1 + iif(column1 = 'room_small', small, large)"
+                    " FROM {pages}, (VALUES ('room_small'), ('room_large'))"),
+        SQL_INT(allowance(g->space)));
+}
+
+/* The allowance is right only if it is measured under the write lock. */
+int postbag__sql_guard_step(
+    struct sql_guard *g, int64_t now_us, int has_changed)
+{
+    struct disk_space *space = g->space;
+    enum guard_state state = wanted_state(space);
+    int err = state != g->state;
+
+    if (err == 0 && state == GUARD_METERED && has_changed)
+        err = needs_renewal(g);
+    if (err != 1)
+        return err;
+    err = postbag__turn_begin(space->db, space->shared, DB_NORMAL,
+        state == GUARD_OFF ? 0 : TURN_POLL_MS);
+    if (err != POSTBAG_OK)
+        return err;
+    if (state == GUARD_METERED)
+        err = postbag__disk_space_measure_now(space, now_us);
+    state = wanted_state(space);
+    if (err == POSTBAG_OK)
+        err = write_state(g, state);
+    err = postbag__turn_end(space->db, space->shared, err);
+    if (err == POSTBAG_OK)
+        g->state = state;
+    return err;
+}
+
+int postbag__sql_guard_remove(struct sql_guard *g)
+{
+    struct disk_space *space = g->space;
+    int err;
+
+    if (g->state <= GUARD_OFF)
+        return POSTBAG_OK;
+    err = postbag__turn_begin(space->db, space->shared, DB_NORMAL, 0);
+    if (err == POSTBAG_OK)
+        err = postbag__turn_end(
+            space->db, space->shared, write_state(g, GUARD_OFF));
+    if (err == POSTBAG_OK)
+        g->state = GUARD_OFF;
+    return err;
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Keeps plain SQL from overfilling a small disk.  postbag_put asks the file
+ * system, but a trigger cannot, and a writer may be far faster than the relay.
+ *
+ * So while space is short, a trigger admits only as much as the database file
+ * can take without growing.  The relay renews this allowance, which is kept in
+ * outbox_meta.  At min_free_bytes, the trigger admits nothing.
+ */
+#ifndef POSTBAG_SRC_MAINTENANCE_SQL_GUARD_H
+#define POSTBAG_SRC_MAINTENANCE_SQL_GUARD_H
+
+#include "maintenance/disk_space.h"
+
+enum guard_state { GUARD_UNKNOWN, GUARD_OFF, GUARD_METERED, GUARD_CLOSED };
+
+struct sql_guard {
+    struct disk_space *space;
+    struct stmt left; /* of the allowance; prepared at its first use */
+    enum guard_state state;
+};
+
+void postbag__sql_guard_init(struct sql_guard *g, struct disk_space *space);
+void postbag__sql_guard_close(struct sql_guard *g);
+
+/* Follows the last measurement.  has_changed: the database or its room has. */
+POSTBAG_CHECK int postbag__sql_guard_step(
+    struct sql_guard *g, int64_t now_us, int has_changed);
+/* The database was restored, perhaps with the trigger. */
+void postbag__sql_guard_forget(struct sql_guard *g);
+/* At a clean stop, since nobody would see the space come back. */
+POSTBAG_CHECK int postbag__sql_guard_remove(struct sql_guard *g);
+
+#endif

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT */
+/* See wal_file.h. */
+#include "maintenance/wal_file.h"
+
+#include "db/write_turn.h"
+
+enum {
+    FRAME_HEADER_BYTES = 24,
+    USUAL_CHECKPOINTS = 4,   /* the WAL's usual size, in checkpoint_frames */
+    FIRST_SHM_FRAMES = 4062, /* allocated at open */
+    SHM_AHEAD_FRAMES = 2000,
+    RETRY_US = 5 * 1000 * 1000,
+    SHORT_RETRY_US = 100 * 1000
+};
+
+/* Release 0.1.0 did not record a prepared size, so the default one is always
+ * kept.  postbag_prepare lays out a little more than it is asked for. */
+void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
+    const struct disk_space *space, uint32_t checkpoint_frames)
+{
+    int64_t bytes = USUAL_CHECKPOINTS * (int64_t)checkpoint_frames *
+                    (c->page_size + FRAME_HEADER_BYTES);
+
+    if (bytes < WAL_PREPARED_DEFAULT_BYTES)
+        bytes = WAL_PREPARED_DEFAULT_BYTES;
+    if (bytes < space->prepared_wal_bytes)
+        bytes = space->prepared_wal_bytes;
+    *w = (struct wal_file){.checkpointer = c,
+        .space = space,
+        .usual_bytes = bytes + bytes / 8,
+        .shm_frames = FIRST_SHM_FRAMES};
+}
+
+/* A failure is ignored and retried: the checkpoint is then all the more
+ * needed. */
+static int grow_shm(struct wal_file *w)
+{
+    const struct checkpointer *c = w->checkpointer;
+    int64_t frames = c->frames + (int64_t)2 * SHM_AHEAD_FRAMES;
+
+    if (c->frames + SHM_AHEAD_FRAMES <= w->shm_frames ||
+        postbag__shm_back(c->db, c->shared->port, frames) != POSTBAG_OK)
+        return 0;
+    w->shm_frames = frames;
+    return 1;
+}
+
+int postbag__wal_file_grow(struct wal_file *w)
+{
+    int has_grown = grow_shm(w);
+    int result =
+        postbag__checkpointer_grow_file(w->checkpointer, w->space->file_bytes);
+
+    return result == 0 ? has_grown : result;
+}
+
+/* Copies the whole WAL, then restarts it with a commit of our own.  The turn
+ * keeps this process's writers from restarting it first. */
+static int cut_to(struct wal_file *w, int64_t bytes)
+{
+    struct checkpointer *c = w->checkpointer;
+    int result =
+        postbag__turn_take(c->db, c->shared, TURN_GATE_MS, TURN_POLL_MS);
+
+    if (result != POSTBAG_OK)
+        return result;
+    result = postbag__checkpointer_run(c, w->space->file_bytes);
+    if (result == 1)
+        result = postbag__wal_cut(c->db, bytes);
+    postbag__turn_release(c->db, c->shared);
+    return result;
+}
+
+static int is_too_large(int64_t bytes, int64_t keep)
+{
+    return bytes > keep + keep / 4;
+}
+
+int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
+{
+    struct db *db = w->checkpointer->db;
+    int is_short = w->space->wal_bytes < w->usual_bytes;
+    int64_t keep = is_short ? w->space->wal_bytes : w->usual_bytes;
+    int64_t bytes = 0;
+    int err;
+
+    if (now_us < w->retry_us && is_short == w->was_short)
+        return 0;
+    w->was_short = is_short;
+    w->retry_us = 0;
+    err = postbag__wal_bytes(db, &bytes);
+    if (err != POSTBAG_OK || !is_too_large(bytes, keep))
+        return err;
+    err = cut_to(w, keep);
+    if (err == POSTBAG_OK)
+        err = postbag__wal_bytes(db, &bytes);
+    if (err != POSTBAG_OK)
+        return err;
+    /* a peak may recur at once, and must not be cut each time */
+    if (!is_short || is_too_large(bytes, keep))
+        w->retry_us = now_us + (is_short ? SHORT_RETRY_US : RETRY_US);
+    return !is_too_large(bytes, keep);
+}
+
+int64_t postbag__wal_file_deadline(const struct wal_file *w)
+{
+    return w->retry_us != 0 ? w->retry_us : INT64_MAX;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The sizes of the files around the WAL.  The -shm file and the database file
+ * are grown before the WAL needs them.  The WAL file is reused, since growing
+ * it costs writes to the file system's journal.  It is cut after a peak, and
+ * when space is short.
+ */
+#ifndef POSTBAG_SRC_MAINTENANCE_WAL_FILE_H
+#define POSTBAG_SRC_MAINTENANCE_WAL_FILE_H
+
+#include "maintenance/checkpointer.h"
+#include "maintenance/disk_space.h"
+
+struct wal_file {
+    struct checkpointer *checkpointer;
+    const struct disk_space *space;
+    int64_t usual_bytes; /* what a peak is cut to */
+    int64_t shm_frames;  /* that the -shm file has room for */
+    int64_t retry_us;    /* of a cut that a reader has prevented; 0: none */
+    int was_short;       /* at the last cut */
+};
+
+void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
+    const struct disk_space *space, uint32_t checkpoint_frames);
+
+/* Both return 1 if a file has changed its size, 0 if not, or an error. */
+POSTBAG_CHECK int postbag__wal_file_grow(struct wal_file *w);
+POSTBAG_CHECK int postbag__wal_file_cut(struct wal_file *w, int64_t now_us);
+int64_t postbag__wal_file_deadline(const struct wal_file *w);
+
+#endif

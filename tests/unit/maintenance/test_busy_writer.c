@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT */
+/* The relay beside a writer that almost always holds the write lock. */
+#include "upkeep.h"
+
+enum { MESSAGES = 3000 };
+
+static sqlite3 *app;
+static sqlite3_vfs sleeper;
+static int sleeps;
+
+/* The lock becomes free only for a relay that keeps trying. */
+static int commit_during_sleep(sqlite3_vfs *vfs, int us)
+{
+    (void)vfs;
+    if (++sleeps % 50 == 0)
+        sql_run(app, "COMMIT");
+    return us;
+}
+
+static struct relay *start_and_count_sleeps(struct bench *b)
+{
+    start(b)->out->auto_settle = 1;
+    app = b->w.t.app;
+    sleeper = *sqlite3_vfs_find(NULL);
+    sleeper.zName = "sleeper";
+    sleeper.xSleep = commit_during_sleep;
+    sleeps = 0;
+    assert_int_equal(sqlite3_vfs_register(&sleeper, 1), SQLITE_OK);
+    return &b->r;
+}
+
+static int64_t saved_cursor(void)
+{
+    return sql_get(app, "SELECT acked FROM outbox_cursor WHERE lane = 0");
+}
+
+static void step_beside_transaction(struct relay *r, int puts)
+{
+    sql_run(app, "BEGIN IMMEDIATE");
+    relay_put(r, "t", puts);
+    sim_pass_ms(&r->world->sim, 3);
+    relay_step(r);
+    r->out->count = 0;
+    if (!sqlite3_get_autocommit(app))
+        sql_run(app, "COMMIT");
+}
+
+static void test_relay_keeps_up_with_a_writer_that_never_pauses(void **state)
+{
+    struct relay *r = start_and_count_sleeps(*state);
+
+    for (int i = 0; i < MESSAGES / 10; i++) {
+        int64_t sent;
+
+        step_beside_transaction(r, 10);
+        sent = (int64_t)postbag__sender_status(r->sender).sends;
+        /* the messages that a crash would send again */
+        assert_true(sent - saved_cursor() <= 3 * (int64_t)r->config.window + 1);
+    }
+    (void)sqlite3_vfs_unregister(&sleeper);
+    assert_true(saved_cursor() >= MESSAGES * 95 / 100);
+    assert_true(log_rows(*state) < 6 * PURGE_ROWS);
+}
+
+static void test_relay_does_not_wait_for_one_long_transaction(void **state)
+{
+    struct relay *r = start_and_count_sleeps(*state);
+
+    relay_put(r, "t", 500);
+    sql_run(app, "BEGIN IMMEDIATE");
+    relay_run_ms(r, 1000);
+    (void)sqlite3_vfs_unregister(&sleeper);
+    assert_int_equal(sleeps, 0);
+    sql_run(app, "COMMIT");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_relay_keeps_up_with_a_writer_that_never_pauses),
+        BENCH(test_relay_does_not_wait_for_one_long_transaction),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

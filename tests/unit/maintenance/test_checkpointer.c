@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: MIT */
+/* Checkpoints keep the WAL short, with and without SQLite's WAL-reset bug. */
+#include "hooked_vfs.h"
+#include "reset_bug.h"
+#include "upkeep.h"
+
+static struct relay *start_on(struct bench *b, int version)
+{
+    sqlite_version = version;
+    return start_with_short_wal(b);
+}
+
+static void assert_wal_stays_short(struct bench *b)
+{
+    commit_and_step(b, 250);
+    assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
+    assert_true(wal_frames(b) < 2 * FRAMES);
+    assert_int_equal(b->r.errors, 0);
+}
+
+/* Can another program copy and reset the WAL? */
+static int foreign_checkpoint_finishes(struct bench *b)
+{
+    relay_put(&b->r, "t", 10);
+    (void)sqlite3_busy_timeout(b->w.t.app, 1);
+    /* the first column is "busy" */
+    return sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)")[0] == '0';
+}
+
+static void test_wal_stays_short_and_pinned_with_the_bug(void **state)
+{
+    struct bench *b = *state;
+
+    (void)start_on(b, WITH_RESET_BUG);
+    assert_wal_stays_short(b);
+    assert_false(foreign_checkpoint_finishes(b));
+}
+
+static void test_wal_stays_short_and_unpinned_without_the_bug(void **state)
+{
+    struct bench *b = *state;
+
+    (void)start_on(b, WITHOUT_RESET_BUG);
+    assert_wal_stays_short(b);
+    assert_true(foreign_checkpoint_finishes(b));
+}
+
+static void test_pin_lasts_from_the_start_to_the_stop(void **state)
+{
+    struct bench *b = *state;
+
+    sqlite_version = WITH_RESET_BUG;
+    (void)start(b);
+    assert_false(foreign_checkpoint_finishes(b));
+    relay_close(&b->r);
+    assert_true(foreign_checkpoint_finishes(b));
+}
+
+/* Its pin would never move, so the WAL would grow without end. */
+static void test_second_relay_does_not_pin(void **state)
+{
+    struct bench *b = *state;
+    struct relay other;
+
+    (void)start_on(b, WITHOUT_RESET_BUG);
+    sqlite_version = WITH_RESET_BUG;
+    relay_init(&other, &b->w);
+    relay_open(&other);
+    relay_run_ms(&other, 30 * 1000);
+    assert_true(foreign_checkpoint_finishes(b));
+    relay_close(&other);
+}
+
+static void commit_once(void *app)
+{
+    sql_run(app, "PRAGMA user_version = 1");
+}
+
+/* A second checkpoint would cost three syncs and restart the WAL again. */
+static void test_no_checkpoint_if_the_wal_restarts_during_the_wait(void **state)
+{
+    struct bench *b = *state;
+    struct housekeeper *h = &start_on(b, WITH_RESET_BUG)->e.housekeeper;
+    const struct housekeeper_news news = {.has_changed = 1};
+
+    sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(200000)");
+    assert_ok(postbag__housekeeper_step(h, b->w.sim.mono_us, &news));
+    b->w.sim.at_gate = commit_once;
+    b->w.sim.at_gate_ctx = b->w.t.app;
+    assert_ok(postbag__housekeeper_step(h, b->w.sim.mono_us, &news));
+    assert_null(b->w.sim.at_gate);
+    sql_run(b->w.t.app, "PRAGMA user_version = 2");
+    assert_int_equal(wal_frames(b), 2);
+}
+
+static void test_wal_is_reused_after_a_long_reader(void **state)
+{
+    struct bench *b = *state;
+    sqlite3 *reader;
+    int64_t grown;
+
+    (void)start_on(b, WITH_RESET_BUG);
+    commit_and_step(b, 20);
+    reader = open_reader(b);
+    commit_and_step(b, 60);
+    grown = wal_bytes(b);
+    assert_true(grown > 2 * FRAMES * FRAME_BYTES);
+    assert_int_equal(sqlite3_close(reader), SQLITE_OK);
+    commit_and_step(b, 120);
+    /* only the first of these commits may extend the file */
+    assert_true(wal_bytes(b) < grown + 10 * FRAME_BYTES);
+    assert_true(wal_frames(b) < 2 * FRAMES);
+}
+
+static void test_checkpoint_follows_a_long_write_transaction(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start_on(b, WITH_RESET_BUG);
+
+    for (int i = 0; i < 2 * FRAMES; i++)
+        relay_put(r, "t", 1);
+    sql_run(b->w.t.app, "BEGIN IMMEDIATE");
+    relay_run_ms(r, 1000);
+    assert_true(wal_frames(b) - copied_frames(b) >= FRAMES);
+    sql_run(b->w.t.app, "COMMIT");
+    relay_idle_ms(r, 1000);
+    relay_put(r, "t", 1); /* restarts the WAL */
+    relay_run_ms(r, 10);
+    assert_true(wal_frames(b) < FRAMES);
+    assert_int_equal(r->errors, 0);
+}
+
+static void test_failed_write_causes_one_early_checkpoint(void **state)
+{
+    struct bench *b = *state;
+    int64_t before;
+
+    (void)start_on(b, WITH_RESET_BUG);
+    commit_and_step(b, FRAMES + 5);
+    before = wal_frames(b);
+    assert_in_range(before, 1, FRAMES - 1);
+    report_full_disk(b);
+    relay_tick(&b->r);
+    commit_and_step(b, 1);
+    assert_true(wal_frames(b) < before);
+    assert_int_equal(copied_frames(b), 0);
+}
+
+/* A writer's commit fails if the WAL must grow, and the relay sees only a write
+ * to the file.  The next commit must be able to restart the WAL. */
+static void test_idle_relay_checkpoints_on_a_full_disk(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    sqlite_version = WITH_RESET_BUG;
+    r = start(b);
+    sql_run(b->w.t.app, "CREATE TABLE state AS SELECT zeroblob(100000) AS n");
+    relay_run_ms(r, 20000);
+    assert_true(wal_frames(b) > 20);
+    b->w.sim.room.free_bytes = 0;
+    /* like a failed commit, this leaves frames after the last good one */
+    sql_run(b->w.t.app, "PRAGMA cache_size = 2; BEGIN;"
+                        "UPDATE state SET n = randomblob(200000); ROLLBACK");
+    assert_ok(postbag__engine_step(&r->e, POSTBAG_FILE_CHANGED, &r->next_us));
+    relay_idle_ms(r, 11000);
+    sql_run(b->w.t.app, "PRAGMA user_version = 1");
+    relay_step(r);
+    assert_in_range(wal_frames(b), 1, 5);
+    assert_int_equal(r->errors, 0);
+}
+
+/* ---- commits during a checkpoint ---- */
+
+static sqlite3 *rival; /* tries to commit during each checkpoint; or NULL */
+static int checkpoints;
+static int rival_commits;
+
+/* Only a checkpoint syncs the database file. */
+static int sync_database(sqlite3_file *file, int flags)
+{
+    if (rival != NULL) {
+        checkpoints++;
+        rival_commits += sqlite3_exec(rival, "UPDATE state SET n = n + 1", NULL,
+                             NULL, NULL) == SQLITE_OK;
+    }
+    return hooked_db.real.xSync(file, flags);
+}
+
+static void commit_beside_rival(struct bench *b, int commits)
+{
+    sql_run(b->w.t.app, "CREATE TABLE state AS SELECT 0 AS n");
+    (void)sqlite3_busy_timeout(b->w.t.app, 0);
+    checkpoints = rival_commits = 0;
+    rival = b->w.t.app;
+    for (int i = 0; i < commits; i++) {
+        sql_run(b->w.t.app, "UPDATE state SET n = n + 1");
+        relay_step(&b->r);
+    }
+    rival = NULL;
+}
+
+static void test_wal_restarts_despite_commits_during_checkpoints(void **state)
+{
+    struct bench *b = *state;
+
+    (void)start_on(b, WITHOUT_RESET_BUG);
+    commit_beside_rival(b, 10 * FRAMES);
+    assert_in_range(checkpoints, 9, 12);
+}
+
+static void copy_long_wal(struct bench *b, int version)
+{
+    sqlite_version = version;
+    (void)start(b);
+    sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(1100 * 4096)");
+    commit_beside_rival(b, 3);
+    assert_true(wal_frames(b) < 10);
+}
+
+static void test_long_wal_is_copied_beside_commits_without_the_bug(void **state)
+{
+    copy_long_wal(*state, WITHOUT_RESET_BUG);
+    assert_int_equal(rival_commits, 1);
+}
+
+static void test_long_wal_is_copied_under_the_lock_with_the_bug(void **state)
+{
+    copy_long_wal(*state, WITH_RESET_BUG);
+    assert_int_equal(rival_commits, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_wal_stays_short_and_pinned_with_the_bug),
+        BENCH(test_wal_stays_short_and_unpinned_without_the_bug),
+        BENCH(test_pin_lasts_from_the_start_to_the_stop),
+        BENCH(test_second_relay_does_not_pin),
+        BENCH(test_no_checkpoint_if_the_wal_restarts_during_the_wait),
+        BENCH(test_wal_is_reused_after_a_long_reader),
+        BENCH(test_checkpoint_follows_a_long_write_transaction),
+        BENCH(test_failed_write_causes_one_early_checkpoint),
+        BENCH(test_idle_relay_checkpoints_on_a_full_disk),
+        BENCH(test_wal_restarts_despite_commits_during_checkpoints),
+        BENCH(test_long_wal_is_copied_beside_commits_without_the_bug),
+        BENCH(test_long_wal_is_copied_under_the_lock_with_the_bug),
+    };
+
+    hooked_db.hooks.xSync = sync_database;
+    install_hooked_vfs();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT */
+/* A drained backlog is purged slowly while the application commits. */
+#include "upkeep.h"
+
+enum { BACKLOG = 3000 };
+
+static void commit_for_ms(struct relay *r, int ms, int puts_each_50_ms)
+{
+    for (; ms > 0; ms -= 50) {
+        relay_put(r, "t", puts_each_50_ms);
+        relay_run_ms(r, 50);
+        if (r->out->in_flight == 0)
+            r->out->count = 0; /* empty the record of sends */
+    }
+}
+
+/* A backlog has built up, and the broker begins to answer. */
+static struct relay *start_drain(struct bench *b)
+{
+    struct relay *r = start(b);
+
+    commit_for_ms(r, BACKLOG / 100 * 50, 100);
+    r->out->auto_settle = 1;
+    (void)fake_settle_all(r->out, 0);
+    return r;
+}
+
+static void test_purge_is_paced_until_the_writer_stops(void **state)
+{
+    struct bench *b = *state;
+
+    commit_for_ms(start_drain(b), 2000, 1);
+    assert_true(
+        sql_get(b->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0") >=
+        BACKLOG);
+    assert_in_range(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"),
+        2 * PURGE_ROWS, 4 * PURGE_ROWS);
+    relay_idle_ms(&b->r, 2500);
+    assert_true(log_rows(b) <= PURGE_ROWS);
+}
+
+static void test_paced_purge_gains_on_a_fast_writer(void **state)
+{
+    struct bench *b = *state;
+
+    commit_for_ms(start_drain(b), 2500, 100);
+    assert_true(log_rows(b) < 3 * PURGE_ROWS);
+}
+
+static void test_purge_is_not_paced_when_space_is_short(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start_drain(b);
+
+    b->w.sim.room.free_bytes = 4000000;
+    commit_for_ms(r, 2000, 1);
+    assert_true(log_rows(b) <= PURGE_ROWS);
+}
+
+/* Otherwise the log would grow from one short run to the next. */
+static void test_purge_is_not_paced_for_the_last_relays_rows(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start_drain(b);
+
+    commit_for_ms(r, 2000, 1);
+    relay_close(r);
+    relay_init(r, &b->w);
+    start(b)->out->auto_settle = 1;
+    commit_for_ms(r, 200, 1);
+    assert_true(log_rows(b) <= PURGE_ROWS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_purge_is_paced_until_the_writer_stops),
+        BENCH(test_paced_purge_gains_on_a_fast_writer),
+        BENCH(test_purge_is_not_paced_when_space_is_short),
+        BENCH(test_purge_is_not_paced_for_the_last_relays_rows),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

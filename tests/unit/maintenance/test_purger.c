@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: MIT */
+/* Which rows the relay purges from the log, and when. */
+#include "schema/schema.h"
+#include "upkeep.h"
+
+#define EARLY_PURGE_WARNING "purged before keep_s or keep_rows allows it"
+
+static struct relay *start_delivering(struct bench *b)
+{
+    start(b)->out->auto_settle = 1;
+    return &b->r;
+}
+
+static int64_t newest_seq(struct bench *b)
+{
+    return sql_get(b->w.t.app, "SELECT max(seq) FROM outbox");
+}
+
+static void test_log_stays_short_under_steady_load(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start_delivering(b);
+
+    for (int i = 0; i < 80; i++) {
+        relay_put(r, "t", 50);
+        relay_run_ms(r, 100);
+        r->out->count = 0; /* empty the record of sends */
+        assert_true(log_rows(b) < 900);
+    }
+    assert_int_equal(newest_seq(b), 4000);
+    relay_run_ms(r, 5000);
+    assert_true(log_rows(b) < 2 * PURGE_ROWS);
+}
+
+static void test_unsettled_rows_stay(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start(b);
+
+    relay_put(r, "t", 600);
+    relay_run_ms(r, 10);
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 3000);
+    assert_int_equal(log_rows(b), 600);
+    r->out->auto_settle = 1;
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 3000);
+    assert_true(log_rows(b) <= 600 - 2 * PURGE_ROWS + 1);
+    assert_int_equal(newest_seq(b), 600);
+}
+
+static void test_rows_that_another_process_settles_are_purged(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start_delivering(b);
+
+    assert_ok(postbag__schema_add_dest(&r->e.db, "cloud"));
+    relay_put(r, "t", 600);
+    relay_run_ms(r, 3000);
+    assert_int_equal(log_rows(b), 600);
+    sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 600, sent_hi = 600,"
+                        " settled_rows = 600, delivered = 600"
+                        " WHERE dest = 'cloud' AND lane = 0;"
+                        "UPDATE outbox_cursor SET acked = 600, sent_hi = 600"
+                        " WHERE dest = 'cloud' AND lane > 0");
+    relay_run_ms(r, 100);
+    assert_true(log_rows(b) <= 600 - 2 * PURGE_ROWS);
+}
+
+static void test_rows_settled_before_the_start_are_purged(void **state)
+{
+    struct bench *b = *state;
+
+    relay_put(&b->r, "t", 300);
+    sql_run(b->w.t.app,
+        "UPDATE outbox_cursor SET acked = 300, sent_hi = 300;"
+        "UPDATE outbox_cursor SET settled_rows = 300, delivered = 300"
+        " WHERE lane = 0");
+    relay_run_ms(start(b), 100);
+    assert_int_equal(log_rows(b), 300 - PURGE_ROWS);
+}
+
+/* ---- keep_s and keep_rows ---- */
+
+static void test_keep_s_delays_the_purge(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_s = 100;
+    relay_put(start_delivering(b), "t", 2000);
+    relay_run_ms(&b->r, 90 * 1000);
+    assert_int_equal(log_rows(b), 2000);
+    relay_idle_ms(&b->r, 20 * 1000);
+    assert_int_equal(log_rows(b), 2000 % PURGE_ROWS);
+}
+
+/* The wall clock goes from 1970 to 2027 and back. */
+static void test_keep_s_ignores_clock_jumps(void **state)
+{
+    struct bench *b = *state;
+    int64_t set_ms = b->w.sim.wall_ms;
+
+    b->w.sim.wall_ms = 5000;
+    b->r.options.keep_s = 100;
+    relay_put(start_delivering(b), "t", 2000);
+    relay_run_ms(&b->r, 30 * 1000);
+    b->w.sim.wall_ms = set_ms;
+    relay_run_ms(&b->r, 30 * 1000);
+    b->w.sim.wall_ms = 5000;
+    relay_run_ms(&b->r, 30 * 1000);
+    assert_int_equal(log_rows(b), 2000);
+    relay_idle_ms(&b->r, 20 * 1000);
+    assert_int_equal(log_rows(b), 2000 % PURGE_ROWS);
+}
+
+static void test_keep_rows_retains_the_newest_rows(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_rows = 1000;
+    relay_put(start_delivering(b), "t", 3000);
+    relay_run_ms(&b->r, 10 * 1000);
+    assert_in_range(log_rows(b), 1000, 1000 + PURGE_ROWS - 1);
+    assert_true(sql_get(b->w.t.app, "SELECT count(*) FROM outbox_acks") > 0);
+}
+
+/* ---- little space ---- */
+
+static void set_free_bytes(struct bench *b, int64_t bytes)
+{
+    b->w.sim.room.free_bytes = bytes;
+    relay_idle_ms(&b->r, 15000);
+}
+
+static void put_rows(struct bench *b, int rows, int bytes)
+{
+    for (int i = 0; i < rows; i++)
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(%d))",
+            bytes);
+    relay_run_ms(&b->r, 3000);
+}
+
+/* The newest row always stays, because it marks the end of the log. */
+static void assert_all_purged_at(
+    struct bench *b, int64_t free_bytes, int rows, int bytes)
+{
+    (void)start_delivering(b);
+    put_rows(b, rows, bytes);
+    assert_int_equal(log_rows(b), rows);
+    set_free_bytes(b, free_bytes);
+    assert_int_equal(log_rows(b), 1);
+    assert_int_equal(newest_seq(b), rows);
+    assert_int_equal(b->r.errors, 0);
+}
+
+static void test_few_large_rows_are_purged_when_space_is_short(void **state)
+{
+    assert_all_purged_at(*state, 4 * MIB, 20, 60000);
+}
+
+/* Small rows have a running total only at every 256th seq. */
+static void test_rows_after_the_last_total_are_purged_too(void **state)
+{
+    assert_all_purged_at(*state, 4 * MIB, 172, 4000);
+}
+
+static void test_tiny_rows_are_purged_when_space_is_low(void **state)
+{
+    assert_all_purged_at(*state, 300 * KIB, 5, 10);
+}
+
+static void test_wal_is_cut_when_space_is_low(void **state)
+{
+    struct bench *b = *state;
+
+    (void)start_delivering(b);
+    put_rows(b, 40, 60000);
+    assert_true(wal_bytes(b) > 2 * MIB);
+    set_free_bytes(b, 150 * KIB);
+    assert_int_equal(log_rows(b), 1);
+    assert_true(wal_bytes(b) <= 160 * KIB);
+    assert_int_equal(plain_put(b), SQLITE_OK);
+}
+
+static void test_unsettled_rows_stay_on_a_full_disk(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_rows = 10;
+    (void)start(b);
+    put_rows(b, 100, 4000);
+    set_free_bytes(b, 0);
+    assert_true(refuses_all_sql(b));
+    assert_int_equal(log_rows(b), 100);
+    assert_null(strstr(b->r.log, EARLY_PURGE_WARNING));
+}
+
+static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
+{
+    const char *warning;
+
+    (void)start_delivering(b);
+    put_rows(b, 600, 4000);
+    set_free_bytes(b, 300 * KIB);
+    assert_int_equal(log_rows(b), 600);
+    assert_null(strstr(b->r.log, EARLY_PURGE_WARNING));
+    set_free_bytes(b, 0);
+    /* one step has freed enough pages, so the other rows stay */
+    assert_in_range(log_rows(b), 600 - PURGE_ROWS, 599);
+    warning = strstr(b->r.log, EARLY_PURGE_WARNING);
+    assert_non_null(warning);
+    assert_null(strstr(warning + 1, EARLY_PURGE_WARNING));
+    assert_int_equal(plain_put(b), SQLITE_OK);
+    assert_int_equal(b->r.errors, 0);
+}
+
+static void test_keep_s_yields_to_a_full_disk(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_s = 86400;
+    assert_kept_rows_yield_only_to_a_full_disk(b);
+}
+
+static void test_keep_rows_yields_to_a_full_disk(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_rows = 10000;
+    assert_kept_rows_yield_only_to_a_full_disk(b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_log_stays_short_under_steady_load),
+        BENCH(test_unsettled_rows_stay),
+        BENCH(test_rows_that_another_process_settles_are_purged),
+        BENCH(test_rows_settled_before_the_start_are_purged),
+        BENCH(test_keep_s_delays_the_purge),
+        BENCH(test_keep_s_ignores_clock_jumps),
+        BENCH(test_keep_rows_retains_the_newest_rows),
+        BENCH(test_few_large_rows_are_purged_when_space_is_short),
+        BENCH(test_rows_after_the_last_total_are_purged_too),
+        BENCH(test_tiny_rows_are_purged_when_space_is_low),
+        BENCH(test_wal_is_cut_when_space_is_low),
+        BENCH(test_unsettled_rows_stay_on_a_full_disk),
+        BENCH(test_keep_s_yields_to_a_full_disk),
+        BENCH(test_keep_rows_yields_to_a_full_disk),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

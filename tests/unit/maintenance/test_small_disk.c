@@ -1,0 +1,380 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The housekeeper's parts together, on a disk of a few MiB that refuses writes
+ * when it is full.  Only the database, its WAL and its -shm file are on it.
+ */
+#include <unistd.h>
+
+#include "hooked_vfs.h"
+#include "upkeep.h"
+
+enum { LARGE_BYTES = 500000 };
+
+/* ---- the disk ---- */
+
+static struct bench *on_disk; /* NULL: there is no limit */
+static int refused_database_writes;
+static int64_t reserved_bytes; /* free for root, and not reported as free */
+
+static int64_t free_bytes(void)
+{
+    return on_disk->w.sim.room.size_bytes - file_bytes(on_disk) -
+           wal_bytes(on_disk) - size_of(on_disk, "-shm");
+}
+
+static int update_free_bytes(void *ctx, enum sim_call call)
+{
+    struct sim_port *sim = ctx;
+
+    if (call == SIM_ROOM)
+        sim->room.free_bytes =
+            free_bytes() > reserved_bytes ? free_bytes() - reserved_bytes : 0;
+    return 0;
+}
+
+static int fits(const char *suffix, int64_t end)
+{
+    return on_disk == NULL || end <= size_of(on_disk, suffix) ||
+           end - size_of(on_disk, suffix) <= free_bytes();
+}
+
+static int write_database(
+    sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
+{
+    if (fits("", at + len))
+        return hooked_db.real.xWrite(file, buf, len, at);
+    refused_database_writes++;
+    return SQLITE_FULL;
+}
+
+static int write_wal(
+    sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
+{
+    return fits("-wal", at + len) ? hooked_wal.real.xWrite(file, buf, len, at)
+                                  : SQLITE_FULL;
+}
+
+/* A size hint allocates space, unless there is too little. */
+static int control_database(sqlite3_file *file, int op, void *arg)
+{
+    int64_t before;
+    int rc;
+
+    if (on_disk == NULL || op != SQLITE_FCNTL_SIZE_HINT)
+        return hooked_db.real.xFileControl(file, op, arg);
+    before = file_bytes(on_disk);
+    rc = hooked_db.real.xFileControl(file, op, arg);
+    if (free_bytes() >= 0)
+        return rc;
+    assert_int_equal(truncate(on_disk->w.t.path, before), 0);
+    return SQLITE_FULL;
+}
+
+static int set_up(void **state)
+{
+    on_disk = NULL;
+    refused_database_writes = 0;
+    reserved_bytes = 0;
+    return bench_set_up(state);
+}
+
+static int tear_down(void **state)
+{
+    on_disk = NULL;
+    ((struct bench *)*state)->w.sim.decide = NULL;
+    return bench_tear_down(state);
+}
+
+static struct relay *start_on_disk(struct bench *b, int64_t bytes)
+{
+    on_disk = b;
+    b->w.sim.room.size_bytes = bytes;
+    b->w.sim.decide = update_free_bytes;
+    b->w.sim.decide_ctx = &b->w.sim;
+    return start(b);
+}
+
+/* ---- growing ahead ---- */
+
+/* The application fills the WAL up to the disk's last byte, and the relay gets
+ * no step in between. */
+static void test_checkpoint_finishes_after_the_wal_filled_the_disk(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start_on_disk(b, 8 * MIB);
+    int rc;
+
+    sql_run(b->w.t.app, "CREATE TABLE big(a)");
+    relay_run_ms(r, 100);
+    do
+        rc = sqlite3_exec(b->w.t.app,
+            "INSERT INTO big VALUES (zeroblob(100000))", NULL, NULL, NULL);
+    while (rc == SQLITE_OK);
+    assert_int_equal(rc, SQLITE_FULL);
+    assert_true(sql_get(b->w.t.app, "SELECT count(*) FROM big") >= 30);
+    relay_run_ms(r, 5000);
+    assert_int_equal(refused_database_writes, 0);
+    sql_run(b->w.t.app, "INSERT INTO big VALUES (zeroblob(100000))");
+    assert_intact(b);
+}
+
+/* Allocated blocks would not spare a copy-on-write system any space. */
+static void test_file_takes_no_share_with_copy_on_write(void **state)
+{
+    struct bench *b = *state;
+
+    b->w.sim.is_copy_on_write = 1;
+    relay_run_ms(start_on_disk(b, 8 * MIB), 100);
+    assert_true(bytes_ahead(b) <= AHEAD_BYTES * 3 / 2);
+}
+
+/* ---- plain SQL ---- */
+
+/* Transactions of about 200 kB, until one is refused.  Returns their bytes. */
+static int64_t put_burst(struct bench *b, int bytes)
+{
+    int rows = 1 + 200000 / bytes;
+    int64_t total = 0;
+    char sql[256];
+
+    (void)snprintf(sql, sizeof(sql),
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n"
+        " WHERE i < %d) INSERT INTO outbox(topic, payload)"
+        " SELECT 't', zeroblob(%d) FROM n",
+        rows, bytes);
+    while (sqlite3_exec(b->w.t.app, sql, NULL, NULL, NULL) == SQLITE_OK) {
+        total += (int64_t)rows * bytes;
+        assert_true(total < 8 * MIB);
+    }
+    return total;
+}
+
+/* In an outage, a writer as root takes all it can between the relay's steps. */
+static void assert_bursts_leave_room(struct bench *b, int bytes, int least_mib)
+{
+    struct relay *r;
+    int64_t total = 0;
+
+    reserved_bytes = 8 * MIB / 20;
+    b->r.options.max_payload = LARGE_BYTES;
+    r = start_on_disk(b, 8 * MIB);
+    for (int i = 0; i < 30; i++) {
+        relay_run_ms(r, 100);
+        total += put_burst(b, bytes);
+    }
+    relay_run_ms(r, 2000);
+    assert_int_equal(refused_database_writes, 0);
+    assert_in_range(total, least_mib * MIB, 8 * MIB);
+    assert_intact(b);
+}
+
+static void test_bursts_of_small_rows_leave_room(void **state)
+{
+    assert_bursts_leave_room(*state, 300, 4);
+}
+
+/* Each takes a whole page. */
+static void test_bursts_of_half_page_rows_leave_room(void **state)
+{
+    assert_bursts_leave_room(*state, 2100, 2);
+}
+
+static void test_bursts_of_large_rows_leave_room(void **state)
+{
+    assert_bursts_leave_room(*state, 60000, 6);
+}
+
+static void test_clean_stop_lifts_the_allowance(void **state)
+{
+    struct bench *b = *state;
+
+    relay_run_ms(start_on_disk(b, 8 * MIB), 100);
+    on_disk = NULL;
+    b->w.sim.decide = NULL;
+    assert_in_range(put_burst(b, 60000), 3 * MIB, 4 * MIB);
+    assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
+    relay_close(&b->r);
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload) SELECT topic, payload FROM outbox");
+}
+
+/* ---- room comes back ---- */
+
+/* One message in its own transaction, then 100 ms of the relay. */
+static int put(struct bench *b, size_t bytes)
+{
+    static const char payload[LARGE_BYTES];
+    const struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .db = b->w.t.app,
+        .port = &b->w.sim.port};
+    const struct postbag_message message = {.struct_size = sizeof(message),
+        .topic = "t",
+        .payload = payload,
+        .payload_len = bytes};
+    struct postbag_writer *writer;
+    int err;
+
+    assert_ok(postbag_writer_open(&writer, &config, NULL));
+    assert_ok(postbag_begin(writer));
+    err = postbag_put(writer, &message, NULL);
+    assert_ok(postbag_commit(writer));
+    postbag_writer_close(writer);
+    relay_run_ms(&b->r, 100);
+    if (b->r.out->in_flight == 0)
+        b->r.out->count = 0; /* empty the record of sends */
+    return err;
+}
+
+static void test_no_put_is_refused_while_the_broker_answers(void **state)
+{
+    struct bench *b = *state;
+
+    start_on_disk(b, 4 * MIB)->out->auto_settle = 1;
+    for (int i = 0; i < 3 * 4 * MIB / 60000; i++)
+        assert_ok(put(b, 60000));
+    assert_int_equal(b->r.errors, 0);
+}
+
+/* In each outage, the backlog must reach about a third of the disk. */
+static void assert_outages_end(struct bench *b, size_t bytes)
+{
+    struct relay *r = start_on_disk(b, 3 * MIB);
+
+    for (int outage = 0; outage < 3; outage++) {
+        size_t backlog_bytes = 0;
+        int err;
+
+        r->out->auto_settle = 0;
+        while ((err = put(b, bytes)) == POSTBAG_OK)
+            backlog_bytes += bytes;
+        assert_int_equal(err, POSTBAG_EFULL);
+        assert_in_range(backlog_bytes, MIB - bytes, 3 * MIB);
+        r->out->auto_settle = 1;
+        (void)fake_settle_all(r->out, 0);
+        relay_run_ms(r, 10000);
+        assert_false(refuses_all_sql(b));
+    }
+    assert_ok(put(b, bytes));
+    assert_int_equal(refused_database_writes, 0);
+    assert_intact(b);
+}
+
+static void test_room_comes_back_after_outages(void **state)
+{
+    assert_outages_end(*state, 60000);
+}
+
+static void test_room_comes_back_with_copy_on_write(void **state)
+{
+    struct bench *b = *state;
+
+    b->w.sim.is_copy_on_write = 1;
+    assert_outages_end(b, 60000);
+}
+
+static void test_room_comes_back_despite_keep_s(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_s = 86400;
+    assert_outages_end(b, 60000);
+}
+
+/* A put lacks room before min_free_bytes is reached. */
+static void test_kept_rows_yield_above_a_tiny_minimum(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_s = 86400;
+    b->r.options.min_free_bytes = 1;
+    assert_outages_end(b, 60000);
+}
+
+static void test_kept_rows_yield_to_large_messages(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.keep_rows = 1000;
+    b->r.options.max_payload = LARGE_BYTES;
+    start_on_disk(b, 4 * MIB)->out->auto_settle = 1;
+    for (int i = 0; i < 3 * 4 * MIB / LARGE_BYTES; i++) {
+        assert_ok(put(b, LARGE_BYTES));
+        relay_run_ms(&b->r, 6000);
+    }
+}
+
+static void test_room_comes_back_for_large_messages(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.max_payload = LARGE_BYTES;
+    assert_outages_end(b, LARGE_BYTES);
+}
+
+static void test_room_for_large_messages_returns_with_copy_on_write(
+    void **state)
+{
+    struct bench *b = *state;
+
+    b->w.sim.is_copy_on_write = 1;
+    b->r.options.max_payload = LARGE_BYTES;
+    assert_outages_end(b, LARGE_BYTES);
+}
+
+/* The file never shrinks, so smaller messages must leave the WAL its space. */
+static void test_largest_message_fits_after_smaller_ones(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.max_payload = LARGE_BYTES;
+    b->r.options.min_free_bytes = 1;
+    r = start_on_disk(b, 3 * MIB);
+    for (int i = 0; i < 30; i++) {
+        relay_run_ms(r, 100);
+        (void)put(b, 100000);
+    }
+    r->out->auto_settle = 1;
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 10000);
+    assert_ok(put(b, LARGE_BYTES));
+}
+
+static void test_room_does_not_wait_for_ack_delay_ms(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.ack_delay_ms = 60000;
+    b->r.options.max_payload = LARGE_BYTES;
+    start_on_disk(b, 4 * MIB)->out->auto_settle = 1;
+    for (int i = 0; i < 3 * 4 * MIB / LARGE_BYTES; i++)
+        assert_ok(put(b, LARGE_BYTES));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_checkpoint_finishes_after_the_wal_filled_the_disk),
+        TEST_IN(test_file_takes_no_share_with_copy_on_write),
+        TEST_IN(test_bursts_of_small_rows_leave_room),
+        TEST_IN(test_bursts_of_half_page_rows_leave_room),
+        TEST_IN(test_bursts_of_large_rows_leave_room),
+        TEST_IN(test_clean_stop_lifts_the_allowance),
+        TEST_IN(test_no_put_is_refused_while_the_broker_answers),
+        TEST_IN(test_room_comes_back_after_outages),
+        TEST_IN(test_room_comes_back_with_copy_on_write),
+        TEST_IN(test_room_comes_back_despite_keep_s),
+        TEST_IN(test_kept_rows_yield_above_a_tiny_minimum),
+        TEST_IN(test_kept_rows_yield_to_large_messages),
+        TEST_IN(test_room_comes_back_for_large_messages),
+        TEST_IN(test_room_for_large_messages_returns_with_copy_on_write),
+        TEST_IN(test_largest_message_fits_after_smaller_ones),
+        TEST_IN(test_room_does_not_wait_for_ack_delay_ms),
+    };
+
+    hooked_db.hooks.xWrite = write_database;
+    hooked_db.hooks.xFileControl = control_database;
+    hooked_wal.hooks.xWrite = write_wal;
+    install_hooked_vfs();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: MIT */
+/* The database and -shm files grow ahead, and an oversized WAL is cut. */
+#include "postbag/prepare.h"
+#include "reset_bug.h"
+#include "upkeep.h"
+
+static int set_up(void **state)
+{
+    sqlite_version = WITH_RESET_BUG;
+    return bench_set_up(state);
+}
+
+static int tear_down(void **state)
+{
+    return bench_tear_down(state);
+}
+
+/* ---- growing ---- */
+
+/* Otherwise a WAL that has filled the disk could not be copied. */
+static void test_database_file_grows_ahead_of_the_wal(void **state)
+{
+    struct bench *b = *state;
+
+    (void)start(b);
+    sql_run(b->w.t.app, "CREATE TABLE big(a)");
+    for (int i = 1; i <= 3; i++) {
+        sql_run(b->w.t.app, "INSERT INTO big VALUES (zeroblob(50 * 4096))");
+        relay_step(&b->r);
+        assert_true(sql_get(b->w.t.app, "PRAGMA page_count") > 50 * i);
+        assert_true(bytes_ahead(b) >= AHEAD_BYTES);
+    }
+    commit_and_step(b, 150); /* a checkpoint leaves whole chunks */
+    assert_int_equal(file_bytes(b) % (AHEAD_BYTES / 2), 0);
+    assert_intact(b);
+}
+
+/* Otherwise that space is free for a moment, and the WAL can take it. */
+static void test_checkpoint_keeps_the_space_ahead(void **state)
+{
+    struct bench *b = *state;
+
+    (void)start_with_short_wal(b);
+    sql_run(b->w.t.app, "CREATE TABLE big(a)");
+    for (int i = 0; i < 100; i++) {
+        sql_run(b->w.t.app, "INSERT INTO big VALUES (zeroblob(10000))");
+        relay_step(&b->r);
+        assert_in_range(bytes_ahead(b), AHEAD_BYTES, AHEAD_BYTES * 3 / 2);
+    }
+    assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
+}
+
+static void test_checkpoint_shrinks_a_vacuumed_file(void **state)
+{
+    struct bench *b = *state;
+
+    (void)start_with_short_wal(b);
+    sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(2000000)");
+    relay_step(&b->r);
+    sql_run(b->w.t.app, "DROP TABLE big; VACUUM");
+    relay_step(&b->r);
+    assert_in_range(bytes_ahead(b), AHEAD_BYTES, AHEAD_BYTES * 3 / 2);
+    assert_intact(b);
+}
+
+/* Another program's checkpoint truncates the file to its pages. */
+static void start_and_truncate_file(struct bench *b)
+{
+    sqlite_version = WITHOUT_RESET_BUG; /* no pin prevents it */
+    b->r.options.checkpoint_frames = 100000;
+    relay_put(start(b), "t", 1);
+    (void)sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)");
+    assert_int_equal(bytes_ahead(b), 0);
+}
+
+static void test_truncated_file_grows_again(void **state)
+{
+    struct bench *b = *state;
+
+    start_and_truncate_file(b);
+    commit_and_step(b, 1);
+    assert_true(bytes_ahead(b) >= AHEAD_BYTES);
+}
+
+static void checkpoint_lock(struct bench *b, int action)
+{
+    sqlite3_file *file = NULL;
+
+    (void)sqlite3_file_control(
+        b->w.t.app, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    assert_int_equal(
+        file->pMethods->xShmLock(file, 1, 1, action | SQLITE_SHM_EXCLUSIVE),
+        SQLITE_OK);
+}
+
+/* Without fallocate, growing writes zeros, which could hit a copied page. */
+static void test_file_does_not_grow_during_a_checkpoint(void **state)
+{
+    struct bench *b = *state;
+    int64_t before;
+
+    start_and_truncate_file(b);
+    before = file_bytes(b);
+    checkpoint_lock(b, SQLITE_SHM_LOCK);
+    commit_and_step(b, 1);
+    assert_int_equal(file_bytes(b), before);
+    checkpoint_lock(b, SQLITE_SHM_UNLOCK);
+    commit_and_step(b, 1);
+    assert_true(file_bytes(b) >= before + AHEAD_BYTES);
+}
+
+static void test_shm_file_grows_ahead_of_a_long_wal(void **state)
+{
+    struct bench *b = *state;
+    unsigned at_open;
+
+    relay_step(start_with_short_wal(b));
+    at_open = b->w.sim.calls[SIM_RESERVE_PAGES];
+    sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(2100 * 4096)");
+    assert_int_equal(size_of(b, "-shm"), 32 * KIB);
+    relay_step(&b->r);
+    assert_int_equal(size_of(b, "-shm"), 64 * KIB);
+    assert_int_equal(b->w.sim.calls[SIM_RESERVE_PAGES], at_open + 2);
+    relay_step(&b->r);
+    assert_int_equal(b->w.sim.calls[SIM_RESERVE_PAGES], at_open + 2);
+}
+
+/* ---- cutting ---- */
+
+static void write_peak(struct bench *b)
+{
+    sql_run(b->w.t.app, "PRAGMA wal_autocheckpoint=0;"
+                        "CREATE TABLE big AS SELECT zeroblob(12000000)");
+    assert_true(wal_bytes(b) > 11 * MIB);
+}
+
+static void assert_cut_and_idle(struct bench *b)
+{
+    relay_run_ms(&b->r, 20000);
+    assert_in_range(wal_bytes(b), 4 * MIB, 5 * MIB);
+    assert_no_wake_up_planned(b);
+    assert_intact(b);
+    assert_int_equal(b->r.errors, 0);
+}
+
+static void test_peak_before_the_start_is_cut(void **state)
+{
+    struct bench *b = *state;
+
+    write_peak(b);
+    (void)start(b);
+    assert_cut_and_idle(b);
+}
+
+static void test_peak_is_cut_without_the_reset_bug(void **state)
+{
+    struct bench *b = *state;
+
+    sqlite_version = WITHOUT_RESET_BUG;
+    (void)start(b);
+    write_peak(b);
+    assert_cut_and_idle(b);
+}
+
+static void test_cut_waits_for_a_reader_without_writing(void **state)
+{
+    struct bench *b = *state;
+    sqlite3 *reader;
+    int64_t commits;
+
+    (void)start(b);
+    write_peak(b);
+    reader = open_reader(b);
+    relay_run_ms(&b->r, 1000);
+    commits = commit_count(b);
+    relay_idle_ms(&b->r, 60000);
+    assert_int_equal(commit_count(b), commits);
+    assert_true(wal_bytes(b) > 11 * MIB);
+    assert_int_equal(sqlite3_close(reader), SQLITE_OK);
+    assert_cut_and_idle(b);
+}
+
+/* A write fails with this much space left, and the reader ends wait_ms later. */
+static void assert_cut_after_failed_write(
+    struct bench *b, int64_t free_bytes, int wait_ms)
+{
+    sqlite3 *reader;
+
+    (void)start_with_short_wal(b);
+    commit_and_step(b, 20);
+    reader = open_reader(b);
+    commit_and_step(b, 150);
+    b->w.sim.room.free_bytes = free_bytes;
+    report_full_disk(b);
+    commit_and_step(b, 5);
+    relay_idle_ms(&b->r, wait_ms);
+    assert_true(wal_bytes(b) > 4 * FRAMES * FRAME_BYTES);
+    assert_int_equal(sqlite3_close(reader), SQLITE_OK);
+    sim_pass_ms(&b->w.sim, 100);
+    commit_and_step(b, 60);
+    assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
+    assert_int_equal(b->r.errors, 0);
+}
+
+static void test_failed_write_cuts_the_wal_when_the_reader_ends(void **state)
+{
+    assert_cut_after_failed_write(*state, 1024 * MIB, 0);
+}
+
+static void test_low_space_cuts_the_wal_after_a_long_reader(void **state)
+{
+    assert_cut_after_failed_write(*state, 400 * KIB, 10000);
+}
+
+/* Returns the size of the prepared WAL. */
+static int64_t prepare(struct bench *b, int64_t bytes)
+{
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = b->w.t.path,
+        .port = &b->w.sim.port};
+
+    assert_int_equal(sqlite3_close(b->w.t.app), SQLITE_OK);
+    assert_ok(postbag_prepare(&config, 0, bytes, NULL));
+    b->w.t.app = tempdb_connect(&b->w.t);
+    return wal_bytes(b);
+}
+
+static void test_large_prepared_wal_keeps_its_size(void **state)
+{
+    struct bench *b = *state;
+    int64_t prepared = prepare(b, 7 * MIB);
+
+    relay_run_ms(start(b), 20000);
+    assert_int_equal(wal_bytes(b), prepared);
+    write_peak(b);
+    relay_run_ms(&b->r, 20000);
+    assert_in_range(wal_bytes(b), prepared, 8 * MIB);
+}
+
+static void test_prepared_wal_survives_a_full_disk(void **state)
+{
+    struct bench *b = *state;
+    int64_t prepared = prepare(b, 0);
+
+    (void)start(b);
+    b->w.sim.room.free_bytes = 0;
+    report_full_disk(b);
+    relay_run_ms(&b->r, 1000);
+    assert_int_equal(wal_bytes(b), prepared);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_database_file_grows_ahead_of_the_wal),
+        TEST_IN(test_checkpoint_keeps_the_space_ahead),
+        TEST_IN(test_checkpoint_shrinks_a_vacuumed_file),
+        TEST_IN(test_truncated_file_grows_again),
+        TEST_IN(test_file_does_not_grow_during_a_checkpoint),
+        TEST_IN(test_shm_file_grows_ahead_of_a_long_wal),
+        TEST_IN(test_peak_before_the_start_is_cut),
+        TEST_IN(test_peak_is_cut_without_the_reset_bug),
+        TEST_IN(test_cut_waits_for_a_reader_without_writing),
+        TEST_IN(test_failed_write_cuts_the_wal_when_the_reader_ends),
+        TEST_IN(test_low_space_cuts_the_wal_after_a_long_reader),
+        TEST_IN(test_large_prepared_wal_keeps_its_size),
+        TEST_IN(test_prepared_wal_survives_a_full_disk),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
