@@ -47,3 +47,9 @@ foreach(name abi cli databases firmware headers receipts wire)
   set_property(TEST compat_${name} APPEND PROPERTY ENVIRONMENT ${environment})
   postbag_label(quick compat_${name})
 endforeach()
+
+# It builds the last release, which takes too long for CI.
+postbag_add_process_test(compat_rollback
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_rollback.py)
+set_property(TEST compat_rollback APPEND PROPERTY ENVIRONMENT ${environment})
+postbag_label(prove compat_rollback)

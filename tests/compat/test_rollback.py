@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: MIT
+"""The last release takes over from today's relay, and hands back.
+
+POSTBAG_RELEASE_COMMAND names the release's `postbag`.  Without it, the command
+is built from the git history.
+"""
+import contextlib
+import os
+import sqlite3
+import subprocess
+import sys
+import tempfile
+
+import release
+import rig
+import test_receipts
+
+sys.path.insert(1, str(release.HERE.parent / "checker"))
+import mounts  # noqa: E402
+
+COMMIT = "7412daf"  # 0.2.0
+DISK_BYTES = 4 << 20
+RECEIPTS = {"receipt_topic": "gw/r", "receipt_s": 1, "source": "/gw",
+            "receipt_topics": "gw/#"}
+
+
+def build_release(folder):
+    archive = subprocess.run(
+        ["git", "-C", release.HERE.parent.parent, "archive", COMMIT],
+        capture_output=True, check=False)
+    if archive.returncode:
+        print(f"skipped: commit {COMMIT} is not in the git history")
+        sys.exit(77)
+    subprocess.run(["tar", "-xC", folder], input=archive.stdout, check=True)
+    build = os.path.join(folder, "build")
+    subprocess.run(["cmake", "-S", folder, "-B", build, "-DPOSTBAG_TESTS=OFF",
+                    "-DPOSTBAG_BOARDS=OFF", "-DCMAKE_BUILD_TYPE=Debug"],
+                   check=True)
+    subprocess.run(["cmake", "--build", build, "-j", str(os.cpu_count()),
+                    "--target", "postbag_cli"], check=True)
+    return os.path.join(build, "bin", "postbag")
+
+
+class Case(test_receipts.Case):
+    """Both builds read the same configuration."""
+    options = {}
+
+    def begin(self):
+        self.mosquitto = self.broker()
+        self.ok("init")
+        self.db = self.database()
+        self.expected = set()
+        self.puts = self.starts = 0
+
+    def start(self, command, uri=None):
+        config = self.config(uri or self.mosquitto.uri(), **self.options)
+        self.starts += 1
+        relay = self.keep(rig.Process(
+            self.folder, f"relay{self.starts}",
+            [command, "relay", "--config", config]))
+        relay.wait_err(", epoch ")
+        return relay
+
+    def put(self, size=0, coalesce=None):
+        """Returns the payload, or None if there is no room for it."""
+        self.puts += 1
+        payload = (b"%d" % self.puts).ljust(size)
+        try:
+            self.db.run("INSERT INTO outbox(topic, payload, coalesce)"
+                        " VALUES ('gw/t', ?, ?)", payload, coalesce)
+        except sqlite3.DatabaseError as error:
+            self.assertIn("is full", str(error))
+            return None
+        self.expected.add(payload)
+        return payload
+
+    def meta(self):
+        return {key for key, in self.db.rows("SELECT key FROM outbox_meta")}
+
+    def received(self):
+        return {payload for payload, in release.query(
+            self.backend, "SELECT payload FROM reading")}
+
+    def wait_complete(self):
+        rig.wait_for(lambda: self.expected <= self.received(),
+                     "every message arrives", interval=.05)
+        self.db.wait_drained()
+        rig.wait_for(lambda: not self.status().get("unconfirmed"),
+                     "every message is confirmed", interval=.05)
+
+    def verify_with_both(self):
+        self.verify()
+        done = subprocess.run([OLD, "verify", self.db_path], text=True,
+                              capture_output=True, timeout=rig.WAIT_S)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def take_over(self, command, work):
+        self.verify_with_both()
+        relay = self.start(command)
+        self.wait_complete()
+        work()
+        self.wait_complete()
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.verify_with_both()
+
+
+class SmallDisk(Case):
+    def setUp(self):
+        if not CAN_MOUNT:
+            self.skipTest("not permitted: mount")
+        disk = os.path.join(self.folder, "disk")
+        os.mkdir(disk)
+        mounts.small_disk(disk, DISK_BYTES)
+        self.addCleanup(mounts.unmount, disk)
+        super().setUp()
+        self.db_path = os.path.join(disk, "gw.db")
+        self.begin()
+
+    def guard(self):
+        return self.db.value("SELECT ifnull(max(sql), '') FROM sqlite_schema"
+                             " WHERE name = 'outbox_limit_room'")
+
+    def put_some(self):
+        for _ in range(5):
+            rig.wait_for(lambda: self.put(20000), "a put is accepted")
+
+    def test_metered_guard_of_a_killed_relay(self):
+        relay = self.start(rig.COMMAND, rig.nowhere())
+        rig.wait_for(lambda: "room_small" in self.guard(), "the guard")
+        relay.kill()
+        # Without a relay, nothing renews the allowance.
+        self.assertFalse(all(self.put(20000)
+                             for _ in range(DISK_BYTES // 20000)))
+        self.assertIn("room_small", self.guard())
+        self.assertLessEqual({"room_small", "room_large"}, self.meta())
+        self.start_consumer(self.mosquitto)
+
+        def put_without_guard():
+            rig.wait_for(lambda: not self.guard(), "the guard is removed")
+            self.put_some()
+
+        self.take_over(OLD, put_without_guard)
+        self.take_over(rig.COMMAND, self.put_some)
+
+
+class Receipts(Case):
+    options = RECEIPTS
+
+    def setUp(self):
+        super().setUp()
+        self.begin()
+
+    def put_some(self):
+        for _ in range(5):
+            self.assertTrue(self.put())
+
+    def test_unconfirmed_messages_of_a_killed_relay(self):
+        """No consumer runs yet, so the broker discards the messages."""
+        self.db.run("INSERT INTO outbox(topic, payload, coalesce)"
+                    " VALUES ('gw/t', 'old', 'c')")
+        self.put_some()
+        relay = self.start(rig.COMMAND)
+        self.db.wait_settled()
+        self.put(coalesce="c")
+        # These need no receipt, so the others move to outbox_owed.
+        self.db.put_many(0, 100)
+        rig.wait_for(lambda: self.db.rows(
+            "SELECT 1 FROM outbox_owed WHERE retain = -1"), "a replaced row")
+        relay.kill()
+        self.assertLessEqual({"receipts/main", "streams/main"}, self.meta())
+        # as after the rebuild of a damaged table
+        self.db.run("INSERT INTO outbox_meta VALUES ('auto_vacuum', 1)")
+        self.put_some()
+        self.start_consumer(self.mosquitto)
+        self.take_over(OLD, self.put_some)
+        self.take_over(rig.COMMAND, self.put_some)
+        self.assertEqual(self.status()["dead"], 0)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto")
+    test_receipts.PYTHON = test_receipts.python_with_paho()
+    CAN_MOUNT = mounts.isolate()
+    with contextlib.ExitStack() as stack:
+        OLD = os.environ.get("POSTBAG_RELEASE_COMMAND")
+        if not OLD:
+            rig.need("git", "cmake", "tar")
+            OLD = build_release(stack.enter_context(
+                tempfile.TemporaryDirectory(prefix="postbag-release-")))
+        rig.main()
