@@ -1,0 +1,280 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Sends ten times the size of a small disk through one relay, with three
+outages in which the writer fills the disk.
+
+Without CASES it runs the quick case, or the grid with POSTBAG_PROVE=1.
+"""
+import argparse
+import collections
+import contextlib
+import os
+import random
+import socket
+import sqlite3
+import sys
+import tempfile
+import threading
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.dont_write_bytecode = True
+sys.path.insert(1, os.path.join(os.path.dirname(HERE), "support"))
+import backend  # noqa: E402
+import device  # noqa: E402
+import mounts  # noqa: E402
+import mqttwire as wire  # noqa: E402
+import proof  # noqa: E402
+import relay  # noqa: E402
+import rig  # noqa: E402
+
+MIB = 1 << 20
+TURNOVER = 10
+MIXED = (100, 4000, 60000, 500000)
+MAX_PAYLOAD = 512 * 1024
+TOPIC = "gw/flow"
+DIGITS = 8  # a payload starts with its number
+# Small messages share a transaction or a `postbag put`, up to this size.
+BATCH_BYTES = {"sql": 16000, "cli": 64000}
+# In an outage, the disk counts as full after refusals for this long.
+PATIENCE_S = .6
+# The share of the disk that payloads must get in an outage.
+FAIR_SHARE = 1 / 3
+QUICK = ("3,mixed,sql",)
+GRID = (*QUICK, "8,mixed,sql", "3,60000,cli,receipts",
+        "3,100,sql", "3,4000,cli", "3,60000,sql", "3,500000,cli",
+        "8,4000,sql", "8,60000,cli", "8,500000,sql",
+        "16,4000,sql", "16,60000,sql", "16,500000,cli")
+
+Case = collections.namedtuple("Case", "name disk_bytes sizes writer receipts")
+
+
+def parse_case(name):
+    mib, size, writer, *rest = name.split(",")
+    if writer not in BATCH_BYTES or rest not in ([], ["receipts"]):
+        raise ValueError(name)
+    return Case(name, int(mib) * MIB,
+                MIXED if size == "mixed" else (int(size),), writer, bool(rest))
+
+
+def payload(number, size):
+    return (b"%0*d" % (DIGITS, number)).ljust(size, b"x")
+
+
+class Subscriber:
+    """Keeps only the number and the size of each intact message."""
+
+    def __init__(self, port):
+        self.seen = set()
+        self._is_subscribed = False
+        self._link = socket.create_connection(("127.0.0.1", port))
+        self._link.sendall(
+            wire.packet(wire.CONNECT, 0, wire.text("MQTT") + b"\4\2\0\0"
+                        + wire.text("flow"))
+            + wire.packet(wire.SUBSCRIBE, 2,
+                          b"\0\1" + wire.text(TOPIC) + b"\0"))
+        threading.Thread(target=self._read, daemon=True).start()
+        rig.wait_for(lambda: self._is_subscribed, "the subscription")
+
+    def _read(self):
+        data = bytearray()
+        with self._link, contextlib.suppress(ConnectionError):
+            while more := self._link.recv(MIB):
+                data += more
+                for first, body, _ in wire.packets(data):
+                    self._is_subscribed |= first >> 4 == wire.SUBACK
+                    if first >> 4 == wire.PUBLISH:
+                        self._note(wire.Reader(body).publish(first, 4)[3])
+
+    def _note(self, received):
+        number = int(received[:DIGITS])
+        if received == payload(number, len(received)):
+            self.seen.add((number, len(received)))
+
+
+class Writer:
+    """Offers a refused message again, until it is accepted."""
+
+    def __init__(self, gateway, case):
+        self.gateway, self.case = gateway, case
+        self.accepted = set()  # (number, size)
+        self.bytes = 0
+        self.refusal = None
+        self._rng = random.Random(rig.SEED)
+        self._waiting = []
+
+    def offer(self):
+        """Returns the number of accepted messages."""
+        if not self._waiting:
+            size = self._rng.choice(self.case.sizes)
+            count = max(1, BATCH_BYTES[self.case.writer] // size)
+            self._waiting = [(len(self.accepted) + i, size)
+                             for i in range(count)]
+        put = self._by_sql if self.case.writer == "sql" else self._by_cli
+        count = put([payload(*message) for message in self._waiting])
+        self.accepted.update(self._waiting[:count])
+        self.bytes += sum(size for _, size in self._waiting[:count])
+        del self._waiting[:count]
+        return count
+
+    def _by_sql(self, payloads):
+        try:
+            with device.transaction(self.gateway.db, "IMMEDIATE"):
+                self.gateway.db.executemany(
+                    "INSERT INTO outbox(topic, payload) VALUES (?, ?)",
+                    [(TOPIC, one) for one in payloads])
+        except (sqlite3.IntegrityError, sqlite3.OperationalError) as error:
+            if "is full" not in str(error):
+                raise
+            self.refusal = str(error)
+            return 0
+        return len(payloads)
+
+    def _by_cli(self, payloads):
+        done = self.gateway.cli("put", TOPIC, "-", "--lines",
+                                stdin=b"\n".join(payloads))
+        if done.returncode:
+            self.refusal = done.stderr.decode().strip()
+            assert "is full" in self.refusal, self.refusal
+        return len(done.stdout.split())
+
+    def put(self):
+        rig.wait_for(self.offer, "a put is accepted")
+
+    def fill(self):
+        """Returns the payload bytes that were accepted."""
+        before, accepted_at = self.bytes, time.monotonic()
+        while time.monotonic() < accepted_at + PATIENCE_S:
+            assert self.bytes - before <= self.case.disk_bytes, \
+                "an outage accepted more than the disk holds"
+            if self.offer():
+                accepted_at = time.monotonic()
+            else:
+                time.sleep(rig.POLL_S)
+        return self.bytes - before
+
+
+class Flow:
+    def __init__(self, case, folder, tools, stack):
+        self.case = case
+        self.shares = []
+        broker = rig.Broker(folder, lines=["set_tcp_nodelay true"])
+        stack.callback(broker.kill)
+        self.subscriber = Subscriber(broker.port)
+        if case.receipts:
+            consumer = backend.Consumer(
+                folder, tools.python, os.path.join(
+                    HERE, "../../boards/host/examples/backend"), broker.port)
+            stack.callback(consumer.kill)
+        self.gateway = device.Device(folder, "gw", tools.command)
+        mounts.small_disk(self.gateway.disk, case.disk_bytes)
+        stack.callback(mounts.unmount, self.gateway.disk)
+        self.gateway.cli("init").check_returncode()
+        self.gateway.open()
+        stack.callback(self.gateway.db.close)
+        self.relay = relay.Relay(folder, self.gateway, "main", broker.port, 0)
+        relay.write(self.relay.ini, self._settings())
+        self.relay.start()
+        stack.callback(self.relay.process.kill)
+        self.relay.process.wait_err(", epoch ")
+        self.writer = Writer(self.gateway, case)
+
+    def _settings(self):
+        settings = {
+            "db": self.gateway.path, "run_dir": self.gateway.run_dir,
+            "reconnect_base_ms": 50, "reconnect_cap_ms": 100,
+            "mqtt.uri": f"tcp://127.0.0.1:{self.relay.proxy.port}",
+            "mqtt.client_id": "gw"}
+        if max(self.case.sizes) > 60000:
+            settings["max_payload"] = MAX_PAYLOAD
+        if self.case.receipts:
+            settings.update(receipt_topic="gw/receipts", source="/gw")
+        return settings
+
+    def _put_until(self, share):
+        while self.writer.bytes < share * TURNOVER * self.case.disk_bytes:
+            self.writer.put()
+
+    def _drain(self):
+        def backlog():
+            return self.gateway.backlog().rows
+        rig.wait_long(lambda: not backlog(), "the backlog is sent", backlog,
+                      interval=.02)
+
+    def _outage(self):
+        """Returns the share of the disk that the writer has filled."""
+        self.relay.proxy.is_up = False
+        self.relay.proxy.cut()
+        stored = self.writer.fill()
+        self.relay.proxy.is_up = True
+        self.writer.put()
+        return stored / self.case.disk_bytes
+
+    def run(self):
+        for share, starts_empty in ((.2, True), (.5, False), (.8, True)):
+            self._put_until(share)
+            if starts_empty:
+                self._drain()
+                self.shares.append(self._outage())
+            else:
+                self._outage()
+        self._put_until(1)
+        self._drain()
+        seen, accepted = self.subscriber.seen, self.writer.accepted
+        rig.wait_long(lambda: accepted <= seen, "every message arrives",
+                      lambda: len(seen), interval=.05)
+        self.relay.proxy.raise_failure()
+        assert self.relay.is_running(), "the relay has ended"
+        done = self.gateway.cli("verify")
+        assert done.returncode == 0, (done.stdout + done.stderr).decode()
+        assert min(self.shares) >= FAIR_SHARE, "an outage stored too little"
+
+    def summary(self):
+        return (f"{len(self.writer.accepted)} messages,"
+                f" {self.writer.bytes / self.case.disk_bytes:.1f} disks;"
+                " outages stored "
+                + ", ".join(f"{share:.0%}" for share in self.shares))
+
+
+def run_case(case, tools):
+    began = time.monotonic()
+    with tempfile.TemporaryDirectory(prefix="postbag-flow-") as folder, \
+            contextlib.ExitStack() as stack:
+        flow = Flow(case, folder, tools, stack)
+        failure = []
+        try:
+            flow.run()
+        except (AssertionError, sqlite3.Error) as error:
+            failure = [repr(error), f"last refusal: {flow.writer.refusal}",
+                       *flow.relay.process.err().splitlines()[-8:]]
+        print(f"{case.name}: {'FAILED' if failure else 'ok'},"
+              f" {time.monotonic() - began:.0f} s, {flow.summary()}",
+              *failure, sep="\n  ", flush=True)
+        return not failure
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("cases", nargs="*", type=parse_case, metavar="CASES",
+                        help="MIB,BYTES|mixed,sql|cli[,receipts]")
+    parser.add_argument("--command", default=rig.COMMAND, type=os.path.abspath,
+                        required=not rig.COMMAND,
+                        help="the postbag to test (default POSTBAG_COMMAND)")
+    tools = parser.parse_args()
+    cases = tools.cases or list(map(parse_case, GRID if rig.PROVE else QUICK))
+    rig.need("mosquitto")
+    tools.python = backend.python_with_paho()
+    if not tools.python:
+        print("skipped: not installed: python3-paho-mqtt")
+        return 77
+    if not mounts.isolate():
+        print("skipped: not permitted: mount")
+        return 77
+    if not all([run_case(case, tools) for case in cases]):
+        return 1
+    proof.say("C_flow", len(cases), (rig.SEED, rig.SEED))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
