@@ -65,18 +65,33 @@ void backend_accept(
 
 /* ---- the consumer ---- */
 
-static void follow_stream(struct backend *b, const char *stream)
+static void forget(struct backend *b, uint64_t stream, int64_t upto)
 {
-    if (strncmp(b->stream, stream, 32) != 0)
-        memset(b->got, 0, sizeof(b->got));
-    memcpy(b->stream, stream, 32);
+    for (int64_t seq = 0; seq <= upto && seq <= BOOK_MESSAGES; seq++)
+        b->got[seq] &= ~stream;
+}
+
+/* The stream's bit.  A new stream replaces the oldest one. */
+static uint64_t find_stream(struct backend *b, const char *stream)
+{
+    unsigned i = 0;
+
+    while (i < BACKEND_STREAMS && strncmp(b->streams[i], stream, 32) != 0)
+        i++;
+    if (i == BACKEND_STREAMS) {
+        i = b->stream_count++ % BACKEND_STREAMS;
+        memcpy(b->streams[i], stream, 32);
+        forget(b, UINT64_C(1) << i, BOOK_MESSAGES);
+    }
+    return UINT64_C(1) << i;
 }
 
 static void commit(struct world *w, const struct queued *q)
 {
-    follow_stream(&w->backend, q->text);
+    uint64_t stream = find_stream(&w->backend, q->text);
+
     if (q->seq <= BOOK_MESSAGES)
-        w->backend.got[q->seq] = 1;
+        w->backend.got[q->seq] |= stream;
     w->book.messages[q->message].is_consumed = 1;
 }
 
@@ -101,14 +116,15 @@ static void send_answer(struct world *w, const char *text, size_t len)
 
 /* Appends the numbers that it has.  Two answers without a message are a reason
  * to send it again. */
-static size_t look_up(struct world *w, int64_t low, int64_t high, char *out)
+static size_t look_up(
+    struct world *w, uint64_t stream, int64_t low, int64_t high, char *out)
 {
     size_t len = 0;
 
     for (int64_t seq = low; seq <= high && seq <= BOOK_MESSAGES; seq++) {
         struct message *m = book_at(w, seq);
 
-        if (w->backend.got[seq] || w->p.consumer_lies)
+        if ((w->backend.got[seq] & stream) != 0 || w->p.consumer_lies)
             len += (size_t)sprintf(
                 out + len, "[%" PRId64 ",%" PRId64 "],", seq, seq);
         else if (m != NULL && ++m->denials >= 2)
@@ -122,11 +138,11 @@ static void answer(struct world *w, const char *question)
     static char text[65536];
     int64_t floor = strtoll(member(question, "floor"), NULL, 10);
     const char *at = member(question, "ask");
+    uint64_t stream = find_stream(&w->backend, member(question, "stream"));
     size_t len = (size_t)sprintf(text,
         "{\"stream\":\"%.32s\",\"nonce\":\"%.16s\",\"have\":[",
         member(question, "stream"), member(question, "nonce"));
 
-    follow_stream(&w->backend, member(question, "stream"));
     while ((at = strchr(at + 1, '[')) != NULL) {
         char *comma;
         int64_t low = strtoll(at + 1, &comma, 10);
@@ -134,12 +150,12 @@ static void answer(struct world *w, const char *question)
         if (low <= floor)
             broken(
                 w, "R2_floor", "%" PRId64 " is asked, and not above it", low);
-        len += look_up(w, low, strtoll(comma + 1, NULL, 10), text + len);
+        len +=
+            look_up(w, stream, low, strtoll(comma + 1, NULL, 10), text + len);
     }
     len -= text[len - 1] == ',';
     len += (size_t)sprintf(text + len, "]}");
-    memset(w->backend.got, 0,
-        (size_t)(floor < BOOK_MESSAGES ? floor : BOOK_MESSAGES) + 1);
+    forget(&w->backend, stream, floor);
     say(w, "question %.300s", member(question, "floor"));
     if (is_lost(w)) /* malformed */
         send_answer(w, text, len - 1);

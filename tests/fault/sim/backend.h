@@ -13,7 +13,7 @@
 
 #define BACKEND_TOPIC "receipts"
 
-enum { BACKEND_QUEUE = 200, BACKEND_TEXT = 4096 };
+enum { BACKEND_QUEUE = 200, BACKEND_TEXT = 4096, BACKEND_STREAMS = 64 };
 
 /* What the broker has acknowledged, and the consumer has yet to process. */
 struct queued {
@@ -27,8 +27,9 @@ struct backend {
     struct queued queue[BACKEND_QUEUE];
     int count;
     int64_t away_until_us;
-    char stream[33];
-    uint8_t got[BOOK_MESSAGES + 1]; /* by seq */
+    char streams[BACKEND_STREAMS][33];
+    unsigned stream_count;
+    uint64_t got[BOOK_MESSAGES + 1]; /* by seq: a bit for each stream */
 };
 
 /* The broker has accepted a message; with m NULL, a question. */

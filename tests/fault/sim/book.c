@@ -117,8 +117,8 @@ int book_may_expire(const struct world *w, const struct message *m)
 {
     if (m->ttl_ms == 0)
         return 0;
-    if (m->boot == w->boot)
-        return w->now_us - m->put_us >= m->ttl_ms * 1000;
+    if (m->boot == w->boot) /* the stored times are whole milliseconds */
+        return boot_ms(w) - (m->put_us - w->boot_us) / 1000 >= m->ttl_ms;
     return 1;
 }
 

@@ -107,8 +107,9 @@ static struct world *begin(uint64_t seed, episode_tune tune)
     if (tune != NULL)
         tune(&w->p, &w->luck);
     /* the simulated back end answers on an outbound wire only */
-    w->p.config.single_connection =
-        seed % 5 == 4 && w->p.config.receipt_topic == NULL;
+    w->p.config.single_connection = seed % 5 == 4 &&
+                                    w->p.config.receipt_topic == NULL &&
+                                    !w->p.has_two_connections;
     w->now_us = INT64_C(1000000000);
     w->boot_us = w->now_us - luck_between(&w->luck, 1000, 60000) * 1000;
     w->boot = 1;

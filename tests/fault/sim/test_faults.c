@@ -280,6 +280,8 @@ static void tune_no_fault(struct params *p, struct luck *l)
     (void)l;
     nothing(p);
     p->processes = 1;
+    /* a single one is cut when a command meets the firmware's write lock */
+    p->has_two_connections = 1;
 }
 
 static void test_relay_gives_the_broker_one_event_per_id(void **state)

@@ -60,6 +60,8 @@ static int wire_connect(struct postbag_transport *t,
 
 /* ---- publishing ---- */
 
+enum { VALUE_BYTES = 64 };
+
 static uint64_t mix(uint64_t print, const void *bytes, size_t len)
 {
     const unsigned char *p = bytes;
@@ -74,7 +76,7 @@ static uint64_t mix_text(uint64_t print, const char *text)
     return text == NULL ? mix(print, "", 0) : mix(print, text, strlen(text));
 }
 
-/* Member `name`, not the first, leaves the event; its value goes to out[40], if
+/* Member `name`, not the first, leaves the event; its value goes to out[VALUE_BYTES], if
  * there is one. */
 static void take_member(char *event, const char *name, char *out)
 {
@@ -90,7 +92,7 @@ static void take_member(char *event, const char *name, char *out)
     value = begin + strlen(head);
     len = strcspn(value, "\"");
     if (out != NULL)
-        (void)snprintf(out, 40, "%.*s", (int)len, value);
+        (void)snprintf(out, VALUE_BYTES, "%.*s", (int)len, value);
     value += len + 1;
     memmove(begin, value, strlen(value) + 1);
 }
@@ -104,11 +106,24 @@ static void take_replay(char *event)
         memmove(at, at + strlen(member), strlen(at + strlen(member)) + 1);
 }
 
+/* With receipts, each run of a relay draws the end of the stream anew. */
+static uint64_t mix_sequence(
+    const struct world *w, uint64_t print, const char *sequence)
+{
+    enum { FIXED_DIGITS = 12, STREAM_DIGITS = 32 };
+
+    if (w->p.config.receipt_topic == NULL || strlen(sequence) < STREAM_DIGITS)
+        return mix_text(print, sequence);
+    return mix_text(
+        mix(print, sequence, FIXED_DIGITS), sequence + STREAM_DIGITS);
+}
+
 /* Of MQTT 3.1.1, where the event is one JSON object. */
-static uint64_t print_of_event(
-    uint64_t print, const struct postbag_frame *f, char *id)
+static uint64_t print_of_event(const struct world *w, uint64_t print,
+    const struct postbag_frame *f, char *id)
 {
     char event[1024];
+    char sequence[VALUE_BYTES] = "";
 
     (void)snprintf(event, sizeof(event), "%.*s", (int)f->payload_len,
         (const char *)f->payload);
@@ -117,17 +132,19 @@ static uint64_t print_of_event(
     take_member(event, "time", NULL);
     take_member(event, "timequality", NULL);
     take_member(event, "expirytime", NULL);
-    return mix_text(print, event);
+    take_member(event, "sequence", sequence);
+    return mix_sequence(w, mix_text(print, event), sequence);
 }
 
 /* All but replay, and time and timequality, which are put right once the clock
- * is set.  The id goes to id[40]. */
-static uint64_t print_of(const struct postbag_frame *f, char *id)
+ * is set.  The id goes to id[VALUE_BYTES]. */
+static uint64_t print_of(
+    const struct world *w, const struct postbag_frame *f, char *id)
 {
     uint64_t print = mix_text(UINT64_C(14695981039346656037), f->topic);
 
     if (f->property_count == 0)
-        print = print_of_event(print, f, id);
+        print = print_of_event(w, print, f, id);
     else
         print = mix(print, f->payload, f->payload_len);
     print = mix_text(print, f->content_type);
@@ -137,7 +154,10 @@ static uint64_t print_of(const struct postbag_frame *f, char *id)
 
         if (strcmp(p->name, "id") == 0)
             (void)snprintf(id, 40, "%s", p->value);
-        if (strncmp(p->name, "time", 4) != 0 && strcmp(p->name, "replay") != 0)
+        if (strcmp(p->name, "sequence") == 0)
+            print = mix_sequence(w, print, p->value);
+        else if (strncmp(p->name, "time", 4) != 0 &&
+                 strcmp(p->name, "replay") != 0)
             print = mix_text(mix_text(print, p->name), p->value);
     }
     return mix(print, &f->retain, sizeof(f->retain));
@@ -287,8 +307,8 @@ static int carry(
     struct wire *wire, const struct postbag_frame *f, struct flight *flight)
 {
     struct world *w = wire->world;
-    char text[40] = "";
-    uint64_t print = print_of(f, text);
+    char text[VALUE_BYTES] = "";
+    uint64_t print = print_of(wire->world, f, text);
     struct flight alone = {0};
     struct postbag_id id;
     struct message *m = NULL;

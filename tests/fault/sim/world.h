@@ -39,6 +39,7 @@ struct params {
     unsigned mqtt_version;          /* of all connections: 4 is 3.1.1 */
     unsigned loses;                 /* permille, after the PUBACK: backend.h */
     int consumer_lies;              /* it confirms whatever is asked */
+    int has_two_connections;        /* whatever the seed */
     void (*spoil)(struct world *w); /* what a control does before the end */
     struct postbag_config config;
 };
