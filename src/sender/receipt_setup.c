@@ -2,8 +2,6 @@
 /* See receipt_setup.h. */
 #include "sender/receipt_setup.h"
 
-#include <string.h>
-
 #include "base/error.h"
 #include "outbox/receipt_options.h"
 #include "outbox/receipt_store.h"
@@ -19,8 +17,7 @@ int postbag__receipt_setup_inherit(struct db *db,
     result = postbag__receipt_options_read(db, own->dest, &out->texts, &stored);
     if (result < 0)
         return result;
-    if (result == RECEIPT_OPTIONS_NONE || stored.topic[0] == '\0' ||
-        strcmp(own->envelope, "cloudevents") != 0)
+    if (result == RECEIPT_OPTIONS_NONE || stored.topic[0] == '\0')
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "destination %s uses receipts, and this relay cannot continue them:"
             " give it the option receipt_topic",

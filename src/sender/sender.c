@@ -171,6 +171,7 @@ static int choose_config(struct sender *s)
     if (inherits == 1)
         config = &s->inherited.config;
     s->ctx.config = config;
+    envelope->kind = inherits == 1 ? ENVELOPE_CLOUDEVENTS : s->transmit.kind;
     envelope->source = config->source;
     envelope->raw_topics =
         config->raw_topics[0] == '\0' ? NULL : config->raw_topics;

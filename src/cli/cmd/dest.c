@@ -117,13 +117,18 @@ static int remove_dest(struct postbag_admin *a, const char *name)
             postbag_admin_fault(a));
     (void)printf("removed, with %lld pending, %lld held and %lld dead\n",
         (long long)s.pending, (long long)s.held, (long long)s.dead);
+    if (s.unconfirmed > 0)
+        (void)printf(
+            "%lld unconfirmed messages may not have reached the consumer\n",
+            (long long)s.unconfirmed);
     return CLI_OK;
 }
 
 int cli_dest_remove(const struct args *args)
 {
     struct postbag_admin *a;
-    int code = cli_agree(args, "this drops the destination's backlog");
+    int code = cli_agree(
+        args, "this drops the destination's backlog and unconfirmed messages");
 
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);

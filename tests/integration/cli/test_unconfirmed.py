@@ -38,6 +38,12 @@ class Unconfirmed(RelayCase):
         self.assertRegex(metrics, r"postbag_unconfirmed_messages{.*} 3\n")
         self.assertRegex(metrics, r"unconfirmed_age_seconds{.*} 3\d{3}\b")
 
+    def test_dest_remove_reports_them(self):
+        self.assertEqual(self.deliver_three().stop(), OK)
+        self.ok("dest", "add", self.db, "cloud")
+        self.assertIn("3 unconfirmed",
+                      self.ok("dest", "remove", self.db, "main", "--yes"))
+
     def listed(self):
         return [(row["seq"], row["state"], row["unconfirmed"]) for row
                 in self.json("ls", self.db, "--limit", "999")]

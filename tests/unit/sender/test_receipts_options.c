@@ -123,15 +123,15 @@ static void test_mqtt_311_forgets_no_unconfirmed_forward(void **state)
     assert_string_equal(payloads_on("a"), "x");
 }
 
-static void test_a_standby_without_the_option_keeps_receipts(void **state)
+static void assert_standby_keeps_receipts(struct bench *b, const char *envelope)
 {
     static struct relay standby;
-    struct bench *b = *state;
 
     lose_an_event(b);
     relay_init(&standby, &b->w);
     attach_consumer(&standby);
     standby.options.receipt_topic = NULL;
+    standby.options.envelope = envelope;
     relay_open(&standby);
     relay_run_ms(&standby, 10);
     relay_close(&b->r);
@@ -140,6 +140,16 @@ static void test_a_standby_without_the_option_keeps_receipts(void **state)
     assert_int_equal(
         count_of("got WHERE topic <> 'raw1' AND source <> '/gw/7'"), 0);
     relay_close(&standby);
+}
+
+static void test_a_standby_without_the_option_keeps_receipts(void **state)
+{
+    assert_standby_keeps_receipts(*state, "cloudevents");
+}
+
+static void test_a_standby_with_another_envelope_keeps_receipts(void **state)
+{
+    assert_standby_keeps_receipts(*state, "raw");
 }
 
 static void test_inherit_refuses_receipts_with_unknown_options(void **state)
@@ -169,6 +179,7 @@ int main(void)
         TEST_IN(test_a_wider_filter_repeats_nothing),
         TEST_IN(test_mqtt_311_forgets_no_unconfirmed_forward),
         TEST_IN(test_a_standby_without_the_option_keeps_receipts),
+        TEST_IN(test_a_standby_with_another_envelope_keeps_receipts),
         TEST_IN(test_inherit_refuses_receipts_with_unknown_options),
     };
 
