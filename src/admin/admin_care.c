@@ -233,6 +233,12 @@ static int vacuum(struct db *db, int64_t *before, int64_t *after)
         err = file_bytes(db, before);
     if (err == POSTBAG_OK)
         err = postbag__damage_vacuum(db);
+    if (err == POSTBAG_ENOSPC) { /* its WAL has taken all that was free */
+        struct postbag_fault first = db->fault;
+
+        if (postbag__wal_truncate(db) != POSTBAG_OK)
+            db->fault = first;
+    }
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA main.wal_checkpoint(TRUNCATE)");
     return err == POSTBAG_OK ? file_bytes(db, after) : err;

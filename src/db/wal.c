@@ -283,12 +283,12 @@ static int file_shortfall(struct db *db, int64_t bytes, int64_t *out)
     return err;
 }
 
-int postbag__db_check_room(
-    struct db *db, const struct postbag_port *port, int64_t bytes)
+static int check_room(
+    struct db *db, const struct postbag_port *port, int64_t bytes, int is_drain)
 {
     enum { DRAIN_BYTES = 32 * 1024, PLENTY_BYTES = 16 * 1024 * 1024 };
     /* pages and frames have headers */
-    int64_t wanted = bytes + bytes / 64 + DRAIN_BYTES;
+    int64_t wanted = bytes + bytes / 64 + (is_drain ? 0 : DRAIN_BYTES);
     struct postbag_room room = {0};
     int64_t shortfall = 0;
     int64_t wal = 0;
@@ -305,11 +305,25 @@ int postbag__db_check_room(
     /* The WAL grows first, by all that the transaction has added, and again if
      * the row is updated before the database file has grown. */
     needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
+    if (is_drain)
+        needed = shortfall + (wanted > wal ? wanted - wal : 0);
     if (err != POSTBAG_OK ||
         room.free_bytes >= (shortfall > 0 ? needed : wanted - wal))
         return err;
     return postbag__fail(&db->fault, POSTBAG_ENOSPC,
         "the disk is full: the database cannot grow");
+}
+
+int postbag__db_check_room(
+    struct db *db, const struct postbag_port *port, int64_t bytes)
+{
+    return check_room(db, port, bytes, 0);
+}
+
+int postbag__db_check_room_to_drain(
+    struct db *db, const struct postbag_port *port, int64_t bytes)
+{
+    return check_room(db, port, bytes, 1);
 }
 
 int postbag__wal_bytes(struct db *db, int64_t *out)

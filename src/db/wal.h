@@ -63,6 +63,9 @@ void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
  * checkpoint succeeds again, and soon nobody can write. */
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
+/* The same for a row that the drain itself writes: it may take all. */
+POSTBAG_CHECK int postbag__db_check_room_to_drain(
+    struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Frames written since the WAL last restarted, committed or not; 0 without a
  * WAL.  An estimate, because writers keep running. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);

@@ -78,7 +78,8 @@ static int64_t file_share(
                      r->min_free_bytes / 8 - SLACK_BYTES;
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
 
-    return greater(lesser(half, greater(unused, floor)),
+    return greater(
+        lesser(lesser(half, r->growth_bytes), greater(unused, floor)),
         greater(DB_AHEAD_BYTES - r->free_page_bytes, 0));
 }
 
@@ -128,8 +129,7 @@ static int divide_space(struct disk_space *s, int64_t now_us)
         s->file_bytes = pages * r->page_size + share;
         s->spare_bytes = greater(s->spare_bytes, ahead + r->free_page_bytes);
     }
-    s->spare_bytes =
-        lesser(s->spare_bytes, r->free_page_bytes + r->growth_bytes);
+    s->spare_bytes = lesser(s->spare_bytes, r->put_bytes);
     limit_wal(s, r->disk_free_bytes + wal_bytes + ahead - share);
     return POSTBAG_OK;
 }

@@ -4,11 +4,13 @@
 
 #include <string.h>
 
+#include "base/error.h"
 #include "db/write_turn.h"
 
 enum {
     BETWEEN_US = 2 * 1000, /* two steps: others get the write lock */
     AGEING_US = 5 * 1000 * 1000,
+    LONGEST_PAUSE_US = 60 * 1000 * 1000,
     LOG_US = 600 * 1000 * 1000,
     ROW_OVERHEAD_BYTES = 64,
     PUT_SLACK_BYTES = 64 * 1024,
@@ -156,6 +158,11 @@ static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
         p->purge = next;
     if (err == POSTBAG_ENOSPC)
         p->most_rows = (next.max_rows + 3) / 4;
+    if (err != POSTBAG_ENOSPC || next.max_rows > 1)
+        p->stuck_us = 0;
+    else if (p->stuck_us == 0)
+        p->stuck_us = now_us;
+    p->tried_us = now_us;
     return err;
 }
 
@@ -165,6 +172,16 @@ static int64_t wal_frames(struct db *db)
     int64_t frames = 0;
 
     return postbag__wal_frames(db, &frames) == POSTBAG_OK ? frames : 0;
+}
+
+/* With auto_vacuum, even one row may need more WAL than there is.  Each try
+ * writes what fits, so the pause doubles. */
+static int must_pause(const struct purger *p, int64_t now_us)
+{
+    int64_t paused_us = now_us - p->tried_us;
+
+    return p->stuck_us != 0 && paused_us < p->tried_us - p->stuck_us &&
+           paused_us < LONGEST_PAUSE_US;
 }
 
 static int run(struct purger *p, int64_t now_us, uint32_t rows)
@@ -195,6 +212,9 @@ int postbag__purger_step(struct purger *p, int64_t now_us, int has_changed)
     if (err != POSTBAG_OK ||
         (now_us < p->due_us && !(has_changed && has_enough_settled(p))))
         return err;
+    if (must_pause(p, now_us))
+        return postbag__fail(
+            &p->db->fault, POSTBAG_ENOSPC, "the disk is too full to purge");
     if (rows > 0)
         return run(p, now_us, rows);
     p->due_us = p->pace.next_us;

@@ -29,6 +29,8 @@ struct purger {
     int64_t rows, bytes;             /* settled and not yet purged, roughly */
     int64_t due_us;                  /* INT64_MAX: wait for settled rows */
     uint32_t most_rows;              /* lowered while the WAL has no room */
+    int64_t stuck_us; /* since then, even one row has had none; 0: no */
+    int64_t tried_us;
     struct purge purge;
     struct purge_pace pace;
     struct log_limit log_limit;

@@ -10,9 +10,20 @@
 
 enum {
     MARGIN_BYTES = 128 * 1024,
-    /* The drain's pages, and the rounding of the database file's size. */
-    WAL_SLACK_BYTES = 160 * 1024
+    DRAIN_BYTES = 32 * 1024,
+    ROUNDING_BYTES = 128 * 1024 /* of the database file's size */
 };
+
+static int64_t lesser(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* a - b, but at least 0. */
+static int64_t less(int64_t a, int64_t b)
+{
+    return a > b ? a - b : 0;
+}
 
 int postbag__room_set(struct db *db, uint32_t min_free_bytes)
 {
@@ -63,25 +74,27 @@ void postbag__room_close(struct room *r)
     postbag__finalize_all(r, plan, STATEMENTS);
 }
 
-/* The file never shrinks below its pages.  So they must leave the WAL enough for
- * the largest message, or for a third of all space if that is less. */
-static int measure_growth(struct room *r)
+/* The file never shrinks below its pages, so they must leave the WAL enough for
+ * the largest message.  Puts must also leave the relay enough to copy it to
+ * outbox_held.  Both reserves are limited to a share of Postbag's space. */
+static int measure_reserves(struct room *r)
 {
-    int64_t wal_needs = r->max_payload + r->max_payload / 32 + WAL_SLACK_BYTES;
+    int64_t hold = r->max_payload + r->max_payload / 32 + DRAIN_BYTES;
+    int64_t wal = hold + ROUNDING_BYTES;
     int64_t pages = 0;
     int64_t all = 0;
     int err;
 
-    r->growth_bytes = r->disk_free_bytes;
-    if (r->is_copy_on_write || r->disk_free_bytes >= 3 * wal_needs)
+    r->growth_bytes = r->put_bytes = INT64_MAX / 2;
+    if (r->is_copy_on_write || r->disk_free_bytes >= 3 * wal)
         return POSTBAG_OK;
     err = postbag__db_pragma(r->db, "main.page_count", &pages);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(r->db, &all);
     all += r->disk_free_bytes + postbag__db_file_bytes(r->db);
-    all -= wal_needs < all / 3 ? wal_needs : all / 3;
-    r->growth_bytes =
-        all > pages * r->page_size ? all - pages * r->page_size : 0;
+    r->growth_bytes = less(all, pages * r->page_size + lesser(wal, all / 3));
+    r->put_bytes =
+        less(r->free_page_bytes + r->growth_bytes, lesser(hold, all / 5));
     return err;
 }
 
@@ -90,16 +103,13 @@ static int measure_growth(struct room *r)
  * min_free_bytes. */
 static int64_t room_of(const struct room *r)
 {
-    int64_t margin = MARGIN_BYTES + 2 * r->max_payload;
-    int64_t most = r->growth_bytes + r->min_free_bytes;
+    int64_t margin =
+        lesser(MARGIN_BYTES + 2 * r->max_payload, r->disk_size_bytes / 4);
 
-    if (!r->is_copy_on_write)
-        return r->free_page_bytes +
-               (r->disk_free_bytes < most ? r->disk_free_bytes : most);
-    if (margin > r->disk_size_bytes / 4)
-        margin = r->disk_size_bytes / 4;
-    margin = margin > r->free_page_bytes ? margin - r->free_page_bytes : 0;
-    return r->disk_free_bytes > margin ? r->disk_free_bytes - margin : 0;
+    if (r->is_copy_on_write)
+        return less(r->disk_free_bytes, less(margin, r->free_page_bytes));
+    return lesser(r->disk_free_bytes + r->free_page_bytes,
+        r->put_bytes + r->min_free_bytes);
 }
 
 int postbag__room_measure(struct room *r)
@@ -125,7 +135,7 @@ int postbag__room_measure(struct room *r)
         return err;
     r->free_page_bytes = postbag__col_i64(&r->free_pages, 0) * r->page_size;
     postbag__reset(&r->free_pages);
-    err = measure_growth(r);
+    err = measure_reserves(r);
     r->bytes = room_of(r);
     return err;
 }
@@ -148,12 +158,12 @@ int postbag__room_is_short(const struct room *r)
  * another error. */
 static int check_message(struct room *r, int64_t bytes)
 {
-    int64_t lack = bytes > r->free_page_bytes ? bytes - r->free_page_bytes : 0;
-    int64_t growth = lack + (lack < DB_AHEAD_BYTES ? lack : DB_AHEAD_BYTES);
+    int64_t lack = less(bytes, r->free_page_bytes);
+    int64_t growth = lack + lesser(lack, DB_AHEAD_BYTES);
     int64_t frames = 0;
     int err = postbag__db_check_room(r->db, r->port, bytes);
 
-    if (err == POSTBAG_OK && lack > r->growth_bytes)
+    if (err == POSTBAG_OK && bytes > r->put_bytes)
         return POSTBAG_ENOSPC;
     if (err != POSTBAG_OK || !r->is_copy_on_write)
         return err;

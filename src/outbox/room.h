@@ -34,6 +34,7 @@ struct room {
     int64_t disk_size_bytes;
     int64_t free_page_bytes;
     int64_t growth_bytes; /* by which the pages may still grow */
+    int64_t put_bytes;    /* that puts may still add */
     int64_t bytes;        /* the room */
 };
 

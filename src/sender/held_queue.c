@@ -179,9 +179,12 @@ static int add(struct held_queue *h, int lane, struct entry *e,
         .error = error,
         .deaths = postbag__trial_deaths(&h->poison->crashes, lane, e->seq),
     };
-    int err = postbag__lease_begin(
-        ctx->lease, is_dead || is_suspect ? DB_FULL : DB_NORMAL);
+    /* each retry of a copy that fails halfway would wear the flash */
+    int err = postbag__db_check_room_to_drain(ctx->db, ctx->port, e->bytes);
 
+    if (err == POSTBAG_OK)
+        err = postbag__lease_begin(
+            ctx->lease, is_dead || is_suspect ? DB_FULL : DB_NORMAL);
     if (err == POSTBAG_OK)
         err = finish(h,
             postbag__held_hold(&ctx->held, e->seq, &hold, sender_wall_ms(ctx)));

@@ -431,6 +431,18 @@ class DiskFull(rig.Case):
         self.volume.empty()
         self.check({"ENOSPC", "EFULL"})
 
+    def test_failed_vacuum_gives_its_space_back(self):
+        self.set_up("tmpfs")
+        run(rig.COMMAND, "init", self.db_path)
+        own = self.database()
+        own.run("CREATE TABLE big AS SELECT zeroblob(3000000)")
+        own.connection.close()
+        self.volume.fill(1000 * KIB)
+        free = self.volume.free()
+        with self.assertRaises(subprocess.CalledProcessError):
+            run(rig.COMMAND, "vacuum", self.db_path)
+        self.assertGreater(self.volume.free(), free - 100 * KIB)
+
     def test_no_inode_is_left(self):
         self.set_up("ext4-4096", "-N", "64")
         self.assertTrue(self.firmware().starts())

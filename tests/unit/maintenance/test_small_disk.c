@@ -13,7 +13,7 @@ enum { LARGE_BYTES = 500000 };
 /* ---- the disk ---- */
 
 static struct bench *on_disk; /* NULL: there is no limit */
-static int refused_database_writes;
+static int refused_database_writes, refused_wal_writes;
 static int64_t reserved_bytes; /* free for root, and not reported as free */
 
 static int64_t free_bytes(void)
@@ -50,8 +50,10 @@ static int write_database(
 static int write_wal(
     sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
 {
-    return fits("-wal", at + len) ? hooked_wal.real.xWrite(file, buf, len, at)
-                                  : SQLITE_FULL;
+    if (fits("-wal", at + len))
+        return hooked_wal.real.xWrite(file, buf, len, at);
+    refused_wal_writes++;
+    return SQLITE_FULL;
 }
 
 /* A size hint allocates space, unless there is too little. */
@@ -73,7 +75,7 @@ static int control_database(sqlite3_file *file, int op, void *arg)
 static int set_up(void **state)
 {
     on_disk = NULL;
-    refused_database_writes = 0;
+    refused_database_writes = refused_wal_writes = 0;
     reserved_bytes = 0;
     return bench_set_up(state);
 }
@@ -181,7 +183,7 @@ static void test_bursts_of_half_page_rows_leave_room(void **state)
 
 static void test_bursts_of_large_rows_leave_room(void **state)
 {
-    assert_bursts_leave_room(*state, 60000, 6);
+    assert_bursts_leave_room(*state, 60000, 5);
 }
 
 static void test_clean_stop_lifts_the_allowance(void **state)
@@ -351,6 +353,90 @@ static void test_room_does_not_wait_for_ack_delay_ms(void **state)
         assert_ok(put(b, LARGE_BYTES));
 }
 
+/* ---- what the relay itself needs ---- */
+
+static struct relay *fill_with_large_messages(struct bench *b)
+{
+    struct relay *r;
+
+    b->r.options.max_payload = LARGE_BYTES;
+    r = start_on_disk(b, 4 * MIB);
+    for (int i = 0; i < 10; i++)
+        (void)put(b, LARGE_BYTES);
+    for (int i = 0; i < 30; i++)
+        (void)put(b, 30000);
+    assert_int_equal(put(b, 30000), POSTBAG_EFULL);
+    return r;
+}
+
+/* Another program takes all that is free. */
+static void fill_the_rest(struct bench *b)
+{
+    b->w.sim.room.size_bytes -= free_bytes();
+}
+
+/* A refused message is copied to outbox_held. */
+static void test_full_disk_has_room_to_hold_a_message(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = fill_with_large_messages(b);
+
+    (void)fake_settle_all(r->out, 0x87);
+    r->out->auto_settle = 1;
+    relay_run_ms(r, 60000);
+    assert_int_equal(
+        sql_get(b->w.t.app,
+            "SELECT count(*) FROM outbox_status WHERE state <> 'published'"),
+        0);
+    assert_ok(put(b, LARGE_BYTES));
+}
+
+static void test_copy_without_room_is_not_written(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = fill_with_large_messages(b);
+
+    fill_the_rest(b);
+    (void)fake_settle_all(r->out, 0x87);
+    relay_run_ms(r, 100);
+    assert_int_equal(refused_wal_writes, 0);
+}
+
+/* There, a DELETE moves as many pages as it frees. */
+static void use_full_auto_vacuum(struct bench *b)
+{
+    sql_run(b->w.t.app, "PRAGMA auto_vacuum = FULL; VACUUM;"
+                        "PRAGMA wal_checkpoint(TRUNCATE)");
+}
+
+static void test_room_comes_back_with_full_auto_vacuum(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    use_full_auto_vacuum(b);
+    r = fill_with_large_messages(b);
+    r->out->auto_settle = 1;
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 60000);
+    assert_ok(put(b, LARGE_BYTES));
+}
+
+static void test_purge_without_room_is_tried_less_and_less(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    use_full_auto_vacuum(b);
+    r = fill_with_large_messages(b);
+    fill_the_rest(b);
+    b->w.sim.room.size_bytes -= 512 * 1024; /* and what the relay gives back */
+    r->out->auto_settle = 1;
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 600000);
+    assert_in_range(refused_wal_writes, 1, 30);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +456,10 @@ int main(void)
         TEST_IN(test_room_for_large_messages_returns_with_copy_on_write),
         TEST_IN(test_largest_message_fits_after_smaller_ones),
         TEST_IN(test_room_does_not_wait_for_ack_delay_ms),
+        TEST_IN(test_full_disk_has_room_to_hold_a_message),
+        TEST_IN(test_copy_without_room_is_not_written),
+        TEST_IN(test_room_comes_back_with_full_auto_vacuum),
+        TEST_IN(test_purge_without_room_is_tried_less_and_less),
     };
 
     hooked_db.hooks.xWrite = write_database;
