@@ -150,7 +150,7 @@ class Relay:
         self._sends_read += len(new)
         self.device.scan()
         for send in new:
-            message = (self.device.by_name.get(send.id)
+            message = (self.device.by_name.get(send.id or 0)
                        or self.device.by_name.get(send.payload or 0))
             if message:
                 self.trail.sends.setdefault(message, []).append(send)
