@@ -119,7 +119,9 @@ int postbag__room_measure(struct room *r)
 
     if (err != POSTBAG_OK)
         return err;
-    r->min_free_bytes = (uint32_t)postbag__col_i64(&r->limits, 0);
+    /* any program can store it, and sums with it must not overflow */
+    r->min_free_bytes =
+        lesser(less(postbag__col_i64(&r->limits, 0), 0), INT64_C(1) << 52);
     r->max_payload = (uint32_t)postbag__col_i64(&r->limits, 1);
     postbag__reset(&r->limits);
     if (!POSTBAG__PORT_HAS(r->port, room) ||

@@ -176,7 +176,9 @@ class Flow:
         relay.write(self.relay.ini, self._settings())
         self.relay.start()
         stack.callback(self.relay.process.kill)
-        self.relay.process.wait_err(", epoch ")
+        rig.wait_for(lambda: self.gateway.db.execute(
+            "SELECT 1 FROM sqlite_master WHERE name = 'outbox_limit_room'"
+        ).fetchall(), "the relay guards the disk against plain SQL")
         self.writer = Writer(self.gateway, case)
 
     def _settings(self):
