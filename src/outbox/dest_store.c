@@ -91,7 +91,7 @@ static const char *const removal[] = {
     "DELETE FROM outbox_late WHERE dest = ?1",
     "DELETE FROM outbox_lost WHERE dest = ?1",
     "DELETE FROM outbox_seen WHERE dest = ?1",
-    RECEIPT_FORGET_META,
+    (RECEIPT_FORGET_META),
     "DELETE FROM outbox_dest WHERE name = ?1",
 };
 
