@@ -289,6 +289,15 @@ struct postbag_consumer {
 POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
 
+/**
+ * Tell whether a consumer is known: an engine had it at its last start with
+ * consumers, or it has inbox rows.
+ * @return POSTBAG_OK, ENOTFOUND (the fault lists the known ones), EINVAL
+ *         (NULL), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_consumer_known(
+    struct postbag_admin *a, const char *name);
+
 #ifdef __cplusplus
 }
 #endif

@@ -6,6 +6,7 @@
 #include "admin/admin.h"
 #include "base/abi.h"
 #include "base/error.h"
+#include "inbox/consumer_store.h"
 #include "postbag/admin.h"
 #include "query/inspect_store.h"
 #include "query/report_store.h"
@@ -79,4 +80,12 @@ int postbag_admin_consumers(struct postbag_admin *a,
     const struct moment now = postbag__moment_now(a->port, a->boot);
 
     return postbag__consumers_read(&a->db, &now, each, ctx);
+}
+
+int postbag_admin_consumer_known(struct postbag_admin *a, const char *name)
+{
+    if (name == NULL)
+        return postbag__fail(
+            &a->db.fault, POSTBAG_EINVAL, "consumer: the name is NULL");
+    return postbag__consumer_check_known(&a->db, name);
 }

@@ -52,8 +52,10 @@ const struct command command_table[] = {
               " crit-wal offline ",
         NULL, "postbag check gw.db --warn-age 5m --crit-age 1h",
         "Run a health check (Nagios exit codes).\n"
-        "Checks message age, dead letters, connection, WAL, lease, limits and\n"
-        "corruption. Exit codes: 0 ok, 1 warning, 2 critical, 3 unknown.\n"
+        "Checks message and command age, dead letters, connection, WAL, "
+        "lease,\n"
+        "limits and corruption. Exit codes: 0 ok, 1 warning, 2 critical, 3 "
+        "unknown.\n"
         "A SPAN is a number of seconds, or a duration such as 90s, 5m, 2h or "
         "7d.",
         cli_check},

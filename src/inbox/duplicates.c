@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "inbox/duplicates.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/utf8.h"
@@ -135,14 +136,19 @@ static int count_duplicate(struct inbox_store *s, const struct inbox_arrival *a)
 static int store_conflict(struct inbox_store *s, struct inbox_arrival a,
     const struct identity *identity, enum inbox_accepted *out)
 {
-    char why[160] = "conflict with ";
+    char name[160] = "conflict with ";
+    char origin[IDENTITY_ORIGIN_SIZE];
+    char why[sizeof(name) + sizeof(origin) + 2];
     char id[IDENTITY_MAX + 1] = "";
     struct identity derived;
     int err;
 
     memcpy(id, identity->id, identity->id_len);
-    postbag__printable(why + strlen(why), sizeof(why) - strlen(why), id);
-    a.dead = identity->id_is_text ? why : "conflict";
+    postbag__printable(name + strlen(name), sizeof(name) - strlen(name), id);
+    postbag__identity_origin(origin, identity->place);
+    (void)snprintf(why, sizeof(why), "%s (%s)",
+        identity->id_is_text ? name : "conflict", origin);
+    a.dead = why;
     postbag__identity_derive(identity, &derived);
     a.id = derived.id;
     a.id_len = derived.id_len;

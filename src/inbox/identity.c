@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "inbox/identity.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/config.h"
@@ -359,6 +360,7 @@ static int random_id(struct identifier *i, struct identity *out)
             &i->json.db->fault, err, "no random bytes for a command id");
     out->id_len = RANDOM_BYTES;
     out->is_random = 1;
+    out->place = "random bytes";
     out->found = 1;
     return POSTBAG_OK;
 }
@@ -376,8 +378,29 @@ static int substitute_id(
     if (no_id == NO_ID_UNPROTECTED)
         return random_id(i, out);
     id_from_content(f, out);
+    out->place = "a hash of topic and payload";
     out->found = no_id == NO_ID_HASH;
     return err;
+}
+
+static const char *place_of(const struct id_location *at)
+{
+    if (at->kind == ID_IN_PROPERTY)
+        return "user property id";
+    if (at->kind == ID_IN_CLOUDEVENT)
+        return "the CloudEvents attribute id";
+    return at->kind == ID_IN_CORRELATION ? "the correlation data" : at->word;
+}
+
+void postbag__identity_origin(char out[IDENTITY_ORIGIN_SIZE], const char *place)
+{
+    enum { MOST = 120 };
+    size_t len = strcspn(place, ",");
+    char raw[IDENTITY_ORIGIN_SIZE];
+
+    (void)snprintf(raw, sizeof(raw), "id from %.*s; see option identity",
+        len < MOST ? (int)len : MOST, place);
+    postbag__printable(out, IDENTITY_ORIGIN_SIZE, raw);
 }
 
 static int search_list(struct identifier *i, const struct postbag_frame *f,
@@ -391,6 +414,7 @@ static int search_list(struct identifier *i, const struct postbag_frame *f,
 
         err = at->kind == ID_IN_TEMPLATE ? search_template(i, at, out)
                                          : search_location(i, f, at, out);
+        out->place = place_of(at);
         if (out->found && at->kind == ID_IN_CORRELATION)
             i->requester = f->response_topic == NULL ? "" : f->response_topic;
     }

@@ -52,7 +52,7 @@
 #include "postbag/transport.h"
 
 /* Longer ids and sources are replaced by their hash. */
-enum { IDENTITY_MAX = 255 };
+enum { IDENTITY_MAX = 255, IDENTITY_ORIGIN_SIZE = 160 };
 
 struct identity {
     char source[IDENTITY_MAX + 1];
@@ -62,6 +62,8 @@ struct identity {
     int found;           /* 0: the frame has no id */
     int is_random;       /* a new id for each delivery */
     const char *missing; /* why none was found; static */
+    const char
+        *place; /* for postbag__identity_origin; lives like the options */
     uint8_t content[SHA256_BYTES];
     uint8_t stable[SHA256_BYTES];
 };
@@ -99,6 +101,9 @@ int postbag__identity_matches(const struct identifier *i, const char *topic,
  * it is UTF-8 without NUL; otherwise a blob. */
 void postbag__identity_set_id(
     struct identity *to, const void *bytes, size_t len, int is_text);
+/* Tell the user where an id came from, and which option changes that. */
+void postbag__identity_origin(
+    char out[IDENTITY_ORIGIN_SIZE], const char *place);
 /* The id under which a conflict is stored: the same for the same content. */
 void postbag__identity_derive(
     const struct identity *from, struct identity *out);

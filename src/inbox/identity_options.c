@@ -173,7 +173,7 @@ int postbag__id_locations_parse(
                 "option identity: '%.*s' is not cloudevents, id, correlation,"
                 " json:$..., topic:N, query:NAME or a template of those",
                 (int)len, text);
-        out->count++;
+        out->list[out->count++].word = text;
         if (text[len] == '\0')
             return POSTBAG_OK;
         text += len + 1;

@@ -22,6 +22,7 @@ struct id_location {
     const char *path; /* or the name, or the template; in the option's text */
     size_t path_len;
     uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
+    const char *word; /* in the option's text, up to a comma or its end */
 };
 
 enum { ID_LOCATIONS_MAX = 8 };

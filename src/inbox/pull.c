@@ -18,6 +18,7 @@
 #include "base/utf8.h"
 #include "db/query.h"
 #include "db/wal.h"
+#include "inbox/consumer_store.h"
 #include "inbox/inbox_store.h"
 #include "outbox/writer.h"
 
@@ -99,6 +100,8 @@ static int find(struct postbag_writer *w, struct inbox_store *s,
         postbag__inbox_release(s);
         err = bury(w, s, &row, &echo);
     }
+    if (err == POSTBAG_OK)
+        err = postbag__consumer_check_known(&w->db, consumer);
     if (err != POSTBAG_OK)
         return err;
     return postbag__fail(

@@ -60,6 +60,7 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
+    _Atomic(const char *) conflict_place; /* of the last conflict's id */
     atomic_uint dead;
     atomic_uint nacks;
     atomic_uint unmatched;
@@ -374,6 +375,7 @@ static int store_row(struct receiver *r, const struct consumer *who,
         return answer_again(r, a);
     case INBOX_CONFLICT:
         t->conflicts++;
+        r->conflict_place = identity->place;
         break;
     case INBOX_DUPLICATE_CONFLICT:
         t->duplicates++;
@@ -638,6 +640,17 @@ int postbag__receiver_accept(
                              : postbag__receiver_refuse(r, generation, err);
 }
 
+static void log_conflicts(struct receiver *r, uint32_t conflicts)
+{
+    char origin[IDENTITY_ORIGIN_SIZE];
+
+    postbag__identity_origin(origin, r->conflict_place);
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
+        "%lu commands arrived under the same id with other content and are"
+        " stored as dead (last %s)",
+        (unsigned long)conflicts, origin);
+}
+
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
 {
     uint32_t conflicts = atomic_load(&r->conflicts) - r->logged_conflicts;
@@ -648,10 +661,7 @@ int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
     if (!postbag__log_allow(&r->log_limit, now_us, LOG_INTERVAL_US))
         return r->log_limit.next_us;
     if (conflicts > 0)
-        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-            "%lu commands arrived under the same id with other content and are"
-            " stored as dead",
-            (unsigned long)conflicts);
+        log_conflicts(r, conflicts);
     if (dead > 0)
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
             "%lu commands cannot be handled (no id, too large, or version"

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
+#include "inbox/consumer_store.h"
 #include "inbox/template.h"
 
 /* Some brokers refuse a filter by closing the connection.  One that was the
@@ -136,6 +137,14 @@ static void save(struct session *s, int64_t now_us)
     }
     postbag__free(s->stored.bytes);
     s->stored = list;
+}
+
+/* Once, and also while offline. */
+static void save_names(struct session *s, int64_t now_us)
+{
+    int err = postbag__consumers_save(s->lease, s->consumers);
+
+    s->names_us = err == POSTBAG_OK ? INT64_MAX : now_us + SAVE_AGAIN_US;
 }
 
 /* ---- requests ---- */
@@ -424,6 +433,8 @@ void postbag__session_step(
     if (now_us >= refusal_ends_us(s, refused))
         (void)atomic_compare_exchange_strong(
             &s->refused_generation, &refused, 0);
+    if (now_us >= s->names_us)
+        save_names(s, now_us);
     if (s->pending > 0 && (!is_up || l->suback_us == 0))
         take_answers(s, now_us);
     if (change == LINK_CAME_UP)
@@ -447,6 +458,8 @@ int64_t postbag__session_deadline(const struct session *s)
 
     if (poll_due_us(s) < at_us)
         at_us = poll_due_us(s);
+    if (s->names_us != 0 && s->names_us < at_us)
+        at_us = s->names_us;
     if (s->save_us != 0 && s->save_us < at_us)
         at_us = s->save_us;
     if (s->link->state == LINK_UP && s->link->suback_us == 0 &&

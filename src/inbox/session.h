@@ -47,6 +47,7 @@ struct session {
     struct filter_list stored; /* what the database holds for that server */
     int is_loaded;             /* stored could be read */
     int64_t save_us;           /* when to try again; 0: nothing to save */
+    int64_t names_us; /* when to save the consumers; INT64_MAX: they are */
 };
 
 /* A QoS 1 command was stored, or refused with err.  Any thread. */

@@ -7,6 +7,7 @@ import subprocess
 
 import rig
 
+CONFLICT = "conflict with a (id from {}; see option identity)"
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 
@@ -123,7 +124,9 @@ class Structured311(Case):
                         time=in_minutes(0), traceparent=TRACE))
         self.assertEqual(self.wait_replies(2)[1].topic, "reply/2")
         self.send(event("a", data=2, responsetopic="reply/1"))
-        self.wait_rows("seen, error", (2, None), (1, "conflict with a"))
+        place = ("the CloudEvents attribute id" if self.version.endswith("5")
+                 else "json:$.id")
+        self.wait_rows("seen, error", (2, None), (1, CONFLICT.format(place)))
 
 
 class Structured5(Structured311):
@@ -176,7 +179,7 @@ class Renumbered(Case):
         self.start()
         for topic in ("cmd/valve/1", "cmd/valve/2"):
             self.publish(self.link, topic, '{"id":"a"}')
-        self.wait_rows("error", (None,), ("conflict with a",))
+        self.wait_rows("error", (None,), (CONFLICT.format("json:$.id"),))
 
 
 if __name__ == "__main__":

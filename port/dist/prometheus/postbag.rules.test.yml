@@ -18,6 +18,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'postbag_inbox_oldest_due_age_seconds{db="bad",consumer="a"}'
+        values: 0+60x40
+      - series: 'postbag_inbox_oldest_due_age_seconds{db="bad",consumer="b"}'
+        values: 0x40
+      - series: 'postbag_inbox_oldest_due_age_seconds{db="good",consumer="a"}'
+        values: 60x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagCommandTooOld
+        exp_alerts:
+          - exp_labels: {db: bad, consumer: a, severity: warning}
+            exp_annotations:
+              summary: A command has been due for more than 15 minutes
+
+  - interval: 1m
+    input_series:
       - series: 'postbag_unconfirmed_age_seconds{db="bad"}'
         values: 0+60x40
       - series: 'postbag_unconfirmed_age_seconds{db="good"}'

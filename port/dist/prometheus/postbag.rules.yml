@@ -29,6 +29,13 @@ groups:
         annotations:
           summary: The consumer has not confirmed a message for 15 minutes
 
+      - alert: PostbagCommandTooOld
+        expr: postbag_inbox_oldest_due_age_seconds > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A command has been due for more than 15 minutes
+
       - alert: PostbagBacklogGrowing
         expr: >-
           sum without (lane) (deriv(postbag_pending_messages[10m])) > 0

@@ -47,7 +47,7 @@ struct check {
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[5 + (7 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[6 + (7 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -180,6 +180,9 @@ static void check_all(struct check *c)
         (long long)(survey_fill(s) / 10));
     find(c, grade_of(d->inbox_dead, &c->dead), "inbox", "dead commands: %lld",
         (long long)d->inbox_dead);
+    find(c, grade_of(s->due_age_ms / 1000, &c->age), "command_age",
+        "the oldest due command (consumer %s) has waited for %s",
+        s->due_consumer, words_span(&w, s->due_age_ms));
     if (s->has_more)
         find(c, UNKNOWN, "destinations", "%s", cli_last_complaint());
     for (int i = 0; i < s->count; i++)
@@ -210,6 +213,11 @@ static void put_figure(
         (long long)b->warn - 1, (long long)b->crit - 1);
 }
 
+static int has_commands(const struct postbag_database *d)
+{
+    return d->inbox_due + d->inbox_deferred + d->inbox_done + d->inbox_dead > 0;
+}
+
 static void tell_plain(const struct check *c)
 {
     int has_color = out_has_color(c->survey.args);
@@ -236,6 +244,8 @@ static void tell_plain(const struct check *c)
         (void)printf(" unconfirmed=%lld", (long long)c->unconfirmed);
         put_figure("unconfirmed_age", c->unconfirmed_s, "s", &c->age);
     }
+    if (c->survey.has_database && has_commands(&c->survey.database))
+        put_figure("command_age", c->survey.due_age_ms / 1000, "s", &c->age);
 }
 
 static void tell_json(const struct check *c)
@@ -278,7 +288,8 @@ int cli_check(const struct args *args)
         bounds_of(args->warn_dead, args->crit_dead, (struct bounds){1, 100});
     c.wal = bounds_of(args->warn_wal, args->crit_wal,
         (struct bounds){INT64_C(16) * MIB, INT64_C(64) * MIB});
-    if (survey_take(&c.survey, args) == CLI_OK) {
+    if (survey_take(&c.survey, args) == CLI_OK &&
+        survey_take_due(&c.survey) == CLI_OK) {
         check_all(&c);
     } else {
         c.survey.has_database = 0;

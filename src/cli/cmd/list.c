@@ -291,6 +291,7 @@ int cli_inbox_ls(const struct args *args)
 
     if (code != CLI_OK)
         return code;
+    cli_warn_of_consumer(a, args->consumer);
     rows_begin(&rows, args, inbox_columns, INBOX_COLUMNS);
     rows_limit(&rows, args);
     return finish(&rows, a, args,

@@ -136,6 +136,8 @@ static int print_next(struct puller *p, int64_t deadline_ms)
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     int err;
 
+    if (args->wait_ms > 0)
+        cli_warn_of_consumer(p->admin, args->words[1]);
     while ((err = postbag_inbox_next(p->writer, args->words[1], &cmd)) ==
                POSTBAG_ENOTFOUND &&
            when_boot_ms() < deadline_ms)

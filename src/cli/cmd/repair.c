@@ -78,6 +78,7 @@ int cli_inbox_requeue(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
+    cli_warn_of_consumer(a, args->consumer);
     int err = postbag_admin_inbox_requeue(a, &which, &count);
     if (err == POSTBAG_OK)
         (void)printf("%lld requeued\n", (long long)count);
@@ -98,6 +99,7 @@ int cli_inbox_discard(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
+    cli_warn_of_consumer(a, args->consumer);
     int err = postbag_admin_inbox_discard(a, &which, &count);
     if (err == POSTBAG_OK)
         (void)printf("%lld discarded\n", (long long)count);

@@ -70,6 +70,19 @@ static void forgotten_plain(const struct postbag_database *d)
         (long long)d->inbox_forgotten);
 }
 
+static void due_plain(const struct survey *s)
+{
+    struct words age;
+
+    if (!s->has_due)
+        return;
+    label("");
+    (void)printf("the oldest due command has waited for %s (consumer ",
+        words_span(&age, s->due_age_ms));
+    out_plain(stdout, s->due_consumer, strlen(s->due_consumer));
+    (void)puts(")");
+}
+
 static void database_plain(const struct survey *s)
 {
     const struct postbag_database *d = &s->database;
@@ -95,6 +108,7 @@ static void database_plain(const struct survey *s)
         (long long)d->inbox_due, (long long)d->inbox_deferred,
         (long long)d->inbox_done, (long long)d->inbox_dead,
         (long long)d->inbox_expired, (long long)d->inbox_claimed);
+    due_plain(s);
     forgotten_plain(d);
     limits_plain(d);
 }
@@ -413,6 +427,8 @@ static void database_json(struct json *j, const struct survey *s)
     json_number(j, "bytes", d->inbox_bytes);
     json_number(j, "max_bytes", d->inbox_max_bytes);
     json_number(j, "forgotten", d->inbox_forgotten);
+    json_maybe(j, "oldest_due_age_ms", s->due_age_ms, s->has_due);
+    json_text(j, "oldest_due_consumer", s->has_due ? s->due_consumer : NULL);
     j->is_unknown = 0;
     json_close(j, '}');
 }
@@ -538,6 +554,8 @@ int cli_status(const struct args *args)
     struct survey s;
     int code = survey_take(&s, args);
 
+    if (code == CLI_OK)
+        code = survey_take_due(&s);
     survey_end(&s);
     if (code != CLI_OK)
         return code;

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "postbag/linux.h"
+#include "postbag/stats.h"
 
 struct postbag_admin_config cli_config(
     const struct args *args, unsigned writable)
@@ -63,6 +64,14 @@ int cli_finish(
 
     postbag_admin_close(a);
     return code;
+}
+
+void cli_warn_of_consumer(struct postbag_admin *a, const char *name)
+{
+    if (name != NULL &&
+        postbag_admin_consumer_known(a, name) == POSTBAG_ENOTFOUND)
+        (void)cli_complain(
+            CLI_OK, "warning: %s: %s", name, postbag_admin_fault(a)->text);
 }
 
 int cli_parse_id(struct postbag_id *out, const char *text)

@@ -21,6 +21,10 @@ int cli_open(
 int cli_finish(
     struct postbag_admin *a, int err, const char *what, const char *hint);
 
+/* Warn if this consumer is unknown; NULL is fine.  It is no error, because its
+ * relay may start later. */
+void cli_warn_of_consumer(struct postbag_admin *a, const char *name);
+
 /* Parse a message id.  Returns an exit code. */
 int cli_parse_id(struct postbag_id *out, const char *text);
 

@@ -30,11 +30,17 @@ struct survey {
     char damage[280]; /* what was said of it; "": all could be read */
     struct report dests[SURVEY_DESTS];
     int count, has_more;
+    /* The oldest due command, after survey_take_due. */
+    int has_due;
+    int64_t due_age_ms;
+    char due_consumer[65];
 };
 
 /* Of args->words[0], and of args->dest or all.  What damage hides is unknown,
  * and no failure.  An exit code; survey_end whatever it is. */
 int survey_take(struct survey *s, const struct args *args);
+/* Add the oldest due command, which costs a scan of the inbox.  An exit code. */
+int survey_take_due(struct survey *s);
 /* What a further call of its admin has answered, in the same way. */
 int survey_note(struct survey *s, int err);
 void survey_end(struct survey *s);

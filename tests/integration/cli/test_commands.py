@@ -341,8 +341,10 @@ class Status(CliTest):
                  " ('c', 'c', 'dead', 1, 'rejected'),"
                  " ('c', 'b', 'due', 1, NULL)")
         report = self.json("status", self.db)
+        self.assertGreater(report["inbox"].pop("oldest_due_age_ms"), 0)
         self.assertEqual(report["inbox"],
-                         {"due": 1, "deferred": 0, "done": 0, "dead": 2,
+                         {"oldest_due_consumer": "c",
+                          "due": 1, "deferred": 0, "done": 0, "dead": 2,
                           "expired": 1, "claimed": 0, "max_rows": 100000,
                           "bytes": 0, "max_bytes": 67108864, "forgotten": 0})
         plain = self.ok("status", self.db)
@@ -959,8 +961,9 @@ class Inbox(CliTest):
         self.assertEqual(
             [row["arrival"] for row in
              self.json("inbox", "ls", self.db, "--state", "due")], [2])
-        self.assertEqual(
-            self.json("inbox", "ls", self.db, "--consumer", "pump"), [])
+        other = self.run_cli("inbox", "ls", self.db, "--consumer", "pump",
+                             "-o", "json")
+        self.assertEqual((other.returncode, json.loads(other.out)), (OK, []))
         self.assertTrue(re.search("cmd/1", self.ok("inbox", "ls", self.db)))
         self.refused(USAGE, "--state", "inbox", "ls", self.db, "--state", "x")
 

@@ -52,7 +52,8 @@ static void test_receiver_logs_dead_commands_once_a_minute(void **state)
     w->receiver = NULL;
     (void)snprintf(expected, sizeof(expected),
         "1%s6%s1 commands arrived under the same id with other content and are"
-        " stored as dead\n",
+        " stored as dead (last id from user property id; see option"
+        " identity)\n",
         dead, dead);
     assert_string_equal(lines, expected);
     world_free(w);
