@@ -136,7 +136,9 @@ struct postbag_database {
     int64_t wal_used_bytes;  /**< part of wal_bytes written since its reset */
     int64_t is_wal, auto_vacuum; /**< PRAGMA journal_mode is wal; auto_vacuum */
     int64_t repairs; /**< of damage, since the last postbag_admin_vacuum() */
-    int64_t disk_free_bytes; /**< free on the file system; -1: unknown */
+    int64_t disk_free_bytes;   /**< free on the file system; -1: unknown */
+    int64_t kept_replies;      /**< replies that wait for room in the outbox */
+    int64_t kept_reply_age_ms; /**< of the oldest; 0 if there is none */
 };
 
 /**

@@ -59,6 +59,26 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_slow(struct postbag *p,
     const char *consumer, const char *filter, postbag_slow_part slow,
     postbag_handler handler, void *ctx);
 
+/* ---- Replies after outside work ----------------------------------------- */
+
+/**
+ * Like postbag_reply(), for a command whose work a rollback would not undo.  If
+ * the outbox is full, the reply is kept in the open transaction, and an engine
+ * queues it when there is room.  Its ttl_ms counts from now.  Kept replies count
+ * against inbox_max_rows and inbox_max_bytes.
+ * @return as postbag_reply(), but never EFULL
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,
+    const struct postbag_command *cmd, const struct postbag_message *m);
+
+/**
+ * Let an engine without consumers queue kept replies, as every engine with one
+ * does.  Call it before postbag_start() or the first postbag_step().
+ * @return POSTBAG_OK, EINVAL, ESTATE (running)
+ * @note The thread that opened the engine.  Does not block.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_queue_kept_replies(struct postbag *p);
+
 /* ---- Version rules ----------------------------------------------------- */
 
 /** Overrides for the `version_*` options.  NULL keeps the option's value. */
@@ -105,6 +125,20 @@ struct postbag_consumer_options {
         has failed.  Returns the reason for `inbox.error` and the log, of which
         199 bytes are copied, or NULL for a general one. */
     const char *(*slow_error)(void *ctx);
+    /** Overrides the option; 0 keeps it.  Needs a handler. */
+    uint32_t max_attempts;
+    /** Nonzero: the slow part must not run more often than attempts are counted.
+        Each run is then counted on disk before it starts, so max_attempts 1
+        means at most once.  If the result cannot be committed, the consumer
+        waits and calls only the handler again, with the same ctx.  That
+        handler should use postbag_reply_or_keep(). */
+    uint32_t has_outside_effect;
+    /** Both or neither; called with the consumer's ctx, on its thread.  A
+        command is taken only after try_lock has returned nonzero; otherwise it
+        is called again after 100 ms.  unlock follows when the result is
+        recorded or given up. */
+    int (*try_lock)(void *ctx);
+    void (*unlock)(void *ctx);
 };
 
 /**

@@ -142,6 +142,7 @@ int postbag_admin_database(
     struct postbag_admin *a, struct postbag_database *out)
 {
     struct postbag_database full = {0};
+    struct moment now;
     int err = postbag__pin(&a->db);
 
     if (err != POSTBAG_OK)
@@ -149,6 +150,9 @@ int postbag_admin_database(
     err = postbag__database_read(&a->db, &full);
     if (err == POSTBAG_OK)
         err = read_room(a, &full);
+    now = postbag__moment_now(a->port, a->boot);
+    if (err == POSTBAG_OK)
+        err = postbag__kept_replies_read(&a->db, &now, &full);
     postbag__rollback(&a->db);
     return err == POSTBAG_OK
                ? postbag__admin_hand_out(a, out, &full, sizeof(full))

@@ -380,6 +380,16 @@ static int serve_contended(struct engine *e, int64_t now_us, int changed)
     return err;
 }
 
+static void queue_replies(struct engine *e, int64_t now_us, int changed)
+{
+    int count = postbag__inbound_queue_replies(&e->inbound, now_us, changed);
+
+    if (count > 0) /* the watch sees only others' commits */
+        postbag__watch_forget(&e->watch, now_us);
+    else
+        handle_error(e, now_us, "queue kept replies", count);
+}
+
 /* The jobs that need no lease.  Returns the housekeeper's error. */
 static int maintain(
     struct engine *e, int64_t now_us, int changed, unsigned reasons)
@@ -480,6 +490,7 @@ int postbag__engine_step(
         handle_error(e, now_us, "relay", err);
     if (atomic_exchange(&e->shared.is_full, 0) != 0 || err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(&e->housekeeper, now_us);
+    queue_replies(e, now_us, changed || e->db.commits != e->commits);
     maintain_err = maintain(e, now_us, changed, reasons);
     report(e, now_us);
     *next_us_out = plan_next_step(e, now_us, err, has_sent);

@@ -20,6 +20,8 @@ void postbag__inbound_close(struct inbound *in)
 {
     if (in->receiver != NULL)
         in->ops->close(in);
+    if (in->ops != NULL)
+        in->ops->close_replies(&in->replies);
 }
 
 void postbag__inbound_start(struct inbound *in, int64_t now_us)
@@ -47,12 +49,22 @@ void postbag__inbound_flush(struct inbound *in, int64_t now_us)
         in->ops->flush(in, now_us);
 }
 
+int postbag__inbound_queue_replies(
+    struct inbound *in, int64_t now_us, int did_change)
+{
+    if (in->ops == NULL || !in->ctx->lease->is_owner)
+        return 0;
+    return in->ops->queue_replies(in, now_us, did_change);
+}
+
 int64_t postbag__inbound_deadline(const struct inbound *in)
 {
     int64_t at = in->receiver == NULL ? INT64_MAX : in->ops->deadline(in);
 
     if (!in->ctx->lease->is_owner)
         return at;
+    if (in->ops != NULL)
+        at = earlier(at, in->replies.next_us);
     return earlier(at, postbag__link_deadline(&in->connection->link));
 }
 

@@ -13,6 +13,7 @@
 #include "engine/live.h"
 #include "engine/redelivery.h"
 #include "inbox/qos0_queue.h"
+#include "inbox/reply_queue.h"
 #include "inbox/session.h"
 #include "inbox/worker_pool.h"
 
@@ -22,6 +23,8 @@ struct inbound_ops {
     /* Open the receiver and the workers, once all consumers are registered. */
     int (*prepare)(struct inbound *in, uint32_t max_payload);
     void (*free_consumers)(struct consumers *c);
+    int (*queue_replies)(struct inbound *in, int64_t now_us, int did_change);
+    void (*close_replies)(struct reply_queue *q);
     /* The rest only after prepare has succeeded. */
     void (*close)(struct inbound *in);
     void (*step)(struct inbound *in, enum link_change change, int64_t now_us);
@@ -34,13 +37,14 @@ struct inbound_ops {
 };
 
 struct inbound {
-    const struct inbound_ops *ops; /* NULL until a consumer is registered */
+    const struct inbound_ops *ops; /* NULL until reception is installed */
     const struct engine_context *ctx;
     struct connection *connection;
     const struct consumers *consumers;
     struct session session;
     struct redelivery redelivery;
     struct qos0_queue qos0;
+    struct reply_queue replies;
     struct receiver *receiver;   /* NULL: no consumers */
     struct worker_pool *workers; /* likewise */
     int64_t log_us;              /* when the receiver has more to log */
@@ -58,6 +62,10 @@ void postbag__inbound_start(struct inbound *in, int64_t now_us);
 void postbag__inbound_poll(struct inbound *in, int64_t now_us);
 /* Store queued QoS 0 commands and log rejected ones; also as a standby. */
 void postbag__inbound_flush(struct inbound *in, int64_t now_us);
+/* Move kept replies to the outbox; only while the lease is held.  Returns their
+ * number, or an error. */
+POSTBAG_CHECK int postbag__inbound_queue_replies(
+    struct inbound *in, int64_t now_us, int did_change);
 int64_t postbag__inbound_deadline(const struct inbound *in);
 /* Update this direction's metrics and its fields of *facts. */
 void postbag__inbound_report(

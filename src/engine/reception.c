@@ -146,6 +146,12 @@ static void flush(struct inbound *in, int64_t now_us)
     in->log_us = postbag__receiver_log(in->receiver, now_us);
 }
 
+static int queue_replies(struct inbound *in, int64_t now_us, int did_change)
+{
+    in->replies.is_judge = in->consumers->count > 0;
+    return postbag__reply_queue_step(&in->replies, now_us, did_change);
+}
+
 static int64_t deadline(const struct inbound *in)
 {
     int64_t at = earlier(postbag__qos0_deadline(&in->qos0), in->log_us);
@@ -183,6 +189,8 @@ void postbag__reception_install(struct inbound *in)
     static const struct inbound_ops ops = {
         .prepare = prepare,
         .free_consumers = postbag__consumers_free,
+        .queue_replies = queue_replies,
+        .close_replies = postbag__reply_queue_close,
         .close = close_all,
         .step = step,
         .flush = flush,
@@ -192,6 +200,12 @@ void postbag__reception_install(struct inbound *in)
         .stop_workers = postbag__worker_pool_stop,
         .run_one = postbag__worker_pool_run_one,
     };
+    const struct engine_context *ctx = in->ctx;
 
     in->ops = &ops;
+    in->replies = (struct reply_queue){.db = ctx->db,
+        .shared = ctx->shared,
+        .log = ctx->log,
+        .reply_topics = ctx->config->reply_topics,
+        .reply_dead = ctx->config->reply_dead != 0};
 }

@@ -43,6 +43,16 @@ int postbag_on_slow(struct postbag *p, const char *consumer, const char *filter,
     return add_consumer(p, &one);
 }
 
+int postbag_queue_kept_replies(struct postbag *p)
+{
+    if (p == NULL)
+        return POSTBAG_EINVAL;
+    if (p->is_prepared)
+        return POSTBAG_ESTATE;
+    postbag__reception_install(&p->engine.inbound);
+    return POSTBAG_OK;
+}
+
 /* The consumer's own rule, or else the option. */
 static const char *word(const char *own, const char *option)
 {

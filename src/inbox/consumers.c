@@ -59,6 +59,9 @@ int postbag_consumer_options_check(
     if (err != POSTBAG_OK)
         return postbag__fail(
             why, err, "consumer options: NULL, or unsupported struct_size");
+    if ((o.try_lock == NULL) != (o.unlock == NULL))
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "set both try_lock and unlock, or neither");
     err =
         postbag__identity_check_options(o.identity == NULL ? "id" : o.identity,
             o.no_identity == NULL ? "dead" : o.no_identity, why);
@@ -83,6 +86,12 @@ int postbag__consumer_set_options(struct consumer *who,
 
     if (err != POSTBAG_OK)
         return err;
+    if (who->handler == NULL && o->max_attempts != 0)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "max_attempts needs a handler: pullers count their own attempts");
+    if (who->slow == NULL && o->has_outside_effect)
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "has_outside_effect needs a slow part");
     copied = copy_option(&changed.identity, o->identity);
     copied &= copy_option(&changed.no_identity, o->no_identity);
     copied &= copy_option(&changed.reply_topic, o->reply_topic);
@@ -90,6 +99,10 @@ int postbag__consumer_set_options(struct consumer *who,
     if (!copied)
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for its options");
     changed.slow_error = o->slow_error;
+    changed.max_attempts = o->max_attempts;
+    changed.has_outside_effect = o->has_outside_effect != 0;
+    changed.try_lock = o->try_lock;
+    changed.unlock = o->unlock;
     *who = changed;
     return POSTBAG_OK;
 }

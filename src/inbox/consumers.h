@@ -23,6 +23,11 @@ struct consumer {
     struct order_rules versions; /* as the list's when it was added */
     char *identity, *no_identity, *reply_topic; /* its own, or NULL */
     const char *(*slow_error)(void *ctx);       /* or NULL */
+    /* As in struct postbag_consumer_options. */
+    uint32_t max_attempts;
+    int has_outside_effect;
+    int (*try_lock)(void *ctx);
+    void (*unlock)(void *ctx);
 };
 
 /* All zero is the empty list.  The slow ones stand last. */

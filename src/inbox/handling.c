@@ -30,15 +30,6 @@
 /* Longer than usual, because a timeout would repeat the slow part. */
 enum { AFTER_SLOW_LOCK_WAIT_MS = 10000 };
 
-/* The result of one attempt. */
-struct outcome {
-    enum postbag_outcome is;
-    int is_uncounted;         /* does not count towards max_attempts */
-    struct postbag_fault why; /* unless DONE */
-    const char *status;       /* of the reply, if dead; NULL: the default */
-    int is_silent;            /* no reply, even if dead */
-};
-
 static void hook(const struct handling *h, const char *point)
 {
     const struct postbag_port *port = h->config.port;
@@ -98,7 +89,7 @@ static int abandon(struct handling *h, int err)
  * a small update needs room for a second copy of the whole row. */
 static int end(struct handling *h, int err)
 {
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK && !h->may_use_reserve)
         err = postbag__db_check_room(&h->db, h->config.port, 0);
     return postbag__db_end(&h->db, err);
 }
@@ -149,8 +140,7 @@ static int is_dead(const struct handling *h, const struct inbox_row *row,
     const struct outcome *o)
 {
     return o->is == POSTBAG_REJECT ||
-           (!o->is_uncounted &&
-               row->attempts + 1 >= (int64_t)h->config.max_attempts);
+           (!o->is_uncounted && row->attempts + 1 >= (int64_t)h->max_attempts);
 }
 
 static int mark_failed(
@@ -194,7 +184,7 @@ static const char *status_of(const struct outcome *o)
     return o->is == POSTBAG_REJECT ? "rejected" : "failed";
 }
 
-/* If the reply cannot be put (the outbox is full, or its topic is not allowed)
+/* If the reply cannot be put (as when its topic is not allowed)
  * the command is still dead.  Otherwise it would run again just for a reply. */
 static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
@@ -356,6 +346,8 @@ static int handle(struct handling *h, const struct consumer *consumer,
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
+    if (o.is_uncounted && row->has_acted) /* only the handler runs again */
+        return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
         err = record_done(h, row, first_seq);
         if (err == POSTBAG_OK)
@@ -388,6 +380,32 @@ static int begin_after_slow(struct handling *h)
     return err == POSTBAG_OK ? postbag__begin(&h->db, DB_FULL) : err;
 }
 
+static int record_slow(struct handling *h, const struct consumer *consumer,
+    struct inbox_row *row, const struct outcome *o)
+{
+    int found = 0;
+    int err = begin_after_slow(h);
+
+    if (err == POSTBAG_OK)
+        err = postbag__inbox_reload(&h->inbox, row, &found);
+    if (err != POSTBAG_OK || !found)
+        return abandon(h, err);
+    if (o->is == POSTBAG_DONE)
+        return handle(h, consumer, row);
+    return record_failure(h, row, o);
+}
+
+static int record_outside_effect(struct handling *h)
+{
+    struct unrecorded *u = &h->unrecorded;
+    struct inbox_row row = u->row;
+    int err = record_slow(h, u->consumer, &row, &u->outcome);
+
+    if (err == POSTBAG_OK)
+        u->consumer = NULL;
+    return err;
+}
+
 /*
  * A slow part runs between two transactions, on a copy of the command, so it
  * holds no lock and no snapshot.  Nothing marks the row meanwhile, because a
@@ -395,13 +413,14 @@ static int begin_after_slow(struct handling *h)
  * write lock.  It is skipped if an operator or another process has finished it,
  * or has requeued an older command of its key.  Expiry is not checked again:
  * the work outside the database is already done.
+ *
+ * With has_outside_effect, the result stays in memory until it is committed.
  */
 static int handle_slow(
     struct handling *h, const struct consumer *consumer, struct inbox_row *row)
 {
     struct outcome o = {.is = POSTBAG_RETRY};
     struct postbag_command copy = row->command;
-    int found = 0;
     int err = abandon(h, postbag__command_copy(&h->slow, &copy));
 
     if (err != POSTBAG_OK)
@@ -410,14 +429,12 @@ static int handle_slow(
     o.is = consumer->slow(consumer->ctx, &copy);
     if (o.is != POSTBAG_DONE)
         explain_slow(consumer, &o);
-    err = begin_after_slow(h);
-    if (err == POSTBAG_OK)
-        err = postbag__inbox_reload(&h->inbox, row, &found);
-    if (err != POSTBAG_OK || !found)
-        return abandon(h, err);
-    if (o.is == POSTBAG_DONE)
-        return handle(h, consumer, row);
-    return record_failure(h, row, &o);
+    if (!consumer->has_outside_effect)
+        return record_slow(h, consumer, row, &o);
+    row->has_acted = 1;
+    h->open_attempt = 0; /* it counts, whatever happens now */
+    h->unrecorded = (struct unrecorded){consumer, *row, o};
+    return record_outside_effect(h);
 }
 
 /* ---- commands that crash the process ----------------------------------- */
@@ -430,7 +447,8 @@ static int handle_slow(
  *
  * This costs a sync, so first attempts skip it once one of the consumer's has
  * returned.  A command that crashed the last process is the oldest of those
- * never tried, or soon will be, so it is counted in the end.
+ * never tried, or soon will be, so it is counted in the end.  A consumer with
+ * outside effects or its own max_attempts never skips it.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven, int *found)
@@ -493,7 +511,7 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
     } else if (h->echo.is_loop) {
         text = POSTBAG__FEEDBACK_LOOP;
         o->is_silent = 1; /* a reply might start the loop again */
-    } else if (row->attempts >= (int64_t)h->config.max_attempts) {
+    } else if (row->attempts >= (int64_t)h->max_attempts) {
         text = CRASHED ", and it was the last attempt";
     } else if (postbag__inbox_is_expired(row, at)) {
         text = POSTBAG__EXPIRED;
@@ -548,8 +566,37 @@ static int handle_next(struct handling *h, const struct consumer *consumer,
     *did_out = 1;
     err = consumer->slow == NULL ? handle(h, consumer, &row)
                                  : handle_slow(h, consumer, &row);
-    if (row.attempts == 0)
+    if (row.attempts == 0 && !consumer->has_outside_effect &&
+        consumer->max_attempts == 0)
         *is_proven = 1;
+    return err;
+}
+
+static int end_turn(struct handling *h, int err)
+{
+    leave_gate(h);
+    if (err == POSTBAG_OK)
+        postbag__writer_committed(h->writer, 1);
+    else
+        postbag_rollback(h->writer);
+    return err;
+}
+
+int postbag__handling_record(struct handling *h, int is_last_try)
+{
+    struct unrecorded *u = &h->unrecorded;
+    int err;
+
+    h->may_use_reserve = is_last_try;
+    err = end_turn(h, record_outside_effect(h));
+    h->may_use_reserve = 0;
+    if (err == POSTBAG_OK || !is_last_try)
+        return err;
+    postbag__log(&h->config.log, POSTBAG_LOG_ERROR, err,
+        "command %lld of consumer %s has run, but its result is lost and it"
+        " counts as a failed attempt: %s",
+        (long long)u->row.arrival, u->consumer->name, h->db.fault.text);
+    u->consumer = NULL;
     return err;
 }
 
@@ -560,17 +607,14 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
 
     if (err != POSTBAG_OK)
         return err;
+    h->max_attempts = consumer->max_attempts != 0 ? consumer->max_attempts
+                                                  : h->config.max_attempts;
     err = undo_open_attempt(h);
     if (err == POSTBAG_OK)
         err = postbag__begin(&h->db, DB_FULL);
     if (err == POSTBAG_OK)
         err = handle_next(h, consumer, is_proven, did_out);
-    leave_gate(h);
-    if (err == POSTBAG_OK)
-        postbag__writer_committed(h->writer, 1);
-    else
-        postbag_rollback(h->writer);
-    return err;
+    return end_turn(h, err);
 }
 
 /* NORMAL: if a power cut undoes this, the row is overdue again. */

@@ -15,6 +15,22 @@
 /* How long to wait for the write gate, and again for SQLite's lock. */
 enum { HANDLING_LOCK_WAIT_MS = 1000 };
 
+/* The result of one attempt. */
+struct outcome {
+    enum postbag_outcome is;
+    int is_uncounted;         /* does not count towards max_attempts */
+    struct postbag_fault why; /* unless DONE */
+    const char *status;       /* of the reply, if dead; NULL: the default */
+    int is_silent;            /* no reply, even if dead */
+};
+
+/* A slow part has had its outside effect, and the result is not committed. */
+struct unrecorded {
+    const struct consumer *consumer; /* NULL: there is none */
+    struct inbox_row row;            /* as for postbag__inbox_reload */
+    struct outcome outcome;
+};
+
 struct handling {
     struct inbox_config config;
     struct db db;
@@ -29,6 +45,9 @@ struct handling {
     int in_handler;             /* SQLite denies BEGIN and COMMIT meanwhile */
     uint32_t uncounted_retries; /* in a row, caused by storage or a limit */
     int64_t open_attempt; /* row whose counted attempt has no result; 0: none */
+    uint32_t max_attempts; /* of the current consumer */
+    struct unrecorded unrecorded;
+    int may_use_reserve; /* commit even if the drain is left without room */
 };
 
 /* On an error see h->db.fault.  Call close in either case. */
@@ -46,6 +65,10 @@ void postbag__handling_close(struct handling *h);
  */
 POSTBAG_CHECK int postbag__handling_run(struct handling *h,
     const struct consumer *consumer, unsigned char *is_proven, int *did_out);
+
+/* While h->unrecorded has a consumer, call this instead of run.  After an error
+ * it still has, unless is_last_try is set. */
+POSTBAG_CHECK int postbag__handling_record(struct handling *h, int is_last_try);
 
 /* Release a deferred command whose wait for a missing version has timed out. */
 POSTBAG_CHECK int postbag__handling_release_overdue(

@@ -6,6 +6,32 @@
 #include "db/query.h"
 #include "outbox/limit_store.h"
 
+int postbag__has_kept_table(struct db *db)
+{
+    return postbag__has_column(db, "inbox_reply", "is_allowed");
+}
+
+/* From the first and the last row, without a scan.  Urgent replies that have
+ * overtaken the first still count. */
+static int add_kept_replies(struct db *db, struct inbox_fill *to)
+{
+    struct stmt s;
+    int err = postbag__select(db, &s,
+        "SELECT z.n - a.n + 1, z.total - a.total + length(CAST(a.payload AS"
+        " BLOB)) + ifnull(length(CAST(a.headers AS BLOB)), 0)"
+        " FROM main.inbox_reply a, main.inbox_reply z"
+        " WHERE a.n = (SELECT min(n) FROM main.inbox_reply)"
+        " AND z.n = (SELECT max(n) FROM main.inbox_reply)",
+        NULL);
+
+    if (err == 1) {
+        to->rows += postbag__col_i64(&s, 0);
+        to->bytes += postbag__col_i64(&s, 1);
+    }
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 int postbag__inbox_fill_prepare(struct db *db, struct stmt *s)
 {
     return postbag__prepare(db, s,
@@ -28,7 +54,8 @@ int postbag__inbox_fill_read(struct stmt *s, struct inbox_fill *out)
     out->max_bytes = postbag__col_i64(s, 3);
     out->forgotten = postbag__col_i64(s, 4);
     postbag__reset(s);
-    return POSTBAG_OK;
+    return postbag__has_kept_table(s->db) ? add_kept_replies(s->db, out)
+                                          : POSTBAG_OK;
 }
 
 int postbag__inbox_fill(struct db *db, struct inbox_fill *out)

@@ -2,7 +2,7 @@
 /*
  * How much of the inbox is open (due, deferred or claimed), and how
  * much may be: table inbox_sum, whose counters the triggers of
- * schema/ddl.c keep.
+ * schema/ddl.c keep.  Kept replies (reply_store.h) count as open.
  */
 #ifndef POSTBAG_SRC_INBOX_LIMIT_H
 #define POSTBAG_SRC_INBOX_LIMIT_H
@@ -16,6 +16,9 @@ struct inbox_fill {
     int64_t max_bytes; /* 0: any number */
     int64_t forgotten; /* done rows that went before their time */
 };
+
+/* By the schema as the last statement saw it. */
+int postbag__has_kept_table(struct db *db);
 
 /* The query for postbag__inbox_fill_read; finalize it. */
 POSTBAG_CHECK int postbag__inbox_fill_prepare(struct db *db, struct stmt *s);

@@ -44,9 +44,10 @@ static const char *const texts[INBOX_STATEMENTS] = {
         " AND state = 'due'"
         " AND (due_ms IS NULL OR due_ms <= ?3 OR due_ms > ?4"
         "  OR due_boot IS NOT ?2)" IS_FIRST " ORDER BY arrival LIMIT 1",
-    [INBOX_RELOAD] = "SELECT " COLUMNS " FROM main.inbox AS i"
-                     " WHERE consumer = ?1 AND arrival = ?2"
-                     " AND state = 'due'" IS_FIRST,
+    [INBOX_RELOAD] =
+        "SELECT " COLUMNS " FROM main.inbox AS i"
+        " WHERE consumer = ?1 AND arrival = ?2"
+        " AND state = 'due' AND received_ms = ?3 AND (?4 OR 1" IS_FIRST ")",
     [INBOX_EARLIEST] = "SELECT min(due_ms) FROM main.inbox WHERE consumer = ?1"
                        " AND " UNFINISHED " AND due_boot = ?2 AND due_ms > ?3"
                        " AND due_ms <= ?4",
@@ -205,14 +206,16 @@ int postbag__inbox_reload(
     struct inbox_store *s, struct inbox_row *row, int *found)
 {
     int is_counted = row->is_counted;
+    int has_acted = row->has_acted;
     struct stmt *reload;
     int err = use(s, INBOX_RELOAD, &reload);
 
     *found = 0;
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__row(POSTBAG__BIND(
-        reload, SQL_TEXT(row->command.consumer), SQL_INT(row->arrival)));
+    err = postbag__row(POSTBAG__BIND(reload, SQL_TEXT(row->command.consumer),
+        SQL_INT(row->arrival), SQL_INT(row->received.wall_ms),
+        SQL_INT(has_acted)));
     if (err != 1)
         return err;
     load(reload, row->command.consumer, row);
@@ -221,6 +224,7 @@ int postbag__inbox_reload(
     row->attempts -= is_counted;
     row->command.attempt = (unsigned)row->attempts + 1;
     row->is_counted = is_counted;
+    row->has_acted = has_acted;
     return POSTBAG_OK;
 }
 

@@ -144,8 +144,9 @@ struct inbox_arrival {
 /* A row to handle.  Its pointers are valid until postbag__inbox_release. */
 struct inbox_row {
     int64_t arrival;
-    int64_t attempts;       /* before the current one */
-    int is_counted;         /* the current attempt is already counted on disk */
+    int64_t attempts; /* before the current one */
+    int is_counted;   /* the current attempt is already counted on disk */
+    int has_acted;    /* that attempt has had an effect outside the database */
     int64_t expires_ms;     /* lifetime when received; 0: unlimited */
     int64_t sent_ms;        /* by the sender's clock; 0: unknown */
     int64_t expiry_time_ms; /* attribute expirytime; 0: none */
@@ -173,8 +174,8 @@ POSTBAG_CHECK int postbag__inbox_next(struct inbox_store *s,
 POSTBAG_CHECK int postbag__inbox_count_attempt(struct inbox_store *s,
     struct inbox_row *row, const struct inbox_now *now, int64_t delay_ms,
     const char *error);
-/* Read the row again in a later transaction, if it is still due and the first
- * of its key. */
+/* Read the row again in a later transaction, if it is still due.  Unless it has
+ * acted, it must also be the first of its key. */
 POSTBAG_CHECK int postbag__inbox_reload(
     struct inbox_store *s, struct inbox_row *row, int *found);
 void postbag__inbox_release(struct inbox_store *s);

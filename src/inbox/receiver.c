@@ -46,7 +46,7 @@ struct receiver {
     struct db db;
     struct inbox_store inbox;
     struct identifier identifier;
-    struct postbag_writer *writer; /* of replies; NULL: none are allowed */
+    struct postbag_writer *writer; /* of replies */
     struct deferral deferral;
     struct arena rpc_topic; /* the response topic by rpc.h, or ... */
     char reply_topic[TEMPLATE_RESULT_SIZE]; /* ... by a template */
@@ -84,14 +84,10 @@ static void hook(const struct receiver *r, const char *point)
 static int open_writer(struct receiver *r)
 {
     const char *topics = r->config.reply_topics;
-    int err;
-
-    if (topics == NULL || topics[0] == '\0')
-        return POSTBAG_OK;
-    err = postbag__writer_open(&r->writer, r->db.handle, r->config.port,
+    int err = postbag__writer_open(&r->writer, r->db.handle, r->config.port,
         r->config.shared, &r->db.fault);
     if (err == POSTBAG_OK)
-        r->writer->reply_topics = topics;
+        r->writer->reply_topics = topics == NULL ? "" : topics;
     return err;
 }
 
@@ -201,8 +197,8 @@ static void fill_payload(const struct receiver *r, struct inbox_arrival *a,
 
 static int may_reply(const struct receiver *r, const char *topic)
 {
-    return topic != NULL && r->writer != NULL &&
-           postbag__filters_match(r->config.reply_topics, topic);
+    return topic != NULL &&
+           postbag__filters_match(r->writer->reply_topics, topic);
 }
 
 static const char *reply_template(
@@ -322,7 +318,7 @@ static int make_view(struct receiver *r, const struct postbag_frame *f,
 
 /* ---- one transaction --------------------------------------------------- */
 
-/* A reply that cannot be put (the outbox is full, its topic is not allowed) is
+/* A reply that cannot be put (as when its topic is not allowed) is
  * missed by its sender only, who may ask once more.  The command is accepted
  * all the same, unless SQLite has rolled back what was accepted with it. */
 static int answer_again(struct receiver *r, const struct inbox_arrival *a)
@@ -331,7 +327,7 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 
     /* Nobody waits for the answer to a retained copy; and an answer on the
      * command's own topic might come back as the next duplicate. */
-    if (r->writer == NULL || a->is_retained || a->response_topic == NULL ||
+    if (a->is_retained || a->response_topic == NULL ||
         strcmp(a->response_topic, a->topic) == 0)
         return POSTBAG_OK;
     err = postbag__reply_again(r->writer, a);
@@ -475,9 +471,9 @@ static int end(struct receiver *r, int err)
         err = postbag__fail(&r->db.fault, POSTBAG_ESTORAGE,
             "the database was moved, deleted or replaced");
     err = postbag__turn_end(&r->db, r->config.shared, err);
-    if (r->writer != NULL && err == POSTBAG_OK)
+    if (err == POSTBAG_OK)
         postbag__writer_committed(r->writer, 1);
-    else if (r->writer != NULL)
+    else
         postbag_rollback(r->writer); /* it forgets the replies that were put */
     return err;
 }

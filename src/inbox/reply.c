@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A handler's last reply is stored in the command's row: the payload in column
- * `result`, the rest of the message as JSON in column `reply`. */
+/* Builds a reply from its command, and puts or keeps it. */
 #include "inbox/reply.h"
 
 #include <stdio.h>
@@ -11,11 +10,20 @@
 #include "base/topicfilter.h"
 #include "db/query.h"
 #include "inbox/identity.h"
+#include "inbox/inbox_limit.h"
 #include "mqtt/service.h"
+#include "outbox/message.h"
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
 
-enum { REPLY_PRIORITY = 3 };
+enum { REPLY_PRIORITY = 3, STATUS_HEADER_SIZE = 64 };
+
+/* All zero: put the reply now. */
+struct putting {
+    int only_checks;
+    int is_allowed;    /* reply_topics was applied when it was kept */
+    int64_t waited_ms; /* since then */
+};
 
 #define INHERITED(name) \
     "'" name "', iif(json_valid(?3), json_extract(?3, '$." name "'), NULL)"
@@ -36,28 +44,6 @@ static const char merge_sql[] =
     " 'causationid', iif(typeof(?2) = 'blob', lower(hex(?2)), ?2),"
     " " CORRELATION_ID ", " TRACE ")), ifnull(?4, '{}')), NULL),"
     " iif(json_valid(?4), json_extract(?4, '$.status'), NULL)";
-
-/* json_patch drops the members that are NULL. */
-static const char save_sql[] =
-    "UPDATE main.inbox SET result = ?2, reply = iif(?2 IS NULL, NULL,"
-    " json_patch('{}', json_object('id', ?3, 'type', ?4, 'content_type', ?5,"
-    " 'headers', ?6, 'key', ?7, 'key_version', ?8, 'dest', ?9, 'coalesce',"
-    " ?10, 'ttl_ms', ?11, 'priority', ?12, 'retain', ?13)))"
-    " WHERE arrival = ?1";
-
-/* The order of columns is that of read_message. */
-static const char find_sql[] =
-    "SELECT result, json_extract(reply, '$.id'),"
-    " json_extract(reply, '$.type'),"
-    " json_extract(reply, '$.content_type'),"
-    " json_extract(reply, '$.headers'), json_extract(reply, '$.key'),"
-    " json_extract(reply, '$.key_version'),"
-    " json_extract(reply, '$.dest'), json_extract(reply, '$.coalesce'),"
-    " json_extract(reply, '$.ttl_ms'), json_extract(reply, '$.priority'),"
-    " json_extract(reply, '$.retain')"
-    " FROM main.inbox WHERE consumer = ?1 AND source = ?2 AND id = ?3"
-    " AND state = 'done' AND result IS NOT NULL AND typeof(reply) = 'text'"
-    " AND json_valid(reply)";
 
 /* ---- putting a reply --------------------------------------------------- */
 
@@ -91,9 +77,10 @@ static int merge_headers(struct stmt *merge, const struct postbag_command *cmd,
     return POSTBAG_OK;
 }
 
-static int check_topic(struct postbag_writer *w, const char *topic)
+static int check_topic(
+    struct postbag_writer *w, const struct putting *how, const char *topic)
 {
-    if (!postbag__filters_match(w->reply_topics, topic))
+    if (!how->is_allowed && !postbag__filters_match(w->reply_topics, topic))
         return postbag__fail(&w->db.fault, POSTBAG_EREFUSED,
             "option reply_topics does not allow the response topic");
     return POSTBAG_OK;
@@ -111,7 +98,7 @@ static int check(struct postbag_writer *w, const struct postbag_command *cmd,
     if (cmd->response_topic == NULL)
         return postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
             "the command names no response topic");
-    return check_topic(w, cmd->response_topic);
+    return POSTBAG_OK;
 }
 
 /* `buffer` gets the topic with another three-digit status in that level. */
@@ -164,13 +151,16 @@ static void adapt(struct postbag_message *m, const char *status,
 
 /* The topic and the inherited headers come from the command. */
 static int put(struct postbag_writer *w, const struct postbag_command *cmd,
-    const struct postbag_message *m, struct postbag_id *id_out)
+    const struct postbag_message *m, struct putting how,
+    struct postbag_id *id_out)
 {
     struct postbag_message reply = *m;
     char topic[TEMPLATE_RESULT_SIZE];
     struct stmt merge;
     int err = check(w, cmd, m);
 
+    if (err == POSTBAG_OK)
+        err = check_topic(w, &how, cmd->response_topic);
     if (err == POSTBAG_OK)
         err = postbag__prepare(&w->db, &merge, merge_sql);
     if (err != POSTBAG_OK)
@@ -179,62 +169,84 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     err = merge_headers(&merge, cmd, m->headers, &reply.headers);
     if (err == POSTBAG_OK) {
         adapt(&reply, postbag__col_string(&merge, 1), topic);
-        err = check_topic(w, reply.topic);
+        err = check_topic(w, &how, reply.topic);
     }
+    /* If it has expired, the outbox drops it and records that. */
+    if (reply.ttl_ms > 0)
+        reply.ttl_ms =
+            reply.ttl_ms > how.waited_ms ? reply.ttl_ms - how.waited_ms : 1;
     if (err == POSTBAG_OK)
-        err = postbag_put(w, &reply, id_out);
+        err = how.only_checks ? postbag__message_check(&reply, &w->db.fault)
+                              : postbag_put(w, &reply, id_out);
     postbag__finalize(&merge);
     return err;
 }
 
-static void bind_nonzero(struct stmt *s, int index, int64_t value)
-{
-    if (value != 0)
-        postbag__bind_i64(s, index, value);
-}
+/* ---- keeping a reply --------------------------------------------------- */
 
-static void bind_payload(struct stmt *s, const struct postbag_message *m)
+static int keep(struct postbag_writer *w, const struct postbag_command *cmd,
+    const struct postbag_message *m, struct postbag_id *id_out)
 {
-    if (m->payload_len > POSTBAG_RESULT_MAX)
-        return; /* NULL */
-    if (m->is_text)
-        postbag__bind_text_n(s, 2, m->payload, m->payload_len);
-    else
-        postbag__bind_blob(s, 2, m->payload, m->payload_len);
-}
-
-/* Replaces an earlier reply.  One larger than POSTBAG_RESULT_MAX is not stored,
- * and still removes the earlier one, which would be the wrong answer. */
-static int save(struct db *db, int64_t arrival, const struct postbag_message *m,
-    const struct postbag_id *id)
-{
-    char id_text[37];
-    struct stmt s;
-    int err = postbag__prepare(db, &s, save_sql);
+    struct postbag_message kept = *m;
+    int err = put(w, cmd, m, (struct putting){.only_checks = 1}, NULL);
 
     if (err != POSTBAG_OK)
         return err;
-    postbag_id_format(id, id_text);
-    postbag__bind_i64(&s, 1, arrival);
-    bind_payload(&s, m);
-    postbag__bind_text(&s, 3, id_text);
-    postbag__bind_text(&s, 4, m->type);
-    postbag__bind_text(&s, 5, m->content_type);
-    postbag__bind_text(&s, 6, m->headers);
-    postbag__bind_text(&s, 7, m->key);
-    bind_nonzero(&s, 8, m->key_version);
-    postbag__bind_text(&s, 9, m->dest);
-    postbag__bind_text(&s, 10, m->coalesce);
-    bind_nonzero(&s, 11, m->ttl_ms);
-    bind_nonzero(&s, 12, m->priority);
-    bind_nonzero(&s, 13, m->retain != 0);
-    err = postbag__run(&s);
-    postbag__finalize(&s);
-    return err;
+    if (m->id != NULL)
+        *id_out = *m->id;
+    else if ((err = postbag_id_new(w->port, id_out)) != POSTBAG_OK)
+        return postbag__fail(&w->db.fault, err, "no random bytes for an id");
+    kept.id = id_out;
+    return postbag__kept_add(w, cmd, &kept);
 }
 
-int postbag_reply(struct postbag_writer *w, const struct postbag_command *cmd,
-    const struct postbag_message *m, struct postbag_id *id_out)
+/* Replies that are kept already go first. */
+static int put_or_keep(struct postbag_writer *w,
+    const struct postbag_command *cmd, const struct postbag_message *m,
+    struct postbag_id *id_out)
+{
+    int err = postbag__kept_exists(&w->db);
+
+    if (err == 0)
+        err = put(w, cmd, m, (struct putting){0}, id_out);
+    if (err != 1 && err != POSTBAG_EFULL)
+        return err;
+    if (!postbag__in_transaction(&w->db))
+        return postbag__fail(
+            &w->db.fault, POSTBAG_ENOTXN, "a reply needs an open transaction");
+    return keep(w, cmd, m, id_out);
+}
+
+static void format_status(char out[STATUS_HEADER_SIZE], const char *status)
+{
+    (void)snprintf(out, STATUS_HEADER_SIZE, "{\"status\":\"%s\"}", status);
+}
+
+int postbag__reply_is_urgent(const struct reply_row *r)
+{
+    return r->message.priority > 0 ||
+           postbag__reply_rule(r->command.response_topic) != NULL;
+}
+
+int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
+{
+    struct moment now = postbag__moment_now(w->port, w->boot);
+    struct putting how = {.is_allowed = r->is_allowed,
+        .waited_ms = postbag__moment_age_ms(&r->kept, &now)};
+    struct postbag_message m = r->message;
+    char headers[STATUS_HEADER_SIZE];
+
+    if (r->status != NULL) {
+        format_status(headers, r->status);
+        m.headers = headers;
+    }
+    return put(w, &r->command, &m, how, NULL);
+}
+
+/* ---- a handler's reply ------------------------------------------------- */
+
+static int answer(struct postbag_writer *w, const struct postbag_command *cmd,
+    const struct postbag_message *m, int may_keep, struct postbag_id *id_out)
 {
     struct postbag_message reply;
     struct postbag_id id;
@@ -245,66 +257,75 @@ int postbag_reply(struct postbag_writer *w, const struct postbag_command *cmd,
     if (postbag__adopt(&reply, sizeof(reply), m) != POSTBAG_OK)
         return postbag__fail(
             &w->db.fault, POSTBAG_EVERSION, "reply: unsupported struct_size");
-    err = put(w, cmd, &reply, &id);
+    err = may_keep ? put_or_keep(w, cmd, &reply, &id)
+                   : put(w, cmd, &reply, (struct putting){0}, &id);
     if (err == POSTBAG_OK)
-        err = save(&w->db, cmd->arrival, &reply, &id);
+        err = postbag__reply_store(&w->db, cmd->arrival, &reply, &id);
     if (err == POSTBAG_OK && id_out != NULL)
         *id_out = id;
     return err;
 }
 
+int postbag_reply(struct postbag_writer *w, const struct postbag_command *cmd,
+    const struct postbag_message *m, struct postbag_id *id_out)
+{
+    return answer(w, cmd, m, 0, id_out);
+}
+
+int postbag_reply_or_keep(struct postbag_writer *w,
+    const struct postbag_command *cmd, const struct postbag_message *m)
+{
+    int err = answer(w, cmd, m, 1, NULL);
+
+    if (err == POSTBAG_OK) /* a full outbox is not the handler's failure */
+        memset(&w->db.fault, 0, sizeof(w->db.fault));
+    return err;
+}
+
 /* ---- replies without a handler ----------------------------------------- */
 
-static void read_message(
-    struct stmt *s, struct postbag_message *m, struct postbag_id *id_out)
+static int is_half(int64_t value, int64_t limit)
 {
-    const char *id = postbag__col_text(s, 1);
+    return limit > 0 && 2 * value >= limit;
+}
 
-    memset(m, 0, sizeof(*m));
-    m->struct_size = sizeof(*m);
-    m->payload = postbag__col_bytes(s, 0, &m->payload_len);
-    m->is_text = postbag__col_is_text(s, 0) != 0;
-    if (id != NULL && postbag_id_parse(id_out, id) == POSTBAG_OK)
-        m->id = id_out;
-    m->type = postbag__col_text(s, 2);
-    m->content_type = postbag__col_text(s, 3);
-    m->headers = postbag__col_text(s, 4);
-    m->key = postbag__col_text(s, 5);
-    m->key_version = postbag__col_i64(s, 6);
-    m->dest = postbag__col_text(s, 7);
-    m->coalesce = postbag__col_text(s, 8);
-    m->ttl_ms = postbag__col_i64(s, 9);
-    m->priority = (unsigned)postbag__col_i64(s, 10);
-    m->retain = (unsigned)postbag__col_i64(s, 11);
+/* Repeats are never refused, so their replies need a bound of their own.  It
+ * leaves half of the inbox to new commands. */
+static int answer_repeat(struct postbag_writer *w,
+    const struct postbag_command *cmd, const struct postbag_message *m)
+{
+    struct inbox_fill fill;
+    struct postbag_id id;
+    int err = postbag__inbox_fill(&w->db, &fill);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (is_half(fill.rows, fill.max_rows) ||
+        is_half(fill.bytes, fill.max_bytes))
+        return put(w, cmd, m, (struct putting){0}, NULL);
+    return put_or_keep(w, cmd, m, &id);
 }
 
 int postbag__reply_again(
     struct postbag_writer *w, const struct inbox_arrival *a)
 {
     const struct postbag_command cmd = {.struct_size = sizeof(cmd),
+        .consumer = a->consumer,
         .id = a->id,
         .id_len = a->id_len,
         .response_topic = a->response_topic,
         .correlation = a->correlation,
         .correlation_len = a->correlation_len,
         .headers = a->headers};
-    struct postbag_message m;
-    struct postbag_id id;
-    struct stmt row;
+    struct reply_row stored;
     int err;
 
     if (a->response_topic == NULL)
         return POSTBAG_OK;
-    err = postbag__prepare(&w->db, &row, find_sql);
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__inbox_bind_name(&row, a);
-    err = postbag__row(&row);
-    if (err == 1) {
-        read_message(&row, &m, &id);
-        err = put(w, &cmd, &m, NULL);
-    }
-    postbag__finalize(&row);
+    err = postbag__reply_find(&w->db, a, &stored);
+    if (err == 1)
+        err = answer_repeat(w, &cmd, &stored.message);
+    postbag__finalize(&stored.row);
     return err;
 }
 
@@ -313,13 +334,15 @@ int postbag__reply_again(
 int postbag__reply_dead(
     struct postbag_writer *w, int64_t arrival, const char *status)
 {
-    char headers[64];
+    char headers[STATUS_HEADER_SIZE];
     struct postbag_message m = {.struct_size = sizeof(m), .headers = headers};
-    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+    struct postbag_command cmd = {
+        .struct_size = sizeof(cmd), .arrival = arrival};
+    struct postbag_id id;
     struct stmt row;
     int err = POSTBAG__SELECT(&w->db, &row,
-        "SELECT id, response_topic, correlation_data, headers FROM main.inbox"
-        " WHERE arrival = ?1 AND response_topic NOT NULL",
+        "SELECT id, response_topic, correlation_data, headers, consumer"
+        " FROM main.inbox WHERE arrival = ?1 AND response_topic NOT NULL",
         SQL_INT(arrival));
 
     if (err == 1) {
@@ -327,8 +350,9 @@ int postbag__reply_dead(
         cmd.response_topic = postbag__col_text(&row, 1);
         cmd.correlation = postbag__col_bytes(&row, 2, &cmd.correlation_len);
         cmd.headers = postbag__col_text(&row, 3);
-        (void)snprintf(headers, sizeof(headers), "{\"status\":\"%s\"}", status);
-        err = put(w, &cmd, &m, NULL);
+        cmd.consumer = postbag__col_text(&row, 4);
+        format_status(headers, status);
+        err = put_or_keep(w, &cmd, &m, &id);
     }
     postbag__finalize(&row);
     return err;

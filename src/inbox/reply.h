@@ -3,14 +3,14 @@
  * Replies to commands.  A reply is published with our credentials to a topic
  * that the command's sender chose, so option reply_topics must allow the topic.
  *
- * Both functions run in the transaction that is open on w's connection.  They
- * return OK, or an error of postbag_reply, after which nothing was put.
+ * The functions run in the transaction that is open on w's connection.  They
+ * return OK, or an error of postbag_reply, after which nothing was put.  The
+ * first two keep a reply that the outbox has no room for.
  */
 #ifndef POSTBAG_SRC_REPLY_H
 #define POSTBAG_SRC_REPLY_H
 
-#include "inbox/inbox_store.h"
-#include "outbox/writer.h"
+#include "inbox/reply_store.h"
 
 /*
  * Answer a duplicate with the stored reply, because its sender may have missed
@@ -28,5 +28,11 @@ POSTBAG_CHECK int postbag__reply_again(
  */
 POSTBAG_CHECK int postbag__reply_dead(
     struct postbag_writer *w, int64_t arrival, const char *status);
+
+/* Put a kept reply.  The caller deletes its row. */
+POSTBAG_CHECK int postbag__reply_release(
+    struct postbag_writer *w, const struct reply_row *r);
+/* Would it be put with a priority above 0? */
+int postbag__reply_is_urgent(const struct reply_row *r);
 
 #endif

@@ -18,6 +18,7 @@
 
 enum {
     IDLE_MS = 5000,      /* poll for rows that other processes made due */
+    LOCKED_MS = 100,     /* while a consumer's try_lock refuses */
     PAUSE_BASE_MS = 100, /* after a storage error */
     PAUSE_CAP_MS = 10000
 };
@@ -31,6 +32,7 @@ struct worker {
     size_t turn;     /* the consumer to try first */
     uint32_t failed; /* storage errors in a row */
     int64_t pause_until_us;
+    int is_locked_out; /* in the last round */
     atomic_int stop;
 };
 
@@ -49,6 +51,25 @@ struct worker_pool {
 };
 
 /* ---- one worker -------------------------------------------------------- */
+
+/* The lock is kept while a result waits to be recorded. */
+static void unlock(const struct worker *w, const struct consumer *consumer)
+{
+    if (consumer->unlock != NULL && w->handling.unrecorded.consumer == NULL)
+        consumer->unlock(consumer->ctx);
+}
+
+static int record_result(struct worker *w, int is_last_try)
+{
+    const struct consumer *consumer = w->handling.unrecorded.consumer;
+    int err;
+
+    if (consumer == NULL)
+        return POSTBAG_OK;
+    err = postbag__handling_record(&w->handling, is_last_try);
+    unlock(w, consumer);
+    return err;
+}
 
 static int init_worker(struct worker *w, const struct inbox_config *c)
 {
@@ -88,6 +109,7 @@ void postbag__worker_close(struct worker *w)
 {
     if (w == NULL)
         return;
+    (void)record_result(w, 1); /* it logs a failure */
     postbag__handling_close(&w->handling);
     if (w->wake != NULL)
         w->port->wake_free(w->port->ctx, w->wake);
@@ -113,12 +135,28 @@ static int has_due_command(
     return err;
 }
 
+static int run_locked(struct worker *w, size_t index, int *did_out)
+{
+    const struct consumer *consumer = &w->consumers->list[index];
+    int err;
+
+    if (consumer->try_lock != NULL && !consumer->try_lock(consumer->ctx)) {
+        w->is_locked_out = 1;
+        return POSTBAG_OK;
+    }
+    err = postbag__handling_run(
+        &w->handling, consumer, &w->is_proven[index], did_out);
+    unlock(w, consumer);
+    return err;
+}
+
 /* Consumers take turns, so that a busy one does not keep the others waiting. */
 static int run_next(struct worker *w, int *did_out)
 {
     const struct consumers *c = w->consumers;
-    int err = POSTBAG_OK;
+    int err = record_result(w, 0);
 
+    w->is_locked_out = 0;
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         size_t index = (w->turn + i) % c->count;
         int found = 0;
@@ -127,8 +165,7 @@ static int run_next(struct worker *w, int *did_out)
         if (err == POSTBAG_OK && c->list[index].handler != NULL)
             err = has_due_command(w, &c->list[index], &found);
         if (err == POSTBAG_OK && found)
-            err = postbag__handling_run(
-                &w->handling, &c->list[index], &w->is_proven[index], did_out);
+            err = run_locked(w, index, did_out);
         if (*did_out) {
             w->turn = (index + 1) % c->count;
             break;
@@ -142,7 +179,7 @@ static int find_wakeup(struct worker *w, int64_t *next_us)
 {
     const struct consumers *c = w->consumers;
     struct inbox_now at = postbag__handling_now(&w->handling);
-    int64_t next_ms = at.mono_ms + IDLE_MS;
+    int64_t next_ms = at.mono_ms + (w->is_locked_out ? LOCKED_MS : IDLE_MS);
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {

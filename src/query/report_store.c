@@ -42,6 +42,26 @@ static int read_inbox_fill(struct db *db, struct postbag_database *out)
     return err;
 }
 
+int postbag__kept_replies_read(
+    struct db *db, const struct moment *now, struct postbag_database *out)
+{
+    struct stmt s;
+    int err;
+
+    if (!postbag__has_kept_table(db))
+        return POSTBAG_OK;
+    err = postbag__select(db, &s,
+        "SELECT (SELECT count(*) FROM inbox_reply), kept_ms, boot, mono_ms"
+        " FROM inbox_reply ORDER BY n LIMIT 1",
+        NULL);
+    if (err == 1) {
+        out->kept_replies = postbag__col_i64(&s, 0);
+        out->kept_reply_age_ms = postbag__row_age_ms(&s, 1, now);
+    }
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 static int read_meta(struct db *db, const char *key, int64_t *out)
 {
     int err = POSTBAG__FIND(

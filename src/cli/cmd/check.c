@@ -47,7 +47,7 @@ struct check {
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[6 + (7 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[7 + (7 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -183,6 +183,9 @@ static void check_all(struct check *c)
     find(c, grade_of(s->due_age_ms / 1000, &c->age), "command_age",
         "the oldest due command (consumer %s) has waited for %s",
         s->due_consumer, words_span(&w, s->due_age_ms));
+    find(c, grade_of(d->kept_reply_age_ms / 1000, &c->age), "replies",
+        "replies that wait to enter the outbox: %lld, the oldest for %s",
+        (long long)d->kept_replies, words_span(&w, d->kept_reply_age_ms));
     if (s->has_more)
         find(c, UNKNOWN, "destinations", "%s", cli_last_complaint());
     for (int i = 0; i < s->count; i++)

@@ -452,6 +452,8 @@ static void put_files(struct metrics *m)
         d->wal_bytes);
     put_one(m, "wal_used_bytes", "Size of the part of the WAL that is in use",
         d->wal_used_bytes);
+    put_one(m, "inbox_kept_replies", "Replies that wait to enter the outbox",
+        d->kept_replies);
     if (d->room_bytes >= 0)
         put_one(m, "room_bytes", "Space available for writing", d->room_bytes);
     expose_family(&m->x, "fill_ratio",

@@ -213,7 +213,7 @@ static int queue_reply(struct postbag_writer *w,
         .correlation_len = d->correlation_len,
         .headers = d->headers,
         .arrival = d->row.arrival};
-    int err = postbag_reply(w, &cmd, m, NULL);
+    int err = postbag_reply_or_keep(w, &cmd, m);
 
     if (err == POSTBAG_EREFUSED)
         (void)cli_complain(CLI_OK,

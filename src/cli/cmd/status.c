@@ -83,6 +83,17 @@ static void due_plain(const struct survey *s)
     (void)puts(")");
 }
 
+static void kept_replies_plain(const struct postbag_database *d)
+{
+    struct words age;
+
+    if (d->kept_replies == 0)
+        return;
+    label("");
+    (void)printf("%lld replies wait to enter the outbox, the oldest for %s\n",
+        (long long)d->kept_replies, words_span(&age, d->kept_reply_age_ms));
+}
+
 static void database_plain(const struct survey *s)
 {
     const struct postbag_database *d = &s->database;
@@ -109,6 +120,7 @@ static void database_plain(const struct survey *s)
         (long long)d->inbox_done, (long long)d->inbox_dead,
         (long long)d->inbox_expired, (long long)d->inbox_claimed);
     due_plain(s);
+    kept_replies_plain(d);
     forgotten_plain(d);
     limits_plain(d);
 }
@@ -429,6 +441,8 @@ static void database_json(struct json *j, const struct survey *s)
     json_number(j, "forgotten", d->inbox_forgotten);
     json_maybe(j, "oldest_due_age_ms", s->due_age_ms, s->has_due);
     json_text(j, "oldest_due_consumer", s->has_due ? s->due_consumer : NULL);
+    json_number(j, "kept_replies", d->kept_replies);
+    json_number(j, "kept_reply_age_ms", d->kept_reply_age_ms);
     j->is_unknown = 0;
     json_close(j, '}');
 }

@@ -60,6 +60,12 @@ static int try_consumer(const struct config *c,
     struct postbag_consumer_options options = keys->options;
 
     options.struct_size = sizeof(options);
+    if (options.max_attempts != 0 && keys->exec == NULL) {
+        (void)snprintf(why->text, sizeof(why->text),
+            "max_attempts needs exec: pullers count their own attempts");
+        why->code = POSTBAG_EINVAL;
+        return 0;
+    }
     return postbag_consumer_options_check(&options, why) == POSTBAG_OK &&
            try_engine(c, with_overrides(c->engine, keys), why);
 }

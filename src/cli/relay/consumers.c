@@ -17,15 +17,7 @@
 #include "relay/environment.h"
 #include "relay/program.h"
 
-enum { KEPT_OUTPUTS = 64, LOGGED_LINES = 8 };
-
-/* Of a successful run.  It is kept until the reply is queued, so that a full
- * outbox does not make the program run again. */
-struct output {
-    char *bytes; /* NULL: unused */
-    size_t len;
-    int64_t arrival, received_ms; /* identify the command */
-};
+enum { LOGGED_LINES = 8 };
 
 /* Used only by the consumer's thread. */
 struct exec_handler {
@@ -33,7 +25,8 @@ struct exec_handler {
     const struct consumer_keys *keys;
     const char *db_path, *db_name;
     char **argv;
-    struct output outputs[KEPT_OUTPUTS];
+    char *output; /* of the last run, until its result is recorded */
+    size_t output_len;
     char error[1024]; /* why the last run failed */
 };
 
@@ -51,18 +44,6 @@ __attribute__((format(printf, 4, 5))) static void say(
     (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);
     va_end(args);
     journal_say(level, h->db_name, text);
-}
-
-static struct output *output_of(
-    struct exec_handler *h, const struct postbag_command *cmd)
-{
-    return &h->outputs[(uint64_t)cmd->arrival % KEPT_OUTPUTS];
-}
-
-static void forget(struct output *o)
-{
-    free(o->bytes);
-    o->bytes = NULL;
 }
 
 /* ---- the slow part ----------------------------------------------------- */
@@ -144,12 +125,6 @@ static uint32_t given_or(uint32_t given, uint32_t standard)
 static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
 {
     struct exec_handler *h = ctx;
-    struct output *kept = output_of(h, cmd);
-
-    if (kept->bytes != NULL && kept->arrival == cmd->arrival &&
-        kept->received_ms == cmd->received_ms)
-        return POSTBAG_DONE;
-
     struct environment env;
     struct program_result r = {.end = PROGRAM_NOT_STARTED, .number = ENOMEM};
     struct program p = {.argv = h->argv,
@@ -159,22 +134,30 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
         .output_max = given_or(h->keys->exec_max_output, EXEC_MAX_OUTPUT),
         .timeout_ms = given_or(h->keys->exec_timeout_ms, EXEC_TIMEOUT_MS)};
 
-    p.output = malloc(p.output_max + 1);
+    p.output = h->output = malloc(p.output_max + 1);
     if (environment_make(&env, cmd, h->db_path) == 0 && p.output != NULL)
         program_run(&p, &r);
     free(env.text);
     log_errors(h, cmd, &r);
     enum postbag_outcome outcome = judge(h, &r);
-    if (outcome != POSTBAG_DONE) {
+    if (outcome != POSTBAG_DONE)
         say(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
-        free(p.output);
-        return outcome;
-    }
-    char *smaller = realloc(p.output, r.output_len + 1);
-    forget(kept);
-    *kept = (struct output){smaller != NULL ? smaller : p.output, r.output_len,
-        cmd->arrival, cmd->received_ms};
-    return POSTBAG_DONE;
+    h->output_len = r.output_len;
+    return outcome;
+}
+
+static int try_lock(void *ctx)
+{
+    (void)ctx;
+    return !program_is_stop_pending();
+}
+
+static void unlock(void *ctx)
+{
+    struct exec_handler *h = ctx;
+
+    free(h->output);
+    h->output = NULL;
 }
 
 /* ---- the handler ------------------------------------------------------- */
@@ -183,15 +166,14 @@ static enum postbag_outcome reply(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
     struct exec_handler *h = ctx;
-    struct output *o = output_of(h, cmd);
     const struct postbag_message m = {.struct_size = sizeof(m),
-        .payload = o->bytes,
-        .payload_len = o->len,
-        .is_text = postbag_is_mqtt_text(o->bytes, o->len) != 0,
+        .payload = h->output,
+        .payload_len = h->output_len,
+        .is_text = postbag_is_mqtt_text(h->output, h->output_len) != 0,
         .content_type = h->keys->reply_content_type,
         .ttl_ms = h->keys->reply_ttl_ms,
         .priority = h->keys->reply_priority};
-    int err = postbag_reply(w, cmd, &m, NULL);
+    int err = postbag_reply_or_keep(w, cmd, &m);
 
     /* The program has acted, so an impossible reply does not fail the command. */
     if (err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
@@ -200,7 +182,6 @@ static enum postbag_outcome reply(
             postbag_writer_fault(w)->text);
     else if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
         return POSTBAG_RETRY;
-    forget(o);
     return POSTBAG_DONE;
 }
 
@@ -235,7 +216,12 @@ static int subscribe(
 
     versions.struct_size = sizeof(versions);
     options.struct_size = sizeof(options);
-    options.slow_error = last_error;
+    if (h != NULL) {
+        options.slow_error = last_error;
+        options.has_outside_effect = 1;
+        options.try_lock = try_lock;
+        options.unlock = unlock;
+    }
     if (err == POSTBAG_OK)
         err = postbag_on_options(p, s->name, &options);
     return err == POSTBAG_OK ? postbag_on_versions(p, s->name, &versions) : err;
@@ -244,6 +230,9 @@ static int subscribe(
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,
     const struct config *c, const char *name)
 {
+    /* The replies of a removed section may still wait. */
+    if (postbag_queue_kept_replies(p) != POSTBAG_OK)
+        return cli_complain(CLI_ERROR, "the engine is running already");
     for (int i = 0; i < c->section_count; i++) {
         const struct section *s = &c->sections[i];
         struct exec_handler *h = NULL;
@@ -270,8 +259,6 @@ void consumers_free(struct exec_handler **list)
         struct exec_handler *h = *list;
 
         *list = h->next;
-        for (int i = 0; i < KEPT_OUTPUTS; i++)
-            forget(&h->outputs[i]);
         free((void *)h->argv);
         free(h);
     }

@@ -193,7 +193,7 @@ static int has_ended(const struct child *c)
            info.si_pid != 0;
 }
 
-static int is_stop_pending(void)
+int program_is_stop_pending(void)
 {
     sigset_t set;
 
@@ -223,7 +223,7 @@ static enum program_end serve(struct child *c)
         read_output(c);
         read_errors(c);
         notify_program_runs();
-        if (stop_ms == INT64_MAX && is_stop_pending())
+        if (stop_ms == INT64_MAX && program_is_stop_pending())
             stop_ms = now_ms + STOP_GRACE_MS;
         if (c->result->output_len > c->program->output_max)
             return PROGRAM_OVERFLOWED;

@@ -42,4 +42,7 @@ struct program_result {
 /* Any thread.  SIGPIPE must be ignored, and SIGCHLD must not be. */
 void program_run(const struct program *p, struct program_result *out);
 
+/* Has the relay been told to stop?  Then no program should start. */
+int program_is_stop_pending(void);
+
 #endif

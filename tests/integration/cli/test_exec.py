@@ -181,8 +181,7 @@ class Programs(ConsumerCase):
         self.send("a", "1", reply_to="elsewhere")
         self.send("a", "2")
         self.send("a", "3")
-        self.wait_for_inbox("state, error LIKE '%full%'",
-                            ("done", None), ("due", 1), ("due", 1))
+        self.wait_for_inbox("state, error", *3 * [("done", None)])
         self.ok("resume", self.db)
         self.assertEqual([r.payload for r in self.wait_for_replies(2)],
                          2 * [b"ok"])

@@ -270,7 +270,8 @@ static void test_reply_store_where_nothing_is_allowed_is_silent(void **state)
 
 /* A command that came again is accepted whether there is room for its reply
  * or not: the broker would deliver it for ever. */
-static void test_reply_store_full_outbox_accepts_without_a_reply(void **state)
+static void test_reply_store_full_outbox_accepts_and_keeps_the_reply(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -280,9 +281,7 @@ static void test_reply_store_full_outbox_accepts_without_a_reply(void **state)
     ask(w, "1", "re/1", "c-1");
     assert_int_equal(outbox_rows(w), 1);
     assert_int_equal(temp_db_get(&w->t, "SELECT seen FROM inbox"), 2);
-    temp_db_run(&w->t, "DROP TRIGGER full");
-    ask(w, "1", "re/1", "c-1");
-    assert_int_equal(outbox_rows(w), 2);
+    assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_reply"), 1);
 }
 
 /* One that SQLite itself rolls back took the acceptance with it, and what would
@@ -323,7 +322,7 @@ int main(void)
         TEST(test_reply_store_says_nothing_before_it_is_done),
         TEST(test_reply_store_other_topics_are_refused_again),
         TEST(test_reply_store_where_nothing_is_allowed_is_silent),
-        TEST(test_reply_store_full_outbox_accepts_without_a_reply),
+        TEST(test_reply_store_full_outbox_accepts_and_keeps_the_reply),
         TEST(test_reply_store_lost_transaction_is_not_acknowledged),
     };
 

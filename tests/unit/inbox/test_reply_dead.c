@@ -190,7 +190,7 @@ static void test_reply_dead_is_followed_by_the_reply_once_requeued(void **state)
 
 /* ---- where nothing can be told ------------------------------------------ */
 
-static void test_reply_dead_in_a_full_outbox_is_left_out(void **state)
+static void test_reply_dead_in_a_full_outbox_is_kept(void **state)
 {
     struct inbox_world *w = *state;
     const struct limits limits = {.max_rows = 1};
@@ -202,6 +202,7 @@ static void test_reply_dead_in_a_full_outbox_is_left_out(void **state)
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(in_state(w, "dead"), 1);
     assert_int_equal(outbox_rows(w), 1);
+    assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_reply"), 1);
 }
 
 /* One that SQLite itself rolls back takes the mark along; it is made anew. */
@@ -235,7 +236,7 @@ int main(void)
         TEST(test_reply_dead_is_silent_unless_asked_for),
         TEST(test_reply_dead_is_not_repeated),
         TEST(test_reply_dead_is_followed_by_the_reply_once_requeued),
-        TEST(test_reply_dead_in_a_full_outbox_is_left_out),
+        TEST(test_reply_dead_in_a_full_outbox_is_kept),
         TEST(test_reply_dead_that_ends_the_transaction_is_left_out),
     };
 

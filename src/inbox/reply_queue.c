@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The outbox refuses priority 0 first.  So when the oldest reply does not fit,
+ * the urgent ones behind it are still tried.  That search reads each row once.
+ */
+#include "inbox/reply_queue.h"
+
+#include "base/error.h"
+#include "base/utf8.h"
+#include "db/write_turn.h"
+#include "inbox/reply.h"
+
+enum {
+    BATCH_ROWS = 64,
+    BATCH_PAUSE_US = 2 * 1000, /* lets other writers in */
+    LOCKED_US = 50 * 1000,
+    WAIT_US = 2 * 1000 * 1000 /* free disk space comes without a commit */
+};
+
+struct batch {
+    int64_t after;     /* continue with the reply after this number */
+    int64_t bulk_upto; /* as in the queue, once committed */
+    int is_bulk_full;
+    int is_over; /* nothing more can move now */
+    int deleted, put;
+};
+
+static int is_permanent(int err)
+{
+    return err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
+           err == POSTBAG_EINVAL;
+}
+
+static void log_dropped(const struct reply_queue *q, const struct reply_row *r)
+{
+    char topic[128];
+
+    postbag__printable(topic, sizeof(topic), r->command.response_topic);
+    postbag__log(q->log, POSTBAG_LOG_WARNING, q->writer->db.fault.code,
+        "command %lld of consumer %s gets no reply on %s: %s",
+        (long long)r->command.arrival, r->command.consumer, topic,
+        q->writer->db.fault.text);
+}
+
+/* Returns 1 if the row is finished with, 0 if it must wait, or an error. */
+static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
+{
+    struct postbag_writer *w = q->writer;
+    int err;
+
+    if (r->status != NULL && !q->reply_dead)
+        return q->is_judge;
+    err = postbag__reply_release(w, r);
+    b->put += err == POSTBAG_OK;
+    if (err == POSTBAG_OK)
+        return 1;
+    if (err == POSTBAG_EFULL || (err == POSTBAG_EREFUSED && !q->is_judge))
+        return 0;
+    if (!is_permanent(err) || !postbag__in_transaction(q->db))
+        return postbag__pass(&q->db->fault, &w->db.fault);
+    log_dropped(q, r);
+    return 1;
+}
+
+/* Returns 1 if the row is to be deleted, 0 or an error. */
+static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
+{
+    int is_urgent = postbag__reply_is_urgent(r);
+    int result;
+
+    b->after = r->n;
+    if (b->is_bulk_full && !is_urgent) {
+        b->bulk_upto = r->n;
+        return 0;
+    }
+    result = offer(q, b, r);
+    if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
+        b->bulk_upto = 0; /* the numbers may be used again */
+    if (result != 0)
+        return result;
+    b->is_over = is_urgent;
+    b->is_bulk_full = 1;
+    if (b->bulk_upto > b->after)
+        b->after = b->bulk_upto;
+    return 0;
+}
+
+static int move_one(struct reply_queue *q, struct batch *b)
+{
+    struct reply_row r;
+    int result = postbag__kept_next(q->db, b->after, &r);
+
+    b->is_over = result == 0;
+    if (result == 1)
+        result = visit(q, b, &r);
+    postbag__finalize(&r.row);
+    if (result != 1)
+        return result;
+    b->deleted++;
+    return postbag__kept_delete(q->db, r.n);
+}
+
+static int move_batch(struct reply_queue *q, struct batch *b)
+{
+    int err = postbag__turn_begin(q->db, q->shared, DB_NORMAL, TURN_POLL_MS);
+
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < BATCH_ROWS && err == POSTBAG_OK && !b->is_over; i++)
+        err = move_one(q, b);
+    if (err == POSTBAG_OK && b->deleted == 0) {
+        postbag__turn_release(q->db, q->shared);
+        return err;
+    }
+    err = postbag__turn_end(q->db, q->shared, err);
+    if (err == POSTBAG_OK)
+        postbag__writer_committed(q->writer, 0);
+    return err;
+}
+
+static int open_writer(struct reply_queue *q)
+{
+    int err = POSTBAG_OK;
+
+    if (q->writer == NULL)
+        err = postbag__writer_open(&q->writer, q->db->handle, q->shared->port,
+            q->shared, &q->db->fault);
+    if (err == POSTBAG_OK)
+        q->writer->reply_topics =
+            q->reply_topics == NULL ? "" : q->reply_topics;
+    return err;
+}
+
+int postbag__reply_queue_step(
+    struct reply_queue *q, int64_t now_us, int did_change)
+{
+    struct batch b = {.bulk_upto = q->bulk_upto};
+    int err;
+
+    if (now_us < q->next_us && (q->is_paused || !did_change))
+        return 0;
+    q->is_paused = 0;
+    err = postbag__kept_exists(q->db);
+    if (err == 0) {
+        q->next_us = INT64_MAX;
+        q->bulk_upto = 0;
+        return 0;
+    }
+    if (err == 1)
+        err = open_writer(q);
+    if (err == POSTBAG_OK)
+        err = move_batch(q, &b);
+    if (err != POSTBAG_OK) {
+        postbag__reply_queue_close(q);
+        q->is_paused = 1;
+        q->next_us = now_us + (err == POSTBAG_EBUSY ? LOCKED_US : WAIT_US);
+        return err;
+    }
+    q->bulk_upto = b.bulk_upto;
+    q->next_us = now_us + (b.is_over ? WAIT_US : BATCH_PAUSE_US);
+    return b.put;
+}
+
+void postbag__reply_queue_close(struct reply_queue *q)
+{
+    postbag_writer_close(q->writer);
+    q->writer = NULL;
+}

@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: MIT */
+#include "inbox/reply_store.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "db/query.h"
+#include "inbox/inbox_limit.h"
+#include "postbag/inbox.h"
+#include "postbag/transport.h"
+
+/* From the parameters of bind_fields.  json_patch drops the NULL members. */
+#define REPLY_JSON \
+    " json_patch('{}', json_object('id', ?3, 'type', ?4, 'content_type', ?5," \
+    " 'headers', ?6, 'key', ?7, 'key_version', ?8, 'dest', ?9, 'coalesce'," \
+    " ?10, 'ttl_ms', ?11, 'priority', ?12, 'retain', ?13))"
+
+/* Columns 1 to 11 of read_message. */
+#define FIELD(name) \
+    ", iif(json_valid(reply), json_extract(reply, '$." name "'), NULL)"
+#define FIELDS \
+    FIELD("id") \
+    FIELD("type") \
+    FIELD("content_type") FIELD("headers") FIELD("key") FIELD("key_version") \
+        FIELD("dest") FIELD("coalesce") FIELD("ttl_ms") FIELD("priority") \
+            FIELD("retain")
+
+/* The same text as in replies.sql. */
+static const char create_sql[] =
+    "CREATE TABLE IF NOT EXISTS main.inbox_reply(n INTEGER PRIMARY KEY,\n"
+    " total INTEGER NOT NULL, arrival INTEGER NOT NULL,"
+    " consumer TEXT NOT NULL,\n"
+    " id ANY NOT NULL, response_topic TEXT NOT NULL, correlation_data BLOB,\n"
+    " headers TEXT, status TEXT, is_allowed INTEGER NOT NULL DEFAULT 0,\n"
+    " kept_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
+    " reply TEXT NOT NULL,\n"
+    " payload ANY NOT NULL) STRICT";
+
+static const char add_sql[] =
+    "INSERT INTO main.inbox_reply(total, arrival, payload, reply, consumer, id,"
+    " response_topic, correlation_data, headers, kept_ms, boot, mono_ms,"
+    " is_allowed) VALUES (ifnull((SELECT total FROM main.inbox_reply"
+    " ORDER BY n DESC LIMIT 1), 0) + length(CAST(?2 AS BLOB))"
+    " + ifnull(length(CAST(?18 AS BLOB)), 0), ?1, ?2," REPLY_JSON
+    ", ifnull(?14, ''), ?15, ?16, nullif(?17, x''), ?18, ?19, ?20, ?21, 1)";
+
+/* ---- writing ----------------------------------------------------------- */
+
+static void bind_nonzero(struct stmt *s, int index, int64_t value)
+{
+    if (value != 0)
+        postbag__bind_i64(s, index, value);
+}
+
+static void bind_bytes(
+    struct stmt *s, int index, const void *bytes, size_t len, int is_text)
+{
+    if (is_text)
+        postbag__bind_text_n(s, index, bytes, len);
+    else
+        postbag__bind_blob(s, index, bytes, len);
+}
+
+static void bind_fields(
+    struct stmt *s, const struct postbag_message *m, const char *id)
+{
+    postbag__bind_text(s, 3, id);
+    postbag__bind_text(s, 4, m->type);
+    postbag__bind_text(s, 5, m->content_type);
+    postbag__bind_text(s, 6, m->headers);
+    postbag__bind_text(s, 7, m->key);
+    bind_nonzero(s, 8, m->key_version);
+    postbag__bind_text(s, 9, m->dest);
+    postbag__bind_text(s, 10, m->coalesce);
+    bind_nonzero(s, 11, m->ttl_ms);
+    bind_nonzero(s, 12, m->priority);
+    bind_nonzero(s, 13, m->retain != 0);
+}
+
+int postbag__reply_store(struct db *db, int64_t arrival,
+    const struct postbag_message *m, const struct postbag_id *id)
+{
+    char id_text[37];
+    struct stmt s;
+    int err = postbag__prepare(db, &s,
+        "UPDATE main.inbox SET result = ?2,"
+        " reply = iif(?2 IS NULL, NULL," REPLY_JSON ") WHERE arrival = ?1");
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag_id_format(id, id_text);
+    postbag__bind_i64(&s, 1, arrival);
+    if (m->payload_len <= POSTBAG_RESULT_MAX)
+        bind_bytes(&s, 2, m->payload, m->payload_len, m->is_text != 0);
+    bind_fields(&s, m, id_text);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+static int check_size(struct db *db, size_t len)
+{
+    int64_t most = 0;
+    int found = POSTBAG__FIND(db, &most,
+        "SELECT value FROM main.outbox_meta"
+        " WHERE key = 'max_payload' AND value < ?1",
+        SQL_INT((int64_t)len));
+
+    if (found != 1)
+        return found;
+    return postbag__fail(&db->fault, POSTBAG_ETOOBIG,
+        "the payload is larger than max_payload (%lld bytes)", (long long)most);
+}
+
+int postbag__kept_add(struct postbag_writer *w,
+    const struct postbag_command *cmd, const struct postbag_message *m)
+{
+    struct moment now = postbag__moment_now(w->port, w->boot);
+    char id_text[37];
+    struct stmt s;
+    int err = check_size(&w->db, m->payload_len);
+
+    if (err == POSTBAG_OK)
+        err = postbag__exec(&w->db, create_sql);
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(&w->db, &s, add_sql);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag_id_format(m->id, id_text);
+    postbag__bind_i64(&s, 1, cmd->arrival);
+    bind_bytes(&s, 2, m->payload, m->payload_len, m->is_text != 0);
+    bind_fields(&s, m, id_text);
+    postbag__bind_text(&s, 14, cmd->consumer);
+    bind_bytes(&s, 15, cmd->id, cmd->id_len,
+        postbag_is_mqtt_text(cmd->id, cmd->id_len));
+    postbag__bind_text(&s, 16, cmd->response_topic);
+    postbag__bind_blob(&s, 17, cmd->correlation, cmd->correlation_len);
+    postbag__bind_text(&s, 18, cmd->headers);
+    postbag__bind_i64(&s, 19, now.wall_ms);
+    postbag__bind_blob(&s, 20, now.boot, sizeof(now.boot));
+    postbag__bind_i64(&s, 21, now.mono_ms);
+    err = postbag__run(&s);
+    postbag__finalize(&s);
+    return err;
+}
+
+int postbag__kept_delete(struct db *db, int64_t n)
+{
+    return POSTBAG__RUN(
+        db, "DELETE FROM main.inbox_reply WHERE n = ?1", SQL_INT(n));
+}
+
+/* ---- reading ----------------------------------------------------------- */
+
+static void read_message(struct reply_row *r)
+{
+    struct postbag_message *m = &r->message;
+    struct stmt *s = &r->row;
+    const char *id = postbag__col_text(s, 1);
+
+    m->struct_size = sizeof(*m);
+    m->is_text = postbag__col_is_text(s, 0) != 0;
+    m->payload = postbag__col_bytes(s, 0, &m->payload_len);
+    if (id != NULL && postbag_id_parse(&r->id, id) == POSTBAG_OK)
+        m->id = &r->id;
+    m->type = postbag__col_text(s, 2);
+    m->content_type = postbag__col_text(s, 3);
+    m->headers = postbag__col_text(s, 4);
+    m->key = postbag__col_text(s, 5);
+    m->key_version = postbag__col_i64(s, 6);
+    m->dest = postbag__col_text(s, 7);
+    m->coalesce = postbag__col_text(s, 8);
+    m->ttl_ms = postbag__col_i64(s, 9);
+    m->priority = (unsigned)postbag__col_i64(s, 10);
+    m->retain = (unsigned)postbag__col_i64(s, 11);
+}
+
+int postbag__reply_find(
+    struct db *db, const struct inbox_arrival *a, struct reply_row *out)
+{
+    int err;
+
+    memset(out, 0, sizeof(*out));
+    err = postbag__prepare(db, &out->row,
+        "SELECT result" FIELDS
+        " FROM main.inbox WHERE consumer = ?1 AND source = ?2 AND id = ?3"
+        " AND state = 'done' AND result IS NOT NULL AND typeof(reply) = 'text'"
+        " AND json_valid(reply)");
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__inbox_bind_name(&out->row, a);
+    err = postbag__row(&out->row);
+    if (err == 1)
+        read_message(out);
+    return err;
+}
+
+static void read_kept(struct reply_row *r)
+{
+    struct postbag_command *c = &r->command;
+    struct stmt *s = &r->row;
+    size_t len;
+    const void *boot = postbag__col_bytes(s, 22, &len);
+
+    r->n = postbag__col_i64(s, 12);
+    c->struct_size = sizeof(*c);
+    c->arrival = postbag__col_i64(s, 13);
+    c->consumer = postbag__col_string(s, 14);
+    c->id = postbag__col_bytes(s, 15, &c->id_len);
+    c->response_topic = postbag__col_string(s, 16);
+    c->correlation = postbag__col_bytes(s, 17, &c->correlation_len);
+    c->headers = postbag__col_text(s, 18);
+    r->status = postbag__col_text(s, 19);
+    r->is_allowed = postbag__col_i64(s, 20) != 0;
+    r->kept.wall_ms = postbag__col_i64(s, 21);
+    if (len != sizeof(r->kept.boot))
+        return;
+    memcpy(r->kept.boot, boot, len);
+    r->kept.mono_ms = postbag__col_i64(s, 23);
+}
+
+int postbag__kept_next(struct db *db, int64_t after, struct reply_row *out)
+{
+    int found;
+
+    memset(out, 0, sizeof(*out));
+    found = POSTBAG__SELECT(db, &out->row,
+        "SELECT payload" FIELDS ", n, arrival, consumer, id, response_topic,"
+        " correlation_data, headers, status, is_allowed, kept_ms, boot, mono_ms"
+        " FROM main.inbox_reply WHERE n > ?1 ORDER BY n LIMIT 1",
+        SQL_INT(after));
+    if (found == 1) {
+        read_message(out);
+        read_kept(out);
+    }
+    return found;
+}
+
+int postbag__kept_exists(struct db *db)
+{
+    if (!postbag__has_kept_table(db))
+        return 0;
+    return postbag__find_once(db, NULL, "SELECT 1 FROM main.inbox_reply", NULL);
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Replies outside the outbox.  Each is a payload, and the rest of the message as
+ * JSON in a column `reply`.
+ *
+ * - The stored reply, in the command's row, answers repeats of the command.
+ * - A kept reply, in table inbox_reply, waits for room in the outbox.  Its row
+ *   needs no other, so the command may be purged first.  The table is created
+ *   on first use, here or by boards/host/examples/replies.sql.
+ *
+ * Calls that write are part of the caller's transaction.
+ */
+#ifndef POSTBAG_SRC_REPLY_STORE_H
+#define POSTBAG_SRC_REPLY_STORE_H
+
+#include "inbox/inbox_store.h"
+#include "outbox/writer.h"
+
+/* Replaces an earlier reply.  One larger than POSTBAG_RESULT_MAX is not stored,
+ * and still removes the earlier one, which would be the wrong answer. */
+POSTBAG_CHECK int postbag__reply_store(struct db *db, int64_t arrival,
+    const struct postbag_message *m, const struct postbag_id *id);
+
+/* A reply as it was read.  Its pointers are valid until `row` is finalized. */
+struct reply_row {
+    struct stmt row;
+    struct postbag_message message;
+    struct postbag_id id;
+    /* The rest only for a kept reply. */
+    int64_t n;
+    struct postbag_command command;
+    const char *status; /* of a dead command that plain SQL finished, or NULL */
+    int is_allowed;     /* its writer has applied reply_topics */
+    struct moment kept;
+};
+
+/* These two return 1, 0 if there is none, or an error.  Finalize out->row. */
+
+/* The stored reply of a done command. */
+POSTBAG_CHECK int postbag__reply_find(
+    struct db *db, const struct inbox_arrival *a, struct reply_row *out);
+/* The first kept reply with a number above `after`. */
+POSTBAG_CHECK int postbag__kept_next(
+    struct db *db, int64_t after, struct reply_row *out);
+
+/* Is any reply kept?  1, 0 or an error. */
+POSTBAG_CHECK int postbag__kept_exists(struct db *db);
+/* m->id must be set, and the topic allowed.  ETOOBIG beyond max_payload. */
+POSTBAG_CHECK int postbag__kept_add(struct postbag_writer *w,
+    const struct postbag_command *cmd, const struct postbag_message *m);
+POSTBAG_CHECK int postbag__kept_delete(struct db *db, int64_t n);
+
+#endif
