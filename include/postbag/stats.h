@@ -133,7 +133,8 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(qos0_lost, COUNTER, CRITICAL, \
         "QoS 0 commands lost because they could not be stored") \
     X(sessions_lost, COUNTER, WARNING, \
-        "Inbound sessions that the broker lost, with any commands in them") \
+        "Connects at which the broker reported no session; commands may be " \
+        "lost") \
     X(session_shortened, STATE, OK, \
         "Inbound sessions that the broker keeps for less time than asked") \
     X(commands_expired, COUNTER, OK, \
@@ -168,11 +169,13 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(forward_loops, COUNTER, WARNING, \
         "Our own messages that came back and were not forwarded") \
     X(forward_sessions_lost, COUNTER, WARNING, \
-        "Sessions that a local broker lost, with any messages in them") \
+        "Connects at which a local broker reported no session") \
     X(forwards_blocked, STATE, WARNING, \
         "Forwards that are disconnected, refused or waiting for room") \
     X(receipts_expired, COUNTER, WARNING, \
-        "Messages that expired before the consumer had them (see lost ls)")
+        "Messages that expired before the consumer had them (see lost ls)") \
+    X(commands_overtaken, COUNTER, WARNING, \
+        "Refused commands that the broker did not resend before newer ones")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

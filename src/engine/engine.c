@@ -320,9 +320,9 @@ static int poll_links(struct engine *e, int64_t now_us)
     assert(!postbag__in_transaction(&e->db));
     postbag__worst_note(&worst, postbag__outbound_poll(&e->outbound, now_us));
     postbag__inbound_poll(&e->inbound, now_us);
-    if (e->inbound.session.has_put) /* the watch sees only others' commits */
+    if (e->inbound.polling.has_put) /* the watch sees only others' commits */
         postbag__watch_forget(&e->watch, now_us);
-    e->inbound.session.has_put = 0;
+    e->inbound.polling.has_put = 0;
     postbag__connection_subscribe(&e->out, now_us);
     return postbag__worst(&worst);
 }

@@ -12,8 +12,11 @@ void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
     in->session.lease = ctx->lease;
     in->session.meter = &ctx->shared->meter;
     in->session.consumers = consumers;
+    in->polling.link = &connection->link;
+    in->polling.lease = ctx->lease;
+    in->polling.consumers = consumers;
     if (connection->results != NULL) /* it also sends */
-        in->session.poll_topics = ctx->config->reply_topics;
+        in->polling.topics = ctx->config->reply_topics;
 }
 
 void postbag__inbound_close(struct inbound *in)

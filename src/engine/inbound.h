@@ -12,6 +12,7 @@
 #include "engine/connection.h"
 #include "engine/live.h"
 #include "engine/redelivery.h"
+#include "inbox/polling.h"
 #include "inbox/qos0_queue.h"
 #include "inbox/reply_queue.h"
 #include "inbox/session.h"
@@ -42,6 +43,7 @@ struct inbound {
     struct connection *connection;
     const struct consumers *consumers;
     struct session session;
+    struct polling polling;
     struct redelivery redelivery;
     struct qos0_queue qos0;
     struct reply_queue replies;

@@ -55,6 +55,10 @@ static int receive(
     if (qos > 0 && postbag__redelivery_is_due(&in->redelivery, generation))
         return postbag__redelivery_note(
             &in->redelivery, generation, f, POSTBAG_ESTATE);
+    if (postbag__polling_take(&in->polling, f->topic)) {
+        in->ctx->port->wake(in->ctx->port->ctx, in->ctx->shared->wake);
+        return POSTBAG_OK;
+    }
     if (!postbag__consumers_match(in->consumers, f->topic)) {
         const struct request_rule *rule =
             postbag__request_rule(in->consumers->profile, f->topic);
@@ -136,6 +140,7 @@ static void close_all(struct inbound *in)
 static void step(struct inbound *in, enum link_change change, int64_t now_us)
 {
     postbag__session_step(&in->session, change, now_us);
+    postbag__polling_step(&in->polling, change, now_us);
     if (in->connection->results != NULL)
         postbag__redelivery_step(&in->redelivery, now_us);
 }
@@ -159,6 +164,7 @@ static int64_t deadline(const struct inbound *in)
     if (!in->ctx->lease->is_owner)
         return at;
     at = earlier(at, postbag__redelivery_deadline(&in->redelivery));
+    at = earlier(at, postbag__polling_deadline(&in->polling));
     return earlier(at, postbag__session_deadline(&in->session));
 }
 

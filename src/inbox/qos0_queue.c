@@ -197,7 +197,7 @@ static int accept_qos1(struct qos0_queue *q, struct receiver *r,
     int err = store_all(q, r);
 
     return err == POSTBAG_OK ? postbag__receiver_accept(r, generation, f)
-                             : postbag__receiver_refuse(r, generation, err);
+                             : postbag__receiver_refuse(r, generation, f, err);
 }
 
 /* ---- interface ---- */

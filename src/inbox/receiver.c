@@ -17,9 +17,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/jsonobject.h"
 #include "base/mem.h"
-#include "base/rfc3339.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db.h"
@@ -27,7 +25,10 @@
 #include "db/write_turn.h"
 #include "inbox/deferral.h"
 #include "inbox/duplicates.h"
+#include "inbox/headers.h"
 #include "inbox/inbox_limit.h"
+#include "inbox/job_store.h"
+#include "inbox/refusal.h"
 #include "inbox/reply.h"
 #include "inbox/retained.h"
 #include "inbox/rpc.h"
@@ -39,6 +40,9 @@ struct tally {
     uint32_t conflicts;
     uint32_t dead;
     uint32_t unanswerable; /* accepted, but its template could not be filled */
+    char
+        forbidden[128]; /* the reply topic of an accepted one, if not allowed */
+    uint32_t withdrawn; /* jobs that the service no longer lists */
 };
 
 struct receiver {
@@ -50,6 +54,8 @@ struct receiver {
     struct deferral deferral;
     struct arena rpc_topic; /* the response topic by rpc.h, or ... */
     char reply_topic[TEMPLATE_RESULT_SIZE]; /* ... by a template */
+    const char *forbidden; /* one of those, if reply_topics forbids it */
+    char bad_expiry[HEADERS_EXPIRY_SIZE]; /* of the last frame */
     uint8_t boot[16];
     struct stmt fill;
     int has_warned_of_health;
@@ -57,6 +63,7 @@ struct receiver {
     int64_t own_end_us; /* ... in the period that ends then */
     int has_refused;
     uint32_t refused_generation;
+    struct refusal refusal;
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
@@ -153,21 +160,6 @@ void postbag__receiver_close(struct receiver *r)
 
 /* ---- from frame to rows ------------------------------------------------ */
 
-/* User properties as a JSON object, NULL for none; yours.  0: no memory. */
-static int make_headers(const struct postbag_frame *f, char **out)
-{
-    struct jsonobject j = {0};
-
-    *out = NULL;
-    if (f->property_count == 0)
-        return 1;
-    for (size_t i = 0; i < f->property_count; i++)
-        postbag__jsonobject_add(
-            &j, f->properties[i].name, f->properties[i].value);
-    *out = postbag__jsonobject_end(&j);
-    return *out != NULL;
-}
-
 /* 1 if text is a whole number that fits. */
 static int read_number(const char *text, int64_t *out)
 {
@@ -219,12 +211,15 @@ static int find_response_topic(
     int err;
 
     *out = f->response_topic;
+    r->forbidden = NULL;
     if (r->rpc_topic.err != POSTBAG_OK)
         return postbag__fail(
             &r->db.fault, POSTBAG_ENOMEM, "no memory for the response topic");
     if (text == NULL) {
         if (*out == NULL && may_reply(r, rpc))
             *out = rpc;
+        else if (*out == NULL)
+            r->forbidden = rpc;
         return POSTBAG_OK;
     }
     err = postbag__identifier_expand(&r->identifier, text, r->reply_topic);
@@ -232,6 +227,8 @@ static int find_response_topic(
         *out = NULL;
     else if (who->reply_topic != NULL || may_reply(r, r->reply_topic))
         *out = r->reply_topic;
+    else if (*out == NULL)
+        r->forbidden = r->reply_topic;
     return err;
 }
 
@@ -309,7 +306,8 @@ static int make_view(struct receiver *r, const struct postbag_frame *f,
     if (err != POSTBAG_OK)
         return err;
     fill_arrival(r, &v->arrival, &i->event.frame, &v->identity);
-    if (v->headers == NULL && !make_headers(&i->event.frame, &v->headers))
+    if (v->headers == NULL && postbag__headers_make(&i->event.frame, i->rule,
+                                  &v->headers, r->bad_expiry) != POSTBAG_OK)
         return postbag__fail(
             &r->db.fault, POSTBAG_ENOMEM, "no memory for the headers");
     v->arrival.headers = v->headers;
@@ -362,6 +360,9 @@ static int store_row(struct receiver *r, const struct consumer *who,
             t->accepted++;
             t->unanswerable +=
                 r->reply_topic[0] == '\0' && reply_template(r, who) != NULL;
+            if (r->forbidden != NULL)
+                postbag__printable(
+                    t->forbidden, sizeof(t->forbidden), r->forbidden);
             return postbag__deferral_stored(&r->deferral, who, a);
         }
         t->dead++;
@@ -389,8 +390,15 @@ static int store_for(struct receiver *r, const struct consumer *who,
     int err = POSTBAG_OK;
 
     a.consumer = who->name;
-    if (!identity->found && r->identifier.rule->may_be_empty)
-        return POSTBAG_OK;
+    if (r->identifier.rule->names_next) {
+        int count = postbag__jobs_withdraw_others(&r->db, &a, identity->found);
+
+        if (count < 0)
+            return count;
+        t->withdrawn += (uint32_t)count;
+        if (!identity->found)
+            return POSTBAG_OK;
+    }
     /* The message that clears a retained command is no command. */
     if (!identity->found && r->identifier.event.frame.payload_len == 0) {
         int found = postbag__retained_has_topic(&r->db, who->name, a.topic);
@@ -554,18 +562,10 @@ static void warn_of_own_output(struct receiver *r)
 
 static void warn_of_expirytime(struct receiver *r)
 {
-    const struct postbag_frame *f = &r->identifier.event.frame;
-    const char *expiry = postbag__frame_property(f, "expirytime");
-    char text[64];
-    int64_t ms;
-
-    if (expiry == NULL || postbag__iso8601_read(expiry, &ms))
-        return;
-    postbag__printable(text, sizeof(text), expiry);
     postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "a command's expirytime \"%s\" is ignored: it is not a time such as"
         " 2030-01-31T12:00:00Z",
-        text);
+        r->bad_expiry);
 }
 
 static void warn_of_reply_topic(struct receiver *r, const char *topic)
@@ -587,8 +587,10 @@ static void count(struct receiver *r, const struct tally *t)
     atomic_fetch_add(&r->dead, t->dead);
 }
 
-int postbag__receiver_refuse(struct receiver *r, uint32_t generation, int err)
+int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
+    const struct postbag_frame *f, int err)
 {
+    postbag__refusal_note(&r->refusal, f);
     r->has_refused = 1;
     r->refused_generation = generation;
     atomic_fetch_add(&r->nacks, 1);
@@ -615,25 +617,50 @@ int postbag__receiver_store(
         return err;
     count(r, &tally);
     warn_of_own_output(r);
-    if (tally.accepted > 0)
+    if (tally.accepted > 0 && r->bad_expiry[0] != '\0')
         warn_of_expirytime(r);
     if (tally.unanswerable > 0)
         warn_of_reply_topic(r, f->topic);
+    if (tally.forbidden[0] != '\0')
+        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "a command gets no reply: option reply_topics does not allow %s",
+            tally.forbidden);
+    if (tally.withdrawn > 0)
+        postbag__log(&r->config.log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the service no longer lists a stored job, as after a cancel: it"
+            " expires unless its current run succeeds");
     for (size_t i = 0; tally.accepted > 0 && i < r->config.wake_count; i++)
         port->wake(port->ctx, r->config.wakes[i]);
     return POSTBAG_OK;
 }
 
+static void report_overtaken(struct receiver *r)
+{
+    const struct postbag_port *port = r->config.port;
+
+    if (r->config.shared != NULL)
+        (void)postbag__meter_count(&r->config.shared->meter.commands_overtaken,
+            port->mono_us(port->ctx));
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "a new command arrived before the refused one on %s: the broker has"
+        " dropped that, or will resend it out of order",
+        r->refusal.topic);
+}
+
 int postbag__receiver_accept(
     struct receiver *r, uint32_t generation, const struct postbag_frame *f)
 {
+    uint32_t accepted = r->accepted;
     int err;
 
     if (r->has_refused && generation == r->refused_generation)
         return POSTBAG_ESTATE;
     err = postbag__receiver_store(r, f, r->config.accept_ms);
-    return err == POSTBAG_OK ? err
-                             : postbag__receiver_refuse(r, generation, err);
+    if (err != POSTBAG_OK)
+        return postbag__receiver_refuse(r, generation, f, err);
+    if (postbag__refusal_is_overtaken(&r->refusal, f, r->accepted != accepted))
+        report_overtaken(r);
+    return POSTBAG_OK;
 }
 
 static void log_conflicts(struct receiver *r, uint32_t conflicts)

@@ -48,7 +48,8 @@ POSTBAG_CHECK int postbag__receiver_accept(
  * returns err. */
 POSTBAG_CHECK int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);
-int postbag__receiver_refuse(struct receiver *r, uint32_t generation, int err);
+int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
+    const struct postbag_frame *f, int err);
 
 /* Log commands that were stored as dead: the first at once, then a count each
  * minute.  Returns when to call again, or INT64_MAX.  The engine's thread. */

@@ -11,6 +11,7 @@
 #include "db/query.h"
 #include "inbox/identity.h"
 #include "inbox/inbox_limit.h"
+#include "inbox/job_store.h"
 #include "mqtt/service.h"
 #include "outbox/message.h"
 #include "postbag/inbox.h"
@@ -157,6 +158,7 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     struct postbag_message reply = *m;
     char topic[TEMPLATE_RESULT_SIZE];
     struct stmt merge;
+    struct stmt job = {0};
     int err = check(w, cmd, m);
 
     if (err == POSTBAG_OK)
@@ -176,8 +178,11 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
         reply.ttl_ms =
             reply.ttl_ms > how.waited_ms ? reply.ttl_ms - how.waited_ms : 1;
     if (err == POSTBAG_OK)
+        err = postbag__job_name_execution(&w->db, &job, cmd, &reply);
+    if (err == POSTBAG_OK)
         err = how.only_checks ? postbag__message_check(&reply, &w->db.fault)
                               : postbag_put(w, &reply, id_out);
+    postbag__finalize(&job);
     postbag__finalize(&merge);
     return err;
 }

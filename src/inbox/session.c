@@ -10,7 +10,6 @@
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "inbox/consumer_store.h"
-#include "inbox/template.h"
 
 /* Some brokers refuse a filter by closing the connection.  One that was the
  * first without an answer so many times in a row counts as refused. */
@@ -296,37 +295,6 @@ static void take_answers(struct session *s, int64_t now_us)
     save(s, now_us);
 }
 
-/* Runs after the SUBACKs, so that no command falls between the answer and the
- * service's notifications.  A full outbox or disk only delays it. */
-static void poll_services(struct session *s, int64_t now_us)
-{
-    const struct consumers *c = s->consumers;
-
-    s->poll_us = 0;
-    for (size_t i = 0; s->poll_topics != NULL && i < c->count; i++) {
-        const char *filter = c->list[i].filter;
-        const char *poll = postbag__request_rule(c->profile, filter)->poll;
-        char topic[TEMPLATE_RESULT_SIZE];
-
-        if (poll == NULL || !postbag__topic_sibling(topic, filter, 1, poll) ||
-            !postbag__filters_match(s->poll_topics, topic))
-            continue;
-        if (postbag__session_put_poll(s->lease, topic) == POSTBAG_OK)
-            s->has_put = 1;
-        else
-            s->poll_us = now_us + SAVE_AGAIN_US;
-    }
-}
-
-static int64_t poll_due_us(const struct session *s)
-{
-    const struct link *l = s->link;
-
-    return s->poll_us != 0 && l->state == LINK_UP && l->is_subscribed
-               ? s->poll_us
-               : INT64_MAX;
-}
-
 /* ---- a new connection ---- */
 
 static void check_expiry(struct session *s)
@@ -355,8 +323,8 @@ static void start_new_session(struct session *s, int had_one, int64_t now_us)
 {
     if (had_one && postbag__meter_count(&s->meter->sessions_lost, now_us))
         postbag__log(s->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "inbound link: the broker has lost our session: commands that"
-            " were sent while we were away are lost");
+            "inbound link: the broker reports no session: unless it kept one"
+            " anyway, commands that were sent while we were away are lost");
     while (s->count > 0 && s->filters[s->count - 1].is_stale)
         forget(s, &s->filters[s->count - 1]);
 }
@@ -384,7 +352,6 @@ static void begin_connection(struct session *s, int64_t now_us)
     int had_one = s->has_connected && s->server == l->info.server;
 
     s->has_connected = 1;
-    s->poll_us = 1; /* as soon as it is subscribed */
     s->server = l->info.server;
     if (gather_filters(s) != POSTBAG_OK) {
         postbag__link_fail(l, now_us, "no memory to subscribe");
@@ -444,8 +411,6 @@ void postbag__session_step(
         request_refused(s, now_us);
     if (s->save_us != 0 && now_us >= s->save_us)
         save(s, now_us);
-    if (now_us >= poll_due_us(s))
-        poll_services(s, now_us);
     if (l->state == LINK_OFF || (l->state == LINK_UP && l->is_subscribed))
         s->down_us = 0;
     else if (s->down_us == 0)
@@ -456,8 +421,6 @@ int64_t postbag__session_deadline(const struct session *s)
 {
     int64_t at_us = refusal_ends_us(s, s->refused_generation);
 
-    if (poll_due_us(s) < at_us)
-        at_us = poll_due_us(s);
     if (s->names_us != 0 && s->names_us < at_us)
         at_us = s->names_us;
     if (s->save_us != 0 && s->save_us < at_us)

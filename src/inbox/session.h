@@ -16,17 +16,12 @@
 
 struct session_filter;
 
-/* Set the first five, all borrowed, and zero the rest. */
+/* Set the first four, all borrowed, and zero the rest. */
 struct session {
     struct link *link;
     struct lease *lease;
     struct meter *meter;
     const struct consumers *consumers;
-    /* Where to ask for waiting commands (mqtt/service.h): reply_topics, or NULL
-       if the answer would come on another connection. */
-    const char *poll_topics;
-    int has_put;     /* such a request was queued; the caller resets it */
-    int64_t poll_us; /* when to queue them; 0: they are */
 
     struct session_filter *filters; /* wanted and stale */
     size_t count;

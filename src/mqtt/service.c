@@ -2,7 +2,8 @@
 /*
  * See service.h.  Sources, besides those in profile.c:
  *
- * aws     iot/latest/developerguide: reserved-topics, jobs-mqtt-api
+ * aws     iot/latest/developerguide: reserved-topics, jobs-mqtt-api,
+ *         jobs-workflow-device-online, jobs-comm-notifications
  * iothub  azure/iot-hub: iot-hub-devguide-messages-c2d, -direct-methods
  */
 #include "mqtt/service.h"
@@ -28,14 +29,14 @@ static const struct request_rule requests[] = {
         .identity = JOB_ID "/{json:$.execution.queuedAt}," JOB_ID,
         .reply_topic =
             "$aws/things/{topic:3}/jobs/{json:$.execution.jobId}/update",
-        .match = MATCH_ID, .may_be_empty = 1, .poll = "start-next"},
+        .match = MATCH_ID, .names_next = 1, .poll = "start-next"},
     {"aws", JOBS "start-next/accepted", .alias = "notify-next"},
-    {"aws", JOBS "start-next/rejected", .is_rejection = 1},
+    {"aws", JOBS "start-next/rejected", .is_rejection = 1, .rejects_poll = 1},
     {"aws", JOBS "+/update/accepted", .is_receipt = 1},
     {"aws", JOBS "+/update/rejected", .is_rejection = 1},
     /* The topic ends in the message's properties. */
     {"iothub", "devices/+/messages/devicebound/#", .identity = "query:$.mid",
-        .match = MATCH_PAYLOAD},
+        .expiry = "$.exp", .match = MATCH_PAYLOAD},
     /* $rid is no id: nothing says that the hub will not use it again. */
     {"iothub", "$iothub/methods/POST/#",
         .reply_topic = "$iothub/methods/res/200/?$rid={query:$rid}",
@@ -54,7 +55,7 @@ static const struct request_rule requests[] = {
 static const struct reply_rule replies[] = {
     {EXECUTION "response/json", .done = STATUS("SUCCEEDED"),
         .rejected = REASON("REJECTED"), .failed = REASON("FAILED")},
-    {JOBS "+/update", .done = STATUS("SUCCEEDED"),
+    {JOBS "+/update", .job_level = 5, .done = STATUS("SUCCEEDED"),
         .rejected = STATUS("REJECTED"), .failed = STATUS("FAILED")},
     {"$iothub/methods/res/+/+", .ttl_s = 30, .status_level = 4},
     {"v1/devices/me/rpc/response/+", .ttl_s = 10, .done = "{}",

@@ -14,15 +14,17 @@ struct request_rule {
     const char *filter;
     const char *identity;    /* as the option; NULL: it has no id of its own */
     const char *reply_topic; /* a template (inbox/template.h); NULL: none */
-    uint16_t ttl_s;          /* nobody waits longer for the result; 0: none */
-    uint8_t match;           /* enum request_match */
-    uint8_t is_sent_once;    /* with QoS 0, so it needs no id */
-    uint8_t may_be_empty;    /* a message without an id is no command */
-    uint8_t is_only_filter;  /* it ends in #; narrower ones are refused */
-    uint8_t is_receipt;      /* no command: the service took a reply ... */
-    uint8_t is_rejection;    /* ... or refused it */
-    /* The service announces only changes.  To learn of a waiting command,
-       publish to the topic with this last level instead. */
+    const char *expiry;   /* the topic's query parameter with an expiry time */
+    uint16_t ttl_s;       /* nobody waits longer for the result; 0: none */
+    uint8_t match;        /* enum request_match */
+    uint8_t is_sent_once; /* with QoS 0, so it needs no id */
+    uint8_t names_next;   /* the one command that may run; none without an id */
+    uint8_t is_only_filter; /* it ends in #; narrower ones are refused */
+    uint8_t is_receipt;     /* no command: the service took a reply ... */
+    uint8_t is_rejection;   /* ... or refused it */
+    uint8_t rejects_poll;   /* what it refused was a poll */
+    /* The service announces only changes.  To get and start a waiting command,
+       publish to the topic with this last level instead (inbox/polling.h). */
     const char *poll;
     /* The answer to that: handled as if `alias` replaced its last two levels. */
     const char *alias;
@@ -33,6 +35,7 @@ struct reply_rule {
     const char *filter;
     uint16_t ttl_s;       /* a later reply might answer another request */
     uint8_t status_level; /* the level, from 1, that holds an HTTP status */
+    uint8_t job_level;    /* the level with a job's id (inbox/job_store.h) */
     /* Payloads for an empty reply, by the command's outcome; NULL: empty. */
     const char *done, *rejected, *failed;
 };

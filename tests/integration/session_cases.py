@@ -75,7 +75,7 @@ class Subscriptions(Case):
         self.start_subscribed(broker, "commands=cmd/#")
         self.wait_effects("a")
         self.assertEqual(broker.err().count("Received UNSUBSCRIBE"), 1)
-        self.assertNotIn("lost our session", self.firmware.err())
+        self.assertNotIn("reports no session", self.firmware.err())
 
     def guarded_broker(self, *filters):
         """Only the dynamic security plugin refuses a SUBSCRIBE."""
@@ -112,10 +112,10 @@ class Subscriptions(Case):
         broker = self.broker()
         self.start_subscribed(broker, "commands=cmd/#")
         self.stop()
-        self.assertNotIn("lost our session", self.firmware.err())
+        self.assertNotIn("reports no session", self.firmware.err())
         broker.restart()
         self.start_subscribed(broker, "commands=cmd/#")
-        self.assertIn("lost our session", self.firmware.err())
+        self.assertIn("reports no session", self.firmware.err())
         self.wait_live("sessions_lost", 1)
         broker.restart()
         self.wait_live("sessions_lost", 2)

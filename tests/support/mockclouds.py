@@ -345,6 +345,7 @@ class Aws(Cloud):
     def __init__(self, folder):
         self.jobs, self.clock = [], itertools.count(1796083200)
         self.executions, self.polls = set(), 0
+        self.updates = []  # their payloads
         super().__init__(folder)
 
     def admits(self, c):
@@ -391,7 +392,11 @@ class Aws(Cloud):
             f"{self.EXECUTIONS}{name}/response/{verdict}/json", answer)
 
     def end_job(self, name, body):
-        is_next = bool(self.jobs) and self.jobs[0]["jobId"] == name
+        """Without a number, it is about the latest execution."""
+        self.updates.append(body)
+        job = self.jobs[0] if self.jobs else {}
+        is_next = job.get("jobId") == name and body.get(
+            "executionNumber") in (None, job["executionNumber"])
         verdict, answer = self.judge(name, body, is_next)
         self.device.publish(f"{self.JOBS}{name}/update/{verdict}", answer)
         if is_next:
@@ -422,6 +427,15 @@ class Aws(Cloud):
             "jobDocument": document})
         if len(self.jobs) == 1:
             self.notify()
+
+    @api
+    def cancel(self, force=False):
+        """The next job.  Returns whether the service agrees."""
+        if self.jobs[0]["status"] != "QUEUED" and not force:
+            return False
+        self.jobs.pop(0)
+        self.notify()
+        return True
 
     @api
     def execute(self, name, body):

@@ -267,7 +267,7 @@ static int serve(struct forward *f, struct postbag_fault *why)
         postbag_problem_add(
             f->engine, POSTBAG_PROBLEM_forward_sessions_lost, 1);
         say(f, POSTBAG_LOG_WARNING,
-            "the broker has lost our session and any messages in it", "");
+            "the broker reports no session: messages may be lost", "");
     }
     if (!f->has_session)
         f->is_subscribed = 0;

@@ -12,12 +12,13 @@ import tempfile
 import time
 import unittest
 
-from harness import CliTest, Relay, wait_for
+from harness import NOT_FOUND, CliTest, Relay, wait_for
 import mockclouds
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "boards/host/examples/clouds"
 OPEN, CLOSE = {"open": True}, {"open": False}
+PULLED = "notify-next\nexec = ./valve.sh --quiet", "notify-next"
 certificates = tempfile.TemporaryDirectory(prefix="postbag-clouds-")
 
 
@@ -40,8 +41,11 @@ class Case(CliTest):
         os.chdir(self.folder)
         self.init()
 
-    def start(self):
+    def start(self, *changes):
         config = (EXAMPLES / self.CONFIG).read_text()
+        for old, new in changes:
+            self.assertIn(old, config)
+            config = config.replace(old, new)
         address = (f"ssl://127.0.0.1:{self.cloud.port}\n"
                    f"ca_file = {certificates.name}/ca.pem")
         for key, value in {"uri": address, **self.CREDENTIALS}.items():
@@ -132,6 +136,23 @@ class IotHub(Case):
                          [("a/b&c=ü",), ("next",)])
         self.assert_valve("true", "false")
         self.assertEqual(self.cloud.replies, [])
+
+    def test_expiry_of_a_message(self):
+        self.start()
+        past, future = "2020-07-25T14:14:25.1720000Z", "3237-07-19T23:06:40Z"
+        event = {**CLOSE, "specversion": "1.0"}
+        cases = ((past, CLOSE, "dead"), (future, OPEN, "done"),
+                 ("0", OPEN, "done"), ("0001-01-01T00:00:00Z", OPEN, "done"),
+                 ("2020-07-25T14:14:25+02:00", CLOSE, "dead"),
+                 (past, {**event, "expirytime": future}, "dead"),
+                 (future, {**event, "expirytime": past}, "dead"),
+                 ("soon", OPEN, "done"))
+        for number, (expiry, body, _) in enumerate(cases):
+            self.cloud.send_message(str(number), body, **{"$.exp": expiry})
+        self.wait_inbox(*((state, 1) for _, _, state in cases))
+        self.assert_valve(*["true"] * 4)
+        self.assertEqual(
+            re.findall('"(.*)" is ignored', self.relay.log_text()), ["soon"])
 
     def test_methods(self):
         self.start()
@@ -249,27 +270,103 @@ class Aws(Case):
         replies = [("early", "SUCCEEDED"), ("bad", "REJECTED")]
         self.wait_replies(*replies)
         # another execution, and a new job with the name of a deleted one
-        for execution in 2, 1:
+        for polls, execution in (3, 2), (5, 1):
+            self.wait(lambda: self.cloud.polls == polls, "start-next")
             self.cloud.add_job("early", CLOSE, execution)
             replies.append(("early", "SUCCEEDED"))
             self.wait_replies(*replies)
         self.wait_inbox(("done", 1), ("dead", 1), ("done", 1), ("done", 1))
         self.assert_valve("true", "false", "false")
+        self.assertEqual([u["executionNumber"] for u in self.cloud.updates],
+                         [1, 1, 2, 1])
 
     def test_job_that_is_delivered_again_runs_once(self):
-        self.start()
+        self.start(PULLED)
         self.wait(lambda: self.cloud.polls, "start-next")
-        self.ok("pause", self.db)  # so that the job stays open
         self.cloud.add_job("j", OPEN)
-        self.wait_inbox(("done", 1))
+        self.wait_inbox(("due", 1))
         self.cloud.notify()
-        self.wait_inbox(("done", 2))
+        self.wait_inbox(("due", 2))
+        self.ok("pause", self.db)  # so that the job stays open
+        self.finish()
         self.cloud.hang_up()
         self.ok("resume", self.db)
-        self.wait(lambda: self.cloud.polls > 1 and not self.cloud.jobs,
+        self.wait(lambda: self.cloud.polls > 3 and not self.cloud.jobs,
                   "the end of the job")
         self.assertEqual(set(self.cloud.replies), {("j", "SUCCEEDED")})
+        self.assertEqual([state for state, _ in self.inbox()], ["done"])
+
+    def test_job_that_is_cancelled_while_queued_never_runs(self):
+        self.start()
+        self.wait(lambda: self.cloud.polls, "start-next")
+        self.ok("pause", self.db)
+        self.cloud.add_job("cancelled", CLOSE)
+        self.assertTrue(self.cloud.cancel())
+        self.wait(lambda: self.cloud.pubacks == 2, "PUBACKs")
+        self.ok("resume", self.db)
+        self.cloud.add_job("j", OPEN)
+        self.wait_replies(("j", "SUCCEEDED"))
         self.assert_valve("true")
+
+    def test_job_is_started_first_and_only_force_cancels_it(self):
+        self.start(PULLED)
+        self.wait(lambda: self.cloud.polls, "start-next")
+        self.cloud.add_job("first", OPEN)
+        self.cloud.add_job("second", OPEN)
+        self.wait_inbox(("due", 1))
+        self.assertFalse(self.cloud.cancel())
+        self.cancel_both(force=True)
+
+    def cancel_both(self, force):
+        self.assertTrue(self.cloud.cancel(force))
+        self.wait_inbox(("due", 1), ("due", 1))
+        self.assertEqual(self.ok("inbox", "next", self.db, "jobs"), "2\n")
+        self.assertTrue(self.cloud.cancel(force))
+        self.wait(lambda: self.relay.log_text().count("no longer lists") == 2,
+                  "the log")
+        self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "jobs")
+        self.wait_inbox(("dead", 1), ("dead", 1))
+
+    def test_jobs_without_start_next_run_from_the_notification(self):
+        self.start(PULLED, (", $aws/things/gw1/jobs/start-next", ""))
+        self.cloud.add_job("first", OPEN)
+        self.cloud.add_job("second", OPEN)
+        self.wait_inbox(("due", 1))
+        self.cancel_both(force=False)
+        self.assertEqual(self.cloud.polls, 0)
+        self.assertEqual(self.relay.log_text().count("can be cancelled"), 1)
+
+    def test_late_report_does_not_end_a_later_execution(self):
+        self.start(PULLED)
+        self.cloud.add_job("j", OPEN, 1)
+        self.wait_inbox(("due", 1))
+        self.ok("pause", self.db)
+        self.finish('{"status":"FAILED","statusDetails":{"a":"b"}}')
+        self.cloud.cancel(force=True)
+        self.cloud.add_job("j", OPEN, 2)
+        self.ok("resume", self.db)
+        self.wait_replies(("j", "FAILED"))
+        self.assertEqual(self.cloud.updates, [
+            {"status": "FAILED", "statusDetails": {"a": "b"},
+             "executionNumber": 1}])
+        self.wait(lambda: len(self.inbox()) == 2, "the second execution")
+        self.ok("pause", self.db)
+        self.finish()
+        self.ok("resume", self.db)
+        self.wait(lambda: not self.cloud.jobs, "its end")
+        self.assertEqual(self.cloud.updates[1],
+                         {"status": "SUCCEEDED", "executionNumber": 2})
+
+    def test_reply_that_reply_topics_forbids_is_logged(self):
+        self.start((", $aws/things/gw1/jobs/+/update", ""))
+        self.cloud.add_job("j", OPEN)
+        self.wait(lambda: f"reply_topics does not allow {self.cloud.JOBS}j/"
+                  in self.relay.log_text(), "the log")
+
+    def finish(self, reply=""):
+        arrival = self.ok("inbox", "next", self.db, "jobs").strip()
+        self.ok("inbox", "done", self.db, arrival, "-m", reply,
+                "--reply-topics", "$aws/#")
 
 
 if __name__ == "__main__":

@@ -219,7 +219,33 @@ static void test_job_is_known_by_its_id_alone(void **state)
     expect(f, IDS, "j/1");
     expect(f, STATES, "done2");
     expect(f, "SELECT DISTINCT topic || payload AS x FROM outbox",
-        "$aws/things/t/jobs/j/update{\"status\":\"SUCCEEDED\"}");
+        "$aws/things/t/jobs/j/update"
+        "{\"status\":\"SUCCEEDED\",\"executionNumber\":1}");
+}
+
+static void test_an_old_notification_does_not_cancel_the_next_job(void **state)
+{
+    struct fixture *f = *state;
+
+    start(f, "aws", NEXT);
+    receive(f, NEXT, JOB("j", "2"));
+    receive(f, NEXT, "{\"timestamp\":1}");
+    receive(f, NEXT, JOB("j", "2"));
+    world_pass_ms(f->w, 1000);
+    assert_true(world_run_one(f->w));
+    expect(f, STATES, "done2");
+}
+
+static void test_an_own_id_gives_no_execution_number(void **state)
+{
+    struct fixture *f = *state;
+
+    start(f, "aws", NEXT);
+    assert_int_equal(
+        SET(f, .identity = "{json:$.execution.jobId}-{json:$.timestamp}"),
+        POSTBAG_OK);
+    deliver(f, NEXT, JOB("j", "7"));
+    expect(f, "SELECT payload AS x FROM outbox", "{\"status\":\"SUCCEEDED\"}");
 }
 
 /* Programs that knew the service before the profile did keep their ids. */
@@ -246,6 +272,8 @@ int main(void)
         TEST(test_bad_options_change_nothing),
         TEST(test_method_has_a_status_and_a_short_life),
         TEST(test_job_is_known_by_its_id_alone),
+        TEST(test_an_old_notification_does_not_cancel_the_next_job),
+        TEST(test_an_own_id_gives_no_execution_number),
         TEST(test_option_identity_comes_before_the_rule),
     };
 

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+/* What AWS jobs need beyond their rules in mqtt/service.h.  Calls that write
+ * are part of the caller's transaction. */
+#ifndef POSTBAG_SRC_JOB_STORE_H
+#define POSTBAG_SRC_JOB_STORE_H
+
+#include "inbox/inbox_store.h"
+
+/*
+ * The service says that only this job is next, or none if has_id is 0.  The
+ * consumer's other due commands of that topic expire at once.  So every way of
+ * handling them skips them, while a run that has begun is still recorded.
+ * Returns how many, or an error.
+ */
+POSTBAG_CHECK int postbag__jobs_withdraw_others(
+    struct db *db, const struct inbox_arrival *a, int has_id);
+
+/*
+ * Add executionNumber to a report on a job, or it would apply to the latest
+ * execution.  The number is taken from the command's id, which outlives its
+ * payload.  Any other message stays as it is.  `s` must be zeroed, and holds
+ * the new payload until the caller finalizes it.
+ */
+POSTBAG_CHECK int postbag__job_name_execution(struct db *db, struct stmt *s,
+    const struct postbag_command *cmd, struct postbag_message *m);
+
+#endif

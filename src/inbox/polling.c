@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: MIT */
+/* See polling.h. */
+#include "inbox/polling.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/backoff.h"
+#include "base/topicfilter.h"
+#include "inbox/session_store.h"
+#include "inbox/template.h"
+
+enum { PUT_AGAIN_US = 1000 * 1000, ANSWER_MS = 30000, ANSWER_CAP_MS = 3600000 };
+
+/* The index of the first consumer with exactly this filter, or their count. */
+static size_t find_filter(const struct consumers *c, const char *filter)
+{
+    size_t i = 0;
+
+    while (i < c->count && strcmp(c->list[i].filter, filter) != 0)
+        i++;
+    return i;
+}
+
+/* Where to ask for the commands of a filter.  0: nowhere. */
+static int find_topic(
+    const struct polling *p, const char *filter, char out[TEMPLATE_RESULT_SIZE])
+{
+    const char *poll =
+        postbag__request_rule(p->consumers->profile, filter)->poll;
+
+    return poll != NULL && p->topics != NULL && strpbrk(filter, "+#") == NULL &&
+           postbag__topic_sibling(out, filter, 1, poll) &&
+           postbag__filters_match(p->topics, out);
+}
+
+/* ---- the transport's thread ---- */
+
+/* A consumer whose filter matches the answer gets it under its own topic, and
+ * the consumers of the announcement do not. */
+static int answer_replaces(const struct polling *p, const char *announcement)
+{
+    const struct consumers *c = p->consumers;
+    char topic[TEMPLATE_RESULT_SIZE];
+    char answer[sizeof(topic) + sizeof("/accepted")];
+
+    if (find_filter(c, announcement) == c->count ||
+        !find_topic(p, announcement, topic))
+        return 0;
+    (void)snprintf(answer, sizeof(answer), "%s/accepted", topic);
+    return !postbag__consumers_match(c, answer);
+}
+
+static void warn_of_unstarted(struct polling *p, const char *poll)
+{
+    if (p->has_warned)
+        return;
+    p->has_warned = 1;
+    postbag__log(p->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "jobs stay queued at the service and can be cancelled while they run:"
+        " starting them needs single_connection, %s in reply_topics, and"
+        " filters without wildcards",
+        poll);
+}
+
+int postbag__polling_take(struct polling *p, const char *topic)
+{
+    const struct request_rule *rule =
+        postbag__request_rule(p->consumers->profile, topic);
+
+    if (rule->alias != NULL)
+        p->unanswered--;
+    else if (rule->rejects_poll && p->unanswered <= 0)
+        p->unanswered = 1; /* the answer was to an earlier request */
+    if (rule->poll == NULL || !postbag__consumers_match(p->consumers, topic))
+        return 0;
+    if (!answer_replaces(p, topic)) {
+        warn_of_unstarted(p, rule->poll);
+        return 0;
+    }
+    p->is_wanted = 1;
+    return 1;
+}
+
+/* ---- the engine's thread ---- */
+
+/* A full outbox or disk only delays the requests. */
+static void put_requests(struct polling *p, int64_t now_us)
+{
+    const struct consumers *c = p->consumers;
+    int count = 0;
+
+    p->put_us = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        char topic[TEMPLATE_RESULT_SIZE];
+
+        if (!find_topic(p, c->list[i].filter, topic) ||
+            find_filter(c, c->list[i].filter) != i)
+            continue;
+        if (postbag__session_put_poll(p->lease, topic) == POSTBAG_OK)
+            count++;
+        else
+            p->put_us = now_us + PUT_AGAIN_US;
+    }
+    if (count == 0)
+        return;
+    p->has_put = 1;
+    p->unanswered = count;
+    p->check_us =
+        now_us + INT64_C(1000) * postbag__backoff_ms(p->repeats + 1, ANSWER_MS,
+                                     ANSWER_CAP_MS, UINT32_MAX);
+}
+
+static void check_answers(struct polling *p, int64_t now_us)
+{
+    p->check_us = 0;
+    if (p->unanswered <= 0)
+        return;
+    p->repeats++;
+    p->put_us = now_us;
+    postbag__log(p->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "the service has not accepted our request for the next job, so jobs"
+        " wait; asking again");
+}
+
+/* Only after the SUBACKs, so that no change falls between the answer and the
+ * service's announcements. */
+static int is_ready(const struct polling *p)
+{
+    return p->link->state == LINK_UP && p->link->is_subscribed;
+}
+
+void postbag__polling_step(
+    struct polling *p, enum link_change change, int64_t now_us)
+{
+    if (atomic_exchange(&p->is_wanted, 0) || change == LINK_CAME_UP) {
+        p->put_us = 1;
+        p->check_us = 0;
+        p->repeats = 0;
+    }
+    if (!is_ready(p))
+        return;
+    if (p->check_us != 0 && now_us >= p->check_us)
+        check_answers(p, now_us);
+    if (p->put_us != 0 && now_us >= p->put_us)
+        put_requests(p, now_us);
+}
+
+int64_t postbag__polling_deadline(const struct polling *p)
+{
+    int64_t at_us = p->put_us != 0 ? p->put_us : p->check_us;
+
+    return at_us != 0 && is_ready(p) ? at_us : INT64_MAX;
+}
