@@ -327,11 +327,13 @@ static int poll_links(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
-/* Only saved rows are purged, and a few large ones can fill a small disk. */
+/* Only saved rows are purged, and a few large ones can fill a small disk.
+ * Likewise only they make room for kept replies. */
 static int must_save(const struct engine *e)
 {
     return e->is_draining ||
-           (e->housekeeper.space.level >= SPACE_LOW &&
+           ((e->housekeeper.space.level >= SPACE_LOW ||
+                e->inbound.replies.is_waiting) &&
                postbag__sender_status(&e->sender).in_flight == 0);
 }
 

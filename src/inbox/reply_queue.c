@@ -141,6 +141,7 @@ int postbag__reply_queue_step(
         return 0;
     q->is_paused = 0;
     err = postbag__kept_exists(q->db);
+    q->is_waiting = err == 1;
     if (err == 0) {
         q->next_us = INT64_MAX;
         q->bulk_upto = 0;

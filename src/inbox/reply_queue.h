@@ -25,6 +25,7 @@ struct reply_queue {
     int is_judge;
 
     int64_t next_us;   /* the next step, even if nothing changes */
+    int is_waiting;    /* replies were kept at the last step */
     int is_paused;     /* after an error: no step before next_us */
     int64_t bulk_upto; /* no kept reply up to this number is urgent */
     struct postbag_writer *writer; /* opened on first use */

@@ -143,6 +143,44 @@ class SmallDisk(Case):
         self.take_over(rig.COMMAND, self.put_some)
 
 
+class KeptReplies(Case):
+    options = {"max_rows": 8, "reply_topics": "res/#",
+               "sections": "[consumer a]\nfilter = cmd/a\nexec = printf ok"}
+
+    def test_replies_wait_for_the_next_upgrade(self):
+        self.begin()
+        replies = self.keep(rig.Subscriber(self.folder, self.mosquitto,
+                                           topic="res/#"))
+
+        def command(number):
+            subprocess.run(
+                ["mosquitto_pub", "-V", "5", "-p", str(self.mosquitto.port),
+                 "-h", "127.0.0.1", "-q", "1", "-t", "cmd/a", "-m",
+                 f'{{"id":{number}}}', "-D", "publish", "response-topic",
+                 f"res/{number}"], check=True, timeout=rig.WAIT_S)
+            rig.wait_for(lambda: len(self.db.rows(
+                "SELECT 1 FROM inbox WHERE state = 'done'")) == number, "done")
+
+        self.ok("pause")
+        relay = self.start(rig.COMMAND)
+        relay.wait_err("subscribed")
+        self.db.put_many(0, 7)
+        command(1)
+        relay.kill()
+        self.ok("resume")
+        for count, build in enumerate((OLD, rig.COMMAND), 1):
+            self.verify_with_both()
+            relay = self.start(build)
+            if build == OLD:
+                command(2)
+            rig.wait_for(lambda n=count: len(replies.messages()) == n, "reply")
+            self.db.wait_drained()
+            self.assertEqual(relay.end(), 0, relay.err())
+        self.assertEqual([reply.topic for reply in replies.messages()],
+                         ["res/2", "res/1"])
+        self.verify_with_both()
+
+
 class Receipts(Case):
     options = RECEIPTS
 

@@ -16,6 +16,7 @@
 #include "postbag/transport.h"
 #include "relay/environment.h"
 #include "relay/program.h"
+#include "relay/run_lock.h"
 
 enum { LOGGED_LINES = 8 };
 
@@ -25,6 +26,7 @@ struct exec_handler {
     const struct consumer_keys *keys;
     const char *db_path, *db_name;
     char **argv;
+    struct run_lock lock;
     char *output; /* of the last run, until its result is recorded */
     size_t output_len;
     char error[1024]; /* why the last run failed */
@@ -132,11 +134,17 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
         .input = cmd->payload,
         .input_len = cmd->payload_len,
         .output_max = given_or(h->keys->exec_max_output, EXEC_MAX_OUTPUT),
-        .timeout_ms = given_or(h->keys->exec_timeout_ms, EXEC_TIMEOUT_MS)};
+        .timeout_ms = given_or(h->keys->exec_timeout_ms, EXEC_TIMEOUT_MS),
+        .on_start = run_lock_note_start,
+        .ctx = &h->lock};
+    const char *run_id = run_lock_prepare(&h->lock, p.timeout_ms);
 
     p.output = h->output = malloc(p.output_max + 1);
-    if (environment_make(&env, cmd, h->db_path) == 0 && p.output != NULL)
+    if (environment_make(&env, cmd, h->db_path, run_id) == 0 &&
+        p.output != NULL)
         program_run(&p, &r);
+    if (r.end == PROGRAM_EXITED)
+        run_lock_note_exit(&h->lock);
     free(env.text);
     log_errors(h, cmd, &r);
     enum postbag_outcome outcome = judge(h, &r);
@@ -148,8 +156,9 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
 
 static int try_lock(void *ctx)
 {
-    (void)ctx;
-    return !program_is_stop_pending();
+    struct exec_handler *h = ctx;
+
+    return !program_is_stop_pending() && run_lock_try(&h->lock);
 }
 
 static void unlock(void *ctx)
@@ -158,6 +167,7 @@ static void unlock(void *ctx)
 
     free(h->output);
     h->output = NULL;
+    run_lock_release(&h->lock);
 }
 
 /* ---- the handler ------------------------------------------------------- */
@@ -188,8 +198,9 @@ static enum postbag_outcome reply(
 /* ---- subscribing ------------------------------------------------------- */
 
 static struct exec_handler *add_handler(struct exec_handler **list,
-    const struct consumer_keys *keys, const char *db_path, const char *name)
+    const struct section *s, const char *db_path, const char *name)
 {
+    const struct consumer_keys *keys = &s->keys.consumer;
     struct exec_handler *h = calloc(1, sizeof(*h));
 
     if (h == NULL)
@@ -198,6 +209,8 @@ static struct exec_handler *add_handler(struct exec_handler **list,
     h->keys = keys;
     h->db_path = db_path;
     h->db_name = name;
+    h->lock = (struct run_lock){
+        .db_path = db_path, .db_name = name, .consumer = s->name, .fd = -1};
     h->argv = command_line_split(keys->exec, name);
     *list = h;
     return h->argv != NULL ? h : NULL;
@@ -240,7 +253,7 @@ int consumers_subscribe(struct exec_handler **list, struct postbag *p,
         if (s->type != SECTION_CONSUMER)
             continue;
         if (s->keys.consumer.exec != NULL) {
-            h = add_handler(list, &s->keys.consumer, c->engine.db_path, name);
+            h = add_handler(list, s, c->engine.db_path, name);
             if (h == NULL)
                 return cli_complain(CLI_ERROR, "out of memory");
         }

@@ -9,6 +9,7 @@
 
 #include "common/out.h"
 #include "postbag/transport.h"
+#include "relay/survivors.h"
 
 /* Nobody adds to the environment, so it is never reallocated. */
 static const char *inherit(const char *name)
@@ -58,7 +59,7 @@ static void put_command(FILE *to, const struct postbag_command *cmd)
 }
 
 int environment_make(struct environment *out, const struct postbag_command *cmd,
-    const char *db_path)
+    const char *db_path, const char *run_id)
 {
     static const char *const inherited[] = {"PATH", "HOME", "USER", "LOGNAME",
         "LANG", "LC_ALL", "LC_CTYPE", "TZ", "TMPDIR"};
@@ -70,6 +71,7 @@ int environment_make(struct environment *out, const struct postbag_command *cmd,
         return ENOMEM;
     put_command(to, cmd);
     put_text(to, "POSTBAG_DB", db_path);
+    put_text(to, RUN_VARIABLE, run_id);
     for (size_t i = 0; i < sizeof(inherited) / sizeof(inherited[0]); i++)
         put_text(to, inherited[i], inherit(inherited[i]));
     int has_failed = ferror(to);

@@ -15,6 +15,6 @@ struct environment {
 
 /* Returns 0, or ENOMEM. */
 int environment_make(struct environment *out, const struct postbag_command *cmd,
-    const char *db_path);
+    const char *db_path, const char *run_id);
 
 #endif

@@ -65,7 +65,7 @@ static void reset_signals(void)
 static void become_program(struct child *c, pid_t parent, long fd_limit)
 {
     if (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 ||
-        getppid() != parent)
+        getppid() != parent || c->program->on_start(c->program->ctx) != 0)
         return;
     for (int i = 0; i < PIPES; i++)
         if (dup3(c->theirs[i], i, i == REPORT ? O_CLOEXEC : 0) < 0)

@@ -19,6 +19,9 @@ struct program {
     char *output; /* room for output_max + 1 bytes */
     size_t output_max;
     uint32_t timeout_ms;
+    /* Called in the child, once it leads a session.  0, or -1 with errno. */
+    int (*on_start)(void *ctx);
+    void *ctx;
 };
 
 enum program_end {

@@ -21,6 +21,7 @@
 #include "config/options.h"
 #include "postbag/stats.h"
 #include "relay/notify.h"
+#include "relay/orphans.h"
 #include "relay/served.h"
 
 enum { ONCE_LOOK_MS = 200, LOCKED_LOOK_MS = 200 };
@@ -109,6 +110,7 @@ static int catch_signals(struct relay *r)
     (void)sigaddset(&set, SIGUSR1);
     (void)sigaddset(&set, SIGUSR2);
     (void)sigaddset(&set, SIGHUP);
+    (void)sigaddset(&set, SIGCHLD);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGCHLD, SIG_DFL); /* if ignored, exit codes are lost */
     if (pthread_sigmask(SIG_BLOCK, &set, NULL) == 0)
@@ -144,6 +146,7 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
     if (poll(&p, 1, timeout_ms) <= 0)
         return 0;
     take_signals(r, &came);
+    orphans_reap();
     r->must_end = has_come(&came, SIGTERM) || has_come(&came, SIGINT);
     if (r->must_end) {
         /* Leave it pending: that tells running programs (program.h). */

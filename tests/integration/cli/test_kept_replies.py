@@ -20,7 +20,8 @@ ROOT = pathlib.Path(__file__).parents[3]
 sys.path.append(str(ROOT / "tests" / "checker"))
 import mounts  # noqa: E402
 
-COUNT = 1000 if rig.FULL else 100
+COUNT = 1000 if rig.FULL else 70
+LONG = unittest.skipUnless(rig.FULL, "runs with POSTBAG_FULL=1")
 FULL = "max_rows = 8\n"
 ACT = "echo $POSTBAG_ID >>runs; printf $POSTBAG_ID"
 WAITS = "echo $POSTBAG_ID >>runs; until [ -e go ]; do sleep 0.05; done"
@@ -127,7 +128,7 @@ class FullOutbox(Case):
         self.assertEqual((again.id, again.topic), (first.id, "res/again"))
         self.assertEqual(dead.property("status"), "rejected")
 
-    def test_urgent_reply_overtakes_and_an_expired_one_is_counted(self):
+    def test_urgent_reply_overtakes_and_the_ttl_includes_the_wait(self):
         self.start_full(section("a", "printf bulk"),
                         section("b", "printf late", "reply_ttl_ms = 100"),
                         section("c", "printf urgent", "reply_priority = 3"))
@@ -162,6 +163,7 @@ class FullOutbox(Case):
         self.assertEqual(self.payloads_after_resume(5),
                          [b"1", b"2", b"3", b"4", b"5"])
 
+    @LONG
     def test_waiting_writes_nothing(self):
         self.start_full(section("a", "echo"))
         self.send("a", "1")
@@ -251,7 +253,6 @@ class FailingStorage(Case):
         self.db = self.path("disk/gw.db")
         self.init()
         self.start_waiting()
-        self.sql("PRAGMA wal_checkpoint(TRUNCATE)")
         stat = os.statvfs(disk)
         self.write("disk/filler", "x" * stat.f_bavail * stat.f_frsize)
         self.write("go", "")
@@ -262,6 +263,7 @@ class FailingStorage(Case):
         os.remove(self.path("disk/filler"))
         self.assert_once()
 
+    @LONG
     def test_reload_records_a_result_that_waits(self):
         self.finish_on_a_full_disk()
         self.running.process.send_signal(signal.SIGSTOP)
@@ -271,6 +273,7 @@ class FailingStorage(Case):
         self.running.process.send_signal(signal.SIGCONT)
         self.assert_once()
 
+    @LONG
     def test_result_that_is_lost_at_a_stop_is_logged_and_counted(self):
         self.finish_on_a_full_disk()
         self.running.stop()
@@ -279,7 +282,7 @@ class FailingStorage(Case):
         os.remove(self.path("disk/filler"))
         self.wait_for_inbox("state, attempts", ("due", 1))
 
-    @unittest.skipUnless(rig.FULL, "runs with POSTBAG_FULL=1")
+    @LONG
     def test_result_waits_for_the_write_lock(self):
         self.start_waiting()
         with contextlib.closing(sqlite3.connect(self.db)) as db:

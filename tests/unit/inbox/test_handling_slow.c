@@ -64,6 +64,90 @@ static int64_t attempts(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT attempts FROM inbox WHERE id = '1'");
 }
 
+/* ---- an outside effect ------------------------------------------------- */
+
+static struct {
+    int is_free, is_held;
+} lock;
+
+static int try_lock(void *ctx)
+{
+    (void)ctx;
+    assert_false(lock.is_held);
+    lock.is_held = lock.is_free;
+    return lock.is_held;
+}
+
+static void unlock(void *ctx)
+{
+    (void)ctx;
+    assert_true(lock.is_held);
+    lock.is_held = 0;
+}
+
+static int set_options(struct inbox_world *w, struct postbag_consumer_options o)
+{
+    o.struct_size = sizeof(o);
+    return postbag__consumer_set_options(&w->consumers.list[0], &o, NULL);
+}
+
+static void refuse_updates(struct inbox_world *w)
+{
+    assert_int_equal(attempts(w), 1);
+    temp_db_run(&w->t, "CREATE TRIGGER full BEFORE UPDATE ON inbox BEGIN"
+                       " SELECT RAISE(ABORT, 'postbag: inbox is full'); END");
+}
+
+static void run_with_a_late_result(struct inbox_world *w)
+{
+    assert_int_equal(
+        set_options(w, (struct postbag_consumer_options){.max_attempts = 1,
+                           .has_outside_effect = 1,
+                           .try_lock = try_lock,
+                           .unlock = unlock}),
+        POSTBAG_OK);
+    world_deliver(w, "1", NULL);
+    lock.is_free = 0;
+    assert_int_equal(world_run_one(w), 0);
+    assert_int_equal(attempts(w), 0);
+    lock.is_free = 1;
+    slow.meanwhile = refuse_updates;
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(run_and_fail(w), POSTBAG_EFULL);
+    assert_true(lock.is_held);
+    temp_db_run(&w->t, "DROP TRIGGER full");
+    assert_int_equal(world_run_one(w), 0);
+    assert_false(lock.is_held);
+    assert_int_equal(slow.ran, 1);
+    assert_int_equal(attempts(w), 1);
+}
+
+static void test_handling_slow_outside_success_is_recorded_later(void **state)
+{
+    run_with_a_late_result(*state);
+    assert_int_equal(in_state(*state, "done"), 1);
+    assert_int_equal(effects(*state), 1);
+}
+
+static void test_handling_slow_outside_failure_is_recorded_later(void **state)
+{
+    slow.outcome = POSTBAG_RETRY;
+    run_with_a_late_result(*state);
+    assert_int_equal(in_state(*state, "dead"), 1);
+}
+
+static void test_handling_slow_options_that_do_not_fit(void **state)
+{
+    struct inbox_world *w = *state;
+    const struct postbag_consumer_options wrong[] = {
+        {.try_lock = try_lock}, {.has_outside_effect = 1}, {.max_attempts = 1}};
+
+    w->consumers.list[0].slow = NULL;
+    w->consumers.list[0].handler = NULL;
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+        assert_int_equal(set_options(w, wrong[i]), POSTBAG_EINVAL);
+}
+
 /* ---- nothing is held --------------------------------------------------- */
 
 /* Each fails if the worker has a transaction or a statement open. */
@@ -449,6 +533,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SLOW(test_handling_slow_holds_no_lock_and_no_snapshot),
+        SLOW(test_handling_slow_outside_success_is_recorded_later),
+        SLOW(test_handling_slow_outside_failure_is_recorded_later),
+        SLOW(test_handling_slow_options_that_do_not_fit),
         SLOW(test_handling_slow_leaves_the_gate_and_comes_back),
         SLOW(test_handling_slow_is_given_the_whole_command),
         SLOW(test_handling_slow_is_given_null_for_what_is_not_there),

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Lets one program of a consumer run at a time, across relays and their crashes.
+ *
+ * A relay locks the file <db>-exec-<hash of the consumer> for each run.  The
+ * file describes the run until the program has exited by itself.  Whoever finds
+ * such a description ends the run's survivors before it starts another program.
+ * The file is never synced, since no process survives a power cut.
+ */
+#ifndef POSTBAG_CLI_RUN_LOCK_H
+#define POSTBAG_CLI_RUN_LOCK_H
+
+#include "relay/survivors.h"
+
+/* The owner sets the three texts and fd to -1, and zeroes the rest. */
+struct run_lock {
+    const char *db_path, *db_name, *consumer;
+    int fd;
+    struct run run;           /* the next or current one */
+    int64_t waiting_since_ms; /* for survivors; 0: not waiting */
+    int logged_error;
+};
+
+/* Returns 1 if a program may start.  Does not block; call it again after 0. */
+int run_lock_try(struct run_lock *l);
+/* Before the fork.  Returns the value for RUN_VARIABLE. */
+const char *run_lock_prepare(struct run_lock *l, uint32_t timeout_ms);
+/* In the child, once it leads a session.  Async-signal-safe.  0, or -1 with
+ * errno. */
+int run_lock_note_start(void *lock);
+/* The program has exited by itself, so its background processes may stay. */
+void run_lock_note_exit(struct run_lock *l);
+void run_lock_release(struct run_lock *l);
+
+#endif

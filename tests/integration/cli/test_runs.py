@@ -1,0 +1,286 @@
+# SPDX-License-Identifier: MIT
+"""Programs that end their relay, and the processes that they leave behind."""
+import contextlib
+import glob
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import unittest
+from unittest import mock
+
+from consumer_case import ENGINE, ConsumerCase, section
+from harness import DEADLINE_S, POSTBAG, USAGE, wait_for
+import rig
+from test_exec import is_running
+
+EXAMPLES = pathlib.Path(__file__).parents[3] / "boards/host/examples"
+LONG = unittest.skipUnless(rig.FULL, "runs with POSTBAG_FULL=1")
+# It ends with the test, because its folder is removed.
+LOOP = "while [ -e gw.db -a ! -e go ]; do sleep 0.05; done"
+NEW_BOOT = "wc -l <reboots >boot_id; "
+SECOND_BOOT = "[ $(wc -l <reboots) = 1 ] || echo second >boot_id; "
+SUBREAPER = ("import ctypes, os, sys; ctypes.CDLL(None).prctl(36, 1, 0, 0, 0);"
+             " os.execv(sys.argv[1], sys.argv[1:])")
+
+
+class Case(ConsumerCase):
+    def start(self, *sections):
+        self.sections = ENGINE + "".join(sections)
+        super().start(*sections)
+
+    def restart(self):
+        """After the relay has ended."""
+        self.running.process.wait(DEADLINE_S)
+        self.running = self.relay(self.mosquitto.port, more=self.sections)
+
+
+class Attempts(Case):
+    def ends_relay(self, how):
+        return self.script("a", f"""echo $POSTBAG_ID.$POSTBAG_ATTEMPT >>runs
+            [ $POSTBAG_ID = warm ] || {{ kill -{how} $PPID; {LOOP}; }}""")
+
+    def test_every_run_is_counted_before_it_starts(self):
+        self.start(section("a", self.ends_relay("KILL"), "max_attempts = 3"))
+        self.send("a", "warm")
+        self.send("a", "c")
+        for _ in range(3):
+            self.restart()
+        self.wait_for_inbox("state, attempts", ("done", 1), ("dead", 3))
+        self.assertEqual(self.read("runs"), b"warm.1\nc.1\nc.2\nc.3\n")
+
+    def test_first_attempt_of_a_later_command_is_counted(self):
+        self.start(section("a", self.ends_relay("KILL")))
+        self.send("a", "warm")
+        self.send("a", "c")
+        self.running.process.wait(DEADLINE_S)
+        self.wait_for_inbox("state, attempts", ("done", 1), ("due", 1))
+
+    def at_most_once(self, how):
+        self.start("reply_dead = 1\n",
+                   section("a", self.ends_relay(how), "max_attempts = 1"),
+                   section("b", "false"))
+        self.send("a", "warm", reply_to=None)
+        self.send("a", "c")
+        self.restart()
+        self.assertEqual(self.wait_for_replies(1)[0].property("status"),
+                         "failed")
+        self.send("b", "d")
+        self.wait_for_inbox("state, attempts",
+                            ("done", 1), ("dead", 1), ("dead", 2))
+        self.assertEqual(self.read("runs"), b"warm.1\nc.1\n")
+
+    def test_at_most_once_if_the_program_kills_the_relay(self):
+        self.at_most_once("KILL")
+
+    @LONG
+    def test_at_most_once_if_the_program_stops_the_relay_and_waits(self):
+        self.at_most_once("TERM")
+
+    def test_max_attempts_needs_a_program(self):
+        self.refused(USAGE, "max_attempts needs exec", "relay", "--check",
+                     "--config", self.config(
+                         1, more=section("a", more="max_attempts = 1")))
+
+
+class Overlap(Case):
+    def start_with_child(self, prefix, more=""):
+        """The retry replies with the state of the first run's child."""
+        child = self.script("child", f"trap '' TERM; echo $$ >pid; {LOOP}")
+        self.start(section("a", self.script("a", f"""
+            if [ -e pid ]; then cut -d' ' -f3 /proc/$(cat pid)/stat; exit 0; fi
+            echo $$ >leader; {prefix} {child}; exit 1"""), more))
+        self.send("a", "1")
+        return int(wait_for(lambda: self.read("pid"), "the child"))
+
+    def assert_retry_ran_alone(self):
+        self.assertIn(self.wait_for_replies(1)[0].payload, (b"", b"Z\n"))
+
+    def crash_beside(self, prefix):
+        self.start_with_child(prefix)
+        self.running.kill()
+        self.restart()
+        self.assert_retry_ran_alone()
+
+    def test_child_is_ended_after_a_crash(self):
+        self.crash_beside("")
+
+    def test_child_with_its_own_group_and_environment_is_ended(self):
+        self.crash_beside("env -i timeout 600")
+
+    def test_child_is_ended_if_only_the_program_is_killed(self):
+        self.start_with_child("")
+        os.kill(int(self.read("leader")), signal.SIGKILL)
+        self.assert_retry_ran_alone()
+
+    @LONG
+    def test_child_in_another_group_is_ended_after_the_time_limit(self):
+        self.start_with_child("timeout 600", "exec_timeout_ms = 1s")
+        self.assert_retry_ran_alone()
+
+    def test_child_in_another_session_is_waited_for(self):
+        pid = self.start_with_child("setsid -w")
+        self.running.kill()
+        self.restart()
+        self.wait_for_log("waiting for it")
+        self.assertTrue(is_running(pid))
+        self.wait_for_inbox("state, attempts", ("due", 1))
+        self.write("go", "")
+        self.assert_retry_ran_alone()
+
+    @LONG
+    def test_daemon_stays_and_delays_the_retry_only_for_a_time(self):
+        pid = self.start_with_child("setsid -w", "exec_timeout_ms = 1s")
+        self.wait_for_replies(1)
+        self.wait_for_log("taken for a daemon")
+        self.assertTrue(is_running(pid))
+
+    def test_background_process_of_a_finished_run_stays(self):
+        self.start(section("a", self.script(
+            "a", f"({LOOP}) >/dev/null 2>&1 & printf $!")))
+        self.send("a", "1")
+        pid = int(self.wait_for_replies(1)[0].payload)
+        self.wait_for_status(pending=0)
+        self.running.kill()
+        self.restart()
+        self.send("a", "2")
+        self.wait_for_inbox("state", ("done",), ("done",))
+        self.assertTrue(is_running(pid))
+
+    def test_second_relay_does_not_run_a_command_that_is_running(self):
+        self.start(section("a", self.script(
+            "a", f"echo $POSTBAG_ATTEMPT >>runs; {LOOP}")))
+        self.send("a", "1")
+        wait_for(lambda: self.read("runs"), "its start")
+        standby = self.relay(self.mosquitto.port, "gw2", more=self.sections)
+        wait_for(lambda: "relaying" in standby.log_text(), "the standby")
+        standby.stop()  # its worker has looked for a command by now
+        self.write("go", "")
+        self.wait_for_inbox("state, attempts", ("done", 1))
+        self.assertEqual(self.read("runs"), b"1\n")
+
+    def test_unusable_lock_file_is_logged_and_costs_no_attempt(self):
+        self.start(section("a", "true"))
+        self.send("a", "1")
+        self.wait_for_replies(1)
+        path, = glob.glob(self.db + "-exec-*")
+        os.remove(path)
+        os.mkdir(path)
+        self.send("a", "2")
+        self.wait_for_log("Is a directory")
+        os.rmdir(path)
+        self.wait_for_inbox("state, attempts", ("done", 1), ("done", 1))
+
+
+class Orphans(Case):
+    def assert_reaps(self, *prefix):
+        popen = subprocess.Popen
+
+        def wrapped(command, **options):
+            return popen([*prefix, *command] if command[0] == POSTBAG
+                         else command, **options)
+        with mock.patch.object(subprocess, "Popen", wrapped):
+            self.start(section("a", self.script(
+                "a", f"({LOOP}) >/dev/null 2>&1 & exit $((65 * POSTBAG_ID))")))
+        relay = self.running.process.pid
+        if prefix[0] == "unshare":
+            relay, = self.children(relay)
+        self.send("a", "0")
+        self.send("a", "1")
+        self.wait_for_inbox("state, attempts", ("done", 1), ("dead", 1))
+        self.assertEqual(len(self.children(relay)), 2)
+        self.write("go", "")
+        wait_for(lambda: not self.children(relay), "no zombies")
+        os.kill(relay, signal.SIGTERM)
+        self.assertEqual(self.running.process.wait(DEADLINE_S), 0)
+
+    def children(self, parent):
+        found = []
+        for path in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                fields = (path / "stat").read_bytes().rpartition(b") ")[2]
+                if fields.split()[1:2] == [b"%d" % parent]:
+                    found.append(int(path.name))
+        return found
+
+    def test_subreaper(self):
+        self.assert_reaps(sys.executable, "-c", SUBREAPER)
+
+    def test_first_process_of_a_namespace(self):
+        unshare = ["unshare", "--map-root-user", "--pid", "--kill-child",
+                   "--mount-proc"]
+        if subprocess.run([*unshare, "true"], check=False).returncode:
+            self.skipTest("not permitted: unshare --pid")
+        self.assert_reaps(*unshare)
+
+
+class Recipes(Case):
+    """The reboot is a mock: it ends the relay and changes the boot id file."""
+
+    def start_recipe(self, name, *arguments, reboot):
+        self.write("boot_id", "first\n")
+        mock_reboot = self.script("mock_reboot", f"""echo x >>reboots
+            until [ -s relay -o ! -e gw.db ]; do sleep 0.05; done
+            relay=$(cat relay); {reboot}""")
+        self.start(section("a", " ".join([
+            "env", "BOOT_ID_FILE=" + self.path("boot_id"),
+            str(EXAMPLES / name), *arguments, mock_reboot]),
+            "max_attempts = 4"))
+        self.write("relay", str(self.running.process.pid))
+
+    def after_end(self):
+        """The next mock reboot waits for the next relay's process id."""
+        self.running.process.wait(DEADLINE_S)
+        os.remove(self.path("relay"))
+        self.restart()
+        self.write("relay", str(self.running.process.pid))
+
+    def test_reboot_replies_after_the_restart(self):
+        """As an init system does, it signals the program too."""
+        self.start_recipe("reboot.sh", reboot=NEW_BOOT + "kill $relay $PPID")
+        for count in (1, 2):
+            self.send("a", str(count))
+            self.running.process.wait(DEADLINE_S)
+            self.assertEqual(len(self.replies.messages()), count - 1)
+            self.after_end()
+            self.assertEqual(self.wait_for_replies(count)[-1].payload,
+                             b"rebooted")
+            self.assertEqual(self.read("reboots"), count * b"x\n")
+
+    def test_crash_of_the_relay_is_not_taken_for_the_reboot(self):
+        self.start_recipe("reboot.sh", reboot=SECOND_BOOT + "kill -9 $relay")
+        self.send("a", "1")
+        self.after_end()
+        self.after_end()
+        self.assertEqual(self.wait_for_replies(1)[0].payload, b"rebooted")
+        self.wait_for_inbox("state, attempts", ("done", 3))
+
+    def update(self, reboot):
+        version = self.write("version", "1.0\n")
+        installer = self.script("install", "echo $1 >>slot; echo noise")
+        self.start_recipe("update.sh", version, installer,
+                          reboot=reboot + "kill -9 $relay")
+        self.send("a", "0", b"--force")
+        self.wait_for_inbox("state", ("dead",))
+        self.send("a", "1", b"2.0")
+        self.after_end()
+
+    def assert_result(self, status, version):
+        self.assertEqual(json.loads(self.wait_for_replies(1)[0].payload),
+                         {"status": status, "version": version})
+        self.assertEqual(self.read("slot"), b"2.0\n")
+
+    def test_update_replies_from_the_new_version(self):
+        self.update(NEW_BOOT + "cp slot version; ")
+        self.assert_result("updated", "2.0")
+
+    def test_update_reports_a_rollback_and_installs_only_once(self):
+        self.update(SECOND_BOOT)
+        self.after_end()
+        self.assert_result("rolled back", "1.0")
+
+
+if __name__ == "__main__":
+    unittest.main()
