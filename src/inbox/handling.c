@@ -322,6 +322,10 @@ static struct outcome call_handler(struct handling *h,
         (void)postbag__fail(&o.why, POSTBAG_OK, "%s",
             o.is == POSTBAG_REJECT ? "the handler rejected the command"
                                    : "the handler asked for another try");
+    } else if (fault->code == POSTBAG_EREFUSED && !row->has_acted) {
+        postbag__log(&h->config.log, POSTBAG_LOG_WARNING, fault->code,
+            "command %lld of consumer %s gets no reply: %s",
+            (long long)row->arrival, consumer->name, fault->text);
     }
     o.is_uncounted = o.is == POSTBAG_RETRY && is_storage_error(fault->code);
     h->uncounted_retries = o.is_uncounted ? h->uncounted_retries + 1 : 0;

@@ -87,6 +87,34 @@ static void test_a_forbidden_rpc_reply_is_logged(void **state)
     assert_non_null(strstr(lines, "does not allow b/rpc/response/2"));
 }
 
+static enum postbag_outcome reply_blindly(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    const struct postbag_message m = {.struct_size = sizeof(m)};
+
+    *(int *)ctx = postbag_reply(w, cmd, &m, NULL);
+    return POSTBAG_DONE;
+}
+
+static void test_a_handler_s_forbidden_reply_is_logged(void **state)
+{
+    struct desk *d = *state;
+    int err = POSTBAG_OK;
+
+    d->c.log = keep_line;
+    d->c.single_connection = 1;
+    lines[0] = '\0';
+    open_it(d);
+    assert_ok(postbag_on(d->p, "a", "#", reply_blindly, &err));
+    step_ms(d, 2000);
+    assert_ok(deliver(d, "cmd/a",
+        "{\"id\":1,\"specversion\":\"1.0\",\"responsetopic\":\"r\"}"));
+    assert_ok(postbag_work(d->p, &d->handled));
+    assert_int_equal(err, POSTBAG_EREFUSED);
+    assert_non_null(
+        strstr(lines, "consumer a gets no reply: option reply_topics"));
+}
+
 /* Command 1 is stored but its PUBACK is lost, and command 2 is refused. */
 static void refuse_and_reconnect(struct desk *d)
 {
@@ -140,6 +168,7 @@ int main(void)
         TEST(test_start_next_is_repeated_until_it_is_accepted),
         TEST(test_a_filter_for_any_thing_runs_announced_jobs),
         TEST(test_a_forbidden_rpc_reply_is_logged),
+        TEST(test_a_handler_s_forbidden_reply_is_logged),
         TEST(test_a_command_before_the_refused_one_is_reported),
         TEST(test_a_redelivery_in_order_is_not_reported),
     };
