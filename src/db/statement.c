@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/failed_commit.h"
 #include "db/fault.h"
 
 /* ---- statements ---- */
@@ -284,14 +285,17 @@ int postbag__begin(struct db *db, enum db_sync sync)
 }
 
 /* A commit reaches the WAL before the WAL index.  If the index then lacks
- * memory or space, the commit may be on disk and reappear at recovery. */
+ * memory or space, the commit may be on disk and reappear at recovery.  So may
+ * one that found the WAL full, unless it is erased. */
 static int commit_error(struct db *db, int err)
 {
-    int is_of_index = err == POSTBAG_ENOMEM ||
-                      (err == POSTBAG_ENOSPC && db->fault.cause != SQLITE_FULL);
     struct postbag_fault first;
 
-    if (!is_of_index || postbag__in_transaction(db))
+    if ((err != POSTBAG_ENOMEM && err != POSTBAG_ENOSPC) ||
+        postbag__in_transaction(db))
+        return err;
+    if (err == POSTBAG_ENOSPC && db->fault.cause == SQLITE_FULL &&
+        postbag__erase_failed_commit(db))
         return err;
     first = db->fault;
     err = postbag__fail(&db->fault, POSTBAG_EIO,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A COMMIT that is in the WAL, and for whose index there is no memory or no
- * room: SQLite calls it failed, and a crash brings it back.
+ * A COMMIT that is in the WAL, but lacks memory or room for its index, its
+ * padding or its sync: SQLite calls it failed, and a crash brings it back.
  */
 #include <sqlite3.h>
 
@@ -12,11 +12,15 @@
 /* The index of a WAL has room for so many frames before it must grow. */
 enum { FRAMES = 4062 };
 
-static sqlite3 *connect(const struct memdisk *disk)
+/* Without powersafe overwrite SQLite pads commits, as for sector_padding. */
+static sqlite3 *connect_with(const struct memdisk *disk, int is_powersafe)
 {
     sqlite3 *db;
 
     assert_int_equal(sqlite3_open(memdisk_path(disk, "db"), &db), SQLITE_OK);
+    assert_int_equal(sqlite3_file_control(db, "main",
+                         SQLITE_FCNTL_POWERSAFE_OVERWRITE, &is_powersafe),
+        SQLITE_OK);
     assert_int_equal(sqlite3_exec(db,
                          "PRAGMA page_size=512; PRAGMA journal_mode=WAL;"
                          "PRAGMA wal_autocheckpoint=0;"
@@ -24,6 +28,11 @@ static sqlite3 *connect(const struct memdisk *disk)
                          NULL, NULL, NULL),
         SQLITE_OK);
     return db;
+}
+
+static sqlite3 *connect(const struct memdisk *disk)
+{
+    return connect_with(disk, 1);
 }
 
 static int64_t rows(struct db *db)
@@ -104,12 +113,126 @@ static void test_commit_without_room_in_the_wal_is_rolled_back(void **state)
     memdisk_free(disk);
 }
 
+/* Cuts the power, and frees the disk and the connection. */
+static int64_t rows_after_cut(
+    struct memdisk *disk, struct db *db, enum memdisk_left left, uint64_t seed)
+{
+    int64_t count;
+
+    memdisk_fail(disk, MEMDISK_ANY, 0, 0, 0, 0);
+    memdisk_cut(disk, left, seed);
+    (void)sqlite3_close(db->handle);
+    memdisk_process(disk, 1);
+    *db = (struct db){.handle = connect(disk)};
+    count = rows(db);
+    (void)sqlite3_close(db->handle);
+    memdisk_free(disk);
+    return count;
+}
+
+/* One row is committed, and a second one waits for its COMMIT. */
+static void begin_second_row(struct db *db)
+{
+    assert_ok(postbag__begin(db, DB_FULL));
+    assert_ok(postbag__exec(db, "INSERT INTO x VALUES (1)"));
+    assert_ok(postbag__commit(db));
+    assert_ok(postbag__begin(db, DB_FULL));
+    assert_ok(postbag__exec(db, "INSERT INTO x VALUES (zeroblob(600))"));
+}
+
+/* Fails each write of a padded commit in turn.  With `stays_full` no later
+ * write succeeds either, as on a copy-on-write file system. */
+static void expect_no_refused_commit_returns(
+    int stays_full, enum memdisk_left left)
+{
+    int err = POSTBAG_ENOSPC;
+    uint64_t nth;
+
+    for (nth = 1; err != POSTBAG_OK && nth < 100; nth++) {
+        struct memdisk *disk = memdisk_new(1);
+        struct db db = {.handle = connect_with(disk, 0)};
+
+        begin_second_row(&db);
+        memdisk_fail(disk, MEMDISK_WRITE, nth, SQLITE_FULL, stays_full, 1);
+        err = postbag__commit(&db);
+        assert_true(err == POSTBAG_OK || err == POSTBAG_ENOSPC);
+        assert_int_equal(postbag__in_transaction(&db), 0);
+        assert_int_equal(
+            rows_after_cut(disk, &db, left, 1), err == POSTBAG_OK ? 2 : 1);
+    }
+    assert_ok(err);
+    assert_true(nth > 10); /* the commit takes six writes, then the padding */
+}
+
+static void test_commit_without_room_for_its_padding_stays_undone(void **state)
+{
+    (void)state;
+    for (int stays_full = 0; stays_full <= 1; stays_full++) {
+        expect_no_refused_commit_returns(stays_full, MEMDISK_ALL);
+        expect_no_refused_commit_returns(stays_full, MEMDISK_NOTHING);
+    }
+}
+
+/* SQLite's own VFS reports a failed sync as an I/O error; another may not. */
+static void expect_after_full_sync(int stays_full, int expected)
+{
+    struct memdisk *disk = memdisk_new(1);
+    struct db db = {.handle = connect(disk)};
+
+    begin_second_row(&db);
+    memdisk_fail(disk, MEMDISK_SYNC, 1, SQLITE_FULL, stays_full, 0);
+    assert_int_equal(postbag__commit(&db), expected);
+    assert_int_equal(db.fault.cause, SQLITE_FULL);
+    assert_int_equal(rows_after_cut(disk, &db, MEMDISK_ALL, 1), 1);
+}
+
+static void test_commit_without_room_to_sync_stays_undone(void **state)
+{
+    (void)state;
+    expect_after_full_sync(0, POSTBAG_ENOSPC);
+}
+
+static void test_commit_that_cannot_be_undone_durably_is_unknown(void **state)
+{
+    (void)state;
+    expect_after_full_sync(1, POSTBAG_EIO);
+}
+
+/* The WAL then still has the frames of before the checkpoint.  If recovery
+ * replayed only the first of them, they would undo later commits. */
+static void test_failed_wal_restart_loses_no_commit(void **state)
+{
+    (void)state;
+    for (int commits = 1; commits <= 20; commits++) {
+        struct memdisk *disk = memdisk_new(1);
+        struct db db = {.handle = connect(disk)};
+
+        for (int i = 0; i < commits; i++)
+            assert_ok(postbag__exec(&db, "INSERT INTO x VALUES (1)"));
+        assert_ok(postbag__exec(&db, "PRAGMA wal_checkpoint"));
+        memdisk_lie(disk, 1); /* as if the cut came before the next sync */
+        for (int i = 0; i < 3; i++) {
+            assert_ok(postbag__begin(&db, DB_FULL));
+            assert_ok(postbag__exec(&db, "INSERT INTO x VALUES (1)"));
+            memdisk_fail(disk, MEMDISK_WRITE, 1, SQLITE_FULL, 0, 0);
+            assert_int_equal(postbag__commit(&db), POSTBAG_ENOSPC);
+        }
+        assert_int_equal(
+            rows_after_cut(disk, &db, MEMDISK_SOME, (uint64_t)commits),
+            commits);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_commit_without_room_for_its_index_is_unknown),
         cmocka_unit_test(test_commit_without_memory_for_its_index_is_unknown),
         cmocka_unit_test(test_commit_without_room_in_the_wal_is_rolled_back),
+        cmocka_unit_test(test_commit_without_room_for_its_padding_stays_undone),
+        cmocka_unit_test(test_commit_without_room_to_sync_stays_undone),
+        cmocka_unit_test(test_commit_that_cannot_be_undone_durably_is_unknown),
+        cmocka_unit_test(test_failed_wal_restart_loses_no_commit),
     };
 
     memdisk_install();

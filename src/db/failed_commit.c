@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT */
+/* See failed_commit.h.  Offsets are from SQLite's WAL and WAL index formats. */
+#include "db/failed_commit.h"
+
+#include <sqlite3.h>
+#include <string.h>
+
+enum {
+    WAL_HEADER_BYTES = 32,
+    FRAME_HEADER_BYTES = 24,
+    INDEX_REGION_BYTES = 32768,
+    INDEX_MAX_FRAME = 4 /* the header's 32-bit word with the last commit */
+};
+
+static int is_exclusive(void *ctx, int count, char **values, char **names)
+{
+    (void)ctx;
+    (void)count;
+    (void)names;
+    return values[0][0] == 'e';
+}
+
+/* NULL also in exclusive locking mode, where SQLite keeps it to itself. */
+static const volatile uint32_t *wal_index(struct db *db)
+{
+    sqlite3_file *file = postbag__db_file(db);
+    volatile void *index = NULL;
+
+    if (file->pMethods->iVersion < 2 || file->pMethods->xShmMap == NULL ||
+        sqlite3_exec(db->handle, "PRAGMA main.locking_mode", is_exclusive, NULL,
+            NULL) != SQLITE_OK ||
+        file->pMethods->xShmMap(file, 0, INDEX_REGION_BYTES, 0, &index) !=
+            SQLITE_OK)
+        return NULL;
+    return index;
+}
+
+/* Zeroes the page number.  A full copy-on-write file system refuses even that,
+ * but can still truncate. */
+static int erase_frame(sqlite3_file *wal, int64_t at)
+{
+    static const unsigned char zeros[4];
+
+    return wal->pMethods->xWrite(wal, zeros, sizeof(zeros), at) == SQLITE_OK ||
+           wal->pMethods->xTruncate(wal, at) == SQLITE_OK;
+}
+
+static int is_zero(const unsigned char field[4])
+{
+    return (field[0] | field[1] | field[2] | field[3]) == 0;
+}
+
+/* Returns 1 if recovery finds no commit after the first `frames`.  It stops at
+ * a frame without a page number or with other salts than the header.
+ *
+ * Only the first commit frame is erased.  After a failed restart of the WAL,
+ * these are checkpointed frames, of which recovery must take all or none. */
+static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
+{
+    unsigned char header[WAL_HEADER_BYTES];
+    unsigned char frame[FRAME_HEADER_BYTES];
+    int rc = wal->pMethods->xRead(wal, header, sizeof(header), 0);
+
+    while (rc == SQLITE_OK) {
+        int64_t page_size = header[9] << 16 | header[10] << 8;
+        int64_t at =
+            WAL_HEADER_BYTES + frames++ * (FRAME_HEADER_BYTES + page_size);
+
+        rc = wal->pMethods->xRead(wal, frame, sizeof(frame), at);
+        if (rc != SQLITE_OK)
+            break;
+        if (page_size == 0 || is_zero(frame) ||
+            memcmp(frame + 8, header + 16, 8) != 0)
+            return 1;
+        if (!is_zero(frame + 4))
+            return may_erase && erase_frame(wal, at);
+    }
+    return rc == SQLITE_IOERR_SHORT_READ;
+}
+
+int postbag__erase_failed_commit(struct db *db)
+{
+    sqlite3_file *wal = postbag__db_wal(db);
+    const volatile uint32_t *index = wal == NULL ? NULL : wal_index(db);
+    int is_erased;
+
+    if (index == NULL)
+        return (db->traits & DB_PADDED) == 0;
+    if (clear_tail(wal, index[INDEX_MAX_FRAME], 0))
+        return 1;
+    /* Only under the write lock are those frames surely no other writer's. */
+    if (sqlite3_exec(db->handle, "BEGIN IMMEDIATE", NULL, NULL, NULL) !=
+        SQLITE_OK)
+        return 0;
+    is_erased = clear_tail(wal, index[INDEX_MAX_FRAME], 1) &&
+                wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) == SQLITE_OK;
+    (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
+    return is_erased;
+}
