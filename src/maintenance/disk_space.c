@@ -2,6 +2,8 @@
 /* See disk_space.h. */
 #include "maintenance/disk_space.h"
 
+#include "base/lesser.h"
+
 enum {
     KIB = 1024,
     LEAST_WAL_BYTES = 128 * KIB, /* enough for the relay to drain */
@@ -11,11 +13,6 @@ enum {
     IDLE_US = 4 * 1000 * 1000,
     LOW_US = 2 * 1000 * 1000
 };
-
-static int64_t lesser(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static int64_t greater(int64_t a, int64_t b)
 {

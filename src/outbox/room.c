@@ -6,6 +6,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/lesser.h"
 #include "db/query.h"
 
 enum {
@@ -13,11 +14,6 @@ enum {
     DRAIN_BYTES = 32 * 1024,
     ROUNDING_BYTES = 128 * 1024 /* of the database file's size */
 };
-
-static int64_t lesser(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* a - b, but at least 0. */
 static int64_t less(int64_t a, int64_t b)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/mem.h"
 #include "outbox/limit_store.h"
 #include "outbox/receipt_store.h"
@@ -19,11 +20,6 @@ enum {
     SPARSE_ROWS = 16,
     READ_ROWS = 10000 /* of a lane: the largest receipt_window */
 };
-
-static int64_t lesser(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static int64_t interval_us(const struct receipts *r)
 {

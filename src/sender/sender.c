@@ -154,8 +154,9 @@ static int open_stores(struct sender *s)
     return err;
 }
 
-/* A relay without receipt_topic switches receipts off, unless it has been a
- * standby or is told to inherit them. */
+/* Chooses between the relay's own receipt options and those in the database.
+ * The stored ones apply if receipt_topic is not set, and either receipt_inherit
+ * is set or this relay has been a standby. */
 static int choose_config(struct sender *s)
 {
     const struct postbag_config *config = s->own_config;
