@@ -10,6 +10,8 @@ from lab import Row
 
 # A running relay purges in batches, so this many rows may stay in the log.
 PURGED = 640
+# Beside a writer the purge gains one row per commit: this sets the duration.
+PACED_BACKLOG = 4000
 SLOW_FLASH = {"flash": 1, "pause_us": 5000}
 FIXED_SQLITE = 3051003
 RECOMMENDED = {"page": 1024, "ack_delay_ms": 60000}
@@ -19,6 +21,17 @@ def together(*trials):
     """For measurements that mostly sleep."""
     with concurrent.futures.ThreadPoolExecutor(len(trials)) as pool:
         return list(pool.map(lambda trial: trial(), trials))
+
+
+def until_purged(trial, **words):
+    """Runs a writer until PACED_BACKLOG rows are purged.  If it had to stop
+    earlier, the rest was purged without it, and the figures would mislead."""
+    most = 2 * PACED_BACKLOG
+    figures = trial(PACED_BACKLOG, commits=most, purged=PURGED, **words)
+    if figures.commits >= most:
+        raise RuntimeError(f"a backlog of {PACED_BACKLOG} rows was not purged"
+                           f" within {most} commits")
+    return figures
 
 
 def starvation(lab):
@@ -47,11 +60,9 @@ def slow_flash(lab):
             lab.fill(folder, backlog)
             return lab.work(folder, **SLOW_FLASH, **words)
 
-    # A much shorter backlog is gone after too few commits for a p99.
-    backlog = 27000
     alone, purged = together(
-        lambda: trial(backlog, relay=0, commits=2000),
-        lambda: trial(backlog, commits=20000, purged=PURGED))
+        lambda: trial(PACED_BACKLOG, relay=0, commits=2000),
+        lambda: until_purged(trial))
     yield from latency_rows("until the log is purged", alone, purged)
     yield from latency_rows("while a backlog is sent", alone,
                             trial(100000, commits=800))
@@ -85,8 +96,8 @@ def purge_bytes(lab):
     alone = lab.drain(rows, purged=256).bytes / rows
     yield Row("bytes to settle and purge / a plain DELETE", alone / floor,
               f"{alone:.0f} / {floor:.0f} B", most=1.15)
-    both = lab.drain(rows, commits=20000, pause_us=5000, purged=PURGED)
-    with lab.backlog(rows) as folder:
+    both = until_purged(lab.drain, pause_us=5000)
+    with lab.backlog(PACED_BACKLOG) as folder:
         puts = lab.work(folder, system="stepped", offline=1,
                         commits=both.commits)
     beside = (both.bytes - puts.bytes) / (both.acks - PURGED)
