@@ -43,7 +43,7 @@ endfunction()
 # Each test also has the last part of its folder's path as a label.
 set(POSTBAG_TEST_FOLDERS
   unit contract/port contract/transport
-  integration integration/cli integration/consumers checker
+  integration integration/cli integration/clients integration/consumers checker
   fault/crash fault/sim fault/stress fault/torture
   fuzz compat package package/cross bench lint lint/docs
   CACHE STRING "Folders of tests/ that are built")

@@ -69,8 +69,7 @@ if(TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT POSTBAG_SANITIZE)
     "POSTBAG_NEXT_GATEWAY=$<TARGET_FILE:test_gateway_next>"
     "POSTBAG_NEXT_COMMAND=$<TARGET_FILE:postbag_cli_next>")
 endif()
-# boards/host/examples.  Node's package is that of consumers_node, and compiled
-# by whichever comes first.
+# boards/host/examples
 if(TARGET postbag_example_commands AND TARGET postbag_cli
     AND NOT POSTBAG_SANITIZE)
   foreach(language C Python Shell Sql Readme Node Go)
@@ -78,8 +77,6 @@ if(TARGET postbag_example_commands AND TARGET postbag_cli
     postbag_add_process_test(integration_examples_${name}
       ${CMAKE_CURRENT_SOURCE_DIR}/test_examples.py ${language})
   endforeach()
-  set_tests_properties(integration_examples_node PROPERTIES
-    RESOURCE_LOCK better_sqlite3)
   set_tests_properties(integration_examples_node integration_examples_go
     PROPERTIES TIMEOUT 600 COST 500)
 endif()

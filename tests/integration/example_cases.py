@@ -223,6 +223,7 @@ class Commands:
     """Commands that are pulled, beside the readings."""
 
     APART = ()  # a change: effect and mark in two transactions
+    MAX_ATTEMPTS = 10
 
     def commands(self):
         """The command, for that database."""
@@ -319,8 +320,8 @@ class Commands:
                      " SELECT RAISE(ABORT, 'it is jammed'); END")
         self.accept("c1", '{"valve":"inlet","open":true}')
         self.pull()
-        rig.wait_for(lambda: self.inbox("attempts > 0") == [(1,)], "a try")
-        self.assertEqual(self.inbox("state, error"), [("due", "it is jammed")])
+        rig.wait_for(lambda: self.inbox("attempts > 0, state, error") == [
+            (1, "due", "it is jammed")], "a failed attempt")
         self.own.run("DROP TRIGGER jam")
         self.wait_states("done")
         self.assertEqual(self.effects(), [("inlet", 1)])
@@ -334,18 +335,18 @@ class Commands:
         self.accept("c2", '{"valve":"outlet","open":false}')
         self.pull()
         self.wait_states("due", "done")
-        self.assertEqual(self.inbox("attempts > 0, error"),
-                         [(1, "malformed JSON"), (1, None)])
+        rig.wait_for(lambda: self.inbox("attempts > 0, error") == [
+            (1, "malformed JSON"), (1, None)], "the error")
 
     def test_last_try_makes_it_dead(self):
         self.prepare_valves()
         self.own.run("CREATE TRIGGER jam BEFORE UPDATE ON valve BEGIN"
                      " SELECT RAISE(ABORT, 'it is jammed'); END")
         self.accept("c1", '{"valve":"inlet","open":true}')
-        self.own.run("UPDATE inbox SET attempts = 9")
+        self.own.run("UPDATE inbox SET attempts = ?", self.MAX_ATTEMPTS - 1)
         self.pull()
         self.wait_states("dead")
-        self.assertEqual(self.inbox("attempts"), [(10,)])
+        self.assertEqual(self.inbox("attempts"), [(self.MAX_ATTEMPTS,)])
 
     def test_full_outbox_charges_nobody(self):
         self.prepare_valves()
@@ -358,6 +359,9 @@ class Commands:
         self.assertEqual(self.inbox("state, attempts"), [("due", 0)])
         self.assertEqual(self.effects(), [])
 
+    def after_kill(self):
+        """Nothing, where a crash is not counted."""
+
     def pulled_and_killed(self):
         self.prepare_valves()
         self.accept("c1", '{"valve":"inlet","open":true}')
@@ -369,6 +373,7 @@ class Commands:
             process.kill()
             if lives:
                 break
+            self.after_kill()
         self.assertGreater(n, 3, "it was never killed")
         self.assertEqual((len(self.effects()), len(self.replies())), (1, 1),
                          "effects, replies")
@@ -381,3 +386,28 @@ class Commands:
         self.spoil(*self.APART)
         with self.assertRaisesRegex(AssertionError, "effects, replies"):
             self.pulled_and_killed()
+
+
+class ClientCommands(Commands):
+    """A client leaves its replies to the relay, and counts crashes."""
+
+    MAX_ATTEMPTS = 12
+
+    def replies(self):
+        return self.own.rows("SELECT id, lower(hex(correlation_data))"
+                             " FROM inbox_reply WHERE status IS NULL")
+
+    def after_kill(self):
+        self.own.run("UPDATE inbox SET attempts = 0, due_boot = NULL,"
+                     " due_ms = NULL WHERE state = 'due'")
+
+    def test_full_outbox_charges_nobody(self):
+        self.prepare_valves()
+        self.own.run("CREATE TRIGGER full BEFORE INSERT ON outbox BEGIN SELECT"
+                     " RAISE(ABORT, 'postbag: outbox is full: test'); END")
+        self.accept("c1", '{"valve":"inlet","open":true}')
+        self.pull()
+        self.wait_states("done")
+        self.assertEqual(self.inbox("attempts"), [(1,)])
+        self.assertEqual((self.effects(), self.replies()),
+                         ([("inlet", 1)], [("c1", "0102")]))

@@ -13,8 +13,8 @@ import subprocess
 import sys
 
 import rig
-from example_cases import (Commands, Example, EXAMPLES, Readings,
-                           write_relay_ini)
+from example_cases import (ClientCommands, Commands, Example, EXAMPLES,
+                           Readings, ROOT, write_relay_ini)
 
 BUILD_S = 240  # a compiler on a busy machine
 GO_PATH = "/usr/share/gocode"
@@ -48,18 +48,19 @@ class C(Commands, Readings):
         return ["./commands", self.db_path, "commands.sql"]
 
 
-class Python(Commands, Readings):
-    FILES = ("readings.py", "commands.py", "commands.sql")
+class Python(ClientCommands, Readings):
+    FILES = ("readings.py", "commands.py")
     TWICE = ("readings.py", """\
-        db.execute("INSERT INTO reading(""", """\
+        db.execute("INSERT INTO reading """, """\
         db.execute("COMMIT")
         db.execute("BEGIN IMMEDIATE")
-        db.execute("INSERT INTO reading(""")
-    NORMAL = ("readings.py", "synchronous = FULL", "synchronous = NORMAL")
-    APART = ("commands.py", "        replies = ", """\
-        db.execute("COMMIT")
-        db.execute("BEGIN IMMEDIATE")
-        replies = """)
+        db.execute("INSERT INTO reading """)
+    NORMAL = ("readings.py", "connect(path)",
+              'connect(path); db.execute("PRAGMA synchronous = NORMAL")')
+    APART = ("commands.py", "            return {", """\
+            db.set_authorizer(lambda *_: 0)
+            db.executescript("BEGIN IMMEDIATE")
+            return {""")
 
     def command(self):
         return [sys.executable, "-B", "readings.py"]
@@ -68,13 +69,15 @@ class Python(Commands, Readings):
         return [sys.executable, "-B", "commands.py", self.db_path]
 
 
-class Node(Commands, Readings):
-    FILES = ("readings.js", "commands.js", "commands.sql")
-    TWICE = ("readings.js", "add.run(sensor, celsius);",
-             'db.exec("COMMIT; BEGIN IMMEDIATE"); add.run(sensor, celsius);')
-    NORMAL = ("readings.js", "synchronous = FULL", "synchronous = NORMAL")
-    APART = ("commands.js", "now.reply =",
-             'db.exec("COMMIT; BEGIN IMMEDIATE"); now.reply =')
+class Node(ClientCommands, Readings):
+    FILES = ("readings.js", "commands.js")
+    TWICE = ("readings.js", "db.prepare(",
+             'db.exec("COMMIT; BEGIN IMMEDIATE").prepare(')
+    NORMAL = ("readings.js", "connect(path);",
+              'connect(path); db.pragma("synchronous = NORMAL");')
+    APART = ("commands.js", "return {",
+             'db.exec("UPDATE postbag_handler SET parent = id;'
+             ' COMMIT; BEGIN IMMEDIATE"); return {')
     SYNC = "fsync"  # as this package compiles SQLite
 
     def command(self):
@@ -259,18 +262,11 @@ class Readme(Example):
 
 
 def prepare_node():
-    """better-sqlite3, as the consumer in JavaScript has it."""
-    rig.need("node", "npm")
-    os.environ["POSTBAG_BUILD"] = os.path.join(
-        os.environ["POSTBAG_BUILD"], "consumers")
-    sys.path.insert(0, os.path.join(rig.HERE, "..", "integration", "consumers"))
-    import test_node  # pylint: disable=import-outside-toplevel
-    if not (rig.FULL or os.environ.get("CI") == "true"
-            or os.path.exists(os.path.join(test_node.FOLDER, "installed"))):
-        skip("better-sqlite3 is not there yet; POSTBAG_FULL=1 gets it from"
-                 " npm")
-    test_node.install()
-    os.environ["NODE_PATH"] = os.path.join(test_node.FOLDER, "node_modules")
+    """The client, and better-sqlite3 as the client's own tests have it."""
+    os.environ["POSTBAG_BUILD"] += "/clients"
+    from clients import node_tools  # pylint: disable=import-outside-toplevel
+    node_tools.install()
+    os.environ["NODE_PATH"] += ":" + os.path.join(ROOT, "port", "node")
 
 
 def prepare_go():
@@ -281,6 +277,7 @@ def prepare_go():
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub", "stdbuf")
+    os.environ["PYTHONPATH"] += ":" + os.path.join(ROOT, "port", "python")
     {"C": lambda: rig.need("cc"), "Node": prepare_node, "Go": prepare_go,
      "Shell": lambda: rig.need("sqlite3"), "Sql": lambda: rig.need("sqlite3"),
      "Python": lambda: None, "Readme": lambda: rig.need("sqlite3")}[sys.argv[1].split(".")[0]]()

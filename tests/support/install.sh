@@ -25,7 +25,7 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
 full=(clang-tidy-14 flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
-    tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl)
+    python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl)
 fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
 debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
@@ -33,8 +33,11 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
     prometheus-node-exporter lintian debootstrap systemd-container)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
 # Debian's, unless they are there from elsewhere.
-command -v node >/dev/null || bench+=(nodejs)
-command -v npm >/dev/null || bench+=(npm)
+node=()
+command -v node >/dev/null || node+=(nodejs libnode-dev)
+command -v npm >/dev/null || node+=(npm)
+full+=("${node[@]}")
+bench+=("${node[@]}")
 
 usage() {
     echo "usage: install.sh [--no-install] JOB ... (its head lists them)" >&2

@@ -8,6 +8,4 @@ foreach(name sqlite postgresql node receipts fleet)
   postbag_add_process_test(consumers_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
-# It compiles better-sqlite3, which integration_examples_node uses too.
-set_tests_properties(consumers_node PROPERTIES RESOURCE_LOCK better_sqlite3)
 postbag_label(prove consumers_postgresql consumers_node consumers_fleet)

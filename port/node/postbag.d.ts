@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: MIT
+// Generated from postbag.js.
+export type Consumer = {
+    name: string;
+    handler: (command: Command) => unknown;
+    maxAttempts: number;
+    retryBaseMs: number;
+    retryCapMs: number;
+    /**
+     * A first attempt has ended without a crash.
+     */
+    isProven?: boolean | undefined;
+    knownNames?: string[] | undefined;
+};
+export type Attempt = {
+    consumer: Consumer;
+    arrival: bigint;
+    /**
+     * The row's attempts; another value means that
+     * another process has taken the command.
+     */
+    stored: number;
+    /**
+     * What attempts becomes if this one counts.
+     */
+    count: number;
+    error?: string | undefined;
+    /**
+     * If it is dead.
+     */
+    status?: "rejected" | "failed" | "expired" | undefined;
+    isTemporary?: boolean | undefined;
+};
+export type Database = import("better-sqlite3").Database;
+export type Headers = Record<string, string | number | bigint | boolean>;
+export type Command = {
+    id: string | Buffer;
+    source: string;
+    topic: string;
+    payload: Buffer;
+    contentType: string | null;
+    headers: Record<string, string>;
+    key: string | null;
+    keyVersion: bigint | null;
+    previousVersion: bigint | null;
+    responseTopic: string | null;
+    /**
+     * Starts at 1.
+     */
+    attempt: number;
+    /**
+     * Parses the payload, or throws Reject.  An integer
+     * that a number cannot hold becomes a bigint.
+     */
+    json: () => any;
+};
+/** Runs handlers for the commands that the relay has stored. */
+export class Inbox {
+    /**
+     * @param {Database} db
+     * @param {{log?: (line: string) => void}} [options]
+     */
+    constructor(db: Database, options?: {
+        log?: (line: string) => void;
+    });
+    /**
+     * Sets the handler for the relay's section `[consumer NAME]`.  The handler's
+     * writes, its reply and the state `done` commit together.
+     * @param {string} consumer
+     * @param {(command: Command) => unknown} handler Returns a payload, a Reply,
+     *   or nothing for no reply.
+     * @param {{maxAttempts?: number, retryBaseMs?: number, retryCapMs?: number}}
+     *   [options]
+     * @returns {this}
+     */
+    on(consumer: string, handler: (command: Command) => unknown, options?: {
+        maxAttempts?: number;
+        retryBaseMs?: number;
+        retryCapMs?: number;
+    }): this;
+    /**
+     * Takes up to one command per consumer.
+     * @returns {boolean} false if none was due.
+     */
+    step(): boolean;
+    /**
+     * Handles commands until `signal` aborts.  Outlasts storage errors, and
+     * waits while the application has a transaction open.
+     * @param {AbortSignal} [signal]
+     * @returns {Promise<void>}
+     */
+    run(signal?: AbortSignal): Promise<void>;
+    #private;
+}
+/** There is no room for the message now. */
+export class OutboxFull extends PostbagError {
+}
+/** Postbag refuses the database, the call or the message. */
+export class PostbagError extends Error {
+}
+/** Throw this in a handler to make the command dead without a retry. */
+export class Reject extends Error {
+}
+/** A handler's result, if it needs more than a payload. */
+export class Reply {
+    /**
+     * @param {unknown} payload
+     * @param {{contentType?: string, headers?: Headers}} [options]
+     */
+    constructor(payload: unknown, options?: {
+        contentType?: string;
+        headers?: Headers;
+    });
+    /** @readonly */
+    readonly columns: {
+        payload: string | Buffer;
+        content_type: string | null;
+        headers: string | null;
+    };
+}
+/**
+ * Opens an existing database.
+ * @param {string} path
+ * @param {{timeoutMs?: number}} [options] How long to wait for other writers.
+ * @returns {Database}
+ */
+export function connect(path: string, options?: {
+    timeoutMs?: number;
+}): Database;
+/**
+ * Queues a message in the open transaction, and returns its id.
+ * @param {Database} db
+ * @param {string} topic
+ * @param {unknown} payload A string or Buffer is sent as it is, and any other
+ *   value as JSON.
+ * @param {{id?: string | Uint8Array, key?: string | null,
+ *   keyVersion?: number | bigint | null, type?: string, contentType?: string,
+ *   headers?: Headers, priority?: number, retain?: boolean, dest?: string,
+ *   ttlMs?: number, coalesce?: string}} [options]
+ * @returns {string}
+ */
+export function put(db: Database, topic: string, payload: unknown, options?: {
+    id?: string | Uint8Array;
+    key?: string | null;
+    keyVersion?: number | bigint | null;
+    type?: string;
+    contentType?: string;
+    headers?: Headers;
+    priority?: number;
+    retain?: boolean;
+    dest?: string;
+    ttlMs?: number;
+    coalesce?: string;
+}): string;
+/**
+ * Commits what `body` does, or rolls it back if it throws.  Calls may nest.
+ * @template T
+ * @param {Database} db
+ * @param {() => T} body
+ * @returns {T}
+ */
+export function transaction<T>(db: Database, body: () => T): T;

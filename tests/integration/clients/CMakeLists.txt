@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: MIT
+# The clients for Python and Node.  No sanitizer applies to them.
+if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
+  return()
+endif()
+foreach(name calls handlers install relay)
+  postbag_add_process_test(clients_${name}
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+endforeach()
+postbag_add_process_test(lint_node ${CMAKE_CURRENT_SOURCE_DIR}/lint_node.py)
+
+# The others need not hold a job slot while the driver compiles.
+postbag_add_process_test(clients_node_tools
+  ${CMAKE_CURRENT_SOURCE_DIR}/node_tools.py)
+set_tests_properties(clients_node_tools PROPERTIES COST 500)
+set_tests_properties(clients_calls clients_handlers clients_install
+  clients_relay lint_node PROPERTIES DEPENDS clients_node_tools)

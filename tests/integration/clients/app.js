@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: MIT
+// app.js DATABASE OPTIONS: the same as app.py.
+"use strict";
+
+const fs = require("node:fs");
+const postbag = require("postbag");
+
+const options = JSON.parse(process.argv[3]);
+const db = postbag.connect(process.argv[2], { timeoutMs: options.timeoutMs });
+if ("wallMs" in options)
+  Date.now = () => options.wallMs;
+
+function effect(command) {
+  db.prepare("INSERT INTO effect VALUES (?)").run(command.id);
+}
+
+function fail(error) {
+  throw error;
+}
+
+function suppress(body) {
+  try {
+    body();
+  } catch {
+    // as a careless handler does
+  }
+}
+
+const ACTIONS = {
+  "ok": (c) => ({ id: c.id }),
+  "silent": () => {},
+  "empty": () => Buffer.alloc(0),
+  "headers": () => new postbag.Reply("no",
+    { contentType: "text/plain", headers: { status: 404 } }),
+  "bad header": () => new postbag.Reply("no", { headers: { id: "mine" } }),
+  "bad reply": () => ({ value: NaN }),
+  "large": () => "x".repeat(70000),
+  "describe": (c) => ({
+    id: c.id, source: c.source, topic: c.topic, payload: String(c.payload),
+    content_type: c.contentType, headers: c.headers, key: c.key,
+    key_version: c.keyVersion, previous_version: c.previousVersion,
+    response_topic: c.responseTopic, attempt: c.attempt,
+  }),
+  "throw": () => fail("it is\njammed"),
+  "flaky": (c) => c.attempt > 2 || fail(new Error("not yet")),
+  "reject": () => fail(new postbag.Reject("no such valve")),
+  "crash": () => process.kill(process.pid, "SIGKILL"),
+  "commit": () => db.prepare("COMMIT").run(),
+  "script": () => db.exec("END; BEGIN"),
+  "rollback": (c) => {
+    suppress(() => db.exec("INSERT OR ROLLBACK INTO once VALUES (1), (1)"));
+    effect(c);
+  },
+  "nested": (c) => {
+    suppress(() => postbag.transaction(db, () => fail(effect(c))));
+    postbag.transaction(db, () => postbag.put(db, "evt", "nested"));
+  },
+  "async": () => Promise.reject(new Error("late")),
+  "put": (c) => postbag.put(db, "evt", c.id),
+  "grow": () => db.exec("INSERT INTO effect VALUES (zeroblob(1e6))"),
+};
+
+function handle(command) {
+  fs.writeSync(1, `${command.id} ${command.attempt}\n`);
+  effect(command);
+  const action = ACTIONS[command.payload];
+  return action ? action(command) : command.json();
+}
+
+if ("pragma" in options)
+  db.pragma(options.pragma);
+const { consumer = "valve", maxAttempts, retryMs = 10 } = options;
+const inbox = new postbag.Inbox(db).on(consumer, handle,
+  { maxAttempts, retryBaseMs: retryMs, retryCapMs: retryMs });
+if (options.once) {
+  while (inbox.step())
+    continue;
+} else {
+  inbox.run();
+}

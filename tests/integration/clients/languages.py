@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: MIT
+"""What the tests of the clients share: a test runs once for each language."""
+import os
+import subprocess
+import sys
+
+import node_tools
+import rig
+from node_tools import ROOT
+
+
+class Python:
+    PROGRAM = (sys.executable, "-B")
+    SUFFIX = ".py"
+    CLIENT = ROOT / "port/python/postbag.py"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.env = {"PYTHONPATH": str(cls.CLIENT.parent)}
+
+
+class Node:
+    PROGRAM = ("node",)
+    SUFFIX = ".js"
+    CLIENT = ROOT / "port/node/postbag.js"
+
+    @classmethod
+    def setUpClass(cls):
+        node_tools.install()
+        cls.env = {"NODE_PATH": f"{cls.CLIENT.parent}:{node_tools.MODULES}"}
+
+
+class Case(rig.Case):
+    def setUp(self):
+        super().setUp()
+        self.postbag("init", self.db_path)
+        self.db = self.database()
+
+    def postbag(self, *words):
+        subprocess.run([rig.COMMAND, *words], check=True, timeout=rig.WAIT_S,
+                       stdout=subprocess.DEVNULL)
+
+    def start(self, script, *words, name="app"):
+        return self.keep(rig.Process(
+            self.folder, name, [*self.PROGRAM, script, *words], self.env,
+            cwd=self.folder))
+
+    def relay(self, broker, *options):
+        """It has subscribed to cmd/valve when this returns."""
+        path = os.path.join(self.folder, "relay.ini")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write("\n".join([
+                "[postbag]", f"db = {self.db_path}", "run_dir = none",
+                "reply_topics = res/#", *options,
+                "[mqtt]", f"uri = {broker.uri()}", "client_id = gw1",
+                "[consumer valve]", "filter = cmd/valve", ""]))
+        relay = self.keep(rig.Process(
+            self.folder, "relay", [rig.COMMAND, "relay", "--config", path]))
+        broker.wait_err("Sending SUBACK to gw1-commands\n")
+        return relay
+
+    def count(self, what):
+        return self.db.value(f"SELECT count(*) FROM {what}")
+
+    def wait_done(self, count):
+        def done():
+            return self.count("inbox WHERE state = 'done'")
+        rig.wait_long(lambda: done() == count, f"{count} are done", done,
+                      interval=0.05)

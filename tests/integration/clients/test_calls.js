@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: MIT
+// Connections, put and the checks of arguments; test_calls.py runs this.
+"use strict";
+
+const assert = require("node:assert/strict");
+const fs = require("node:fs");
+const { test } = require("node:test");
+const Database = require("better-sqlite3");
+const postbag = require("postbag");
+
+const ID = "01234567-89ab-4def-8123-456789abcdef";
+const path = process.env.POSTBAG_DB;
+const db = postbag.connect(path);
+const rows = (sql) => db.prepare(sql).safeIntegers().raw().all();
+const put = (...values) =>
+  postbag.transaction(db, () => postbag.put(db, ...values));
+
+test("connection settings", () => {
+  assert.deepEqual(["synchronous", "busy_timeout", "wal_autocheckpoint"].map(
+    (name) => db.pragma(name, { simple: true })), [2, 5000, 0]);
+});
+
+test("wrong databases are refused", () => {
+  assert.throws(() => postbag.connect(`${path}.2`), /does not exist/);
+  assert.ok(!fs.existsSync(`${path}.2`));
+  const other = new Database(`${path}.2`).exec("CREATE TABLE state(n)");
+  assert.throws(() => postbag.connect(`${path}.2`), /no Postbag tables/);
+  assert.throws(() => postbag.transaction(other,
+    () => postbag.put(other, "t", "x")), /no Postbag tables/);
+  other.exec(`CREATE TABLE outbox_meta(key, value);
+    INSERT INTO outbox_meta VALUES ('schema_version', 99)`);
+  assert.throws(() => postbag.connect(`${path}.2`), /schema 99/);
+});
+
+test("values are stored exactly", () => {
+  assert.equal(ID, put("t", { ü: 2n ** 64n, at: new Date(0), no: undefined }, {
+    id: ID.toUpperCase(), key: "5", keyVersion: 2n ** 63n - 1n, type: "a",
+    headers: { n: 5 }, priority: 3, retain: true, dest: "main", ttlMs: 9,
+    coalesce: "c",
+  }));
+  assert.deepEqual(rows(`SELECT payload, content_type, key, key_version, type,
+    headers, priority, retain, dest, ttl_ms, coalesce FROM outbox`), [[
+    '{"ü":18446744073709551616,"at":"1970-01-01T00:00:00.000Z"}',
+    "application/json", "5", 2n ** 63n - 1n, "a", '{"n":5}', 3n, 1n, "main", 9n,
+    "c"]]);
+  for (const [payload, stored] of [["text", "text"], [21.5, "21.5"],
+    [[null], "[null]"], [Buffer.alloc(0), Buffer.alloc(0)],
+    [new Uint8Array([255]), Buffer.from([255])]]) {
+    const id = put("t", payload).replaceAll("-", "");
+    assert.deepEqual(rows(`SELECT payload FROM outbox WHERE id = x'${id}'`),
+      [[stored]]);
+  }
+});
+
+test("other values are refused by name", () => {
+  const before = rows("SELECT count(*) FROM outbox");
+  for (const [name, values] of Object.entries({
+    topic: [5, "a/#", "", "a\0"], key: [5, "\ud800"],
+    payload: [null, undefined, NaN, new Map(), { a: Buffer.alloc(1) }, "\ud800",
+      [undefined], { a: new Date(NaN) }, () => {}, Promise.resolve(),
+      new Float32Array(1), "x".repeat(70000)],
+    id: [5, "42", Buffer.alloc(3)], keyVersion: [1.5, "1", 2 ** 53, 2n ** 63n],
+    headers: ["{}", new Map(), { a: {} }, { id: "x" }], priority: [4, "1"],
+    retain: ["no"], ttlMs: [0, 1.5], dest: ["nowhere"], contentType: [5],
+    ttl_ms: [5],
+  })) {
+    for (const value of values) {
+      const { topic, payload, ...options } =
+        { topic: "t", payload: "", [name]: value };
+      assert.throws(() => put(topic, payload, options),
+        { message: new RegExp(name) });
+    }
+  }
+  assert.throws(() => postbag.put(db, "t", "x"), /needs a transaction/);
+  assert.deepEqual(rows("SELECT count(*) FROM outbox"), before);
+});
+
+test("a full outbox rolls the state back", () => {
+  db.exec(`CREATE TABLE state(n);
+    CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN
+    SELECT RAISE(ABORT, 'postbag: outbox is full: '); END`);
+  assert.throws(() => postbag.transaction(db, () => {
+    db.exec("INSERT INTO state VALUES (1)");
+    postbag.put(db, "t", "x");
+  }), postbag.OutboxFull);
+  db.exec("DROP TRIGGER mock_limit");
+  assert.deepEqual(rows("SELECT * FROM state"), []);
+});
+
+test("misuse of transactions and of the inbox", async () => {
+  const inbox = new postbag.Inbox(db);
+  await assert.rejects(inbox.run(), /no handler/);
+  assert.throws(() => postbag.transaction(db, async () => {}), /async/);
+  assert.throws(() => inbox.on("a", async () => {}), /async/);
+  assert.throws(() => inbox.on("a", String, { max_attempts: 1 }), /unknown/);
+  inbox.on("a", String);
+  assert.throws(() => inbox.on("a", String), /already/);
+  assert.throws(() => postbag.transaction(db, () => inbox.step()), /open/);
+});
+
+test("run waits for the application's transaction, and stops", async () => {
+  const stop = new AbortController();
+  const lines = [];
+  db.exec(`BEGIN; INSERT INTO inbox(consumer, id, payload, received_ms,
+    content_hash) VALUES ('valve', 'c1', '', 0, zeroblob(32))`);
+  const running = new postbag.Inbox(db, { log: (line) => lines.push(line) })
+    .on("valve", () => stop.abort()).run(stop.signal);
+  assert.match(lines.join(), /commands wait/);
+  db.exec("COMMIT");
+  await running;
+  assert.deepEqual(rows("SELECT state FROM inbox"), [["done"]]);
+});

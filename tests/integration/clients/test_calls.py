@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: MIT
+"""test_calls.py Python|Node: connections, put and the checks of arguments."""
+import os
+import sqlite3
+import sys
+import threading
+import uuid
+
+import languages
+import rig
+from node_tools import HERE
+
+sys.path.insert(0, str(languages.Python.CLIENT.parent))
+import postbag  # noqa: E402
+
+ID = "01234567-89ab-4def-8123-456789abcdef"
+
+
+class Python(languages.Case):
+    def setUp(self):
+        super().setUp()
+        self.own = postbag.connect(self.db_path)
+        self.addCleanup(self.own.close)
+        self.own.execute("CREATE TABLE state(n)")
+
+    def test_connection_settings(self):
+        self.assertEqual(
+            [self.own.execute(f"PRAGMA {name}").fetchone()[0] for name in
+             ("synchronous", "busy_timeout", "wal_autocheckpoint")],
+            [2, 5000, 0])
+
+    def test_wrong_databases_are_refused(self):
+        path = os.path.join(self.folder, "other?#%41.db")
+        with self.assertRaisesRegex(postbag.Error, "does not exist"):
+            postbag.connect(path)
+        self.assertFalse(os.path.exists(path))
+        other = sqlite3.connect(path)
+        self.addCleanup(other.close)
+        other.execute("CREATE TABLE state(n)")
+        with self.assertRaisesRegex(postbag.Error, "no Postbag tables"):
+            postbag.connect(path)
+        with self.assertRaisesRegex(postbag.Error, "no Postbag tables"):
+            with postbag.transaction(other):
+                postbag.put(other, "t", "x")
+        self.postbag("init", path)
+        other.execute("UPDATE outbox_meta SET value = 99"
+                      " WHERE key = 'schema_version'")
+        other.commit()
+        with self.assertRaisesRegex(postbag.Error, "schema 99"):
+            postbag.connect(path)
+
+    def test_values_are_stored_exactly(self):
+        with postbag.transaction(self.own):
+            self.assertEqual(ID, postbag.put(
+                self.own, "t", {"ü": 2**64}, id=ID.upper(), key="5",
+                key_version=2**63 - 1, type="a", headers={"n": 5}, priority=3,
+                retain=True, dest="main", ttl_ms=9, coalesce="c"))
+            ids = [postbag.put(self.own, "t", payload)
+                   for payload in ("text", b"", bytearray(b"\xff"), 21.5)]
+        self.assertEqual(self.db.rows(
+            "SELECT payload, content_type, key, key_version, type, headers,"
+            " priority, retain, dest, ttl_ms, coalesce FROM outbox")[0],
+            ('{"ü":18446744073709551616}', "application/json", "5", 2**63 - 1,
+             "a", '{"n":5}', 3, 1, "main", 9, "c"))
+        self.assertEqual(
+            self.db.rows("SELECT id, payload FROM outbox WHERE seq > 1"),
+            list(zip((uuid.UUID(id).bytes for id in ids),
+                     ("text", b"", b"\xff", "21.5"))))
+
+    def test_other_values_are_refused_by_name(self):
+        for name, values in dict(
+                topic=[5, "a/#", "", "a\0"], key=[5, b"k", "\ud800"],
+                payload=[None, {1}, float("nan"), {"a": b""}, "x" * 70000],
+                id=[5, "42", b"short"], key_version=[1.0, "1", 2**63, True],
+                headers=["{}", {"a": {}}, {"id": "x"}, {5: "x"}],
+                priority=[4, "1"], retain=["no"], ttl_ms=[0, 1.5],
+                dest=["nowhere"], content_type=[5]).items():
+            for value in values:
+                with self.subTest(name, value=repr(value)[:20]), \
+                        postbag.transaction(self.own), self.assertRaisesRegex(
+                            (TypeError, ValueError, postbag.Error), name):
+                    postbag.put(
+                        self.own, **{"topic": "t", "payload": "", name: value})
+        self.assertEqual(self.count("outbox"), 0)
+
+    def test_put_outside_a_transaction_is_refused(self):
+        with self.assertRaisesRegex(postbag.Error, "needs a transaction"):
+            with self.own:  # begins none
+                postbag.put(self.own, "t", "x")
+        self.assertEqual(self.count("outbox"), 0)
+
+    def test_full_outbox_rolls_the_state_back(self):
+        self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
+                    " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
+        with self.assertRaises(postbag.OutboxFull):
+            with postbag.transaction(self.own):
+                self.own.execute("INSERT INTO state VALUES (1)")
+                postbag.put(self.own, "t", "x")
+        self.db.run("DROP TRIGGER mock_limit")
+        self.assertEqual(self.count("state"), 0)
+
+    def test_hidden_commit_is_reported(self):
+        with self.assertRaisesRegex(postbag.Error, "executescript"):
+            with postbag.transaction(self.own):
+                self.own.executescript("SELECT 1")
+
+    def test_connection_of_the_application(self):
+        db = sqlite3.connect(self.db_path)
+        self.addCleanup(db.close)
+        db.row_factory, db.text_factory = lambda *_: {}, bytes
+        for end in db.rollback, db.commit:
+            db.execute("INSERT INTO state VALUES (1)")  # an implicit BEGIN
+            postbag.put(db, "t", "x")
+            end()
+        self.assertEqual((self.count("state"), self.count("outbox")), (1, 1))
+        self.db.run("INSERT INTO inbox(consumer, id, payload, received_ms,"
+                    " content_hash) VALUES ('valve', 'c1',"
+                    " CAST(x'ff' AS TEXT), 0, zeroblob(32))")
+        stop, seen = threading.Event(), []
+        postbag.Inbox(db).on(
+            "valve", lambda c: seen.append(c.payload) or stop.set()).run(stop)
+        self.assertEqual(seen, [b"\xff"])
+        self.assertEqual(self.count("inbox WHERE state = 'done'"), 1)
+
+    def test_misuse_of_the_inbox(self):
+        async def handler(command):
+            pass
+
+        inbox = postbag.Inbox(self.own)
+        self.assertRaisesRegex(postbag.Error, "no handler", inbox.run)
+        self.assertRaisesRegex(TypeError, "async", inbox.on, "a", handler)
+        inbox.on("a", print)
+        self.assertRaisesRegex(ValueError, "already", inbox.on, "a", print)
+        with postbag.transaction(self.own):
+            self.assertRaisesRegex(postbag.Error, "transaction", inbox.step)
+
+
+class Node(languages.Node, languages.Case):
+    def test_calls(self):
+        self.env = {**self.env, "POSTBAG_DB": self.db_path}
+        tests = self.start(HERE / "test_calls.js")
+        self.assertEqual(tests.popen.wait(rig.WAIT_S), 0, tests.out())
+
+
+if __name__ == "__main__":
+    rig.main()

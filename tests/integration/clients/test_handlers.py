@@ -1,0 +1,275 @@
+# SPDX-License-Identifier: MIT
+"""test_handlers.py Python|Node: what a client does with stored commands.
+
+No relay runs; the tests store the commands themselves.
+"""
+import json
+import time
+import uuid
+from pathlib import Path
+
+import languages
+import rig
+from node_tools import HERE, ROOT
+
+BOOT = uuid.UUID(
+    Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
+OTHER_BOOT = bytes(16)
+HOUR_MS = 3600000
+WALL_MS = 1800000000000
+
+
+def mono_ms():
+    return int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000)
+
+
+class Handlers:
+    def setUp(self):
+        super().setUp()
+        self.db.run("CREATE TABLE effect(id)")
+        self.db.run("CREATE TABLE once(n UNIQUE)")
+
+    def store(self, payload, **columns):
+        row = {"consumer": "valve", "id": str(payload), "topic": "cmd/valve",
+               "payload": payload, "content_hash": bytes(32),
+               "response_topic": "res/valve", "received_ms": WALL_MS,
+               "boot": BOOT, "mono_ms": mono_ms(), **columns}
+        self.db.run(f"INSERT INTO inbox({', '.join(row)})"
+                    f" VALUES ({', '.join('?' * len(row))})", *row.values())
+
+    def app(self, name="app", **options):
+        return self.start(HERE / f"app{self.SUFFIX}", self.db_path,
+                          json.dumps(options), name=name)
+
+    def once(self, code=0, **options):
+        app = self.app(once=True, **{"retryMs": 300000, **options})
+        self.assertEqual(app.popen.wait(rig.WAIT_S), code)
+        return app
+
+    def finish(self, **options):
+        app = self.app(**options)
+        rig.wait_for(lambda: not self.count("inbox WHERE state = 'due'"),
+                     "no command is due")
+        return app
+
+    def inbox(self, columns):
+        return self.db.rows(f"SELECT {columns} FROM inbox ORDER BY arrival")
+
+    def effects(self):
+        return [id for id, in self.db.rows("SELECT id FROM effect")]
+
+    def kept(self, columns):
+        return self.db.rows(f"SELECT {columns} FROM inbox_reply ORDER BY n")
+
+    def test_results_become_replies(self):
+        for payload in "ok", "silent", "empty", "headers":
+            self.store(payload)
+        self.store("ok", id="no topic", response_topic=None)
+        self.once()
+        self.assertEqual(self.inbox("state, attempts, error"),
+                         [("done", 1, None)] * 5)
+        self.assertEqual(len(self.effects()), 5)
+        replies = self.kept("id, payload, reply ->> 'content_type',"
+                            " reply ->> 'headers'")
+        self.assertEqual(replies, [
+            ("ok", '{"id":"ok"}', "application/json", None),
+            ("empty", b"", None, None),
+            ("headers", "no", "text/plain", '{"status":404}')])
+        self.assertEqual(
+            [row for row in self.inbox("result, reply") if row[1]],
+            self.kept("payload, reply"))
+
+    def test_attributes_and_large_integers_are_exact(self):
+        attributes = dict(
+            source="/cloud", content_type="text/plain", key="5",
+            key_version=2**63 - 1, previous_version=2**53 + 1)
+        self.store("describe", headers='{"a":"ü"}', **attributes)
+        text = '{"n":[9007199254740993,-1.5,2],"s":"\\"9007199254740993"}'
+        self.store(text.encode())
+        self.once()
+        (described,), (echoed,) = self.kept("payload")
+        self.assertEqual(json.loads(described), dict(
+            attributes, id="describe", topic="cmd/valve", payload="describe",
+            headers={"a": "ü"}, response_topic="res/valve", attempt=1))
+        self.assertEqual(echoed, text)
+
+    def test_failures_roll_back_and_end_as_dead(self):
+        cases = {  # attempts, status, error
+            "throw": (3, "failed", "it is jammed"),
+            "commit": (3, "failed", "commit"),
+            "script": (3, "failed", "commit"),
+            "bad reply": (3, "failed", "cannot be sent as JSON"),
+            "bad header": (3, "failed", "must not have the name id"),
+            "reject": (1, "rejected", "no such valve"),
+            "large": (1, "rejected", "max_payload is 65536"),
+            "{no json": (1, "rejected", "not understood as JSON"),
+            b'"\xff"': (1, "rejected", "not understood as JSON")}
+        for payload in cases:
+            self.store(payload)
+        self.store("flaky")
+        app = self.finish(maxAttempts=3)
+        self.assertEqual(self.effects(), ["flaky"])
+        statuses = dict(self.kept("id, status"))
+        for payload, (id, state, attempts, error) in zip(
+                cases, self.inbox("id, state, attempts, error")):
+            self.assertEqual((state, attempts, statuses[id]),
+                             ("dead", *cases[payload][:2]), payload)
+            self.assertIn(cases[payload][2], error)
+        app.wait_err("is dead", len(cases))
+
+    def test_reply_too_large_to_store_is_still_sent(self):
+        self.postbag("init", self.db_path, "--max-payload", "100000")
+        self.store("large")
+        self.once()
+        self.assertEqual(self.kept("length(payload)"), [(70000,)])
+        self.assertEqual(self.inbox("state, result"), [("done", None)])
+
+    def test_async_result_commits_nothing(self):
+        self.store("async")
+        self.once(maxAttempts=1)
+        self.assertEqual(self.effects(), [])
+        (state, error), = self.inbox("state, error")
+        self.assertEqual(state, "dead")
+        self.assertRegex(error, "async|coroutine")
+
+    def test_writes_after_a_rollback_are_not_repeated(self):
+        self.store("rollback")
+        self.finish()
+        self.assertEqual(self.effects(), ["rollback"])
+        self.assertEqual(self.inbox("state, error"), [
+            ("dead", "the transaction ended while the handler ran")])
+
+    def test_transactions_nest_in_a_handler(self):
+        self.store("nested")
+        self.once()
+        self.assertEqual(self.effects(), ["nested"])
+        self.assertEqual(self.db.rows("SELECT payload FROM outbox"),
+                         [("nested",)])
+
+    def test_crashes_are_counted_and_block_no_other_command(self):
+        self.store("ok", id="before")
+        self.store("crash")
+        self.store("ok", id="after")
+        for _ in range(3):  # the first crash follows a success: not counted
+            self.db.run("UPDATE inbox SET due_ms = NULL")
+            self.once(code=-9, maxAttempts=2)
+        self.once(maxAttempts=2)
+        self.assertEqual(self.effects(), ["before", "after"])
+        self.db.run("UPDATE inbox SET due_ms = NULL")
+        self.once(maxAttempts=2)
+        state, attempts, error = self.inbox("state, attempts, error")[1]
+        self.assertEqual((state, attempts), ("dead", 2))
+        self.assertIn("the process ended", error)
+
+    def test_one_attempt_means_at_most_once(self):
+        self.store("ok")
+        self.store("crash")
+        self.once(code=-9, maxAttempts=1, retryMs=10)
+        app = self.finish(maxAttempts=1)
+        self.assertEqual(app.out(), "ok 1\ncrash 1\n")
+
+    def test_retry_holds_up_only_its_key(self):
+        self.store("throw", key="a")
+        self.store("ok", id="same key", key="a")
+        self.store("ok", id="other key", key="b")
+        before = mono_ms()
+        self.once(wallMs=WALL_MS)
+        self.assertEqual(self.effects(), ["other key"])
+        due_ms, = self.inbox("due_ms")[0]
+        self.assertTrue(before + 149000 < due_ms < mono_ms() + 301000)
+        # A jump of the wall clock does not end the wait, but a reboot does.
+        self.once(wallMs=WALL_MS + 99 * HOUR_MS)
+        self.assertEqual(self.inbox("attempts")[0], (1,))
+        self.db.run("UPDATE inbox SET due_boot = ? WHERE due_ms", OTHER_BOOT)
+        self.once(wallMs=0, maxAttempts=2)
+        self.assertEqual(self.effects(), ["other key", "same key"])
+
+    def test_expiry_across_clock_jumps_and_reboots(self):
+        days = mono_ms() + 48 * HOUR_MS  # more than the uptime
+        self.store("ok", id="late", expires_ms=1000, mono_ms=mono_ms() - 2000)
+        self.store("ok", id="jump", expires_ms=HOUR_MS)
+        self.store("ok", id="off long", expires_ms=days, boot=OTHER_BOOT)
+        self.store("ok", id="off briefly", expires_ms=days, boot=OTHER_BOOT,
+                   received_ms=WALL_MS + days)
+        self.store("ok", id="header",
+                   headers='{"expirytime":"2025-01-01T00:00:00Z"}')
+        self.once(wallMs=WALL_MS + days + 1000)
+        self.store("ok", id="no clock", expires_ms=days, boot=OTHER_BOOT,
+                   headers='{"expirytime":"2025-01-01T00:00:00Z"}')
+        self.once(wallMs=1000)
+        self.assertEqual(self.effects(), ["jump", "off briefly", "no clock"])
+        self.assertEqual(self.kept("id, status")[0], ("late", "expired"))
+        self.assertEqual(
+            [row[1:] for row in self.inbox("state, attempts, substr(error, 1,"
+                                           " 8)") if row[0] == "dead"],
+            [(0, "expired:")] * 3)
+
+    def test_put_into_a_full_outbox_counts_no_attempt(self):
+        self.db.run("CREATE TRIGGER mock_limit BEFORE INSERT ON outbox BEGIN"
+                    " SELECT RAISE(ABORT, 'postbag: outbox is full: '); END")
+        self.store("put")
+        self.store("ok")
+        app = self.app(maxAttempts=2)
+        app.wait_out("put 1\n", 4)
+        self.wait_done(1)
+        self.assertEqual(self.effects(), ["ok"])
+        self.db.run("DROP TRIGGER mock_limit")
+        self.wait_done(2)
+        self.assertEqual(self.effects(), ["ok", "put"])
+        self.assertEqual(self.count("outbox"), 1)
+
+    def test_full_database_counts_no_attempt(self):
+        self.store("grow")
+        pages = self.db.value("PRAGMA page_count") + 20
+        self.once(maxAttempts=1, pragma=f"max_page_count = {pages}")
+        self.assertEqual(self.inbox("state, attempts, error"),
+                         [("due", 0, "database or disk is full")])
+        self.assertEqual(self.effects(), [])
+
+    def test_run_outlasts_a_locked_database(self):
+        self.store("ok")
+        self.db.run("BEGIN IMMEDIATE")
+        app = self.app(timeoutMs=10)
+        app.wait_err("commands wait: database is locked")
+        self.db.run("COMMIT")
+        self.wait_done(1)
+        self.assertEqual(self.inbox("attempts"), [(1,)])
+
+    def test_two_processes_share_a_consumer(self):
+        apps = [self.app(name) for name in ("one", "two")]
+        for app in apps:
+            app.wait_err("unknown consumer")
+        ids = [f"c{n:03}" for n in range(100)]
+        self.db.run("BEGIN IMMEDIATE")
+        for id in ids:
+            self.store("ok", id=id, key="k")
+        self.db.run("COMMIT")
+        self.wait_done(len(ids))
+        self.assertEqual(self.effects(), ids)
+        self.assertEqual(self.count("inbox_reply"), len(ids))
+        self.assertEqual(sum(app.out().count("\n") for app in apps), len(ids))
+
+    def test_commands_need_synced_commits(self):
+        app = self.once(code=1, pragma="synchronous = NORMAL")
+        self.assertIn("synchronous = FULL", app.err())
+
+    def test_sql_is_the_public_one(self):
+        client = self.CLIENT.read_text()
+        for file, names in (("commands", ["next"]),
+                            ("replies", ["create", "keep"])):
+            sql = (ROOT / f"boards/host/examples/{file}.sql").read_text()
+            for name in names:
+                statement = sql.split(f"-- {name}\n")[1].split(";\n")[0]
+                self.assertTrue(statement in client, name)
+
+
+class Python(Handlers, languages.Python, languages.Case):
+    pass
+
+
+class Node(Handlers, languages.Node, languages.Case):
+    pass
+
+
+if __name__ == "__main__":
+    rig.main()

@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: MIT
+"""The install commands of the clients' READMEs, outside the checkout."""
+import os
+import re
+import shlex
+import shutil
+import sys
+from pathlib import Path
+
+import languages
+import node_tools
+import pages
+import rig
+from node_tools import ROOT, run
+
+VERSION = re.search(r"project\(postbag VERSION (\S+)",
+                    (ROOT / "CMakeLists.txt").read_text())[1]
+
+
+class Install(languages.Case):
+    def setUp(self):
+        super().setUp()
+        self.clone = Path(self.folder, "postbag")
+        for name in "port/python", "port/node":
+            shutil.copytree(ROOT / name, self.clone / name)
+        for words in ("init -b main", "add .", "-c user.name=test"
+                      " -c user.email=test@example.com commit -m clients"):
+            run("git", *words.split(), cwd=self.clone)
+        self.project = Path(self.folder, "project")
+        self.project.mkdir()
+
+    def command(self, language, line):
+        blocks = pages.blocks(pages.read(f"port/{language}/README.md"), "sh")
+        return shlex.split("".join(blocks).splitlines()[line].replace(
+            "/path/to/postbag", str(self.clone)))
+
+    def pip(self, line):
+        run(sys.executable, "-m", *self.command("python", line), "--no-index",
+            "--disable-pip-version-check", "--target", ".", cwd=self.project)
+        self.assertEqual(run(
+            sys.executable, "-Ec", "import importlib.metadata as m, postbag\n"
+            f"postbag.connect({self.db_path!r}).close()\n"
+            "print(m.version('postbag'))", cwd=self.project), VERSION + "\n")
+        self.assertTrue((self.project / "postbag/py.typed").exists())
+
+    def npm(self, line, *flags):
+        """The driver is added afterwards, to save compiling it again."""
+        node_tools.install()
+        del os.environ["NODE_PATH"]
+        (self.project / "package.json").write_text("{}")
+        run(*self.command("node", line), *flags, "--legacy-peer-deps",
+            "--offline", "--no-audit", f"--cache={self.folder}/cache",
+            cwd=self.project)
+        modules = self.project / "node_modules"
+        (modules / "better-sqlite3").symlink_to(
+            node_tools.MODULES / "better-sqlite3")
+        (self.project / "app.mjs").write_text(
+            "import { connect } from 'postbag';"
+            "console.log(connect(process.argv[2]).open)")
+        self.assertEqual(run("node", self.project / "app.mjs", self.db_path,
+                             cwd=self.folder), "true\n")
+        self.assertIn(f'"version": "{VERSION}"',
+                      (modules / "postbag/package.json").read_text())
+        self.assertTrue((modules / "postbag/postbag.d.ts").exists())
+
+    def test_pip_from_a_folder(self):
+        self.pip(0)
+
+    def test_pip_from_git(self):
+        self.pip(1)
+
+    def test_npm_links_a_folder(self):
+        self.npm(0)
+
+    def test_npm_copies_a_folder(self):
+        self.npm(0, "--install-links")
+
+    def test_npm_from_git(self):
+        run(*self.command("node", 1), cwd=self.project)
+        self.npm(2)
+
+
+if __name__ == "__main__":
+    rig.need("git", "node", "npm")
+    rig.main()

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: MIT
+"""test_relay.py Python|Node: a client with the real relay and mosquitto."""
+import json
+import os
+import sqlite3
+import time
+
+import languages
+import mqtt5
+import pages
+import rig
+from node_tools import HERE
+
+
+class WithRelay:
+    def setUp(self):
+        super().setUp()
+        self.server = self.broker()
+        self.replies = self.subscriber(self.server, topic="res/#")
+        self.sender = mqtt5.Client(self.server.port, "sender", topic="x/+")
+        self.addCleanup(self.sender.close)
+
+    def app(self, **options):
+        self.db.run("CREATE TABLE effect(id)")
+        return self.start(HERE / f"app{self.SUFFIX}", self.db_path,
+                          json.dumps(options))
+
+    def send(self, ids, **fields):
+        for id in ids:
+            self.sender.publish("cmd/valve", json.dumps({"id": id, **fields}),
+                                "res/valve")
+        self.sender.barrier()
+
+    def assert_one_reply_each(self, ids):
+        """A copy with the same message id is allowed."""
+        def replies():
+            return {(m.property("causationid"), m.id)
+                    for m in self.replies.messages()}
+        rig.wait_long(lambda: len(replies()) >= len(ids), "all replies",
+                      replies, interval=0.05)
+        self.assertCountEqual([id for id, _ in replies()], ids)
+
+    def test_full_outbox_repeats_no_command_and_loses_no_reply(self):
+        self.postbag("pause", self.db_path)
+        self.relay(self.server, "max_rows = 100")
+        with self.assertRaisesRegex(sqlite3.Error, "outbox is full"):
+            for _ in range(101):
+                self.db.put("filler")
+        app = self.app()
+        ids = [f"c{n}" for n in range(1000 if rig.FULL else 150)]
+        self.send(ids)
+        self.wait_done(len(ids))
+        self.assertEqual(self.replies.messages(), [])
+        self.postbag("resume", self.db_path)
+        self.assert_one_reply_each(ids)
+        self.assertEqual(app.out(), "".join(f"{id} 1\n" for id in ids))
+        self.assertEqual(self.db.rows("SELECT id FROM effect"),
+                         [(id,) for id in ids])
+
+    def test_replies_to_repeated_dead_and_forbidden_commands(self):
+        relay = self.relay(self.server, "reply_dead = 1")
+        self.app()
+
+        def ask(id, payload, topic="res/valve"):
+            self.publish(self.server, "cmd/valve", payload,
+                         "-D", "publish", "user-property", "id", id,
+                         "-D", "publish", "response-topic", topic,
+                         "-D", "publish", "correlation-data", id)
+
+        ask("c0", "ok", "elsewhere")
+        relay.wait_err("reply_topics")
+        for count, (id, payload) in enumerate(
+                [("c1", "headers"), ("c1", "headers"), ("c2", "reject")], 1):
+            ask(id, payload)
+            rig.wait_for(lambda: len(self.replies.messages()) == count, id)
+        first, again, dead = self.replies.messages()
+        self.assertEqual(first.id, again.id)
+        for reply in first, again:
+            self.assertEqual(
+                (reply.payload, reply.content_type, reply.correlation,
+                 reply.property("status")), ("no", "text/plain", "c1", "404"))
+        self.assertEqual((dead.correlation, dead.property("status")),
+                         ("c2", "rejected"))
+        self.assertEqual(self.count("effect"), 2)
+
+    def test_mistyped_consumer_is_named(self):
+        self.relay(self.server)
+        self.app(consumer="vlave").wait_err(
+            "unknown consumer vlave; the relay has: valve")
+
+    def test_readme_program_has_one_effect_per_command_through_kills(self):
+        readme = (self.CLIENT.parent / "README.md").read_text()
+        program, = pages.blocks(readme, self.SUFFIX[1:])
+        self.assertLessEqual(program.count("\n"), 20)
+        path = os.path.join(self.folder, "program" + self.SUFFIX)
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(program.replace("gateway.db", self.db_path))
+        self.relay(self.server)
+        events = self.subscriber(self.server, name="events", topic="gw/#")
+        ids = []
+        for kill in range(50 if rig.FULL else 5):
+            done = self.count("inbox WHERE state = 'done'")
+            ids += [f"c{kill}-{n}" for n in range(10)]
+            self.send(ids[-10:], litres=1)
+            app = self.start(path)
+            rig.wait_for(
+                lambda: self.count("inbox WHERE state = 'done'") > done,
+                "a command is done", interval=0.001)
+            time.sleep(self.random.uniform(0, 0.02))
+            app.kill()
+        self.start(path)
+        self.wait_done(len(ids))
+        self.assert_one_reply_each(ids)
+        self.assertCountEqual(self.db.rows("SELECT command FROM dose"),
+                              [(id,) for id in ids])
+        rig.wait_for(lambda: len(set(events.ids())) == self.count("start"),
+                     "one message for each start")
+
+
+class Python(WithRelay, languages.Python, languages.Case):
+    pass
+
+
+class Node(WithRelay, languages.Node, languages.Case):
+    pass
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub", "stdbuf")
+    rig.main()
