@@ -42,6 +42,22 @@ static void log_dropped(const struct reply_queue *q, const struct reply_row *r)
         q->writer->db.fault.text);
 }
 
+/* Kept replies can fill the disk themselves, and then only sending them makes
+ * room.  So one at a time may enter an empty outbox despite min_free_bytes. */
+static int release(struct postbag_writer *w, const struct reply_row *r)
+{
+    struct postbag_pressure backlog = {.struct_size = sizeof(backlog)};
+    int err = postbag__reply_release(w, r);
+
+    if (err != POSTBAG_EFULL || postbag_pressure(w, &backlog) != POSTBAG_OK ||
+        backlog.rows > 0)
+        return err;
+    w->is_draining = 1;
+    err = postbag__reply_release(w, r);
+    w->is_draining = 0;
+    return err;
+}
+
 /* Returns 1 if the row is finished with, 0 if it must wait, or an error. */
 static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
 {
@@ -50,7 +66,7 @@ static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
 
     if (r->status != NULL && !q->reply_dead)
         return q->is_judge;
-    err = postbag__reply_release(w, r);
+    err = release(w, r);
     b->put += err == POSTBAG_OK;
     if (err == POSTBAG_OK)
         return 1;

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/moment.h"
 #include "db/query.h"
+#include "db/wal.h"
 #include "outbox/message.h"
 
 enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
@@ -283,6 +284,13 @@ static int64_t message_bytes(const struct postbag_message *m)
                      (m->headers == NULL ? 0 : strlen(m->headers)));
 }
 
+static int check_room(struct postbag_writer *w, int64_t now_us, int64_t bytes)
+{
+    if (w->is_draining)
+        return postbag__db_check_room_to_drain(&w->db, w->port, bytes);
+    return postbag__room_check(&w->gauge.room, now_us, bytes);
+}
+
 int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
@@ -308,7 +316,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     now_us = w->port->mono_us(w->port->ctx);
     err = check_file(w, now_us);
     if (err == POSTBAG_OK)
-        err = postbag__room_check(&w->gauge.room, now_us, message_bytes(&mine));
+        err = check_room(w, now_us, message_bytes(&mine));
     if (err != POSTBAG_OK)
         return err;
     err = take_id(w, &mine, &id);

@@ -19,6 +19,7 @@ struct postbag_writer {
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
+    int is_draining; /* a put moves stored data, and may use all free space */
     int64_t in_place_until_us; /* the file was seen at its path */
     int64_t newest;            /* seq of the last put of this transaction */
     int64_t first_put; /* least seq caused by the pulled command; 0: none */

@@ -243,27 +243,42 @@ class FailingStorage(Case):
         self.assertEqual(self.read("runs"), b"1\n")
         self.wait_for_inbox("state, attempts", ("done", 1))
 
-    def finish_on_a_full_disk(self):
+    def use_disk(self, size):
         if not CAN_MOUNT:
             self.skipTest("not permitted: mount")
         disk = self.path("disk")
         os.mkdir(disk)
-        mounts.small_disk(disk, 32 << 20)
+        mounts.small_disk(disk, size)
         self.addCleanup(mounts.unmount, disk)
         self.db = self.path("disk/gw.db")
         self.init()
+
+    def finish_on_a_full_disk(self):
+        self.use_disk(32 << 20)
         self.start_waiting()
-        stat = os.statvfs(disk)
+        stat = os.statvfs(self.path("disk"))
         self.write("disk/filler", "x" * stat.f_bavail * stat.f_frsize)
         self.write("go", "")
         self.wait_for_log("command handling is paused")
+
+    def test_replies_leave_a_disk_that_they_have_filled(self):
+        self.use_disk(8 << 20)
+        self.start_full("min_free_bytes = 6M\nmax_payload = 200k\n", section(
+            "a", "head -c 100000 /dev/zero", "exec_max_output = 200k"))
+        for i in range(1, 26):
+            self.send("a", str(i))
+        self.wait_for_done(25)
+        self.assertIn("min_free_bytes",
+                      self.run_cli("put", self.db, "t", "-m", "x").err)
+        self.assertEqual(self.payloads_after_resume(25), 25 * [bytes(100000)])
+        wait_for(lambda: self.run_cli("put", self.db, "t", "-m", "x")
+                 .returncode == OK, "room for messages")
 
     def test_result_waits_for_disk_space(self):
         self.finish_on_a_full_disk()
         os.remove(self.path("disk/filler"))
         self.assert_once()
 
-    @LONG
     def test_reload_records_a_result_that_waits(self):
         self.finish_on_a_full_disk()
         self.running.process.send_signal(signal.SIGSTOP)
@@ -273,7 +288,6 @@ class FailingStorage(Case):
         self.running.process.send_signal(signal.SIGCONT)
         self.assert_once()
 
-    @LONG
     def test_result_that_is_lost_at_a_stop_is_logged_and_counted(self):
         self.finish_on_a_full_disk()
         self.running.stop()
