@@ -150,7 +150,8 @@ POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
  * which aborts the process if Paho was built with PAHO_HIGH_PERFORMANCE;
  * postbag_open() warns of that case.  The library replaces no libc function by
  * itself.  To opt in, define writev in your executable, with default
- * visibility, and have it return this function's result.
+ * visibility, and have it return this function's result.  The transport's
+ * defer_pubacks needs that too.
  * @note Any thread, and signal handlers.  Blocks like writev, but is not a
  *       cancellation point.
  */

@@ -97,18 +97,21 @@ struct postbag_transport_events {
 
 /** Parameters of a connection attempt. */
 struct postbag_connect {
-    uint32_t generation;       /**< pass it back in events */
-    uint32_t session_expiry_s; /**< 0: clean session */
-    uint32_t receive_max;      /**< unacknowledged inbound messages; 0: any */
-    uint32_t max_packet;       /**< largest inbound packet; 0: any */
-    uint32_t timeout_ms;       /**< a hint; the engine has its own timeout */
-    uint32_t server; /**< server index, modulo the number of servers */
+    uint32_t generation; /**< pass it back in events */
+    /** 0: clean session; UINT32_MAX: it never expires */
+    uint32_t session_expiry_s;
+    uint32_t receive_max; /**< unacknowledged inbound messages; 0: any */
+    uint32_t max_packet;  /**< largest inbound packet; 0: any */
+    uint32_t timeout_ms;  /**< a hint; the engine has its own timeout */
+    uint32_t server;      /**< server index, modulo the number of servers */
     /** A retained last will that replaces the transport's own; NULL: none.
         Borrowed until disconnect. */
     const char *will_topic, *will_payload;
 };
 
 #define POSTBAG_UNANSWERED (-1)
+/** A value of postbag_subscription.is_bridge. */
+#define POSTBAG_TWO_WAY 2
 
 /** One request of update_subscriptions. */
 struct postbag_subscription {
@@ -120,7 +123,9 @@ struct postbag_subscription {
     void *transport_data; /**< for the transport's own use */
     unsigned qos0;        /**< 1: SUBSCRIBE with QoS 0 instead */
     /** 1: on MQTT 5, ask for RETAIN as published, and for the retained messages
-        only if the subscription is new. */
+        only if the subscription is new.  POSTBAG_TWO_WAY: also for No Local,
+        and for the retained messages each time if arrived_filter can tell them
+        from new ones. */
     unsigned is_bridge;
 };
 
@@ -193,6 +198,19 @@ struct postbag_transport_ops {
         brokers or log in as different devices. */
     int (*is_other_device)(const struct postbag_transport *t,
         const struct postbag_transport *other);
+    /* The engine does not use the rest; forwarding does. */
+    /** Only called in arrived.  Return a number that tells the POSTBAG_TWO_WAY
+        filters apart, or 0 if unknown.  *is_replay is 1 for a retained message
+        that the broker sends because of a SUBSCRIBE. */
+    unsigned (*arrived_filter)(
+        struct postbag_transport *t, unsigned *is_replay);
+    /** Called while disconnected.  Return 1 if, from now on, the PUBACK of each
+        QoS 1 message waits for acknowledge; 0 if is_on is 0 or it cannot. */
+    int (*defer_pubacks)(struct postbag_transport *t, unsigned is_on);
+    /** Send the PUBACKs of the next `count` such messages of this connection.
+        After EAGAIN some are not written yet: call again later, with 0.  Any
+        thread; does not block. */
+    int (*acknowledge)(struct postbag_transport *t, size_t count);
 };
 
 /** The first member of every implementation's own struct. */

@@ -111,6 +111,11 @@ static void connected(
             "the broker requires a shorter keep alive; reconnecting with it");
         return;
     }
+    if (postbag__paho_deferral_begin(t) != POSTBAG_OK) {
+        postbag__paho_link_drop(
+            t, POSTBAG_ELINK, 0, "cannot hold back PUBACKs on this socket");
+        return;
+    }
     if (mark_up(t))
         t->up->up(t->up->ctx, t->generation, link);
     else
@@ -151,6 +156,8 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
         MQTTPROPERTY_CODE_SESSION_EXPIRY_INTERVAL, t->request.session_expiry_s);
     t->is_retain_refused =
         get_number(p, MQTTPROPERTY_CODE_RETAIN_AVAILABLE, 1) == 0;
+    t->has_filter_ids =
+        get_number(p, MQTTPROPERTY_CODE_SUBSCRIPTION_IDENTIFIERS_AVAILABLE, 1);
     connected(t, &link, get_number(p, MQTTPROPERTY_CODE_MAXIMUM_QOS, 2) == 0);
 }
 
@@ -283,7 +290,9 @@ static int add_number(
 static uint32_t session_expiry(
     const struct paho *t, const struct postbag_connect *c)
 {
-    uint32_t expiry = postbag__paho_clamp_u32(c->session_expiry_s);
+    uint32_t expiry = c->session_expiry_s == UINT32_MAX
+                          ? postbag__paho_all_ones()
+                          : postbag__paho_clamp_u32(c->session_expiry_s);
     uint32_t delay = t->config.will_delay_s;
     return expiry > delay ? expiry : delay;
 }

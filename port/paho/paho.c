@@ -111,6 +111,7 @@ static void prepare(struct paho *t, const struct postbag_connect *c,
     t->max_packet = 0;
     t->is_retain_refused = 0;
     t->is_shut = 0;
+    t->ungranted = 0;
     set_state(t, LINK_CONNECTING);
 }
 
@@ -145,6 +146,7 @@ static void end_connection(struct paho *t)
     set_state(t, LINK_LOST); /* suppresses further up and lost events */
     postbag__paho_resolver_forget(t->resolver);
     destroy_handle(t);
+    postbag__paho_deferral_end(t);
     if (t->tunnel != NULL)
         postbag__paho_tunnel_free(t->tunnel);
     t->tunnel = NULL;
@@ -225,6 +227,9 @@ static const struct postbag_transport_ops ops = {
     .session_expiry = postbag__paho_session_expiry,
     .withhold_puback = postbag__paho_withhold_puback,
     .is_other_device = postbag__paho_is_other_device,
+    .arrived_filter = postbag__paho_arrived_filter,
+    .defer_pubacks = postbag__paho_defer_pubacks,
+    .acknowledge = postbag__paho_acknowledge,
 };
 
 int postbag_paho_new(struct postbag_transport **out,

@@ -9,8 +9,8 @@
  * its own.
  *
  * Lock order, outermost first: the resolver's lock, the handle lock, Paho's
- * global mutex, paho.lock or the TLS hook's lock, the lock of tls.c or of a
- * tunnel.  Paho takes its mutex in every call and holds it around every
+ * global mutex, paho.lock or the TLS hook's lock, the lock of tls.c, of a
+ * tunnel or of the deferred PUBACKs.  Paho takes its mutex in every call and holds it around every
  * callback.  To avoid a deadlock, never call Paho or raise an event while
  * holding a later lock.
  */
@@ -74,6 +74,17 @@ struct cork {
     unsigned is_flushing; /* a thread is passing the first to Paho */
 };
 
+/* See workarounds/deferred_pubacks.c, whose lock guards this. */
+struct deferred_pubacks {
+    struct paho *next; /* in the list of connections that defer */
+    unsigned is_listed;
+    unsigned char *bytes; /* PUBACKs that Paho believes it has written */
+    size_t start, end, capacity;
+    size_t allowed;          /* bytes that may leave; can exceed those held */
+    unsigned is_paho_midway; /* it has written only part of a packet */
+    int64_t written_s;       /* when the broker last got a packet */
+};
+
 enum link_state {
     LINK_NONE,       /* no attempt, no handle */
     LINK_CONNECTING, /* neither up nor lost was reported */
@@ -89,6 +100,7 @@ struct paho {
     uint32_t keepalive_s;     /* for the next CONNECT */
     unsigned is_corked;       /* engine's thread only */
     unsigned has_idle_handle; /* workarounds/idle_handle.c */
+    unsigned defers_pubacks;
 
     /* The current connection. */
     MQTTAsync handle;         /* NULL during the DNS lookup */
@@ -104,11 +116,15 @@ struct paho {
     uint32_t generation;
     uint32_t max_packet; /* the broker's limit; 0: none */
     unsigned is_retain_refused;
-    uint32_t session_expiry_s;         /* as granted; MQTT 5 */
-    unsigned arrived_qos;              /* of the message being delivered */
-    unsigned arrived_id;               /* its packet ID */
+    unsigned has_filter_ids; /* the broker has Subscription Identifiers */
+    struct deferred_pubacks deferred;
+    uint32_t session_expiry_s;  /* as granted; MQTT 5 */
+    unsigned arrived_qos;       /* of the message being delivered */
+    unsigned arrived_id;        /* its packet ID */
+    unsigned arrived_filter_id; /* see subscribe.c; 0: none */
+    unsigned arrived_retain;
     int paho_fd;                       /* valid in Paho's callbacks */
-    struct postbag_subscription plain; /* see receive.c */
+    struct postbag_subscription plain; /* see subscribe.c */
     char *username, *password;         /* of the next CONNECT */
     struct tls *tls;                   /* NULL without TLS */
     char tls_alias[ALIAS_BYTES];       /* workarounds/tls_hook.c */
@@ -249,11 +265,15 @@ void postbag__paho_cork(struct postbag_transport *base, unsigned is_on);
 /* Fail every unsettled message.  Call after destroying the handle. */
 void postbag__paho_send_end(struct paho *t);
 
-/* receive.c */
+/* subscribe.c */
 int postbag__paho_subscribe(
     struct postbag_transport *base, const char *const *filters, size_t count);
 int postbag__paho_update_subscriptions(struct postbag_transport *base,
     struct postbag_subscription *list, size_t count);
+unsigned postbag__paho_arrived_filter(
+    struct postbag_transport *base, unsigned *is_replay);
+
+/* receive.c */
 unsigned postbag__paho_arrived_qos(struct postbag_transport *base);
 int postbag__paho_on_message(
     void *ctx, char *topic, int topic_len, MQTTAsync_message *m);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SUBSCRIBE, and messages on their way up.
+ * Messages on their way up.
  *
  * Paho sends the PUBACK when on_message has returned, whatever it returned.
  * So the event "arrived" has stored the message before that; and if it could
  * not, the socket is shut down first: the PUBACK cannot leave, the connection
  * dies, and the broker sends the message again on the next one.  For a
- * connection that must stay open, see workarounds/withhold.c.
+ * connection that must stay open, see workarounds/withhold.c, and for a group
+ * commit workarounds/deferred_pubacks.c.
  *
  * Once the socket is shut nothing more is handed up.  Paho may still find
  * messages in its buffers (or OpenSSL in its); they get no PUBACK either and
@@ -16,15 +17,10 @@
  *
  * The callbacks run on Paho's receiving thread, one message after the other.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "paho_transport.h"
-
-#define SUBACK_REFUSED 0x80
-
-/* ---- messages ------------------------------------------------------------ */
 
 /* Texts come without a final NUL; this holds copies until arrived returns. */
 struct texts {
@@ -123,6 +119,19 @@ static void take_property(
     }
 }
 
+/* A message for several filters may list their identifiers in any order. */
+static unsigned lowest_filter_id(const MQTTProperties *p)
+{
+    unsigned lowest = 0;
+    for (int i = 0; i < p->count; i++) {
+        const MQTTProperty *one = &p->array[i];
+        if (one->identifier == MQTTPROPERTY_CODE_SUBSCRIPTION_IDENTIFIER &&
+            (lowest == 0 || one->value.integer4 < lowest))
+            lowest = one->value.integer4;
+    }
+    return lowest;
+}
+
 static int hand_up(
     struct paho *t, const MQTTLenString *topic, const MQTTAsync_message *m)
 {
@@ -141,6 +150,8 @@ static int hand_up(
     f.properties = x.users;
     t->arrived_qos = (unsigned)m->qos;
     t->arrived_id = (unsigned)m->msgid;
+    t->arrived_filter_id = lowest_filter_id(&m->properties);
+    t->arrived_retain = f.retain;
     int err = t->up->arrived(t->up->ctx, t->generation, &f);
     free(x.block);
     return err;
@@ -172,120 +183,4 @@ int postbag__paho_on_message(
     MQTTAsync_freeMessage(&m);
     MQTTAsync_free(topic);
     return 1;
-}
-
-/* ---- subscribe ----------------------------------------------------------- */
-
-static void refused(struct paho *t, int reason)
-{
-    char text[TEXT_BYTES];
-    (void)snprintf(text, sizeof(text),
-        "the broker refused a subscription: 0x%02x (%s)", (unsigned)reason,
-        postbag_reason_text(reason, 0));
-    postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason, text);
-}
-
-/* The context of each request is its struct postbag_subscription.  All those of
-   the plain subscribe share t->plain: there, anything less than QoS 1 ends the
-   connection: QoS 0 can lose commands, and there is no other way to say so. */
-static void answered(struct postbag_subscription *request, int reason)
-{
-    struct paho *t = request->transport_data;
-    if (request == &t->plain && reason >= SUBACK_REFUSED) {
-        refused(t, reason);
-        return;
-    }
-    if (request == &t->plain && reason < 1) {
-        postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason,
-            "the broker granted only QoS 0 for a subscription (0x00)");
-        return;
-    }
-    request->reason = reason;
-    pthread_mutex_lock(&t->lock);
-    unsigned is_last = --t->ungranted == 0;
-    pthread_mutex_unlock(&t->lock);
-    if (is_last)
-        t->up->subscribed(t->up->ctx, t->generation);
-}
-
-/* An UNSUBACK of MQTT 3.1.1 has no code. */
-static void on_granted(void *ctx, MQTTAsync_successData *d)
-{
-    struct postbag_subscription *request = ctx;
-    answered(request, request->unsubscribe ? 0 : d->alt.qos);
-}
-
-static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
-{
-    answered(ctx, (int)d->reasonCode);
-}
-
-/* Other codes: the connection died, which is reported by itself. */
-static void on_refused(void *ctx, MQTTAsync_failureData *d)
-{
-    if (d->code >= SUBACK_REFUSED)
-        answered(ctx, d->code);
-}
-
-static void on_refused5(void *ctx, MQTTAsync_failureData5 *d)
-{
-    if ((int)d->reasonCode >= SUBACK_REFUSED)
-        answered(ctx, (int)d->reasonCode);
-}
-
-static int expect_answers(struct paho *t, size_t count)
-{
-    pthread_mutex_lock(&t->lock);
-    enum link_state state = t->state;
-    if (state == LINK_UP)
-        t->ungranted = count;
-    pthread_mutex_unlock(&t->lock);
-    if (state == LINK_UP)
-        return POSTBAG_OK;
-    return state == LINK_LOST ? POSTBAG_ELINK : POSTBAG_ESTATE;
-}
-
-/* One packet per filter: Paho reports a refusal within a longer one as success,
-   and leaks its options when the connection dies. */
-static int send_request(
-    struct paho *t, const char *filter, struct postbag_subscription *request)
-{
-    MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
-    r.context = request;
-    if (postbag__paho_is_v5(t)) {
-        r.onSuccess5 = on_granted5;
-        r.onFailure5 = on_refused5;
-        r.subscribeOptions.retainAsPublished = request->is_bridge != 0;
-        r.subscribeOptions.retainHandling = request->is_bridge != 0;
-    } else {
-        r.onSuccess = on_granted;
-        r.onFailure = on_refused;
-    }
-    return postbag__paho_error(
-        request->unsubscribe
-            ? MQTTAsync_unsubscribe(t->handle, filter, &r)
-            : MQTTAsync_subscribe(t->handle, filter, !request->qos0, &r));
-}
-
-int postbag__paho_subscribe(
-    struct postbag_transport *base, const char *const *filters, size_t count)
-{
-    struct paho *t = postbag__paho_of(base);
-    int err = expect_answers(t, count);
-    t->plain.transport_data = t;
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = send_request(t, filters[i], &t->plain);
-    return err;
-}
-
-int postbag__paho_update_subscriptions(struct postbag_transport *base,
-    struct postbag_subscription *list, size_t count)
-{
-    struct paho *t = postbag__paho_of(base);
-    int err = expect_answers(t, count);
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
-        list[i].transport_data = t;
-        err = send_request(t, list[i].filter, &list[i]);
-    }
-    return err;
 }

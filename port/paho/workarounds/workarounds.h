@@ -9,7 +9,7 @@
  *   application has seen it.
  * - MQTTAsync_isConnected, _waitForCompletion and similar calls: within a
  *   callback they run without Paho's lock.
- * - MQTTAsync_reconnect (see handles.c) and _subscribeMany (see receive.c).
+ * - MQTTAsync_reconnect (see handles.c) and _subscribeMany (see subscribe.c).
  * - ws://, wss:// and real proxies (see tunnel.c).
  * - packet_type of a failure: in 1.3.12 it is read from freed memory.
  *
@@ -30,6 +30,7 @@
 #define POSTBAG_PAHO_WORKAROUNDS_H
 
 #include <signal.h>
+#include <string.h>
 
 #include "paho_transport.h"
 
@@ -40,6 +41,13 @@ struct sigpipe {
 };
 void postbag__paho_sigpipe_block(struct sigpipe *s);
 void postbag__paho_sigpipe_restore(const struct sigpipe *s);
+
+/* deferred_pubacks.c.  begin runs in the CONNACK's callback, and end after the
+   handle is destroyed. */
+int postbag__paho_defer_pubacks(struct postbag_transport *base, unsigned is_on);
+int postbag__paho_acknowledge(struct postbag_transport *base, size_t count);
+int postbag__paho_deferral_begin(struct paho *t);
+void postbag__paho_deferral_end(struct paho *t);
 
 /* handles.c.  Create, connect and destroy handles only between the two. */
 void postbag__paho_handles_lock(struct sigpipe *s);
@@ -99,6 +107,14 @@ int postbag__paho_tls_replace_write(
 
 /* write_guard.c.  Mark a socket as one that postbag_paho_writev protects. */
 void postbag__paho_write_guard_mark(int fd);
+/* Also pass its writes to `to`, which is the same for all.  OK or ELINK. */
+typedef ssize_t writev_function(int fd, const struct iovec *parts, int count);
+int postbag__paho_write_guard_divert(int fd, writev_function *to);
+/* Does the program's writev call postbag_paho_writev? */
+unsigned postbag__paho_write_guard_is_installed(void);
+/* The system call, with the guard. */
+ssize_t postbag__paho_guarded_writev(
+    int fd, const struct iovec *parts, int count);
 const char *postbag__paho_write_guard_warning(struct postbag_transport *base);
 
 /* Paho 1.3.12 encodes larger four-byte properties wrongly: a session that
@@ -106,6 +122,15 @@ const char *postbag__paho_write_guard_warning(struct postbag_transport *base);
 static inline uint32_t postbag__paho_clamp_u32(uint32_t value)
 {
     return value < INT32_MAX ? value : INT32_MAX;
+}
+
+/* What to give Paho so that it writes 0xFFFFFFFF.  Up to 1.3.12 it divides a
+   signed number, and each of this one's four quotients is -1. */
+static inline uint32_t postbag__paho_all_ones(void)
+{
+    return strverscmp(postbag_paho_version(NULL), "1.3.13") < 0
+               ? (uint32_t)-0x01010101
+               : UINT32_MAX;
 }
 
 /* A CONNACK's reason is in code up to Paho 1.3.14, then in reasonCode (issue

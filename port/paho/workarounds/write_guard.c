@@ -17,6 +17,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -28,6 +29,10 @@
    would choose and that is never raised without O_ASYNC.  Unlike a table of
    descriptors this needs no lock and cannot outlive the socket. */
 #define MARK SIGPIPE
+#define DIVERTED_MARK SIGTTOU
+
+/* While it is NULL, a write costs no system call to look for that mark. */
+static writev_function *_Atomic diversion;
 
 /* No system call gets this array: it only asks whose writev the process has. */
 static const struct iovec probe;
@@ -37,18 +42,29 @@ void postbag__paho_write_guard_mark(int fd)
     (void)fcntl(fd, F_SETSIG, MARK);
 }
 
-static int is_ours(int fd)
+int postbag__paho_write_guard_divert(int fd, writev_function *to)
+{
+    diversion = to;
+    return fcntl(fd, F_SETSIG, DIVERTED_MARK) == 0 ? POSTBAG_OK : POSTBAG_ELINK;
+}
+
+static int mark_of(int fd)
 {
     int saved = errno;
     int mark = fcntl(fd, F_GETSIG);
     errno = saved;
-    return mark == MARK;
+    return mark;
 }
 
-ssize_t postbag_paho_writev(int fd, const struct iovec *parts, int count)
+static int is_ours(int fd)
 {
-    if (parts == &probe)
-        return 0;
+    int mark = mark_of(fd);
+    return mark == MARK || mark == DIVERTED_MARK;
+}
+
+ssize_t postbag__paho_guarded_writev(
+    int fd, const struct iovec *parts, int count)
+{
     ssize_t written = syscall(SYS_writev, fd, parts, count);
     if (written >= 0 || errno == EAGAIN || !is_ours(fd))
         return written;
@@ -59,13 +75,28 @@ ssize_t postbag_paho_writev(int fd, const struct iovec *parts, int count)
     return (ssize_t)total;
 }
 
+ssize_t postbag_paho_writev(int fd, const struct iovec *parts, int count)
+{
+    if (parts == &probe)
+        return 0;
+    writev_function *to = diversion;
+    return to != NULL && mark_of(fd) == DIVERTED_MARK
+               ? to(fd, parts, count)
+               : postbag__paho_guarded_writev(fd, parts, count);
+}
+
+unsigned postbag__paho_write_guard_is_installed(void)
+{
+    return writev(-1, &probe, 1) == 0;
+}
+
 const char *postbag__paho_write_guard_warning(struct postbag_transport *base)
 {
     unsigned is_high_performance = 0;
     (void)postbag_paho_version(&is_high_performance);
     const struct servers *servers = &postbag__paho_of(base)->servers;
     if (!is_high_performance || servers->is_tls || !servers->has_direct ||
-        writev(-1, &probe, 1) == 0)
+        postbag__paho_write_guard_is_installed())
         return NULL;
     return "Paho was built with PAHO_HIGH_PERFORMANCE: over tcp:// a connection"
            " reset can abort this process; use ssl://, an ordinary build of"

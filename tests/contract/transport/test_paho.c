@@ -240,7 +240,7 @@ static void test_paho_connect_says_what_it_was_told(void **state)
         1);
 }
 
-static void test_paho_connect_for_ever_is_clamped(void **state)
+static void test_paho_connect_for_ever_never_expires(void **state)
 {
     struct rig *rig = *state;
     rig->connect.session_expiry_s = UINT32_MAX;
@@ -248,7 +248,7 @@ static void test_paho_connect_for_ever_is_clamped(void **state)
     rig->connect.max_packet = UINT32_MAX;
     rig_up(rig);
     assert_int_equal(
-        broker_count(rig->broker, "expiry=2147483647 recvmax=65535 "
+        broker_count(rig->broker, "expiry=4294967295 recvmax=65535 "
                                   "maxpacket=2147483647"),
         1);
 }
@@ -465,7 +465,7 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_server_keep_alive_is_used_next_time),
     TEST(test_paho_given_up_connection_hands_nothing_up),
     TEST(test_paho_connect_says_what_it_was_told),
-    TEST(test_paho_connect_for_ever_is_clamped),
+    TEST(test_paho_connect_for_ever_never_expires),
     TEST(test_paho_connect_keeping_nothing_is_clean),
     TEST(test_paho_connect_v3_is_clean_only_if_nothing_is_kept),
     TEST(test_paho_connect_carries_the_will),

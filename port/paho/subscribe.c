@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * SUBSCRIBE and UNSUBSCRIBE, and their answers.
+ *
+ * With RETAIN as published, a replay of a retained message looks like a new
+ * one.  So a two-way filter is subscribed twice: first with the replay and an
+ * odd Subscription Identifier, then without it and with the next even one.
+ *
+ * A request may be made while others are pending, also from the event `up`.
+ * `subscribed` is then reported when all are answered.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "paho_transport.h"
+
+#define SUBACK_REFUSED 0x80
+
+enum { SEND_RETAINED = 0, SEND_RETAINED_IF_NEW = 1, SEND_NO_RETAINED = 2 };
+
+static void refused(struct paho *t, int reason)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text),
+        "the broker refused a subscription: 0x%02x (%s)", (unsigned)reason,
+        postbag_reason_text(reason, 0));
+    postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason, text);
+}
+
+/* The context of each request is its struct postbag_subscription.  All those of
+   the plain subscribe share t->plain: there, anything less than QoS 1 ends the
+   connection: QoS 0 can lose commands, and there is no other way to say so. */
+static void answered(struct postbag_subscription *request, int reason)
+{
+    struct paho *t = request->transport_data;
+    if (request == &t->plain && reason >= SUBACK_REFUSED) {
+        refused(t, reason);
+        return;
+    }
+    if (request == &t->plain && reason < 1) {
+        postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason,
+            "the broker granted only QoS 0 for a subscription (0x00)");
+        return;
+    }
+    request->reason = reason;
+    pthread_mutex_lock(&t->lock);
+    unsigned is_last = --t->ungranted == 0;
+    pthread_mutex_unlock(&t->lock);
+    if (is_last)
+        t->up->subscribed(t->up->ctx, t->generation);
+}
+
+/* An UNSUBACK of MQTT 3.1.1 has no code. */
+static void on_granted(void *ctx, MQTTAsync_successData *d)
+{
+    struct postbag_subscription *request = ctx;
+    answered(request, request->unsubscribe ? 0 : d->alt.qos);
+}
+
+static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
+{
+    answered(ctx, (int)d->reasonCode);
+}
+
+/* Other codes: the connection died, which is reported by itself. */
+static void on_refused(void *ctx, MQTTAsync_failureData *d)
+{
+    if (d->code >= SUBACK_REFUSED)
+        answered(ctx, d->code);
+}
+
+static void on_refused5(void *ctx, MQTTAsync_failureData5 *d)
+{
+    if ((int)d->reasonCode >= SUBACK_REFUSED)
+        answered(ctx, (int)d->reasonCode);
+}
+
+static int expect_answers(struct paho *t, size_t count)
+{
+    pthread_mutex_lock(&t->lock);
+    enum link_state state = t->state;
+    if (state == LINK_UP)
+        t->ungranted += count;
+    pthread_mutex_unlock(&t->lock);
+    if (state == LINK_UP)
+        return POSTBAG_OK;
+    return state == LINK_LOST ? POSTBAG_ELINK : POSTBAG_ESTATE;
+}
+
+/* From the text, since messages in the session outlive a change of the list.
+   It takes two bytes of each message. */
+static unsigned even_id(const char *filter)
+{
+    uint32_t hash = 2166136261u; /* FNV-1a */
+    for (; *filter != '\0'; filter++)
+        hash = (hash ^ (unsigned char)*filter) * 16777619u;
+    return 2 * (hash % 8191 + 1);
+}
+
+unsigned postbag__paho_arrived_filter(
+    struct postbag_transport *base, unsigned *is_replay)
+{
+    const struct paho *t = postbag__paho_of(base);
+    *is_replay = t->arrived_retain &&
+                 (!postbag__paho_is_v5(t) || t->arrived_filter_id % 2 == 1);
+    return (t->arrived_filter_id + 1) / 2;
+}
+
+/* Only the second answer is reported. */
+static int subscribe_twice(
+    struct paho *t, const char *filter, MQTTAsync_responseOptions *second)
+{
+    MQTTAsync_responseOptions first = MQTTAsync_responseOptions_initializer;
+    MQTTProperty id = {.identifier = MQTTPROPERTY_CODE_SUBSCRIPTION_IDENTIFIER};
+    id.value.integer4 = even_id(filter) - 1;
+    first.properties = (MQTTProperties){.count = 1,
+        .max_count = 1,
+        .length = id.value.integer4 < 128 ? 2 : 3,
+        .array = &id};
+    first.subscribeOptions = second->subscribeOptions;
+    first.subscribeOptions.retainHandling = SEND_RETAINED;
+    int rc = MQTTAsync_subscribe(t->handle, filter, 1, &first);
+    if (rc != MQTTASYNC_SUCCESS)
+        return rc;
+    id.value.integer4++;
+    second->properties = first.properties;
+    second->subscribeOptions.retainHandling = SEND_NO_RETAINED;
+    return MQTTAsync_subscribe(t->handle, filter, 1, second);
+}
+
+/* One packet per filter: Paho reports a refusal within a longer one as success,
+   and leaks its options when the connection dies. */
+static int send_request(
+    struct paho *t, const char *filter, struct postbag_subscription *request)
+{
+    MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;
+    unsigned is_two_way = request->is_bridge == POSTBAG_TWO_WAY;
+    r.context = request;
+    if (postbag__paho_is_v5(t)) {
+        r.onSuccess5 = on_granted5;
+        r.onFailure5 = on_refused5;
+        r.subscribeOptions.retainAsPublished = request->is_bridge != 0;
+        r.subscribeOptions.retainHandling =
+            request->is_bridge ? SEND_RETAINED_IF_NEW : SEND_RETAINED;
+        /* a protocol error for a shared subscription */
+        r.subscribeOptions.noLocal =
+            is_two_way && strncmp(filter, "$share/", strlen("$share/")) != 0;
+    } else {
+        r.onSuccess = on_granted;
+        r.onFailure = on_refused;
+    }
+    if (request->unsubscribe)
+        return postbag__paho_error(
+            MQTTAsync_unsubscribe(t->handle, filter, &r));
+    return postbag__paho_error(
+        is_two_way && t->has_filter_ids
+            ? subscribe_twice(t, filter, &r)
+            : MQTTAsync_subscribe(t->handle, filter, !request->qos0, &r));
+}
+
+int postbag__paho_subscribe(
+    struct postbag_transport *base, const char *const *filters, size_t count)
+{
+    struct paho *t = postbag__paho_of(base);
+    int err = expect_answers(t, count);
+    t->plain.transport_data = t;
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
+        err = send_request(t, filters[i], &t->plain);
+    return err;
+}
+
+int postbag__paho_update_subscriptions(struct postbag_transport *base,
+    struct postbag_subscription *list, size_t count)
+{
+    struct paho *t = postbag__paho_of(base);
+    int err = expect_answers(t, count);
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
+        list[i].transport_data = t;
+        err = send_request(t, list[i].filter, &list[i]);
+    }
+    return err;
+}

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workaround for Paho 1.3.12 to 1.3.16: it writes the PUBACK as soon as its
+ * callback returns, so each message would need a sync of its own.
+ *
+ * Over plain TCP, Paho writes with writev.  If the program has replaced that
+ * (write_guard.c), each PUBACK is kept here and reported as written.  The
+ * operation `acknowledge` lets the oldest ones leave, between Paho's packets.
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <time.h>
+
+#include "workarounds.h"
+
+enum { PUBACK = 0x40, PUBACK_BYTES = 4, PING_AFTER_S = 2 };
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+/* Newest first: an older entry may name a descriptor that Paho has closed. */
+static struct paho *connections;
+
+static int64_t now_s(void)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec;
+}
+
+/* Write the PUBACKs that may leave.  EAGAIN if some remain. */
+static int flush(struct paho *t)
+{
+    struct deferred_pubacks *d = &t->deferred;
+    size_t held = d->end - d->start;
+    size_t due = held < d->allowed ? held : d->allowed;
+    if (due == 0)
+        return POSTBAG_OK;
+    if (d->is_paho_midway)
+        return POSTBAG_EAGAIN;
+    ssize_t sent =
+        send(t->fd, d->bytes + d->start, due, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent < 0 && (errno == EAGAIN || errno == EINTR))
+        return POSTBAG_EAGAIN;
+    /* After another error the connection is over, which Paho notices. */
+    size_t gone = sent < 0 ? due : (size_t)sent;
+    d->start += gone;
+    d->allowed -= gone;
+    d->written_s = now_s();
+    return gone == due ? POSTBAG_OK : POSTBAG_EAGAIN;
+}
+
+static int is_puback_midway(const struct deferred_pubacks *d)
+{
+    return d->allowed % PUBACK_BYTES != 0;
+}
+
+/* At most 65535 are held, since that is the number of packet IDs. */
+static int keep(struct deferred_pubacks *d, const unsigned char *puback)
+{
+    if (d->end == d->capacity && d->start > 0) {
+        memmove(d->bytes, d->bytes + d->start, d->end - d->start);
+        d->end -= d->start;
+        d->start = 0;
+    }
+    if (d->capacity - d->end < PUBACK_BYTES) {
+        size_t capacity = 2 * d->capacity + 256;
+        unsigned char *grown = realloc(d->bytes, capacity);
+        if (grown == NULL)
+            return POSTBAG_ENOMEM;
+        d->bytes = grown;
+        d->capacity = capacity;
+    }
+    memcpy(d->bytes + d->end, puback, PUBACK_BYTES);
+    d->end += PUBACK_BYTES;
+    return POSTBAG_OK;
+}
+
+/* Paho counts a kept PUBACK as traffic, and would send no PINGREQ. */
+static void keep_alive(struct paho *t)
+{
+    static const unsigned char ping[] = {0xc0, 0};
+    struct deferred_pubacks *d = &t->deferred;
+    if (d->end - d->start <= PUBACK_BYTES || is_puback_midway(d) ||
+        now_s() - d->written_s < PING_AFTER_S)
+        return;
+    if (send(t->fd, ping, sizeof(ping), MSG_DONTWAIT | MSG_NOSIGNAL) == 1)
+        (void)shutdown(t->fd, SHUT_RDWR);
+    d->written_s = now_s();
+}
+
+/* Returns the length of all parts, and copies their first bytes. */
+static size_t gather(
+    const struct iovec *parts, int count, unsigned char head[PUBACK_BYTES])
+{
+    size_t total = 0;
+    for (int i = 0; i < count; i++) {
+        for (size_t at = 0; at < parts[i].iov_len && total + at < PUBACK_BYTES;
+             at++)
+            head[total + at] = ((const unsigned char *)parts[i].iov_base)[at];
+        total += parts[i].iov_len;
+    }
+    return total;
+}
+
+static ssize_t write_packet(
+    struct paho *t, int fd, const struct iovec *parts, int count)
+{
+    struct deferred_pubacks *d = &t->deferred;
+    unsigned char head[PUBACK_BYTES] = {0};
+    size_t total = gather(parts, count, head);
+    if (!d->is_paho_midway && head[0] == PUBACK) {
+        if (total != PUBACK_BYTES || keep(d, head) != POSTBAG_OK)
+            (void)shutdown(fd, SHUT_RDWR);
+        else if (flush(t) == POSTBAG_OK)
+            keep_alive(t);
+        return (ssize_t)total;
+    }
+    if (flush(t) != POSTBAG_OK && is_puback_midway(d)) {
+        errno = EAGAIN;
+        return -1;
+    }
+    ssize_t written = postbag__paho_guarded_writev(fd, parts, count);
+    if (written > 0) {
+        d->is_paho_midway = (size_t)written < total;
+        d->written_s = now_s();
+        (void)flush(t);
+    }
+    return written;
+}
+
+static ssize_t on_writev(int fd, const struct iovec *parts, int count)
+{
+    pthread_mutex_lock(&lock);
+    struct paho *t = connections;
+    while (t != NULL && t->paho_fd != fd)
+        t = t->deferred.next;
+    ssize_t written = t != NULL
+                          ? write_packet(t, fd, parts, count)
+                          : postbag__paho_guarded_writev(fd, parts, count);
+    int saved = errno;
+    pthread_mutex_unlock(&lock);
+    errno = saved;
+    return written;
+}
+
+int postbag__paho_defer_pubacks(struct postbag_transport *base, unsigned is_on)
+{
+    struct paho *t = postbag__paho_of(base);
+    t->defers_pubacks = is_on && !t->servers.is_tls && !t->servers.has_tunnel &&
+                        postbag__paho_write_guard_is_installed();
+    return (int)t->defers_pubacks;
+}
+
+int postbag__paho_acknowledge(struct postbag_transport *base, size_t count)
+{
+    struct paho *t = postbag__paho_of(base);
+    int err = POSTBAG_OK;
+    pthread_mutex_lock(&lock);
+    if (t->deferred.is_listed) {
+        t->deferred.allowed += count * PUBACK_BYTES;
+        err = flush(t);
+    }
+    pthread_mutex_unlock(&lock);
+    return err;
+}
+
+int postbag__paho_deferral_begin(struct paho *t)
+{
+    if (!t->defers_pubacks)
+        return POSTBAG_OK;
+    pthread_mutex_lock(&lock);
+    t->deferred = (struct deferred_pubacks){
+        .next = connections, .is_listed = 1, .written_s = now_s()};
+    connections = t;
+    pthread_mutex_unlock(&lock);
+    return postbag__paho_write_guard_divert(t->paho_fd, on_writev);
+}
+
+void postbag__paho_deferral_end(struct paho *t)
+{
+    pthread_mutex_lock(&lock);
+    for (struct paho **at = &connections; *at != NULL;
+         at = &(*at)->deferred.next) {
+        if (*at == t) {
+            *at = t->deferred.next;
+            break;
+        }
+    }
+    free(t->deferred.bytes);
+    t->deferred = (struct deferred_pubacks){0};
+    pthread_mutex_unlock(&lock);
+}
