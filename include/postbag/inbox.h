@@ -231,6 +231,19 @@ struct postbag_put_off {
 POSTBAG_API POSTBAG_CHECK int postbag_inbox_put_off(struct postbag_writer *w,
     int64_t arrival, const struct postbag_put_off *how, int *is_dead_out);
 
+/**
+ * Store a message for a consumer that pulls, in the open transaction.  It gets
+ * a new ID, so it is never taken for a duplicate.  Forwarding uses this.
+ * @param cmd     copied: consumer, topic, payload, content_type, response_topic,
+ *                correlation and headers; the rest is ignored
+ * @param ttl_ms  when it expires; 0: never
+ * @return POSTBAG_OK, or with nothing stored: ENOTXN, EINVAL, ETOOBIG (over
+ *         max_payload), EFULL (inbox_max_rows or inbox_max_bytes), EVERSION,
+ *         EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_inbox_add(struct postbag_writer *w,
+    const struct postbag_command *cmd, int64_t ttl_ms);
+
 /* ---- Idempotent requests from other channels --------------------------- */
 
 /** Largest stored result, in bytes. */

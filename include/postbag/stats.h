@@ -165,17 +165,21 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(forward_duplicates, COUNTER, OK, \
         "Forwarded messages stored twice because the local PUBACK was lost") \
     X(forward_lost, COUNTER, CRITICAL, \
-        "Messages from a local broker that could not be stored (see the log)") \
+        "Messages to forward that could not be stored (see the log)") \
     X(forward_loops, COUNTER, WARNING, \
         "Our own messages that came back and were not forwarded") \
     X(forward_sessions_lost, COUNTER, WARNING, \
-        "Connects at which a local broker reported no session") \
+        "Connects for forwarding at which a broker reported no session") \
     X(forwards_blocked, STATE, WARNING, \
         "Forwards that are disconnected, refused or waiting for room") \
     X(receipts_expired, COUNTER, WARNING, \
         "Messages that expired before the consumer had them (see lost ls)") \
     X(commands_overtaken, COUNTER, WARNING, \
-        "Refused commands that the broker did not resend before newer ones")
+        "Refused commands that the broker did not resend before newer ones") \
+    X(forwarded_in, COUNTER, OK, \
+        "Messages from the remote broker that were stored for a local one") \
+    X(forward_repeats, COUNTER, WARNING, \
+        "Seconds in which one forwarded message repeated as if in a loop")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

@@ -15,6 +15,7 @@
 #include "common/when.h"
 #include "config/config.h"
 #include "config/databases.h"
+#include "config/forward_check.h"
 #include "config/no_proxy.h"
 #include "postbag/admin.h"
 #include "postbag/linux.h"
@@ -156,12 +157,19 @@ static void try_once(struct postbag_transport *t, struct call *c,
 }
 
 /* A name may have several addresses, and each attempt takes the next. */
-static void try_some(struct postbag_transport *t, struct call *c,
-    const struct postbag_config *of)
+static void try_some(
+    struct postbag_transport *t, struct call *c, const struct config *config)
 {
+    const struct postbag_config *of = &config->engine;
     enum { TRIES = 3, TIMEOUT_MS = 10000 };
     struct postbag_connect wish = {
         .timeout_ms = TIMEOUT_MS, .will_payload = "{\"state\":\"offline\"}"};
+
+    /* A clean session would delete what the broker keeps for the relay. */
+    if (forwards_have_way_in(config) ||
+        (config_has_single_connection(config) &&
+            config_count(config, SECTION_CONSUMER) > 0))
+        wish.session_expiry_s = config_session_expiry_s(of);
 
     if (of->connect_timeout_ms != 0)
         wish.timeout_ms = of->connect_timeout_ms;
@@ -191,7 +199,7 @@ static void probe_broker(const struct config *config, struct broker_probe *out)
         return;
     }
     if (port->wake_new(port->ctx, &c.answer) == POSTBAG_OK) {
-        try_some(t, &c, &config->engine);
+        try_some(t, &c, config);
         port->wake_free(port->ctx, c.answer);
     }
     t->ops->destroy(t);

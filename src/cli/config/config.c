@@ -6,13 +6,17 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/error.h"
+#include "common/hash.h"
 #include "common/text_file.h"
 #include "config/command_line.h"
 #include "config/config_value.h"
+#include "config/filters.h"
+#include "config/rules.h"
 
 enum {
     LINE_BYTES = 128 * 1024, /* twice the longest value */
@@ -121,7 +125,9 @@ static void check_text(
 
     if (strcmp(o->name, "exec") == 0)
         objection = command_line_objection(text);
-    if (option_is_filter(o) && !section_is_filter(text))
+    if (strcmp(o->name, "exclude") == 0)
+        objection = rules_exclude_objection(text);
+    if (option_is_filter(o) && !filter_is_valid(text))
         objection = "must be one topic filter: + and # stand for a whole "
                     "level, and # only for the last";
     if (objection != NULL)
@@ -131,6 +137,16 @@ static void check_text(
             "%s:%d: warning: filter is one topic filter, and the comma is "
             "part of it; use a section for each filter",
             r->path, r->line);
+}
+
+/* 0: there is no room. */
+static int append(struct config *c, const char *text, size_t len)
+{
+    if (len > sizeof(c->texts) - c->used)
+        return 0;
+    memcpy(c->texts + c->used, text, len);
+    c->used += len;
+    return 1;
 }
 
 static void set_text(
@@ -226,6 +242,50 @@ static void take_value(
         set_number(r, o, value.span);
 }
 
+static int is_in_forward(const struct reading *r)
+{
+    return r->named != NULL && r->named->type == SECTION_FORWARD;
+}
+
+/* `topic` may repeat, and has its own syntax.  Its lines form one text. */
+static void take_rule(struct reading *r, const char *rest)
+{
+    struct config *c = r->out;
+    const char **topics = &r->named->keys.forward.topics;
+    const struct span line = {rest, strcspn(rest, "\r\n")};
+    const char *objection = rules_topic_objection(line);
+    const char *earlier = *topics;
+    int fits = 1;
+
+    if (objection != NULL) {
+        refuse(r, "topic %s", objection);
+        return;
+    }
+    if (earlier == NULL ||
+        earlier + strlen(earlier) + 1 != c->texts + c->used) {
+        *topics = c->texts + c->used;
+        fits = earlier == NULL || append(c, earlier, strlen(earlier) + 1);
+    }
+    if (fits && earlier != NULL)
+        c->texts[c->used - 1] = '\n';
+    if (!fits || !append(c, line.text, line.len) || !append(c, "", 1)) {
+        *topics = NULL;
+        refuse(
+            r, "the values are longer than %d bytes in all", CONFIG_TEXT_BYTES);
+    }
+}
+
+/* The rest of a `topic` line as mosquitto.conf has it, without =; or NULL. */
+static const char *pasted_rule(const char *line)
+{
+    line += strspn(line, " \t");
+    if (strncmp(line, "topic", strlen("topic")) != 0)
+        return NULL;
+    line += strlen("topic");
+    size_t blanks = strspn(line, " \t");
+    return blanks > 0 && strchr("=:", line[blanks]) == NULL ? line : NULL;
+}
+
 static void take_pair(struct reading *r, const struct ini_line *pair)
 {
     char name[NAME_BYTES];
@@ -238,6 +298,10 @@ static void take_pair(struct reading *r, const struct ini_line *pair)
                      : option_find(r->section, name);
     if (o == NULL) {
         refuse_key(r, name);
+        return;
+    }
+    if (kind != NULL && strcmp(o->name, "topic") == 0) {
+        take_rule(r, pair->rest);
         return;
     }
     int *line = kind != NULL ? &r->named->lines[o - kind->rows]
@@ -260,6 +324,8 @@ static void add_section(
     s->type = type;
     s->line = r->line;
     memcpy(s->name, name.text, name.len);
+    if (type == SECTION_FORWARD)
+        s->keys.forward.retain = 1;
     for (const struct section *other = c->sections; other < s; other++)
         if (other->type == type && strcmp(other->name, s->name) == 0)
             refuse(r, "[%s %s] is given twice, first in line %d",
@@ -291,6 +357,8 @@ static void take_line(struct reading *r, const char *text, size_t len)
 
     if (strlen(text) != len)
         refuse(r, "not a text file: the line contains a zero byte");
+    else if (is_in_forward(r) && pasted_rule(text) != NULL)
+        take_rule(r, pasted_rule(text));
     else if (line.kind == INI_INVALID)
         refuse(r, "expected [section] or key = value");
     else if (line.kind == INI_SECTION)
@@ -437,6 +505,8 @@ static void check_section(struct reading *r, const struct section *s)
     }
     if (s->type == SECTION_CONSUMER)
         check_inbound_id(r);
+    else if (s->keys.forward.topics == NULL && s->keys.forward.filter == NULL)
+        refuse(r, "topic or filter is missing in [forward %s]", s->name);
 }
 
 /* Leaves sections and texts alone: pages that are never written cost no memory. */
@@ -505,16 +575,6 @@ int config_fail(
 
 /* ---- for one database of several --------------------------------------- */
 
-/* 0: there is no room. */
-static int append(struct config *c, const char *text, size_t len)
-{
-    if (len > sizeof(c->texts) - c->used)
-        return 0;
-    memcpy(c->texts + c->used, text, len);
-    c->used += len;
-    return 1;
-}
-
 static int fill_in(struct config *c, const struct option_row *o,
     const char **field, const char *name)
 {
@@ -570,46 +630,70 @@ int config_count(const struct config *c, enum section_type type)
     return count;
 }
 
-/* ---- two of them ------------------------------------------------------- */
-
-static int is_same_text(const char *a, const char *b)
+int config_has_single_connection(const struct config *c)
 {
-    return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
+    const struct postbag_profile *profile =
+        c->engine.profile != NULL ? postbag_profile_find(c->engine.profile)
+                                  : NULL;
+
+    return c->engine.single_connection ||
+           (profile != NULL && profile->one_connection);
 }
 
-static int is_same_value(
-    const struct option_row *o, const void *a, const void *b)
+uint32_t config_session_expiry_s(const struct postbag_config *engine)
 {
-    if (!o->is_text)
-        return *(const uint32_t *)a == *(const uint32_t *)b;
-    return is_same_text(*(const char *const *)a, *(const char *const *)b);
+    const char *standard = option_find("postbag", "session_expiry_s")->standard;
+
+    return engine->session_expiry_s != 0
+               ? engine->session_expiry_s
+               : (uint32_t)strtoul(standard, NULL, 10);
 }
 
-static int is_same_section(const struct section *a, const struct section *b)
-{
-    const struct section_kind *kind = &section_kinds[a->type];
+/* ---- digests ----------------------------------------------------------- */
 
-    if (a->type != b->type || strcmp(a->name, b->name) != 0)
-        return 0;
+static uint64_t hash_value(
+    uint64_t hash, const struct option_row *o, const void *value)
+{
+    return o->is_text ? hash_text(hash, *(const char *const *)value)
+                      : hash_bytes(hash, value, sizeof(uint32_t));
+}
+
+uint64_t config_section_digest(const struct section *s)
+{
+    const struct section_kind *kind = &section_kinds[s->type];
+    uint64_t hash = hash_text(HASH_START, s->name);
+
     for (const struct option_row *o = kind->rows;
          o < kind->rows + kind->row_count; o++)
-        if (!is_same_value(o, key_of(a, o), key_of(b, o)))
-            return 0;
-    return 1;
+        hash = hash_value(hash, o, key_of(s, o));
+    return hash;
 }
 
-int config_is_same(const struct config *a, const struct config *b)
+static uint64_t add_sections(
+    uint64_t hash, const struct config *c, enum section_type type)
 {
-    if (a->section_count != b->section_count)
-        return 0;
+    for (int i = 0; i < c->section_count; i++) {
+        uint64_t one = config_section_digest(&c->sections[i]);
+
+        if (c->sections[i].type == type)
+            hash = hash_bytes(hash, &one, sizeof(one));
+    }
+    return hash;
+}
+
+uint64_t config_engine_digest(const struct config *c)
+{
+    uint64_t hash = HASH_START;
+
     for (const struct option_row *o = option_rows;
          o < option_rows + OPTION_COUNT; o++)
-        if (!is_same_value(o, value_of(a, o), value_of(b, o)))
-            return 0;
-    for (int i = 0; i < a->section_count; i++)
-        if (!is_same_section(&a->sections[i], &b->sections[i]))
-            return 0;
-    return 1;
+        hash = hash_value(hash, o, value_of(c, o));
+    return add_sections(hash, c, SECTION_CONSUMER);
+}
+
+uint64_t config_digest(const struct config *c)
+{
+    return add_sections(config_engine_digest(c), c, SECTION_FORWARD);
 }
 
 void config_wipe(struct config *c)

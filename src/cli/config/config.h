@@ -53,8 +53,16 @@ void config_drop_will(struct postbag_paho_config *mqtt);
 /* How many sections of this kind it has. */
 int config_count(const struct config *c, enum section_type type);
 
-/* Do both say the same? */
-int config_is_same(const struct config *a, const struct config *b);
+/* Would commands come on the connection that sends? */
+int config_has_single_connection(const struct config *c);
+
+/* The option, or its default. */
+uint32_t config_session_expiry_s(const struct postbag_config *engine);
+
+/* Equal digests mean equal values.  The engine's leaves out [forward]. */
+uint64_t config_digest(const struct config *c);
+uint64_t config_engine_digest(const struct config *c);
+uint64_t config_section_digest(const struct section *s);
 
 /* Forget the passwords. */
 void config_wipe(struct config *c);

@@ -103,7 +103,9 @@ struct config_value config_value_read(
 {
     int is_quoted;
     struct span plain = ini_value(rest,
-        strstr(o->name, "_topic") != NULL || option_is_filter(o), &is_quoted);
+        strstr(o->name, "_topic") != NULL || option_is_filter(o) ||
+            strcmp(o->name, "exclude") == 0,
+        &is_quoted);
     struct span literal = ini_literal(rest);
     const char *extra = surplus(literal, plain, is_quoted);
     int says_none = o->is_text && !is_quoted && span_is(plain, "none");

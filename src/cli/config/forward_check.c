@@ -8,7 +8,9 @@
 #include <strings.h>
 
 #include "common/error.h"
+#include "config/filters.h"
 #include "config/no_proxy.h"
+#include "config/rules.h"
 
 static int refuse(
     const struct config *c, const struct section *s, const char *text)
@@ -59,56 +61,109 @@ static int is_among(const char *uri, const char *list)
     }
 }
 
-/* ---- loops ------------------------------------------------------------- */
+/* ---- pairs of rules ---------------------------------------------------- */
 
-/* Without "$share/GROUP/". */
-static const char *topics_of(const char *filter)
+struct checked {
+    const struct section *section;
+    const struct postbag_paho_config *mqtt;
+    struct rules rules;
+};
+
+/* A rule in its section. */
+struct placed {
+    const struct checked *in;
+    const struct rule *rule;
+};
+
+static int overlap(
+    struct placed a, enum side a_side, struct placed b, enum side b_side)
 {
-    const char *end = strncmp(filter, "$share/", strlen("$share/")) == 0
-                          ? strchr(filter + strlen("$share/"), '/')
-                          : NULL;
-
-    return end != NULL ? end + 1 : filter;
+    return filters_overlap(filter_topics(a.rule->filter[a_side]),
+        filter_topics(b.rule->filter[b_side]));
 }
 
-/* Can a topic match both?  Because of a prefix, a wildcard of `output` may
- * follow other characters in its level. */
-static int overlaps(const char *output, const char *filter)
+static int is_mqtt_3(const struct postbag_paho_config *mqtt)
 {
-    for (; filter[0] != '#'; output++, filter++) {
-        size_t fixed = strcspn(output, "/+#");
-        size_t len = strcspn(output, "/");
-        size_t filter_len = strcspn(filter, "/");
+    return mqtt->mqtt_version == 4;
+}
 
-        if (filter[0] != '+' && (strncmp(output, filter, fixed) != 0 ||
-                                    (fixed == len && filter_len != len)))
-            return 0;
-        if (output[fixed] == '#')
+/* With one broker at both ends, a's output can be b's input on the same way. */
+static int feeds(const struct config *c, struct placed a, struct placed b)
+{
+    if (!is_among(a.in->mqtt->uri, c->mqtt.uri) ||
+        !is_among(b.in->mqtt->uri, c->mqtt.uri))
+        return 0;
+    for (int from = LOCAL; from <= REMOTE; from++)
+        if (a.rule->is_source[from] && b.rule->is_source[from] &&
+            overlap(a, other_side((enum side)from), b, (enum side)from))
             return 1;
-        output += len;
-        filter += filter_len;
-        if (*output == '\0' || *filter == '\0') /* a/# also matches a */
-            return *output == *filter || strcmp(output, "/#") == 0 ||
-                   strcmp(filter, "/#") == 0;
-    }
-    return 1;
+    return 0;
 }
 
-static const char *prefix_of(const struct forward_keys *keys)
+/* Does `out` exclude every topic that it would publish to this filter? */
+static int spares_remote(struct placed out, const char *filter)
 {
-    return keys->prefix != NULL ? keys->prefix : "";
+    char local[2 * FORWARD_TOPIC_MAX + 1];
+    size_t len = strlen(out.rule->prefix[REMOTE]);
+
+    if (strncmp(filter, out.rule->prefix[REMOTE], len) != 0)
+        return 0;
+    (void)snprintf(
+        local, sizeof(local), "%s%s", out.rule->prefix[LOCAL], filter + len);
+    return rules_exclude(&out.in->rules, local);
 }
 
-static int feeds(const struct config *c, const struct forward_keys *from,
-    const struct forward_keys *to)
+/* MQTT 3.1.1 has no No Local, so a broker would return what we publish. */
+static const char *echoing_broker(
+    const struct config *c, struct placed out, struct placed in)
 {
-    char output[2 * FORWARD_TOPIC_MAX + 1];
+    if (!out.rule->is_source[LOCAL] || !in.rule->is_source[REMOTE])
+        return NULL;
+    if ((is_mqtt_3(out.in->mqtt) || is_mqtt_3(in.in->mqtt)) &&
+        is_among(out.in->mqtt->uri, in.in->mqtt->uri) &&
+        overlap(in, LOCAL, out, LOCAL) &&
+        !rules_exclude(&out.in->rules, in.rule->filter[LOCAL]))
+        return "local";
+    if (is_mqtt_3(&c->mqtt) && overlap(out, REMOTE, in, REMOTE) &&
+        !spares_remote(out, in.rule->filter[REMOTE]))
+        return "remote";
+    return NULL;
+}
 
-    (void)snprintf(output, sizeof(output), "%s%s", prefix_of(from),
-        topics_of(from->filter));
-    return is_among(from->mqtt.uri, c->mqtt.uri) &&
-           is_among(to->mqtt.uri, c->mqtt.uri) &&
-           overlaps(output, topics_of(to->filter));
+/* Each section forwards for itself. */
+static int duplicates(struct placed a, struct placed b)
+{
+    if (!is_among(a.in->mqtt->uri, b.in->mqtt->uri) ||
+        rules_exclude(&a.in->rules, b.rule->filter[LOCAL]) ||
+        rules_exclude(&b.in->rules, a.rule->filter[LOCAL]))
+        return 0;
+    return ((a.rule->is_source[LOCAL] && b.rule->is_source[LOCAL]) ||
+               (a.rule->is_source[REMOTE] && b.rule->is_source[REMOTE])) &&
+           strcmp(a.rule->prefix[REMOTE], b.rule->prefix[REMOTE]) == 0 &&
+           filters_overlap(a.rule->filter[LOCAL], b.rule->filter[LOCAL]) &&
+           a.rule->filter[LOCAL][0] != '$';
+}
+
+static int check_rules(const struct config *c, struct placed a, struct placed b)
+{
+    const char *broker = echoing_broker(c, a, b);
+    char text[512];
+
+    if (feeds(c, a, b))
+        (void)snprintf(text, sizeof(text),
+            "a loop: uri is also the broker of [mqtt], where the filter of "
+            "[forward %s] matches the forwarded topics; set a prefix that it "
+            "does not match",
+            b.in->section->name);
+    else if (broker != NULL)
+        (void)snprintf(text, sizeof(text),
+            "a loop: the way out (%.80s) and the way in (%.80s) overlap at the "
+            "%s broker, which needs MQTT 5; change mqtt_version, or separate "
+            "the topics",
+            a.rule->filter[LOCAL], b.rule->filter[LOCAL], broker);
+    else
+        return CLI_OK;
+    return refuse(c, a.in->section, text);
 }
 
 /* ---- sections ---------------------------------------------------------- */
@@ -120,36 +175,45 @@ static int is_same_client(
            strcmp(a->client_id, b->client_id) == 0 && is_among(a->uri, b->uri);
 }
 
-/* Each section has its own session, so both get a message that both match. */
-static int duplicates(
-    const struct forward_keys *a, const struct forward_keys *b)
-{
-    return is_among(a->mqtt.uri, b->mqtt.uri) &&
-           strcmp(prefix_of(a), prefix_of(b)) == 0 && a->filter[0] != '$' &&
-           b->filter[0] != '$' && overlaps(a->filter, b->filter);
-}
-
 static int check_pair(
-    const struct config *c, const struct section *s, const struct section *to)
+    const struct config *c, const struct checked *a, const struct checked *b)
 {
-    char text[256];
+    int has_duplicates = 0;
+    int code = CLI_OK;
 
-    if (s != to &&
-        is_same_client(&s->keys.forward.mqtt, &to->keys.forward.mqtt))
-        return refuse(c, s, "another forward has the same client_id");
-    if (to < s && duplicates(&s->keys.forward, &to->keys.forward))
+    if (a != b && is_same_client(a->mqtt, b->mqtt))
+        return refuse(c, a->section, "another forward has the same client_id");
+    for (size_t i = 0; i < a->rules.count && code == CLI_OK; i++) {
+        for (size_t j = 0; j < b->rules.count && code == CLI_OK; j++) {
+            const struct placed first = {a, &a->rules.list[i]};
+            const struct placed second = {b, &b->rules.list[j]};
+
+            has_duplicates |= b < a && duplicates(first, second);
+            code = check_rules(c, first, second);
+        }
+    }
+    if (has_duplicates)
         (void)cli_complain(CLI_OK,
             "%s:%d: warning: [forward %s]: topics that also match [forward %s] "
             "are forwarded twice",
-            c->path, s->line, s->name, to->name);
-    if (!feeds(c, &s->keys.forward, &to->keys.forward))
-        return CLI_OK;
-    (void)snprintf(text, sizeof(text),
-        "a loop: uri is also the broker of [mqtt], where the filter of "
-        "[forward %s] matches the forwarded topics; set a prefix that it "
-        "does not match",
-        to->name);
-    return refuse(c, s, text);
+            c->path, a->section->line, a->section->name, b->section->name);
+    return code;
+}
+
+/* On one connection, a message cannot be acknowledged for only one of them. */
+static int shares_commands(const struct config *c, const struct rules *r)
+{
+    for (int i = 0; i < c->section_count && config_has_single_connection(c);
+         i++) {
+        const struct section *s = &c->sections[i];
+
+        for (size_t j = 0; s->type == SECTION_CONSUMER && j < r->count; j++)
+            if (r->list[j].is_source[REMOTE] &&
+                filters_overlap(filter_topics(s->keys.consumer.filter),
+                    filter_topics(r->list[j].filter[REMOTE])))
+                return 1;
+    }
+    return 0;
 }
 
 int forward_transport(const struct config *c, const struct section *s,
@@ -166,37 +230,84 @@ int forward_transport(const struct config *c, const struct section *s,
                : refuse(c, s, why.text);
 }
 
-static int check_one(const struct config *c, const struct section *s)
+static int is_topic(const char *text)
 {
-    const struct forward_keys *keys = &s->keys.forward;
+    return text == NULL || (strpbrk(text, "+#") == NULL &&
+                               postbag_is_mqtt_text(text, strlen(text)));
+}
+
+static const char *objection_to(const struct config *c, const struct checked *f)
+{
+    const struct forward_keys *keys = &f->section->keys.forward;
+
+    if (strchr(keys->mqtt.uri, ',') != NULL)
+        return "uri must name one broker";
+    if (!is_topic(keys->prefix))
+        return "prefix must be UTF-8 without +, # or control characters";
+    if (keys->prefix != NULL && keys->filter == NULL)
+        return "prefix belongs to filter; a topic line has its own prefixes";
+    if (!is_topic(keys->state_topic))
+        return "state_topic must be UTF-8 without +, # or control characters";
+    if (is_same_client(&keys->mqtt, &c->mqtt))
+        return "client_id must differ from that of [mqtt]";
+    if (rules_have_source(&f->rules, REMOTE) && c->mqtt.client_id == NULL)
+        return "the way in needs client_id in [mqtt], so that the broker keeps "
+               "its messages while the device is offline";
+    if (shares_commands(c, &f->rules))
+        return "with a single connection, the way in must not overlap the "
+               "filter of a consumer";
+    return NULL;
+}
+
+static int check_one(const struct config *c, const struct checked *f)
+{
     struct postbag_transport *t = NULL;
-    int code = forward_transport(c, s,
-        keys->mqtt.client_id != NULL ? keys->mqtt.client_id : "default", &t);
+    int code = forward_transport(c, f->section,
+        f->mqtt->client_id != NULL ? f->mqtt->client_id : "default", &t);
 
     if (code != CLI_OK)
         return code;
     t->ops->destroy(t);
-    if (strchr(keys->mqtt.uri, ',') != NULL)
-        return refuse(c, s, "uri must name one broker");
-    if (keys->prefix != NULL &&
-        (strpbrk(keys->prefix, "+#") != NULL ||
-            !postbag_is_mqtt_text(keys->prefix, strlen(keys->prefix))))
-        return refuse(
-            c, s, "prefix must be UTF-8 without +, # or control characters");
-    if (is_same_client(&keys->mqtt, &c->mqtt))
-        return refuse(c, s, "client_id must differ from that of [mqtt]");
-    for (int i = 0; i < c->section_count && code == CLI_OK; i++)
-        if (c->sections[i].type == SECTION_FORWARD)
-            code = check_pair(c, s, &c->sections[i]);
-    return code;
+    const char *objection = objection_to(c, f);
+    return objection != NULL ? refuse(c, f->section, objection) : CLI_OK;
 }
 
 int forwards_check(const struct config *c)
 {
+    struct checked all[SECTIONS_MOST];
+    int count = 0;
     int code = CLI_OK;
 
-    for (int i = 0; i < c->section_count && code == CLI_OK; i++)
-        if (c->sections[i].type == SECTION_FORWARD)
-            code = check_one(c, &c->sections[i]);
+    for (int i = 0; i < c->section_count && code == CLI_OK; i++) {
+        const struct section *s = &c->sections[i];
+
+        if (s->type != SECTION_FORWARD)
+            continue;
+        struct checked *f = &all[count++];
+        *f = (struct checked){.section = s, .mqtt = &s->keys.forward.mqtt};
+        code = rules_read(&f->rules, &s->keys.forward) == 0
+                   ? check_one(c, f)
+                   : refuse(c, s, "cannot read the topic lines");
+    }
+    for (int i = 0; i < count * count && code == CLI_OK; i++)
+        code = check_pair(c, &all[i / count], &all[i % count]);
+    for (int i = 0; i < count; i++)
+        rules_free(&all[i].rules);
     return code;
+}
+
+int forwards_have_way_in(const struct config *c)
+{
+    int is_found = 0;
+
+    for (int i = 0; i < c->section_count && !is_found; i++) {
+        struct rules rules;
+
+        if (c->sections[i].type != SECTION_FORWARD)
+            continue;
+        is_found = rules_read(&rules, &c->sections[i].keys.forward) != 0 ||
+                   rules_have_source(&rules, REMOTE);
+        rules_free(&rules);
+    }
+    return is_found;
 }

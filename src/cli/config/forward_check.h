@@ -9,6 +9,9 @@
 /* All of them, without connecting. */
 int forwards_check(const struct config *c);
 
+/* 1 if a rule takes messages from the remote broker, else 0. */
+int forwards_have_way_in(const struct config *c);
+
 /* Create the transport of one. */
 int forward_transport(const struct config *c, const struct section *s,
     const char *client_id, struct postbag_transport **out);

@@ -54,44 +54,57 @@ static const struct option_row consumer_rows[] = {
 };
 _Static_assert(COUNT(consumer_rows) <= SECTION_KEYS_MOST, "too many keys");
 
-#define LOCAL(name, min, max, standard, unit) \
+#define AS_MQTT(name, min, max, standard, unit) \
     KEY(forward, #name, mqtt.name, min, max, standard, unit, "as in [mqtt]")
 
 static const struct option_row forward_rows[] = {
     KEY(forward, "uri", mqtt.uri, 1, 4095, "", "",
         "required: the local broker, such as tcp://127.0.0.1:1883"),
+    KEY(forward, "topic", topics, 1, 16384, "", "",
+        "a rule as in mosquitto.conf: pattern, direction (out, in or both), "
+        "QoS, local and remote prefix; may be repeated"),
     KEY(forward, "filter", filter, 1, FORWARD_TOPIC_MAX, "", "",
-        "required: topic filter of the messages to forward"),
+        "in place of topic: the filter of one rule for the way out"),
     KEY(forward, "prefix", prefix, 1, FORWARD_TOPIC_MAX, "", "",
-        "text to put before each topic, such as gw/7/"),
+        "text to put before each topic of filter, such as gw/7/"),
+    KEY(forward, "exclude", exclude, 1, 65535, "", "",
+        "comma-separated topic filters of messages not to forward"),
+    KEY(forward, "retain", retain, 0, 1, "1", "",
+        "0: clear RETAIN on the way out"),
+    KEY(forward, "coalesce", coalesce, 0, 1, "0", "",
+        "1: on the way out, keep only the newest unsent message of each topic"),
+    KEY(forward, "state_topic", state_topic, 1, FORWARD_TOPIC_MAX, "", "",
+        "local topic for a retained 1 while the remote broker is connected, "
+        "else 0"),
     KEY(forward, "priority", priority, 0, 3, "0", "",
-        "priority of the messages; 0 is bulk"),
+        "priority on the way out; 0 is bulk"),
     KEY(forward, "ttl_ms", ttl_ms, 0, 4000000000, "0", "ms",
-        "time to live, unless a message's own expiry is shorter; 0: unlimited"),
+        "time to live on the way out, unless a message's own expiry is "
+        "shorter; 0: unlimited"),
     KEY(forward, "topic_as_key", topic_as_key, 0, 1, "0", "",
         "1: keep each topic's order also through retries"),
     KEY(forward, "client_id", mqtt.client_id, 1, 255, "", "",
         "client ID at the local broker; unset: made from the database's path "
         "and the section's name"),
-    LOCAL(username, 1, 1023, "", ""),
-    LOCAL(password, 1, 65535, "", ""),
-    LOCAL(password_file, 1, 4095, "", ""),
-    LOCAL(mqtt_version, 4, 5, "5", ""),
-    LOCAL(keepalive_s, 5, 65535, "60", "s"),
-    LOCAL(server_name, 1, 255, "", ""),
-    LOCAL(ca_file, 1, 4095, "", ""),
-    LOCAL(ca_path, 1, 4095, "", ""),
-    LOCAL(cert_file, 1, 4095, "", ""),
-    LOCAL(key_file, 1, 4095, "", ""),
-    LOCAL(key_password, 1, 1023, "", ""),
-    LOCAL(psk_identity, 1, 128, "", ""),
-    LOCAL(psk_file, 1, 4095, "", ""),
+    AS_MQTT(username, 1, 1023, "", ""),
+    AS_MQTT(password, 1, 65535, "", ""),
+    AS_MQTT(password_file, 1, 4095, "", ""),
+    AS_MQTT(mqtt_version, 4, 5, "5", ""),
+    AS_MQTT(keepalive_s, 5, 65535, "60", "s"),
+    AS_MQTT(server_name, 1, 255, "", ""),
+    AS_MQTT(ca_file, 1, 4095, "", ""),
+    AS_MQTT(ca_path, 1, 4095, "", ""),
+    AS_MQTT(cert_file, 1, 4095, "", ""),
+    AS_MQTT(key_file, 1, 4095, "", ""),
+    AS_MQTT(key_password, 1, 1023, "", ""),
+    AS_MQTT(psk_identity, 1, 128, "", ""),
+    AS_MQTT(psk_file, 1, 4095, "", ""),
 };
 _Static_assert(COUNT(forward_rows) <= SECTION_KEYS_MOST, "too many keys");
 
 const struct section_kind section_kinds[SECTION_TYPES] = {
     [SECTION_CONSUMER] = {"consumer", consumer_rows, COUNT(consumer_rows), 1},
-    [SECTION_FORWARD] = {"forward", forward_rows, COUNT(forward_rows), 2},
+    [SECTION_FORWARD] = {"forward", forward_rows, COUNT(forward_rows), 1},
 };
 
 int section_header_read(struct span header, struct span *name_out)
@@ -112,15 +125,6 @@ int section_header_read(struct span header, struct span *name_out)
         if (span_is((struct span){header.text, len}, section_kinds[type].name))
             return type;
     return -1;
-}
-
-int section_is_filter(const char *filter)
-{
-    for (const char *at = filter; (at = strpbrk(at, "+#")) != NULL; at++)
-        if ((at > filter && at[-1] != '/') ||
-            (at[1] != '\0' && (at[0] == '#' || at[1] != '/')))
-            return 0;
-    return filter[0] != '\0';
 }
 
 void sections_print(void)

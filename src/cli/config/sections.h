@@ -31,8 +31,13 @@ struct consumer_keys {
 enum { FORWARD_TOPIC_MAX = 4095 };
 
 struct forward_keys {
+    const char *topics; /* the values of all `topic` lines, one per line */
     const char *filter;
     const char *prefix;
+    const char *exclude;
+    const char *state_topic;
+    uint32_t retain; /* 1 unless given */
+    uint32_t coalesce;
     uint32_t priority;
     uint32_t ttl_ms;
     uint32_t topic_as_key;
@@ -65,9 +70,6 @@ struct section {
 /* Read the text between the brackets as "KIND NAME".  Returns an enum
  * section_type, or -1 for any other section.  The name may be empty. */
 int section_header_read(struct span header, struct span *name_out);
-
-/* Is it a valid MQTT topic filter (MQTT 5, 4.7.1)? */
-int section_is_filter(const char *filter);
 
 /* The tables in Markdown, as options_print. */
 void sections_print(void);

@@ -1,100 +1,86 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See forward.h.  A message is committed inside the transport's callback, so
- * its PUBACK follows the commit.  The only way to withhold a PUBACK is to drop
- * the connection.  The broker then keeps the session's messages, and the thread
- * reconnects once the outbox has room.
+ * See forward.h.  Only a new connection makes a broker send unacknowledged
+ * messages again.  So with a full outbox the thread disconnects until there is
+ * room.  A section that also publishes stays connected, and reconnects then.
  */
 #include "forward/forward.h"
 
-#include <limits.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/error.h"
-#include "common/journal.h"
 #include "common/when.h"
 #include "config/forward_check.h"
-#include "forward/store.h"
-#include "postbag/port.h"
-#include "postbag/stats.h"
+#include "forward/delivery.h"
+#include "forward/outgoing.h"
+#include "forward/retained.h"
+#include "forward/subscriptions.h"
 
 enum {
     PAUSE_MIN_MS = 20,
     PAUSE_MAX_MS = 1000,
-    REFUSED_PAUSE_MAX_MS = 30000, /* the broker logs each refusal */
+    REFUSED_PAUSE_MS = 30000, /* the broker logs each refusal */
     STABLE_MS = 5000,
     CONNECT_TIMEOUT_MS = 10000,
+    CLOSE_TIMEOUT_MS = 1000,
     LEASE_CHECK_MS = 2000,
-    QUIET_MS = 600000,
-    RECEIVE_MAX = 16,
-    SUBACK_REFUSED = 0x80,
-    TEXT_BYTES = 512
+    /* mosquitto keeps this many beyond its max_queued_messages.  They wait
+     * there and in TCP's buffers, not in our memory. */
+    RECEIVE_MAX = 10000,
+    STATE_TOKEN = DELIVERY_SLOTS,
+    STATE_UNKNOWN = -1
 };
 
 /* Bits for what the transport has reported on this connection. */
-enum event { UP = 1, LOST = 2, ANSWERED = 4, STORED = 8, PUSHED_BACK = 16 };
-
-/* The same cause is logged once in QUIET_MS. */
-struct throttle {
-    char cause[sizeof(((struct postbag_fault *)0)->text)];
-    int64_t until_ms;
-};
+enum event { UP = 1, LOST = 2, ANSWERED = 4 };
 
 struct forward {
-    struct forward *next;
-    const struct section *section;
-    const char *database; /* its name in the log */
-    const struct postbag_port *port;
-    struct postbag *engine;
-    struct forward_store store;
-    char client_id[256];
+    struct forward_context *ctx;
+    struct route *route;
+    char who[SECTION_NAME_MAX + 9], client_id[256];
     struct postbag_transport *transport;
     struct postbag_transport_events callbacks;
     struct postbag_thread *thread;
-    struct postbag_wake *wake;
     atomic_int must_stop;
+    struct intake intake;
+    struct delivery delivery;
+    struct subscriptions subscriptions;
+    struct postbag_subscription last_request; /* see close_in_order */
 
     /* Written by callbacks, before they set the bit that announces it. */
     atomic_uint events;
-    unsigned has_session;
-    struct postbag_fault link_fault, store_fault;
-    struct postbag_subscription requests[2];
-    struct throttle drops, loops;
+    struct postbag_link link;
+    struct postbag_fault link_fault;
+    atomic_int is_state_in_flight;
 
     /* The thread's own. */
-    char *recorded_filter; /* see forward_store_load_filter */
-    int is_subscribed, is_blocked, is_announced;
+    int64_t subscribe_ms; /* when to subscribe; INT64_MAX: it is done */
+    int64_t pause_ms;     /* the last backoff */
+    int64_t room_check_ms;
+    int is_subscribing, has_refused_filter, was_refusing, is_blocked;
+    int published_state;
     struct throttle failures;
 };
 
-static void say(
-    const struct forward *f, int level, const char *what, const char *detail)
+static int64_t earlier(int64_t a, int64_t b)
 {
-    char text[2 * TEXT_BYTES];
-
-    (void)snprintf(
-        text, sizeof(text), "forward %s: %s%s", f->section->name, what, detail);
-    journal_say(level, f->database, text);
-}
-
-static int is_due(struct throttle *t, const char *cause)
-{
-    if (when_boot_ms() < t->until_ms && strcmp(t->cause, cause) == 0)
-        return 0;
-    (void)snprintf(t->cause, sizeof(t->cause), "%s", cause);
-    t->until_ms = when_boot_ms() + QUIET_MS;
-    return 1;
+    return a < b ? a : b;
 }
 
 /* ---- the transport's callbacks ----------------------------------------- */
 
+static void wake(const struct forward *f)
+{
+    const struct postbag_port *port = f->ctx->host.port;
+
+    port->wake(port->ctx, f->route->wake);
+}
+
 static void post(struct forward *f, enum event event)
 {
     f->events |= event;
-    f->port->wake(f->port->ctx, f->wake);
+    wake(f);
 }
 
 static void on_up(void *ctx, uint32_t generation, const struct postbag_link *l)
@@ -102,7 +88,7 @@ static void on_up(void *ctx, uint32_t generation, const struct postbag_link *l)
     struct forward *f = ctx;
 
     (void)generation;
-    f->has_session = l->session_present;
+    f->link = *l;
     post(f, UP);
 }
 
@@ -123,322 +109,392 @@ static void on_subscribed(void *ctx, uint32_t generation)
     post(ctx, ANSWERED);
 }
 
-/* Acknowledge a message without storing it. */
-static int drop(struct forward *f, const struct postbag_frame *frame,
-    enum postbag_problem_id counter, struct throttle *t, const char *cause)
+static void on_settled(
+    void *ctx, uint32_t token, int err, int reason, const char *text)
 {
-    char text[TEXT_BYTES];
+    struct forward *f = ctx;
 
-    postbag_problem_add(f->engine, counter, 1);
-    if (is_due(t, cause)) {
-        (void)snprintf(
-            text, sizeof(text), "dropped a message on %.200s: ", frame->topic);
-        say(f, POSTBAG_LOG_WARNING, text, cause);
-    }
-    return POSTBAG_OK;
+    (void)text;
+    if (token != STATE_TOKEN)
+        delivery_settled(&f->delivery, token, err, reason);
+    else if (err == POSTBAG_EREFUSED)
+        host_log(&f->ctx->host, POSTBAG_LOG_WARNING, f->who,
+            "the local broker refused state_topic: %s",
+            postbag_reason_text(reason, 0));
+    if (token == STATE_TOKEN)
+        f->is_state_in_flight = 0;
+    wake(f);
 }
 
 static int on_arrived(
     void *ctx, uint32_t generation, const struct postbag_frame *frame)
 {
     struct forward *f = ctx;
-    struct postbag_fault why;
-    int is_duplicate;
 
     (void)generation;
-    if (convert_is_loop(&f->store.converter, frame))
-        return drop(f, frame, POSTBAG_PROBLEM_forward_loops, &f->loops,
-            "it came from this relay and would loop");
-    int err = forward_store_put(&f->store, frame, &is_duplicate, &why);
-    if (err == POSTBAG_OK) {
-        f->events |= STORED;
-        postbag_problem_add(f->engine, POSTBAG_PROBLEM_forwarded, 1);
-        if (is_duplicate) {
-            postbag_problem_add(
-                f->engine, POSTBAG_PROBLEM_forward_duplicates, 1);
-            say(f, POSTBAG_LOG_NOTICE, "a lost PUBACK caused a duplicate on ",
-                frame->topic);
-        }
-        return POSTBAG_OK;
-    }
-    /* The broker would repeat the first kind for ever, and QoS 0 never. */
-    if (forward_store_is_permanent(err) ||
-        (f->transport->ops->arrived_qos(f->transport) == 0 && !f->must_stop))
-        return drop(
-            f, frame, POSTBAG_PROBLEM_forward_lost, &f->drops, why.text);
-    f->store_fault = why;
-    f->events |= PUSHED_BACK;
-    return err;
+    return intake_accept(&f->intake, frame);
 }
 
-/* ---- one connection ---------------------------------------------------- */
-
-static void sleep_until(struct forward *f, int64_t until_ms)
+static int store_arrival(void *arg, const struct arrival *a)
 {
-    (void)f->port->wait(f->port->ctx, f->wake, until_ms * 1000);
+    struct forward *f = arg;
+
+    return outgoing_store(f->ctx, f->route, a);
 }
 
-static int may_forward(const struct forward *f)
+/* ---- waiting and reporting --------------------------------------------- */
+
+static void sleep_until(const struct forward *f, int64_t until_us)
 {
-    return !f->must_stop && postbag_is_owner(f->engine);
+    const struct postbag_port *port = f->ctx->host.port;
+
+    (void)port->wait(port->ctx, f->route->wake,
+        earlier(until_us, (when_boot_ms() + LEASE_CHECK_MS) * 1000));
 }
 
-/* POSTBAG_EFENCED: we are to stop or to stand by. */
-static int wait_for(struct forward *f, enum event event, int64_t until_ms,
-    struct postbag_fault *why)
+static int64_t as_us(int64_t ms)
 {
-    for (;;) {
-        unsigned events = f->events;
-
-        if (!may_forward(f))
-            return POSTBAG_EFENCED;
-        if ((events & event & ~(unsigned)LOST) != 0)
-            return POSTBAG_OK;
-        if ((events & LOST) != 0) {
-            *why = (events & PUSHED_BACK) != 0 ? f->store_fault : f->link_fault;
-            return why->code;
-        }
-        if (when_boot_ms() >= until_ms)
-            return forward_fail(
-                why, POSTBAG_ELINK, "the broker does not answer");
-        sleep_until(f, when_boot_ms() + LEASE_CHECK_MS);
-    }
+    return ms == INT64_MAX ? ms : ms * 1000;
 }
 
-static void set_blocked(struct forward *f, int is_blocked)
+static int may_forward(struct forward *f)
 {
-    if (is_blocked != f->is_blocked)
-        postbag_problem_add(
-            f->engine, POSTBAG_PROBLEM_forwards_blocked, is_blocked ? 1 : -1);
-    f->is_blocked = is_blocked;
+    return !f->must_stop && host_has_lease(&f->ctx->host);
 }
 
-/* The new filter comes first, so that there is no gap.  The answers follow the
- * session's backlog, so only the keep alive limits the wait. */
-static int subscribe(struct forward *f, struct postbag_fault *why)
+static int64_t next_pause_ms(struct forward *f, int64_t max_ms)
 {
-    const char *filter = f->section->keys.forward.filter;
-    const char *old = f->recorded_filter;
-    int is_changed = old != NULL && strcmp(old, filter) != 0;
-    char text[TEXT_BYTES];
-
-    f->requests[0] = (struct postbag_subscription){
-        .filter = filter, .reason = POSTBAG_UNANSWERED, .is_bridge = 1};
-    f->requests[1] = (struct postbag_subscription){
-        .filter = old, .reason = POSTBAG_UNANSWERED, .unsubscribe = 1};
-    int err = f->transport->ops->update_subscriptions(
-        f->transport, f->requests, is_changed ? 2 : 1);
-    if (err != POSTBAG_OK &&
-        err != POSTBAG_ELINK) /* that is reported as lost */
-        return forward_fail(why, err, "cannot subscribe");
-    err = wait_for(f, ANSWERED, INT64_MAX, why);
-    if (err != POSTBAG_OK)
-        return err;
-    if (f->requests[0].reason >= SUBACK_REFUSED) {
-        (void)snprintf(text, sizeof(text), "the broker refused the filter: %s",
-            postbag_reason_text(f->requests[0].reason, 0));
-        return forward_fail(why, POSTBAG_EREFUSED, text);
-    }
-    if (f->requests[0].reason == 0)
-        say(f, POSTBAG_LOG_WARNING,
-            "the broker grants only QoS 0, so messages can be lost", "");
-    f->is_subscribed = 1;
-    return POSTBAG_OK;
+    f->pause_ms = earlier(2 * f->pause_ms + PAUSE_MIN_MS, max_ms);
+    return f->pause_ms;
 }
-
-static int record_filter(struct forward *f, struct postbag_fault *why)
-{
-    const char *filter = f->section->keys.forward.filter;
-
-    if (f->recorded_filter != NULL && strcmp(f->recorded_filter, filter) == 0)
-        return POSTBAG_OK;
-    return forward_store_save_filter(&f->store, f->client_id, filter, why);
-}
-
-/* Subscribing again would make an MQTT 3.1.1 broker repeat its retained
- * messages.  But a session from before our start may lack the subscription. */
-static int serve(struct forward *f, struct postbag_fault *why)
-{
-    int err = wait_for(f, UP, when_boot_ms() + CONNECT_TIMEOUT_MS, why);
-
-    if (err != POSTBAG_OK)
-        return err;
-    if (!f->has_session && f->recorded_filter != NULL) {
-        postbag_problem_add(
-            f->engine, POSTBAG_PROBLEM_forward_sessions_lost, 1);
-        say(f, POSTBAG_LOG_WARNING,
-            "the broker reports no session: messages may be lost", "");
-    }
-    if (!f->has_session)
-        f->is_subscribed = 0;
-    if (!f->is_subscribed)
-        err = subscribe(f, why);
-    if (err == POSTBAG_OK)
-        err = record_filter(f, why);
-    if (err != POSTBAG_OK)
-        return err;
-    set_blocked(f, 0);
-    if (!f->is_announced)
-        say(f, POSTBAG_LOG_NOTICE, "subscribed to ",
-            f->section->keys.forward.filter);
-    f->is_announced = 1;
-    return wait_for(f, LOST, INT64_MAX, why);
-}
-
-/* Returns why the connection ended. */
-static int connect_and_serve(struct forward *f, struct postbag_fault *why)
-{
-    /* The session must outlast any outage.  There is no packet limit, since
-     * the broker would drop larger messages without telling us. */
-    const struct postbag_connect request = {.session_expiry_s = INT32_MAX,
-        .receive_max = RECEIVE_MAX,
-        .timeout_ms = CONNECT_TIMEOUT_MS};
-    int err = forward_store_prepare(&f->store, why);
-
-    sqlite3_free(f->recorded_filter);
-    f->recorded_filter = NULL;
-    if (err == POSTBAG_OK)
-        err = forward_store_load_filter(
-            &f->store, f->client_id, &f->recorded_filter, why);
-    if (err != POSTBAG_OK)
-        return err;
-    err = f->transport->ops->connect(f->transport, &request, &f->callbacks);
-    if (err != POSTBAG_OK)
-        return forward_fail(why, err, "cannot start to connect");
-    err = serve(f, why);
-    f->transport->ops->disconnect(f->transport, 0);
-    return err;
-}
-
-/* ---- the thread -------------------------------------------------------- */
 
 static void report(struct forward *f, int err, const struct postbag_fault *why)
 {
     int is_link = err <= POSTBAG_ELINK && err >= POSTBAG_EPROTO;
 
-    set_blocked(f, err != POSTBAG_EFENCED);
+    host_set_blocked(&f->ctx->host, &f->is_blocked, err != POSTBAG_EFENCED);
     if (err == POSTBAG_EFENCED || err == POSTBAG_EAGAIN ||
-        !is_due(&f->failures, why->text))
+        !throttle_allows(&f->failures, why->text))
         return;
-    say(f, POSTBAG_LOG_WARNING,
+    host_log(&f->ctx->host, POSTBAG_LOG_WARNING, f->who, "%s%s",
         is_link ? "" : "leaving messages at the local broker: ", why->text);
-    f->is_announced = 0;
+    f->subscriptions.is_announced = 0;
+}
+
+/* ---- one connection ---------------------------------------------------- */
+
+static int begin_session(struct forward *f, struct postbag_fault *why)
+{
+    struct forward_context *ctx = f->ctx;
+    int has_forgotten = 0;
+
+    store_lock(&ctx->store);
+    int result = store_read_stream(&ctx->store);
+    if (result == POSTBAG_OK)
+        result = subscriptions_prepare(
+            &f->subscriptions, f->client_id, f->link.session_present);
+    /* It has probably lost its retained messages too. */
+    if (result == 1 && rules_have_source(&f->route->rules, REMOTE))
+        has_forgotten = retained_forget(ctx, NULL) == 1;
+    *why = ctx->store.fault;
+    store_unlock(&ctx->store);
+    if (result < 0)
+        return result;
+    if (has_forgotten)
+        host_reconnect(&ctx->host);
+    subscriptions_check_expiry(
+        &f->subscriptions, f->transport, &f->link, UINT32_MAX);
+    delivery_connected(&f->delivery, f->transport, &f->link,
+        f->subscriptions.may_lack_no_local);
+    /* While a full outbox drains, replays would pile up in the session. */
+    f->subscribe_ms = f->was_refusing && f->link.session_present
+                          ? when_boot_ms() + STABLE_MS
+                          : 0;
+    f->is_subscribing = 0;
+    f->room_check_ms = 0;
+    f->published_state = STATE_UNKNOWN;
+    return POSTBAG_OK;
+}
+
+/* The answers follow the session's backlog, so only the keep alive limits the
+ * wait.  Returns when to call again. */
+static int64_t step_subscriptions(struct forward *f)
+{
+    if (f->is_subscribing && (f->events & ANSWERED) == 0)
+        return INT64_MAX;
+    if (f->is_subscribing)
+        f->has_refused_filter = subscriptions_judge(&f->subscriptions);
+    if (f->is_subscribing && f->has_refused_filter)
+        f->subscribe_ms =
+            earlier(f->subscribe_ms, when_boot_ms() + REFUSED_PAUSE_MS);
+    f->is_subscribing = 0;
+    if (f->intake.is_refusing)
+        return INT64_MAX;
+    host_set_blocked(&f->ctx->host, &f->is_blocked,
+        f->has_refused_filter || (f->is_blocked && f->subscribe_ms == 0 &&
+                                     f->subscriptions.count > 0));
+    if (f->subscriptions.count == 0)
+        return INT64_MAX;
+    if (when_boot_ms() < f->subscribe_ms)
+        return f->subscribe_ms;
+    store_lock(&f->ctx->store);
+    (void)retained_prepare_local(f->ctx, f->route);
+    store_unlock(&f->ctx->store);
+    f->events &= ~(unsigned)ANSWERED;
+    f->is_subscribing =
+        subscriptions_send(&f->subscriptions, f->transport) == POSTBAG_OK;
+    f->subscribe_ms =
+        f->is_subscribing ? INT64_MAX : when_boot_ms() + PAUSE_MAX_MS;
+    return f->subscribe_ms;
+}
+
+static void publish_state(struct forward *f)
+{
+    int state = f->ctx->routes.is_remote_up;
+    const struct postbag_frame frame = {.topic = f->route->state_topic,
+        .payload = state ? "1" : "0",
+        .payload_len = 1,
+        .retain = 1};
+
+    if (frame.topic == NULL || state == f->published_state ||
+        atomic_exchange(&f->is_state_in_flight, 1))
+        return;
+    if (f->transport->ops->send(f->transport, &frame, STATE_TOKEN) ==
+        POSTBAG_OK)
+        f->published_state = state;
+    else
+        f->is_state_in_flight = 0;
+}
+
+/* POSTBAG_OK: stay connected, and call again at room_check_ms. */
+static int wait_for_room(struct forward *f, struct postbag_fault *why)
+{
+    int is_first = f->room_check_ms == 0;
+
+    if (when_boot_ms() < f->room_check_ms)
+        return POSTBAG_OK;
+    *why = intake_refusal(&f->intake);
+    if (!f->intake.setup.stays_connected)
+        return why->code;
+    if (!is_first && intake_has_room(&f->intake))
+        return POSTBAG_EAGAIN;
+    report(f, why->code, why);
+    if (is_first && f->intake.has_stored)
+        f->pause_ms = 0;
+    f->room_check_ms = when_boot_ms() + next_pause_ms(f, PAUSE_MAX_MS);
+    return POSTBAG_OK;
+}
+
+/* POSTBAG_EFENCED: we are to stop or to stand by. */
+static int check_link(struct forward *f, struct postbag_fault *why)
+{
+    if (!may_forward(f))
+        return POSTBAG_EFENCED;
+    if ((f->events & LOST) == 0)
+        return POSTBAG_OK;
+    *why = f->intake.is_refusing && !f->intake.defers_pubacks
+               ? intake_refusal(&f->intake)
+               : f->link_fault;
+    return why->code;
+}
+
+static int wait_until_up(struct forward *f, struct postbag_fault *why)
+{
+    int64_t until_ms = when_boot_ms() + CONNECT_TIMEOUT_MS;
+    int err;
+
+    while ((err = check_link(f, why)) == POSTBAG_OK && (f->events & UP) == 0) {
+        if (when_boot_ms() >= until_ms)
+            return forward_fail(
+                why, POSTBAG_ELINK, "the broker does not answer");
+        sleep_until(f, as_us(until_ms));
+    }
+    return err;
+}
+
+static int serve(struct forward *f, struct postbag_fault *why)
+{
+    int err = wait_until_up(f, why);
+
+    if (err == POSTBAG_OK)
+        err = begin_session(f, why);
+    while (err == POSTBAG_OK && (err = check_link(f, why)) == POSTBAG_OK) {
+        unsigned news = atomic_exchange(&f->route->news, 0);
+
+        /* A value may have expired in the outbox, or the remote broker lost it. */
+        if ((news & NEWS_REMOTE_UP) != 0 && f->subscribe_ms == INT64_MAX)
+            f->subscribe_ms = 0;
+        publish_state(f);
+        int64_t until_ms = step_subscriptions(f);
+        until_ms = earlier(
+            until_ms, delivery_step(&f->delivery, (news & NEWS_INBOX) != 0));
+        int64_t until_us = intake_step(&f->intake);
+        if (f->intake.is_refusing) {
+            err = wait_for_room(f, why);
+            until_ms = earlier(until_ms, f->room_check_ms);
+        }
+        if (err == POSTBAG_OK)
+            sleep_until(f, earlier(until_us, as_us(until_ms)));
+    }
+    return err;
+}
+
+/* Closing a socket with unread data resets it, and the broker may then miss our
+ * last PUBACKs.  The answer to one more request shows that it has read them,
+ * and follows its own PUBACKs. */
+static void close_in_order(struct forward *f)
+{
+    int64_t until_ms = when_boot_ms() + CLOSE_TIMEOUT_MS;
+
+    intake_drain(&f->intake);
+    if ((f->events & (UP | LOST)) != UP ||
+        (!f->intake.has_stored && f->delivery.count == 0))
+        return;
+    f->last_request = (struct postbag_subscription){
+        .filter = "postbag/none", .unsubscribe = 1};
+    f->events &= ~(unsigned)ANSWERED;
+    if (f->transport->ops->update_subscriptions(
+            f->transport, &f->last_request, 1) != POSTBAG_OK)
+        return;
+    while ((f->events & (ANSWERED | LOST)) == 0 && when_boot_ms() < until_ms)
+        sleep_until(f, as_us(until_ms));
+}
+
+/* Returns why the connection ended. */
+static int connect_and_serve(struct forward *f, struct postbag_fault *why)
+{
+    /* There is no packet limit, since the broker would drop larger messages
+     * without telling us. */
+    const struct postbag_connect request = {.session_expiry_s = UINT32_MAX,
+        .receive_max = RECEIVE_MAX,
+        .timeout_ms = CONNECT_TIMEOUT_MS,
+        .will_topic = f->route->state_topic,
+        .will_payload = "0"};
+
+    if (!f->intake.setup.stays_connected && !intake_has_room(&f->intake)) {
+        *why = intake_refusal(&f->intake);
+        return why->code;
+    }
+    f->events = 0;
+    (void)intake_begin(&f->intake, f->transport, 1);
+    int err = f->transport->ops->connect(f->transport, &request, &f->callbacks);
+    if (err != POSTBAG_OK)
+        return forward_fail(why, err, "cannot start to connect");
+    err = serve(f, why);
+    int is_broken = (f->events & LOST) != 0 && !f->intake.is_refusing;
+    close_in_order(f);
+    /* An abort makes the broker publish the will. */
+    f->transport->ops->disconnect(
+        f->transport, f->must_stop && request.will_topic != NULL);
+    intake_end(&f->intake);
+    delivery_disconnected(&f->delivery, is_broken);
+    f->was_refusing = f->intake.is_refusing;
+    /* While a full outbox drains, follow it closely. */
+    if (f->intake.has_stored && f->intake.is_refusing)
+        f->pause_ms = 0;
+    return err;
 }
 
 static void run(void *arg)
 {
     struct forward *f = arg;
-    int64_t pause_ms = 0;
 
     while (!f->must_stop) {
         struct postbag_fault why = {0};
         int64_t begun_ms = when_boot_ms();
-
-        f->events = 0;
         int err = may_forward(f) ? connect_and_serve(f, &why) : POSTBAG_EFENCED;
-        report(f, err, &why);
 
-        int64_t max_ms =
-            err == POSTBAG_EREFUSED ? REFUSED_PAUSE_MAX_MS : PAUSE_MAX_MS;
-        int64_t now_ms = when_boot_ms();
-        /* While a full outbox drains, follow it closely. */
-        if (now_ms - begun_ms >= STABLE_MS ||
-            (f->events & (STORED | PUSHED_BACK)) == (STORED | PUSHED_BACK))
-            pause_ms = 0;
-        pause_ms = 2 * pause_ms + PAUSE_MIN_MS;
-        pause_ms = pause_ms < max_ms ? pause_ms : max_ms;
-        while (!f->must_stop && when_boot_ms() < now_ms + pause_ms)
-            sleep_until(f, now_ms + pause_ms);
+        report(f, err, &why);
+        if (when_boot_ms() - begun_ms >= STABLE_MS)
+            f->pause_ms = 0;
+        int64_t until_ms =
+            when_boot_ms() + next_pause_ms(f, err == POSTBAG_EREFUSED
+                                                  ? REFUSED_PAUSE_MS
+                                                  : PAUSE_MAX_MS);
+        while (!f->must_stop && when_boot_ms() < until_ms)
+            sleep_until(f, as_us(until_ms));
     }
+    host_set_blocked(&f->ctx->host, &f->is_blocked, 0);
 }
 
 /* ---- start and stop ---------------------------------------------------- */
 
 /* The default is the same for a standby and differs between databases. */
-static void choose_client_id(struct forward *f)
+static void choose_client_id(struct forward *f, const char *given)
 {
-    const char *given = f->section->keys.forward.mqtt.client_id;
     uint32_t hash = 2166136261u; /* FNV-1a */
 
-    for (const char *c = sqlite3_db_filename(f->store.converter.db, "main");
+    for (const char *c = sqlite3_db_filename(f->ctx->store.db, "main");
          *c != '\0'; c++)
         hash = (hash ^ (unsigned char)*c) * 16777619u;
     if (given != NULL)
         (void)snprintf(f->client_id, sizeof(f->client_id), "%s", given);
     else
         (void)snprintf(f->client_id, sizeof(f->client_id), "postbag-%08lx-%s",
-            (unsigned long)hash, f->section->name);
+            (unsigned long)hash, f->route->name);
 }
 
-static int start(struct forward *f, const struct config *c)
+static void init(
+    struct forward *f, struct forward_context *ctx, struct route *r)
 {
-    const struct postbag_port *port = f->port;
-    struct postbag_fault why = {0};
-    int err = forward_store_open(&f->store, f->engine, &why);
+    const struct intake_setup setup = {.ctx = ctx,
+        .who = f->who,
+        .side = LOCAL,
+        .wake = r->wake,
+        .sink = store_arrival,
+        .sink_arg = f,
+        .stays_connected =
+            r->state_topic != NULL || rules_have_source(&r->rules, REMOTE)};
 
-    if (err != POSTBAG_OK)
-        return err == POSTBAG_EBUSY ? CLI_LOCKED
-                                    : cli_fail(c->engine.db_path, &why);
-    choose_client_id(f);
-    int code = forward_transport(c, f->section, f->client_id, &f->transport);
-    if (code != CLI_OK)
-        return code;
-    if (port->wake_new(port->ctx, &f->wake) != POSTBAG_OK ||
-        port->thread_start(
-            port->ctx, &f->thread, "postbag-forward", 0, run, f) != POSTBAG_OK)
-        return cli_complain(CLI_ERROR, "cannot start a forward's thread");
-    return CLI_OK;
+    *f = (struct forward){.ctx = ctx,
+        .route = r,
+        .callbacks = {.ctx = f,
+            .up = on_up,
+            .lost = on_lost,
+            .settled = on_settled,
+            .arrived = on_arrived,
+            .subscribed = on_subscribed},
+        .delivery = {.ctx = ctx, .route = r, .who = f->who},
+        .subscriptions = {.ctx = ctx, .route = r, .who = f->who}};
+    (void)snprintf(f->who, sizeof(f->who), "forward %s", r->name);
+    intake_init(&f->intake, &setup);
 }
 
-int forwards_start(struct forward **out, const struct config *c,
-    struct postbag *engine, const char *name)
+int forward_start(struct forward **out, struct forward_context *ctx,
+    struct route *route, const struct config *c, const struct section *s)
 {
-    int code = CLI_OK;
+    const struct postbag_port *port = ctx->host.port;
+    struct forward *f = malloc(sizeof(*f));
 
-    for (int i = 0; i < c->section_count && code == CLI_OK; i++) {
-        const struct section *s = &c->sections[i];
-
-        if (s->type != SECTION_FORWARD)
-            continue;
-        struct forward *f = malloc(sizeof(*f));
-        if (f == NULL)
-            return cli_complain(CLI_ERROR, "out of memory");
-        *f = (struct forward){
-            .next = *out,
-            .section = s,
-            .database = name,
-            .port = c->engine.port,
-            .engine = engine,
-            .store.converter = {.keys = &s->keys.forward, .engine = &c->engine},
-            .callbacks = {.ctx = f,
-                .up = on_up,
-                .lost = on_lost,
-                .arrived = on_arrived,
-                .subscribed = on_subscribed},
-        };
+    if (f == NULL)
+        return cli_complain(CLI_ERROR, "out of memory");
+    init(f, ctx, route);
+    choose_client_id(f, s->keys.forward.mqtt.client_id);
+    int code = forward_transport(c, s, f->client_id, &f->transport);
+    if (code == CLI_OK && port->thread_start(port->ctx, &f->thread,
+                              "postbag-forward", 0, run, f) != POSTBAG_OK)
+        code = cli_complain(CLI_ERROR, "cannot start a forward's thread");
+    if (code == CLI_OK)
         *out = f;
-        code = start(f, c);
-    }
+    else
+        forward_stop(f);
     return code;
 }
 
-void forwards_stop(struct forward **list)
+void forward_stop(struct forward *f)
 {
-    while (*list != NULL) {
-        struct forward *f = *list;
+    if (f == NULL)
+        return;
+    const struct postbag_port *port = f->ctx->host.port;
 
-        *list = f->next;
-        f->must_stop = 1;
-        if (f->thread != NULL) {
-            f->port->wake(f->port->ctx, f->wake);
-            f->port->thread_join(f->port->ctx, f->thread);
-        }
-        if (f->wake != NULL)
-            f->port->wake_free(f->port->ctx, f->wake);
-        if (f->transport != NULL)
-            f->transport->ops->destroy(f->transport);
-        forward_store_close(&f->store);
-        sqlite3_free(f->recorded_filter);
-        free(f);
+    f->must_stop = 1;
+    if (f->thread != NULL) {
+        wake(f);
+        port->thread_join(port->ctx, f->thread);
     }
+    if (f->transport != NULL)
+        f->transport->ops->destroy(f->transport);
+    intake_destroy(&f->intake);
+    subscriptions_free(&f->subscriptions);
+    free(f);
 }

@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* The [forward NAME] sections of one database.  Each has a thread that keeps a
- * session at a local broker, whose messages go into the outbox. */
+/* One [forward NAME] section: a thread that keeps a session at a local broker,
+ * stores its messages in the outbox and publishes those of the inbox. */
 #ifndef POSTBAG_CLI_FORWARD_H
 #define POSTBAG_CLI_FORWARD_H
 
-#include "config/config.h"
+#include "forward/context.h"
 
-struct forward; /* a list; NULL is the empty one */
+struct forward;
 
-/* Returns an exit code; CLI_LOCKED without a message.  Stop the list also after
- * an error.  The other arguments are borrowed until then.
- * name: of the database, as for journal_say. */
-int forwards_start(struct forward **out, const struct config *c,
-    struct postbag *engine, const char *name);
+/* Returns an exit code.  The context and the route are borrowed until the stop;
+ * the store must be open. */
+int forward_start(struct forward **out, struct forward_context *ctx,
+    struct route *route, const struct config *c, const struct section *s);
 
-/* Before the engine stops. */
-void forwards_stop(struct forward **list);
+/* Stores and acknowledges what has arrived, then frees it.  NULL is fine. */
+void forward_stop(struct forward *f);
 
 #endif

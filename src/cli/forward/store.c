@@ -2,11 +2,15 @@
 /* See store.h. */
 #include "forward/store.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-/* For the write lock.  Paho serves no other connection meanwhile, but giving up
- * costs a reconnect, or a QoS 0 message. */
+#include "common/hash.h"
+#include "postbag/linux.h"
+
+/* For the write lock.  Paho may serve no other connection meanwhile, but giving
+ * up costs a reconnect, or a QoS 0 message. */
 enum { WAIT_MS = 2000 };
 
 int forward_fail(struct postbag_fault *why, int code, const char *text)
@@ -16,54 +20,49 @@ int forward_fail(struct postbag_fault *why, int code, const char *text)
     return code;
 }
 
-static int fail_sql(const struct forward_store *s, struct postbag_fault *why)
+static int fail_sql(struct store *s)
 {
-    sqlite3 *db = s->converter.db;
-
-    return forward_fail(why,
-        sqlite3_errcode(db) == SQLITE_BUSY ? POSTBAG_EBUSY : POSTBAG_EIO,
-        sqlite3_errmsg(db));
+    return forward_fail(&s->fault,
+        sqlite3_errcode(s->db) == SQLITE_BUSY ? POSTBAG_EBUSY : POSTBAG_EIO,
+        sqlite3_errmsg(s->db));
 }
 
-static int explain(
-    const struct forward_store *s, int err, struct postbag_fault *why)
+int store_explain(struct store *s, int err)
 {
     if (err != POSTBAG_OK)
-        *why = *postbag_writer_fault(s->writer);
+        s->fault = *postbag_writer_fault(s->writer);
     return err;
 }
 
-/* Run a statement with up to two parameters.  *out is its first value, or NULL
- * if it has no row. */
-static int query(struct forward_store *s, const char *sql, const char *first,
-    const char *second, char **out, struct postbag_fault *why)
+void store_init(struct store *s)
 {
-    sqlite3_stmt *stmt = NULL;
-    int rc = sqlite3_prepare_v2(s->converter.db, sql, -1, &stmt, NULL);
-    int err = POSTBAG_OK;
-
-    *out = NULL;
-    if (rc == SQLITE_OK) {
-        (void)sqlite3_bind_text(stmt, 1, first, -1, NULL);
-        (void)sqlite3_bind_text(stmt, 2, second, -1, NULL);
-        rc = sqlite3_step(stmt);
-    }
-    if (rc == SQLITE_ROW) {
-        *out = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0));
-        if (*out == NULL)
-            err = forward_fail(why, POSTBAG_ENOMEM, "out of memory");
-    } else if (rc != SQLITE_DONE) {
-        err = fail_sql(s, why);
-    }
-    (void)sqlite3_finalize(stmt);
-    return err;
+    *s = (struct store){0};
+    (void)pthread_mutex_init(&s->lock, NULL);
 }
 
-/* ---- open and close ---------------------------------------------------- */
-
-static int open_database(struct forward_store *s)
+void store_destroy(struct store *s)
 {
-    const struct postbag_config *engine = s->converter.engine;
+    postbag_writer_close(s->writer);
+    for (int i = 0; i < STORE_STATEMENTS; i++)
+        (void)sqlite3_finalize(s->statements[i].stmt);
+    (void)sqlite3_close(s->db);
+    (void)pthread_mutex_destroy(&s->lock);
+}
+
+void store_lock(struct store *s)
+{
+    (void)pthread_mutex_lock(&s->lock);
+}
+
+void store_unlock(struct store *s)
+{
+    (void)pthread_mutex_unlock(&s->lock);
+}
+
+/* ---- the connection ---------------------------------------------------- */
+
+static int open_database(struct store *s, const struct postbag_config *engine)
+{
     sqlite3_str *text = sqlite3_str_new(NULL);
     int rc = SQLITE_NOMEM;
 
@@ -74,177 +73,167 @@ static int open_database(struct forward_store *s)
         sqlite3_str_appendall(text, "?psow=0");
     char *uri = sqlite3_str_finish(text);
     if (uri != NULL)
-        rc = sqlite3_open_v2(uri, &s->converter.db,
+        rc = sqlite3_open_v2(uri, &s->db,
             SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
             engine->single_process ? "unix-excl" : NULL);
     sqlite3_free(uri);
     if (rc == SQLITE_OK)
-        rc = sqlite3_busy_timeout(s->converter.db, WAIT_MS);
+        rc = sqlite3_busy_timeout(s->db, WAIT_MS);
     if (rc == SQLITE_OK)
-        rc = sqlite3_exec(s->converter.db,
+        rc = sqlite3_exec(s->db,
             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
             "PRAGMA cache_size = -64; PRAGMA trusted_schema = OFF",
             NULL, NULL, NULL);
-    return rc;
+    if (rc == SQLITE_OK)
+        return POSTBAG_OK;
+    int err = fail_sql(s);
+    (void)sqlite3_close(s->db);
+    s->db = NULL;
+    return err;
 }
 
-int forward_store_open(
-    struct forward_store *s, struct postbag *engine, struct postbag_fault *why)
+static int open_writer(struct store *s, struct postbag *engine)
 {
-    (void)pthread_mutex_init(&s->lock, NULL);
-    if (open_database(s) != SQLITE_OK)
-        return fail_sql(s, why);
     const struct postbag_writer_config config = {
         .struct_size = sizeof(config),
-        .db = s->converter.db,
-        .port = s->converter.engine->port,
+        .db = s->db,
+        .port = postbag_linux_port(),
         .engine = engine,
         .begin_timeout_ms = WAIT_MS,
     };
-    return postbag_writer_open(&s->writer, &config, why);
-}
 
-void forward_store_close(struct forward_store *s)
-{
     postbag_writer_close(s->writer);
-    (void)sqlite3_close(s->converter.db);
-    sqlite3_free(s->refused_topic);
-    (void)pthread_mutex_destroy(&s->lock);
+    s->writer = NULL;
+    return postbag_writer_open(&s->writer, &config, &s->fault);
 }
 
-/* ---- messages ---------------------------------------------------------- */
-
-int forward_store_is_permanent(int err)
+static const char *or_else(const char *text, const char *standard)
 {
-    return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
+    return text != NULL ? text : standard;
 }
 
-static int put(struct forward_store *s, struct postbag_message *m,
-    struct postbag_fault *why)
+static void copy_options(struct store_options *o, const struct config *c)
 {
-    int err = postbag_begin(s->writer);
+    const struct postbag_config *e = &c->engine;
 
+    *o = (struct store_options){
+        .remote_broker = hash_text(HASH_START, c->mqtt.uri),
+        .is_raw = strcmp(or_else(e->envelope, ""), "raw") == 0,
+        .retries = {.struct_size = sizeof(o->retries),
+            .retry_base_ms = e->retry_base_ms,
+            .retry_cap_ms = e->retry_cap_ms,
+            .max_attempts = e->max_attempts}};
+    (void)snprintf(o->dest, sizeof(o->dest), "%s", or_else(e->dest, "main"));
+    (void)snprintf(o->health_topic, sizeof(o->health_topic), "%s",
+        or_else(e->health_topic, ""));
+    (void)snprintf(o->receipt_topic, sizeof(o->receipt_topic), "%s",
+        or_else(e->receipt_topic, ""));
+}
+
+int store_attach(
+    struct store *s, const struct config *c, struct postbag *engine)
+{
+    int err = s->db == NULL ? open_database(s, &c->engine) : POSTBAG_OK;
+
+    copy_options(&s->options, c);
     if (err == POSTBAG_OK)
-        err = postbag_put(s->writer, m, NULL);
-    if (err == POSTBAG_EINVAL && m->is_text) {
-        /* Brokers need not check that claim.  Keep the payload without it. */
-        m->is_text = 0;
-        err = postbag_put(s->writer, m, NULL);
-    }
+        err = open_writer(s, engine);
+    return err == POSTBAG_OK ? store_read_stream(s) : err;
+}
+
+/* If that fails, store_begin tries again. */
+void store_detach(struct store *s)
+{
+    if (s->db != NULL)
+        (void)open_writer(s, NULL);
+}
+
+int store_read_stream(struct store *s)
+{
+    sqlite3_stmt *row;
+    int found = store_query(s, &row,
+        "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'", "");
+
+    if (found != 1)
+        return found;
+    if (sqlite3_column_bytes(row, 0) == STREAM_DIGITS)
+        memcpy(s->stream, sqlite3_column_text(row, 0), STREAM_DIGITS);
+    (void)sqlite3_reset(row);
+    return POSTBAG_OK;
+}
+
+int store_is_relay_topic(const struct store *s, const char *topic)
+{
+    size_t len = strlen(s->options.receipt_topic);
+
+    if (strcmp(topic, s->options.health_topic) == 0)
+        return 1;
+    return len > 0 && strncmp(topic, s->options.receipt_topic, len) == 0 &&
+           (strcmp(topic + len, "/ask") == 0 ||
+               strcmp(topic + len, "/answer") == 0);
+}
+
+/* ---- transactions and statements --------------------------------------- */
+
+int store_begin(struct store *s)
+{
+    int err = s->writer == NULL ? open_writer(s, NULL) : POSTBAG_OK;
+
+    return err == POSTBAG_OK ? store_explain(s, postbag_begin(s->writer)) : err;
+}
+
+int store_end(struct store *s, int err)
+{
     if (err == POSTBAG_OK)
-        err = postbag_commit(s->writer);
-    if (explain(s, err, why) != POSTBAG_OK)
+        err = store_explain(s, postbag_commit(s->writer));
+    if (err != POSTBAG_OK && s->writer != NULL)
         postbag_rollback(s->writer);
     return err;
 }
 
-/* The DUP flag alone says little: mosquitto sets it on its whole backlog. */
-static int is_stored(sqlite3 *db, const struct postbag_message *m)
+int store_is_in_transaction(const struct store *s)
 {
-    sqlite3_stmt *stmt = NULL;
-
-    (void)sqlite3_prepare_v2(db,
-        "SELECT 1 FROM (SELECT topic, payload, headers FROM outbox"
-        " ORDER BY seq DESC LIMIT 1000)"
-        " WHERE topic = ?1 AND headers = ?2 AND CAST(payload AS BLOB) = ?3",
-        -1, &stmt, NULL);
-    (void)sqlite3_bind_text(stmt, 1, m->topic, -1, NULL);
-    (void)sqlite3_bind_text(stmt, 2, m->headers, -1, NULL);
-    (void)sqlite3_bind_blob(stmt, 3, m->payload_len > 0 ? m->payload : "",
-        (int)m->payload_len, NULL);
-    int is_found = sqlite3_step(stmt) == SQLITE_ROW;
-    (void)sqlite3_finalize(stmt);
-    return is_found;
+    return !sqlite3_get_autocommit(s->db);
 }
 
-int forward_store_put(struct forward_store *s, const struct postbag_frame *f,
-    int *is_duplicate_out, struct postbag_fault *why)
+static sqlite3_stmt *statement_of(struct store *s, const char *sql)
 {
-    struct converted m;
-    int err;
+    int i = 0;
 
-    (void)pthread_mutex_lock(&s->lock);
-    err = convert(&s->converter, f, &m);
-    *is_duplicate_out =
-        s->may_repeat && f->dup && is_stored(s->converter.db, &m.message);
-    err = err == POSTBAG_OK ? put(s, &m.message, why)
-                            : forward_fail(why, err, "out of memory");
-    if (err == POSTBAG_OK && !*is_duplicate_out)
-        s->may_repeat = 0;
-    sqlite3_free(s->refused_topic);
-    s->refused_topic = NULL;
-    if (err != POSTBAG_OK && !forward_store_is_permanent(err)) {
-        s->refused_topic = m.topic;
-        m.topic = NULL;
+    while (i < STORE_STATEMENTS - 1 && s->statements[i].sql != NULL &&
+           s->statements[i].sql != sql)
+        i++;
+    if (s->statements[i].sql != sql || s->statements[i].stmt == NULL) {
+        (void)sqlite3_finalize(s->statements[i].stmt);
+        s->statements[i].sql = sql;
+        (void)sqlite3_prepare_v2(s->db, sql, -1, &s->statements[i].stmt, NULL);
     }
-    converted_free(&m);
-    (void)pthread_mutex_unlock(&s->lock);
-    return err;
+    return s->statements[i].stmt;
 }
 
-/* A put that is rolled back obeys every limit and `overflow`, and writes
- * nothing. */
-static int try_put(struct forward_store *s, struct postbag_fault *why)
+int store_query(struct store *s, sqlite3_stmt **row, const char *sql,
+    const char *types, ...)
 {
-    const struct postbag_message m = {.struct_size = sizeof(m),
-        .topic = s->refused_topic,
-        .priority = s->converter.keys->priority};
-    int err = postbag_begin(s->writer);
+    sqlite3_stmt *stmt = statement_of(s, sql);
+    va_list args;
 
-    if (err == POSTBAG_OK)
-        err = postbag_put(s->writer, &m, NULL);
-    (void)explain(s, err, why);
-    postbag_rollback(s->writer);
-    return forward_store_is_permanent(err) ? POSTBAG_OK : err;
-}
+    if (stmt == NULL)
+        return fail_sql(s);
+    va_start(args, types);
+    /* NOLINTBEGIN(clang-analyzer-valist.Uninitialized): it is, just above */
+    for (int i = 0; types[i] != '\0'; i++)
+        (void)(types[i] == 'i'
+                   ? sqlite3_bind_int64(stmt, i + 1, va_arg(args, int64_t))
+                   : sqlite3_bind_text(
+                         stmt, i + 1, va_arg(args, const char *), -1, NULL));
+    /* NOLINTEND(clang-analyzer-valist.Uninitialized) */
+    va_end(args);
+    int rc = sqlite3_step(stmt);
+    int result = rc == SQLITE_ROW ? 1 : rc == SQLITE_DONE ? 0 : fail_sql(s);
 
-int forward_store_prepare(struct forward_store *s, struct postbag_fault *why)
-{
-    char *stream = NULL;
-    int err;
-
-    (void)pthread_mutex_lock(&s->lock);
-    s->may_repeat = 1;
-    err = s->refused_topic != NULL ? try_put(s, why) : POSTBAG_OK;
-    if (err == POSTBAG_OK)
-        err = query(s,
-            "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'",
-            NULL, NULL, &stream, why);
-    if (stream != NULL)
-        (void)snprintf(
-            s->converter.stream, sizeof(s->converter.stream), "%s", stream);
-    sqlite3_free(stream);
-    (void)pthread_mutex_unlock(&s->lock);
-    return err;
-}
-
-/* ---- the subscription -------------------------------------------------- */
-
-int forward_store_load_filter(struct forward_store *s, const char *client_id,
-    char **out, struct postbag_fault *why)
-{
-    (void)pthread_mutex_lock(&s->lock);
-    int err =
-        query(s, "SELECT value FROM outbox_meta WHERE key = 'forward/' || ?1",
-            client_id, NULL, out, why);
-    (void)pthread_mutex_unlock(&s->lock);
-    return err;
-}
-
-int forward_store_save_filter(struct forward_store *s, const char *client_id,
-    const char *filter, struct postbag_fault *why)
-{
-    char *none;
-
-    (void)pthread_mutex_lock(&s->lock);
-    int err = explain(s, postbag_begin(s->writer), why);
-    if (err == POSTBAG_OK)
-        err = query(s,
-            "INSERT OR REPLACE INTO outbox_meta VALUES ('forward/' || ?1, ?2)",
-            client_id, filter, &none, why);
-    if (err == POSTBAG_OK)
-        err = explain(s, postbag_commit(s->writer), why);
-    postbag_rollback(s->writer);
-    (void)pthread_mutex_unlock(&s->lock);
-    return err;
+    if (result == 1 && row != NULL)
+        *row = stmt;
+    else
+        (void)sqlite3_reset(stmt);
+    return result;
 }

@@ -1,45 +1,76 @@
 /* SPDX-License-Identifier: MIT */
-/* A forward's connection to the database.  Any thread may use it.  Functions
- * return POSTBAG_OK or an error, which `why` describes. */
+/*
+ * The database connection that all forwarding of one database shares.  Hold its
+ * lock for every call but init, destroy and lock.  Never call the transport
+ * meanwhile, except `acknowledge`: its callbacks wait for this lock.
+ *
+ * Functions return POSTBAG_OK or an error, which `fault` describes.
+ */
 #ifndef POSTBAG_CLI_FORWARD_STORE_H
 #define POSTBAG_CLI_FORWARD_STORE_H
 
 #include <pthread.h>
+#include <sqlite3.h>
 
-#include "forward/convert.h"
+#include "config/config.h"
 
-struct forward_store {
-    struct converter converter; /* its db is owned here */
-    struct postbag_writer *writer;
+enum { STREAM_DIGITS = 32, STORE_STATEMENTS = 24 };
+
+/* Copies of the relay's options. */
+struct store_options {
+    char dest[65], health_topic[256], receipt_topic[256];
+    uint64_t remote_broker; /* a hash of its uri */
+    int is_raw;
+    struct postbag_put_off retries;
+};
+
+struct store {
     pthread_mutex_t lock;
-    char *refused_topic; /* of the last message that has to wait */
-    int may_repeat;      /* nothing new has arrived on this connection */
+    sqlite3 *db; /* NULL: not open */
+    struct postbag_writer *writer;
+    struct store_options options;
+    char stream[STREAM_DIGITS + 1]; /* the outbox's id, in hex */
+    struct postbag_fault fault;
+    struct {
+        const char *sql;
+        sqlite3_stmt *stmt;
+    } statements[STORE_STATEMENTS];
 };
 
 /* Fill `why`, and return the code. */
 int forward_fail(struct postbag_fault *why, int code, const char *text);
 
-/* Fill the converter's keys and engine first.  Close it also after an error. */
-int forward_store_open(
-    struct forward_store *s, struct postbag *engine, struct postbag_fault *why);
-void forward_store_close(struct forward_store *s);
+void store_init(struct store *s);
+void store_destroy(struct store *s);
+void store_lock(struct store *s);
+void store_unlock(struct store *s);
 
-/* Queue the message, with an fsync.  A duplicate is queued too: it cannot be
- * told for certain from a reading that did not change. */
-int forward_store_put(struct forward_store *s, const struct postbag_frame *f,
-    int *is_duplicate_out, struct postbag_fault *why);
+/* Open the database if necessary, and write through this engine's gate. */
+int store_attach(
+    struct store *s, const struct config *c, struct postbag *engine);
+/* Go on without the engine. */
+void store_detach(struct store *s);
+/* Read `stream`, which a restore changes. */
+int store_read_stream(struct store *s);
 
-/* Does this error of a put mean that the message can never be stored? */
-int forward_store_is_permanent(int err);
+/* Is it the relay's health topic, or one of its receipt topics? */
+int store_is_relay_topic(const struct store *s, const char *topic);
 
-/* Call before each connection.  Fails while a put would fail again. */
-int forward_store_prepare(struct forward_store *s, struct postbag_fault *why);
+int store_begin(struct store *s);
+/* Commit with a sync if err is POSTBAG_OK, else roll back. */
+int store_end(struct store *s, int err);
+/* Did the transaction survive the last error? */
+int store_is_in_transaction(const struct store *s);
+/* Pass on the result of a call on the writer. */
+int store_explain(struct store *s, int err);
 
-/* MQTT cannot list a session's subscriptions, so the database records the
- * filter.  *out is NULL if there is no record; free it with sqlite3_free. */
-int forward_store_load_filter(struct forward_store *s, const char *client_id,
-    char **out, struct postbag_fault *why);
-int forward_store_save_filter(struct forward_store *s, const char *client_id,
-    const char *filter, struct postbag_fault *why);
+/*
+ * Run a statement, which is kept by the address of `sql`.  `types` has a letter
+ * per parameter: i for int64_t, t for a text or NULL.  Returns 1 if there is a
+ * row, 0 if not, or an error.  After 1, the caller must reset *row; with NULL
+ * for `row`, the statement is reset here.
+ */
+int store_query(struct store *s, sqlite3_stmt **row, const char *sql,
+    const char *types, ...);
 
 #endif

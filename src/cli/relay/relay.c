@@ -36,7 +36,8 @@ struct relay {
     const struct args *args;
     struct plan plans[2]; /* the other one is for a reload */
     struct plan *plan;
-    struct served served[DATABASES_MOST];
+    struct served slots[DATABASES_MOST];   /* one that runs cannot move */
+    struct served *served[DATABASES_MOST]; /* in the plan's order */
     int codes[DATABASES_MOST]; /* of their starts; CLI_LOCKED: it is tried on */
     int count;
     int signals; /* a descriptor */
@@ -68,7 +69,7 @@ static uint32_t latest_s(const struct relay *r)
     uint32_t most = 0;
 
     for (int i = 0; i < r->count; i++) {
-        uint32_t late_s = postbag_late_s(r->served[i].postbag);
+        uint32_t late_s = postbag_late_s(r->served[i]->postbag);
 
         most = late_s > most ? late_s : most;
     }
@@ -155,7 +156,7 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
     }
     if (has_come(&came, SIGUSR1) || has_come(&came, SIGUSR2))
         for (int i = 0; i < r->count; i++)
-            postbag_link_hint(r->served[i].postbag, has_come(&came, SIGUSR1));
+            postbag_link_hint(r->served[i]->postbag, has_come(&came, SIGUSR1));
     r->must_reload |= has_come(&came, SIGHUP);
     return 0;
 }
@@ -179,16 +180,51 @@ static int count_of(const struct relay *r, int code)
     return count;
 }
 
-static void start_one(struct relay *r, int i)
+static int has_database(const struct databases *all, const char *name)
 {
-    struct served *d = &r->served[i];
+    for (int i = 0; i < all->count; i++)
+        if (strcmp(all->names[i], name) == 0)
+            return 1;
+    return 0;
+}
 
-    d->args = r->args;
-    d->waits_for[0] = '\0';
-    d->name = r->plan->databases.names[i];
-    r->codes[i] = config_for(&r->plan->config, d->name, &d->config);
-    if (r->codes[i] == CLI_OK)
-        r->codes[i] = served_start(d);
+static void release(struct served *d)
+{
+    served_stop(d);
+    config_wipe(&d->config);
+    d->args = NULL;
+}
+
+/* The one that serves this database already, or else an unused one. */
+static struct served *slot_for(struct relay *r, const char *name)
+{
+    struct served *unused = NULL;
+
+    for (int i = DATABASES_MOST - 1; i >= 0; i--) {
+        if (r->slots[i].args == NULL)
+            unused = &r->slots[i];
+        else if (strcmp(r->slots[i].name, name) == 0)
+            return &r->slots[i];
+    }
+    unused->args = r->args;
+    (void)snprintf(unused->name, sizeof(unused->name), "%s", name);
+    return unused;
+}
+
+static void follow_plan(struct relay *r)
+{
+    const struct databases *all = &r->plan->databases;
+
+    notify_set_waiting(1);
+    for (int i = 0; i < r->count; i++)
+        if (!has_database(all, r->served[i]->name))
+            release(r->served[i]);
+    r->count = all->count;
+    for (int i = 0; i < r->count; i++) {
+        r->served[i] = slot_for(r, all->names[i]);
+        r->codes[i] = served_apply(r->served[i], &r->plan->config);
+    }
+    notify_set_waiting(0);
 }
 
 /* A migration of the application may run, and takes as long as it takes: each
@@ -200,16 +236,14 @@ static int wait_and_retry(struct relay *r, int timeout_ms)
         return 1;
     for (int i = 0; i < r->count; i++)
         if (r->codes[i] == CLI_LOCKED)
-            r->codes[i] = served_start(&r->served[i]);
+            r->codes[i] = served_retry(r->served[i]);
     return 0;
 }
 
 /* Until one runs.  One that cannot has said why, and keeps no other from it. */
 static int start(struct relay *r)
 {
-    r->count = r->plan->databases.count;
-    for (int i = 0; i < r->count; i++)
-        start_one(r, i);
+    follow_plan(r);
     while (count_of(r, CLI_OK) == 0 && count_of(r, CLI_LOCKED) > 0)
         if (wait_and_retry(r, -1))
             return CLI_OK;
@@ -219,10 +253,8 @@ static int start(struct relay *r)
 static void stop(struct relay *r)
 {
     journal_flush();
-    for (int i = 0; i < r->count; i++) {
-        served_stop(&r->served[i]);
-        config_wipe(&r->served[i].config);
-    }
+    for (int i = 0; i < r->count; i++)
+        release(r->served[i]);
     r->count = 0;
 }
 
@@ -236,7 +268,6 @@ static struct plan *other_plan(struct relay *r)
 /* The new configuration cannot be used, which its own message says. */
 static int go_back(struct relay *r, struct plan *old)
 {
-    stop(r);
     r->plan = old;
     say(POSTBAG_LOG_ERROR, "continuing with the old configuration");
     return start(r);
@@ -268,14 +299,12 @@ static void warn_of_removed(const struct config *old, const struct config *now)
     }
 }
 
-static int restart(struct relay *r, struct plan *next)
+static int change_plan(struct relay *r, struct plan *next)
 {
     struct plan *old = r->plan;
     int code;
 
-    notify_set_waiting(1);
-    stop(r);
-    notify_set_waiting(0);
+    journal_flush();
     r->plan = next;
     code = start(r);
     if (code != CLI_OK)
@@ -287,7 +316,7 @@ static int restart(struct relay *r, struct plan *next)
 static int runs_already(const struct relay *r, const struct plan *next)
 {
     return count_of(r, CLI_OK) == r->count &&
-           config_is_same(&next->config, &r->plan->config) &&
+           config_digest(&next->config) == config_digest(&r->plan->config) &&
            memcmp(next->databases.names, r->plan->databases.names,
                sizeof(next->databases.names)) == 0;
 }
@@ -303,10 +332,10 @@ static int reload(struct relay *r)
     if (read_plan(r, next) != CLI_OK)
         say(POSTBAG_LOG_ERROR, "continuing with the old configuration");
     else if (!runs_already(r, next))
-        code = restart(r, next);
+        code = change_plan(r, next);
     else
         for (int i = 0; i < r->count; i++)
-            postbag_reconnect(r->served[i].postbag);
+            postbag_reconnect(r->served[i]->postbag);
     config_wipe(&other_plan(r)->config);
     tell("READY=1");
     return code;
@@ -317,7 +346,7 @@ static int reload(struct relay *r)
 static int outcome_of(struct relay *r, int i)
 {
     if (r->codes[i] == CLI_OK)
-        return served_outcome(&r->served[i]);
+        return served_outcome(r->served[i]);
     return r->codes[i] == CLI_LOCKED ? SERVED_NOT_YET : r->codes[i];
 }
 

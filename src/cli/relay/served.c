@@ -224,9 +224,9 @@ static int open_admin(struct served *d)
     return code;
 }
 
-static void close_all(struct served *d)
+static void close_engine(struct served *d)
 {
-    forwards_stop(&d->forwards);
+    bridge_detach(d->bridge);
     postbag_admin_close(d->admin);
     postbag_close(d->postbag);
     consumers_free(&d->handlers);
@@ -234,12 +234,20 @@ static void close_all(struct served *d)
     d->postbag = NULL;
 }
 
-int served_start(struct served *d)
+static int start_forwarding(struct served *d)
 {
-    int code = forwards_check(&d->config);
+    if (d->bridge == NULL)
+        d->bridge = bridge_new(d->name, d->args->once);
+    if (d->bridge == NULL)
+        return cli_complain(CLI_ERROR, "out of memory");
+    int code = bridge_attach(d->bridge, &d->config, d->postbag);
+    return code == CLI_OK ? bridge_configure(d->bridge, &d->config, 0) : code;
+}
 
-    if (code == CLI_OK)
-        code = open_engine(d);
+int served_retry(struct served *d)
+{
+    int code = open_engine(d);
+
     if (code == CLI_OK) {
         config_warn_of_programs(&d->config, d->name);
         code =
@@ -247,25 +255,77 @@ int served_start(struct served *d)
     }
     if (code == CLI_OK && d->args->once)
         code = open_admin(d);
-    if (code == CLI_OK && !d->args->once)
-        code = forwards_start(&d->forwards, &d->config, d->postbag, d->name);
+    if (code == CLI_OK)
+        code = start_forwarding(d);
     if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
         code = cli_complain(CLI_ERROR, "cannot start the relay's thread");
     if (code == CLI_OK)
         say(d, POSTBAG_LOG_NOTICE, "relaying");
     else
-        close_all(d);
+        close_engine(d);
+    if (code != CLI_OK && code != CLI_LOCKED)
+        served_stop(d);
     return code;
 }
 
-void served_stop(struct served *d)
+/* It goes on sending until its running programs have ended. */
+static void stop_engine(struct served *d)
 {
     if (d->postbag == NULL)
         return;
-    forwards_stop(&d->forwards);
     if (postbag_stop(d->postbag, GRACE_MS) != POSTBAG_OK)
         say(d, POSTBAG_LOG_WARNING,
             "stopped with messages in flight; they will be sent again");
     say(d, POSTBAG_LOG_NOTICE, "stopped");
-    close_all(d);
+    close_engine(d);
+}
+
+void served_stop(struct served *d)
+{
+    bridge_stop(d->bridge);
+    stop_engine(d);
+    bridge_free(d->bridge);
+    d->bridge = NULL;
+}
+
+/* Can forwarding keep its connection to the database? */
+static int is_same_file(const struct config *a, const struct config *b)
+{
+    return strcmp(a->engine.db_path, b->engine.db_path) == 0 &&
+           a->engine.single_process == b->engine.single_process &&
+           a->engine.sector_padding == b->engine.sector_padding;
+}
+
+/* Returns 1 if the running engine can stay; else it is stopped.  Forwarding
+ * changes first, since the engine may have to wait for a program. */
+static int change_in_place(struct served *d, const struct config *c)
+{
+    if (d->postbag == NULL || !is_same_file(c, &d->config)) {
+        served_stop(d);
+        return 0;
+    }
+    int keeps_engine =
+        config_engine_digest(c) == config_engine_digest(&d->config);
+    if (bridge_configure(d->bridge, c, keeps_engine) == CLI_OK && keeps_engine)
+        return 1;
+    bridge_expect_restart(d->bridge);
+    stop_engine(d);
+    return 0;
+}
+
+int served_apply(struct served *d, const struct config *c)
+{
+    static struct config own;
+    int code = config_for(c, d->name, &own);
+
+    if (code == CLI_OK)
+        code = forwards_check(&own);
+    int is_done = code != CLI_OK || change_in_place(d, &own);
+    config_wipe(&own);
+    if (is_done)
+        return code;
+    config_wipe(&d->config);
+    d->waits_for[0] = '\0';
+    code = config_for(c, d->name, &d->config);
+    return code == CLI_OK ? served_retry(d) : code;
 }

@@ -8,25 +8,28 @@
 
 #include "common/cli.h"
 #include "config/config.h"
-#include "forward/forward.h"
+#include "config/databases.h"
+#include "forward/bridge.h"
 #include "relay/consumers.h"
 
-/* Fill the first three. */
+/* Fill the first two. */
 struct served {
     const struct args *args;
-    const char *name; /* databases.h */
-    struct config config;
+    char name[DATABASE_NAME];    /* databases.h */
+    struct config config;        /* that the engine was opened with */
     struct postbag *postbag;     /* NULL: it does not run */
     struct postbag_admin *admin; /* with --once */
     struct exec_handler *handlers;
-    struct forward *forwards;
+    struct bridge *bridge; /* stays while the engine restarts */
     int64_t dead_before;
     atomic_int is_refused;
     char waits_for[256]; /* why the last start failed, as it was logged */
 };
 
-/* CLI_LOCKED: it cannot be written now, which has been logged; try again. */
-int served_start(struct served *d);
+/* Start it, or change only what differs.  `c` is copied.
+ * CLI_LOCKED: it cannot be written now, which has been logged; call retry. */
+int served_apply(struct served *d, const struct config *c);
+int served_retry(struct served *d);
 /* In order, if it runs. */
 void served_stop(struct served *d);
 

@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: MIT */
+/* See rules.h. */
+#include "config/rules.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "config/filters.h"
+#include "text.h"
+
+#define FORM "PATTERN [out|in|both] [QOS] [LOCAL_PREFIX REMOTE_PREFIX]"
+
+enum { WORDS_MAX = 5 };
+
+struct parsed {
+    struct span pattern, prefix[2];
+    int is_source[2];
+};
+
+/* ---- one line ---------------------------------------------------------- */
+
+static struct span skip(struct span s, size_t len)
+{
+    return (struct span){s.text + len, s.len - len};
+}
+
+/* Take the next word off the line, without its double quotes. */
+static struct span take_word(struct span *line)
+{
+    const char *close = line->text[0] == '"'
+                            ? memchr(line->text + 1, '"', line->len - 1)
+                            : NULL;
+    struct span word = {line->text, 0};
+
+    if (close != NULL) {
+        word = (struct span){line->text + 1, (size_t)(close - line->text) - 1};
+        *line = skip(*line, word.len + 2);
+        return word;
+    }
+    while (word.len < line->len &&
+           text_blanks(line->text + word.len, line->len - word.len) == 0)
+        word.len++;
+    *line = skip(*line, word.len);
+    return word;
+}
+
+/* After the pattern, a word that starts with # or ; begins a comment.  Returns
+ * the number of words, or WORDS_MAX + 1 if there are more. */
+static int split(struct span line, struct span words[WORDS_MAX])
+{
+    for (int count = 0;; count++) {
+        line = skip(line, text_blanks(line.text, line.len));
+        if (line.len == 0 || line.text[0] == ';' ||
+            (count > 0 && line.text[0] == '#'))
+            return count;
+        if (count == WORDS_MAX)
+            return count + 1;
+        words[count] = take_word(&line);
+    }
+}
+
+static int read_direction(struct span word, int is_source[2])
+{
+    int is_both = span_is(word, "both");
+
+    is_source[REMOTE] = is_both || span_is(word, "in");
+    is_source[LOCAL] = !span_is(word, "in");
+    return is_source[REMOTE] || span_is(word, "out");
+}
+
+static int is_number(struct span word)
+{
+    return word.len > 0 && strspn(word.text, "-0123456789") >= word.len;
+}
+
+static int looks_like_prefix(struct span word)
+{
+    return word.len == 0 || word.text[word.len - 1] == '/';
+}
+
+static const char *parse(struct span line, struct parsed *out)
+{
+    struct span words[WORDS_MAX];
+    int count = split(line, words);
+    int at = 1;
+
+    *out = (struct parsed){
+        .prefix = {{"", 0}, {"", 0}}, .is_source = {[LOCAL] = 1}};
+    if (count == 0 || count > WORDS_MAX)
+        return "must be " FORM;
+    out->pattern = words[0];
+    at += at < count && read_direction(words[at], out->is_source);
+    int has_qos = at < count && is_number(words[at]);
+    if (has_qos &&
+        (words[at].len > 1 || strchr("012", *words[at].text) == NULL))
+        return "has a QoS other than 0, 1 or 2";
+    at += has_qos;
+    /* Without a QoS, a mistyped direction would pass for a prefix. */
+    if (count - at > 2 ||
+        (!has_qos && at < count &&
+            (count - at != 2 || (at == 1 && !looks_like_prefix(words[at])))))
+        return "must be " FORM;
+    for (int side = LOCAL; at < count; side++)
+        out->prefix[side] = words[at++];
+    return NULL;
+}
+
+static char *join(struct span a, struct span b)
+{
+    char *text = malloc(a.len + b.len + 1);
+
+    if (text != NULL) {
+        memcpy(text, a.text, a.len);
+        memcpy(text + a.len, b.text, b.len);
+        text[a.len + b.len] = '\0';
+    }
+    return text;
+}
+
+static struct span span_of(const char *text)
+{
+    return text != NULL ? (struct span){text, strlen(text)}
+                        : (struct span){"", 0};
+}
+
+static const char *side_objection(struct span prefix, struct span pattern)
+{
+    const char *objection = NULL;
+    char *filter = join(prefix, pattern);
+
+    if (filter == NULL)
+        return "cannot be read: out of memory";
+    if (prefix.len + pattern.len == 0)
+        objection = "needs both prefixes if the pattern is \"\"";
+    else if (prefix.len + pattern.len > FORWARD_TOPIC_MAX)
+        objection = "has a prefix and pattern of more than 4095 bytes";
+    else if (!postbag_is_mqtt_text(filter, strlen(filter)))
+        objection = "must be UTF-8 without control characters";
+    else if (strcspn(filter, "+#") < prefix.len)
+        objection = "has + or # in a prefix";
+    else if (!filter_is_valid(filter))
+        objection = "has a prefix that does not end with / before a wildcard";
+    free(filter);
+    return objection;
+}
+
+const char *rules_topic_objection(struct span line)
+{
+    struct parsed p;
+    const char *objection = parse(line, &p);
+    char *pattern = objection == NULL ? join(span_of(""), p.pattern) : NULL;
+
+    if (pattern != NULL && pattern[0] != '\0' && !filter_is_valid(pattern))
+        objection = "has an invalid pattern: + and # stand for a whole level, "
+                    "and # only for the last";
+    free(pattern);
+    for (int side = LOCAL; side <= REMOTE && objection == NULL; side++)
+        objection = side_objection(p.prefix[side], p.pattern);
+    return objection;
+}
+
+/* ---- a section --------------------------------------------------------- */
+
+/* Take the next item of a list, without blanks around it. */
+static struct span take_item(const char **list, const char *separator)
+{
+    struct span item = {*list, strcspn(*list, separator)};
+
+    *list = item.text[item.len] != '\0' ? item.text + item.len + 1 : NULL;
+    item = skip(item, text_blanks(item.text, item.len));
+    while (item.len > 0 && strchr(" \t\r", item.text[item.len - 1]) != NULL)
+        item.len--;
+    return item;
+}
+
+const char *rules_exclude_objection(const char *text)
+{
+    int is_valid = 1;
+
+    while (text != NULL && is_valid) {
+        char *filter = join(span_of(""), take_item(&text, ","));
+
+        is_valid = filter != NULL && filter_is_valid(filter);
+        free(filter);
+    }
+    return is_valid ? NULL
+                    : "must be topic filters, separated by commas: + and # "
+                      "stand for a whole level, and # only for the last";
+}
+
+static size_t count_items(const char *list, char separator)
+{
+    size_t count = list != NULL;
+
+    while (list != NULL && *list != '\0')
+        count += *list++ == separator;
+    return count;
+}
+
+static int add_rule(struct rules *r, const struct parsed *p)
+{
+    struct rule *rule = &r->list[r->count++];
+    int err = 0;
+
+    for (int side = LOCAL; side <= REMOTE; side++) {
+        struct span pattern = p->pattern;
+        char *whole = join(span_of(""), pattern);
+
+        /* A share group belongs to the subscription, not to the topics. */
+        if (whole != NULL && !p->is_source[side])
+            pattern = skip(pattern, (size_t)(filter_topics(whole) - whole));
+        rule->is_source[side] = p->is_source[side];
+        rule->prefix[side] = join(p->prefix[side], span_of(""));
+        rule->filter[side] = join(p->prefix[side], pattern);
+        if (whole == NULL || rule->prefix[side] == NULL ||
+            rule->filter[side] == NULL)
+            err = -1;
+        free(whole);
+    }
+    return err;
+}
+
+int rules_read(struct rules *out, const struct forward_keys *keys)
+{
+    struct parsed p = {.pattern = span_of(keys->filter),
+        .prefix = {span_of(""), span_of(keys->prefix)},
+        .is_source = {[LOCAL] = 1}};
+    int err = 0;
+
+    *out = (struct rules){
+        .list = calloc(count_items(keys->topics, '\n') + 1, sizeof(*out->list)),
+        .excluded =
+            calloc(count_items(keys->exclude, ',') + 1, sizeof(char *))};
+    if (out->list == NULL || out->excluded == NULL)
+        return -1;
+    if (keys->filter != NULL)
+        err = add_rule(out, &p);
+    for (const char *at = keys->topics; at != NULL && err == 0;)
+        err = parse(take_item(&at, "\n"), &p) == NULL ? add_rule(out, &p) : -1;
+    for (const char *at = keys->exclude; at != NULL && err == 0;) {
+        char *filter = join(span_of(""), take_item(&at, ","));
+
+        out->excluded[out->excluded_count++] = filter;
+        err = filter != NULL ? 0 : -1;
+    }
+    return err;
+}
+
+void rules_free(struct rules *r)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        for (int side = LOCAL; side <= REMOTE; side++) {
+            free(r->list[i].prefix[side]);
+            free(r->list[i].filter[side]);
+        }
+    }
+    for (size_t i = 0; i < r->excluded_count; i++)
+        free(r->excluded[i]);
+    free(r->list);
+    free((void *)r->excluded);
+    *r = (struct rules){0};
+}
+
+/* ---- topics ------------------------------------------------------------ */
+
+int rules_have_source(const struct rules *r, enum side from)
+{
+    for (size_t i = 0; i < r->count; i++)
+        if (r->list[i].is_source[from])
+            return 1;
+    return 0;
+}
+
+int rules_exclude(const struct rules *r, const char *filter)
+{
+    for (size_t i = 0; i < r->excluded_count; i++)
+        if (filter_covers(r->excluded[i], filter))
+            return 1;
+    return 0;
+}
+
+static int has_prefix(const struct rule *rule)
+{
+    return rule->prefix[LOCAL][0] != '\0' || rule->prefix[REMOTE][0] != '\0';
+}
+
+/* The first that matches, but one with a prefix before any without. */
+static const struct rule *find(
+    const struct rules *r, enum side from, const char *topic)
+{
+    const struct rule *plain = NULL;
+
+    for (const struct rule *rule = r->list; rule < r->list + r->count; rule++) {
+        if (!rule->is_source[from] ||
+            !filter_covers(filter_topics(rule->filter[from]), topic))
+            continue;
+        if (has_prefix(rule))
+            return rule;
+        plain = plain != NULL ? plain : rule;
+    }
+    return plain;
+}
+
+/* An `in` rule that `exclude` would cancel entirely is exempt.  That is how to
+ * keep commands out of a wide `out` rule. */
+static int is_excluded_on_way_in(const struct rules *r, const struct rule *rule,
+    const char *topic, const struct mapping *to)
+{
+    if (!rule->is_source[LOCAL] && rules_exclude(r, rule->filter[LOCAL]))
+        return 0;
+    char *local = join(span_of(to->prefix), span_of(to->rest));
+    int is_excluded =
+        rules_exclude(r, topic) || (local != NULL && rules_exclude(r, local));
+
+    free(local);
+    return is_excluded;
+}
+
+enum match rules_map(const struct rules *r, enum side from, const char *topic,
+    struct mapping *out)
+{
+    const struct rule *rule = find(r, from, topic);
+
+    if (rule == NULL)
+        return MATCH_NONE;
+    size_t len = strlen(rule->prefix[from]);
+    /* "a/#" also matches "a", which does not have the prefix "a/" */
+    *out = (struct mapping){rule->prefix[other_side(from)],
+        strncmp(topic, rule->prefix[from], len) == 0 ? topic + len : topic};
+    if (r->excluded_count == 0)
+        return MATCH_CROSSES;
+    return (from == LOCAL ? rules_exclude(r, topic)
+                          : is_excluded_on_way_in(r, rule, topic, out))
+               ? MATCH_EXCLUDED
+               : MATCH_CROSSES;
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Publishes a section's inbox rows at the local broker, in order, and removes
+ * each after its PUBACK.  Runs on the section's thread.
+ *
+ * A lost connection counts no attempt.  A refusal that may pass is retried, and
+ * later rows wait for it.  Any other makes the row a dead letter at once.
+ */
+#ifndef POSTBAG_CLI_FORWARD_DELIVERY_H
+#define POSTBAG_CLI_FORWARD_DELIVERY_H
+
+#include "forward/context.h"
+#include "postbag/transport.h"
+
+/* Tokens of its sends are below this. */
+enum { DELIVERY_SLOTS = 128 };
+
+struct delivery_slot {
+    int64_t arrival;
+    size_t bytes;
+    atomic_int result; /* 1 while in flight */
+    int reason;        /* of a refusal */
+};
+
+/* Set the first three and zero the rest. */
+struct delivery {
+    struct forward_context *ctx;
+    const struct route *route;
+    const char *who; /* for the log */
+
+    struct postbag_transport *transport; /* NULL: disconnected */
+    size_t window;
+    int lacks_no_local;
+
+    struct delivery_slot slots[DELIVERY_SLOTS]; /* a ring */
+    size_t first, count, bytes;
+    atomic_int must_empty; /* send nothing more until the ring is empty */
+    int64_t look_ms;       /* when to look for rows again */
+    int64_t kept;          /* for incoming_finish */
+    int64_t suspect;       /* the first row in flight when the link broke ... */
+    int breaks;            /* ... so many times in a row */
+    struct throttle failures;
+};
+
+void delivery_connected(struct delivery *d, struct postbag_transport *t,
+    const struct postbag_link *link, int lacks_no_local);
+/* The transport's event.  Wake the thread afterwards. */
+void delivery_settled(struct delivery *d, uint32_t token, int err, int reason);
+/* Returns when to call again, in ms since boot. */
+int64_t delivery_step(struct delivery *d, int has_new_rows);
+/* After disconnect.  is_broken: we did not end the connection ourselves. */
+void delivery_disconnected(struct delivery *d, int is_broken);
+
+#endif

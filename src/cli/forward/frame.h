@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+/* Copies of MQTT messages, and their user properties as JSON. */
+#ifndef POSTBAG_CLI_FORWARD_FRAME_H
+#define POSTBAG_CLI_FORWARD_FRAME_H
+
+#include <sqlite3.h>
+
+#include "postbag/transport.h"
+
+/* Bytes that frame_copy needs for what the frame points to. */
+size_t frame_bytes(const struct postbag_frame *f);
+/* `space` must be aligned for a pointer. */
+void frame_copy(
+    struct postbag_frame *to, void *space, const struct postbag_frame *f);
+
+/* Of topic and payload. */
+uint64_t frame_hash(const struct postbag_frame *f);
+
+void frame_append_escaped(sqlite3_str *json, const char *text);
+/* Each as ,"N:name":"value", so that order and repeated names survive. */
+void frame_append_properties(sqlite3_str *json, const struct postbag_frame *f);
+
+#endif

@@ -1,0 +1,402 @@
+/* SPDX-License-Identifier: MIT */
+/* See intake.h. */
+#include "forward/intake.h"
+
+#include <stdlib.h>
+
+#include "common/when.h"
+#include "forward/frame.h"
+
+enum {
+    /* Directly after a group, the next one waits for more messages, to save
+     * flash.  It ends at the first gap, so a lone message never waits. */
+    GROUP_US = 15000,
+    GAP_US = 3000,
+    GROUP_MAX = 256,
+    /* Beyond this the callback stores, and TCP holds the broker back. */
+    QUEUE_BYTES = 256 * 1024,
+    PUBACK_RETRY_US = 10000
+};
+
+static int64_t now_us(const struct intake *in)
+{
+    const struct postbag_port *port = in->setup.ctx->host.port;
+
+    return port->mono_us(port->ctx);
+}
+
+static void wake_owner(const struct intake *in)
+{
+    const struct postbag_port *port = in->setup.ctx->host.port;
+
+    port->wake(port->ctx, in->setup.wake);
+}
+
+void intake_init(struct intake *in, const struct intake_setup *setup)
+{
+    *in = (struct intake){.setup = *setup, .group_max = GROUP_MAX};
+    (void)pthread_mutex_init(&in->queue_lock, NULL);
+}
+
+void intake_destroy(struct intake *in)
+{
+    free(in->refused);
+    (void)pthread_mutex_destroy(&in->queue_lock);
+}
+
+/* ---- reports ----------------------------------------------------------- */
+
+/* The broker would redeliver such a message for ever. */
+static int is_permanent(int err)
+{
+    return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
+}
+
+static int is_lost(const struct arrival *a)
+{
+    return a->result < 0 && (a->qos == 0 || is_permanent(a->result));
+}
+
+static void log_drop(const struct intake *in, struct throttle *t,
+    const struct arrival *a, const char *cause)
+{
+    if (throttle_allows(t, cause))
+        host_log(&in->setup.ctx->host, POSTBAG_LOG_WARNING, in->setup.who,
+            "dropped a message on %.200s: %s", a->frame.topic, cause);
+}
+
+static void report_stored(struct intake *in, const struct arrival *a)
+{
+    struct host *host = &in->setup.ctx->host;
+
+    in->has_stored = 1;
+    if (a->result == STORED_AGAIN) {
+        host_count(host, POSTBAG_PROBLEM_forward_duplicates, 1);
+        if (throttle_allows(&in->duplicates, ""))
+            host_log(host, POSTBAG_LOG_NOTICE, in->setup.who,
+                "a lost PUBACK caused a duplicate on %.200s", a->frame.topic);
+    }
+    if (!loop_watch_note(&in->loops, a->hash, when_boot_ms()))
+        return;
+    host_count(host, POSTBAG_PROBLEM_forward_repeats, 1);
+    if (throttle_allows(&in->repeats, ""))
+        host_log(host, POSTBAG_LOG_WARNING, in->setup.who,
+            "the same message has come on %.200s over %d times a second for %d "
+            "s: is there a loop through another bridge or a program?",
+            a->frame.topic, LOOP_RATE, LOOP_SECONDS);
+}
+
+static void report(struct intake *in, const struct arrival *group)
+{
+    struct host *host = &in->setup.ctx->host;
+    int stored = 0;
+
+    for (const struct arrival *a = group; a != NULL; a = a->next) {
+        if (a->result == STORED_NEW || a->result == STORED_AGAIN) {
+            stored++;
+            report_stored(in, a);
+        } else if (a->result == DROPPED_OWN_OUTPUT) {
+            host_count(host, POSTBAG_PROBLEM_forward_loops, 1);
+            log_drop(in, &in->own_output, a,
+                "it came from this relay and would loop");
+        } else if (a->result == DROPPED_UNMATCHED) {
+            host_count(host, POSTBAG_PROBLEM_unsolicited, 1);
+            log_drop(in, &in->drops, a, "no rule matches it");
+        } else if (is_lost(a)) {
+            host_count(host, POSTBAG_PROBLEM_forward_lost, 1);
+        }
+    }
+    host_count(host,
+        in->setup.side == LOCAL ? POSTBAG_PROBLEM_forwarded
+                                : POSTBAG_PROBLEM_forwarded_in,
+        stored);
+}
+
+/* ---- one group --------------------------------------------------------- */
+
+static struct arrival *take_group(struct intake *in)
+{
+    struct arrival **end;
+
+    (void)pthread_mutex_lock(&in->queue_lock);
+    struct arrival *group = in->first;
+    end = &group;
+    for (size_t n = 0; n < in->group_max && *end != NULL; n++) {
+        in->count--;
+        in->bytes -= (*end)->bytes;
+        end = &(*end)->next;
+    }
+    in->first = *end;
+    *end = NULL;
+    (void)pthread_mutex_unlock(&in->queue_lock);
+    return group;
+}
+
+static void note_failure(struct intake *in, struct arrival *a, int err)
+{
+    const struct postbag_fault *fault = &in->setup.ctx->store.fault;
+
+    a->result = err;
+    if (is_lost(a)) {
+        log_drop(in, &in->drops, a, fault->text);
+    } else if (!in->is_refusing) {
+        in->refusal = *fault;
+        in->is_refusing = 1;
+    }
+}
+
+/* Returns an error only if the transaction has ended. */
+static int store_one(struct intake *in, struct arrival *a)
+{
+    if (a->qos > 0 && in->is_refusing) {
+        a->result = POSTBAG_ESTATE;
+        return POSTBAG_OK;
+    }
+    a->may_repeat = in->may_repeat && a->frame.dup;
+    a->result = in->setup.sink(in->setup.sink_arg, a);
+    if (a->result == STORED_NEW)
+        in->may_repeat = 0;
+    if (a->result >= 0)
+        return POSTBAG_OK;
+    if (!store_is_in_transaction(&in->setup.ctx->store))
+        return is_permanent(a->result) ? POSTBAG_EIO : a->result;
+    note_failure(in, a, a->result);
+    return POSTBAG_OK;
+}
+
+/* Frees the group, except for the first message that must come again. */
+static void acknowledge(struct intake *in, struct arrival *group)
+{
+    size_t count = 0;
+
+    while (group != NULL) {
+        struct arrival *a = group;
+        int is_refused = a->result < 0 && !is_lost(a);
+
+        group = a->next;
+        count += a->qos == 1 && !is_refused;
+        if (is_refused && in->refused == NULL)
+            in->refused = a;
+        else
+            free(a);
+    }
+    if (in->defers_pubacks)
+        in->has_unsent_pubacks =
+            in->transport->ops->acknowledge(in->transport, count) != POSTBAG_OK;
+    if (in->is_refusing || in->has_unsent_pubacks)
+        wake_owner(in);
+}
+
+static void store_group(struct intake *in, struct arrival *group)
+{
+    struct store *store = &in->setup.ctx->store;
+
+    in->group_us = now_us(in);
+    int err = store_begin(store);
+    for (struct arrival *a = group; a != NULL && err == POSTBAG_OK; a = a->next)
+        err = store_one(in, a);
+    err = store_end(store, err);
+    for (struct arrival *a = group; a != NULL && err != POSTBAG_OK; a = a->next)
+        note_failure(in, a, is_permanent(err) ? POSTBAG_EIO : err);
+    /* On a nearly full disk, a single message may still fit. */
+    if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
+        in->group_max = 1;
+    else if (in->group_max < GROUP_MAX)
+        in->group_max *= 2;
+    report(in, group);
+    acknowledge(in, group);
+}
+
+/* Returns 0 if the queue was empty. */
+static int store_next(struct intake *in)
+{
+    struct store *store = &in->setup.ctx->store;
+
+    store_lock(store);
+    struct arrival *group = take_group(in);
+    int has_group = group != NULL;
+    if (has_group)
+        store_group(in, group);
+    store_unlock(store);
+    return has_group;
+}
+
+static void store_all(struct intake *in)
+{
+    while (store_next(in))
+        continue;
+}
+
+/* ---- the transport's thread -------------------------------------------- */
+
+static struct arrival *arrival_new(
+    struct intake *in, const struct postbag_frame *f, unsigned qos)
+{
+    size_t bytes = sizeof(struct arrival) + frame_bytes(f);
+    struct arrival *a = malloc(bytes);
+
+    if (a == NULL)
+        return NULL;
+    *a = (struct arrival){.hash = frame_hash(f), .bytes = bytes, .qos = qos};
+    frame_copy(&a->frame, a + 1, f);
+    unsigned filter =
+        in->transport->ops->arrived_filter(in->transport, &a->is_replay);
+    a->may_be_copy =
+        copy_watch_note(&in->copies, a->hash, a->is_replay ? 0 : filter) != 0;
+    return a;
+}
+
+/* Returns 1 if the caller must store the queue. */
+static int enqueue(struct intake *in, struct arrival *a)
+{
+    int can_wait = in->defers_pubacks && a->qos < 2;
+
+    (void)pthread_mutex_lock(&in->queue_lock);
+    if (in->is_closing && can_wait && a->qos == 1) {
+        free(a); /* its PUBACK never leaves */
+    } else {
+        *(in->first == NULL ? &in->first : &in->last->next) = a;
+        in->last = a;
+        in->count++;
+        in->bytes += a->bytes;
+        in->arrived_us = now_us(in);
+    }
+    can_wait &= in->bytes < QUEUE_BYTES;
+    if (can_wait && (in->count == 1 || in->count == GROUP_MAX))
+        wake_owner(in);
+    (void)pthread_mutex_unlock(&in->queue_lock);
+    return !can_wait;
+}
+
+static void fail_without_memory(struct intake *in, unsigned qos)
+{
+    struct store *store = &in->setup.ctx->store;
+    struct arrival a = {.frame.topic = "an unknown topic", .qos = qos};
+
+    store_lock(store);
+    note_failure(
+        in, &a, forward_fail(&store->fault, POSTBAG_ENOMEM, "out of memory"));
+    report(in, &a);
+    store_unlock(store);
+    wake_owner(in);
+}
+
+int intake_accept(struct intake *in, const struct postbag_frame *f)
+{
+    struct postbag_transport *t = in->transport;
+    unsigned qos = t->ops->arrived_qos(t);
+
+    if (qos == 0 || !in->is_refusing) {
+        struct arrival *a = arrival_new(in, f, qos);
+
+        if (a == NULL)
+            fail_without_memory(in, qos);
+        else if (enqueue(in, a))
+            store_all(in);
+    }
+    if (qos == 0 || !in->is_refusing || (qos == 1 && in->defers_pubacks))
+        return POSTBAG_OK;
+    return qos == 1 && in->setup.stays_connected && t->ops->withhold_puback(t)
+               ? POSTBAG_OK
+               : POSTBAG_ESTATE;
+}
+
+/* ---- the owner's thread ------------------------------------------------ */
+
+int intake_begin(struct intake *in, struct postbag_transport *t, int may_defer)
+{
+    int defers = t->ops->defer_pubacks(t, may_defer != 0);
+
+    store_lock(&in->setup.ctx->store);
+    (void)pthread_mutex_lock(&in->queue_lock);
+    free(in->refused);
+    in->refused = NULL;
+    in->transport = t;
+    in->defers_pubacks = defers;
+    in->is_refusing = in->has_stored = in->is_closing = 0;
+    in->may_repeat = 1;
+    in->copies = (struct copy_watch){0};
+    (void)pthread_mutex_unlock(&in->queue_lock);
+    store_unlock(&in->setup.ctx->store);
+    return defers;
+}
+
+static int64_t due_us(struct intake *in)
+{
+    int64_t at_us = INT64_MAX;
+
+    store_lock(&in->setup.ctx->store);
+    if (in->has_unsent_pubacks)
+        in->has_unsent_pubacks =
+            in->transport->ops->acknowledge(in->transport, 0) != POSTBAG_OK;
+    if (in->has_unsent_pubacks)
+        at_us = now_us(in) + PUBACK_RETRY_US;
+    (void)pthread_mutex_lock(&in->queue_lock);
+    if (in->count >= in->group_max)
+        at_us = 0;
+    else if (in->count > 0 && in->arrived_us + GAP_US < in->group_us + GROUP_US)
+        at_us = in->arrived_us + GAP_US;
+    else if (in->count > 0)
+        at_us = in->group_us + GROUP_US;
+    (void)pthread_mutex_unlock(&in->queue_lock);
+    store_unlock(&in->setup.ctx->store);
+    return at_us;
+}
+
+int64_t intake_step(struct intake *in)
+{
+    int64_t at_us = due_us(in);
+
+    return at_us <= now_us(in) && store_next(in) ? due_us(in) : at_us;
+}
+
+void intake_drain(struct intake *in)
+{
+    (void)pthread_mutex_lock(&in->queue_lock);
+    in->is_closing = 1;
+    size_t count = in->count;
+    (void)pthread_mutex_unlock(&in->queue_lock);
+    /* bounded, since QoS 0 messages may keep coming */
+    while (count-- > 0 && store_next(in))
+        continue;
+    /* A group that another thread has taken is acknowledged under this lock. */
+    store_lock(&in->setup.ctx->store);
+    store_unlock(&in->setup.ctx->store);
+}
+
+void intake_end(struct intake *in)
+{
+    store_all(in);
+    store_lock(&in->setup.ctx->store);
+    in->has_unsent_pubacks = 0;
+    store_unlock(&in->setup.ctx->store);
+}
+
+struct postbag_fault intake_refusal(struct intake *in)
+{
+    store_lock(&in->setup.ctx->store);
+    struct postbag_fault refusal = in->refusal;
+    store_unlock(&in->setup.ctx->store);
+    return refusal;
+}
+
+/* A trial that is rolled back obeys every limit and `overflow`. */
+int intake_has_room(struct intake *in)
+{
+    struct store *store = &in->setup.ctx->store;
+    int result = STORED_NOTHING;
+
+    store_lock(store);
+    if (in->refused != NULL) {
+        in->refused->is_trial = 1;
+        in->refused->may_repeat = 0;
+        result = store_begin(store);
+        if (result == POSTBAG_OK)
+            result = in->setup.sink(in->setup.sink_arg, in->refused);
+        if (result < 0)
+            in->refusal = store->fault;
+        (void)store_end(store, POSTBAG_EAGAIN);
+    }
+    store_unlock(store);
+    return result >= 0 || is_permanent(result);
+}

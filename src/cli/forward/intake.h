@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Takes the messages of one connection and stores them in groups, with one
+ * transaction and one sync per group.  A PUBACK leaves only after that sync.
+ *
+ * If the transport can defer PUBACKs, its callback only queues a message, and
+ * the owner's thread stores it.  Otherwise the callback stores each by itself.
+ *
+ * After a QoS 1 message that cannot be stored, no later one is acknowledged.
+ * The broker keeps them all and sends them again on the next connection.
+ */
+#ifndef POSTBAG_CLI_FORWARD_INTAKE_H
+#define POSTBAG_CLI_FORWARD_INTAKE_H
+
+#include "forward/context.h"
+#include "forward/repeats.h"
+#include "postbag/transport.h"
+
+struct arrival {
+    struct arrival *next;
+    struct postbag_frame frame;
+    uint64_t hash; /* frame_hash */
+    size_t bytes;
+    unsigned qos;
+    unsigned is_replay;   /* of a retained message, after a subscription */
+    unsigned may_be_copy; /* for another filter; see repeats.h */
+    unsigned may_repeat;  /* redelivered, and nothing new came before it */
+    unsigned is_trial;    /* only to see whether it fits; it is rolled back */
+    int result;           /* enum stored, or an error */
+};
+
+enum stored {
+    STORED_NOTHING = POSTBAG_OK, /* there was no need to */
+    STORED_NEW,
+    STORED_AGAIN, /* it equals a stored message whose PUBACK was lost */
+    DROPPED_OWN_OUTPUT,
+    DROPPED_UNMATCHED /* no rule matches */
+};
+
+/* Runs in the transaction.  Returns an enum stored, or an error in the store's
+ * fault.  After an error it has written nothing, or has ended the transaction. */
+typedef int intake_sink(void *arg, const struct arrival *a);
+
+struct intake_setup {
+    struct forward_context *ctx;
+    const char *who; /* for the log */
+    enum side side;
+    struct postbag_wake *wake; /* of the thread that calls intake_step */
+    intake_sink *sink;
+    void *sink_arg;
+    int stays_connected; /* also while it refuses messages */
+};
+
+struct intake {
+    struct intake_setup setup;
+    struct postbag_transport *transport;
+    int defers_pubacks;
+    atomic_int is_refusing;
+    atomic_int has_stored; /* on this connection */
+
+    pthread_mutex_t queue_lock; /* guards these */
+    struct arrival *first, *last;
+    size_t count, bytes;
+    int64_t arrived_us;
+    int is_closing;
+    struct copy_watch copies;
+
+    /* Guarded by the store's lock. */
+    int64_t group_us; /* when the last group began */
+    size_t group_max;
+    int may_repeat, has_unsent_pubacks;
+    struct arrival *refused; /* the first one */
+    struct postbag_fault refusal;
+    struct loop_watch loops;
+    struct throttle drops, own_output, duplicates, repeats;
+};
+
+void intake_init(struct intake *in, const struct intake_setup *setup);
+void intake_destroy(struct intake *in);
+
+/* Before connect.  Returns 1 if it will store groups. */
+int intake_begin(struct intake *in, struct postbag_transport *t, int may_defer);
+/* The transport's event `arrived`. */
+int intake_accept(struct intake *in, const struct postbag_frame *f);
+/* Store what is due.  Returns when to call again, in mono_us. */
+int64_t intake_step(struct intake *in);
+/* Before disconnect: store and acknowledge the queue, and take no more. */
+void intake_drain(struct intake *in);
+/* After disconnect. */
+void intake_end(struct intake *in);
+
+/* Why it refuses messages. */
+struct postbag_fault intake_refusal(struct intake *in);
+/* Would the refused message fit now? */
+int intake_has_room(struct intake *in);
+
+#endif

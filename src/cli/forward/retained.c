@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * See retained.h.  A record is a row of outbox_meta.  Its key has hashes of the
+ * broker and the topic.  Its value is "HASH CARRIER": the hash covers payload
+ * and destination, and the carrier is 4 * seq + lane, or minus the arrival, or 0.
+ *
+ * While our own value is on its way to a broker, that broker replays an older
+ * one.  It must not cross, or the two sides would swap their values.
+ */
+#include "forward/retained.h"
+
+#include <stdio.h>
+
+#include "common/hash.h"
+
+#define PREFIX "forward-retained/"
+#define OF_BROKER " WHERE key > ?1 AND key < ?1 || 'g'"
+#define CARRIER "CAST(substr(value, 18) AS INTEGER)"
+#define NO_HASH "0000000000000000"
+
+enum { HASH_DIGITS = 16, RECORDS_MAX = 100000 };
+
+struct key {
+    char text[sizeof(PREFIX) + 2 * (size_t)HASH_DIGITS];
+};
+
+/* Without a topic: the start of the broker's keys. */
+static struct key key_of(
+    const struct forward_context *ctx, const struct route *r, const char *topic)
+{
+    uint64_t broker = hash_text(hash_text(HASH_START, ctx->store.options.dest),
+        r != NULL ? r->consumer : NULL);
+    struct key key;
+
+    (void)snprintf(key.text, sizeof(key.text), PREFIX "%016llx%016llx",
+        (unsigned long long)broker,
+        (unsigned long long)hash_text(HASH_START, topic));
+    if (topic == NULL)
+        key.text[strlen(PREFIX) + HASH_DIGITS] = '\0';
+    return key;
+}
+
+/* So that a value crosses again if its destination changes.  0: it has none. */
+static uint64_t hash_of(
+    const struct forward_context *ctx, const struct retained *v)
+{
+    enum side from = v->route != NULL ? LOCAL : REMOTE;
+    uint64_t payload =
+        hash_bytes(HASH_START, v->frame->payload, v->frame->payload_len);
+    uint64_t sum = 0;
+
+    for (const struct route *r = ctx->routes.first; r != NULL; r = r->next) {
+        struct mapping to;
+
+        if ((from == LOCAL && r != v->route) ||
+            routes_map(&ctx->routes, r, from, v->topic, &to) != MATCH_CROSSES)
+            continue;
+        uint64_t hash = hash_text(payload, r->name);
+        if (from == LOCAL)
+            hash ^= ctx->store.options.remote_broker + r->retain;
+        sum +=
+            hash_text(hash_bytes(hash, to.prefix, strlen(to.prefix)), to.rest);
+    }
+    return sum;
+}
+
+static int as_error(int result)
+{
+    return result < 0 ? result : POSTBAG_OK;
+}
+
+int retained_note(
+    struct forward_context *ctx, const struct retained *v, struct carrier by)
+{
+    const struct key key = key_of(ctx, v->route, v->topic);
+    uint64_t hash = hash_of(ctx, v);
+    int is_on_its_way = v->route != NULL ? by.arrival != 0 : by.seq != 0;
+
+    if (hash == 0)
+        return POSTBAG_OK;
+    if (v->frame->payload_len == 0 && !is_on_its_way)
+        return as_error(store_query(&ctx->store, NULL,
+            "DELETE FROM outbox_meta WHERE key = ?1", "t", key.text));
+    return as_error(store_query(&ctx->store, NULL,
+        "INSERT INTO outbox_meta VALUES (?1, printf('%016x %d', ?2, ?3))"
+        " ON CONFLICT DO UPDATE SET value = excluded.value",
+        "tii", key.text, (int64_t)hash, LANES * by.seq + by.lane - by.arrival));
+}
+
+int retained_note_coalesced(
+    struct forward_context *ctx, const struct route *r, const char *topic)
+{
+    const struct key key = key_of(ctx, r, topic);
+
+    return as_error(store_query(&ctx->store, NULL,
+        "DELETE FROM outbox_meta WHERE key = ?1 AND " CARRIER
+        " / 4 > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = ?2)",
+        "ti", key.text, (int64_t)r->priority));
+}
+
+/* Has it expired, or was it dropped for room? */
+static int is_lost(struct store *s, int64_t seq)
+{
+    return store_query(s, NULL,
+        "SELECT 1 FROM outbox_lost WHERE dest = ?1 AND hi >= ?2 AND lo <= ?2"
+        " AND reason <> 'coalesced'",
+        "ti", s->options.dest, seq);
+}
+
+static int is_undelivered(
+    struct store *s, int64_t carrier, const int64_t delivered[LANES])
+{
+    int64_t seq = carrier / LANES;
+
+    if (seq > delivered[carrier % LANES])
+        return 1;
+    int found = store_query(s, NULL,
+        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2", "ti",
+        s->options.dest, seq);
+    return found == 0 ? is_lost(s, seq) : found;
+}
+
+int retained_must_cross(struct forward_context *ctx, const struct retained *v,
+    const int64_t delivered[LANES])
+{
+    const struct key key = key_of(ctx, v->route, v->topic);
+    struct store *s = &ctx->store;
+    sqlite3_stmt *row;
+    int found = store_query(s, &row,
+        "SELECT substr(value, 1, 16) = printf('%016x', ?2), " CARRIER
+        " FROM outbox_meta WHERE key = ?1",
+        "ti", key.text, (int64_t)hash_of(ctx, v));
+
+    if (found != 1)
+        return found == 0 ? 1 : found;
+    int is_same = sqlite3_column_int(row, 0);
+    int64_t carrier = sqlite3_column_int64(row, 1);
+    (void)sqlite3_reset(row);
+    if (v->route != NULL && carrier < 0)
+        return 0;
+    if (v->route != NULL)
+        return is_same && carrier > 0 ? is_lost(s, carrier / LANES) : !is_same;
+    if (is_same || carrier <= 0)
+        return !is_same;
+    found = is_undelivered(s, carrier, delivered);
+    return found < 0 ? found : !found;
+}
+
+/* Drop all records of a broker that has too many.  That only costs a resend. */
+static int prune(struct store *s, const struct key *broker)
+{
+    int found = store_query(s, NULL,
+        "SELECT 1 FROM outbox_meta" OF_BROKER " LIMIT 1 OFFSET ?2", "ti",
+        broker->text, (int64_t)RECORDS_MAX);
+
+    if (found != 1)
+        return found;
+    int err = store_begin(s);
+    if (err == POSTBAG_OK)
+        err = store_query(
+            s, NULL, "DELETE FROM outbox_meta" OF_BROKER, "t", broker->text);
+    return store_end(s, err);
+}
+
+int retained_read_delivered(struct forward_context *ctx, int64_t out[LANES])
+{
+    const struct key broker = key_of(ctx, NULL, NULL);
+    struct store *s = &ctx->store;
+    int found = 0;
+
+    for (int64_t lane = 0; lane < LANES; lane++) {
+        sqlite3_stmt *row;
+
+        found = store_query(s, &row,
+            "SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = ?2",
+            "ti", s->options.dest, lane);
+        out[lane] = found == 1 ? sqlite3_column_int64(row, 0) : 0;
+        if (found == 1)
+            (void)sqlite3_reset(row);
+    }
+    return found < 0 ? found : prune(s, &broker);
+}
+
+/* Run `update` if `test` finds a row, so that there is no needless wait for the
+ * write lock.  Returns 1 if it did. */
+static int update_if(struct store *s, const char *test, const char *update,
+    const struct key *broker)
+{
+    int found = store_query(s, NULL, test, "t", broker->text);
+
+    if (found != 1)
+        return found;
+    int err = store_begin(s);
+    if (err == POSTBAG_OK)
+        err = store_query(s, NULL, update, "t", broker->text);
+    err = store_end(s, err);
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+#define HAS_ARRIVED \
+    OF_BROKER " AND " CARRIER " < 0 AND NOT EXISTS (SELECT 1 FROM inbox" \
+              " WHERE arrival = -" CARRIER " AND state IN ('due', 'dead'))"
+
+int retained_prepare_local(struct forward_context *ctx, const struct route *r)
+{
+    const struct key broker = key_of(ctx, r, NULL);
+    int result = update_if(&ctx->store, "SELECT 1 FROM outbox_meta" HAS_ARRIVED,
+        "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0" HAS_ARRIVED,
+        &broker);
+
+    return result < 0 ? result : prune(&ctx->store, &broker);
+}
+
+#define IS_KNOWN OF_BROKER " AND substr(value, 1, 16) <> '" NO_HASH "'"
+
+int retained_forget(struct forward_context *ctx, const struct route *r)
+{
+    const struct key broker = key_of(ctx, r, NULL);
+
+    return update_if(&ctx->store, "SELECT 1 FROM outbox_meta" IS_KNOWN,
+        "UPDATE outbox_meta SET value = '" NO_HASH
+        "' || substr(value, 17)" IS_KNOWN,
+        &broker);
+}

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT */
+/* postbag_inbox_add: a row for a consumer that pulls, on the caller's own
+ * connection and in the caller's transaction. */
+#include "postbag/inbox.h"
+
+#include <string.h>
+
+#include "base/abi.h"
+#include "base/error.h"
+#include "db/query.h"
+#include "db/wal.h"
+#include "inbox/inbox_limit.h"
+#include "outbox/writer.h"
+
+/* The id starts with the time, so that new rows share a page of its index. */
+static const char insert_sql[] =
+    "INSERT INTO main.inbox(consumer, id, topic, payload, content_type,"
+    " response_topic, correlation_data, headers, expires_ms, received_ms, boot,"
+    " mono_ms, content_hash) VALUES (?1,"
+    " printf('%012x-%s', ?9, lower(hex(randomblob(8)))), ?2, ?3, ?4, ?5,"
+    " nullif(?6, x''), ?7, nullif(?8, 0), ?9, ?10, ?11, zeroblob(32))";
+
+static int check_arguments(
+    const struct postbag_command *c, int64_t ttl_ms, struct postbag_fault *why)
+{
+    if (c->consumer == NULL || c->consumer[0] == '\0' || c->topic == NULL ||
+        c->topic[0] == '\0')
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "consumer and topic must not be empty");
+    if ((c->payload == NULL && c->payload_len > 0) ||
+        (c->correlation == NULL && c->correlation_len > 0))
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "payload or correlation is NULL, but has a length");
+    if (ttl_ms < 0)
+        return postbag__fail(why, POSTBAG_EINVAL, "ttl_ms is negative");
+    return POSTBAG_OK;
+}
+
+static int check_limits(struct db *db, size_t payload_len)
+{
+    struct inbox_fill fill = {0};
+    int64_t max_payload = 0;
+    int err = POSTBAG__GET(db, &max_payload,
+        "SELECT value FROM main.outbox_meta WHERE key = ?1",
+        SQL_TEXT("max_payload"));
+
+    if (err == POSTBAG_OK && payload_len > (uint64_t)max_payload)
+        return postbag__fail(
+            &db->fault, POSTBAG_ETOOBIG, "payload is larger than max_payload");
+    if (err == POSTBAG_OK)
+        err = postbag__inbox_fill(db, &fill);
+    if (fill.max_rows > 0 && fill.rows >= fill.max_rows)
+        return postbag__fail(&db->fault, POSTBAG_EFULL,
+            "inbox is full: inbox_max_rows (%lld) are unfinished",
+            (long long)fill.max_rows);
+    if (fill.max_bytes > 0 && fill.bytes >= fill.max_bytes)
+        return postbag__fail(&db->fault, POSTBAG_EFULL,
+            "inbox is full: inbox_max_bytes (%lld) are unfinished",
+            (long long)fill.max_bytes);
+    return err;
+}
+
+static int insert(
+    struct postbag_writer *w, const struct postbag_command *c, int64_t ttl_ms)
+{
+    const struct postbag_port *port = w->port;
+
+    return POSTBAG__RUN(&w->db, insert_sql, SQL_TEXT(c->consumer),
+        SQL_TEXT(c->topic), SQL_BLOB(c->payload, c->payload_len),
+        SQL_TEXT(c->content_type), SQL_TEXT(c->response_topic),
+        SQL_BLOB(c->correlation, c->correlation_len), SQL_TEXT(c->headers),
+        SQL_INT(ttl_ms), SQL_INT(port->wall_ms(port->ctx)),
+        SQL_BLOB(w->boot, sizeof(w->boot)),
+        SQL_INT(port->mono_us(port->ctx) / 1000));
+}
+
+int postbag_inbox_add(
+    struct postbag_writer *w, const struct postbag_command *cmd, int64_t ttl_ms)
+{
+    struct postbag_command c;
+    int err;
+
+    if (w == NULL || cmd == NULL)
+        return POSTBAG_EINVAL;
+    err = postbag__adopt(&c, sizeof(c), cmd);
+    if (err != POSTBAG_OK)
+        return postbag__fail(&w->db.fault, err, "add: unsupported struct_size");
+    if (!postbag__in_transaction(&w->db))
+        return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
+            "postbag_inbox_add needs an open transaction");
+    if (postbag__db_has_moved(&w->db))
+        return postbag__fail(&w->db.fault, POSTBAG_ESTORAGE,
+            "the database was moved, deleted or replaced: open it again");
+    err = check_arguments(&c, ttl_ms, &w->db.fault);
+    if (err == POSTBAG_OK)
+        err = check_limits(&w->db, c.payload_len);
+    if (err == POSTBAG_OK)
+        err = postbag__db_check_room(&w->db, w->port,
+            (int64_t)(c.payload_len + strlen(c.topic) +
+                      (c.headers == NULL ? 0 : strlen(c.headers))));
+    return err == POSTBAG_OK ? insert(w, &c, ttl_ms) : err;
+}
