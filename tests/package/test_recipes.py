@@ -143,6 +143,25 @@ class Buildroot(unittest.TestCase):
                          ["-DPAHO_HIGH_PERFORMANCE=FALSE"])
         self.assertEqual(make("PAHO_MQTT_C_CONF_OPTS").stdout.split(), [])
 
+    def test_sqlite_is_built_with_fdatasync(self):
+        self.assertEqual(make("SQLITE_CFLAGS", OURS).stdout.split(),
+                         ["-DHAVE_FDATASYNC"])
+        self.assertEqual(make("SQLITE_CFLAGS").stdout.split(), [])
+
+    def test_package_sets_only_its_own_variables(self):
+        """A rule of Buildroot's utils/check-package."""
+        names = re.findall(r"^(\w+) *[+:?]?=", read(
+            TREE / "package/postbag/postbag.mk"), re.MULTILINE)
+        self.assertEqual({name.split("_")[0] for name in names}, {"POSTBAG"})
+
+    def test_manual_rebuilds_the_packages_that_the_tree_changes(self):
+        changed = re.findall(r"^(\w+?)_(?:CONF_OPTS|CFLAGS) \+=",
+                             read(TREE / "external.mk"), re.MULTILINE)
+        self.assertTrue(changed)
+        for name in changed:
+            self.assertIn(name.lower().replace("_", "-") + "-dirclean",
+                          read(ROOT / "docs/getting-started.md"))
+
     def test_tree_finds_the_sources(self):
         self.assertIn("name: POSTBAG\n", read(TREE / "external.desc"))
         site = make("POSTBAG_SITE").stdout.strip()

@@ -18,12 +18,6 @@ POSTBAG_SUPPORTS_IN_SOURCE_BUILD = NO
 POSTBAG_DEPENDENCIES = paho-mqtt-c sqlite util-linux
 POSTBAG_CONF_OPTS = -DPOSTBAG_BOARDS=OFF -DPOSTBAG_TESTS=OFF
 
-# That build of Paho aborts when a connection is reset (postbag/paho.h).
-# CMake takes the last value given.
-ifeq ($(BR2_PACKAGE_POSTBAG),y)
-PAHO_MQTT_C_CONF_OPTS += -DPAHO_HIGH_PERFORMANCE=FALSE
-endif
-
 # Not in Config.in: what selects SQLite cannot depend on one of its options.
 ifeq ($(BR_BUILDING)$(BR2_PACKAGE_POSTBAG)$(BR2_PACKAGE_SQLITE_NO_SYNC),yyy)
 $(error With BR2_PACKAGE_SQLITE_NO_SYNC a power cut loses Postbag's messages)
