@@ -20,9 +20,9 @@
 int postbag__paho_refuse_file(
     struct postbag_fault *why, const char *option, const char *path)
 {
-    char text[64];
-    return postbag__paho_refuse(why, POSTBAG_ELINK, "%s: %s: %s", option, path,
-        strerror_r(errno, text, sizeof(text)));
+    const char *reason = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
+    return postbag__paho_refuse(
+        why, POSTBAG_ELINK, "%s: %s: %s", option, path, reason);
 }
 
 /* 0 if it could not be read; size bytes at most. */

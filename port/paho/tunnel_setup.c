@@ -14,9 +14,8 @@
 
 static unsigned fail_with(struct tunnel *n, const char *what, int error)
 {
-    char text[64];
-    return postbag__paho_tunnel_fail(
-        n, "%s: %s", what, strerror_r(error, text, sizeof(text)));
+    const char *reason = strerror(error); /* NOLINT(concurrency-mt-unsafe) */
+    return postbag__paho_tunnel_fail(n, "%s: %s", what, reason);
 }
 
 /* ---- Paho's end ---------------------------------------------------------- */

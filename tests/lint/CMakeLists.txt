@@ -28,6 +28,7 @@ endif()
 postbag_label(quick lint_structure lint_licence lint_core_calls lint_other_calls
   headers_alone headers_cxx clang_format board_conf)
 
+lint_test(lint_musl ${here}/musl ${CMAKE_C_COMPILER})
 lint_test(lint_scripts ${python} ${here}/scripts.py)
 lint_test(lint_selftest ${python} ${here}/test_lint.py)
 lint_test(lint_proof_selftest ${python} ${here}/../prove/proof_selftest.py)

@@ -25,7 +25,7 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
 full=(clang-tidy-14 flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
-    python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl)
+    musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl)
 fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
 debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql

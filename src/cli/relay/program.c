@@ -108,6 +108,17 @@ static int fork_child(struct child *c)
     _exit(write(c->theirs[REPORT], &err, sizeof(err)) < 0 ? 126 : 127);
 }
 
+/* The errno that the child sends if it cannot exec, or 0. */
+static int read_report(const struct child *c)
+{
+    int err = 0;
+
+    while (read(c->ours[REPORT].fd, &err, sizeof(err)) < 0)
+        if (errno != EINTR)
+            return errno;
+    return err;
+}
+
 /* Returns 0 or an errno. */
 static int start(struct child *c)
 {
@@ -121,9 +132,8 @@ static int start(struct child *c)
         err = fork_child(c);
     for (int i = 0; i < PIPES; i++)
         close_fd(&c->theirs[i]);
-    if (err == 0 &&
-        TEMP_FAILURE_RETRY(read(c->ours[REPORT].fd, &err, sizeof(err))) < 0)
-        err = errno;
+    if (err == 0)
+        err = read_report(c);
     close_fd(&c->ours[REPORT].fd);
     return err;
 }
@@ -253,10 +263,14 @@ static void reap(const struct child *c)
     struct program_result *r = c->result;
     int status = 0;
 
-    if (TEMP_FAILURE_RETRY(waitpid(c->pid, &status, 0)) < 0) {
-        r->end = PROGRAM_NOT_STARTED;
-        r->number = errno;
-    } else if (r->end == PROGRAM_EXITED && WIFSIGNALED(status)) {
+    while (waitpid(c->pid, &status, 0) < 0) {
+        if (errno != EINTR) {
+            r->end = PROGRAM_NOT_STARTED;
+            r->number = errno;
+            return;
+        }
+    }
+    if (r->end == PROGRAM_EXITED && WIFSIGNALED(status)) {
         r->end = PROGRAM_SIGNALLED;
         r->number = WTERMSIG(status);
     } else if (r->end == PROGRAM_EXITED) {

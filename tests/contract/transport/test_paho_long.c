@@ -215,8 +215,10 @@ static const struct CMUnitTest tests[] = {
 int main(void)
 {
     const char *full = getenv("POSTBAG_FULL");
+#ifdef M_ARENA_MAX
     /* else how busy the machine is decides how many become resident */
     (void)mallopt(M_ARENA_MAX, 1);
+#endif
     is_full = full != NULL && strcmp(full, "1") == 0;
     resources_begin();
     rig_start_paho();
