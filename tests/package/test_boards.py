@@ -14,6 +14,8 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BOARDS = sorted(path.parent for path in ROOT.glob("boards/*/board.cmake"))
 DEVICES = [board for board in BOARDS if board.name != "host"]
+# qemu has an image builder of its own.
+HARDWARE = [board for board in DEVICES if board.name != "qemu"]
 
 
 def settings(path):
@@ -56,7 +58,7 @@ class Boards(unittest.TestCase):
                 complaints((board / "service.conf").read_text()), "")
 
     def test_buildroot_fragments_set_symbols_that_exist(self):
-        for board in DEVICES:
+        for board in HARDWARE:
             for line in settings(board / "image/buildroot.config"):
                 self.assertRegex(line, r"^BR2_\w+=y$")
                 if "POSTBAG" in line:
@@ -64,7 +66,7 @@ class Boards(unittest.TestCase):
                                   dist("buildroot/**/Config.in"))
 
     def test_yocto_fragments_install_packages_that_exist(self):
-        for board in DEVICES:
+        for board in HARDWARE:
             for line in settings(board / "image/yocto.conf"):
                 self.assertRegex(line, r'^[\w:]+ \??= "[^"]*"$')
                 for part in re.findall(r"postbag(-\w+)", line):

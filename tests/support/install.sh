@@ -12,6 +12,7 @@
 #   debs   what port/dist/debs needs
 #   prove  what tests/run --prove needs on top of all these
 #   bench  what tests/bench/run needs on top of demo
+#   qemu   what boards/qemu needs on top of demo
 #   CPU    a name in boards/cpus: its cross compiler, and qemu
 #
 # --no-install only lists what is missing and fails if anything is.  Used by
@@ -32,6 +33,8 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
     python3-psycopg2 golang-go golang-github-mattn-go-sqlite3-dev prometheus
     prometheus-node-exporter lintian debootstrap systemd-container)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
+qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
+    debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
 # Debian's, unless they are there from elsewhere.
 node=()
 command -v node >/dev/null || node+=(nodejs libnode-dev)
@@ -55,6 +58,7 @@ for word; do
     debs) wanted+=("${debs[@]}") ;;
     prove) wanted+=("${prove[@]}") ;;
     bench) wanted+=("${bench[@]}") ;;
+    qemu) wanted+=("${qemu[@]}") ;;
     full) wanted+=("${full[@]}") ;;
     *)
         compiler=$(awk -v cpu="$word" '$1 == cpu { print $2 }' \

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * postbag_demo_firmware DB URI RUN_DIR [RECEIPT_TOPIC]
+ * postbag_demo_firmware DB [URI RUN_DIR [RECEIPT_TOPIC]]
  *
  * A gateway's firmware on a PC: reads one sensor after the other, and each
  * reading is one transaction.  The engine relays on threads of its own.  Ends
- * on SIGTERM or SIGINT; it may as well be killed.
+ * on SIGTERM or SIGINT; it may as well be killed.  Without a URI it only
+ * writes, and leaves the sending to `postbag relay`.
  *
  * stdout has a line for each commit, with what it took in microseconds;
  * stderr has the log, with syslog's numbers as systemd likes them.
@@ -150,15 +151,26 @@ static int run(struct postbag *engine, const char *path, const sigset_t *ends)
     return err;
 }
 
+static int write_only(const char *path, const sigset_t *ends)
+{
+    struct state state = {0};
+    int err = state_open(&state, path, NULL);
+
+    if (err == POSTBAG_OK)
+        work(&state, ends);
+    state_close(&state);
+    return err;
+}
+
 int main(int argc, char **argv)
 {
     struct postbag *engine = NULL;
     sigset_t ends;
     int err;
 
-    if (argc != 4 && argc != 5) {
+    if (argc != 2 && argc != 4 && argc != 5) {
         (void)fputs(
-            "usage: postbag_demo_firmware DB URI RUN_DIR [RECEIPT_TOPIC]\n",
+            "usage: postbag_demo_firmware DB [URI RUN_DIR [RECEIPT_TOPIC]]\n",
             stderr);
         return 2;
     }
@@ -169,8 +181,8 @@ int main(int argc, char **argv)
     (void)pthread_sigmask(SIG_BLOCK, &ends, NULL);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
 
-    err = open_engine(&engine, argv);
-    if (err == POSTBAG_OK)
+    err = argc == 2 ? write_only(argv[1], &ends) : open_engine(&engine, argv);
+    if (err == POSTBAG_OK && engine != NULL)
         err = run(engine, argv[1], &ends);
     postbag_close(engine);
     if (err != POSTBAG_OK)
