@@ -129,5 +129,6 @@ class Guest:
         """The guest's page cache is lost; what reached the disk stays."""
         self.qemu.kill()
         self.qemu.wait()
-        for channel in (self.output, self.shell, self.monitor):
-            channel.close()
+        self.output.close()
+        self.shell.close()
+        self.monitor.close()
