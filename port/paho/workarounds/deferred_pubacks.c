@@ -8,6 +8,8 @@
  * operation `acknowledge` lets the oldest ones leave, between Paho's packets.
  */
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -27,6 +29,15 @@ static int64_t now_s(void)
     return now.tv_sec;
 }
 
+/* After a write, Linux delays its TCP acknowledgements until the next one.  A
+   broker that uses Nagle's algorithm would wait for them, and its pause would
+   end the next group early. */
+static void acknowledge_segments_at_once(int fd)
+{
+    int on = 1;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
+}
+
 /* Write the PUBACKs that may leave.  EAGAIN if some remain. */
 static int flush(struct paho *t)
 {
@@ -41,6 +52,8 @@ static int flush(struct paho *t)
         send(t->fd, d->bytes + d->start, due, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent < 0 && (errno == EAGAIN || errno == EINTR))
         return POSTBAG_EAGAIN;
+    if (sent > PUBACK_BYTES) /* a lone message costs no further packet */
+        acknowledge_segments_at_once(t->fd);
     /* After another error the connection is over, which Paho notices. */
     size_t gone = sent < 0 ? due : (size_t)sent;
     d->start += gone;

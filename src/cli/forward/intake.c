@@ -12,6 +12,12 @@ enum {
      * flash.  It ends at the first gap, so a lone message never waits. */
     GROUP_US = 15000,
     GAP_US = 3000,
+    /* After a large group both are longer, in proportion to its size.  The gap
+     * grows slowly, since the broker may be waiting for our PUBACKs. */
+    GROUP_US_EACH = 2000,
+    GAP_US_EACH = 250,
+    LONGEST_GROUP_US = 60000,
+    LONGEST_GAP_US = 15000,
     GROUP_MAX = 256,
     /* Beyond this the callback stores, and TCP holds the broker back. */
     QUEUE_BYTES = 256 * 1024,
@@ -122,6 +128,7 @@ static struct arrival *take_group(struct intake *in)
     struct arrival *group = in->first;
     end = &group;
     for (size_t n = 0; n < in->group_max && *end != NULL; n++) {
+        in->group_size = n + 1;
         in->count--;
         in->bytes -= (*end)->bytes;
         end = &(*end)->next;
@@ -321,6 +328,23 @@ int intake_begin(struct intake *in, struct postbag_transport *t, int may_defer)
     return defers;
 }
 
+static int64_t clamp(int64_t value, int64_t least, int64_t most)
+{
+    return value < least ? least : value > most ? most : value;
+}
+
+/* When the queued messages stop waiting for more.  Needs both locks. */
+static int64_t group_end_us(const struct intake *in)
+{
+    int64_t size = (int64_t)in->group_size;
+    int64_t end_us =
+        in->group_us + clamp(size * GROUP_US_EACH, GROUP_US, LONGEST_GROUP_US);
+    int64_t gap_end_us =
+        in->arrived_us + clamp(size * GAP_US_EACH, GAP_US, LONGEST_GAP_US);
+
+    return gap_end_us < end_us ? gap_end_us : end_us;
+}
+
 static int64_t due_us(struct intake *in)
 {
     int64_t at_us = INT64_MAX;
@@ -334,10 +358,8 @@ static int64_t due_us(struct intake *in)
     (void)pthread_mutex_lock(&in->queue_lock);
     if (in->count >= in->group_max)
         at_us = 0;
-    else if (in->count > 0 && in->arrived_us + GAP_US < in->group_us + GROUP_US)
-        at_us = in->arrived_us + GAP_US;
     else if (in->count > 0)
-        at_us = in->group_us + GROUP_US;
+        at_us = group_end_us(in);
     (void)pthread_mutex_unlock(&in->queue_lock);
     store_unlock(&in->setup.ctx->store);
     return at_us;

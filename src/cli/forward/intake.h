@@ -66,7 +66,8 @@ struct intake {
     struct copy_watch copies;
 
     /* Guarded by the store's lock. */
-    int64_t group_us; /* when the last group began */
+    int64_t group_us;  /* when the last group began */
+    size_t group_size; /* of that group */
     size_t group_max;
     int may_repeat, has_unsent_pubacks;
     struct arrival *refused; /* the first one */
