@@ -122,9 +122,17 @@ int incoming_store(struct forward_context *ctx, const struct arrival *a,
     if (err != 1)
         return err;
     err = POSTBAG_OK;
+    int loss = POSTBAG_OK;
     for (struct route *r = ctx->routes.first; r != NULL && err == POSTBAG_OK;
-         r = r->next)
+         r = r->next) {
         err = add_for(ctx, r, f, &added);
+        if (intake_is_permanent(err)) { /* the other sections still get it */
+            loss = err;
+            err = POSTBAG_OK;
+        }
+    }
+    if (err == POSTBAG_OK && loss != POSTBAG_OK)
+        return loss;
     if (err == POSTBAG_OK && f->retain)
         err = retained_note(ctx, &remote, (struct carrier){0});
     if (err != POSTBAG_OK)

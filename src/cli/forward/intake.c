@@ -52,15 +52,14 @@ void intake_destroy(struct intake *in)
 
 /* ---- reports ----------------------------------------------------------- */
 
-/* The broker would redeliver such a message for ever. */
-static int is_permanent(int err)
+int intake_is_permanent(int err)
 {
     return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
 }
 
 static int is_lost(const struct arrival *a)
 {
-    return a->result < 0 && (a->qos == 0 || is_permanent(a->result));
+    return a->result < 0 && (a->qos == 0 || intake_is_permanent(a->result));
 }
 
 static void log_drop(const struct intake *in, struct throttle *t,
@@ -166,7 +165,7 @@ static int store_one(struct intake *in, struct arrival *a)
     if (a->result >= 0)
         return POSTBAG_OK;
     if (!store_is_in_transaction(&in->setup.ctx->store))
-        return is_permanent(a->result) ? POSTBAG_EIO : a->result;
+        return intake_is_permanent(a->result) ? POSTBAG_EIO : a->result;
     note_failure(in, a, a->result);
     return POSTBAG_OK;
 }
@@ -204,7 +203,7 @@ static void store_group(struct intake *in, struct arrival *group)
         err = store_one(in, a);
     err = store_end(store, err);
     for (struct arrival *a = group; a != NULL && err != POSTBAG_OK; a = a->next)
-        note_failure(in, a, is_permanent(err) ? POSTBAG_EIO : err);
+        note_failure(in, a, intake_is_permanent(err) ? POSTBAG_EIO : err);
     /* On a nearly full disk, a single message may still fit. */
     if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
         in->group_max = 1;
@@ -420,5 +419,5 @@ int intake_has_room(struct intake *in)
         (void)store_end(store, POSTBAG_EAGAIN);
     }
     store_unlock(store);
-    return result >= 0 || is_permanent(result);
+    return result >= 0 || intake_is_permanent(result);
 }

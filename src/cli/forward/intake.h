@@ -38,8 +38,11 @@ enum stored {
 };
 
 /* Runs in the transaction.  Returns an enum stored, or an error in the store's
- * fault.  After an error it has written nothing, or has ended the transaction. */
+ * fault.  After an error that is not permanent, it has written nothing or has
+ * ended the transaction. */
 typedef int intake_sink(void *arg, const struct arrival *a);
+/* Such a message is dropped, since the broker would redeliver it for ever. */
+int intake_is_permanent(int err);
 
 struct intake_setup {
     struct forward_context *ctx;

@@ -102,7 +102,8 @@ static void subscribe(struct uplink *u, const struct postbag_link *l)
 {
     struct store *store = &u->ctx->store;
 
-    u->must_subscribe = 0;
+    if (atomic_exchange(&u->must_subscribe, 0))
+        u->subscriptions.is_announced = 0;
     store_lock(store);
     int result = store->db != NULL ? prepare_session(u, l) : POSTBAG_OK;
     store_unlock(store);
