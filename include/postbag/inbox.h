@@ -239,7 +239,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_put_off(struct postbag_writer *w,
  * @param ttl_ms  when it expires; 0: never
  * @return POSTBAG_OK, or with nothing stored: ENOTXN, EINVAL, ETOOBIG (over
  *         max_payload), EFULL (inbox_max_rows or inbox_max_bytes), EVERSION,
- *         EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ *         ESTORAGE (the database was moved), EBUSY, EIO, ENOSPC, ENOMEM,
+ *         ECORRUPT
  */
 POSTBAG_API POSTBAG_CHECK int postbag_inbox_add(struct postbag_writer *w,
     const struct postbag_command *cmd, int64_t ttl_ms);

@@ -30,6 +30,10 @@ foreach(name paho paho_answers paho_calls paho_check paho_config paho_cork
     target_sources(test_${name} PRIVATE guarded_writev.c)
   endif()
 endforeach()
+# It has a writev of its own, which can also write only a part.
+if(NOT POSTBAG_SANITIZE)
+  postbag_add_test(test_paho_two_way test_paho_two_way.c postbag_test_rig)
+endif()
 set(tls_tests)
 if(POSTBAG_WITH_TLS)
   set(tls_tests paho_tls paho_identity)

@@ -235,3 +235,47 @@ const struct life life_put_off_for_good = {.name = "put_off_for_good",
     .act = act_put_off,
     .check = check_put_off,
     .detail = &for_good};
+
+/* ---- messages that are added -------------------------------------------- */
+
+#define ADDED "SELECT count(*) FROM inbox WHERE topic = 'added'"
+
+static int act_add(struct torture *t)
+{
+    const struct postbag_command cmd = {.struct_size = sizeof(cmd),
+        .consumer = "p",
+        .topic = "added",
+        .payload = answer,
+        .payload_len = sizeof(answer),
+        .headers = "{}"};
+
+    if (t->is_again && scene_get(t, ADDED) > 0)
+        return POSTBAG_OK; /* EIO: it had been committed */
+    int err = CALL(t, postbag_begin, t->w);
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < 2 && err == POSTBAG_OK; i++)
+        err = CALL(t, postbag_inbox_add, t->w, &cmd, 60000);
+    if (err == POSTBAG_OK) {
+        err = CALL(t, postbag_commit, t->w);
+        t->is_unknown = err == POSTBAG_EIO;
+    }
+    if (err != POSTBAG_OK)
+        NOTE(t, postbag_rollback, t->w);
+    return err;
+}
+
+static void check_add(struct torture *t, int err)
+{
+    int64_t rows = scene_get(t, ADDED);
+
+    EXPECT(t,
+        rows == (err == POSTBAG_OK ? 2 : 0) || (t->is_unknown && rows == 2),
+        "%lld of 2 were added", (long long)rows);
+}
+
+const struct life life_inbox_add = {.name = "inbox_add",
+    .base = STAGE_FURNISHED,
+    .set_up = scene_writer,
+    .act = act_add,
+    .check = check_add};
