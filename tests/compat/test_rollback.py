@@ -181,6 +181,64 @@ class KeptReplies(Case):
         self.verify_with_both()
 
 
+class Forwarding(Case):
+    """The release has only the way out, so each build has its own rules."""
+
+    def forward(self, command, rules):
+        self.options = {"sections": "[forward site]\n"
+                        f"uri = {self.local.uri()}\n{rules}"}
+        return self.start(command)
+
+    def test_both_ways_and_back(self):
+        self.begin()
+        self.local = self.broker(name="local", lines=[
+            "persistence true", f"persistence_location {self.folder}/"])
+        cloud = self.subscriber(self.mosquitto, topic="t/#")
+
+        def send(broker, payload, *seen_by):
+            self.publish(broker, "t/" + payload, payload, "-r")
+            for subscriber in seen_by:
+                subscriber.wait_payload(payload)
+
+        def finish(relay):
+            self.db.wait_drained()
+            self.assertEqual(relay.end(), 0, relay.err())
+            self.verify_with_both()
+
+        relay = self.forward(OLD, "filter = t/#")
+        relay.wait_err("subscribed to")
+        send(self.local, "old", cloud)
+        finish(relay)
+
+        # The session of the release lacks No Local.
+        site = self.subscriber(self.local, name="site", topic="t/#")
+        relay = self.forward(rig.COMMAND, "topic = t/# both")
+        relay.wait_err("subscribed to", 2)
+        send(self.mosquitto, "in", site)
+        send(self.local, "new", cloud)
+        self.assertEqual(cloud.payloads().count("in"), 1)
+        site.end()
+        self.local.end()
+        send(self.mosquitto, "waiting")
+        rig.wait_for(lambda: self.db.rows(
+            "SELECT 1 FROM inbox WHERE topic = 't/waiting'"), "it is stored")
+        finish(relay)
+
+        self.local.restart()
+        send(self.local, "queued")
+        relay = self.forward(OLD, "filter = t/#")
+        cloud.wait_payload("queued")
+        send(self.local, "rolled-back", cloud)
+        finish(relay)
+
+        site = self.subscriber(self.local, name="site2", topic="t/waiting")
+        relay = self.forward(rig.COMMAND, "topic = t/# both")
+        site.wait_payload("waiting")
+        send(self.local, "last", cloud)
+        self.assertEqual(cloud.payloads().count("waiting"), 1)
+        finish(relay)
+
+
 class Receipts(Case):
     options = RECEIPTS
 

@@ -23,6 +23,7 @@ foreach(name ${tests})
   endif()
 endforeach()
 
+set_tests_properties(cli_forward_kill cli_forward_rules PROPERTIES TIMEOUT 1800)
 postbag_label(quick cli_commands cli_config cli_status cli_relay_once cli_check)
 postbag_label(slow_asan cli_commands cli_relay_once cli_check)
 postbag_label(prove cli_relay_several cli_relay_locked)

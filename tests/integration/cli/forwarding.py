@@ -1,9 +1,22 @@
 # SPDX-License-Identifier: MIT
 """A local and an upstream mosquitto, with a forwarding relay between them."""
+import collections
 import os
+import signal
 import subprocess
+import unittest
 
 from harness import DEADLINE_S, Relay, RelayCase, rig, wait_for
+
+import faultproxy
+import mqtt5
+from mqttwire import (CONNECT, PUBLISH, SUBACK, SUBSCRIBE, Reader, packet,
+                      text, varint)
+
+LONG = unittest.skipUnless(rig.FULL or rig.PROVE, "runs with POSTBAG_FULL=1")
+
+IS_TEXT, EXPIRY, CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION = 1, 2, 3, 8, 9
+USER = 0x26
 
 CONFIG = """[postbag]
 db = {db}
@@ -17,9 +30,97 @@ client_id = gw
 {mqtt}
 [forward local]
 uri = {local}
-filter = {filter}
+{rules}
 {forward}
 """
+
+Message = collections.namedtuple(
+    "Message", "topic payload retain properties user")
+
+
+def user(pairs):
+    return b"".join(bytes([USER]) + text(name) + text(value)
+                    for name, value in pairs)
+
+
+class Client(mqtt5.Client):
+    """Subscribes with RETAIN as published, and keeps all properties."""
+    OPTIONS = b"\x09"
+
+    def __init__(self, broker, name, topic):
+        self.messages = []
+        super().__init__(broker.port, name, topic)
+
+    def _subscribe(self, topic):
+        self.socket.sendall(packet(SUBSCRIBE, 2,
+                                   b"\0\1\0" + text(topic) + self.OPTIONS))
+        self._wait(lambda: self.answered[SUBACK])
+
+    def _one(self, first, body):
+        if first >> 4 != PUBLISH:
+            return super()._one(first, body)
+        topic, mid, properties, payload = Reader(body).publish(first)
+        self.messages.append(Message(
+            topic, payload, first & 1, dict(properties),
+            [value for code, value in properties if code == USER]))
+        return mid and packet(mqtt5.PUBACK, 0, mid.to_bytes(2, "big"))
+
+    def send(self, topic, payload, properties=b"", retain=0):
+        self.unacknowledged.add(1)
+        self.socket.sendall(packet(
+            PUBLISH, 2 | retain, text(topic) + b"\0\1"
+            + varint(len(properties)) + properties
+            + (payload.encode() if isinstance(payload, str) else payload)))
+        self._wait(lambda: not self.unacknowledged)
+
+    def burst(self, topic, payloads):
+        for payload in payloads:
+            self.publish(topic, payload)
+        self._wait(lambda: not self.unacknowledged)
+
+    def payloads(self):
+        return [one.payload.decode("latin-1") for one in self.messages]
+
+    def until(self, last):
+        """The payloads so far, once this one has come."""
+        self._wait(lambda: last in self.payloads())
+        return self.payloads()
+
+
+class Peer(Client):
+    """Gets neither its own messages nor those retained before it came."""
+    OPTIONS = b"\x2d"
+
+    def take_news(self):
+        """(topic, payload, RETAIN) since the last call, without the marks."""
+        news = [(one.topic, one.payload.decode(), one.retain)
+                for one in self.messages
+                if not one.payload.startswith(b"mark ")]
+        self.messages.clear()
+        return news
+
+
+class Link(faultproxy.Proxy):
+    """A connection of the relay that a test can cut."""
+
+    def __init__(self, broker):
+        self.is_down = False
+        self.connects = []  # the properties of each MQTT 5 CONNECT
+        super().__init__(broker.port)
+
+    def from_client(self, link, first, body):
+        if self.is_down:
+            link.close()
+        elif first >> 4 == CONNECT and body[6] == 5:
+            self.connects.append(dict(Reader(body, 10).properties()))
+        return self.is_down
+
+    def down(self):
+        self.is_down = True
+        self.cut()
+
+    def up(self):
+        self.is_down = False
 
 
 class Broker(rig.Broker):
@@ -29,6 +130,14 @@ class Broker(rig.Broker):
 
 
 class ForwardCase(RelayCase):
+    clients = 0
+
+    def client(self, broker, name=None, topic="#", kind=Client):
+        self.clients += 1
+        client = kind(broker, name or f"client{self.clients}", topic)
+        self.addCleanup(client.close)
+        return client
+
     def start_broker(self, name, *lines):
         broker = Broker(self.folder, name, lines)
         self.addCleanup(broker.clean_up)
@@ -38,22 +147,25 @@ class ForwardCase(RelayCase):
         self.local = self.start_broker("local")
         self.upstream = self.start_broker("upstream", *upstream_lines)
 
-    def configure(self, **parts):
+    def configure(self, *topics, **parts):
+        """With topic lines, or else with `filter`."""
+        rules = ([f"topic = {topic}" for topic in topics]
+                 or ["filter = " + parts.get("filter", "#")])
         return self.write("gw.ini", CONFIG.format(**{
-            "db": self.db, "run_dir": self.run_dir, "filter": "#",
+            "db": self.db, "run_dir": self.run_dir, "rules": "\n".join(rules),
             "postbag": "", "mqtt": "", "forward": "",
             "local": parts.get("local") or self.local.uri(),
             "upstream": parts.get("upstream") or self.upstream.uri(),
             **parts}), 0o600)
 
-    def start_relay(self, log="gw.log", **parts):
-        relay = Relay(self.configure(**parts), self.path(log))
+    def start_relay(self, log="gw.log", topics=(), **parts):
+        relay = Relay(self.configure(*topics, **parts), self.path(log))
         self.addCleanup(relay.close)
         return relay
 
-    def wait_log(self, relay, text, count=1):
-        wait_for(lambda: relay.log_text().count(text) >= count
-                 or relay.process.poll() is not None, text)
+    def wait_log(self, relay, words, count=1):
+        wait_for(lambda: relay.log_text().count(words) >= count
+                 or relay.process.poll() is not None, words)
         self.assertIsNone(relay.process.poll(), relay.log_text())
 
     def forward(self, **parts):
@@ -92,3 +204,106 @@ class ForwardCase(RelayCase):
                      and counters() == wanted, "counters")
         finally:
             self.assertEqual(counters(), wanted)
+
+
+class TwoWayCase(ForwardCase):
+    """`site` and `cloud` are peers at the two brokers.  Each relay also has
+    the rules MARKS, through which `settle` sends its marks."""
+    MARKS = ("mark/out out", "mark/in in")
+    marks = 0
+
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(self.ok, "verify", self.db)
+        self.relays = []
+
+    def tearDown(self):
+        """A sanitizer's report changes the exit code."""
+        for relay in self.relays:
+            if relay.process.poll() != -signal.SIGKILL:
+                self.assertEqual(relay.stop(), 0, relay.log_text())
+
+    def persistence(self, name):
+        return ("persistence true", f"persistence_location {self.folder}/",
+                f"persistence_file {name}.sessions")
+
+    def begin(self, local=(), upstream=()):
+        self.local = self.start_broker("local", *local)
+        self.upstream = self.start_broker("upstream", *upstream)
+        self.site = self.peer(self.local)
+        self.cloud = self.peer(self.upstream)
+
+    def link(self, broker):
+        link = Link(broker)
+        self.addCleanup(link.close)
+        return link
+
+    def waiting(self, state="due"):
+        """Messages in the inbox."""
+        return self.sql(
+            f"SELECT count(*) FROM inbox WHERE state = '{state}'")[0][0]
+
+    def stop(self, relay):
+        """With nothing in flight, so that the next relay repeats nothing."""
+        self.wait_idle()
+        self.assertEqual(relay.stop(), 0, relay.log_text())
+
+    def wait_idle(self):
+        wait_for(lambda: not self.waiting(), "the inbox is empty")
+        self.wait_for_status(pending=0)
+
+    def peer(self, broker):
+        return self.client(broker, kind=Peer)
+
+    def launch(self, *topics, **parts):
+        self.relays.append(self.start_relay(
+            f"gw{len(self.relays)}.log", (*topics, *self.MARKS), **parts))
+        return self.relays[-1]
+
+    def bridge(self, *topics, **parts):
+        """A relay that has subscribed at both brokers."""
+        relay = self.launch(*topics, **parts)
+        self.wait_log(relay, "mark/out at the local broker")
+        self.wait_log(relay, " at the remote broker")
+        return relay
+
+    def reload(self, relay, *topics, **parts):
+        self.configure(*topics, *self.MARKS, **parts)
+        relay.process.send_signal(signal.SIGHUP)
+
+    def cross(self, source, topic, target):
+        self.marks += 1
+        source.send(topic, f"mark {self.marks}")
+        target.until(f"mark {self.marks}")
+
+    def settle(self):
+        """Afterwards, earlier messages and their echoes have arrived."""
+        for _ in range(2):
+            self.cross(self.site, "mark/out", self.cloud)
+            self.cross(self.cloud, "mark/in", self.site)
+
+    def assert_crossed(self, out=(), back=()):
+        """Exactly these have newly reached the cloud and the site."""
+        self.settle()
+        self.assertEqual((self.cloud.take_news(), self.site.take_news()),
+                         (list(out), list(back)))
+
+    def retained(self, broker):
+        client = self.client(broker)
+        client.send("end", "mark end")
+        client.until("mark end")
+        client.close()
+        return {one.topic: one.payload.decode()
+                for one in client.messages if one.retain}
+
+    def assert_check(self, code, words=""):
+        """The relay's live state may lag behind."""
+        def fits():
+            self.last_check = self.run_cli("check", self.db, "--run-dir",
+                                           self.run_dir)
+            return (self.last_check.returncode == code
+                    and words in self.last_check.out)
+        try:
+            wait_for(fits, f"check exits with {code} and says {words!r}")
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {self.last_check.out}") from None

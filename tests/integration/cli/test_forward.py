@@ -1,70 +1,22 @@
 # SPDX-License-Identifier: MIT
 """[forward NAME] between two real brokers."""
-import collections
 import json
 import signal
 import sqlite3
 import subprocess
 import unittest
 
-from forwarding import ForwardCase
+from forwarding import (CONTENT_TYPE, CORRELATION, EXPIRY, IS_TEXT, LONG,
+                        RESPONSE_TOPIC, ForwardCase, user)
 from harness import USAGE, need, rig, wait_for
 
 import faultproxy
 import mqtt5
-from mqttwire import PUBLISH, SUBACK, SUBSCRIBE, Reader, packet, text, varint
+from mqttwire import text
 
 UUID = "0a3c7d1e-5b2f-4c8a-9d6e-1f2a3b4c5d6e"
 EVENT = json.dumps({"specversion": "1.0", "id": UUID, "source": "/s",
                     "type": "t"})
-IS_TEXT, EXPIRY, CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION = 1, 2, 3, 8, 9
-USER = 0x26
-
-LONG = unittest.skipUnless(rig.FULL, "runs with POSTBAG_FULL=1")
-
-Message = collections.namedtuple(
-    "Message", "topic payload retain properties user")
-
-
-def user(pairs):
-    return b"".join(bytes([USER]) + text(name) + text(value)
-                    for name, value in pairs)
-
-
-class Client(mqtt5.Client):
-    """Subscribes with RETAIN as published, and keeps all properties."""
-
-    def __init__(self, broker, name, topic):
-        self.messages = []
-        super().__init__(broker.port, name, topic)
-
-    def _subscribe(self, topic):
-        self.socket.sendall(packet(SUBSCRIBE, 2,
-                                   b"\0\1\0" + text(topic) + b"\x09"))
-        self._wait(lambda: self.answered[SUBACK])
-
-    def _one(self, first, body):
-        if first >> 4 != PUBLISH:
-            return super()._one(first, body)
-        topic, mid, properties, payload = Reader(body).publish(first)
-        self.messages.append(Message(
-            topic, payload, first & 1, dict(properties),
-            [value for code, value in properties if code == USER]))
-        return packet(mqtt5.PUBACK, 0, mid.to_bytes(2, "big"))
-
-    def send(self, topic, payload, properties=b"", retain=0):
-        self.unacknowledged.add(1)
-        self.socket.sendall(packet(
-            PUBLISH, 2 | retain, text(topic) + b"\0\1"
-            + varint(len(properties)) + properties + payload))
-        self._wait(lambda: not self.unacknowledged)
-
-    def until(self, last):
-        """The payloads so far, once this one has come."""
-        def payloads():
-            return [one.payload.decode("latin-1") for one in self.messages]
-        self._wait(lambda: last in payloads())
-        return payloads()
 
 
 class LosesPubacks(faultproxy.Proxy):
@@ -78,11 +30,6 @@ class Case(ForwardCase):
         super().setUp()
         self.start_brokers()
         self.cloud = self.client(self.upstream, "cloud", "#")
-
-    def client(self, *args):
-        client = Client(*args)
-        self.addCleanup(client.close)
-        return client
 
 
 class Content(Case):

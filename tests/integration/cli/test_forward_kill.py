@@ -1,17 +1,17 @@
 # SPDX-License-Identifier: MIT
-"""mosquitto_pub reaches the upstream broker through an outage and SIGKILLs of
-the relay: 100 with POSTBAG_PROVE=1, else 5."""
+"""Messages cross through outages, restarts of the brokers and SIGKILLs of the
+relay: 100 with POSTBAG_FULL=1 or POSTBAG_PROVE=1, else 5."""
 import random
 import re
 import subprocess
 import unittest
 
-from forwarding import ForwardCase
+from forwarding import ForwardCase, TwoWayCase
 from harness import need, rig
 
 import proof
 
-KILLS = 100 if rig.PROVE else 5
+KILLS = 100 if rig.FULL or rig.PROVE else 5
 BATCH = 40
 
 
@@ -74,6 +74,76 @@ class Kills(ForwardCase):
               f" commit and local PUBACK ({self.counted} logged)\n"
               f"{len(arrivals) - ids} duplicates with the same id: killed"
               " before the upstream PUBACK was saved")
+        proof.say("F14_forward", KILLS, (rig.SEED, rig.SEED))
+
+
+class BothWays(TwoWayCase):
+    RULE = 't/# both 1 "" gw/'
+
+    def subscribe(self, broker, *options):
+        """The broker keeps this session's messages."""
+        return subprocess.run(
+            ["mosquitto_sub", "-V", "5", "-h", "127.0.0.1", "-p",
+             str(broker.port), "-i", "watcher", "-c", "-x", "3600", "-q", "1",
+             "-t", "t/#", "-t", "gw/t/#", "-F", "%t %p", *options],
+            capture_output=True, text=True, check=True, timeout=120).stdout
+
+    def seen(self, broker, way):
+        """The numbers that the broker took, in order."""
+        count = len(re.findall(r"Received PUBLISH .*'(gw/)?t/", broker.err()))
+        if broker not in self.lines:
+            self.lines[broker] = self.subscribe(broker, "-C", str(count))
+        return [int(number) for number in re.findall(
+            rf"(?m)/{way} (\d+)$", self.lines[broker])]
+
+    def progress(self):
+        return (self.stored(),
+                self.sql("SELECT ifnull(max(arrival), 0) FROM inbox")[0][0])
+
+    def live_and_die(self, life, chance):
+        """The kill comes within the messages of one of the two ways."""
+        way = chance.randrange(2)
+        target = self.progress()[way] + chance.randint(1, 2 * BATCH)
+        numbers = range(2 * life * BATCH, 2 * (life + 1) * BATCH)
+        self.publish("t/out", numbers[:BATCH])
+        self.publish("gw/t/in", numbers[:BATCH], broker=self.upstream)
+        relay = self.launch(self.RULE, postbag="\n".join(rig.OFTEN_KILLED))
+        if life % 5 in (1, 3):
+            self.wait_log(relay, "subscribed to")
+            (self.local, self.upstream)[life % 5 // 2].restart()
+        self.publish("t/out", numbers[BATCH:])
+        self.publish("gw/t/in", numbers[BATCH:], broker=self.upstream)
+        rig.wait_for(lambda: self.progress()[way] >= target, "progress",
+                     interval=.001)
+        relay.kill()
+
+    def test_nothing_is_lost_and_the_way_in_keeps_its_order(self):
+        self.begin(self.persistence("local"), self.persistence("upstream"))
+        self.lines = {}
+        for broker in (self.local, self.upstream):
+            self.subscribe(broker, "-E")
+        self.stop(self.bridge(self.RULE))
+        chance = random.Random(rig.SEED)
+        for life in range(KILLS):
+            self.live_and_die(life, chance)
+        self.site, self.cloud = self.peer(self.local), self.peer(self.upstream)
+        relay = self.bridge(self.RULE, postbag="\n".join(rig.LAST_LIFE))
+        self.settle()
+        self.wait_for_status(delivered=self.stored())
+        self.stop(relay)
+
+        sent = list(range(2 * KILLS * BATCH))
+        out = self.seen(self.upstream, "out")
+        back = self.seen(self.local, "in")
+        self.assertEqual(set(out), set(sent))
+        self.assertEqual(list(dict.fromkeys(back)), sent)
+        # no echo
+        self.assertEqual(self.seen(self.local, "out"), sent)
+        self.assertEqual(self.seen(self.upstream, "in"), sent)
+        self.assertEqual(self.waiting("dead"), 0)
+        print(f"\n{KILLS} kills, {2 * KILLS // 5} broker restarts, {len(sent)}"
+              f" messages each way, none lost; {len(out) - len(sent)} repeated"
+              f" on the way out and {len(back) - len(sent)} on the way in")
         proof.say("F14_forward", KILLS, (rig.SEED, rig.SEED))
 
 

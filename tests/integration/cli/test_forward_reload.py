@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: MIT
+"""A reload touches only what changed, and forwarding goes on meanwhile."""
+import os
+import signal
+import unittest
+
+from forwarding import LONG, TwoWayCase, user
+from harness import Relay, need, wait_for
+
+
+class Reload(TwoWayCase):
+    def setUp(self):
+        super().setUp()
+        self.begin()
+
+    def connects(self):
+        """Of the section `local`, and of the uplink."""
+        return (self.local.err().count("-local (p5"),
+                self.upstream.err().count(" as gw "))
+
+    def other(self, topic):
+        return f"[forward b]\nuri = {self.local.uri()}\ntopic = {topic}"
+
+    def test_a_changed_section_leaves_the_other_connections_alone(self):
+        relay = self.bridge("t both")
+        for topic in ("a", "b"):
+            self.reload(relay, "t both", forward=self.other(topic))
+            self.wait_log(relay, f"subscribed to {topic} at")
+        self.site.send("a", "old")
+        self.cross(self.site, "b", self.cloud)
+        self.reload(relay, "t both")
+        self.local.wait_err("-b disconnected", 2)
+        self.site.send("b", "removed")
+        self.assert_crossed()
+        self.assertEqual(self.connects(), (1, 1))
+
+    def test_a_new_way_in_reconnects_only_the_uplink(self):
+        relay = self.bridge("t both")
+        self.reload(relay, "t both", forward=self.other("cmd in"))
+        self.upstream.wait_err("gw 1 cmd", 2)
+        self.cross(self.cloud, "cmd", self.site)
+        self.assert_crossed()
+        self.assertEqual(self.connects(), (1, 2))
+
+    @LONG
+    def test_the_first_way_in_and_the_removal_of_the_last(self):
+        relay = self.forward(filter="t")
+        self.wait_for_status(link="up")
+        self.reload(relay, "t")
+        self.wait_log(relay, "subscribed to", 3)
+        self.assert_crossed()
+        self.wait_idle()
+        self.configure(filter="t")
+        relay.process.send_signal(signal.SIGHUP)
+        self.wait_log(relay, "subscribed to t at", 2)
+        self.upstream.wait_err(" as gw ", 3)
+        self.cloud.send("mark/in", "removed")
+        self.cross(self.site, "t", self.cloud)
+        self.assertEqual(self.site.take_news(), [])
+        self.assertNotRegex(self.upstream.err().split(" as gw ")[-1],
+                            "Sending PUBLISH to gw ")
+
+    def test_an_alarm_passes_while_the_engine_waits_for_a_program(self):
+        begun, fifo = self.path("begun"), self.path("fifo")
+        os.mkfifo(fifo)
+        script = self.write("job", f"#!/bin/sh\ntouch {begun}\ncat {fifo}\n",
+                            0o700)
+        job = f"[consumer job]\nfilter = job\nexec = {script}"
+        relay = self.bridge("t both", forward=job)
+        self.upstream.wait_err(" 1 job")
+        self.cloud.send("job", "x", user([("id", "1")]))
+        wait_for(lambda: os.path.exists(begun), "the program runs")
+        self.reload(relay, "t both", "alarm", postbag="bulk_rate = 500",
+                    forward=f"{job}\n{self.other('late')}")
+        self.wait_log(relay, "subscribed to late")
+        self.wait_log(relay, "alarm, mark/out")
+        self.site.pump(.5)  # no event shows that the engine has begun to stop
+        self.cross(self.site, "alarm", self.cloud)
+        self.cross(self.cloud, "t", self.site)
+        self.assertEqual(relay.log_text().count("relaying"), 1)
+        with open(fifo, "w", encoding="utf-8"):
+            pass
+        self.wait_log(relay, "relaying", 2)
+        self.assert_crossed()
+        self.assertEqual(self.connects(), (2, 2))
+
+    @LONG
+    def test_an_engine_restart_keeps_the_local_connection(self):
+        relay = self.bridge("t both")
+        numbers = [str(i) for i in range(300)]
+        for number in numbers:
+            if number in ("100", "200"):
+                self.reload(relay, "t both", postbag=f"bulk_rate = {number}00")
+            self.site.send("t", number)
+            self.cloud.send("t", number)
+            if number in ("199", "299"):
+                self.wait_log(relay, "relaying", 1 + int(number[0]))
+        self.settle()
+        for peer in (self.site, self.cloud):
+            self.assertEqual(
+                list(dict.fromkeys(one[1] for one in peer.take_news())),
+                numbers)
+        self.assertEqual(self.connects()[0], 1)
+
+    def test_a_bad_file_changes_nothing(self):
+        relay = self.bridge("t both")
+        for count, (topic, parts) in enumerate((
+                ("a/#/b", {}), ("u both", {"mqtt": "mqtt_version = 4"}),
+                ("u", {"postbag": "no_such_key = 1"}),
+                ("u", {"forward": "ca_file = /no/such/file"})), 1):
+            self.reload(relay, topic, **parts)
+            self.wait_log(relay, "with the old configuration", count)
+        self.site.send("t", "x")
+        self.site.send("u", "x")
+        self.assert_crossed(out=[("t", "x", 0)])
+        self.assertEqual(self.connects(), (1, 1))
+
+    def test_a_new_database_leaves_the_others_alone(self):
+        def configure(topic):
+            path = self.configure(f'{topic} both 1 %n/ gw/%n/',
+                                  db=self.path("app-*.db"))
+            with open(path, encoding="utf-8") as file:
+                text = file.read().replace("= gw\n", "= gw-%n\n")
+            return self.write("gw.ini", text, 0o600)
+
+        def exchange(name):
+            self.cross(self.site, f"{name}/t", self.cloud)
+            self.assertEqual(self.cloud.messages[-1].topic, f"gw/{name}/t")
+            self.cross(self.cloud, f"gw/{name}/t", self.site)
+
+        self.ok("init", self.path("app-b.db"))
+        relay = Relay(configure("t"), self.path("gw.log"))
+        self.addCleanup(relay.close)
+        self.relays.append(relay)
+        self.wait_log(relay, "subscribed to", 2)
+        self.ok("init", self.path("app-a.db"))
+        relay.process.send_signal(signal.SIGHUP)
+        self.wait_log(relay, "subscribed to", 4)
+        exchange("a")
+        exchange("b")
+        self.assertEqual(self.local.err().count("-local (p5"), 2)
+        self.assertEqual(self.upstream.err().count(" as gw-"), 2)
+
+
+if __name__ == "__main__":
+    need("mosquitto")
+    unittest.main()

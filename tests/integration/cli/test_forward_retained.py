@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: MIT
+"""Retained values converge after a gap, and unchanged ones stay put."""
+import unittest
+
+from forwarding import LONG, TwoWayCase
+from harness import need, wait_for
+
+RULES = ("up/# out", "down/# in", 'set/# both 1 "" gw/')
+
+
+class Retained(TwoWayCase):
+    def begin_with_values(self, local=(), upstream=(), **parts):
+        self.begin(local, upstream)
+        self.near, self.far = self.link(self.local), self.link(self.upstream)
+        self.parts = {"local": self.near.uri(), "upstream": self.far.uri(),
+                      **parts}
+        for peer, topic in ((self.site, "up/a"), (self.site, "set/l"),
+                            (self.cloud, "down/a"), (self.cloud, "gw/set/r")):
+            peer.send(topic, "1", retain=1)
+        self.relay = self.bridge(*RULES, **self.parts)
+        self.assert_crossed([("up/a", "1", 1), ("gw/set/l", "1", 1)],
+                            [("down/a", "1", 1), ("set/r", "1", 1)])
+        self.wait_idle()
+
+    def restart_relay(self):
+        self.stop(self.relay)
+        self.relay = self.bridge(*RULES, **self.parts)
+
+    def mend(self, link):
+        """Until the relay has subscribed again."""
+        broker, mark = ((self.local, "mark/out (QoS") if link is self.near
+                        else (self.upstream, "mark/in (QoS"))
+        before = broker.err().count(mark)
+        link.up()
+        broker.wait_err(mark, before + 2)
+
+    def miss(self, broker, topic, payload):
+        """A session keeps no message with QoS 0."""
+        self.publish(topic, payload, "-r", "-q", "0", broker=broker)
+        peer = self.site if broker is self.local else self.cloud
+        peer.until(payload)
+        peer.take_news()
+
+    def test_only_what_changed_while_the_relay_was_away_crosses(self):
+        self.begin_with_values()
+        self.stop(self.relay)
+        self.miss(self.local, "up/a", "2")
+        self.miss(self.local, "set/r", "3")
+        self.miss(self.upstream, "down/a", "4")
+        self.miss(self.upstream, "gw/set/l", "5")
+        self.relay = self.bridge(*RULES, **self.parts)
+        self.assert_crossed([("up/a", "2", 1), ("gw/set/r", "3", 1)],
+                            [("down/a", "4", 1), ("set/l", "5", 1)])
+        self.restart_relay()
+        self.assert_crossed()
+
+    def test_a_live_message_crosses_although_it_changes_nothing(self):
+        self.begin_with_values()
+        self.site.send("set/l", "1", retain=1)
+        self.cloud.send("gw/set/r", "1", retain=1)
+        self.assert_crossed([("gw/set/l", "1", 1)], [("set/r", "1", 1)])
+        self.stop(self.relay)
+        self.site.send("up/a", "1", retain=1)
+        self.cloud.send("down/a", "1", retain=1)
+        self.bridge(*RULES, **self.parts)
+        self.assert_crossed([("up/a", "1", 1)], [("down/a", "1", 1)])
+
+    @LONG
+    def test_gaps_of_each_link(self):
+        self.begin_with_values()
+        self.near.down()
+        self.miss(self.local, "up/a", "2")
+        self.mend(self.near)
+        self.assert_crossed(out=[("up/a", "2", 1)])
+        self.wait_idle()
+        self.far.down()
+        self.miss(self.upstream, "down/a", "3")
+        self.mend(self.far)
+        self.assert_crossed(back=[("down/a", "3", 1)])
+
+    def test_a_backlog_swaps_no_values(self):
+        self.begin_with_values()
+        self.far.down()
+        stored = self.stored()
+        self.site.burst("up/log", map(str, range(200)))
+        self.site.send("set/r", "2", retain=1)
+        self.site.send("set/l", "", retain=1)
+        wait_for(lambda: self.stored() == stored + 202, "the backlog")
+        self.mend(self.far)
+        self.assert_crossed([*(("up/log", str(i), 0) for i in range(200)),
+                             ("gw/set/r", "2", 1), ("gw/set/l", "", 1)])
+        self.wait_idle()
+        self.near.down()
+        self.cloud.send("gw/set/r", "3", retain=1)
+        wait_for(self.waiting, "the backlog")
+        self.mend(self.near)
+        self.assert_crossed(back=[("set/r", "3", 1)])
+        self.restart_relay()
+        self.assert_crossed()
+
+    def test_a_local_broker_without_persistence_gets_the_values_back(self):
+        self.begin_with_values()
+        self.near.down()
+        self.local.restart()
+        self.site = self.peer(self.local)
+        self.near.up()
+        wanted = {"down/a": "1", "set/l": "1", "set/r": "1"}
+        wait_for(lambda: self.retained(self.local) == wanted, "the values")
+        self.wait_counters(forward_sessions_lost=1)
+        self.settle()
+        self.assertEqual(self.cloud.take_news(), [])
+
+    @LONG
+    def test_a_remote_broker_without_persistence_gets_the_values_back(self):
+        self.begin_with_values()
+        self.upstream.restart()
+        wanted = {"up/a": "1", "gw/set/l": "1", "gw/set/r": "1"}
+        wait_for(lambda: self.retained(self.upstream) == wanted, "the values")
+
+    def assert_converges(self):
+        self.cloud.until("2")
+        self.settle()
+        self.assertEqual(
+            dict(one[:2] for one in self.cloud.take_news() if one[2]),
+            {"up/a": "2", "gw/set/r": "2"})
+        self.assertEqual(self.site.take_news(), [])
+
+    def change_offline(self):
+        self.far.down()
+        stored = self.stored()
+        self.site.send("up/a", "2", retain=1)
+        self.site.send("set/r", "2", retain=1)
+        wait_for(lambda: self.stored() == stored + 2, "the values are stored")
+
+    @LONG
+    def test_a_value_that_expired_in_the_outbox_is_sent_again(self):
+        self.begin_with_values(forward="ttl_ms = 2s")
+        self.change_offline()
+        self.site.pump(2.2)
+        self.mend(self.far)
+        self.assert_converges()
+
+    @LONG
+    def test_a_value_that_was_dropped_for_room_is_sent_again(self):
+        self.begin_with_values(postbag="max_rows = 64\noverflow = drop_oldest")
+        self.change_offline()
+        stored = self.stored()
+        self.site.burst("up/log", map(str, range(100)))
+        wait_for(lambda: self.stored() == stored + 100, "the backlog")
+        self.mend(self.far)
+        self.assert_converges()
+
+    @LONG
+    def test_a_value_that_coalescing_replaced_is_sent_again(self):
+        self.begin_with_values(forward="coalesce = yes")
+        self.change_offline()
+        stored = self.stored()
+        self.site.send("up/a", "not retained")
+        self.site.send("set/r", "not retained")
+        wait_for(lambda: self.stored() == stored + 2, "the backlog")
+        self.mend(self.far)
+        self.assert_converges()
+
+    @LONG
+    def test_a_new_prefix_gets_the_values(self):
+        self.begin_with_values()
+        self.reload(self.relay, 'up/# out 1 "" new/', *RULES[1:], **self.parts)
+        self.wait_log(self.relay, "mark/out at the local broker", 2)
+        self.assert_crossed(out=[("new/up/a", "1", 1)])
+
+    @LONG
+    def test_mqtt_3_1_1(self):
+        self.begin()
+        old = {"mqtt": "mqtt_version = 4", "forward": "mqtt_version = 4"}
+        self.site.send("up/a", "1", retain=1)
+        self.cloud.send("down/a", "1", retain=1)
+        relay = self.bridge(*RULES[:2], **old)
+        self.assert_crossed([("up/a", "1", 1)], [("down/a", "1", 1)])
+        self.stop(relay)
+        self.miss(self.upstream, "down/b", "2")
+        self.bridge(*RULES[:2], **old)
+        self.assert_crossed(back=[("down/b", "2", 1)])
+
+
+if __name__ == "__main__":
+    need("mosquitto_pub")
+    unittest.main()

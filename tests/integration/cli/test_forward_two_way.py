@@ -1,0 +1,434 @@
+# SPDX-License-Identifier: MIT
+"""The way in, the keys of a section, and loops, between two real brokers."""
+import os
+import signal
+import unittest
+
+from forwarding import (CONTENT_TYPE, CORRELATION, EXPIRY, IS_TEXT, LONG,
+                        RESPONSE_TOPIC, TwoWayCase, user)
+from harness import USAGE, need, rig, wait_for
+
+import pages
+
+CONSUMER = os.path.join(pages.ROOT,
+                        "boards/host/examples/backend/consumer_sqlite.py")
+NUMBERS = [str(i) for i in range(30)]
+
+
+def on(topic, payloads):
+    return [(topic, payload, 0) for payload in payloads]
+
+
+class WayIn(TwoWayCase):
+    def test_properties_survive_and_equal_messages_all_cross(self):
+        self.begin()
+        self.bridge('# in 1 site/ gw/')
+        odd = [("id", "1"), ("tag", "a"), ("tag", "b"), ("", ""),
+               ('q"\\:ü', "$(x)'\"\\"), ("postbag.retain", "1")]
+        binary = bytes(range(256))
+        for _ in range(2):
+            self.cloud.send("gw/a", binary, user(odd) + b"\3\0\3x/y"
+                            b"\x08\0\3r/1" b"\x09\0\2\0\xff" b"\2\0\0\0\x64")
+        self.cloud.send("gw/b", "ü", b"\1\1", retain=1)
+        self.cloud.send("gw/c", "")
+        self.settle()
+        *twins, b, c = self.site.messages[:4]
+        for a in twins:
+            self.assertEqual((a.topic, a.payload, a.retain, a.user),
+                             ("site/a", binary, 0, odd))
+            self.assertEqual([a.properties[code] for code in (
+                CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION)],
+                [b"x/y", b"r/1", b"\0\xff"])
+            self.assertIn(a.properties[EXPIRY], range(1, 101))
+        self.assertEqual(b[:4], ("site/b", "ü".encode(), 1, {IS_TEXT: 1}))
+        self.assertEqual(c[:4], ("site/c", b"", 0, {}))
+        self.wait_counters(forwarded_in=6, forwarded=2)
+
+    def test_what_cannot_be_stored_is_counted_and_blocks_nothing(self):
+        self.begin()
+        self.bridge("# in 1 a/ gw/", postbag="max_payload = 300000",
+                    forward=f"[forward b]\nuri = {self.local.uri()}\n"
+                    'topic = # in 1 "" gw/')
+        self.cloud.send("gw/large", "x" * 3000000)
+        self.cloud.send("gw/", "nameless")  # for the second section
+        self.cloud.send("gw/t", "x" * 300000)
+        self.settle()
+        wait_for(lambda: not self.waiting(), "the inbox is empty")
+        self.settle()
+        self.assertCountEqual(
+            [(topic, len(payload)) for topic, payload, _
+             in self.site.take_news()],
+            [("a/", 8), ("a/t", 300000), ("t", 300000)])
+        self.wait_counters(forward_lost=2, forwards_blocked=0)
+
+    def test_waiting_for_the_local_broker_uses_no_attempts(self):
+        self.begin()
+        near = self.link(self.local)
+        self.bridge("cmd in", local=near.uri(),
+                    postbag="max_attempts = 1\nretry_base_ms = 10")
+        near.down()
+        self.cloud.burst("cmd", NUMBERS)
+        wait_for(lambda: self.waiting() == len(NUMBERS), "all are stored")
+        tries = len(near.accepts)
+        wait_for(lambda: len(near.accepts) >= tries + 2, "more connects")
+        self.wait_counters(forwards_blocked=1)
+        self.assertEqual(self.sql("SELECT max(attempts) FROM inbox"), [(0,)])
+        near.up()
+        self.assert_crossed(back=on("cmd", NUMBERS))
+
+    @LONG
+    def test_a_message_that_expires_while_it_waits_is_dead(self):
+        self.begin()
+        near = self.link(self.local)
+        self.bridge("cmd in", local=near.uri())
+        near.down()
+        self.cloud.send("cmd", "late", b"\2\0\0\0\2")
+        self.cloud.send("cmd", "lasting")
+        wait_for(lambda: self.waiting() == 2, "both are stored")
+        self.site.pump(2.1)
+        near.up()
+        self.assert_crossed(back=on("cmd", ["lasting"]))
+        self.assertEqual(self.waiting("dead"), 1)
+
+    @LONG
+    def test_a_refused_message_is_dead_and_can_be_requeued(self):
+        self.write("acl", "topic readwrite mark/#\ntopic read cmd\n")
+        self.begin(local=[f"acl_file {self.path('acl')}"])
+        relay = self.bridge("cmd in")
+        self.cloud.send("cmd", "open")
+        self.assert_crossed()
+        self.wait_log(relay, "is dead: the local broker refused it")
+        self.assertIn("forward/local", self.ok("inbox", "ls", self.db))
+        self.assert_check(1, "dead")
+        self.write("acl", "topic readwrite #\n")
+        self.local.signal(signal.SIGHUP)
+        self.local.wait_err("Reloading config")
+        self.ok("inbox", "requeue", self.db, "--all")
+        self.site.until("open")
+        self.assert_crossed(back=on("cmd", ["open"]))
+        self.assertEqual(self.waiting("dead"), 0)
+
+    def test_it_goes_on_with_a_full_outbox(self):
+        self.begin()
+        self.ok("pause", self.db)
+        relay = self.bridge("t both", postbag="max_rows = 8")
+        self.site.burst("t", NUMBERS)
+        self.wait_log(relay, "leaving messages at the local broker")
+        self.cloud.burst("t", NUMBERS)
+        self.assertEqual(self.site.until(NUMBERS[-1]), NUMBERS)
+        self.assert_check(2, "waiting for room")
+        self.ok("resume", self.db)
+        self.assert_crossed(on("t", NUMBERS), on("t", NUMBERS))
+        self.wait_counters(forwards_blocked=0, forward_lost=0)
+
+    def fill_the_inbox(self, **parts):
+        """The second section's broker is down, so its messages fill it."""
+        near = self.link(self.local)
+        near.down()
+        relay = self.bridge(
+            "up out", **{"postbag": "inbox_max_rows = 8", **parts},
+            forward=f"[forward b]\nuri = {near.uri()}\ntopic = cmd in")
+        self.cloud.burst("cmd", NUMBERS)
+        self.wait_log(relay, "leaving messages at the remote broker")
+        self.site.burst("up", NUMBERS)
+        self.assertEqual(self.cloud.until(NUMBERS[-1]), NUMBERS)
+        self.assertEqual(self.waiting(), 8)
+        self.assert_check(1, "waiting for room")
+        near.up()
+        self.site.until(NUMBERS[-1])
+        self.assert_crossed(on("up", NUMBERS), on("cmd", NUMBERS))
+        self.wait_counters(forwards_blocked=0, forward_lost=0)
+
+    def test_the_way_out_goes_on_with_a_full_inbox(self):
+        self.begin()
+        self.fill_the_inbox()
+
+    @LONG
+    def test_a_full_inbox_with_tls(self):
+        self.begin()
+        uri, keys = self.with_tls("upstream")
+        self.cloud = self.peer(self.upstream)
+        self.fill_the_inbox(upstream=uri, mqtt=keys)
+
+    @LONG
+    def test_a_full_inbox_with_mqtt_3_1_1(self):
+        self.begin()
+        self.fill_the_inbox(mqtt="mqtt_version = 4")
+
+    def with_tls(self, side):
+        port = rig.free_port()
+        setattr(self, side, self.start_broker(
+            side + "-tls", f"listener {port} 127.0.0.1", "psk_hint test",
+            "psk_file " + self.write("keys", "gw:abcdef\n")))
+        return (f"ssl://127.0.0.1:{port}", "psk_identity = gw\npsk_file = "
+                + self.write("psk", "abcdef\n", 0o600))
+
+    def exchange(self, out, back):
+        self.site.burst(out, NUMBERS)
+        self.cloud.burst(back, NUMBERS)
+        self.assert_crossed(on(out, NUMBERS), on(back, NUMBERS))
+
+    def test_tls_on_both_sides(self):
+        local, forward = self.with_tls("local")
+        upstream, mqtt = self.with_tls("upstream")
+        self.site, self.cloud = self.peer(self.local), self.peer(self.upstream)
+        self.bridge("# both", local=local, forward=forward, upstream=upstream,
+                    mqtt=mqtt)
+        self.exchange("t", "t")
+
+    @LONG
+    def test_mqtt_3_1_1_on_either_side(self):
+        self.begin()
+        for side in ("mqtt", "forward"):
+            with self.subTest(side):
+                relay = self.bridge(
+                    "a/# out", "a/up out", "a/+/set in",
+                    **{"mqtt": "", "forward": "exclude = a/+/set",
+                       side: "mqtt_version = 4\n"
+                       + "exclude = a/+/set" * (side == "forward")})
+                self.exchange("a/up", "a/lamp/set")
+                self.stop(relay)
+
+    def test_a_single_connection_also_serves_a_consumer(self):
+        self.begin()
+        self.bridge("t both", postbag="single_connection = 1\n"
+                    "reply_topics = res", forward="[consumer job]\n"
+                    "filter = job\nexec = printf done")
+        self.upstream.wait_err("gw 1 job")
+        self.cloud.send("job", "x", user([("id", "1")]) + b"\x08\0\3res")
+        self.cloud.until("done")
+        self.cloud.take_news()
+        self.exchange("t", "t")
+        self.assertEqual(self.upstream.err().count(" as gw"), 1)
+
+    def test_once_and_doctor_keep_the_remote_session(self):
+        self.begin()
+        self.stop(self.bridge("cmd in"))
+        self.cloud.send("cmd", "1")
+        self.run_cli("doctor", self.db, "--config", self.path("gw.ini"))
+        self.upstream.wait_err(" as gw ", 2)
+        self.cloud.send("cmd", "2")
+        self.put("t", "x")
+        self.assertEqual(self.once(self.path("gw.ini")).returncode, 0)
+        self.cloud.send("cmd", "3")
+        self.bridge("cmd in")
+        self.assert_crossed(on("t", "x"), on("cmd", "123"))
+        self.wait_counters(forward_sessions_lost=0)
+
+    def assert_way_out_works(self, setting, words):
+        """mosquitto grants every filter, so the remote broker is a mock."""
+        self.begin()
+        mock = rig.FakeBroker(self.folder, setting)
+        self.addCleanup(mock.clean_up)
+        relay = self.launch("t both", upstream=mock.uri())
+        self.wait_log(relay, "at the local broker")
+        self.wait_log(relay, words)
+        self.site.send("t", "x")
+        self.wait_for_status(delivered=1)
+        self.wait_counters(forwards_blocked=1)
+
+    def test_a_refused_filter_does_not_stop_the_way_out(self):
+        self.assert_way_out_works("subrefuse=135", "refused the filter t")
+
+    @LONG
+    def test_nor_does_a_filter_that_ends_the_connection(self):
+        self.assert_way_out_works("subcut=t", "going on without subscribing")
+
+
+class Keys(TwoWayCase):
+    def test_retain_no_and_exclude(self):
+        self.begin(upstream=["retain_available false"])
+        self.site.send("s/old", "1", retain=1)
+        self.bridge('s/# both 1 "" gw/', "s/+/set in 1 \"\" gw/",
+                    forward="retain = no\nexclude = s/debug/#, +/raw")
+        for topic in ("s/debug", "s/debug/a", "s/raw", "s/raw/a"):
+            self.site.send(topic, "2", retain=1)
+            self.cloud.send("gw/" + topic, "3")
+        self.assert_crossed([("gw/s/old", "1", 0), ("gw/s/raw/a", "2", 0)],
+                            [("s/raw/a", "3", 0)])
+        self.wait_counters(unsolicited=0)
+
+    def test_coalesce(self):
+        self.begin()
+        self.ok("pause", self.db)
+        self.bridge("s/# out", forward="coalesce = yes")
+        self.site.burst("s/a", NUMBERS)
+        self.site.burst("s/b", NUMBERS)
+        wait_for(lambda: self.stored() == 60, "all are stored")
+        self.ok("resume", self.db)
+        self.assert_crossed([("s/a", "29", 0), ("s/b", "29", 0)])
+
+    def test_state_topic(self):
+        def wait_state(value):
+            wait_for(lambda: self.retained(self.local).get("link") == value,
+                     f"the state {value}")
+
+        self.begin()
+        far = self.link(self.upstream)
+        far.down()
+        parts = {"upstream": far.uri(), "forward": "state_topic = link"}
+        relay = self.launch("link out", **parts)
+        for change, value in ((far.down, "0"), (far.up, "1"), (far.down, "0"),
+                              (far.up, "1")):
+            change()
+            wait_state(value)
+        self.stop(relay)
+        wait_state("0")
+        relay = self.bridge("link out", **parts)
+        wait_state("1")
+        self.settle()
+        self.assertEqual(self.cloud.take_news(), [])
+        relay.kill()
+        wait_state("0")
+
+
+class Sessions(TwoWayCase):
+    def test_the_local_one_never_expires(self):
+        self.begin()
+        near, far = self.link(self.local), self.link(self.upstream)
+        self.bridge("t both", local=near.uri(), upstream=far.uri())
+        self.assertEqual([link.connects[0][0x11] for link in (near, far)],
+                         [0xFFFFFFFF, 604800])
+
+    def test_restored_ones_with_old_filters(self):
+        self.begin(self.persistence("local"), self.persistence("upstream"))
+        near, far = self.link(self.local), self.link(self.upstream)
+        parts = {"local": near.uri(), "upstream": far.uri()}
+        relay = self.bridge("old/# both", **parts)
+        for broker in (self.local, self.upstream):
+            broker.signal(signal.SIGUSR1)
+            broker.wait_err("Saving in-memory database")
+        self.reload(relay, "new/# both", **parts)
+        for side in ("local", "remote"):
+            self.wait_log(relay, f" at the {side} broker", 2)
+        self.settle()
+        self.wait_idle()
+        for link, broker in ((near, self.local), (far, self.upstream)):
+            link.down()
+            broker.kill()
+            broker.restart()
+        self.site, self.cloud = self.peer(self.local), self.peer(self.upstream)
+        self.site.send("old/l", "queued")
+        self.cloud.send("old/r", "queued")
+        self.site.send("new/l", "1", retain=1)
+        self.cloud.send("new/r", "1", retain=1)
+        near.up()
+        far.up()
+        self.cloud.until("1")
+        self.site.until("1")
+        self.assert_crossed([("new/l", "1", 1)], [("new/r", "1", 1)])
+        sent = [broker.err().count("'old/")
+                for broker in (self.local, self.upstream)]
+        self.site.send("old/l", "live")
+        self.cloud.send("old/r", "live")
+        self.assert_crossed()
+        self.assertEqual([broker.err().count("'old/") - 1
+                          for broker in (self.local, self.upstream)], sent)
+
+
+class Loops(TwoWayCase):
+    def test_no_echo_across_two_sections(self):
+        self.begin()
+        relay = self.bridge(
+            "t/# in", forward=f"[forward b]\nuri = {self.local.uri()}\n"
+            "topic = t/# out\ntopic = mark/b out")
+        self.wait_log(relay, "mark/b at the local broker")
+        self.cloud.send("t/a", "in", retain=1)
+        self.site.until("in")
+        mark = user(self.site.messages[0].user)
+        self.site.send("t/a", "a reply with the same properties", mark)
+        self.cross(self.site, "mark/b", self.cloud)
+        self.assert_crossed(on("t/a", ["a reply with the same properties"]),
+                            [("t/a", "in", 1)])
+
+    def test_a_burst_of_equal_messages_is_no_loop(self):
+        self.begin()
+        self.bridge("t both")
+        self.site.burst("t", ["on"] * 500)
+        self.cloud.burst("t", ["on"] * 500)
+        self.assert_crossed(on("t", ["on"] * 500), on("t", ["on"] * 500))
+        self.wait_counters(forwarded=502, forward_repeats=0)
+        self.assert_check(0)
+
+    @LONG
+    def test_check_warns_of_a_loop_through_a_bridge(self):
+        self.upstream = self.start_broker("upstream")
+        self.local = self.start_broker(
+            "local", "connection in", 'topic site/# in 1 "" gw/7/',
+            f"address 127.0.0.1:{self.upstream.port}", "notifications false")
+        self.local.wait_err("Received SUBACK")
+        self.site = self.peer(self.local)
+        relay = self.forward(filter="site/#", forward="prefix = gw/7/")
+        self.site.send("site/lamp", "on")
+        self.wait_log(relay, "is there a loop")
+        self.assert_check(1, "loop")
+
+    @LONG
+    def test_receipts_stay_off_the_site(self):
+        self.begin()
+        self.bridge("# both", postbag="receipt_topic = r\nreceipt_s = 1\n"
+                    "source = /gw\nhealth_topic = health")
+        consumer = rig.Process(self.folder, "consumer", [
+            "/usr/bin/python3", "-B", CONSUMER, "127.0.0.1",
+            str(self.upstream.port), "backend", "#", self.path("backend.db")])
+        self.addCleanup(consumer.clean_up)
+        self.upstream.wait_err("Sending SUBACK to backend\n")
+        self.site.burst("t", NUMBERS)
+        wait_for(lambda: "'r/answer'" in self.upstream.err(), "an answer")
+        self.wait_for_status(unconfirmed=0, delivered=30)
+        self.settle()
+        self.assertEqual(self.site.take_news(), [])
+        self.assertEqual([one for one in self.cloud.take_news()
+                          if one[0] == "t"], on("t", NUMBERS))
+
+
+class Mistakes(TwoWayCase):
+    def judge(self, *topics, **parts):
+        return self.run_cli("relay", "--check", "--config", self.configure(
+            *topics, local="tcp://127.0.0.1:1", upstream="tcp://127.0.0.1:2",
+            **parts))
+
+    def assert_refused(self, words, *topics, **parts):
+        with self.subTest(topics=topics, **parts):
+            result = self.judge(*topics, **parts)
+            self.assertEqual(result.returncode, USAGE, result.err)
+            self.assertRegex(result.err, r"gw\.ini:\d+: .*" + words)
+
+    def test_topic_lines(self):
+        for line, words in (
+                ("a/#/b", "invalid pattern"), ("a+ in", "invalid pattern"),
+                ("a inn", "must be PATTERN"), ("a inn 1", "must be PATTERN"),
+                ("a out 3", "QoS"), ("a out -1", "QoS"),
+                ("a out 1 b/ c/ d/", "must be PATTERN"),
+                ('"" out 1 a ""', "needs both prefixes"),
+                ("a out 1 +/ b/", "in a prefix"),
+                ("# out 1 a b/", "before a wildcard"),
+                ("a" * 4096, "4095 bytes")):
+            self.assert_refused(words, "fine", line)
+
+    def test_keys(self):
+        self.assert_refused("exclude", "a", forward="exclude = a, b/#/c")
+        self.assert_refused("exclude", "a", forward="exclude = a,,b")
+        self.assert_refused("state_topic", "a", forward="state_topic = a/+")
+        self.assert_refused("prefix belongs", "a", forward="prefix = b/")
+        self.assert_refused("retain", "a", forward="retain = no\nretain = no")
+        self.assert_refused(
+            "single connection", "# in", postbag="single_connection = 1",
+            forward="[consumer job]\nfilter = job\nexec = true")
+
+    def test_overlaps_need_mqtt_5(self):
+        old = "mqtt_version = 4"
+        self.assert_refused("a loop.*remote broker", "a both", mqtt=old)
+        self.assert_refused("a loop.*local broker", "a both", forward=old)
+        self.assert_refused("a loop.*remote broker", 'a/# out 1 "" gw/',
+                            '+/set in 1 b/ gw/a/', mqtt=old)
+        self.assert_refused(
+            "a loop.*local broker", "a/# out", forward="[forward b]\n"
+            f"uri = tcp://localhost:1\ntopic = +/set in\n{old}")
+        self.assertEqual(self.judge('a/# out 1 "" up/', 'a/# in 1 "" down/',
+                                    mqtt=old).returncode, 0)
+
+
+if __name__ == "__main__":
+    need("mosquitto_pub")
+    unittest.main()
