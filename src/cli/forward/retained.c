@@ -87,6 +87,7 @@ int retained_note(
         "tii", key.text, (int64_t)hash, LANES * by.seq + by.lane - by.arrival));
 }
 
+/* Rows up to sent_hi may be only reserved, and then they are replaced too. */
 int retained_note_coalesced(
     struct forward_context *ctx, const struct route *r, const char *topic)
 {
@@ -94,7 +95,7 @@ int retained_note_coalesced(
 
     return as_error(store_query(&ctx->store, NULL,
         "DELETE FROM outbox_meta WHERE key = ?1 AND " CARRIER
-        " / 4 > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = ?2)",
+        " / 4 > (SELECT min(acked) FROM outbox_cursor WHERE lane = ?2)",
         "ti", key.text, (int64_t)r->priority));
 }
 

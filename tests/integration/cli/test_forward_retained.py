@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Retained values converge after a gap, and unchanged ones stay put."""
+import signal
 import unittest
 
 from forwarding import LONG, TwoWayCase
@@ -160,6 +161,20 @@ class Retained(TwoWayCase):
         wait_for(lambda: self.stored() == stored + 2, "the backlog")
         self.mend(self.far)
         self.assert_converges()
+
+    @LONG
+    def test_a_value_replaced_in_a_reserved_row_is_sent_again(self):
+        self.begin_with_values(forward="coalesce = yes")
+        self.site.send("up/b", "reserves the next rows")
+        self.cloud.until("reserves the next rows")
+        self.relay.process.send_signal(signal.SIGSTOP)
+        self.site.send("up/a", "2", retain=1)
+        self.site.send("up/a", "not retained")
+        self.relay.process.send_signal(signal.SIGCONT)
+        self.cloud.until("not retained")
+        self.restart_relay()
+        wait_for(lambda: self.retained(self.upstream)["up/a"] == "2",
+                 "the retained value")
 
     @LONG
     def test_a_new_prefix_gets_the_values(self):
