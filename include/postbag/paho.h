@@ -62,7 +62,8 @@ extern "C" {
         "ending is ignored") \
     X(U32, mqtt_version, 5, 4, 5, "", \
         "5, or 4 for MQTT 3.1.1, where a PUBACK does not prove acceptance") \
-    X(U32, keepalive_s, 60, 5, 65535, "s", "MQTT keep alive interval") \
+    X(U32, keepalive_s, 60, 5, 65535, "s", \
+        "MQTT keep alive interval; over WebSocket the default is 40") \
     X(STR, will_topic, "", 1, 65535, "", \
         "topic of the last will, which the broker publishes with QoS 1 after " \
         "an unclean disconnect; unset: no will") \

@@ -11,6 +11,10 @@
 #include "text.h"
 #include "workarounds/workarounds.h"
 
+/* HAProxy, as Debian configures it, closes a WebSocket after 50 s of silence,
+   and nginx after 60 s.  Paho's PINGREQ can be 6 s late. */
+#define WEBSOCKET_KEEPALIVE_S 40
+
 /* ---- copying ------------------------------------------------------------- */
 
 struct range {
@@ -258,6 +262,15 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
     return POSTBAG_OK;
 }
 
+static void set_keepalives(struct paho *t, unsigned is_default)
+{
+    for (size_t i = 0; i < t->servers.count; i++) {
+        struct server *s = &t->servers.list[i];
+        s->keepalive_s = is_default && s->path != NULL ? WEBSOCKET_KEEPALIVE_S
+                                                       : t->config.keepalive_s;
+    }
+}
+
 int postbag__paho_config_load(struct paho *t,
     const struct postbag_paho_config *in, struct postbag_fault *why)
 {
@@ -267,7 +280,11 @@ int postbag__paho_config_load(struct paho *t,
         err = copy_values(&t->config, &known, why);
     t->config.credentials = known.credentials;
     t->config.credentials_ctx = known.credentials_ctx;
-    return err == POSTBAG_OK ? check(&t->config, &t->servers, why) : err;
+    if (err == POSTBAG_OK)
+        err = check(&t->config, &t->servers, why);
+    if (err == POSTBAG_OK)
+        set_keepalives(t, known.keepalive_s == 0);
+    return err;
 }
 
 #define FREE_U32(name) (void)c->name

@@ -177,7 +177,7 @@ static const char *explain(const struct paho *t, const char *message)
                    : "refused, or not reachable";
     if (strcmp(message, "TCP connect completion failure") != 0)
         return message;
-    if (t->servers.is_tls)
+    if (t->servers.is_tls || t->servers.list[t->server].path != NULL)
         return postbag__paho_is_v5(t)
                    ? "closed after CONNECT; does it support MQTT 5? see "
                      "option mqtt_version"
@@ -238,8 +238,15 @@ static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
 
 static void on_connection_lost(void *ctx, char *cause)
 {
+    struct paho *t = ctx;
+    char text[TEXT_BYTES * 2];
+    char why[TEXT_BYTES] = "";
     (void)cause; /* always NULL */
-    report_lost(ctx, POSTBAG_ELINK, 0, "the connection was lost");
+    unsigned is_known = t->tunnel != NULL &&
+                        postbag__paho_tunnel_why(t->tunnel, why, sizeof(why));
+    (void)snprintf(text, sizeof(text), "the connection was lost%s%s",
+        is_known ? ": " : "", why);
+    report_lost(t, POSTBAG_ELINK, 0, text);
 }
 
 /* Append "; <property>" if present, with control characters replaced. */
@@ -349,7 +356,7 @@ static void fill_v5(
 static void fill_common(MQTTAsync_connectOptions *o, struct paho *t,
     const struct postbag_connect *c)
 {
-    o->keepAliveInterval = (int)t->keepalive_s;
+    o->keepAliveInterval = (int)t->servers.list[t->server].keepalive_s;
     o->connectTimeout =
         c->timeout_ms > 0 ? (int)(c->timeout_ms / 1000) + 1 : 30;
     o->maxInflight = 65535;

@@ -64,14 +64,25 @@ static inline int no_proxy_is_in_network(
     return 1;
 }
 
+/* Without the dot of the root. */
+static inline size_t no_proxy_name_len(const char *name)
+{
+    size_t len = strlen(name);
+
+    return len > 0 && name[len - 1] == '.' ? len - 1 : len;
+}
+
 static inline int no_proxy_is_in_domain(const char *host, const char *entry)
 {
     const char *domain = entry + (entry[0] == '.');
+    size_t host_len = no_proxy_name_len(host);
+    size_t len = no_proxy_name_len(domain);
 
-    if (strlen(domain) > strlen(host))
+    if (len == 0 || len > host_len)
         return 0;
-    const char *tail = host + strlen(host) - strlen(domain);
-    return strcasecmp(tail, domain) == 0 && (tail == host || tail[-1] == '.');
+    const char *tail = host + host_len - len;
+    return strncasecmp(tail, domain, len) == 0 &&
+           (tail == host || tail[-1] == '.');
 }
 
 static inline int no_proxy_is_listed(const char *host, const char *list)
@@ -95,7 +106,7 @@ static inline const char *no_proxy_list(void)
     /* NOLINTBEGIN(concurrency-mt-unsafe): Paho reads the environment too */
     const char *list = getenv("no_proxy");
 
-    if (list == NULL)
+    if (list == NULL || list[0] == '\0')
         list = getenv("NO_PROXY");
     /* NOLINTEND(concurrency-mt-unsafe) */
     return list != NULL ? list : "";

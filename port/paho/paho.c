@@ -253,7 +253,6 @@ int postbag_paho_new(struct postbag_transport **out,
         return postbag__paho_no_memory(why);
     }
     t->base.ops = &ops;
-    t->keepalive_s = t->config.keepalive_s;
     t->fd = -1;
     /* with default attributes this does not fail on Linux */
     (void)pthread_mutex_init(&t->lock, NULL);

@@ -44,6 +44,7 @@ struct server {
     char *assigned_id; /* client ID from this broker; it names our session */
     const char *path;  /* of a WebSocket, not terminated; else NULL */
     size_t path_len;
+    uint32_t keepalive_s; /* for the next CONNECT */
     unsigned is_tunneled; /* see tunnel.c */
     unsigned is_proxied;
 };
@@ -97,7 +98,6 @@ struct paho {
     struct postbag_paho_config config; /* owns its strings */
     struct servers servers;
     struct resolver *resolver;
-    uint32_t keepalive_s;     /* for the next CONNECT */
     unsigned is_corked;       /* engine's thread only */
     unsigned has_idle_handle; /* workarounds/idle_handle.c */
     unsigned defers_pubacks;

@@ -82,10 +82,12 @@ static int step_in(struct tunnel *n)
     struct buffer *b = &n->in;
     if (b->at < b->end)
         return write_buffer(&n->paho, b);
-    if (n->reader.is_invalid)
-        (void)postbag__paho_tunnel_fail(n, "invalid WebSocket frame");
-    if (n->reader.is_closed)
+    if (n->reader.is_closed) {
+        char why[TEXT_BYTES];
+        if (postbag__paho_ws_why(&n->reader, why, sizeof(why)))
+            (void)postbag__paho_tunnel_fail(n, "%s", why);
         return -1;
+    }
     ssize_t got =
         postbag__paho_stream_read(&n->remote, b->bytes, sizeof(b->bytes));
     if (got <= 0)
@@ -137,7 +139,7 @@ static void copy(struct tunnel *n)
    protocols.  Never waits for the broker. */
 static void flush(struct tunnel *n)
 {
-    static const unsigned char normal_closure[] = {1000 >> 8, 1000 & 0xFF};
+    uint16_t code = htons((uint16_t)postbag__paho_ws_close_code(&n->reader));
     struct pollfd paho = {.fd = n->paho.fd, .events = POLLIN};
     int linger_ms = request_of(n) == TUNNEL_ENDING ? LINGER_MS : 0;
     int result = 1;
@@ -147,7 +149,7 @@ static void flush(struct tunnel *n)
     if (n->out.at < n->out.end)
         return;
     if (n->broker->path != NULL &&
-        queue_control(n, WS_CLOSE, normal_closure, sizeof(normal_closure)) > 0)
+        queue_control(n, WS_CLOSE, &code, sizeof(code)) > 0)
         (void)write_buffer(&n->remote, &n->out);
     if (n->remote.ssl != NULL)
         (void)SSL_shutdown(n->remote.ssl);

@@ -3,6 +3,7 @@
  * WebSocket frames (RFC 6455, 5).  MQTT treats them as a byte stream, so no
  * frame is collected and its size does not matter.
  */
+#include <stdio.h>
 #include <sys/random.h>
 
 #include "tunnel_state.h"
@@ -15,6 +16,9 @@
 #define LENGTH 0x7F
 #define LENGTH_16 126
 #define LENGTH_64 127
+#define CODE_BYTES 2
+#define NORMAL_CLOSURE 1000
+#define PROTOCOL_ERROR 1002
 
 unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode)
 {
@@ -50,6 +54,8 @@ static unsigned is_valid(const unsigned char *header)
     unsigned opcode = header[0] & OPCODE;
     if ((header[0] & RESERVED) || (header[1] & MASKED))
         return 0;
+    if (opcode == WS_CLOSE && header[1] == 1)
+        return 0;
     if (opcode >= WS_CLOSE && opcode <= WS_PONG)
         return (header[0] & FINAL) && header[1] <= WS_CONTROL_BYTES;
     return opcode == WS_BINARY || opcode == CONTINUATION;
@@ -61,8 +67,7 @@ static void begin_frame(struct ws_reader *r)
     r->left = r->header_len == 2 ? r->header[1] : 0;
     for (size_t i = 2; i < r->header_len; i++)
         r->left = r->left << 8 | r->header[i];
-    r->is_invalid = !is_valid(r->header);
-    r->is_closed = r->is_invalid || opcode == WS_CLOSE;
+    r->is_closed = r->is_invalid = !is_valid(r->header);
     if (opcode == WS_PING) {
         /* Only the latest ping needs an answer. */
         r->ping_len = 0;
@@ -85,13 +90,74 @@ size_t postbag__paho_ws_unwrap(
             r->left--;
             if (opcode == WS_PING)
                 r->ping[r->ping_len++] = bytes[i];
+            else if (opcode == WS_CLOSE)
+                r->close[r->close_len++] = bytes[i];
             else if (opcode != WS_PONG)
                 bytes[kept++] = bytes[i];
         }
         if (r->left == 0) {
             r->is_pong_due |= opcode == WS_PING;
+            r->is_closed |= opcode == WS_CLOSE;
             r->header_len = 0;
         }
     }
     return kept;
+}
+
+/* ---- closing (RFC 6455, 7.4) --------------------------------------------- */
+
+static unsigned received_code(const struct ws_reader *r)
+{
+    return r->close_len < CODE_BYTES ? NORMAL_CLOSURE
+                                     : (unsigned)r->close[0] << 8 | r->close[1];
+}
+
+static const char *meaning(unsigned code)
+{
+    switch (code) {
+    case 1001:
+        return " (going away)";
+    case PROTOCOL_ERROR:
+        return " (protocol error)";
+    case 1003:
+        return " (unsupported data)";
+    case 1008:
+        return " (policy violation)";
+    case 1009:
+        return " (message too big)";
+    case 1011:
+        return " (server error)";
+    case 1012:
+        return " (restart)";
+    case 1013:
+        return " (try again later)";
+    default:
+        return "";
+    }
+}
+
+unsigned postbag__paho_ws_why(const struct ws_reader *r, char *out, size_t size)
+{
+    char reason[WS_CONTROL_BYTES] = "";
+    unsigned code = received_code(r);
+    if (r->is_invalid)
+        return snprintf(out, size, "invalid WebSocket frame") > 0;
+    for (size_t i = CODE_BYTES; i < r->close_len; i++) {
+        unsigned char c = r->close[i];
+        reason[i - CODE_BYTES] = (char)(c >= ' ' && c <= '~' ? c : '?');
+    }
+    if (code == NORMAL_CLOSURE && reason[0] == '\0')
+        return 0;
+    return snprintf(out, size, "WebSocket closed with code %u%s%s%s", code,
+               meaning(code), reason[0] != '\0' ? ": " : "", reason) > 0;
+}
+
+/* The server's code is echoed, unless no frame may carry it. */
+unsigned postbag__paho_ws_close_code(const struct ws_reader *r)
+{
+    unsigned code = received_code(r);
+    unsigned is_allowed = (code >= NORMAL_CLOSURE && code <= 1003) ||
+                          (code >= 1007 && code <= 1014) ||
+                          (code >= 3000 && code <= 4999);
+    return is_allowed && !r->is_invalid ? code : PROTOCOL_ERROR;
 }

@@ -22,9 +22,16 @@
 #define LOGIN_BYTES 1024 /* the limit of option proxy */
 #define NONCE_BYTES 16
 #define WS_GUID "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
-#define WS_ACCEPT "Sec-WebSocket-Accept:"
+#define SWITCHING_PROTOCOLS 101
 
 enum { CLOSED = -1, NOT_HTTP = 0 }; /* in place of a status code */
+
+/* What the WebSocket handshake needs of a response's headers. */
+struct headers {
+    char accept[LINE_BYTES];
+    unsigned has_upgrade, has_connection;
+    unsigned has_other_protocol, has_extension;
+};
 
 /* Formats into n->out, which the limits of the options cannot fill. */
 __attribute__((format(printf, 3, 4))) static unsigned send_text(
@@ -71,51 +78,94 @@ static unsigned read_line(
     return 0;
 }
 
-/* Read up to the empty line.  accept, if not NULL, gets that header's value. */
-static unsigned read_headers(
-    struct tunnel *n, struct stream *s, char accept[LINE_BYTES])
+/* The value if line is that header, else NULL.  name ends with the colon. */
+static char *value_of(char *line, const char *name)
 {
-    char line[LINE_BYTES];
-    size_t budget = HEAD_MAX_BYTES;
-    while (read_line(n, s, line, &budget)) {
-        if (line[0] == '\0')
+    size_t len = strlen(name);
+    return strncasecmp(line, name, len) == 0 ? line + len : NULL;
+}
+
+/* list, which may be NULL, is cut into pieces. */
+static unsigned has_token(char *list, const char *token)
+{
+    while (list != NULL) {
+        if (strcasecmp(strsep(&list, ","), token) == 0)
             return 1;
-        if (accept != NULL &&
-            strncasecmp(line, WS_ACCEPT, strlen(WS_ACCEPT)) == 0)
-            (void)snprintf(accept, LINE_BYTES, "%s", line + strlen(WS_ACCEPT));
     }
     return 0;
 }
 
-/* The status code of the response, CLOSED or NOT_HTTP. */
-static int read_response(struct tunnel *n, char accept[LINE_BYTES])
+static void take_header(struct headers *h, char *line)
+{
+    const char *accept = value_of(line, "Sec-WebSocket-Accept:");
+    const char *protocol = value_of(line, "Sec-WebSocket-Protocol:");
+    const char *extensions = value_of(line, "Sec-WebSocket-Extensions:");
+    if (accept != NULL)
+        (void)snprintf(h->accept, sizeof(h->accept), "%s", accept);
+    if (protocol != NULL && protocol[0] != '\0')
+        h->has_other_protocol |= strcmp(protocol, "mqtt") != 0;
+    h->has_extension |= extensions != NULL && extensions[0] != '\0';
+    h->has_upgrade |= has_token(value_of(line, "Upgrade:"), "websocket");
+    h->has_connection |= has_token(value_of(line, "Connection:"), "upgrade");
+}
+
+/* Read up to the empty line. */
+static unsigned read_headers(
+    struct tunnel *n, struct stream *s, struct headers *out, size_t *budget)
+{
+    char line[LINE_BYTES];
+    *out = (struct headers){0};
+    while (read_line(n, s, line, budget)) {
+        if (line[0] == '\0')
+            return 1;
+        take_header(out, line);
+    }
+    return 0;
+}
+
+/* The code of a status line, CLOSED or NOT_HTTP. */
+static int read_status(struct tunnel *n, size_t *budget)
 {
     char line[LINE_BYTES];
     char *code = line + strlen("HTTP/1.x");
-    size_t budget = HEAD_MAX_BYTES;
-    if (!read_line(n, &n->remote, line, &budget) && budget == HEAD_MAX_BYTES)
+    size_t before = *budget;
+    if (!read_line(n, &n->remote, line, budget) && *budget == before)
         return CLOSED;
     if (strncmp(line, "HTTP/1.", strlen("HTTP/1.")) != 0 ||
         strlen(line) < strlen("HTTP/1.x200"))
         return NOT_HTTP;
     code[3] = '\0';
-    if (strspn(code, "0123456789") != 3)
-        return NOT_HTTP;
-    int status = (int)strtol(code, NULL, 10);
-    return status >= 300 || read_headers(n, &n->remote, accept) ? status
-                                                                : CLOSED;
+    return strspn(code, "0123456789") == 3 ? (int)strtol(code, NULL, 10)
+                                           : NOT_HTTP;
+}
+
+/* Likewise, after any interim responses (RFC 9110, 15.2). */
+static int read_response(struct tunnel *n, struct headers *out)
+{
+    size_t budget = HEAD_MAX_BYTES;
+    int status = 0;
+    do {
+        status = read_status(n, &budget);
+        if (status < 100 || status >= 300)
+            return status;
+        if (!read_headers(n, &n->remote, out, &budget))
+            return CLOSED;
+    } while (status < 200 && status != SWITCHING_PROTOCOLS);
+    return status;
 }
 
 /* Paho skips its CONNECT request if no_proxy lists the loopback address. */
 unsigned postbag__paho_http_answer_paho(struct tunnel *n)
 {
+    struct headers ignored;
+    size_t budget = HEAD_MAX_BYTES;
     char first = 0;
     n->paho.events = POLLIN;
     if (!postbag__paho_stream_wait(n, &n->paho) ||
         recv(n->paho.fd, &first, 1, MSG_PEEK) != 1)
         return 0;
     return first != 'C' ||
-           (read_headers(n, &n->paho, NULL) &&
+           (read_headers(n, &n->paho, &ignored, &budget) &&
                send_text(n, &n->paho, "HTTP/1.1 200 OK\r\n\r\n"));
 }
 
@@ -131,8 +181,10 @@ static const char *proxy_hint(int status, unsigned has_login)
         return "it rejects the user name or password";
     if (status == 403)
         return "it forbids this client, host or port; try wss:// on port 443";
-    return status >= 500 ? "it cannot reach the broker"
-                         : "it does not allow CONNECT";
+    if (status == 429)
+        return "too many requests";
+    return status >= 500 && status != 501 ? "it cannot reach the broker"
+                                          : "it does not allow CONNECT";
 }
 
 unsigned postbag__paho_http_connect(struct tunnel *n)
@@ -140,6 +192,7 @@ unsigned postbag__paho_http_connect(struct tunnel *n)
     const char *login = n->owner->servers.proxy_login;
     unsigned char encoded[BASE64_BYTES(LOGIN_BYTES)] = "";
     char target[HOST_BYTES + 8];
+    struct headers ignored;
     postbag__paho_host_and_port(
         n->broker->host, n->broker->port, target, sizeof(target));
     if (login != NULL)
@@ -150,7 +203,7 @@ unsigned postbag__paho_http_connect(struct tunnel *n)
         login != NULL ? "\r\nProxy-Authorization: Basic " : "",
         (char *)encoded);
     explicit_bzero(encoded, sizeof(encoded));
-    int status = is_sent ? read_response(n, NULL) : CLOSED;
+    int status = is_sent ? read_response(n, &ignored) : CLOSED;
     if (status == CLOSED || status == NOT_HTTP)
         return postbag__paho_tunnel_fail(n, "the proxy sent no HTTP response");
     return status / 100 == 2 ||
@@ -176,6 +229,39 @@ static unsigned make_key(char *key, char *accept)
     return 1;
 }
 
+static const char *upgrade_hint(int status, unsigned is_tls)
+{
+    if (status == 400)
+        return is_tls ? "does it need a client certificate, or another path?"
+                      : "does it need wss://, or another path?";
+    if (status == 401 || status == 403)
+        return "access is denied";
+    if (status == 408)
+        return "our request took too long";
+    if (status == 429)
+        return "too many requests";
+    if (status >= 502 && status <= 504)
+        return "the broker behind it is not available";
+    if (status >= 500)
+        return "the server has failed";
+    return status / 100 == 3 ? "redirects are not followed"
+                             : "is the path in uri right?";
+}
+
+/* The header for which we must fail the connection, or NULL. */
+static const char *wrong_header(const struct headers *h, const char *accept)
+{
+    if (!h->has_upgrade)
+        return "Upgrade";
+    if (!h->has_connection)
+        return "Connection";
+    if (strcmp(h->accept, accept) != 0)
+        return "Sec-WebSocket-Accept";
+    if (h->has_other_protocol)
+        return "Sec-WebSocket-Protocol";
+    return h->has_extension ? "Sec-WebSocket-Extensions" : NULL;
+}
+
 static unsigned refuse_upgrade(struct tunnel *n, int status)
 {
     char text[TLS_TEXT_BYTES];
@@ -188,8 +274,7 @@ static unsigned refuse_upgrade(struct tunnel *n, int status)
             n->owner->servers.is_tls ? "wss://" : "ws://");
     return postbag__paho_tunnel_fail(n,
         "WebSocket refused with HTTP status %d; %s", status,
-        status == 401 || status == 403 ? "access is denied"
-                                       : "is the path in uri right?");
+        upgrade_hint(status, n->owner->servers.is_tls));
 }
 
 unsigned postbag__paho_http_upgrade(struct tunnel *n)
@@ -198,7 +283,7 @@ unsigned postbag__paho_http_upgrade(struct tunnel *n)
     const struct server *s = n->broker;
     char key[BASE64_BYTES(NONCE_BYTES)];
     char expected[BASE64_BYTES(SHA_DIGEST_LENGTH)];
-    char accept[LINE_BYTES] = "";
+    struct headers headers = {0};
     char host[HOST_BYTES + 8];
     if (!make_key(key, expected))
         return postbag__paho_tunnel_fail(
@@ -207,16 +292,18 @@ unsigned postbag__paho_http_upgrade(struct tunnel *n)
     postbag__paho_host_and_port(t->tls != NULL ? t->tls->name : s->host,
         s->port == (t->tls != NULL ? 443 : 80) ? 0 : s->port, host,
         sizeof(host));
+    /* Web application firewalls refuse a request without User-Agent. */
     unsigned is_sent = send_text(n, &n->remote,
-        "GET %.*s HTTP/1.1\r\nHost: %s\r\n"
+        "GET %.*s HTTP/1.1\r\nHost: %s\r\nUser-Agent: postbag\r\n"
         "Upgrade: websocket\r\nConnection: Upgrade\r\n"
         "Sec-WebSocket-Key: %s\r\nSec-WebSocket-Version: 13\r\n"
         "Sec-WebSocket-Protocol: mqtt\r\n\r\n",
         (int)s->path_len, s->path, host, key);
-    int status = is_sent ? read_response(n, accept) : CLOSED;
-    if (status != 101)
+    int status = is_sent ? read_response(n, &headers) : CLOSED;
+    if (status != SWITCHING_PROTOCOLS)
         return refuse_upgrade(n, status);
-    return strcmp(accept, expected) == 0 ||
+    const char *wrong = wrong_header(&headers, expected);
+    return wrong == NULL ||
            postbag__paho_tunnel_fail(
-               n, "the WebSocket handshake has a wrong Sec-WebSocket-Accept");
+               n, "the WebSocket handshake has a wrong %s header", wrong);
 }

@@ -36,6 +36,8 @@ struct ws_reader {
     unsigned char ping[WS_CONTROL_BYTES];
     size_t ping_len;
     unsigned is_pong_due;
+    unsigned char close[WS_CONTROL_BYTES]; /* the code and the reason */
+    size_t close_len;
     unsigned is_closed; /* by a close frame or an invalid one */
     unsigned is_invalid;
 };
@@ -89,5 +91,10 @@ unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode);
 /* Reduce received bytes to their MQTT data, in place; returns its length. */
 size_t postbag__paho_ws_unwrap(
     struct ws_reader *r, unsigned char *bytes, size_t len);
+/* Describe why r is closed; 0 if the server gave no cause. */
+unsigned postbag__paho_ws_why(
+    const struct ws_reader *r, char *out, size_t size);
+/* The status code for our own close frame. */
+unsigned postbag__paho_ws_close_code(const struct ws_reader *r);
 
 #endif

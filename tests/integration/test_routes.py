@@ -2,12 +2,28 @@
 """WebSocket and HTTP proxies, with mosquitto and tinyproxy."""
 import base64
 import os
+import re
 import subprocess
 
 import rig
 import routes
+from routes import BINARY, CLOSE, FINAL, UPGRADE, frame
 
-UPGRADE = b"HTTP/1.1 101 OK\r\nSec-WebSocket-Accept: x\r\n\r\n"
+CONNACK = frame(FINAL | BINARY, b"\x20\x03\x00\x00\x00")
+INTERIM = (b"HTTP/1.1 100 Continue\r\n\r\n"
+           b"HTTP/1.1 103 Early Hints\r\nUpgrade: websocket\r\n\r\n")
+
+
+def status(code):
+    return b"HTTP/1.1 %d Text\r\n\r\n" % code
+
+
+def upgrade_with(header):
+    return UPGRADE.replace(b"\r\n", b"\r\n%b\r\n" % header, 1)
+
+
+def close(code, reason=b""):
+    return frame(FINAL | CLOSE, code.to_bytes(2, "big") + reason)
 
 
 class Routes(routes.Case):
@@ -152,13 +168,77 @@ class Routes(routes.Case):
 
     def test_failed_upgrade_names_the_cause(self):
         for text, answer in (
-                ("HTTP status 404", b"HTTP/1.1 404 Not Found\r\n\r\n"),
-                ("wrong Sec-WebSocket-Accept", UPGRADE),
+                ("status 404; is the path in uri right?", status(404)),
+                ("status 301; redirects are not followed", status(301)),
+                ("status 400; does it need", status(400)),
+                ("status 403; access is denied", INTERIM + status(403)),
+                ("status 429; too many requests", status(429)),
+                ("status 500; the server has failed", status(500)),
+                ("status 502; the broker behind it", status(502)),
+                ("status 503; the broker behind it", status(503)),
+                ("wrong Sec-WebSocket-Accept", UPGRADE.replace(b"PT", b"")),
+                ("wrong Upgrade", UPGRADE.replace(b": websocket", b": h2c")),
+                ("wrong Upgrade", INTERIM + UPGRADE.replace(b"\nUp", b"\nX")),
+                ("wrong Connection", UPGRADE.replace(b": Up", b": NoUp")),
+                ("wrong Sec-WebSocket-Protocol",
+                 upgrade_with(b"Sec-WebSocket-Protocol: chat")),
+                ("wrong Sec-WebSocket-Extensions",
+                 upgrade_with(b"Sec-WebSocket-Extensions: x-zip")),
+                ("is this a port for ws://?", status(100) * 4000 + UPGRADE),
                 ("is this a port for ws://?", b"\x20\x02\x00\x01"),
                 ("is this a port for ws://?", b"")):
-            mock = self.keep(routes.Front(answer=answer))
-            self.assert_fails(text, f"uri = ws://127.0.0.1:{mock.port}")
-            self.assertEqual(mock.requests[0][0], "GET /mqtt HTTP/1.1")
+            with self.subTest(text):
+                mock = self.keep(routes.Front(answer=answer))
+                self.assert_fails(text, f"uri = ws://127.0.0.1:{mock.port}")
+                self.assertEqual(mock.requests[0][0], "GET /mqtt HTTP/1.1")
+
+    def test_upgrade_is_accepted_in_any_valid_form(self):
+        answer = upgrade_with(b"Sec-WebSocket-Protocol:  mqtt ").replace(
+            b": Upgrade", b": keep-alive, UPGRADE").replace(b": w", b": W")
+        mock = self.keep(routes.Front(answer=INTERIM + answer, reply=CONNACK))
+        self.relay(f"uri = ws://127.0.0.1:{mock.port}").wait_err("connected")
+        self.assertEqual(mock.requests[0][1]["User-Agent"], "postbag")
+
+    def test_proxy_status_is_the_final_one(self):
+        for text, answer in (("403: it forbids", INTERIM + status(403)),
+                             ("429: too many requests", status(429)),
+                             ("501: it does not allow CONNECT", status(501))):
+            with self.subTest(text):
+                mock = self.keep(routes.Front(answer=answer))
+                self.assert_fails(text, f"uri = {rig.nowhere()}",
+                                  f"proxy = 127.0.0.1:{mock.port}")
+
+    def test_close_code_is_logged_and_answered(self):
+        invalid = "lost: invalid WebSocket frame"
+        for text, reply, answer in (
+                ("code 1008 (policy violation): token?expired,",
+                 close(1008, b"token\nexpired"), 1008),
+                ("lost: WebSocket closed with code 1009 (message too big)",
+                 CONNACK + close(1009), 1009),
+                ("code 4001: xxx", CONNACK + close(4001, b"x" * 123), 4001),
+                ("CONNECT; does it support MQTT 5?", close(1000), 1000),
+                ("was lost", CONNACK + frame(FINAL | CLOSE, b""), 1000),
+                (invalid, CONNACK + frame(FINAL | 3, b""), 1002),
+                (invalid, CONNACK + frame(FINAL | CLOSE, b"x"), 1002),
+                ("code 1006", CONNACK + close(1006), 1002)):
+            with self.subTest(text):
+                mock = self.keep(routes.Front(answer=UPGRADE, reply=reply))
+                self.assert_fails(text, f"uri = ws://127.0.0.1:{mock.port}")
+                rig.wait_for(lambda m=mock: m.closes, "our Close frame")
+                self.assertEqual(mock.closes[0], answer.to_bytes(2, "big"))
+
+    def test_only_a_websocket_has_a_shorter_default_keep_alive(self):
+        broker = self.listeners()
+        ws, tcp = self.route("ws")[0], self.route("tcp")[0]
+        for count, (seconds, *mqtt) in enumerate((
+                (40, ws), (60, ws, "keepalive_s = 60"),
+                (60, f"{tcp},ws://127.0.0.1:{rig.refusing_port()}"),
+                (60, tcp, "proxy = " + self.proxy().url())), 1):
+            relay = self.relay(*mqtt)
+            broker.wait_err(" as gw ", count)
+            self.assertEqual(relay.end(), 0)
+            self.assertEqual(re.findall(r" as gw .* k(\d+)", broker.err())[-1],
+                             str(seconds))
 
 
 if __name__ == "__main__":

@@ -17,6 +17,8 @@ import rig
 GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 CONTINUATION, BINARY, CLOSE, PING, PONG = 0, 2, 8, 9, 10
 FINAL = 0x80
+UPGRADE = (b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
+           b"Connection: Upgrade\r\nsec-websocket-accept: ACCEPT\r\n\r\n")
 LOGIN = "gw:s3cret-pw"
 # The command that starts a program with another Paho; see paho_builds.
 LAUNCHER = os.environ.get("POSTBAG_PAHO_LAUNCHER", "").splitlines()
@@ -47,11 +49,12 @@ def read_frame(file):
 class Front:
     """Mock: ws://localhost:PORT/N leads to port N of 127.0.0.1.  It cuts the
     broker's bytes into fragments, with pings between them, and writes those in
-    pieces.  With `answer` it only sends these bytes and hangs up."""
+    pieces.  With `answer` it only sends these bytes and hangs up.  With
+    `reply` too, it answers the client's first frame and awaits its Close."""
 
-    def __init__(self, certificate=None, key=None, answer=None):
-        self.requests, self.names, self.pongs = [], [], []
-        self.answer, self.tls = answer, None
+    def __init__(self, certificate=None, key=None, answer=None, reply=None):
+        self.requests, self.names, self.pongs, self.closes = [], [], [], []
+        self.answer, self.reply, self.tls = answer, reply, None
         if certificate:
             self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             self.tls.load_cert_chain(certificate, key)
@@ -88,11 +91,14 @@ class Front:
             headers = dict(line.split(": ", 1) for line in lines[1:])
             self.requests.append((lines[0], headers))
             if self.answer is not None:
-                client.sendall(self.answer)
+                self._respond(client, headers, self.answer)
+                if self.reply is not None:
+                    self._reply(client, file)
                 return
             port = int(lines[0].split()[1][1:].partition("?")[0])
             with socket.create_connection(("127.0.0.1", port)) as broker:
-                self._upgrade(client, headers)
+                self._respond(client, headers, UPGRADE.replace(
+                    b"\r\n", b"\r\nSet-Cookie: %b\r\n" % (b"x" * 2000), 1))
                 self._spawn(self._to_client, broker, client)
                 try:
                     self._to_broker(file, broker)
@@ -100,13 +106,17 @@ class Front:
                     broker.shutdown(socket.SHUT_RDWR)
 
     @staticmethod
-    def _upgrade(client, headers):
-        digest = hashlib.sha1(headers["Sec-WebSocket-Key"].encode() + GUID)
-        client.sendall(
-            b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
-            b"Connection: Upgrade\r\nSet-Cookie: %b\r\n"
-            b"sec-websocket-accept: %b\r\n\r\n"
-            % (b"x" * 2000, base64.b64encode(digest.digest())))
+    def _respond(client, headers, response):
+        key = headers.get("Sec-WebSocket-Key", "").encode()
+        client.sendall(response.replace(
+            b"ACCEPT", base64.b64encode(hashlib.sha1(key + GUID).digest())))
+
+    def _reply(self, client, file):
+        read_frame(file)
+        client.sendall(self.reply)
+        while (got := read_frame(file))[0] != CLOSE:
+            pass
+        self.closes.append(got[1])
 
     def _to_broker(self, file, broker):
         broker.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -152,7 +162,7 @@ class Tinyproxy(rig.Process):
 class Case(rig.Case):
     """Runs the relay with a CA, certificates and mosquitto's listeners."""
 
-    DIRECT = {"no_proxy": ""}
+    DIRECT = {"no_proxy": "", "NO_PROXY": ""}
 
     def path(self, name):
         return os.path.join(self.folder, name)

@@ -145,9 +145,10 @@ static inline int postbag__paho_connack_code(const MQTTAsync_failureData5 *d)
 static inline unsigned postbag__paho_adopt_keepalive(
     struct paho *t, uint32_t server_keepalive_s)
 {
-    if (server_keepalive_s == 0 || server_keepalive_s >= t->keepalive_s)
+    struct server *s = &t->servers.list[t->server];
+    if (server_keepalive_s == 0 || server_keepalive_s >= s->keepalive_s)
         return 0;
-    t->keepalive_s = server_keepalive_s;
+    s->keepalive_s = server_keepalive_s;
     return 1;
 }
 

@@ -26,6 +26,8 @@ uri = {uri}
                  ("127.0.0.1", {"no_proxy": "127.0.0.0/8"}),
                  ("127.0.0.1", {"no_proxy": "*"}),
                  ("127.0.0.1", {"http_proxy": ""}),
+                 ("127.0.0.1", {"no_proxy": "", "NO_PROXY": "127.0.0.1"}),
+                 ("localhost", {"no_proxy": "localhost."}),
                  ("localhost", {"no_proxy": ".LOCALHOST"}))
         for host, variables in cases:
             self.put("t", "x")
@@ -35,6 +37,14 @@ uri = {uri}
         result = self.run_with("doctor", self.db, "-c", self.config(port),
                                no_proxy="127.0.0.1")
         self.assertIn("broker of main: MQTT 5", result.out)
+
+    def test_trailing_dot_of_the_broker_is_ignored(self):
+        config = self.write("dot.ini", f"[postbag]\ndb = {self.db}\n"
+                            "[mqtt]\nuri = tcp://a.example.org.\n", 0o600)
+        for no_proxy, code in (("example.org", OK), (".", USAGE)):
+            result = self.run_with("relay", "--check", "-c", config,
+                                   no_proxy=no_proxy)
+            self.assertEqual(result.returncode, code, result.err)
 
     def test_other_broker_is_refused_with_a_remedy(self):
         port = self.nowhere()
