@@ -31,7 +31,8 @@ fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
 debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
     python3-psycopg2 golang-go golang-github-mattn-go-sqlite3-dev prometheus
-    prometheus-node-exporter lintian debootstrap systemd-container)
+    prometheus-node-exporter lintian debootstrap systemd-container
+    nats-server nginx haproxy)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
 qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
     debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
@@ -110,3 +111,13 @@ apt() {
 echo "install.sh: installing ${missing[*]}"
 apt update
 apt install --no-install-recommends "${missing[@]}"
+
+# These would listen on every interface after the next boot.
+for package in "${missing[@]}"; do
+    case $package in
+    nats-server | nginx | haproxy)
+        ! command -v systemctl >/dev/null ||
+            "${as_root[@]}" systemctl disable "$package"
+        ;;
+    esac
+done
