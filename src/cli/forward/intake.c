@@ -16,7 +16,7 @@ enum {
      * grows slowly, since the broker may be waiting for our PUBACKs. */
     GROUP_US_EACH = 2000,
     GAP_US_EACH = 250,
-    LONGEST_GROUP_US = 60000,
+    LONGEST_GROUP_US = 100000,
     LONGEST_GAP_US = 15000,
     GROUP_MAX = 256,
     /* Beyond this the callback stores, and TCP holds the broker back. */
