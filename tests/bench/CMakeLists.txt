@@ -10,3 +10,8 @@ target_link_libraries(bench_work PRIVATE postbag_cli_parts
   postbag::mqtt postbag::uuid Threads::Threads postbag_build)
 target_link_options(bench_work PRIVATE
   LINKER:--wrap=sqlite3_libversion_number)
+
+add_library(bench_slow_sync MODULE preload/slow_sync.c)
+target_link_libraries(bench_slow_sync PRIVATE Threads::Threads postbag_build)
+set_target_properties(bench_slow_sync PROPERTIES
+  LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})

@@ -1,123 +1,228 @@
 # SPDX-License-Identifier: MIT
-"""[forward] beside a mosquitto bridge, while the upstream broker is away.
+"""[forward] on slow flash: its targets, and mosquitto bridges beside it.
 
-A backlog is loaded first.  Then a publisher sends further messages, each after
-the PUBACK of the last, and all processes are killed.  Postbag's figures are
-the sum of the relay and its local broker; its time runs to the last commit.
+docs/benchmarks.md describes the method.
 """
+import collections
 import contextlib
-import pathlib
-import re
-import sqlite3
+import functools
+import select
+import statistics
+import subprocess
 import time
 
 import mqtt5
 import rig
-from lab import MIB, POSTBAG, Broker, Table
-from targets import run
+from forwarders import (Costs, Mosquitto, Relay, SnapshotBridge, SqliteBridge,
+                        field, numbers_in, payload)
+from lab import Row, Table
 
-FURTHER = 500
-LONGEST_S = 20
-PIPELINE = 50
+TOPIC = "sensors/1"
+PACE = 1000
+BURST = 5000
+MAX_BYTES = 2000
+DEFAULT_WINDOW = 20  # the Receive Maximum of a default mosquitto
+WIDE_WINDOW = 500
+FLOOD_S = 15
+SILENCE_S = 10
+OURS = "Postbag and its local broker"
+RIVAL = "mosquitto 2.1, flush_period 0"
 
-
-def publish(broker, numbers, window, seconds=float("inf")):
-    """Returns how many were acknowledged before the time was over."""
-    end, count = time.monotonic() + seconds, 0
-    with contextlib.closing(mqtt5.Client(broker.port, "sensor", None)) as c:
-        for count, number in enumerate(numbers, 1):
-            c.publish("sensors/1", f"reading {number} ".ljust(256, "."))
-            while c.unacknowledged and count % window == 0:
-                c.read()
-            if time.monotonic() > end:
-                break
-        while c.unacknowledged:
-            c.read()
-    return count
+Figures = collections.namedtuple(
+    "Figures", ("rate", *Costs._fields, "backlog", "peak_mib", "lost"))
 
 
-def total(processes, file, key):
-    return sum(int(re.search(
-        rf"(?m)^{key}:\s*(\d+)",
-        pathlib.Path(f"/proc/{one.pid}/{file}").read_text())[1])
-        for one in processes)
+class Publisher(mqtt5.Client):
+    """Numbers its messages from 0."""
+
+    def __init__(self, system, window):
+        super().__init__(system.broker.port, "sensor", None)
+        system.callback(self.close)
+        self.window, self.count = window, 0
+
+    def send(self, count, seconds, pace=float("inf")):
+        """Stops early when the time is over.  Returns how many it has sent,
+        all of them acknowledged."""
+        begun, sent = time.monotonic(), 0
+        while sent < count and (now := time.monotonic() - begun) < seconds:
+            early = sent / pace - now
+            if len(self.unacknowledged) >= self.window:
+                self.read()
+            elif early <= 0:
+                self.publish(TOPIC, payload(self.count + sent))
+                sent += 1
+            elif select.select([self], [], [], early)[0]:
+                self.read()
+        while self.unacknowledged:
+            self.read()
+        self.count += sent
+        return sent
+
+    def paced(self, pace, seconds):
+        return self.send(int(pace * seconds), 1.5 * seconds, pace)
 
 
-def measure(broker, processes, backlog, wait_stored=lambda count: None):
-    """Kills the processes.  Returns the messages in all, and the figures."""
-    run("sync", "-f", broker.folder)
-    written = total(processes, "io", "write_bytes")
-    begun = time.monotonic()
-    count = publish(broker, range(backlog, backlog + FURTHER), 1, LONGEST_S)
-    wait_stored(backlog + count)
-    rate = count / (time.monotonic() - begun)
-    written = total(processes, "io", "write_bytes") - written
-    memory = total(processes, "status", "VmHWM") * 1024 / MIB
-    for one in processes:
-        one.kill()
-    return backlog + count, (count, rate, written / count, memory)
+def wait_stored(system, count):
+    if system.saves:
+        rig.wait_for(lambda: count - 1 in system.newest(), "the last commit",
+                     interval=0.005)
 
 
-def postbag(stack, folder, backlog):
-    local = Broker(folder, "local", ["log_type error"])
-    stack.callback(local.clean_up)
-    pathlib.Path(folder, "ini").write_text(
-        f"[postbag]\ndb = {folder}/db\nrun_dir = none\n"
-        f"[mqtt]\nuri = {rig.nowhere()}\n"
-        f"[forward all]\nuri = {local.uri()}\nfilter = #\n")
-    relay = rig.Process(folder, "relay",
-                        [POSTBAG, "relay", "--config", f"{folder}/ini"])
-    stack.callback(relay.clean_up)
-    relay.wait_err("subscribed to")
-    db = stack.enter_context(contextlib.closing(
-        sqlite3.connect(f"{folder}/db", timeout=30, isolation_level=None)))
-
-    def wait_stored(count):
-        rig.wait_for(lambda: db.execute("SELECT max(seq) >= ? FROM outbox",
-                                        (count,)).fetchall()[0][0], "commits")
-    first = publish(local, range(min(backlog, 1000)), PIPELINE)
-    wait_stored(first)
-    columns = "topic, payload, headers, created_ms, boot, mono_ms"
-    for _ in range(backlog // first - 1):  # copies are quicker
-        db.execute(f"INSERT INTO outbox({columns}) SELECT {columns}"
-                   " FROM outbox LIMIT ?", (first,))
-    put, figures = measure(local, [local, relay], backlog, wait_stored)
-    kept, = db.execute("SELECT count(*) FROM outbox").fetchone()
-    return (*figures, put - kept)
+def missing(count, numbers):
+    """Of 0 to count - 1, once all are in numbers() or no more come."""
+    seen, changed = 0, time.monotonic()
+    while seen < count and time.monotonic() - changed < SILENCE_S:
+        time.sleep(0.1)
+        if (now := len(numbers() & set(range(count)))) > seen:
+            seen, changed = now, time.monotonic()
+    return count - seen
 
 
-def bridge(stack, folder, backlog, syncs):
-    """Both have persistence and an unlimited queue.  One saves after each
-    change, the other every 30 minutes."""
-    def start(*lines):
-        broker = Broker(folder, "bridge", [
-            "persistence true", f"persistence_location {folder}/",
-            "log_type error", *lines, "connection up",
-            f"address 127.0.0.1:{rig.refusing_port()}", "topic # out 1"])
-        stack.callback(broker.clean_up)
-        return broker
-    local = start()
-    publish(local, range(backlog), PIPELINE)
-    if syncs:
-        local.end()
-        local = start("autosave_on_changes true", "autosave_interval 1")
-    put, figures = measure(local, [local], backlog)
-    saved = pathlib.Path(folder, "mosquitto.db")
-    kept = len(set(re.findall(rb"reading \d+ ", saved.read_bytes()))) \
-        if saved.exists() else 0
-    return (*figures, put - kept)
+def costs_each(system, before, count):
+    each = Costs(*((b - a) / count for a, b in zip(before, system.costs())))
+    if system.saves and not each.syncs:
+        raise AssertionError("no sync went through the emulation")
+    return each if system.device else each._replace(device=None)
 
 
-def table(lab):
-    lines = []
-    for backlog in (1000, lab.size(100000, 10000)):
-        for name, system, *words in (
-                ("Postbag and its local broker", postbag),
-                ("mosquitto bridge, made to sync", bridge, True),
-                ("mosquitto bridge", bridge, False)):
-            with lab.empty() as folder, contextlib.ExitStack() as stack:
-                lines.append(
-                    (name, backlog, *system(stack, folder, backlog, *words)))
+# ---- the targets, with a local broker that has its default settings ----
+
+@contextlib.contextmanager
+def online(lab):
+    """A relay, its remote broker, and a function for the numbers that a
+    subscriber there has."""
+    with Relay(lab) as relay:
+        remote = relay.own(
+            Mosquitto(relay.folder, "remote", ["max_queued_messages 0"]))
+        address = "-V", "5", "-h", "127.0.0.1", "-p", str(remote.port)
+        subprocess.run(["mosquitto_pub", *address, "-q", "1", "-r", "-t",
+                        "ready", "-m", "ready"], check=True, timeout=60)
+        far = relay.own(rig.Process(relay.folder, "far",
+                                    ["mosquitto_sub", *address, "-t", "#"]))
+        far.wait_out("ready")
+        relay.start((), remote.uri())
+        yield relay, remote, lambda: numbers_in(far.out().encode())
+
+
+def sustained(lab):
+    seconds, pace = lab.size(30, 8), 2 * PACE
+    with online(lab) as (relay, _, arrived):
+        publisher = Publisher(relay, DEFAULT_WINDOW)
+        begun = time.monotonic()
+        count = publisher.paced(pace, seconds)
+        ended = time.monotonic()
+        lost = missing(count, arrived)
+        yield Row(f"forward: lost of {pace:,} a second for {seconds} s", lost,
+                  f"of {count:,}; the wait for the rest took"
+                  f" {time.monotonic() - ended:.1f} s", most=0)
+        yield Row("forward: the rate that the publisher kept up",
+                  count / (ended - begun), least=0.99 * pace)
+
+
+def burst(lab):
+    with online(lab) as (relay, _, arrived):
+        subprocess.run(
+            ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(relay.broker.port),
+             "-t", TOPIC, "-q", "1", "-l"], check=True, timeout=120, text=True,
+            input="".join(f"{payload(i)}\n" for i in range(BURST)))
+        yield Row(f"forward: lost of a burst of {BURST:,}",
+                  missing(BURST, arrived), most=0)
+
+
+def wear(lab):
+    with online(lab) as (relay, remote, arrived):
+        publisher = Publisher(relay, DEFAULT_WINDOW)
+        before, received = relay.costs(), field(remote, "io", "rchar")
+        count = publisher.paced(PACE, lab.size(20, 5))
+        lost = missing(count, arrived)
+        each = costs_each(relay, before, count)
+        uplink = (field(remote, "io", "rchar") - received) / count
+    name = f"at {PACE:,} a second"
+    yield Row(f"forward: lost {name}", lost, most=0)
+    yield Row(f"forward: bytes in write calls per message {name}",
+              each.written - uplink,
+              f"and {uplink:.0f} to the uplink's socket", most=MAX_BYTES)
+    yield Row(f"forward: device bytes per message {name}", each.device,
+              f"{1 / each.syncs:.1f} messages per sync", most=MAX_BYTES)
+
+
+def relay_killed(lab):
+    with Relay(lab) as relay:
+        relay.start(())
+        count = Publisher(relay, DEFAULT_WINDOW).paced(PACE, 1)
+        relay.writer.kill()
+        relay.start_relay("restarted")
+        yield Row("forward: lost in a SIGKILL of the relay alone",
+                  missing(count, relay.stored), most=0)
+
+
+# ---- the comparison, while the upstream broker is away ----
+
+def measure(lab, kind, *settings):
+    with kind(lab) as system:
+        system.start(*settings)
+        publisher = Publisher(system, WIDE_WINDOW)
+        before = system.costs()
+        count = publisher.paced(PACE, lab.size(9, 4))
+        wait_stored(system, publisher.count)
+        each = costs_each(system, before, count)
+
+        begun = time.monotonic()
+        count = publisher.send(lab.size(50000, 10000), FLOOD_S)
+        wait_stored(system, publisher.count)
+        rate = count / (time.monotonic() - begun) if system.saves else None
+
+        peak_mib = system.peak_mib()
+        backlog = publisher.count
+        publisher.paced(PACE, 2.5)  # half of the default flush_period
+        system.kill()
+        return Figures(rate, *each, backlog, peak_mib,
+                       len(set(range(publisher.count)) - system.stored()))
+
+
+def compare(lab, mosquitto21):
+    """The rounds of each system.  Those with a target take turns."""
+    trial = functools.partial(measure, lab)
+    rounds = collections.defaultdict(list)
+    for _ in range(lab.size(3, 1)):
+        rounds[OURS].append(trial(Relay))
+        if mosquitto21:
+            rounds[RIVAL].append(trial(SqliteBridge, *mosquitto21, 0))
+    if mosquitto21:
+        rounds["mosquitto 2.1, flush_period 5"].append(
+            trial(SqliteBridge, *mosquitto21, 5))
+    rounds["mosquitto 2.0, saving each change"].append(
+        trial(SnapshotBridge, True))
+    rounds["mosquitto 2.0"].append(trial(SnapshotBridge, False))
+    return rounds
+
+
+def median(values):
+    return None if None in values else statistics.median(values)
+
+
+def ratios(rounds):
+    for name, key, bound in (("rate", "rate", {"least": 1}),
+                             ("bytes in write calls", "written", {"most": 1}),
+                             ("device bytes", "device", {"most": 1})):
+        pairs = [(getattr(ours, key), getattr(rival, key))
+                 for ours, rival in zip(rounds[OURS], rounds[RIVAL])]
+        yield Row(f"forward: {name} / {RIVAL}",
+                  median([a and a / b for a, b in pairs]),
+                  "; ".join(f"{a:,.0f} / {b:,.0f}" for a, b in pairs if a),
+                  **bound)
+
+
+def rows(lab, rounds):
+    for part in (sustained, burst, wear, relay_killed):
+        yield from part(lab)
+    if RIVAL in rounds:
+        yield from ratios(rounds)
+
+
+def table(rounds):
     return Table("Forwarding", (
-        "system", "backlog", "messages measured", "messages/s",
-        "bytes written a message", "peak RSS, MiB", "lost in a kill"), lines)
+        "system", "stored/s", "bytes in write calls", "device bytes", "syncs",
+        "CPU, µs", "backlog", "peak RSS, MiB", "lost in a kill"),
+        [(name, *map(median, zip(*figures)))
+         for name, figures in rounds.items()])

@@ -142,17 +142,17 @@ class Lab(contextlib.ExitStack):
                                 **words)
         return figures
 
-    def mount(self, options, size):
+    def mount(self, options, size, inside=None, stack=None):
         """(folder, words for bench_work) of an ext4 that nobody else writes to;
         without root there is none, and device_bytes is 0."""
         if os.geteuid() != 0 or not os.path.exists("/dev/loop-control"):
             return None, {}
-        folder = tempfile.mkdtemp(dir=self.folder)
+        folder = tempfile.mkdtemp(dir=inside or self.folder)
         image = f"{folder}.image"
         run("mkfs.ext4", "-q", "-b", "4096", "-E",
             "lazy_itable_init=0,lazy_journal_init=0", image, size)
         run("mount", "-o", f"loop,{options}", image, folder)
-        self.callback(run, "umount", folder)
+        (stack or self).callback(run, "umount", folder)
         number = os.stat(folder).st_dev
         return folder, {"device": f"/sys/dev/block/{os.major(number)}:"
                                   f"{os.minor(number)}/stat"}
