@@ -7,12 +7,14 @@
 
 #include "base/backoff.h"
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/mem.h"
 #include "base/side_file.h"
 
 enum {
     LOCK_US = 5 * 1000 * 1000,
     RETRY_US = 1000 * 1000,
+    FIRST_FULL_RETRY_US = 10 * 1000,
     FAILING_US = 7 * 1000 * 1000, /* longer than any pause before a retry */
     URGENT_WAL = 4                /* times the usual length */
 };
@@ -129,9 +131,6 @@ static int checkpoint(struct housekeeper *h)
     if (err != 1)
         return err;
     postbag__purger_note_checkpoint(&h->purger);
-    /* these may have failed for a full WAL */
-    if (h->space.level != SPACE_AMPLE)
-        h->retry_us[JOB_CUT] = h->retry_us[JOB_GUARD] = 0;
     return POSTBAG_OK;
 }
 
@@ -184,6 +183,27 @@ static int must_wait(int job, const struct housekeeper_news *news)
            (news->is_damaged || news->needs_wal);
 }
 
+/* Often only the WAL was full, which the next checkpoint ends.  Puts may be
+ * refused until the job has run, so that pause starts short, and doubles. */
+static void plan_retry(
+    struct housekeeper *h, int job, int64_t now_us, int result)
+{
+    int64_t *full_us = &h->full_pause_us[job];
+
+    if (result >= 0) {
+        h->retry_us[job] = *full_us = 0;
+    } else if (result == POSTBAG_EBUSY) {
+        h->retry_us[job] =
+            now_us + postbag__lock_pause_us(now_us - h->changed_us);
+    } else if (result == POSTBAG_ENOSPC) {
+        *full_us = *full_us == 0 ? FIRST_FULL_RETRY_US
+                                 : lesser(2 * *full_us, RETRY_US);
+        h->retry_us[job] = now_us + *full_us;
+    } else {
+        h->retry_us[job] = now_us + RETRY_US;
+    }
+}
+
 /* A job that has failed or must wait is retried after a pause, so that no step
  * spins. */
 static int run_jobs(struct housekeeper *h, int64_t now_us,
@@ -205,11 +225,8 @@ static int run_jobs(struct housekeeper *h, int64_t now_us,
         /* on a small disk, the files follow each measurement */
         if (i == JOB_MEASURE && result == 1 && h->space.level != SPACE_AMPLE)
             is_due = 1;
-        h->retry_us[i] = result >= 0 ? 0 : now_us + RETRY_US;
-        if (result == POSTBAG_EBUSY)
-            h->retry_us[i] =
-                now_us + postbag__lock_pause_us(now_us - h->changed_us);
-        else
+        plan_retry(h, i, now_us, result);
+        if (result != POSTBAG_EBUSY)
             postbag__worst_note(&worst, result);
     }
     return postbag__worst(&worst);

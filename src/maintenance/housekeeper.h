@@ -52,6 +52,7 @@ struct housekeeper {
     int64_t changed_us;          /* the last commit */
     int64_t failing_us;          /* a job counts as failing until then; or 0 */
     int64_t retry_us[JOB_COUNT]; /* 0: the job's last run succeeded */
+    int64_t full_pause_us[JOB_COUNT]; /* after its last ENOSPC, or 0 */
 
     struct disk_space space;
     struct checkpointer checkpointer;

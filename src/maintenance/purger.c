@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "db/write_turn.h"
 
 enum {
@@ -96,6 +97,9 @@ static void plan_next(struct purger *p, int64_t now_us)
     if (done->more) {
         p->rows = p->rows > done->max_rows ? p->rows - done->max_rows : 0;
         p->due_us = now_us + BETWEEN_US;
+        /* the WAL may have been full only for a moment */
+        p->most_rows =
+            (uint32_t)lesser(p->most_rows + p->most_rows / 4 + 1, PURGE_ROWS);
         return;
     }
     p->rows = p->bytes = 0;

@@ -437,6 +437,59 @@ static void test_purge_without_room_is_tried_less_and_less(void **state)
     assert_in_range(refused_wal_writes, 1, 30);
 }
 
+/* ---- a WAL that was full for a moment ---- */
+
+/* Everything is settled, but a reader keeps the full WAL from restarting, so
+ * the purge fails.  Returns when that reader has gone. */
+static void fail_purge_for_ms(struct bench *b, int64_t ms)
+{
+    struct relay *r;
+    sqlite3 *reader;
+
+    b->r.options.keep_s = 60;
+    r = start_on_disk(b, 3 * MIB);
+    r->out->auto_settle = 1;
+    relay_put(r, "t", 1000);
+    relay_run_ms(r, 5000);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT sum(settled_rows) FROM outbox_cursor"),
+        1000);
+    reader = open_reader(b);
+    sql_run(b->w.t.app, "CREATE TABLE big(a)");
+    for (int i = 0; i < 3 * MIB / PAGE_BYTES && refused_wal_writes == 0; i++)
+        (void)sqlite3_exec(
+            b->w.t.app, "INSERT INTO big VALUES (1)", NULL, NULL, NULL);
+    b->w.sim.mono_us += 70 * 1000 * 1000; /* beyond keep_s */
+    relay_step(r);
+    for (int i = 0; i < 5 && r->next_us <= b->w.sim.mono_us; i++)
+        relay_tick(r);
+    assert_true(r->next_us > b->w.sim.mono_us); /* it does not spin */
+    relay_idle_ms(r, ms);
+    assert_int_equal(log_rows(b), 1000);
+    assert_int_equal(sqlite3_close(reader), SQLITE_OK);
+}
+
+static void test_purge_resumes_soon_after_a_full_wal(void **state)
+{
+    struct bench *b = *state;
+
+    fail_purge_for_ms(b, 10);
+    relay_run_ms(&b->r, 200);
+    assert_int_equal(log_rows(b), 1);
+}
+
+static void test_purge_regains_its_size_after_a_full_wal(void **state)
+{
+    struct bench *b = *state;
+    int64_t commits;
+
+    fail_purge_for_ms(b, 5000);
+    commits = commit_count(b);
+    relay_run_ms(&b->r, 20000);
+    assert_int_equal(log_rows(b), 1);
+    assert_in_range(commit_count(b) - commits, 1, 50);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -460,6 +513,8 @@ int main(void)
         TEST_IN(test_copy_without_room_is_not_written),
         TEST_IN(test_room_comes_back_with_full_auto_vacuum),
         TEST_IN(test_purge_without_room_is_tried_less_and_less),
+        TEST_IN(test_purge_resumes_soon_after_a_full_wal),
+        TEST_IN(test_purge_regains_its_size_after_a_full_wal),
     };
 
     hooked_db.hooks.xWrite = write_database;
