@@ -5,5 +5,12 @@ if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
 endif()
 postbag_add_process_test(checker_seeds ${CMAKE_CURRENT_SOURCE_DIR}/run)
 postbag_add_process_test(checker_model ${CMAKE_CURRENT_SOURCE_DIR}/test_model.py)
-set_tests_properties(checker_seeds PROPERTIES TIMEOUT 3000 COST 100)
+postbag_add_process_test(checker_forward ${CMAKE_CURRENT_SOURCE_DIR}/run
+  --suite forward)
+postbag_add_process_test(checker_commands ${CMAKE_CURRENT_SOURCE_DIR}/run
+  --suite commands)
+postbag_add_process_test(checker_suite_models
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_suite_models.py)
+set_tests_properties(checker_seeds checker_forward checker_commands
+  PROPERTIES TIMEOUT 3000 COST 100)
 postbag_add_process_test(checker_flow ${CMAKE_CURRENT_SOURCE_DIR}/flow.py)

@@ -48,14 +48,15 @@ def exchange(port, client_id, requests):
 
 
 def publish(port, publications, response_topic=None):
+    """response_topic may name a user property, as in {id}."""
     requests = []
-    for mid, (topic, payload, pairs) in enumerate(publications, 1):
+    for mid, (topic, payload, pairs, retain) in enumerate(publications, 1):
         properties = b"".join(b"\x26" + text(name) + text(value)
                               for name, value in pairs.items())
         if response_topic:
-            properties += b"\x08" + text(response_topic)
+            properties += b"\x08" + text(response_topic.format(**pairs))
         requests.append(packet(
-            PUBLISH, 2, text(topic) + mid.to_bytes(2, "big")
+            PUBLISH, 2 | retain, text(topic) + mid.to_bytes(2, "big")
             + varint(len(properties)) + properties + payload))
     exchange(port, "publisher", requests)
 

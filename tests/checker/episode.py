@@ -4,6 +4,7 @@ import time
 
 import model
 from history import Message, Violation
+from plan import Plan
 from world import World
 
 POLL_S = .2
@@ -30,9 +31,11 @@ def lasting(violations_of, seconds, progress=lambda: None):
 
 
 class Episode:
+    plan_class, world_class = Plan, World
+
     def __init__(self, plan, folder, tools):
         self.plan = plan
-        self.world = World(plan, folder, tools)
+        self.world = self.world_class(plan, folder, tools)
         self.log = []  # the events so far, as text
         self.violations = {}  # text: the first Violation
         self.has_waited_in_vain = False  # in an audit; once is enough
@@ -76,14 +79,17 @@ class Episode:
         else:
             world.apply(event)
         if event.name in ("wait", "audit"):
-            for relay in world.relays:
-                view = self._view(relay, reported=event.name == "audit")
-                for rule in model.AT_ANY_TIME:
-                    self._record(rule(view))
+            self._judge_now(reported=event.name == "audit")
         if not world.has_small_disk:
             self._record(self._exited())
         for relay in world.relays:
             relay.proxy.raise_failure()
+
+    def _judge_now(self, reported):
+        for relay in self.world.relays:
+            view = self._view(relay, reported)
+            for rule in model.AT_ANY_TIME:
+                self._record(rule(view))
 
     def _exited(self):
         return [Violation(4, "the relay exited", [relay.process.err()[-500:]])
@@ -116,7 +122,7 @@ class Episode:
         progress = []
 
         def unfinished():
-            progress[:] = [len(world.consumer.commits())]
+            progress[:] = self._progress()
             examples = []
             for relay in world.relays:
                 relay.proxy.raise_failure()
@@ -138,6 +144,9 @@ class Episode:
 
         return self._record(self._exited() or lasting(
             unfinished, STALL_S, lambda: list(progress)))
+
+    def _progress(self):
+        return [len(self.world.consumer.commits())]
 
     def _not_stored(self):
         world = self.world
@@ -172,7 +181,10 @@ class Episode:
                                  STALL_S))
         if not world.has_small_disk:
             self._audit()
-        for gateway in world.devices:
+        self._verify()
+
+    def _verify(self):
+        for gateway in self.world.devices:
             done = gateway.cli("verify")
             if done.returncode:
                 self._record([Violation(1, "verify finds problems", (

@@ -13,6 +13,10 @@ Held = namedtuple("Held", "state error")
 Commit = namedtuple("Commit", "number payload")
 # Rows and bytes that wait for the slowest destination.
 Backlog = namedtuple("Backlog", "rows bytes")
+# A row that was once in the outbox.
+Row = namedtuple("Row", "seq id topic payload at")
+# All Rows, Sends and Losses, the dead seqs, and each set of options so far.
+Outbox = namedtuple("Outbox", "rows sends losses dead options")
 Violation = namedtuple("Violation", "rule text examples")
 
 
@@ -66,6 +70,7 @@ class Send:
     fate: str = "passed"  # to the broker; or "lost", "refused"
     acked: bool = False  # with success
     doubted: bool = False  # the relay may not have recorded the PUBACK
+    retain: bool = False
 
     @property
     def is_readable(self):

@@ -21,7 +21,8 @@ OWN_PROPERTIES = {"source": "plc7", "sequence": "42", "type": "reading",
 # The topic of forwarded messages with their own source, id or sequence.
 FOREIGN_TOPIC = "local/foreign"
 
-Publication = namedtuple("Publication", "topic payload properties")
+Publication = namedtuple("Publication", "topic payload properties retain",
+                         defaults=(False,))
 
 
 def odd_payload(rng):

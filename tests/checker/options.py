@@ -87,12 +87,14 @@ def without_stored(options):
 
 
 def ini(options):
-    """The text of a configuration file.  "a.b" is key b of section a."""
+    """The text of a configuration file.  "a.b" is key b of section a.  A list
+    repeats its key."""
     sections = {}
     for name, value in options.items():
         section, _, key = name.rpartition(".")
-        sections.setdefault(section or "postbag", []).append(
-            f"{key} = {value}\n")
+        sections.setdefault(section or "postbag", []).extend(
+            f"{key} = {one}\n"
+            for one in (value if isinstance(value, list) else [value]))
     return "".join(f"[{name}]\n" + "".join(lines)
                    for name, lines in sections.items())
 

@@ -37,11 +37,14 @@ class Event(namedtuple("Event", "name relay values")):
 
 
 class Plan:
+    faults, setups, traits = FAULTS, SETUPS, messages.TRAITS
+    waits = (.05, .3, 1.2, 2.5)
+
     def __init__(self, seed):
         self.seed = seed
         rng = self.rng = random.Random(seed)
-        chances = {**({} if rng.random() < HEALTHY else FAULTS), **SETUPS,
-                   **dict.fromkeys(messages.TRAITS, .5)}
+        chances = {**({} if rng.random() < HEALTHY else self.faults),
+                   **self.setups, **dict.fromkeys(self.traits, .5)}
         self.features = {name for name, chance in chances.items()
                          if rng.random() < chance}
         self.excluded = set()
@@ -70,7 +73,11 @@ class Plan:
         self._has_backup = False
         self._styles = rng.choice((1, 2, 3, 3, 8))
         self._counts = rng.choice(COUNTS)
+        self._prepare()
         self._generate()
+
+    def _prepare(self):
+        """A suite draws its own settings here."""
 
     def style(self, number):
         return messages.Style(f"{self.seed}/{number}", self.features,
@@ -78,7 +85,8 @@ class Plan:
 
     def _generate(self):
         rng = self.rng
-        weights = {name: rng.choice((1, 2, 3)) for name in (*FAULTS, *SETUPS)
+        weights = {name: rng.choice((1, 2, 3))
+                   for name in (*self.faults, *self.setups)
                    if name in self.features and hasattr(self, "_" + name)}
         faults = max(sum(weights.values()), 4)
         weights.update(put=faults * .7, wait=faults * .5, audit=faults * .1)
@@ -124,7 +132,7 @@ class Plan:
                   seed=rng.getrandbits(32))
 
     def _wait(self):
-        seconds = min(self.rng.choice((.05, .3, 1.2, 2.5)), self._wait_left)
+        seconds = min(self.rng.choice(self.waits), self._wait_left)
         if seconds > 0:
             self._wait_left -= seconds
             self._add("wait", seconds=round(seconds, 2))

@@ -14,8 +14,8 @@ import zlib
 import options
 from history import Send
 from messages import FOREIGN_TOPIC
-from mqttwire import (CONNECT, PUBACK, PUBLISH, SUBACK, Reader, packet,
-                      packets)
+from mqttwire import (CONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE,
+                      UNSUBSCRIBE, Reader, packet, packets)
 
 MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
 # If a relay hangs up by itself, it may not have read PUBACKs of this age.
@@ -60,11 +60,19 @@ class Link:
         self.data = {relay: bytearray(), broker: bytearray()}
         self.version = 5
         self.is_for_commands = False
+        self.client_id = None
+        self.requested = {}  # packet id of a SUBSCRIBE: its filters
         self.sends = []
         # packet id: [Sends, PUBACK or None].  PUBACKs keep this order.
         self.unanswered = {}
         for end in self.data:
             end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def after_properties(self, body, at):
+        reader = Reader(body, at)
+        if self.version == 5:
+            reader.properties()
+        return reader
 
 
 class Proxy:
@@ -76,6 +84,8 @@ class Proxy:
         self.sends = []
         self.answered_at = 0
         self.is_subscribed = False  # to commands
+        self.filters = set()  # (client id, filter) that the broker has granted
+        self.closed_at = []  # when each connection ended
         self.is_up = True
         self._is_held = False
         self._links = []
@@ -136,6 +146,7 @@ class Proxy:
 
     def _close(self, link):
         self._links.remove(link)
+        self.closed_at.append(time.time())
         for end in link.data:
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
@@ -164,6 +175,9 @@ class Proxy:
         if first >> 4 == CONNECT:
             link.version = body[6]
             link.is_for_commands = b"-commands" in body
+            link.client_id = link.after_properties(body, 10).text()
+        if first >> 4 in (SUBSCRIBE, UNSUBSCRIBE):
+            self._note_request(link, first >> 4, body)
         if first >> 4 != PUBLISH:
             return whole
         topic, mid, properties, payload = Reader(body).publish(
@@ -173,7 +187,7 @@ class Proxy:
                         if code == USER_PROPERTY), payload)
         fate = self._fate(link, topic, sends) if sends else "passed"
         for send in sends:
-            send.fate = fate
+            send.fate, send.retain = fate, bool(first & 1)
         link.sends += sends
         self.sends += sends
         code = bytes([self.refuse.code]) if fate == "refused" else b""
@@ -181,6 +195,16 @@ class Proxy:
             PUBACK, 0, mid.to_bytes(2, "big") + code)]
         return without_expiry(whole, properties, payload) \
             if fate == "passed" else b""
+
+    def _note_request(self, link, kind, body):
+        reader, filters = link.after_properties(body, 2), set()
+        while reader.at < len(body):
+            filters.add((link.client_id, reader.text()))
+            reader.take(kind == SUBSCRIBE)  # its options
+        if kind == SUBSCRIBE:
+            link.requested[body[:2]] = filters
+        else:
+            self.filters -= filters
 
     def _fate(self, link, topic, sends):
         known = self.options
@@ -206,8 +230,9 @@ class Proxy:
             return b""
         if first >> 4 == PUBLISH and Reader(body).text().endswith("/answer"):
             self.answered_at = time.time()
-        if first >> 4 == SUBACK and link.is_for_commands:
-            self.is_subscribed = True
+        if first >> 4 == SUBACK:
+            self.is_subscribed |= link.is_for_commands
+            self.filters |= link.requested.pop(body[:2])
         return whole
 
     @staticmethod

@@ -28,6 +28,7 @@ class Relay:
         self.chosen = {}  # from the table of options
         self.applied = {}  # with the inherited ones
         self.sections = {}  # [forward] and [consumer]
+        self.environment = {}
         self.process = None
         self.was_standby = False  # the process reads another file
         self._settings = {}
@@ -75,7 +76,8 @@ class Relay:
 
     def _spawn(self, ini):
         return rig.Process(self.folder, f"{self.name}.{time.time():.3f}",
-                           [*self.device.command, "relay", "--config", ini])
+                           [*self.device.command, "relay", "--config", ini],
+                           self.environment)
 
     def take_over(self, kill, inherits):
         """inherits: the standby's file has no receipt options."""

@@ -38,8 +38,7 @@ class World:
 
     def open(self):
         plan, tools = self.plan, self.tools
-        self.broker = rig.Broker(self.folder, lines=[
-            f"max_packet_size {plan.packet_limit}"] * bool(plan.packet_limit))
+        self.broker = self._add_broker()
         self.consumer = backend.Consumer(
             self.folder, tools.python, tools.consumer_for(plan),
             self.broker.port)
@@ -58,6 +57,11 @@ class World:
             relay.start()
         if self.local_broker:
             self.local_broker.wait_err("Sending SUBACK")
+
+    def _add_broker(self):
+        limit = self.plan.packet_limit
+        return rig.Broker(self.folder,
+                          lines=[f"max_packet_size {limit}"] * bool(limit))
 
     def _add_device(self, name):
         self.devices.append(

@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: MIT
+"""The suite `commands`: programs of the relay, a script that pulls, and the
+Python client.  All are in the folder `handlers`, and log each run."""
+import collections
+import contextlib
+import os
+import random
+import signal
+import sys
+import time
+from pathlib import Path
+
+import backend
+import commands_model as model
+import rig
+from commands_model import Command, Consumer
+from episode import PATIENCE_S, lasting
+from messages import Publication
+from suite import SuiteEpisode, SuitePlan, SuiteWorld
+
+HANDLERS = Path(__file__).resolve().parent / "handlers"
+CLIENT = HANDLERS.parents[2] / "port/python"
+MAX_ATTEMPTS = 4  # the relay's option
+CONSUMERS = (Consumer("plain", "relay", MAX_ATTEMPTS),
+             Consumer("once", "relay", 1), Consumer("twice", "relay", 2),
+             Consumer("script", "script", 12), Consumer("client", "client", 3))
+COMMON_KINDS = ("ok",) * 6 + ("slow", "reject")
+# `inbox fail` has the default backoff, which is too slow for `fail`.
+KINDS = {"relay": (*COMMON_KINDS, "flaky", "fail"),
+         "script": (*COMMON_KINDS, "flaky"),
+         "client": (*COMMON_KINDS, "flaky", "fail", "put", "put")}
+
+
+class CommandPlan(SuitePlan):
+    faults = {**SuitePlan.faults, "pause": .7, "kill_puller": .5}
+    setups = {"repeat": .5}
+
+    def _prepare(self):
+        super()._prepare()
+        self._fix("max_attempts", MAX_ATTEMPTS)
+        self._fix("reply_dead", self.rng.choice((None, 1)))
+
+    def _traffic(self):
+        self._add("commands", count=self.rng.choice((1, 3, 8, 15)),
+                  seed=self.rng.getrandbits(32))
+
+    def _pause(self):
+        """Long enough to fill the outbox."""
+        super()._pause()
+        self._add("put", count=50, by="sql", style=0, seed=self.seed + len(
+            self.events))
+        self._traffic()
+        self._wait()
+
+    def _kill_relay(self):
+        self._add("provoke", runner="relay", seed=self.rng.getrandbits(32))
+        super()._kill_relay()
+
+    def _kill_puller(self):
+        runner = self.rng.choice(("script", "client"))
+        self._add("provoke", runner=runner, seed=self.rng.getrandbits(32))
+        self._add("kill_puller", runner=runner)
+
+    def _repeat(self):
+        self._add("repeat", seed=self.rng.getrandbits(32))
+
+
+class CommandWorld(SuiteWorld):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.sent = []  # Commands
+        self.pullers = {}  # runner: Process
+        self.kills_of = {"relay": self.kills, "script": [], "client": []}
+        self.runs_path = Path(self.folder, "runs")
+
+    def open(self):
+        self.runs_path.touch()
+        super().open()
+        rig.wait_for(lambda: len([
+            one for _, one in set(self.relay.proxy.filters)
+            if one.startswith("command/")]) == len(self.consumers),
+            "the subscriptions")
+        for runner in {one.runner for one in self.consumers} - {"relay"}:
+            self._start_puller(runner)
+
+    def _sections(self):
+        self.consumers = CONSUMERS
+        if "consumer.max_attempts" not in self.devices[0].known_options():
+            # Such a release is also too old for the client.
+            self.consumers = (CONSUMERS[0], CONSUMERS[3])
+        self.db.execute("CREATE TABLE effect(id)")
+        settings = {**super()._sections(), "reply_topics": "gw/reply/#"}
+        for name, runner, max_attempts in self.consumers:
+            settings[f"consumer {name}.filter"] = f"command/{name}"
+            if runner == "relay":
+                settings[f"consumer {name}.exec"] = \
+                    f'"{HANDLERS}/program.sh" "{self.runs_path}"'
+            if runner == "relay" and max_attempts != MAX_ATTEMPTS:
+                settings[f"consumer {name}.max_attempts"] = max_attempts
+        return settings
+
+    def _start_puller(self, runner):
+        command = {"script": [HANDLERS / "pull.sh", self.tools.command],
+                   "client": [sys.executable, "-B", HANDLERS / "client.py"]}
+        self.pullers[runner] = rig.Process(
+            self.folder, runner,
+            [*command[runner], self.devices[0].path, self.runs_path],
+            env={"PYTHONPATH": str(CLIENT)}, start_new_session=True)
+
+    def _end_puller(self, runner):
+        process = self.pullers.pop(runner)
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.kill()
+
+    def close(self):
+        for runner in list(self.pullers):
+            self._end_puller(runner)
+        super().close()
+
+    # Events
+
+    def _publish(self, commands):
+        backend.publish(self.broker.port, [
+            Publication(f"command/{one.consumer.name}",
+                        f"{one.id} {one.kind}\n".encode(), {"id": one.id})
+            for one in commands], model.REPLY_TOPIC)
+
+    def _send(self, pairs):
+        """pairs: Consumer and kind."""
+        new = [Command(f"c{number}", *pair, time.time())
+               for number, pair in enumerate(pairs, len(self.sent))]
+        self.sent += new
+        self._publish(new)
+
+    def commands(self, _, count, seed):
+        rng = random.Random(seed)
+        self._send([(one, rng.choice(KINDS[one.runner]))
+                    for one in rng.choices(self.consumers, k=count)])
+
+    def provoke(self, _, runner, seed):
+        """So that the kill that follows is likely to meet a run."""
+        rng, size = random.Random(seed), self.runs_path.stat().st_size
+        self._send([(one, rng.choice(("ok", "slow")))
+                    for one in self.consumers if one.runner == runner])
+        with contextlib.suppress(AssertionError):
+            rig.wait_for(lambda: self.runs_path.stat().st_size > size, "a run",
+                         seconds=.3)
+
+    def repeat(self, _, seed):
+        self._publish(random.Random(seed).sample(self.sent,
+                                                 min(len(self.sent), 5)))
+
+    def kill_puller(self, _, runner):
+        if runner in self.pullers:
+            self._end_puller(runner)
+            self.kills_of[runner].append(time.time())
+            self._start_puller(runner)
+
+    # Observations
+
+    def observed(self):
+        """The Commands, brought up to date."""
+        states = dict(self.db.execute("SELECT id, state FROM inbox"))
+        effects = collections.Counter(
+            id_ for id_, in self.db.execute("SELECT id FROM effect"))
+        runs = collections.defaultdict(list)
+        for line in self.runs_path.read_text("utf-8").splitlines():
+            id_, attempt, company = line.split()
+            runs[id_].append((int(attempt), company))
+        for one in self.sent:
+            one.state, one.effects = states.get(one.id), effects[one.id]
+            one.attempts = [attempt for attempt, _ in runs[one.id]]
+            one.overlaps = any(each != "alone" for _, each in runs[one.id])
+        return self.sent
+
+
+class CommandEpisode(SuiteEpisode):
+    plan_class, world_class = CommandPlan, CommandWorld
+
+    def _not_stored(self):
+        return model.unfinished(self.world.observed())
+
+    def _judge_end(self):
+        """It lasts, since kept replies may still be on their way."""
+        world = self.world
+        self._record(lasting(
+            lambda: model.judge(world.observed(), world.outbox(),
+                                world.kills_of),
+            PATIENCE_S, self._progress))
+        super()._judge_end()

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: MIT
+"""The rules for commands, derived from docs/commands.md and docs/clients.md.
+
+C1. Every command that the broker accepted ends as done or dead.
+C2. It runs as often as its outcomes and max_attempts say.  Only a kill of its
+    runner changes that, and each kill affects one run per consumer.
+C3. Runs of a program are numbered in rising order, and never overlap.
+C4. A handler's effect commits once if the command is done, and else never.
+C5. A done command has one reply, which arrives unless its loss is reported.
+"""
+import collections
+from dataclasses import dataclass, field
+
+from model import rule
+from suite_model import has_arrived, unreported
+
+# What a command asks of its handler: the runs until the outcome, and that.
+# `put` also queues a message, and is retried for free if the outbox is full.
+KINDS = {"ok": (1, "done"), "slow": (1, "done"), "flaky": (2, "done"),
+         "reject": (1, "dead"), "fail": (float("inf"), "dead"),
+         "put": (1, "done")}
+REPLY_TOPIC, EFFECT_TOPIC = "gw/reply/{id}", "gw/effect/{id}"
+
+# runner: "relay", "script" or "client".
+Consumer = collections.namedtuple("Consumer", "name runner max_attempts")
+
+
+@dataclass(eq=False)
+class Command:
+    id: str
+    consumer: Consumer
+    kind: str
+    at: float  # before it was first published
+    state: str | None = None  # in the inbox
+    attempts: list = field(default_factory=list)  # as each run was told
+    overlaps: bool = False  # a run began beside another of the consumer
+    effects: int = 0
+
+    def __str__(self):
+        return (f"{self.id} ({self.kind}, {self.consumer.name}, max_attempts"
+                f" {self.consumer.max_attempts}) is {self.state} after the"
+                f" runs {self.attempts}")
+
+
+def planned(command):
+    """Its runs and its last state, if nothing is killed."""
+    runs, state = KINDS[command.kind]
+    limit = command.consumer.max_attempts
+    return (runs, state) if runs <= limit else (limit, "dead")
+
+
+def kills_needed(command):
+    """The fewest that explain its history; infinite if none do."""
+    runs, state = planned(command)
+    count = len(command.attempts)
+    if command.kind == "put":
+        count = min(count, 1)
+    if command.state == "done" and (state == "dead" or count < runs):
+        return float("inf")
+    return max(abs(count - runs), command.state != state)
+
+
+@rule("C1", "a command is neither done nor dead")
+def unfinished(commands):
+    return (str(one) for one in commands if one.state not in ("done", "dead"))
+
+
+@rule("C2", "no kill explains the runs of a command")
+def wrong_runs(commands, kills):
+    """kills: for each runner, the times."""
+    unused = {}
+    for one in reversed(commands):
+        left = unused.setdefault(one.consumer,
+                                 sorted(kills[one.consumer.runner]))
+        needed = kills_needed(one)
+        if needed > sum(at > one.at for at in left):
+            yield str(one)
+        elif needed:
+            del left[-needed:]
+
+
+@rule("C2", "a program ran more often than max_attempts")
+def too_many_runs(commands):
+    return (str(one) for one in commands if one.consumer.runner == "relay"
+            and len(one.attempts) > one.consumer.max_attempts)
+
+
+@rule("C3", "POSTBAG_ATTEMPT did not rise, or two runs overlapped")
+def confused_runs(commands):
+    return (str(one) for one in commands if one.consumer.runner == "relay"
+            and (one.overlaps or one.attempts != sorted(set(one.attempts))))
+
+
+@rule("C4", "the number of effects is wrong")
+def wrong_effects(commands, outbox):
+    messages = collections.Counter(row.topic for row in outbox.rows)
+    for one in commands:
+        count = int(one.state == "done" and one.consumer.runner == "client")
+        puts = messages[EFFECT_TOPIC.format(id=one.id)]
+        if (one.effects, puts) != (count, count * (one.kind == "put")):
+            yield f"{one}; {one.effects} effects, {puts} messages"
+
+
+def replies(commands, outbox):
+    """Command: its Rows."""
+    rows = collections.defaultdict(list)
+    for row in outbox.rows:
+        rows[row.topic].append(row)
+    return {one: rows[REPLY_TOPIC.format(id=one.id)] for one in commands}
+
+
+@rule("C5", "a reply is missing, wrong, or has two ids")
+def wrong_replies(commands, outbox):
+    """`inbox fail` keeps no reply for reply_dead."""
+    answers_dead = any("reply_dead" in one for one in outbox.options)
+    for one, rows in replies(commands, outbox).items():
+        wanted = [b"re " + one.id.encode()] if one.state == "done" \
+            else [b""] * (answers_dead and one.consumer.runner != "script")
+        found = [payload for _, payload
+                 in {(row.id, row.payload) for row in rows}]
+        if found != wanted:
+            yield f"{one}; replies {found}"
+
+
+@rule("C5", "a reply neither arrived nor was reported as lost")
+def lost_replies(commands, outbox):
+    arrived = {send.topic for send in outbox.sends if has_arrived(send)}
+    yield from map(str, unreported(outbox, {
+        one: rows for one, rows in replies(commands, outbox).items()
+        if rows and rows[0].topic not in arrived}))
+
+
+def judge(commands, outbox, kills):
+    return (unfinished(commands) or wrong_runs(commands, kills)
+            + too_many_runs(commands) + confused_runs(commands)
+            + wrong_effects(commands, outbox) + wrong_replies(commands, outbox)
+            + lost_replies(commands, outbox))

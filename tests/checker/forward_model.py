@@ -1,0 +1,294 @@
+# SPDX-License-Identifier: MIT
+"""The rules for forwarding, derived from docs/forwarding.md.
+
+F1. A message that a broker kept crosses, or Postbag reports its loss.
+F2. Nothing else crosses: no echo, and nothing that no rule takes.
+F3. The way in keeps the order, and only a fault repeats a message.
+F4. Retained values converge, and unchanged ones stay where they are.
+F5. state_topic and `check` tell the truth.
+"""
+import collections
+from dataclasses import dataclass, field
+
+from forward_rules import LOCAL, REMOTE, WAYS, crossings, matches
+from history import Outbox
+from model import rule
+from suite_model import has_arrived, unreported
+
+SIDES = ("local", "remote")
+
+
+@dataclass(eq=False)
+class Published:
+    """By a program.  Its payload is unique."""
+    side: int
+    topic: str
+    payload: bytes
+    retain: bool
+    at: float
+    config: int  # the index in History.configs at the time
+    filters: frozenset  # (client id, filter) that the relay had at that broker
+
+    def __str__(self):
+        return (f"{self.payload.decode()} on {SIDES[self.side]} {self.topic}"
+                + " retained" * self.retain)
+
+
+def pair():
+    return field(default_factory=lambda: ([], []))
+
+
+@dataclass
+class History:
+    """Each pair is indexed by the side."""
+    versions: tuple
+    configs: list  # (since, sections)
+    published: list = field(default_factory=list)
+    wipes: tuple = pair()  # when the broker lost everything
+    breaks: tuple = pair()  # when a fault ended a connection to it
+    outbox: Outbox = None
+    local_sends: list = field(default_factory=list)
+
+
+class View:
+    def __init__(self, history):
+        self.history = history
+        self.by_payload = {one.payload: one for one in history.published}
+        self.sends = (history.local_sends, history.outbox.sends)
+        # (side, topic, payload): [Send]
+        self.copies = collections.defaultdict(list)
+        for side, sends in enumerate(self.sends):
+            for send in sends:
+                self.copies[side, send.topic, send.payload].append(send)
+        self.rows = collections.defaultdict(list)  # (topic, payload): [Row]
+        for row in history.outbox.rows:
+            self.rows[row.topic, row.payload].append(row)
+        # A resend has no RETAIN, so these remote topics may keep an old value.
+        self.stale = {send.topic for send in history.outbox.sends
+                      if send.retain and send.fate == "lost"}
+        self.written = {(one.side, one.topic) for one in history.published
+                        if one.retain}
+
+    def configs_from(self, published):
+        return [sections for _, sections
+                in self.history.configs[published.config:]]
+
+    def owed(self, one):
+        """The topics that it must reach, whenever the relay takes it."""
+        def is_subscribed(crossing):
+            return any(filter_ == crossing.filter and (
+                one.side == REMOTE or client == crossing.section.name)
+                for client, filter_ in one.filters)
+
+        return set.intersection(*(
+            {crossing.topic for crossing
+             in crossings(sections, one.side, one.topic)
+             if is_subscribed(crossing)}
+            for sections in self.configs_from(one)))
+
+    def is_forgotten(self, one):
+        """A lost session or a changed rule lets retained values cross anew."""
+        history = self.history
+        return one.retain and (one.config + 1 < len(history.configs) or any(
+            at > one.at for wipes in history.wipes for at in wipes))
+
+    def may_return(self, one, side, topic):
+        """From there.  A broker's value also wins if the relay expects another
+        one, as after a change on both sides.  And a message has no mark
+        against a rule that was absent when it arrived."""
+        takers = {tuple(crossing.section.name
+                        for crossing in crossings(sections, side, topic))
+                  for sections in self.configs_from(one)}
+        if side == LOCAL and len(takers) > 1:
+            return True
+        return self.is_forgotten(one) or one.retain and (
+            (side, topic) in self.written
+            or side == REMOTE and topic in self.stale)
+
+    def allowed(self, one):
+        """(side, topic, RETAIN) of the messages that it may cause."""
+        found, sources = set(), [(one.side, one.topic)]
+        for side, topic in sources:
+            flags = {one.retain}
+            if self.history.versions[side] != 5:
+                flags.add(False)
+            for sections in self.configs_from(one):
+                for section, _, other in crossings(sections, side, topic):
+                    found |= {(1 - side, other,
+                               flag and (side == REMOTE or section.retain))
+                              for flag in flags}
+                    if self.may_return(one, 1 - side, other) \
+                            and (1 - side, other) not in sources:
+                        sources.append((1 - side, other))
+        return found
+
+    def has_arrived(self, side, topic, payload):
+        return any(map(has_arrived, self.copies.get((side, topic, payload),
+                                                    ())))
+
+    def is_replaced(self, row):
+        one = self.by_payload[row.payload]
+        return any(
+            crossing.section.coalesce and crossing.topic == row.topic
+            for sections in self.configs_from(one)
+            for crossing in crossings(sections, LOCAL, one.topic)) and any(
+                newer.topic == row.topic and newer.seq > row.seq
+                for newer in self.history.outbox.rows)
+
+    def had_break(self, sides, since, until):
+        return any(since <= at <= until
+                   for side in sides for at in self.history.breaks[side])
+
+    def may_be_copied(self, one):
+        """The broker may hold a copy for each filter of earlier rules."""
+        return len(self.history.configs) > 1 and 1 < len({
+            filter_ for _, filter_ in one.filters
+            if matches(filter_, one.topic)})
+
+    def may_be_replayed(self, one):
+        """MQTT 3.1.1 shows RETAIN only in a replay, which then crosses too."""
+        return one.retain and (
+            self.history.versions[one.side] != 5 or self.is_forgotten(one))
+
+
+@rule("F1", "kept by a broker, but neither forwarded nor reported")
+def lost(view):
+    missing = {}
+    for one in view.history.published:
+        is_wiped = any(at > one.at for at in view.history.wipes[one.side])
+        for topic in view.owed(one):
+            rows = view.rows[topic, one.payload] if one.side == LOCAL else []
+            if not (view.has_arrived(1 - one.side, topic, one.payload)
+                    or is_wiped and not rows):
+                missing[one, topic] = rows
+    for one, topic in unreported(view.history.outbox, missing,
+                                 view.is_replaced):
+        seqs = [row.seq for row in missing[one, topic]]
+        yield f"{one}, for {topic}; in the outbox as {seqs}"
+
+
+@rule("F2", "an echo, or a message that no rule sends there")
+def stray(view):
+    for side, sends in enumerate(view.sends):
+        for send in sends:
+            one = view.by_payload.get(send.payload)
+            flags = {send.retain, send.retain or send.replay}
+            if not one or view.allowed(one).isdisjoint(
+                    (side, send.topic, flag) for flag in flags):
+                yield (f"{one or send.payload} went to {SIDES[side]}"
+                       f" {send.topic}" + " retained" * send.retain)
+
+
+@rule("F3", "the way in changed the order")
+def out_of_order(view):
+    newest, seen = None, set()
+    position = {one: n for n, one in enumerate(view.history.published)}
+    for send in filter(has_arrived, view.sends[LOCAL]):
+        one = view.by_payload.get(send.payload)
+        if not one or one in seen or one.side != REMOTE:
+            continue
+        seen.add(one)
+        is_wiped = any(at > one.at for at in view.history.wipes[REMOTE])
+        if send.topic not in view.owed(one) or is_wiped and one.retain:
+            continue  # it may be a replay
+        if newest and position[one] < position[newest]:
+            yield f"{one} after {newest}"
+        else:
+            newest = one
+
+
+@rule("F3", "repeated without a fault")
+def repeated(view):
+    outbox = view.history.outbox
+    for (side, topic, payload), sends in view.copies.items():
+        one = view.by_payload.get(payload)
+        if not one or view.may_be_replayed(one) or view.may_be_copied(one):
+            continue
+        # Receipts repeat by design, with the same id.
+        sends = [send for send in sends
+                 if send.fate == "passed" and send.receipt is False]
+        rows = view.rows[topic, payload] if side == REMOTE else []
+        was_dropped = one.retain and any(
+            loss.lo <= row.seq <= loss.hi
+            for loss in outbox.losses for row in rows)
+        if rows[1:] and not was_dropped \
+                and not view.had_break([LOCAL], one.at, rows[-1].at):
+            yield f"{one} was stored {len(rows)} times for {topic}"
+        links = [REMOTE] if side == REMOTE else [LOCAL, REMOTE]
+        if len(sends) > max(len(rows), 1) \
+                and not view.had_break(links, one.at, sends[-1].at) \
+                and not any(send.receipt is not False
+                            for send in view.copies[side, topic, payload]):
+            yield f"{one} was sent {len(sends)} times to {topic}"
+
+
+def waits_in_vain(view, remote_topic, local_topic):
+    """A dropped local value has precedence over the remote one, even after a
+    reload that keeps it from being sent again."""
+    history = view.history
+    is_retained = [any(crossing.section.retain for crossing
+                       in crossings(sections, LOCAL, local_topic))
+                   for _, sections in history.configs]
+    return any(is_retained) and not is_retained[-1] and any(
+        loss.lo <= row.seq <= loss.hi for loss in history.outbox.losses
+        for row in history.outbox.rows if row.topic == remote_topic)
+
+
+@rule("F4", "a retained value differs between the brokers")
+def diverged(view, values):
+    """values: for each side, topic: payload, after a connect without faults.
+    Only what a program published there must cross; the rest would be an echo.
+    """
+    history = view.history
+    _, sections = history.configs[-1]
+    exempt = view.stale | {row.topic for row in history.outbox.rows
+                           if row.seq in history.outbox.dead}
+    always_has_way_in = all(
+        any(WAYS[rule.way][REMOTE] for one in each for rule in one.rules)
+        for _, each in history.configs)
+    for side in (LOCAL, REMOTE):
+        for topic, payload in values[side].items():
+            one = view.by_payload.get(payload)
+            if not one or one.side != side:
+                continue
+            for section, _, other in crossings(sections, side, topic):
+                if side == LOCAL and (
+                        not section.retain or other in exempt
+                        or history.wipes[REMOTE] and not always_has_way_in):
+                    continue
+                if side == REMOTE and (topic in exempt
+                                       or waits_in_vain(view, topic, other)):
+                    continue
+                there = values[1 - side].get(other)
+                if there != payload:
+                    yield (f"{one}, but {SIDES[1 - side]} {other} has"
+                           f" {view.by_payload.get(there)}")
+
+
+@rule("F4", "a reconnect sent an unchanged value again")
+def resent(view, since):
+    """since: all was forwarded then, and nothing was published after it."""
+    for side, sends in enumerate(view.sends):
+        for send in sends:
+            if send.at > since:
+                yield f"{send.payload} to {SIDES[side]} {send.topic}"
+
+
+@rule("F5", "state_topic is wrong")
+def wrong_state(value, is_up):
+    """A wiped broker may have no value while the relay is away."""
+    if (value == b"1") != is_up:
+        yield f"{value} while the uplink is {'up' if is_up else 'down'}"
+
+
+@rule("F5", "check reports a problem of forwarding that there is not")
+def false_alarm(history, report):
+    for finding in report["findings"]:
+        name = finding["check"]
+        if name.startswith("forward") and finding["state"] != "OK" and not (
+                name == "forward_sessions_lost" and any(history.wipes)):
+            yield f"{name}: {finding['text']}"
+
+
+AT_ANY_TIME = (stray, out_of_order)
+AT_THE_END = (*AT_ANY_TIME, lost, repeated)

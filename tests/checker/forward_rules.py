@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: MIT
+"""[forward] sections: what their rules mean, and those that a seed may draw.
+
+A side is LOCAL or REMOTE, and `1 - side` is the other one.
+"""
+from collections import namedtuple
+
+LOCAL, REMOTE = 0, 1
+# Each pair is indexed by the side.
+WAYS = {"out": (True, False), "in": (False, True), "both": (True, True)}
+
+
+def matches(filter_, topic):
+    wanted, levels = filter_.split("/"), topic.split("/")
+    if wanted[-1] == "#":
+        wanted[-1:] = ["+"] * (len(levels) - len(wanted) + 1)
+    return len(wanted) == len(levels) and all(
+        one in ("+", level) for one, level in zip(wanted, levels))
+
+
+class Rule(namedtuple("Rule", "pattern way prefixes")):
+    def filter(self, side):
+        return self.prefixes[side] + self.pattern
+
+    def __str__(self):
+        return " ".join([self.pattern, self.way, "1",
+                         *(prefix or '""' for prefix in self.prefixes)])
+
+
+# What a section makes of a message, and the filter that brings it.
+Crossing = namedtuple("Crossing", "section filter topic")
+
+
+class Section(namedtuple("Section", "name rules exclude retain coalesce",
+                         defaults=((), True, False))):
+    def cross(self, side, topic):
+        """A Crossing, or None."""
+        rules = [rule for rule in self.rules if WAYS[rule.way][side]
+                 and matches(rule.filter(side), topic)]
+        if not rules:
+            return None
+        rule = min(rules, key=lambda rule: not any(rule.prefixes))
+        other = rule.prefixes[1 - side] + topic[len(rule.prefixes[side]):]
+        names = (topic, other) if side == REMOTE else (topic,)
+        if any(matches(one, name) for one in self.exclude for name in names):
+            return None
+        return Crossing(self, rule.filter(side), other)
+
+
+def crossings(sections, side, topic):
+    return [crossing for section in sections
+            if (crossing := section.cross(side, topic))]
+
+
+# options.needs_receipt knows that forwarded topics start with this.
+OUT = "gw/local/"
+# Rule: the sides at which the two ways then overlap, which needs MQTT 5.
+RULES = {
+    Rule("up/#", "out", ("", OUT)): (),
+    Rule("up/a", "out", ("", OUT + "first/")): (),
+    Rule(OUT + "plain/+", "out", ("", "")): (),
+    Rule("plain/a", "out", (OUT, OUT + "first/")): (),
+    Rule("down/#", "in", ("site/", "cloud/")): (),
+    Rule("down/a", "in", ("first/", "cloud/")): (),
+    Rule("cloud/plain/+", "in", ("", "")): (),
+    Rule("site/#", "out", ("", OUT)): (LOCAL,),
+    Rule("up/#", "in", ("back/", OUT)): (REMOTE,),
+    Rule("set/#", "both", ("", OUT)): (LOCAL, REMOTE),
+    Rule(OUT + "same/#", "both", ("", "")): (LOCAL, REMOTE),
+}
+# For a second section, as in the manual's recipe for current values.
+CURRENT_RULES = {
+    Rule("up/#", "out", ("", OUT + "now/")): (),
+    Rule("set/#", "out", ("", OUT + "now/")): (LOCAL,),
+}
+EXCLUDES = ("+/secret", "site/down/secret", "cloud/+/secret")
+STATE_TOPIC = "up/link"  # a rule matches it, but it must not leave
+# Both sides publish to the topics of `both`.  No rule matches `private`.
+TOPICS = [[f"{start}/{end}" for start in (*starts, OUT + "same", "private")
+           for end in ("a", "b", "secret")] for starts in (
+    ("up", OUT + "plain", "site/own", "set"),
+    ("cloud/down", "cloud/plain", OUT + "up/own", OUT + "set"))]
+
+
+def draw_section(rng, name, pool, versions):
+    usable = [rule for rule, sides in pool.items()
+              if all(versions[side] == 5 for side in sides)]
+    return Section(
+        name, tuple(rng.sample(usable, rng.randint(len(usable) // 2 or 1,
+                                                   len(usable)))),
+        exclude=tuple(rng.sample(EXCLUDES, rng.choice((0, 1, 3)))),
+        retain=rng.random() < .8,
+        coalesce=rng.random() < (.8 if name == "current" else .25))

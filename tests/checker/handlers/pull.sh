@@ -1,0 +1,16 @@
+#!/bin/sh
+# SPDX-License-Identifier: MIT
+# pull.sh POSTBAG DB LOG: the manual's script that pulls, in a loop.
+postbag=$1 db=$2 log=$3
+export POSTBAG_CONSUMER=script
+while :; do
+    n=$("$postbag" inbox next "$db" script --wait 2s --out "$log.in") ||
+        continue
+    "${0%/*}/program.sh" "$log" <"$log.in" >"$log.out"
+    case $? in
+    0) set -- "done" "$db" "$n" -f "$log.out" --reply-topics 'gw/reply/#' ;;
+    65) set -- fail "$db" "$n" --reject ;;
+    *) set -- fail "$db" "$n" ;;
+    esac
+    "$postbag" inbox "$@" --wait 30s || sleep 0.1
+done

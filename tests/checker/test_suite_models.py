@@ -1,0 +1,276 @@
+# SPDX-License-Identifier: MIT
+"""Negative controls for the suites `forward` and `commands`: each rule accepts
+a correct history, and rejects it after one change."""
+import unittest
+
+import commands_model
+import forward_model
+from commands_model import Command, Consumer
+from forward_model import History, Published, View
+from forward_rules import LOCAL, REMOTE, Rule, Section
+from history import Loss, Outbox, Row, Send
+
+SITE = Section("site", (Rule("up/#", "out", ("", "gw/")),
+                        Rule("down/#", "in", ("site/", "gw/")),
+                        Rule("set/#", "both", ("", "gw/"))), ("+/secret",))
+FILTERS = frozenset(("site", rule.filter(side)) for rule in SITE.rules
+                    for side in (LOCAL, REMOTE))
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.outbox = Outbox([], [], [], {}, [{}])
+        self.now = 0
+
+    def tick(self):
+        self.now += 1
+        return self.now
+
+    def store(self, topic, payload, id_=None):
+        seq = len(self.outbox.rows) + 1
+        self.outbox.rows.append(
+            Row(seq, id_ or seq, topic, payload, self.tick()))
+
+    def record(self, reason):
+        self.outbox.losses[:] = [Loss(1, 9, 1, reason, False, self.now)]
+
+
+class Forwarding(Case):
+    def setUp(self):
+        super().setUp()
+        self.history = History([5, 5], [(0, (SITE,))], outbox=self.outbox)
+
+    def configure(self, **changes):
+        self.history.configs[:] = [(0, (SITE._replace(**changes),))]
+
+    def publish(self, side, topic, retain=False, filters=FILTERS):
+        self.history.published.append(Published(
+            side, topic, b"p%d" % self.now, retain, self.tick(), 0, filters))
+        return self.history.published[-1]
+
+    def send(self, one, side, topic, **more):
+        send = Send(self.tick(), topic, payload=one.payload, acked=True,
+                    **{"retain": one.retain, **more})
+        (self.history.local_sends, self.outbox.sends)[side].append(send)
+        return send
+
+    def expect(self, *rules):
+        self.assertEqual({rule.__name__ for rule in forward_model.AT_THE_END
+                          if rule(View(self.history))}, set(rules))
+
+    def test_a_rule_with_a_prefix_wins(self):
+        section = Section("s", (Rule("#", "out", ("", "")),
+                                Rule("+/a", "out", ("", "x/")),
+                                Rule("up/#", "out", ("", "y/"))))
+        self.assertEqual([section.cross(LOCAL, topic).topic for topic
+                          in ("up/a", "up/b", "b")], ["x/up/a", "y/up/b", "b"])
+        self.assertIsNone(section.cross(REMOTE, "x/up/a"))
+
+    def test_a_message_must_cross_if_there_was_a_subscription(self):
+        self.publish(REMOTE, "gw/down/a", filters=frozenset())
+        self.expect()
+        one = self.publish(REMOTE, "gw/down/a")
+        self.expect("lost")
+        send = self.send(one, LOCAL, "site/down/a")
+        self.expect()
+        send.acked = False
+        self.expect("lost")
+
+    def test_a_wiped_broker_excuses_only_what_was_not_stored(self):
+        one = self.publish(LOCAL, "up/a")
+        self.history.wipes[LOCAL].append(self.tick())
+        self.expect()
+        self.store("gw/up/a", one.payload)
+        self.expect("lost")
+        self.outbox.dead[1] = "refused"
+        self.expect()
+
+    def test_a_record_needs_a_reason_that_applies_and_a_place(self):
+        self.store("gw/up/a", self.publish(LOCAL, "up/a").payload)
+        self.record("limit")
+        self.expect("lost")
+        self.outbox.options.append({"overflow": "drop_oldest"})
+        self.expect()
+        self.store("gw/up/a", self.publish(LOCAL, "up/a").payload)
+        self.expect("lost")
+
+    def test_only_coalesce_replaces_a_message(self):
+        old, new = self.publish(LOCAL, "up/a"), self.publish(LOCAL, "up/a")
+        self.store("gw/up/a", old.payload)
+        self.store("gw/up/a", new.payload)
+        send = self.send(new, REMOTE, "gw/up/a")
+        self.record("coalesced")
+        self.expect("lost")
+        self.configure(coalesce=True)
+        self.expect()
+        send.payload = old.payload
+        self.expect("lost")
+
+    def test_an_excluded_or_unmatched_message_stays(self):
+        for topic in ("up/secret", "private/a"):
+            self.outbox.sends.clear()
+            one = self.publish(LOCAL, topic)
+            self.expect()
+            self.send(one, REMOTE, "gw/" + topic)
+            self.expect("stray")
+
+    def test_nothing_echoes(self):
+        one = self.publish(LOCAL, "set/a", retain=True)
+        self.send(one, REMOTE, "gw/set/a")
+        self.expect()
+        self.send(one, LOCAL, "set/a")
+        self.expect("stray")
+        self.history.wipes[LOCAL].append(self.tick())
+        self.expect()
+
+    def test_retain_is_kept_unless_the_section_clears_it(self):
+        send = self.send(self.publish(LOCAL, "up/a", retain=True), REMOTE,
+                         "gw/up/a", retain=False)
+        self.expect("stray")
+        self.configure(retain=False)
+        self.expect()
+        send.retain = True
+        self.expect("stray")
+
+    def test_the_way_in_keeps_the_order(self):
+        for topic in ("down/a", "down/b"):
+            self.send(self.publish(REMOTE, "gw/" + topic), LOCAL,
+                      "site/" + topic)
+        self.expect()
+        self.history.local_sends.reverse()
+        self.expect("out_of_order")
+
+    def test_a_repeat_needs_a_fault_after_the_publication(self):
+        self.history.breaks[REMOTE].append(self.tick())
+        one = self.publish(REMOTE, "gw/down/a")
+        first = self.send(one, LOCAL, "site/down/a")
+        self.send(one, LOCAL, "site/down/a")
+        self.expect("repeated")
+        self.history.breaks[REMOTE].append(first.at)
+        self.expect()
+
+    def test_only_a_local_fault_stores_a_message_twice(self):
+        one = self.publish(LOCAL, "up/a")
+        for _ in range(2):
+            self.store("gw/up/a", one.payload)
+            self.send(one, REMOTE, "gw/up/a")
+        self.history.breaks[REMOTE].append(one.at + 1)
+        self.expect("repeated")
+        self.history.breaks[LOCAL].append(one.at + 1)
+        self.expect()
+
+    def test_retained_values_converge_and_then_rest(self):
+        old = self.publish(LOCAL, "up/a", retain=True)
+        new = self.publish(LOCAL, "up/a", retain=True)
+        send = self.send(new, REMOTE, "gw/up/a")
+        view = View(self.history)
+        for there, differs in ((new, False), (old, True)):
+            self.assertEqual(differs, bool(forward_model.diverged(
+                view, [{"up/a": new.payload}, {"gw/up/a": there.payload}])))
+        self.assertFalse(forward_model.resent(view, send.at))
+        self.assertTrue(forward_model.resent(view, send.at - 1))
+
+    def test_state_topic_and_check(self):
+        self.assertFalse(forward_model.wrong_state(b"0", False))
+        self.assertTrue(forward_model.wrong_state(b"1", False))
+        self.assertTrue(forward_model.wrong_state(None, True))
+        report = {"findings": [{"check": "forward_sessions_lost",
+                                "state": "WARNING", "text": ""}]}
+        self.assertTrue(forward_model.false_alarm(self.history, report))
+        self.history.wipes[LOCAL].append(1)
+        self.assertFalse(forward_model.false_alarm(self.history, report))
+
+
+class Commands(Case):
+    def setUp(self):
+        super().setUp()
+        self.commands = []
+        self.kills = {"relay": [], "client": []}
+
+    def command(self, kind="ok", runner="relay", limit=3, state="done",
+                attempts=(1,)):
+        one = Command(f"c{self.now}", Consumer(runner, runner, limit), kind,
+                      self.tick(), state, list(attempts),
+                      effects=int(runner == "client" and state == "done"))
+        self.commands.append(one)
+        if state == "done":
+            topic = f"gw/reply/{one.id}"
+            self.store(topic, b"re " + one.id.encode())
+            self.outbox.sends.append(Send(self.now, topic, acked=True))
+        return one
+
+    def expect(self, *rules):
+        self.assertEqual([violation.rule for violation in commands_model.judge(
+            self.commands, self.outbox, self.kills)], list(rules))
+
+    def test_a_command_must_end(self):
+        self.command(state="due")
+        self.expect("C1")
+
+    def test_each_further_run_needs_a_later_kill_of_its_runner(self):
+        self.kills["relay"].append(self.tick())
+        self.command(attempts=(1, 2))
+        self.kills["client"].append(self.tick())
+        self.expect("C2")
+        self.command(attempts=(1, 2))
+        self.kills["relay"].append(self.tick())
+        self.expect("C2")
+        self.kills["relay"].append(self.tick())
+        self.expect()
+
+    def test_failures_use_exactly_max_attempts(self):
+        one = self.command("fail", limit=2, state="dead", attempts=(1, 2))
+        self.expect()
+        one.attempts.pop()
+        self.expect("C2")
+
+    def test_at_most_once_holds_through_kills(self):
+        one = self.command(limit=1, state="dead")
+        self.expect("C2")
+        self.kills["relay"].append(self.tick())
+        self.expect()
+        one.attempts.append(2)
+        self.expect("C2")
+
+    def test_nothing_is_done_without_a_run(self):
+        self.command(attempts=())
+        self.kills["relay"].append(self.tick())
+        self.expect("C2")
+
+    def test_runs_are_numbered_and_alone(self):
+        one = self.command("flaky", attempts=(1, 1))
+        self.expect("C3")
+        one.attempts = [1, 2]
+        self.expect()
+        one.overlaps = True
+        self.expect("C3")
+
+    def test_one_effect(self):
+        one = self.command("put", "client", attempts=(1, 1, 1))
+        self.expect("C4")
+        self.store(f"gw/effect/{one.id}", b"")
+        self.expect()
+        one.effects = 2
+        self.expect("C4")
+
+    def test_one_reply_that_arrives(self):
+        self.command()
+        reply, = self.outbox.rows
+        self.store(reply.topic, reply.payload, reply.id)
+        self.expect()
+        self.outbox.sends[0].fate = "lost"
+        self.expect("C5")
+        self.outbox.dead[reply.seq] = "no receipt"
+        self.expect()
+        self.store(reply.topic, reply.payload)
+        self.expect("C5")
+
+    def test_a_dead_command_is_answered_only_with_reply_dead(self):
+        self.command("reject", state="dead")
+        self.expect()
+        self.outbox.options.append({"reply_dead": 1})
+        self.expect("C5")
+
+
+if __name__ == "__main__":
+    unittest.main()
