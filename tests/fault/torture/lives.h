@@ -10,7 +10,7 @@ extern const struct life life_writer_open, life_put, life_put_beside_engine,
     life_roll_back, life_own_transaction, life_ask;
 /* lives_inbox.c */
 extern const struct life life_claim, life_claim_repeated, life_pull,
-    life_put_off, life_inbox_add, life_put_off_for_good;
+    life_pull_and_keep, life_put_off, life_inbox_add, life_put_off_for_good;
 /* lives_engine.c */
 extern const struct life life_open, life_open_bare, life_relay,
     life_relay_large, life_relay_refused, life_relay_json, life_commands,

@@ -186,7 +186,7 @@ static int subscribe(struct torture *t)
         .struct_size = sizeof(options), .identity = "id,json:$.id"};
     int err = POSTBAG_OK;
 
-    for (; t->numbers[3] < 5 && err == POSTBAG_OK; t->numbers[3]++) {
+    for (; t->numbers[3] < 6 && err == POSTBAG_OK; t->numbers[3]++) {
         if (t->numbers[3] == 0)
             err = CALL(t, postbag_on, t->p, "fast", "cmd/a", handle, t);
         else if (t->numbers[3] == 1)
@@ -196,6 +196,8 @@ static int subscribe(struct torture *t)
             err = CALL(t, postbag_on_versions, t->p, "fast", &rules);
         else if (t->numbers[3] == 3)
             err = CALL(t, postbag_consumer_options_check, &options, NULL);
+        else if (t->numbers[3] == 4)
+            err = CALL(t, postbag_queue_kept_replies, t->p);
         else
             err = CALL(t, postbag_on_options, t->p, "slow", &options);
         if (err != POSTBAG_OK)

@@ -120,6 +120,8 @@ static int answer_it(struct torture *t, const struct postbag_command *cmd)
 
     if (cmd->response_topic == NULL)
         return POSTBAG_OK;
+    if (t->life == &life_pull_and_keep)
+        return CALL(t, postbag_reply_or_keep, t->w, cmd, &m);
     return CALL(t, postbag_reply, t->w, cmd, &m, NULL);
 }
 
@@ -180,6 +182,12 @@ static void check_pull(struct torture *t, int err)
 }
 
 const struct life life_pull = {.name = "pull",
+    .base = STAGE_FURNISHED,
+    .set_up = scene_writer,
+    .act = act_pull,
+    .check = check_pull};
+
+const struct life life_pull_and_keep = {.name = "pull_and_keep",
     .base = STAGE_FURNISHED,
     .set_up = scene_writer,
     .act = act_pull,
