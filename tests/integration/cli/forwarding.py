@@ -130,6 +130,7 @@ class Broker(rig.Broker):
 
 
 class ForwardCase(RelayCase):
+    TOPIC_KEY = "topic ="
     clients = 0
 
     def client(self, broker, name=None, topic="#", kind=Client):
@@ -149,7 +150,7 @@ class ForwardCase(RelayCase):
 
     def configure(self, *topics, **parts):
         """With topic lines, or else with `filter`."""
-        rules = ([f"topic = {topic}" for topic in topics]
+        rules = ([f"{self.TOPIC_KEY} {topic}" for topic in topics]
                  or ["filter = " + parts.get("filter", "#")])
         return self.write("gw.ini", CONFIG.format(**{
             "db": self.db, "run_dir": self.run_dir, "rules": "\n".join(rules),

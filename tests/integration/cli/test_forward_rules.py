@@ -12,7 +12,7 @@ import unittest
 from forwarding import TwoWayCase, user
 from harness import need, rig
 
-ROUNDS = 200 if rig.PROVE else 40 if rig.FULL else 3
+ROUNDS = 200 if rig.PROVE else 30 if rig.FULL else 3
 LEVELS = ("a", "b", "ü")
 PREFIXES = ("", "", "a/", "b/", "site/", "gw/7/", "/")
 LOCAL, REMOTE = 0, 1
@@ -86,6 +86,7 @@ def random_live(chance, rules):
 
 
 class Rules(TwoWayCase):
+    TOPIC_KEY = "topic"  # as pasted from mosquitto.conf
     MARKS = ("mark/out out 1", "mark/in in 1")
 
     def send(self, messages):

@@ -108,6 +108,18 @@ class WayIn(TwoWayCase):
         self.assert_crossed(back=on("cmd", ["open"]))
         self.assertEqual(self.waiting("dead"), 0)
 
+    @LONG
+    def test_a_message_that_ends_the_local_connection_blocks_nothing(self):
+        self.begin(local=["max_packet_size 1000"])
+        self.bridge("cmd in", forward="mqtt_version = 4",
+                    postbag="max_attempts = 2\nretry_base_ms = 10")
+        self.cloud.burst("cmd", ["before", "x" * 2000, "after"])
+        self.settle()
+        self.assertEqual(list(dict.fromkeys(self.site.take_news())),
+                         on("cmd", ["before", "after"]))
+        self.assertEqual(self.sql("SELECT length(payload) FROM inbox"
+                                  " WHERE state = 'dead'"), [(2000,)])
+
     def test_it_goes_on_with_a_full_outbox(self):
         self.begin()
         self.ok("pause", self.db)
@@ -359,7 +371,7 @@ class Loops(TwoWayCase):
         self.local.wait_err("Received SUBACK")
         self.site = self.peer(self.local)
         relay = self.forward(filter="site/#", forward="prefix = gw/7/")
-        self.site.send("site/lamp", "on")
+        self.site.burst("site/lamp", ["on"] * 20)  # fast on a slow machine too
         self.wait_log(relay, "is there a loop")
         self.assert_check(1, "loop")
 
