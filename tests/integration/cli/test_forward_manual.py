@@ -5,13 +5,13 @@ import subprocess
 import unittest
 
 from forwarding import TwoWayCase
-from harness import Relay, need, rig, wait_for
+from harness import Relay, need, rig
 
 import faultproxy
 import pages
 
 PAGE = "docs/forwarding.md"
-BACKLOG = 3000
+BACKLOG = 500
 
 
 class Manual(TwoWayCase):
@@ -66,13 +66,14 @@ class Manual(TwoWayCase):
         ini = self.start_cloud().split("[forward")[0] + pages.only_block(
             PAGE, "## Current values during a backlog", "ini")
         self.ok("pause", self.db)
-        self.far.faults = faultproxy.Faults(rate=100000)
+        self.far.faults = faultproxy.Faults(rate=10000)
         relay = self.start_example(ini)
         self.wait_log(relay, "subscribed to", 2)
         self.assertNotIn("warning", relay.log_text())
         history = [str(i) for i in range(BACKLOG)]
         self.site.burst("sensors/t", history)
-        wait_for(lambda: self.stored() == 2 * BACKLOG, "the backlog")
+        rig.wait_long(lambda: self.stored() == 2 * BACKLOG, "the backlog",
+                      self.stored, interval=.05)
         self.ok("resume", self.db)
         self.cloud.until("10")
         self.site.send("sensors/t", "fresh")

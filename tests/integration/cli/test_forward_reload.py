@@ -34,6 +34,7 @@ class Reload(TwoWayCase):
         self.assert_crossed()
         self.assertEqual(self.connects(), (1, 1))
 
+    @LONG
     def test_a_new_way_in_reconnects_only_the_uplink(self):
         relay = self.bridge("t both")
         self.reload(relay, "t both", forward=self.other("cmd in"))

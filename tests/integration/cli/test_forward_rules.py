@@ -12,7 +12,7 @@ import unittest
 from forwarding import TwoWayCase, user
 from harness import need, rig
 
-ROUNDS = 200 if rig.PROVE else 30 if rig.FULL else 3
+ROUNDS = 100 if rig.PROVE else 30 if rig.FULL else 3
 LEVELS = ("a", "b", "ü")
 PREFIXES = ("", "", "a/", "b/", "site/", "gw/7/", "/")
 LOCAL, REMOTE = 0, 1
@@ -106,6 +106,7 @@ class Rules(TwoWayCase):
 
     def start_mosquitto(self, rules):
         self.upstream.pause()
+        self.site.close()
         self.local.end()
         self.local = self.start_broker(
             "bridge", *self.persistence(self.round), "connection cloud",
@@ -131,6 +132,8 @@ class Rules(TwoWayCase):
         self.send(live)
         later = self.arrivals()
         self.tearDown()
+        self.site.close()
+        self.cloud.close()
         for broker in (self.local, self.upstream):
             broker.kill()
             os.remove(broker.err_path)

@@ -201,6 +201,7 @@ class WayIn(TwoWayCase):
                 self.exchange("a/up", "a/lamp/set")
                 self.stop(relay)
 
+    @LONG
     def test_a_single_connection_also_serves_a_consumer(self):
         self.begin()
         self.bridge("t both", postbag="single_connection = 1\n"
@@ -239,6 +240,7 @@ class WayIn(TwoWayCase):
         self.wait_for_status(delivered=1)
         self.wait_counters(forwards_blocked=1)
 
+    @LONG
     def test_a_refused_filter_does_not_stop_the_way_out(self):
         self.assert_way_out_works("subrefuse=135", "refused the filter t")
 
