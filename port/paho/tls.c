@@ -97,10 +97,13 @@ static unsigned set_name(SSL *ssl, struct tls *s)
            SSL_set_tlsext_host_name(ssl, s->name) == 1;
 }
 
+/* Not SSL_use_cert_and_key, which fails with a key of libp11's provider. */
 static unsigned set_certificate(SSL *ssl, const struct tls *s)
 {
     return s->certificate == NULL ||
-           SSL_use_cert_and_key(ssl, s->certificate, s->key, s->chain, 1) == 1;
+           (SSL_use_certificate(ssl, s->certificate) == 1 &&
+               SSL_use_PrivateKey(ssl, s->key) == 1 &&
+               SSL_set1_chain(ssl, s->chain) == 1);
 }
 
 static unsigned set_alpn(SSL *ssl, const struct tls *s)

@@ -10,6 +10,7 @@
 #include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -48,21 +49,16 @@ static int read_pem(struct bytes *out, const char *option, const char *path,
     return POSTBAG_OK;
 }
 
-struct key_question {
-    const char *password; /* NULL: there is none */
-    unsigned is_asked;
-};
-
 /* Without a callback OpenSSL would ask on the terminal. */
 static int on_key_password(char *out, int size, int is_writing, void *ctx)
 {
-    struct key_question *q = ctx;
+    struct key_attempt *a = ctx;
     (void)is_writing;
-    q->is_asked = 1;
-    size_t len = q->password != NULL ? strlen(q->password) : 0;
+    a->is_asked = 1;
+    size_t len = a->pin != NULL ? strlen(a->pin) : 0;
     if (len == 0 || len > (size_t)size)
         return -1;
-    memcpy(out, q->password, len);
+    memcpy(out, a->pin, len);
     return (int)len;
 }
 
@@ -86,7 +82,7 @@ static int add_authorities(X509_STORE *store, const STACK_OF(X509_INFO) * found)
 static int parse_authorities(
     struct tls *s, BIO *bio, const char *path, struct postbag_fault *why)
 {
-    struct key_question nothing = {.password = NULL};
+    struct key_attempt nothing = {.pin = NULL};
     STACK_OF(X509_INFO) *found =
         PEM_X509_INFO_read_bio(bio, NULL, on_key_password, &nothing);
     int added = add_authorities(s->store, found);
@@ -189,26 +185,43 @@ static unsigned is_key_of_a_later_certificate(const struct tls *s)
     return 0;
 }
 
-static int parse_key(struct tls *s, BIO *bio, const char *option,
-    const char *path, const char *password, struct postbag_fault *why)
+static unsigned can_sign(EVP_PKEY *key)
 {
-    struct key_question q = {.password = password};
-    s->key = PEM_read_bio_PrivateKey(bio, NULL, on_key_password, &q);
-    const char *what = NULL;
-    if (s->key == NULL && q.is_asked)
-        what = password == NULL ? "is encrypted: it needs key_password"
-                                : "cannot be decrypted with key_password";
-    else if (s->key == NULL)
-        what = "holds no private key in PEM form";
-    else if (X509_check_private_key(s->certificate, s->key) == 1)
+    static const unsigned char text[] = "postbag";
+    size_t size = (size_t)EVP_PKEY_get_size(key);
+    unsigned char *signature = malloc(size);
+    EVP_MD_CTX *md = EVP_MD_CTX_new();
+    unsigned is_signed =
+        signature != NULL && md != NULL &&
+        EVP_DigestSignInit_ex(md, NULL, NULL, NULL, NULL, key, NULL) == 1 &&
+        EVP_DigestSign(md, signature, &size, text, sizeof(text)) == 1;
+    EVP_MD_CTX_free(md);
+    free(signature);
+    return is_signed;
+}
+
+/* A TPM checks the password only when the key signs, so a new one is tried out
+   here, under the guard, and not in each handshake. */
+static int parse_key(struct key_attempt *a, struct postbag_fault *why)
+{
+    BIO *bio = BIO_new_mem_buf(a->source, (int)a->source_len);
+    if (bio == NULL)
+        return postbag__paho_no_memory(why);
+    a->key = PEM_read_bio_PrivateKey(bio, NULL, on_key_password, a);
+    BIO_free(bio);
+    unsigned is_on_trial = a->is_asked && a->pin != NULL && !a->has_worked;
+    const char *what = "holds no private key in PEM form";
+    if (a->key != NULL && (!is_on_trial || can_sign(a->key)))
         return POSTBAG_OK;
-    else if (is_key_of_a_later_certificate(s))
-        return postbag__paho_refuse(why, POSTBAG_ELINK,
-            "our own certificate must be the first in cert_file");
-    else
-        what = "is not the key of the certificate in cert_file";
+    if (a->key != NULL)
+        what = "cannot sign with key_password; to avoid a lockout, only a "
+               "changed one is tried";
+    else if (a->is_asked)
+        what = a->pin == NULL ? "is encrypted: it needs key_password"
+                              : "cannot be decrypted with key_password";
+    a->is_rejected = is_on_trial;
     return postbag__paho_refuse(
-        why, POSTBAG_ELINK, "%s: %s: %s", option, path, what);
+        why, POSTBAG_ELINK, "%s: %s: %s", a->option, a->path, what);
 }
 
 static int load_chain(
@@ -228,39 +241,58 @@ static int load_chain(
     return err;
 }
 
-#ifdef POSTBAG_WITH_PKCS11
-static int load_token_key(struct tls *s, const struct postbag_paho_config *c,
-    struct postbag_fault *why)
+/* a->path is NULL for a pkcs11: URI, which may hold the PIN. */
+static int check_key(
+    const struct tls *s, const struct key_attempt *a, struct postbag_fault *why)
 {
-    int err = postbag__paho_pkcs11_load(&s->key, c, why);
-    if (err != POSTBAG_OK ||
-        X509_check_private_key(s->certificate, s->key) == 1)
-        return err;
+    if (X509_check_private_key(s->certificate, s->key) == 1)
+        return POSTBAG_OK;
+    if (is_key_of_a_later_certificate(s))
+        return postbag__paho_refuse(why, POSTBAG_ELINK,
+            "our own certificate must be the first in cert_file");
+    if (a->path == NULL)
+        return postbag__paho_refuse(why, POSTBAG_ELINK,
+            "key_file: the token's key is not that of the certificate in "
+            "cert_file");
     return postbag__paho_refuse(why, POSTBAG_ELINK,
-        "key_file: the token's key is not that of the certificate in "
-        "cert_file");
+        "%s: %s: is not the key of the certificate in cert_file", a->option,
+        a->path);
 }
+
+static int load_key_file(struct key_attempt *a, struct postbag_fault *why)
+{
+    struct bytes file;
+    int err = read_pem(&file, a->option, a->path, why);
+    if (err != POSTBAG_OK)
+        return err;
+    a->source = (const char *)file.data;
+    a->source_len = file.len;
+#ifdef POSTBAG_WITH_PKCS11
+    err = postbag__paho_pkcs11_load_pem(&a->key, &file, a->pin, why);
 #endif
+    if (err == POSTBAG_OK && a->key == NULL)
+        err = postbag__paho_key_load(a, why);
+    postbag__paho_bytes_free(&file);
+    return err;
+}
 
 static int load_key(struct tls *s, const struct postbag_paho_config *c,
     struct postbag_fault *why)
 {
+    struct key_attempt a = {.load = parse_key,
+        .option = c->key_file != NULL ? "key_file" : "cert_file",
+        .pin = c->key_password};
+    int err = POSTBAG_OK;
+    if (!text_is_pkcs11(c->key_file)) {
+        a.path = c->key_file != NULL ? c->key_file : c->cert_file;
+        err = load_key_file(&a, why);
+    }
 #ifdef POSTBAG_WITH_PKCS11
-    if (text_is_pkcs11(c->key_file))
-        return load_token_key(s, c, why);
+    if (a.path == NULL)
+        err = postbag__paho_pkcs11_load(&a.key, c->key_file, a.pin, why);
 #endif
-    const char *option = c->key_file != NULL ? "key_file" : "cert_file";
-    const char *path = c->key_file != NULL ? c->key_file : c->cert_file;
-    struct bytes file;
-    int err = read_pem(&file, option, path, why);
-    if (err != POSTBAG_OK)
-        return err;
-    BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
-    err = bio != NULL ? parse_key(s, bio, option, path, c->key_password, why)
-                      : postbag__paho_no_memory(why);
-    BIO_free(bio);
-    postbag__paho_bytes_free(&file);
-    return err;
+    s->key = a.key;
+    return err == POSTBAG_OK ? check_key(s, &a, why) : err;
 }
 
 static int load_own(struct tls *s, const struct postbag_paho_config *c,

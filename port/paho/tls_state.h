@@ -60,9 +60,30 @@ SSL *postbag__paho_tls_client(struct paho *t, int fd);
 /* Record the errors in this thread's OpenSSL queue. */
 void postbag__paho_tls_record_errors(struct paho *t);
 
-/* tls_pkcs11.c: load the key that key_file names; ELINK or ENOMEM. */
-int postbag__paho_pkcs11_load(EVP_PKEY **out,
-    const struct postbag_paho_config *c, struct postbag_fault *why);
+/* One attempt to load a private key. */
+struct key_attempt {
+    /* Sets key, or fills why and returns ELINK or ENOMEM. */
+    int (*load)(struct key_attempt *a, struct postbag_fault *why);
+    const char *source; /* a URI, or the text of a file */
+    size_t source_len;
+    const char *option, *path; /* of a file */
+    const char *pin;           /* or password; NULL: none */
+    unsigned has_worked;       /* with this source and PIN, in this process */
+    unsigned is_asked;         /* OpenSSL wanted the PIN */
+    unsigned is_rejected;      /* set by load: never try this PIN again */
+    EVP_PKEY *key;
+};
+/* tls_key_guard.c: call a->load, or repeat the error of its rejection. */
+int postbag__paho_key_load(struct key_attempt *a, struct postbag_fault *why);
+
+/* tls_pkcs11.c: load the key that uri names; ELINK or ENOMEM. */
+int postbag__paho_pkcs11_load(EVP_PKEY **out, const char *uri, const char *pin,
+    struct postbag_fault *why);
+/* The same for a URI in a PEM file.  OK without a key if the file has none. */
+int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
+    const char *pin, struct postbag_fault *why);
+/* tls_token.c: the load function for a URI without a PIN. */
+int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why);
 
 /* workarounds/tls_write_guard.c: call when the handshake is done. */
 void postbag__paho_tls_write_guard(SSL *ssl);

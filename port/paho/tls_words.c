@@ -47,8 +47,14 @@ static void clean(char *text)
 /* The common name, else all of it. */
 static void name_text(char *out, size_t size, const X509_NAME *name)
 {
+    int index = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
+    const ASN1_STRING *common =
+        X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, index));
     out[0] = '\0';
-    if (X509_NAME_get_text_by_NID(name, NID_commonName, out, (int)size) < 0)
+    if (common != NULL)
+        (void)snprintf(out, size, "%.*s", ASN1_STRING_length(common),
+            (const char *)ASN1_STRING_get0_data(common));
+    else
         (void)X509_NAME_oneline(name, out, (int)size);
     clean(out);
 }

@@ -43,14 +43,20 @@ if(NOT POSTBAG_WITH_TLS OR NOT TARGET postbag_cli)
   list(REMOVE_ITEM tests routes routes_long)
 endif()
 # A sanitizer would report the engine's memory, which is never freed.
-if(NOT (POSTBAG_WITH_PKCS11 AND POSTBAG_HAVE_ENGINE AND TARGET postbag_cli)
-    OR POSTBAG_SANITIZE)
+if(NOT (POSTBAG_WITH_TLS AND POSTBAG_WITH_PKCS11 AND POSTBAG_HAVE_ENGINE
+    AND TARGET postbag_cli) OR POSTBAG_SANITIZE)
   list(REMOVE_ITEM tests token_key)
 endif()
 foreach(name ${tests})
   postbag_add_process_test(integration_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
+if(token_key IN_LIST tests)
+  add_library(test_mock_provider MODULE ${support}/mock_provider.c)
+  target_link_libraries(test_mock_provider PRIVATE postbag_build OpenSSL::Crypto)
+  set_property(TEST integration_token_key APPEND PROPERTY ENVIRONMENT
+    "POSTBAG_MOCK_PROVIDER=$<TARGET_FILE:test_mock_provider>")
+endif()
 # Firmware and command of the version after this one: the same objects, but for
 # one, which only a static library lets another stand in for.
 if(TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT POSTBAG_SANITIZE)

@@ -26,7 +26,9 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
 full=(clang-tidy-14 flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
-    musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl)
+    musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
+    swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
+    libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0)
 fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
 debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
@@ -112,10 +114,10 @@ echo "install.sh: installing ${missing[*]}"
 apt update
 apt install --no-install-recommends "${missing[@]}"
 
-# These would listen on every interface after the next boot.
+# These would start at the next boot, most of them on every interface.
 for package in "${missing[@]}"; do
     case $package in
-    nats-server | nginx | haproxy)
+    nats-server | nginx | haproxy | tpm2-abrmd)
         ! command -v systemctl >/dev/null ||
             "${as_root[@]}" systemctl disable "$package"
         ;;

@@ -24,7 +24,7 @@ if(POSTBAG_WITH_ZLIB)
   string(APPEND POSTBAG_PC_LIBS_PRIVATE " -Wl,-u,postbag__linux_deflate")
 endif()
 if(POSTBAG_WITH_PAHO AND POSTBAG_WITH_TLS)
-  string(APPEND POSTBAG_PC_REQUIRES_PRIVATE ", libssl >= 1.1.1, libcrypto")
+  string(APPEND POSTBAG_PC_REQUIRES_PRIVATE ", libssl >= 3.0, libcrypto")
 endif()
 if(NOT BUILD_SHARED_LIBS)
   # There is no shared library to find the rest by itself, so that a plain

@@ -50,7 +50,7 @@ endmacro()
 macro(postbag_find_paho with_tls)
   if(${with_tls})
     if(NOT TARGET OpenSSL::SSL)
-      find_package(OpenSSL 1.1.1 REQUIRED)
+      find_package(OpenSSL 3.0 REQUIRED)
       set_target_properties(OpenSSL::SSL OpenSSL::Crypto
         PROPERTIES IMPORTED_GLOBAL TRUE)
     endif()

@@ -19,7 +19,8 @@ SRC_URI = "\
 
 inherit cmake systemd
 
-# WebSocket and proxies need tls too.  For a pkcs11: key, add libp11 to the image.
+# WebSocket and proxies need tls too.  For a pkcs11: key, add pkcs11-provider
+# or libp11 to the image.
 PACKAGECONFIG ??= "tls tools zlib"
 PACKAGECONFIG[tls] = "-DPOSTBAG_WITH_TLS=ON,-DPOSTBAG_WITH_TLS=OFF,openssl"
 PACKAGECONFIG[tools] = "-DPOSTBAG_TOOLS=ON,-DPOSTBAG_TOOLS=OFF"

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A token or a TPM locks itself after a few wrong PINs, and the core retries
+ * for ever.  So a PIN or password that a key has rejected is never presented to
+ * it again by this process.  Every private key is loaded through here.
+ */
+#include <openssl/sha.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tls_state.h"
+
+struct record {
+    unsigned char digest[SHA256_DIGEST_LENGTH]; /* of the key and the PIN */
+    unsigned has_worked;
+    struct postbag_fault rejection; /* code 0: none */
+    struct record *next;
+};
+
+/* Held during a load, so that two connections do not both try a wrong PIN. */
+static pthread_mutex_t guard_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct record *records;
+
+static unsigned digest_of(const struct key_attempt *a, unsigned char *out)
+{
+    const char *pin = a->pin != NULL ? a->pin : "";
+    /* The configuration may prefer a TPM, which need not see every PIN. */
+    EVP_MD *sha256 = EVP_MD_fetch(NULL, "SHA256", "?provider=default");
+    EVP_MD_CTX *md = EVP_MD_CTX_new();
+    unsigned is_done = sha256 != NULL && md != NULL &&
+                       EVP_DigestInit(md, sha256) == 1 &&
+                       EVP_DigestUpdate(md, pin, strlen(pin) + 1) == 1 &&
+                       EVP_DigestUpdate(md, a->source, a->source_len) == 1 &&
+                       EVP_DigestFinal(md, out, NULL) == 1;
+    EVP_MD_CTX_free(md);
+    EVP_MD_free(sha256);
+    return is_done;
+}
+
+/* Made before the load, so that a rejection is always recorded.  NULL if there
+   is no memory. */
+static struct record *record_of(const struct key_attempt *a)
+{
+    struct record fresh = {.next = records};
+    if (!digest_of(a, fresh.digest))
+        return NULL;
+    for (struct record *r = records; r != NULL; r = r->next) {
+        if (memcmp(r->digest, fresh.digest, sizeof(fresh.digest)) == 0)
+            return r;
+    }
+    struct record *added = malloc(sizeof(*added));
+    if (added != NULL) {
+        *added = fresh;
+        records = added;
+    }
+    return added;
+}
+
+static int load(struct key_attempt *a, struct postbag_fault *why)
+{
+    struct record *r = record_of(a);
+    if (r == NULL)
+        return postbag__paho_no_memory(why);
+    if (r->rejection.code != POSTBAG_OK) {
+        *why = r->rejection;
+        return why->code;
+    }
+    a->has_worked = r->has_worked;
+    int err = a->load(a, why);
+    r->has_worked |= err == POSTBAG_OK;
+    if (a->is_rejected)
+        r->rejection = *why;
+    return err;
+}
+
+int postbag__paho_key_load(struct key_attempt *a, struct postbag_fault *why)
+{
+    struct postbag_fault unused = {0};
+    pthread_mutex_lock(&guard_lock);
+    int err = load(a, why != NULL ? why : &unused);
+    pthread_mutex_unlock(&guard_lock);
+    return err;
+}

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A mock of an OpenSSL provider for pkcs11: URIs; Debian 12 has no real one.
+ * Its token is the file that MOCK_TOKEN_KEY names, a key in DER, and its PIN is
+ * MOCK_TOKEN_PIN.  Each login prints a line.  As with pkcs11-provider, a wrong
+ * PIN raises no error.
+ */
+#include <openssl/core_dispatch.h>
+#include <openssl/core_names.h>
+#include <openssl/core_object.h>
+#include <openssl/params.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FUNCTION(f) ((void (*)(void))(f))
+
+/* The state is whether the key was given out.  Like a real provider, this one
+   logs in again at each load until then. */
+static void *store_open(void *provider, const char *uri)
+{
+    (void)provider;
+    return strstr(uri, "pin-") == NULL ? calloc(1, sizeof(int)) : NULL;
+}
+
+static int log_in(OSSL_PASSPHRASE_CALLBACK *ask, void *ask_arg)
+{
+    const OSSL_PARAM none = OSSL_PARAM_END;
+    char pin[64] = "";
+    size_t len = 0;
+    if (!ask(pin, sizeof(pin) - 1, &len, &none, ask_arg) || len == 0)
+        return 0;
+    (void)fputs("mock token: login\n", stderr);
+    return strcmp(pin, getenv("MOCK_TOKEN_PIN")) == 0;
+}
+
+static int store_load(void *state, OSSL_CALLBACK *take, void *take_arg,
+    OSSL_PASSPHRASE_CALLBACK *ask, void *ask_arg)
+{
+    unsigned char key[4096];
+    int type = OSSL_OBJECT_PKEY;
+    FILE *file = fopen(getenv("MOCK_TOKEN_KEY"), "rb");
+    if (file == NULL)
+        return 0;
+    size_t len = fread(key, 1, sizeof(key), file);
+    (void)fclose(file);
+    const OSSL_PARAM object[] = {OSSL_PARAM_int(OSSL_OBJECT_PARAM_TYPE, &type),
+        OSSL_PARAM_octet_string(OSSL_OBJECT_PARAM_DATA, key, len),
+        OSSL_PARAM_END};
+    *(int *)state = log_in(ask, ask_arg);
+    return *(int *)state && take(object, take_arg);
+}
+
+static int store_eof(void *state)
+{
+    return *(int *)state;
+}
+
+static int store_close(void *state)
+{
+    free(state);
+    return 1;
+}
+
+static const OSSL_ALGORITHM *query(void *provider, int operation, int *no_cache)
+{
+    static const OSSL_DISPATCH store[] = {
+        {OSSL_FUNC_STORE_OPEN, FUNCTION(store_open)},
+        {OSSL_FUNC_STORE_LOAD, FUNCTION(store_load)},
+        {OSSL_FUNC_STORE_EOF, FUNCTION(store_eof)},
+        {OSSL_FUNC_STORE_CLOSE, FUNCTION(store_close)}, {0}};
+    static const OSSL_ALGORITHM stores[] = {
+        {"pkcs11", "provider=mock", store, NULL}, {0}};
+    (void)provider;
+    *no_cache = 0;
+    return operation == OSSL_OP_STORE ? stores : NULL;
+}
+
+int OSSL_provider_init(const OSSL_CORE_HANDLE *core, const OSSL_DISPATCH *in,
+    const OSSL_DISPATCH **out, void **provider)
+{
+    static const OSSL_DISPATCH functions[] = {
+        {OSSL_FUNC_PROVIDER_QUERY_OPERATION, FUNCTION(query)}, {0}};
+    (void)core;
+    (void)in;
+    *out = functions;
+    *provider = NULL;
+    return 1;
+}
