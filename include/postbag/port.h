@@ -134,6 +134,9 @@ struct postbag_port {
     /** OPTIONAL.  Return 1 if the file system of path needs free space to
         overwrite part of a file, as flash file systems do; else 0. */
     int (*is_copy_on_write)(void *ctx, const char *path);
+    /** OPTIONAL.  Return 1 if the wall clock is known not to be synchronized;
+        0 if it is, or if that is unknown.  Called for each put. */
+    int (*is_clock_unsynced)(void *ctx);
 };
 
 #ifdef __cplusplus

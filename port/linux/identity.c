@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "linux_port.h"
@@ -50,6 +51,15 @@ int postbag__linux_read_file(
     return err;
 }
 
+/* With a read-only root, systemd mounts a new id from a tmpfs at each boot. */
+static int is_transient(const char *path)
+{
+    enum { TMPFS_TYPE = 0x01021994 };
+    struct statfs info;
+
+    return statfs(path, &info) == 0 && info.f_type == TMPFS_TYPE;
+}
+
 /* 32 digits (machine-id(5)); without systemd D-Bus has one. */
 int postbag__linux_machine_id(void *ctx, uint8_t out[16])
 {
@@ -61,7 +71,9 @@ int postbag__linux_machine_id(void *ctx, uint8_t out[16])
     int err = POSTBAG_ENOTFOUND;
 
     for (size_t i = 0; i < 2 && err != POSTBAG_OK; i++)
-        err = postbag__linux_read_file(ctx, paths[i], text, sizeof(text), &len);
+        if (!is_transient(paths[i]))
+            err = postbag__linux_read_file(
+                ctx, paths[i], text, sizeof(text), &len);
     if (err != POSTBAG_OK)
         return err;
     memset(out, 0, 16);

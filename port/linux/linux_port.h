@@ -79,6 +79,9 @@ int postbag__linux_storage_check(void *ctx, const char *path);
 int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out);
 int postbag__linux_is_copy_on_write(void *ctx, const char *path);
 
+/* clock_state.c */
+int postbag__linux_is_clock_unsynced(void *ctx);
+
 /* deflate.c */
 int postbag__linux_deflate(
     void *ctx, const void *in, size_t len, void *out, size_t *out_len);

@@ -54,6 +54,7 @@ static const struct postbag_port v3 = {
     .struct_size = sizeof(v3),
     V2_FUNCTIONS,
     .is_copy_on_write = postbag__linux_is_copy_on_write,
+    .is_clock_unsynced = postbag__linux_is_clock_unsynced,
 };
 
 const struct postbag_port *postbag_linux_port_v3(void)

@@ -192,7 +192,8 @@ static int storage_check(void *ctx, const char *path)
    inherit_access  without these two, the files and folders that Postbag creates
    make_directory  do not get the database's owner and mode
    deflate       without it option compress is refused
-   is_copy_on_write  without it the database's free pages always count as room */
+   is_copy_on_write  without it the database's free pages always count as room
+   is_clock_unsynced without it no message gets timequality=unsynced */
 static const struct postbag_port template_port = {
     .struct_size = sizeof(template_port),
     /* FILL: .ctx, if your functions need something; they all get it */

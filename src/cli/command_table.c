@@ -69,13 +69,13 @@ const struct command command_table[] = {
         "Print metrics in the Prometheus text format.\n"
         "Use --out with the node exporter's textfile collector.",
         cli_metrics},
-    {"relay", "[DB]", 0, 1, " config uri check once options ", "345",
+    {"relay", "[DB]", 0, 1,
+        " config uri check once options single-process sector-padding ", "345",
         "postbag relay --config gw.ini",
         "Send queued messages until SIGTERM or SIGINT.\n"
         "With [consumer NAME] sections it also receives commands.\n"
         "Give --config FILE, or DB and --uri URI to use the default options.\n"
-        "At startup the relay waits until the database is unlocked.\n"
-        "A second relay for the same destination waits as a standby.\n"
+        "It waits for a locked database, and as a standby behind another relay.\n"
         "If option db contains a *, the relay serves every matching database;\n"
         "in other options, %n is the text that the * matched.\n"
         "SIGUSR1 means the network is up: connect now. SIGUSR2 means it is "
@@ -84,9 +84,7 @@ const struct command command_table[] = {
         "SIGHUP reloads the configuration, certificates and passwords. If the "
         "new\n"
         "configuration is invalid, the old one stays in use.\n"
-        "--once exits with 5 if the broker or its profile refuses the "
-        "connection\n"
-        "or a message.",
+        "--once exits with 5 if a connection or a message is refused.",
         cli_relay},
     {"pause", "DB", 1, 1, " dest" OPEN, "347", "postbag pause gw.db",
         "Stop sending until resume, even across restarts.\n"

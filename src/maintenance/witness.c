@@ -205,13 +205,17 @@ static int read_note(struct file_witness *w, struct witness_note *out)
 
     if (err == POSTBAG_OK) {
         text[len] = '\0';
-        err = postbag__witness_parse(text, out);
-    }
-    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
+        if (postbag__witness_parse(text, out) == POSTBAG_OK)
+            return 1;
+        postbag__log(w->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "%s is incomplete, as is usual after a power cut: writing it again",
+            w->path);
+    } else if (err != POSTBAG_ENOTFOUND) {
         postbag__log(w->log, POSTBAG_LOG_WARNING, err,
             "%s cannot be read (%s): a copy of the database would not be seen",
             w->path, postbag__side_reason(&why));
-    return err == POSTBAG_OK;
+    }
+    return 0;
 }
 
 /* ---- starting a new stream ---- */

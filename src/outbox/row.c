@@ -72,20 +72,21 @@ static int check(struct stmt *s, int first, struct row *out)
         "a row is damaged: its %s cannot be", wrong);
 }
 
-static void read_boot(struct stmt *s, int col, uint8_t out[BOOT_MARK])
+static void read_boot(struct stmt *s, int col, struct row *out)
 {
     size_t len;
     const void *bytes = postbag__col_bytes(s, col, &len);
 
     if (bytes != NULL && len >= BOOT_MARK)
-        memcpy(out, bytes, BOOT_MARK);
+        memcpy(out->boot, bytes, BOOT_MARK);
+    out->is_unsynced = len == UNSYNCED_BOOT_BYTES;
 }
 
 void postbag__row_read_age(struct stmt *s, int first, struct row *out)
 {
     out->ttl_ms = postbag__col_i64(s, first);
     out->created_ms = postbag__col_i64(s, first + 1);
-    read_boot(s, first + 2, out->boot);
+    read_boot(s, first + 2, out);
     out->mono_ms = postbag__col_i64(s, first + 3);
 }
 

@@ -12,6 +12,8 @@
     "id, topic, payload, key, key_version, type, content_type, headers," \
     " priority, retain, ttl_ms, created_ms, boot, mono_ms, coalesce"
 enum { ROW_COLUMN_COUNT = 15 };
+/* Column boot has a ninth byte if the clock was not synchronized at the put. */
+enum { UNSYNCED_BOOT_BYTES = BOOT_MARK + 1 };
 
 struct row {
     int64_t seq;
@@ -22,6 +24,7 @@ struct row {
     size_t topic_len, payload_len;
     int64_t key_version, ttl_ms, created_ms, mono_ms;
     uint8_t boot[BOOT_MARK]; /* zeros: not written by the C writer */
+    int is_unsynced;         /* the wall clock, at the put */
     int priority, retain, is_text;
     int coalesces;  /* it asks for it */
     int is_replay;  /* sent before; an operator sends it again */

@@ -14,6 +14,7 @@
 #include "db/query.h"
 #include "db/wal.h"
 #include "outbox/message.h"
+#include "outbox/row.h"
 
 enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
 
@@ -204,6 +205,8 @@ static void bind_message(struct postbag_writer *w,
 {
     const struct postbag_port *port = w->port;
     struct stmt *s = &w->insert;
+    int is_unsynced = POSTBAG__PORT_HAS(port, is_clock_unsynced) &&
+                      port->is_clock_unsynced(port->ctx);
 
     postbag__bind_blob(s, 1, id->b, sizeof(id->b));
     postbag__bind_text(s, 2, m->topic);
@@ -222,7 +225,8 @@ static void bind_message(struct postbag_writer *w,
     bind_positive(s, 12, m->ttl_ms);
     bind_text_or_null(s, 13, m->coalesce);
     postbag__bind_i64(s, 14, port->wall_ms(port->ctx));
-    postbag__bind_blob(s, 15, w->boot, BOOT_MARK);
+    postbag__bind_blob(
+        s, 15, w->boot, is_unsynced ? UNSYNCED_BOOT_BYTES : BOOT_MARK);
     postbag__bind_i64(s, 16, port->mono_us(port->ctx) / 1000);
 }
 

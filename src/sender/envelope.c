@@ -60,6 +60,9 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
+    /* A corrected time does not come from the clock of the put. */
+    if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
+        out->time_quality = "unsynced";
 }
 
 static void get_attributes(const struct envelope *e, const struct row *row,

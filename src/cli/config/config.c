@@ -545,6 +545,9 @@ int config_of_args(struct config *out, const struct args *args)
     if (args->config != NULL && (db != NULL || args->uri != NULL))
         return cli_complain(
             CLI_USAGE, "--config FILE cannot be combined with DB or --uri");
+    if (args->config != NULL && (args->single_process || args->sector_padding))
+        return cli_complain(CLI_USAGE,
+            "with --config, set single_process and sector_padding in the file");
     if (args->config != NULL)
         return config_read(out, args->config);
     if (db == NULL || args->uri == NULL)
@@ -553,6 +556,8 @@ int config_of_args(struct config *out, const struct args *args)
     begin(out, "command line");
     out->engine.db_path = db;
     out->engine.receipt_inherit = 1; /* only a file switches receipts off */
+    out->engine.single_process = (uint32_t)args->single_process;
+    out->engine.sector_padding = (uint32_t)args->sector_padding;
     out->mqtt.uri = args->uri;
     return CLI_OK;
 }

@@ -136,6 +136,19 @@ static void test_envelope_v5_time_before_the_clock_was_set(void **state)
     assert_null(strstr(properties(p), "unset"));
 }
 
+static void test_envelope_v5_time_of_an_unsynchronized_clock(void **state)
+{
+    struct press *p = *state;
+
+    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, created_ms, boot",
+        "'t', '', 1800000000125, zeroblob(9)");
+    assert_non_null(strstr(
+        properties(p), "time=2027-01-15T08:00:00.125Z timequality=unsynced"));
+    press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, created_ms, boot",
+        "'t', '', 1800000000125, zeroblob(16)");
+    assert_null(strstr(properties(p), "timequality"));
+}
+
 static void test_envelope_v5_response_and_correlation_are_mqtts_own(
     void **state)
 {
@@ -449,6 +462,7 @@ int main(void)
         PRESS(test_envelope_v5_replay_says_so),
         PRESS(test_envelope_v5_time_of_the_headers_replaces_ours),
         PRESS(test_envelope_v5_time_before_the_clock_was_set),
+        PRESS(test_envelope_v5_time_of_an_unsynchronized_clock),
         PRESS(test_envelope_v5_response_and_correlation_are_mqtts_own),
         PRESS(test_envelope_v5_baggage_stays_here),
         PRESS(test_envelope_minimal_has_the_id_only),

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Does something, such as NTP, keep the wall clock right?  Any thread.
+ *
+ * Only adjtimex tells, and a seccomp filter may kill a process for that call:
+ * systemd's @system-service does.  Under a filter, a child tries it first.
+ */
+#include <errno.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <sys/prctl.h>
+#include <sys/timex.h>
+#include <sys/wait.h>
+
+#include "linux_port.h"
+
+enum { UNTRIED, SAFE, UNSAFE };
+enum { STACK_BYTES = 16384 };
+
+static int try_call(void *unused)
+{
+    struct timex state = {0};
+
+    (void)unused;
+    (void)signal(SIGSYS, SIG_DFL);
+    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+    return adjtimex(&state) < 0;
+}
+
+/* The child sends no SIGCHLD, so the application cannot see or reap it.  It has
+ * its own copy of the stack, and may grow it either way. */
+static int child_survives(void)
+{
+    static _Alignas(16) char stack[2 * STACK_BYTES];
+    int status = 0;
+    pid_t child = clone(try_call, stack + STACK_BYTES, 0, NULL);
+    pid_t ended = child;
+
+    while (child > 0 && (ended = waitpid(child, &status, __WALL)) < 0 &&
+           errno == EINTR)
+        continue;
+    return ended > 0 && status == 0;
+}
+
+int postbag__linux_is_clock_unsynced(void *ctx)
+{
+    static atomic_int call;
+    struct timex state = {0};
+
+    (void)ctx;
+    if (call == UNTRIED)
+        call = prctl(PR_GET_SECCOMP, 0, 0, 0, 0) == 0 || child_survives()
+                   ? SAFE
+                   : UNSAFE;
+    return call == SAFE && adjtimex(&state) >= 0 &&
+           (state.status & STA_UNSYNC) != 0;
+}

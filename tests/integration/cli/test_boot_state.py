@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: MIT
+"""A device without a battery clock, and with a new machine id at each boot."""
+import ctypes
+import errno
+import json
+import os
+import platform
+import struct
+import subprocess
+import unittest
+
+from forwarding import ForwardCase
+from harness import DEADLINE_S, POSTBAG, need, wait_for
+
+TIME_ERROR = 5
+KILL, ALLOW, FAIL = 0x80000000, 0x7fff0000, 0x00050000
+# adjtimex and clock_adjtime
+CALLS = {"x86_64": (159, 305), "aarch64": (171, 266)}.get(platform.machine())
+LIBC = ctypes.CDLL(None)
+
+
+def is_unsynchronized():
+    return LIBC.adjtimex(ctypes.create_string_buffer(256)) == TIME_ERROR
+
+
+def filter_clock_calls(action):
+    """A seccomp filter, as systemd's SystemCallFilter installs it."""
+    def install():
+        lines = [(0x20, 0, 0, 0), (0x15, 2, 0, CALLS[0]),
+                 (0x15, 1, 0, CALLS[1]), (6, 0, 0, ALLOW), (6, 0, 0, action)]
+        code = ctypes.create_string_buffer(
+            b"".join(struct.pack("HBBI", *line) for line in lines))
+        program = struct.pack("HP", len(lines), ctypes.addressof(code))
+        assert LIBC.prctl(38, 1, 0, 0, 0) == 0  # PR_SET_NO_NEW_PRIVS
+        assert LIBC.prctl(22, 2, program, 0, 0) == 0  # PR_SET_SECCOMP
+    return install
+
+
+@unittest.skipUnless(CALLS, "the system call numbers are unknown")
+class Clock(ForwardCase):
+    def setUp(self):
+        super().setUp()
+        self.upstream = self.start_broker("upstream")
+
+    def put_under(self, name, action):
+        subprocess.run(
+            [POSTBAG, "put", self.db, name, "-m", "x"], check=True,
+            timeout=DEADLINE_S, stdout=subprocess.DEVNULL,
+            preexec_fn=action and filter_clock_calls(action))
+
+    def events(self, version):
+        """Sends all rows, and returns their attributes by topic."""
+        listen = ["mosquitto_sub", "-p", str(self.upstream.port), "-V", "5",
+                  "-c", "-i", "cloud", "-q", "1", "-t", "#"]
+        subprocess.run([*listen, "-E"], check=True, timeout=DEADLINE_S)
+        said = self.run_cli("relay", "--once", "--config", self.write(
+            "gw.ini", f"[postbag]\ndb = {self.db}\nrun_dir = none\n[mqtt]\n"
+            f"uri = {self.upstream.uri()}\nmqtt_version = {version}\n"
+            "client_id = gw\n"))
+        self.assertEqual(said.returncode, 0, said.err)
+        lines = subprocess.check_output(
+            [*listen, "-C", str(self.stored()), "-F", "%t|%P|%p"], text=True,
+            timeout=DEADLINE_S).splitlines()
+        return {topic: json.loads(payload) if version == 4 else
+                dict(one.split(":", 1) for one in properties.split())
+                for topic, properties, payload in
+                (line.split("|") for line in lines)}
+
+    def test_only_a_clock_known_to_be_unsynchronized_marks_a_message(self):
+        mark = "unsynced" if is_unsynchronized() else None
+        for version in (5, 4):
+            self.db = self.path(f"{version}.db")
+            self.init()
+            self.put_under("plain", None)
+            self.put_under("allowed", ALLOW)
+            self.put_under("synchronized", FAIL)  # with errno 0: status 0
+            self.put_under("unreadable", FAIL | errno.EPERM)
+            self.put_under("fatal", KILL)
+            self.sql("INSERT INTO outbox(topic, payload) VALUES ('sql', 'x')")
+            events = self.events(version)
+            self.assertEqual(
+                {topic: one.get("timequality")
+                 for topic, one in events.items()},
+                {"plain": mark, "allowed": mark, "synchronized": None,
+                 "unreadable": None, "fatal": None, "sql": None})
+            self.assertTrue(all("time" in one for one in events.values()))
+            self.assertIn("sound", self.ok("verify", self.db))
+
+
+@unittest.skipUnless(
+    os.path.exists("/etc/machine-id") and subprocess.run(
+        ["unshare", "--mount", "true"], stderr=subprocess.DEVNULL
+    ).returncode == 0, "needs a mount namespace")
+class Machine(ForwardCase):
+    def boot(self, machine_id, is_transient):
+        """One run of the relay, with this /etc/machine-id; its stream."""
+        folder = self.path("run")
+        if not is_transient:  # the test's folder may be on a tmpfs
+            folder = subprocess.check_output(
+                ["mktemp", "-d", "-p", os.path.dirname(POSTBAG)],
+                text=True).strip()
+            self.addCleanup(subprocess.run, ["rm", "-r", folder])
+        os.makedirs(folder, exist_ok=True)
+        script = ('mount -t tmpfs none "$1" && ' * is_transient
+                  + 'echo "$2" >"$1/id" && mount --bind "$1/id" /etc/machine-id'
+                  ' && shift 2 && exec "$@"')
+        subprocess.run(
+            ["unshare", "--mount", "sh", "-c", script, "sh", folder,
+             machine_id * 32, POSTBAG, "relay", "--once", "--config",
+             self.write("gw.ini", f"[postbag]\ndb = {self.db}\nrun_dir = none\n"
+                        f"[mqtt]\nuri = {self.upstream.uri()}\n")],
+            check=True, timeout=DEADLINE_S, stderr=subprocess.DEVNULL)
+        return self.sql("SELECT value FROM outbox_meta WHERE key = 'stream'")
+
+    def test_a_transient_machine_id_is_not_another_machine(self):
+        self.upstream = self.start_broker("upstream")
+        self.assertEqual(self.boot("a", True), self.boot("b", True))
+        if b"tmpfs" not in subprocess.check_output(["stat", "-f", POSTBAG]):
+            self.assertNotEqual(self.boot("c", False), self.boot("d", False))
+
+
+class Storage(ForwardCase):
+    def test_the_relay_takes_the_storage_flags_without_a_file(self):
+        upstream = self.start_broker("upstream")
+        self.put("t", "x")
+        relay = subprocess.Popen(
+            [POSTBAG, "relay", self.db, "--uri", upstream.uri(),
+             "--single-process", "--sector-padding"], stderr=subprocess.DEVNULL)
+        self.addCleanup(relay.wait)
+        self.addCleanup(relay.terminate)
+        wait_for(lambda: "Received PUBLISH" in upstream.err()
+                 or relay.poll() is not None, "the message")
+        self.assertIsNone(relay.poll())
+        self.assertIn("single_process",
+                      self.run_cli("ls", self.db, "--wait", "1").err)
+
+    def test_a_witness_file_that_a_power_cut_emptied_is_no_warning(self):
+        upstream = self.start_broker("upstream")
+        self.write(os.path.basename(self.db) + "-witness", "")
+        said = self.run_cli("relay", self.db, "--uri", upstream.uri(), "--once")
+        self.assertRegex(said.err, "<5>.*witness is incomplete")
+        self.assertNotIn("<4>", said.err)
+
+
+if __name__ == "__main__":
+    need("mosquitto_sub")
+    unittest.main()
