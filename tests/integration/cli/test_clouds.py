@@ -338,6 +338,7 @@ class Aws(Case):
 
     def test_late_report_does_not_end_a_later_execution(self):
         self.start(PULLED)
+        self.wait(lambda: self.cloud.polls, "start-next")
         self.cloud.add_job("j", OPEN, 1)
         self.wait_inbox(("due", 1))
         self.ok("pause", self.db)
