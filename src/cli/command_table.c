@@ -75,7 +75,7 @@ const struct command command_table[] = {
         "Send queued messages until SIGTERM or SIGINT.\n"
         "With [consumer NAME] sections it also receives commands.\n"
         "Give --config FILE, or DB and --uri URI to use the default options.\n"
-        "It waits for a locked database, and as a standby behind another relay.\n"
+        "It waits for a locked database, and stands by behind another relay.\n"
         "If option db contains a *, the relay serves every matching database;\n"
         "in other options, %n is the text that the * matched.\n"
         "SIGUSR1 means the network is up: connect now. SIGUSR2 means it is "

@@ -18,12 +18,12 @@
 /* Columns 1 to 11 of read_message. */
 #define FIELD(name) \
     ", iif(json_valid(reply), json_extract(reply, '$." name "'), NULL)"
+/* clang-format off */
 #define FIELDS \
-    FIELD("id") \
-    FIELD("type") \
-    FIELD("content_type") FIELD("headers") FIELD("key") FIELD("key_version") \
-        FIELD("dest") FIELD("coalesce") FIELD("ttl_ms") FIELD("priority") \
-            FIELD("retain")
+    FIELD("id") FIELD("type") FIELD("content_type") FIELD("headers") \
+    FIELD("key") FIELD("key_version") FIELD("dest") FIELD("coalesce") \
+    FIELD("ttl_ms") FIELD("priority") FIELD("retain")
+/* clang-format on */
 
 /* The same text as in replies.sql. */
 static const char create_sql[] =

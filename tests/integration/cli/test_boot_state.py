@@ -102,18 +102,18 @@ class Machine(ForwardCase):
             self.addCleanup(subprocess.run, ["rm", "-r", folder])
         os.makedirs(folder, exist_ok=True)
         script = ('mount -t tmpfs none "$1" && ' * is_transient
-                  + 'echo "$2" >"$1/id" && mount --bind "$1/id" /etc/machine-id'
-                  ' && shift 2 && exec "$@"')
+                  + 'echo "$2" >"$1/id" && mount --bind "$1/id"'
+                  ' /etc/machine-id && shift 2 && exec "$@"')
         subprocess.run(
             ["unshare", "--mount", "sh", "-c", script, "sh", folder,
              machine_id * 32, POSTBAG, "relay", "--once", "--config",
-             self.write("gw.ini", f"[postbag]\ndb = {self.db}\nrun_dir = none\n"
-                        f"[mqtt]\nuri = {self.upstream.uri()}\n")],
+             self.write("gw.ini", f"[postbag]\ndb = {self.db}\n"
+                        f"run_dir = none\n[mqtt]\nuri = {self.broker_uri}\n")],
             check=True, timeout=DEADLINE_S, stderr=subprocess.DEVNULL)
         return self.sql("SELECT value FROM outbox_meta WHERE key = 'stream'")
 
     def test_a_transient_machine_id_is_not_another_machine(self):
-        self.upstream = self.start_broker("upstream")
+        self.broker_uri = self.start_broker("upstream").uri()
         self.assertEqual(self.boot("a", True), self.boot("b", True))
         if b"tmpfs" not in subprocess.check_output(["stat", "-f", POSTBAG]):
             self.assertNotEqual(self.boot("c", False), self.boot("d", False))
@@ -125,7 +125,8 @@ class Storage(ForwardCase):
         self.put("t", "x")
         relay = subprocess.Popen(
             [POSTBAG, "relay", self.db, "--uri", upstream.uri(),
-             "--single-process", "--sector-padding"], stderr=subprocess.DEVNULL)
+             "--single-process", "--sector-padding"],
+            stderr=subprocess.DEVNULL)
         self.addCleanup(relay.wait)
         self.addCleanup(relay.terminate)
         wait_for(lambda: "Received PUBLISH" in upstream.err()
@@ -137,7 +138,8 @@ class Storage(ForwardCase):
     def test_a_witness_file_that_a_power_cut_emptied_is_no_warning(self):
         upstream = self.start_broker("upstream")
         self.write(os.path.basename(self.db) + "-witness", "")
-        said = self.run_cli("relay", self.db, "--uri", upstream.uri(), "--once")
+        said = self.run_cli(
+            "relay", self.db, "--uri", upstream.uri(), "--once")
         self.assertRegex(said.err, "<5>.*witness is incomplete")
         self.assertNotIn("<4>", said.err)
 
