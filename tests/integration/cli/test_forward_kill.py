@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Messages cross through outages, restarts of the brokers and SIGKILLs of the
 relay: 100 with POSTBAG_FULL=1 or POSTBAG_PROVE=1, else 5."""
+import bisect
 import random
 import re
 import subprocess
@@ -16,7 +17,23 @@ BATCH = 40
 
 
 class Kills(ForwardCase):
-    counted = 0  # duplicates in the relays' logs
+    def setUp(self):
+        super().setUp()
+        self.last_seqs = []  # of each life
+        self.logged = set()  # the lives that logged a duplicate
+
+    def note_life(self, relay):
+        if "caused a duplicate" in relay.log_text():
+            self.logged.add(len(self.last_seqs))
+        self.last_seqs.append(self.stored())
+
+    def lives_with_duplicates(self, text):
+        payloads = {int(seq): payload for payload, seq in re.findall(
+            r"(?m)^(\S+) .*\bsequence:\S+-(\d+)", text)}
+        self.assertEqual(len(payloads), self.stored())
+        first = {payloads[seq]: seq for seq in sorted(payloads, reverse=True)}
+        return {bisect.bisect_left(self.last_seqs, seq)
+                for seq, payload in payloads.items() if seq != first[payload]}
 
     def subscribe(self, *options):
         """The upstream broker keeps this session's messages."""
@@ -34,7 +51,7 @@ class Kills(ForwardCase):
         target = before + chance.randint(1, BATCH)
         rig.wait_for(lambda: self.stored() >= target, "messages are stored")
         relay.kill()
-        self.counted += relay.log_text().count("caused a duplicate")
+        self.note_life(relay)
 
     def drain(self):
         """Returns how many messages the upstream broker has taken."""
@@ -44,7 +61,7 @@ class Kills(ForwardCase):
             "SELECT 1 FROM outbox WHERE payload = CAST('end' AS BLOB)"), "end")
         self.wait_for_status(delivered=self.stored())
         self.assertEqual(relay.stop(), 0)
-        self.counted += relay.log_text().count("caused a duplicate")
+        self.note_life(relay)
         return self.upstream.err().count("Received PUBLISH from gw ")
 
     def test_nothing_is_lost(self):
@@ -59,19 +76,22 @@ class Kills(ForwardCase):
             elif kill == 4 * KILLS // 5:
                 self.upstream.restart()
             self.live_and_die(kill * BATCH, chance)
-        arrivals = re.findall(r"(?m)^(\S+) .*\bid:(\S+)",
-                              self.subscribe("-C", str(self.drain())))
+        text = self.subscribe("-C", str(self.drain()))
+        arrivals = re.findall(r"(?m)^(\S+) .*\bid:(\S+)", text)
 
         payloads = {payload for payload, _ in arrivals}
         self.assertEqual(payloads, {*map(str, range(KILLS * BATCH)), "end"})
         ids = len(set(arrivals))
         self.assertEqual(ids, self.stored())
-        # A kill can come between a commit and its log line.
-        self.assertIn(ids - len(payloads) - self.counted, range(KILLS + 1))
+        # A life logs only its first duplicate, and may be killed before that.
+        lives = self.lives_with_duplicates(text)
+        self.assertLessEqual(self.logged, lives)
+        self.assertLessEqual(len(lives - self.logged), 2 + KILLS // 10)
         self.ok("verify", self.db)
         print(f"\n{KILLS} kills, {len(payloads)} messages, none lost\n"
               f"{ids - len(payloads)} duplicates with a new id: killed between"
-              f" commit and local PUBACK ({self.counted} logged)\n"
+              f" commit and local PUBACK ({len(self.logged)} of {len(lives)}"
+              " such lives logged it)\n"
               f"{len(arrivals) - ids} duplicates with the same id: killed"
               " before the upstream PUBACK was saved")
         proof.say("F14_forward", KILLS, (rig.SEED, rig.SEED))
