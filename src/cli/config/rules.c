@@ -78,6 +78,24 @@ static int looks_like_prefix(struct span word)
     return word.len == 0 || word.text[word.len - 1] == '/';
 }
 
+/* mosquitto would take these as part of a topic, but nobody means that. */
+static const char *slip_in(const struct span *words, int count)
+{
+    static const char *const quotes[] = {
+        "\"", "'", "\xE2\x80\x98", "\xE2\x80\x9C", "\xE2\x80\x9E"};
+    int is_source[2];
+
+    for (int i = 0; i < count; i++) {
+        for (size_t q = 0; q < sizeof(quotes) / sizeof(quotes[0]); q++)
+            if (text_prefix(words[i].text, words[i].len, quotes[q]) > 0)
+                return "has a quote other than a pair of plain \"";
+        if (i == 2 && is_number(words[1]) &&
+            read_direction(words[i], is_source))
+            return "has its direction after the QoS";
+    }
+    return NULL;
+}
+
 static const char *parse(struct span line, struct parsed *out)
 {
     struct span words[WORDS_MAX];
@@ -88,6 +106,8 @@ static const char *parse(struct span line, struct parsed *out)
         .prefix = {{"", 0}, {"", 0}}, .is_source = {[LOCAL] = 1}};
     if (count == 0 || count > WORDS_MAX)
         return "must be " FORM;
+    if (slip_in(words, count) != NULL)
+        return slip_in(words, count);
     out->pattern = words[0];
     at += at < count && read_direction(words[at], out->is_source);
     int has_qos = at < count && is_number(words[at]);

@@ -2,7 +2,7 @@
 /* See repeats.h. */
 #include "forward/repeats.h"
 
-enum { SECOND_MS = 1000 };
+enum { SECOND_MS = 1000, FORGET_MS = 2000 };
 
 int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
 {
@@ -11,9 +11,9 @@ int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
 
     /* Other traffic does not displace a message that repeats. */
     if (s->hash != hash && (s->count > 1 || s->seconds > 0) &&
-        age_ms < 2 * SECOND_MS)
+        age_ms < FORGET_MS)
         return 0;
-    if (s->hash != hash || age_ms >= 2 * SECOND_MS) {
+    if (s->hash != hash || age_ms >= FORGET_MS) {
         *s = (struct loop_slot){.hash = hash, .since_ms = now_ms, .count = 1};
         return 0;
     }

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-enum { LOOP_RATE = 25, LOOP_SECONDS = 3, LOOP_SLOTS = 64, COPIES_MAX = 16 };
+enum { LOOP_RATE = 15, LOOP_SECONDS = 3, LOOP_SLOTS = 64, COPIES_MAX = 16 };
 
 /* A message that repeats LOOP_RATE times a second for LOOP_SECONDS. */
 struct loop_watch {

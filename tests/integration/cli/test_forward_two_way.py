@@ -417,6 +417,9 @@ class Mistakes(TwoWayCase):
                 ('"" out 1 a ""', "needs both prefixes"),
                 ("a out 1 +/ b/", "in a prefix"),
                 ("# out 1 a b/", "before a wildcard"),
+                ("a out 1 '' b/", "quote"),
+                ("a out 1 \u201c\u201d b/", "quote"),
+                ('a out 1 " b/', "quote"), ("a 1 in", "direction after"),
                 ("a" * 4096, "4095 bytes")):
             self.assert_refused(words, "fine", line)
 
