@@ -32,7 +32,7 @@ def complaints(drop_in):
     """Of systemd, about our unit with this beside it."""
     with tempfile.TemporaryDirectory() as folder:
         unit = pathlib.Path(folder, "postbag-relay@gw.service")
-        unit.write_text(re.sub(r"(?m)^ExecStart=\S+", f"ExecStart={POSTBAG}",
+        unit.write_text(re.sub(r"(?m)^(Exec\w+)=/\S+", rf"\1={POSTBAG}",
                                pathlib.Path(UNIT).read_text()))
         more = unit.with_name("postbag-relay@.service.d")
         more.mkdir()

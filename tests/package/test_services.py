@@ -5,6 +5,7 @@ procd is told of one relay for each configuration.
     test_services.py UNIT INIT POSTBAG
 """
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -36,8 +37,7 @@ class Systemd(unittest.TestCase):
         path = os.path.join(self.folder, "postbag-relay@gw.service")
         with open(path, "w", encoding="utf-8") as file:
             file.write("".join(
-                f"ExecStart={POSTBAG} relay --config /etc/postbag/%i.ini\n"
-                if line.startswith("ExecStart=") else line
+                re.sub(r"^(Exec\w+)=/\S*postbag ", rf"\1={POSTBAG} ", line)
                 for line in text.splitlines(keepends=True)))
         return path
 
@@ -46,7 +46,12 @@ class Systemd(unittest.TestCase):
                               capture_output=True, text=True, timeout=60)
 
     def exposure(self, *more):
+        """Without ProtectClock=, which forbids reading the clock's state."""
+        policy = os.path.join(self.folder, "policy.json")
+        with open(policy, "w", encoding="utf-8") as file:
+            file.write('{"ProtectClock": {"weight": 0}}')
         return self.analyze("security", "--offline=true",
+                            f"--security-policy={policy}",
                             f"--threshold={MOST_EXPOSED}", self.unit, *more)
 
     def test_systemd_understands_each_line(self):
@@ -74,7 +79,7 @@ class Systemd(unittest.TestCase):
                 line.strip() for line in lines[1:] if "#" not in line)
         return calls
 
-    def test_unit_allows_the_fchown_that_sqlite_calls_as_root(self):
+    def allowed_calls(self):
         allowed = set()
         for line in self.text.splitlines():
             key, _, value = line.partition("=")
@@ -82,7 +87,20 @@ class Systemd(unittest.TestCase):
                 calls = self.system_calls(value.lstrip("~").split())
                 allowed = (allowed - calls if value.startswith("~")
                            else allowed | calls)
-        self.assertIn("fchown", allowed)
+        return allowed
+
+    def test_unit_allows_the_fchown_that_sqlite_calls_as_root(self):
+        self.assertIn("fchown", self.allowed_calls())
+
+    def test_unit_allows_what_busybox_calls(self):
+        self.assertLessEqual({"setuid", "setuid32", "setgid", "chown32"},
+                             self.allowed_calls())
+
+    def test_unit_allows_reading_the_state_of_the_clock(self):
+        self.assertLessEqual({"adjtimex", "clock_adjtime", "clock_adjtime64"},
+                             self.allowed_calls())
+        self.assertNotIn("clock_settime", self.allowed_calls())
+        self.assertNotRegex(self.text, r"(?m)^ProtectClock=")
 
     def test_unit_without_its_walls_is_noticed(self):
         self.install(self.text.replace("CapabilityBoundingSet=\n", ""))

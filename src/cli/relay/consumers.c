@@ -4,6 +4,7 @@
 #include "relay/consumers.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,6 +74,8 @@ static void log_errors(const struct exec_handler *h,
 static enum postbag_outcome judge(
     struct exec_handler *h, const struct program_result *r)
 {
+    static const char sigsys_hint[] =
+        " (SIGSYS, a forbidden system call: see SystemCallFilter in the unit)";
     const char *name = h->argv[0];
 
     switch (r->end) {
@@ -83,8 +86,8 @@ static enum postbag_outcome judge(
             h->error, sizeof(h->error), "%s exited with %d", name, r->number);
         return r->number == EX_DATAERR ? POSTBAG_REJECT : POSTBAG_RETRY;
     case PROGRAM_SIGNALLED:
-        (void)snprintf(h->error, sizeof(h->error), "%s died of signal %d", name,
-            r->number);
+        (void)snprintf(h->error, sizeof(h->error), "%s died of signal %d%s",
+            name, r->number, r->number == SIGSYS ? sigsys_hint : "");
         return POSTBAG_RETRY;
     case PROGRAM_NOT_STARTED:
         if (r->number == E2BIG) {
