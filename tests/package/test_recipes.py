@@ -71,6 +71,15 @@ class All(unittest.TestCase):
 
 
 class Yocto(unittest.TestCase):
+    def test_relay_package_has_a_user_and_a_folder_for_its_group(self):
+        text = read(RECIPE).replace("\\\n", "")
+        self.assertRegex(text, r"(?m)^inherit .*\buseradd\b")
+        self.assertRegex(text, r"USERADD_PARAM:\$\{PN\}-relay = .*"
+                               r"--user-group postbag")
+        folder = re.escape("${localstatedir}/lib/postbag")
+        self.assertRegex(text, rf"-m 2775 -g postbag \$\{{D\}}{folder}")
+        self.assertRegex(text, rf"FILES:\$\{{PN\}}-relay = .*{folder}")
+
     def test_layer_has_only_statements(self):
         for path in (RECIPE, LAYER / "conf/layer.conf"):
             self.assertEqual(strange_lines(read(path)), [])
@@ -129,6 +138,16 @@ class Buildroot(unittest.TestCase):
                 self.assertLessEqual({
                     "BR2_PACKAGE_" + name.upper().replace("-", "_")
                     for name in names}, symbols)
+
+    def test_command_comes_with_a_user_and_a_folder_for_its_group(self):
+        def words(variable, *symbols):
+            return make(f"strip $({variable})", OURS, *symbols).stdout.split()
+        tools = f"{OURS}_TOOLS"
+        self.assertEqual(words("POSTBAG_USERS", tools)[:4],
+                         ["postbag", "-1", "postbag", "-1"])
+        self.assertEqual(words("POSTBAG_PERMISSIONS", tools)[:5],
+                         ["/var/lib/postbag", "d", "2775", "root", "postbag"])
+        self.assertEqual(words("POSTBAG_USERS"), [])
 
     def test_toolchain_without_threads_is_not_offered_it(self):
         self.assertNotIn(OURS, self.configure("BR2_USE_MMU", OURS))

@@ -39,6 +39,14 @@ endif
 
 ifeq ($(BR2_PACKAGE_POSTBAG_TOOLS),y)
 POSTBAG_CONF_OPTS += -DPOSTBAG_TOOLS=ON
+
+define POSTBAG_USERS
+	postbag -1 postbag -1 * - - - Postbag relay
+endef
+
+define POSTBAG_PERMISSIONS
+	/var/lib/postbag d 2775 root postbag - - - - -
+endef
 else
 POSTBAG_CONF_OPTS += -DPOSTBAG_TOOLS=OFF
 endif

@@ -17,7 +17,7 @@ SRC_URI = "\
     file://src;subdir=${BP} \
 "
 
-inherit cmake systemd
+inherit cmake systemd useradd
 
 # WebSocket and proxies need tls too.  For a pkcs11: key, add pkcs11-provider
 # or libp11 to the image.
@@ -36,13 +36,19 @@ EXTRA_OECMAKE = "\
 do_install:append() {
 	if ${@bb.utils.contains('PACKAGECONFIG', 'tools', 'true', 'false', d)}; then
 		install -d ${D}${sysconfdir}/postbag
+		install -d ${D}${localstatedir}/lib
+		install -d -m 2775 -g postbag ${D}${localstatedir}/lib/postbag
 	fi
 }
 
 PACKAGE_BEFORE_PN = "${PN}-tools ${PN}-relay"
 FILES:${PN}-tools = "${bindir}/postbag ${datadir}/postbag"
-FILES:${PN}-relay = "${systemd_system_unitdir} ${sysconfdir}/postbag"
+FILES:${PN}-relay = "${systemd_system_unitdir} ${sysconfdir}/postbag ${localstatedir}/lib/postbag"
 RDEPENDS:${PN}-relay = "${PN}-tools"
+
+USERADD_PACKAGES = "${PN}-relay"
+USERADD_PARAM:${PN}-relay = "--system --no-create-home --home-dir /nonexistent \
+    --shell /bin/false --user-group postbag"
 
 # A template: the image enables an instance for each of its configurations.
 SYSTEMD_PACKAGES = "${@bb.utils.contains('PACKAGECONFIG', 'tools', '${PN}-relay', '', d)}"
