@@ -59,7 +59,7 @@ for word; do
     test) wanted+=("${test[@]}") ;;
     fleet) wanted+=("${fleet[@]}") ;;
     debs) wanted+=("${debs[@]}") ;;
-    prove) wanted+=("${prove[@]}") ;;
+    prove) wanted+=("${prove[@]}" "${qemu[@]}") ;;
     bench) wanted+=("${bench[@]}") ;;
     qemu) wanted+=("${qemu[@]}") ;;
     full) wanted+=("${full[@]}") ;;
