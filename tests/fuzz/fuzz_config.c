@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The relay's file: any bytes.  It is taken, with every value in its range, or
  * one line says why not. */
-#include "config/config.h"
+#include "config/config_read.h"
 
 #include <fcntl.h>
 #include <stdarg.h>

@@ -13,7 +13,7 @@
 
 #include "cmd/cmd.h"
 #include "common/when.h"
-#include "config/config.h"
+#include "config/config_read.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
 #include "config/no_proxy.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The configuration file of the relay. */
+/* The configuration of the relay.  config_read.h fills it. */
 #ifndef POSTBAG_CLI_CONFIG_H
 #define POSTBAG_CLI_CONFIG_H
 
@@ -24,24 +24,18 @@ struct config {
     const char *inbound_client_id;
     const char *path;        /* borrowed; for messages */
     int lines[OPTION_COUNT]; /* where each option stands; 0: nowhere */
+    unsigned char uses_variable[OPTION_COUNT];
     size_t used;
     int section_count;
     struct section sections[SECTIONS_MOST]; /* in the file's order */
     char texts[CONFIG_TEXT_BYTES];          /* what the options point to */
 };
 
-/* [postbag] and [mqtt] with the keys of options.h, and the sections of sections.h.  Unknown keys, bad values
- * and a file that shows a password to others are errors: a line on stderr
- * that names file, line and key, and an exit code.  Warnings go there, too. */
-int config_read(struct config *out, const char *path);
-
-/* Of relay: from --config, or from DB and --uri.  An exit code. */
-int config_of_args(struct config *out, const struct args *args);
-
-/* As cli_fail, but if the library refused an option of the file, the message
- * names the file and the line in the place of `what`. */
-int config_fail(
-    const struct config *c, const char *what, const struct postbag_fault *why);
+/* Where the value of an option, or of a section's key, is kept. */
+void *config_field(struct config *c, const struct option_row *o);
+void *config_section_field(const struct section *s, const struct option_row *o);
+/* Add bytes to `texts`.  0: there is no room. */
+int config_append(struct config *c, const char *text, size_t len);
 
 /* A copy with this name for the * of db and each %n of the others, but for
  * passwords (databases.h); "": as it is.  An exit code. */
@@ -52,6 +46,9 @@ void config_drop_will(struct postbag_paho_config *mqtt);
 
 /* How many sections of this kind it has. */
 int config_count(const struct config *c, enum section_type type);
+
+/* Does the value of this option contain a ${NAME}? */
+int config_uses_variable(const struct config *c, const char *key);
 
 /* Would commands come on the connection that sends? */
 int config_has_single_connection(const struct config *c);

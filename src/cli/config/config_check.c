@@ -15,6 +15,7 @@
 
 #include "common/cli.h"
 #include "config/command_line.h"
+#include "config/config_read.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
 #include "config/transports.h"

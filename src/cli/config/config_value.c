@@ -98,6 +98,18 @@ static const char *literal_warning(
     return NULL;
 }
 
+/* Release 0.2.0 took the rest for a comment, so this cannot be an error. */
+static struct config_value exec_value(const char *rest)
+{
+    struct config_value value = {.span = command_line_of(rest)};
+    const char *after = value.span.text + value.span.len;
+
+    after += text_blanks(after, strlen(after));
+    if (after[0] == ';' && strchr(after, '/') != NULL)
+        value.warning = "runs one program: what follows the ; is a comment";
+    return value;
+}
+
 struct config_value config_value_read(
     const struct option_row *o, const char *rest)
 {
@@ -113,7 +125,7 @@ struct config_value config_value_read(
     int is_none = says_none && o->standard[0] == '\0';
 
     if (strcmp(o->name, "exec") == 0 && !is_none)
-        return (struct config_value){.span = command_line_of(rest)};
+        return exec_value(rest);
     if (is_identity(o) || is_opaque(o) ||
         (is_path(o) && (extra != NULL || is_none) && exists(literal)))
         return (struct config_value){
@@ -123,4 +135,27 @@ struct config_value config_value_read(
     if (is_none)
         plain.len = 0;
     return (struct config_value){.span = plain, .is_none = is_none};
+}
+
+const char *config_value_doubt(const struct option_row *o, const char *text)
+{
+    if (option_is_filter(o) && strchr(text, ',') != NULL)
+        return "is one topic filter, and the comma is part of it; use a "
+               "section "
+               "for each filter";
+    if (option_is_filter(o) && strchr(text, ' ') != NULL)
+        return "is one topic filter, and the space is part of it; use a "
+               "section "
+               "for each filter";
+    if (option_is_filter(o) && strchr(text, '*') != NULL)
+        return "has a *, which is no wildcard in MQTT: + is one level, # all";
+    if (strcmp(o->name, "prefix") == 0 && !ends_with(text, "/"))
+        return "does not end with /, so it joins the topic's first level";
+    if (strcmp(o->name, "exec") == 0 &&
+        (strstr(text, "\\\"") != NULL || strstr(text, "\\ ") != NULL) &&
+        strchr(text, '\'') == NULL)
+        return "has no escapes: a backslash is part of its argument; use ' "
+               "around "
+               "an argument with \" or a space";
+    return NULL;
 }

@@ -19,4 +19,7 @@ struct config_value {
 struct config_value config_value_read(
     const struct option_row *o, const char *rest);
 
+/* A warning for a valid text that is seldom meant that way, or NULL. */
+const char *config_value_doubt(const struct option_row *o, const char *text);
+
 #endif

@@ -95,9 +95,12 @@ const struct option_row *option_nearest_among(
         const char *known = rows[i].name;
         size_t d = distance(name, known);
 
-        /* Shortened or lengthened: user, db_path. */
+        /* Shortened or lengthened: user, db_path.  Or without its unit. */
         if (len > 2 && strncasecmp(name, known, least(len, strlen(known))) == 0)
-            d = least(d, 2);
+            d = least(d, strlen(known) > len && known[len] == '_' &&
+                                 strlen(known) - len <= strlen("_ms")
+                             ? 1
+                             : 2);
         if (d < best) {
             best = d;
             nearest = &rows[i];
@@ -117,6 +120,22 @@ enum quantity option_quantity(const struct option_row *o)
     if (strcmp(o->name, "mqtt_version") == 0)
         return QUANTITY_MQTT_VERSION;
     return o->max == 1 ? QUANTITY_BOOLEAN : QUANTITY_COUNT;
+}
+
+int option_unlimited(const struct option_row *o, uint32_t *out)
+{
+    enum { BEYOND_ANY_DEVICE = 100000000 };
+
+    if (strstr(o->name, "_rate") != NULL || strstr(o->name, "ttl_ms") != NULL ||
+        strstr(o->name, "detach_after") != NULL)
+        *out = 0;
+    else if ((strstr(o->name, "max_") != NULL ||
+                 strstr(o->name, "_limit") != NULL) &&
+             o->max >= BEYOND_ANY_DEVICE)
+        *out = o->max;
+    else
+        return 0;
+    return 1;
 }
 
 int option_is_keyword(const struct option_row *o)

@@ -44,6 +44,9 @@ const struct option_row *option_nearest_among(
 /* How the value of an option that is no text may be written. */
 enum quantity option_quantity(const struct option_row *o);
 
+/* 1 if the option is a limit that can be lifted, with that value in *out. */
+int option_unlimited(const struct option_row *o, uint32_t *out);
+
 /* Is its value one of a few fixed words, whose case does not matter? */
 int option_is_keyword(const struct option_row *o);
 

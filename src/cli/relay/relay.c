@@ -17,8 +17,10 @@
 #include "common/journal.h"
 #include "common/stderr_queue.h"
 #include "config/config_check.h"
+#include "config/config_read.h"
 #include "config/databases.h"
 #include "config/options.h"
+#include "config/production.h"
 #include "postbag/stats.h"
 #include "relay/notify.h"
 #include "relay/orphans.h"
@@ -398,6 +400,8 @@ static int check(struct config *c, const struct args *args)
 
     if (code == CLI_OK)
         code = config_check(c);
+    if (code == CLI_OK && args->config != NULL)
+        production_warn(c);
     if (code == CLI_OK)
         (void)puts("the configuration is valid");
     config_wipe(c);

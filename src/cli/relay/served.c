@@ -11,6 +11,7 @@
 
 #include "common/journal.h"
 #include "config/config_check.h"
+#include "config/config_read.h"
 #include "config/forward_check.h"
 #include "config/transports.h"
 #include "postbag/linux.h"

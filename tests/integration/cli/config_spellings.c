@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "common/cli.h"
-#include "config/config.h"
+#include "config/config_read.h"
 #include "seed.h"
 
 #define PICK(list) ((list)[below(sizeof(list) / sizeof((list)[0]))])

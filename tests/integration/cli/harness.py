@@ -126,7 +126,10 @@ class CliTest(unittest.TestCase):
         for stream in (result.stdout, result.stderr):
             self.assertFalse(set(stream) - {10} & set(range(32)), stream)
         result.out = result.stdout.decode()
-        result.err = result.stderr.decode()
+        # most files of the tests are not fit for production
+        advice = r"(?m)^.*: warning: for production: .*\n"
+        result.advice = "".join(re.findall(advice, result.stderr.decode()))
+        result.err = re.sub(advice, "", result.stderr.decode())
         return result
 
     def ok(self, *args, **more):

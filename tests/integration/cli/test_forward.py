@@ -250,7 +250,9 @@ class Check(ForwardCase):
             local=local, upstream="tcp://127.0.0.2, tcp://127.0.0.1:1883",
             **parts)
         if error is None:
-            self.ok("relay", "--check", "--config", config)
+            result = self.run_cli("relay", "--check", "--config", config)
+            self.assertEqual(result.returncode, 0, result.err)
+            self.assertRegex(result.err, r"\A(.*prefix does not end.*\n)?\Z")
         else:
             self.refused(USAGE, error, "relay", "--check", "--config", config)
 

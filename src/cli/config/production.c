@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT */
+/* See production.h. */
+#include "config/production.h"
+
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "common/error.h"
+
+static void warn_if(const struct config *c, int is_so, const char *text)
+{
+    if (is_so)
+        (void)cli_complain(
+            CLI_OK, "%s: warning: for production: %s", c->path, text);
+}
+
+static int is_default(const char *name, const char *value)
+{
+    return value == NULL ||
+           strcmp(value, option_find("postbag", name)->standard) == 0;
+}
+
+static int is_limit(const char *name, uint32_t value)
+{
+    return value != 0 && value != option_find("postbag", name)->max;
+}
+
+static int starts_with(const char *text, const char *start)
+{
+    return strncasecmp(text, start, strlen(start)) == 0;
+}
+
+/* All brokers of a list have TLS or none, so the first one tells. */
+static int is_in_clear(const char *uri)
+{
+    const char *host = strstr(uri, "://");
+
+    if (host == NULL ||
+        !(starts_with(uri, "tcp:") || starts_with(uri, "mqtt:") ||
+            starts_with(uri, "ws:")))
+        return 0;
+    host += strlen("://");
+    return !starts_with(host, "127.") && !starts_with(host, "[::1]") &&
+           !starts_with(host, "localhost");
+}
+
+/* A password in such a file is an error.  These only look like secrets. */
+static int shows_token(const struct config *c)
+{
+    const char *user = c->mqtt.username;
+    int is_user_a_token =
+        user != NULL && c->mqtt.password == NULL &&
+        c->mqtt.password_file == NULL && c->mqtt.cert_file == NULL &&
+        c->mqtt.psk_file == NULL && !config_uses_variable(c, "username");
+    int has_query =
+        strchr(c->mqtt.uri, '?') != NULL && !config_uses_variable(c, "uri");
+    struct stat info;
+
+    return (is_user_a_token || has_query) && stat(c->path, &info) == 0 &&
+           (info.st_mode & S_IROTH) != 0;
+}
+
+void production_warn(const struct config *c)
+{
+    const struct postbag_config *e = &c->engine;
+
+    warn_if(c, is_default("source", e->source),
+        "source is the default, so the back end cannot tell devices apart");
+    warn_if(c, c->mqtt.client_id == NULL,
+        "client_id is unset, so the broker's log and rules cannot name the "
+        "device");
+    warn_if(c,
+        !is_limit("max_bytes", e->max_bytes) &&
+            !is_limit("max_rows", e->max_rows),
+        "max_bytes is not limited here, so a long outage may fill the disk");
+    warn_if(c, is_in_clear(c->mqtt.uri),
+        "uri has no TLS, so messages and passwords travel in clear");
+    warn_if(c, shows_token(c),
+        "all users can read this file, and uri or username may be a token: "
+        "chmod o=");
+    warn_if(c, e->skip_sync_before_send != 0,
+        "with skip_sync_before_send, a power cut can undo a transaction whose "
+        "message was sent");
+}

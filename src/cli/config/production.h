@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: MIT */
+/* Settings that work on a desk, but hurt a fleet. */
+#ifndef POSTBAG_CLI_PRODUCTION_H
+#define POSTBAG_CLI_PRODUCTION_H
+
+#include "config/config.h"
+
+/* One warning on stderr for each. */
+void production_warn(const struct config *c);
+
+#endif

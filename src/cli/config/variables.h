@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+/* The section [variables]: names for what differs between devices, and their use
+ * as ${NAME} in other values.  Functions return 0, or -1 with `objection` set;
+ * it never shows a value, which may be a secret. */
+#ifndef POSTBAG_CLI_VARIABLES_H
+#define POSTBAG_CLI_VARIABLES_H
+
+#include "config/ini_line.h"
+
+enum { VARIABLES_MOST = 32, VARIABLE_NAME_MAX = 32, VARIABLE_VALUE_MAX = 1023 };
+
+/* Start with zeros. */
+struct variables {
+    int count;
+    struct variable {
+        char name[VARIABLE_NAME_MAX + 1];
+        char value[VARIABLE_VALUE_MAX + 1];
+    } list[VARIABLES_MOST];
+    char objection[200];
+};
+
+/* source: hostname, machine-id, env:NAME or file:PATH. */
+int variables_define(struct variables *v, struct span name, struct span source);
+
+/* Replace each ${NAME} in the value of this key, and each $${ by ${.  The result
+ * is in `out`, which has `size` bytes. */
+int variables_expand(struct variables *v, const char *key, struct span *value,
+    char *out, size_t size);
+
+#endif
