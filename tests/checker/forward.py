@@ -91,11 +91,14 @@ class ForwardWorld(SuiteWorld):
         self.local_proxy = Proxy(self.local_broker.port, plan.seed)
         self.notifications = Notifications(os.path.join(self.folder, "notify"))
         super().open()
-        self.brokers = (self.local_broker, self.broker)
-        self.proxies = (self.local_proxy, self.relay.proxy)
         lasting(self.unsubscribed, STALL_S)
 
     def _sections(self):
+        """Called just before the relay's first start."""
+        self.brokers = (self.local_broker, self.broker)
+        self.proxies = (self.local_proxy, self.relay.proxy)
+        for side in (LOCAL, REMOTE):  # values that only a replay can bring
+            self.publish_to(side, [(rules.OLD_TOPICS[side], True)])
         self.relay.environment["NOTIFY_SOCKET"] = self.notifications.path
         return {**super()._sections(), **self._settings()}
 
@@ -187,6 +190,7 @@ class ForwardWorld(SuiteWorld):
                                if send.topic != STATE_TOPIC]
         history.breaks[LOCAL].extend(
             set(self.kills) - set(history.breaks[LOCAL]))
+        history.local_closings = self.local_proxy.closed_at[:]
         history.breaks[REMOTE][:] = self.relay.proxy.closed_at
         return model.View(history)
 

@@ -48,6 +48,7 @@ class History:
     breaks: tuple = pair()  # when a fault ended a connection to it
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
+    local_closings: list = field(default_factory=list)  # for any reason
 
 
 class View:
@@ -139,11 +140,14 @@ class View:
         return any(since <= at <= until
                    for side in sides for at in self.history.breaks[side])
 
-    def may_be_copied(self, one):
-        """The broker may hold a copy for each filter of earlier rules."""
-        return len(self.history.configs) > 1 and 1 < len({
-            filter_ for _, filter_ in one.filters
-            if matches(filter_, one.topic)})
+    def may_be_copied(self, one, rows):
+        """The broker sends a copy for each filter.  The relay knows one only
+        under the same rules and on the same connection."""
+        filters = {filter_ for _, filter_ in one.filters
+                   if matches(filter_, one.topic)}
+        return len(filters) > 1 and (len(self.history.configs) > 1 or any(
+            rows[0].at <= at <= rows[-1].at
+            for at in self.history.local_closings if rows))
 
     def may_be_replayed(self, one):
         """MQTT 3.1.1 shows RETAIN only in a replay, which then crosses too."""
@@ -202,12 +206,13 @@ def repeated(view):
     outbox = view.history.outbox
     for (side, topic, payload), sends in view.copies.items():
         one = view.by_payload.get(payload)
-        if not one or view.may_be_replayed(one) or view.may_be_copied(one):
+        rows = view.rows[topic, payload] if side == REMOTE else []
+        if not one or view.may_be_replayed(one) \
+                or view.may_be_copied(one, rows):
             continue
         # Receipts repeat by design, with the same id.
         sends = [send for send in sends
                  if send.fate == "passed" and send.receipt is False]
-        rows = view.rows[topic, payload] if side == REMOTE else []
         was_dropped = one.retain and any(
             loss.lo <= row.seq <= loss.hi
             for loss in outbox.losses for row in rows)

@@ -80,6 +80,7 @@ TOPICS = [[f"{start}/{end}" for start in (*starts, OUT + "same", "private")
            for end in ("a", "b", "secret")] for starts in (
     ("up", OUT + "plain", "site/own", "set"),
     ("cloud/down", "cloud/plain", OUT + "up/own", OUT + "set"))]
+OLD_TOPICS = ("up/old", "cloud/down/old")
 
 
 def draw_section(rng, name, pool, versions):

@@ -159,6 +159,17 @@ class Forwarding(Case):
         self.history.breaks[LOCAL].append(one.at + 1)
         self.expect()
 
+    def test_a_reconnect_may_separate_the_copies_for_two_filters(self):
+        one = self.publish(LOCAL, "up/a", filters=FILTERS | {("site", "up/+")})
+        for _ in range(2):
+            self.store("gw/up/a", one.payload)
+            self.send(one, REMOTE, "gw/up/a")
+        self.expect("repeated")
+        self.history.local_closings.append(one.at + 2)
+        self.expect()
+        one.filters = FILTERS
+        self.expect("repeated")
+
     def test_retained_values_converge_and_then_rest(self):
         old = self.publish(LOCAL, "up/a", retain=True)
         new = self.publish(LOCAL, "up/a", retain=True)
