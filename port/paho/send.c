@@ -238,7 +238,7 @@ static int build(struct builder *b, const struct postbag_frame *f)
  * While the transport is corked, the callback of the next PUBACK passes queued
  * messages to Paho.  MQTTAsync_send needs the mutex that Paho's threads hold
  * for all their work.  The engine's thread would sleep on it for each message,
- * whereas a callback holds it already.  docs/benchmarks.md has the figures.
+ * whereas a callback holds it already.  tests/bench/README.md has figures.
  *
  * Order is kept: only the engine's thread appends, one thread at a time
  * flushes, and a message stays in the queue until Paho has it.
