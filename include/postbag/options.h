@@ -26,8 +26,8 @@
     X(U32, window_bytes, 65536, 1024, 16777216, "bytes", \
         "maximum payload bytes in flight; a larger message is sent alone") \
     X(U32, lane_share, 8, 2, 1000, "messages", \
-        "while higher priorities wait, bulk gets one in this many sends, and " \
-        "each urgent lane one in this many of its own and higher lanes") \
+        "share of a waiting lane while higher priorities are busy; 8 means " \
+        "one message after every seven of theirs") \
     X(U32, bulk_rate, 0, 0, 1000000, "messages/s", \
         "rate limit for bulk (priority 0), with bursts of one eighth of it; " \
         "0: no limit") \
@@ -103,22 +103,23 @@
         "fallback interval to check for other processes' commits; inotify " \
         "normally reports them at once") \
     X(U32, max_payload, 0, 0, 16777216, "bytes", \
-        "payload limit, stored in the database for all writers; 0: keep the " \
-        "stored value, initially 65536") \
+        "payload limit for all writers; unset or 0: keep the limit stored in " \
+        "the database (initially 65536)") \
     X(U32, max_rows, 0, 0, 4000000000, "messages", \
-        "refuse puts at this backlog of the slowest destination, and " \
-        "priority 0 at seven eighths of it; stored in the database for all " \
-        "writers; 0: keep the stored value, initially no limit; 4000000000: " \
-        "no limit") \
+        "maximum backlog of the slowest destination; puts of priority 0 stop " \
+        "at seven eighths of it; unset or 0: keep the limit stored in the " \
+        "database (initially none); unlimited or 4000000000: no limit") \
     X(U32, max_bytes, 0, 0, 4000000000, "bytes", \
-        "like max_rows, for topic and payload bytes; the last put may exceed " \
-        "it; 0: keep the stored value, initially no limit; 4000000000: no " \
-        "limit") \
+        "maximum backlog of the slowest destination, in topic and payload " \
+        "bytes (the file is larger); puts of priority 0 stop at seven " \
+        "eighths of it, and the last put may exceed it; unset or 0: keep the " \
+        "limit stored in the database (initially none); unlimited or " \
+        "4000000000: no limit") \
     X(U32, min_free_bytes, 0, 0, 4000000000, "bytes", \
         "refuse puts at this much free disk space, which is left for the " \
-        "relay; stored in the database and enforced by postbag_put, or for " \
-        "plain SQL by a running relay; 0: keep the stored value, initially " \
-        "262144") \
+        "relay; enforced by postbag_put, or for plain SQL by a running " \
+        "relay; unset or 0: keep the limit stored in the database (initially " \
+        "262144)") \
     X(STR, overflow, "", 0, 16, "", \
         "at the backlog limit: reject the put, or drop_oldest unsent " \
         "messages of priority 0 if there are any; unset: keep the stored " \
@@ -144,12 +145,12 @@
         "inbox_keep_s") \
     X(U32, inbox_max_rows, 0, 0, 4000000000, "rows", \
         "at this many unfinished commands and claims, stop acknowledging " \
-        "commands and refuse claims; stored in the database; 0: keep the " \
-        "stored value, initially 100000; 4000000000: no limit") \
+        "commands and refuse claims; unset or 0: keep the limit stored in " \
+        "the database (initially 100000); unlimited or 4000000000: no limit") \
     X(U32, inbox_max_bytes, 0, 0, 4000000000, "bytes", \
         "like inbox_max_rows, for commands' payload and header bytes; the " \
-        "last one may exceed it; 0: keep the stored value, initially " \
-        "67108864; 4000000000: no limit") \
+        "last one may exceed it; unset or 0: keep the limit stored in the " \
+        "database (initially 67108864); unlimited or 4000000000: no limit") \
     X(U32, inbox_dead_max_rows, 10000, 1, 100000000, "rows", \
         "maximum dead commands; beyond it the oldest are discarded, keeping " \
         "only what detects duplicates") \
@@ -226,8 +227,8 @@
     X(U32, receipt_s, 60, 1, 86400, "s", \
         "ask for a receipt at most this long after a delivery") \
     X(U32, receipt_window, 500, 8, 10000, "messages", \
-        "maximum unconfirmed messages per lane; a message counts once more " \
-        "for each 4 KiB, or for less if max_bytes is small") \
+        "maximum unconfirmed messages per lane; a large message counts as " \
+        "several") \
     X(STR, key_order, "strict", 1, 16, "", \
         "strict (a key has one packet in flight) or pipelined (many; later " \
         "messages can overtake one that the broker refuses)") \

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { MAX_ATTEMPTS = 10, RETRY_BASE_MS = 1000, RETRY_CAP_MS = 300000 };
+enum { MAX_ATTEMPTS = 12, RETRY_BASE_MS = 1000, RETRY_CAP_MS = 300000 };
 enum { NEVER = -1, FASTER = -2 }; /* beside SQLite's codes */
 enum { NEXT, REPLY, DONE, PUT_OFF, DEAD, MOVE, STATEMENTS };
 
