@@ -248,6 +248,17 @@ static int64_t step_subscriptions(struct forward *f)
     return f->subscribe_ms;
 }
 
+static void forget_retained(struct forward *f)
+{
+    store_lock(&f->ctx->store);
+    int result = retained_forget(f->ctx, f->route);
+    store_unlock(&f->ctx->store);
+    if (result == 1)
+        host_log(&f->ctx->host, POSTBAG_LOG_WARNING, f->who,
+            "the remote broker has gone back to an older retained value: "
+            "sending ours again");
+}
+
 static void publish_state(struct forward *f)
 {
     int state = f->ctx->routes.is_remote_up;
@@ -321,8 +332,11 @@ static int serve(struct forward *f, struct postbag_fault *why)
     while (err == POSTBAG_OK && (err = check_link(f, why)) == POSTBAG_OK) {
         unsigned news = atomic_exchange(&f->route->news, 0);
 
-        /* A value may have expired in the outbox, or the remote broker lost it. */
-        if ((news & NEWS_REMOTE_UP) != 0 && f->subscribe_ms == INT64_MAX)
+        if ((news & NEWS_REMOTE_REVERTED) != 0)
+            forget_retained(f);
+        /* A value may have expired in the outbox meanwhile. */
+        if ((news & (NEWS_REMOTE_UP | NEWS_REMOTE_REVERTED)) != 0 &&
+            f->subscribe_ms == INT64_MAX)
             f->subscribe_ms = 0;
         publish_state(f);
         int64_t until_ms = step_subscriptions(f);
@@ -440,6 +454,7 @@ static void init(
     const struct intake_setup setup = {.ctx = ctx,
         .who = f->who,
         .side = LOCAL,
+        .subscriptions = &f->subscriptions,
         .wake = r->wake,
         .sink = store_arrival,
         .sink_arg = f,

@@ -4,6 +4,18 @@
 
 #include "common/hash.h"
 
+int frame_is_of_stream(const struct postbag_frame *f, const char *stream)
+{
+    for (size_t i = 0; i < f->property_count; i++) {
+        const struct postbag_property *p = &f->properties[i];
+
+        if ((strcmp(p->name, "sequence") == 0 || strcmp(p->name, VIA) == 0) &&
+            strncmp(p->value, stream, VIA_DIGITS) == 0)
+            return 1;
+    }
+    return 0;
+}
+
 static size_t text_bytes(const char *text)
 {
     return text != NULL ? strlen(text) + 1 : 0;

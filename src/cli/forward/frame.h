@@ -7,6 +7,14 @@
 
 #include "postbag/transport.h"
 
+/* Marks a message that has its own id, and thus no `sequence` of ours.  The
+ * value is the start of the stream id. */
+#define VIA "postbagvia"
+enum { VIA_DIGITS = 12 };
+
+/* Was it sent from the outbox with this stream id? */
+int frame_is_of_stream(const struct postbag_frame *f, const char *stream);
+
 /* Bytes that frame_copy needs for what the frame points to. */
 size_t frame_bytes(const struct postbag_frame *f);
 /* `space` must be aligned for a pointer. */

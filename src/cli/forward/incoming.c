@@ -107,6 +107,16 @@ static int add_for(struct forward_context *ctx, struct route *r,
     return err;
 }
 
+/* Its other values may be old too, so all sections send theirs again.  The
+ * record keeps that from recurring if this topic has no local value any more. */
+static int note_reverted(
+    struct forward_context *ctx, const struct retained *remote)
+{
+    for (struct route *r = ctx->routes.first; r != NULL; r = r->next)
+        route_tell(r, NEWS_REMOTE_REVERTED);
+    return retained_note(ctx, remote, (struct carrier){0});
+}
+
 int incoming_store(struct forward_context *ctx, const struct arrival *a,
     const int64_t delivered[LANES])
 {
@@ -114,11 +124,11 @@ int incoming_store(struct forward_context *ctx, const struct arrival *a,
     const struct retained remote = {NULL, f->topic, f};
     int added = 0;
 
-    if (store_is_relay_topic(&ctx->store, f->topic) ||
-        (a->may_be_copy &&
-            routes_count_filters(&ctx->routes, NULL, REMOTE, f->topic) > 1))
+    if (store_is_relay_topic(&ctx->store, f->topic))
         return STORED_NOTHING;
     int err = a->is_replay ? retained_must_cross(ctx, &remote, delivered) : 1;
+    if (err == RETAINED_REVERTED)
+        return note_reverted(ctx, &remote);
     if (err != 1)
         return err;
     err = POSTBAG_OK;

@@ -158,6 +158,11 @@ static int store_one(struct intake *in, struct arrival *a)
         a->result = POSTBAG_ESTATE;
         return POSTBAG_OK;
     }
+    if (a->may_be_copy &&
+        subscriptions_overlap_at(in->setup.subscriptions, a->frame.topic)) {
+        a->result = STORED_NOTHING;
+        return POSTBAG_OK;
+    }
     a->may_repeat = in->may_repeat && a->frame.dup;
     a->result = in->setup.sink(in->setup.sink_arg, a);
     if (a->result == STORED_NEW)

@@ -14,6 +14,7 @@
 
 #include "forward/context.h"
 #include "forward/repeats.h"
+#include "forward/subscriptions.h"
 #include "postbag/transport.h"
 
 struct arrival {
@@ -48,6 +49,7 @@ struct intake_setup {
     struct forward_context *ctx;
     const char *who; /* for the log */
     enum side side;
+    const struct subscriptions *subscriptions;
     struct postbag_wake *wake; /* of the thread that calls intake_step */
     intake_sink *sink;
     void *sink_arg;

@@ -9,10 +9,7 @@
 #include "forward/incoming.h"
 #include "forward/retained.h"
 
-/* Marks a message that has its own id, and thus no `sequence` of ours.  The
- * value is the start of the stream id. */
-#define VIA "postbagvia"
-enum { VIA_DIGITS = 12, PAYLOAD_MAX = 16777216 };
+enum { PAYLOAD_MAX = 16777216 };
 
 struct converted {
     struct postbag_message message; /* also points into the frame */
@@ -25,22 +22,13 @@ static int starts_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-static int is_our_mark(const struct store *s, const struct postbag_property *p)
-{
-    return (strcmp(p->name, "sequence") == 0 || strcmp(p->name, VIA) == 0) &&
-           strncmp(p->value, s->stream, VIA_DIGITS) == 0;
-}
-
 /* Did this relay publish it at the remote broker? */
 static int is_own_output(
     const struct store *s, const struct route *r, const struct postbag_frame *f)
 {
     const char *prefix = r->prefix;
 
-    for (size_t i = 0; i < f->property_count; i++)
-        if (is_our_mark(s, &f->properties[i]))
-            return 1;
-    if (store_is_relay_topic(s, f->topic))
+    if (frame_is_of_stream(f, s->stream) || store_is_relay_topic(s, f->topic))
         return 1;
     /* Once can be a coincidence. */
     return prefix != NULL && starts_with(f->topic, prefix) &&
@@ -246,9 +234,7 @@ int outgoing_store(
 
     if (match == MATCH_NONE)
         return DROPPED_UNMATCHED;
-    if (match == MATCH_EXCLUDED ||
-        (a->may_be_copy &&
-            routes_count_filters(&ctx->routes, r, LOCAL, f->topic) > 1))
+    if (match == MATCH_EXCLUDED)
         return STORED_NOTHING;
     if (incoming_has_mark(&ctx->store, f))
         return f->retain ? retained_note(ctx, &local, (struct carrier){0})

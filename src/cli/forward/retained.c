@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "common/hash.h"
+#include "forward/frame.h"
 
 #define PREFIX "forward-retained/"
 #define OF_BROKER " WHERE key > ?1 AND key < ?1 || 'g'"
@@ -129,11 +130,15 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
     sqlite3_stmt *row;
     int found = store_query(s, &row,
         "SELECT substr(value, 1, 16) = printf('%016x', ?2), " CARRIER
-        " FROM outbox_meta WHERE key = ?1",
+        ", substr(value, 1, 16) = '" NO_HASH
+        "' FROM outbox_meta WHERE key = ?1",
         "ti", key.text, (int64_t)hash_of(ctx, v));
 
+    int is_own = v->route == NULL && frame_is_of_stream(v->frame, s->stream);
+
     if (found != 1)
-        return found == 0 ? 1 : found;
+        return found == 0 ? !is_own : found;
+    int is_forgotten = sqlite3_column_int(row, 2);
     int is_same = sqlite3_column_int(row, 0);
     int64_t carrier = sqlite3_column_int64(row, 1);
     (void)sqlite3_reset(row);
@@ -141,10 +146,12 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
         return 0;
     if (v->route != NULL)
         return is_same && carrier > 0 ? is_lost(s, carrier / LANES) : !is_same;
-    if (is_same || carrier <= 0)
-        return !is_same;
-    found = is_undelivered(s, carrier, delivered);
-    return found < 0 ? found : !found;
+    if (is_same)
+        return 0;
+    found = carrier > 0 ? is_undelivered(s, carrier, delivered) : 0;
+    if (found != 0)
+        return found < 0 ? found : 0;
+    return is_own && !is_forgotten ? RETAINED_REVERTED : 1;
 }
 
 /* Drop all records of a broker that has too many.  That only costs a resend. */

@@ -35,7 +35,10 @@ int retained_note(
 int retained_note_coalesced(
     struct forward_context *ctx, const struct route *r, const char *topic);
 
-/* 1 if a replayed value must cross, 0 if not, or an error.
+/* The remote broker has one of our values, but not the last that it accepted. */
+enum { RETAINED_REVERTED = 2 };
+
+/* 1 if a replayed value must cross, 0 if not, RETAINED_REVERTED or an error.
  * delivered: for the remote broker, what retained_read_delivered said before
  * the subscription. */
 int retained_must_cross(struct forward_context *ctx, const struct retained *v,

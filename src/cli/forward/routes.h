@@ -12,7 +12,12 @@
 #include "postbag/port.h"
 
 /* Bits that a section's thread takes from `news`. */
-enum news { NEWS_INBOX = 1, NEWS_REMOTE_UP = 2, NEWS_REMOTE_DOWN = 4 };
+enum news {
+    NEWS_INBOX = 1,
+    NEWS_REMOTE_UP = 2,
+    NEWS_REMOTE_DOWN = 4,
+    NEWS_REMOTE_REVERTED = 8 /* see RETAINED_REVERTED */
+};
 
 struct route {
     struct route *next;

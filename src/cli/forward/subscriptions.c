@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/filters.h"
+
 enum { OLD_FILTERS_MAX = 64, FIRST_REFUSAL = 0x80 };
 
 struct record {
@@ -90,8 +92,11 @@ static int make_requests(struct subscriptions *s, const char *wanted,
                             : sqlite3_mprintf("%s", wanted);
     if (s->filters != NULL)
         s->requests = calloc(count_lines(s->filters) + 1, sizeof(*s->requests));
-    if (s->requests == NULL)
+    s->earlier = sqlite3_mprintf("%s", recorded_filters(r));
+    if (s->requests == NULL || s->earlier == NULL)
         return no_memory(&s->ctx->store);
+    for (char *at = s->earlier; (at = strchr(at, '\n')) != NULL; *at++ = '\0')
+        s->earlier_count++;
     s->wanted = count_lines(wanted);
     for (char *at = s->filters, *end; (end = strchr(at, '\n')) != NULL;
          at = end + 1) {
@@ -187,6 +192,17 @@ int subscriptions_prepare(
     return err == POSTBAG_OK ? is_lost : err;
 }
 
+int subscriptions_overlap_at(const struct subscriptions *s, const char *topic)
+{
+    const char *filter = s->earlier;
+    int earlier = 0;
+
+    for (size_t i = 0; i < s->earlier_count; i++, filter += strlen(filter) + 1)
+        earlier += filter_covers(filter_topics(filter), topic);
+    return earlier > 1 || routes_count_filters(&s->ctx->routes, s->route,
+                              s->route != NULL ? LOCAL : REMOTE, topic) > 1;
+}
+
 void subscriptions_check_expiry(struct subscriptions *s,
     struct postbag_transport *t, const struct postbag_link *l, uint32_t asked_s)
 {
@@ -259,7 +275,8 @@ void subscriptions_free(struct subscriptions *s)
 {
     free(s->requests);
     sqlite3_free(s->filters);
+    sqlite3_free(s->earlier);
     s->requests = NULL;
-    s->filters = NULL;
-    s->wanted = s->count = 0;
+    s->filters = s->earlier = NULL;
+    s->wanted = s->count = s->earlier_count = 0;
 }

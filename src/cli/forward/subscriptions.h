@@ -20,6 +20,9 @@ struct subscriptions {
     struct postbag_subscription *requests; /* the wanted ones first */
     size_t wanted, count;
     char *filters; /* that the requests point into */
+    char
+        *earlier; /* those recorded before this connection, each with its NUL */
+    size_t earlier_count;
     /* One is shared, or was made by release 0.2.0: mosquitto 2.0 keeps the
        options of an existing subscription. */
     int may_lack_no_local;
@@ -32,6 +35,9 @@ struct subscriptions {
  * counted; else 0 or an error. */
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present);
+/* Could two filters have matched this topic, now or when the session's backlog
+ * was queued?  Needs the store's lock. */
+int subscriptions_overlap_at(const struct subscriptions *s, const char *topic);
 /* Log if the broker keeps the session for less than was asked. */
 void subscriptions_check_expiry(struct subscriptions *s,
     struct postbag_transport *t, const struct postbag_link *l,

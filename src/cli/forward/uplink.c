@@ -367,6 +367,7 @@ struct uplink *uplink_new(struct forward_context *ctx)
     intake_init(&u->intake, &(struct intake_setup){.ctx = ctx,
                                 .who = WHO,
                                 .side = REMOTE,
+                                .subscriptions = &u->subscriptions,
                                 .wake = u->wake,
                                 .sink = store_arrival,
                                 .sink_arg = u,

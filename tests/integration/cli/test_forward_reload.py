@@ -21,6 +21,17 @@ class Reload(TwoWayCase):
     def other(self, topic):
         return f"[forward b]\nuri = {self.local.uri()}\ntopic = {topic}"
 
+    def test_a_removed_overlapping_rule_doubles_nothing_that_is_queued(self):
+        self.stop(
+            self.bridge("up/# out", "up/a out", "down/# in", "down/a in"))
+        for payload in ("1", "1", "2"):
+            self.site.send("up/a", payload)
+            self.cloud.send("down/a", payload)
+        self.bridge("up/# out", "down/# in")
+        self.assert_crossed(
+            *([(topic, payload, 0) for payload in "112"]
+              for topic in ("up/a", "down/a")))
+
     def test_a_changed_section_leaves_the_other_connections_alone(self):
         relay = self.bridge("t both")
         for topic in ("a", "b"):

@@ -55,6 +55,22 @@ class Retained(TwoWayCase):
         self.restart_relay()
         self.assert_crossed()
 
+    def test_a_remote_broker_that_returns_to_an_older_state_is_put_right(self):
+        self.begin_with_values(upstream=self.persistence("upstream"))
+        self.upstream.popen.send_signal(signal.SIGUSR1)
+        self.upstream.wait_err("Saving in-memory database")
+        self.site.send("up/a", "2", retain=1)
+        self.site.send("set/l", "3", retain=1)
+        self.assert_crossed(out=[("up/a", "2", 1), ("gw/set/l", "3", 1)])
+        self.wait_idle()
+        self.upstream.popen.kill()
+        self.upstream.restart()
+        wanted = {"up/a": "2", "gw/set/l": "3"}
+        wait_for(
+            lambda: wanted.items() <= self.retained(self.upstream).items(),
+            "the newer values")
+        self.assertEqual(self.retained(self.local)["set/l"], "3")
+
     def test_a_live_message_crosses_although_it_changes_nothing(self):
         self.begin_with_values()
         self.site.send("set/l", "1", retain=1)
