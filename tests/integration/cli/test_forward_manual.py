@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: MIT
-"""The examples of docs/forwarding.md, with other addresses and paths."""
+"""The examples of docs/guides/bridge.md, with other addresses and paths."""
 import re
 import subprocess
 import unittest
 
 from forwarding import TwoWayCase
-from harness import Relay, need, rig
+from harness import POSTBAG, Relay, need, rig
 
 import faultproxy
 import pages
+from reader import Reader
 
-PAGE = "docs/forwarding.md"
+PAGE = "docs/guides/bridge.md"
 BACKLOG = 500
 
 
@@ -40,10 +41,29 @@ class Manual(TwoWayCase):
                              f"keyfile {key}"])
         self.far = faultproxy.Proxy(port, framed=False)
         self.addCleanup(self.far.close)
-        ini = pages.only_block(PAGE, "## A two-way example", "ini")
+        ini = pages.only_block(PAGE, "## Translate the bridge", "ini")
         return pages.edited(
             re.sub("ssl://.*", self.far.uri("ssl"), ini), ca_file=cert,
             password_file=self.write("password", "secret\n", 0o600))
+
+    def test_the_guide_from_start_to_end(self):
+        """The relay runs without systemd."""
+        ini = self.start_cloud().replace("tcp://127.0.0.1:1883",
+                                         self.local.uri())
+        self.db = self.path("forward.db")
+        config = self.write("gw.ini", pages.edited(
+            ini, db=f"{self.db}\nrun_dir = {self.run_dir}"), 0o600)
+        reader = Reader(self.folder, POSTBAG, {
+            "check /var/lib/postbag": f"check --run-dir run {self.folder}",
+            "/var/lib/postbag": self.folder, "/etc/postbag/forward.ini": config,
+            "-p 1883": f"-h 127.0.0.1 -p {self.local.port}"})
+        self.addCleanup(reader.close)
+        reader.commands(pages.only_block(PAGE, "## Translate the bridge", "sh"))
+        self.wait_log(self.start_example(ini), "subscribed to", 2)
+        reader.commands(pages.only_block(PAGE, "## Check it", "sh"))
+        self.cloud.until("hello")
+        self.assertEqual(self.cloud.take_news(),
+                         [("gw/7/sensors/test", "hello", 0)])
 
     def test_the_two_way_example(self):
         relay = self.start_example(self.start_cloud())
@@ -90,5 +110,5 @@ class Manual(TwoWayCase):
 
 
 if __name__ == "__main__":
-    need("mosquitto_passwd", "openssl")
+    need("mosquitto_passwd", "mosquitto_pub", "mosquitto_sub", "openssl")
     unittest.main()

@@ -13,6 +13,7 @@ class Python:
     PROGRAM = (sys.executable, "-B")
     SUFFIX = ".py"
     CLIENT = ROOT / "port/python/postbag.py"
+    GUIDE = "docs/guides/python.md"
 
     @classmethod
     def setUpClass(cls):
@@ -23,6 +24,7 @@ class Node:
     PROGRAM = ("node",)
     SUFFIX = ".js"
     CLIENT = ROOT / "port/node/postbag.js"
+    GUIDE = "docs/guides/node.md"
 
     @classmethod
     def setUpClass(cls):

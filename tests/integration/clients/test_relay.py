@@ -9,7 +9,8 @@ import languages
 import mqtt5
 import pages
 import rig
-from node_tools import HERE
+from node_tools import HERE, MODULES
+from reader import Reader
 
 
 class WithRelay:
@@ -88,9 +89,20 @@ class WithRelay:
         self.app(consumer="vlave").wait_err(
             "unknown consumer vlave; the relay has: valve")
 
-    def test_readme_program_has_one_effect_per_command_through_kills(self):
-        readme = (self.CLIENT.parent / "README.md").read_text()
-        program, = pages.blocks(readme, self.SUFFIX[1:])
+    def test_guide_from_start_to_end(self):
+        """The driver is the one that is compiled already."""
+        folder = os.path.join(self.folder, "guide")
+        os.mkdir(folder)
+        reader = Reader(folder, rig.COMMAND, {
+            "npm install better-sqlite3@12": "echo {} >package.json",
+        }, {"npm_config_offline": "true", "npm_config_audit": "false",
+            "npm_config_legacy_peer_deps": "true",
+            "npm_config_cache": f"{folder}/cache", "NODE_PATH": str(MODULES)})
+        self.addCleanup(reader.close)
+        reader.follow(pages.read(self.GUIDE))
+
+    def test_guide_program_has_one_effect_per_command_through_kills(self):
+        program, = pages.blocks(pages.read(self.GUIDE), self.SUFFIX[1:])
         self.assertLessEqual(program.count("\n"), 20)
         path = os.path.join(self.folder, "program" + self.SUFFIX)
         with open(path, "w", encoding="utf-8") as file:
@@ -126,5 +138,6 @@ class Node(WithRelay, languages.Node, languages.Case):
 
 
 if __name__ == "__main__":
-    rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub", "stdbuf")
+    rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub", "mosquitto_rr",
+             "sqlite3", "stdbuf")
     rig.main()

@@ -19,6 +19,15 @@ foreach(name pages brokers guides tour)
     TIMEOUT 120 ENVIRONMENT "${environment}")
 endforeach()
 
+foreach(part Short Long)
+  string(TOLOWER docs_follow_${part} name)
+  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_follow.py ${part})
+  set_tests_properties(${name} PROPERTIES
+    TIMEOUT 900 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
+endforeach()
+postbag_label(prove docs_follow_long)
+
 # It is installed for tests/run --full.
 find_program(POSTBAG_DOXYGEN doxygen)
 if(POSTBAG_DOXYGEN OR "$ENV{POSTBAG_FULL}" STREQUAL "1")

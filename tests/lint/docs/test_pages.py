@@ -14,7 +14,14 @@ import harness
 import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
-MAX_README, MAX_PAGE = 10_000, 32_000  # bytes
+MAX_README, MAX_GUIDE, MAX_REFERENCE = 10_000, 8_000, 35_000  # bytes
+GUIDES = ("docs/guides/", "docs/getting-started.md")
+
+
+def max_size(path):
+    if path == "README.md":
+        return MAX_README
+    return MAX_GUIDE if path.startswith(GUIDES) else MAX_REFERENCE
 
 
 def prose(text):
@@ -51,9 +58,17 @@ class Pages(harness.CliTest):
 
     def test_sizes(self):
         sizes = {path: len(text.encode()) for path, text in PAGES.items()}
-        self.assertLessEqual(sizes["README.md"], MAX_README)
         self.assertEqual({path: size for path, size in sizes.items()
-                          if size > MAX_PAGE}, {})
+                          if size > max_size(path)}, {})
+
+    def test_index_lists_guides_and_reference_apart(self):
+        def listed(head):
+            return {path for row in pages.table(PAGES["README.md"], head)
+                    for path in re.findall(r"\]\((.*?)\)", row[0])}
+        guides = {path for path in PAGES if path.startswith(GUIDES)}
+        self.assertEqual(listed("Guide"), guides)
+        self.assertEqual(listed("Reference"),
+                         set(pages.files(".md", folder="docs")) - guides)
 
     def test_generated_parts_are_fresh(self):
         stale = [path for path, text in

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: MIT
+"""Follows the guides from start to end.  Those for Python, Node and the bridge
+are followed beside the other tests of the clients and of forwarding."""
+import contextlib
+import os
+import re
+import shutil
+import sqlite3
+import subprocess
+import sys
+import unittest
+
+import harness
+import pages
+from reader import Reader
+
+
+class Guide(harness.CliTest):
+    def follow(self, name, changes=None, end=None):
+        reader = Reader(self.folder, harness.POSTBAG, changes)
+        self.addCleanup(reader.close)
+        text = pages.read(f"docs/guides/{name}.md")
+        reader.follow(text[:text.index(end)] if end else text)
+
+
+class Short(Guide):
+    def test_receipts(self):
+        if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt"],
+                          check=False).returncode != 0:
+            self.skipTest("not installed: python3-paho-mqtt")
+        self.follow("receipts")
+
+    def test_monitoring_without_prometheus(self):
+        self.follow("monitoring", end="## With Prometheus")
+
+    def test_disk(self):
+        self.follow("disk")
+
+    def file_bytes(self, size):
+        """Per message, for copies of a real put after a year of uptime."""
+        count = min(2000, 2_000_000 // size)
+        self.db = self.path(f"{size}.db")
+        self.init()
+        self.put("t", "x" * (size - 1))
+        with contextlib.closing(sqlite3.connect(self.db)) as db:
+            before, = db.execute("PRAGMA page_count").fetchone()
+            db.executemany(
+                "INSERT INTO outbox(topic, payload, boot, mono_ms) SELECT"
+                " topic, payload, boot, 1 << 35 FROM outbox WHERE seq = 1",
+                [()] * count)
+            after, = db.execute("PRAGMA page_count").fetchone()
+        return (after - before) * 4096 / count
+
+    def test_disk_table_and_formula_match_the_file(self):
+        text = pages.read("docs/guides/disk.md")
+        overhead = int(re.search(r"plus (\d+) bytes", text)[1])
+        for cells in pages.table(text, "Topic and payload")[1:]:
+            size, stated, factor = (float(cell.replace(",", ""))
+                                    for cell in cells)
+            row = size + overhead
+            formula = 4096 / (4088 // row) if row <= 4000 else row + 2100
+            with self.subTest(size):
+                measured = self.file_bytes(int(size))
+                self.assertAlmostEqual(measured / stated, 1, delta=0.05)
+                self.assertAlmostEqual(stated / size, factor, delta=0.06)
+                self.assertLessEqual(measured, formula * 1.02)
+
+
+class Long(Guide):
+    def test_c(self):
+        """From a repository with the checkout's uncommitted changes."""
+        clone = self.path("postbag")
+        for name in "include", "port", "src":
+            shutil.copytree(os.path.join(pages.ROOT, name), f"{clone}/{name}")
+        shutil.copy(os.path.join(pages.ROOT, "CMakeLists.txt"), clone)
+        for words in ("init -b main", "add .", "-c user.name=test"
+                      " -c user.email=test@example.com commit -m sources"):
+            subprocess.run(["git", *words.split()], cwd=clone, check=True,
+                           stdout=subprocess.DEVNULL)
+        self.follow("c", {"/path/to/postbag": clone})
+
+    def test_monitoring(self):
+        self.follow("monitoring", {"_interval: 15s": "_interval: 1s"})
+
+
+if __name__ == "__main__":
+    harness.need("sqlite3", "mosquitto_sub")
+    if "Long" in sys.argv:
+        harness.need("git", "prometheus", "promtool", "prometheus-node-exporter")
+    unittest.main(verbosity=2)

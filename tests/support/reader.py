@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: MIT
+"""Follows a guide as its reader would, in one shell.
+
+A block after "as `NAME`:" is saved under that name.  Each command of an `sh`
+block must succeed, unless a comment follows it: then it is repeated until its
+output has the comment's words."""
+import contextlib
+import os
+import re
+import signal
+import subprocess
+
+import pages
+import rig
+
+BROKER = "/usr/sbin/mosquitto"
+BROKER_PORT = "18830"
+PORTS = (BROKER_PORT, "19090", "19100")
+
+
+class Reader:
+    def __init__(self, folder, postbag, changes=None, env=None):
+        """`changes` replaces texts of the page, such as paths."""
+        self.folder = folder
+        self.changes = {
+            BROKER: f"{rig.MOSQUITTO} -v", "/path/to/postbag": pages.ROOT,
+            **{port: str(rig.free_port()) for port in PORTS},
+            **(changes or {})}
+        path = os.path.dirname(postbag) + ":" + os.environ["PATH"]
+        self.shell = subprocess.Popen(
+            ["sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True, cwd=folder,
+            env={**os.environ, "PATH": path, **(env or {})},
+            start_new_session=True)
+
+    def close(self):
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.shell.pid, signal.SIGKILL)
+        self.shell.communicate()
+
+    def changed(self, text):
+        return re.sub("|".join(map(re.escape, self.changes)),
+                      lambda found: self.changes[found[0]], text)
+
+    def type(self, command):
+        """Returns the exit code and the output."""
+        print("{ " + command, "} </dev/null", r'printf "\ndone. $?\n"',
+              sep="\n", file=self.shell.stdin, flush=True)
+        said = ""
+        for line in self.shell.stdout:
+            if line.startswith("done. "):
+                return int(line.split()[1]), said
+            said += line
+        raise AssertionError(f"the shell has ended at {command}: {said}")
+
+    def run(self, command):
+        code, said = self.type(self.changed(command))
+        if code != 0:
+            raise AssertionError(f"{command} gave {code}: {said}")
+
+    def until(self, command, shown):
+        """Blanks may differ, but words and numbers must be whole."""
+        pattern = r"(?<!\w)" + r"\s+".join(map(re.escape, shown.split())) \
+            + r"(?!\w)"
+        said = ""
+
+        def appears():
+            nonlocal said
+            _, said = self.type(self.changed(command))
+            return re.search(pattern, said)
+        try:
+            rig.wait_for(appears, command, 60, interval=0.1)
+        except AssertionError:
+            raise AssertionError(f"{command}: no {shown} in {said}") from None
+
+    def commands(self, block):
+        """Waits for events where the guide sleeps."""
+        for line in block.replace("\\\n", "").splitlines():
+            line = re.sub(r"^sleep \d+; |; sleep \d+", "", line)
+            command, _, shown = line.partition("  # ")
+            if shown:
+                self.until(command, shown)
+            else:
+                self.run(command)
+            if command.startswith(BROKER):
+                self.until("cat broker.log", "running")
+            elif re.match(r"mosquitto_sub .* & ", command):
+                self.until("cat broker.log", "Sending SUBACK")
+            elif "-HUP $broker" in command:
+                self.until("cat broker.log", "Reloading")
+
+    def follow(self, text):
+        for block in pages.FENCE.finditer(text):
+            name = re.search(r"as\s`(\S+)`:\s+(<!--.*-->\s+)?\Z",
+                             text[:block.start()])
+            if name:
+                path = os.path.join(self.folder, self.changed(name[1]))
+                with open(path, "w", encoding="utf-8") as file:
+                    file.write(self.changed(block[2]))
+            elif block[1] == "sh":
+                self.commands(block[2])
