@@ -55,10 +55,12 @@ class Manual(TwoWayCase):
             ini, db=f"{self.db}\nrun_dir = {self.run_dir}"), 0o600)
         reader = Reader(self.folder, POSTBAG, {
             "check /var/lib/postbag": f"check --run-dir run {self.folder}",
-            "/var/lib/postbag": self.folder, "/etc/postbag/forward.ini": config,
+            "/var/lib/postbag": self.folder,
+            "/etc/postbag/forward.ini": config,
             "-p 1883": f"-h 127.0.0.1 -p {self.local.port}"})
         self.addCleanup(reader.close)
-        reader.commands(pages.only_block(PAGE, "## Translate the bridge", "sh"))
+        reader.commands(
+            pages.only_block(PAGE, "## Translate the bridge", "sh"))
         self.wait_log(self.start_example(ini), "subscribed to", 2)
         reader.commands(pages.only_block(PAGE, "## Check it", "sh"))
         self.cloud.until("hello")

@@ -86,5 +86,6 @@ class Long(Guide):
 if __name__ == "__main__":
     harness.need("sqlite3", "mosquitto_sub")
     if "Long" in sys.argv:
-        harness.need("git", "prometheus", "promtool", "prometheus-node-exporter")
+        harness.need("git", "prometheus", "promtool",
+                     "prometheus-node-exporter")
     unittest.main(verbosity=2)
