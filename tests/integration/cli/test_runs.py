@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Programs that end their relay, and the processes that they leave behind."""
+import collections
 import contextlib
 import glob
 import json
@@ -9,6 +10,7 @@ import signal
 import subprocess
 import sys
 import unittest
+import uuid
 from unittest import mock
 
 from consumer_case import ENGINE, ConsumerCase, section
@@ -280,6 +282,75 @@ class Recipes(Case):
         self.update(SECOND_BOOT)
         self.after_end()
         self.assert_result("rolled back", "1.0")
+
+
+class QueuedRecipes(Case):
+    """The test takes the relay's place, to choose the order of the runs.
+
+    sync, the installer and the reboot are mocks, and sleep ends the run at
+    once, as a shutdown would.  A second reboot in one boot fails.
+    """
+
+    def setUp(self):
+        super().setUp()
+        self.attempts = collections.Counter()
+        self.script("sync", "")
+        self.script("sleep", "exit 143")
+        self.script("reboot", "mkdir down")
+        self.script("install", "[ ! -e broken ] && echo $1 | tee slot >>log")
+        self.write("slot", "1\n")
+        self.boot()
+
+    def boot(self):
+        self.write("boot_id", f"{uuid.uuid4()}\n")
+        self.write("version", self.read("slot").decode())
+        with contextlib.suppress(FileNotFoundError):
+            os.rmdir(self.path("down"))
+
+    def attempt(self, arrival, version=None):
+        """Returns the reply, or the exit code."""
+        self.attempts[arrival] += 1
+        words = ([EXAMPLES / "reboot.sh"] if version is None else
+                 [EXAMPLES / "update.sh", "version", "./install"])
+        done = subprocess.run(
+            [*words, "./reboot"], input=version or "", text=True, check=False,
+            capture_output=True, cwd=self.folder, timeout=DEADLINE_S, env={
+                "PATH": f"{self.folder}:{os.environ['PATH']}",
+                "BOOT_ID_FILE": "boot_id", "POSTBAG_DB": self.db,
+                "POSTBAG_ARRIVAL": str(arrival), "POSTBAG_ID_HEX": "61",
+                "POSTBAG_ATTEMPT": str(self.attempts[arrival])})
+        return done.returncode or done.stdout
+
+    def result(self, arrival, version):
+        return tuple(json.loads(self.attempt(arrival, version)).values())
+
+    def test_one_slow_shutdown_serves_all_reboot_commands(self):
+        self.assertEqual([self.attempt(n) for n in (1, 11, 1, 2)], 4 * [143])
+        self.boot()
+        self.assertEqual([self.attempt(n) for n in (1, 2, 11, 1, 3)],
+                         4 * ["rebooted"] + [143])
+
+    def test_updates_wait_for_the_restart_and_apply_in_order(self):
+        for arrival, version in (1, "2"), (2, "3"), (3, "1"), (1, "2"):
+            self.assertEqual(self.attempt(arrival, version), 143)
+        self.boot()
+        self.assertEqual(self.result(1, "2"), ("updated", "2"))
+        for arrival, version in (2, "3"), (3, "1"):
+            self.assertEqual(self.attempt(arrival, version), 143)
+            self.boot()
+            self.assertEqual(self.result(arrival, version),
+                             ("updated", version))
+        self.assertEqual(self.read("log"), b"2\n3\n1\n")
+
+    def test_retry_does_not_undo_a_later_update(self):
+        self.write("broken", "")
+        self.assertEqual(self.attempt(1, "2"), 1)
+        os.remove(self.path("broken"))
+        self.assertEqual(self.attempt(2, "3"), 143)
+        self.boot()
+        self.assertEqual(self.result(1, "2"), ("superseded", "3"))
+        self.assertEqual(self.result(2, "3"), ("updated", "3"))
+        self.assertEqual(self.read("log"), b"3\n")
 
 
 if __name__ == "__main__":
