@@ -1,11 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Follows the tutorials: the plain SQL tour, typed into a shell, and the two
 C programs."""
-import contextlib
 import os
 import pathlib
-import re
-import signal
 import subprocess
 import sys
 import time
@@ -13,50 +10,23 @@ import unittest
 
 import harness
 import pages
+from reader import Reader
 
 
 class Tour(harness.CliTest):
-    def setUp(self):
-        super().setUp()
-        path = ":".join([os.path.dirname(harness.POSTBAG), os.environ["PATH"]])
-        self.shell = subprocess.Popen(
-            ["sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-            cwd=self.folder, env={**os.environ, "PATH": path},
-            start_new_session=True)
-        self.addCleanup(self.end)
-
-    def end(self):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.shell.pid, signal.SIGKILL)
-        self.shell.communicate()
-
-    def type(self, text):
-        print(text, "echo done.", sep="\n", file=self.shell.stdin, flush=True)
-        said = ""
-        for line in self.shell.stdout:
-            if line == "done.\n":
-                return said
-            said += line
-        raise AssertionError(f"the shell has ended at {text}")
-
     def test_tour_shows_what_it_says(self):
-        """Instead of sleeping, repeats each line until its comment appears."""
         start, script, steps = (
             pages.only_block("docs/getting-started.md", *where) for where in (
                 ("## Send with plain SQL", "sh"),
                 ("## Send with plain SQL", "python"),
                 ("## Diagnose a refused message", "sh")))
-        self.type(start.replace("18830", str(harness.free_port()))
-                  .replace("/usr/sbin/mosquitto", harness.MOSQUITTO))
+        reader = Reader(self.folder, harness.POSTBAG)
+        self.addCleanup(reader.close)
+        reader.run(start)
         subprocess.run([sys.executable, "-c", script], cwd=self.folder,
                        check=True)
-        for line in re.sub(r"; sleep \d", "", steps).splitlines():
-            command, _, shown = line.partition("  # ")
-            harness.wait_for(lambda: shown in self.type(command), line)
-            if "-HUP" in command:  # a person is slower than the broker
-                harness.wait_for(
-                    lambda: "Reloading" in self.type("cat broker.log"), line)
-        self.type("wait")
+        reader.commands(steps)
+        reader.run("wait")
 
 
 class Programs(harness.CliTest):
