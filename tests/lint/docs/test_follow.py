@@ -33,9 +33,6 @@ class Short(Guide):
     def test_monitoring_without_prometheus(self):
         self.follow("monitoring", end="## With Prometheus")
 
-    def test_disk(self):
-        self.follow("disk")
-
     def file_bytes(self, size):
         """Per message, for copies of a real put after a year of uptime."""
         count = min(2000, 2_000_000 // size)
@@ -78,6 +75,9 @@ class Long(Guide):
             subprocess.run(["git", *words.split()], cwd=clone, check=True,
                            stdout=subprocess.DEVNULL)
         self.follow("c", {"/path/to/postbag": clone})
+
+    def test_disk(self):
+        self.follow("disk")
 
     def test_monitoring(self):
         self.follow("monitoring", {"_interval: 15s": "_interval: 1s"})
