@@ -62,8 +62,11 @@ static void on_settled(
         postbag__meter_count(&m->no_subscribers, mono_us(c)))
         postbag__log(c->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the broker accepts messages that nobody subscribes to (PUBACK"
-            " 0x10), %u so far: they count as delivered",
-            atomic_load(&m->no_subscribers.count));
+            " 0x10), %u so far: they count as delivered%s",
+            atomic_load(&m->no_subscribers.count),
+            c->listener.deliver == NULL
+                ? ""
+                : ", but those that need a receipt are kept until it comes");
     if (text != NULL)
         postbag__printable(result.text, sizeof(result.text), text);
     if (postbag__mailbox_post(c->results, &result) != POSTBAG_OK)

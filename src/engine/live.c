@@ -74,6 +74,19 @@ static void describe_inbound(struct live *l, const struct live_facts *f)
         (long long)f->inbound_down_ms, (long long)f->session_expiry_s);
 }
 
+static void describe_waits(struct live *l, const struct live_facts *f)
+{
+    size_t len = strlen(l->text);
+
+    (void)snprintf(l->text + len, sizeof(l->text) - len,
+        "jitter=%d\nrefusal=%s\nrefusal_ms=%lld\nneeds_receipts=%d\n"
+        "unanswered_ms=%lld\nunsaved=%lld\nsave_ms=%lld\n",
+        f->is_jitter, f->refusal == NULL ? "" : f->refusal,
+        (long long)f->refusal_ms, f->needs_receipts,
+        (long long)f->unanswered_ms, (long long)f->unsaved,
+        (long long)f->save_ms);
+}
+
 static void append(
     struct live *l, const char *before, uint64_t number, const char *behind)
 {
@@ -179,6 +192,7 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     describe(l, facts);
     describe_stats(l, &facts->stats);
     describe_inbound(l, facts);
+    describe_waits(l, facts);
     if (strcmp(l->text, l->last) == 0)
         return;
     (void)snprintf(l->file, sizeof(l->file), "mono_ms=%lld\n%s",

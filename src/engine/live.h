@@ -28,13 +28,18 @@ struct live_facts {
     uint32_t server; /* of the link that is up; 1 is the first, 0: not up */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
     int64_t next_try_ms, last_puback_ms, put_seq, wal_frames;
+    int is_jitter; /* the link waits for start_jitter_ms */
+    /* As in struct sender_waits; refusal may be NULL. */
+    const char *refusal;
+    int needs_receipts;
+    int64_t refusal_ms, unanswered_ms, unsaved, save_ms;
     struct postbag_stats stats;
 };
 
 /* Room for the largest facts. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 2800 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum { LIVE_BYTES = 3200 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

@@ -205,6 +205,20 @@ static void update_metrics(
     set_metric(&m->keepalive_s, l->info.keepalive_s);
 }
 
+static void report_waits(const struct outbound *o, struct live_facts *facts)
+{
+    const struct link *l = &o->connection->link;
+    const struct sender_waits w = postbag__sender_waits(o->sender);
+
+    facts->is_jitter = l->state == LINK_WAITING && l->is_first;
+    facts->refusal = w.refusal;
+    facts->refusal_ms = w.refusal_us / 1000;
+    facts->unanswered_ms = w.unanswered_us / 1000;
+    facts->needs_receipts = w.needs_receipts;
+    facts->unsaved = w.unsaved;
+    facts->save_ms = w.save_us / 1000;
+}
+
 void postbag__outbound_report(
     const struct outbound *o, int64_t now_us, struct live_facts *facts)
 {
@@ -213,6 +227,7 @@ void postbag__outbound_report(
 
     update_metrics(&o->ctx->shared->meter, l, now_us);
     set_metric(&o->ctx->shared->meter.in_flight, sender.in_flight);
+    report_waits(o, facts);
     facts->is_held_full = sender.is_held_full;
     facts->last_puback_ms = sender.last_puback_ms;
     facts->put_seq = sender.newest;

@@ -9,6 +9,7 @@
 #include "sender/trace_store.h"
 
 enum { NOT_AUTHORIZED = 0x87, SUMMARY_US = 10 * 1000000 };
+enum { TOPIC_US = 1000000, REFUSAL_US = 60 * 1000000 };
 
 static atomic_uint *counter_of(struct meter *m, const struct settled *result)
 {
@@ -33,6 +34,28 @@ static const char *outcome_of(const struct settled *result)
     return result->err == POSTBAG_EREFUSED ? "refused" : "unanswered";
 }
 
+/* Of a burst of refusals, one a second is kept and one a minute is logged. */
+static void note_refusal(struct delivery_log *d, int64_t seq,
+    const struct settled *result, int64_t now_us)
+{
+    struct sender_context *ctx = d->ctx;
+    char topic[100];
+    int err;
+
+    if (!postbag__log_allow(&d->topic_limit, now_us, TOPIC_US))
+        return;
+    err = postbag__trace_topic(
+        ctx->db, ctx->config->dest, seq, topic, sizeof(topic));
+    (void)snprintf(d->refusal, sizeof(d->refusal), "%s: %.40s (0x%02x)%s",
+        topic, postbag_reason_text(result->reason, 0),
+        (unsigned)result->reason & 0xffu,
+        result->reason == NOT_AUTHORIZED ? "; check the broker's ACL" : "");
+    d->refusal_us = now_us;
+    if (postbag__log_allow(&d->refusal_limit, now_us, REFUSAL_US))
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, err,
+            "the broker refused a message on %s", d->refusal);
+}
+
 void postbag__delivery_log_attempt(struct delivery_log *d,
     const struct slot *slot, const struct settled *result, int64_t now_us)
 {
@@ -45,6 +68,8 @@ void postbag__delivery_log_attempt(struct delivery_log *d,
     ++*counter_of(m, result);
     if (result->err == POSTBAG_OK)
         postbag__meter_observe(&m->put_to_puback, slot->waited_ms + took_ms);
+    if (result->err == POSTBAG_EREFUSED)
+        note_refusal(d, slot->seq, result, now_us);
     if (!ctx->config->log_attempts)
         return;
     /* an unreadable row is logged too, with the error as the line's code */

@@ -16,7 +16,9 @@ struct delivery_log {
     struct sender_context *ctx;
     uint32_t unlogged[LOSS_KINDS];
     char last_dead[160]; /* error of the latest dead message */
-    struct log_limit dead_limit, expired_limit;
+    char refusal[180];   /* the latest: topic and reason; "": none yet */
+    int64_t refusal_us;
+    struct log_limit dead_limit, expired_limit, refusal_limit, topic_limit;
 };
 
 /* Call while the row is still where it was sent from. */

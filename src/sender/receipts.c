@@ -80,6 +80,14 @@ int postbag__receipts_admit_batch(
            has_room(r, lane, weight_of(r, batch->bytes) + batch->more);
 }
 
+int postbag__receipts_is_full(const struct receipts *r)
+{
+    for (int i = 0; r->is_on && i < POSTBAG__LANES; i++)
+        if (r->list.lanes[i].all > 0 && !has_room(r, i, 0))
+            return 1;
+    return 0;
+}
+
 /* ---- loading ---- */
 
 static int add_stored(struct receipts *r, const struct row *row, int is_owed)

@@ -59,6 +59,8 @@ int postbag__receipts_admit(
 /* Does it allow one more row in this batch, which is not in flight yet? */
 int postbag__receipts_admit_batch(
     const struct receipts *r, int lane, const struct slot *batch);
+/* Does the window of some lane allow no first send? */
+int postbag__receipts_is_full(const struct receipts *r);
 /* Call before a PUBACK is recorded, so that _delivered cannot fail. */
 POSTBAG_CHECK int postbag__receipts_reserve(struct receipts *r);
 void postbag__receipts_delivered(struct receipts *r, const struct slot *slot);

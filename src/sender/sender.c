@@ -419,6 +419,21 @@ int64_t postbag__sender_log_deadline(const struct sender *s)
 
 /* ---- status ---- */
 
+struct sender_waits postbag__sender_waits(const struct sender *s)
+{
+    const struct question *q = &s->receipts.question;
+    struct sender_waits w = {.refusal = s->log.refusal,
+        .refusal_us = s->log.refusal_us,
+        .unanswered_us = q->is_open && q->copies > 1 ? q->opened_us : 0,
+        .needs_receipts = postbag__receipts_is_full(&s->receipts)};
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        w.unsaved += s->cursor.lanes[i].gain.delivered;
+    if (s->cursor.unsaved_us != 0)
+        w.save_us = postbag__cursor_deadline(&s->cursor);
+    return w;
+}
+
 struct sender_status postbag__sender_status(const struct sender *s)
 {
     return (struct sender_status){

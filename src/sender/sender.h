@@ -70,6 +70,16 @@ struct sender_status {
     int has_id_conflict;     /* the broker says that a packet id is in use */
 };
 
+/* What explains a backlog to an operator.  Times are monotonic; 0: none. */
+struct sender_waits {
+    const char *refusal; /* the latest: topic and reason; borrowed */
+    int64_t refusal_us;
+    int64_t unanswered_us; /* since when a question for receipts is repeated */
+    int needs_receipts;    /* a lane's receipt window is full */
+    int64_t unsaved;       /* delivered, but pending in the database */
+    int64_t save_us;       /* when that is saved at the latest */
+};
+
 /* Check and borrow the options; touches no file.  *s must be all zeros. */
 POSTBAG_CHECK int postbag__sender_configure(struct sender *s,
     const struct postbag_config *config, struct postbag_fault *why);
@@ -124,6 +134,7 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us);
 int64_t postbag__sender_log_deadline(const struct sender *s);
 
 struct sender_status postbag__sender_status(const struct sender *s);
+struct sender_waits postbag__sender_waits(const struct sender *s);
 /* Do rows wait to be sent or settled, or cursors to be saved? */
 int postbag__sender_has_work(const struct sender *s);
 /* Is every unsettled row of the look-ahead in flight? */

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/utf8.h"
 #include "db/db_json5.h"
 
 static const char trace_sql[] =
@@ -14,6 +15,10 @@ static const char trace_sql[] =
     "  WHERE dest = ?1 AND seq = ?2"
     "  UNION ALL SELECT id, 0, headers FROM outbox WHERE seq = ?2)"
     " ORDER BY 2 DESC LIMIT 1";
+
+static const char topic_sql[] =
+    "SELECT topic FROM outbox_held WHERE dest = ?1 AND seq = ?2"
+    " UNION ALL SELECT topic FROM outbox WHERE seq = ?2 LIMIT 1";
 
 static int is_hex(const char *text, size_t digits, char behind)
 {
@@ -62,6 +67,24 @@ int postbag__trace_read(
     err = postbag__only_row(&s);
     if (err == POSTBAG_OK)
         take(&s, out);
+    postbag__finalize(&s);
+    return err;
+}
+
+int postbag__trace_topic(
+    struct db *db, const char *dest, int64_t seq, char *out, size_t size)
+{
+    struct stmt s;
+    int err = postbag__prepare(db, &s, topic_sql);
+
+    postbag__printable(out, size, "?");
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__bind_text(&s, 1, dest);
+    postbag__bind_i64(&s, 2, seq);
+    err = postbag__only_row(&s);
+    if (err == POSTBAG_OK)
+        postbag__printable(out, size, postbag__col_string(&s, 0));
     postbag__finalize(&s);
     return err;
 }

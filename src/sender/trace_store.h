@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a log may say of a message: its id and its trace. */
+/* What a log may say of a message: its id, its trace and its topic. */
 #ifndef POSTBAG_SRC_TRACE_STORE_H
 #define POSTBAG_SRC_TRACE_STORE_H
 
@@ -16,5 +16,9 @@ struct trace {
  * ENOTFOUND: it is gone. */
 POSTBAG_CHECK int postbag__trace_read(
     struct db *db, const char *dest, int64_t seq, struct trace *out);
+
+/* Likewise its topic, printable and cut to fit; "?" after an error. */
+POSTBAG_CHECK int postbag__trace_topic(
+    struct db *db, const char *dest, int64_t seq, char *out, size_t size);
 
 #endif

@@ -47,7 +47,7 @@ struct check {
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[7 + (7 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[7 + (8 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -99,6 +99,17 @@ static void check_ledger(struct check *c, const struct report *r)
         find(c, WARNING, "paused", "paused");
 }
 
+static void check_refusals(struct check *c, const struct report *r)
+{
+    const char *last = report_refusal(r);
+
+    if (r->status.held_retry != 0)
+        find(c, WARNING, "refused",
+            "refused messages that wait for a retry: %lld%s%s",
+            (long long)r->status.held_retry,
+            last == NULL ? "" : ", the last on ", last == NULL ? "" : last);
+}
+
 static void check_receipts(struct check *c, const struct report *r)
 {
     int64_t age_s = r->unconfirmed_due_ms / 1000;
@@ -118,13 +129,14 @@ static void check_live(struct check *c, const struct live *l)
     int64_t now_s = when_boot_ms() / 1000;
     int64_t down_s = now_s - l->stats.since_s;
     int64_t inbound_down_s = now_s - l->inbound_down_ms / 1000;
+    const char *why = l->jitter ? "waiting for the start jitter" : l->link;
     int64_t taken_s = now_s - l->stats.takeover_s;
     struct words w;
 
     if (!l->stats.connected && down_s >= c->survey.args->offline_s)
         find(c, CRITICAL, "connection", "not connected for %s (%s)",
             words_span(&w, down_s * 1000),
-            l->error[0] == '\0' ? l->link : l->error);
+            l->error[0] == '\0' ? why : l->error);
     else if (l->inbound_down_ms != 0 &&
              inbound_down_s >= c->survey.args->offline_s)
         find(c, CRITICAL, "inbound", "not subscribed to commands for %s (%s)",
@@ -161,6 +173,7 @@ static void check_dest(struct check *c, const struct report *r)
         check_live(c, &r->live);
     check_problems(c, r);
     check_ledger(c, r);
+    check_refusals(c, r);
     check_receipts(c, r);
     c->bulk_waits |= report_bulk_waits(r);
 }

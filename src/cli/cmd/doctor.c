@@ -359,7 +359,10 @@ static void paho_plain(void)
     unsigned is_high_performance;
     const char *version = postbag_paho_version(&is_high_performance);
 
-    (void)printf("Paho %s%s\n", version,
+    (void)printf("Paho %s%s%s\n", version,
+        strcmp(version, "1.3.11") == 0
+            ? " (Debian's 1.3.12 reports this number too)"
+            : "",
         is_high_performance
             ? ": built with PAHO_HIGH_PERFORMANCE; this command is safe, but"
               " over tcp:// a connection reset can abort a program that uses"
@@ -465,7 +468,9 @@ int cli_doctor(const struct args *args)
         return code;
     code = args->format == FORMAT_TABLE ? tell_plain(&d, args)
                                         : tell_json(&d, args);
-    if (code == CLI_OK && d.is_refused)
-        return cli_complain(CLI_REFUSED, "%s", d.brokers[0].error);
-    return code;
+    if (code != CLI_OK || !d.is_refused)
+        return code;
+    if (args->format == FORMAT_TABLE)
+        (void)puts("the broker test FAILED");
+    return cli_complain(CLI_REFUSED, "%s", d.brokers[0].error);
 }

@@ -83,6 +83,18 @@ static void due_plain(const struct survey *s)
     (void)puts(")");
 }
 
+static void failed_plain(const struct survey *s)
+{
+    if (s->failed_arrival == 0)
+        return;
+    label("");
+    (void)printf("command %lld (consumer ", (long long)s->failed_arrival);
+    out_plain(stdout, s->failed_consumer, strlen(s->failed_consumer));
+    (void)fputs(") was not handled: ", stdout);
+    out_plain(stdout, s->failed_error, strlen(s->failed_error));
+    (void)fputc('\n', stdout);
+}
+
 static void kept_replies_plain(const struct postbag_database *d)
 {
     struct words age;
@@ -120,6 +132,7 @@ static void database_plain(const struct survey *s)
         (long long)d->inbox_done, (long long)d->inbox_dead,
         (long long)d->inbox_expired, (long long)d->inbox_claimed);
     due_plain(s);
+    failed_plain(s);
     kept_replies_plain(d);
     forgotten_plain(d);
     limits_plain(d);
@@ -157,28 +170,71 @@ static void held_plain(const struct report *r)
     (void)printf(" (%s)\n", words_bytes(&w, s->dead_bytes));
 }
 
+/* Shown while its messages are held or dead, or else for a while. */
+static void refusal_plain(const struct report *r)
+{
+    const char *refusal = report_refusal(r);
+    int64_t age_ms = when_boot_ms() - r->live.refusal_ms;
+    int has_rows = r->status.held_retry != 0 || r->status.dead != 0;
+    struct words w;
+
+    if (refusal == NULL ||
+        (!has_rows && age_ms / 1000 >= POSTBAG_PROBLEM_RECENT_S))
+        return;
+    label(has_rows ? "REFUSED" : "note");
+    (void)printf("last refusal %s ago, on ", words_span(&w, age_ms));
+    out_plain(stdout, refusal, strlen(refusal));
+    (void)fputc('\n', stdout);
+}
+
+static void pending_plain(const struct report *r)
+{
+    struct words w;
+
+    label("pending");
+    (void)printf("%lld (%s)", (long long)r->status.pending,
+        words_bytes(&w, r->status.pending_bytes));
+    if (report_unsaved(r) != 0)
+        (void)printf(", %lld of them delivered and saved within ack_delay_ms",
+            (long long)report_unsaved(r));
+    (void)fputc('\n', stdout);
+}
+
+static void unconfirmed_plain(const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    struct words w;
+
+    label("unconfirmed");
+    (void)printf("%lld", (long long)s->unconfirmed);
+    if (s->unconfirmed != 0)
+        (void)printf(", oldest %s", words_span(&w, s->unconfirmed_age_ms));
+    (void)fputc('\n', stdout);
+    if (!report_link_is_known(r) || !r->live.stats.connected ||
+        r->live.unanswered_ms == 0)
+        return;
+    label("");
+    (void)printf("waiting for receipts: no answer on receipt_topic for %s;"
+                 " check the back end and the ACL\n",
+        words_span(&w, when_boot_ms() - r->live.unanswered_ms));
+}
+
 static void ledger_plain(const struct report *r)
 {
     const struct postbag_status *s = &r->status;
     struct words w;
     struct words at;
 
-    label("pending");
-    (void)printf("%lld (%s), %lld of them being sent\n", (long long)s->pending,
-        words_bytes(&w, s->pending_bytes), (long long)s->sending);
+    pending_plain(r);
     if (s->oldest_ms != 0) {
         label("oldest");
         (void)printf("%s (%s)\n", words_span(&w, s->oldest_age_ms),
             words_time(&at, s->oldest_ms));
     }
-    if (s->receipts) {
-        label("unconfirmed");
-        (void)printf("%lld", (long long)s->unconfirmed);
-        if (s->unconfirmed != 0)
-            (void)printf(", oldest %s", words_span(&w, s->unconfirmed_age_ms));
-        (void)fputc('\n', stdout);
-    }
+    if (s->receipts)
+        unconfirmed_plain(r);
     held_plain(r);
+    refusal_plain(r);
     label("so far");
     (void)printf("%lld put, %lld delivered, %lld dropped, %lld passed",
         (long long)s->put, (long long)s->delivered, (long long)s->dropped,
@@ -211,8 +267,10 @@ static void rates_plain(const struct report *r)
     (void)printf("put %s, drain %s; ",
         words_rate(&put, r->status.put_rate_milli),
         words_rate(&drain, report_drain_rate(r)));
-    if (r->status.pending == 0)
-        (void)puts("no backlog");
+    if (r->status.pending == report_unsaved(r))
+        (void)puts(r->status.held == 0 ? "no backlog" : "held messages wait");
+    else if (report_waiting_for(r) != NULL)
+        (void)printf("waiting for %s\n", report_waiting_for(r));
     else if (empty >= 0)
         (void)printf("empty in %s\n", words_span(&w, empty));
     else if (report_drain_rate(r) > 0 && r->status.put_rate_milli >= 0)
@@ -257,6 +315,25 @@ static void session_plain(const struct live *l)
     }
 }
 
+static void next_try_plain(const struct live *l)
+{
+    int64_t left = l->next_try_ms - when_boot_ms();
+    struct words w;
+    const char *span = words_span(&w, left < 0 ? 0 : left);
+
+    if (l->jitter) {
+        (void)printf(
+            "; waiting for the start jitter (start_jitter_ms), first try in %s",
+            span);
+        return;
+    }
+    (void)printf("; next try in %s\n", span);
+    label("");
+    (void)fputs("waiting to reconnect (reconnect_cap_ms); postbag relay tries"
+                " at once on SIGUSR1",
+        stdout);
+}
+
 static void link_plain(const struct report *r)
 {
     const struct live *l = &r->live;
@@ -277,11 +354,8 @@ static void link_plain(const struct report *r)
             (void)printf(", failed %lld times: ", (long long)l->link_attempts);
         out_plain(stdout, l->error, strlen(l->error));
     }
-    if (report_link_is_known(r) && l->next_try_ms != 0) {
-        int64_t left = l->next_try_ms - when_boot_ms();
-
-        (void)printf("; next try in %s", words_span(&w, left < 0 ? 0 : left));
-    }
+    if (report_link_is_known(r) && l->next_try_ms != 0)
+        next_try_plain(l);
     (void)fputc('\n', stdout);
     if (!l->is_known)
         return;
@@ -351,13 +425,17 @@ static void lease_plain(const struct report *r)
         (void)printf("%s; lease unknown\n", report_relay_name(r->relay));
         return;
     }
+    /* an owner renews its lease only while a standby relay waits */
+    if (r->relay == RELAY_RUNS && s->lease == POSTBAG_LEASE_EXPIRED) {
+        (void)printf("running, epoch %lld\n", (long long)s->epoch);
+        return;
+    }
     (void)printf("%s; lease %s", report_relay_name(r->relay),
         report_lease_name(s->lease));
     if (s->lease == POSTBAG_LEASE_VALID)
         (void)printf(" for %s", words_span(&w, s->lease_left_ms));
     if (s->lease == POSTBAG_LEASE_EXPIRED)
-        (void)printf(" %s ago (it is renewed only while a standby relay waits)",
-            words_span(&w, -s->lease_left_ms));
+        (void)printf(" %s ago", words_span(&w, -s->lease_left_ms));
     (void)printf(", epoch %lld\n", (long long)s->epoch);
 }
 
@@ -508,6 +586,8 @@ static void relay_json(struct json *j, const struct report *r)
     json_maybe(j, "pace_all", l->pace_all, is_known);
     json_text(
         j, "stalled", is_known && l->stalled[0] != '\0' ? l->stalled : NULL);
+    json_text(j, "waiting_for", report_waiting_for(r));
+    json_text(j, "last_refusal", report_refusal(r));
     json_time(j, "last_puback", l->last_puback_ms);
     json_text(j, "inbound", is_known ? l->inbound : NULL);
     json_text(j, "inbound_error",
@@ -570,6 +650,8 @@ int cli_status(const struct args *args)
 
     if (code == CLI_OK)
         code = survey_take_due(&s);
+    if (code == CLI_OK && args->format == FORMAT_TABLE)
+        code = survey_take_failed(&s);
     survey_end(&s);
     if (code != CLI_OK)
         return code;

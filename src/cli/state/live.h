@@ -27,6 +27,12 @@ struct live {
     int64_t held_full;  /* no more may be held */
     int64_t bulk_rate, bulk_bytes_rate, pace_all;            /* the options */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
+    int64_t jitter;           /* the link waits for start_jitter_ms */
+    char refusal[200];        /* the latest: topic and reason; "": none */
+    int64_t refusal_ms;       /* when that was */
+    int64_t needs_receipts;   /* a lane's receipt window is full */
+    int64_t unanswered_ms;    /* no receipt came since; 0: none is overdue */
+    int64_t unsaved, save_ms; /* delivered, but pending until then */
     struct postbag_stats stats;
 };
 

@@ -54,6 +54,41 @@ int report_bulk_waits(const struct report *r)
     return report_link_is_known(r) && r->live.stats.bulk_waits;
 }
 
+const char *report_refusal(const struct report *r)
+{
+    return report_link_is_known(r) && r->live.refusal[0] != '\0'
+               ? r->live.refusal
+               : NULL;
+}
+
+const char *report_waiting_for(const struct report *r)
+{
+    const struct live *l = &r->live;
+
+    if (!report_link_is_known(r) || r->status.pending == 0)
+        return NULL;
+    if (l->jitter)
+        return "the start jitter";
+    if (strcmp(l->link, "up") != 0)
+        return "a connection";
+    /* while answers come, a full window only sets the rate */
+    if (l->needs_receipts &&
+        (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
+        return "receipts";
+    return NULL;
+}
+
+int64_t report_unsaved(const struct report *r)
+{
+    const struct live *l = &r->live;
+
+    /* the file can be a second older than the database */
+    if (!report_link_is_known(r) || when_boot_ms() >= l->save_ms ||
+        l->unsaved > r->status.pending)
+        return 0;
+    return l->unsaved;
+}
+
 int64_t report_drain_rate(const struct report *r)
 {
     return report_link_is_known(r) ? r->live.rate_milli : -1;
@@ -241,6 +276,39 @@ int survey_take_due(struct survey *s)
     if (!s->has_database || s->database.inbox_due == 0)
         return CLI_OK;
     return survey_note(s, postbag_admin_consumers(s->admin, note_due, s));
+}
+
+static int note_failed(void *ctx, const struct postbag_inbox_row *row)
+{
+    struct survey *s = ctx;
+
+    if (row->error == NULL || row->arrival < s->failed_arrival)
+        return 0;
+    s->failed_arrival = row->arrival;
+    (void)snprintf(
+        s->failed_consumer, sizeof(s->failed_consumer), "%s", row->consumer);
+    (void)snprintf(s->failed_error, sizeof(s->failed_error), "%s", row->error);
+    return 0;
+}
+
+int survey_take_failed(struct survey *s)
+{
+    const struct {
+        const char *name;
+        int64_t count;
+    } states[] = {{"due", s->database.inbox_due},
+        {"deferred", s->database.inbox_deferred},
+        {"dead", s->database.inbox_dead}};
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        const struct postbag_inbox_filter filter = {
+            .struct_size = sizeof(filter), .state = states[i].name};
+
+        if (s->has_database && states[i].count != 0 && err == POSTBAG_OK)
+            err = postbag_admin_inbox_list(s->admin, &filter, note_failed, s);
+    }
+    return survey_note(s, err);
 }
 
 void survey_end(struct survey *s)

@@ -34,6 +34,9 @@ struct survey {
     int has_due;
     int64_t due_age_ms;
     char due_consumer[65];
+    /* The newest command with an error, after survey_take_failed; 0: none. */
+    int64_t failed_arrival;
+    char failed_consumer[65], failed_error[256];
 };
 
 /* Of args->words[0], and of args->dest or all.  What damage hides is unknown,
@@ -41,6 +44,8 @@ struct survey {
 int survey_take(struct survey *s, const struct args *args);
 /* Add the oldest due command, which costs a scan of the inbox.  An exit code. */
 int survey_take_due(struct survey *s);
+/* Likewise, the newest command that has failed and is not done. */
+int survey_take_failed(struct survey *s);
 /* What a further call of its admin has answered, in the same way. */
 int survey_note(struct survey *s, int err);
 void survey_end(struct survey *s);
@@ -53,6 +58,12 @@ int report_link_is_known(const struct report *r);
 const char *report_link_name(const struct report *r);
 /* A relay runs, and says that the window for bulk is closed. */
 int report_bulk_waits(const struct report *r);
+/* Topic and reason of the relay's latest refusal; NULL: none is known. */
+const char *report_refusal(const struct report *r);
+/* What the pending messages wait for, such as "receipts"; NULL: nothing known. */
+const char *report_waiting_for(const struct report *r);
+/* Pending messages that are delivered, which the relay has yet to save. */
+int64_t report_unsaved(const struct report *r);
 /* Per 1000 s; -1: not known. */
 int64_t report_drain_rate(const struct report *r);
 /* Till nothing is pending if both rates stay; -1: not known, or never. */

@@ -58,7 +58,8 @@ class Check(RelayCase):
                  " VALUES ('other', '', (strftime('%s') - 7200) * 1000)")
         self.relay(self.strict_broker().port)
         self.wait_for_status(link="up", pending=0, held=1)
-        self.assertEqual(self.found(), {"age": "CRITICAL"})
+        self.assertEqual(self.found(),
+                         {"age": "CRITICAL", "refused": "WARNING"})
 
     def test_check_of_more_destinations_than_it_sees_is_unknown(self):
         for number in range(16):

@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: MIT
+"""Status names the common mistakes and waits, with default timeouts."""
+import re
+import subprocess
+import unittest
+
+from harness import RelayCase, wait_for
+
+
+class Diagnosis(RelayCase):
+    def text(self):
+        return self.ok("status", self.db, "--run-dir", self.run_dir)
+
+    def shows(self, pattern):
+        return wait_for(lambda: re.search(pattern, self.text()), pattern).string
+
+    def test_wrong_password_names_the_options_and_the_signal(self):
+        port = self.broker("allow_anonymous false").port
+        secret = self.write("secret", "wrong", 0o600)
+        self.put("gw/t", "x")
+        self.relay(port, base_ms=60000,
+                   more=f"username = gw\npassword_file = {secret}\n")
+        text = self.shows("0x87.*see username and password_file; next try")
+        self.assertRegex(text, "waiting to reconnect.*SIGUSR1")
+        self.assertIn("; waiting for a connection\n", text)
+
+    def test_first_refusal_is_in_log_status_and_check(self):
+        self.put("plant/door", "x")
+        relay = self.relay(self.strict_broker().port)
+        reason = "on plant/door: not authorized (0x87)"
+        text = self.shows("REFUSED .*" + re.escape(reason))
+        self.assertNotIn("no backlog", text)
+        self.assertEqual(relay.log_text().count(reason), 1)
+        self.assertIn(self.status()["last_refusal"], text)
+        check = self.run_cli("check", self.db, "--run-dir", self.run_dir)
+        self.assertEqual(check.returncode, 1)
+        self.assertIn(reason, check.out)
+
+    def test_absent_receipt_consumer(self):
+        self.put_many(600)
+        self.relay(self.broker().port,
+                   more="[postbag]\nreceipt_topic = gw/receipts\n")
+        text = self.shows("waiting for receipts: no answer on receipt_topic")
+        self.assertRegex(text, "rates .*; waiting for receipts\n")
+        self.assertEqual(self.status()["waiting_for"], "receipts")
+
+    def test_unhandled_command_shows_its_error(self):
+        port = self.broker().port
+        self.relay(port, more="[consumer valve]\nfilter = cmd/#\n"
+                              "exec = /bin/false\n")
+        self.wait_for_status(inbound="up")
+        for number, payload, why in ((1, '{"id":"a"}', "exit"),
+                                     (2, "open", "id")):
+            subprocess.run(["mosquitto_pub", "-h", "127.0.0.1", "-p", str(port),
+                            "-q", "1", "-t", "cmd/v", "-m", payload], check=True)
+            self.shows(f"command {number} .consumer valve. was not handled: "
+                       f".*{why}")
+
+    def test_start_jitter(self):
+        relay = self.relay(self.nowhere(),
+                           more="[postbag]\nstart_jitter_ms = 3600000\n")
+        # one start in 3600 draws less than a second
+        text = self.shows("waiting for the start jitter|failed")
+        if "failed" not in text:
+            self.assertNotIn("SIGUSR1", text)
+            self.assertIn("(start_jitter_ms)", relay.log_text())
+
+    def test_healthy_relay_shows_no_fault(self):
+        self.put_many(3)
+        self.relay(self.broker().port,
+                   more="[postbag]\nack_delay_ms = 60000\n")
+        self.shows("3 of them delivered")
+        self.sql("UPDATE outbox_dest SET lease_until = 1")
+        self.assertEqual(self.status()["lease"], "expired")
+        text = self.text()
+        self.assertIn("no backlog", text)
+        self.assertNotRegex(text, "lease expired|being sent|waiting|REFUSED")
+
+
+if __name__ == "__main__":
+    unittest.main()
