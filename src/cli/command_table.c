@@ -9,7 +9,7 @@
 #include "manual.h"
 #include "relay/relay.h"
 
-#define OPEN " wait single-process sector-padding "
+#define OPEN " config wait single-process sector-padding "
 #define PRINT " output no-color" OPEN
 #define LIST PRINT "csv "
 
@@ -41,9 +41,7 @@ const struct command command_table[] = {
         " message file lines key key-version priority type content-type headers"
         " coalesce retain ttl dest id" OPEN,
         "347", "postbag put gw.db plant/door -m open --key door7",
-        "Queue a message (-: from stdin) and print its id.\n"
-        "After exit code 7, retry with the --id that the error names.",
-        cli_put},
+        "Queue a message (-: from stdin) and print its id.", cli_put},
     {"status", "DB", 1, 1, PRINT "dest run-dir ", "34",
         "postbag status gw.db -o json",
         "Show the backlog, its age and the delivery rate.", cli_status},
@@ -52,12 +50,10 @@ const struct command command_table[] = {
               " crit-wal offline ",
         NULL, "postbag check gw.db --warn-age 5m --crit-age 1h",
         "Run a health check (Nagios exit codes).\n"
-        "Checks message and command age, dead letters, connection, WAL, "
-        "lease,\n"
-        "limits and corruption. Exit codes: 0 ok, 1 warning, 2 critical, 3 "
-        "unknown.\n"
-        "A SPAN is a number of seconds, or a duration such as 90s, 5m, 2h or "
-        "7d.",
+        "Checks age, refusals, dead letters, link, WAL, lease, limits and "
+        "corruption.\n"
+        "Exit codes: 0 ok, 1 warning, 2 critical, 3 unknown. SPAN: 90, 5m, 2h "
+        "or 7d.",
         cli_check},
     {"top", "DB", 1, 1, OPEN "no-color dest run-dir interval count ", "34",
         "postbag top gw.db --interval 500 --count 3",
@@ -210,7 +206,7 @@ const struct command command_table[] = {
         "It only reads, and works beside a running relay or on a copy.\n"
         "It prints one line per problem and exits with 6 if there are any.",
         cli_verify},
-    {"doctor", "DB", 1, 1, PRINT "salvage config run-dir ", "3456",
+    {"doctor", "DB", 1, 1, PRINT "salvage run-dir ", "3456",
         "postbag doctor gw.db --salvage new.db",
         "Diagnose the setup, or salvage a damaged database.\n"
         "Runs verify and reports on SQLite, pragmas, disk space, fsync, the "

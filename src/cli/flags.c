@@ -105,7 +105,8 @@ const struct flag flags[] = {
         {"", NULL, "do not ask; required without a terminal"}},
     {"run-dir", 0, TEXT(run_dir),
         {"DIR", NULL, "the relay's run_dir (default /run/postbag)"}},
-    {"config", 'c', TEXT(config), {"FILE", NULL, "configuration file"}},
+    {"config", 'c', TEXT(config),
+        {"FILE", NULL, "take DB, run_dir and dest from this file"}},
     {"uri", 0, TEXT(uri),
         {"URI", NULL, "broker address, such as tcp://host:1883"}},
     {"check", 0, SWITCH(check),
@@ -153,7 +154,8 @@ static const struct meaning {
         {"NAME", NULL, "destination for --profile (default main)"}},
     {"put", "dest",
         {"NAME", NULL, "send only to this destination (default all)"}},
-    {"put", "id", {"ID", NULL, "message UUID, for safe retries (default new)"}},
+    {"put", "id",
+        {"ID", NULL, "UUID, to retry after exit code 7 (default new)"}},
     {"status", "dest", {"NAME", NULL, "only this destination (default all)"}},
     {"check", "dest", {"NAME", NULL, "only this destination (default all)"}},
     {"top", "dest", {"NAME", NULL, "only this destination (default all)"}},
@@ -162,6 +164,8 @@ static const struct meaning {
         {"N", NULL, "start with the last N messages (default 10)"}},
     {"bench", "count",
         {"N", NULL, "number of commits to measure (default 1024)"}},
+    {"put", "config", {"FILE", NULL, "take DB from this file"}},
+    {"relay", "config", {"FILE", NULL, "configuration file"}},
     {"doctor", "config",
         {"FILE", NULL,
             "relay configuration; tests its broker if no relay is running"}},
@@ -366,7 +370,15 @@ static int take_words(
     struct args *out, const struct command *command, int argc, char **argv)
 {
     int count = argc - optind;
+    /* --config stands for DB, but doctor also takes both */
+    int first = out->config != NULL && strncmp(command->words, "DB", 2) == 0 &&
+                (count == 0 || strcmp(command->name, "doctor") != 0);
 
+    count += first;
+    if (first && count > command->max_words)
+        return cli_complain(CLI_USAGE,
+            "too many arguments: --config stands for DB in postbag %s %s",
+            command->name, command->words);
     if (count < command->min_words)
         return cli_complain(CLI_USAGE, "missing argument: postbag %s %s",
             command->name, command->words);
@@ -375,7 +387,8 @@ static int take_words(
             "unexpected argument \"%s\": postbag %s %s",
             argv[optind + command->max_words], command->name, command->words);
     for (int i = 0; i < count; i++)
-        out->words[i] = argv[optind + i];
+        out->words[i] = i < first ? out->config : argv[optind + i - first];
+    out->is_db_in_config = first;
     out->word_count = count;
     return 0;
 }

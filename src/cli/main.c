@@ -8,6 +8,7 @@
 #include "common/error.h"
 #include "flags.h"
 #include "help.h"
+#include "state/locate.h"
 
 static int is_group(const char *word)
 {
@@ -56,6 +57,8 @@ static int run(
     cli_set_name(name);
     argv[0] = name; /* getopt's messages begin with it */
     code = wants_help ? CLI_OK : args_parse(&args, command, argc, argv);
+    if (code == CLI_OK && !wants_help && args.is_db_in_config)
+        code = locate_database(&args);
     if (code != 0)
         return command->exits == NULL ? CHECK_UNKNOWN : code;
     if (wants_help || args.help)

@@ -200,6 +200,8 @@ static void put_first_page(const struct command *commands)
     put_section("FILES");
     put_term("/run/postbag");
     (void)puts("The live state of running relays (option run_dir).");
+    put_term("/dev/shm/postbag-UID-XXXXXX");
+    (void)puts("The same, for a user who cannot write /run/postbag.");
     put_section("SEE ALSO");
     (void)puts("*postbag-relay*(5)");
 }

@@ -14,6 +14,7 @@ struct args {
     const char *command;  /* its name */
     const char *words[3]; /* those that are no options */
     int word_count;
+    int is_db_in_config; /* words[0] has yet to be read from --config */
     int format;
     const char *output;
     const char *dest, *run_dir, *config, *uri;

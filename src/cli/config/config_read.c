@@ -39,6 +39,7 @@ struct reading {
     struct variables *variables; /* NULL before [variables] */
     int literal_use_line;        /* of the first ${ before it */
     int has_secret;
+    int is_location; /* see config_read_location */
     int has_no_will; /* will_topic = none */
     int code;        /* of the first error */
 };
@@ -100,9 +101,11 @@ static void begin_variables(struct reading *r)
 static void take_variable(struct reading *r, const struct ini_line *pair)
 {
     int is_quoted;
+    const struct span source = ini_value(pair->rest, 0, &is_quoted);
 
-    if (variables_define(r->variables, pair->name,
-            ini_value(pair->rest, 0, &is_quoted)) != 0)
+    if (r->is_location)
+        variables_try(r->variables, pair->name, source);
+    else if (variables_define(r->variables, pair->name, source) != 0)
         refuse(r, "%s", r->variables->objection);
 }
 
@@ -327,6 +330,17 @@ static const char *pasted_rule(const char *line)
     return blanks > 0 && strchr("=:", line[blanks]) == NULL ? line : NULL;
 }
 
+static int is_location(const struct option_row *o)
+{
+    static const char *const names[] = {
+        "db", "dest", "run_dir", "single_process", "sector_padding"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(o->name, names[i]) == 0)
+            return 1;
+    return 0;
+}
+
 static void take_pair(struct reading *r, const struct ini_line *pair)
 {
     char name[NAME_BYTES];
@@ -337,6 +351,8 @@ static void take_pair(struct reading *r, const struct ini_line *pair)
     const struct option_row *o =
         kind != NULL ? option_among(kind->rows, kind->row_count, name)
                      : option_find(r->section, name);
+    if (r->is_location && o != NULL && !is_location(o))
+        return;
     if (o == NULL) {
         refuse_key(r, name);
         return;
@@ -404,6 +420,8 @@ static void take_line(struct reading *r, const char *text, size_t len)
 
     if (strlen(text) != len)
         refuse(r, "not a text file: the line contains a zero byte");
+    else if (r->is_location && r->named != NULL && line.kind != INI_SECTION)
+        return;
     else if (is_in_forward(r) && pasted_rule(text) != NULL)
         take_rule(r, pasted_rule(text));
     else if (line.kind == INI_INVALID)
@@ -578,6 +596,22 @@ int config_read(struct config *out, const char *path)
     for (int i = 0; i < out->section_count; i++)
         check_section(&r, &out->sections[i]);
     (void)fclose(r.file);
+    return r.code;
+}
+
+int config_read_location(struct config *out, const char *path)
+{
+    struct reading r = {
+        .out = out, .path = path, .file = fopen(path, "re"), .is_location = 1};
+
+    begin(out, path);
+    if (r.file == NULL)
+        return cli_errno(errno == ENOENT ? CLI_NOT_FOUND : CLI_ERROR, path);
+    take_lines(&r);
+    forget_variables(&r);
+    (void)fclose(r.file);
+    if (r.code == CLI_OK && out->engine.db_path == NULL)
+        return cli_complain(CLI_USAGE, "%s: db is missing in [postbag]", path);
     return r.code;
 }
 

@@ -10,6 +10,10 @@
  * that names file, line and key, and an exit code.  Warnings go there, too. */
 int config_read(struct config *out, const char *path);
 
+/* Only db and the options that say how to open and watch it.  The others are
+ * skipped, so their secrets and variables need not be at hand. */
+int config_read_location(struct config *out, const char *path);
+
 /* Of relay: from --config, or from DB and --uri.  An exit code. */
 int config_of_args(struct config *out, const struct args *args);
 

@@ -186,6 +186,8 @@ static int take_piece(
                 "%s uses a name that is not in [variables] above it; write $${ "
                 "for a plain ${",
                 key);
+        if (found->is_unread)
+            return object(v, "%s", found->value);
         const char *bad = strpbrk(found->value, forbidden_in(key));
         if (bad != NULL)
             return object(v,
@@ -218,4 +220,14 @@ int variables_expand(struct variables *v, const char *key, struct span *value,
     out[len] = '\0';
     *value = (struct span){out, len};
     return 0;
+}
+
+void variables_try(struct variables *v, struct span name, struct span source)
+{
+    int count = v->count;
+
+    if (variables_define(v, name, source) == 0 || v->count == count)
+        return;
+    v->list[count].is_unread = 1;
+    memcpy(v->list[count].value, v->objection, sizeof(v->objection));
 }

@@ -16,6 +16,7 @@
 #include "config/transports.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
+#include "state/run_dir.h"
 
 enum { GRACE_MS = 5000 };
 
@@ -185,6 +186,25 @@ static int wait_because(struct served *d, const char *reason)
     return CLI_LOCKED;
 }
 
+/* The fallback is not stored: a reload would take it for a changed option. */
+static int open_with_run_dir(struct served *d, struct postbag_fault *why)
+{
+    struct postbag_config c = d->config.engine;
+    const char *own = c.run_dir == NULL ? run_dir_fallback() : NULL;
+    char text[160];
+    int err;
+
+    if (own != NULL)
+        c.run_dir = own;
+    err = postbag_open(&d->postbag, &c, why);
+    if (err != POSTBAG_OK || own == NULL)
+        return err;
+    (void)snprintf(text, sizeof(text),
+        RUN_DIR_DEFAULT " is not writable, so the live state is in %s", own);
+    say(d, POSTBAG_LOG_NOTICE, text);
+    return POSTBAG_OK;
+}
+
 static int open_engine(struct served *d)
 {
     struct postbag_config *c = &d->config.engine;
@@ -198,7 +218,7 @@ static int open_engine(struct served *d)
     c->log = log_line;
     c->log_ctx = d;
     int is_new = access(c->db_path, F_OK) != 0;
-    err = postbag_open(&d->postbag, c, &why);
+    err = open_with_run_dir(d, &why);
     if (is_new)
         warn_if_created(d);
     if (err == POSTBAG_EBUSY)

@@ -4,10 +4,11 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/when.h"
-
-static const char default_run_dir[] = "/run/postbag";
+#include "state/run_dir.h"
 
 const char *report_lease_name(int lease)
 {
@@ -34,7 +35,7 @@ const char *report_relay_name(int relay)
 
 const char *report_run_dir(const struct report *r)
 {
-    return r->args->run_dir == NULL ? default_run_dir : r->args->run_dir;
+    return r->args->run_dir == NULL ? RUN_DIR_DEFAULT : r->args->run_dir;
 }
 
 int report_link_is_known(const struct report *r)
@@ -190,19 +191,57 @@ static int read_due_age(struct survey *s, struct report *r)
     return err;
 }
 
-static int read_dest(struct survey *s, struct report *r)
+/* An earlier relay may have left a file elsewhere, so the newest one wins. */
+static int read_live_in(struct survey *s, struct report *r, const char *folder)
 {
     char path[512];
+    struct live live;
+    int err =
+        postbag_admin_live_path(s->admin, folder, r->dest, path, sizeof(path));
+
+    if (err != POSTBAG_OK)
+        return err;
+    live_read(&live, path);
+    if (!r->live.is_known ||
+        (live.is_known && live.written_ms > r->live.written_ms))
+        r->live = live;
+    return POSTBAG_OK;
+}
+
+static int read_live_of(struct survey *s, struct report *r, uid_t user)
+{
+    char folder[RUN_DIR_BYTES];
+    int err = POSTBAG_OK;
+
+    for (int i = 0; err == POSTBAG_OK && run_dir_of_user(user, i, folder); i++)
+        err = read_live_in(s, r, folder);
+    return err;
+}
+
+static int read_live(struct survey *s, struct report *r)
+{
+    struct stat db;
+    int err = read_live_in(s, r, report_run_dir(r));
+
+    if (err != POSTBAG_OK || s->args->run_dir != NULL)
+        return err;
+    err = read_live_of(s, r, geteuid());
+    if (err == POSTBAG_OK && stat(s->args->words[0], &db) == 0 &&
+        db.st_uid != geteuid())
+        err = read_live_of(s, r, db.st_uid);
+    return err;
+}
+
+static int read_dest(struct survey *s, struct report *r)
+{
     int err;
 
     r->relay = live_relay(s->args->words[0], r->dest);
     if (s->admin == NULL)
         return CLI_OK;
-    err = postbag_admin_live_path(
-        s->admin, report_run_dir(r), r->dest, path, sizeof(path));
+    err = read_live(s, r);
     if (err != POSTBAG_OK)
         return survey_note(s, err);
-    live_read(&r->live, path);
     err = postbag_admin_status(s->admin, r->dest, &r->status);
     r->has_status = err == POSTBAG_OK;
     if (r->has_status)

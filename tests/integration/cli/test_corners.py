@@ -90,7 +90,7 @@ class Relays(RelayCase):
         relay = self.relay(self.nowhere())
         wait_for(lambda: self.status()["link_error"], "its state is there")
         for rate, words in ((1000, "empty in 2.0 s"), (1, "never empty")):
-            self.rewrite_state(relay, rate_delivered_milli=rate)
+            self.rewrite_state(relay, link="up", rate_delivered_milli=rate)
             self.assertIn(words, self.ok("status", self.db, "--run-dir",
                                          self.run_dir))
 
