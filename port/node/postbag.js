@@ -14,6 +14,7 @@ const { types } = require("node:util");
 
 const SCHEMA = 2;
 const MAX_STORED_REPLY = 65536;
+const MAX_REPLY_FIELDS = 32768; // the relay adds headers, and allows 65535
 const POLL_MS = 100;
 const INT64 = 2n ** 63n;
 const CRASHED = "the process ended while the handler ran";
@@ -89,6 +90,10 @@ const CONSUMERS = `
 SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
  json_each(iif(json_valid(m.value), m.value, NULL)) AS j
 WHERE m.key > 'consumers/' AND m.key < 'consumers0' ORDER BY 1`;
+const HAS_EXEC = `
+SELECT min(j.value = 'exec') AS yes FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = :consumer`;
 const META = `
 SELECT value FROM outbox_meta WHERE key = :key`;
 const PUT = `
@@ -447,6 +452,7 @@ function checkSettings(db) {
  * @property {number} retryCapMs
  * @property {boolean} [isProven] A first attempt has ended without a crash.
  * @property {string[]} [knownNames]
+ * @property {boolean} [hasExec]
  */
 
 /**
@@ -586,8 +592,23 @@ class Inbox {
     consumer.knownNames = names;
   }
 
+  /**
+   * No exception, because the relay may be about to read a new file.
+   * @param {Consumer} consumer
+   */
+  #hasExec(consumer) {
+    const [{ yes }] = query(this.#db, HAS_EXEC, { consumer: consumer.name });
+    if (yes && !consumer.hasExec)
+      this.#log(`postbag: consumer ${consumer.name} has exec in the relay's`
+        + " file, so this handler gets no commands");
+    consumer.hasExec = Boolean(yes);
+    return consumer.hasExec;
+  }
+
   /** @param {Consumer} consumer */
   #take(consumer) {
+    if (this.#hasExec(consumer))
+      return false;
     const next = () => this.#sql(NEXT, { consumer: consumer.name })[0];
     if (next() === undefined) { // takes no lock
       this.#warnIfUnknown(consumer);
@@ -647,6 +668,29 @@ class Inbox {
         attempt.status = "failed";
       this.#failed = attempt;
     }
+    if (this.#db.inTransaction)
+      this.#abandon(attempt);
+  }
+
+  /**
+   * While an iterator is open, the driver refuses every write, even ROLLBACK.
+   * Only the handler can close it, so release the write lock and give up.
+   * @param {Attempt} attempt
+   */
+  #abandon(attempt) {
+    attempt.error = "the handler left an iterator open";
+    this.#db.unsafeMode(true);
+    try {
+      this.#db.exec("ROLLBACK");
+      this.#recordFailure();
+    } catch {
+      // The iterator's snapshot can be too old to write.  As after a crash,
+      // the next process counts its attempts in advance.
+    } finally {
+      this.#db.unsafeMode(false);
+    }
+    throw new PostbagError(
+      `consumer ${attempt.consumer.name}: ${attempt.error}`);
   }
 
   /**
@@ -672,8 +716,10 @@ class Inbox {
     if (result !== undefined && result !== null) {
       const { columns } = result instanceof Reply ? result : new Reply(result);
       answer = columns.payload;
+      if (typeof answer === "string" && answer.includes("\0"))
+        answer = Buffer.from(answer); // the relay refuses NUL in text
       if (row.response_topic !== null)
-        reply = this.#keepReply(attempt, columns);
+        reply = this.#keepReply(attempt, { ...columns, payload: answer });
     }
     this.#sql(DONE,
       { arrival: attempt.arrival, attempts: attempt.count, answer, reply });
@@ -688,6 +734,11 @@ class Inbox {
     const most = Number(meta(this.#db, "max_payload"));
     if (size > most)
       throw new Reject(`the reply has ${size} bytes; max_payload is ${most}`);
+    if (Buffer.byteLength(Object.values(fields).join("")) > MAX_REPLY_FIELDS)
+      throw new Reject("the reply's headers and content type exceed"
+        + ` ${MAX_REPLY_FIELDS} bytes`);
+    if (/\P{ASCII}/u.test(fields.content_type ?? ""))
+      throw new Reject("the reply's content type must be ASCII");
     const reply = JSON.stringify({ ...fields, id: randomUUID() },
       (_, value) => value ?? undefined);
     this.#keep(attempt, payload, reply);

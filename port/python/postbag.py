@@ -28,6 +28,7 @@ _log = logging.getLogger("postbag")
 
 _SCHEMA = 2
 _MAX_STORED_REPLY = 65536
+_MAX_REPLY_FIELDS = 32768  # the relay adds headers, and allows 65535 bytes
 _POLL_S = 0.1
 _CRASHED = "the process ended while the handler ran"
 _EXPIRED = "expired: it was valid for a shorter time than it waited"
@@ -101,6 +102,10 @@ _CONSUMERS = """
 SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
  json_each(iif(json_valid(m.value), m.value, NULL)) AS j
 WHERE m.key > 'consumers/' AND m.key < 'consumers0' ORDER BY 1"""
+_HAS_EXEC = """
+SELECT min(j.value = 'exec') FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = :consumer"""
 _META = """
 SELECT value FROM outbox_meta WHERE key = :key"""
 _PUT = """
@@ -380,6 +385,7 @@ class _Consumer:
     retry_cap_ms: int
     is_proven: bool = False  # a first attempt has ended without a crash
     known_names: list[str] | None = None
+    has_exec: bool = False
 
     def backoff_ms(self, attempts: int) -> int:
         most = min(self.retry_base_ms << min(attempts - 1, 32),
@@ -475,7 +481,18 @@ class Inbox:
                          consumer.name, ", ".join(names) or "none yet")
         consumer.known_names = names
 
+    def _has_exec(self, consumer: _Consumer) -> bool:
+        """No exception, because the relay may be about to read a new file."""
+        has_exec = bool(self._sql(_HAS_EXEC, consumer=consumer.name)[0][0])
+        if has_exec and not consumer.has_exec:
+            _log.warning("postbag: consumer %s has exec in the relay's file,"
+                         " so this handler gets no commands", consumer.name)
+        consumer.has_exec = has_exec
+        return has_exec
+
     def _take(self, consumer: _Consumer) -> bool:
+        if self._has_exec(consumer):
+            return False
         if not self._sql(_NEXT, consumer=consumer.name):  # takes no lock
             self._warn_if_unknown(consumer)
             return False
@@ -545,6 +562,8 @@ class Inbox:
             fields = _content(result.payload, result.content_type,
                               result.headers)
             answer = fields.pop("payload")
+            if isinstance(answer, str) and "\0" in answer:
+                answer = answer.encode()  # the relay refuses NUL in text
             if row["response_topic"] is not None:
                 reply = self._keep_reply(attempt, answer, fields)
         self._sql(_DONE, arrival=attempt.arrival, attempts=attempt.count,
@@ -557,6 +576,11 @@ class Inbox:
         if size > most:
             raise Reject(f"the reply has {size} bytes; max_payload is {most}")
         fields = {name: value for name, value in fields.items() if value}
+        if len(_bytes("".join(fields.values()))) > _MAX_REPLY_FIELDS:
+            raise Reject("the reply's headers and content type exceed"
+                         f" {_MAX_REPLY_FIELDS} bytes")
+        if not fields.get("content_type", "").isascii():
+            raise Reject("the reply's content type must be ASCII")
         reply = _json("reply", dict(fields, id=str(uuid.uuid4())))
         self._keep(attempt, answer, reply)
         return reply if size <= _MAX_STORED_REPLY else None

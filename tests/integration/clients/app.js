@@ -35,6 +35,12 @@ const ACTIONS = {
   "bad header": () => new postbag.Reply("no", { headers: { id: "mine" } }),
   "bad reply": () => ({ value: NaN }),
   "large": () => "x".repeat(70000),
+  "nul": () => "a\0b",
+  "long header": () => new postbag.Reply("",
+    { headers: { a: "x".repeat(70000) } }),
+  "long type": () => new postbag.Reply("", { contentType: "x".repeat(70000) }),
+  "odd type": () => new postbag.Reply("", { contentType: "\uffff" }),
+  "iterator": () => db.prepare("SELECT 1 FROM inbox").iterate().next().value,
   "describe": (c) => ({
     id: c.id, source: c.source, topic: c.topic, payload: String(c.payload),
     content_type: c.contentType, headers: c.headers, key: c.key,

@@ -62,19 +62,20 @@ class Handlers:
         return self.db.rows(f"SELECT {columns} FROM inbox_reply ORDER BY n")
 
     def test_results_become_replies(self):
-        for payload in "ok", "silent", "empty", "headers":
+        for payload in "ok", "silent", "empty", "headers", "nul":
             self.store(payload)
         self.store("ok", id="no topic", response_topic=None)
         self.once()
         self.assertEqual(self.inbox("state, attempts, error"),
-                         [("done", 1, None)] * 5)
-        self.assertEqual(len(self.effects()), 5)
+                         [("done", 1, None)] * 6)
+        self.assertEqual(len(self.effects()), 6)
         replies = self.kept("id, payload, reply ->> 'content_type',"
                             " reply ->> 'headers'")
         self.assertEqual(replies, [
             ("ok", '{"id":"ok"}', "application/json", None),
             ("empty", b"", None, None),
-            ("headers", "no", "text/plain", '{"status":404}')])
+            ("headers", "no", "text/plain", '{"status":404}'),
+            ("nul", b"a\0b", None, None)])
         self.assertEqual(
             [row for row in self.inbox("result, reply") if row[1]],
             self.kept("payload, reply"))
@@ -102,6 +103,9 @@ class Handlers:
             "bad header": (3, "failed", "must not have the name id"),
             "reject": (1, "rejected", "no such valve"),
             "large": (1, "rejected", "max_payload is 65536"),
+            "long header": (1, "rejected", "32768"),
+            "long type": (1, "rejected", "32768"),
+            "odd type": (1, "rejected", "ASCII"),
             "{no json": (1, "rejected", "not understood as JSON"),
             b'"\xff"': (1, "rejected", "not understood as JSON")}
         for payload in cases:
@@ -249,6 +253,16 @@ class Handlers:
         self.assertEqual(self.count("inbox_reply"), len(ids))
         self.assertEqual(sum(app.out().count("\n") for app in apps), len(ids))
 
+    def test_consumer_with_exec_is_left_to_the_relay(self):
+        save = "REPLACE INTO outbox_meta VALUES ('consumers/main', ?)"
+        self.db.run(save, '{"valve":"exec"}')
+        self.store("ok")
+        app = self.app()
+        app.wait_err("consumer valve has exec")
+        self.assertEqual(self.inbox("state, attempts"), [("due", 0)])
+        self.db.run(save, '{"valve":"pull"}')
+        self.wait_done(1)
+
     def test_commands_need_synced_commits(self):
         app = self.once(code=1, pragma="synchronous = NORMAL")
         self.assertIn("synchronous = FULL", app.err())
@@ -268,7 +282,15 @@ class Python(Handlers, languages.Python, languages.Case):
 
 
 class Node(Handlers, languages.Node, languages.Case):
-    pass
+    def test_open_iterator_ends_run_and_counts_the_attempt(self):
+        self.store("iterator")
+        app = self.app(retryMs=300000)
+        app.wait_err("left an iterator open")
+        self.assertEqual(app.popen.wait(rig.WAIT_S), 1)
+        self.assertEqual(self.effects(), [])
+        (state, attempts, error), = self.inbox("state, attempts, error")
+        self.assertEqual((state, attempts), ("due", 1))
+        self.assertIn("iterator", error)
 
 
 if __name__ == "__main__":
