@@ -66,7 +66,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_slow(struct postbag *p,
  * the outbox is full, the reply is kept in the open transaction, and an engine
  * queues it when there is room.  Its ttl_ms counts from now.  Kept replies count
  * against inbox_max_rows and inbox_max_bytes.
- * @return as postbag_reply(), but never EFULL
+ * @return as postbag_reply(), but never EFULL.  After EREFUSED, the reply is
+ *         still stored for a repeat of the command.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);

@@ -42,6 +42,13 @@ static int save_if_changed(struct lease *lease, const char *json)
     return postbag__lease_end(lease, err);
 }
 
+static const char *kind_of(const struct consumer *who)
+{
+    if (who->handler == NULL)
+        return "pull";
+    return who->has_outside_effect ? "exec" : "handler";
+}
+
 int postbag__consumers_save(struct lease *lease, const struct consumers *c)
 {
     struct jsonobject j = {0};
@@ -49,7 +56,7 @@ int postbag__consumers_save(struct lease *lease, const struct consumers *c)
     int err;
 
     for (size_t i = 0; i < c->count; i++)
-        postbag__jsonobject_add(&j, c->list[i].name, c->list[i].filter);
+        postbag__jsonobject_add(&j, c->list[i].name, kind_of(&c->list[i]));
     json = postbag__jsonobject_end(&j);
     err = json == NULL ? POSTBAG_ENOMEM : save_if_changed(lease, json);
     postbag__free(json);

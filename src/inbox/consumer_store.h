@@ -3,7 +3,7 @@
  * The names of the consumers, so that another process can tell a mistyped name
  * from a consumer that has no command yet.  One row of outbox_meta for each
  * destination whose engine has consumers, with the key "consumers/DEST": a JSON
- * object of names and filters.
+ * object that maps each name to "pull", "handler" or "exec".
  */
 #ifndef POSTBAG_SRC_CONSUMER_STORE_H
 #define POSTBAG_SRC_CONSUMER_STORE_H

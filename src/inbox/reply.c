@@ -189,18 +189,28 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
 
 /* ---- keeping a reply --------------------------------------------------- */
 
+static int choose_id(struct postbag_writer *w, const struct postbag_message *m,
+    struct postbag_id *out)
+{
+    int err = POSTBAG_OK;
+
+    if (m->id != NULL)
+        *out = *m->id;
+    else if ((err = postbag_id_new(w->port, out)) != POSTBAG_OK)
+        return postbag__fail(&w->db.fault, err, "no random bytes for an id");
+    return err;
+}
+
 static int keep(struct postbag_writer *w, const struct postbag_command *cmd,
     const struct postbag_message *m, struct postbag_id *id_out)
 {
     struct postbag_message kept = *m;
     int err = put(w, cmd, m, (struct putting){.only_checks = 1}, NULL);
 
+    if (err == POSTBAG_OK)
+        err = choose_id(w, m, id_out);
     if (err != POSTBAG_OK)
         return err;
-    if (m->id != NULL)
-        *id_out = *m->id;
-    else if ((err = postbag_id_new(w->port, id_out)) != POSTBAG_OK)
-        return postbag__fail(&w->db.fault, err, "no random bytes for an id");
     kept.id = id_out;
     return postbag__kept_add(w, cmd, &kept);
 }
@@ -250,6 +260,18 @@ int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
 
 /* ---- a handler's reply ------------------------------------------------- */
 
+/* The work is done, so a repeat whose topic is allowed must get the reply. */
+static int store_refused(struct postbag_writer *w,
+    const struct postbag_command *cmd, const struct postbag_message *m)
+{
+    struct postbag_id id;
+    int err = choose_id(w, m, &id);
+
+    if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
+        err = postbag__reply_store(&w->db, cmd->arrival, m, &id);
+    return err == POSTBAG_OK ? POSTBAG_EREFUSED : err;
+}
+
 static int answer(struct postbag_writer *w, const struct postbag_command *cmd,
     const struct postbag_message *m, int may_keep, struct postbag_id *id_out)
 {
@@ -264,6 +286,8 @@ static int answer(struct postbag_writer *w, const struct postbag_command *cmd,
             &w->db.fault, POSTBAG_EVERSION, "reply: unsupported struct_size");
     err = may_keep ? put_or_keep(w, cmd, &reply, &id)
                    : put(w, cmd, &reply, (struct putting){0}, &id);
+    if (err == POSTBAG_EREFUSED && may_keep)
+        return store_refused(w, cmd, &reply);
     if (err == POSTBAG_OK)
         err = postbag__reply_store(&w->db, cmd->arrival, &reply, &id);
     if (err == POSTBAG_OK && id_out != NULL)

@@ -129,6 +129,25 @@ static int save_payload(const char *path, const struct postbag_command *cmd)
     return fclose(to) != 0 || is_short ? cli_errno(CLI_ERROR, path) : CLI_OK;
 }
 
+static void warn_of_exec(sqlite3 *db, const char *consumer)
+{
+    sqlite3_stmt *s = NULL;
+
+    (void)sqlite3_prepare_v2(db,
+        "SELECT min(j.value = 'exec') FROM outbox_meta AS m,"
+        " json_each(iif(json_valid(m.value), m.value, NULL)) AS j"
+        " WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = ?1",
+        -1, &s, NULL);
+    if (s != NULL &&
+        sqlite3_bind_text(s, 1, consumer, -1, SQLITE_STATIC) == SQLITE_OK &&
+        sqlite3_step(s) == SQLITE_ROW && sqlite3_column_int(s, 0) != 0)
+        (void)cli_complain(CLI_OK,
+            "warning: consumer %s has exec, so a command that you pull may act"
+            " twice",
+            consumer);
+    (void)sqlite3_finalize(s);
+}
+
 /* A look takes no lock and writes nothing. */
 static int print_next(struct puller *p, int64_t deadline_ms)
 {
@@ -136,6 +155,7 @@ static int print_next(struct puller *p, int64_t deadline_ms)
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     int err;
 
+    warn_of_exec(p->db, args->words[1]);
     if (args->wait_ms > 0)
         cli_warn_of_consumer(p->admin, args->words[1]);
     while ((err = postbag_inbox_next(p->writer, args->words[1], &cmd)) ==

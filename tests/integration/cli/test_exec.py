@@ -187,6 +187,9 @@ class Programs(ConsumerCase):
                          2 * [b"ok"])
         self.assertEqual(self.read("runs"), b"1\n2\n3\n")
         self.wait_for_log("done without a reply: option reply_topics")
+        self.send("a", "1")  # a repeat, with a topic that is allowed
+        self.assertEqual(self.wait_for_replies(3)[2].payload, b"ok")
+        self.assertEqual(self.read("runs"), b"1\n2\n3\n")
 
 
 class Lifecycle(ConsumerCase):

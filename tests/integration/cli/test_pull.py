@@ -7,6 +7,7 @@ import unittest
 
 from consumer_case import ConsumerCase, section
 from harness import (DEADLINE_S, ERROR, NOT_FOUND, OK, POSTBAG, USAGE, end)
+import pages
 
 ALLOW = ("--reply-topics", "res/#")
 BINARY = bytes(range(256))
@@ -92,7 +93,32 @@ class Pull(ConsumerCase):
         self.wait_for_inbox("state, attempts", ("due", 0))
         self.refused(OK, "does not allow res/1", *done, "1", "-m", "x",
                      "--reply-topics", "other/#")
-        self.wait_for_inbox("state, result", ("done", None))
+        self.wait_for_inbox("state, result", ("done", "x"))
+        self.send("a", "c1")
+        self.assertEqual(self.wait_for_replies(1)[0].payload, b"x")
+
+    def test_script_of_the_manual_finishes_after_an_oversized_reply(self):
+        script = pages.only_block("docs/commands.md",
+                                  "### Pulling from a script", "sh")
+        self.send("a", "c1")
+        subprocess.run(
+            ["sh", "-c", script.replace("gateway.db pump", "gateway.db a")
+             .replace("gateway.db", '"$1"').replace("gw/gw1/", "")
+             .replace("postbag ", '"$0" ')
+             .replace("set-pump <", "head -c 70000 /dev/zero <"),
+             POSTBAG, self.db], cwd=self.folder, check=True, timeout=DEADLINE_S)
+        self.assertIn(b"too large", self.wait_for_replies(1)[0].payload)
+        self.wait_for_inbox("state, attempts", ("done", 1))
+
+
+class BesideExec(ConsumerCase):
+    def test_next_warns_of_a_consumer_that_has_exec(self):
+        self.start(section("a", "true"), section("b"))
+        self.refused(NOT_FOUND, "consumer a has exec",
+                     "inbox", "next", self.db, "a")
+        self.assertEqual(self.sql("SELECT value FROM outbox_meta WHERE key ="
+                                  " 'consumers/main'"),
+                         [('{"b":"pull","a":"exec"}',)])
 
 
 if __name__ == "__main__":
