@@ -11,6 +11,7 @@ export type Consumer = {
      */
     isProven?: boolean | undefined;
     knownNames?: string[] | undefined;
+    hasExec?: boolean | undefined;
 };
 export type Attempt = {
     consumer: Consumer;
