@@ -106,7 +106,8 @@ class Pull(ConsumerCase):
              .replace("gateway.db", '"$1"').replace("gw/gw1/", "")
              .replace("postbag ", '"$0" ')
              .replace("set-pump <", "head -c 70000 /dev/zero <"),
-             POSTBAG, self.db], cwd=self.folder, check=True, timeout=DEADLINE_S)
+             POSTBAG, self.db],
+            cwd=self.folder, check=True, timeout=DEADLINE_S)
         self.assertIn(b"too large", self.wait_for_replies(1)[0].payload)
         self.wait_for_inbox("state, attempts", ("done", 1))
 
