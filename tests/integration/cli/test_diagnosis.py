@@ -12,7 +12,8 @@ class Diagnosis(RelayCase):
         return self.ok("status", self.db, "--run-dir", self.run_dir)
 
     def shows(self, pattern):
-        return wait_for(lambda: re.search(pattern, self.text()), pattern).string
+        found = wait_for(lambda: re.search(pattern, self.text()), pattern)
+        return found.string
 
     def test_wrong_password_names_the_options_and_the_signal(self):
         port = self.broker("allow_anonymous false").port
@@ -51,8 +52,9 @@ class Diagnosis(RelayCase):
         self.wait_for_status(inbound="up")
         for number, payload, why in ((1, '{"id":"a"}', "exit"),
                                      (2, "open", "id")):
-            subprocess.run(["mosquitto_pub", "-h", "127.0.0.1", "-p", str(port),
-                            "-q", "1", "-t", "cmd/v", "-m", payload], check=True)
+            subprocess.run(
+                ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(port),
+                 "-q", "1", "-t", "cmd/v", "-m", payload], check=True)
             self.shows(f"command {number} .consumer valve. was not handled: "
                        f".*{why}")
 
