@@ -91,7 +91,9 @@ class Input(Case):
             path.write_text("\n".join([*lines, "no_such_key = 1\n"]), "utf-8")
             done = self.postbag("relay", "--config", str(path))
             self.assertEqual(done.returncode, 2, done.stderr)
-            self.assertIn("no_such_key", done.stderr.splitlines()[0])
+            self.assertIn("no_such_key", next(
+                line for line in done.stderr.splitlines()
+                if ": warning: " not in line))
 
 
 class ExitCodes(Case):

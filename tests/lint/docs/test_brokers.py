@@ -125,8 +125,7 @@ class Brokers(harness.CliTest):
         self.delivers(heading, self.broker(*lines.splitlines()), ini)
 
     def test_example_of_the_configuration_page_delivers(self):
-        ini = pages.only_block("docs/configuration.md", "# Configuration",
-                               "ini")
+        ini = pages.blocks(pages.read("docs/configuration.md"), "ini")[0]
         self.init()
         self.put("gw/gw1/evt/door", "open")
         self.once(self.stand_in(ini), ini)
