@@ -86,7 +86,8 @@ class Guides(harness.CliTest):
         self.assertEqual((status["dead"], status["dropped_discarded"]), (0, 1))
 
     def test_modes_of_files_are_as_the_page_says(self):
-        """They have the database's mode and contain no payload or topic."""
+        """They have the database's mode and contain no payload, and no topic
+        but that of the last refusal."""
         state, = glob.glob(os.path.join(self.run_dir, "*"))
         mode = os.stat(self.db).st_mode & 0o777
         for path in (self.db + "-relay-main", self.db + "-relay2-main",
@@ -94,7 +95,8 @@ class Guides(harness.CliTest):
             self.assertEqual(os.stat(path).st_mode & 0o777, mode, path)
             with open(path, encoding="utf-8") as file:
                 text = file.read()
-            self.assertNotRegex(text, "open|ajar|door")
+            self.assertNotRegex(text, "open|ajar")
+            self.assertNotRegex(text, "(?m)^(?!refusal=).*door")
 
     def test_link_in_the_place_of_a_lock_is_not_followed(self):
         lock, victim = self.db + "-relay-main", self.path("victim")
