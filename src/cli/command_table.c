@@ -112,9 +112,10 @@ const struct command command_table[] = {
         "--id and --seq also retry a held message immediately.\n"
         "A message whose TTL has expired is dropped instead; see lost ls.",
         cli_dead_requeue},
-    {"dead discard", "DB", 1, 1, " dest id seq yes" OPEN, "347",
+    {"dead discard", "DB", 1, 1, " dest id seq all yes" OPEN, "347",
         "postbag dead discard gw.db --seq 42 --yes",
         "Drop a held or dead message: --id or --seq.\n"
+        "--all drops every dead one.\n"
         "This cannot be undone. Later messages with its key are sent in order.",
         cli_dead_discard},
     {"lost ls", "DB", 1, 1, LIST "dest reason limit after ", "34",

@@ -669,8 +669,9 @@ static void log_conflicts(struct receiver *r, uint32_t conflicts)
 
     postbag__identity_origin(origin, r->conflict_place);
     postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-        "%lu commands arrived under the same id with other content and are"
-        " stored as dead (last %s)",
+        "commands stored as dead, since they arrived under the same id with "
+        "other"
+        " content: %lu (last %s)",
         (unsigned long)conflicts, origin);
 }
 
@@ -687,8 +688,8 @@ int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
         log_conflicts(r, conflicts);
     if (dead > 0)
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-            "%lu commands cannot be handled (no id, too large, or version"
-            " refused) and are stored as dead",
+            "commands stored as dead, since they cannot be handled (no id, too"
+            " large, or version refused): %lu",
             (unsigned long)dead);
     r->logged_conflicts += conflicts;
     r->logged_dead += dead;

@@ -28,26 +28,60 @@ int cli_dead_requeue(const struct args *args)
     return cli_finish(a, err, "nothing requeued", "check with postbag dead ls");
 }
 
+static int take_seq(void *ctx, const struct postbag_row *row)
+{
+    *(int64_t *)ctx = row->seq;
+    return 0;
+}
+
+/* One at a time, oldest first.  Those that die meanwhile may be included. */
+static int discard_all(
+    struct postbag_admin *a, const char *dest, int64_t *count)
+{
+    struct postbag_row_filter filter = {.struct_size = sizeof(filter),
+        .dest = dest,
+        .state = POSTBAG_ROW_DEAD,
+        .limit = 1};
+
+    for (;; ++*count) {
+        int64_t seq = 0;
+        int err = postbag_admin_list(a, &filter, take_seq, &seq);
+
+        if (err == POSTBAG_OK && seq != 0)
+            err = postbag_admin_discard(a, dest, seq, NULL);
+        if (err != POSTBAG_OK || seq == 0)
+            return err;
+        filter.after_seq = seq;
+    }
+}
+
 int cli_dead_discard(const struct args *args)
 {
     struct postbag_admin *a;
     struct postbag_id id;
+    int64_t count = 0;
     int code;
 
-    if ((args->id != NULL) + (args->seq != 0) != 1)
-        return cli_complain(CLI_USAGE, "choose one of --id ID or --seq N");
+    if ((args->id != NULL) + (args->seq != 0) + (args->all != 0) != 1)
+        return cli_complain(
+            CLI_USAGE, "choose one of --id ID, --seq N or --all");
     if (args->id != NULL && cli_parse_id(&id, args->id) != CLI_OK)
         return CLI_USAGE;
-    code = cli_agree(args, "this drops a message permanently");
+    code =
+        cli_agree(args, args->all ? "this drops all dead messages permanently"
+                                  : "this drops a message permanently");
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    int err = postbag_admin_discard(
-        a, args->dest, args->seq, args->id == NULL ? NULL : &id);
-    if (err == POSTBAG_OK)
-        (void)puts("1 discarded");
-    return cli_finish(a, err, "nothing discarded", "check with postbag show");
+    int err = args->all ? discard_all(a, args->dest, &count)
+                        : postbag_admin_discard(a, args->dest, args->seq,
+                              args->id == NULL ? NULL : &id);
+    if (err == POSTBAG_OK || count > 0)
+        (void)printf("%lld discarded\n", args->all ? (long long)count : 1);
+    return cli_finish(a, err,
+        count > 0 ? "no more discarded" : "nothing discarded",
+        "check with postbag show");
 }
 
 static int choose(const struct args *args, struct postbag_inbox_choice *out)

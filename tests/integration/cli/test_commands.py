@@ -882,6 +882,15 @@ class Repair(CliTest):
         self.assertEqual(self.json("show", self.db, "3")["reason"],
                          "discarded")
 
+    def test_discard_all_takes_only_the_dead(self):
+        args = ("dead", "discard", self.db, "--all")
+        self.requeue("--seq", "2")
+        self.refused(USAGE, "--yes", *args)
+        self.assertEqual(self.ok(*args, "--yes"), "2 discarded\n")
+        self.assertEqual(self.ok(*args, "--yes"), "0 discarded\n")
+        s = self.status()
+        self.assertEqual((s["held"], s["dead"], s["dropped"]), (1, 0, 2))
+
     def test_discard_mistakes_change_nothing(self):
         args = ("dead", "discard", self.db)
         self.refused(USAGE, "choose one", *args, "--yes")

@@ -25,8 +25,8 @@ static void test_receiver_logs_dead_commands_once_a_minute(void **state)
 {
     enum { MINUTE_US = 60 * 1000 * 1000 };
     static const char dead[] =
-        " commands cannot be handled (no id, too large, or version refused) and"
-        " are stored as dead\n";
+        "commands stored as dead, since they cannot be handled (no id, too"
+        " large, or version refused): ";
     char expected[400];
     char lines[1000] = "";
     struct postbag_frame f = {.topic = "cmd/x", .payload_len = 1};
@@ -51,8 +51,8 @@ static void test_receiver_logs_dead_commands_once_a_minute(void **state)
     postbag__receiver_close(w->receiver);
     w->receiver = NULL;
     (void)snprintf(expected, sizeof(expected),
-        "1%s6%s1 commands arrived under the same id with other content and are"
-        " stored as dead (last id from user property id; see option"
+        "%s1\n%s6\ncommands stored as dead, since they arrived under the same"
+        " id with other content: 1 (last id from user property id; see option"
         " identity)\n",
         dead, dead);
     assert_string_equal(lines, expected);
