@@ -44,7 +44,7 @@ endfunction()
 set(POSTBAG_TEST_FOLDERS
   unit contract/port contract/transport
   integration integration/cli integration/clients integration/consumers checker
-  fault/crash fault/sim fault/stress fault/torture
+  fault/crash fault/kernel fault/sim fault/stress fault/torture
   fuzz compat package package/cross bench lint lint/docs
   CACHE STRING "Folders of tests/ that are built")
 foreach(dir ${POSTBAG_TEST_FOLDERS})

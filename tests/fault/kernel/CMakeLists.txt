@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: MIT
+# Real file systems in an emulated amd64 guest.  ./make-image links the firmware;
+# this target shows it to the compiler's warnings.
+add_library(test_kernel_firmware OBJECT firmware.c)
+target_include_directories(test_kernel_firmware PRIVATE
+  ${PROJECT_SOURCE_DIR}/tests/support)
+target_link_libraries(test_kernel_firmware PRIVATE
+  postbag_paho postbag_linux postbag postbag_build)
+
+# The guest has its own build, which no sanitizer sees.
+if(POSTBAG_SANITIZE OR NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  return()
+endif()
+foreach(name full cuts wear)
+  postbag_add_process_test(kernel_${name}
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+  set_tests_properties(kernel_${name} PROPERTIES TIMEOUT 3600 RUN_SERIAL ON)
+  postbag_label(prove kernel_${name})
+endforeach()

@@ -1,0 +1,205 @@
+# SPDX-License-Identifier: MIT
+"""File systems on simulated storage, and how each one loses power.
+
+A cut is arm(), a wait for is_cut(), and finish(), which tells whether
+unflushed writes were lost.  With needs_reboot, qemu is killed before finish().
+"""
+import subprocess
+from pathlib import Path
+
+from volatile_disk import VolatileDisk
+
+MIB = 1024 * 1024
+# 2 KiB pages and 128 KiB erase blocks; the sizes of the partitions follow
+NANDSIM = "modprobe nandsim id_bytes=0x20,0xa1,0x00,0x15 parts="
+UBIFS_MODULES = "modprobe -a ubi zstd lzo deflate ubifs"
+
+
+class Medium:
+    needs_reboot = True
+    has_cache = True
+    single_process = False
+    gaps_ms = (0,)  # the writer's pause; each start draws one
+
+    def __init__(self, name, folder, dice):
+        self.name, self.dice = name, dice
+        self.file = Path(folder, name + ".img")
+        self.path = f"/tmp/{name}"
+
+    def power_on(self):
+        """Returns arguments for qemu."""
+        return []
+
+    def format(self, guest):
+        """Leaves it mounted."""
+        self.mount(guest)
+
+    def arm(self, guest):
+        pass
+
+    def is_cut(self, guest):
+        return True
+
+    def kill_firmware(self, guest):
+        """Returns when its last thread has closed the files."""
+        guest.run(f"""
+            pid=$(cat {self.path}.pid); kill -9 $pid || true
+            while grep -s ^State: /proc/$pid/task/*/status | grep -qv zombie
+            do sleep 0.05; done""")
+
+
+class Disk(Medium):
+    """The cut comes during a flush, when the cache has the most to lose."""
+    options = "relatime"
+
+    def __init__(self, name, folder, dice, mib=None):
+        super().__init__(name, folder, dice)
+        self.file.write_bytes(bytes((mib or self.mib) * MIB))
+        subprocess.run([*self.mkfs.split(), self.file], check=True)
+        self.socket = self.file.with_suffix(".sock")
+        self.disk = VolatileDisk(self.socket, self.file.read_bytes())
+        self.device = ("$(basename $(dirname"
+                       f" $(grep -lx {name} /sys/block/vd*/serial)))")
+
+    def power_on(self):
+        self.disk.power_on()
+        return ["-drive", f"id={self.name},if=none,format=raw,"
+                f"file=nbd:unix:{self.socket}", "-device",
+                f"virtio-blk-pci,drive={self.name},serial={self.name}"]
+
+    def mount(self, guest):
+        guest.run(f"mkdir -p {self.path}; mount -t {self.type}"
+                  f" -o {self.options} /dev/{self.device} {self.path}")
+
+    def format(self, guest):
+        """Another file leaves 3 MiB."""
+        self.mount(guest)
+        guest.run(f"cd {self.path}; fallocate -l"
+                  f" $(($(stat -f -c '%a * %S' .) - {3 * MIB})) ballast; sync")
+
+    def arm(self, guest):
+        self.disk.die_at_flush(self.dice.randrange(30))
+
+    def is_cut(self, guest):
+        return self.disk.is_dead
+
+    def finish(self, guest):
+        return self.disk.lose_cache(self.dice) > 0
+
+
+class Ext4(Disk):
+    type, mib = "ext4", 16
+    mkfs = "/usr/sbin/mkfs.ext4 -q -b 4096 -m 0"
+
+
+class F2fs(Disk):
+    type, mib = "f2fs", 64
+    mkfs = "/usr/sbin/mkfs.f2fs -q"
+
+    def mount(self, guest):
+        guest.run("modprobe -a crc32_generic f2fs")
+        super().mount(guest)
+
+
+class Jffs2OnNor(Medium):
+    """The flash is a file of the host, mapped as the memory of a PCI device.
+    JFFS2 writes to NOR at once, so there is no cache to lose."""
+    has_cache = False
+    single_process = True
+
+    def __init__(self, *args):
+        super().__init__(*args)
+        self.file.write_bytes(b"\xff" * 4 * MIB)
+
+    def power_on(self):
+        return ["-object", "memory-backend-file,id=nor,share=on,size=4M,"
+                f"mem-path={self.file}",
+                "-device", "ivshmem-plain,memdev=nor,addr=1f"]
+
+    def mount(self, guest):
+        guest.run(f"""
+            set -- $(sed -n 3p /sys/bus/pci/devices/0000:00:1f.0/resource)
+            modprobe phram phram=nor,$1,{4 * MIB},65536; modprobe jffs2
+            mkdir -p {self.path}; mount -t jffs2 mtd:nor {self.path}""")
+
+    def finish(self, guest):
+        return False
+
+
+class Nand(Medium):
+    """nandsim lives in the guest's memory, so the guest survives the cut."""
+    needs_reboot = False
+
+    def format(self, guest):
+        guest.run(f"[ -e /dev/mtd0 ] || {NANDSIM}48,32; mkdir {self.path}")
+
+
+class Jffs2OnNand(Nand):
+    """The cut comes between two system calls.  The flash is copied before the
+    write buffer reaches it, and restored after the unmount."""
+    single_process = True
+    # without a pause, the next transaction flushes an unsynced commit
+    gaps_ms = (0, 150)
+    DUMP = "/usr/sbin/nanddump -q --noecc --oob --bb=dumpbad /dev/mtd1"
+
+    def format(self, guest):
+        super().format(guest)
+        # no timer may flush the write buffer during the copy
+        guest.run("modprobe jffs2\n"
+                  "echo 360000 >/proc/sys/vm/dirty_writeback_centisecs")
+        self.mount(guest)
+
+    def mount(self, guest):
+        guest.run(f"mount -t jffs2 mtd1 {self.path}")
+
+    def finish(self, guest):
+        self.kill_firmware(guest)
+        return "differ" in guest.run(f"""
+            kill -9 $(pidof jffs2_gcd_mtd1)
+            while pidof jffs2_gcd_mtd1; do sleep 0.05; done
+            {self.DUMP} -f /tmp/cut; umount {self.path}
+            {self.DUMP} -f /tmp/unmounted
+            [ "$(md5sum </tmp/cut)" = "$(md5sum </tmp/unmounted)" ] ||
+                echo differ
+            /usr/sbin/flash_erase -q /dev/mtd1 0 0
+            /usr/sbin/nandwrite -q --noecc --oob /dev/mtd1 /tmp/cut""")
+
+
+class Ubifs(Nand):
+    """The kernel's tst_recovery picks a write or an erase, damages the write,
+    and refuses all later ones."""
+    SWITCH = "/sys/kernel/debug/ubifs/ubi0_0/tst_recovery"
+
+    def format(self, guest):
+        super().format(guest)
+        guest.run(f"""
+            mount -t debugfs none /sys/kernel/debug; {UBIFS_MODULES}
+            /usr/sbin/ubiattach -m 0 -d 0 -b 1
+            /usr/sbin/ubimkvol /dev/ubi0 -N data -m""")
+        self.mount(guest)
+
+    def mount(self, guest):
+        """Half of all mounts draw a long delay for tst_recovery at their first
+        write, so this mounts until one draws none."""
+        guest.run(f"""
+            dmesg -n 1
+            for try in $(seq 40); do
+                mount -t ubifs ubi0:data {self.path}; dmesg -c >/dev/null
+                echo 1 >{self.SWITCH}
+                touch {self.path} && sync {self.path} || true
+                echo 0 >{self.SWITCH}
+                dmesg | grep -q failing || exit 0
+                umount {self.path}
+            done; exit 1""")
+
+    def arm(self, guest):
+        guest.run(f"echo 1 >{self.SWITCH}")
+
+    def is_cut(self, guest):
+        return guest.attempt("dmesg | grep -q 'Power cut emulated'")[0] == 0
+
+    def finish(self, guest):
+        self.kill_firmware(guest)
+        return "buffer was corrupted" in guest.run(f"""
+            dmesg; umount {self.path}
+            /usr/sbin/ubidetach -m 0; /usr/sbin/ubiattach -m 0 -d 0 -b 1""")

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: MIT
+"""Power cuts on real file systems, amid commits, commands and receipts.
+
+After each cut the database must verify and hold every reported commit.  At the
+end each message must have arrived, and each command must have had one effect.
+Some cuts come while a full disk is being drained.
+
+The control: with synchronous=OFF the same checks must find a loss."""
+import collections
+
+import gateways
+import media
+import proof
+import rig
+
+CUTS, DROPPING_CUTS = (15, 10) if rig.PROVE else (2, 1)
+MOST_CUTS = 60
+FULL_DISK_AT = (4, 9, 14)
+CONTROL_CUTS = 20
+
+
+class Cuts(gateways.Case):
+    def cut(self, group, is_online=True):
+        """Returns the names of those that lost unflushed writes."""
+        for gateway in group:
+            gateway.medium.arm(self.guest)
+            if is_online:
+                self.command(gateway)
+        self.listen(self.random.random())
+        self.wait("the cut", lambda: all(
+            gateway.medium.is_cut(self.guest) for gateway in group))
+        needs_reboot = group[0].medium.needs_reboot
+        if needs_reboot:
+            self.kill_guest()
+        dropped = [g.name for g in group if g.medium.finish(self.guest)]
+        if needs_reboot:
+            self.boot()
+        for gateway in group:
+            gateway.medium.mount(self.guest)
+        return dropped
+
+    def restart(self, gateway, synchronous="FULL"):
+        self.inspect(gateway)
+        self.start(gateway, synchronous,
+                   self.random.choice(gateway.medium.gaps_ms))
+
+    def work(self, group, is_online=True):
+        """Until each has made some commits."""
+        targets = {g: g.committed + self.random.randint(3, 14) for g in group}
+        sizes = (100, 1000, 4000) if is_online else (100,)
+        for gateway in group:
+            self.write(gateway, self.random.choice(sizes))
+            if is_online:
+                self.command(gateway)
+        self.wait("commits",
+                  lambda: all(g.committed >= n for g, n in targets.items()))
+
+    def prove(self, *group):
+        self.boot()
+        for gateway in group:
+            gateway.medium.format(self.guest)
+            self.start(gateway)
+        self.wait("subscriptions",
+                  lambda: all(g.has_subscribed for g in group))
+        cached = [gateway for gateway in group if gateway.medium.has_cache]
+        cuts, dropped = 0, collections.Counter()
+        while cuts < CUTS or any(dropped[g.name] < DROPPING_CUTS
+                                 for g in cached):
+            cuts += 1
+            self.assertLessEqual(cuts, MOST_CUTS, dropped)
+            self.work(group)
+            if cuts in FULL_DISK_AT:
+                self.fill(group, 30000)
+            dropped.update(self.cut(group))
+            for gateway in group:
+                self.restart(gateway)
+            print(f"cut {cuts}; dropped unflushed writes: {dict(dropped)}",
+                  flush=True)
+        for gateway in group:
+            self.check_totals(gateway)
+            proof.say(f"K_{gateway.name}", cuts, (rig.SEED, rig.SEED))
+
+    def control(self, *gateways_to_cut):
+        """Offline, because the relay syncs what it sends.  On new file
+        systems, because a full JFFS2 keeps flushing to collect garbage."""
+        group = list(gateways_to_cut)
+        self.link.close_door()
+        self.boot()
+        for gateway in group:
+            gateway.medium.format(self.guest)
+            self.start(gateway, "OFF", max(gateway.medium.gaps_ms))
+        for trial in range(1, CONTROL_CUTS + 1):
+            self.work(group, is_online=False)
+            self.cut(group, is_online=False)
+            for gateway in list(group):
+                try:
+                    self.restart(gateway, "OFF")
+                except gateways.Loss as loss:
+                    print(f"with synchronous=OFF, {loss}")
+                    proof.control(f"K_{gateway.name}", "sync_off", 1, trial)
+                    group.remove(gateway)
+            if not group:
+                return
+        self.fail(f"the control went unnoticed: {[g.name for g in group]}")
+
+    def test_control_disks(self):
+        self.control(self.add(media.Ext4, "ext4"),
+                     self.add(media.F2fs, "f2fs"))
+
+    def test_control_ubifs(self):
+        self.control(self.add(media.Ubifs, "ubifs"))
+
+    def test_control_jffs2_on_nand(self):
+        self.control(self.add(media.Jffs2OnNand, "jffs2_nand"))
+
+    def test_reboots(self):
+        self.prove(self.add(media.Ext4, "ext4"), self.add(media.F2fs, "f2fs"),
+                   self.add(media.Jffs2OnNor, "jffs2_nor"))
+
+    def test_ubifs(self):
+        self.prove(self.add(media.Ubifs, "ubifs"))
+
+    def test_jffs2_on_nand(self):
+        self.prove(self.add(media.Jffs2OnNand, "jffs2_nand"))
+
+
+if __name__ == "__main__":
+    rig.main()
