@@ -89,6 +89,7 @@ class Case(rig.Case):
 
     def add(self, kind, name, **more):
         gateway = Gateway(kind(name, self.folder, self.random, **more))
+        self.addCleanup(gateway.medium.close)
         self.gateways[name] = gateway
         return gateway
 

@@ -30,6 +30,9 @@ class Medium:
         """Returns arguments for qemu."""
         return []
 
+    def close(self):
+        pass
+
     def format(self, guest):
         """Leaves it mounted."""
         self.mount(guest)
@@ -60,6 +63,9 @@ class Disk(Medium):
         self.disk = VolatileDisk(self.socket, self.file.read_bytes())
         self.device = ("$(basename $(dirname"
                        f" $(grep -lx {name} /sys/block/vd*/serial)))")
+
+    def close(self):
+        self.disk.listener.close()
 
     def power_on(self):
         self.disk.power_on()
