@@ -336,13 +336,13 @@ void look_again(struct world *w, int is_full)
 char look_state(
     struct world *w, int64_t seq, int64_t *due_ms, int *due_is_of_boot)
 {
-    sqlite3_stmt *s = w->seen.statements[LOOK_HELD_ROW];
     char state = 0;
 
     *due_ms = 0;
     *due_is_of_boot = 0;
-    if (w->seen.db == NULL)
+    if (!look_open(w)) /* the stop of another process closes it */
         return 0;
+    sqlite3_stmt *s = w->seen.statements[LOOK_HELD_ROW];
     (void)sqlite3_bind_int64(s, 1, seq);
     while (next(w, s)) {
         state = text(s, 0)[0];
