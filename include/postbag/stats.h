@@ -169,7 +169,7 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(forward_loops, COUNTER, WARNING, \
         "Our own messages that came back and were not forwarded") \
     X(forward_sessions_lost, COUNTER, WARNING, \
-        "Connects for forwarding at which a broker reported no session") \
+        "Connects for forwarding that did not continue the earlier session") \
     X(forwards_blocked, STATE, WARNING, \
         "Forwards that are disconnected, refused or waiting for room") \
     X(receipts_expired, COUNTER, WARNING, \

@@ -143,6 +143,21 @@ char *routes_filters(
     return is_empty && text == NULL ? sqlite3_mprintf("%s", "") : text;
 }
 
+int routes_count_subscribers(const struct routes *all, const char *filter)
+{
+    int count = 0;
+
+    for (const struct route *r = all->first; r != NULL; r = r->next) {
+        int is_found = 0;
+
+        for (size_t i = 0; i < r->rules.count; i++)
+            is_found |= r->rules.list[i].is_source[LOCAL] &&
+                        strcmp(r->rules.list[i].filter[LOCAL], filter) == 0;
+        count += is_found;
+    }
+    return count;
+}
+
 int routes_count_filters(const struct routes *all, const struct route *r,
     enum side side, const char *topic)
 {

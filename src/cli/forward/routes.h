@@ -59,7 +59,9 @@ enum match routes_map(const struct routes *all, const struct route *r,
  * broker those of r, at the remote one all.  Free it with sqlite3_free. */
 char *routes_filters(
     const struct routes *all, const struct route *r, enum side side);
-/* How many of those match the topic? */
+/* How many sections subscribe to exactly this filter at a local broker? */
+int routes_count_subscribers(const struct routes *all, const char *filter);
+/* How many of r's filters, as routes_filters lists them, match the topic? */
 int routes_count_filters(const struct routes *all, const struct route *r,
     enum side side, const char *topic);
 

@@ -159,6 +159,42 @@ static int save(const struct subscriptions *s, const struct record *r)
     return err;
 }
 
+/* Call it before save.  A filter has moved if it is new to this session, and
+ * more other sessions have recorded it than other sections want it now.  What
+ * the broker queued for the old session does not reach this one. */
+static const char *find_moved_filter(
+    const struct subscriptions *s, const struct record *r)
+{
+    for (size_t i = 0; s->route != NULL && i < s->wanted; i++) {
+        const char *filter = s->requests[i].filter;
+
+        if (store_query(&s->ctx->store, NULL,
+                "SELECT 1 FROM (SELECT key FROM outbox_meta"
+                " WHERE key GLOB 'forward-filters/local/*'"
+                " AND instr(value, char(10) || ?1 || char(10)))"
+                " GROUP BY '' HAVING count(*) >= ?3 AND NOT max(key = ?2)",
+                "tti", filter, r->key,
+                (int64_t)routes_count_subscribers(&s->ctx->routes, filter)) ==
+            1)
+            return filter;
+    }
+    return NULL;
+}
+
+static void report_moved_filter(
+    const struct subscriptions *s, const struct record *r)
+{
+    const char *filter = find_moved_filter(s, r);
+
+    if (filter == NULL)
+        return;
+    host_count(&s->ctx->host, POSTBAG_PROBLEM_forward_sessions_lost, 1);
+    host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+        "%.200s was taken by another session before: messages since that one "
+        "ended may be lost",
+        filter);
+}
+
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present)
 {
@@ -174,6 +210,8 @@ int subscriptions_prepare(
     s->may_lack_no_local =
         (is_present && has_legacy_subscription(&r)) ||
         (wanted != NULL && strstr(wanted, "$share/") != NULL);
+    if (err == POSTBAG_OK)
+        report_moved_filter(s, &r);
     /* Without the record, a stale filter costs traffic but leaks nothing. */
     if (err == POSTBAG_OK && save(s, &r) != POSTBAG_OK)
         host_log(&ctx->host, POSTBAG_LOG_WARNING, s->who,

@@ -32,6 +32,16 @@ class Reload(TwoWayCase):
             *([(topic, payload, 0) for payload in "112"]
               for topic in ("up/a", "down/a")))
 
+    def test_a_rule_that_moves_to_another_session_is_reported(self):
+        relay = self.bridge("a out", "b out")
+        self.reload(relay, "a out", "b out", forward=self.other("a"))
+        self.wait_log(relay, "forward b: subscribed to a at")
+        self.assertNotIn("another session", relay.log_text())
+        self.reload(relay, "a out", forward=self.other("b"))
+        self.wait_log(relay, "forward b: subscribed to b at")
+        self.assertIn("b was taken by another session", relay.log_text())
+        self.wait_for_status(forward_sessions_lost=1)
+
     def test_a_changed_section_leaves_the_other_connections_alone(self):
         relay = self.bridge("t both")
         for topic in ("a", "b"):
