@@ -83,6 +83,9 @@ static int expand(struct reading *r, const char *key, struct span *value)
         return 1;
     if (r->variables == NULL && r->literal_use_line == 0)
         r->literal_use_line = r->line;
+    /* In exec, it may be meant for a shell. */
+    if (r->variables == NULL && !r->is_location && strcmp(key, "exec") != 0)
+        warn(r, key, "contains ${, which stays as it is without [variables]");
     if (r->variables == NULL || variables_expand(r->variables, key, value,
                                     expanded, sizeof(expanded)) == 0)
         return 1;

@@ -55,8 +55,9 @@ client_id = gw-${{id}}
             broker.wait_err(words)
 
     def test_without_the_section_nothing_is_replaced(self):
-        self.assertEqual(
-            self.check(mqtt="client_id = ${nothing}").returncode, 0)
+        result = self.check(mqtt="client_id = ${nothing}")
+        self.assertEqual(result.returncode, 0)
+        self.assertIn("client_id contains ${, which stays", result.err)
 
     def test_a_missing_or_empty_value_is_an_error(self):
         self.write("lines", "a\nb\n")
