@@ -179,6 +179,8 @@ static void report(const struct inbound *in, struct live_facts *facts)
                          ? "subscribing"
                          : postbag__connection_state(in->connection);
     facts->inbound_error = s->down_us == 0 ? "" : l->error;
+    if (l->state == LINK_WAITING && l->is_first)
+        facts->inbound_error = "waiting for the start jitter";
     facts->inbound_down_ms = s->down_us / 1000;
     facts->session_expiry_s = s->has_expiry ? s->granted_s : -1;
     postbag__receiver_counts(in->receiver, &counts);

@@ -72,6 +72,7 @@ static void forgotten_plain(const struct postbag_database *d)
 
 static void due_plain(const struct survey *s)
 {
+    enum { UNHANDLED_MS = 10000 };
     struct words age;
 
     if (!s->has_due)
@@ -81,6 +82,11 @@ static void due_plain(const struct survey *s)
         words_span(&age, s->due_age_ms));
     out_plain(stdout, s->due_consumer, strlen(s->due_consumer));
     (void)puts(")");
+    if (s->due_age_ms < UNHANDLED_MS)
+        return;
+    label("");
+    (void)puts("no handler has taken it to its end; check that this "
+               "consumer's program runs");
 }
 
 static void failed_plain(const struct survey *s)

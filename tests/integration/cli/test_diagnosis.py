@@ -67,6 +67,11 @@ class Diagnosis(RelayCase):
             self.assertNotIn("SIGUSR1", text)
             self.assertIn("(start_jitter_ms)", relay.log_text())
 
+    def test_start_jitter_of_the_inbound_link(self):
+        self.relay(self.nowhere(), more="[postbag]\nstart_jitter_ms = 24h\n"
+                   "[consumer a]\nfilter = cmd/a\n")
+        self.wait_for_status(inbound_error="waiting for the start jitter")
+
     def test_healthy_relay_shows_no_fault(self):
         self.put_many(3)
         self.relay(self.broker().port,

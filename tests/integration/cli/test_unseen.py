@@ -43,6 +43,7 @@ class Waiting(ConsumerCase):
         self.assertGreaterEqual(oldest()[1], 760000)
         self.assertRegex(self.ok("status", self.db),
                          r"oldest due command .* 12 m.*\(consumer b\)")
+        self.assertIn("no handler has taken it", self.ok("status", self.db))
 
 
 class Names(ConsumerCase):
