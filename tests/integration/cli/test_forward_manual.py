@@ -85,12 +85,12 @@ class Manual(TwoWayCase):
         self.assert_check(0)
 
     def test_the_dashboard_sees_current_values_while_a_backlog_drains(self):
-        ini = self.start_cloud().split("[forward")[0] + pages.only_block(
+        ini = self.start_cloud() + "\n" + pages.only_block(
             PAGE, "## Current values during a backlog", "ini")
         self.ok("pause", self.db)
         self.far.faults = faultproxy.Faults(rate=10000)
         relay = self.start_example(ini)
-        self.wait_log(relay, "subscribed to", 2)
+        self.wait_log(relay, "subscribed to", 3)
         self.assertNotIn("warning", relay.log_text())
         history = [str(i) for i in range(BACKLOG)]
         self.site.burst("sensors/t", history)
