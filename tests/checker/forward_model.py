@@ -288,10 +288,16 @@ def wrong_state(value, is_up):
 
 @rule("F5", "check reports a problem of forwarding that there is not")
 def false_alarm(history, report):
+    filters = {(section.name, rule.filter(LOCAL))
+               for _, sections in history.configs for section in sections
+               for rule in section.rules if WAYS[rule.way][LOCAL]}
+    may_have_moved = history.configs[1:] and len(filters) > len(
+        {filter_ for _, filter_ in filters})
     for finding in report["findings"]:
         name = finding["check"]
         if name.startswith("forward") and finding["state"] != "OK" and not (
-                name == "forward_sessions_lost" and any(history.wipes)):
+                name == "forward_sessions_lost"
+                and (any(history.wipes) or may_have_moved)):
             yield f"{name}: {finding['text']}"
 
 
