@@ -239,6 +239,17 @@ def waits_in_vain(view, remote_topic, local_topic):
         for row in history.outbox.rows if row.topic == remote_topic)
 
 
+def was_replaced_locally(view, payload, local_topic, local_payload):
+    """A remote value crossed, and a local program replaced it.  With
+    `retain = no` the remote broker keeps it, unchanged."""
+    newer = view.by_payload.get(local_payload)
+    return (newer and newer.side == LOCAL
+            and view.has_arrived(LOCAL, local_topic, payload)
+            and any(not crossing.section.retain
+                    for sections in view.configs_from(newer)
+                    for crossing in crossings(sections, LOCAL, local_topic)))
+
+
 @rule("F4", "a retained value differs between the brokers")
 def diverged(view, values):
     """values: for each side, topic: payload, after a connect without faults.
@@ -265,6 +276,9 @@ def diverged(view, values):
                                        or waits_in_vain(view, topic, other)):
                     continue
                 there = values[1 - side].get(other)
+                if side == REMOTE and was_replaced_locally(view, payload,
+                                                           other, there):
+                    continue
                 if there != payload:
                     yield (f"{one}, but {SIDES[1 - side]} {other} has"
                            f" {view.by_payload.get(there)}")
