@@ -157,8 +157,8 @@ class Firmware(rig.Process):
     def wait_for(self, what, more=1):
         """So many more transactions of this outcome."""
         want = self.count(what) + more
-        rig.wait_for(lambda: (self.fails(), self.count(what))[1] >= want,
-                     f"{what} {want}")
+        rig.wait_long(lambda: (self.fails(), self.count(what))[1] >= want,
+                      f"{what} {want}", lambda: self.count("committed"))
 
 
 class DiskFull(rig.Case):
