@@ -153,6 +153,21 @@ int postbag__outbox_fetch(
     return err;
 }
 
+int postbag__outbox_clear_stale_retain(struct outbox_store *o, struct row *row)
+{
+    int found;
+
+    if (!row->retain)
+        return POSTBAG_OK;
+    found = POSTBAG__FIND(o->db, NULL,
+        "SELECT 1 FROM outbox_meta"
+        " WHERE key = 'newest-retained/' || ?1 AND value > ?2",
+        SQL_TEXT(row->topic), SQL_INT(row->seq));
+    if (found == 1)
+        row->retain = 0;
+    return found < 0 ? found : POSTBAG_OK;
+}
+
 int postbag__outbox_load(
     struct outbox_store *o, struct lane lanes[POSTBAG__LANES])
 {

@@ -43,6 +43,10 @@ POSTBAG_CHECK int postbag__outbox_check_jump(
 /* The whole row: OK, ENOTFOUND, or an error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     struct outbox_store *o, int64_t seq, struct arena *arena, struct row *out);
+/* Clears RETAIN if a newer retained value of the topic is on record, as
+ * forwarding keeps it in outbox_meta. */
+POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
+    struct outbox_store *o, struct row *row);
 /* Read the four cursors into the lanes, which start again there. */
 POSTBAG_CHECK int postbag__outbox_load(
     struct outbox_store *o, struct lane lanes[POSTBAG__LANES]);

@@ -169,6 +169,8 @@ static int fetch_and_send(
     }
     if (err == POSTBAG_OK)
         err = make_durable(a, e->seq);
+    if (err == POSTBAG_OK && e->turned_down != 0) /* it may be overtaken */
+        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, &row);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
     if (err == POSTBAG_OK) {
@@ -214,8 +216,7 @@ static int drop_held(struct attempt *a, int64_t seq, const char *reason)
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
 }
 
-static int send_held(
-    struct attempt *a, const struct turn *t, const struct row *row)
+static int send_held(struct attempt *a, const struct turn *t, struct row *row)
 {
     struct evidence against;
     int is_alone;
@@ -232,6 +233,8 @@ static int send_held(
         return err;
     err = mark(a, TRIAL_HELD, row->seq, against.deaths);
     if (err == POSTBAG_OK)
+        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, row);
+    if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK) {
         if (against.is_suspect)
@@ -247,7 +250,7 @@ static int send_held(
 }
 
 int postbag__attempt_held_row(
-    struct attempt *a, const struct turn *t, const struct row *row)
+    struct attempt *a, const struct turn *t, struct row *row)
 {
     int is_replaced = 0;
 

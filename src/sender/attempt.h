@@ -30,7 +30,7 @@ struct attempt {
 POSTBAG_CHECK int postbag__attempt_log_row(
     struct attempt *a, const struct turn *t, struct entry *e);
 POSTBAG_CHECK int postbag__attempt_held_row(
-    struct attempt *a, const struct turn *t, const struct row *row);
+    struct attempt *a, const struct turn *t, struct row *row);
 POSTBAG_CHECK int postbag__attempt_lost_row(
     struct attempt *a, const struct turn *t, struct receipt *lost);
 

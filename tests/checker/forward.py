@@ -111,9 +111,6 @@ class ForwardWorld(SuiteWorld):
                     "topic": list(section.rules),
                     "retain": "yes" if section.retain else "no",
                     "coalesce": "yes" if section.coalesce else "no"}
-            # Without it, a refused retained value can arrive last.
-            if "refuse" in self.plan.features:
-                keys["topic_as_key"] = "yes"
             if section.exclude:
                 keys["exclude"] = ", ".join(section.exclude)
             if section.name == "current":

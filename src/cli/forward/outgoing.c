@@ -206,6 +206,8 @@ static int note_retained(struct forward_context *ctx,
         err = retained_note_coalesced(ctx, local->route, local->topic);
     if (err == POSTBAG_OK && m->retain)
         err = retained_note(ctx, &remote, by);
+    if (err == POSTBAG_OK && m->retain)
+        err = retained_note_newest(&ctx->store, m->topic, by.seq);
     return err == POSTBAG_OK ? err : store_end(&ctx->store, err);
 }
 

@@ -15,7 +15,8 @@
 #include "forward/frame.h"
 
 #define PREFIX "forward-retained/"
-#define OF_BROKER " WHERE key > ?1 AND key < ?1 || 'g'"
+#define NEWEST_PREFIX "newest-retained/"
+#define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || char(0x10ffff)"
 #define CARRIER "CAST(substr(value, 18) AS INTEGER)"
 #define NO_HASH "0000000000000000"
 
@@ -88,6 +89,14 @@ int retained_note(
         "tii", key.text, (int64_t)hash, LANES * by.seq + by.lane - by.arrival));
 }
 
+int retained_note_newest(struct store *s, const char *topic, int64_t seq)
+{
+    return as_error(store_query(s, NULL,
+        "INSERT INTO outbox_meta VALUES ('" NEWEST_PREFIX "' || ?1, ?2)"
+        " ON CONFLICT DO UPDATE SET value = excluded.value",
+        "ti", topic, seq));
+}
+
 /* Rows up to sent_hi may be only reserved, and then they are replaced too. */
 int retained_note_coalesced(
     struct forward_context *ctx, const struct route *r, const char *topic)
@@ -95,9 +104,11 @@ int retained_note_coalesced(
     const struct key key = key_of(ctx, r, topic);
 
     return as_error(store_query(&ctx->store, NULL,
-        "DELETE FROM outbox_meta WHERE key = ?1 AND " CARRIER
-        " / 4 > (SELECT min(acked) FROM outbox_cursor WHERE lane = ?2)",
-        "ti", key.text, (int64_t)r->priority));
+        "DELETE FROM outbox_meta WHERE key = ?1 AND (" CARRIER
+        " / 4 > (SELECT min(acked) FROM outbox_cursor WHERE lane = ?2)"
+        " OR EXISTS (SELECT 1 FROM outbox_held"
+        " WHERE dest = ?3 AND seq = " CARRIER " / 4))",
+        "tit", key.text, (int64_t)r->priority, ctx->store.options.dest));
 }
 
 /* Has it expired, or was it dropped for room? */
@@ -154,19 +165,20 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
     return is_own && !is_forgotten ? RETAINED_REVERTED : 1;
 }
 
-/* Drop all records of a broker that has too many.  That only costs a resend. */
-static int prune(struct store *s, const struct key *broker)
+/* Drop all records with this prefix if there are too many.  For a broker's,
+ * that only costs a resend. */
+static int prune(struct store *s, const char *prefix)
 {
     int found = store_query(s, NULL,
-        "SELECT 1 FROM outbox_meta" OF_BROKER " LIMIT 1 OFFSET ?2", "ti",
-        broker->text, (int64_t)RECORDS_MAX);
+        "SELECT 1 FROM outbox_meta" WITH_PREFIX " LIMIT 1 OFFSET ?2", "ti",
+        prefix, (int64_t)RECORDS_MAX);
 
     if (found != 1)
         return found;
     int err = store_begin(s);
     if (err == POSTBAG_OK)
         err = store_query(
-            s, NULL, "DELETE FROM outbox_meta" OF_BROKER, "t", broker->text);
+            s, NULL, "DELETE FROM outbox_meta" WITH_PREFIX, "t", prefix);
     return store_end(s, err);
 }
 
@@ -186,7 +198,7 @@ int retained_read_delivered(struct forward_context *ctx, int64_t out[LANES])
         if (found == 1)
             (void)sqlite3_reset(row);
     }
-    return found < 0 ? found : prune(s, &broker);
+    return found < 0 ? found : prune(s, broker.text);
 }
 
 /* Run `update` if `test` finds a row, so that there is no needless wait for the
@@ -206,8 +218,8 @@ static int update_if(struct store *s, const char *test, const char *update,
 }
 
 #define HAS_ARRIVED \
-    OF_BROKER " AND " CARRIER " < 0 AND NOT EXISTS (SELECT 1 FROM inbox" \
-              " WHERE arrival = -" CARRIER " AND state IN ('due', 'dead'))"
+    WITH_PREFIX " AND " CARRIER " < 0 AND NOT EXISTS (SELECT 1 FROM inbox" \
+                " WHERE arrival = -" CARRIER " AND state IN ('due', 'dead'))"
 
 int retained_prepare_local(struct forward_context *ctx, const struct route *r)
 {
@@ -216,10 +228,12 @@ int retained_prepare_local(struct forward_context *ctx, const struct route *r)
         "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0" HAS_ARRIVED,
         &broker);
 
-    return result < 0 ? result : prune(&ctx->store, &broker);
+    if (result >= 0)
+        result = prune(&ctx->store, broker.text);
+    return result < 0 ? result : prune(&ctx->store, NEWEST_PREFIX);
 }
 
-#define IS_KNOWN OF_BROKER " AND substr(value, 1, 16) <> '" NO_HASH "'"
+#define IS_KNOWN WITH_PREFIX " AND substr(value, 1, 16) <> '" NO_HASH "'"
 
 int retained_forget(struct forward_context *ctx, const struct route *r)
 {

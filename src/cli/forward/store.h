@@ -14,7 +14,7 @@
 
 #include "config/config.h"
 
-enum { STREAM_DIGITS = 32, STORE_STATEMENTS = 24 };
+enum { STREAM_DIGITS = 32, STORE_STATEMENTS = 32 };
 
 /* Copies of the relay's options. */
 struct store_options {

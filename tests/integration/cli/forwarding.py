@@ -10,8 +10,8 @@ from harness import DEADLINE_S, Relay, RelayCase, rig, wait_for
 
 import faultproxy
 import mqtt5
-from mqttwire import (CONNECT, PUBLISH, SUBACK, SUBSCRIBE, Reader, packet,
-                      text, varint)
+from mqttwire import (CONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE, Reader,
+                      content, packet, packet_id, text, varint)
 
 LONG = unittest.skipUnless(rig.FULL or rig.PROVE, "runs with POSTBAG_FULL=1")
 
@@ -101,10 +101,12 @@ class Peer(Client):
 
 
 class Link(faultproxy.Proxy):
-    """A connection of the relay that a test can cut."""
+    """A connection of the relay that a test can cut.  In the broker's place,
+    it refuses the payloads in `refusals` with their MQTT 5 reason codes."""
 
     def __init__(self, broker):
         self.is_down = False
+        self.refusals = {}
         self.connects = []  # the properties of each MQTT 5 CONNECT
         super().__init__(broker.port)
 
@@ -113,6 +115,12 @@ class Link(faultproxy.Proxy):
             link.close()
         elif first >> 4 == CONNECT and body[6] == 5:
             self.connects.append(dict(Reader(body, 10).properties()))
+        elif first >> 4 == PUBLISH and self.refusals:
+            reason = self.refusals.get(content(body)[2].decode())
+            if reason:
+                number = packet_id(first, body).to_bytes(2, "big")
+                link.down.put(packet(PUBACK, 0, number + bytes([reason])))
+                return True
         return self.is_down
 
     def down(self):

@@ -7,6 +7,7 @@ from forwarding import LONG, TwoWayCase
 from harness import need, wait_for
 
 RULES = ("up/# out", "down/# in", 'set/# both 1 "" gw/')
+UNSPECIFIED, QUOTA_EXCEEDED = 0x80, 0x97
 
 
 class Retained(TwoWayCase):
@@ -188,6 +189,69 @@ class Retained(TwoWayCase):
         self.site.send("up/a", "not retained")
         self.relay.process.send_signal(signal.SIGCONT)
         self.cloud.until("not retained")
+        self.restart_relay()
+        wait_for(lambda: self.retained(self.upstream)["up/a"] == "2",
+                 "the retained value")
+
+    def overtake(self, reason, options=""):
+        """The value "new" arrives while "old" is refused."""
+        self.begin_with_values(
+            postbag="retry_base_ms = 10\nretry_cap_ms = 50\n" + options)
+        self.far.down()
+        self.far.refusals = {"old": reason}
+        stored = self.stored()
+        self.site.send("up/a", "old", retain=1)
+        self.site.send("up/a", "new", retain=1)
+        wait_for(lambda: self.stored() == stored + 2, "the values are stored")
+        self.far.up()
+        self.cloud.until("new")
+
+    def assert_newer_value_stays(self):
+        self.cloud.until("old")
+        self.assertEqual(self.retained(self.upstream)["up/a"], "new")
+
+    def test_a_retried_value_does_not_replace_a_newer_one(self):
+        self.overtake(UNSPECIFIED, "max_attempts = 1000")
+        self.far.refusals = {}
+        self.assert_newer_value_stays()
+
+    def test_nor_does_one_that_met_a_quota(self):
+        self.overtake(QUOTA_EXCEEDED)
+        self.far.refusals = {}
+        self.assert_newer_value_stays()
+
+    def test_nor_does_a_dead_letter_that_is_requeued_after_a_restart(self):
+        self.overtake(UNSPECIFIED, "max_attempts = 1")
+        self.wait_for_status(dead=1)
+        self.restart_relay()
+        self.far.refusals = {}
+        self.ok("dead", "requeue", self.db, "--all")
+        self.assert_newer_value_stays()
+
+    def hold(self, **parts):
+        """The value "2" waits for a retry."""
+        self.begin_with_values(
+            postbag="retry_base_ms = 10\nretry_cap_ms = 50\n"
+            "max_attempts = 1000\nack_batch = 1", **parts)
+        self.far.refusals = {"2": UNSPECIFIED}
+        self.site.send("up/a", "2", retain=1)
+        wait_for(lambda: self.sql(
+            "SELECT 1 FROM outbox_held WHERE attempts > 1"), "a retry")
+
+    def test_a_retried_value_is_retained_if_it_is_the_newest(self):
+        self.hold()
+        self.site.send("up/b", "other", retain=1)
+        self.cloud.until("other")
+        self.far.refusals = {}
+        self.cloud.until("2")
+        self.assertEqual(self.retained(self.upstream)["up/a"], "2")
+
+    @LONG
+    def test_a_value_replaced_in_a_held_row_is_sent_again(self):
+        self.hold(forward="coalesce = yes")
+        self.site.send("up/a", "not retained")
+        self.cloud.until("not retained")
+        self.far.refusals = {}
         self.restart_relay()
         wait_for(lambda: self.retained(self.upstream)["up/a"] == "2",
                  "the retained value")
