@@ -72,7 +72,6 @@ __attribute__((format(printf, 4, 5))) static void find(struct check *c,
     c->worst = grade > c->worst ? grade : c->worst;
     *f = (struct finding){.grade = grade, .check = check, .dest = c->dest};
     va_start(args, format);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, just above */
     (void)vsnprintf(f->text, sizeof(f->text), format, args);
     va_end(args);
 }

@@ -26,7 +26,6 @@ __attribute__((format(printf, 2, 3))) static int object(
     va_list args;
 
     va_start(args, format);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, just above */
     (void)vsnprintf(v->objection, sizeof(v->objection), format, args);
     va_end(args);
     return -1;

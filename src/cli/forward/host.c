@@ -95,7 +95,6 @@ void host_log(
     int len = snprintf(text, sizeof(text), "%.100s: ", who);
 
     va_start(args, format);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, just above */
     (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);
     va_end(args);
     journal_say(level, h->database, text);

@@ -223,13 +223,11 @@ int store_query(struct store *s, sqlite3_stmt **row, const char *sql,
     if (stmt == NULL)
         return fail_sql(s);
     va_start(args, types);
-    /* NOLINTBEGIN(clang-analyzer-valist.Uninitialized): it is, just above */
     for (int i = 0; types[i] != '\0'; i++)
         (void)(types[i] == 'i'
                    ? sqlite3_bind_int64(stmt, i + 1, va_arg(args, int64_t))
                    : sqlite3_bind_text(
                          stmt, i + 1, va_arg(args, const char *), -1, NULL));
-    /* NOLINTEND(clang-analyzer-valist.Uninitialized) */
     va_end(args);
     int rc = sqlite3_step(stmt);
     int result = rc == SQLITE_ROW ? 1 : rc == SQLITE_DONE ? 0 : fail_sql(s);

@@ -43,7 +43,6 @@ __attribute__((format(printf, 4, 5))) static void say(
         "consumer %s, command %lld: ", cmd->consumer, (long long)cmd->arrival);
 
     va_start(args, format);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, just above */
     (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);
     va_end(args);
     journal_say(level, h->db_name, text);
