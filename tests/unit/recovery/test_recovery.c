@@ -415,8 +415,8 @@ static void add_objects(struct bench *b, const char *table)
         "CREATE INDEX `it's` /* ( */ ON -- (\n @(topic COLLATE NOCASE DESC)",
         "CREATE VIEW mine AS SELECT seq FROM @",
         "CREATE TABLE seen(seq)",
-        "CREATE TRIGGER noted AFTER INSERT ON @"
-        " BEGIN INSERT INTO seen VALUES (new.seq); END",
+        ("CREATE TRIGGER noted AFTER INSERT ON @"
+         " BEGIN INSERT INTO seen VALUES (new.seq); END"),
     };
 
     for (size_t i = 0; i < COUNT(objects); i++) {
