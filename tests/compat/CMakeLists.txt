@@ -48,8 +48,10 @@ foreach(name abi cli databases firmware headers receipts wire)
   postbag_label(quick compat_${name})
 endforeach()
 
-# It builds the last release, which takes too long for CI.
-postbag_add_process_test(compat_rollback
-  ${CMAKE_CURRENT_SOURCE_DIR}/test_rollback.py)
-set_property(TEST compat_rollback APPEND PROPERTY ENVIRONMENT ${environment})
-postbag_label(prove compat_rollback)
+# These build releases, which takes too long for CI.
+foreach(name rollback upgrade)
+  postbag_add_process_test(compat_${name}
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+  set_property(TEST compat_${name} APPEND PROPERTY ENVIRONMENT ${environment})
+  postbag_label(prove compat_${name})
+endforeach()

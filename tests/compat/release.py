@@ -7,7 +7,8 @@ To freeze a release:
    abi.xml (abi.describe) and a firmware.c that uses its new functions.  Lists,
    databases and wire samples hold only what the release added; the tests join
    those of all releases.  Names of databases and samples must be unique.
-2. Add it to CMakeLists.txt, test_firmware.py and test_headers.py.
+2. Add it to CMakeLists.txt, test_firmware.py and test_headers.py.  Add its
+   commit to released.py, and a case to test_upgrade.py.
 3. Raise the version in the top CMakeLists.txt, postbag.h and port/dist, so
    that no later build reports the released one.
 """
@@ -98,14 +99,15 @@ class Case(rig.Case):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
-    def config(self, uri, mqtt_version=5, sections="", **options):
+    def config(self, uri, mqtt_version=5, sections="", client_id="gw",
+               **options):
         """Write a relay's configuration file and return its path."""
         path = Path(self.db_path + ".ini")
         options = {"db": self.db_path, "ack_delay_ms": 10,
                    "run_dir": os.path.join(self.folder, "run"), **options}
         path.write_text("\n".join([
             "[postbag]", *(f"{k} = {v}" for k, v in options.items()),
-            "[mqtt]", f"uri = {uri}", "client_id = gw",
+            "[mqtt]", f"uri = {uri}", f"client_id = {client_id}",
             f"mqtt_version = {mqtt_version}", sections, ""]), "utf-8")
         return str(path)
 

@@ -37,10 +37,13 @@ def messages(name, *queries):
 class Case(release.Case):
     def start_consumer(self, broker):
         self.backend = os.path.join(self.folder, "backend.db")
-        self.keep(rig.Process(self.folder, "consumer", [
+        subscribed = "Sending SUBACK to backend\n"
+        before = broker.err().count(subscribed)
+        consumer = self.keep(rig.Process(self.folder, "consumer", [
             PYTHON, "-B", CONSUMER, "127.0.0.1", str(broker.port), "backend",
             "gw/#", self.backend]))
-        broker.wait_err("Sending SUBACK to backend\n")
+        broker.wait_err(subscribed, before + 1)
+        return consumer
 
     def status(self):
         dest, = json.loads(self.ok("status", "-o", "json"))["destinations"]

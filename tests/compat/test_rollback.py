@@ -1,65 +1,32 @@
 # SPDX-License-Identifier: MIT
-"""The last release takes over from today's relay, and hands back.
-
-POSTBAG_RELEASE_COMMAND names the release's `postbag`.  Without it, the command
-is built from the git history.
-"""
-import contextlib
+"""The last release takes over from today's relay, and hands back."""
 import os
 import sqlite3
 import subprocess
 import sys
-import tempfile
 
 import release
+import released
 import rig
 import test_receipts
 
 sys.path.insert(1, str(release.HERE.parent / "checker"))
 import mounts  # noqa: E402
 
-COMMIT = "7412daf"  # 0.2.0
 DISK_BYTES = 4 << 20
 RECEIPTS = {"receipt_topic": "gw/r", "receipt_s": 1, "source": "/gw",
             "receipt_topics": "gw/#"}
 
 
-def build_release(folder):
-    archive = subprocess.run(
-        ["git", "-C", release.HERE.parent.parent, "archive", COMMIT],
-        capture_output=True, check=False)
-    if archive.returncode:
-        print(f"skipped: commit {COMMIT} is not in the git history")
-        sys.exit(77)
-    subprocess.run(["tar", "-xC", folder], input=archive.stdout, check=True)
-    build = os.path.join(folder, "build")
-    subprocess.run(["cmake", "-S", folder, "-B", build, "-DPOSTBAG_TESTS=OFF",
-                    "-DPOSTBAG_BOARDS=OFF", "-DCMAKE_BUILD_TYPE=Debug"],
-                   check=True)
-    subprocess.run(["cmake", "--build", build, "-j", str(os.cpu_count()),
-                    "--target", "postbag_cli"], check=True)
-    return os.path.join(build, "bin", "postbag")
-
-
-class Case(test_receipts.Case):
+class Case(released.Case):
     """Both builds read the same configuration."""
-    options = {}
 
     def begin(self):
         self.mosquitto = self.broker()
         self.ok("init")
         self.db = self.database()
         self.expected = set()
-        self.puts = self.starts = 0
-
-    def start(self, command, uri=None):
-        config = self.config(uri or self.mosquitto.uri(), **self.options)
-        self.starts += 1
-        relay = self.keep(rig.Process(
-            self.folder, f"relay{self.starts}",
-            [command, "relay", "--config", config]))
-        relay.wait_err(", epoch ")
-        return relay
+        self.puts = 0
 
     def put(self, size=0, coalesce=None):
         """Returns the payload, or None if there is no room for it."""
@@ -77,22 +44,15 @@ class Case(test_receipts.Case):
     def meta(self):
         return {key for key, in self.db.rows("SELECT key FROM outbox_meta")}
 
-    def received(self):
-        return {payload for payload, in release.query(
-            self.backend, "SELECT payload FROM reading")}
-
     def wait_complete(self):
-        rig.wait_for(lambda: self.expected <= self.received(),
+        rig.wait_for(lambda: self.expected <= set(self.received()),
                      "every message arrives", interval=.05)
         self.db.wait_drained()
         rig.wait_for(lambda: not self.status().get("unconfirmed"),
                      "every message is confirmed", interval=.05)
 
     def verify_with_both(self):
-        self.verify()
-        done = subprocess.run([OLD, "verify", self.db_path], text=True,
-                              capture_output=True, timeout=rig.WAIT_S)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.verify_with(rig.COMMAND, OLD)
 
     def take_over(self, command, work):
         self.verify_with_both()
@@ -277,10 +237,5 @@ if __name__ == "__main__":
     rig.need("mosquitto")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
-    with contextlib.ExitStack() as stack:
-        OLD = os.environ.get("POSTBAG_RELEASE_COMMAND")
-        if not OLD:
-            rig.need("git", "cmake", "tar")
-            OLD = build_release(stack.enter_context(
-                tempfile.TemporaryDirectory(prefix="postbag-release-")))
-        rig.main()
+    OLD = released.command("0.2.0")
+    rig.main()

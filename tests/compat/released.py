@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: MIT
+"""The programs of the releases, and a test case that runs them.
+
+They are built from the git history.  The builds stay in today's build folder,
+so all tests share them.  POSTBAG_RELEASE_COMMAND names an existing `postbag`
+of the last release instead.  The command of 0.1.0 needs libinih-dev.
+"""
+import fcntl
+import functools
+import os
+import subprocess
+import sys
+
+import release
+import rig
+import test_receipts
+
+COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf"}
+LAST = list(COMMITS)[-1]
+
+
+def run_alone(version, *command, **options):
+    """Tests that run in parallel take turns in a release's folder."""
+    with open(release.BUILD / version / "lock", "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        subprocess.run(command, check=True, **options)
+
+
+@functools.lru_cache(maxsize=None)
+def source(version):
+    """The folder with a release's sources."""
+    rig.need("git", "tar")
+    archive = subprocess.run(
+        ["git", "-C", release.HERE.parent.parent, "archive", COMMITS[version]],
+        capture_output=True, check=False)
+    if archive.returncode:
+        print(f"skipped: commit {COMMITS[version]} is not in the git history")
+        sys.exit(77)
+    folder = release.BUILD / version / COMMITS[version]
+    folder.mkdir(exist_ok=True)
+    run_alone(version, "tar", "-xC", folder, "--skip-old-files",
+              input=archive.stdout)
+    return folder
+
+
+@functools.lru_cache(maxsize=None)
+def program(version, target, name=None):
+    """Builds a CMake target of a release, and returns the program's path."""
+    rig.need("cmake")
+    build = source(version) / "build"
+    run_alone(version, "cmake", "-S", source(version), "-B", build,
+              "-DPOSTBAG_TESTS=OFF", "-DCMAKE_BUILD_TYPE=Debug")
+    run_alone(version, "cmake", "--build", build, "-j", str(os.cpu_count()),
+              "--target", target)
+    return str(build / "bin" / (name or target))
+
+
+def command(version):
+    """A release's `postbag`."""
+    given = version == LAST and os.environ.get("POSTBAG_RELEASE_COMMAND")
+    return given or program(version, "postbag_cli", "postbag")
+
+
+class Case(test_receipts.Case):
+    """Several builds take turns on one database."""
+    options = {}
+    starts = 0
+
+    def ok_with(self, build, verb, *words):
+        """Like ok(), with the `postbag` of any build."""
+        done = subprocess.run(
+            [build, *verb.split(), self.db_path, *words], text=True,
+            capture_output=True, timeout=rig.WAIT_S, check=False)
+        self.assertEqual(done.returncode, 0,
+                         f"{build}: {done.stdout}{done.stderr}")
+        return done.stdout
+
+    def verify_with(self, *builds):
+        for build in builds:
+            self.ok_with(build, "verify")
+
+    def start_program(self, *words):
+        """Its engine owns the destination when this returns."""
+        self.starts += 1
+        relay = self.keep(rig.Process(self.folder, f"relay{self.starts}",
+                                      words))
+        relay.wait_err(", epoch ")
+        return relay
+
+    def start(self, build, uri=None):
+        config = self.config(uri or self.mosquitto.uri(), **self.options)
+        return self.start_program(build, "relay", "--config", config)
+
+    def received(self):
+        """The payloads that the consumer has applied, in that order."""
+        return [payload for payload, in release.query(
+            self.backend, "SELECT payload FROM reading ORDER BY rowid")]

@@ -1,0 +1,353 @@
+# SPDX-License-Identifier: MIT
+"""A device with unfinished work is upgraded, rolled back and upgraded again.
+
+A release creates the database.  Then today's build, 0.2.0 and today's build
+take turns with one configuration file.  Each turn finishes a part of the work
+that it finds, and leaves:
+
+- a backlog with keys and priorities, partly in flight if the relay is killed;
+- refused messages with others held behind them, and a dead message;
+- with receipts, unconfirmed messages that the broker has discarded;
+- commands in the inbox, and new and repeated ones in the broker's session.
+
+The application is the first release's example commands.py.
+"""
+import collections
+import json
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import released
+import rig
+import test_receipts
+
+LAST_TURN = 4
+BACKLOG = 200  # more than a window
+VALVE = "[consumer valve]\nfilter = cmd/valve\n"
+# The example sets a valve.  The trigger records each time that it does.
+APPLICATION = """
+CREATE TABLE valve(name TEXT PRIMARY KEY, is_open);
+CREATE TABLE moved(name TEXT);
+CREATE TRIGGER valve_moved AFTER UPDATE ON valve
+BEGIN INSERT INTO moved VALUES (new.name); END;
+"""
+# It fails until the turn that the command names has begun.
+NOTE = """
+cd "$(dirname "$0")" && test -e "turn$(cat)" || exit 1
+echo "$POSTBAG_ID" >>notes
+printf %s "$POSTBAG_ID"
+"""
+
+
+class Case(released.Case):
+    version = None  # the release that creates the database
+    is_killed = False
+    common = {"client_id": "gw1", "reply_topics": "gw/gw1/res/#",
+              "max_attempts": 1000000, "retry_base_ms": 50,
+              "retry_cap_ms": 200, "stable_ms": 100}
+
+    def setUp(self):
+        super().setUp()
+        self.first = released.command(self.version)
+        self.turn = 0
+        # These map a payload or command id to the turn that must finish it.
+        self.messages, self.commands = {}, {}
+        self.ordered = collections.defaultdict(list)  # payloads by key
+        self.dead = []
+        self.repeats = []
+        self.acl = Path(self.folder, "acl")
+        self.acl.touch()
+        self.notes = Path(self.folder, "notes")
+        self.notes.touch()
+        self.mosquitto = self.broker(lines=[
+            f"acl_file {self.acl}", "retain_available false",
+            "persistence true", f"persistence_location {self.folder}/"])
+        self.ok_with(self.first, "init")
+        self.db = self.database()
+        self.db.connection.executescript(APPLICATION)
+        self.consumer = None
+
+    def begin_turn(self):
+        self.turn += 1
+        self.verify_with(self.first, released.command("0.2.0"), rig.COMMAND)
+        self.acl.write_text("topic readwrite #\n" + "".join(
+            f"topic deny gw/until/{turn}\n"
+            for turn in range(self.turn + 1, LAST_TURN + 1)), "utf-8")
+        self.mosquitto.signal(signal.SIGHUP)
+        self.mosquitto.wait_err("Reloading config", self.turn)
+        Path(self.folder, f"turn{self.turn}").touch()
+        self.consumer = self.consumer or self.start_consumer(self.mosquitto)
+
+    def allow_retained(self):
+        """mosquitto does not reload this option."""
+        conf = Path(self.mosquitto.conf)
+        conf.write_text(conf.read_text("utf-8").replace(
+            "retain_available false", ""), "utf-8")
+        starts = self.mosquitto.err().count(" running\n")
+        self.mosquitto.restart()
+        self.mosquitto.wait_err(" running\n", starts + 1)
+
+    def start(self, build):
+        return self.start_program(build, "relay", "--config", self.ini)
+
+    def configure(self, **options):
+        self.ini = self.config(self.mosquitto.uri(), **self.common, **options)
+
+    def status_of(self, build):
+        dest, = json.loads(self.ok_with(
+            build, "status", "-o", "json", "--run-dir",
+            Path(self.folder, "run")))["destinations"]
+        return dest
+
+    def wait_status(self, build, **expected):
+        self.wait_equal(
+            lambda: {key: value for key, value in self.status_of(build).items()
+                     if key in expected}, expected)
+
+    def wait_equal(self, read, expected):
+        try:
+            rig.wait_for(lambda: read() == expected, "equal", interval=.05)
+        except AssertionError as error:
+            self.fail(f"turn {self.turn}: {read()} is not {expected}: {error}")
+
+    def put(self, kind, until, topic="gw/t", key=None, priority=0, retain=0):
+        payload = f"{kind} {self.turn}.{len(self.messages)}".encode()
+        self.db.run("INSERT INTO outbox(topic, payload, key, priority, retain)"
+                    " VALUES (?, ?, ?, ?, ?)", topic, payload, key, priority,
+                    retain)
+        self.messages[payload] = until
+        return payload
+
+    def send(self, consumer, name, payload, reply, until):
+        words = (f"cmd/{consumer}", payload,
+                 "-D", "publish", "user-property", "id", name,
+                 "-D", "publish", "response-topic", f"gw/gw1/res/{name}")
+        self.publish(self.mosquitto, *words)
+        self.repeats.append(words)
+        self.commands[name] = self.messages[reply.encode()] = until
+
+    def send_valve(self, until):
+        name = f"valve-{self.turn}.{len(self.commands)}"
+        self.db.run("INSERT INTO valve VALUES (?, 0)", name)
+        payload = json.dumps({"valve": name, "open": True})
+        self.send("valve", name, payload, payload, until)
+
+    def effects(self):
+        return [name for name, in self.db.rows("SELECT name FROM moved")
+                ] + self.notes.read_text("utf-8").split()
+
+    def wait_finished(self, read, work):
+        """All that is due has happened once, and nothing else has."""
+        due = collections.Counter(
+            name for name, turn in work.items() if turn <= self.turn)
+
+        def difference():
+            found = collections.Counter(read())
+            return {"missing": list(due - found), "extra": list(found - due)}
+
+        self.wait_equal(difference, {"missing": [], "extra": []})
+
+    def wait_inbox(self, build):
+        """Every command is stored, and only those of later turns are due."""
+        self.wait_equal(
+            lambda: {row["id"]: row["state"] for row in json.loads(
+                self.ok_with(build, "inbox ls", "--limit", "999", "-o",
+                             "json"))},
+            {name: "done" if turn <= self.turn else "due"
+             for name, turn in self.commands.items()})
+
+    def finish_work(self, build):
+        application = self.keep(rig.Process(self.folder, "application", [
+            sys.executable, "-B", released.source(self.version)
+            / "boards/host/examples/commands.py", self.db_path]))
+        self.wait_finished(self.effects, self.commands)
+        self.wait_inbox(build)
+        application.kill()
+        self.wait_finished(self.received, self.messages)
+
+    def leave_commands(self, build):
+        for _ in range(3):
+            self.send_valve(self.turn + 1)
+        self.wait_inbox(build)
+
+    def leave_refused(self, build):
+        for until in (self.turn + 1, LAST_TURN):
+            key = f"held-{self.turn}.{len(self.ordered)}"
+            self.ordered[key] = [
+                self.put("held", until, topic, key)
+                for topic in (f"gw/until/{until}", "gw/t", "gw/t")]
+        self.dead.append(self.put("dead", LAST_TURN, retain=1))
+        self.wait_status(build, pending=0, dead=len(self.dead), held=sum(
+            self.messages[payload] > self.turn
+            for payloads in self.ordered.values() for payload in payloads))
+
+    def leave_unconfirmed(self, build):
+        """Only with receipts."""
+
+    def put_backlog(self):
+        for number in range(BACKLOG):
+            key = f"key-{number % 8}" if number % 3 else None
+            self.note_order(key, self.put("backlog", self.turn + 1, key=key,
+                                          priority=number % 4))
+
+    def note_order(self, key, payload):
+        if key:
+            self.ordered[key].append(payload)
+
+    def end(self, relay):
+        if self.is_killed:
+            relay.kill()
+        else:
+            self.assertEqual(relay.end(), 0, relay.err())
+
+    def leave_backlog(self, build, relay):
+        if self.is_killed:
+            self.mosquitto.pause()
+            self.put_backlog()
+            rig.wait_for(lambda: self.status_of(build)["in_flight"],
+                         "messages are in flight", interval=.05)
+            self.end(relay)
+            self.mosquitto.resume()
+        else:
+            self.end(relay)
+            self.put_backlog()
+        self.assertGreaterEqual(self.status_of(build)["pending"], BACKLOG)
+
+    def leave_session(self):
+        """The new commands come last, so their effect proves that the repeats
+        have arrived."""
+        for words in self.repeats:
+            self.publish(self.mosquitto, *words)
+        for _ in range(3):
+            self.send_valve(self.turn + 1)
+
+    def work(self, build):
+        relay = self.start(build)
+        relay.wait_err("inbound link: subscribed")
+        self.finish_work(build)
+        self.send_valve(self.turn)
+        self.put("live", self.turn)
+        self.finish_work(build)
+        self.leave_commands(build)
+        self.leave_refused(build)
+        self.leave_unconfirmed(build)
+        self.leave_backlog(build, relay)
+        self.leave_session()
+
+    def roll_back_and_finish(self):
+        self.begin_turn()
+        self.work(released.command("0.2.0"))
+
+        self.allow_retained()
+        self.begin_turn()
+        relay = self.start(rig.COMMAND)
+        self.assertEqual(self.status()["dead"], len(self.dead))
+        self.ok("dead requeue", "--all")
+        self.finish_work(rig.COMMAND)
+        self.wait_status(rig.COMMAND, pending=0, held=0, dead=0, dropped=0)
+        rig.wait_for(lambda: not self.status().get("unconfirmed"),
+                     "every message is confirmed", interval=.05)
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.verify_with(self.first, released.command("0.2.0"), rig.COMMAND)
+
+        self.assertCountEqual(self.effects(), list(self.commands))
+        received = self.received()
+        self.assertCountEqual(received, list(self.messages))
+        for key, payloads in self.ordered.items():
+            self.assertEqual([one for one in received if one in payloads],
+                             payloads, key)
+
+
+class From010(Case):
+    """`postbag relay` of 0.1.0 only sends.  The example relay.c stores the
+    commands, until a section [consumer] replaces it after the upgrade."""
+    version = "0.1.0"
+
+    def test_upgrade_and_rollback(self):
+        self.configure()
+        self.begin_turn()
+        example = self.start_program(
+            released.program("0.1.0", "postbag_example_relay"),
+            self.mosquitto.uri(), self.db_path, "valve", "cmd/valve")
+        example.wait_err("inbound link: subscribed")
+        self.send_valve(self.turn)
+        self.finish_work(self.first)
+        self.leave_commands(self.first)
+        self.end(example)
+        relay = self.start(self.first)
+        self.leave_refused(self.first)
+        self.leave_backlog(self.first, relay)
+        stored = dict(self.commands), dict(self.messages)
+        self.leave_session()
+
+        # With the unchanged file, the commands in the session have to wait.
+        everything = self.commands, self.messages
+        self.commands, self.messages = stored
+        self.begin_turn()
+        relay = self.start(rig.COMMAND)
+        self.finish_work(rig.COMMAND)
+        self.end(relay)
+
+        self.commands, self.messages = everything
+        self.configure(sections=VALVE)
+        self.work(rig.COMMAND)
+        self.roll_back_and_finish()
+
+
+class From020(Case):
+    """With receipts, and a second consumer that runs a program."""
+    version = "0.2.0"
+
+    def leave_commands(self, build):
+        for until in (self.turn + 1, LAST_TURN):
+            name = f"note-{self.turn}.{len(self.commands)}"
+            self.send("note", name, str(until), name, until)
+        super().leave_commands(build)
+
+    def leave_unconfirmed(self, build):
+        """The consumer loses its session, so the broker has no subscriber."""
+        self.wait_status(build, unconfirmed=0)
+        self.consumer.kill()
+        self.consumer = None
+        subprocess.run(
+            ["mosquitto_sub", "-h", "127.0.0.1", "-p",
+             str(self.mosquitto.port), "-i", "backend", "-t", "none", "-E"],
+            check=True, timeout=rig.WAIT_S)
+        for number in range(12):
+            self.put("unconfirmed", self.turn + 1, priority=number % 4)
+        self.wait_status(build, pending=0, unconfirmed=12)
+
+    def note_order(self, key, payload):
+        """What is in flight to no subscriber is resent out of order."""
+        if not self.is_killed:
+            super().note_order(key, payload)
+
+    def test_upgrade_and_rollback(self):
+        note = Path(self.folder, "note.sh")
+        note.write_text(NOTE, "utf-8")
+        self.configure(
+            source="/gw1", receipt_topic="gw/r", receipt_s=1,
+            sections=f"{VALVE}[consumer note]\nfilter = cmd/note\n"
+            f"exec = sh {note}")
+        for build in (self.first, rig.COMMAND):
+            self.begin_turn()
+            self.work(build)
+        self.roll_back_and_finish()
+
+
+class KilledFrom010(From010):
+    is_killed = True
+
+
+class KilledFrom020(From020):
+    is_killed = True
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
+    test_receipts.PYTHON = test_receipts.python_with_paho()
+    for one in released.COMMITS:
+        released.source(one)  # skips the file if there is no history
+    rig.main()
