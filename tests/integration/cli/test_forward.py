@@ -73,6 +73,39 @@ class Content(Case):
                                   " WHERE topic = 'gw/7/e'"),
                          [(UUID.replace("-", ""), 2)])
 
+    def test_the_shorter_lifetime_wins(self):
+        self.forward(filter="a", forward="ttl_ms = 100s\n[forward b]\n"
+                     f"uri = {self.local.uri()}\nfilter = b")
+        self.local.wait_err("Sending SUBACK to postbag-", 2)
+        sensor = self.client(self.local, "sensor", None)
+        for topic in "ab":
+            sensor.send(topic, topic, b"\2" + (1000).to_bytes(4, "big"))
+            self.cloud.until(topic)
+        a, b = self.cloud.messages
+        self.assertIn(a.properties[EXPIRY], range(1, 101))
+        self.assertIn(b.properties[EXPIRY], range(101, 1001))
+
+    def test_what_only_looks_like_an_event_or_like_ours_crosses(self):
+        self.forward(forward="prefix = up/")
+        sensor = self.client(self.local, "sensor", None)
+        sensor.send("t", 'no JSON: "specversion"')
+        sensor.send("t", '{"specversion": "1.0", "id": 7}')
+        sensor.send("up/t", "the prefix once")
+        sensor.send("t", "last", user([("sequence", "f" * 32 + "-1"),
+                                       ("postbagvia", "f" * 32)]))
+        self.assertEqual(len(self.cloud.until("last")), 4)
+        for message in self.cloud.messages:
+            self.assertIn("id", dict(message.user))
+
+    def test_envelope_raw_adds_nothing(self):
+        self.forward(postbag="envelope = raw")
+        sensor = self.client(self.local, "sensor", None)
+        sensor.send("t", "own id", user([("id", "A-1")]))
+        sensor.send("t", "last")
+        self.cloud.until("last")
+        self.assertEqual([one.user for one in self.cloud.messages],
+                         [[("id", "A-1")], []])
+
     def test_mqtt_3_1_1_on_both_sides_and_qos_0(self):
         self.publish("old", "retained", "-r")
         self.forward(mqtt="mqtt_version = 4", forward="mqtt_version = 4",

@@ -124,6 +124,61 @@ class Reload(TwoWayCase):
                 numbers)
         self.assertEqual(self.connects()[0], 1)
 
+    def test_messages_of_a_removed_section_wait_for_its_return(self):
+        near = self.link(self.local)
+        near.down()
+        other = f"[forward b]\nuri = {near.uri()}\ntopic = cmd in"
+        relay = self.bridge(forward=other)
+        self.cloud.send("cmd", "kept")
+        wait_for(self.waiting, "it is stored")
+        self.wait_counters(forwards_blocked=1)
+        self.reload(relay)
+        self.wait_log(relay, "forward/b: the section was removed")
+        self.wait_counters(forwards_blocked=0)
+        self.assertIn("forward/b", self.ok("inbox", "ls", self.db))
+        near.up()
+        self.reload(relay, forward=other)
+        self.site.until("kept")
+
+    def test_a_blocked_link_is_still_counted_by_the_next_engine(self):
+        near = self.link(self.local)
+        near.down()
+        relay = self.launch(local=near.uri())
+        self.wait_counters(forwards_blocked=1)
+        self.reload(relay, local=near.uri(), postbag="bulk_rate = 500")
+        self.wait_log(relay, " at the remote broker")
+        self.wait_log(relay, "relaying", 2)
+        self.cloud.send("mark/in", "x")
+        self.wait_counters(forwarded_in=1, forwards_blocked=1)
+        near.up()
+        self.wait_counters(forwards_blocked=0)
+
+    @LONG
+    def test_other_storage_options_reopen_the_database(self):
+        relay = self.bridge()
+        for count, postbag in enumerate(
+                ("sector_padding = 1", "single_process = 1", ""), 2):
+            self.reload(relay, postbag=postbag)
+            for side in ("local", "remote"):
+                self.wait_log(relay, f" at the {side} broker", count)
+            self.assert_crossed()
+        self.assertNotIn("old configuration", relay.log_text())
+
+    def test_a_database_that_is_gone_is_no_longer_served(self):
+        for name in "ab":
+            self.ok("init", self.path(f"app-{name}.db"))
+        self.db, own = self.path("app-*.db"), self.db
+        relay = self.relay(self.upstream.port, "gw-%n")
+        self.db = own
+        self.upstream.wait_err(" as gw-", 2)
+        os.remove(self.path("app-a.db"))
+        relay.process.send_signal(signal.SIGHUP)
+        self.wait_log(relay, "a: stopped")
+        self.ok("put", self.path("app-b.db"), "t", "-m", "of b")
+        self.cloud.until("of b")
+        self.assertEqual(self.upstream.err().count(" as gw-"), 2)
+        self.assertFalse(os.path.exists(self.path("app-a.db")))
+
     def test_a_bad_file_changes_nothing(self):
         relay = self.bridge("t both")
         for count, (topic, parts) in enumerate((

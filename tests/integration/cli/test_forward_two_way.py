@@ -2,11 +2,12 @@
 """The way in, the keys of a section, and loops, between two real brokers."""
 import os
 import signal
+import subprocess
 import unittest
 
 from forwarding import (CONTENT_TYPE, CORRELATION, EXPIRY, IS_TEXT, LONG,
                         RESPONSE_TOPIC, TwoWayCase, user)
-from harness import USAGE, need, rig, wait_for
+from harness import DEADLINE_S, USAGE, need, rig, wait_for
 
 import pages
 
@@ -262,6 +263,33 @@ class Keys(TwoWayCase):
                             [("s/raw/a", "3", 0)])
         self.wait_counters(unsolicited=0)
 
+    def test_exclude_knows_the_remote_name_and_spares_a_whole_in_rule(self):
+        self.begin()
+        self.bridge("s/# out", "s/set in", "# in 1 far/ gw/",
+                    forward="exclude = s/set , gw/secret")
+        self.site.send("s/set", "stays")
+        self.cloud.send("s/set", "comes")
+        self.cloud.send("gw/secret", "stays")
+        self.cloud.send("gw/open", "comes")
+        self.assert_crossed(
+            back=[("s/set", "comes", 0), ("far/open", "comes", 0)])
+
+    def test_prefixes_without_a_qos(self):
+        self.begin()
+        self.bridge('a "" gw/ ; no direction', "b l/ r/", "c in x- y-")
+        self.site.send("a", "1")
+        self.site.send("l/b", "2")
+        self.cloud.send("y-c", "3")
+        self.assert_crossed([("gw/a", "1", 0), ("r/b", "2", 0)],
+                            [("x-c", "3", 0)])
+
+    def test_a_wildcard_does_not_take_a_topic_with_a_dollar(self):
+        self.begin()
+        self.bridge('+/t out 1 "" wide/', '$x/t out 1 "" own/',
+                    forward="exclude = +/t")
+        self.site.send("$x/t", "x")
+        self.assert_crossed(on("own/$x/t", "x"))
+
     def test_coalesce(self):
         self.begin()
         self.ok("pause", self.db)
@@ -355,6 +383,37 @@ class Loops(TwoWayCase):
         self.assert_crossed(on("t/a", ["a reply with the same properties"]),
                             [("t/a", "in", 1)])
 
+    def test_no_echo_through_a_shared_subscription(self):
+        """It cannot have No Local."""
+        self.begin()
+        self.bridge("$share/g/t out", "t in")
+        self.cloud.send("t", "in")
+        self.site.send("t", "out")
+        self.assert_crossed(on("t", ["out"]), on("t", ["in"]))
+
+    def test_no_echo_through_a_subscription_of_release_0_2_0(self):
+        """It lacks No Local, and a broker may keep it so when we renew it."""
+        self.begin()
+        subprocess.run(
+            ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.local.port),
+             "-V", "5", "-c", "-i", "old", "-q", "1", "-t", "t", "-E"],
+            check=True, timeout=DEADLINE_S)
+        self.sql("INSERT INTO outbox_meta VALUES ('forward/old', 't')")
+        for _ in range(2):
+            relay = self.bridge("t both", forward="client_id = old")
+            self.cloud.send("t", "in")
+            self.site.send("t", "out")
+            self.assert_crossed(on("t", ["out"]), on("t", ["in"]))
+            self.stop(relay)
+
+    def test_the_health_topic_stays_off_the_site(self):
+        self.begin()
+        self.bridge("gw/# in", postbag="health_topic = gw/health")
+        self.cloud.send("gw/health", "as a will is", retain=1)
+        self.cloud.send("gw/t", "x")
+        self.settle()
+        self.assertEqual(self.site.take_news(), on("gw/t", "x"))
+
     def test_a_burst_of_equal_messages_is_no_loop(self):
         self.begin()
         self.bridge("t both")
@@ -420,6 +479,8 @@ class Mistakes(TwoWayCase):
                 ("a out 1 '' b/", "quote"),
                 ("a out 1 \u201c\u201d b/", "quote"),
                 ('a out 1 " b/', "quote"), ("a 1 in", "direction after"),
+                ("a out b/", "must be PATTERN"), ("a 1 b c d", "must be"),
+                ("+a", "invalid pattern"), ("a\x01", "control characters"),
                 ("a" * 4096, "4095 bytes")):
             self.assert_refused(words, "fine", line)
 
@@ -427,6 +488,7 @@ class Mistakes(TwoWayCase):
         self.assert_refused("exclude", "a", forward="exclude = a, b/#/c")
         self.assert_refused("exclude", "a", forward="exclude = a,,b")
         self.assert_refused("state_topic", "a", forward="state_topic = a/+")
+        self.assert_refused("state_topic", "a", forward="state_topic = a\x01")
         self.assert_refused("prefix belongs", "a", forward="prefix = b/")
         self.assert_refused("retain", "a", forward="retain = no\nretain = no")
         self.assert_refused(
@@ -447,5 +509,5 @@ class Mistakes(TwoWayCase):
 
 
 if __name__ == "__main__":
-    need("mosquitto_pub")
+    need("mosquitto_pub", "mosquitto_sub")
     unittest.main()

@@ -1,0 +1,266 @@
+# SPDX-License-Identifier: MIT
+"""Forwarding with brokers that refuse or limit, and storage that fails."""
+import sqlite3
+import unittest
+
+from forwarding import LONG, Link, TwoWayCase
+from harness import need, wait_for
+
+from mqttwire import CONNACK, PUBLISH, SUBACK, content, packet
+
+NUMBERS = [str(i) for i in range(30)]
+UNSPECIFIED, IMPLEMENTATION, NOT_AUTHORIZED, QUOTA = 0x80, 0x83, 0x87, 0x97
+
+
+def on(topic, payloads):
+    return [(topic, payload, 0) for payload in payloads]
+
+
+class Stingy(Link):
+    """Changes the broker's answers, since mosquitto grants everything."""
+    grant = None    # the code of each SUBACK
+    connack = None  # the properties of each CONNACK
+
+    def __init__(self, broker):
+        self.published = []
+        super().__init__(broker)
+
+    def from_client(self, link, first, body):
+        if first >> 4 == PUBLISH:
+            self.published.append(content(body)[2].decode())
+        return super().from_client(link, first, body)
+
+    def from_broker(self, link, first, body):
+        if first >> 4 == SUBACK and self.grant is not None:
+            body = body[:3] + bytes([self.grant] * len(body[3:]))
+        elif first >> 4 == CONNACK and self.connack is not None:
+            body = body[:2] + bytes([len(self.connack)]) + self.connack
+        link.down.put(packet(first >> 4, first & 15, bytes(body)))
+        return True
+
+
+class Case(TwoWayCase):
+    def stingy(self, broker):
+        link = Stingy(broker)
+        self.addCleanup(link.close)
+        return link
+
+    def dead(self):
+        return self.sql("SELECT CAST(payload AS TEXT), attempts, error"
+                        " FROM inbox WHERE state = 'dead' ORDER BY arrival")
+
+
+class Grants(Case):
+    def test_a_refused_local_filter_does_not_stop_the_way_in(self):
+        self.begin()
+        near = self.stingy(self.local)
+        near.grant = NOT_AUTHORIZED
+        relay = self.launch("t both", local=near.uri())
+        self.wait_log(relay, "the local broker refused the filter t")
+        self.wait_log(relay, " at the remote broker")
+        self.cross(self.cloud, "t", self.site)
+        self.wait_counters(forwards_blocked=1)
+        near.grant = None
+        near.cut()
+        self.wait_log(relay, " at the local broker")
+        self.wait_counters(forwards_blocked=0)
+
+    def test_qos_0_and_a_short_session_are_logged_once(self):
+        self.begin()
+        near, far = self.stingy(self.local), self.stingy(self.upstream)
+        for link in (near, far):
+            link.grant, link.connack = 0, b"\x11\0\0\0\x3c"
+        relay = self.bridge("t both", local=near.uri(), upstream=far.uri())
+        near.cut()
+        far.cut()
+        self.settle()
+        for side in ("local", "remote"):
+            for words in ("grants only QoS 0 for t,",
+                          "keeps the session for only 60 s"):
+                self.assertEqual(
+                    relay.log_text().count(f"the {side} broker {words}"), 1,
+                    relay.log_text())
+
+    def test_a_refused_state_topic_is_logged_and_blocks_nothing(self):
+        self.begin()
+        near = self.link(self.local)
+        near.refusals = {"0": NOT_AUTHORIZED, "1": NOT_AUTHORIZED}
+        relay = self.bridge(local=near.uri(), forward="state_topic = link")
+        self.wait_log(relay, "the local broker refused state_topic")
+        self.assert_crossed()
+
+    @LONG
+    def test_a_local_broker_that_does_not_answer_is_tried_again(self):
+        self.begin()
+        self.local.pause()
+        relay = self.launch()
+        self.wait_log(relay, "forward local: ")
+        self.wait_counters(forwards_blocked=1)
+        self.local.resume()
+        self.wait_log(relay, " at the local broker")
+        self.assert_crossed()
+
+
+class WayIn(Case):
+    def test_what_the_local_broker_cannot_take_is_dead_at_once(self):
+        self.begin(local=["max_packet_size 1000", "retain_available false"])
+        relay = self.bridge("cmd in")
+        self.cloud.burst("cmd", ["before", "x" * 2000])
+        self.cloud.send("cmd", "retained", retain=1)
+        self.cloud.send("cmd", "after")
+        self.assert_crossed(back=on("cmd", ["before", "after"]))
+        wait_for(lambda: not self.waiting(), "the inbox is empty")
+        self.assertEqual([row[:2] for row in self.dead()],
+                         [("x" * 2000, 1), ("retained", 1)])
+        self.assertEqual(relay.log_text().count("too large, or retained"), 1)
+        self.assertEqual(self.local.err().count(" as postbag-"), 1)
+
+    def test_a_passing_refusal_is_retried_up_to_max_attempts(self):
+        self.begin()
+        near = self.stingy(self.local)
+        near.refusals = {"a": UNSPECIFIED, "b": IMPLEMENTATION, "c": QUOTA,
+                         "d": NOT_AUTHORIZED}
+        self.bridge("cmd in", local=near.uri(),
+                    postbag="max_attempts = 3\nretry_base_ms = 10")
+        self.cloud.burst("cmd", "abcde")
+        wait_for(lambda: self.waiting("dead") == 4, "all have died")
+        self.assert_crossed(back=on("cmd", "e"))
+        self.assertEqual([row[:2] for row in self.dead()],
+                         [("a", 3), ("b", 3), ("c", 3), ("d", 1)])
+        self.assertEqual([near.published.count(one) for one in "abcd"],
+                         [3, 3, 3, 1])
+
+    def refuse_the_first(self):
+        self.begin()
+        near = self.stingy(self.local)
+        near.refusals = {"first": QUOTA}
+        self.bridge("cmd in", local=near.uri(), postbag="max_attempts = 100000"
+                    "\nretry_base_ms = 50\nretry_cap_ms = 50")
+        self.cloud.send("cmd", "first")
+        wait_for(lambda: near.published.count("first") > 1, "a retry")
+        self.cloud.burst("cmd", NUMBERS)
+        wait_for(lambda: self.waiting() == 1 + len(NUMBERS), "all are stored")
+        tries = len(near.published)
+        wait_for(lambda: len(near.published) > tries + 1, "more retries")
+        return near
+
+    def test_later_messages_wait_for_a_retry(self):
+        self.refuse_the_first().refusals = {}
+        self.assert_crossed(back=on("cmd", ["first", *NUMBERS]))
+
+    def test_a_discard_lets_them_go(self):
+        self.refuse_the_first()
+        self.ok("inbox", "discard", self.db, "--arrival", "1", "--yes")
+        self.assert_crossed(back=on("cmd", NUMBERS))
+
+    def test_a_backlog_keeps_its_order_at_any_receive_maximum(self):
+        self.begin()
+        near = self.stingy(self.local)
+        numbers = [str(i) for i in range(200)]
+        self.bridge("cmd in", local=near.uri(), forward="state_topic = link")
+        for most in (1, 65535):
+            near.connack = b"\x21" + most.to_bytes(2, "big")
+            self.wait_idle()
+            near.down()
+            self.wait_counters(forwards_blocked=1)
+            self.cloud.burst("cmd", numbers)
+            wait_for(lambda: self.waiting() == len(numbers), "all are stored")
+            near.up()
+            self.settle()
+            self.assertEqual([one for one in self.site.take_news()
+                              if one[0] != "link"], on("cmd", numbers))
+
+    def test_an_inbox_with_room_for_one_of_two_sections_takes_neither(self):
+        self.begin()
+        near = self.link(self.local)
+        relay = self.bridge(
+            "cmd in 1 a/ gw/", local=near.uri(), postbag="inbox_max_rows = 9",
+            forward=f"[forward b]\nuri = {near.uri()}\n"
+            "topic = cmd in 1 b/ gw/")
+        near.down()
+        self.cloud.burst("gw/cmd", NUMBERS[:8])
+        self.wait_log(relay, "leaving messages at the remote broker")
+        self.assertEqual(self.waiting() % 2, 0)
+        near.up()
+        wait_for(lambda: self.site.pump(.02)
+                 or self.site.payloads().count("7") == 2, "the last two")
+        self.settle()
+        self.assertEqual(
+            sorted(self.site.take_news(), key=lambda one: one[0]),
+            on("a/cmd", NUMBERS[:8]) + on("b/cmd", NUMBERS[:8]))
+
+
+class Storage(Case):
+    def spoil(self, *events, how="ROLLBACK"):
+        """As after an I/O error, SQLite ends the whole transaction."""
+        self.sql(*(f"CREATE TRIGGER spoil{i} BEFORE {event} BEGIN"
+                   f" SELECT RAISE({how}, 'spoiled'); END"
+                   for i, event in enumerate(events)))
+
+    def mend(self):
+        self.sql(*(f"DROP TRIGGER {name}" for name, in self.sql(
+            "SELECT name FROM sqlite_schema WHERE name GLOB 'spoil*'")))
+
+    def test_a_failed_transaction_leaves_messages_at_their_brokers(self):
+        self.begin()
+        relay = self.bridge("t both")
+        self.spoil(*(f"INSERT ON {table} WHEN CAST(new.payload AS TEXT) = '9'"
+                     for table in ("outbox", "inbox")))
+        self.site.burst("t", NUMBERS)
+        self.cloud.burst("t", NUMBERS)
+        for side in ("local", "remote"):
+            self.wait_log(relay, f"leaving messages at the {side} broker")
+        self.mend()
+        self.assert_crossed(on("t", NUMBERS), on("t", NUMBERS))
+        self.wait_counters(forward_lost=0, forwards_blocked=0)
+
+    def test_a_retained_value_is_stored_with_its_record_or_not_at_all(self):
+        self.begin()
+        relay = self.bridge("up out", "down in")
+        self.spoil("INSERT ON outbox_meta"
+                   " WHEN new.key GLOB 'forward-retained/*'", how="ABORT")
+        self.site.send("up", "1", retain=1)
+        self.cloud.send("down", "2", retain=1)
+        for side in ("local", "remote"):
+            self.wait_log(relay, f"leaving messages at the {side} broker")
+        self.assertEqual((self.stored(), self.waiting()), (0, 0))
+        self.mend()
+        self.assert_crossed([("up", "1", 1)], [("down", "2", 1)])
+
+    def test_a_delivery_that_cannot_be_recorded_is_not_repeated(self):
+        self.begin()
+        near = self.link(self.local)
+        relay = self.bridge("cmd in", local=near.uri())
+        self.spoil("UPDATE OF state ON inbox")
+        self.cloud.send("cmd", "once")
+        self.wait_log(relay, "cannot record a delivery")
+        near.cut()
+        self.local.wait_err(" as postbag-", 2)
+        self.mend()
+        self.assert_crossed(back=on("cmd", ["once"]))
+
+    def test_subscriptions_that_cannot_be_recorded_still_work(self):
+        self.begin()
+        self.spoil("INSERT ON outbox_meta"
+                   " WHEN new.key GLOB 'forward-filters/*'")
+        relay = self.bridge()
+        self.wait_log(relay, "cannot record the subscriptions", 2)
+        self.assert_crossed()
+
+    @LONG
+    def test_the_way_in_waits_for_the_write_lock(self):
+        self.begin()
+        relay = self.bridge("cmd in")
+        other = sqlite3.connect(self.db, isolation_level=None, timeout=20)
+        self.addCleanup(other.close)
+        other.execute("BEGIN IMMEDIATE")
+        self.cloud.burst("cmd", NUMBERS)
+        self.wait_log(relay, "leaving messages at the remote broker")
+        self.assertNotIn("Received PUBACK from gw ", self.upstream.err())
+        other.execute("ROLLBACK")
+        self.assert_crossed(back=on("cmd", NUMBERS))
+
+
+if __name__ == "__main__":
+    need("mosquitto")
+    unittest.main()
