@@ -95,12 +95,13 @@ static int add_for(struct forward_context *ctx, struct route *r,
     char *topic = sqlite3_mprintf("%s%s", to.prefix, to.rest);
     const struct retained local = {r, topic, f};
     int err = add_row(&ctx->store, &local);
+    int64_t arrival = sqlite3_last_insert_rowid(ctx->store.db);
 
     *added += err == POSTBAG_OK;
     if (err == POSTBAG_OK && f->retain)
-        err = retained_note(ctx, &local,
-            (struct carrier){
-                .arrival = sqlite3_last_insert_rowid(ctx->store.db)});
+        err = retained_note(ctx, &local, (struct carrier){.arrival = arrival});
+    if (err == POSTBAG_OK && f->retain)
+        err = retained_note_newest_in(&ctx->store, &local, arrival);
     sqlite3_free(topic);
     /* Its thread gets the store's lock only after the commit. */
     route_tell(r, NEWS_INBOX);
@@ -298,6 +299,17 @@ static int read_row(
     return POSTBAG_OK;
 }
 
+/* An old value must not replace a newer one at the local broker. */
+static int withdraw_retain(
+    struct store *s, const struct route *r, struct incoming *m)
+{
+    const struct retained local = {r, m->frame.topic, &m->frame};
+    int found = retained_is_overtaken(s, &local, m->arrival, m->is_retry);
+
+    m->frame.retain = found == 0;
+    return found < 0 ? found : POSTBAG_OK;
+}
+
 int incoming_load(struct forward_context *ctx, const struct route *r,
     int64_t after, int lacks_no_local, struct incoming **out)
 {
@@ -314,6 +326,12 @@ int incoming_load(struct forward_context *ctx, const struct route *r,
     result = read_row(&ctx->store, row,
         topic != NULL && would_return(ctx, r, lacks_no_local, topic), out);
     (void)sqlite3_reset(row);
+    if (*out != NULL && (*out)->frame.retain)
+        result = withdraw_retain(&ctx->store, r, *out);
+    if (result < 0) {
+        free(*out);
+        *out = NULL;
+    }
     return result;
 }
 

@@ -97,6 +97,30 @@ int retained_note_newest(struct store *s, const char *topic, int64_t seq)
         "ti", topic, seq));
 }
 
+/* No topic contains #, so the key is not one of the way out. */
+#define NEWEST_IN_KEY "'" NEWEST_PREFIX "' || ?1 || '#' || ?2"
+
+int retained_note_newest_in(
+    struct store *s, const struct retained *local, int64_t arrival)
+{
+    return as_error(store_query(s, NULL,
+        "INSERT INTO outbox_meta VALUES (" NEWEST_IN_KEY ", ?3)"
+        " ON CONFLICT DO UPDATE SET value = excluded.value",
+        "tti", local->route->consumer, local->topic, arrival));
+}
+
+/* A first attempt is in order, unless the row was requeued after the newest. */
+int retained_is_overtaken(struct store *s, const struct retained *local,
+    int64_t arrival, int is_retry)
+{
+    return store_query(s, NULL,
+        "SELECT 1 FROM outbox_meta AS m WHERE m.key = " NEWEST_IN_KEY
+        " AND m.value > ?3 AND (?4 OR NOT EXISTS"
+        " (SELECT 1 FROM inbox WHERE arrival = m.value AND state = 'due'))",
+        "ttii", local->route->consumer, local->topic, arrival,
+        (int64_t)is_retry);
+}
+
 /* Rows up to sent_hi may be only reserved, and then they are replaced too. */
 int retained_note_coalesced(
     struct forward_context *ctx, const struct route *r, const char *topic)

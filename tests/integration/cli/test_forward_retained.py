@@ -6,8 +6,10 @@ import unittest
 from forwarding import LONG, TwoWayCase
 from harness import need, wait_for
 
+import faultproxy
+
 RULES = ("up/# out", "down/# in", 'set/# both 1 "" gw/')
-UNSPECIFIED, QUOTA_EXCEEDED = 0x80, 0x97
+UNSPECIFIED, NOT_AUTHORIZED, QUOTA_EXCEEDED = 0x80, 0x87, 0x97
 
 
 class Retained(TwoWayCase):
@@ -227,6 +229,52 @@ class Retained(TwoWayCase):
         self.far.refusals = {}
         self.ok("dead", "requeue", self.db, "--all")
         self.assert_newer_value_stays()
+
+    def overtake_on_the_way_in(self, reason):
+        """Both values are in flight when the local broker refuses one."""
+        self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50"
+                               "\nmax_attempts = 100000")
+        self.near.down()
+        self.near.refusals = {"old": reason, "only": reason}
+        for topic, payload in (("down/a", "old"), ("down/a", "new"),
+                               ("down/b", "only")):
+            self.cloud.send(topic, payload, retain=1)
+        wait_for(lambda: self.waiting() == 3, "all are stored")
+        self.near.faults = faultproxy.Faults(delay_ms=100)
+        self.near.up()
+        wait_for(lambda: self.sql("SELECT 1 FROM inbox WHERE attempts > 0"
+                                  " AND payload = CAST('old' AS BLOB)"),
+                 "the refusal")
+        self.near.heal()
+
+    def assert_newest_values_are_local(self):
+        wait_for(lambda: not self.waiting(), "the inbox is empty")
+        values = self.retained(self.local)
+        self.assertEqual([values["down/a"], values.get("down/b")],
+                         ["new", "only"])
+        self.site.until("old")
+
+    def test_nor_does_a_retried_value_on_the_way_in(self):
+        self.overtake_on_the_way_in(QUOTA_EXCEEDED)
+        self.near.refusals = {}
+        self.assert_newest_values_are_local()
+
+    def test_nor_does_a_requeued_value_on_the_way_in(self):
+        self.overtake_on_the_way_in(NOT_AUTHORIZED)
+        wait_for(lambda: not self.waiting(), "two are dead")
+        self.restart_relay()
+        self.near.refusals = {}
+        self.ok("inbox", "requeue", self.db, "--all")
+        self.assert_newest_values_are_local()
+
+    def test_a_backlog_on_the_way_in_keeps_retain(self):
+        self.begin_with_values()
+        self.near.down()
+        for payload in "23":
+            self.cloud.send("down/a", payload, retain=1)
+        wait_for(lambda: self.waiting() == 2, "both are stored")
+        self.near.up()
+        self.assert_crossed(back=[("down/a", "2", 1), ("down/a", "3", 1)])
 
     def hold(self, **parts):
         """The value "2" waits for a retry."""
