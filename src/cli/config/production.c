@@ -31,18 +31,28 @@ static int starts_with(const char *text, const char *start)
     return strncasecmp(text, start, strlen(start)) == 0;
 }
 
+static int is_loopback(const char *host)
+{
+    size_t len = strcspn(host, ":/, \t");
+
+    if (starts_with(host, "127."))
+        return strspn(host, "0123456789.") == len;
+    return starts_with(host, "[::1]") ||
+           (starts_with(host, "localhost") && len == strlen("localhost"));
+}
+
 /* All brokers of a list have TLS or none, so the first one tells. */
 static int is_in_clear(const char *uri)
 {
-    const char *host = strstr(uri, "://");
-
-    if (host == NULL ||
-        !(starts_with(uri, "tcp:") || starts_with(uri, "mqtt:") ||
-            starts_with(uri, "ws:")))
+    if (!starts_with(uri, "tcp:") && !starts_with(uri, "mqtt:") &&
+        !starts_with(uri, "ws:"))
         return 0;
-    host += strlen("://");
-    return !starts_with(host, "127.") && !starts_with(host, "[::1]") &&
-           !starts_with(host, "localhost");
+    while ((uri = strstr(uri, "://")) != NULL) {
+        uri += strlen("://");
+        if (!is_loopback(uri))
+            return 1;
+    }
+    return 0;
 }
 
 /* A password in such a file is an error.  These only look like secrets. */

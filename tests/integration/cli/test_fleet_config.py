@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """One configuration file for a fleet: variables, and the production check."""
 import pathlib
+import re
 import socket
 import unittest
 
@@ -77,6 +78,30 @@ client_id = gw-${{id}}
         self.assert_refused("before line 6", env={"V": "x"},
                             mqtt="client_id = ${v}\n" + self.ONE)
 
+    def test_names_and_sizes_have_limits(self):
+        many = "".join(f"v{i} = hostname\n" for i in range(100))
+        for lines, value, use, words in (
+                ("a-b = hostname\n", "x", "", "letters, digits and _"),
+                ("v" * 100 + " = hostname\n", "x", "", "letters, digits"),
+                (many, "x", "", r"more than \d+ variables"),
+                ("", "x" * 1024, "", "more than 1023"),
+                ("", "x", "username = ${v", "not in .variables"),
+                ("", "x" * 1023, "will_payload = " + "${v}" * 200,
+                 "too long with its variables")):
+            self.assert_refused(words, self.ONE + lines, {"V": value},
+                                mqtt=use)
+
+    def test_the_machine_id(self):
+        result = self.check("[variables]\nid = machine-id\n",
+                            db=self.path("${id}.db"))
+        if result.returncode == USAGE:  # as in many containers
+            self.assertIn("/etc/machine-id is missing", result.err)
+            return
+        own, = re.findall(r"/([0-9a-f]{32})\.db is missing", result.err)
+        self.assertIn(own, [path.read_text().strip() for path in map(
+            pathlib.Path, ("/etc/machine-id", "/var/lib/dbus/machine-id"))
+            if path.exists()])
+
     def test_a_value_cannot_change_a_topic_or_a_command(self):
         forward = "[forward f]\nuri = tcp://127.0.0.1:2\n"
         for use, values in (
@@ -84,6 +109,7 @@ client_id = gw-${{id}}
                 ("[consumer c]\nfilter = a\nexec = true ${v}", ("a b", "$x")),
                 ("[postbag]\nreply_topics = a/${v}", ("b,c",)),
                 (forward + "topic = a/${v} out", ("b in", "#")),
+                (forward + "filter = a\nexclude = ${v}", ("a,b",)),
                 (forward + "filter = a\nprefix = ${v}/", ("$SYS",))):
             for value in values:
                 self.assert_refused("would change", self.ONE, {"V": value},
@@ -93,7 +119,8 @@ client_id = gw-${{id}}
             ).returncode, 0)
 
     def test_a_password_from_a_variable_is_not_in_the_file(self):
-        for password, code in (("${v}", 0), ("secret${v}", USAGE)):
+        for password, code in (("${v}", 0), ("secret${v}", USAGE),
+                               ("${v}secret", USAGE)):
             self.assertEqual(self.check(
                 self.ONE, {"V": "a #b"},
                 mqtt=f"username = u\npassword = {password}").returncode, code)
@@ -107,11 +134,39 @@ class Production(Case):
         for words in ("source", "client_id", "max_bytes", "no TLS", "token",
                       "skip_sync"):
             self.assertIn(words, result.advice)
+        self.assertIn("source is the default", self.check(
+            postbag="source = /gateways/postbag").advice)
         self.assertIn("max_bytes",
                       self.check(postbag="max_bytes = unlimited").advice)
         self.assertIn("token", self.check(mqtt="username = A1b2").advice)
         self.assertNotIn(
             "token", self.check(mqtt="username = A1b2", mode=0o640).advice)
+
+    def test_no_tls_is_fine_only_if_no_broker_is_elsewhere(self):
+        for uri, warns in (
+                ("mqtt://broker.example", True), ("tcp://[::1]:1", False),
+                ("ws://LocalHost/mqtt, tcp://127.0.0.2:1", False),
+                ("ssl://broker.example", False),
+                ("tcp://localhost, tcp://broker.example", True),
+                ("tcp://localhost.example", True),
+                ("tcp://127.gw.example", True)):
+            with self.subTest(uri):
+                result = self.check(uri=uri)
+                self.assertEqual(result.returncode, 0, result.err)
+                self.assertEqual("no TLS" in result.advice, warns)
+
+    def test_what_is_no_token_in_the_file(self):
+        secret = self.write("secret", "abcdef", 0o600)
+        for parts in (
+                {"mqtt": "username = ${v}"},
+                {"uri": "wss://broker.example/mqtt?token=${v}"},
+                {"mqtt": f"username = u\ncert_file = {secret}"},
+                {"mqtt": "username = u\npsk_identity = i\n"
+                 f"psk_file = {secret}"}):
+            result = self.check(Variables.ONE, {"V": "x"},
+                                **{"uri": "ssl://broker.example", **parts})
+            self.assertEqual(result.returncode, 0, result.err)
+            self.assertNotIn("token", result.advice)
 
     def test_the_shipped_file_has_none(self):
         text = PRODUCTION.read_text().replace("= machine-id", "= hostname")
@@ -135,7 +190,50 @@ class Values(Case):
             self.assertEqual(self.sql(
                 "SELECT value FROM outbox_meta WHERE key = 'max_rows'"),
                 [(stored,)])
-        self.assert_refused("must be a number", postbag="window = unlimited")
+        for key in ("window", "max_attempts"):
+            self.assert_refused("must be a number",
+                                postbag=f"{key} = unlimited")
+        self.assertEqual(self.check(
+            postbag="detach_after_s = unlimited\ninbox_loop_limit = unlimited",
+            mqtt="[forward f]\nuri = tcp://127.0.0.1:2\nfilter = a\n"
+            "ttl_ms = unlimited").returncode, 0)
+
+    def test_a_duration_that_does_not_fit_is_refused(self):
+        huge = str(2 ** 63 - 1)
+        for value, words in (("1ms", "too small"), ("1.s", "a duration"),
+                             (f"{2 ** 63}ms", "a duration"),
+                             (f"{huge}ms{huge}ms2s", "a duration")):
+            self.assert_refused(words, postbag=f"lease_ms = {value}")
+
+    def test_values_that_are_too_long_in_all_are_refused(self):
+        topic = "x" * 4000
+        for text in (
+                "".join(f"[consumer c{i}]\nfilter = {'x' * 65000}\n"
+                        for i in range(15)),
+                "".join(f"[forward f{i}]\n" + f"topic = {topic}\n" * 4
+                        for i in range(60))):
+            self.assert_refused("bytes in all", mqtt=text)
+
+    def test_a_pattern_is_checked_without_a_database(self):
+        parts = {"db": self.path("app-*.db"), "mqtt": "client_id = gw-%n\n"
+                 "password_file = /no/%n\n[consumer c]\nfilter = c\n"
+                 "exec = /no/%n"}
+        result = self.check(**parts)
+        self.assertEqual((result.returncode, result.err), (0, ""))
+        for more, words in (("health_topic = %n/#", "health_topic must not"),
+                            ("[mqtt]\ninbound_client_id = x", "needs %n")):
+            result = self.check(**parts, postbag=more)
+            self.assertEqual(result.returncode, USAGE, result.err)
+            self.assertIn(words, result.err)
+
+    def test_a_program_is_looked_for_in_path(self):
+        self.write("mine", "", 0o755)
+        for name, warns in (("mine", False), ("gw.db", True), ("no", True)):
+            result = self.check(
+                env={"PATH": "/no/such::" + self.folder}, mqtt="client_id = gw"
+                f"\n[consumer c]\nfilter = c\nexec = {name}")
+            self.assertEqual(result.returncode, 0, result.err)
+            self.assertEqual("not executable" in result.err, warns, name)
 
     def test_what_is_seldom_meant_is_a_warning(self):
         consumer = "client_id = gw\n[consumer c]\n"
@@ -144,6 +242,7 @@ class Values(Case):
                 (consumer + "filter = a/*", "no wildcard"),
                 (consumer + "filter = a\nexec = true ; ./b.sh", "one program"),
                 (consumer + 'filter = a\nexec = true a\\ b', "no escapes"),
+                (consumer + 'filter = a\nexec = true \\"a\\"', "no escapes"),
                 ("[forward f]\nuri = tcp://127.0.0.1:2\nfilter = a\n"
                  "prefix = gw/7", "does not end with /")):
             result = self.check(mqtt=text)
@@ -152,6 +251,9 @@ class Values(Case):
 
     def test_hints(self):
         self.assert_refused("with a space", mqtt="[consumer.c]\nfilter = a")
+        self.assert_refused("with a space", mqtt="[forward.f]\nfilter = a")
+        self.assert_refused("twice", mqtt="client-id = a\nclient_id = b")
+        self.assert_refused("3..16 bytes", postbag="envelope = no")
         self.assert_refused("mean exec_timeout_ms",
                             mqtt="[consumer c]\nexec_timeout = 5")
 
