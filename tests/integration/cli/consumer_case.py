@@ -27,6 +27,12 @@ def section(name, program=None, more=""):
     return text if program is None else f"{text}exec = {program}\n"
 
 
+def versioned(version):
+    """Options of mosquitto_pub for this version of the key k."""
+    return ("-D", "publish", "user-property", "partitionkey", "k",
+            "-D", "publish", "user-property", "keyversion", version)
+
+
 class ConsumerCase(RelayCase):
     def keep(self, process):
         self.addCleanup(process.end)

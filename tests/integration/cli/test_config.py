@@ -23,6 +23,16 @@ class Config(CliTest):
         self.refused(NOT_FOUND, "none.ini", "relay", "--config",
                      self.path("none.ini"))
 
+    def test_config_and_flags_for_the_same_are_not_mixed(self):
+        config = ("--config", self.write("relay.ini", GOOD.format(db=self.db)))
+        for words, args in (
+                ("cannot be combined", (*config, self.db)),
+                ("cannot be combined", (*config, "--uri", "tcp://127.0.0.1")),
+                ("in the file", (*config, "--single-process")),
+                ("in the file", (*config, "--sector-padding")),
+                ("DB and --uri", (self.db,))):
+            self.refused(USAGE, words, "relay", "--check", *args)
+
     def test_config_unknown_keys_and_sections_are_named(self):
         self.refuses(':2: there is no key "windov" in [postbag]',
                      "[postbag]\nwindov = 3\n")

@@ -6,7 +6,9 @@ import subprocess
 import tempfile
 import unittest
 
-from harness import NOT_FOUND, REFUSED, USAGE, RelayCase
+from harness import NOT_FOUND, REFUSED, USAGE, Relay, RelayCase
+
+import mqtt5
 
 CERTIFICATES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..",
                             "support", "certificates.sh")
@@ -76,6 +78,22 @@ class Probes(RelayCase):
                  "[postbag]\nconnect_timeout_ms = 100\ndest = main\n")):
             self.refused(REFUSED, word, "doctor", self.db, "-c",
                          self.config(port, more=more))
+
+    def test_doctor_keeps_the_commands_of_a_single_connection(self):
+        broker = self.broker("allow_anonymous true", "log_type all")
+        config = self.config(broker.port, more="[postbag]\n"
+                             "single_connection = 1\n[consumer c]\nfilter = c")
+        relay = Relay(config, self.path("gw.log"))
+        self.addCleanup(relay.close)
+        broker.wait_err("Sending SUBACK to gw")
+        self.assertEqual(relay.stop(), 0)
+        sender = mqtt5.Client(broker.port, "sender", None)
+        self.addCleanup(sender.close)
+        sender.publish("c", '{"id": "1"}')
+        broker.wait_err("Sending PUBACK to sender")
+        self.assertIn("MQTT 5", self.ok("doctor", self.db, "-c", config))
+        self.addCleanup(Relay(config, self.path("gw.log")).close)
+        self.ok("inbox", "next", self.db, "c", "--wait", "15s")
 
     def test_doctor_takes_no_configuration_of_another_database(self):
         other = self.write("other.db", "")

@@ -2,12 +2,13 @@
 """[consumer NAME] sections of postbag relay, and their programs."""
 import json
 import os
+import re
 import signal
 import sys
 import unittest
 from unittest import mock
 
-from consumer_case import ENGINE, ConsumerCase, section
+from consumer_case import ENGINE, ConsumerCase, section, versioned
 from harness import OK, USAGE, wait_for
 import rig
 
@@ -63,6 +64,15 @@ print("python did it", end="")
         self.assertEqual(json.loads(env["POSTBAG_HEADERS"])["note"], ODD)
         self.assertFalse(os.path.exists(self.path("pwned")))
 
+    def test_versions_arrive_in_the_environment(self):
+        self.start(section("a", self.script(
+            "a", 'printf "$POSTBAG_KEY $POSTBAG_KEY_VERSION'
+            ' ${POSTBAG_PREVIOUS_VERSION-unset}"')))
+        for version in ("4", "7"):
+            self.send("a", "c" + version, b"", *versioned(version))
+        self.assertEqual([r.payload for r in self.wait_for_replies(2)],
+                         [b"k 4 unset", b"k 7 4"])
+
     def test_nul_and_control_characters_arrive_or_are_refused(self):
         """Mosquitto forwards none of these, so the broker is a mock."""
         broker = rig.FakeBroker(self.folder)
@@ -117,6 +127,24 @@ class Programs(ConsumerCase):
         self.assertLess(log.count("\n"), 60)
         self.assertEqual([r.payload for r in self.wait_for_replies(3)],
                          3 * [b""])
+
+    def test_the_log_explains_sigsys_and_keeps_an_unfinished_line(self):
+        self.start(section("a", self.script(
+            "a", r"ulimit -c 0; printf 'one\n\nhalf' >&2; kill -SYS $$"),
+            "max_attempts = 1"))
+        self.send("a", "1")
+        self.wait_for_log("see SystemCallFilter")
+        self.assertEqual(
+            re.findall("command 1: (.*)", self.running.log_text())[:2],
+            ["one", "half"])
+
+    def test_output_above_max_payload_is_done_without_a_reply(self):
+        self.start(section("a", "head -c 70000 /dev/zero",
+                           "exec_max_output = 1M"))
+        self.send("a", "1")
+        self.wait_for_inbox("state, attempts", ("done", 1))
+        self.wait_for_log("done without a reply")
+        self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
     def test_hung_program_is_killed_with_its_children_and_blocks_nobody(self):
         hangs = self.script(

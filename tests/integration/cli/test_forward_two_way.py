@@ -506,6 +506,30 @@ class Mistakes(TwoWayCase):
             f"uri = tcp://localhost:1\ntopic = +/set in\n{old}")
         self.assertEqual(self.judge('a/# out 1 "" up/', 'a/# in 1 "" down/',
                                     mqtt=old).returncode, 0)
+        self.assert_refused("a loop.*remote broker", '# out 1 "" gw/',
+                            "+/set in", mqtt=old, forward="exclude = a")
+        self.assert_refused("a loop.*local broker", "a out", "a/# in",
+                            forward=old)
+        for topics, more in ((("# out", "$x/a in"), ""),
+                             (("$x/a out", "+/a in"), ""),
+                             (("a out",), "\n[forward b]\ntopic = a in\n"
+                              "uri = tcp://127.0.0.1:3")):
+            result = self.judge(*topics, forward=old + more)
+            self.assertEqual(result.returncode, 0, result.err)
+
+    def test_the_way_in_needs_a_client_id(self):
+        self.refused(USAGE, "the way in needs client_id", "relay", "--check",
+                     "--config", self.write("gw.ini", (
+                         f"[postbag]\ndb = {self.db}\n[mqtt]\n"
+                         "uri = tcp://127.0.0.1:1\n[forward f]\n"
+                         "uri = tcp://127.0.0.1:2\ntopic = a in\n")))
+
+    def test_a_profile_can_imply_the_single_connection(self):
+        job = "[consumer job]\nfilter = job\nexec = true"
+        self.assert_refused("single connection", "# in", forward=job,
+                            postbag="profile = thingsboard")
+        self.assertEqual(self.judge("job in", forward=job,
+                                    postbag="profile = any").returncode, 0)
 
 
 if __name__ == "__main__":

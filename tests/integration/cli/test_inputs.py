@@ -97,6 +97,18 @@ class Inputs(CliTest):
                          self.db, *args, "--id", ident)
         self.assertEqual(self.payloads(), [b"x"])
 
+    def test_id_with_another_content_names_the_difference(self):
+        same = ("put", self.db, "t", "--key", "k", "--id",
+                self.put("t", "", "--key", "k"))
+        self.ok(*same, "-m", "")
+        self.refused(ERROR, "different payload", *same, "-m", "x")
+        for words, *more in (("key or key version", "--key-version", "1"),
+                             ("type", "--type", "a"),
+                             ("type", "--content-type", "a/b"),
+                             ("set of headers", "--headers", '{"a":"b"}'),
+                             ("retain flag", "--retain")):
+            self.refused(ERROR, "different " + words, *same, "-m", "", *more)
+
     def test_wrong_id_is_explained(self):
         for command in (("put", self.db, "t", "-m", "x"),
                         ("dead", "requeue", self.db),

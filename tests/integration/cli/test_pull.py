@@ -2,11 +2,13 @@
 """postbag inbox next, done and fail, beside a relay that stores commands."""
 import base64
 import json
+import sqlite3
 import subprocess
 import unittest
 
-from consumer_case import ConsumerCase, section
-from harness import (DEADLINE_S, ERROR, NOT_FOUND, OK, POSTBAG, USAGE, end)
+from consumer_case import ConsumerCase, section, versioned
+from harness import (DEADLINE_S, ERROR, LOCKED, NOT_FOUND, OK, POSTBAG, USAGE,
+                     end)
 import pages
 
 ALLOW = ("--reply-topics", "res/#")
@@ -96,6 +98,63 @@ class Pull(ConsumerCase):
         self.wait_for_inbox("state, result", ("done", "x"))
         self.send("a", "c1")
         self.assertEqual(self.wait_for_replies(1)[0].payload, b"x")
+
+    def test_a_file_that_fails_never_looks_like_a_finished_command(self):
+        """Scripts take exit code 3 for that."""
+        self.send("a", "c1", bytes(60000))
+        self.next()
+        for path, why in ((self.path("no/such"), "No such file"),
+                          ("/dev/full", "No space")):
+            result = self.run_cli("inbox", "next", self.db, "a", "--out", path)
+            self.assertEqual((result.returncode, result.out), (ERROR, ""))
+            self.assertIn(why, result.err)
+        done = ("inbox", "done", self.db, "1", *ALLOW)
+        self.refused(ERROR, "No such file", *done, "-f", self.path("no"))
+        self.refused(ERROR, "Is a directory", *done, "-f", self.folder)
+        self.refused(USAGE, "the reply once", *done, "-f", "-", "-m", "x")
+        self.refused(USAGE, "not an arrival", "inbox", "fail", self.db, "0")
+        self.wait_for_inbox("state, attempts", ("due", 0))
+
+    def test_a_locked_database_is_exit_code_4_after_the_given_wait(self):
+        self.send("a", "c1")
+        self.next()
+        other = sqlite3.connect(self.db, isolation_level=None, timeout=20)
+        self.addCleanup(other.close)
+        other.execute("BEGIN IMMEDIATE")
+        self.assertEqual(self.next(), "1\n")
+        for verb in ("done", "fail"):
+            self.refused(LOCKED, "locked", "inbox", verb, self.db, "1",
+                         "--wait", "10ms")
+        waiting = self.background("done", self.db, "1", "--wait", "1m")
+        self.wait_for_inbox("state, attempts", ("due", 0))
+        other.execute("ROLLBACK")
+        self.assertEqual(waiting.wait(DEADLINE_S), OK)
+
+    def test_a_reply_that_nobody_asked_for_is_not_sent(self):
+        self.send("a", "c1", reply_to=None)
+        self.next()
+        self.ok("inbox", "done", self.db, "1", "-m", "x", *ALLOW)
+        self.wait_for_inbox("state", ("done",))
+        self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
+
+    def test_json_has_the_versions(self):
+        seen = []
+        for version in ("4", "7"):
+            self.send("a", "c" + version, b"", *versioned(version))
+            command = json.loads(self.next("-o", "json"))
+            seen.append([command[key] for key in (
+                "key", "key_version", "previous_version")])
+            self.ok("inbox", "done", self.db, str(command["arrival"]))
+        self.assertEqual(seen, [["k", 4, None], ["k", 7, 4]])
+
+    def test_with_single_process(self):
+        self.send("a", "c1")
+        self.next()
+        self.assertEqual(self.running.stop(), OK)
+        self.assertEqual(self.next("--single-process"), "1\n")
+        self.ok("inbox", "done", self.db, "1", "-m", "x", *ALLOW,
+                "--single-process")
+        self.wait_for_inbox("state", ("done",))
 
     def test_script_of_the_manual_finishes_after_an_oversized_reply(self):
         script = pages.only_block("docs/commands.md",

@@ -108,6 +108,9 @@ class Mistakes(ConsumerCase):
                 (2, "filter = a/alarm\npriority = 1", True),
                 (2, "filter = +/b", True), (2, "filter = b/#", False),
                 (3, "filter = a/#", False),
+                (2, "filter = #\nexclude = a/#", False),
+                (2, "filter = a", True), (2, "filter = ab", False),
+                (2, "filter = $SYS/#", False),
                 (2, "filter = a/#\nprefix = copy/", False)):
             with self.subTest(more):
                 text = self.warnings(
