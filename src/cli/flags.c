@@ -248,11 +248,8 @@ static const char *flag_choices(char *out, size_t size, const char *values)
 {
     const char *last = strrchr(values, ',');
 
-    if (last == NULL)
-        (void)snprintf(out, size, "%s", values);
-    else
-        (void)snprintf(
-            out, size, "%.*s or%s", (int)(last - values), values, last + 1);
+    (void)snprintf(
+        out, size, "%.*s or%s", (int)(last - values), values, last + 1);
     return out;
 }
 

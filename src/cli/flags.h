@@ -23,7 +23,7 @@ enum flag_kind {
 /* How a flag is described for one command. */
 struct flag_use {
     const char *value;  /* placeholder; FILE, OUT and DIR are paths */
-    const char *values; /* allowed values as "a, b, c"; NULL: any */
+    const char *values; /* two or more, as "a, b, c"; NULL: any */
     const char *help;
 };
 

@@ -60,7 +60,7 @@ static void write_lines(const char *text, size_t len)
 {
     while (len > 0) {
         const char *end = memchr(text, '\n', len);
-        size_t line_len = end == NULL ? len : (size_t)(end - text) + 1;
+        size_t line_len = (size_t)(end - text) + 1;
 
         write_line(text, line_len);
         note_written(line_len);

@@ -95,10 +95,9 @@ static int update_route(struct bridge *b, const struct section *s)
 {
     struct running *one = slot_for(b, s->name);
 
-    if (one != NULL && one->route != NULL &&
-        one->route->digest == config_section_digest(s))
+    if (one->route != NULL && one->route->digest == config_section_digest(s))
         return CLI_OK;
-    struct route *now = one != NULL ? route_new(s) : NULL;
+    struct route *now = route_new(s);
     if (now == NULL || (rules_have_source(&now->rules, REMOTE) &&
                            uplink_start(b->uplink) != 0)) {
         route_free(now);
