@@ -5,8 +5,9 @@ if(POSTBAG_SANITIZE STREQUAL "thread")
   return()
 endif()
 add_library(postbag_torture STATIC contract.c ending.c furnish.c fuse.c lives.c
-  lives_admin.c lives_engine.c lives_inbox.c lives_repair.c lives_salvage.c
-  lives_texts.c lives_upkeep.c lives_writer.c main.c scene.c stage.c torture.c)
+  lives_admin.c lives_engine.c lives_inbox.c lives_receipts.c lives_repair.c
+  lives_requests.c lives_salvage.c lives_texts.c lives_upkeep.c lives_writer.c
+  main.c scene.c stage.c torture.c)
 target_compile_definitions(postbag_torture PRIVATE
   POSTBAG_INCLUDE_DIR="${PROJECT_SOURCE_DIR}/include/postbag")
 target_include_directories(postbag_torture PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}

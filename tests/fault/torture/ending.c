@@ -69,7 +69,8 @@ static int was_settled_before(const struct torture *t, long long seq)
            seq != STAGE_HELD;
 }
 
-/* Each row that counts as delivered left, and with its id. */
+/* Each row that counts as delivered left, and with its id.  A row stays
+ * published if only its replay has expired or was replaced. */
 static void compare_rows(struct torture *t)
 {
     sqlite3_stmt *s = NULL;
@@ -77,7 +78,10 @@ static void compare_rows(struct torture *t)
     if (sqlite3_prepare_v2(scene_eye(t),
             "SELECT o.seq, lower(hex(o.id)) FROM outbox o JOIN outbox_status s"
             " ON s.seq = o.seq AND s.dest = 'main'"
-            " WHERE s.state = 'published'",
+            " WHERE s.state = 'published' AND NOT EXISTS (SELECT 1"
+            "  FROM outbox_lost WHERE NOT exact AND o.seq BETWEEN lo AND hi"
+            "  AND reason IN (iif(o.ttl_ms NOT NULL, 'ttl', ''),"
+            "   iif(o.coalesce NOT NULL, 'coalesced', '')))",
             -1, &s, NULL) != SQLITE_OK)
         torture_wrong(t, "rows: %s", sqlite3_errmsg(t->eye));
     while (s != NULL && sqlite3_step(s) == SQLITE_ROW) {

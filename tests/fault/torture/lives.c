@@ -19,4 +19,7 @@ const struct life *const torture_lives[] = {&life_texts, &life_ids,
     &life_admin_put, &life_requeue, &life_discard, &life_replay, &life_archive,
     &life_purge, &life_inbox_requeue, &life_inbox_discard, &life_vacuum,
     &life_prepare, &life_prepare_new, &life_salvage, &life_backlog,
-    &life_consumers, &life_resume, &life_schema, &life_contract, NULL};
+    &life_consumers, &life_resume, &life_schema, &life_contract, &life_receipts,
+    &life_receipts_batched, &life_batches, &life_receipts_off,
+    &life_receipts_narrowed, &life_command_forms, &life_kept_replies,
+    &life_feedback_loop, &life_jobs, NULL};

@@ -17,6 +17,12 @@ extern const struct life life_open, life_open_bare, life_relay,
     life_threads;
 /* lives_upkeep.c */
 extern const struct life life_relay_upkeep, life_versions;
+/* lives_receipts.c */
+extern const struct life life_receipts, life_receipts_batched, life_batches,
+    life_receipts_off, life_receipts_narrowed;
+/* lives_requests.c */
+extern const struct life life_command_forms, life_kept_replies,
+    life_feedback_loop, life_jobs;
 /* lives_admin.c */
 extern const struct life life_init, life_init_bare, life_admin_open,
     life_admin_open_writable, life_destinations, life_database, life_status,

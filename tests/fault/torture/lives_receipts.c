@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A relay with receipts or batches, behind a broker that acknowledges some
+ * messages and then loses them.  Only what reaches the consumer is entered in
+ * t->sent, so the ending (ending.h) fails for any message that counts as
+ * delivered although the consumer never got it.
+ */
+#include "lives.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "scene.h"
+
+enum { ROUND_MS = 500, SEQS = 32, TEXT = 16384, STREAM_AND_NONCE = 70 };
+
+struct variant {
+    const char *receipt_topics; /* NULL: no receipts */
+    uint32_t batch_max;
+    unsigned mqtt_version;
+    int rounds;
+    const char *outcome; /* of the lost messages, if nothing fails */
+};
+
+static struct {
+    void (*deliver)(void *ctx, const struct fake_sent *s);
+    unsigned copies[SEQS]; /* that the broker has acknowledged */
+    unsigned batches;
+    char question[512];
+    char unpacked[TEXT]; /* the last input of deflate */
+} remote;
+
+/* ---- the broker and the consumer ---------------------------------------- */
+
+/* A mock: the "compressed" payload stands for remote.unpacked. */
+static int deflate(
+    void *ctx, const void *in, size_t len, void *out, size_t *out_len)
+{
+    (void)ctx;
+    (void)snprintf(remote.unpacked, TEXT, "%.*s", (int)len, (const char *)in);
+    *(char *)out = 'x';
+    *out_len = 1;
+    return POSTBAG_OK;
+}
+
+/* Topic "never" loses every copy, and "once/..." the first. */
+static void pass_on(struct torture *t, const struct fake_sent *s)
+{
+    const struct variant *v = t->life->detail;
+    int is_first = remote.copies[s->seq % SEQS]++ == 0;
+
+    if (v->receipt_topics == NULL ||
+        (strcmp(s->topic, "never") != 0 &&
+            !(is_first && strncmp(s->topic, "once/", 5) == 0)))
+        remote.deliver(t, s);
+}
+
+/* Copies a string member of the JSON event; "" if it has none. */
+static void read_member(char *out, size_t size, const char *event,
+    const char *end, const char *name)
+{
+    const char *at = strstr(event, name);
+
+    at = at == NULL || (end != NULL && at > end) ? "" : at + strlen(name);
+    (void)snprintf(out, size, "%.*s", (int)strcspn(at, "\""), at);
+}
+
+static void pass_on_events(
+    struct torture *t, const struct fake_sent *packet, const char *text)
+{
+    static const char start[] = "{\"specversion\"";
+    const char *next;
+
+    for (const char *at = strstr(text, start); at != NULL; at = next) {
+        struct fake_sent s = *packet;
+        char sequence[64] = "";
+
+        next = strstr(at + 1, start);
+        read_member(s.id, sizeof(s.id), at, next, "\"id\":\"");
+        read_member(s.key, sizeof(s.key), at, next, "\"partitionkey\":\"");
+        read_member(sequence, sizeof(sequence), at, next, "\"sequence\":\"");
+        s.seq = strtoll(sequence + 33, NULL, 10);
+        pass_on(t, &s);
+    }
+}
+
+static void on_send(void *ctx, const struct fake_sent *s)
+{
+    static char text[TEXT];
+    struct torture *t = ctx;
+    int is_deflated = s->seq == 0 && strcmp(s->payload, "x") == 0;
+
+    if (t->out->refuse_topic != NULL &&
+        strcmp(s->topic, t->out->refuse_topic) == 0)
+        return;
+    (void)snprintf(text, TEXT, "%.*s", (int)s->payload_len,
+        (const char *)s->frame->payload);
+    remote.batches += is_deflated || (s->seq == 0 && text[0] == '[');
+    if (strcmp(s->topic, "r/ask") == 0)
+        (void)snprintf(
+            remote.question, sizeof(remote.question), "%.500s", text);
+    else if (s->seq != 0)
+        pass_on(t, s);
+    else
+        pass_on_events(t, s, is_deflated ? remote.unpacked : text);
+}
+
+static void answer(struct torture *t)
+{
+    static char text[TEXT];
+    struct postbag_frame f = {.topic = "r/answer", .payload = text};
+    size_t len;
+
+    if (remote.question[0] == '\0' || !t->out->is_up)
+        return;
+    len = (size_t)snprintf(text, TEXT, "{%.*s,\"have\":[[0,0]",
+        STREAM_AND_NONCE, strstr(remote.question, "\"stream\""));
+    for (size_t i = 0; i < t->sent_count; i++)
+        len += (size_t)snprintf(text + len, TEXT - len, ",[%lld,%lld]",
+            t->sent[i].seq, t->sent[i].seq);
+    f.payload_len = len + (size_t)snprintf(text + len, TEXT - len, "]}");
+    remote.question[0] = '\0';
+    EXPECT(t,
+        t->out->up->arrived(t->out->up->ctx, t->out->connect.generation, &f) ==
+            POSTBAG_OK,
+        "an answer was refused");
+}
+
+/* ---- the relay ---------------------------------------------------------- */
+
+static const char messages[] =
+    "INSERT INTO outbox(topic, payload, key, ttl_ms, coalesce) VALUES"
+    " ('never', 'a', NULL, NULL, NULL), ('once/a', 'b', NULL, NULL, NULL),"
+    " ('once/a', 'c', NULL, NULL, NULL), ('once/ttl', 'd', NULL, 1500, NULL),"
+    " ('once/c', 'e', NULL, NULL, 'c'), ('many', 'f', 'k', NULL, NULL),"
+    " ('many', 'g', 'k', NULL, NULL), ('many', 'h', 'k', NULL, NULL),"
+    " ('many', 'i', NULL, NULL, NULL)";
+
+static void open_relay(struct torture *t, const struct variant *v)
+{
+    scene_transports(t, 0);
+    remote.deliver = t->out->on_send;
+    t->out->on_send = on_send;
+    t->out->link.mqtt_version = v->mqtt_version;
+    t->sim.port.deflate = deflate;
+    t->config.receipt_topic = v->receipt_topics == NULL ? NULL : "r";
+    t->config.receipt_topics = v->receipt_topics;
+    t->config.receipt_s = 1;
+    t->config.max_attempts = 2;
+    t->config.batch_max = v->batch_max;
+    if (v->batch_max > 0) {
+        t->config.key_order = "pipelined";
+        t->config.compress = v->mqtt_version == 5 ? "deflate" : "none";
+    }
+    scene_engine(t);
+}
+
+static void set_up(struct torture *t)
+{
+    memset(&remote, 0, sizeof(remote));
+    scene_app(t);
+    stage_run(t->app, messages);
+    open_relay(t, t->life->detail);
+}
+
+static int run_rounds(struct torture *t, int rounds)
+{
+    int first = POSTBAG_OK;
+
+    for (int i = 0; i < rounds; i++) {
+        int err = scene_run_ms(t, ROUND_MS);
+
+        if (err == POSTBAG_OK && i == 0)
+            err = scene_sql(t, "INSERT INTO outbox(topic, payload, coalesce)"
+                               " VALUES ('newer', 'j', 'c')");
+        if (first == POSTBAG_OK)
+            first = err;
+        answer(t);
+    }
+    return first;
+}
+
+static int act(struct torture *t)
+{
+    const struct variant *v = t->life->detail;
+    int err = run_rounds(t, v->rounds);
+    int stopped = CALL(t, postbag_stop, t->p, 500);
+
+    t->numbers[0] += (int64_t)fuse_struck();
+    return err != POSTBAG_OK ? err : stopped;
+}
+
+static void check(struct torture *t, int err)
+{
+    const struct variant *v = t->life->detail;
+    int64_t lost = scene_get(t, "SELECT ifnull(sum(n), 0) FROM outbox_lost");
+    int64_t dropped = scene_get(t, "SELECT sum(dropped) FROM outbox_cursor");
+
+    EXPECT(t, lost == dropped, "%lld are dropped, %lld recorded",
+        (long long)dropped, (long long)lost);
+    if (err != POSTBAG_OK || t->numbers[0] != 0 || t->is_again)
+        return;
+    EXPECT(t, (remote.batches > 0) == (v->batch_max > 0), "%u batches",
+        remote.batches);
+    EXPECT(t, scene_get(t, v->outcome) == 1, "not true: %s", v->outcome);
+}
+
+#define LIFE(name_, set_up_, ...) \
+    static const struct variant name_ = {__VA_ARGS__}; \
+    const struct life life_##name_ = {.name = #name_, \
+        .base = STAGE_FURNISHED, \
+        .set_up = set_up_, \
+        .act = act, \
+        .check = check, \
+        .flags = LIFE_LOCKS | LIFE_LONG, \
+        .detail = &name_}
+
+static const char lapsed[] =
+    "SELECT (SELECT group_concat(reason) FROM (SELECT reason FROM outbox_lost"
+    "  ORDER BY lo)) = 'ttl,coalesced' AND EXISTS (SELECT 1 FROM outbox_held"
+    " WHERE topic = 'never' AND state = 'dead' AND error = 'no receipt')";
+
+LIFE(receipts, set_up, .receipt_topics = "#", .mqtt_version = 5, .rounds = 24,
+    .outcome = lapsed);
+LIFE(receipts_batched, set_up, .receipt_topics = "#", .batch_max = 4,
+    .mqtt_version = 4, .rounds = 24, .outcome = lapsed);
+
+/* The broker refuses a batch, and then each of its messages. */
+static void set_up_refused(struct torture *t)
+{
+    set_up(t);
+    t->out->refuse_topic = "once/a";
+    t->out->refuse_reason = 0x99;
+}
+
+LIFE(batches, set_up_refused, .batch_max = 4, .mqtt_version = 5, .rounds = 4,
+    .outcome = "SELECT count(*) = 2 FROM outbox_held WHERE topic = 'once/a'"
+               " AND state = 'dead' AND attempts = 1");
+
+/* ---- other options while messages are unconfirmed ----------------------- */
+
+/* A first relay leaves every message unconfirmed. */
+static void set_up_changed(struct torture *t)
+{
+    const struct life *life = t->life;
+
+    t->life = &life_receipts;
+    set_up(t);
+    EXPECT(t, scene_run_ms(t, 1500) == POSTBAG_OK, "first relay: %s", t->log);
+    scene_close(t);
+    t->life = life;
+    remote.question[0] = '\0';
+    scene_app(t);
+    open_relay(t, life->detail);
+}
+
+LIFE(receipts_off, set_up_changed, .mqtt_version = 5, .rounds = 4,
+    .outcome = "SELECT value = 1 FROM outbox_meta"
+               " WHERE key = 'schema_version'");
+LIFE(receipts_narrowed, set_up_changed, .receipt_topics = "never,once/a",
+    .mqtt_version = 5, .rounds = 4,
+    .outcome = "SELECT sum(replayed) > 0 FROM outbox_cursor");
