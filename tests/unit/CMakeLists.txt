@@ -19,7 +19,7 @@ execute_process(COMMAND stat -f -c %a /dev/shm
 # listed here.
 set(full_tier no_statement attempt_coalesce quarantine_mixed puback
   quarantine_silence puback_throttle poison_crash_counts)
-set(prove_tier engine_outages no_statement_salvage)
+set(prove_tier engine_outages no_statement_repair no_statement_salvage)
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${unit_tests})
   # A race needs two threads: of the others this sanitizer has nothing to say.
@@ -55,8 +55,8 @@ if(TARGET unit_test_schema_sql)
     SCHEMA_SQL="${PROJECT_SOURCE_DIR}/docs/schema.sql")
 endif()
 # They make any statement fail.
-foreach(program no_statement no_statement_inbox no_statement_salvage
-    one_failure held_queue_refresh admin_upgrade backfill)
+foreach(program no_statement no_statement_inbox no_statement_repair
+    no_statement_salvage one_failure held_queue_refresh admin_upgrade backfill)
   if(TARGET unit_test_${program})
     postbag_wrap_sql(unit_test_${program})
   endif()

@@ -7,65 +7,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "damaged_pages.h"
 #include "postbag/admin.h"
 #include "relay.h"
 #include "sound.h"
 #include "unit.h"
 
-enum { PAGE = 4096, ROWS = 600, SOON_MS = 20000 };
-
-static sqlite3 *app(struct bench *b)
-{
-    return b->w.t.app;
-}
-
-static void put(struct bench *b, int rows, int bytes, int priority)
-{
-    sql_run(app(b),
-        "INSERT INTO outbox(topic, payload, priority) WITH RECURSIVE n(i) AS"
-        " (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < %d)"
-        " SELECT 't', zeroblob(%d), %d FROM n",
-        rows, bytes, priority);
-}
-
-/* The nth page of a kind, in key order; nth -1: the last. */
-static int64_t find(struct bench *b, const char *what, const char *tree,
-    const char *kind, int nth)
-{
-    sql_run(app(b), "PRAGMA wal_checkpoint(TRUNCATE)");
-    return sql_get(app(b),
-        "SELECT %s FROM dbstat WHERE name = '%s' AND pagetype = '%s'"
-        " ORDER BY path %s LIMIT 1 OFFSET %d",
-        what, tree, kind, nth < 0 ? "DESC" : "", nth < 0 ? 0 : nth);
-}
-
-/* With another page; from 0: with zeros. */
-static void overwrite(struct bench *b, int64_t page, int64_t from)
-{
-    char bytes[PAGE] = {0};
-    FILE *file;
-
-    assert_int_equal(sqlite3_close(app(b)), SQLITE_OK);
-    file = fopen(b->w.t.path, "r+b");
-    assert_non_null(file);
-    if (from != 0) {
-        assert_int_equal(fseek(file, (long)(from - 1) * PAGE, SEEK_SET), 0);
-        assert_int_equal(fread(bytes, PAGE, 1, file), 1);
-    }
-    assert_int_equal(fseek(file, (long)(page - 1) * PAGE, SEEK_SET), 0);
-    assert_int_equal(fwrite(bytes, PAGE, 1, file), 1);
-    assert_int_equal(fclose(file), 0);
-    b->w.t.app = tempdb_connect(&b->w.t);
-}
-
-/* Returns how many rows it had. */
-static int64_t zero_leaf(struct bench *b, const char *tree, int nth)
-{
-    int64_t rows = find(b, "ncell", tree, "leaf", nth);
-
-    overwrite(b, find(b, "pageno", tree, "leaf", nth), 0);
-    return rows;
-}
+enum { ROWS = 600, SOON_MS = 20000 };
 
 static void run(struct bench *b)
 {
