@@ -1,40 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Services that do not answer and brokers that do not keep the order, over a
- * mock transport and a simulated clock. */
-#include "desk.h"
-#include "postbag/stats.h"
+/* The forms of command and reply that services use, services that do not answer
+ * and brokers that do not keep the order, over a mock transport and a simulated
+ * clock. */
+#include "command_desk.h"
 
 #define JOBS "$aws/things/t/jobs/"
-
-static char lines[4000];
-
-static void keep_line(void *ctx, const struct postbag_log_line *line)
-{
-    size_t len = strlen(lines);
-
-    (void)ctx;
-    (void)snprintf(lines + len, sizeof(lines) - len, "%s\n", line->text);
-}
-
-static void open_single(struct desk *d, const char *filter)
-{
-    lines[0] = '\0';
-    d->c.log = keep_line;
-    d->c.single_connection = 1;
-    d->c.inbox_accept_ms = 1;
-    d->out->link.session_present = 1;
-    open_it(d);
-    assert_ok(postbag_on(d->p, "a", filter, NULL, NULL));
-    step_ms(d, 2000);
-}
-
-static int deliver(struct desk *d, const char *topic, const char *payload)
-{
-    const struct postbag_frame f = {
-        .topic = topic, .payload = payload, .payload_len = strlen(payload)};
-
-    return d->out->up->arrived(d->out->up->ctx, d->out->connect.generation, &f);
-}
 
 static size_t polls_after_s(struct desk *d, int64_t seconds)
 {
@@ -48,7 +18,7 @@ static void test_start_next_is_repeated_until_it_is_accepted(void **state)
 
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
-    open_single(d, JOBS "notify-next");
+    open_for(d, JOBS "notify-next", NULL);
     assert_ok(deliver(d, JOBS "start-next/accepted", "{}"));
     assert_int_equal(polls_after_s(d, 600), 1);
     assert_ok(deliver(d, JOBS "notify-next", "{}"));
@@ -68,7 +38,7 @@ static void test_a_filter_for_any_thing_runs_announced_jobs(void **state)
 
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
-    open_single(d, "$aws/things/+/jobs/notify-next");
+    open_for(d, "$aws/things/+/jobs/notify-next", NULL);
     assert_ok(deliver(d, JOBS "notify-next",
         "{\"execution\":{\"jobId\":\"j\",\"executionNumber\":1}}"));
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM inbox"), 1);
@@ -80,7 +50,7 @@ static void test_a_forbidden_rpc_reply_is_logged(void **state)
     struct desk *d = *state;
 
     d->c.reply_topics = "a/#";
-    open_single(d, "#");
+    open_for(d, "#", NULL);
     assert_ok(deliver(d, "a/rpc/request/1", "{\"id\":1}"));
     assert_null(strstr(lines, "reply_topics"));
     assert_ok(deliver(d, "b/rpc/request/2", "{\"id\":2}"));
@@ -118,7 +88,7 @@ static void test_a_handler_s_forbidden_reply_is_logged(void **state)
 /* Command 1 is stored but its PUBACK is lost, and command 2 is refused. */
 static void refuse_and_reconnect(struct desk *d)
 {
-    open_single(d, "cmd/#");
+    open_for(d, "cmd/#", NULL);
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
     sql_run(d->t.app, "BEGIN IMMEDIATE");
     assert_int_equal(deliver(d, "cmd/a", "{\"id\":2}"), POSTBAG_EBUSY);
@@ -160,6 +130,158 @@ static void test_a_redelivery_in_order_is_not_reported(void **state)
     assert_int_equal(overtaken(d), 0);
 }
 
+/* ---- replies in the form of a service ---- */
+
+#define METHOD "$iothub/methods/POST/open/?$rid="
+
+/* The command's payload is the reply's header `status`, or says how to fail. */
+static enum postbag_outcome reply_with_status(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    char headers[40];
+    struct postbag_message m = {.struct_size = sizeof(m), .headers = headers};
+
+    (void)ctx;
+    (void)snprintf(headers, sizeof(headers), "{\"status\":\"%.*s\"}",
+        (int)cmd->payload_len, (const char *)cmd->payload);
+    if (strstr(headers, "fail") != NULL)
+        return POSTBAG_RETRY;
+    if (strstr(headers, "404") != NULL) {
+        m.ttl_ms = 5000;
+        m.priority = 1;
+    }
+    assert_ok(postbag_reply(w, cmd, &m, NULL));
+    return POSTBAG_DONE;
+}
+
+static void test_a_method_s_status_goes_into_the_topic(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.profile = "iothub";
+    d->c.reply_topics = "$iothub/#";
+    d->c.reply_dead = d->c.max_attempts = 1;
+    d->out->link.mqtt_version = 4;
+    open_for(d, "$iothub/methods/POST/open/#", reply_with_status);
+    assert_ok(deliver(d, METHOD "1", "404"));
+    assert_ok(deliver(d, METHOD "2", "4/4"));
+    assert_ok(deliver(d, METHOD "3", "4040"));
+    assert_ok(deliver(d, METHOD "4", "fail"));
+    work_all(d);
+    assert_string_equal(
+        sql_text(d->t.app, "SELECT substr(topic, 21), priority, ttl_ms"
+                           " FROM outbox ORDER BY seq"),
+        "404/?$rid=1|1|5000 200/?$rid=2|3|30000 200/?$rid=3|1|5000"
+        " 500/?$rid=4|3|30000");
+}
+
+static void test_another_request_number_is_the_same_call(void **state)
+{
+    static const char *const topics[][2] = {{"a/request/1", "a/request/22"},
+        {"a/req/1", "a/req/2"}, {"rpc/1", "rpc/2"}, {"a/?$rid=1", "a/?$rid=x"},
+        /* conflicts */
+        {"a/req/1", "b/req/1"}, {"a/myreq/1", "a/myreq/2"},
+        {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
+    struct desk *d = *state;
+    char payload[24];
+
+    open_for(d, "#", NULL);
+    for (unsigned i = 0; i < COUNT(topics); i++) {
+        (void)snprintf(payload, sizeof(payload), "{\"id\":%u}", i);
+        assert_ok(deliver(d, topics[i][0], payload));
+        assert_ok(deliver(d, topics[i][1], payload));
+    }
+    assert_string_equal(
+        sql_text(d->t.app, "SELECT seen FROM inbox WHERE state = 'due'"
+                           " ORDER BY arrival"),
+        "2 2 2 2 1 1 1 1");
+    assert_int_equal(
+        sql_get(d->t.app, "SELECT count(*) FROM inbox WHERE state = 'dead'"),
+        4);
+}
+
+/* ---- structured events ---- */
+
+static void test_members_of_an_event_count_as_properties(void **state)
+{
+    static const char *const members[] = {
+        "\"responsetopic\":\"r\",\"correlationdata\":\"ab\"",
+        "\"responsetopic\":\"\",\"correlationdatahex\":\"00fF\"",
+        "\"responsetopic\":\"r/#\",\"correlationdatahex\":\"abc\"",
+        "\"bad\\u0000name\":1,\"correlationdatahex\":\"00zz\""};
+    struct desk *d = *state;
+    char event[160];
+
+    open_for(d, "#", NULL);
+    for (unsigned i = 0; i < COUNT(members); i++) {
+        (void)snprintf(event, sizeof(event),
+            "{\"specversion\":\"1.0\",\"source\":\"s\",\"id\":\"%u\",%s}", i,
+            members[i]);
+        assert_ok(deliver(d, "cmd/a", event));
+    }
+    assert_string_equal(inbox(d, "state, ifnull(response_topic, '-'),"
+                                 " hex(correlation_data)"),
+        "due|r|6162 due|-|00FF due|-| due|-|");
+}
+
+static void test_json_within_quotes_is_named_as_the_cause(void **state)
+{
+    struct desk *d = *state;
+
+    open_for(d, "#", NULL);
+    assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));
+    assert_ok(deliver(d, "cmd/a", "\"{\\\"id\\\":1}\""));
+    assert_ok(deliver(d, "cmd/a", "\"text\""));
+    assert_string_equal(inbox(d, "state, error LIKE '%within quotes%'"),
+        "dead|1 dead|1 dead|0");
+}
+
+/* ---- retained commands ---- */
+
+static void test_clearing_a_retained_command_is_no_command(void **state)
+{
+    struct desk *d = *state;
+    const struct postbag_frame f = {.topic = "cmd/state",
+        .payload = "{\"id\":1}",
+        .payload_len = 8,
+        .retain = 1};
+
+    open_for(d, "#", NULL);
+    assert_ok(arrive(d, &f));
+    assert_ok(deliver(d, "cmd/state", ""));
+    assert_ok(deliver(d, "cmd/other", ""));
+    assert_string_equal(
+        inbox(d, "topic, state"), "cmd/state|due cmd/other|dead");
+}
+
+/* ---- options of a consumer ---- */
+
+static void test_each_consumer_follows_its_own_options(void **state)
+{
+    static const char *const names[] = {"plain", "hash", "reply", "last"};
+    struct desk *d = *state;
+    const struct postbag_consumer_options hash = {
+        .struct_size = sizeof(hash), .no_identity = "hash"};
+    const struct postbag_consumer_options reply = {
+        .struct_size = sizeof(reply), .reply_topic = "re/{topic:2}"};
+
+    open_logged(d);
+    for (size_t i = 0; i < COUNT(names); i++)
+        assert_ok(postbag_on(d->p, names[i], "cmd/#", NULL, NULL));
+    assert_ok(postbag_on_options(d->p, "hash", &hash));
+    assert_ok(postbag_on_options(d->p, "reply", &reply));
+    assert_int_equal(postbag_on_options(d->p, "x", &hash), POSTBAG_ENOTFOUND);
+    assert_int_equal(postbag_on_options(d->p, NULL, &hash), POSTBAG_EINVAL);
+    assert_int_equal(postbag_on_options(d->p, "last", NULL), POSTBAG_EINVAL);
+    assert_int_equal(postbag_on_options(NULL, "last", &hash), POSTBAG_EINVAL);
+    step_ms(d, 2000);
+    assert_int_equal(postbag_on_options(d->p, "last", &hash), POSTBAG_ESTATE);
+    assert_ok(deliver(d, "cmd/a", "no id"));
+    assert_string_equal(
+        inbox(d, "consumer, state, ifnull(response_topic, '-')"),
+        "plain|dead|- hash|due|- reply|dead|re/a last|dead|-");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -171,6 +293,12 @@ int main(void)
         TEST(test_a_handler_s_forbidden_reply_is_logged),
         TEST(test_a_command_before_the_refused_one_is_reported),
         TEST(test_a_redelivery_in_order_is_not_reported),
+        TEST(test_a_method_s_status_goes_into_the_topic),
+        TEST(test_another_request_number_is_the_same_call),
+        TEST(test_members_of_an_event_count_as_properties),
+        TEST(test_json_within_quotes_is_named_as_the_cause),
+        TEST(test_clearing_a_retained_command_is_no_command),
+        TEST(test_each_consumer_follows_its_own_options),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,17 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The inbound session over a mock transport and a simulated clock. */
-#include "desk.h"
-#include "postbag/stats.h"
+#include "command_desk.h"
 
-static struct postbag_stats stats(const struct desk *d)
-{
-    struct postbag_stats s = {.struct_size = sizeof(s)};
-
-    assert_ok(postbag_stats(d->p, &s));
-    return s;
-}
-
-static int deliver(struct desk *d)
+static int deliver_inbound(struct desk *d)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {
@@ -36,7 +27,7 @@ static void test_session_works_with_a_released_transport(void **state)
     open_with_commands(d);
     step_ms(d, 2000);
     assert_int_equal(d->in->subscribes, 1);
-    assert_ok(deliver(d));
+    assert_ok(deliver_inbound(d));
     step_ms(d, 1000);
     assert_int_equal(stats(d).accepted, 1);
 }
@@ -66,7 +57,7 @@ static void test_session_forgets_a_refusal_that_is_not_redelivered(void **state)
     open_with_commands(d);
     step_ms(d, 2000);
     sql_run(d->t.app, "BEGIN IMMEDIATE");
-    assert_int_equal(deliver(d), POSTBAG_EBUSY);
+    assert_int_equal(deliver_inbound(d), POSTBAG_EBUSY);
     sql_run(d->t.app, "COMMIT");
     fake_lose(d->in, POSTBAG_ELINK, 0);
     step_ms(d, 30000);
@@ -75,12 +66,186 @@ static void test_session_forgets_a_refusal_that_is_not_redelivered(void **state)
     assert_int_equal(stats(d).commands_blocked.count, 0);
 }
 
+/* ---- a broker that answers each request ---- */
+
+static struct {
+    int granted;  /* for each SUBSCRIBE */
+    int unsuback; /* POSTBAG_UNANSWERED: it disconnects instead */
+    unsigned unsubscribes;
+    uint32_t expiry_s;
+} broker;
+
+static int answer_requests(struct postbag_transport *base,
+    struct postbag_subscription *list, size_t count)
+{
+    struct fake_transport *t = (struct fake_transport *)base;
+
+    for (size_t i = 0; i < count; i++) {
+        broker.unsubscribes += list[i].unsubscribe;
+        list[i].reason = list[i].unsubscribe ? broker.unsuback : broker.granted;
+        if (list[i].reason == POSTBAG_UNANSWERED) {
+            fake_lose(t, POSTBAG_ELINK, 0);
+            return POSTBAG_OK;
+        }
+    }
+    t->up->subscribed(t->up->ctx, t->connect.generation);
+    return POSTBAG_OK;
+}
+
+static uint32_t granted_expiry(struct postbag_transport *t)
+{
+    (void)t;
+    return broker.expiry_s;
+}
+
+static struct desk *attach_broker(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_transport_ops *ops = own_ops(d->out);
+
+    memset(&broker, 0, sizeof(broker));
+    broker.granted = 1;
+    broker.expiry_s = d->c.session_expiry_s = 1000;
+    ops->update_subscriptions = answer_requests;
+    ops->session_expiry = granted_expiry;
+    d->c.reconnect_cap_ms = 1000;
+    return d;
+}
+
+static void reconnect(struct desk *d)
+{
+    fake_lose(d->out, POSTBAG_ELINK, 0);
+    step_ms(d, 3000);
+}
+
+static void test_session_reports_a_filter_at_qos_0_while_it_lasts(void **state)
+{
+    struct desk *d = attach_broker(state);
+
+    broker.granted = 0;
+    open_for(d, "cmd/#", NULL);
+    reconnect(d);
+    assert_int_equal(stats(d).filters_qos0.count, 1);
+    assert_int_equal(times_logged("granted at QoS 0 only"), 1);
+    broker.granted = 1;
+    reconnect(d);
+    assert_int_equal(stats(d).filters_qos0.count, 0);
+}
+
+static void test_session_reports_each_shorter_expiry_once(void **state)
+{
+    struct desk *d = attach_broker(state);
+
+    broker.expiry_s = 60;
+    open_for(d, "cmd/#", NULL);
+    reconnect(d);
+    assert_int_equal(stats(d).session_shortened.count, 1);
+    assert_int_equal(times_logged("keeps the session for 60 s"), 1);
+    broker.expiry_s = 30;
+    reconnect(d);
+    assert_int_equal(times_logged("keeps the session for 30 s"), 1);
+    broker.expiry_s = 1000;
+    reconnect(d);
+    assert_int_equal(stats(d).session_shortened.count, 0);
+}
+
+/* An earlier run has subscribed to old/#. */
+static void add_old_filter(struct desk *d)
+{
+    sql_run(d->t.app, "INSERT INTO outbox_meta VALUES ('session/main/0',"
+                      " CAST('old/#' || char(0) AS BLOB))");
+}
+
+static int64_t has_old_filter(struct desk *d)
+{
+    return sql_get(d->t.app, "SELECT instr(value, CAST('old/#' AS BLOB)) > 0"
+                             " FROM outbox_meta WHERE key = 'session/main/0'");
+}
+
+/* The next start tries again, so the filter must stay on record. */
+static void test_session_remembers_a_filter_that_it_cannot_end(void **state)
+{
+    struct desk *d = attach_broker(state);
+
+    add_old_filter(d);
+    broker.unsuback = 0x87;
+    open_for(d, "cmd/#", NULL);
+    reconnect(d);
+    assert_int_equal(broker.unsubscribes, 1);
+    assert_has(lines, "the broker refuses to unsubscribe");
+    assert_int_equal(stats(d).filters_refused.count, 0);
+    assert_true(has_old_filter(d));
+}
+
+static void test_session_outlasts_a_disconnect_at_unsubscribe(void **state)
+{
+    struct desk *d = attach_broker(state);
+
+    add_old_filter(d);
+    broker.unsuback = POSTBAG_UNANSWERED;
+    open_for(d, "cmd/#", NULL);
+    step_ms(d, 20000);
+    assert_int_equal(broker.unsubscribes, 3);
+    assert_has(lines, "did not answer our UNSUBSCRIBE");
+    assert_true(d->out->is_up);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+}
+
+static void test_session_that_is_lost_has_no_old_filters(void **state)
+{
+    struct desk *d = attach_broker(state);
+
+    add_old_filter(d);
+    open_logged(d);
+    d->out->link.session_present = 0;
+    assert_ok(postbag_on(d->p, "a", "cmd/#", NULL, NULL));
+    step_ms(d, 2000);
+    assert_int_equal(broker.unsubscribes, 0);
+    assert_false(has_old_filter(d));
+    assert_int_equal(stats(d).sessions_lost.count, 1);
+}
+
+/* ---- one connection, and a command that cannot be stored ---- */
+
+static int withhold_puback(struct postbag_transport *t)
+{
+    (void)t;
+    return 1;
+}
+
+static void test_session_reconnects_once_the_bytes_have_room(void **state)
+{
+    struct desk *d = attach_broker(state);
+
+    own_ops(d->out)->withhold_puback = withhold_puback;
+    d->c.inbox_max_rows = 4000000000u;
+    d->c.inbox_max_bytes = 8;
+    open_for(d, "cmd/#", handle);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
+    put(d);
+    step_ms(d, 60000);
+    assert_int_equal(d->out->count, 1);
+    assert_int_equal(d->out->connects, 1);
+    work_all(d);
+    step_ms(d, 3000);
+    assert_int_equal(d->out->connects, 2);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
+    assert_string_equal(inbox(d, "id"), "1 2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_session_works_with_a_released_transport),
         TEST_IN(test_session_is_not_written_again_at_a_reconnect),
         TEST_IN(test_session_forgets_a_refusal_that_is_not_redelivered),
+        TEST_IN(test_session_reports_a_filter_at_qos_0_while_it_lasts),
+        TEST_IN(test_session_reports_each_shorter_expiry_once),
+        TEST_IN(test_session_remembers_a_filter_that_it_cannot_end),
+        TEST_IN(test_session_outlasts_a_disconnect_at_unsubscribe),
+        TEST_IN(test_session_that_is_lost_has_no_old_filters),
+        TEST_IN(test_session_reconnects_once_the_bytes_have_room),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

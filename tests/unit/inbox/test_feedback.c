@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: MIT */
+/* A device that subscribes to its own messages, with a mock broker that sends
+ * each one back. */
+#include "command_desk.h"
+
+static struct {
+    int puts;        /* of each run of the handler */
+    int is_counting; /* each has another payload */
+    size_t echoed;   /* sends that have come back */
+} loop;
+
+static enum postbag_outcome publish(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    struct desk *d = ctx;
+    char text[24];
+    struct postbag_message m = {
+        .struct_size = sizeof(m), .topic = "cmd/a", .payload = text};
+
+    (void)cmd;
+    d->handled++;
+    m.payload_len = (size_t)snprintf(
+        text, sizeof(text), "%d", loop.is_counting ? d->handled : 0);
+    for (int i = 0; i < loop.puts; i++)
+        assert_ok(postbag_put(w, &m, NULL));
+    return POSTBAG_DONE;
+}
+
+static void echo(struct desk *d)
+{
+    step_ms(d, 10);
+    for (; loop.echoed < d->out->count; loop.echoed++) {
+        const struct fake_sent *s = &d->out->sent[loop.echoed];
+        const struct postbag_property id = {"id", s->id};
+        const struct postbag_frame f = {.topic = s->topic,
+            .payload = s->payload,
+            .payload_len = s->payload_len,
+            .properties = &id,
+            .property_count = s->id[0] != '\0'};
+
+        assert_ok(arrive(d, &f));
+    }
+}
+
+static void open_loop(struct desk *d, int puts, int is_counting)
+{
+    loop.puts = puts;
+    loop.is_counting = is_counting;
+    loop.echoed = 0;
+    d->c.inbox_loop_limit = 16;
+    open_for(d, "cmd/#", publish);
+}
+
+/* Returns how often the handler ran before the loop ended. */
+static int run_loop(struct desk *d)
+{
+    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    for (int i = 0; i < 25; i++) {
+        work_all(d);
+        echo(d);
+    }
+    assert_int_equal(
+        sql_get(d->t.app, "SELECT count(*) FROM inbox WHERE state = 'due'"), 0);
+    return d->handled;
+}
+
+static int64_t dead_in_a_loop(struct desk *d)
+{
+    return sql_get(d->t.app, "SELECT count(*) FROM inbox WHERE state = 'dead'"
+                             " AND error LIKE 'feedback loop%%'");
+}
+
+/* The first run is no step of the loop, and the last one exceeds the limit. */
+static void test_a_loop_ends_at_the_limit(void **state)
+{
+    struct desk *d = *state;
+
+    open_loop(d, 1, 1);
+    assert_int_equal(run_loop(d), 1 + 16 + 1);
+    assert_int_equal(dead_in_a_loop(d), 1);
+    assert_int_equal(stats(d).feedback_loops.count, 1);
+    assert_int_equal(times_logged("gets our own output as a command"), 1);
+}
+
+static void test_a_repeated_message_counts_as_eight_steps(void **state)
+{
+    struct desk *d = *state;
+
+    open_loop(d, 1, 0);
+    assert_int_equal(run_loop(d), 1 + 16 / 8 + 1);
+    assert_int_equal(dead_in_a_loop(d), 1);
+}
+
+static void test_a_loop_without_ids_ends(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.envelope = "raw";
+    d->c.no_identity = "unprotected";
+    open_loop(d, 1, 1);
+    assert_int_equal(run_loop(d), 1 + 16 + 1);
+    assert_int_equal(dead_in_a_loop(d), 1);
+}
+
+/* Its branches share one limit; a limit for each would allow 2^16 runs. */
+static void test_a_loop_that_doubles_ends(void **state)
+{
+    struct desk *d = *state;
+
+    open_loop(d, 2, 1);
+    assert_in_range(run_loop(d), 16, 100);
+    assert_true(dead_in_a_loop(d) > 1);
+}
+
+static void test_other_commands_with_the_same_payload_are_no_loop(void **state)
+{
+    struct desk *d = *state;
+
+    open_loop(d, 1, 0);
+    for (int i = 0; i < 10; i++) {
+        const char text[] = {(char)('a' + i), '\0'};
+        const struct postbag_property id = {"id", text};
+        const struct postbag_frame f = {.topic = "cmd/a",
+            .payload = "0",
+            .payload_len = 1,
+            .properties = &id,
+            .property_count = 1};
+
+        assert_ok(arrive(d, &f));
+        work_all(d);
+    }
+    assert_int_equal(d->handled, 10);
+    assert_int_equal(times_logged("our own output"), 0);
+}
+
+static void test_a_pulled_loop_ends(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+    struct postbag_writer *w = open_writer(d, NULL);
+
+    loop.puts = 1;
+    loop.is_counting = 0;
+    loop.echoed = 0;
+    d->c.inbox_loop_limit = 16;
+    open_for(d, "cmd/#", NULL);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
+    for (int i = 0; i < 10; i++) {
+        assert_ok(postbag_begin(w));
+        if (postbag_inbox_next(w, "a", &cmd) == POSTBAG_OK) {
+            (void)publish(d, &cmd, w);
+            assert_ok(postbag_inbox_done(w, cmd.arrival));
+        }
+        assert_ok(postbag_commit(w));
+        postbag_wake(d->p);
+        echo(d);
+    }
+    postbag_writer_close(w);
+    assert_int_equal(d->handled, 1 + 16 / 8 + 1);
+    assert_int_equal(dead_in_a_loop(d), 1);
+}
+
+static void test_health_goes_only_to_its_exact_filter(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.health_topic = "gw/health";
+    d->c.no_identity = "unprotected";
+    open_logged(d);
+    assert_ok(postbag_on(d->p, "all", "gw/#", NULL, NULL));
+    assert_ok(postbag_on(d->p, "exact", "gw/health", NULL, NULL));
+    step_ms(d, 2000);
+    assert_ok(deliver(d, "gw/health", "{}"));
+    assert_ok(deliver(d, "gw/other", "{}"));
+    assert_string_equal(
+        inbox(d, "consumer, topic"), "exact|gw/health all|gw/other");
+}
+
+static void test_health_that_comes_back_is_logged_once(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.health_topic = "gw/health";
+    open_for(d, "gw/#", NULL);
+    assert_ok(deliver(d, "gw/health", "{}"));
+    assert_ok(deliver(d, "gw/health", "{}"));
+    assert_string_equal(inbox(d, "topic"), "");
+    assert_int_equal(times_logged("our own health message comes back"), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_a_loop_ends_at_the_limit),
+        TEST_IN(test_a_repeated_message_counts_as_eight_steps),
+        TEST_IN(test_a_loop_without_ids_ends),
+        TEST_IN(test_a_loop_that_doubles_ends),
+        TEST_IN(test_other_commands_with_the_same_payload_are_no_loop),
+        TEST_IN(test_a_pulled_loop_ends),
+        TEST_IN(test_health_goes_only_to_its_exact_filter),
+        TEST_IN(test_health_that_comes_back_is_logged_once),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT */
+/* QoS 0 commands that cannot be stored at once, because the inbox is full. */
+#include "command_desk.h"
+
+static unsigned qos;
+
+static unsigned arrived_qos(struct postbag_transport *t)
+{
+    (void)t;
+    return qos;
+}
+
+/* The inbox has room for one command, and "first" takes it. */
+static struct desk *open_full(void **state)
+{
+    struct desk *d = *state;
+
+    qos = 0;
+    own_ops(d->out)->arrived_qos = arrived_qos;
+    d->c.inbox_max_rows = 1;
+    open_for(d, "cmd/#", handle);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":\"first\"}"));
+    return d;
+}
+
+static void drain(struct desk *d)
+{
+    for (int i = 0; i < 5; i++) {
+        work_all(d);
+        step_ms(d, 1100);
+    }
+}
+
+static void test_they_wait_in_order_and_unchanged(void **state)
+{
+    struct desk *d = open_full(state);
+    char text[] = "second";
+    const struct postbag_property p[] = {{"id", text}, {"unit", text}};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .payload = text,
+        .payload_len = 6,
+        .content_type = text,
+        .response_topic = text,
+        .correlation = text,
+        .correlation_len = 3,
+        .properties = p,
+        .property_count = COUNT(p)};
+
+    assert_ok(arrive(d, &f));
+    memset(text, 'x', 6); /* the frame was only borrowed */
+    work_all(d);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":\"third\"}"));
+    step_ms(d, 3000);
+    assert_int_equal(stats(d).commands_blocked.count, 1);
+    assert_string_equal(
+        sql_text(d->t.app,
+            "SELECT payload, content_type, response_topic, correlation_data,"
+            " json_extract(headers, '$.unit') FROM inbox WHERE state = 'due'"),
+        "second|second|second|sec|second");
+    drain(d);
+    assert_string_equal(inbox(d, "id"), "first second third");
+    assert_int_equal(stats(d).commands_blocked.count, 0);
+    assert_int_equal(stats(d).qos0_lost.count, 0);
+}
+
+static void test_qos_1_does_not_overtake_them(void **state)
+{
+    struct desk *d = open_full(state);
+
+    assert_ok(deliver(d, "cmd/a", "{\"id\":\"second\"}"));
+    assert_ok(deliver(d, "cmd/a", "{\"id\":\"third\"}"));
+    work_all(d);
+    qos = 1;
+    assert_int_equal(deliver(d, "cmd/a", "{\"id\":\"last\"}"), POSTBAG_EFULL);
+    fake_lose(d->out, POSTBAG_ELINK, 0);
+    drain(d);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":\"last\"}"));
+    assert_string_equal(inbox(d, "id"), "first second third last");
+}
+
+static int deliver_id(
+    struct desk *d, const char *id, size_t bytes, uint32_t expiry_s)
+{
+    static const char zeros[400000];
+    const struct postbag_property p = {"id", id};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .payload = zeros,
+        .payload_len = bytes,
+        .properties = &p,
+        .property_count = 1,
+        .expiry_s = expiry_s};
+
+    return arrive(d, &f);
+}
+
+static void test_what_exceeds_a_mebibyte_is_lost_and_counted(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.max_payload = 400000;
+    (void)open_full(state);
+    assert_ok(deliver_id(d, "a", 400000, 0));
+    assert_ok(deliver_id(d, "b", 400000, 0));
+    assert_ok(deliver_id(d, "c", 400000, 0));
+    assert_ok(deliver_id(d, "d", 400000, 0));
+    assert_ok(deliver_id(d, "small", 1, 0));
+    drain(d);
+    assert_string_equal(inbox(d, "id"), "first a b small");
+    assert_int_equal(stats(d).qos0_lost.count, 2);
+    assert_int_equal(times_logged("a QoS 0 command on cmd/a is lost"), 1);
+}
+
+static void test_the_wait_counts_against_the_expiry(void **state)
+{
+    struct desk *d = open_full(state);
+
+    assert_ok(deliver_id(d, "short", 1, 5));
+    assert_ok(deliver_id(d, "long", 1, 60));
+    step_ms(d, 20500);
+    work_all(d);
+    step_ms(d, 1000);
+    assert_string_equal(inbox(d, "id"), "first long");
+    assert_in_range(
+        sql_get(d->t.app, "SELECT expires_ms FROM inbox WHERE id = 'long'"),
+        39000, 40000);
+    assert_int_equal(stats(d).qos0_lost.count, 1);
+    assert_has(lines, "it expired before it could be stored");
+}
+
+static void test_a_close_stores_what_fits_and_logs_the_rest(void **state)
+{
+    struct desk *d = open_full(state);
+
+    assert_ok(deliver_id(d, "a", 1, 0));
+    assert_ok(deliver_id(d, "b", 1, 0));
+    assert_ok(deliver_id(d, "c", 1, 0));
+    work_all(d);
+    postbag_close(d->p);
+    d->p = NULL;
+    assert_string_equal(inbox(d, "id"), "first a");
+    assert_has(lines, "2 QoS 0 commands are lost");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_they_wait_in_order_and_unchanged),
+        TEST_IN(test_qos_1_does_not_overtake_them),
+        TEST_IN(test_what_exceeds_a_mebibyte_is_lost_and_counted),
+        TEST_IN(test_the_wait_counts_against_the_expiry),
+        TEST_IN(test_a_close_stores_what_fits_and_logs_the_rest),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: MIT */
+/* Replies that a puller keeps while the outbox is full, and the engine that
+ * queues them later. */
+#include "command_desk.h"
+
+static struct postbag_writer *puller;
+
+/* The outbox is full, and nothing leaves until postbag_allow_bulk(). */
+static void fill_outbox(struct desk *d)
+{
+    d->c.max_rows = 8;
+    d->c.bulk_hours = "never";
+    for (int i = 0; i < 8; i++)
+        put(d);
+    puller = open_writer(d, "#");
+}
+
+static int close_all(void **state)
+{
+    postbag_writer_close(puller);
+    return tear_down(state);
+}
+
+/* Adds a command, and answers it; the caller has begun a transaction. */
+static int answer(const char *topic, const struct postbag_message *m)
+{
+    struct postbag_command cmd = {.struct_size = sizeof(cmd),
+        .consumer = "a",
+        .topic = "cmd/a",
+        .response_topic = topic};
+    int err;
+
+    assert_ok(postbag_inbox_add(puller, &cmd, 0));
+    assert_ok(postbag_inbox_next(puller, "a", &cmd));
+    err = postbag_reply_or_keep(puller, &cmd, m);
+    assert_ok(postbag_inbox_done(puller, cmd.arrival));
+    return err;
+}
+
+static void keep(const char *topic, size_t bytes)
+{
+    static const char zeros[2000];
+    const struct postbag_message m = {
+        .struct_size = sizeof(m), .payload = zeros, .payload_len = bytes};
+
+    assert_ok(postbag_begin(puller));
+    assert_ok(answer(topic, &m));
+    assert_ok(postbag_commit(puller));
+}
+
+static int64_t kept(struct desk *d)
+{
+    return sql_get(d->t.app, "SELECT count(*) FROM inbox_reply");
+}
+
+/* Returns the topics of the replies that leave. */
+static const char *send_all(struct desk *d)
+{
+    postbag_allow_bulk(d->p, 1, 3600);
+    step_ms(d, 20000);
+    return fake_topics(d->out, 8);
+}
+
+static void test_an_engine_without_consumers_queues_them(void **state)
+{
+    struct desk *d = *state;
+
+    fill_outbox(d);
+    open_it(d);
+    assert_ok(postbag_queue_kept_replies(d->p));
+    keep("re/1", 1);
+    keep("re/2", 1);
+    step_ms(d, 5000);
+    assert_int_equal(kept(d), 2);
+    assert_int_equal(postbag_queue_kept_replies(d->p), POSTBAG_ESTATE);
+    assert_int_equal(postbag_queue_kept_replies(NULL), POSTBAG_EINVAL);
+    assert_string_equal(send_all(d), "re/1 re/2");
+}
+
+/* Kept by plain SQL, so the engine's reply_topics decides. */
+static void keep_unchecked(struct desk *d)
+{
+    keep("other/1", 1);
+    keep("re/2", 1);
+    sql_run(d->t.app, "UPDATE inbox_reply SET is_allowed = 0");
+}
+
+static void test_a_forbidden_one_is_dropped_and_logged(void **state)
+{
+    struct desk *d = *state;
+
+    fill_outbox(d);
+    d->c.reply_topics = "re/#";
+    open_for(d, "cmd/#", NULL);
+    keep_unchecked(d);
+    assert_string_equal(send_all(d), "re/2");
+    assert_has(lines, "gets no reply on other/1");
+    assert_int_equal(kept(d), 0);
+}
+
+/* The engine that has their consumer may allow them. */
+static void test_an_engine_without_consumers_drops_none(void **state)
+{
+    struct desk *d = *state;
+
+    fill_outbox(d);
+    open_it(d);
+    assert_ok(postbag_queue_kept_replies(d->p));
+    keep_unchecked(d);
+    assert_string_equal(send_all(d), "");
+    assert_int_equal(kept(d), 2);
+}
+
+static void test_one_that_can_never_be_put_blocks_no_other(void **state)
+{
+    const struct postbag_message unknown_dest = {
+        .struct_size = sizeof(unknown_dest), .dest = "nowhere"};
+    struct desk *d = *state;
+
+    fill_outbox(d);
+    d->c.max_payload = 1000;
+    open_for(d, "cmd/#", NULL);
+    keep("re/large", 1);
+    assert_ok(postbag_begin(puller));
+    assert_ok(answer("re/nowhere", &unknown_dest));
+    assert_ok(postbag_commit(puller));
+    keep("re/good", 1);
+    sql_run(d->t.app,
+        "UPDATE inbox_reply SET payload = zeroblob(1001) WHERE n = 1");
+    assert_string_equal(send_all(d), "re/good");
+    assert_int_equal(times_logged("gets no reply on"), 2);
+}
+
+static void test_a_bad_reply_is_refused_also_in_a_full_outbox(void **state)
+{
+    static const char zeros[1001];
+    struct desk *d = *state;
+    struct postbag_message m = {.struct_size = sizeof(m)};
+
+    fill_outbox(d);
+    d->c.max_payload = 1000;
+    open_for(d, "cmd/#", NULL);
+    keep("re/good", 1000);
+    assert_ok(postbag_begin(puller));
+    m.priority = 4;
+    assert_int_equal(answer("re/priority", &m), POSTBAG_EINVAL);
+    m.priority = 0;
+    m.payload = zeros;
+    m.payload_len = sizeof(zeros);
+    assert_int_equal(answer("re/large", &m), POSTBAG_ETOOBIG);
+    assert_ok(postbag_commit(puller));
+    assert_int_equal(kept(d), 1);
+}
+
+static void test_keeping_needs_a_transaction(void **state)
+{
+    struct desk *d = *state;
+    const struct postbag_message m = {.struct_size = sizeof(m)};
+    const struct postbag_command cmd = {
+        .struct_size = sizeof(cmd), .response_topic = "re/2"};
+
+    fill_outbox(d);
+    open_for(d, "cmd/#", NULL);
+    keep("re/1", 1);
+    assert_int_equal(postbag_reply_or_keep(puller, &cmd, &m), POSTBAG_ENOTXN);
+    assert_int_equal(postbag_reply_or_keep(puller, NULL, &m), POSTBAG_EINVAL);
+    assert_int_equal(postbag_reply_or_keep(puller, &cmd, NULL), POSTBAG_EINVAL);
+    assert_int_equal(kept(d), 1);
+}
+
+/* Its priority is raised only when it is queued. */
+static void test_a_reply_to_a_service_passes_kept_bulk(void **state)
+{
+    struct desk *d = *state;
+
+    fill_outbox(d);
+    d->c.max_rows = 9; /* full for bulk only */
+    open_for(d, "cmd/#", NULL);
+    keep("re/1", 1);
+    keep("v1/devices/me/rpc/response/7", 0);
+    step_ms(d, 6000);
+    assert_string_equal(fake_topics(d->out, 0), "v1/devices/me/rpc/response/7");
+    assert_int_equal(kept(d), 1);
+}
+
+static void test_many_keep_their_order(void **state)
+{
+    struct desk *d = *state;
+    const struct postbag_message m = {.struct_size = sizeof(m)};
+    char topic[24];
+
+    fill_outbox(d);
+    open_for(d, "cmd/#", NULL);
+    assert_ok(postbag_begin(puller));
+    for (int i = 0; i < 70; i++) {
+        (void)snprintf(topic, sizeof(topic), "re/%d", i);
+        assert_ok(answer(topic, &m));
+    }
+    assert_ok(postbag_commit(puller));
+    step_ms(d, 6000);
+    (void)send_all(d);
+    assert_int_equal(d->out->count, 8 + 70);
+    for (int i = 0; i < 70; i++)
+        assert_int_equal(strtol(d->out->sent[8 + i].topic + 3, NULL, 10), i);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, close_all)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_an_engine_without_consumers_queues_them),
+        TEST(test_a_forbidden_one_is_dropped_and_logged),
+        TEST(test_an_engine_without_consumers_drops_none),
+        TEST(test_one_that_can_never_be_put_blocks_no_other),
+        TEST(test_a_bad_reply_is_refused_also_in_a_full_outbox),
+        TEST(test_keeping_needs_a_transaction),
+        TEST(test_a_reply_to_a_service_passes_kept_bulk),
+        TEST(test_many_keep_their_order),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
