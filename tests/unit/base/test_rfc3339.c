@@ -55,12 +55,58 @@ static void test_rfc3339_outside_years_are_clamped(void **state)
     assert_string_equal(out, "0001-01-01T00:00:00.000Z");
 }
 
+static void test_rfc3339_only_real_instants_are_valid(void **state)
+{
+    static const char *const valid[] = {"2024-02-29T23:59:60Z",
+        "2000-02-29t00:00:00z", "2030-12-31T12:00:00.123456-23:59",
+        "2030-01-01T12:00:00+01:00"};
+    static const char *const invalid[] = {"2023-02-29T00:00:00Z",
+        "2100-02-29T00:00:00Z", "2024-04-31T00:00:00Z", "2030-00-01T00:00:00Z",
+        "2030-13-01T00:00:00Z", "2030-01-00T00:00:00Z", "2030-01-01T24:00:00Z",
+        "2030-01-01T00:60:00Z", "2030-01-01T00:00:61Z", "2030-01-01 00:00:00Z",
+        "2030-01-01T00:00:00", "2030-01-01T00:00:00.Z",
+        "2030-01-01T00:00:00+0100", "2030-01-01T00:00:00+01:00x"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
+        if (!postbag__rfc3339_is_valid(valid[i]))
+            fail_msg("%s", valid[i]);
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+        if (postbag__rfc3339_is_valid(invalid[i]))
+            fail_msg("%s", invalid[i]);
+}
+
+/* As in a command's expirytime. */
+static void test_rfc3339_iso_8601_is_read_in_any_zone(void **state)
+{
+    static const char *const same[] = {"2027-01-15T08:00Z", "20270115T080000",
+        "2027-01-15 09:30:00 +01:30", "2027-01-14T23:00:00,000-09",
+        "2027-01-15T04:30:00-0330"};
+    static const char *const others[] = {"20", "2027", "2027-01", "2027-01-15",
+        "2027-01-15T", "2027-01-15T08", "2027-02-30T08:00", "2027-01-15T25:00",
+        "2027-01-15T08:60", "2027-01-15T08:00:61", "2027-01-15T08:00+",
+        "2027-01-15T08:00+24", "2027-01-15T08:00+01:60",
+        "2027-01-15T08:00 CET"};
+    int64_t ms;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++)
+        if (!postbag__iso8601_read(same[i], &ms) ||
+            ms != INT64_C(1800000000000))
+            fail_msg("%s", same[i]);
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        if (postbag__iso8601_read(others[i], &ms))
+            fail_msg("%s", others[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rfc3339_known_instants_give_known_text),
         cmocka_unit_test(test_rfc3339_before_1970_counts_down),
         cmocka_unit_test(test_rfc3339_outside_years_are_clamped),
+        cmocka_unit_test(test_rfc3339_only_real_instants_are_valid),
+        cmocka_unit_test(test_rfc3339_iso_8601_is_read_in_any_zone),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -370,6 +370,28 @@ static void test_envelope_interruption_is_not_the_rows_fault(void **state)
     }
 }
 
+static void test_envelope_v4_invalid_attributes_are_renamed(void **state)
+{
+    static const char *const all[][3] = {
+        {"dataschema", "https://example.com/a", "$.dataschema"},
+        {"dataschema", "/relative", "$.xdataschema"},
+        {"dataschema", "example.com/a", "$.xdataschema"},
+        {"dataschema", "urn:with blank", "$.xdataschema"},
+        {"subject", "", "$.xsubject"},
+        {"expirytime", "2030-02-30T00:00:00Z", "$.xexpirytime"},
+    };
+    struct press *p = *state;
+    char text[100];
+
+    for (size_t i = 0; i < COUNT(all); i++) {
+        (void)snprintf(text, sizeof(text), "'t', '', '{\"%s\":\"%s\"}'",
+            all[i][0], all[i][1]);
+        press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers", text);
+        (void)snprintf(text, sizeof(text), "text %s", all[i][1]);
+        assert_string_equal(json(p, all[i][2]), text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -388,6 +410,7 @@ int main(void)
         PRESS(test_envelope_v4_baggage_stays_here),
         PRESS(test_envelope_headers_that_no_event_can_hold_are_refused),
         PRESS(test_envelope_interruption_is_not_the_rows_fault),
+        PRESS(test_envelope_v4_invalid_attributes_are_renamed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

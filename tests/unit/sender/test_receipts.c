@@ -42,7 +42,8 @@ static struct relay *up(void **state)
     b->r.out->base.ops = &wire.ops;
     b->r.out->auto_settle = 1;
     b->r.options.receipt_topic = "r";
-    b->r.options.receipt_window = 20;
+    if (b->r.options.receipt_window == 0)
+        b->r.options.receipt_window = 20;
     return bench_up(b);
 }
 
@@ -432,6 +433,10 @@ static void test_wrong_options_are_refused(void **state)
     r->options.receipt_topic = "r/+";
     assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
     assert_has(why.text, "without wildcards");
+    r->options.receipt_topic = "$share/group/r";
+    assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
+    r->options.receipt_topic = "r\n";
+    assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
     r->options.receipt_topic = "r";
     r->options.receipt_topics = "a/#/b";
     assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
@@ -439,6 +444,152 @@ static void test_wrong_options_are_refused(void **state)
     r->options.envelope = "raw";
     assert_int_equal(relay_cannot_open(r, &why), POSTBAG_EINVAL);
     assert_has(why.text, "needs envelope cloudevents");
+}
+
+/* A row that was missing has turned up, so the consumer is only slow. */
+static void test_a_consumer_that_catches_up_gets_no_resend(void **state)
+{
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 2);
+    relay_run_ms(r, 1);
+    answer_next(r, "[]");
+    answer_next(r, "[[1,1]]");
+    answer_next(r, "[[2,2]]");
+    relay_idle_ms(r, 2000);
+    assert_int_equal(wire.replays, 0);
+    assert_int_equal(confirmed(r), 2);
+}
+
+static void test_a_question_has_at_most_1024_numbers(void **state)
+{
+    struct relay *r = options(state);
+
+    r->options.receipt_window = 3000;
+    r = up(state);
+    relay_put(r, "t", 1100);
+    relay_run_ms(r, 1);
+    await_question(r);
+    assert_has(wire.question, "\"ask\":[[1,1024]]}");
+    answer(r, "[[1,1024]]");
+    relay_idle_ms(r, 1500);
+    assert_has(wire.question, "\"ask\":[[1025,1100]]}");
+}
+
+static void test_a_question_without_puback_ends_the_connection(void **state)
+{
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 1);
+    r->out->auto_settle = 0;
+    await_question(r);
+    relay_idle_ms(r, 29000);
+    assert_int_equal(r->out->disconnects, 0);
+    r->out->auto_settle = 1;
+    relay_idle_ms(r, 2000);
+    assert_int_equal(r->out->disconnects, 1);
+    relay_idle_ms(r, 5000);
+    answer(r, "[[1,1]]");
+    relay_idle_ms(r, 2000);
+    assert_int_equal(confirmed(r), 1);
+    assert_int_equal(wire.messages, 1);
+}
+
+static void test_a_burst_of_equal_answers_counts_once(void **state)
+{
+    struct relay *r = up(state);
+    struct postbag_frame f = {.topic = "r/answer"};
+
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 1);
+    await_question(r);
+    f.payload = format_answer("[]");
+    f.payload_len = strlen(f.payload);
+    for (int i = 0; i < 20; i++)
+        assert_ok(r->out->up->arrived(
+            r->out->up->ctx, r->out->connect.generation, &f));
+    relay_run_ms(r, 500);
+    assert_int_equal(r->e.shared.meter.receipts_ignored.count, 19);
+    assert_int_equal(wire.replays, 0);
+}
+
+/* The next broker takes only smaller packets. */
+static void test_a_resend_that_no_longer_fits_ends_as_dead(void **state)
+{
+    struct relay *r;
+
+    options(state)->options.max_attempts = 1;
+    r = up(state);
+    sql(r, "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(2000))");
+    relay_run_ms(r, 1);
+    r->out->link.max_packet = 1000;
+    fake_lose(r->out, POSTBAG_ELINK, 0);
+    for (int i = 0; i < 4; i++)
+        answer_next(r, "[]");
+    relay_idle_ms(r, 2000);
+    assert_int_equal(wire.messages, 1);
+    assert_int_equal(number(r, "SELECT count(*) FROM outbox_held WHERE"
+                               " state = 'dead' AND error = 'no receipt'"),
+        1);
+}
+
+/* ---- the subscription to the answers ---- */
+
+static int suback; /* POSTBAG_UNANSWERED: the broker disconnects instead */
+static unsigned subscribes;
+
+static int answer_subscribe(struct postbag_transport *base,
+    struct postbag_subscription *list, size_t count)
+{
+    struct fake_transport *t = (struct fake_transport *)base;
+
+    assert_int_equal(count, 1);
+    assert_string_equal(list->filter, "r/answer");
+    subscribes++;
+    list->reason = suback;
+    if (suback == POSTBAG_UNANSWERED)
+        fake_lose(t, POSTBAG_ELINK, 0);
+    else
+        t->up->subscribed(t->up->ctx, t->connect.generation);
+    return POSTBAG_OK;
+}
+
+static struct relay *reconnect_with_suback(void **state, int reason)
+{
+    struct relay *r;
+
+    options(state)->options.reconnect_cap_ms = 1000;
+    r = up(state);
+    wire.ops.update_subscriptions = answer_subscribe;
+    suback = reason;
+    subscribes = 0;
+    fake_lose(r->out, POSTBAG_ELINK, 0);
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 20000);
+    return r;
+}
+
+static void test_a_refused_subscription_is_requested_again(void **state)
+{
+    struct relay *r = reconnect_with_suback(state, 0x87);
+    unsigned connects = r->out->connects;
+    unsigned refused = subscribes;
+
+    assert_int_equal(wire.messages, 1);
+    assert_has(r->log, "refused the subscription to r/answer");
+    suback = 0;
+    relay_idle_ms(r, 600000);
+    assert_int_equal(subscribes, refused + 1);
+    assert_int_equal(r->out->connects, connects);
+}
+
+static void test_messages_leave_if_subscribing_disconnects(void **state)
+{
+    struct relay *r = reconnect_with_suback(state, POSTBAG_UNANSWERED);
+
+    assert_int_equal(wire.messages, 1);
+    assert_has(r->log, "it repeatedly did not answer");
 }
 
 int main(void)
@@ -462,6 +613,13 @@ int main(void)
         BENCH(test_drop_oldest_goes_on_while_nobody_answers),
         BENCH(test_health_and_questions_do_not_mix_up_pubacks),
         BENCH(test_wrong_options_are_refused),
+        BENCH(test_a_consumer_that_catches_up_gets_no_resend),
+        BENCH(test_a_question_has_at_most_1024_numbers),
+        BENCH(test_a_question_without_puback_ends_the_connection),
+        BENCH(test_a_burst_of_equal_answers_counts_once),
+        BENCH(test_a_resend_that_no_longer_fits_ends_as_dead),
+        BENCH(test_a_refused_subscription_is_requested_again),
+        BENCH(test_messages_leave_if_subscribing_disconnects),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -237,6 +237,69 @@ static void test_fill_packets_start_afresh_with_a_connection(void **state)
     assert_int_equal(r->out->count, 2 * first);
 }
 
+/* ---- IoT Hub ---- */
+
+#define EVENTS "devices/d/messages/events"
+
+static void keep_topic(void *ctx, const struct fake_sent *s)
+{
+    (void)snprintf(ctx, 200, "%s", s->frame->topic);
+}
+
+static void test_fill_iothub_topic_gets_the_id_once(void **state)
+{
+    /* the topic, and what is sent before and after the id; NULL: no id */
+    static const char *const all[][3] = {
+        {EVENTS, EVENTS "/$.mid=", ""},
+        {EVENTS "/", EVENTS "/$.mid=", ""},
+        {EVENTS "/?a=1", EVENTS "/?a=1&$.mid=", ""},
+        {EVENTS "/a=1&", EVENTS "/a=1&$.mid=", ""},
+        {EVENTS "/$.middle=1/", EVENTS "/$.middle=1&$.mid=", "/"},
+        {EVENTS "/a=1&$.mid=own", NULL, NULL},
+        {EVENTS "/?%24.mid=own", NULL, NULL},
+        {EVENTS "/raw", NULL, NULL},
+    };
+    struct bench *b = *state;
+    char sent[200];
+    char wanted[200];
+
+    b->r.options.profile = "iothub";
+    b->r.options.raw_topics = EVENTS "/raw";
+    b->r.out->link.mqtt_version = 4;
+    b->r.out->auto_settle = 1;
+    b->r.out->on_send = keep_topic;
+    b->r.out->on_send_ctx = sent;
+    (void)bench_up(b);
+    for (size_t i = 0; i < COUNT(all); i++) {
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload, id)"
+            " VALUES ('%s', '', zeroblob(16))",
+            all[i][0]);
+        relay_run_ms(&b->r, 10);
+        if (all[i][1] != NULL)
+            (void)snprintf(wanted, sizeof(wanted),
+                "%s00000000-0000-0000-0000-000000000000%s", all[i][1],
+                all[i][2]);
+        assert_string_equal(sent, all[i][1] == NULL ? all[i][0] : wanted);
+    }
+}
+
+/* On 3.1.1 a control character takes six bytes, and a quote two. */
+static void test_fill_text_that_grows_beyond_the_profile_dies(void **state)
+{
+    struct bench *b = *state;
+
+    put_sql(b, "topic, payload",
+        "('control', printf('%.30000c', char(1))),"
+        " ('quotes', printf('%.30000c', '\"') || printf('%.30000c', '\\'))");
+    b->r.options.profile = "aws";
+    b->r.out->link.mqtt_version = 4;
+    b->r.out->auto_settle = 1;
+    relay_run_ms(bench_up(b), 2000);
+    assert_string_equal(fake_topics(b->r.out, 0), "quotes");
+    assert_int_equal(dead_of(b, "profile aws: message of more than"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -249,6 +312,8 @@ int main(void)
         BENCH(test_fill_packets_in_flight_are_bounded_by_the_profile),
         BENCH(test_fill_packet_above_the_profiles_bytes_goes_alone),
         BENCH(test_fill_packets_start_afresh_with_a_connection),
+        BENCH(test_fill_iothub_topic_gets_the_id_once),
+        BENCH(test_fill_text_that_grows_beyond_the_profile_dies),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
