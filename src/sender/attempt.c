@@ -183,6 +183,18 @@ static int fetch_and_send(
     return err == POSTBAG_EINVAL ? dead_letter(a, t->lane, e) : err;
 }
 
+/* outbox_held has refused a copy of the row, which nobody has read yet. */
+static int drop_if_damaged(struct attempt *a, int lane, struct entry *e)
+{
+    struct row row = {0};
+    int err = postbag__fetch_unless_oversize(
+        &a->ctx->outbox, e->seq, &a->ctx->arena, &row);
+
+    if (row.is_damaged)
+        return drop(a, lane, e, OUTCOME_DAMAGED);
+    return err == POSTBAG_OK ? POSTBAG_EINVAL : err;
+}
+
 int postbag__attempt_log_row(
     struct attempt *a, const struct turn *t, struct entry *e)
 {
@@ -204,6 +216,8 @@ int postbag__attempt_log_row(
         result = keep_key_order(a, t->lane, e);
     if (result == ATTEMPT_PROCEED)
         result = postbag__quarantine_check(a->quarantine, t->lane, e);
+    if (result == POSTBAG_EINVAL)
+        return drop_if_damaged(a, t->lane, e);
     return result == ATTEMPT_PROCEED ? fetch_and_send(a, t, e) : result;
 }
 

@@ -2,29 +2,10 @@
 /* What is damaged in the database: what becomes of it, and what is told. */
 #include <sqlite3.h>
 
+#include "damaged_rows.h"
 #include "relay.h"
 #include "sound.h"
 #include "unit.h"
-
-/* As a damaged page would have it: no statement writes such a row into a STRICT
- * table, so that the table is none for a moment. */
-static void spoil_row(struct bench *b, const char *table, const char *set)
-{
-    static const char change[] =
-        "PRAGMA writable_schema=ON;"
-        "UPDATE sqlite_schema SET sql = replace(sql, '%s', '%s')"
-        " WHERE name = '%s'; PRAGMA writable_schema=OFF";
-    struct sqlite3 *db = tempdb_connect(&b->w.t);
-
-    sql_run(db, change, ") STRICT", ") /* */", table);
-    (void)sqlite3_close(db);
-    db = tempdb_connect(&b->w.t);
-    sql_run(db, "PRAGMA ignore_check_constraints=ON");
-    sql_run(db, "DROP TRIGGER IF EXISTS outbox_frozen");
-    sql_run(db, "UPDATE %s SET %s", table, set);
-    sql_run(db, change, ") /* */", ") STRICT", table);
-    (void)sqlite3_close(db);
-}
 
 static const char *lost(struct bench *b)
 {
@@ -184,6 +165,26 @@ static void test_engine_tell_nothing_is_purged_of_a_damaged_file(void **state)
     assert_int_equal(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 1);
 }
 
+static void test_engine_tell_damaged_row_behind_a_held_one(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    r->out->auto_settle = 1;
+    r->out->refuse_topic = "denied";
+    r->out->refuse_reason = 0x87;
+    relay_put_key(r, "denied", "k");
+    relay_run_ms(r, 10);
+    relay_put_key(r, "damaged", "k");
+    relay_put_key(r, "behind", "k");
+    spoil_row(b, "outbox", "topic = x'74' WHERE seq = 2");
+    relay_run_ms(r, 3000);
+    assert_string_equal(lost(b), "2|2|1|damaged|1");
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT topic FROM outbox_held ORDER BY seq"),
+        "denied behind");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +194,7 @@ int main(void)
         BENCH(test_engine_tell_damaged_held_row_is_dropped_and_named),
         BENCH(test_engine_tell_unreadable_page_stops_its_lane_only),
         BENCH(test_engine_tell_nothing_is_purged_of_a_damaged_file),
+        BENCH(test_engine_tell_damaged_row_behind_a_held_one),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
