@@ -238,6 +238,21 @@ const struct life life_purge = {.name = "purge",
     .flags = LIFE_NO_END, /* its cursors were moved by hand */
     .detail = &(const struct change){.make = purge}};
 
+/* It works in a small WAL then, and cuts that afterwards. */
+static void set_up_purge_short(struct torture *t)
+{
+    set_up_purge(t);
+    t->sim.room.free_bytes = 300000;
+}
+
+const struct life life_purge_short = {.name = "purge_short",
+    .base = STAGE_FURNISHED,
+    .set_up = set_up_purge_short,
+    .act = act_change,
+    .check = check_purge,
+    .flags = LIFE_NO_END | LIFE_LONG,
+    .detail = &(const struct change){.make = purge}};
+
 /* ---- commands ----------------------------------------------------------- */
 
 static int inbox_requeue(struct torture *t)

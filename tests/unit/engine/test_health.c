@@ -170,6 +170,21 @@ static void test_health_topic_that_cannot_be_is_refused(void **state)
     assert_has(why.text, "option health_topic: ");
 }
 
+static void test_health_reports_when_bulk_starts_to_wait(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.bulk_hours = "07:00-08:01"; /* it is 08:00 */
+    b->r.options.health_topic = "h";
+    b->r.out->auto_settle = 1;
+    r = bench_up(b);
+    relay_run_ms(r, 50000);
+    assert_int_equal(fake_count(r->out, "h"), 1);
+    relay_idle_ms(r, 20000);
+    assert_int_equal(fake_count(r->out, "h"), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +201,7 @@ int main(void)
         BENCH(test_health_orderly_end_has_the_will_sent),
         BENCH(test_health_of_who_was_replaced_is_not_offline),
         BENCH(test_health_topic_that_cannot_be_is_refused),
+        BENCH(test_health_reports_when_bulk_starts_to_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

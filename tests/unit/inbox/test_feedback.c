@@ -4,9 +4,10 @@
 #include "command_desk.h"
 
 static struct {
-    int puts;        /* of each run of the handler */
-    int is_counting; /* each has another payload */
-    size_t echoed;   /* sends that have come back */
+    int puts;                   /* of each run of the handler */
+    int is_counting;            /* each has another payload */
+    const char *response_topic; /* of what comes back */
+    size_t echoed;              /* sends that have come back */
 } loop;
 
 static enum postbag_outcome publish(
@@ -35,6 +36,7 @@ static void echo(struct desk *d)
         const struct postbag_frame f = {.topic = s->topic,
             .payload = s->payload,
             .payload_len = s->payload_len,
+            .response_topic = loop.response_topic,
             .properties = &id,
             .property_count = s->id[0] != '\0'};
 
@@ -42,13 +44,14 @@ static void echo(struct desk *d)
     }
 }
 
-static void open_loop(struct desk *d, int puts, int is_counting)
+static void open_loop(
+    struct desk *d, postbag_handler handler, int puts, int is_counting)
 {
+    memset(&loop, 0, sizeof(loop));
     loop.puts = puts;
     loop.is_counting = is_counting;
-    loop.echoed = 0;
     d->c.inbox_loop_limit = 16;
-    open_for(d, "cmd/#", publish);
+    open_for(d, "cmd/#", handler);
 }
 
 /* Returns how often the handler ran before the loop ended. */
@@ -75,7 +78,7 @@ static void test_a_loop_ends_at_the_limit(void **state)
 {
     struct desk *d = *state;
 
-    open_loop(d, 1, 1);
+    open_loop(d, publish, 1, 1);
     assert_int_equal(run_loop(d), 1 + 16 + 1);
     assert_int_equal(dead_in_a_loop(d), 1);
     assert_int_equal(stats(d).feedback_loops.count, 1);
@@ -86,7 +89,7 @@ static void test_a_repeated_message_counts_as_eight_steps(void **state)
 {
     struct desk *d = *state;
 
-    open_loop(d, 1, 0);
+    open_loop(d, publish, 1, 0);
     assert_int_equal(run_loop(d), 1 + 16 / 8 + 1);
     assert_int_equal(dead_in_a_loop(d), 1);
 }
@@ -97,7 +100,7 @@ static void test_a_loop_without_ids_ends(void **state)
 
     d->c.envelope = "raw";
     d->c.no_identity = "unprotected";
-    open_loop(d, 1, 1);
+    open_loop(d, publish, 1, 1);
     assert_int_equal(run_loop(d), 1 + 16 + 1);
     assert_int_equal(dead_in_a_loop(d), 1);
 }
@@ -107,7 +110,7 @@ static void test_a_loop_that_doubles_ends(void **state)
 {
     struct desk *d = *state;
 
-    open_loop(d, 2, 1);
+    open_loop(d, publish, 2, 1);
     assert_in_range(run_loop(d), 16, 100);
     assert_true(dead_in_a_loop(d) > 1);
 }
@@ -116,7 +119,7 @@ static void test_other_commands_with_the_same_payload_are_no_loop(void **state)
 {
     struct desk *d = *state;
 
-    open_loop(d, 1, 0);
+    open_loop(d, publish, 1, 0);
     for (int i = 0; i < 10; i++) {
         const char text[] = {(char)('a' + i), '\0'};
         const struct postbag_property id = {"id", text};
@@ -139,11 +142,7 @@ static void test_a_pulled_loop_ends(void **state)
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     struct postbag_writer *w = open_writer(d, NULL);
 
-    loop.puts = 1;
-    loop.is_counting = 0;
-    loop.echoed = 0;
-    d->c.inbox_loop_limit = 16;
-    open_for(d, "cmd/#", NULL);
+    open_loop(d, NULL, 1, 0);
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
     for (int i = 0; i < 10; i++) {
         assert_ok(postbag_begin(w));
@@ -188,6 +187,75 @@ static void test_health_that_comes_back_is_logged_once(void **state)
     assert_int_equal(times_logged("our own health message comes back"), 1);
 }
 
+static void test_a_loop_gets_no_reply_that_could_restart_it(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.reply_dead = 1;
+    d->c.reply_topics = "#";
+    open_loop(d, publish, 1, 0);
+    loop.response_topic = "cmd/a";
+    assert_int_equal(run_loop(d), 1 + 16 / 8 + 1);
+    assert_int_equal(d->out->count, d->handled);
+}
+
+static enum postbag_outcome reply(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    const struct postbag_message m = {.struct_size = sizeof(m)};
+
+    (void)ctx;
+    assert_ok(postbag_reply(w, cmd, &m, NULL));
+    return POSTBAG_DONE;
+}
+
+static void test_a_repeat_is_not_answered_on_its_own_topic(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_frame f = {.topic = "cmd/a",
+        .payload = "{\"id\":1}",
+        .payload_len = 8,
+        .response_topic = "re/1"};
+
+    d->c.reply_topics = "#";
+    open_for(d, "cmd/#", reply);
+    assert_ok(arrive(d, &f));
+    work_all(d);
+    f.response_topic = "cmd/a";
+    assert_ok(arrive(d, &f));
+    f.response_topic = "re/2";
+    assert_ok(arrive(d, &f));
+    step_ms(d, 10);
+    assert_string_equal(fake_topics(d->out, 0), "re/1 re/2");
+}
+
+static void arrive_with_sequence(struct desk *d, const char *stream, int count)
+{
+    char sequence[60];
+    const struct postbag_property p[] = {{"id", "1"}, {"sequence", sequence}};
+    const struct postbag_frame f = {
+        .topic = "cmd/a", .properties = p, .property_count = COUNT(p)};
+
+    (void)snprintf(sequence, sizeof(sequence), "%.32s-%020d", stream, 1);
+    for (int i = 0; i < count; i++)
+        assert_ok(arrive(d, &f));
+}
+
+/* Nothing can end a loop through another program, so it is reported. */
+static void test_many_of_our_own_messages_are_logged(void **state)
+{
+    struct desk *d = *state;
+
+    open_for(d, "cmd/#", NULL);
+    arrive_with_sequence(d, "of another device", 256);
+    assert_int_equal(times_logged("feedback loop"), 0);
+    arrive_with_sequence(d,
+        sql_text(d->t.app,
+            "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'"),
+        260);
+    assert_int_equal(times_logged("feedback loop"), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +267,9 @@ int main(void)
         TEST_IN(test_a_pulled_loop_ends),
         TEST_IN(test_health_goes_only_to_its_exact_filter),
         TEST_IN(test_health_that_comes_back_is_logged_once),
+        TEST_IN(test_a_loop_gets_no_reply_that_could_restart_it),
+        TEST_IN(test_a_repeat_is_not_answered_on_its_own_topic),
+        TEST_IN(test_many_of_our_own_messages_are_logged),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

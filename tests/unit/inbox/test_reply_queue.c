@@ -204,6 +204,35 @@ static void test_many_keep_their_order(void **state)
         assert_int_equal(strtol(d->out->sent[8 + i].topic + 3, NULL, 10), i);
 }
 
+static void test_repeats_fill_at_most_half_of_the_inbox_s_bytes(void **state)
+{
+    static const char zeros[300];
+    struct desk *d = *state;
+    const struct postbag_message m = {
+        .struct_size = sizeof(m), .payload = zeros, .payload_len = 300};
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .payload = "{\"id\":1}",
+        .payload_len = 8,
+        .response_topic = "re/1"};
+
+    fill_outbox(d);
+    d->c.reply_topics = "re/#";
+    d->c.inbox_max_rows = 4000000000u;
+    d->c.inbox_max_bytes = 2000;
+    open_for(d, "cmd/#", NULL);
+    assert_ok(arrive(d, &f));
+    assert_ok(postbag_begin(puller));
+    assert_ok(postbag_inbox_next(puller, "a", &cmd));
+    assert_ok(postbag_reply_or_keep(puller, &cmd, &m));
+    assert_ok(postbag_inbox_done(puller, cmd.arrival));
+    assert_ok(postbag_commit(puller));
+    for (int i = 0; i < 10; i++)
+        assert_ok(arrive(d, &f));
+    assert_int_equal(kept(d), 4);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, close_all)
 
 int main(void)
@@ -217,6 +246,7 @@ int main(void)
         TEST(test_keeping_needs_a_transaction),
         TEST(test_a_reply_to_a_service_passes_kept_bulk),
         TEST(test_many_keep_their_order),
+        TEST(test_repeats_fill_at_most_half_of_the_inbox_s_bytes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -282,6 +282,68 @@ static void test_each_consumer_follows_its_own_options(void **state)
         "plain|dead|- hash|due|- reply|dead|re/a last|dead|-");
 }
 
+/* A server that is no longer waiting for the first call asks again. */
+static void test_a_waiting_call_is_answered_to_its_newest_request(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_frame f = {.topic = "a/request/1",
+        .payload = "{\"id\":1}",
+        .payload_len = 8,
+        .response_topic = "re/1",
+        .correlation = "one",
+        .correlation_len = 3};
+
+    d->c.identity = "json:$.id";
+    open_for(d, "#", NULL);
+    assert_ok(arrive(d, &f));
+    f.topic = "a/request/2";
+    f.response_topic = "re/2";
+    f.correlation = "two";
+    assert_ok(arrive(d, &f));
+    assert_string_equal(
+        inbox(d, "seen, response_topic, correlation_data"), "2|re/2|two");
+}
+
+static void test_an_event_s_id_is_found_whatever_the_path(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.identity = "id";
+    open_for(d, "#", NULL);
+    assert_ok(deliver(
+        d, "cmd/a", "{\"specversion\":\"1.0\",\"source\":\"s\",\"id\":\"7\"}"));
+    assert_string_equal(inbox(d, "state, source, id"), "due|s|7");
+}
+
+static void test_two_consumers_of_the_jobs_ask_once(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.profile = "aws";
+    d->c.reply_topics = "$aws/#";
+    open_logged(d);
+    assert_ok(postbag_on(d->p, "a", JOBS "notify-next", NULL, NULL));
+    assert_ok(postbag_on(d->p, "b", JOBS "notify-next", NULL, NULL));
+    assert_int_equal(polls_after_s(d, 2), 1);
+    assert_ok(deliver(d, JOBS "start-next/accepted",
+        "{\"execution\":{\"jobId\":\"j\",\"executionNumber\":1}}"));
+    assert_ok(deliver(d, "$aws/things/other/jobs/start-next/accepted",
+        "{\"execution\":{\"jobId\":\"k\",\"executionNumber\":1}}"));
+    assert_string_equal(inbox(d, "consumer, id"), "a|j/1 b|j/1");
+}
+
+static void test_a_rejection_after_an_old_acceptance_is_retried(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.profile = "aws";
+    d->c.reply_topics = "$aws/#";
+    open_for(d, JOBS "notify-next", NULL);
+    assert_ok(deliver(d, JOBS "start-next/accepted", "{}"));
+    assert_ok(deliver(d, JOBS "start-next/rejected", "{}"));
+    assert_int_equal(polls_after_s(d, 30), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -299,6 +361,10 @@ int main(void)
         TEST(test_json_within_quotes_is_named_as_the_cause),
         TEST(test_clearing_a_retained_command_is_no_command),
         TEST(test_each_consumer_follows_its_own_options),
+        TEST(test_a_waiting_call_is_answered_to_its_newest_request),
+        TEST(test_an_event_s_id_is_found_whatever_the_path),
+        TEST(test_two_consumers_of_the_jobs_ask_once),
+        TEST(test_a_rejection_after_an_old_acceptance_is_retried),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -234,6 +234,43 @@ static void test_session_reconnects_once_the_bytes_have_room(void **state)
     assert_string_equal(inbox(d, "id"), "1 2");
 }
 
+static int deliver_large(struct desk *d)
+{
+    static char payload[1000000];
+    const struct postbag_property id = {"id", "1"};
+    const struct postbag_frame f = {.topic = "cmd/a",
+        .payload = payload,
+        .payload_len = sizeof(payload),
+        .properties = &id,
+        .property_count = 1};
+
+    return arrive(d, &f);
+}
+
+static void test_session_reconnects_only_when_the_disk_has_room(void **state)
+{
+    struct desk *d = attach_broker(state);
+    unsigned connects;
+
+    own_ops(d->out)->withhold_puback = withhold_puback;
+    d->c.reconnect_cap_ms = 300000;
+    d->c.max_payload = 1000000;
+    open_for(d, "cmd/#", NULL);
+    for (int i = 0; i < 3; i++) {
+        d->sim.room.free_bytes = 0;
+        assert_ok(deliver_large(d));
+        assert_string_equal(inbox(d, "id"), "");
+        connects = d->out->connects;
+        step_ms(d, 20000);
+        assert_int_equal(d->out->connects, connects);
+        d->sim.room.free_bytes = 1 << 30;
+        step_ms(d, 5000);
+        assert_int_equal(d->out->connects, connects + 1);
+    }
+    assert_ok(deliver_large(d));
+    assert_string_equal(inbox(d, "id"), "1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +283,7 @@ int main(void)
         TEST_IN(test_session_outlasts_a_disconnect_at_unsubscribe),
         TEST_IN(test_session_that_is_lost_has_no_old_filters),
         TEST_IN(test_session_reconnects_once_the_bytes_have_room),
+        TEST_IN(test_session_reconnects_only_when_the_disk_has_room),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

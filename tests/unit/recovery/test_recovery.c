@@ -658,6 +658,41 @@ static void test_read_error_beside_damage_loses_no_more(void **state)
     assert_recovered(b);
 }
 
+static void test_rebuild_runs_if_the_free_space_is_unknown(void **state)
+{
+    struct bench *b = *state;
+    int64_t rows;
+
+    put(b, 100, 100, 0);
+    rows = zero_leaf(b, "outbox", 1);
+    b->w.sim.port.room = NULL;
+    run(b);
+    assert_int_equal(b->r.out->count, 100 - rows);
+    assert_int_equal(lost(b), rows);
+}
+
+/* Only some rows of the lost leaf were pending, so none can be named. */
+static void test_delivered_urgent_rows_do_not_count_as_lost(void **state)
+{
+    struct bench *b = *state;
+    int64_t bulk;
+
+    for (int i = 0; i < 50; i++) {
+        put(b, 1, 100, 0);
+        put(b, 1, 100, 1);
+    }
+    b->r.options.bulk_hours = "never";
+    run(b);
+    relay_close(&b->r);
+    relay_init(&b->r, &b->w);
+    bulk = (zero_leaf(b, "outbox", 0) + 1) / 2;
+    run(b);
+    assert_int_equal(b->r.out->count, 50 - bulk);
+    assert_int_equal(lost(b), bulk);
+    assert_int_equal(
+        sql_get(app(b), "SELECT count(*) FROM outbox_lost WHERE exact"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -690,6 +725,8 @@ int main(void)
         BENCH(test_sound_freelist_is_used),
         BENCH(test_read_error_is_retried),
         BENCH(test_read_error_beside_damage_loses_no_more),
+        BENCH(test_rebuild_runs_if_the_free_space_is_unknown),
+        BENCH(test_delivered_urgent_rows_do_not_count_as_lost),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

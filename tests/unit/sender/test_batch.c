@@ -287,6 +287,34 @@ static void test_a_batch_does_not_overtake_a_held_message(void **state)
         "a|retry c|behind");
 }
 
+static void test_an_oversize_column_kills_only_its_message(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, ", boot",
+        "('t', 'a', NULL), ('t', 'bad', zeroblob(8400000)),"
+        " ('t', 'b', NULL)");
+    assert_string_equal(send_all(b), "2");
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT payload, state, boot IS NULL,"
+                             " substr(error, 1, 22) FROM outbox_held"),
+        "bad|dead|1|malformed: column boot");
+}
+
+static void test_a_payload_above_a_mebibyte_goes_alone(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+
+    b->r.options.envelope = "raw";
+    b->r.options.window_bytes = b->r.options.max_payload = 16777216;
+    b->r.out->auto_settle = 1;
+    r = start(b);
+    put(b, "", "('t', zeroblob(1100000)), ('t', 'a'), ('t', 'b')");
+    relay_run_ms(r, 2000);
+    assert_string_equal(packets, "1 2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +333,8 @@ int main(void)
         BENCH(test_retained_and_coalescing_messages_fly_alone),
         BENCH(test_a_batch_does_not_overtake_its_key),
         BENCH(test_a_batch_does_not_overtake_a_held_message),
+        BENCH(test_an_oversize_column_kills_only_its_message),
+        BENCH(test_a_payload_above_a_mebibyte_goes_alone),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

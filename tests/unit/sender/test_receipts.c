@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Receipts, with a mock transport and a consumer that the tests script. */
+#include "damaged_rows.h"
 #include "relay.h"
 #include "unit.h"
 
@@ -592,6 +593,24 @@ static void test_messages_leave_if_subscribing_disconnects(void **state)
     assert_has(r->log, "it repeatedly did not answer");
 }
 
+static void test_a_damaged_row_is_recorded_and_not_resent(void **state)
+{
+    struct relay *r = up(state);
+
+    relay_put(r, "t", 2);
+    relay_run_ms(r, 1);
+    answer_next(r, "[]");
+    spoil_row(*state, "outbox", "topic = x'74' WHERE seq = 1");
+    answer_next(r, "[]");
+    answer_next(r, "[[2,2]]");
+    relay_idle_ms(r, 10000);
+    assert_int_equal(wire.replays, 1);
+    assert_int_equal(confirmed(r), 2);
+    assert_string_equal(
+        sql_text(r->world->t.app, "SELECT lo, n, reason FROM outbox_lost"),
+        "1|1|damaged");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -620,6 +639,7 @@ int main(void)
         BENCH(test_a_resend_that_no_longer_fits_ends_as_dead),
         BENCH(test_a_refused_subscription_is_requested_again),
         BENCH(test_messages_leave_if_subscribing_disconnects),
+        BENCH(test_a_damaged_row_is_recorded_and_not_resent),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
