@@ -17,8 +17,8 @@ struct date {
  */
 static struct date date_of(int64_t days)
 {
-    int64_t shifted = days + 719468; /* since 0000-03-01 */
-    int64_t era = (shifted >= 0 ? shifted : shifted - 146096) / 146097;
+    int64_t shifted = days + 719468; /* since 0000-03-01; never negative */
+    int64_t era = shifted / 146097;
     int64_t in_era = shifted - era * 146097;
     int64_t year =
         (in_era - in_era / 1460 + in_era / 36524 - in_era / 146096) / 365;

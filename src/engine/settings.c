@@ -90,7 +90,7 @@ static int check_client_ids(const struct engine_context *ctx)
 {
     const struct postbag_transport *out = ctx->config->transport;
     const struct postbag_transport *in = ctx->config->inbound;
-    const struct postbag_transport_ops *ops = out == NULL ? NULL : out->ops;
+    const struct postbag_transport_ops *ops = out->ops;
 
     if (in == NULL || ops == NULL || ops != in->ops ||
         !POSTBAG__TRANSPORT_HAS(ops, is_rival) || !ops->is_rival(out, in))
@@ -103,10 +103,9 @@ static int check_client_ids(const struct engine_context *ctx)
 static void log_transport_warning(const struct engine_context *ctx)
 {
     struct postbag_transport *t = ctx->config->transport;
-    const char *text =
-        t != NULL && t->ops != NULL && POSTBAG__TRANSPORT_HAS(t->ops, warning)
-            ? t->ops->warning(t)
-            : NULL;
+    const char *text = t->ops != NULL && POSTBAG__TRANSPORT_HAS(t->ops, warning)
+                           ? t->ops->warning(t)
+                           : NULL;
 
     if (text != NULL)
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK, "%s", text);

@@ -78,10 +78,10 @@ static int find(struct postbag_writer *w, struct inbox_store *s,
 {
     struct inbox_row row;
     struct echo echo;
-    int found = 1;
+    int found = 0;
     int err = POSTBAG_OK;
 
-    while (err == POSTBAG_OK && found) {
+    while (err == POSTBAG_OK) {
         struct inbox_now at = now_of(w);
 
         err = postbag__inbox_next(s, consumer, &at, &row, &found);

@@ -347,11 +347,8 @@ int postbag__reply_again(
         .correlation_len = a->correlation_len,
         .headers = a->headers};
     struct reply_row stored;
-    int err;
+    int err = postbag__reply_find(&w->db, a, &stored);
 
-    if (a->response_topic == NULL)
-        return POSTBAG_OK;
-    err = postbag__reply_find(&w->db, a, &stored);
     if (err == 1)
         err = answer_repeat(w, &cmd, &stored.message);
     postbag__finalize(&stored.row);

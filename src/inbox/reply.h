@@ -15,8 +15,8 @@
 /*
  * Answer a duplicate with the stored reply, because its sender may have missed
  * that.  The reply keeps its id, but takes the response topic and correlation
- * data of this delivery.  Does nothing if the command is not done, was not
- * answered, or has no response topic.
+ * data of this delivery, which must have that topic.  Does nothing if the
+ * command is not done or was not answered.
  */
 POSTBAG_CHECK int postbag__reply_again(
     struct postbag_writer *w, const struct inbox_arrival *a);
