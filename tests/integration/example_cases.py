@@ -223,7 +223,7 @@ class Commands:
     """Commands that are pulled, beside the readings."""
 
     APART = ()  # a change: effect and mark in two transactions
-    MAX_ATTEMPTS = 10
+    MAX_ATTEMPTS = 12
 
     def commands(self):
         """The command, for that database."""
@@ -390,8 +390,6 @@ class Commands:
 
 class ClientCommands(Commands):
     """A client leaves its replies to the relay, and counts crashes."""
-
-    MAX_ATTEMPTS = 12
 
     def replies(self):
         return self.own.rows("SELECT id, lower(hex(correlation_data))"

@@ -18,6 +18,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'postbag_unconfirmed_age_seconds{db="bad"}'
+        values: 0+60x40
+      - series: 'postbag_unconfirmed_age_seconds{db="good"}'
+        values: 60x40
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PostbagUnconfirmed
+        exp_alerts:
+          - exp_labels: {db: bad, severity: warning}
+            exp_annotations:
+              summary: The consumer has not confirmed a message for 15 minutes
+
+  - interval: 1m
+    input_series:
       - series: 'postbag_inbox_oldest_due_age_seconds{db="bad",consumer="a"}'
         values: 0+60x40
       - series: 'postbag_inbox_oldest_due_age_seconds{db="bad",consumer="b"}'
@@ -31,20 +45,6 @@ tests:
           - exp_labels: {db: bad, consumer: a, severity: warning}
             exp_annotations:
               summary: A command has been due for more than 15 minutes
-
-  - interval: 1m
-    input_series:
-      - series: 'postbag_unconfirmed_age_seconds{db="bad"}'
-        values: 0+60x40
-      - series: 'postbag_unconfirmed_age_seconds{db="good"}'
-        values: 60x40
-    alert_rule_test:
-      - eval_time: 40m
-        alertname: PostbagUnconfirmed
-        exp_alerts:
-          - exp_labels: {db: bad, severity: warning}
-            exp_annotations:
-              summary: The consumer has not confirmed a message for 15 minutes
 
   - interval: 1m
     input_series:
