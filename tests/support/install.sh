@@ -34,7 +34,7 @@ debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
     python3-psycopg2 golang-go golang-github-mattn-go-sqlite3-dev prometheus
     prometheus-node-exporter lintian debootstrap systemd-container
-    nats-server nginx haproxy qemu-system-x86 f2fs-tools)
+    nats-server nginx haproxy qemu-system-x86 f2fs-tools libinih-dev)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
 qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
     debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
