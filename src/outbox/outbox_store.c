@@ -32,6 +32,9 @@ static const struct stmt_plan plan[] = {
         " ORDER BY seq DESC LIMIT 1) WHERE seq > ?1 AND priority = 0"},
     {offsetof(struct outbox_store, paused),
         "SELECT 1 FROM outbox_dest WHERE name = ?1 AND paused"},
+    {offsetof(struct outbox_store, newer_retained),
+        "SELECT 1 FROM outbox_meta WHERE key = printf('retain/%016x', ?1)"
+        " AND value / 4 > ?2 AND value % 4 <> ?3"},
     {offsetof(struct outbox_store, save),
         "UPDATE outbox_cursor SET acked = ?3, sent_hi = max(sent_hi, ?4),"
         " settled_rows = settled_rows + ?5,"
@@ -153,16 +156,26 @@ int postbag__outbox_fetch(
     return err;
 }
 
-int postbag__outbox_clear_stale_retain(struct outbox_store *o, struct row *row)
+/* FNV-1a with 64 bits, over the topic and its NUL. */
+static int64_t hash_of_topic(const struct row *row)
+{
+    uint64_t hash = UINT64_C(14695981039346656037);
+
+    for (size_t i = 0; i <= row->topic_len; i++)
+        hash = (hash ^ (unsigned char)row->topic[i]) * UINT64_C(1099511628211);
+    return (int64_t)hash;
+}
+
+int postbag__outbox_clear_stale_retain(
+    struct outbox_store *o, struct row *row, int is_retry)
 {
     int found;
 
     if (!row->retain)
         return POSTBAG_OK;
-    found = POSTBAG__FIND(o->db, NULL,
-        "SELECT 1 FROM outbox_meta"
-        " WHERE key = 'newest-retained/' || ?1 AND value > ?2",
-        SQL_TEXT(row->topic), SQL_INT(row->seq));
+    found = postbag__has_row(
+        POSTBAG__BIND(&o->newer_retained, SQL_INT(hash_of_topic(row)),
+            SQL_INT(row->seq), SQL_INT(is_retry ? -1 : row->priority)));
     if (found == 1)
         row->retain = 0;
     return found < 0 ? found : POSTBAG_OK;

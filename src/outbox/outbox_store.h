@@ -9,7 +9,7 @@
 struct outbox_store {
     struct db *db;
     const char *dest; /* borrowed */
-    struct stmt scan_bulk, scan_urgent, fetch, paused, skipped;
+    struct stmt scan_bulk, scan_urgent, fetch, paused, skipped, newer_retained;
     struct stmt save, release, note_ack;
 };
 
@@ -43,10 +43,11 @@ POSTBAG_CHECK int postbag__outbox_check_jump(
 /* The whole row: OK, ENOTFOUND, or an error. */
 POSTBAG_CHECK int postbag__outbox_fetch(
     struct outbox_store *o, int64_t seq, struct arena *arena, struct row *out);
-/* Clears RETAIN if a newer retained value of the topic is on record, as
- * forwarding keeps it in outbox_meta. */
+/* Clears RETAIN if a newer retained value of the topic may have overtaken the
+ * row: it has another priority, or this is a retry.  Only forwarding records
+ * such values, in outbox_meta. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
-    struct outbox_store *o, struct row *row);
+    struct outbox_store *o, struct row *row, int is_retry);
 /* Read the four cursors into the lanes, which start again there. */
 POSTBAG_CHECK int postbag__outbox_load(
     struct outbox_store *o, struct lane lanes[POSTBAG__LANES]);

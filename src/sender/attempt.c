@@ -169,8 +169,9 @@ static int fetch_and_send(
     }
     if (err == POSTBAG_OK)
         err = make_durable(a, e->seq);
-    if (err == POSTBAG_OK && e->turned_down != 0) /* it may be overtaken */
-        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, &row);
+    if (err == POSTBAG_OK)
+        err = postbag__outbox_clear_stale_retain(
+            &a->ctx->outbox, &row, e->turned_down != 0);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
     if (err == POSTBAG_OK) {
@@ -247,7 +248,7 @@ static int send_held(struct attempt *a, const struct turn *t, struct row *row)
         return err;
     err = mark(a, TRIAL_HELD, row->seq, against.deaths);
     if (err == POSTBAG_OK)
-        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, row);
+        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, row, 1);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK) {

@@ -14,6 +14,7 @@
 #include "common/hash.h"
 #include "common/when.h"
 #include "forward/frame.h"
+#include "forward/newest.h"
 
 #define MARK "postbagin"
 
@@ -95,13 +96,13 @@ static int add_for(struct forward_context *ctx, struct route *r,
     char *topic = sqlite3_mprintf("%s%s", to.prefix, to.rest);
     const struct retained local = {r, topic, f};
     int err = add_row(&ctx->store, &local);
-    int64_t arrival = sqlite3_last_insert_rowid(ctx->store.db);
+    const struct carrier by = {.arrival = sqlite3_last_insert_rowid(ctx->store.db)};
 
     *added += err == POSTBAG_OK;
     if (err == POSTBAG_OK && f->retain)
-        err = retained_note(ctx, &local, (struct carrier){.arrival = arrival});
+        err = retained_note(ctx, &local, by);
     if (err == POSTBAG_OK && f->retain)
-        err = retained_note_newest_in(&ctx->store, &local, arrival);
+        err = newest_note(&ctx->store, &local, f->topic, by);
     sqlite3_free(topic);
     /* Its thread gets the store's lock only after the commit. */
     route_tell(r, NEWS_INBOX);
@@ -304,7 +305,7 @@ static int withdraw_retain(
     struct store *s, const struct route *r, struct incoming *m)
 {
     const struct retained local = {r, m->frame.topic, &m->frame};
-    int found = retained_is_overtaken(s, &local, m->arrival, m->is_retry);
+    int found = newest_has_overtaken(s, &local, m->arrival, m->is_retry);
 
     m->frame.retain = found == 0;
     return found < 0 ? found : POSTBAG_OK;

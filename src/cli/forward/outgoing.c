@@ -7,7 +7,7 @@
 
 #include "forward/frame.h"
 #include "forward/incoming.h"
-#include "forward/retained.h"
+#include "forward/newest.h"
 
 enum { PAYLOAD_MAX = 16777216 };
 
@@ -207,7 +207,7 @@ static int note_retained(struct forward_context *ctx,
     if (err == POSTBAG_OK && m->retain)
         err = retained_note(ctx, &remote, by);
     if (err == POSTBAG_OK && m->retain)
-        err = retained_note_newest(&ctx->store, m->topic, by.seq);
+        err = newest_note(&ctx->store, local, m->topic, by);
     return err == POSTBAG_OK ? err : store_end(&ctx->store, err);
 }
 

@@ -13,10 +13,10 @@
 
 #include "common/hash.h"
 #include "forward/frame.h"
+#include "forward/newest.h"
 
 #define PREFIX "forward-retained/"
-#define NEWEST_PREFIX "newest-retained/"
-#define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || char(0x10ffff)"
+#define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || 'g'"
 #define CARRIER "CAST(substr(value, 18) AS INTEGER)"
 #define NO_HASH "0000000000000000"
 
@@ -87,38 +87,6 @@ int retained_note(
         "INSERT INTO outbox_meta VALUES (?1, printf('%016x %d', ?2, ?3))"
         " ON CONFLICT DO UPDATE SET value = excluded.value",
         "tii", key.text, (int64_t)hash, LANES * by.seq + by.lane - by.arrival));
-}
-
-int retained_note_newest(struct store *s, const char *topic, int64_t seq)
-{
-    return as_error(store_query(s, NULL,
-        "INSERT INTO outbox_meta VALUES ('" NEWEST_PREFIX "' || ?1, ?2)"
-        " ON CONFLICT DO UPDATE SET value = excluded.value",
-        "ti", topic, seq));
-}
-
-/* No topic contains #, so the key is not one of the way out. */
-#define NEWEST_IN_KEY "'" NEWEST_PREFIX "' || ?1 || '#' || ?2"
-
-int retained_note_newest_in(
-    struct store *s, const struct retained *local, int64_t arrival)
-{
-    return as_error(store_query(s, NULL,
-        "INSERT INTO outbox_meta VALUES (" NEWEST_IN_KEY ", ?3)"
-        " ON CONFLICT DO UPDATE SET value = excluded.value",
-        "tti", local->route->consumer, local->topic, arrival));
-}
-
-/* A first attempt is in order, unless the row was requeued after the newest. */
-int retained_is_overtaken(struct store *s, const struct retained *local,
-    int64_t arrival, int is_retry)
-{
-    return store_query(s, NULL,
-        "SELECT 1 FROM outbox_meta AS m WHERE m.key = " NEWEST_IN_KEY
-        " AND m.value > ?3 AND (?4 OR NOT EXISTS"
-        " (SELECT 1 FROM inbox WHERE arrival = m.value AND state = 'due'))",
-        "ttii", local->route->consumer, local->topic, arrival,
-        (int64_t)is_retry);
 }
 
 /* Rows up to sent_hi may be only reserved, and then they are replaced too. */
@@ -253,8 +221,10 @@ int retained_prepare_local(struct forward_context *ctx, const struct route *r)
         &broker);
 
     if (result >= 0)
-        result = prune(&ctx->store, broker.text);
-    return result < 0 ? result : prune(&ctx->store, NEWEST_PREFIX);
+        result = prune(&ctx->store, NEWEST_OUT_PREFIX);
+    if (result >= 0)
+        result = prune(&ctx->store, NEWEST_IN_PREFIX);
+    return result < 0 ? result : prune(&ctx->store, broker.text);
 }
 
 #define IS_KNOWN WITH_PREFIX " AND substr(value, 1, 16) <> '" NO_HASH "'"

@@ -31,15 +31,6 @@ struct carrier {
 /* Does nothing unless a rule takes the topic from that broker. */
 int retained_note(
     struct forward_context *ctx, const struct retained *v, struct carrier by);
-/* Tells the sender that older rows of this remote topic must not be retried
- * with RETAIN: they could arrive last. */
-int retained_note_newest(struct store *s, const char *topic, int64_t seq);
-/* The same for the way in.  The second returns 1 if this row could arrive after
- * the topic's newest, 0 if not, or an error. */
-int retained_note_newest_in(
-    struct store *s, const struct retained *local, int64_t arrival);
-int retained_is_overtaken(struct store *s, const struct retained *local,
-    int64_t arrival, int is_retry);
 /* A newer message has replaced the topic's unsent ones in the outbox. */
 int retained_note_coalesced(
     struct forward_context *ctx, const struct route *r, const char *topic);

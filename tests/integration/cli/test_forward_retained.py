@@ -276,13 +276,13 @@ class Retained(TwoWayCase):
         self.near.up()
         self.assert_crossed(back=[("down/a", "2", 1), ("down/a", "3", 1)])
 
-    def hold(self, **parts):
+    def hold(self, topic="up/a", **parts):
         """The value "2" waits for a retry."""
         self.begin_with_values(
             postbag="retry_base_ms = 10\nretry_cap_ms = 50\n"
             "max_attempts = 1000\nack_batch = 1", **parts)
         self.far.refusals = {"2": UNSPECIFIED}
-        self.site.send("up/a", "2", retain=1)
+        self.site.send(topic, "2", retain=1)
         wait_for(lambda: self.sql(
             "SELECT 1 FROM outbox_held WHERE attempts > 1"), "a retry")
 
@@ -293,6 +293,40 @@ class Retained(TwoWayCase):
         self.far.refusals = {}
         self.cloud.until("2")
         self.assertEqual(self.retained(self.upstream)["up/a"], "2")
+
+    def test_a_retried_value_does_not_replace_a_newer_remote_one(self):
+        self.hold("set/l")
+        self.cloud.send("gw/set/l", "3", retain=1)
+        self.site.until("3")
+        self.far.refusals = {}
+        self.cloud.until("2")
+        self.assertEqual(self.retained(self.upstream)["gw/set/l"], "3")
+
+    def test_a_requeued_value_does_not_replace_a_newer_local_one(self):
+        self.begin_with_values()
+        self.near.refusals = {"2": NOT_AUTHORIZED}
+        self.cloud.send("gw/set/r", "2", retain=1)
+        wait_for(lambda: self.waiting("dead"), "a dead letter")
+        self.site.send("set/r", "3", retain=1)
+        self.cloud.until("3")
+        self.near.refusals = {}
+        self.ok("inbox", "requeue", self.db, "--all")
+        self.site.until("2")
+        self.assertEqual(self.retained(self.local)["set/r"], "3")
+
+    def test_a_backlog_does_not_replace_a_value_of_higher_priority(self):
+        self.begin_with_values()
+        self.far.down()
+        stored = self.stored()
+        self.site.send("up/a", "old", retain=1)
+        wait_for(lambda: self.stored() == stored + 1, "the backlog")
+        self.reload(self.relay, *RULES, **self.parts, forward="priority = 1")
+        self.wait_log(self.relay, "mark/out at the local broker", 2)
+        self.site.send("up/a", "new", retain=1)
+        wait_for(lambda: self.stored() == stored + 2, "the backlog")
+        self.far.up()
+        self.cloud.until("new")
+        self.assert_newer_value_stays()
 
     @LONG
     def test_a_value_replaced_in_a_held_row_is_sent_again(self):
