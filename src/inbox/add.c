@@ -36,15 +36,19 @@ static int check_arguments(
     return POSTBAG_OK;
 }
 
-static int check_limits(struct db *db, size_t payload_len)
+static int check_limits(
+    struct postbag_writer *w, const struct postbag_command *c)
 {
+    struct db *db = &w->db;
+    size_t bytes = c->payload_len + strlen(c->topic) +
+                   (c->headers == NULL ? 0 : strlen(c->headers));
     struct inbox_fill fill = {0};
     int64_t max_payload = 0;
     int err = POSTBAG__GET(db, &max_payload,
         "SELECT value FROM main.outbox_meta WHERE key = ?1",
         SQL_TEXT("max_payload"));
 
-    if (err == POSTBAG_OK && payload_len > (uint64_t)max_payload)
+    if (err == POSTBAG_OK && c->payload_len > (uint64_t)max_payload)
         return postbag__fail(
             &db->fault, POSTBAG_ETOOBIG, "payload is larger than max_payload");
     if (err == POSTBAG_OK)
@@ -57,7 +61,10 @@ static int check_limits(struct db *db, size_t payload_len)
         return postbag__fail(&db->fault, POSTBAG_EFULL,
             "inbox is full: inbox_max_bytes (%lld) are unfinished",
             (long long)fill.max_bytes);
-    return err;
+    return err == POSTBAG_OK
+               ? postbag__room_check_inbox(&w->gauge.room, (int64_t)bytes,
+                     postbag__inbox_has_backlog(&fill))
+               : err;
 }
 
 static int insert(
@@ -93,10 +100,6 @@ int postbag_inbox_add(
             "the database was moved, deleted or replaced: open it again");
     err = check_arguments(&c, ttl_ms, &w->db.fault);
     if (err == POSTBAG_OK)
-        err = check_limits(&w->db, c.payload_len);
-    if (err == POSTBAG_OK)
-        err = postbag__db_check_room(&w->db, w->port,
-            (int64_t)(c.payload_len + strlen(c.topic) +
-                      (c.headers == NULL ? 0 : strlen(c.headers))));
+        err = check_limits(w, &c);
     return err == POSTBAG_OK ? insert(w, &c, ttl_ms) : err;
 }

@@ -70,6 +70,13 @@ int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
     return err;
 }
 
+int postbag__inbox_has_backlog(const struct inbox_fill *f)
+{
+    enum { BACKLOG_ROWS = 256, BACKLOG_BYTES = 64 * 1024 };
+
+    return f->rows > BACKLOG_ROWS || f->bytes > BACKLOG_BYTES;
+}
+
 static int store(struct db *db, const struct inbox_fill *f)
 {
     int err = postbag__begin(db, DB_FULL);

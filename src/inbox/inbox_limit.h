@@ -34,5 +34,7 @@ POSTBAG_CHECK int postbag__inbox_fill(struct db *db, struct inbox_fill *out);
  * succeeds. */
 POSTBAG_CHECK int postbag__inbox_limits_take(struct db *db, uint32_t max_rows,
     uint32_t max_bytes, struct inbox_fill *was, struct inbox_fill *now);
+/* Is so much unfinished that more should not take the last of a small disk? */
+int postbag__inbox_has_backlog(const struct inbox_fill *f);
 
 #endif

@@ -43,6 +43,7 @@ struct tally {
     char
         forbidden[128]; /* the reply topic of an accepted one, if not allowed */
     uint32_t withdrawn; /* jobs that the service no longer lists */
+    int has_backlog;    /* before this frame */
 };
 
 struct receiver {
@@ -345,10 +346,12 @@ static int store_row(struct receiver *r, const struct consumer *who,
     size_t bytes =
         a->payload_len + (a->headers == NULL ? 0 : strlen(a->headers));
     /* also for a duplicate: counting it rewrites the row */
-    int err = postbag__db_check_room(&r->db, r->config.port, (int64_t)bytes);
+    int err = postbag__room_check_inbox(
+        &r->writer->gauge.room, (int64_t)bytes, t->has_backlog);
 
-    if (err == POSTBAG_OK)
-        err = postbag__deferral_check(&r->deferral, who, a);
+    if (err != POSTBAG_OK)
+        return postbag__pass(&r->db.fault, &r->writer->db.fault);
+    err = postbag__deferral_check(&r->deferral, who, a);
     if (err == POSTBAG_OK)
         err = postbag__store_unless_duplicate(
             &r->inbox, a, &r->identifier, identity, &what);
@@ -462,6 +465,7 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
     struct inbox_fill before;
     int err = postbag__inbox_fill_read(&r->fill, &before);
 
+    t->has_backlog = err == POSTBAG_OK && postbag__inbox_has_backlog(&before);
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         if (!is_for(r, &c->list[i], f->topic))
             continue;

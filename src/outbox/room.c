@@ -202,6 +202,26 @@ int postbag__room_check(struct room *r, int64_t now_us, int64_t bytes)
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
+/* Finishing a row needs the WAL, which gets only what the file's share leaves. */
+int postbag__room_check_inbox(struct room *r, int64_t bytes, int has_backlog)
+{
+    int err = postbag__db_check_room(r->db, r->port, bytes);
+    int64_t margin;
+
+    if (err != POSTBAG_OK || !has_backlog)
+        return err;
+    err = postbag__room_measure(r);
+    if (err != POSTBAG_OK || r->bytes < 0)
+        return err;
+    margin = lesser(DB_AHEAD_BYTES + MARGIN_BYTES, r->disk_size_bytes / 8);
+    if (r->is_copy_on_write
+            ? 3 * bytes + margin <= r->disk_free_bytes
+            : bytes + margin <= r->free_page_bytes + r->growth_bytes)
+        return POSTBAG_OK;
+    return postbag__fail(&r->db->fault, POSTBAG_ENOSPC,
+        "the disk is full: what is left is needed to empty the inbox");
+}
+
 /* Rounded down: 1000 if and only if puts are refused. */
 static int64_t fill(int64_t min_free, int64_t free_bytes)
 {

@@ -53,6 +53,11 @@ int postbag__room_is_short(const struct room *r);
  * ample room it measures at most every ROOM_REFRESH_US. */
 POSTBAG_CHECK int postbag__room_check(
     struct room *r, int64_t now_us, int64_t bytes);
+/* ENOSPC if the open transaction should not add a row of this size to the inbox.
+ * It may use min_free_bytes.  But a backlog must leave what is needed to
+ * finish it. */
+POSTBAG_CHECK int postbag__room_check_inbox(
+    struct room *r, int64_t bytes, int has_backlog);
 /* Measures, and fills in the fields about the file system. */
 POSTBAG_CHECK int postbag__room_fill(
     struct room *r, struct postbag_pressure *out);

@@ -60,17 +60,22 @@ static int record_delivered(struct delivery *d)
 {
     struct store *s = &d->ctx->store;
     int64_t kept = d->kept;
+    size_t most = d->record_max != 0 && d->record_max < d->count ? d->record_max
+                                                                 : d->count;
     size_t n = 0;
     int err = store_begin(s);
 
-    for (; n < d->count && slot_at(d, n)->result == POSTBAG_OK &&
-           err == POSTBAG_OK;
+    for (; n < most && slot_at(d, n)->result == POSTBAG_OK && err == POSTBAG_OK;
          n++)
         err = incoming_finish(d->ctx, d->route, slot_at(d, n)->arrival, &kept);
     err = store_end(s, err);
     if (err == POSTBAG_OK) {
         d->kept = kept;
+        d->record_max += d->record_max == n;
+        d->full_retries = 0;
         pop(d, n);
+    } else if (err != POSTBAG_EBUSY) {
+        d->record_max = n > 1 ? n / 2 : 1;
     }
     return err;
 }
@@ -200,7 +205,9 @@ int64_t delivery_step(struct delivery *d, int has_new_rows)
         d->look_ms = 0;
     if ((settled >= WINDOW || (settled > 0 && settled == d->count)) &&
         record(d) != POSTBAG_OK)
-        return when_boot_ms() + STORAGE_RETRY_MS;
+        return when_boot_ms() + (d->full_retries++ < FULL_RETRIES_MAX
+                                        ? CHECKPOINT_WAIT_MS
+                                        : STORAGE_RETRY_MS);
     while (when_boot_ms() >= d->look_ms && may_send(d)) {
         struct incoming *m = load_next(d);
         int64_t wait_ms = m != NULL ? send_one(d, m) : POLL_MS;

@@ -37,6 +37,8 @@ struct delivery {
     atomic_int must_empty; /* send nothing more until the ring is empty */
     int64_t look_ms;       /* when to look for rows again */
     int64_t kept;          /* for incoming_finish */
+    size_t record_max;     /* rows per commit, once a WAL was full; else 0 */
+    int64_t full_retries;  /* since the last commit */
     int64_t suspect;       /* the first row in flight when the link broke ... */
     int breaks;            /* ... so many times in a row */
     struct throttle failures;

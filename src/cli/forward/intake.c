@@ -3,6 +3,7 @@
 #include "forward/intake.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/when.h"
 #include "forward/frame.h"
@@ -198,24 +199,64 @@ static void acknowledge(struct intake *in, struct arrival *group)
         wake_owner(in);
 }
 
-static void store_group(struct intake *in, struct arrival *group)
+/* One transaction for the messages from `first` up to `end`. */
+static int store_together(
+    struct intake *in, struct arrival *first, const struct arrival *end)
 {
     struct store *store = &in->setup.ctx->store;
-
-    in->group_us = now_us(in);
+    int may_repeat = in->may_repeat;
     int err = store_begin(store);
-    for (struct arrival *a = group; a != NULL && err == POSTBAG_OK; a = a->next)
+
+    for (struct arrival *a = first; a != end && err == POSTBAG_OK; a = a->next)
         err = store_one(in, a);
     err = store_end(store, err);
+    if (err != POSTBAG_OK)
+        in->may_repeat = may_repeat;
+    return err;
+}
+
+/* On a small disk, often only the WAL is full.  A refusal costs a reconnect, so
+ * first try fewer messages, after the engine's checkpoint. */
+static int may_retry(struct intake *in, int err, size_t count)
+{
+    if (err == POSTBAG_OK) {
+        in->full_retries = 0;
+        in->group_max += in->group_max < GROUP_MAX;
+    } else if (err != POSTBAG_EBUSY) {
+        in->group_max = (count + 1) / 2;
+    }
+    if (err != POSTBAG_ENOSPC || in->full_retries == FULL_RETRIES_MAX)
+        return 0;
+    in->full_retries++;
+    (void)usleep(CHECKPOINT_WAIT_MS * 1000);
+    return 1;
+}
+
+/* Stores the start of the group, and returns the rest. */
+static struct arrival *store_part(struct intake *in, struct arrival *group)
+{
+    struct arrival *last = group;
+    size_t count = 1;
+
+    for (; count < in->group_max && last->next != NULL; count++)
+        last = last->next;
+    struct arrival *rest = last->next;
+    int err = store_together(in, group, rest);
+    if (may_retry(in, err, count))
+        return group;
+    last->next = NULL;
     for (struct arrival *a = group; a != NULL && err != POSTBAG_OK; a = a->next)
         note_failure(in, a, intake_is_permanent(err) ? POSTBAG_EIO : err);
-    /* On a nearly full disk, a single message may still fit. */
-    if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
-        in->group_max = 1;
-    else if (in->group_max < GROUP_MAX)
-        in->group_max *= 2;
     report(in, group);
     acknowledge(in, group);
+    return rest;
+}
+
+static void store_group(struct intake *in, struct arrival *group)
+{
+    in->group_us = now_us(in);
+    while (group != NULL)
+        group = store_part(in, group);
 }
 
 /* Returns 0 if the queue was empty. */

@@ -74,6 +74,7 @@ struct intake {
     int64_t group_us;  /* when the last group began */
     size_t group_size; /* of that group */
     size_t group_max;
+    int full_retries; /* since the last commit */
     int may_repeat, has_unsent_pubacks;
     struct arrival *refused; /* the first one */
     struct postbag_fault refusal;

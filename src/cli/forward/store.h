@@ -14,6 +14,8 @@
 
 #include "config/config.h"
 
+/* A commit that meets a full WAL is retried after the engine's checkpoint. */
+enum { CHECKPOINT_WAIT_MS = 20, FULL_RETRIES_MAX = 10 };
 enum { STREAM_DIGITS = 32, STORE_STATEMENTS = 32 };
 
 /* Copies of the relay's options. */

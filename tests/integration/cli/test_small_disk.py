@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: MIT
+"""Incoming messages and forwarding's own records never fill a small disk for
+good, with the default limits."""
+import json
+import os
+import pathlib
+import sys
+import unittest
+
+from forwarding import LONG, TwoWayCase
+from harness import need
+import rig
+
+sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
+import mounts  # noqa: E402
+
+DISK_BYTES = 4 << 20
+
+
+class SmallDisk(TwoWayCase):
+    def init(self):
+        if not CAN_MOUNT:
+            self.skipTest("not permitted: mount")
+        disk = self.path("disk")
+        os.mkdir(disk)
+        mounts.small_disk(disk, DISK_BYTES)
+        self.addCleanup(mounts.unmount, disk)
+        self.db = self.path("disk/gw.db")
+        super().init()
+
+    def setUp(self):
+        super().setUp()
+        self.begin()
+
+    def overfill(self, topic, size, words):
+        """Returns the payloads, which are more than the disk holds.  The first
+        refusal need not be the last, so it waits until no more are stored."""
+        payloads = [json.dumps({"id": i}).ljust(size)
+                    for i in range(DISK_BYTES // size)]
+        self.publish(topic, payloads, broker=self.upstream)
+        self.wait_log(self.relays[-1], words)
+        before = None
+        while before != (before := self.waiting()):
+            self.site.pump(3)
+        return payloads
+
+    def test_the_way_in_drains_after_it_has_filled_the_disk(self):
+        near = self.link(self.local)
+        self.bridge("down/# in", local=near.uri())
+        near.down()
+        payloads = self.overfill("down/a", 2000, "leaving messages at the")
+        near.up()
+        rig.wait_long(lambda: self.site.pump(.1) or len(self.site.messages)
+                      >= len(payloads), "all messages",
+                      lambda: len(self.site.messages))
+        self.assertEqual(self.site.payloads(), payloads)
+
+    @LONG
+    def test_waiting_commands_leave_room_for_the_wal(self):
+        self.bridge(forward="[consumer c]\nfilter = cmd/#")
+        self.upstream.wait_err("Sending SUBACK to gw-commands")
+        self.overfill("cmd/a", 2000, "a command could not be stored")
+        (pages,), = self.sql("PRAGMA page_count")
+        (size,), = self.sql("PRAGMA page_size")
+        max_payload = 64 << 10
+        self.assertGreaterEqual(DISK_BYTES - pages * size,
+                                max_payload + (160 << 10))
+
+    @LONG
+    def test_cleared_topics_leave_few_records(self):
+        self.bridge("up/# out")
+        for i in range(3000):
+            self.site.send(f"up/{i:0900}", "set", retain=1)
+            self.site.send(f"up/{i:0900}", "", retain=1)
+            if i % 100 == 0:
+                self.settle()
+        self.settle()
+        self.assertEqual(len(self.cloud.take_news()), 6000)
+        (records,), = self.sql("SELECT count(*) FROM outbox_meta")
+        self.assertLess(records, 1000)
+
+
+if __name__ == "__main__":
+    need("mosquitto_pub")
+    CAN_MOUNT = mounts.isolate()
+    unittest.main()
