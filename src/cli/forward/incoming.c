@@ -96,7 +96,8 @@ static int add_for(struct forward_context *ctx, struct route *r,
     char *topic = sqlite3_mprintf("%s%s", to.prefix, to.rest);
     const struct retained local = {r, topic, f};
     int err = add_row(&ctx->store, &local);
-    const struct carrier by = {.arrival = sqlite3_last_insert_rowid(ctx->store.db)};
+    const struct carrier by = {
+        .arrival = sqlite3_last_insert_rowid(ctx->store.db)};
 
     *added += err == POSTBAG_OK;
     if (err == POSTBAG_OK && f->retain)

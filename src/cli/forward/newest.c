@@ -34,11 +34,11 @@ static int note_out(struct store *s, const struct retained *local,
 
     if (result >= 0)
         result = store_query(s, NULL,
-            DELETE_AFTER(OUT_KEY, OUT_END)
-            " AND value / 4 < (SELECT min(seq) FROM outbox)"
-            " AND NOT EXISTS (SELECT 1 FROM outbox_dest d"
-            " CROSS JOIN outbox_held h"
-            " WHERE h.dest = d.name AND h.seq <= value / 4)",
+            DELETE_AFTER(OUT_KEY,
+                OUT_END) " AND value / 4 < (SELECT min(seq) FROM outbox)"
+                         " AND NOT EXISTS (SELECT 1 FROM outbox_dest d"
+                         " CROSS JOIN outbox_held h"
+                         " WHERE h.dest = d.name AND h.seq <= value / 4)",
             "i", remote);
     if (result >= 0)
         result = store_query(s, NULL,
@@ -58,11 +58,14 @@ static int note_in(struct store *s, const struct retained *local,
 
     if (result >= 0)
         result = store_query(s, NULL,
-            DELETE_AFTER(IN_KEY, IN_END)
-            " AND NOT EXISTS (SELECT 1 FROM inbox WHERE consumer = ?3"
-            " AND state IN ('due', 'deferred') AND arrival <= value)"
-            " AND NOT EXISTS (SELECT 1 FROM inbox WHERE consumer = ?3"
-            " AND state = 'dead' AND arrival <= value)",
+            DELETE_AFTER(
+                IN_KEY, IN_END) " AND NOT EXISTS (SELECT 1 FROM inbox WHERE "
+                                "consumer = ?3"
+                                " AND state IN ('due', 'deferred') AND arrival "
+                                "<= value)"
+                                " AND NOT EXISTS (SELECT 1 FROM inbox WHERE "
+                                "consumer = ?3"
+                                " AND state = 'dead' AND arrival <= value)",
             "iit", hash_of(consumer), hash_of(local->topic), consumer);
     if (result >= 0)
         result = store_query(s, NULL,

@@ -16,7 +16,7 @@
 
 /* A commit that meets a full WAL is retried after the engine's checkpoint. */
 enum { CHECKPOINT_WAIT_MS = 20, FULL_RETRIES_MAX = 10 };
-enum { STREAM_DIGITS = 32, STORE_STATEMENTS = 32 };
+enum { STREAM_DIGITS = 32, STORE_STATEMENTS = 40 };
 
 /* Copies of the relay's options. */
 struct store_options {
