@@ -65,6 +65,17 @@ class Bulk(RelayCase):
             self.assertEqual(result.returncode, OK, result.err)
             self.assertEqual(self.status()["pending"], pending)
 
+    def test_once_does_not_wait_for_requeued_bulk(self):
+        for priority in (0, 1):
+            self.put_old(priority, "forbidden")
+        self.once(self.config(self.strict_broker().port,
+                              more="[postbag]\nmax_attempts = 1\n"))
+        self.assertEqual(self.status()["dead"], 2)
+        self.ok("dead", "requeue", self.db, "--all")
+        result = self.once(self.config(self.broker().port, more=hours(2, 3)))
+        self.assertIn("1 message is held", result.err)
+        self.assertEqual(self.status()["delivered"], 1)
+
     def test_hours_that_are_none_are_refused(self):
         result = self.once(self.config(1, more="[postbag]\nbulk_hours = 2-3\n"))
         self.assertNotEqual(result.returncode, OK)

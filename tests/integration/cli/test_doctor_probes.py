@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """What postbag doctor finds out of storage, clock and broker."""
+import json
 import os
 import socket
 import subprocess
@@ -78,6 +79,12 @@ class Probes(RelayCase):
                  "[postbag]\nconnect_timeout_ms = 100\ndest = main\n")):
             self.refused(REFUSED, word, "doctor", self.db, "-c",
                          self.config(port, more=more))
+
+    def test_doctor_prints_whole_json_without_a_connection(self):
+        result = self.run_cli("doctor", self.db, "-o", "json", "-c",
+                              self.config(self.nowhere()))
+        self.assertEqual(result.returncode, REFUSED, result.err)
+        self.assertIsInstance(json.loads(result.out), dict)
 
     def test_doctor_keeps_the_commands_of_a_single_connection(self):
         broker = self.broker("allow_anonymous true", "log_type all")

@@ -9,7 +9,7 @@ import unittest
 from unittest import mock
 
 from consumer_case import ENGINE, ConsumerCase, section, versioned
-from harness import OK, USAGE, wait_for
+from harness import DEADLINE_S, OK, USAGE, wait_for
 import rig
 
 WAITS = "echo $$ >pid; until [ -e go ]; do sleep 0.05; done; echo ran >>runs"
@@ -253,6 +253,13 @@ class Lifecycle(ConsumerCase):
         self.relay(self.mosquitto.port,
                    more=ENGINE + section("a", self.path("a")))
         self.wait_for_inbox("state, attempts", ("done", 2))
+
+    def test_sigint_lets_the_program_finish(self):
+        self.start_waiting()
+        self.running.process.send_signal(signal.SIGINT)
+        self.write("go", "")
+        self.assertEqual(self.running.process.wait(DEADLINE_S), OK)
+        self.wait_for_inbox("state, attempts", ("done", 1))
 
     def test_program_does_not_outlive_a_killed_relay(self):
         pid = self.start_waiting()

@@ -4,12 +4,13 @@ import sqlite3
 import unittest
 
 from forwarding import LONG, Link, TwoWayCase
-from harness import need, wait_for
+from harness import Relay, need, wait_for
 
-from mqttwire import CONNACK, PUBLISH, SUBACK, content, packet
+from mqttwire import CONNACK, CONNECT, PUBLISH, SUBACK, content, packet
 
 NUMBERS = [str(i) for i in range(30)]
 UNSPECIFIED, IMPLEMENTATION, NOT_AUTHORIZED, QUOTA = 0x80, 0x83, 0x87, 0x97
+CLEAN_START = 2
 
 
 def on(topic, payloads):
@@ -20,12 +21,18 @@ class Stingy(Link):
     """Changes the broker's answers, since mosquitto grants everything."""
     grant = None    # the code of each SUBACK
     connack = None  # the properties of each CONNACK
+    forgets = False  # the session, at the next CONNECT
 
     def __init__(self, broker):
         self.published = []
         super().__init__(broker)
 
     def from_client(self, link, first, body):
+        if first >> 4 == CONNECT and self.forgets:
+            self.forgets = False
+            link.up.put(packet(CONNECT, 0, bytes(
+                [*body[:7], body[7] | CLEAN_START, *body[8:]])))
+            return True
         if first >> 4 == PUBLISH:
             self.published.append(content(body)[2].decode())
         return super().from_client(link, first, body)
@@ -65,6 +72,7 @@ class Grants(Case):
         self.wait_log(relay, " at the local broker")
         self.wait_counters(forwards_blocked=0)
 
+    @LONG
     def test_qos_0_and_a_short_session_are_logged_once(self):
         self.begin()
         near, far = self.stingy(self.local), self.stingy(self.upstream)
@@ -81,6 +89,7 @@ class Grants(Case):
                     relay.log_text().count(f"the {side} broker {words}"), 1,
                     relay.log_text())
 
+    @LONG
     def test_a_refused_state_topic_is_logged_and_blocks_nothing(self):
         self.begin()
         near = self.link(self.local)
@@ -148,11 +157,13 @@ class WayIn(Case):
         self.refuse_the_first().refusals = {}
         self.assert_crossed(back=on("cmd", ["first", *NUMBERS]))
 
+    @LONG
     def test_a_discard_lets_them_go(self):
         self.refuse_the_first()
         self.ok("inbox", "discard", self.db, "--arrival", "1", "--yes")
         self.assert_crossed(back=on("cmd", NUMBERS))
 
+    @LONG
     def test_a_backlog_keeps_its_order_at_any_receive_maximum(self):
         self.begin()
         near = self.stingy(self.local)
@@ -188,6 +199,53 @@ class WayIn(Case):
         self.assertEqual(
             sorted(self.site.take_news(), key=lambda one: one[0]),
             on("a/cmd", NUMBERS[:8]) + on("b/cmd", NUMBERS[:8]))
+
+
+class Sessions(Case):
+    @LONG
+    def test_one_that_is_lost_while_the_inbox_is_full_is_renewed(self):
+        self.begin()
+        near, far = self.link(self.local), self.stingy(self.upstream)
+        relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
+                            postbag="inbox_max_rows = 8")
+        near.down()
+        self.cloud.burst("cmd", NUMBERS)
+        self.wait_log(relay, "leaving messages at the remote broker")
+        far.forgets = True
+        near.up()
+        self.wait_counters(forward_sessions_lost=1)
+        wait_for(lambda: "\tcmd (QoS" in self.upstream.err().rpartition(
+            " as gw ")[2], "the new subscription")
+        self.cross(self.cloud, "cmd", self.site)
+
+    @LONG
+    def test_one_that_is_lost_while_the_outbox_is_full_is_renewed(self):
+        self.begin()
+        self.ok("pause", self.db)
+        near = self.stingy(self.local)
+        relay = self.bridge("t out", local=near.uri(), postbag="max_rows = 8")
+        self.site.burst("t", NUMBERS)
+        self.wait_log(relay, "leaving messages at the local broker")
+        near.forgets = True
+        self.ok("resume", self.db)
+        self.wait_counters(forward_sessions_lost=1, forwards_blocked=0)
+        self.wait_log(relay, "mark/out at the local broker", 2)
+        self.cross(self.site, "t", self.cloud)
+
+    @LONG
+    def test_a_client_id_keeps_it_for_a_renamed_section(self):
+        self.begin()
+        self.stop(self.bridge("t out", forward="client_id = mine"))
+        self.site.send("t", "while away")
+        path = self.path("gw.ini")
+        with open(path, encoding="utf-8") as file:
+            text = file.read().replace("[forward local]", '[forward "new"]')
+        self.relays.append(Relay(self.write("gw.ini", text, 0o600),
+                                 self.path("new.log")))
+        self.addCleanup(self.relays[-1].close)
+        self.wait_log(self.relays[-1], "forward new: subscribed")
+        self.assert_crossed(on("t", ["while away"]))
+        self.wait_counters(forward_sessions_lost=0)
 
 
 class Storage(Case):
@@ -239,6 +297,7 @@ class Storage(Case):
         self.mend()
         self.assert_crossed(back=on("cmd", ["once"]))
 
+    @LONG
     def test_subscriptions_that_cannot_be_recorded_still_work(self):
         self.begin()
         self.spoil("INSERT ON outbox_meta"
@@ -246,6 +305,19 @@ class Storage(Case):
         relay = self.bridge()
         self.wait_log(relay, "cannot record the subscriptions", 2)
         self.assert_crossed()
+
+    @LONG
+    def test_too_many_records_of_retained_values_are_cleared(self):
+        self.begin()
+        self.sql("INSERT INTO outbox_meta WITH RECURSIVE n(i) AS (SELECT 0"
+                 " UNION ALL SELECT i + 1 FROM n WHERE i < 100000)"
+                 " SELECT 'newest-retained/t/' || i, i FROM n")
+        self.site.send("t", "1", retain=1)
+        self.bridge("t out")
+        self.assert_crossed([("t", "1", 1)])
+        self.assertEqual(self.sql("SELECT key FROM outbox_meta"
+                                  " WHERE key GLOB 'newest-retained/*'"),
+                         [("newest-retained/t",)])
 
     @LONG
     def test_the_way_in_waits_for_the_write_lock(self):

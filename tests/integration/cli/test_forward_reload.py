@@ -179,6 +179,22 @@ class Reload(TwoWayCase):
         self.assertEqual(self.upstream.err().count(" as gw-"), 2)
         self.assertFalse(os.path.exists(self.path("app-a.db")))
 
+    @LONG
+    def test_a_reload_of_the_same_file_tries_a_failed_database_again(self):
+        for name in "ab":
+            self.ok("init", self.path(f"app-{name}.db"))
+        self.ok("dest", "add", self.path("app-b.db"), "cloud")
+        self.db, own = self.path("app-*.db"), self.db
+        relay = self.relay(self.upstream.port, "gw-%n",
+                           more="[postbag]\ndest = cloud")
+        self.db = own
+        self.wait_log(relay, "b: relaying")
+        self.ok("dest", "add", self.path("app-a.db"), "cloud")
+        self.ok("put", self.path("app-a.db"), "t", "-m", "of a")
+        relay.process.send_signal(signal.SIGHUP)
+        self.cloud.until("of a")
+        self.assertEqual(relay.log_text().count("b: relaying"), 1)
+
     def test_a_bad_file_changes_nothing(self):
         relay = self.bridge("t both")
         for count, (topic, parts) in enumerate((

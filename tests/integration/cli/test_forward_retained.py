@@ -259,6 +259,7 @@ class Retained(TwoWayCase):
         self.near.refusals = {}
         self.assert_newest_values_are_local()
 
+    @LONG
     def test_nor_does_a_requeued_value_on_the_way_in(self):
         self.overtake_on_the_way_in(NOT_AUTHORIZED)
         wait_for(lambda: not self.waiting(), "two are dead")
@@ -267,6 +268,7 @@ class Retained(TwoWayCase):
         self.ok("inbox", "requeue", self.db, "--all")
         self.assert_newest_values_are_local()
 
+    @LONG
     def test_a_backlog_on_the_way_in_keeps_retain(self):
         self.begin_with_values()
         self.near.down()

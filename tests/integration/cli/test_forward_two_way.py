@@ -164,6 +164,21 @@ class WayIn(TwoWayCase):
         self.fill_the_inbox(upstream=uri, mqtt=keys)
 
     @LONG
+    def test_a_full_outbox_with_tls(self):
+        """Without a way in, the relay leaves the local broker meanwhile."""
+        self.begin()
+        uri, keys = self.with_tls("local")
+        self.site = self.peer(self.local)
+        self.ok("pause", self.db)
+        relay = self.forward(local=uri, forward=keys, postbag="max_rows = 8")
+        self.site.burst("t", NUMBERS)
+        self.wait_log(relay, "leaving messages at the local broker")
+        self.ok("resume", self.db)
+        self.assertEqual(list(dict.fromkeys(self.cloud.until(NUMBERS[-1]))),
+                         NUMBERS)
+        self.wait_counters(forwards_blocked=0, forward_lost=0)
+
+    @LONG
     def test_a_full_inbox_with_mqtt_3_1_1(self):
         self.begin()
         self.fill_the_inbox(mqtt="mqtt_version = 4")

@@ -158,6 +158,17 @@ class Reload(ServiceCase):
         self.wait_for_status(delivered=1, link="up")
         self.assertEqual(relay.stop(), OK)
 
+    def test_reload_that_cannot_go_back_either_ends_the_relay(self):
+        os.mkdir(self.path("media"))
+        self.db = self.path("media/gw.db")
+        self.init()
+        manager, relay = self.begin()
+        os.rename(self.path("media"), self.path("gone"))
+        self.config(self.port, more="[postbag]\nbulk_rate = 77\n")
+        relay.process.send_signal(signal.SIGHUP)
+        self.assertNotEqual(relay.process.wait(DEADLINE_S), OK)
+        self.assertIn("media", relay.log_text())
+
     def test_reload_of_the_same_connects_anew(self):
         manager, relay = self.begin()
         before = relay.log_text().count("outbound link: connected")
