@@ -307,17 +307,19 @@ class Storage(Case):
         self.assert_crossed()
 
     @LONG
-    def test_too_many_records_of_retained_values_are_cleared(self):
+    def test_too_many_records_of_retained_values_cost_only_a_resend(self):
+        records = "FROM outbox_meta WHERE key GLOB 'forward-retained/*'"
         self.begin()
-        self.sql("INSERT INTO outbox_meta WITH RECURSIVE n(i) AS (SELECT 0"
-                 " UNION ALL SELECT i + 1 FROM n WHERE i < 100000)"
-                 " SELECT 'newest-retained/t/' || i, i FROM n")
         self.site.send("t", "1", retain=1)
+        relay = self.bridge("t out")
+        self.assert_crossed([("t", "1", 1)])
+        self.stop(relay)
+        self.sql("INSERT INTO outbox_meta WITH RECURSIVE n(i) AS (SELECT 1"
+                 " UNION ALL SELECT i + 1 FROM n WHERE i < 100000) SELECT"
+                 f" key || i, value FROM n, (SELECT * {records})")
         self.bridge("t out")
         self.assert_crossed([("t", "1", 1)])
-        self.assertEqual(self.sql("SELECT key FROM outbox_meta"
-                                  " WHERE key GLOB 'newest-retained/*'"),
-                         [("newest-retained/t",)])
+        self.assertEqual(self.sql("SELECT count(*) " + records), [(1,)])
 
     @LONG
     def test_the_way_in_waits_for_the_write_lock(self):
