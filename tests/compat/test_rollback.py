@@ -183,6 +183,8 @@ class Forwarding(Case):
         rig.wait_for(lambda: self.db.rows(
             "SELECT 1 FROM inbox WHERE topic = 't/waiting'"), "it is stored")
         finish(relay)
+        self.assertLessEqual({"retain", "retain-in"},
+                             {key.split("/")[0] for key in self.meta()})
 
         self.local.restart()
         send(self.local, "queued")
