@@ -60,7 +60,12 @@ class RoomForOneCopy(single.Case):
 
     def check(self, words):
         self.start_on_full_disk(0, 850000, *words)
-        self.firmware.wait_err("command handling is paused")
+        self.wait_stored()
+        # It need not pause if a checkpoint comes before the handler.
+        rig.wait_for(
+            lambda: "command handling is paused" in self.firmware.err()
+            or self.own.rows("SELECT 1 FROM inbox WHERE state = 'done'"),
+            "the command is tried")
         self.assertLessEqual(
             self.own.value("SELECT page_count * page_size"
                            " FROM pragma_page_count, pragma_page_size"),
