@@ -321,6 +321,7 @@ int postbag__rollback_prepare(struct db *db)
     struct stmt s;
     int err = postbag__prepare(db, &s, "ROLLBACK");
 
+    (void)sqlite3_finalize(db->rollback);
     db->rollback = s.handle;
     return err;
 }

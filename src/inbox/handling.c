@@ -122,7 +122,8 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
         return err;
     h->writer->reply_topics = c->reply_topics == NULL ? "" : c->reply_topics;
     postbag__deny_transactions(&h->db, &h->in_handler);
-    return POSTBAG_OK;
+    /* setting an authorizer has expired the statement that open prepared */
+    return postbag__rollback_prepare(&h->db);
 }
 
 void postbag__handling_close(struct handling *h)

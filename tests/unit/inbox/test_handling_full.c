@@ -103,12 +103,39 @@ static void test_handling_reject_for_a_full_outbox_is_dead(void **state)
     assert_int_equal(in_state(w, "dead"), 1);
 }
 
+static enum postbag_outcome exhaust_memory(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx;
+    (void)cmd;
+    (void)w;
+    (void)sqlite3_hard_heap_limit64(1);
+    return POSTBAG_RETRY;
+}
+
+/* The first rollback of a worker must not need memory either. */
+static void test_handling_without_memory_frees_the_write_lock(void **state)
+{
+    struct inbox_world *w = *state;
+    int64_t next_us;
+    int did;
+    int err;
+
+    w->consumers.list[0].handler = exhaust_memory;
+    world_deliver(w, "1", NULL);
+    err = postbag__worker_run_one(w->worker, &did, &next_us);
+    (void)sqlite3_hard_heap_limit64(0);
+    assert_true(err == POSTBAG_OK || err == POSTBAG_ENOMEM);
+    temp_db_run(&w->t, "BEGIN IMMEDIATE; COMMIT");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_handling_full_outbox_charges_no_attempt),
         TEST(test_handling_full_outbox_in_a_trigger_charges_none),
         TEST(test_handling_reject_for_a_full_outbox_is_dead),
+        TEST(test_handling_without_memory_frees_the_write_lock),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
