@@ -176,16 +176,16 @@ static void keep_first(int *first, int err)
         *first = err;
 }
 
-/* One round for each delivery, until none is left or one is refused. */
+/* One round for each delivery, until none is left or a call has failed. */
 static int act(struct torture *t)
 {
     const struct script *s = t->life->detail;
     int first = POSTBAG_OK;
-    int err = POSTBAG_OK;
 
     if (t->is_again)
         first = scene_run_ms(t, RECOVERY_MS);
-    while (err == POSTBAG_OK) {
+    while (first == POSTBAG_OK) {
+        int err = POSTBAG_OK;
         int did = 1;
 
         for (int i = 0; i < 10 && did && err == POSTBAG_OK; i++)
@@ -338,10 +338,10 @@ static void prepare_jobs(struct torture *t)
 }
 
 static const struct request job_requests[] = {
+    {.topic = JOBS "start-next/accepted", .payload = "{}"},
     {.topic = JOBS "notify-next", .payload = JOB},
     {.topic = JOBS "start-next/accepted", .payload = JOB},
-    {.topic = JOBS "j/update/rejected", .payload = ""},
-    {.topic = JOBS "start-next/accepted", .payload = "{}"}, {0}};
+    {.topic = JOBS "j/update/rejected", .payload = ""}, {0}};
 
 LIFE(jobs, LIFE_NO_IDS, .prepare = prepare_jobs, .requests = job_requests,
     .effects = JOBS "notify-next", .replies = 1);
