@@ -13,6 +13,7 @@
 #include "common/when.h"
 #include "config/forward_check.h"
 #include "forward/delivery.h"
+#include "forward/newest.h"
 #include "forward/outgoing.h"
 #include "forward/retained.h"
 #include "forward/subscriptions.h"
@@ -239,6 +240,7 @@ static int64_t step_subscriptions(struct forward *f)
         return f->subscribe_ms;
     store_lock(&f->ctx->store);
     (void)retained_prepare_local(f->ctx, f->route);
+    (void)newest_prune(&f->ctx->store);
     store_unlock(&f->ctx->store);
     f->events &= ~(unsigned)ANSWERED;
     f->is_subscribing =

@@ -3,7 +3,7 @@
 #include "forward/intake.h"
 
 #include <stdlib.h>
-#include <unistd.h>
+#include <time.h>
 
 #include "common/when.h"
 #include "forward/frame.h"
@@ -228,7 +228,8 @@ static int may_retry(struct intake *in, int err, size_t count)
     if (err != POSTBAG_ENOSPC || in->full_retries == FULL_RETRIES_MAX)
         return 0;
     in->full_retries++;
-    (void)usleep(CHECKPOINT_WAIT_MS * 1000);
+    (void)nanosleep(
+        &(struct timespec){.tv_nsec = CHECKPOINT_WAIT_MS * 1000000L}, NULL);
     return 1;
 }
 

@@ -10,10 +10,12 @@
 
 #include "common/hash.h"
 
-#define OUT_KEY "printf('" NEWEST_OUT_PREFIX "%016x', ?1)"
-#define OUT_END "'" NEWEST_OUT_PREFIX "g'"
-#define IN_KEY "printf('" NEWEST_IN_PREFIX "%016x%016x', ?1, ?2)"
-#define IN_END "printf('" NEWEST_IN_PREFIX "%016xg', ?1)"
+#define OUT_PREFIX "retain/"
+#define IN_PREFIX "retain-in/"
+#define OUT_KEY "printf('" OUT_PREFIX "%016x', ?1)"
+#define OUT_END "'" OUT_PREFIX "g'"
+#define IN_KEY "printf('" IN_PREFIX "%016x%016x', ?1, ?2)"
+#define IN_END "printf('" IN_PREFIX "%016xg', ?1)"
 #define UPSERT(key, value) \
     "INSERT INTO outbox_meta VALUES (" key ", " value ")" \
     " ON CONFLICT DO UPDATE SET value = excluded.value"
@@ -44,7 +46,8 @@ static int note_out(struct store *s, const struct retained *local,
         result = store_query(s, NULL,
             "UPDATE outbox_meta SET value ="
             " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
-            " WHERE key = " IN_KEY,
+            " WHERE key = " IN_KEY " AND NOT EXISTS (SELECT 1 FROM inbox"
+            " WHERE arrival = value AND state = 'due' AND attempts = 0)",
             "ii", hash_of(local->route->consumer), hash_of(local->topic));
     return result;
 }
@@ -97,4 +100,11 @@ int newest_has_overtaken(struct store *s, const struct retained *local,
         " AND topic = ?5))",
         "iiiit", hash_of(local->route->consumer), hash_of(local->topic),
         arrival, (int64_t)is_retry, local->topic);
+}
+
+int newest_prune(struct store *s)
+{
+    int result = retained_prune(s, OUT_PREFIX);
+
+    return result < 0 ? result : retained_prune(s, IN_PREFIX);
 }

@@ -11,10 +11,7 @@
 
 #include "forward/retained.h"
 
-#define NEWEST_OUT_PREFIX "retain/"
-#define NEWEST_IN_PREFIX "retain-in/"
-
-/* A value was stored in `by`.  It is also newer than the rows that wait to go
+/* A value was stored in `by`.  It is also newer than the rows that are retried
  * the other way. */
 int newest_note(struct store *s, const struct retained *local,
     const char *remote_topic, struct carrier by);
@@ -22,5 +19,8 @@ int newest_note(struct store *s, const struct retained *local,
 /* 1 if this row of the inbox must lose RETAIN, 0 if not, or an error. */
 int newest_has_overtaken(struct store *s, const struct retained *local,
     int64_t arrival, int is_retry);
+
+/* For records that an old dead letter keeps.  Has its own transaction. */
+int newest_prune(struct store *s);
 
 #endif

@@ -13,7 +13,6 @@
 
 #include "common/hash.h"
 #include "forward/frame.h"
-#include "forward/newest.h"
 
 #define PREFIX "forward-retained/"
 #define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || 'g'"
@@ -157,9 +156,7 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
     return is_own && !is_forgotten ? RETAINED_REVERTED : 1;
 }
 
-/* Drop all records with this prefix if there are too many.  For a broker's,
- * that only costs a resend. */
-static int prune(struct store *s, const char *prefix)
+int retained_prune(struct store *s, const char *prefix)
 {
     int found = store_query(s, NULL,
         "SELECT 1 FROM outbox_meta" WITH_PREFIX " LIMIT 1 OFFSET ?2", "ti",
@@ -190,7 +187,7 @@ int retained_read_delivered(struct forward_context *ctx, int64_t out[LANES])
         if (found == 1)
             (void)sqlite3_reset(row);
     }
-    return found < 0 ? found : prune(s, broker.text);
+    return found < 0 ? found : retained_prune(s, broker.text);
 }
 
 /* Run `update` if `test` finds a row, so that there is no needless wait for the
@@ -220,11 +217,7 @@ int retained_prepare_local(struct forward_context *ctx, const struct route *r)
         "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0" HAS_ARRIVED,
         &broker);
 
-    if (result >= 0)
-        result = prune(&ctx->store, NEWEST_OUT_PREFIX);
-    if (result >= 0)
-        result = prune(&ctx->store, NEWEST_IN_PREFIX);
-    return result < 0 ? result : prune(&ctx->store, broker.text);
+    return result < 0 ? result : retained_prune(&ctx->store, broker.text);
 }
 
 #define IS_KNOWN WITH_PREFIX " AND substr(value, 1, 16) <> '" NO_HASH "'"

@@ -47,6 +47,9 @@ int retained_read_delivered(struct forward_context *ctx, int64_t out[LANES]);
 
 /* These have a transaction of their own. */
 
+/* Drops all records with this prefix if there are too many.  For a broker's,
+ * that only costs a resend. */
+int retained_prune(struct store *s, const char *prefix);
 /* Before each subscription at a local broker. */
 int retained_prepare_local(struct forward_context *ctx, const struct route *r);
 /* Let all values of this broker cross again.  1 if there were any. */
