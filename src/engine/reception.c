@@ -141,8 +141,7 @@ static void step(struct inbound *in, enum link_change change, int64_t now_us)
 {
     postbag__session_step(&in->session, change, now_us);
     postbag__polling_step(&in->polling, change, now_us);
-    if (in->connection->results != NULL)
-        postbag__redelivery_step(&in->redelivery, now_us);
+    postbag__redelivery_step(&in->redelivery, now_us);
 }
 
 static void flush(struct inbound *in, int64_t now_us)

@@ -25,8 +25,11 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
             postbag__note_full(ctx->shared);
         r->failures = 0;
         r->has_arrived = 1;
+        r->stored_generation = generation;
         return POSTBAG_OK;
     }
+    r->was_interrupted =
+        err == POSTBAG_EBUSY && r->stored_generation == generation;
     if (r->connection->results == NULL ||
         !POSTBAG__TRANSPORT_HAS(t->ops, withhold_puback) ||
         !t->ops->withhold_puback(t))
@@ -103,6 +106,8 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     const struct engine_context *ctx = r->connection->ctx;
     struct link *l = &r->connection->link;
 
+    if (l->state == LINK_WAITING && atomic_exchange(&r->was_interrupted, 0))
+        postbag__link_ease(l, now_us, 1, "some commands were stored");
     if (!is_waiting(r))
         return;
     if (r->planned != l->generation) {

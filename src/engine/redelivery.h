@@ -6,6 +6,9 @@
  * it is acknowledged.  Only a new connection makes the broker send them again.
  * Services limit the deliveries of a command, so that reconnect waits until
  * storing is likely to work.
+ *
+ * A connection that only receives ends instead, and backs off.  That backoff
+ * does not grow while a busy writer lets some commands through.
  */
 #ifndef POSTBAG_SRC_REDELIVERY_H
 #define POSTBAG_SRC_REDELIVERY_H
@@ -21,6 +24,8 @@ struct redelivery {
     atomic_uint failures;   /* connections since a command was last stored */
     atomic_uint generation; /* of the last connection that withheld a PUBACK */
     atomic_int has_arrived; /* a command, since the engine cleared this */
+    atomic_uint stored_generation; /* of the last that stored a command ... */
+    atomic_int was_interrupted;    /* ... and then met a lock */
 
     uint32_t planned; /* the generation that the times are for */
     int64_t since_us, check_us;

@@ -529,15 +529,16 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why)
     back_off(l, now_us);
 }
 
-void postbag__link_ease(struct link *l, int64_t now_us, uint32_t failures)
+void postbag__link_ease(
+    struct link *l, int64_t now_us, uint32_t failures, const char *why)
 {
     if (l->state != LINK_WAITING || l->failures <= failures)
         return;
     l->failures = failures;
     l->next_us = now_us + ms(draw_delay(l));
     postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-        "%s link: the suspected message was set aside; next try in %lu ms",
-        l->options.name, (unsigned long)((next_try(l) - now_us) / 1000));
+        "%s link: %s; next try in %lu ms", l->options.name, why,
+        (unsigned long)((next_try(l) - now_us) / 1000));
 }
 
 void postbag__link_stop(struct link *l)

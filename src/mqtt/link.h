@@ -91,8 +91,9 @@ int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
 /* The cause of the failures was removed: shorten the wait as if there had been
- * only this many. */
-void postbag__link_ease(struct link *l, int64_t now_us, uint32_t failures);
+ * only this many.  why: for the log. */
+void postbag__link_ease(
+    struct link *l, int64_t now_us, uint32_t failures, const char *why);
 /* Complete a planned disconnect, once nothing is in flight or next_us has
  * passed.  Afterwards every send has settled. */
 void postbag__link_leave(struct link *l, int64_t now_us);

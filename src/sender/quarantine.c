@@ -59,8 +59,8 @@ static void ease_link(const struct quarantine *q)
 {
     uint32_t aside = q->poison->disconnects.aside;
 
-    postbag__link_ease(
-        q->ctx->link, sender_now_us(q->ctx), aside > 0 ? aside : 1);
+    postbag__link_ease(q->ctx->link, sender_now_us(q->ctx),
+        aside > 0 ? aside : 1, "the suspected message was set aside");
 }
 
 static int set_aside(const struct quarantine *q, int64_t seq, const char *error)

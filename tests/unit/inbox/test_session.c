@@ -66,6 +66,42 @@ static void test_session_forgets_a_refusal_that_is_not_redelivered(void **state)
     assert_int_equal(stats(d).commands_blocked.count, 0);
 }
 
+/* Returns the number of connects in 20 s. */
+static unsigned meet_locks(struct desk *d, int stores_first)
+{
+    unsigned connects = 0;
+
+    add_inbound(d);
+    d->c.inbox_accept_ms = 1;
+    d->c.reconnect_base_ms = 500;
+    open_with_commands(d);
+    for (int i = 0; i < 100; i++) {
+        unsigned before = d->in->subscribes;
+
+        step_ms(d, 200);
+        if (d->in->subscribes == before && i > 0)
+            continue;
+        connects++;
+        if (stores_first)
+            assert_ok(deliver_inbound(d));
+        sql_run(d->t.app, "BEGIN IMMEDIATE");
+        assert_int_equal(deliver_inbound(d), POSTBAG_EBUSY);
+        sql_run(d->t.app, "COMMIT");
+        fake_lose(d->in, POSTBAG_ELINK, 0);
+    }
+    return connects;
+}
+
+static void test_session_backs_off_from_a_lock_that_stays(void **state)
+{
+    assert_in_range(meet_locks(*state, 0), 2, 12);
+}
+
+static void test_session_returns_soon_while_commands_get_through(void **state)
+{
+    assert_in_range(meet_locks(*state, 1), 20, 100);
+}
+
 /* ---- a broker that answers each request ---- */
 
 static struct {
@@ -277,6 +313,8 @@ int main(void)
         TEST_IN(test_session_works_with_a_released_transport),
         TEST_IN(test_session_is_not_written_again_at_a_reconnect),
         TEST_IN(test_session_forgets_a_refusal_that_is_not_redelivered),
+        TEST_IN(test_session_backs_off_from_a_lock_that_stays),
+        TEST_IN(test_session_returns_soon_while_commands_get_through),
         TEST_IN(test_session_reports_a_filter_at_qos_0_while_it_lasts),
         TEST_IN(test_session_reports_each_shorter_expiry_once),
         TEST_IN(test_session_remembers_a_filter_that_it_cannot_end),

@@ -198,12 +198,12 @@ static void test_link_eased_waits_as_after_fewer_failures(void **state)
 
     for (int i = 0; i < 5; i++)
         (void)wait_after(w, 1000, POSTBAG_ELINK, 0);
-    postbag__link_ease(&w->l, w->sim.mono_us, 2);
+    postbag__link_ease(&w->l, w->sim.mono_us, 2, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, 2 * BASE_MS * 1000);
     assert_has(w->log, "next try in 2000 ms");
     assert_int_equal(wait_after(w, 1000, POSTBAG_ELINK, 0), 4 * BASE_MS);
     /* never slower */
-    postbag__link_ease(&w->l, w->sim.mono_us, 9);
+    postbag__link_ease(&w->l, w->sim.mono_us, 9, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, 4 * BASE_MS * 1000);
 }
 
@@ -213,7 +213,7 @@ static void test_link_eased_is_still_slow_to_who_says_so(void **state)
 
     for (int i = 0; i < 3; i++)
         (void)wait_after(w, 1000, POSTBAG_EREFUSED, 0x97);
-    postbag__link_ease(&w->l, w->sim.mono_us, 1);
+    postbag__link_ease(&w->l, w->sim.mono_us, 1, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, SLOW_MS * 1000);
 }
 
@@ -227,7 +227,7 @@ static void test_link_that_does_not_wait_is_not_eased(void **state)
     sim_pass_ms(&w->sim, CAP_MS);
     (void)step(w);
     next_us = w->l.next_us;
-    postbag__link_ease(&w->l, w->sim.mono_us, 1);
+    postbag__link_ease(&w->l, w->sim.mono_us, 1, "eased");
     assert_int_equal(w->l.next_us, next_us);
     assert_int_equal(w->l.failures, 2);
 }
