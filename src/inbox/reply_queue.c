@@ -22,7 +22,7 @@ struct batch {
     int64_t bulk_upto; /* as in the queue, once committed */
     int is_bulk_full;
     int is_over; /* nothing more can move now */
-    int deleted, put;
+    int deleted, put, invalid;
 };
 
 static int is_permanent(int err)
@@ -75,6 +75,7 @@ static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
     if (!is_permanent(err) || !postbag__in_transaction(q->db))
         return postbag__pass(&q->db->fault, &w->db.fault);
     log_dropped(q, r);
+    b->invalid += err != POSTBAG_EREFUSED;
     return 1;
 }
 
@@ -173,6 +174,8 @@ int postbag__reply_queue_step(
         q->next_us = now_us + (err == POSTBAG_EBUSY ? LOCKED_US : WAIT_US);
         return err;
     }
+    for (int i = 0; i < b.invalid; i++)
+        (void)postbag__meter_count(&q->shared->meter.replies_dropped, now_us);
     q->bulk_upto = b.bulk_upto;
     q->next_us = now_us + (b.is_over ? WAIT_US : BATCH_PAUSE_US);
     return b.put;

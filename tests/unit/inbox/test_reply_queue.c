@@ -129,6 +129,7 @@ static void test_one_that_can_never_be_put_blocks_no_other(void **state)
         "UPDATE inbox_reply SET payload = zeroblob(1001) WHERE n = 1");
     assert_string_equal(send_all(d), "re/good");
     assert_int_equal(times_logged("gets no reply on"), 2);
+    assert_int_equal(stats(d).replies_dropped.count, 2);
 }
 
 static void test_a_bad_reply_is_refused_also_in_a_full_outbox(void **state)
