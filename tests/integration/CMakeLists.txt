@@ -95,6 +95,10 @@ endif()
 set_tests_properties(integration_commands_kill integration_disk_full
   integration_outages integration_slow_link integration_ends
   integration_basics PROPERTIES COST 100)
+# RabbitMQ does not boot in time beside the test that takes all CPUs.
+set_tests_properties(integration_others integration_rabbitmq
+  integration_rabbitmq_cluster integration_commands_rabbitmq
+  PROPERTIES RESOURCE_LOCK cpus)
 
 postbag_label(quick integration_backlog integration_basics integration_commands
   integration_commands_kill integration_fsync integration_lanes
