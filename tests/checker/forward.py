@@ -3,6 +3,7 @@
 records what the relay publishes at the local one."""
 import contextlib
 import os
+import pathlib
 import random
 import signal
 import socket
@@ -191,6 +192,9 @@ class ForwardWorld(SuiteWorld):
         history.breaks[LOCAL].extend(
             set(self.kills) - set(history.breaks[LOCAL]))
         history.local_closings = self.local_proxy.closed_at[:]
+        history.was_full = any(
+            b"leaving messages at the local broker" in log.read_bytes()
+            for log in pathlib.Path(self.folder).glob("*.err"))
         history.breaks[REMOTE][:] = self.relay.proxy.closed_at
         return model.View(history)
 

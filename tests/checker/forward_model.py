@@ -49,6 +49,7 @@ class History:
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
     local_closings: list = field(default_factory=list)  # for any reason
+    was_full: bool = False  # the relay left messages at the local broker
 
 
 class View:
@@ -88,15 +89,18 @@ class View:
             for sections in self.configs_from(one)))
 
     def is_forgotten(self, one):
-        """A lost session or a changed rule lets retained values cross anew."""
+        """A lost session or a changed rule lets retained values cross anew.
+        So does a remote broker that lacks our last value of a topic."""
         history = self.history
-        return one.retain and (one.config + 1 < len(history.configs) or any(
-            at > one.at for wipes in history.wipes for at in wipes))
+        return one.retain and (
+            one.config + 1 < len(history.configs) or bool(self.stale)
+            or any(at > one.at for wipes in history.wipes for at in wipes))
 
     def may_return(self, one, side, topic):
         """From there.  A broker's value also wins if the relay expects another
-        one, as after a change on both sides.  And a message has no mark
-        against a rule that was absent when it arrived."""
+        one, as after a change on both sides, or if its replay had to wait for
+        room.  And a message has no mark against a rule that was absent when it
+        arrived."""
         takers = {tuple(crossing.section.name
                         for crossing in crossings(sections, side, topic))
                   for sections in self.configs_from(one)}
@@ -104,6 +108,7 @@ class View:
             return True
         return self.is_forgotten(one) or one.retain and (
             (side, topic) in self.written
+            or side == LOCAL and self.history.was_full
             or side == REMOTE and topic in self.stale)
 
     def allowed(self, one):
@@ -122,6 +127,15 @@ class View:
                             and (1 - side, other) not in sources:
                         sources.append((1 - side, other))
         return found
+
+    def may_lose_retain(self, one, side, send):
+        """A second attempt, after a newer value for that topic."""
+        published = self.history.published
+        return self.copies[side, send.topic, send.payload][0] is not send \
+            and any(newer.retain and (
+                (newer.side, newer.topic) == (side, send.topic)
+                or (side, send.topic, True) in self.allowed(newer))
+                for newer in published[published.index(one) + 1:])
 
     def has_arrived(self, side, topic, payload):
         return any(map(has_arrived, self.copies.get((side, topic, payload),
@@ -177,6 +191,8 @@ def stray(view):
         for send in sends:
             one = view.by_payload.get(send.payload)
             flags = {send.retain, send.retain or send.replay}
+            if one and one.retain and view.may_lose_retain(one, side, send):
+                flags.add(True)
             if not one or view.allowed(one).isdisjoint(
                     (side, send.topic, flag) for flag in flags):
                 yield (f"{one or send.payload} went to {SIDES[side]}"

@@ -74,6 +74,23 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
+    def test_a_change_on_both_sides_moves_only_that_value(self):
+        self.begin_with_values()
+        self.ok("pause", self.db)
+        self.wait_log(self.relay, "paused")
+        stored = self.stored()
+        self.site.send("set/l", "ours", retain=1)
+        wait_for(lambda: self.stored() == stored + 1, "the value is stored")
+        self.cloud.send("gw/set/l", "theirs", retain=1)
+        self.site.until("theirs")
+        self.ok("resume", self.db)
+        self.assert_crossed([("gw/set/l", "ours", 1)],
+                            [("set/l", "theirs", 1)])
+        self.restart_relay()
+        self.assert_crossed(back=[("set/l", "ours", 1)])
+        self.restart_relay()
+        self.assert_crossed()
+
     def test_a_live_message_crosses_although_it_changes_nothing(self):
         self.begin_with_values()
         self.site.send("set/l", "1", retain=1)
