@@ -4,15 +4,17 @@
 
 #include "common/hash.h"
 
+static int names_stream(const struct postbag_property *p, const char *stream)
+{
+    return (strcmp(p->name, "sequence") == 0 || strcmp(p->name, VIA) == 0) &&
+           strncmp(p->value, stream, VIA_DIGITS) == 0;
+}
+
 int frame_is_of_stream(const struct postbag_frame *f, const char *stream)
 {
-    for (size_t i = 0; i < f->property_count; i++) {
-        const struct postbag_property *p = &f->properties[i];
-
-        if ((strcmp(p->name, "sequence") == 0 || strcmp(p->name, VIA) == 0) &&
-            strncmp(p->value, stream, VIA_DIGITS) == 0)
+    for (size_t i = 0; i < f->property_count; i++)
+        if (names_stream(&f->properties[i], stream))
             return 1;
-    }
     return 0;
 }
 
@@ -85,9 +87,12 @@ void frame_append_escaped(sqlite3_str *json, const char *text)
     }
 }
 
-void frame_append_properties(sqlite3_str *json, const struct postbag_frame *f)
+void frame_append_properties(
+    sqlite3_str *json, const struct postbag_frame *f, const char *but_stream)
 {
     for (size_t i = 0; i < f->property_count; i++) {
+        if (but_stream != NULL && names_stream(&f->properties[i], but_stream))
+            continue;
         sqlite3_str_appendf(json, ",\"%d:", (int)i + 1);
         frame_append_escaped(json, f->properties[i].name);
         sqlite3_str_appendall(json, "\":\"");

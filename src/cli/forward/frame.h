@@ -25,7 +25,9 @@ void frame_copy(
 uint64_t frame_hash(const struct postbag_frame *f);
 
 void frame_append_escaped(sqlite3_str *json, const char *text);
-/* Each as ,"N:name":"value", so that order and repeated names survive. */
-void frame_append_properties(sqlite3_str *json, const struct postbag_frame *f);
+/* Each as ,"N:name":"value", so that order and repeated names survive.
+ * Those that name but_stream are left out, unless it is NULL. */
+void frame_append_properties(
+    sqlite3_str *json, const struct postbag_frame *f, const char *but_stream);
 
 #endif

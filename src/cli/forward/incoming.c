@@ -50,22 +50,25 @@ int incoming_has_mark(const struct store *s, const struct postbag_frame *f)
 
 /* ---- storing ----------------------------------------------------------- */
 
-static char *make_headers(const struct postbag_frame *f)
+static char *make_headers(const struct postbag_frame *f, const char *but_stream)
 {
     sqlite3_str *json = sqlite3_str_new(NULL);
 
     sqlite3_str_appendf(json,
         "{\"postbag.retain\":\"%u\",\"postbag.text\":\"%u\"", f->retain,
         f->is_text);
-    frame_append_properties(json, f);
+    frame_append_properties(json, f, but_stream);
     sqlite3_str_appendall(json, "}");
     return sqlite3_str_finish(json);
 }
 
-static int add_row(struct store *s, const struct retained *local)
+/* A replayed value of our own must be able to leave again, so it loses the
+ * property by which a loop is known. */
+static int add_row(
+    struct store *s, const struct retained *local, unsigned is_replay)
 {
     const struct postbag_frame *f = local->frame;
-    char *headers = make_headers(f);
+    char *headers = make_headers(f, is_replay ? s->stream : NULL);
     const struct postbag_command row = {.struct_size = sizeof(row),
         .consumer = local->route->consumer,
         .topic = local->topic,
@@ -87,15 +90,16 @@ static int add_row(struct store *s, const struct retained *local)
 
 /* Counts the rows in *added. */
 static int add_for(struct forward_context *ctx, struct route *r,
-    const struct postbag_frame *f, int *added)
+    const struct arrival *a, int *added)
 {
+    const struct postbag_frame *f = &a->frame;
     struct mapping to;
 
     if (routes_map(&ctx->routes, r, REMOTE, f->topic, &to) != MATCH_CROSSES)
         return POSTBAG_OK;
     char *topic = sqlite3_mprintf("%s%s", to.prefix, to.rest);
     const struct retained local = {r, topic, f};
-    int err = add_row(&ctx->store, &local);
+    int err = add_row(&ctx->store, &local, a->is_replay);
     const struct carrier by = {
         .arrival = sqlite3_last_insert_rowid(ctx->store.db)};
 
@@ -138,7 +142,7 @@ int incoming_store(struct forward_context *ctx, const struct arrival *a,
     int loss = POSTBAG_OK;
     for (struct route *r = ctx->routes.first; r != NULL && err == POSTBAG_OK;
          r = r->next) {
-        err = add_for(ctx, r, f, &added);
+        err = add_for(ctx, r, a, &added);
         if (intake_is_permanent(err)) { /* the other sections still get it */
             loss = err;
             err = POSTBAG_OK;

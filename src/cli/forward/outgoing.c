@@ -93,7 +93,7 @@ static char *make_headers(
 
     sqlite3_str_appendf(
         json, "{\"postbag.forwarded\":\"%s\"", has_id ? "own id" : "no id");
-    frame_append_properties(json, f);
+    frame_append_properties(json, f, NULL);
     if (f->response_topic != NULL) {
         sqlite3_str_appendall(json, ",\"response_topic\":\"");
         frame_append_escaped(json, f->response_topic);

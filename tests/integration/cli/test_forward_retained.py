@@ -90,6 +90,10 @@ class Retained(TwoWayCase):
         self.assert_crossed(back=[("set/l", "ours", 1)])
         self.restart_relay()
         self.assert_crossed()
+        self.upstream.restart()
+        wait_for(
+            lambda: self.retained(self.upstream).get("gw/set/l") == "ours",
+            "the value that had come back")
 
     def test_a_live_message_crosses_although_it_changes_nothing(self):
         self.begin_with_values()
