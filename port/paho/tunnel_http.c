@@ -113,7 +113,7 @@ static void take_header(struct headers *h, char *line)
 static unsigned read_headers(
     struct tunnel *n, struct stream *s, struct headers *out, size_t *budget)
 {
-    char line[LINE_BYTES];
+    char line[LINE_BYTES] = "";
     *out = (struct headers){0};
     while (read_line(n, s, line, budget)) {
         if (line[0] == '\0')

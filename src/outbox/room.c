@@ -225,7 +225,7 @@ int postbag__room_check_inbox(struct room *r, int64_t bytes, int has_backlog)
 /* Rounded down: 1000 if and only if puts are refused. */
 static int64_t fill(int64_t min_free, int64_t free_bytes)
 {
-    if (min_free == 0 || free_bytes < 0)
+    if (min_free <= 0 || free_bytes < 0)
         return 0;
     return free_bytes <= min_free ? 1000 : min_free * 1000 / free_bytes;
 }

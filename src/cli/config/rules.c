@@ -102,8 +102,9 @@ static const char *parse(struct span line, struct parsed *out)
     int count = split(line, words);
     int at = 1;
 
-    *out = (struct parsed){
-        .prefix = {{"", 0}, {"", 0}}, .is_source = {[LOCAL] = 1}};
+    *out = (struct parsed){.pattern = {"", 0},
+        .prefix = {{"", 0}, {"", 0}},
+        .is_source = {[LOCAL] = 1}};
     if (count == 0 || count > WORDS_MAX)
         return "must be " FORM;
     if (slip_in(words, count) != NULL)

@@ -202,14 +202,16 @@ int subscriptions_prepare(
     struct record r = {0};
     char *wanted = routes_filters(
         &ctx->routes, s->route, s->route != NULL ? LOCAL : REMOTE);
-    int err = wanted != NULL ? load(s, session, &r) : no_memory(&ctx->store);
+
+    if (wanted == NULL)
+        return no_memory(&ctx->store);
+    int err = load(s, session, &r);
     int is_lost = !is_present && (r.text != NULL || r.legacy_filter != NULL);
 
     if (err == POSTBAG_OK)
         err = make_requests(s, wanted, &r, is_present);
-    s->may_lack_no_local =
-        (is_present && has_legacy_subscription(&r)) ||
-        (wanted != NULL && strstr(wanted, "$share/") != NULL);
+    s->may_lack_no_local = (is_present && has_legacy_subscription(&r)) ||
+                           strstr(wanted, "$share/") != NULL;
     if (err == POSTBAG_OK)
         report_moved_filter(s, &r);
     /* Without the record, a stale filter costs traffic but leaks nothing. */
