@@ -143,7 +143,7 @@ static int rebuild(struct job *j)
     if (err == POSTBAG_OK && j->is_owed_damaged)
         err = postbag__table_rebuild(j->db, &j->reader, "outbox_owed", &rows);
     postbag__db_run_triggers(j->db, 1);
-    return err;
+    return err == POSTBAG_OK ? postbag__rollback_prepare(j->db) : err;
 }
 
 /* ---- unconfirmed messages ---- */

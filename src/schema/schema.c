@@ -43,6 +43,8 @@ static int expand(struct db *db, int64_t to)
     postbag__skip_table_checks(db, 1);
     err = postbag__migration(to)->expand(db);
     postbag__skip_table_checks(db, 0);
+    if (err == POSTBAG_OK)
+        err = postbag__rollback_prepare(db);
     if (err != POSTBAG_OK || to == 1)
         return err;
     err = postbag__exec(db, "INSERT OR IGNORE INTO outbox_meta VALUES"

@@ -73,6 +73,27 @@ static void test_leaves_are_skipped_and_named(void **state)
     assert_recovered(b);
 }
 
+/* A rebuild expires the connection's prepared ROLLBACK. */
+static void test_rollback_needs_no_memory_after_a_rebuild(void **state)
+{
+    struct bench *b = *state;
+    struct db *db;
+
+    put(b, ROWS, 100, 0);
+    assert_true(zero_leaf(b, "outbox", 4) > 0);
+    relay_open(&b->r);
+    b->r.out->auto_settle = 1;
+    for (int ms = 0; ms < SOON_MS && lost(b) == 0; ms++)
+        relay_run_ms(&b->r, 1);
+    assert_true(lost(b) > 0);
+    db = &b->r.e.db;
+    assert_ok(postbag__begin(db, DB_NORMAL));
+    (void)sqlite3_hard_heap_limit64(1);
+    postbag__rollback(db);
+    (void)sqlite3_hard_heap_limit64(0);
+    assert_false(postbag__in_transaction(db));
+}
+
 static void test_first_leaf(void **state)
 {
     struct bench *b = *state;
@@ -697,6 +718,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_leaves_are_skipped_and_named),
+        BENCH(test_rollback_needs_no_memory_after_a_rebuild),
         BENCH(test_first_leaf),
         BENCH(test_last_leaf),
         BENCH(test_interior_page),

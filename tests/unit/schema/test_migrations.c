@@ -105,11 +105,27 @@ static void test_migrations_of_large_rows_take_small_steps(void **state)
     migrate(*state, 60, 30000);
 }
 
+/* A migration expires the connection's prepared ROLLBACK. */
+static void test_a_migrated_connection_rolls_back_without_memory(void **state)
+{
+    struct db db;
+
+    old_tables(*state, &db, 1, 10);
+    assert_ok(postbag__schema_ensure(&db, 0));
+    assert_ok(postbag__begin(&db, DB_NORMAL));
+    (void)sqlite3_hard_heap_limit64(1);
+    postbag__rollback(&db);
+    (void)sqlite3_hard_heap_limit64(0);
+    assert_false(postbag__in_transaction(&db));
+    postbag__db_close(&db);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_migrations_of_many_rows_take_small_steps),
         BENCH(test_migrations_of_large_rows_take_small_steps),
+        BENCH(test_a_migrated_connection_rolls_back_without_memory),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
