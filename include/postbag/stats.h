@@ -181,7 +181,7 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(forward_repeats, COUNTER, WARNING, \
         "Seconds in which one forwarded message repeated as if in a loop") \
     X(replies_dropped, COUNTER, WARNING, \
-        "Kept replies that were invalid or too large (see the log)")
+        "Replies that could not be queued (see the log)")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

@@ -122,7 +122,6 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
         return err;
     h->writer->reply_topics = c->reply_topics == NULL ? "" : c->reply_topics;
     postbag__deny_transactions(&h->db, &h->in_handler);
-    /* setting an authorizer has expired the statement that open prepared */
     return postbag__rollback_prepare(&h->db);
 }
 
@@ -194,7 +193,7 @@ static int reply_dead(
 
     if (err == POSTBAG_OK)
         return err;
-    postbag__log_fault(&h->config.log, POSTBAG_LOG_WARNING,
+    postbag__reply_report_unsent(&h->config,
         "cannot queue the reply to a dead command", &h->writer->db.fault);
     if (postbag__in_transaction(&h->db))
         return POSTBAG_OK;

@@ -334,7 +334,7 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
         return err;
     if (!postbag__in_transaction(&r->db))
         return postbag__pass(&r->db.fault, &r->writer->db.fault);
-    postbag__log_fault(&r->config.log, POSTBAG_LOG_WARNING,
+    postbag__reply_report_unsent(&r->config,
         "cannot queue the reply to a duplicate command", &r->writer->db.fault);
     return POSTBAG_OK;
 }

@@ -383,3 +383,13 @@ int postbag__reply_dead(
     postbag__finalize(&row);
     return err;
 }
+
+/* A forbidden topic is not counted, because any sender can name one. */
+void postbag__reply_report_unsent(const struct inbox_config *c,
+    const char *what, const struct postbag_fault *why)
+{
+    postbag__log_fault(&c->log, POSTBAG_LOG_WARNING, what, why);
+    if (c->shared != NULL && why->code != POSTBAG_EREFUSED)
+        (void)postbag__meter_count(
+            &c->shared->meter.replies_dropped, c->port->mono_us(c->port->ctx));
+}

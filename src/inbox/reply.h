@@ -10,6 +10,7 @@
 #ifndef POSTBAG_SRC_REPLY_H
 #define POSTBAG_SRC_REPLY_H
 
+#include "inbox/inbox_config.h"
 #include "inbox/reply_store.h"
 
 /*
@@ -28,6 +29,10 @@ POSTBAG_CHECK int postbag__reply_again(
  */
 POSTBAG_CHECK int postbag__reply_dead(
     struct postbag_writer *w, int64_t arrival, const char *status);
+
+/* Log that one of those two has failed, and count it for `check`. */
+void postbag__reply_report_unsent(const struct inbox_config *c,
+    const char *what, const struct postbag_fault *why);
 
 /* Put a kept reply.  The caller deletes its row. */
 POSTBAG_CHECK int postbag__reply_release(

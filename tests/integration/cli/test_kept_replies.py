@@ -157,6 +157,8 @@ class FullOutbox(Case):
             self.wait_for_done(i)
         self.send("a", "1")
         self.wait_for_log("cannot queue the reply to a duplicate")
+        wait_for(lambda: "could not be queued" in self.run_cli(
+            "check", self.db, "--run-dir", self.run_dir).out, "the warning")
         self.send("a", "5")
         self.wait_for_log("inbox is full")
         self.assertEqual((self.kept(), self.count("inbox")), (4, 4))

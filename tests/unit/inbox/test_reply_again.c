@@ -255,6 +255,19 @@ static void test_reply_store_other_topics_are_refused_again(void **state)
     ask(w, "1", NULL, "c-1");
     assert_int_equal(outbox_rows(w), 1);
     assert_int_equal(temp_db_get(&w->t, "SELECT seen FROM inbox"), 3);
+    assert_int_equal(w->shared.meter.replies_dropped.count, 0);
+}
+
+static void test_reply_store_counts_a_reply_that_cannot_be_stored(void **state)
+{
+    struct inbox_world *w = *state;
+
+    serve(w);
+    temp_db_run(&w->t, "CREATE TRIGGER broken BEFORE INSERT ON outbox BEGIN"
+                       " SELECT RAISE(ABORT, 'broken'); END");
+    ask(w, "1", "re/1", "c-1");
+    assert_int_equal(outbox_rows(w), 1);
+    assert_int_equal(w->shared.meter.replies_dropped.count, 1);
 }
 
 static void test_reply_store_where_nothing_is_allowed_is_silent(void **state)
@@ -321,6 +334,7 @@ int main(void)
         TEST(test_reply_store_of_a_retry_is_not_kept),
         TEST(test_reply_store_says_nothing_before_it_is_done),
         TEST(test_reply_store_other_topics_are_refused_again),
+        TEST(test_reply_store_counts_a_reply_that_cannot_be_stored),
         TEST(test_reply_store_where_nothing_is_allowed_is_silent),
         TEST(test_reply_store_full_outbox_accepts_and_keeps_the_reply),
         TEST(test_reply_store_lost_transaction_is_not_acknowledged),

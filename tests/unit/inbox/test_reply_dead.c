@@ -219,7 +219,21 @@ static void test_reply_dead_that_ends_the_transaction_is_left_out(void **state)
     expect_error(w, "rejected");
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
     assert_int_equal(outbox_rows(w), 0);
+    assert_int_equal(w->shared.meter.replies_dropped.count, 1);
     assert_int_equal(world_run_one(w), 0);
+}
+
+/* Any sender could name such a topic, so it is no reason for a warning. */
+static void test_reply_dead_to_a_forbidden_topic_is_not_counted(void **state)
+{
+    struct inbox_world *w = *state;
+
+    script.outcome = POSTBAG_REJECT;
+    ask(w, "1", "elsewhere", 0);
+    assert_int_equal(world_run_one(w), 1);
+    assert_int_equal(in_state(w, "dead"), 1);
+    assert_int_equal(outbox_rows(w), 0);
+    assert_int_equal(w->shared.meter.replies_dropped.count, 0);
 }
 
 #undef TEST
@@ -238,6 +252,7 @@ int main(void)
         TEST(test_reply_dead_is_followed_by_the_reply_once_requeued),
         TEST(test_reply_dead_in_a_full_outbox_is_kept),
         TEST(test_reply_dead_that_ends_the_transaction_is_left_out),
+        TEST(test_reply_dead_to_a_forbidden_topic_is_not_counted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
