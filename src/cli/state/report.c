@@ -340,11 +340,13 @@ int survey_take_failed(struct survey *s)
         {"dead", s->database.inbox_dead}};
     int err = POSTBAG_OK;
 
+    if (!s->has_database)
+        return CLI_OK;
     for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
         const struct postbag_inbox_filter filter = {
             .struct_size = sizeof(filter), .state = states[i].name};
 
-        if (s->has_database && states[i].count != 0 && err == POSTBAG_OK)
+        if (states[i].count != 0 && err == POSTBAG_OK)
             err = postbag_admin_inbox_list(s->admin, &filter, note_failed, s);
     }
     return survey_note(s, err);
