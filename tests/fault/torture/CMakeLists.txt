@@ -32,6 +32,8 @@ target_link_options(torture_own_memory PRIVATE LINKER:--wrap=malloc
 postbag_add_torture(disk)
 postbag_add_torture(statements)
 postbag_wrap_sql(torture_statements)
+# It takes longest, so it starts first.
+set_tests_properties(torture_statements PROPERTIES COST 1000)
 postbag_add_torture(selftest)
 
 postbag_label(prove torture_busy torture_ports torture_sqlite_memory
