@@ -53,9 +53,13 @@ static void set_up_upkeep(struct torture *t)
 
 static int act_upkeep(struct torture *t)
 {
-    int err = scene_run_ms(t, NEWER_MS);
+    int err;
     int rest;
 
+    /* After a full disk the purge pauses, and reports that until it resumes. */
+    if (t->is_again)
+        sim_pass_ms(&t->sim, BACKOFF_MS);
+    err = scene_run_ms(t, NEWER_MS);
     rest = scene_sql(t, newer);
     if (rest == POSTBAG_OK)
         rest = scene_run_ms(t, UPKEEP_MS);
