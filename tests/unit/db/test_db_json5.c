@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+/* Headers that a writer with SQLite 3.42 or later has stored as JSON5. */
+#include <sqlite3.h>
+
+#include "db/db_json5.h"
+#include "unit.h"
+
+static void expect(const char *json5, const char *json)
+{
+    struct db db = {0};
+    sqlite3_stmt *s;
+    const char *got;
+
+    assert_int_equal(sqlite3_open(":memory:", &db.handle), SQLITE_OK);
+    assert_ok(postbag__json5_register(&db));
+    assert_int_equal(sqlite3_prepare_v2(db.handle,
+                         "SELECT iif(json_valid(j), json(j), 'malformed')"
+                         " FROM (SELECT postbag_json(?1) AS j)",
+                         -1, &s, NULL),
+        SQLITE_OK);
+    assert_int_equal(sqlite3_bind_text(s, 1, json5, -1, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_step(s), SQLITE_ROW);
+    got = (const char *)sqlite3_column_text(s, 0);
+    assert_string_equal(got, json);
+    (void)sqlite3_finalize(s);
+    (void)sqlite3_close(db.handle);
+}
+
+static void test_blanks_and_comments_are_dropped(void **state)
+{
+    (void)state;
+    expect("[1, // one\r\n2, // two\xe2\x80\xa8 3 // three\r]", "[1,2,3]");
+    expect("[\xe2\x80\x83 1,\xe2\x80\xa9 2,\xef\xbb\xbf 3]", "[1,2,3]");
+    expect("[1,] // no line end", "[1]");
+}
+
+static void test_escapes_keep_their_meaning(void **state)
+{
+    (void)state;
+    expect("['a\\\r\nb\\\nc']", "[\"abc\"]");
+    expect("['\\v\\x41\\'\"']", "[\"\\u000b\\u0041'\\\"\"]");
+}
+
+static void test_numbers_keep_their_value(void **state)
+{
+    (void)state;
+    expect("[.5, 5., +1, -0x10, 0x00000000000000001]", "[0.5,5.0,1,-16,1]");
+    expect("[NaN, QNaN, SNaN]", "[null,null,null]");
+    expect("[-Inf, 0x10000000000000000]", "[-9e999,9e999]");
+}
+
+static void test_malformed_text_stays_malformed(void **state)
+{
+    static const char *const texts[] = {"[1] /* open", "[1] / 2", "[,]",
+        "[1,,]", "[.]", "[0xZ]", "[1 2]", "['a\\"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        expect(texts[i], "malformed");
+}
+
+static void test_an_escaped_nul_cannot_shorten_a_value(void **state)
+{
+    (void)state;
+    expect("{a:'b\\0c'}", "malformed");
+    expect("{a:'b\\x00c'}", "malformed");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_blanks_and_comments_are_dropped),
+        cmocka_unit_test(test_escapes_keep_their_meaning),
+        cmocka_unit_test(test_numbers_keep_their_value),
+        cmocka_unit_test(test_malformed_text_stays_malformed),
+        cmocka_unit_test(test_an_escaped_nul_cannot_shorten_a_value),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
