@@ -129,6 +129,18 @@ static enum anchor_change compare(struct anchor *a, int64_t our_epoch)
                                                   : ANCHOR_SAME;
 }
 
+/* Do a scan and a search find different rows with the newest number? */
+static int has_two_newest(struct anchor *a)
+{
+    uint8_t scanned[16];
+    uint8_t found[16];
+
+    return postbag__col_i64(&a->read, NEWEST) == a->newest &&
+           read_id(&a->read, NEWEST_ID, scanned) &&
+           read_id(&a->read, KNOWN_ID, found) &&
+           memcmp(scanned, found, sizeof(found)) != 0;
+}
+
 static void remember(struct anchor *a)
 {
     a->is_partial = 0;
@@ -149,6 +161,11 @@ int postbag__anchor_check_all(struct anchor *a, int64_t epoch)
         err = postbag__only_row(&a->read);
         if (err != POSTBAG_OK)
             return err;
+        if (has_two_newest(a)) {
+            postbag__reset(&a->read);
+            return postbag__fail(&a->read.db->fault, POSTBAG_ECORRUPT,
+                "the log has two rows with the same number");
+        }
         a->change = compare(a, epoch);
         if (a->change == ANCHOR_SAME)
             remember(a);

@@ -23,6 +23,7 @@
 enum { ORIGINALS = 8, FEW = 200, FULL = 400, MANY = 6000 };
 
 static struct original originals[ORIGINALS];
+static uint64_t unfinished_seed; /* 0: none */
 
 struct figures figures;
 
@@ -178,7 +179,7 @@ static void run_trial(struct case_of *t, uint64_t seed)
     uint64_t state = seed;
 
     memset(t, 0, sizeof(*t));
-    t->seed = seed;
+    t->seed = unfinished_seed = seed;
     t->o = &originals[damage_random(&state) % ORIGINALS];
     t->other = &originals[damage_random(&state) % ORIGINALS];
     damage_make(&t->d, t->o, t->other, &state);
@@ -196,6 +197,7 @@ static void run_trial(struct case_of *t, uint64_t seed)
         run_tools(t);
     world_remove(&t->w);
     damage_free(&t->d);
+    unfinished_seed = 0;
 }
 
 static unsigned trials_wanted(void)
@@ -312,6 +314,8 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
+    if (unfinished_seed != 0)
+        print_error("POSTBAG_SEED=%llu\n", (unsigned long long)unfinished_seed);
     for (unsigned i = 0; i < ORIGINALS; i++)
         original_free(&originals[i]);
     return 0;

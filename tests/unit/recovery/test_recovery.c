@@ -177,6 +177,21 @@ static void test_later_leaf_in_the_wrong_place(void **state)
     assert_recovered(b);
 }
 
+/* The puts that follow get numbers that other rows have. */
+static void test_earlier_leaf_in_the_last_place(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, ROWS, 1500, 0);
+    overwrite(b, find(b, "pageno", "outbox", "leaf", -1),
+        find(b, "pageno", "outbox", "leaf", 2));
+    put(b, 3, 10, 0);
+    run(b);
+    assert_true(lost(b) > 0);
+    assert_true(b->r.out->count >= ROWS - 2);
+    assert_recovered(b);
+}
+
 static void test_index_page_loses_no_row(void **state)
 {
     struct bench *b = *state;
@@ -724,6 +739,7 @@ int main(void)
         BENCH(test_interior_page),
         BENCH(test_overflow_page),
         BENCH(test_later_leaf_in_the_wrong_place),
+        BENCH(test_earlier_leaf_in_the_last_place),
         BENCH(test_index_page_loses_no_row),
         BENCH(test_purge_passes_damage_among_delivered_rows),
         BENCH(test_lost_unconfirmed_rows_are_counted),
