@@ -14,3 +14,5 @@ postbag_add_process_test(checker_suite_models
 set_tests_properties(checker_seeds checker_forward checker_commands
   PROPERTIES TIMEOUT 3000 COST 100)
 postbag_add_process_test(checker_flow ${CMAKE_CURRENT_SOURCE_DIR}/flow.py)
+# Beside the suites its relay gets too little CPU to checkpoint within PATIENCE_S.
+set_tests_properties(checker_flow PROPERTIES RUN_SERIAL ON)

@@ -281,7 +281,9 @@ def diverged(view, values):
     for side in (LOCAL, REMOTE):
         for topic, payload in values[side].items():
             one = view.by_payload.get(payload)
-            if not one or one.side != side:
+            # After a wipe, only the relay can have put it back.
+            if not one or one.side != side \
+                    or any(at > one.at for at in history.wipes[side]):
                 continue
             for section, _, other in crossings(sections, side, topic):
                 if side == LOCAL and (

@@ -88,7 +88,9 @@ class Relay:
               if inherits and "receipt_topic" in self.applied
               else self._settings)
         standby = self._spawn(self.ini + ".standby")
-        standby.wait_err("standing by")
+        # An owner whose start meets a locked database lets the other go first.
+        rig.wait_for(lambda: "standing by" in standby.err()
+                     or ", epoch " in standby.err(), "the standby contends")
         self.stop(kill)
         self.process, self.was_standby = standby, True
         standby.wait_err(", epoch ")
