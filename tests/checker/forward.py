@@ -192,6 +192,8 @@ class ForwardWorld(SuiteWorld):
         history.breaks[LOCAL].extend(
             set(self.kills) - set(history.breaks[LOCAL]))
         history.local_closings = self.local_proxy.closed_at[:]
+        history.missed_connack = [proxy.failed_first_connect
+                                  for proxy in self.proxies]
         history.was_full = any(
             b"leaving messages at the local broker" in log.read_bytes()
             for log in pathlib.Path(self.folder).glob("*.err"))

@@ -46,6 +46,7 @@ class History:
     published: list = field(default_factory=list)
     wipes: tuple = pair()  # when the broker lost everything
     breaks: tuple = pair()  # when a fault ended a connection to it
+    missed_connack: tuple = (False, False)  # one that reported no session
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
     local_closings: list = field(default_factory=list)  # for any reason
@@ -284,6 +285,8 @@ def diverged(view, values):
             # After a wipe, only the relay can have put it back.
             if not one or one.side != side \
                     or any(at > one.at for at in history.wipes[side]):
+                continue
+            if history.wipes[1 - side] and history.missed_connack[1 - side]:
                 continue
             for section, _, other in crossings(sections, side, topic):
                 if side == LOCAL and (

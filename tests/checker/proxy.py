@@ -14,7 +14,7 @@ import zlib
 import options
 from history import Send
 from messages import FOREIGN_TOPIC
-from mqttwire import (CONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE,
+from mqttwire import (CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE,
                       UNSUBSCRIBE, Reader, packet, packets)
 
 MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
@@ -61,6 +61,7 @@ class Link:
         self.version = 5
         self.is_for_commands = False
         self.client_id = None
+        self.may_miss_connack = False
         self.requested = {}  # packet id of a SUBSCRIBE: its filters
         self.sends = []
         # packet id: [Sends, PUBACK or None].  PUBACKs keep this order.
@@ -86,6 +87,7 @@ class Proxy:
         self.is_subscribed = False  # to commands
         self.filters = set()  # (client id, filter) that the broker has granted
         self.closed_at = []  # when each connection ended
+        self.failed_first_connect = False  # to a broker without sessions
         self.is_up = True
         self._is_held = False
         self._links = []
@@ -147,6 +149,7 @@ class Proxy:
     def _close(self, link):
         self._links.remove(link)
         self.closed_at.append(time.time())
+        self.failed_first_connect |= link.may_miss_connack
         for end in link.data:
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)
@@ -176,6 +179,9 @@ class Proxy:
             link.version = body[6]
             link.is_for_commands = b"-commands" in body
             link.client_id = link.after_properties(body, 10).text()
+            link.may_miss_connack = link.client_id not in dict(self.filters)
+        if first >> 4 in (SUBSCRIBE, DISCONNECT):
+            link.may_miss_connack = False
         if first >> 4 in (SUBSCRIBE, UNSUBSCRIBE):
             self._note_request(link, first >> 4, body)
         if first >> 4 != PUBLISH:

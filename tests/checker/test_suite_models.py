@@ -181,6 +181,14 @@ class Forwarding(Case):
         self.assertFalse(forward_model.resent(view, send.at))
         self.assertTrue(forward_model.resent(view, send.at - 1))
 
+    def test_a_wiped_broker_gets_the_values_unless_its_connack_was_missed(self):
+        one = self.publish(LOCAL, "up/a", retain=True)
+        self.history.wipes[REMOTE].append(self.tick())
+        values = [{"up/a": one.payload}, {}]
+        self.assertTrue(forward_model.diverged(View(self.history), values))
+        self.history.missed_connack = (False, True)
+        self.assertFalse(forward_model.diverged(View(self.history), values))
+
     def test_state_topic_and_check(self):
         self.assertFalse(forward_model.wrong_state(b"0", False))
         self.assertTrue(forward_model.wrong_state(b"1", False))

@@ -311,18 +311,23 @@ static int check_link(struct forward *f, struct postbag_fault *why)
     return why->code;
 }
 
+/* A broker reports a lost session only once.  So a CONNACK counts even if the
+ * connection has ended since, and a stop waits a moment for it. */
 static int wait_until_up(struct forward *f, struct postbag_fault *why)
 {
     int64_t until_ms = when_boot_ms() + CONNECT_TIMEOUT_MS;
-    int err;
 
-    while ((err = check_link(f, why)) == POSTBAG_OK && (f->events & UP) == 0) {
-        if (when_boot_ms() >= until_ms)
-            return forward_fail(
-                why, POSTBAG_ELINK, "the broker does not answer");
+    while ((f->events & (UP | LOST)) == 0 && when_boot_ms() < until_ms) {
+        if (!may_forward(f))
+            until_ms = earlier(until_ms, when_boot_ms() + CLOSE_TIMEOUT_MS);
         sleep_until(f, as_us(until_ms));
     }
-    return err;
+    if ((f->events & UP) != 0)
+        return POSTBAG_OK;
+    int err = check_link(f, why);
+    return err != POSTBAG_OK
+               ? err
+               : forward_fail(why, POSTBAG_ELINK, "the broker does not answer");
 }
 
 static int serve(struct forward *f, struct postbag_fault *why)

@@ -14,7 +14,7 @@ enum { PAYLOAD_MAX = 16777216 };
 struct converted {
     struct postbag_message message; /* also points into the frame */
     struct postbag_id id;
-    char *topic, *headers;
+    char *topic, *headers, *coalesce;
 };
 
 static int starts_with(const char *text, const char *start)
@@ -137,15 +137,18 @@ static int convert(struct store *s, const struct route *r,
         .payload_len = f->payload_len,
         .key = r->topic_as_key ? out->topic : NULL,
         .content_type = f->content_type,
-        .coalesce = r->coalesce ? out->topic : NULL,
         .ttl_ms = ttl_ms(r->ttl_ms, f->expiry_s),
         .priority = r->priority,
         .retain = f->retain && r->retain,
         .is_text = f->is_text,
     };
-    out->headers = make_headers(s, f, has_own_id(s->db, f, out));
-    m->headers = out->headers;
-    return out->topic != NULL && out->headers != NULL
+    m->headers = out->headers = make_headers(s, f, has_own_id(s->db, f, out));
+    /* Only a retained value replaces a retained value.  No topic has a '#'. */
+    if (r->coalesce)
+        m->coalesce = out->coalesce =
+            sqlite3_mprintf("%s%s", m->retain ? "#" : "", out->topic);
+    return out->topic != NULL && out->headers != NULL &&
+                   (out->coalesce != NULL || !r->coalesce)
                ? POSTBAG_OK
                : forward_fail(&s->fault, POSTBAG_ENOMEM, "out of memory");
 }
@@ -202,8 +205,6 @@ static int note_retained(struct forward_context *ctx,
 
     if (local->frame->retain)
         err = retained_note(ctx, local, by);
-    else if (m->coalesce != NULL)
-        err = retained_note_coalesced(ctx, local->route, local->topic);
     if (err == POSTBAG_OK && m->retain)
         err = retained_note(ctx, &remote, by);
     if (err == POSTBAG_OK && m->retain)
@@ -223,6 +224,7 @@ static int queue(struct forward_context *ctx, const struct retained *local,
     int err = result < 0 ? result : note_retained(ctx, local, &m.message);
     sqlite3_free(m.topic);
     sqlite3_free(m.headers);
+    sqlite3_free(m.coalesce);
     return err < 0 ? err : result;
 }
 

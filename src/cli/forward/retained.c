@@ -88,20 +88,6 @@ int retained_note(
         "tii", key.text, (int64_t)hash, LANES * by.seq + by.lane - by.arrival));
 }
 
-/* Rows up to sent_hi may be only reserved, and then they are replaced too. */
-int retained_note_coalesced(
-    struct forward_context *ctx, const struct route *r, const char *topic)
-{
-    const struct key key = key_of(ctx, r, topic);
-
-    return as_error(store_query(&ctx->store, NULL,
-        "DELETE FROM outbox_meta WHERE key = ?1 AND (" CARRIER
-        " / 4 > (SELECT min(acked) FROM outbox_cursor WHERE lane = ?2)"
-        " OR EXISTS (SELECT 1 FROM outbox_held"
-        " WHERE dest = ?3 AND seq = " CARRIER " / 4))",
-        "tit", key.text, (int64_t)r->priority, ctx->store.options.dest));
-}
-
 /* Has it expired, or was it dropped for room? */
 static int is_lost(struct store *s, int64_t seq)
 {
@@ -144,11 +130,11 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
     int is_same = sqlite3_column_int(row, 0);
     int64_t carrier = sqlite3_column_int64(row, 1);
     (void)sqlite3_reset(row);
-    if (v->route != NULL && carrier < 0)
+    /* A replay for an earlier connection is stale, and a new one follows. */
+    if (v->route != NULL && (carrier < 0 || (carrier == 0 && v->frame->dup)))
         return 0;
     if (v->route != NULL)
         return is_same && carrier > 0 ? is_lost(s, carrier / LANES) : !is_same;
-    /* A replay for an earlier connection is stale, and a new one follows. */
     if (is_same || (is_own && v->frame->dup))
         return 0;
     found = carrier > 0 ? is_undelivered(s, carrier, delivered) : 0;

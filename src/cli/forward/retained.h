@@ -31,9 +31,6 @@ struct carrier {
 /* Does nothing unless a rule takes the topic from that broker. */
 int retained_note(
     struct forward_context *ctx, const struct retained *v, struct carrier by);
-/* A newer message has replaced the topic's unsent ones in the outbox. */
-int retained_note_coalesced(
-    struct forward_context *ctx, const struct route *r, const char *topic);
 
 /* The remote broker has one of our values, but not the last that it accepted. */
 enum { RETAINED_REVERTED = 2 };

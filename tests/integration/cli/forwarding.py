@@ -105,7 +105,7 @@ class Link(faultproxy.Proxy):
     it refuses the payloads in `refusals` with their MQTT 5 reason codes."""
 
     def __init__(self, broker):
-        self.is_down = False
+        self.is_down = self.loses_pubacks = False
         self.refusals = {}
         self.connects = []  # the properties of each MQTT 5 CONNECT
         super().__init__(broker.port)
@@ -121,7 +121,7 @@ class Link(faultproxy.Proxy):
                 number = packet_id(first, body).to_bytes(2, "big")
                 link.down.put(packet(PUBACK, 0, number + bytes([reason])))
                 return True
-        return self.is_down
+        return self.is_down or self.loses_pubacks and first >> 4 == PUBACK
 
     def down(self):
         self.is_down = True

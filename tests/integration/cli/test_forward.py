@@ -74,9 +74,10 @@ class Content(Case):
                          [(UUID.replace("-", ""), 2)])
 
     def test_the_shorter_lifetime_wins(self):
-        self.forward(filter="a", forward="ttl_ms = 100s\n[forward b]\n"
-                     f"uri = {self.local.uri()}\nfilter = b")
-        self.local.wait_err("Sending SUBACK to postbag-", 2)
+        relay = self.forward(filter="a", forward="ttl_ms = 100s\n[forward b]\n"
+                             f"uri = {self.local.uri()}\nfilter = b")
+        for topic in "ab":
+            self.wait_log(relay, f"subscribed to {topic} at")
         sensor = self.client(self.local, "sensor", None)
         for topic in "ab":
             sensor.send(topic, topic, b"\2" + (1000).to_bytes(4, "big"))

@@ -151,6 +151,21 @@ class Retained(TwoWayCase):
         self.settle()
         self.assertEqual(self.cloud.take_news(), [])
 
+    def test_also_if_the_relay_stops_while_it_connects(self):
+        self.begin_with_values()
+        self.near.down()
+        self.local.restart()
+        self.near.faults = faultproxy.Faults(delay_ms=100)
+        connects = len(self.near.connects)
+        self.near.up()
+        wait_for(lambda: len(self.near.connects) > connects, "a CONNECT")
+        self.assertEqual(self.relay.stop(), 0)
+        self.assertIn("reports no session", self.relay.log_text())
+        self.near.faults = faultproxy.Faults()
+        self.bridge(*RULES, **self.parts)
+        wait_for(lambda: self.retained(self.local).get("down/a") == "1",
+                 "the value")
+
     @LONG
     def test_a_remote_broker_without_persistence_gets_the_values_back(self):
         self.begin_with_values()
@@ -191,30 +206,35 @@ class Retained(TwoWayCase):
         self.mend(self.far)
         self.assert_converges()
 
-    @LONG
-    def test_a_value_that_coalescing_replaced_is_sent_again(self):
+    def test_a_plain_message_coalesces_no_value(self):
         self.begin_with_values(forward="coalesce = yes")
         self.change_offline()
         stored = self.stored()
-        self.site.send("up/a", "not retained")
-        self.site.send("set/r", "not retained")
-        wait_for(lambda: self.stored() == stored + 2, "the backlog")
+        self.site.send("up/a", "3", retain=1)
+        self.site.send("set/l", "", retain=1)
+        for topic in ("up/a", "up/a", "set/r", "set/l"):
+            self.site.send(topic, "plain")
+        wait_for(lambda: self.stored() == stored + 6, "the backlog")
         self.mend(self.far)
-        self.assert_converges()
-
-    @LONG
-    def test_a_value_replaced_in_a_reserved_row_is_sent_again(self):
-        self.begin_with_values(forward="coalesce = yes")
-        self.site.send("up/b", "reserves the next rows")
-        self.cloud.until("reserves the next rows")
-        self.relay.process.send_signal(signal.SIGSTOP)
-        self.site.send("up/a", "2", retain=1)
-        self.site.send("up/a", "not retained")
-        self.relay.process.send_signal(signal.SIGCONT)
-        self.cloud.until("not retained")
+        self.assert_crossed([
+            ("gw/set/r", "2", 1), ("up/a", "3", 1), ("gw/set/l", "", 1),
+            ("up/a", "plain", 0), ("gw/set/r", "plain", 0),
+            ("gw/set/l", "plain", 0)])
         self.restart_relay()
-        wait_for(lambda: self.retained(self.upstream)["up/a"] == "2",
-                 "the retained value")
+        self.assert_crossed()
+
+    def test_a_redelivered_replay_sends_no_old_value_back(self):
+        self.begin_with_values()
+        self.near.down()
+        self.near.loses_pubacks = True
+        self.mend(self.near)
+        self.cloud.send("gw/set/r", "2", retain=1)
+        self.site.until("2")
+        self.wait_idle()
+        self.near.down()
+        self.near.loses_pubacks = False
+        self.mend(self.near)
+        self.assert_crossed(back=[("set/r", "2", 1)])
 
     def overtake(self, reason, options=""):
         """The value "new" arrives while "old" is refused."""
@@ -352,12 +372,11 @@ class Retained(TwoWayCase):
         self.assert_newer_value_stays()
 
     @LONG
-    def test_a_value_replaced_in_a_held_row_is_sent_again(self):
+    def test_a_plain_message_coalesces_no_held_value(self):
         self.hold(forward="coalesce = yes")
         self.site.send("up/a", "not retained")
         self.cloud.until("not retained")
         self.far.refusals = {}
-        self.restart_relay()
         wait_for(lambda: self.retained(self.upstream)["up/a"] == "2",
                  "the retained value")
 
