@@ -181,7 +181,7 @@ class Forwarding(Case):
         self.assertFalse(forward_model.resent(view, send.at))
         self.assertTrue(forward_model.resent(view, send.at - 1))
 
-    def test_a_wiped_broker_gets_the_values_unless_its_connack_was_missed(self):
+    def test_a_wiped_broker_gets_the_values_unless_a_connack_was_lost(self):
         one = self.publish(LOCAL, "up/a", retain=True)
         self.history.wipes[REMOTE].append(self.tick())
         values = [{"up/a": one.payload}, {}]
