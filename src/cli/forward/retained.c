@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * See retained.h.  A record is a row of outbox_meta.  Its key has hashes of the
- * broker and the topic.  Its value is "HASH CARRIER": the hash covers payload
- * and destination, and the carrier is 4 * seq + lane, or minus the arrival, or 0.
+ * broker and the topic.  Its value is "HASH CARRIER".  The hash covers the
+ * payload, and its second half also the destination.  The carrier is
+ * 4 * seq + lane, or minus the arrival, or 0.
  *
  * While our own value is on its way to a broker, that broker replays an older
  * one.  It must not cross, or the two sides would swap their values.
@@ -62,7 +63,7 @@ static uint64_t hash_of(
         sum +=
             hash_text(hash_bytes(hash, to.prefix, strlen(to.prefix)), to.rest);
     }
-    return sum;
+    return sum != 0 ? (payload >> 32 << 32) | (uint32_t)sum : 0;
 }
 
 static int as_error(int result)
@@ -77,9 +78,7 @@ int retained_note(
     uint64_t hash = hash_of(ctx, v);
     int is_on_its_way = v->route != NULL ? by.arrival != 0 : by.seq != 0;
 
-    if (hash == 0)
-        return POSTBAG_OK;
-    if (v->frame->payload_len == 0 && !is_on_its_way)
+    if (hash == 0 || (v->frame->payload_len == 0 && !is_on_its_way))
         return as_error(store_query(&ctx->store, NULL,
             "DELETE FROM outbox_meta WHERE key = ?1", "t", key.text));
     return as_error(store_query(&ctx->store, NULL,
@@ -115,19 +114,24 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
 {
     const struct key key = key_of(ctx, v->route, v->topic);
     struct store *s = &ctx->store;
+    uint64_t hash = hash_of(ctx, v);
     sqlite3_stmt *row;
+
+    if (hash == 0)
+        return 0;
     int found = store_query(s, &row,
         "SELECT substr(value, 1, 16) = printf('%016x', ?2), " CARRIER
         ", substr(value, 1, 16) = '" NO_HASH
-        "' FROM outbox_meta WHERE key = ?1",
-        "ti", key.text, (int64_t)hash_of(ctx, v));
-
+        "', substr(value, 1, 8) = printf('%08x', ?2 >> 32 & 0xffffffff)"
+        " FROM outbox_meta WHERE key = ?1",
+        "ti", key.text, (int64_t)hash);
     int is_own = v->route == NULL && frame_is_of_stream(v->frame, s->stream);
 
     if (found != 1)
         return found == 0 ? !is_own : found;
     int is_forgotten = sqlite3_column_int(row, 2);
     int is_same = sqlite3_column_int(row, 0);
+    int has_same_payload = sqlite3_column_int(row, 3);
     int64_t carrier = sqlite3_column_int64(row, 1);
     (void)sqlite3_reset(row);
     /* A replay for an earlier connection is stale, and a new one follows. */
@@ -135,7 +139,7 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
         return 0;
     if (v->route != NULL)
         return is_same && carrier > 0 ? is_lost(s, carrier / LANES) : !is_same;
-    if (is_same || (is_own && v->frame->dup))
+    if (is_same || (is_own && (has_same_payload || v->frame->dup)))
         return 0;
     found = carrier > 0 ? is_undelivered(s, carrier, delivered) : 0;
     if (found != 0)

@@ -28,7 +28,7 @@ struct carrier {
     int64_t arrival;   /* in the inbox */
 };
 
-/* Does nothing unless a rule takes the topic from that broker. */
+/* Leaves no record unless a rule takes the topic from that broker. */
 int retained_note(
     struct forward_context *ctx, const struct retained *v, struct carrier by);
 

@@ -74,6 +74,28 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
+    def restart_with(self, *rules, **more):
+        self.stop(self.relay)
+        self.relay = self.bridge(*rules, **self.parts, **more)
+        self.settle()
+        self.assertNotIn("gone back", self.relay.log_text())
+        self.assertNotIn("up/a", [one[0] for one in self.cloud.take_news()])
+
+    def test_a_new_exclude_does_not_pass_for_an_older_state(self):
+        self.begin_with_values()
+        self.restart_with(*RULES, forward="exclude = set/l")
+
+    def test_nor_does_a_new_local_prefix(self):
+        self.begin_with_values()
+        self.restart_with(*RULES[:2], "set/# both 1 new/ gw/")
+
+    def test_nor_does_a_value_sent_while_its_topic_had_no_way_in(self):
+        self.begin_with_values()
+        self.restart_with(*RULES[:2], 'set/# out 1 "" gw/')
+        self.site.send("set/l", "2", retain=1)
+        self.cloud.until("2")
+        self.restart_with(*RULES)
+
     def test_a_change_on_both_sides_moves_only_that_value(self):
         self.begin_with_values()
         self.ok("pause", self.db)
