@@ -219,8 +219,9 @@ class DiskFull(rig.Case):
     def wait_drained(self, own):
         """The firmware puts more meanwhile."""
         put = own.counts()["put"]
-        rig.wait_for(lambda: own.counts()["settled"] >= put,
-                     "it drains with no room at all")
+        rig.wait_long(lambda: own.counts()["settled"] >= put,
+                      "it drains with no room at all",
+                      lambda: own.counts()["settled"])
 
     def run_out(self, kind):
         """While it runs and the broker is silent; then the relay drains all the
