@@ -60,6 +60,8 @@ struct forward {
     int64_t pause_ms;     /* the last backoff */
     int64_t room_check_ms;
     int is_subscribing, has_refused_filter, was_refusing, is_blocked;
+    int has_subscribed; /* on this connection */
+    int owes_restore;
     int published_state;
     struct throttle failures;
 };
@@ -211,7 +213,7 @@ static int begin_session(struct forward *f, struct postbag_fault *why)
     f->subscribe_ms = f->was_refusing && f->link.session_present
                           ? when_boot_ms() + STABLE_MS
                           : 0;
-    f->is_subscribing = 0;
+    f->is_subscribing = f->has_subscribed = 0;
     f->room_check_ms = 0;
     f->published_state = STATE_UNKNOWN;
     return POSTBAG_OK;
@@ -228,6 +230,7 @@ static int64_t step_subscriptions(struct forward *f)
     if (f->is_subscribing && f->has_refused_filter)
         f->subscribe_ms =
             earlier(f->subscribe_ms, when_boot_ms() + REFUSED_PAUSE_MS);
+    f->has_subscribed |= f->is_subscribing;
     f->is_subscribing = 0;
     if (f->intake.is_refusing)
         return INT64_MAX;
@@ -259,6 +262,19 @@ static void forget_retained(struct forward *f)
         host_log(&f->ctx->host, POSTBAG_LOG_WARNING, f->who,
             "the remote broker has gone back to an older retained value: "
             "sending ours again");
+}
+
+/* The answers to SUBSCRIBE follow the backlog and the retained values. */
+static void step_restore(struct forward *f, int is_queue_empty)
+{
+    if (f->intake.is_refusing)
+        f->route->has_caught_up = 0;
+    else if (f->has_subscribed && is_queue_empty)
+        f->route->has_caught_up = 1;
+    if (f->route->has_caught_up && f->owes_restore) {
+        f->owes_restore = 0;
+        host_reconnect(&f->ctx->host);
+    }
 }
 
 static void publish_state(struct forward *f)
@@ -350,6 +366,8 @@ static int serve(struct forward *f, struct postbag_fault *why)
         until_ms = earlier(
             until_ms, delivery_step(&f->delivery, (news & NEWS_INBOX) != 0));
         int64_t until_us = intake_step(&f->intake);
+        f->owes_restore |= (news & NEWS_RESTORE_DEFERRED) != 0;
+        step_restore(f, until_us == INT64_MAX);
         if (f->intake.is_refusing) {
             err = wait_for_room(f, why);
             until_ms = earlier(until_ms, f->room_check_ms);
@@ -402,6 +420,7 @@ static int connect_and_serve(struct forward *f, struct postbag_fault *why)
     if (err != POSTBAG_OK)
         return forward_fail(why, err, "cannot start to connect");
     err = serve(f, why);
+    f->route->has_caught_up = 0;
     int is_broken = (f->events & LOST) != 0 && !f->intake.is_refusing;
     close_in_order(f);
     /* An abort makes the broker publish the will. */

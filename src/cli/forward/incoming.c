@@ -124,6 +124,28 @@ static int note_reverted(
     return retained_note(ctx, remote, (struct carrier){0});
 }
 
+/* Must a two-way section read its local broker first?  It then reconnects to the
+ * remote one, which replays the value again. */
+static int defers_restore(struct forward_context *ctx, const char *topic)
+{
+    for (struct route *r = ctx->routes.first; r != NULL; r = r->next) {
+        struct mapping to;
+
+        if (r->has_caught_up ||
+            routes_map(&ctx->routes, r, REMOTE, topic, &to) != MATCH_CROSSES)
+            continue;
+        char *local = sqlite3_mprintf("%s%s", to.prefix, to.rest);
+        int defers = local == NULL || routes_map(&ctx->routes, r, LOCAL, local,
+                                          &to) == MATCH_CROSSES;
+        sqlite3_free(local);
+        if (defers) {
+            route_tell(r, NEWS_RESTORE_DEFERRED);
+            return 1;
+        }
+    }
+    return 0;
+}
+
 int incoming_store(struct forward_context *ctx, const struct arrival *a,
     const int64_t delivered[LANES])
 {
@@ -136,6 +158,8 @@ int incoming_store(struct forward_context *ctx, const struct arrival *a,
     int err = a->is_replay ? retained_must_cross(ctx, &remote, delivered) : 1;
     if (err == RETAINED_REVERTED)
         return note_reverted(ctx, &remote);
+    if (err == RETAINED_RESTORES)
+        err = !defers_restore(ctx, f->topic);
     if (err != 1)
         return err;
     err = POSTBAG_OK;

@@ -139,13 +139,15 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
         return 0;
     if (v->route != NULL)
         return is_same && carrier > 0 ? is_lost(s, carrier / LANES) : !is_same;
-    if (is_same || (is_own && (has_same_payload || v->frame->dup)))
+    if (is_same || (is_own && v->frame->dup))
         return 0;
     found = carrier > 0 ? is_undelivered(s, carrier, delivered) : 0;
     if (found != 0)
         return found < 0 ? found : 0;
+    if (is_forgotten || has_same_payload)
+        return RETAINED_RESTORES;
     /* Ours may also have landed after a remote value, which has no carrier. */
-    return is_own && !is_forgotten && carrier > 0 ? RETAINED_REVERTED : 1;
+    return is_own && carrier > 0 ? RETAINED_REVERTED : 1;
 }
 
 int retained_prune(struct store *s, const char *prefix)

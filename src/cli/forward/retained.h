@@ -32,10 +32,16 @@ struct carrier {
 int retained_note(
     struct forward_context *ctx, const struct retained *v, struct carrier by);
 
-/* The remote broker has one of our values, but not the last that it accepted. */
-enum { RETAINED_REVERTED = 2 };
+enum {
+    /* The remote broker has one of our values, but not the last that it
+     * accepted. */
+    RETAINED_REVERTED = 2,
+    /* A remote value crosses only because the local broker may lack it.  That
+     * broker may have a newer one that we have not read yet. */
+    RETAINED_RESTORES = 3
+};
 
-/* 1 if a replayed value must cross, 0 if not, RETAINED_REVERTED or an error.
+/* 1 if a replayed value must cross, 0 if not, one of the above or an error.
  * delivered: for the remote broker, what retained_read_delivered said before
  * the subscription. */
 int retained_must_cross(struct forward_context *ctx, const struct retained *v,

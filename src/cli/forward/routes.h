@@ -16,7 +16,8 @@ enum news {
     NEWS_INBOX = 1,
     NEWS_REMOTE_UP = 2,
     NEWS_REMOTE_DOWN = 4,
-    NEWS_REMOTE_REVERTED = 8 /* see RETAINED_REVERTED */
+    NEWS_REMOTE_REVERTED = 8,  /* see RETAINED_REVERTED */
+    NEWS_RESTORE_DEFERRED = 16 /* see RETAINED_RESTORES */
 };
 
 struct route {
@@ -30,6 +31,8 @@ struct route {
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce;
     struct postbag_wake *wake; /* of its thread */
     atomic_uint news;
+    /* Its thread has stored all that the local broker had for it. */
+    atomic_int has_caught_up;
 };
 
 struct routes {

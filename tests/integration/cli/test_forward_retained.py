@@ -88,6 +88,9 @@ class Retained(TwoWayCase):
     def test_nor_does_a_new_local_prefix(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], "set/# both 1 new/ gw/")
+        wanted = {"new/set/l", "new/set/r"}
+        wait_for(lambda: wanted <= self.retained(self.local).keys(),
+                 "the values under the new prefix")
 
     def test_nor_does_a_value_sent_while_its_topic_had_no_way_in(self):
         self.begin_with_values()
@@ -187,6 +190,39 @@ class Retained(TwoWayCase):
         self.bridge(*RULES, **self.parts)
         wait_for(lambda: self.retained(self.local).get("down/a") == "1",
                  "the value")
+
+    def assert_restored_around_new_value(self):
+        wanted = {"down/a": "1", "set/l": "1", "set/r": "new"}
+        wait_for(lambda: len(self.retained(self.local)) == 3, "the values")
+        self.cloud.until("new")
+        self.wait_idle()
+        self.assertEqual(self.retained(self.local), wanted)
+        self.assertEqual(self.retained(self.upstream)["gw/set/r"], "new")
+
+    def test_a_restored_value_does_not_replace_a_newer_local_one(self):
+        self.begin_with_values()
+        self.stop(self.relay)
+        self.local.restart()
+        self.peer(self.local).send("set/r", "new", retain=1)
+        self.near.faults = faultproxy.Faults(delay_ms=500)
+        self.bridge(*RULES, **self.parts)
+        self.assert_restored_around_new_value()
+
+    @LONG
+    def test_nor_one_that_waits_for_room_in_the_outbox(self):
+        self.begin_with_values(postbag="max_rows = 16")
+        self.far.down()
+        self.local.restart()
+        self.wait_log(self.relay, "mark/out at the local broker", 2)
+        self.ok("pause", self.db)
+        self.site = self.peer(self.local)
+        self.site.burst("up/log", map(str, range(30)))
+        self.site.send("set/r", "new", retain=1)
+        self.wait_log(self.relay, "leaving messages at the local broker")
+        self.far.up()
+        self.site.until("1")  # of the rule `in`, which does not wait
+        self.ok("resume", self.db)
+        self.assert_restored_around_new_value()
 
     @LONG
     def test_a_remote_broker_without_persistence_gets_the_values_back(self):
