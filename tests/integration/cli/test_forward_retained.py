@@ -85,6 +85,7 @@ class Retained(TwoWayCase):
         self.begin_with_values()
         self.restart_with(*RULES, forward="exclude = set/l")
 
+    @LONG
     def test_nor_does_a_new_local_prefix(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], "set/# both 1 new/ gw/")
@@ -92,6 +93,7 @@ class Retained(TwoWayCase):
         wait_for(lambda: wanted <= self.retained(self.local).keys(),
                  "the values under the new prefix")
 
+    @LONG
     def test_nor_does_a_value_sent_while_its_topic_had_no_way_in(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], 'set/# out 1 "" gw/')
@@ -176,6 +178,7 @@ class Retained(TwoWayCase):
         self.settle()
         self.assertEqual(self.cloud.take_news(), [])
 
+    @LONG
     def test_also_if_the_relay_stops_while_it_connects(self):
         self.begin_with_values()
         self.near.down()
@@ -281,6 +284,7 @@ class Retained(TwoWayCase):
         self.restart_relay()
         self.assert_crossed()
 
+    @LONG
     def test_a_redelivered_replay_sends_no_old_value_back(self):
         self.begin_with_values()
         self.near.down()
