@@ -109,45 +109,70 @@ static int is_undelivered(
     return found == 0 ? is_lost(s, seq) : found;
 }
 
-int retained_must_cross(struct forward_context *ctx, const struct retained *v,
-    const int64_t delivered[LANES])
+/* The record of a topic, compared with a value. */
+struct record {
+    int is_same, has_same_payload, is_forgotten;
+    int64_t carrier;
+};
+
+/* Returns 1 if there is one, 0, or an error. */
+static int read_record(struct forward_context *ctx, const struct retained *v,
+    uint64_t hash, struct record *out)
 {
     const struct key key = key_of(ctx, v->route, v->topic);
-    struct store *s = &ctx->store;
-    uint64_t hash = hash_of(ctx, v);
     sqlite3_stmt *row;
-
-    if (hash == 0)
-        return 0;
-    int found = store_query(s, &row,
+    int found = store_query(&ctx->store, &row,
         "SELECT substr(value, 1, 16) = printf('%016x', ?2), " CARRIER
         ", substr(value, 1, 16) = '" NO_HASH
         "', substr(value, 1, 8) = printf('%08x', ?2 >> 32 & 0xffffffff)"
         " FROM outbox_meta WHERE key = ?1",
         "ti", key.text, (int64_t)hash);
+
+    if (found != 1)
+        return found;
+    out->is_same = sqlite3_column_int(row, 0);
+    out->carrier = sqlite3_column_int64(row, 1);
+    out->is_forgotten = sqlite3_column_int(row, 2);
+    out->has_same_payload = sqlite3_column_int(row, 3);
+    (void)sqlite3_reset(row);
+    return 1;
+}
+
+static int must_go_out(
+    struct store *s, const struct retained *v, const struct record *r)
+{
+    /* A replay for an earlier connection is stale, and a new one follows. */
+    if (r->carrier < 0 || (r->carrier == 0 && v->frame->dup))
+        return 0;
+    return r->is_same && r->carrier > 0 ? is_lost(s, r->carrier / LANES)
+                                        : !r->is_same;
+}
+
+int retained_must_cross(struct forward_context *ctx, const struct retained *v,
+    const int64_t delivered[LANES])
+{
+    struct store *s = &ctx->store;
+    uint64_t hash = hash_of(ctx, v);
+    struct record r;
+
+    if (hash == 0)
+        return 0;
+    int found = read_record(ctx, v, hash, &r);
     int is_own = v->route == NULL && frame_is_of_stream(v->frame, s->stream);
 
     if (found != 1)
         return found == 0 ? !is_own : found;
-    int is_forgotten = sqlite3_column_int(row, 2);
-    int is_same = sqlite3_column_int(row, 0);
-    int has_same_payload = sqlite3_column_int(row, 3);
-    int64_t carrier = sqlite3_column_int64(row, 1);
-    (void)sqlite3_reset(row);
-    /* A replay for an earlier connection is stale, and a new one follows. */
-    if (v->route != NULL && (carrier < 0 || (carrier == 0 && v->frame->dup)))
-        return 0;
     if (v->route != NULL)
-        return is_same && carrier > 0 ? is_lost(s, carrier / LANES) : !is_same;
-    if (is_same || (is_own && v->frame->dup))
+        return must_go_out(s, v, &r);
+    if (r.is_same || (is_own && v->frame->dup))
         return 0;
-    found = carrier > 0 ? is_undelivered(s, carrier, delivered) : 0;
+    found = r.carrier > 0 ? is_undelivered(s, r.carrier, delivered) : 0;
     if (found != 0)
-        return found < 0 ? found : 0;
-    if (is_forgotten || has_same_payload)
+        return as_error(found);
+    if (r.is_forgotten || r.has_same_payload)
         return RETAINED_RESTORES;
     /* Ours may also have landed after a remote value, which has no carrier. */
-    return is_own && carrier > 0 ? RETAINED_REVERTED : 1;
+    return is_own && r.carrier > 0 ? RETAINED_REVERTED : 1;
 }
 
 int retained_prune(struct store *s, const char *prefix)
