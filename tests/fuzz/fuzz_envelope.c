@@ -8,6 +8,7 @@
 #include "base/utf8.h"
 #include "frames.h"
 #include "inbox/identity.h"
+#include "outbox/wire_form.h"
 #include "postbag/linux.h"
 #include "sender/envelope.h"
 
@@ -107,7 +108,8 @@ static void check_frame(const struct postbag_frame *f, const struct row *r,
     const struct topic_rule *rule =
         postbag__profile_rule(postbag_profile_find("any"), r->topic);
 
-    if (version == 4 && rule->is_fixed_format)
+    /* A forwarded message keeps its payload, and may have an id of its own. */
+    if ((version == 4 && rule->is_fixed_format) || postbag__is_forwarded(r))
         kind = ENVELOPE_RAW;
     MUST(strcmp(f->topic, r->topic) == 0);
     check_texts(f);
