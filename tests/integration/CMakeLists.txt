@@ -33,7 +33,7 @@ endfunction()
 # Every test_NAME.py here is the test integration_NAME; these need more, below.
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
-list(REMOVE_ITEM tests days upgrade examples mainloop)
+list(REMOVE_ITEM tests days upgrade examples mainloop others)
 # A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
 # strace, and its memory keeps growing.
 if(POSTBAG_SANITIZE)
@@ -51,6 +51,10 @@ foreach(name ${tests})
   postbag_add_process_test(integration_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
+postbag_add_process_test(integration_others
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_others.py Others)
+postbag_add_process_test(integration_busy_cpu
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_others.py BusyCpu)
 if(token_key IN_LIST tests)
   add_library(test_mock_provider MODULE ${support}/mock_provider.c)
   target_link_libraries(test_mock_provider PRIVATE postbag_build OpenSSL::Crypto)
@@ -95,7 +99,9 @@ endif()
 set_tests_properties(integration_commands_kill integration_disk_full
   integration_outages integration_slow_link integration_ends
   integration_basics PROPERTIES COST 100)
-# RabbitMQ does not boot in time beside the test that takes all CPUs.
+# It takes all CPUs, which starves the low-priority relays of other tests.
+set_tests_properties(integration_busy_cpu PROPERTIES RUN_SERIAL ON)
+# RabbitMQ does not boot in time beside another of these.
 set_tests_properties(integration_others integration_rabbitmq
   integration_rabbitmq_cluster integration_commands_rabbitmq
   PROPERTIES RESOURCE_LOCK cpus)
@@ -109,7 +115,7 @@ postbag_label(threads integration_commands integration_commands_slow
   integration_links integration_takeover)
 postbag_label(prove integration_session_hangups integration_ends
   integration_single_process integration_examples_c integration_examples_python)
-postbag_label(prove integration_routes_long)
+postbag_label(prove integration_routes_long integration_busy_cpu)
 postbag_label(prove integration_clock integration_cloudevents
   integration_commands_rabbitmq integration_examples_go
   integration_examples_node integration_netns integration_network

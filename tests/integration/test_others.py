@@ -21,7 +21,7 @@ HELD_S = 0.2
 FRAMES = 250
 
 
-class Others(rig.Case):
+class Beside(rig.Case):
     def setUp(self):
         super().setUp()
         self.mosquitto = self.broker()
@@ -88,6 +88,8 @@ class Others(rig.Case):
         print(" ", ", ".join(f"{n} {name}" for name, n in self.done.items()),
               flush=True)
 
+
+class Others(Beside):
     # ---- locks --------------------------------------------------------------
 
     def hold_write_lock(self):
@@ -246,8 +248,8 @@ class Others(rig.Case):
             self.back_up()
         proof.control("F19_others", "half_a_transaction", 1, 1)
 
-    # ---- the CPU ------------------------------------------------------------
 
+class BusyCpu(Beside):
     def spin(self):
         subprocess.run([sys.executable, "-c",
                         "for i in range(3000000): pass"], check=True)
