@@ -135,7 +135,8 @@ class Episode:
                         examples.append(
                             f"{gateway.name}-{dest['dest']}: {counts},"
                             f" stalled: {dest['stalled']}")
-                if status["inbox"]["due"]:
+                # A clone has no handler for a command that was copied with it.
+                if status["inbox"]["due"] and gateway is world.devices[0]:
                     examples.append(f"{gateway.name}: commands are due")
             if not examples and (queued := world.queued()):
                 examples.append(f"the consumer has not taken {queued[0]}")

@@ -304,6 +304,7 @@ class Aws(Case):
         self.assertTrue(self.cloud.cancel())
         self.wait(lambda: self.cloud.pubacks == 2, "PUBACKs")
         self.ok("resume", self.db)
+        self.wait_drained()  # a late start-next would get job j a second time
         self.cloud.add_job("j", OPEN)
         self.wait_replies(("j", "SUCCEEDED"))
         self.assert_valve("true")
