@@ -19,7 +19,6 @@ struct running {
 
 struct bridge {
     struct forward_context ctx;
-    struct uplink *uplink;
     struct postbag *engine;
     int is_once;
     struct running sections[SLOTS];
@@ -35,8 +34,8 @@ struct bridge *bridge_new(const char *name, int is_once)
     host_init(&b->ctx.host, name);
     store_init(&b->ctx.store);
     (void)pthread_mutex_init(&b->ctx.routes.lock, NULL);
-    b->uplink = uplink_new(&b->ctx);
-    if (b->uplink != NULL)
+    b->ctx.uplink = uplink_new(&b->ctx);
+    if (b->ctx.uplink != NULL)
         return b;
     bridge_free(b);
     return NULL;
@@ -61,7 +60,7 @@ int bridge_attach(
 {
     b->engine = engine;
     host_set_engine(&b->ctx.host, engine);
-    uplink_wrap(b->uplink, &c->engine);
+    uplink_wrap(b->ctx.uplink, &c->engine);
     return b->ctx.store.db != NULL ? attach_store(b, c) : CLI_OK;
 }
 
@@ -99,7 +98,7 @@ static int update_route(struct bridge *b, const struct section *s)
         return CLI_OK;
     struct route *now = route_new(s);
     if (now == NULL || (rules_have_source(&now->rules, REMOTE) &&
-                           uplink_start(b->uplink) != 0)) {
+                           uplink_start(b->ctx.uplink) != 0)) {
         route_free(now);
         return cli_complain(CLI_ERROR, "out of memory");
     }
@@ -159,7 +158,7 @@ int bridge_configure(struct bridge *b, const struct config *c, int renews)
     char *after = routes_filters(&b->ctx.routes, NULL, REMOTE);
     if (renews &&
         (before == NULL || after == NULL || strcmp(before, after) != 0))
-        uplink_renew(b->uplink);
+        uplink_renew(b->ctx.uplink);
     sqlite3_free(before);
     sqlite3_free(after);
     return code;
@@ -197,7 +196,7 @@ void bridge_free(struct bridge *b)
     if (b == NULL)
         return;
     bridge_stop(b);
-    uplink_free(b->uplink);
+    uplink_free(b->ctx.uplink);
     for (size_t i = 0; i < SLOTS; i++)
         route_free(b->sections[i].route);
     (void)pthread_mutex_destroy(&b->ctx.routes.lock);

@@ -12,6 +12,7 @@ struct forward_context {
     struct host host;
     struct store store;
     struct routes routes;
+    struct uplink *uplink;
 };
 
 #endif

@@ -17,6 +17,7 @@
 #include "forward/outgoing.h"
 #include "forward/retained.h"
 #include "forward/subscriptions.h"
+#include "forward/uplink.h"
 
 enum {
     PAUSE_MIN_MS = 20,
@@ -204,7 +205,7 @@ static int begin_session(struct forward *f, struct postbag_fault *why)
     if (result < 0)
         return result;
     if (has_forgotten)
-        host_reconnect(&ctx->host);
+        uplink_renew(ctx->uplink);
     subscriptions_check_expiry(
         &f->subscriptions, f->transport, &f->link, UINT32_MAX);
     delivery_connected(&f->delivery, f->transport, &f->link,
@@ -273,7 +274,7 @@ static void step_restore(struct forward *f, int is_queue_empty)
         f->route->has_caught_up = 1;
     if (f->route->has_caught_up && f->owes_restore) {
         f->owes_restore = 0;
-        host_reconnect(&f->ctx->host);
+        uplink_renew(f->ctx->uplink);
     }
 }
 

@@ -24,6 +24,7 @@ enum {
      * in a row, one connection does without, so that messages still leave. */
     UNANSWERED_MAX = 3,
     REFUSED_PAUSE_MS = 300000,
+    RENEW_PAUSE_MS = 1000,
     ROOM_PAUSE_MIN_MS = 200,
     ROOM_PAUSE_MAX_MS = 30000
 };
@@ -57,7 +58,7 @@ struct uplink {
 
     /* The thread's own. */
     uint32_t planned; /* the connection that the times are for */
-    int64_t room_check_ms, pause_ms, subscribe_ms;
+    int64_t room_check_ms, pause_ms, subscribe_ms, renew_ms;
     int is_blocked;
     struct throttle failures;
 };
@@ -105,10 +106,14 @@ static void subscribe(struct uplink *u, const struct postbag_link *l)
     if (atomic_exchange(&u->must_subscribe, 0))
         u->subscriptions.is_announced = 0;
     store_lock(store);
-    int result = store->db != NULL ? prepare_session(u, l) : POSTBAG_OK;
+    /* A way in that is newer than this connection needs one with a session. */
+    int is_early = !u->is_receiving && routes_have_way_in(&u->ctx->routes);
+    int result =
+        store->db != NULL && !is_early ? prepare_session(u, l) : POSTBAG_OK;
     store_unlock(store);
+    u->must_subscribe |= is_early;
     u->lacks_filters = result < 0 && u->is_receiving;
-    if (result < 0 || u->subscriptions.count == 0)
+    if (result < 0 || is_early || u->subscriptions.count == 0)
         return;
     if (u->unanswered >= UNANSWERED_MAX) {
         host_log(&u->ctx->host, POSTBAG_LOG_ERROR, WHO,
@@ -136,8 +141,8 @@ static void on_up(void *ctx, uint32_t generation, const struct postbag_link *l)
         subscriptions_check_expiry(
             &u->subscriptions, u->transport, l, u->session_expiry_s);
     u->connections++;
-    wake(u);
     routes_set_remote_up(&u->ctx->routes, 1);
+    wake(u);
     u->engine->up(u->engine->ctx, generation, l);
 }
 
@@ -306,6 +311,22 @@ static int64_t step_filters(struct uplink *u)
     return u->subscribe_ms;
 }
 
+/* The engine does not reconnect for a request that came during an attempt, so
+ * repeat it until a connection has subscribed. */
+static int64_t step_renewal(struct uplink *u)
+{
+    if (!u->must_subscribe || !u->ctx->routes.is_remote_up) {
+        u->renew_ms = 0;
+        return INT64_MAX;
+    }
+    if (when_boot_ms() < u->renew_ms)
+        return u->renew_ms;
+    if (u->renew_ms != 0)
+        host_reconnect(&u->ctx->host);
+    u->renew_ms = when_boot_ms() + RENEW_PAUSE_MS;
+    return u->renew_ms;
+}
+
 static void run(void *arg)
 {
     struct uplink *u = arg;
@@ -320,10 +341,12 @@ static void run(void *arg)
         int64_t until_us = intake_step(&u->intake);
         int64_t until_ms = step_refusal(u);
         int64_t filters_ms = step_filters(u);
+        int64_t renew_ms = step_renewal(u);
 
         host_set_blocked(&u->ctx->host, &u->is_blocked,
             u->intake.is_refusing || u->lacks_filters);
         until_ms = filters_ms < until_ms ? filters_ms : until_ms;
+        until_ms = renew_ms < until_ms ? renew_ms : until_ms;
         (void)port->wait(port->ctx, u->wake,
             until_ms < until_us / 1000 ? until_ms * 1000 : until_us);
     }
@@ -343,6 +366,7 @@ void uplink_renew(struct uplink *u)
 {
     u->must_subscribe = 1;
     host_reconnect(&u->ctx->host);
+    wake(u);
 }
 
 struct uplink *uplink_new(struct forward_context *ctx)

@@ -21,7 +21,7 @@ void uplink_free(struct uplink *u);
 void uplink_wrap(struct uplink *u, const struct postbag_config *engine);
 /* Call before a route with a way in is added.  0, or -1 if there is no thread. */
 int uplink_start(struct uplink *u);
-/* The filters have changed: reconnect, and subscribe. */
+/* Reconnect and subscribe, for other filters or a replay.  Any thread. */
 void uplink_renew(struct uplink *u);
 
 #endif

@@ -4,8 +4,20 @@ import os
 import signal
 import unittest
 
-from forwarding import LONG, TwoWayCase, user
+from forwarding import LONG, Link, TwoWayCase, user
 from harness import Relay, need, wait_for
+from mqttwire import CONNACK, packet
+
+
+class SlowLink(Link):
+    """Holds the first CONNACK until `release` is called."""
+    release = None
+
+    def from_broker(self, link, first, body):
+        if first >> 4 != CONNACK or self.release is not None:
+            return False
+        self.release = lambda: link.down.put(packet(CONNACK, 0, bytes(body)))
+        return True
 
 
 class Reload(TwoWayCase):
@@ -81,6 +93,21 @@ class Reload(TwoWayCase):
         self.assertEqual(self.site.take_news(), [])
         self.assertNotRegex(self.upstream.err().split(" as gw ")[-1],
                             "Sending PUBLISH to gw ")
+
+    def test_a_way_in_that_is_added_during_a_connect_gets_its_session(self):
+        far = SlowLink(self.upstream)
+        self.addCleanup(far.close)
+        relay = self.forward(filter="t", upstream=far.uri())
+        wait_for(lambda: far.release, "the CONNACK is held")
+        self.reload(relay, "t", upstream=far.uri())
+        self.wait_log(relay, "reconnect requested")
+        far.call(far.release)
+        self.wait_log(relay, "subscribed to mark/in at the remote broker")
+        far.down()
+        self.cloud.send("mark/in", "queued")
+        far.up()
+        self.site.until("queued")
+        self.assertNotIn("reports no session", relay.log_text())
 
     def test_an_alarm_passes_while_the_engine_waits_for_a_program(self):
         begun, fifo = self.path("begun"), self.path("fifo")
