@@ -4,7 +4,9 @@ import proof
 import rig
 
 TURNS = 60 if rig.PROVE else 6 if rig.FULL else 2
-LEASE = ("lease_ms=1000", "ack_delay_ms=50")
+# Five stops without progress make a message a suspect; retry it soon.
+LEASE = ("lease_ms=1000", "ack_delay_ms=50", "retry_base_ms=100",
+         "retry_cap_ms=1000", "stable_ms=1000")
 OFFICE = "relay owns destination main, epoch "
 
 
@@ -78,7 +80,8 @@ class Takeover(rig.Case):
             owner.wait_err("another relay took destination main over",
                            turn // 2 + 1)
             relays = (standby, owner)
-        counts = own.wait_settled()
+        own.wait_drained()
+        counts = own.counts()
         self.assertEqual((counts["put"], counts["delivered"]), (put, put))
         expected = {str(n) for n in range(1, put + 1)}
         rig.wait_for(lambda: expected <= set(sub.payloads()), "all arrive")
