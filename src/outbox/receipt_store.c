@@ -8,8 +8,8 @@
 #include "outbox/receipt_options.h"
 #include "schema/drop_sql.h"
 
-/* Rows that one transaction copies. */
-enum { BATCH_ROWS = 128 };
+/* What one transaction copies, plus one row, must fit a small disk's WAL. */
+enum { BATCH_ROWS = 128, BATCH_BYTES = 32768 };
 
 #define OF_LANE " WHERE dest = ?1 AND lane = ?2"
 #define ACKED "(SELECT acked FROM outbox_cursor" OF_LANE ")"
@@ -333,11 +333,17 @@ int postbag__receipt_save(
 struct batch {
     const struct wire_rules *from, *to;
     int count;
+    size_t bytes;
     struct {
         int64_t seq;
         uint8_t was_needed, is_needed;
     } rows[BATCH_ROWS];
 };
+
+static int is_full(const struct batch *b)
+{
+    return b->count == BATCH_ROWS || b->bytes >= BATCH_BYTES;
+}
 
 static int collect(void *ctx, const struct row *row)
 {
@@ -346,13 +352,15 @@ static int collect(void *ctx, const struct row *row)
     b->rows[b->count].seq = row->seq;
     b->rows[b->count].was_needed = (uint8_t)is_needed(b->from, row);
     b->rows[b->count].is_needed = b->to != NULL && is_needed(b->to, row);
-    return ++b->count == BATCH_ROWS;
+    b->count++;
+    b->bytes += row->topic_len + row->payload_len;
+    return is_full(b);
 }
 
 /* How far the listing is complete. */
 static int64_t end_of(const struct batch *b)
 {
-    return b->count == BATCH_ROWS ? b->rows[BATCH_ROWS - 1].seq : INT64_MAX;
+    return is_full(b) ? b->rows[b->count - 1].seq : INT64_MAX;
 }
 
 int postbag__receipt_abandon(
@@ -372,7 +380,7 @@ int postbag__receipt_abandon(
         err = postbag__receipt_requeue(db, dest, b.rows[i].seq, 1, wall_ms);
     if (err >= 0)
         err = postbag__receipt_save(db, dest, lane, end_of(&b));
-    return err < 0 ? err : b.count == BATCH_ROWS;
+    return err < 0 ? err : is_full(&b);
 }
 
 /* ---- switching ---- */
@@ -468,8 +476,8 @@ static int change_batch(struct lost_store *lost, const struct wire_rules *from,
     if (err >= 0)
         err = change_rows(lost, &b, c);
     c->owed_after = end_of(&b);
-    for (int i = 0; i < POSTBAG__LANES && !is_same && err == POSTBAG_OK &&
-                    b.count < BATCH_ROWS;
+    for (int i = 0;
+         i < POSTBAG__LANES && !is_same && err == POSTBAG_OK && !is_full(&b);
          i++) {
         b.count = 0;
         err = list_saved(lost->db, lost->dest, all_of(i), from, collect, &b);
@@ -478,7 +486,7 @@ static int change_batch(struct lost_store *lost, const struct wire_rules *from,
         if (err == POSTBAG_OK)
             err = postbag__receipt_save(lost->db, lost->dest, i, end_of(&b));
     }
-    c->is_done = b.count < BATCH_ROWS;
+    c->is_done = !is_full(&b);
     return err;
 }
 

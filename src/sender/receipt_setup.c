@@ -3,8 +3,8 @@
 #include "sender/receipt_setup.h"
 
 #include "base/error.h"
+#include "db/wal.h"
 #include "outbox/receipt_options.h"
-#include "outbox/receipt_store.h"
 
 int postbag__receipt_setup_inherit(struct db *db,
     const struct postbag_config *own, struct inherited_config *out)
@@ -68,42 +68,6 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
                : err;
 }
 
-/* The last step stores `to`, or switches receipts off if that is NULL. */
-static int write_change(struct sender_context *ctx, struct receipt_change *c,
-    const struct receipt_options *to, int64_t confirmed[POSTBAG__LANES])
-{
-    const char *dest = ctx->config->dest;
-    int err = postbag__receipt_change(&ctx->lost, c);
-
-    if (err != POSTBAG_OK || !c->is_done)
-        return err;
-    if (to == NULL)
-        return postbag__receipt_off(ctx->db, dest);
-    err = postbag__receipt_options_write(ctx->db, dest, to);
-    return err == POSTBAG_OK ? postbag__receipt_load(ctx->db, dest, confirmed)
-                             : err;
-}
-
-static int change(struct sender_context *ctx, const struct receipt_options *to,
-    int64_t confirmed[POSTBAG__LANES])
-{
-    struct receipt_change c = {
-        .to = to == NULL ? NULL : &to->rules, .wall_ms = sender_wall_ms(ctx)};
-    int err = POSTBAG_OK;
-
-    while (err == POSTBAG_OK && !c.is_done) {
-        err = postbag__lease_begin(ctx->lease, DB_FULL);
-        if (err == POSTBAG_OK)
-            err = postbag__lease_end(
-                ctx->lease, write_change(ctx, &c, to, confirmed));
-    }
-    if (err == POSTBAG_OK && c.requeued > 0)
-        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "receipts are off%s: %lld unconfirmed messages are sent once more",
-            to == NULL ? "" : " for some topics", (long long)c.requeued);
-    return err;
-}
-
 int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES])
 {
@@ -117,16 +81,47 @@ int postbag__receipt_setup_begin(struct sender_context *ctx,
     if (err == POSTBAG_OK)
         err = postbag__lease_end(
             ctx->lease, write_start(ctx, streams, confirmed));
-    if (err != POSTBAG_OK)
-        return err;
-    return is_wanted ? 1 : change(ctx, NULL, confirmed);
+    return err == POSTBAG_OK ? 1 : err;
 }
 
-int postbag__receipt_setup_adopt(
-    struct sender_context *ctx, int64_t confirmed[POSTBAG__LANES])
+/* The last step stores `to`, or switches receipts off if that is NULL. */
+static int write_change(struct sender_context *ctx, struct receipt_change *c,
+    const struct receipt_options *to, int64_t confirmed[POSTBAG__LANES])
 {
-    const struct receipt_options options =
-        own_options(ctx, ctx->link->info.mqtt_version);
+    const char *dest = ctx->config->dest;
+    int err = postbag__receipt_change(&ctx->lost, c);
 
-    return change(ctx, &options, confirmed);
+    if (err == POSTBAG_OK)
+        err = postbag__receipt_load(ctx->db, dest, confirmed);
+    if (err != POSTBAG_OK)
+        return err;
+    if (!c->is_done)
+        return postbag__db_check_room_to_drain(ctx->db, ctx->port, 0);
+    return to == NULL ? postbag__receipt_off(ctx->db, dest)
+                      : postbag__receipt_options_write(ctx->db, dest, to);
+}
+
+int postbag__receipt_setup_change(struct sender_context *ctx,
+    struct receipt_change *change, int64_t confirmed[POSTBAG__LANES])
+{
+    const struct receipt_options own =
+        own_options(ctx, ctx->link->info.mqtt_version);
+    const struct receipt_options *to = own.topic[0] == '\0' ? NULL : &own;
+    struct receipt_change c = *change;
+    int err = postbag__lease_begin(ctx->lease, DB_FULL);
+
+    c.to = to == NULL ? NULL : &to->rules;
+    c.wall_ms = sender_wall_ms(ctx);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(
+            ctx->lease, write_change(ctx, &c, to, confirmed));
+    if (err != POSTBAG_OK)
+        return err;
+    c.to = NULL;
+    *change = c;
+    if (c.is_done && c.requeued > 0)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "receipts are off%s: %lld unconfirmed messages are sent once more",
+            to == NULL ? "" : " for some topics", (long long)c.requeued);
+    return POSTBAG_OK;
 }

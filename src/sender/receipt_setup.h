@@ -10,6 +10,7 @@
 #ifndef POSTBAG_SRC_SENDER_RECEIPT_SETUP_H
 #define POSTBAG_SRC_SENDER_RECEIPT_SETUP_H
 
+#include "outbox/receipt_store.h"
 #include "outbox/streams.h"
 #include "sender/context.h"
 
@@ -24,13 +25,14 @@ struct inherited_config {
 POSTBAG_CHECK int postbag__receipt_setup_inherit(struct db *db,
     const struct postbag_config *own, struct inherited_config *out);
 
-/* After each takeover.  Returns 1 if receipts are on, and then fills the
- * arguments; 0 or an error. */
+/* After each takeover.  Returns 1 if receipts are on or must still be switched
+ * off, and then fills the arguments; 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES]);
-/* At the first connection, before any message is sent.  Call it again after an
- * error.  It may move the confirmed cursors, and returns them. */
-POSTBAG_CHECK int postbag__receipt_setup_adopt(
-    struct sender_context *ctx, int64_t confirmed[POSTBAG__LANES]);
+/* One transaction towards our own options.  No message may be sent until
+ * change->is_done.  Call it once per engine step, so that checkpoints and the
+ * purge keep up.  It may move the confirmed cursors, and returns them. */
+POSTBAG_CHECK int postbag__receipt_setup_change(struct sender_context *ctx,
+    struct receipt_change *change, int64_t confirmed[POSTBAG__LANES]);
 
 #endif

@@ -18,6 +18,8 @@ enum {
     /* When no answer prompts a save: rows that need no receipt have passed. */
     SAVE_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
+    /* What one save copies, plus one row, must fit a small disk's WAL. */
+    COPY_WEIGHT = 32,
     READ_ROWS = 10000 /* of a lane: the largest receipt_window */
 };
 
@@ -67,7 +69,7 @@ static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 int postbag__receipts_admit(
     const struct receipts *r, int lane, const struct row *row)
 {
-    if (r->is_on && !r->is_adopted)
+    if (r->is_ending || (r->is_on && !r->is_adopted))
         return 0;
     return !postbag__transmit_needs_receipt(r->question.transmit, row) ||
            has_room(r, lane, 0);
@@ -163,6 +165,16 @@ static int load_list(struct receipts *r, const int64_t *confirmed)
         r->ctx->db, r->ctx->config->dest, owed, add_owed, r);
 }
 
+static int switch_off(struct receipts *r)
+{
+    int64_t confirmed[POSTBAG__LANES];
+    int err = postbag__receipt_setup_change(r->ctx, &r->change, confirmed);
+
+    postbag__held_queue_invalidate(r->held);
+    r->is_ending = !r->change.is_done;
+    return err;
+}
+
 int postbag__receipts_load(struct receipts *r)
 {
     int64_t confirmed[POSTBAG__LANES] = {0};
@@ -174,6 +186,8 @@ int postbag__receipts_load(struct receipts *r)
     err = postbag__receipt_setup_begin(r->ctx, &r->streams, confirmed);
     if (err != 1)
         return err;
+    if (r->ctx->config->receipt_topic[0] == '\0')
+        return switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
     /* the windows of all lanes together hold no more than max_bytes */
     unit =
@@ -186,20 +200,23 @@ int postbag__receipts_load(struct receipts *r)
     return err;
 }
 
-/* The list is read again after an error too: some rows may have moved. */
+static int may_adopt(const struct receipts *r)
+{
+    return r->is_on && !r->is_adopted && postbag__link_may_send(r->ctx->link);
+}
+
+/* Rows may have moved, so the list is read again. */
 static int adopt_options(struct receipts *r)
 {
-    struct worst worst = {.last = &r->ctx->db->fault};
     int64_t confirmed[POSTBAG__LANES] = {0};
+    int err = postbag__receipt_setup_change(r->ctx, &r->change, confirmed);
 
-    postbag__worst_note(
-        &worst, postbag__receipt_setup_adopt(r->ctx, confirmed));
-    for (int i = 0; i < POSTBAG__LANES && worst.err != POSTBAG_OK; i++)
-        confirmed[i] = r->lanes[i].confirmed;
+    if (err != POSTBAG_OK)
+        return err;
     postbag__held_queue_invalidate(r->held);
-    postbag__worst_note(&worst, load_list(r, confirmed));
-    r->is_adopted = worst.err == POSTBAG_OK;
-    return postbag__worst(&worst);
+    err = load_list(r, confirmed);
+    r->is_adopted = err == POSTBAG_OK && r->change.is_done;
+    return err;
 }
 
 void postbag__receipts_abandon(struct receipts *r)
@@ -208,7 +225,8 @@ void postbag__receipts_abandon(struct receipts *r)
     clear_list(r);
     if (r->is_on)
         r->ctx->shared->meter.receipts_unanswered.count = 0;
-    r->is_on = r->is_adopted = 0;
+    r->is_on = r->is_adopted = r->is_ending = 0;
+    memset(&r->change, 0, sizeof(r->change));
     r->save_us = INT64_MAX;
 }
 
@@ -474,13 +492,17 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
     int err =
         r->is_on ? postbag__question_take_answer(&r->question, now_us) : 0;
 
+    if (r->is_ending)
+        return switch_off(r);
     if (!r->is_on || err < 0)
         return err;
     if (err == 1)
         apply_answer(r, now_us);
-    if (!r->is_adopted && postbag__link_may_send(r->ctx->link))
+    if (may_adopt(r))
         err = adopt_options(r);
-    if (err >= 0)
+    else /* a save may add owed rows, and the MQTT version may change */
+        r->change.owed_after = 0;
+    if (err >= 0 && !may_adopt(r))
         err = read_log(r);
     if (err == POSTBAG_OK && now_us >= ask_deadline(r))
         err = ask(r, now_us);
@@ -525,6 +547,21 @@ static int may_record(const struct receipts *r, const struct receipt *row)
            row->seq <= r->cursor->lanes[row->lane].saved;
 }
 
+/* The last row that this save may copy to outbox_owed. */
+static int64_t last_to_copy(const struct receipts *r)
+{
+    uint32_t weight = 0;
+
+    for (size_t i = 0; i < r->list.count; i++) {
+        const struct receipt *row = &r->list.rows[i];
+
+        weight += must_leave_log(r, row) ? row->weight : 0;
+        if (weight >= COPY_WEIGHT)
+            return row->seq;
+    }
+    return INT64_MAX;
+}
+
 static int write_rows(const struct receipts *r)
 {
     static const char *const reasons[] = {[RECEIPT_EXPIRED] = "ttl",
@@ -532,6 +569,7 @@ static int write_rows(const struct receipts *r)
         [RECEIPT_DAMAGED] = "damaged"};
     struct sender_context *ctx = r->ctx;
     int64_t wall_ms = sender_wall_ms(ctx);
+    int64_t last = last_to_copy(r);
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < r->list.count && err == POSTBAG_OK; i++) {
@@ -542,7 +580,7 @@ static int write_rows(const struct receipts *r)
                 &ctx->lost, row->seq, reasons[row->state], wall_ms);
         else if (row->state == RECEIPT_DONE)
             err = postbag__receipt_forget(ctx->db, ctx->config->dest, row->seq);
-        else if (must_leave_log(r, row))
+        else if (row->seq <= last && must_leave_log(r, row))
             err = postbag__receipt_owe(ctx->db, ctx->config->dest, row->seq);
     }
     return err;
@@ -561,6 +599,8 @@ static int write_all(const struct receipts *r)
 
 static void note_saved(struct receipts *r)
 {
+    int64_t last = last_to_copy(r);
+
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (new_confirmed(r, i) > r->lanes[i].confirmed)
             r->lanes[i].confirmed = new_confirmed(r, i);
@@ -571,7 +611,7 @@ static void note_saved(struct receipts *r)
             row->state = RECEIPT_DONE;
         if (row->state == RECEIPT_DONE)
             row->is_owed = 0;
-        else if (must_leave_log(r, row))
+        else if (row->seq <= last && must_leave_log(r, row))
             row->is_owed = 1;
     }
     postbag__unconfirmed_update(&r->list);
@@ -624,6 +664,8 @@ int postbag__receipts_save(struct receipts *r, int64_t now_us, int force)
 
 int64_t postbag__receipts_deadline(const struct receipts *r)
 {
+    if (r->is_ending || may_adopt(r))
+        return 0;
     if (!r->is_on)
         return INT64_MAX;
     return lesser(lesser(r->save_us, ask_deadline(r)),

@@ -25,6 +25,8 @@ struct receipts {
 
     int is_on;      /* and loaded */
     int is_adopted; /* the stored options are ours, so messages may leave */
+    int is_ending;  /* they are being switched off, so messages wait */
+    struct receipt_change change;
     struct streams streams;
     struct unconfirmed_list list;
     struct question question;

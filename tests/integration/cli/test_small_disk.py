@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Incoming messages and forwarding's own records never fill a small disk for
-good, with the default limits."""
+"""Incoming messages, forwarding's own records and copies of unconfirmed
+messages never fill a small disk for good, with the default limits."""
 import json
 import os
 import pathlib
@@ -8,7 +8,7 @@ import sys
 import unittest
 
 from forwarding import LONG, TwoWayCase
-from harness import need
+from harness import OK, RelayCase, need
 import rig
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
@@ -17,7 +17,7 @@ import mounts  # noqa: E402
 DISK_BYTES = 4 << 20
 
 
-class SmallDisk(TwoWayCase):
+class OnSmallDisk:
     def init(self):
         if not CAN_MOUNT:
             self.skipTest("not permitted: mount")
@@ -28,6 +28,45 @@ class SmallDisk(TwoWayCase):
         self.db = self.path("disk/gw.db")
         super().init()
 
+
+class Unconfirmed(OnSmallDisk, RelayCase):
+    """No consumer answers, and the messages take almost half of the disk."""
+    RECEIPTS = ("[postbag]\nack_delay_ms = 20\nreceipt_topic = gw/receipts\n"
+                "receipt_topics = ")
+    COUNT = 120
+
+    def setUp(self):
+        super().setUp()
+        self.port = self.broker().port
+        self.first = self.relay(self.port, more=self.RECEIPTS + "gw/event\n")
+        for count in range(10, self.COUNT + 1, 10):
+            self.ok("put", self.db, "gw/event", "-", "--lines",
+                    stdin=(b"x" * 15000 + b"\n") * 10)
+            self.wait_for_status(unconfirmed=count)
+
+    def assert_sent_again(self, more):
+        self.assertEqual(self.first.stop(), OK)
+        self.relay(self.port, more=more)
+        self.wait_for_status(delivered=2 * self.COUNT, unconfirmed=0, held=0)
+
+    @LONG
+    def test_they_are_sent_again_when_their_topic_loses_receipts(self):
+        self.assert_sent_again(self.RECEIPTS + "gw/other\n")
+
+    def test_they_are_sent_again_when_receipts_go_off(self):
+        self.assert_sent_again("")
+
+    @LONG
+    def test_other_messages_go_on_leaving(self):
+        for count in (400, 800):
+            self.put_many(400)
+            self.wait_for_status(delivered=self.COUNT + count,
+                                 unconfirmed=self.COUNT)
+        self.assertEqual(self.sql("SELECT count(*) FROM outbox_owed"),
+                         [(self.COUNT,)])
+
+
+class SmallDisk(OnSmallDisk, TwoWayCase):
     def setUp(self):
         super().setUp()
         self.begin()
