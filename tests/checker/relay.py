@@ -39,7 +39,7 @@ class Relay:
         """Leaves out the options that this build lacks."""
         known = self.device.known_options()
         self.chosen = chosen = {name: value for name, value in chosen.items()
-                                if f"`{name}`" in known}
+                                if f"`{name.split('.')[-1]}`" in known}
         self.applied = options.inherited(chosen, self.applied)
         self.trail.options.append((time.time(), self.applied))
         settings = {
