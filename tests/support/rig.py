@@ -126,8 +126,8 @@ def nowhere():
     return f"tcp://127.0.0.1:{refusing_port()}"
 
 
-def die_with_parent():
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)
+def die_with_parent(number=signal.SIGKILL):
+    ctypes.CDLL(None).prctl(1, number)
 
 
 class Process:
