@@ -173,6 +173,8 @@ class ForwardWorld(SuiteWorld):
         self.history.configs.append((time.time(), tuple(
             section if one.name == section.name else one for one in old)))
         relay.sections = self._settings()
+        relay.proxy.may_end_session |= not rules.has_way_in(
+            self.history.configs[-1][1])
         if not relay.is_running() or relay.was_standby:
             self.reload(relay, "restart", {})
             return
@@ -194,6 +196,8 @@ class ForwardWorld(SuiteWorld):
         history.local_closings = self.local_proxy.closed_at[:]
         history.missed_connack = [proxy.failed_first_connect
                                   for proxy in self.proxies]
+        history.no_session_at = [proxy.no_session_at for proxy in self.proxies]
+        history.consumed = set(self.consumer.commits())
         history.was_full = any(
             b"leaving messages at the local broker" in log.read_bytes()
             for log in pathlib.Path(self.folder).glob("*.err"))

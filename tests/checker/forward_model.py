@@ -10,7 +10,7 @@ F5. state_topic and `check` tell the truth.
 import collections
 from dataclasses import dataclass, field
 
-from forward_rules import LOCAL, REMOTE, WAYS, crossings, matches
+from forward_rules import LOCAL, REMOTE, WAYS, crossings, has_way_in, matches
 from history import Outbox
 from model import rule
 from suite_model import has_arrived, unreported
@@ -47,6 +47,8 @@ class History:
     wipes: tuple = pair()  # when the broker lost everything
     breaks: tuple = pair()  # when a fault ended a connection to it
     missed_connack: tuple = (False, False)  # one that reported no session
+    no_session_at: tuple = (0, 0)  # when a CONNACK last reported none
+    consumed: frozenset = frozenset()  # (source, id) that the consumer has
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
     local_closings: list = field(default_factory=list)  # for any reason
@@ -95,7 +97,9 @@ class View:
         history = self.history
         return one.retain and (
             one.config + 1 < len(history.configs) or bool(self.stale)
-            or any(at > one.at for wipes in history.wipes for at in wipes))
+            or any(max(at, noticed) > one.at for wipes, noticed
+                   in zip(history.wipes, history.no_session_at)
+                   for at in wipes))
 
     def may_return(self, one, side, topic):
         """From there.  A broker's value also wins if the relay expects another
@@ -130,17 +134,22 @@ class View:
         return found
 
     def may_lose_retain(self, one, side, send):
-        """A second attempt, after a newer value for that topic."""
+        """A second attempt, after a newer value for that topic or a second
+        row for this one."""
+        if self.copies[side, send.topic, send.payload][0] is send:
+            return False
         published = self.history.published
-        return self.copies[side, send.topic, send.payload][0] is not send \
-            and any(newer.retain and (
+        return side == REMOTE and self.rows[send.topic, send.payload][1:] \
+            or any(newer.retain and (
                 (newer.side, newer.topic) == (side, send.topic)
                 or (side, send.topic, True) in self.allowed(newer))
                 for newer in published[published.index(one) + 1:])
 
     def has_arrived(self, side, topic, payload):
-        return any(map(has_arrived, self.copies.get((side, topic, payload),
-                                                    ())))
+        """If its PUBACK was cut off, the consumer may still have it."""
+        return any(has_arrived(send) or send.fate == "passed"
+                   and (send.source, send.id) in self.history.consumed
+                   for send in self.copies.get((side, topic, payload), ()))
 
     def is_replaced(self, row):
         one = self.by_payload[row.payload]
@@ -276,9 +285,7 @@ def diverged(view, values):
     _, sections = history.configs[-1]
     exempt = view.stale | {row.topic for row in history.outbox.rows
                            if row.seq in history.outbox.dead}
-    always_has_way_in = all(
-        any(WAYS[rule.way][REMOTE] for one in each for rule in one.rules)
-        for _, each in history.configs)
+    always_has_way_in = all(has_way_in(each) for _, each in history.configs)
     for side in (LOCAL, REMOTE):
         for topic, payload in values[side].items():
             one = view.by_payload.get(payload)

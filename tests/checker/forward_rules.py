@@ -52,6 +52,11 @@ def crossings(sections, side, topic):
             if (crossing := section.cross(side, topic))]
 
 
+def has_way_in(sections):
+    return any(WAYS[rule.way][REMOTE]
+               for section in sections for rule in section.rules)
+
+
 # options.needs_receipt knows that forwarded topics start with this.
 OUT = "gw/local/"
 # Rule: the sides at which the two ways then overlap, which needs MQTT 5.

@@ -14,9 +14,10 @@ import zlib
 import options
 from history import Send
 from messages import FOREIGN_TOPIC
-from mqttwire import (CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE,
-                      UNSUBSCRIBE, Reader, packet, packets)
+from mqttwire import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK,
+                      SUBSCRIBE, UNSUBSCRIBE, Reader, packet, packets)
 
+CLEAN_START, SESSION_PRESENT = 0x02, 0x01
 MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
 # If a relay hangs up by itself, it may not have read PUBACKs of this age.
 UNREAD_S = 3
@@ -88,6 +89,8 @@ class Proxy:
         self.filters = set()  # (client id, filter) that the broker has granted
         self.closed_at = []  # when each connection ended
         self.failed_first_connect = False  # to a broker without sessions
+        self.may_end_session = False  # by a clean start
+        self.no_session_at = 0  # when a CONNACK last said so
         self.is_up = True
         self._is_held = False
         self._links = []
@@ -179,6 +182,9 @@ class Proxy:
             link.version = body[6]
             link.is_for_commands = b"-commands" in body
             link.client_id = link.after_properties(body, 10).text()
+            if self.may_end_session and body[7] & CLEAN_START:
+                self.filters = {one for one in self.filters
+                                if one[0] != link.client_id}
             link.may_miss_connack = link.client_id not in dict(self.filters)
         if first >> 4 in (SUBSCRIBE, DISCONNECT):
             link.may_miss_connack = False
@@ -236,6 +242,8 @@ class Proxy:
             return b""
         if first >> 4 == PUBLISH and Reader(body).text().endswith("/answer"):
             self.answered_at = time.time()
+        if first >> 4 == CONNACK and not body[0] & SESSION_PRESENT:
+            self.no_session_at = time.time()
         if first >> 4 == SUBACK:
             self.is_subscribed |= link.is_for_commands
             self.filters |= link.requested.pop(body[:2])
