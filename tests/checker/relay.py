@@ -100,7 +100,9 @@ class Relay:
         if self.is_running():
             with self.interrupted():
                 self.process.kill() if kill else self.process.end()
-            self.trail.kills += kill
+            # The next start takes a stop that it could not record for a crash.
+            self.trail.kills += kill or (
+                "at shutdown: database or disk is full" in self.process.err())
         self.process = None
 
     def reload(self):
