@@ -83,14 +83,15 @@ class Relay:
         """inherits: the standby's file has no receipt options."""
         if not self.is_running():
             return
-        self.process.wait_err(", epoch ")
+        # If its start meets a locked database, it lets the other go first, which
+        # then is no standby and inherits nothing.
+        rig.wait_for(lambda: "outbound link: " in self.process.err().rpartition(
+            ", epoch ")[2], "the owner has started")
         write(self.ini + ".standby", options.without_stored(self._settings)
               if inherits and "receipt_topic" in self.applied
               else self._settings)
         standby = self._spawn(self.ini + ".standby")
-        # An owner whose start meets a locked database lets the other go first.
-        rig.wait_for(lambda: "standing by" in standby.err()
-                     or ", epoch " in standby.err(), "the standby contends")
+        standby.wait_err("standing by")
         self.stop(kill)
         self.process, self.was_standby = standby, True
         standby.wait_err(", epoch ")
