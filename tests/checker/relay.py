@@ -83,10 +83,11 @@ class Relay:
         """inherits: the standby's file has no receipt options."""
         if not self.is_running():
             return
-        # If its start meets a locked database, it lets the other go first, which
-        # then is no standby and inherits nothing.
-        rig.wait_for(lambda: "outbound link: " in self.process.err().rpartition(
-            ", epoch ")[2], "the owner has started")
+        # If its start meets a locked database, it lets the other go first,
+        # which then is no standby and inherits nothing.
+        rig.wait_for(lambda: "outbound link: "
+                     in self.process.err().rpartition(", epoch ")[2],
+                     "the owner has started")
         write(self.ini + ".standby", options.without_stored(self._settings)
               if inherits and "receipt_topic" in self.applied
               else self._settings)
