@@ -153,7 +153,7 @@ int retained_must_cross(struct forward_context *ctx, const struct retained *v,
 {
     struct store *s = &ctx->store;
     uint64_t hash = hash_of(ctx, v);
-    struct record r;
+    struct record r = {0};
 
     if (hash == 0)
         return 0;
