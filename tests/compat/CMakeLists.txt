@@ -47,6 +47,7 @@ foreach(name abi cli databases firmware headers receipts wire)
   set_property(TEST compat_${name} APPEND PROPERTY ENVIRONMENT ${environment})
   postbag_label(quick compat_${name})
 endforeach()
+postbag_label(slow_asan compat_cli compat_databases compat_receipts compat_wire)
 
 # These build releases, which takes too long for CI.
 foreach(name rollback upgrade)

@@ -110,7 +110,8 @@ postbag_label(quick integration_backlog integration_basics integration_commands
   integration_commands_kill integration_fsync integration_lanes
   integration_limits integration_plain_sql integration_takeover)
 postbag_label(quick integration_disk_full)
-postbag_label(slow_asan integration_backlog integration_disk_full integration_lanes)
+postbag_label(slow_asan integration_backlog integration_basics
+  integration_commands_kill integration_disk_full integration_lanes)
 postbag_label(threads integration_commands integration_commands_slow
   integration_links integration_takeover)
 postbag_label(prove integration_session_hangups integration_ends

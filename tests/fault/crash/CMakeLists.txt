@@ -66,4 +66,5 @@ set_tests_properties(crash_fs_cut PROPERTIES TIMEOUT 900)
 set_tests_properties(crash_kill PROPERTIES TIMEOUT 600 COST 100)
 
 postbag_label(quick crash_kill)
+postbag_label(slow_asan crash_kill)
 postbag_label(prove crash_syscalls crash_sigkill_relay)
