@@ -35,7 +35,10 @@ class Volume:
 
     def __init__(self, folder, kind, *options):
         self.at = os.path.join(folder, kind)
-        self.image = os.path.join(folder, kind + ".img")
+        # In memory: thousands of syncs take minutes on a busy host disk.
+        self.memory = tempfile.TemporaryDirectory(
+            dir="/dev/shm" if os.access("/dev/shm", os.W_OK) else folder)
+        self.image = os.path.join(self.memory.name, kind + ".img")
         self.filler = os.path.join(self.at, "filler")
         os.mkdir(self.at)
         if kind == "tmpfs":
@@ -99,6 +102,7 @@ class Volume:
 
     def remove(self):
         run("umount", self.at)
+        self.memory.cleanup()
 
 
 class Firmware(rig.Process):
