@@ -23,6 +23,9 @@ SIZE = 10 * KIB * KIB
 PREPARED = 20000 if rig.FULL else 4000
 # puts may take all of the disk
 ALL = "min_free_bytes=1"
+# Beside other tests, a relay at its default priority falls behind the writer,
+# and each drain takes longer than the last.
+PRIORITY = [] if rig.FULL else ["niceness=1"]
 
 
 def run(*command):
@@ -114,7 +117,7 @@ class Firmware(rig.Process):
             rig.GATEWAY, case.db_path, f"uri={case.broker.uri()}",
             "client_id=gateway", "run_dir=none", "reconnect_base_ms=10",
             "reconnect_cap_ms=100", "ack_delay_ms=50", "gap_us=3000",
-            "tolerate=1", *words])
+            "tolerate=1", *PRIORITY, *words])
         case.addCleanup(self.clean_up)
         self._told, self._offset = [], 0
 
