@@ -3,13 +3,14 @@
  * answer, so no statement is cached. */
 #include "outbox/receipt_store.h"
 
+#include <string.h>
+
 #include "db/query.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/receipt_options.h"
 #include "schema/drop_sql.h"
 
-/* What one transaction copies, plus one row, must fit a small disk's WAL. */
-enum { BATCH_ROWS = 128, BATCH_BYTES = 32768 };
+enum { BATCH_ROWS = 128 };
 
 #define OF_LANE " WHERE dest = ?1 AND lane = ?2"
 #define ACKED "(SELECT acked FROM outbox_cursor" OF_LANE ")"
@@ -189,10 +190,16 @@ int postbag__receipt_status(struct db *db, const char *dest,
 
 int postbag__receipt_owe(struct db *db, const char *dest, int64_t seq)
 {
-    return POSTBAG__RUN(db,
+    int64_t bytes = 0;
+    int err = POSTBAG__FIND(db, &bytes,
         "INSERT OR IGNORE INTO outbox_owed(dest, seq, attempts, " ROW_COLUMNS
-        ") SELECT ?1, seq, 0, " ROW_COLUMNS " FROM outbox WHERE seq = ?2",
+        ") SELECT ?1, seq, 0, " ROW_COLUMNS " FROM outbox WHERE seq = ?2"
+        " RETURNING length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
+        " + ifnull(length(CAST(headers AS BLOB)), 0)",
         SQL_TEXT(dest), SQL_INT(seq));
+
+    /* The fixed part limits a transaction to BATCH_ROWS small rows. */
+    return err == 1 ? (int)bytes + RECEIPT_COPY_BYTES / BATCH_ROWS : err;
 }
 
 int postbag__receipt_fetch(struct db *db, const char *dest, int64_t seq,
@@ -265,7 +272,7 @@ int postbag__receipt_requeue(
 {
     int err = postbag__receipt_owe(db, dest, seq);
 
-    if (err == POSTBAG_OK)
+    if (err >= 0)
         err = POSTBAG__RUN(db, "UPDATE outbox_owed SET retain = 0" OF_ROW,
             SQL_TEXT(dest), SQL_INT(seq));
     if (err == POSTBAG_OK)
@@ -342,7 +349,7 @@ struct batch {
 
 static int is_full(const struct batch *b)
 {
-    return b->count == BATCH_ROWS || b->bytes >= BATCH_BYTES;
+    return b->count == BATCH_ROWS || b->bytes >= RECEIPT_COPY_BYTES;
 }
 
 static int collect(void *ctx, const struct row *row)
@@ -354,6 +361,8 @@ static int collect(void *ctx, const struct row *row)
     b->rows[b->count].is_needed = b->to != NULL && is_needed(b->to, row);
     b->count++;
     b->bytes += row->topic_len + row->payload_len;
+    if (row->headers != NULL)
+        b->bytes += strlen(row->headers);
     return is_full(b);
 }
 
@@ -442,7 +451,17 @@ static int replay(
     if (is_replaced)
         return postbag__receipt_drop(lost, seq, "coalesced", c->wall_ms);
     c->requeued++;
+    c->has_copied = 1;
     return postbag__receipt_requeue(lost->db, lost->dest, seq, 0, c->wall_ms);
+}
+
+static int keep_owed(
+    struct lost_store *lost, int64_t seq, struct receipt_change *c)
+{
+    int bytes = postbag__receipt_owe(lost->db, lost->dest, seq);
+
+    c->has_copied |= bytes > 0;
+    return bytes < 0 ? bytes : POSTBAG_OK;
 }
 
 static int change_rows(
@@ -456,7 +475,7 @@ static int change_rows(
         if (!b->rows[i].was_needed)
             err = postbag__receipt_forget(lost->db, lost->dest, seq);
         else if (b->rows[i].is_needed)
-            err = postbag__receipt_owe(lost->db, lost->dest, seq);
+            err = keep_owed(lost, seq, c);
         else
             err = replay(lost, seq, c);
     }
@@ -495,6 +514,7 @@ int postbag__receipt_change(struct lost_store *lost, struct receipt_change *c)
     struct stored stored = {0};
     int err = read_stored(lost->db, lost->dest, &stored);
 
+    c->has_copied = 0;
     if (c->to != NULL && stored.options.rules.mqtt_version == 0)
         stored.options.rules.mqtt_version = c->to->mqtt_version;
     if (err == POSTBAG_OK)

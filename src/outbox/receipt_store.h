@@ -28,12 +28,17 @@ POSTBAG_CHECK int postbag__receipt_is_used(struct db *db, const char *dest);
 /* Is there anything for postbag__receipt_off to do?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_on(struct db *db, const char *dest);
 
+/* A transaction stops copying rows at this size, so that a small disk's WAL can
+ * hold it. */
+enum { RECEIPT_COPY_BYTES = 32768 };
+
 struct receipt_change {
     const struct wire_rules *to; /* NULL: no message needs a receipt */
     int64_t wall_ms;
     /* Zero at first: */
     int64_t owed_after; /* the owed rows up to here are done */
     int64_t requeued;
+    int has_copied; /* in the last step */
     int is_done;
 };
 
@@ -87,7 +92,8 @@ POSTBAG_CHECK int postbag__receipt_status(struct db *db, const char *dest,
 
 /* ---- one message ---- */
 
-/* Copies a log row to outbox_owed, so that the cursor may pass it. */
+/* Copies a log row to outbox_owed, so that the cursor may pass it.  Returns about
+ * how many bytes that took (0 if the row is already there), or an error. */
 POSTBAG_CHECK int postbag__receipt_owe(
     struct db *db, const char *dest, int64_t seq);
 /* 1 and the owed row or the log row, 0, or an error. */

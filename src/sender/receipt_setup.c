@@ -96,7 +96,9 @@ static int write_change(struct sender_context *ctx, struct receipt_change *c,
     if (err != POSTBAG_OK)
         return err;
     if (!c->is_done)
-        return postbag__db_check_room_to_drain(ctx->db, ctx->port, 0);
+        return c->has_copied
+                   ? postbag__db_check_room_to_drain(ctx->db, ctx->port, 0)
+                   : POSTBAG_OK;
     return to == NULL ? postbag__receipt_off(ctx->db, dest)
                       : postbag__receipt_options_write(ctx->db, dest, to);
 }

@@ -18,8 +18,6 @@ enum {
     /* When no answer prompts a save: rows that need no receipt have passed. */
     SAVE_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
-    /* What one save copies, plus one row, must fit a small disk's WAL. */
-    COPY_WEIGHT = 32,
     READ_ROWS = 10000 /* of a lane: the largest receipt_window */
 };
 
@@ -547,21 +545,6 @@ static int may_record(const struct receipts *r, const struct receipt *row)
            row->seq <= r->cursor->lanes[row->lane].saved;
 }
 
-/* The last row that this save may copy to outbox_owed. */
-static int64_t last_to_copy(const struct receipts *r)
-{
-    uint32_t weight = 0;
-
-    for (size_t i = 0; i < r->list.count; i++) {
-        const struct receipt *row = &r->list.rows[i];
-
-        weight += must_leave_log(r, row) ? row->weight : 0;
-        if (weight >= COPY_WEIGHT)
-            return row->seq;
-    }
-    return INT64_MAX;
-}
-
 static int write_rows(const struct receipts *r)
 {
     static const char *const reasons[] = {[RECEIPT_EXPIRED] = "ttl",
@@ -569,7 +552,6 @@ static int write_rows(const struct receipts *r)
         [RECEIPT_DAMAGED] = "damaged"};
     struct sender_context *ctx = r->ctx;
     int64_t wall_ms = sender_wall_ms(ctx);
-    int64_t last = last_to_copy(r);
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < r->list.count && err == POSTBAG_OK; i++) {
@@ -580,16 +562,38 @@ static int write_rows(const struct receipts *r)
                 &ctx->lost, row->seq, reasons[row->state], wall_ms);
         else if (row->state == RECEIPT_DONE)
             err = postbag__receipt_forget(ctx->db, ctx->config->dest, row->seq);
-        else if (row->seq <= last && must_leave_log(r, row))
-            err = postbag__receipt_owe(ctx->db, ctx->config->dest, row->seq);
     }
     return err;
 }
 
-static int write_all(const struct receipts *r)
+/* Copies rows to outbox_owed.  *last is the last one that this save takes. */
+static int copy_rows(const struct receipts *r, int64_t *last)
+{
+    int64_t copied = 0;
+
+    for (size_t i = 0; i < r->list.count && copied < RECEIPT_COPY_BYTES; i++) {
+        const struct receipt *row = &r->list.rows[i];
+        int bytes;
+
+        if (may_record(r, row) || row->state == RECEIPT_DONE ||
+            !must_leave_log(r, row))
+            continue;
+        bytes =
+            postbag__receipt_owe(r->ctx->db, r->ctx->config->dest, row->seq);
+        if (bytes < 0)
+            return bytes;
+        copied += bytes;
+        *last = row->seq;
+    }
+    return POSTBAG_OK;
+}
+
+static int write_all(const struct receipts *r, int64_t *last_copied)
 {
     int err = write_rows(r);
 
+    if (err == POSTBAG_OK)
+        err = copy_rows(r, last_copied);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         if (new_confirmed(r, i) > r->lanes[i].confirmed)
             err = postbag__receipt_save(
@@ -597,10 +601,8 @@ static int write_all(const struct receipts *r)
     return err;
 }
 
-static void note_saved(struct receipts *r)
+static void note_saved(struct receipts *r, int64_t last_copied)
 {
-    int64_t last = last_to_copy(r);
-
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (new_confirmed(r, i) > r->lanes[i].confirmed)
             r->lanes[i].confirmed = new_confirmed(r, i);
@@ -611,7 +613,7 @@ static void note_saved(struct receipts *r)
             row->state = RECEIPT_DONE;
         if (row->state == RECEIPT_DONE)
             row->is_owed = 0;
-        else if (row->seq <= last && must_leave_log(r, row))
+        else if (row->seq <= last_copied && must_leave_log(r, row))
             row->is_owed = 1;
     }
     postbag__unconfirmed_update(&r->list);
@@ -642,6 +644,7 @@ static int64_t plan_save(const struct receipts *r, int64_t now_us)
 int postbag__receipts_save(struct receipts *r, int64_t now_us, int force)
 {
     struct lease *lease = r->ctx->lease;
+    int64_t last_copied = 0;
     int64_t at_us;
     int err;
 
@@ -654,10 +657,10 @@ int postbag__receipts_save(struct receipts *r, int64_t now_us, int force)
     }
     err = postbag__lease_begin(lease, DB_NORMAL);
     if (err == POSTBAG_OK)
-        err = postbag__lease_end(lease, write_all(r));
+        err = postbag__lease_end(lease, write_all(r, &last_copied));
     if (err != POSTBAG_OK)
         return err;
-    note_saved(r);
+    note_saved(r, last_copied);
     r->save_us = plan_save(r, now_us);
     return POSTBAG_OK;
 }

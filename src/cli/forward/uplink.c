@@ -106,7 +106,8 @@ static void subscribe(struct uplink *u, const struct postbag_link *l)
     if (atomic_exchange(&u->must_subscribe, 0))
         u->subscriptions.is_announced = 0;
     store_lock(store);
-    /* A way in that is newer than this connection needs one with a session. */
+    /* If a reload added the first incoming rule during this connect, the
+     * connection has no session.  Subscribe on the next one. */
     int is_early = !u->is_receiving && routes_have_way_in(&u->ctx->routes);
     int result =
         store->db != NULL && !is_early ? prepare_session(u, l) : POSTBAG_OK;

@@ -30,19 +30,30 @@ class OnSmallDisk:
 
 
 class Unconfirmed(OnSmallDisk, RelayCase):
-    """No consumer answers, and the messages take almost half of the disk."""
+    """No consumer answers."""
     RECEIPTS = ("[postbag]\nack_delay_ms = 20\nreceipt_topic = gw/receipts\n"
                 "receipt_topics = ")
-    COUNT = 120
+    COUNT = 10
 
     def setUp(self):
         super().setUp()
         self.port = self.broker().port
         self.first = self.relay(self.port, more=self.RECEIPTS + "gw/event\n")
         for count in range(10, self.COUNT + 1, 10):
-            self.ok("put", self.db, "gw/event", "-", "--lines",
-                    stdin=(b"x" * 15000 + b"\n") * 10)
+            self.put_ten()
             self.wait_for_status(unconfirmed=count)
+
+    def put_ten(self):
+        self.ok("put", self.db, "gw/event", "-", "--lines",
+                stdin=(b"x" * 15000 + b"\n") * 10)
+
+    def wait_until_all_have_left_the_log(self):
+        rig.wait_for(lambda: self.sql("SELECT count(*) FROM outbox_owed") ==
+                     [(self.COUNT,)], "all are in outbox_owed")
+
+
+class Copying(Unconfirmed):
+    COUNT = 120  # almost half of the disk
 
     def assert_sent_again(self, more):
         self.assertEqual(self.first.stop(), OK)
@@ -62,8 +73,37 @@ class Unconfirmed(OnSmallDisk, RelayCase):
             self.put_many(400)
             self.wait_for_status(delivered=self.COUNT + count,
                                  unconfirmed=self.COUNT)
-        self.assertEqual(self.sql("SELECT count(*) FROM outbox_owed"),
-                         [(self.COUNT,)])
+        self.wait_until_all_have_left_the_log()
+
+
+@LONG
+class CopyingHeaders(Copying):
+    COUNT = 30
+
+    def put_ten(self):
+        headers = json.dumps({"a": "x" * 30000, "b": "x" * 30000})
+        for _ in range(10):
+            self.sql("INSERT INTO outbox(topic, payload, headers)"
+                     f" VALUES ('gw/event', 'x', '{headers}')")
+
+
+class Restart(Unconfirmed):
+    def test_it_sends_while_the_database_file_cannot_grow(self):
+        self.put_many(400)
+        self.wait_until_all_have_left_the_log()
+        self.assertEqual(self.first.stop(), OK)
+        own = rig.Database(self.db)
+        self.addCleanup(own.connection.close)
+        own.run("PRAGMA wal_autocheckpoint = 0")
+        own.run("CREATE TABLE state AS SELECT zeroblob(1000000)")
+        own.put("new")
+        with open(self.db + "-wal", "ab") as wal:
+            wal.write(bytes(500000))  # room for the relay's commits
+        with open(self.path("disk/filler"), "wb", 0) as filler:
+            filler.write(bytes(DISK_BYTES))
+        self.relay(self.port, more=self.RECEIPTS + "gw/event\n")
+        self.wait_for_status(delivered=self.COUNT + 401,
+                             unconfirmed=self.COUNT)
 
 
 class SmallDisk(OnSmallDisk, TwoWayCase):

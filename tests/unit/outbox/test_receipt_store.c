@@ -248,7 +248,7 @@ static void test_off_sends_all_unconfirmed_once_more(void **state)
                    " VALUES ('alarm', '', 3, 1)");
     deliver(&t->db, "main", 0, 290);
     deliver(&t->db, "main", 3, 301);
-    assert_ok(postbag__receipt_owe(&t->db, "main", 7));
+    assert_true(postbag__receipt_owe(&t->db, "main", 7) > 0);
     confirm(t, "main", 20);
     assert_int_equal(receipts_off(&t->db, "main"), 272);
     assert_string_equal(
@@ -268,7 +268,7 @@ static void test_tables_stay_while_a_destination_uses_them(void **state)
     receipts_on(&t->db, "cloud");
     temp_db_put(t, 5, 0);
     deliver(&t->db, "cloud", 0, 5);
-    assert_ok(postbag__receipt_owe(&t->db, "cloud", 2));
+    assert_true(postbag__receipt_owe(&t->db, "cloud", 2) > 0);
     assert_int_equal(postbag__receipt_is_on(&t->db, "main"), 0);
     assert_false(status(t).receipts);
     receipts_on(&t->db, "main");
