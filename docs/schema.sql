@@ -692,17 +692,25 @@ CREATE TRIGGER outbox_limit_rows AFTER INSERT ON outbox
 -- While free space is short
 
 CREATE TRIGGER outbox_limit_room BEFORE INSERT ON outbox
-   WHEN NEW.boot IS NULL AND length(CAST(NEW.payload AS BLOB)) BETWEEN 1 +
-   (SELECT max(value - iif(key = 'room_small', small, large)) FROM (SELECT 2 *
-   b + 128 * n AS small, b + 2176 * n AS large FROM (SELECT ((SELECT bytes FROM
-   outbox_sum ORDER BY seq DESC LIMIT 1) + (SELECT ifnull(sum(length(CAST(topic
-   AS BLOB))  + iif(typeof(payload) = 'blob', length(payload),
-          length(CAST(payload AS BLOB)))), 0) FROM outbox  WHERE seq > (SELECT
-   max(seq) FROM outbox_sum))) AS b, (SELECT ifnull(max(seq), 0) FROM outbox)
-   AS n LIMIT 1)) CROSS JOIN outbox_meta WHERE key IN ('room_small',
-   'room_large')) AND (SELECT value FROM outbox_meta WHERE key = 'max_payload')
-   BEGIN SELECT RAISE(ABORT,
-   'postbag: outbox is full: the file system has no room for this much at once');
+   WHEN NEW.boot IS NULL
+   BEGIN UPDATE outbox_meta SET value = value - iif(key = 'room_small', 2, 1) *
+   length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '') ||
+   ifnull(NEW.type, '') || ifnull(NEW.content_type, '') || ifnull(NEW.coalesce,
+   '') AS BLOB)) WHERE length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key,
+   '') || ifnull(NEW.type, '') || ifnull(NEW.content_type, '') ||
+   ifnull(NEW.coalesce, '') AS BLOB)) > 64 AND key IN ('room_small',
+   'room_large');
+   SELECT RAISE(ABORT,
+   'postbag: outbox is full: the file system has no room for this much at once')
+   WHERE length(CAST(NEW.payload AS BLOB)) BETWEEN 1 + (SELECT max(value -
+   iif(key = 'room_small', small, large)) FROM (SELECT 2 * b + 128 * n AS
+   small, b + 2176 * n AS large FROM (SELECT ((SELECT bytes FROM outbox_sum
+   ORDER BY seq DESC LIMIT 1) + (SELECT ifnull(sum(length(CAST(topic AS BLOB))
+    + iif(typeof(payload) = 'blob', length(payload),        length(CAST(payload
+   AS BLOB)))), 0) FROM outbox  WHERE seq > (SELECT max(seq) FROM outbox_sum)))
+   AS b, (SELECT ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1)) CROSS JOIN
+   outbox_meta WHERE key IN ('room_small', 'room_large')) AND (SELECT value
+   FROM outbox_meta WHERE key = 'max_payload');
    END;
 
 -- While free space is below min_free_bytes

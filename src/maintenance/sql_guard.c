@@ -11,10 +11,12 @@
 
 /* For the pages of other tables, and the rest of the last row's page. */
 enum { SLACK_BYTES = 16 * 1024 };
-enum { SQL_BYTES = 1024 };
+enum { SQL_BYTES = 2048 };
 
 /* {pages}: two upper bounds for the pages of all rows so far.  A row wastes at
- * most its own size, and at most half a page. */
+ * most its own size, and at most half a page.  The running total has only topics
+ * and payloads, so {extra} is taken from the allowance.  That costs a write, and
+ * the fixed part of a row's bound covers the first 64 bytes. */
 static const struct sql_part parts[] = {
     {"{left}", "SELECT max(value - iif(key = 'room_small', small, large))"
                " FROM {pages} CROSS JOIN outbox_meta"
@@ -24,17 +26,23 @@ static const struct sql_part parts[] = {
         " (SELECT " POSTBAG__BYTES_PUT(
             "") " AS b,"
                 " (SELECT ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1))"},
+    {"{extra}", "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')"
+                " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')"
+                " || ifnull(NEW.coalesce, '') AS BLOB))"},
     {NULL, NULL}};
 
 static const char *const triggers[] = {
     [GUARD_OFF] = "",
     [GUARD_METERED] =
         "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox"
-        " WHEN NEW.boot IS NULL AND length(CAST(NEW.payload AS BLOB))"
+        " WHEN NEW.boot IS NULL BEGIN UPDATE outbox_meta"
+        " SET value = value - iif(key = 'room_small', 2, 1) * {extra}"
+        " WHERE {extra} > 64 AND key IN ('room_small', 'room_large');"
+        " SELECT RAISE(ABORT, 'postbag: outbox is full: the file system"
+        " has no room for this much at once')"
+        " WHERE length(CAST(NEW.payload AS BLOB))"
         " BETWEEN 1 + ({left})"
-        " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload')"
-        " BEGIN SELECT RAISE(ABORT, 'postbag: outbox is full: the file system"
-        " has no room for this much at once'); END",
+        " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload'); END",
     [GUARD_CLOSED] = POSTBAG__CREATE_ROOM_GUARD,
 };
 

@@ -132,8 +132,12 @@ static void test_file_takes_no_share_with_copy_on_write(void **state)
 
 /* ---- plain SQL ---- */
 
+/* The payload and the headers of a row with so many bytes. */
+#define IN_PAYLOAD "zeroblob(bytes), NULL"
+#define IN_HEADERS "'', json_object('a', hex(zeroblob(bytes / 2)))"
+
 /* Transactions of about 200 kB, until one is refused.  Returns their bytes. */
-static int64_t put_burst(struct bench *b, int bytes)
+static int64_t put_burst(struct bench *b, const char *columns, int bytes)
 {
     int rows = 1 + 200000 / bytes;
     int64_t total = 0;
@@ -141,9 +145,9 @@ static int64_t put_burst(struct bench *b, int bytes)
 
     (void)snprintf(sql, sizeof(sql),
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n"
-        " WHERE i < %d) INSERT INTO outbox(topic, payload)"
-        " SELECT 't', zeroblob(%d) FROM n",
-        rows, bytes);
+        " WHERE i < %d) INSERT INTO outbox(topic, payload, headers)"
+        " SELECT 't', %s FROM n, (SELECT %d AS bytes)",
+        rows, columns, bytes);
     while (sqlite3_exec(b->w.t.app, sql, NULL, NULL, NULL) == SQLITE_OK) {
         total += (int64_t)rows * bytes;
         assert_true(total < 8 * MIB);
@@ -152,7 +156,8 @@ static int64_t put_burst(struct bench *b, int bytes)
 }
 
 /* In an outage, a writer as root takes all it can between the relay's steps. */
-static void assert_bursts_leave_room(struct bench *b, int bytes, int least_mib)
+static void assert_bursts_leave_room(
+    struct bench *b, const char *columns, int bytes, int least_mib)
 {
     struct relay *r;
     int64_t total = 0;
@@ -162,7 +167,7 @@ static void assert_bursts_leave_room(struct bench *b, int bytes, int least_mib)
     r = start_on_disk(b, 8 * MIB);
     for (int i = 0; i < 30; i++) {
         relay_run_ms(r, 100);
-        total += put_burst(b, bytes);
+        total += put_burst(b, columns, bytes);
     }
     relay_run_ms(r, 2000);
     assert_int_equal(refused_database_writes, 0);
@@ -172,18 +177,28 @@ static void assert_bursts_leave_room(struct bench *b, int bytes, int least_mib)
 
 static void test_bursts_of_small_rows_leave_room(void **state)
 {
-    assert_bursts_leave_room(*state, 300, 4);
+    assert_bursts_leave_room(*state, IN_PAYLOAD, 300, 4);
 }
 
 /* Each takes a whole page. */
 static void test_bursts_of_half_page_rows_leave_room(void **state)
 {
-    assert_bursts_leave_room(*state, 2100, 2);
+    assert_bursts_leave_room(*state, IN_PAYLOAD, 2100, 2);
 }
 
 static void test_bursts_of_large_rows_leave_room(void **state)
 {
-    assert_bursts_leave_room(*state, 60000, 5);
+    assert_bursts_leave_room(*state, IN_PAYLOAD, 60000, 5);
+}
+
+static void test_bursts_of_small_headers_leave_room(void **state)
+{
+    assert_bursts_leave_room(*state, IN_HEADERS, 300, 4);
+}
+
+static void test_bursts_of_large_headers_leave_room(void **state)
+{
+    assert_bursts_leave_room(*state, IN_HEADERS, 60000, 5);
 }
 
 static void test_clean_stop_lifts_the_allowance(void **state)
@@ -193,7 +208,7 @@ static void test_clean_stop_lifts_the_allowance(void **state)
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
     on_disk = NULL;
     b->w.sim.decide = NULL;
-    assert_in_range(put_burst(b, 60000), 3 * MIB, 4 * MIB);
+    assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
     assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
     relay_close(&b->r);
     sql_run(b->w.t.app,
@@ -498,6 +513,8 @@ int main(void)
         TEST_IN(test_bursts_of_small_rows_leave_room),
         TEST_IN(test_bursts_of_half_page_rows_leave_room),
         TEST_IN(test_bursts_of_large_rows_leave_room),
+        TEST_IN(test_bursts_of_small_headers_leave_room),
+        TEST_IN(test_bursts_of_large_headers_leave_room),
         TEST_IN(test_clean_stop_lifts_the_allowance),
         TEST_IN(test_no_put_is_refused_while_the_broker_answers),
         TEST_IN(test_room_comes_back_after_outages),
