@@ -68,18 +68,18 @@ int postbag__receipt_options_read(struct db *db, const char *dest,
     return result;
 }
 
-int postbag__receipt_options_write(
-    struct db *db, const char *dest, const struct receipt_options *o)
+int postbag__receipt_options_write(struct db *db, const char *dest,
+    const struct receipt_options *o, int is_current)
 {
     return POSTBAG__RUN(db,
         "INSERT INTO outbox_meta SELECT 'receipts/' || ?1, json_object("
         " 'receipt_topic', ?2, 'receipt_topics', ?3, 'raw_topics', ?4,"
         " 'source', ?5, 'profile', ?6, 'mqtt_version', ?7, 'receipt_s', ?8,"
-        " 'receipt_window', ?9, 'epoch', epoch)"
+        " 'receipt_window', ?9, 'epoch', iif(?10, epoch, NULL))"
         " FROM outbox_dest WHERE name = ?1 ON CONFLICT DO UPDATE"
         " SET value = excluded.value WHERE value IS NOT excluded.value",
         SQL_TEXT(dest), SQL_TEXT(o->topic), SQL_TEXT(o->rules.receipt_topics),
         SQL_TEXT(o->rules.raw_topics), SQL_TEXT(o->rules.source),
         SQL_TEXT(o->rules.profile->name), SQL_INT(o->rules.mqtt_version),
-        SQL_INT(o->receipt_s), SQL_INT(o->window));
+        SQL_INT(o->receipt_s), SQL_INT(o->window), SQL_INT(is_current));
 }

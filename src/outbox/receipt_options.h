@@ -23,8 +23,9 @@ enum {
 /* Returns one of the values above, or an error.  The texts are in the arena. */
 POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
     struct arena *texts, struct receipt_options *out);
-/* In a fenced transaction, after postbag__receipt_on. */
-POSTBAG_CHECK int postbag__receipt_options_write(
-    struct db *db, const char *dest, const struct receipt_options *o);
+/* In a fenced transaction, after postbag__receipt_on.  Without is_current they
+ * are stale at once, and serve only a relay that inherits them. */
+POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
+    const char *dest, const struct receipt_options *o, int is_current);
 
 #endif

@@ -41,7 +41,8 @@ static struct receipt_options own_options(
         .window = ctx->config->receipt_window};
 }
 
-/* Another release stores no options; it is assumed to have had ours. */
+/* Release 0.2.0 stores no options, so any row that it left between the cursors
+ * may need a receipt.  Ours stay stale until the change has handled those rows. */
 static int write_start(struct sender_context *ctx, struct streams *streams,
     int64_t confirmed[POSTBAG__LANES])
 {
@@ -49,8 +50,10 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
     struct receipt_options options = own_options(ctx, 0);
     struct receipt_options stored;
     uint8_t random[STREAM_RANDOM_BYTES];
-    int found =
-        postbag__receipt_options_read(ctx->db, dest, &ctx->arena, &stored);
+    int was_used = postbag__receipt_is_used(ctx->db, dest);
+    int found = was_used < 0 ? was_used
+                             : postbag__receipt_options_read(
+                                   ctx->db, dest, &ctx->arena, &stored);
     int err = ctx->port->random(ctx->port->ctx, random, sizeof(random));
 
     if (found < 0)
@@ -64,7 +67,8 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
     if (err == POSTBAG_OK)
         err = postbag__receipt_on(ctx->db, dest, confirmed);
     return err == POSTBAG_OK
-               ? postbag__receipt_options_write(ctx->db, dest, &options)
+               ? postbag__receipt_options_write(ctx->db, dest, &options,
+                     !was_used || found == RECEIPT_OPTIONS_CURRENT)
                : err;
 }
 
@@ -100,7 +104,7 @@ static int write_change(struct sender_context *ctx, struct receipt_change *c,
                    ? postbag__db_check_room_to_drain(ctx->db, ctx->port, 0)
                    : POSTBAG_OK;
     return to == NULL ? postbag__receipt_off(ctx->db, dest)
-                      : postbag__receipt_options_write(ctx->db, dest, to);
+                      : postbag__receipt_options_write(ctx->db, dest, to, 1);
 }
 
 int postbag__receipt_setup_change(struct sender_context *ctx,

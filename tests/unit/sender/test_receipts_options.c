@@ -110,6 +110,39 @@ static void test_a_wider_filter_repeats_nothing(void **state)
     assert_each_arrived_once(bench_up(*state));
 }
 
+/* Release 0.2.0 stores no options. */
+static void upgrade_to_a_narrower_filter(struct bench *b)
+{
+    lose_an_event(b);
+    next_relay(b)->options.receipt_topics = "nothing";
+    sql_run(b->w.t.app, "DELETE FROM outbox_meta WHERE key = 'receipts/main'");
+}
+
+static void test_unknown_options_forget_no_unconfirmed_message(void **state)
+{
+    upgrade_to_a_narrower_filter(*state);
+    serve_s(bench_up(*state), 60);
+    assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
+}
+
+static void test_options_stay_unknown_until_a_relay_connects(void **state)
+{
+    struct bench *b = *state;
+
+    upgrade_to_a_narrower_filter(b);
+    relay_open(&b->r);
+    relay_step(&b->r);
+    assert_true(b->r.e.lease.is_owner);
+    assert_int_equal(
+        sql_get(b->w.t.app,
+            "SELECT count(*) FROM outbox_meta WHERE key = 'receipts/main'"),
+        1);
+    assert_int_equal(status(&b->r).unconfirmed, 11);
+    next_relay(b)->options.receipt_topics = "nothing";
+    serve_s(bench_up(b), 60);
+    assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
+}
+
 static void test_mqtt_311_forgets_no_unconfirmed_forward(void **state)
 {
     struct bench *b = *state;
@@ -177,6 +210,8 @@ int main(void)
         TEST_IN(test_a_narrower_filter_forgets_no_unconfirmed_message),
         TEST_IN(test_a_new_raw_topic_forgets_no_unconfirmed_message),
         TEST_IN(test_a_wider_filter_repeats_nothing),
+        TEST_IN(test_unknown_options_forget_no_unconfirmed_message),
+        TEST_IN(test_options_stay_unknown_until_a_relay_connects),
         TEST_IN(test_mqtt_311_forgets_no_unconfirmed_forward),
         TEST_IN(test_a_standby_without_the_option_keeps_receipts),
         TEST_IN(test_a_standby_with_another_envelope_keeps_receipts),
