@@ -303,6 +303,10 @@ def diverged(view, values):
                 if side == REMOTE and (topic in exempt
                                        or waits_in_vain(view, topic, other)):
                     continue
+                # A new rule finds only the copy that the way in has put back.
+                if side == LOCAL and other not in view.owed(one) \
+                        and view.has_arrived(LOCAL, topic, payload):
+                    continue
                 there = values[1 - side].get(other)
                 if side == REMOTE and was_replaced_locally(view, payload,
                                                            other, there):

@@ -189,6 +189,15 @@ class Forwarding(Case):
         self.history.missed_connack = (False, True)
         self.assertFalse(forward_model.diverged(View(self.history), values))
 
+    def test_a_new_rule_takes_a_value_unless_it_came_back(self):
+        one = self.publish(LOCAL, "set/a", retain=True, filters=frozenset())
+        values = [{"set/a": one.payload}, {}]
+        self.assertTrue(forward_model.diverged(View(self.history), values))
+        self.send(one, LOCAL, "set/a")
+        self.assertFalse(forward_model.diverged(View(self.history), values))
+        one.filters = FILTERS
+        self.assertTrue(forward_model.diverged(View(self.history), values))
+
     def test_state_topic_and_check(self):
         self.assertFalse(forward_model.wrong_state(b"0", False))
         self.assertTrue(forward_model.wrong_state(b"1", False))
