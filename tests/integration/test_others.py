@@ -172,7 +172,10 @@ class Others(Beside):
             own.put("x")  # a commit is what makes the relay look
             return int(self.live_state()["wal_frames"]) < 2 * FRAMES
         rig.wait_for(is_reused, "the WAL begins anew when the reader is gone")
-        self.assertEqual(self.growth(own), 0)
+        further = self.growth(own)
+        if further < 0:  # the file was cut back only now
+            further = self.growth(own)
+        self.assertEqual(further, 0)
         print(f"  the WAL grew to {grown} bytes", flush=True)
         self.assertEqual(firmware.end(), 0)
         proof.say("F18_reader", 1)
