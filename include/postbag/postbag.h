@@ -601,13 +601,13 @@ POSTBAG_API void postbag_allow_bulk(
 
 #define POSTBAG_VERSION_MAJOR 0
 #define POSTBAG_VERSION_MINOR 3
-#define POSTBAG_VERSION_PATCH 0
-#define POSTBAG_VERSION "0.3.0"
+#define POSTBAG_VERSION_PATCH 1
+#define POSTBAG_VERSION "0.3.1"
 
 /** Version of the tables described in docs/database-format.md. */
 #define POSTBAG_SCHEMA_VERSION 1
 
-/** Return the version of the running library, such as "0.3.0". */
+/** Return the version of the running library, such as "0.3.1". */
 POSTBAG_API const char *postbag_version(void);
 
 #ifdef __cplusplus
