@@ -28,7 +28,8 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
 full=(clang-tidy-14 flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
-    libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0)
+    libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0 libsqlcipher-dev
+    python3-django python3-sqlalchemy python3-alembic python3-aiosqlite)
 fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
 debs=("${demo[@]}" build-essential debhelper scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
