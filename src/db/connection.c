@@ -305,8 +305,10 @@ static int configure(struct db *db, const struct postbag_port *port,
     /* before the first read, which may have to rebuild the WAL index */
     if (err == POSTBAG_OK && port != NULL && postbag__db_says_wal(db))
         err = join_wal(db, port);
+    /* An untrusted schema is "malformed" if it calls a function of the
+       application or, in some versions of SQLite, a JSON function. */
     if (err == POSTBAG_OK)
-        err = postbag__exec(db, "PRAGMA trusted_schema=OFF;"
+        err = postbag__exec(db, "PRAGMA trusted_schema=ON;"
                                 "PRAGMA cache_size=-64;"
                                 "PRAGMA mmap_size=0;"
                                 "PRAGMA wal_autocheckpoint=0");
@@ -380,7 +382,7 @@ static int tolerate_corruption(struct db *db)
 {
     (void)sqlite3_extended_result_codes(db->handle, 1);
     /* so that a truncated file or one bad schema row does not hide the rest */
-    return postbag__exec(db, "PRAGMA trusted_schema=OFF;PRAGMA mmap_size=0;"
+    return postbag__exec(db, "PRAGMA trusted_schema=ON;PRAGMA mmap_size=0;"
                              "PRAGMA writable_schema=ON");
 }
 

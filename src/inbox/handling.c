@@ -104,10 +104,6 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
     err = postbag__db_open(&h->db, c->db_path,
         DB_WRITE | postbag__shared_traits(c->shared), DB_FULL,
         HANDLING_LOCK_WAIT_MS);
-    /* The application's triggers and views run here.  They may call functions
-     * that SQLite denies to an untrusted schema, such as json_object. */
-    if (err == POSTBAG_OK)
-        err = postbag__exec(&h->db, "PRAGMA trusted_schema=ON");
     if (err != POSTBAG_OK)
         return err;
     err = c->port->boot_id(c->port->ctx, h->boot);

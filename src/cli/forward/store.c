@@ -82,7 +82,7 @@ static int open_database(struct store *s, const struct postbag_config *engine)
     if (rc == SQLITE_OK)
         rc = sqlite3_exec(s->db,
             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
-            "PRAGMA cache_size = -64; PRAGMA trusted_schema = OFF;"
+            "PRAGMA cache_size = -64; PRAGMA trusted_schema = ON;"
             /* Checking a message's headers takes small temporary tables.  Each
              * would allocate and free a page cache of 85 KiB. */
             "PRAGMA temp_store = MEMORY",

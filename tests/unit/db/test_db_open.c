@@ -145,13 +145,13 @@ static void test_db_open_of_something_else_is_corrupt(void **state)
     assert_int_equal(open_and_close(DB_WRITE), POSTBAG_ECORRUPT);
 }
 
-static void test_db_open_sets_up_for_flash_and_distrust(void **state)
+static void test_db_open_sets_up_for_flash_and_defends(void **state)
 {
     struct db db;
 
     (void)state;
     assert_ok(try_open(DB_CREATE, &db));
-    assert_int_equal(pragma(&db, "trusted_schema"), 0);
+    assert_int_equal(pragma(&db, "trusted_schema"), 1);
     assert_int_equal(pragma(&db, "wal_autocheckpoint"), 0);
     assert_int_equal(pragma(&db, "mmap_size"), 0);
     assert_int_equal(pragma(&db, "cache_size"), -64);
@@ -163,6 +163,44 @@ static void test_db_open_sets_up_for_flash_and_distrust(void **state)
     assert_string_equal(postbag__db_path(&db), t.path);
     postbag__db_close(&db);
     postbag__db_close(&db); /* twice is fine */
+}
+
+static void same(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    (void)argc;
+    sqlite3_result_value(ctx, argv[0]);
+}
+
+static int add_same(sqlite3 *app, char **error, const void *api)
+{
+    (void)error;
+    (void)api;
+    return sqlite3_create_function(app, "same", 1,
+        SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, same, NULL, NULL);
+}
+
+static void test_db_open_accepts_the_functions_of_the_application(void **state)
+{
+    static const char schema[] =
+        "CREATE TABLE t(d CHECK (json_valid(d)), e AS (same(d)));"
+        "CREATE VIRTUAL TABLE words USING fts4(d);"
+        "CREATE TRIGGER g AFTER INSERT ON t BEGIN"
+        " INSERT INTO words VALUES (same(new.d)); END";
+    sqlite3 *app;
+    struct db db;
+
+    (void)state;
+    assert_ok(sqlite3_auto_extension((void (*)(void))add_same));
+    assert_ok(sqlite3_open(t.path, &app));
+    assert_ok(sqlite3_exec(app, schema, NULL, NULL, NULL));
+    assert_ok(sqlite3_close(app));
+    assert_ok(try_open(DB_CREATE, &db));
+    assert_ok(postbag__exec(&db, "INSERT INTO t VALUES ('1')"));
+    postbag__db_close(&db);
+    assert_ok(postbag__db_open_damaged(&db, t.path, 0, 0));
+    assert_ok(postbag__exec(&db, "SELECT * FROM t"));
+    postbag__db_close(&db);
+    sqlite3_reset_auto_extension();
 }
 
 static void test_db_open_path_is_that_of_the_real_file(void **state)
@@ -293,7 +331,8 @@ int main(void)
         TEST_IN(test_db_open_without_wal_is_refused),
         TEST_IN(test_db_open_of_another_encoding_is_refused),
         TEST_IN(test_db_open_of_something_else_is_corrupt),
-        TEST_IN(test_db_open_sets_up_for_flash_and_distrust),
+        TEST_IN(test_db_open_sets_up_for_flash_and_defends),
+        TEST_IN(test_db_open_accepts_the_functions_of_the_application),
         TEST_IN(test_db_open_path_is_that_of_the_real_file),
         TEST_IN(test_db_open_with_full_syncs_each_commit),
         TEST_IN(test_db_open_keeps_the_wal_file),
