@@ -77,6 +77,19 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init(
     struct postbag_fault *why);
 
 /**
+ * List the SQL statements that create an outbox, for your own migration or a
+ * database in memory.  Run them in order, preferably in one transaction, and
+ * stop at an error.  They leave an existing outbox unchanged.  The first one
+ * fails if the outbox is incomplete, or one of its names is taken.
+ * @param max_payload  payload limit in bytes; 0: 65536
+ * @param each         gets each statement: one line that ends with a semicolon
+ * @return POSTBAG_OK, EINVAL, ESQLITE
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
+    int (*each)(void *ctx, const char *sql), void *ctx,
+    struct postbag_fault *why);
+
+/**
  * Run postbag_admin_init() and preallocate the files, so that puts and the
  * relay need no more disk space later.  Call it once, for example at
  * installation, while nobody has the database open.  It helps on file systems

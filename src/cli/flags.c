@@ -49,6 +49,8 @@ const struct flag flags[] = {
             "preallocate the database to this size, and 4 MiB of WAL; needs "
             "exclusive access"}},
     {"profile", 0, TEXT(profile), {"NAME", POSTBAG_PROFILES, "broker profile"}},
+    {"sql", 0, SWITCH(sql),
+        {"", NULL, "take no DB; print the SQL, one statement per line"}},
     {"message", 'm', TEXT(message), {"TEXT", NULL, "payload text"}},
     {"file", 'f', TEXT(file), {"FILE", NULL, "read the payload from FILE"}},
     {"lines", 0, SWITCH(lines),
@@ -372,6 +374,11 @@ static int take_words(
                 (count == 0 || strcmp(command->name, "doctor") != 0);
 
     count += first;
+    if (out->sql)
+        return count == 0
+                   ? 0
+                   : cli_complain(CLI_USAGE,
+                         "--sql only prints: it takes no DB or --config");
     if (first && count > command->max_words)
         return cli_complain(CLI_USAGE,
             "too many arguments: --config stands for DB in postbag %s %s",

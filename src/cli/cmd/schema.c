@@ -17,11 +17,39 @@ static int set_profile(const struct args *args)
     return cli_finish(a, err, "no profile set", "run the command again");
 }
 
+static int print_statement(void *ctx, const char *sql)
+{
+    (void)ctx;
+    (void)puts(sql);
+    return 0;
+}
+
+static int print_sql(const struct args *args)
+{
+    struct postbag_fault why = {0};
+
+    if (args->profile != NULL || args->dest != NULL)
+        return cli_complain(CLI_USAGE,
+            "--sql takes no --profile or --dest: set the relay's option"
+            " profile, or run postbag init DB --profile afterwards");
+    if (args->page_size != 0 || args->prepare != 0 || args->wait_ms != 0 ||
+        args->single_process || args->sector_padding)
+        return cli_complain(CLI_USAGE,
+            "--sql opens no database, so it takes no --page-size, --prepare,"
+            " --wait, --single-process or --sector-padding");
+    if (postbag_admin_init_sql((uint32_t)args->max_payload, print_statement,
+            NULL, &why) != POSTBAG_OK)
+        return cli_fail("--sql", &why);
+    return CLI_OK;
+}
+
 int cli_init(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 1);
     struct postbag_fault why = {0};
 
+    if (args->sql)
+        return print_sql(args);
     if (args->dest != NULL && args->profile == NULL)
         return cli_complain(CLI_USAGE, "--dest needs --profile; to add a "
                                        "destination, use postbag dest add");
