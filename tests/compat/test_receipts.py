@@ -9,7 +9,7 @@ import uuid
 import release
 import rig
 
-CONSUMER = release.HERE / "0.2.0" / "consumer" / "consumer_sqlite.py"
+CONSUMER = release.HERE / "consumer_sqlite.py"
 MESSAGES = "SELECT id, CAST(payload AS BLOB) FROM "
 UNCONFIRMED_OR_PENDING = (MESSAGES + """outbox WHERE seq > (
   SELECT confirmed FROM outbox_receipt WHERE lane = priority)""")

@@ -12,7 +12,8 @@ import postbag_events  # noqa: E402
 
 host, port, client_id, topics, path = sys.argv[1:]
 store = consumer_sqlite.SqliteStore(path)
-client = mqtt.Client(client_id, clean_session=False, protocol=mqtt.MQTTv311)
+client = postbag_events.new_client(
+    client_id=client_id, clean_session=False, protocol=mqtt.MQTTv311)
 client.on_connect = lambda *_: client.subscribe(topics, qos=1)
 client.on_message = lambda _client, _data, message: postbag_events.handle(
     client, store, message.topic, {}, message.payload)

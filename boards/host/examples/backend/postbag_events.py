@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The MQTT side of the Python consumers, for paho-mqtt 1.6.
+"""The MQTT side of the Python consumers, for paho-mqtt 1.6 and 2.
 
 It acknowledges a message after the store has committed it, and answers the
 gateways' receipt questions.
@@ -84,12 +84,21 @@ def exit_if_refused(reason: Any) -> None:
         sys.exit(f"the broker refuses: {reason}")
 
 
+def new_client(**options: Any) -> Any:
+    """The callbacks of paho-mqtt 2 take the same arguments as those of 1.6 do
+    with MQTT 5."""
+    versions = getattr(mqtt, "CallbackAPIVersion", None)
+    if versions is not None:
+        options["callback_api_version"] = versions.VERSION2
+    return mqtt.Client(**options)
+
+
 def run(store: Store, host: str, port: int, client_id: str,
         topic_filter: str) -> None:
     """Never returns. An error of the store ends the process before the
     message is acknowledged."""
     paho.mqtt.properties.readUTF = read_string
-    client = mqtt.Client(client_id, protocol=mqtt.MQTTv5)
+    client = new_client(client_id=client_id, protocol=mqtt.MQTTv5)
     received = itertools.count()
 
     def on_connect(client: Any, _data: Any, _flags: Any, reason: Any,

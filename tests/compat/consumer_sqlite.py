@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: MIT
+"""Runs the frozen consumer of 0.2.0, which 0.3.0 shipped unchanged.
+
+It was written for paho-mqtt 1.6.  Version 2 needs another first argument.
+"""
+import functools
+import runpy
+import sys
+from pathlib import Path
+
+import paho.mqtt.client as mqtt
+
+FROZEN = Path(__file__).resolve().parent / "0.2.0" / "consumer"
+
+if hasattr(mqtt, "CallbackAPIVersion"):
+    mqtt.Client.__init__ = functools.partialmethod(
+        mqtt.Client.__init__, mqtt.CallbackAPIVersion.VERSION2)
+sys.path[0] = str(FROZEN)
+runpy.run_path(str(FROZEN / "consumer_sqlite.py"), run_name="__main__")
