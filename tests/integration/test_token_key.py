@@ -303,7 +303,6 @@ def load_tests(loader, _tests, _pattern):
 
 
 if __name__ == "__main__":
-    os.environ["PATH"] += ":/usr/sbin"
     rig.need("mosquitto", "openssl", "softhsm2-util", "pkcs11-tool", "swtpm",
              "tpm2_getcap", "tpm2-abrmd", "dbus-daemon")
     rig.main()

@@ -280,14 +280,21 @@ static void start_mosquitto(struct broker *b)
 {
     char env[] = "env"; /* becomes mosquitto, with the same pid */
     char name[] = "mosquitto";
+    const char *inherited = getenv("PATH");
+    char *path;
     char flag[] = "-c";
     char conf[80];
     char tls[100];
     (void)snprintf(conf, sizeof(conf), "%s/conf", b->folder);
     (void)snprintf(tls, sizeof(tls), "OPENSSL_CONF=%s/%s", b->folder,
         b->is_tls12 ? "tls12.conf" : "none");
-    char *argv[] = {env, tls, name, flag, conf, NULL};
+    /* Debian keeps mosquitto outside an ordinary user's PATH. */
+    if (asprintf(&path, "PATH=%s:/usr/local/sbin:/usr/sbin",
+            inherited != NULL ? inherited : "/usr/bin") < 0)
+        die("cannot start %s", name);
+    char *argv[] = {env, path, tls, name, flag, conf, NULL};
     b->pid = start(b, argv, -1, -1);
+    free(path);
 }
 
 static void name_uri(struct broker *b)

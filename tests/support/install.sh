@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: MIT
 #
-# Install what a bare Debian 12 lacks for a job, and nothing that is there.
+# Install what a bare Debian 12 or 13 lacks for a job, and nothing that is there.
 #
 #   install.sh [--no-install] JOB...
 #
@@ -16,16 +16,18 @@
 #   CPU    a name in boards/cpus: its cross compiler, and qemu
 #
 # --no-install only lists what is missing and fails if anything is.  Used by
-# tests/run, .ci/run and the demo; apt-get with sudo if you are not root.
+# tests/run, .ci/run and the demo; apt-get with sudo if you are not root.  On a
+# system without apt, it names the missing programs, headers and modules.
 set -euo pipefail
+PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
 demo=(gcc libc6-dev cmake ninja-build pkg-config python3 openssl sqlite3
     libsqlite3-dev libpaho-mqtt-dev libssl-dev uuid-dev zlib1g-dev
     mosquitto mosquitto-clients)
-test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev clang-format-14 bindfs
+test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev bindfs
     faketime strace procps iproute2 nftables e2fsprogs xfsprogs mount util-linux
     python3-paho-mqtt scdoc mandoc systemd abigail-tools python3-kconfiglib make)
-full=(clang-tidy-14 flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
+full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
     libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0 libsqlcipher-dev
@@ -39,6 +41,11 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
 qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
     debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
+# The linters of other LLVM versions disagree, so their tests skip without 14.
+if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
+    test+=(clang-format-14)
+    full+=(clang-tidy-14)
+fi
 # Debian's, unless they are there from elsewhere.
 node=()
 command -v node >/dev/null || node+=(nodejs libnode-dev)
@@ -74,9 +81,12 @@ for word; do
 done
 [ ${#wanted[@]} -gt 0 ] || usage
 
-if ! command -v dpkg-query >/dev/null; then
-    echo "install.sh: not a Debian; cannot check for: ${wanted[*]}" >&2
-    exit 0
+mapfile -t wanted < <(printf '%s\n' "${wanted[@]}" | sort -u)
+
+if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
+    # The build may still find a library under another prefix, so go on.
+    "$(dirname "$0")/probe.sh" "${wanted[@]}" || [ "$install" = yes ]
+    exit
 fi
 
 is_installed() {
@@ -97,7 +107,15 @@ if [ "$install" = no ]; then
 fi
 
 as_root=()
-[ "$(id -u)" = 0 ] || as_root=(sudo)
+if [ "$(id -u)" != 0 ]; then
+    as_root=(sudo)
+    echo "install.sh: missing: ${missing[*]}" >&2
+    if ! command -v sudo >/dev/null || ! sudo true; then
+        echo "install.sh: cannot use sudo. Run this as root, then try again:" >&2
+        printf '  %q %s\n' "$(realpath "$0")" "$*" >&2
+        exit 1
+    fi
+fi
 
 # Installing a broker would start it on its standard port.
 policy=/usr/sbin/policy-rc.d
@@ -111,12 +129,23 @@ apt() {
     "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive \
         apt-get -q -y -o DPkg::Lock::Timeout=120 "$@" </dev/null
 }
-echo "install.sh: installing ${missing[*]}"
 apt update
-apt install --no-install-recommends "${missing[@]}"
+available=()
+candidates=$(LC_ALL=C apt-cache policy "${missing[@]}" |
+    awk '/^[^ ]/ { name = $1 } $1 == "Candidate:" && $2 != "(none)" { print name }')
+for package in "${missing[@]}"; do
+    if grep -qxF "$package:" <<<"$candidates"; then
+        available+=("$package")
+    else
+        echo "install.sh: apt has no $package; continuing without it" >&2
+    fi
+done
+[ ${#available[@]} -gt 0 ] || exit 0
+echo "install.sh: installing ${available[*]}"
+apt install --no-install-recommends "${available[@]}"
 
 # These would start at the next boot, most of them on every interface.
-for package in "${missing[@]}"; do
+for package in "${available[@]}"; do
     case $package in
     nats-server | nginx | haproxy | tpm2-abrmd)
         ! command -v systemctl >/dev/null ||

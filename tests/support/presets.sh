@@ -7,6 +7,9 @@
 # times faster than one behind a version manager.
 export Python3_ROOT_DIR=${Python3_ROOT_DIR:-/usr}
 
+# Debian keeps mosquitto and other tools outside an ordinary user's PATH.
+PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
+
 # build PRESET: warnings are errors.
 build() {
     local defines=(-DPOSTBAG_WERROR=ON)

@@ -28,6 +28,10 @@ import tempfile
 import time
 import unittest
 
+# Debian keeps mosquitto and other tools outside an ordinary user's PATH.
+os.environ["PATH"] = os.pathsep.join(
+    [*os.get_exec_path(), "/usr/local/sbin", "/usr/sbin", "/sbin"])
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 FULL = os.environ.get("POSTBAG_FULL") == "1"
 PROVE = os.environ.get("POSTBAG_PROVE") == "1"

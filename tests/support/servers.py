@@ -4,7 +4,6 @@ import os
 
 import rig
 
-os.environ["PATH"] += ":/usr/sbin"
 HAPROXY_CONF = "/etc/haproxy/haproxy.cfg"
 
 

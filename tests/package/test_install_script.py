@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: MIT
+"""install.sh tells each kind of user what is missing.
+
+Its PATH has mocks of dpkg, apt and sudo, so nothing is installed.
+"""
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+SCRIPT = Path(__file__).resolve().parents[1] / "support/install.sh"
+
+
+class Install(unittest.TestCase):
+    def setUp(self):
+        self.path = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.path)
+        for name in ("awk", "cat", "dirname", "grep", "realpath", "sort"):
+            (self.path / name).symlink_to(shutil.which(name))
+        self.mock("id", "echo 1000")
+
+    def mock(self, name, body=""):
+        (self.path / name).write_text(f"#!/bin/sh\n{body}\n", "utf-8")
+        (self.path / name).chmod(0o755)
+
+    def mock_debian(self):
+        self.mock("dpkg-query",
+                  "case $3 in cmake | sqlite3) ;; *) echo installed ;; esac")
+        self.mock("apt-get")
+
+    def output(self, code, *words):
+        done = subprocess.run(
+            [SCRIPT, *words], env={"PATH": str(self.path)}, text=True,
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, check=False)
+        self.assertEqual(done.returncode, code, done.stdout)
+        return done.stdout
+
+    def assert_advice(self):
+        output = self.output(1, "demo")
+        self.assertIn("missing: cmake sqlite3\n", output)
+        self.assertIn("Run this as root", output)
+        self.assertIn("install.sh demo\n", output)
+
+    def test_without_sudo(self):
+        self.mock_debian()
+        self.assert_advice()
+
+    def test_sudo_refuses(self):
+        self.mock_debian()
+        self.mock("sudo", "exit 1")
+        self.assert_advice()
+
+    def test_unknown_package_does_not_stop_the_others(self):
+        self.mock_debian()
+        self.mock("sudo", 'cat; echo "$*"')
+        self.mock("apt-cache", r"printf 'cmake:\n  Candidate: 3\n'")
+        output = self.output(0, "demo")
+        self.assertIn("apt has no sqlite3", output)
+        self.assertIn("--no-install-recommends cmake\n", output)
+
+    def test_without_apt_only_what_is_missing_is_named(self):
+        for name in ("cmake", "pkg-config", "openssl", "sqlite3", "mosquitto",
+                     "mosquitto_sub", "psql"):
+            self.mock(name)
+        self.mock("python3")
+        self.mock("cc", "! grep -q MQTTAsync")
+        expected = (
+            "missing: the header MQTTAsync.h"
+            " (Debian's package libpaho-mqtt-dev)\n"
+            "missing: the program ninja (Debian's package ninja-build)\n")
+        self.assertEqual(self.output(0, "demo", "fleet"), expected)
+        self.assertEqual(self.output(1, "--no-install", "demo"), expected)
+        self.mock("cc")
+        self.mock("ninja")
+        self.assertEqual(self.output(0, "--no-install", "demo"), "")
+
+
+if __name__ == "__main__":
+    unittest.main()
