@@ -40,6 +40,8 @@ function(postbag_wrap_sql name)
   endforeach()
 endfunction()
 
+include(compat/layout.cmake)
+
 # Each test also has the last part of its folder's path as a label.
 set(POSTBAG_TEST_FOLDERS
   unit contract/port contract/transport

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: MIT
+"""Write C that compiles only if the released structs keep their layout.
+
+    layout.py COMPILER INCLUDE-FOLDER OUTPUT
+
+A released program leaves padding undefined, and its struct_size covers it.  So
+a new field must lie beyond the released sizeof.  The output holds the released
+declarations under other names, and is therefore right for every CPU.
+"""
+import re
+import subprocess
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+FILLER = "reserved_"  # the prefix of a field that only fills padding
+
+
+def includes(folder):
+    return "".join(f"#include <postbag/{path.name}>\n"
+                   for path in sorted(Path(folder).glob("postbag/*.h")))
+
+
+def declarations(compiler, folder):
+    """The preprocessed headers in a folder, without those of the system."""
+    text = subprocess.check_output(
+        [compiler, "-E", "-I.", "-"], input=includes(folder), text=True,
+        cwd=folder)
+    parts = re.split(r'^# \d+ "(.*)".*', text, flags=re.MULTILINE)
+    return "".join(code for path, code in zip(parts[1::2], parts[2::2])
+                   if re.fullmatch(r"(\./)?postbag/\w+\.h", path))
+
+
+def released(compiler):
+    """The declarations of each release."""
+    found = {}
+    for path in sorted(HERE.glob("*/include.tar.gz")):
+        with tempfile.TemporaryDirectory() as work, tarfile.open(path) as tar:
+            Path(work, "postbag").mkdir()
+            for member in filter(tarfile.TarInfo.isfile, tar):
+                Path(work, "postbag", Path(member.name).name).write_bytes(
+                    tar.extractfile(member).read())
+            found[path.parent.name] = declarations(compiler, work)
+    return found
+
+
+def field_names(body):
+    body = re.sub(r"\[.*?\]|__attribute__\s*\(\(.*?\)\)+", "", body)
+    for declaration in body.split(";"):
+        function = re.search(r"\(\*(\w+)\)", declaration)
+        if function:
+            yield function[1]
+        else:
+            yield from re.findall(r"(\w+)\s*(?:,|$)", declaration)
+
+
+def structs(code):
+    """The names of each struct's fields."""
+    found = {}
+    for name, body in re.findall(r"\bstruct (postbag_\w+)\s*\{([^}]*)", code):
+        if re.search("[{:]", body):
+            sys.exit(f"struct {name}: cannot check a bit-field or nested type")
+        found[name] = list(field_names(body))
+    return found
+
+
+def assertions(version, code, current):
+    prefix = f"v{version.replace('.', '_')}_"
+    yield re.sub(r"\b(?=postbag_|POSTBAG_)", prefix, code)
+    for name, old_fields in structs(code).items():
+        types = f"struct {prefix}{name}, struct {name}"
+        for field in old_fields:
+            yield (f'KEPT({types}, {field}, "{name}.{field} has another '
+                   f'offset or size than in {version}");')
+        for field in current[name]:
+            if field not in old_fields and not field.startswith(FILLER):
+                yield (f'ADDED({types}, {field}, "{name}.{field} lies within '
+                       f'the struct of {version}; see docs/contributing.md");')
+
+
+def source(compiler, folder, releases):
+    current = structs(declarations(compiler, folder))
+    lines = [includes(folder), """#include <stddef.h>
+#define KEPT(old, new, field, text) _Static_assert( \\
+    offsetof(new, field) == offsetof(old, field) && \\
+    sizeof(((new *)0)->field) == sizeof(((old *)0)->field), text)
+#define ADDED(old, new, field, text) \\
+    _Static_assert(offsetof(new, field) >= sizeof(old), text)"""]
+    for version, code in releases.items():
+        lines += assertions(version, code, current)
+    return "\n".join(lines) + "\n"
+
+
+def main(compiler, folder, output):
+    Path(output).write_text(source(compiler, folder, released(compiler)),
+                            "utf-8")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
