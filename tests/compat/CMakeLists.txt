@@ -5,7 +5,7 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-set(releases 0.1.0 0.2.0)
+set(releases 0.1.0 0.2.0 0.3.0)
 set(first ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
 
 # The firmware of a release, built with the headers of a release or "current".
@@ -41,18 +41,30 @@ set(environment
   POSTBAG_COMPAT_BUILD=${CMAKE_CURRENT_BINARY_DIR}
   POSTBAG_LIBRARIES=$<TARGET_FILE:postbag>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag_paho>
   POSTBAG_WITH_ZLIB=$<BOOL:${POSTBAG_WITH_ZLIB}>)
-foreach(name abi cli databases firmware headers receipts wire)
+function(compat_test name)
   postbag_add_process_test(compat_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
   set_property(TEST compat_${name} APPEND PROPERTY ENVIRONMENT ${environment})
+endfunction()
+
+foreach(name abi cli databases firmware headers receipts state wire)
+  compat_test(${name})
   postbag_label(quick compat_${name})
 endforeach()
-postbag_label(slow_asan compat_cli compat_databases compat_receipts compat_wire)
+postbag_label(slow_asan compat_cli compat_databases compat_receipts compat_state
+  compat_wire)
+
+if(NOT POSTBAG_SANITIZE)
+  compat_test(layout)
+  # It shares the Node driver that the clients' own tests compile.
+  compat_test(clients)
+  set_property(TEST compat_clients APPEND PROPERTY ENVIRONMENT
+    POSTBAG_BUILD=${PROJECT_BINARY_DIR}/tests/integration/clients)
+  set_tests_properties(compat_clients PROPERTIES DEPENDS clients_node_tools)
+endif()
 
 # These build releases, which takes too long for CI.
 foreach(name rollback upgrade)
-  postbag_add_process_test(compat_${name}
-    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
-  set_property(TEST compat_${name} APPEND PROPERTY ENVIRONMENT ${environment})
+  compat_test(${name})
   postbag_label(prove compat_${name})
 endforeach()

@@ -7,9 +7,10 @@ To freeze a release:
    abi.xml (abi.describe) and a firmware.c that uses its new functions.  Lists,
    databases and wire samples hold only what the release added; the tests join
    those of all releases.  Names of databases and samples must be unique.
+   The folder client has its clients, and a program for each.
 2. Add it to CMakeLists.txt, test_firmware.py and test_headers.py.  Add its
-   commit to released.py, and a case to test_upgrade.py.
-3. Raise the version in the top CMakeLists.txt, postbag.h and port/dist, so
+   commit to released.py, and cases to test_state.py and test_upgrade.py.
+3. Raise the version in the top CMakeLists.txt, postbag.h and port/, so
    that no later build reports the released one.
 """
 import json
@@ -86,6 +87,13 @@ class Case(rig.Case):
         self.new_path()
         path, = files(name)
         shutil.copyfile(path, self.db_path)
+
+    def pass_for_original(self):
+        """With its own inode, the file does not count as a copy."""
+        self.database().run(
+            "UPDATE outbox_meta SET value = iif(key = 'file', ?, zeroblob("
+            "length(value))) WHERE key IN ('file', 'machine')",
+            os.stat(self.db_path).st_ino)
 
     def postbag(self, *words, env=None):
         return subprocess.run(

@@ -15,7 +15,7 @@ import release
 import rig
 import test_receipts
 
-COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf"}
+COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c"}
 LAST = list(COMMITS)[-1]
 
 

@@ -119,6 +119,14 @@ class ExitCodes(Case):
         os.rename(self.config(rig.nowhere()), Path(self.folder, "gw.ini"))
         self.check("commands wait")
 
+    def test_kept_replies_and_a_file_with_variables(self):
+        self.copy("replies.db")
+        fleet, = release.files("fleet.ini")
+        Path(self.folder, "serial").write_text("7\n", "utf-8")
+        Path(self.folder, "gw.ini").write_text(
+            fleet.read_text("utf-8").replace("FOLDER", self.folder), "utf-8")
+        self.check("replies are kept", {"DATABASE": self.db_path})
+
     def test_locked_database(self):
         self.database().run("BEGIN IMMEDIATE")
         self.check("locked")
@@ -165,6 +173,20 @@ class Output(Case):
         self.copy("receipts.db")
         self.ok("init")
         self.check_keys(groups("json-keys-receipts.txt"))
+
+    def start_refused_relay(self):
+        self.copy("replies.db")
+        acl = Path(self.folder, "acl")
+        acl.write_text("topic read #\n", "utf-8")
+        os.makedirs(Path(self.folder, "run"), exist_ok=True)
+        self.relay(self.broker(lines=[f"acl_file {acl}"]).uri())
+        rig.wait_for(lambda: json.loads(self.ok(
+            "status", "--run-dir", "run", "-o", "json"))["destinations"][0][
+                "last_refusal"], "a refusal", interval=.1)
+
+    def test_json_keys_after_a_refusal(self):
+        self.start_refused_relay()
+        self.check_keys(groups("json-keys-refused.txt"))
 
     def damage(self):
         self.copy("reject.db")
@@ -231,8 +253,9 @@ class Output(Case):
         return replies.payloads()[1].replace(self.db_path, "DB").splitlines()
 
     def test_stored_commands_reach_a_program(self):
+        lines = self.environment_of_a_program()
         self.assert_kept(release.lines("exec-environment.txt"),
-                         self.environment_of_a_program())
+                         lines + [line.split("=")[0] for line in lines])
 
 
 if __name__ == "__main__":

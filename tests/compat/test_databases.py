@@ -17,6 +17,18 @@
   false-range.db  schema 2; max_rows 80 with drop_oldest.  None of its 70
                   delivered rows is confirmed, and 29 of them lie in an exact
                   range of outbox_lost
+0.3.0:
+  replies.db      a full outbox; kept replies of a program, a repeat, a
+                  client and dead commands; five commands for consumer valve;
+                  its relay crashed during the only attempt of a program
+  streams.db      schema 2; stored receipt options, unconfirmed messages of
+                  three runs, and an owed message that was coalesced
+  copies.db       the same after a change of receipt_topics made held copies
+  forward.db      two `both` rules; their filters, records of retained values,
+                  and waiting messages in each direction
+  metered.db      the allowance that a crash leaves on a small disk, and a put
+                  with an unsynchronized clock
+  rebuilt.db      after the rebuild of a damaged outbox suspended auto_vacuum
 
 wire.json has what the released relay sent from each, without receipts.
 """
@@ -30,7 +42,8 @@ from release import frozen, query
 NAMES = [path.name for path in release.files("*.db")]
 WIRE = release.samples("wire.json")
 # 0.2.0 skipped the rows in the false range, so what it sent is no reference.
-WITHOUT_WIRE = ["false-range.db"]
+# Kept replies get their ids when they are queued; test_state.py checks them.
+WITHOUT_WIRE = ["false-range.db", "replies.db"]
 DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
 MIGRATE = "changed DDL needs a new schema version and a migration"
 
@@ -107,6 +120,8 @@ class Databases(release.Case):
         self.new_path()
         meta = dict(frozen(name, "SELECT key, value FROM outbox_meta"))
         self.ok("init", "--max-payload", str(meta["max_payload"]))
+        if name == "replies.db":
+            self.run_firmware("0.3.0")
         for dest, profile in destinations(name):
             if dest != "main":
                 self.ok("dest add", dest)
@@ -124,9 +139,14 @@ class Databases(release.Case):
                 " WHERE key = 'schema_version' AND value = 2"), "schema 2")
             gateway.end()
         if name == "disk-full.db":
-            firmware = release.firmware("0.1.0", "0.1.0")
-            subprocess.run([firmware, self.db_path, "full"],
-                           capture_output=True, check=True, timeout=rig.WAIT_S)
+            self.run_firmware("0.1.0", "full")
+        if name == "metered.db":
+            self.run_firmware("0.3.0", "short")
+
+    def run_firmware(self, version, *words):
+        subprocess.run(
+            [release.firmware(version, version), self.db_path, *words],
+            capture_output=True, check=True, timeout=rig.WAIT_S)
 
     def test_ddl_created_today_is_the_released_ddl(self):
         for name in NAMES:

@@ -18,6 +18,14 @@ sent replies/c1 ping - -
 receipts 1 delivered 1 unconfirmed 1
 forwards_blocked 1
 receipts 1 delivered 1 unconfirmed 0
+""", "0.3.0": """\
+subscribed cmd/#
+ran cmd/echo locked 1
+kept_replies 1 repairs 0
+sent readings 21.5 - -
+sent replies/1 ping - -
+replies_dropped 1
+kept_replies 0 repairs 0
 """}
 
 

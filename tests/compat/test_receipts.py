@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Today's relay and the consumer of 0.2.0 finish the work in receipts.db."""
+"""Today's relay and the consumer of 0.2.0 finish unconfirmed work."""
 import json
 import os
 import subprocess
@@ -79,11 +79,7 @@ class Receipts(Case):
         self.assertEqual(len(self.expected), 13)
 
     def test_upgrade_in_place(self):
-        # With its own inode, the file does not count as a copy.
-        self.database().run(
-            "UPDATE outbox_meta SET value = iif(key = 'file', ?, zeroblob("
-            "length(value))) WHERE key IN ('file', 'machine')",
-            os.stat(self.db_path).st_ino)
+        self.pass_for_original()
         self.finish(self.mosquitto, self.expected)
         self.assertEqual(self.status()["dead"], 2)
 
@@ -92,6 +88,45 @@ class Receipts(Case):
         self.expected.update(messages("receipts.db", DEAD))
         self.finish(self.mosquitto, self.expected, batch_max=10)
         self.assertEqual(self.status()["dead"], 0)
+
+
+class Streams(Case):
+    """The five messages of streams.db and copies.db that still have to arrive.
+    A sixth was coalesced, and the others need no receipt."""
+    PAYLOADS = (b"owed", b"newest", b"second run", b"third run", b"pending")
+
+    def complete(self, name, **options):
+        """Returns the stream that each message was sent under."""
+        self.copy(name)
+        self.pass_for_original()
+        broker = self.broker()
+        listener = self.subscriber(broker, topic="gw/t", login=("-t", "t"))
+        self.start_consumer(broker)
+        stored = messages(name, MESSAGES + "outbox", OWED, HELD)
+        self.finish(broker, {id_: payload for id_, payload in stored.items()
+                             if payload in self.PAYLOADS},
+                    source="/gw", **options)
+        self.publish(broker, "t", "end")
+        listener.wait_payload("end")
+        streams = {one.payload.encode(): one.property("sequence")[:32]
+                   for one in listener.messages()[:-1]}
+        self.assertCountEqual(streams, self.PAYLOADS)
+        self.assertEqual(release.query(
+            self.db_path, "SELECT reason, n FROM outbox_lost"),
+            [("coalesced", 1)])
+        return streams
+
+    def test_messages_keep_the_stream_of_their_run(self):
+        sent = self.complete("streams.db", receipt_topics="gw/#")
+        (runs,), = release.frozen("streams.db", "SELECT value FROM outbox_meta"
+                                  " WHERE key = 'streams/main'")
+        self.assertEqual(
+            [sent[b"owed"], sent[b"second run"], sent[b"third run"]],
+            [runs[at:at + 16].hex() for at in (0, 24, 48)])
+        self.assertGreater(sent[b"pending"], sent[b"third run"])
+
+    def test_copies_of_unconfirmed_messages_are_sent(self):
+        self.complete("copies.db", receipt_topics="gw/#")
 
 
 class FalseRange(Case):

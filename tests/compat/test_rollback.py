@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The last release takes over from today's relay, and hands back."""
+"""A release takes over from today's relay, and hands back."""
 import os
 import sqlite3
 import subprocess
@@ -20,8 +20,10 @@ RECEIPTS = {"receipt_topic": "gw/r", "receipt_s": 1, "source": "/gw",
 
 class Case(released.Case):
     """Both builds read the same configuration."""
+    version = released.LAST
 
     def begin(self):
+        self.old = released.command(self.version)
         self.mosquitto = self.broker()
         self.ok("init")
         self.db = self.database()
@@ -52,7 +54,7 @@ class Case(released.Case):
                      "every message is confirmed", interval=.05)
 
     def verify_with_both(self):
-        self.verify_with(rig.COMMAND, OLD)
+        self.verify_with(rig.COMMAND, self.old)
 
     def take_over(self, command, work):
         self.verify_with_both()
@@ -94,20 +96,28 @@ class SmallDisk(Case):
         self.assertIn("room_small", self.guard())
         self.assertLessEqual({"room_small", "room_large"}, self.meta())
         self.start_consumer(self.mosquitto)
-
-        def put_without_guard():
-            rig.wait_for(lambda: not self.guard(), "the guard is removed")
-            self.put_some()
-
-        self.take_over(OLD, put_without_guard)
+        self.take_over(self.old, self.put_after_rollback)
         self.take_over(rig.COMMAND, self.put_some)
+
+    def put_after_rollback(self):
+        self.put_some()
+
+
+class SmallDisk020(SmallDisk):
+    version = "0.2.0"
+
+    def put_after_rollback(self):
+        rig.wait_for(lambda: not self.guard(), "the guard is removed")
+        self.put_some()
 
 
 class KeptReplies(Case):
+    # The replies so far, after the rollback and after the next upgrade.
+    sent = (["res/1", "res/2"], ["res/1", "res/2"])
     options = {"max_rows": 8, "reply_topics": "res/#",
                "sections": "[consumer a]\nfilter = cmd/a\nexec = printf ok"}
 
-    def test_replies_wait_for_the_next_upgrade(self):
+    def test_each_reply_is_sent_once(self):
         self.begin()
         replies = self.keep(rig.Subscriber(self.folder, self.mosquitto,
                                            topic="res/#"))
@@ -128,21 +138,26 @@ class KeptReplies(Case):
         command(1)
         relay.kill()
         self.ok("resume")
-        for count, build in enumerate((OLD, rig.COMMAND), 1):
+        for build, sent in zip((self.old, rig.COMMAND), self.sent):
             self.verify_with_both()
             relay = self.start(build)
-            if build == OLD:
+            if build == self.old:
                 command(2)
-            rig.wait_for(lambda n=count: len(replies.messages()) == n, "reply")
+            rig.wait_for(lambda n=len(sent): len(replies.messages()) == n,
+                         "reply")
             self.db.wait_drained()
             self.assertEqual(relay.end(), 0, relay.err())
-        self.assertEqual([reply.topic for reply in replies.messages()],
-                         ["res/2", "res/1"])
+            self.assertEqual([one.topic for one in replies.messages()], sent)
         self.verify_with_both()
 
 
+class KeptReplies020(KeptReplies):
+    version = "0.2.0"
+    sent = (["res/2"], ["res/2", "res/1"])
+
+
 class Forwarding(Case):
-    """The release has only the way out, so each build has its own rules."""
+    old_rules = "topic = t/# both"
 
     def forward(self, command, rules):
         self.options = {"sections": "[forward site]\n"
@@ -165,12 +180,12 @@ class Forwarding(Case):
             self.assertEqual(relay.end(), 0, relay.err())
             self.verify_with_both()
 
-        relay = self.forward(OLD, "filter = t/#")
+        relay = self.forward(self.old, self.old_rules)
         relay.wait_err("subscribed to")
         send(self.local, "old", cloud)
         finish(relay)
 
-        # The session of the release lacks No Local.
+        # The session of 0.2.0 lacks No Local.
         site = self.subscriber(self.local, name="site", topic="t/#")
         relay = self.forward(rig.COMMAND, "topic = t/# both")
         relay.wait_err("subscribed to", 2)
@@ -188,7 +203,7 @@ class Forwarding(Case):
 
         self.local.restart()
         send(self.local, "queued")
-        relay = self.forward(OLD, "filter = t/#")
+        relay = self.forward(self.old, self.old_rules)
         cloud.wait_payload("queued")
         send(self.local, "rolled-back", cloud)
         finish(relay)
@@ -199,6 +214,12 @@ class Forwarding(Case):
         send(self.local, "last", cloud)
         self.assertEqual(cloud.payloads().count("waiting"), 1)
         finish(relay)
+
+
+class Forwarding020(Forwarding):
+    """It has only the way out."""
+    version = "0.2.0"
+    old_rules = "filter = t/#"
 
 
 class Receipts(Case):
@@ -230,14 +251,19 @@ class Receipts(Case):
         self.db.run("INSERT INTO outbox_meta VALUES ('auto_vacuum', 1)")
         self.put_some()
         self.start_consumer(self.mosquitto)
-        self.take_over(OLD, self.put_some)
+        self.take_over(self.old, self.put_some)
         self.take_over(rig.COMMAND, self.put_some)
         self.assertEqual(self.status()["dead"], 0)
+
+
+class Receipts020(Receipts):
+    version = "0.2.0"
 
 
 if __name__ == "__main__":
     rig.need("mosquitto")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
-    OLD = released.command("0.2.0")
+    for one in ("0.2.0", released.LAST):
+        released.source(one)  # skips the file if there is no history
     rig.main()

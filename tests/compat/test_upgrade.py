@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
 """A device with unfinished work is upgraded, rolled back and upgraded again.
 
-A release creates the database.  Then today's build, 0.2.0 and today's build
-take turns with one configuration file.  Each turn finishes a part of the work
-that it finds, and leaves:
+A release creates the database.  Then today's build, a release and today's
+build take turns with one configuration file.  Each turn finishes a part of the
+work that it finds, and leaves:
 
 - a backlog with keys and priorities, partly in flight if the relay is killed;
 - refused messages with others held behind them, and a dead message;
@@ -43,6 +43,8 @@ printf %s "$POSTBAG_ID"
 
 class Case(released.Case):
     version = None  # the release that creates the database
+    rollback_to = released.LAST
+    separators = None  # of the JSON in the application's replies
     is_killed = False
     common = {"client_id": "gw1", "reply_topics": "gw/gw1/res/#",
               "max_attempts": 1000000, "retry_base_ms": 50,
@@ -51,6 +53,7 @@ class Case(released.Case):
     def setUp(self):
         super().setUp()
         self.first = released.command(self.version)
+        self.fallback = released.command(self.rollback_to)
         self.turn = 0
         # These map a payload or command id to the turn that must finish it.
         self.messages, self.commands = {}, {}
@@ -71,7 +74,7 @@ class Case(released.Case):
 
     def begin_turn(self):
         self.turn += 1
-        self.verify_with(self.first, released.command("0.2.0"), rig.COMMAND)
+        self.verify_with(self.first, self.fallback, rig.COMMAND)
         self.acl.write_text("topic readwrite #\n" + "".join(
             f"topic deny gw/until/{turn}\n"
             for turn in range(self.turn + 1, LAST_TURN + 1)), "utf-8")
@@ -131,7 +134,8 @@ class Case(released.Case):
     def send_valve(self, until):
         name = f"valve-{self.turn}.{len(self.commands)}"
         self.db.run("INSERT INTO valve VALUES (?, 0)", name)
-        payload = json.dumps({"valve": name, "open": True})
+        payload = json.dumps({"valve": name, "open": True},
+                             separators=self.separators)
         self.send("valve", name, payload, payload, until)
 
     def effects(self):
@@ -159,9 +163,10 @@ class Case(released.Case):
              for name, turn in self.commands.items()})
 
     def finish_work(self, build):
+        source = released.source(self.version)
         application = self.keep(rig.Process(self.folder, "application", [
-            sys.executable, "-B", released.source(self.version)
-            / "boards/host/examples/commands.py", self.db_path]))
+            sys.executable, "-B", source / "boards/host/examples/commands.py",
+            self.db_path], {"PYTHONPATH": str(source / "port/python")}))
         self.wait_finished(self.effects, self.commands)
         self.wait_inbox(build)
         application.kill()
@@ -238,7 +243,7 @@ class Case(released.Case):
 
     def roll_back_and_finish(self):
         self.begin_turn()
-        self.work(released.command("0.2.0"))
+        self.work(self.fallback)
 
         self.allow_retained()
         self.begin_turn()
@@ -250,7 +255,7 @@ class Case(released.Case):
         rig.wait_for(lambda: not self.status().get("unconfirmed"),
                      "every message is confirmed", interval=.05)
         self.assertEqual(relay.end(), 0, relay.err())
-        self.verify_with(self.first, released.command("0.2.0"), rig.COMMAND)
+        self.verify_with(self.first, self.fallback, rig.COMMAND)
 
         self.assertCountEqual(self.effects(), list(self.commands))
         received = self.received()
@@ -298,7 +303,7 @@ class From010(Case):
 
 class From020(Case):
     """With receipts, and a second consumer that runs a program."""
-    version = "0.2.0"
+    version = rollback_to = "0.2.0"
 
     def leave_commands(self, build):
         for until in (self.turn + 1, LAST_TURN):
@@ -337,11 +342,20 @@ class From020(Case):
         self.roll_back_and_finish()
 
 
+class From030(From020):
+    version = rollback_to = "0.3.0"
+    separators = (",", ":")
+
+
 class KilledFrom010(From010):
     is_killed = True
 
 
 class KilledFrom020(From020):
+    is_killed = True
+
+
+class KilledFrom030(From030):
     is_killed = True
 
 

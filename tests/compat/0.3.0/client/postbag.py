@@ -1,0 +1,620 @@
+# SPDX-License-Identifier: MIT
+"""Queue messages and handle commands in a Postbag database.
+
+`postbag relay` does the networking.  This module uses only SQL.
+"""
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import inspect
+import json
+import logging
+import os
+import random
+import re
+import sqlite3
+import sys
+import threading
+import time
+import uuid
+from pathlib import Path
+from typing import Any, Callable, Iterator, Mapping
+
+__all__ = ["Command", "Error", "Inbox", "OutboxFull", "Reject", "Reply",
+           "connect", "put", "transaction"]
+
+_log = logging.getLogger("postbag")
+
+_SCHEMA = 2
+_MAX_STORED_REPLY = 65536
+_MAX_REPLY_FIELDS = 32768  # the relay adds headers, and allows 65535 bytes
+_POLL_S = 0.1
+_CRASHED = "the process ended while the handler ran"
+_EXPIRED = "expired: it was valid for a shorter time than it waited"
+_FULL = "postbag: outbox is full"
+# Python 3.10 gives no error codes.
+_STORAGE = re.compile(
+    "database is locked|database or disk is full|disk I/O error"
+    "|attempt to write a readonly|database disk image is malformed"
+    "|unable to open database|locking protocol")
+_CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+_RESERVED = ("specversion id source type sequence partitionkey keyversion"
+             " replay datacontenttype data data_base64").split()
+
+# The public statements of commands.sql and replies.sql, except that attempts
+# is assigned, because an attempt may have been counted in advance.
+_NEXT = """
+SELECT arrival, source, id, topic, payload, content_type, key, key_version,
+ previous_version, response_topic, correlation_data, headers, attempts,
+ ifnull(expires_ms <= CASE WHEN boot IS :boot THEN :mono_ms - mono_ms
+  ELSE max(iif(boot IS NULL, 0, :mono_ms), iif(received_ms >= 1704067200000
+   AND :now_ms >= 1704067200000, :now_ms - received_ms, 0)) END, 0)
+ OR ifnull(:now_ms >= 1704067200000 AND :now_ms >= 86400000 * (SELECT
+  julianday(iif(value GLOB '*[+-][0-9][0-9][0-9][0-9]', substr(upper(value),
+  -2, -99) || ':' || substr(value, -2), upper(value))) - 2440587.5
+  FROM json_each(iif(json_valid(headers),
+  headers, NULL)) WHERE key = 'expirytime' AND value LIKE '____-__-___%:%'), 0)
+ AS expired
+FROM inbox AS i
+WHERE consumer = :consumer AND state IN ('due', 'deferred') AND state = 'due'
+AND (due_ms IS NULL OR due_ms <= :mono_ms OR due_ms > :mono_ms + 86400000
+ OR due_boot IS NOT :boot)
+AND (key IS NULL OR NOT EXISTS (SELECT 1 FROM inbox AS e
+ WHERE e.consumer = :consumer AND e.state IN ('due', 'deferred')
+ AND e.state = 'due' AND e.arrival < i.arrival AND e.key = i.key))
+ORDER BY arrival LIMIT 1"""
+_CREATE = """
+CREATE TABLE IF NOT EXISTS inbox_reply(n INTEGER PRIMARY KEY,
+ total INTEGER NOT NULL, arrival INTEGER NOT NULL, consumer TEXT NOT NULL,
+ id ANY NOT NULL, response_topic TEXT NOT NULL, correlation_data BLOB,
+ headers TEXT, status TEXT, is_allowed INTEGER NOT NULL DEFAULT 0,
+ kept_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER, reply TEXT NOT NULL,
+ payload ANY NOT NULL) STRICT"""
+_KEEP = """
+INSERT INTO inbox_reply(total, arrival, consumer, id, response_topic,
+ correlation_data, headers, status, kept_ms, boot, mono_ms, reply, payload)
+SELECT ifnull((SELECT total FROM inbox_reply ORDER BY n DESC LIMIT 1), 0)
+ + length(CAST(:answer AS BLOB)) + ifnull(length(CAST(headers AS BLOB)), 0),
+ arrival, consumer, id, response_topic, correlation_data, headers, :status,
+ :now_ms, :boot, :mono_ms, :reply, :answer
+FROM inbox
+WHERE arrival = :arrival AND state = 'due' AND response_topic IS NOT NULL"""
+_DONE = """
+UPDATE inbox SET state = 'done', payload = NULL, content_type = NULL,
+ response_topic = NULL, correlation_data = NULL, headers = NULL,
+ expires_ms = NULL, due_boot = NULL, due_ms = NULL, processed_ms = :now_ms,
+ boot = :boot, mono_ms = :mono_ms, attempts = :attempts, error = NULL,
+ result = iif(:reply IS NULL, NULL, :answer), reply = :reply
+WHERE arrival = :arrival"""
+_PUT_OFF = """
+UPDATE inbox SET attempts = :attempts, due_boot = :boot,
+ due_ms = :mono_ms + :delay_ms, error = :error
+WHERE arrival = :arrival"""
+_DEAD = """
+UPDATE inbox SET state = 'dead', processed_ms = :now_ms,
+ attempts = :attempts, due_boot = NULL, due_ms = NULL, error = :error
+WHERE arrival = :arrival"""
+_AGE = """
+SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
+FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored"""
+_CONSUMERS = """
+SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' ORDER BY 1"""
+_HAS_EXEC = """
+SELECT min(j.value = 'exec') FROM outbox_meta AS m,
+ json_each(iif(json_valid(m.value), m.value, NULL)) AS j
+WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = :consumer"""
+_META = """
+SELECT value FROM outbox_meta WHERE key = :key"""
+_PUT = """
+INSERT INTO outbox(id, topic, payload, key, key_version, type, content_type,
+ headers, priority, retain, dest, ttl_ms, coalesce)
+VALUES (:id, :topic, :payload, :key, :key_version, :type, :content_type,
+ :headers, :priority, :retain, :dest, :ttl_ms, :coalesce)"""
+
+
+class Error(Exception):
+    """Postbag refuses the database, the call or the message."""
+
+
+class OutboxFull(Error):
+    """There is no room for the message now."""
+
+
+class Reject(Exception):
+    """Raise this in a handler to make the command dead without a retry."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Command:
+    """A received command.  `attempt` starts at 1."""
+
+    id: str | bytes
+    source: str
+    topic: str
+    payload: bytes
+    content_type: str | None
+    headers: dict[str, Any]
+    key: str | None
+    key_version: int | None
+    previous_version: int | None
+    response_topic: str | None
+    attempt: int
+
+    def json(self) -> Any:
+        """Return the parsed payload, or raise Reject if it is not JSON."""
+        try:
+            return json.loads(self.payload)
+        except (ValueError, RecursionError) as error:
+            raise Reject(f"not understood as JSON: {error}") from error
+
+
+@dataclasses.dataclass(frozen=True)
+class Reply:
+    """A handler's result, if it needs more than a payload."""
+
+    payload: object
+    content_type: str | None = None
+    headers: Mapping[str, str | int | float] | None = None
+
+
+def _rows(db: sqlite3.Connection, sql: str,
+          **values: object) -> list[sqlite3.Row]:
+    """Works with any factories of the application, and with invalid UTF-8."""
+    cursor, text_factory = db.cursor(), db.text_factory
+    cursor.row_factory = sqlite3.Row  # type: ignore[assignment]
+    db.text_factory = lambda data: data.decode(errors="surrogateescape")
+    try:
+        return cursor.execute(sql, values).fetchall()
+    finally:
+        db.text_factory = text_factory
+
+
+def _meta(db: sqlite3.Connection, key: str) -> Any:
+    return next((row[0] for row in _rows(db, _META, key=key)), None)
+
+
+def _check_database(db: sqlite3.Connection) -> None:
+    if sqlite3.sqlite_version_info < (3, 37):
+        raise Error(f"SQLite is {sqlite3.sqlite_version}; Postbag needs 3.37")
+    if not _rows(db, "PRAGMA table_info(outbox_meta)"):
+        raise Error("the database has no Postbag tables: run `postbag init`")
+    schema = _meta(db, "schema_oldest") or _meta(db, "schema_version")
+    if schema not in range(1, _SCHEMA + 1):
+        raise Error(f"this client cannot use Postbag schema {schema}")
+    if _rows(db, "PRAGMA journal_mode")[0][0] != "wal":
+        raise Error("the database is not in WAL mode: run `postbag init`")
+
+
+def connect(path: str | os.PathLike[str], *,
+            timeout: float = 5.0) -> sqlite3.Connection:
+    """Open an existing database.  Wait `timeout` seconds for other writers."""
+    if not os.path.exists(path):
+        raise Error(f"{path} does not exist: run `postbag init`")
+    db = sqlite3.connect(Path(path).absolute().as_uri() + "?mode=rw", uri=True,
+                         timeout=timeout, isolation_level=None)
+    try:
+        _check_database(db)
+        db.execute("PRAGMA synchronous = FULL")
+        db.execute("PRAGMA wal_autocheckpoint = 0")  # the relay checkpoints
+    except BaseException:
+        db.close()
+        raise
+    return db
+
+
+@contextlib.contextmanager
+def transaction(db: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
+    """Commit the block, or roll it back if it raises.  Blocks may nest."""
+    nested = db.in_transaction
+    db.execute("SAVEPOINT postbag" if nested else "BEGIN IMMEDIATE")
+    try:
+        yield db
+        if not db.in_transaction:
+            raise Error("the transaction ended inside its block, for example"
+                        " by commit() or executescript()")
+        db.execute("RELEASE postbag" if nested else "COMMIT")
+    except BaseException:
+        if db.in_transaction:  # a storage error may have ended it
+            db.execute("ROLLBACK TO postbag" if nested else "ROLLBACK")
+            if nested:
+                db.execute("RELEASE postbag")
+        raise
+
+
+def _text(name: str, value: object) -> str:
+    if not isinstance(value, str):
+        raise TypeError(f"{name} must be a str, not {type(value).__name__}")
+    if _CONTROL.search(value):
+        raise ValueError(f"{name} has a control character or a surrogate")
+    return value
+
+
+def _integer(name: str, value: object, least: int, most: int) -> int:
+    if not isinstance(value, int) or isinstance(value, bool):
+        raise TypeError(f"{name} must be an int, not {type(value).__name__}")
+    if not least <= value <= most:
+        raise ValueError(f"{name} must be {least}..{most}")
+    return value
+
+
+def _json(name: str, value: object) -> str:
+    try:
+        return json.dumps(value, separators=(",", ":"), allow_nan=False,
+                          ensure_ascii=False)
+    except (TypeError, ValueError) as error:
+        raise TypeError(f"{name} cannot be sent as JSON: {error}") from None
+
+
+def _content(payload: object, content_type: object,
+             headers: object) -> dict[str, Any]:
+    """The columns that messages and replies share."""
+    if payload is None:
+        raise TypeError("payload must not be None")
+    if isinstance(payload, (bytes, bytearray, memoryview)):
+        payload = bytes(payload)
+    elif not isinstance(payload, str):
+        payload = _json("payload", payload)
+        if content_type is None:
+            content_type = "application/json"
+    if content_type is not None:
+        _text("content_type", content_type)
+    if headers is not None:
+        if not isinstance(headers, Mapping):
+            raise TypeError("headers must be a dict")
+        for name, value in headers.items():
+            if _text("a name in headers", name) in _RESERVED:
+                raise ValueError(f"headers must not have the name {name}")
+            if not isinstance(value, (int, float)):
+                _text(f"headers[{name!r}]", value)
+        headers = _json("headers", dict(headers))
+    return dict(payload=payload, content_type=content_type, headers=headers)
+
+
+def _uuid(value: object) -> uuid.UUID:
+    if value is None:
+        return uuid.uuid4()
+    if isinstance(value, bytes) and len(value) == 16:
+        return uuid.UUID(bytes=value)
+    if isinstance(value, (str, uuid.UUID)):
+        with contextlib.suppress(ValueError):
+            return uuid.UUID(str(value))
+    raise ValueError("id must be a UUID, as a string or as 16 bytes")
+
+
+def put(db: sqlite3.Connection, topic: str, payload: object, *,
+        id: str | bytes | uuid.UUID | None = None,
+        key: str | None = None,
+        key_version: int | None = None,
+        type: str | None = None,
+        content_type: str | None = None,
+        headers: Mapping[str, str | int | float] | None = None,
+        priority: int = 0,
+        retain: bool = False,
+        dest: str | None = None,
+        ttl_ms: int | None = None,
+        coalesce: str | None = None) -> str:
+    """Queue a message in the open transaction, and return its id.
+
+    A str or bytes payload is sent as it is, and any other value as JSON.
+    """
+    texts = dict(key=key, type=type, dest=dest, coalesce=coalesce)
+    for name, value in texts.items():
+        if value is not None:
+            _text(name, value)
+    if key_version is not None:
+        _integer("key_version", key_version, -2**63, 2**63 - 1)
+    if ttl_ms is not None:
+        _integer("ttl_ms", ttl_ms, 1, 2**63 - 1)
+    if not isinstance(retain, bool):
+        raise TypeError("retain must be a bool")
+    message_id = _uuid(id)
+    row = dict(_content(payload, content_type, headers), **texts,
+               id=message_id.bytes, topic=_text("topic", topic),
+               key_version=key_version, ttl_ms=ttl_ms, retain=retain,
+               priority=_integer("priority", priority, 0, 3))
+    if not db.in_transaction:
+        raise Error("put needs a transaction: use"
+                    " `with postbag.transaction(db):`")
+    try:
+        db.execute(_PUT, row)
+    except sqlite3.IntegrityError as error:
+        kind = OutboxFull if str(error).startswith(_FULL) else Error
+        raise kind(str(error)) from error
+    except sqlite3.OperationalError as error:
+        if not _is_temporary(error):
+            _check_database(db)
+        raise
+    return str(message_id)
+
+
+def _is_temporary(error: BaseException | None) -> bool:
+    """Is the storage or a full outbox to blame, and not the command?"""
+    return any(
+        isinstance(cause, (sqlite3.Error, OutboxFull))
+        and (str(cause).startswith(_FULL) or _STORAGE.match(str(cause)))
+        for cause in (error, error and error.__cause__))
+
+
+def _bytes(value: str | bytes) -> bytes:
+    if isinstance(value, str):
+        return value.encode(errors="surrogateescape")
+    return value
+
+
+def _call(db: sqlite3.Connection, handler: Callable[[Command], object],
+          command: Command) -> object:
+    """Call the handler, and keep it from ending the transaction."""
+    denied = False
+
+    def authorize(action: int, *_: object) -> int:
+        nonlocal denied
+        if action != sqlite3.SQLITE_TRANSACTION:
+            return sqlite3.SQLITE_OK
+        denied = True
+        return sqlite3.SQLITE_DENY
+
+    db.set_authorizer(authorize)
+    try:
+        result = handler(command)
+    except Exception as error:
+        if denied and not _is_temporary(error):
+            raise Error("a handler must not begin, commit or roll back, or use"
+                        " executescript() or `with db:`") from error
+        if db.in_transaction or _is_temporary(error):
+            raise
+    finally:
+        if sys.version_info >= (3, 11):
+            db.set_authorizer(None)
+        else:
+            db.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
+    if not db.in_transaction:
+        # Its later writes have committed, so a retry would repeat them.
+        raise Reject("the transaction ended while the handler ran")
+    return result
+
+
+@dataclasses.dataclass
+class _Consumer:
+    name: str
+    handler: Callable[[Command], object]
+    max_attempts: int
+    retry_base_ms: int
+    retry_cap_ms: int
+    is_proven: bool = False  # a first attempt has ended without a crash
+    known_names: list[str] | None = None
+    has_exec: bool = False
+
+    def backoff_ms(self, attempts: int) -> int:
+        most = min(self.retry_base_ms << min(attempts - 1, 32),
+                   self.retry_cap_ms)
+        return random.randint(most // 2, most)
+
+
+@dataclasses.dataclass
+class _Attempt:
+    consumer: _Consumer
+    arrival: int
+    stored: int  # the row's attempts; another value means another process
+    count: int  # what attempts becomes if this one counts
+    error: str = ""
+    status: str = ""  # rejected, failed or expired, if the command is dead
+    is_temporary: bool = False
+
+
+class Inbox:
+    """Runs handlers for the commands that the relay has stored."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        _check_database(db)
+        if _rows(db, "PRAGMA synchronous")[0][0] < 2:
+            raise Error("commands need PRAGMA synchronous = FULL")
+        self._db = db
+        self._boot = uuid.UUID(
+            Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
+        self._consumers: dict[str, _Consumer] = {}
+        self._failed: _Attempt | None = None  # not yet recorded
+
+    def on(self, consumer: str, handler: Callable[[Command], object], *,
+           max_attempts: int = 12, retry_base_ms: int = 1000,
+           retry_cap_ms: int = 300000) -> Inbox:
+        """Set the handler for the relay's section `[consumer NAME]`.
+
+        The handler's writes, its reply and the state `done` commit together.
+        It returns a payload, a Reply, or None for no reply.
+        """
+        if _text("consumer", consumer) in self._consumers:
+            raise ValueError(f"consumer {consumer} already has a handler")
+        if (not callable(handler) or inspect.iscoroutinefunction(handler)
+                or inspect.isgeneratorfunction(handler)):
+            raise TypeError("handler must be a plain function, not async")
+        self._consumers[consumer] = _Consumer(
+            consumer, handler,
+            _integer("max_attempts", max_attempts, 1, 1000000),
+            _integer("retry_base_ms", retry_base_ms, 10, 300000),
+            _integer("retry_cap_ms", retry_cap_ms, 10, 86400000))
+        return self
+
+    def step(self) -> bool:
+        """Take up to one command per consumer.  False if none was due."""
+        if not self._consumers:
+            raise Error("the inbox has no handler: call on() first")
+        if self._db.in_transaction:
+            raise Error("commands cannot be handled in an open transaction")
+        self._record_failure()
+        return any([self._take(each) for each in self._consumers.values()])
+
+    def run(self, stop: threading.Event | None = None) -> None:
+        """Handle commands until `stop` is set.  Outlasts storage errors."""
+        trouble = ""
+        while not (stop and stop.is_set()):
+            begun = time.monotonic()
+            try:
+                pause = _POLL_S
+                if self.step():
+                    # Leave the write lock to the relay for as long again.
+                    pause = min(time.monotonic() - begun, _POLL_S)
+                trouble = ""
+            except sqlite3.Error as error:
+                if not _is_temporary(error):
+                    raise
+                if trouble != str(error):
+                    _log.warning("postbag: commands wait: %s", error)
+                pause, trouble = 1, str(error)
+            time.sleep(pause)
+
+    def _sql(self, sql: str, **values: object) -> list[sqlite3.Row]:
+        return _rows(
+            self._db, sql, boot=self._boot, now_ms=int(time.time() * 1000),
+            mono_ms=int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000),
+            **values)
+
+    def _warn_if_unknown(self, consumer: _Consumer) -> None:
+        """No exception, because the relay may start after the application."""
+        if consumer.name in (consumer.known_names or ()):
+            return
+        names = [row["name"] for row in self._sql(_CONSUMERS)]
+        if consumer.name not in names and names != consumer.known_names:
+            _log.warning("postbag: unknown consumer %s; the relay has: %s",
+                         consumer.name, ", ".join(names) or "none yet")
+        consumer.known_names = names
+
+    def _has_exec(self, consumer: _Consumer) -> bool:
+        """No exception, because the relay may be about to read a new file."""
+        has_exec = bool(self._sql(_HAS_EXEC, consumer=consumer.name)[0][0])
+        if has_exec and not consumer.has_exec:
+            _log.warning("postbag: consumer %s has exec in the relay's file,"
+                         " so this handler gets no commands", consumer.name)
+        consumer.has_exec = has_exec
+        return has_exec
+
+    def _take(self, consumer: _Consumer) -> bool:
+        if self._has_exec(consumer):
+            return False
+        if not self._sql(_NEXT, consumer=consumer.name):  # takes no lock
+            self._warn_if_unknown(consumer)
+            return False
+        with transaction(self._db):
+            rows = self._sql(_NEXT, consumer=consumer.name)
+            if not rows:
+                return False
+            attempt = self._prepare(consumer, rows[0])
+        if attempt.error:
+            self._failed = attempt
+        else:
+            self._try(attempt, rows[0])
+            consumer.is_proven |= attempt.count == 1
+        self._record_failure()
+        return True
+
+    def _prepare(self, consumer: _Consumer, row: sqlite3.Row) -> _Attempt:
+        arrival, before = row["arrival"], row["attempts"]
+        if before >= consumer.max_attempts:
+            return _Attempt(consumer, arrival, before, before,
+                            _CRASHED + ", and it was the last attempt",
+                            "failed")
+        if row["expired"]:
+            return _Attempt(consumer, arrival, before, before, _EXPIRED,
+                            "expired")
+        if consumer.is_proven and before == 0 and consumer.max_attempts > 1:
+            return _Attempt(consumer, arrival, 0, 1)
+        # A crash leaves no record, so count the attempt first.  This costs a
+        # sync, which the case above saves for nearly all commands.
+        self._sql(_PUT_OFF, arrival=arrival, attempts=before + 1,
+                  delay_ms=consumer.backoff_ms(before + 1), error=_CRASHED)
+        return _Attempt(consumer, arrival, before + 1, before + 1)
+
+    def _try(self, attempt: _Attempt, row: sqlite3.Row) -> None:
+        try:
+            with transaction(self._db):
+                if self._age_ms(attempt) is not None:
+                    self._handle(attempt, row)
+        except Exception as error:
+            _log.debug("postbag: the attempt failed", exc_info=True)
+            attempt.error = str(error) or type(error).__name__
+            if not isinstance(error, (Reject, Error, sqlite3.Error)):
+                attempt.error = f"{type(error).__name__}: {error}"
+            if isinstance(error, Reject):
+                attempt.status = "rejected"
+            elif _is_temporary(error):
+                attempt.is_temporary = True
+            elif attempt.count >= attempt.consumer.max_attempts:
+                attempt.status = "failed"
+            self._failed = attempt
+
+    def _age_ms(self, attempt: _Attempt) -> int | None:
+        """None if another process has taken the command meanwhile."""
+        rows = self._sql(_AGE, arrival=attempt.arrival, stored=attempt.stored)
+        return int(rows[0]["ms"]) if rows else None
+
+    def _handle(self, attempt: _Attempt, row: sqlite3.Row) -> None:
+        result = _call(self._db, attempt.consumer.handler, Command(
+            row["id"], row["source"], row["topic"],
+            _bytes(row["payload"] or b""), row["content_type"],
+            json.loads(row["headers"] or "{}"), row["key"], row["key_version"],
+            row["previous_version"], row["response_topic"], attempt.count))
+        answer = reply = None
+        if result is not None:
+            if not isinstance(result, Reply):
+                result = Reply(result)
+            fields = _content(result.payload, result.content_type,
+                              result.headers)
+            answer = fields.pop("payload")
+            if isinstance(answer, str) and "\0" in answer:
+                answer = answer.encode()  # the relay refuses NUL in text
+            if row["response_topic"] is not None:
+                reply = self._keep_reply(attempt, answer, fields)
+        self._sql(_DONE, arrival=attempt.arrival, attempts=attempt.count,
+                  answer=answer, reply=reply)
+
+    def _keep_reply(self, attempt: _Attempt, answer: str | bytes,
+                    fields: dict[str, Any]) -> str | None:
+        """Return what to store for a repeat of the command, if anything."""
+        size, most = len(_bytes(answer)), _meta(self._db, "max_payload")
+        if size > most:
+            raise Reject(f"the reply has {size} bytes; max_payload is {most}")
+        fields = {name: value for name, value in fields.items() if value}
+        if len(_bytes("".join(fields.values()))) > _MAX_REPLY_FIELDS:
+            raise Reject("the reply's headers and content type exceed"
+                         f" {_MAX_REPLY_FIELDS} bytes")
+        if not fields.get("content_type", "").isascii():
+            raise Reject("the reply's content type must be ASCII")
+        reply = _json("reply", dict(fields, id=str(uuid.uuid4())))
+        self._keep(attempt, answer, reply)
+        return reply if size <= _MAX_STORED_REPLY else None
+
+    def _keep(self, attempt: _Attempt, answer: str | bytes,
+              reply: str) -> None:
+        self._sql(_CREATE)
+        self._sql(_KEEP, arrival=attempt.arrival, answer=answer, reply=reply,
+                  status=attempt.status or None)
+
+    def _record_failure(self) -> None:
+        """If the storage fails here, the next step tries again."""
+        attempt = self._failed
+        if attempt is None:
+            return
+        consumer = attempt.consumer
+        error = _CONTROL.sub(" ", attempt.error[:200])
+        with transaction(self._db):
+            age_ms = self._age_ms(attempt)
+            if age_ms is not None and attempt.status:
+                self._keep(attempt, "", "{}")
+                self._sql(_DEAD, arrival=attempt.arrival, error=error,
+                          attempts=attempt.count)
+            elif age_ms is not None:
+                # Without a count, the command's age makes the delay grow.
+                delay_ms = (min(max(age_ms, consumer.retry_base_ms),
+                                consumer.retry_cap_ms) if attempt.is_temporary
+                            else consumer.backoff_ms(attempt.count))
+                self._sql(_PUT_OFF, arrival=attempt.arrival, error=error,
+                          attempts=attempt.count - attempt.is_temporary,
+                          delay_ms=delay_ms)
+        self._failed = None
+        if age_ms is not None:
+            _log.warning("postbag: command %d of consumer %s %s: %s",
+                         attempt.arrival, consumer.name,
+                         "is dead" if attempt.status else "will be retried",
+                         error)

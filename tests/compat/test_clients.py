@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: MIT
+"""A program for a released client works with that client and with today's.
+
+It gets a copy of replies.db that today's relay has drained, and checks the
+results of its calls.  client/sent.json has what the released relay then sent.
+"""
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+import release
+import rig
+
+sys.path.insert(1, str(release.HERE.parent / "integration/clients"))
+import node_tools  # noqa: E402
+
+PORT = release.HERE.parents[1] / "port"
+PROPERTIES = ("type", "partitionkey", "keyversion", "unit", "status")
+OPTIONS = {"reply_topics": "res/#", "reply_dead": 1,
+           "sections": "[consumer valve]\nfilter = cmd/valve"}
+
+
+class Clients(release.Case):
+    def drain(self, broker):
+        relay = self.relay(broker.uri(), **OPTIONS)
+        db = self.database()
+        rig.wait_for(lambda: not db.rows("SELECT 1 FROM inbox_reply"),
+                     "the replies are queued")
+        db.wait_drained()
+        self.assertEqual(relay.end(), 0, relay.err())
+
+    def sent(self, interpreter, program, client):
+        self.copy("replies.db")
+        broker = self.broker(name=f"broker{self.databases}")
+        self.drain(broker)
+        # A copy, so that it does not find the client next to it.
+        subprocess.run(
+            [interpreter, shutil.copy(program, self.folder), self.db_path],
+            env={**os.environ, "PYTHONPATH": str(client),
+                 "NODE_PATH": f"{client}:{node_tools.MODULES}"},
+            check=True, timeout=rig.WAIT_S)
+        listener = self.subscriber(broker, name=f"listener{self.databases}")
+        self.drain(broker)
+        self.publish(broker, "end", "end")
+        listener.wait_payload("end")
+        return [[one.topic, one.payload, one.content_type, one.correlation,
+                 *map(one.property, PROPERTIES)]
+                for one in listener.messages()[:-1]]
+
+    def check(self, interpreter, name, current):
+        for program in release.files(f"client/{name}"):
+            expected = json.loads(program.with_name("sent.json").read_bytes())
+            for client in (program.parent, current):
+                with self.subTest(client=client):
+                    self.assertCountEqual(
+                        self.sent(interpreter, program, client), expected)
+
+    def test_python(self):
+        self.check(sys.executable, "app.py", PORT / "python")
+
+    def test_node(self):
+        self.check("node", "app.js", PORT / "node")
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
+    node_tools.install()
+    rig.main()
