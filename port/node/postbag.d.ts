@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 // Generated from postbag.js.
+export type Statement = (values: object) => any[];
 export type Consumer = {
     name: string;
     handler: (command: Command) => unknown;
@@ -33,6 +34,16 @@ export type Attempt = {
     isTemporary?: boolean | undefined;
 };
 export type Database = import("better-sqlite3").Database;
+/**
+ * A Database of better-sqlite3, or a DatabaseSync of node:sqlite.
+ */
+export type Connection = {
+    prepare(sql: string): any;
+    exec(sql: string): unknown;
+    inTransaction?: boolean;
+    isTransaction?: boolean;
+    unsafeMode?(on: boolean): unknown;
+};
 export type Headers = Record<string, string | number | bigint | boolean>;
 export type Command = {
     id: string | Buffer;
@@ -58,10 +69,10 @@ export type Command = {
 /** Runs handlers for the commands that the relay has stored. */
 export class Inbox {
     /**
-     * @param {Database} db
+     * @param {Connection} db
      * @param {{log?: (line: string) => void}} [options]
      */
-    constructor(db: Database, options?: {
+    constructor(db: Connection, options?: {
         log?: (line: string) => void;
     });
     /**
@@ -120,7 +131,7 @@ export class Reply {
     };
 }
 /**
- * Opens an existing database.
+ * Opens an existing database with better-sqlite3.
  * @param {string} path
  * @param {{timeoutMs?: number}} [options] How long to wait for other writers.
  * @returns {Database}
@@ -130,7 +141,7 @@ export function connect(path: string, options?: {
 }): Database;
 /**
  * Queues a message in the open transaction, and returns its id.
- * @param {Database} db
+ * @param {Connection} db
  * @param {string} topic
  * @param {unknown} payload A string or Buffer is sent as it is, and any other
  *   value as JSON.
@@ -140,7 +151,7 @@ export function connect(path: string, options?: {
  *   ttlMs?: number, coalesce?: string}} [options]
  * @returns {string}
  */
-export function put(db: Database, topic: string, payload: unknown, options?: {
+export function put(db: Connection, topic: string, payload: unknown, options?: {
     id?: string | Uint8Array;
     key?: string | null;
     keyVersion?: number | bigint | null;
@@ -156,8 +167,8 @@ export function put(db: Database, topic: string, payload: unknown, options?: {
 /**
  * Commits what `body` does, or rolls it back if it throws.  Calls may nest.
  * @template T
- * @param {Database} db
+ * @param {Connection} db
  * @param {() => T} body
  * @returns {T}
  */
-export function transaction<T>(db: Database, body: () => T): T;
+export function transaction<T>(db: Connection, body: () => T): T;

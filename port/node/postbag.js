@@ -10,6 +10,12 @@ const { setTimeout: sleep } = require("node:timers/promises");
 const { types } = require("node:util");
 
 /** @typedef {import("better-sqlite3").Database} Database */
+/**
+ * A Database of better-sqlite3, or a DatabaseSync of node:sqlite.
+ * @typedef {{prepare(sql: string): any, exec(sql: string): unknown,
+ *   inTransaction?: boolean, isTransaction?: boolean,
+ *   unsafeMode?(on: boolean): unknown}} Connection
+ */
 /** @typedef {Record<string, string | number | bigint | boolean>} Headers */
 
 const SCHEMA = 2;
@@ -22,6 +28,11 @@ const EXPIRED = "expired: it was valid for a shorter time than it waited";
 const FULL = "postbag: outbox is full";
 const STORAGE =
   /^SQLITE_(BUSY|FULL|IOERR|READONLY|CORRUPT|CANTOPEN|PROTOCOL|NOMEM)/;
+// node:sqlite gives only the numbers.
+const CODES = new Map([[1, "ERROR"], [5, "BUSY"], [7, "NOMEM"], [8, "READONLY"],
+  [10, "IOERR"], [11, "CORRUPT"], [13, "FULL"], [14, "CANTOPEN"],
+  [15, "PROTOCOL"], [787, "CONSTRAINT_FOREIGNKEY"],
+  [1811, "CONSTRAINT_TRIGGER"]]);
 const CONTROL = /[\p{Control}\p{Surrogate}]/gu;
 const RESERVED = ("specversion id source type sequence partitionkey keyversion"
   + " replay datacontenttype data data_base64").split(" ");
@@ -98,9 +109,17 @@ const META = `
 SELECT value FROM outbox_meta WHERE key = :key`;
 const PUT = `
 INSERT INTO outbox(id, topic, payload, key, key_version, type, content_type,
- headers, priority, retain, dest, ttl_ms, coalesce)
+ headers, priority, retain, dest, ttl_ms, coalesce, boot, mono_ms)
 VALUES (:id, :topic, :payload, :key, :key_version, :type, :content_type,
- :headers, :priority, :retain, :dest, :ttl_ms, :coalesce)`;
+ :headers, :priority, :retain, :dest, :ttl_ms, :coalesce, :boot, :mono_ms)`;
+// SQL can set last_insert_rowid only by an insert.  A table in the file would
+// cost a page per commit, and creating a TEMP table aborts running SELECTs.
+const ATTACH = "ATTACH ':memory:' AS postbag_client";
+const CREATE_ROWID = "CREATE TABLE postbag_client.postbag_rowid(one UNIQUE)";
+const SET_ROWID = "REPLACE INTO postbag_client.postbag_rowid(rowid, one)";
+const SAVE_ROWID = `${SET_ROWID} VALUES (last_insert_rowid(), 1)`;
+const RESTORE_ROWID =
+  `${SET_ROWID} VALUES ((SELECT rowid FROM postbag_client.postbag_rowid), 1)`;
 // While this table has its row, a deferred foreign key makes COMMIT fail.
 const GUARD = `
 CREATE TEMP TABLE IF NOT EXISTS postbag_handler(id INTEGER PRIMARY KEY,
@@ -152,27 +171,113 @@ class Reply {
  *   that a number cannot hold becomes a bigint.
  */
 
-/** @type {WeakMap<Database, Map<string, import("better-sqlite3").Statement>>} */
-const statements = new WeakMap();
+/** @type {Buffer | undefined} */
+let knownBootId;
+const bootId = () => knownBootId ??= uuid(
+  fs.readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
 
-/** @type {(db: Database, sql: string, values?: object) => any[]} */
-function query(db, sql, values = {}) {
-  const cache = statements.get(db) ?? new Map();
-  const statement = cache.get(sql) ?? db.prepare(sql).safeIntegers();
-  statements.set(db, cache.set(sql, statement));
-  if (statement.reader)
-    return statement.all(values);
-  statement.run(values);
-  return [];
+/**
+ * CLOCK_BOOTTIME.  /proc/uptime has it in steps of 10 ms, but a container may
+ * show its own uptime there.  hrtime lacks only the time spent in suspend.
+ */
+const monoMs = () => Math.max(Number(process.hrtime.bigint() / 1000000n),
+  Math.round(parseFloat(fs.readFileSync("/proc/uptime", "utf8")) * 1000));
+
+function bootColumns() {
+  try {
+    return { boot: bootId().subarray(0, 8), mono_ms: monoMs() };
+  } catch { // without /proc, the row is like one from plain SQL
+    return { boot: null, mono_ms: null };
+  }
 }
 
-/** @type {(db: Database, key: string) => unknown} */
+/**
+ * Also refuses any other kind of connection.
+ * @param {Connection} db
+ */
+function inTransaction(db) {
+  const isOpen = db?.inTransaction ?? db?.isTransaction;
+  if (typeof isOpen !== "boolean" || typeof db.prepare !== "function"
+      || types.isAsyncFunction(db.exec))
+    throw new TypeError("db must be a connection of better-sqlite3, or of"
+      + " node:sqlite from Node 22.16; not an async driver or an ORM");
+  return isOpen;
+}
+
+/** @type {(error: any) => string} */
+const codeOf = (error) => error?.code !== "ERR_SQLITE_ERROR" ? error?.code
+  : `SQLITE_${CODES.get(error.errcode) ?? CODES.get(error.errcode & 255)}`;
+
+/** @typedef {(values: object) => any[]} Statement */
+
+/** @type {(db: Connection, sql: string) => Statement} */
+function prepare(db, sql) {
+  const statement = db.prepare(sql);
+  if (statement.safeIntegers) { // better-sqlite3
+    statement.safeIntegers();
+    return (values) => statement.reader ? statement.all(values)
+      : (statement.run(values), []);
+  }
+  statement.setReadBigInts(true);
+  statement.setAllowBareNamedParameters(true);
+  statement.setAllowUnknownNamedParameters(true);
+  statement.setReturnArrays?.(false);
+  return (values) => statement.all(values);
+}
+
+/** @type {WeakMap<Connection, Map<string, Statement>>} */
+const statements = new WeakMap();
+
+/** @type {(db: Connection, sql: string, values?: object) => any[]} */
+function query(db, sql, values = {}) {
+  const cache = statements.get(db) ?? new Map();
+  try {
+    if (cache.has(sql))
+      return cache.get(sql)(values);
+  } catch (/** @type {any} */ error) {
+    if (error.code !== "ERR_INVALID_STATE") // closed, and perhaps opened again
+      throw error;
+  }
+  statements.set(db, cache.set(sql, prepare(db, sql)));
+  return cache.get(sql)(values);
+}
+
+/** @type {(db: Connection, sql: string, expectedError: RegExp) => boolean} */
+function succeeds(db, sql, expectedError) {
+  try {
+    query(db, sql);
+  } catch (/** @type {any} */ error) {
+    if (!expectedError.test(error.message))
+      throw error;
+    return false;
+  }
+  return true;
+}
+
+/**
+ * false if the application forbids the table that this needs.
+ * @param {Connection} db
+ */
+function saveRowid(db) {
+  if (succeeds(db, SAVE_ROWID, /no such table|not authorized/))
+    return true;
+  // A rollback can remove the table, but the database stays attached.
+  succeeds(db, ATTACH, /already in use|too many attached|not authorized/);
+  succeeds(db, CREATE_ROWID, /unknown database|exists|not authorized/);
+  return succeeds(db, SAVE_ROWID, /no such table|not authorized/);
+}
+
+/** @type {(db: Connection, key: string) => unknown} */
 const meta = (db, key) => query(db, META, { key })[0]?.value;
 
-/** @type {(db: Database, name: string) => unknown} */
-const pragma = (db, name) => db.pragma(name, { simple: true });
+/** @type {(db: Connection, name: string) => unknown} */
+const pragma = (db, name) =>
+  Object.values(prepare(db, `PRAGMA ${name}`)({})[0] ?? {})[0];
 
-/** @param {Database} db */
+/** @param {Connection} db */
+const hasFile = (db) => prepare(db, "PRAGMA database_list")({})[0].file !== "";
+
+/** @param {Connection} db */
 function checkDatabase(db) {
   if (pragma(db, "table_info(outbox_meta)") === undefined)
     throw new PostbagError(
@@ -180,13 +285,13 @@ function checkDatabase(db) {
   const schema = meta(db, "schema_oldest") ?? meta(db, "schema_version");
   if (typeof schema !== "bigint" || schema > SCHEMA)
     throw new PostbagError(`this client cannot use Postbag schema ${schema}`);
-  if (pragma(db, "journal_mode") !== "wal")
+  if (pragma(db, "journal_mode") !== "wal" && hasFile(db))
     throw new PostbagError(
       "the database is not in WAL mode: run `postbag init`");
 }
 
 /**
- * Opens an existing database.
+ * Opens an existing database with better-sqlite3.
  * @param {string} path
  * @param {{timeoutMs?: number}} [options] How long to wait for other writers.
  * @returns {Database}
@@ -223,13 +328,26 @@ function checkFunction(name, value) {
 /**
  * Commits what `body` does, or rolls it back if it throws.  Calls may nest.
  * @template T
- * @param {Database} db
+ * @param {Connection} db
  * @param {() => T} body
  * @returns {T}
  */
 function transaction(db, body) {
   checkFunction("the transaction's body", body);
-  return db.transaction(body).immediate();
+  const isNested = inTransaction(db);
+  query(db, isNested ? "SAVEPOINT postbag" : "BEGIN IMMEDIATE");
+  try {
+    const result = body();
+    if (typeof (/** @type {any} */ (result))?.then === "function")
+      throw new TypeError(
+        "the transaction's body returned a promise; it must not be async");
+    query(db, isNested ? "RELEASE postbag" : "COMMIT");
+    return result;
+  } catch (error) {
+    if (inTransaction(db)) // a storage error may have ended it
+      db.exec(isNested ? "ROLLBACK TO postbag; RELEASE postbag" : "ROLLBACK");
+    throw error;
+  }
 }
 
 /** @type {(name: string, value: unknown) => string} */
@@ -348,7 +466,7 @@ function uuid(id) {
 
 /**
  * Queues a message in the open transaction, and returns its id.
- * @param {Database} db
+ * @param {Connection} db
  * @param {string} topic
  * @param {unknown} payload A string or Buffer is sent as it is, and any other
  *   value as JSON.
@@ -377,19 +495,22 @@ function put(db, topic, payload, options = {}) {
     priority: integer("priority", priority, 0, 3),
     retain: BigInt(retain),
   };
-  if (!db.inTransaction)
+  if (!inTransaction(db))
     throw new PostbagError(
       "put needs a transaction: use postbag.transaction(db, () => ...)");
+  const isSaved = saveRowid(db);
   try {
-    query(db, PUT, row);
+    query(db, PUT, { ...row, ...bootColumns() });
   } catch (/** @type {any} */ cause) {
-    if (cause.code === "SQLITE_CONSTRAINT_TRIGGER")
+    if (codeOf(cause) === "SQLITE_CONSTRAINT_TRIGGER")
       throw new (cause.message.startsWith(FULL) ? OutboxFull : PostbagError)(
         cause.message, { cause });
-    if (cause.code === "SQLITE_ERROR")
+    if (codeOf(cause) === "SQLITE_ERROR")
       checkDatabase(db);
     throw cause;
   }
+  if (isSaved)
+    query(db, RESTORE_ROWID);
   return row.id.toString("hex")
     .replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
@@ -399,13 +520,13 @@ function put(db, topic, payload, options = {}) {
  * @type {(error: any) => boolean}
  */
 const isTemporary = (error) => [error, error?.cause].some((cause) =>
-  cause instanceof OutboxFull || STORAGE.test(cause?.code)
-  || (cause?.code === "SQLITE_CONSTRAINT_TRIGGER"
+  cause instanceof OutboxFull || STORAGE.test(codeOf(cause))
+  || (codeOf(cause) === "SQLITE_CONSTRAINT_TRIGGER"
     && cause.message.startsWith(FULL)));
 
 /**
  * Calls the handler, and keeps it from committing.
- * @type {(db: Database, handler: (command: Command) => unknown,
+ * @type {(db: Connection, handler: (command: Command) => unknown,
  *   command: Command) => unknown}
  */
 function call(db, handler, command) {
@@ -421,7 +542,7 @@ function call(db, handler, command) {
   } catch (/** @type {any} */ cause) {
     if (!isTemporary(cause) && hasEnded())
       throw new Reject(ENDED, { cause });
-    if (cause?.code === "SQLITE_CONSTRAINT_FOREIGNKEY")
+    if (codeOf(cause) === "SQLITE_CONSTRAINT_FOREIGNKEY")
       throw new PostbagError(
         `${cause.message}, or the handler tried to commit`, { cause });
     throw cause;
@@ -435,9 +556,9 @@ function call(db, handler, command) {
   return result;
 }
 
-/** @param {Database} db */
+/** @param {Connection} db */
 function checkSettings(db) {
-  if (Number(pragma(db, "synchronous")) < 2)
+  if (Number(pragma(db, "synchronous")) < 2 && hasFile(db))
     throw new PostbagError("commands need PRAGMA synchronous = FULL");
   if (Number(pragma(db, "foreign_keys")) !== 1)
     throw new PostbagError("commands need PRAGMA foreign_keys = ON");
@@ -477,20 +598,20 @@ function backoffMs({ retryBaseMs, retryCapMs }, attempts) {
 class Inbox {
   #db;
   #log;
-  #boot = uuid(
-    fs.readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
+  #boot = bootId();
   /** @type {Map<string, Consumer>} */
   #consumers = new Map();
   /** @type {Attempt | undefined} Not yet recorded. */
   #failed;
 
   /**
-   * @param {Database} db
+   * @param {Connection} db
    * @param {{log?: (line: string) => void}} [options]
    */
   constructor(db, options = {}) {
     const { log = console.warn, ...rest } = object("options", options);
     refuseUnknown(rest);
+    inTransaction(db);
     checkDatabase(db);
     checkSettings(db);
     this.#db = db;
@@ -531,7 +652,7 @@ class Inbox {
   step() {
     if (this.#consumers.size === 0)
       throw new PostbagError("the inbox has no handler: call on() first");
-    if (this.#db.inTransaction)
+    if (inTransaction(this.#db))
       throw new PostbagError(
         "commands cannot be handled in an open transaction");
     this.#recordFailure();
@@ -558,7 +679,7 @@ class Inbox {
           pause = Math.min(performance.now() - begun, POLL_MS);
         trouble = "";
       } catch (/** @type {any} */ error) {
-        if (!isTemporary(error) && !this.#db.inTransaction)
+        if (!isTemporary(error) && !inTransaction(this.#db))
           throw error;
         if (trouble !== error.message)
           this.#log(`postbag: commands wait: ${error.message}`);
@@ -571,10 +692,8 @@ class Inbox {
 
   /** @type {(sql: string, values?: object) => any[]} */
   #sql(sql, values) {
-    // /proc/uptime is CLOCK_BOOTTIME.
-    const uptime = parseFloat(fs.readFileSync("/proc/uptime", "utf8"));
     return query(this.#db, sql, { boot: this.#boot, now_ms: Date.now(),
-      mono_ms: Math.round(uptime * 1000), ...values });
+      mono_ms: monoMs(), ...values });
   }
 
   /**
@@ -668,18 +787,18 @@ class Inbox {
         attempt.status = "failed";
       this.#failed = attempt;
     }
-    if (this.#db.inTransaction)
+    if (inTransaction(this.#db))
       this.#abandon(attempt);
   }
 
   /**
-   * While an iterator is open, the driver refuses every write, even ROLLBACK.
+   * While an iterator is open, better-sqlite3 refuses even ROLLBACK.
    * Only the handler can close it, so release the write lock and give up.
    * @param {Attempt} attempt
    */
   #abandon(attempt) {
     attempt.error = "the handler left an iterator open";
-    this.#db.unsafeMode(true);
+    this.#db.unsafeMode?.(true);
     try {
       this.#db.exec("ROLLBACK");
       this.#recordFailure();
@@ -687,7 +806,7 @@ class Inbox {
       // The iterator's snapshot can be too old to write.  As after a crash,
       // the next process counts its attempts in advance.
     } finally {
-      this.#db.unsafeMode(false);
+      this.#db.unsafeMode?.(false);
     }
     throw new PostbagError(
       `consumer ${attempt.consumer.name}: ${attempt.error}`);
@@ -706,7 +825,8 @@ class Inbox {
   #handle(attempt, row) {
     const payload = Buffer.from(row.payload ?? "");
     const result = call(this.#db, attempt.consumer.handler, {
-      id: row.id, source: row.source, topic: row.topic, payload,
+      id: types.isUint8Array(row.id) ? Buffer.from(row.id) : row.id,
+      source: row.source, topic: row.topic, payload,
       contentType: row.content_type, headers: JSON.parse(row.headers ?? "{}"),
       key: row.key, keyVersion: row.key_version,
       previousVersion: row.previous_version, responseTopic: row.response_topic,

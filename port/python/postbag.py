@@ -6,7 +6,9 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import dataclasses
+import functools
 import inspect
 import json
 import logging
@@ -19,12 +21,17 @@ import threading
 import time
 import uuid
 from pathlib import Path
-from typing import Any, Callable, Iterator, Mapping
+from typing import Any, Callable, Iterator, Mapping, TypeVar
 
 __all__ = ["Command", "Error", "Inbox", "OutboxFull", "Reject", "Reply",
            "connect", "put", "transaction"]
 
 _log = logging.getLogger("postbag")
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+# The ids of the connections on which a task is inside transaction(): any task,
+# and this task or one that started it.
+_held: set[int] = set()
+_held_here = contextvars.ContextVar("postbag", default=frozenset[int]())
 
 _SCHEMA = 2
 _MAX_STORED_REPLY = 65536
@@ -110,9 +117,17 @@ _META = """
 SELECT value FROM outbox_meta WHERE key = :key"""
 _PUT = """
 INSERT INTO outbox(id, topic, payload, key, key_version, type, content_type,
- headers, priority, retain, dest, ttl_ms, coalesce)
+ headers, priority, retain, dest, ttl_ms, coalesce, boot, mono_ms)
 VALUES (:id, :topic, :payload, :key, :key_version, :type, :content_type,
- :headers, :priority, :retain, :dest, :ttl_ms, :coalesce)"""
+ :headers, :priority, :retain, :dest, :ttl_ms, :coalesce, :boot, :mono_ms)"""
+# SQL can set last_insert_rowid only by an insert.  A table in the file would
+# cost a page per commit, and creating a TEMP table aborts running SELECTs.
+_ATTACH = "ATTACH ':memory:' AS postbag_client"
+_CREATE_ROWID = "CREATE TABLE postbag_client.postbag_rowid(one UNIQUE)"
+_SET_ROWID = "REPLACE INTO postbag_client.postbag_rowid(rowid, one) "
+_SAVE_ROWID = _SET_ROWID + "VALUES (last_insert_rowid(), 1)"
+_RESTORE_ROWID = _SET_ROWID + (
+    "VALUES ((SELECT rowid FROM postbag_client.postbag_rowid), 1)")
 
 
 class Error(Exception):
@@ -160,6 +175,132 @@ class Reply:
     headers: Mapping[str, str | int | float] | None = None
 
 
+@functools.cache
+def _boot_id() -> bytes:
+    return uuid.UUID(
+        Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
+
+
+def _mono_ms() -> int:
+    return int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000)
+
+
+@functools.cache
+def _clock_probe() -> Callable[[], bool]:
+    """Return a function that is true while the clock is not synchronized."""
+    try:
+        import ctypes
+        libc = ctypes.CDLL(None)
+        adjtimex = libc.adjtimex
+    except (ImportError, OSError, AttributeError):  # a minimal Python
+        return lambda: False
+    get_dumpable, set_dumpable, get_seccomp = 3, 4, 21
+    time_error, wait_all = 5, 0x40000000
+    timex = ctypes.c_int64 * 64  # all zero: only read the state
+    if libc.prctl(get_seccomp, 0, 0, 0, 0) > 0:
+        # The filter may kill for this call, so a child tries it first.  The
+        # child runs no Python, sends no SIGCHLD and leaves no core dump.
+        stack = ctypes.create_string_buffer(65536)
+        dumpable = libc.prctl(get_dumpable, 0, 0, 0, 0)
+        libc.prctl(set_dumpable, 0, 0, 0, 0)
+        child = libc.clone(adjtimex, ctypes.byref(stack, 32768), 0, timex())
+        libc.prctl(set_dumpable, dumpable, 0, 0, 0)
+        if child < 0 or not 0 <= os.waitstatus_to_exitcode(
+                os.waitpid(child, wait_all)[1]) <= time_error:
+            return lambda: False
+    return lambda: bool(adjtimex(timex()) == time_error)
+
+
+def _boot_columns() -> dict[str, Any]:
+    """A ninth byte of the boot id marks an unsynchronized clock."""
+    try:
+        boot = _boot_id()
+    except OSError:  # without /proc, the row is like one from plain SQL
+        return dict(boot=None, mono_ms=None)
+    return dict(boot=boot[:9 if _clock_probe()() else 8], mono_ms=_mono_ms())
+
+
+def _unwrap(db: Any) -> Any:
+    """Return the driver's connection behind one of Django or SQLAlchemy."""
+    if inspect.iscoroutinefunction(getattr(db, "commit", None)):
+        return db
+    if hasattr(db, "in_atomic_block"):  # Django
+        db.ensure_connection()
+        db.validate_no_broken_transaction()
+        return db.connection
+    if hasattr(db, "get_bind"):  # a Session
+        db = db.connection()
+    elif not hasattr(db, "exec_driver_sql"):
+        return db
+    elif hasattr(db, "commit") and not db.in_transaction():
+        db.begin()  # as execute() does; otherwise commit() would do nothing
+    if not db.in_transaction():
+        raise Error("put needs a transaction: use SQLAlchemy's begin()")
+    return db.connection.driver_connection
+
+
+def _is_in_task() -> bool:
+    with contextlib.suppress(KeyError, AttributeError, RuntimeError):
+        return sys.modules["asyncio"].current_task() is not None
+    return False
+
+
+def _check_connection(db: Any) -> None:
+    """Accepts other drivers that behave like sqlite3."""
+    if not isinstance(db, sqlite3.Connection):
+        kind = f"{type(db).__module__}.{type(db).__name__}"
+        if (inspect.iscoroutinefunction(getattr(db, "commit", None))
+                or getattr(db, "is_async", False)):
+            raise TypeError(f"db must not be async, but it is {kind}")
+        if not isinstance(getattr(db, "in_transaction", None), bool):
+            raise TypeError(
+                f"db must be an sqlite3 connection, not {kind}; with Django or"
+                " SQLAlchemy, call only put, in their own transaction")
+    if id(db) in _held and id(db) not in _held_here.get() and _is_in_task():
+        raise Error("another async task has a transaction on this connection:"
+                    " do not await inside a transaction")
+
+
+def _check_can_begin(db: sqlite3.Connection) -> None:
+    _check_connection(db)
+    if getattr(db, "autocommit", None) is False:
+        raise Error("with autocommit=False a transaction is always open: put"
+                    " inside `with db:`, or use postbag.connect()")
+
+
+def _begins_implicitly(db: sqlite3.Connection) -> bool:
+    """Does the driver begin a transaction before an INSERT?"""
+    return (not isinstance(getattr(db, "autocommit", None), bool)
+            and getattr(db, "isolation_level", None) is not None)
+
+
+def _check_function(name: str, value: object) -> None:
+    if (not callable(value) or inspect.iscoroutinefunction(value)
+            or inspect.isgeneratorfunction(value)
+            or inspect.isasyncgenfunction(value)):
+        raise TypeError(f"{name} must be a plain function, not async")
+
+
+def _succeeds(db: sqlite3.Connection, sql: str, expected_error: str) -> bool:
+    try:
+        db.execute(sql)
+    except Exception as error:  # each driver has its own classes
+        if not re.search(expected_error, str(error)):
+            raise
+        return False
+    return True
+
+
+def _save_rowid(db: sqlite3.Connection) -> bool:
+    """False if the application forbids the table that this needs."""
+    if _succeeds(db, _SAVE_ROWID, "no such table|not authorized"):
+        return True
+    # A rollback can remove the table, but the database stays attached.
+    _succeeds(db, _ATTACH, "already in use|too many attached|not authorized")
+    _succeeds(db, _CREATE_ROWID, "unknown database|exists|not authorized")
+    return _succeeds(db, _SAVE_ROWID, "no such table|not authorized")
+
+
 def _rows(db: sqlite3.Connection, sql: str,
           **values: object) -> list[sqlite3.Row]:
     """Works with any factories of the application, and with invalid UTF-8."""
@@ -176,6 +317,10 @@ def _meta(db: sqlite3.Connection, key: str) -> Any:
     return next((row[0] for row in _rows(db, _META, key=key)), None)
 
 
+def _has_file(db: sqlite3.Connection) -> bool:
+    return bool(_rows(db, "PRAGMA database_list")[0]["file"])
+
+
 def _check_database(db: sqlite3.Connection) -> None:
     if sqlite3.sqlite_version_info < (3, 37):
         raise Error(f"SQLite is {sqlite3.sqlite_version}; Postbag needs 3.37")
@@ -184,7 +329,7 @@ def _check_database(db: sqlite3.Connection) -> None:
     schema = _meta(db, "schema_oldest") or _meta(db, "schema_version")
     if schema not in range(1, _SCHEMA + 1):
         raise Error(f"this client cannot use Postbag schema {schema}")
-    if _rows(db, "PRAGMA journal_mode")[0][0] != "wal":
+    if _rows(db, "PRAGMA journal_mode")[0][0] != "wal" and _has_file(db):
         raise Error("the database is not in WAL mode: run `postbag init`")
 
 
@@ -199,6 +344,7 @@ def connect(path: str | os.PathLike[str], *,
         _check_database(db)
         db.execute("PRAGMA synchronous = FULL")
         db.execute("PRAGMA wal_autocheckpoint = 0")  # the relay checkpoints
+        _save_rowid(db)
     except BaseException:
         db.close()
         raise
@@ -206,22 +352,66 @@ def connect(path: str | os.PathLike[str], *,
 
 
 @contextlib.contextmanager
-def transaction(db: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
-    """Commit the block, or roll it back if it raises.  Blocks may nest."""
-    nested = db.in_transaction
-    db.execute("SAVEPOINT postbag" if nested else "BEGIN IMMEDIATE")
+def _hold(db: sqlite3.Connection) -> Iterator[None]:
+    """Keep other async tasks from joining the transaction by accident."""
+    if id(db) in _held or not _is_in_task():
+        yield
+        return
+    _held.add(id(db))
+    _held_here.set(_held_here.get() | {id(db)})
     try:
-        yield db
-        if not db.in_transaction:
+        yield
+    finally:
+        _held.discard(id(db))
+        _held_here.set(_held_here.get() - {id(db)})
+
+
+@contextlib.contextmanager
+def _transaction(db: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
+    _check_can_begin(db)
+    nested = db.in_transaction
+    # The savepoint is missing from a transaction that the driver began later.
+    has_savepoint = nested or _begins_implicitly(db)
+    if not nested:
+        db.execute("BEGIN IMMEDIATE")
+    if has_savepoint:
+        db.execute("SAVEPOINT postbag")
+    try:
+        with _hold(db):
+            yield db
+        if not db.in_transaction or (has_savepoint and not _succeeds(
+                db, "RELEASE postbag", "no such savepoint")):
             raise Error("the transaction ended inside its block, for example"
                         " by commit() or executescript()")
-        db.execute("RELEASE postbag" if nested else "COMMIT")
+        if not nested:
+            db.execute("COMMIT")
     except BaseException:
-        if db.in_transaction:  # a storage error may have ended it
-            db.execute("ROLLBACK TO postbag" if nested else "ROLLBACK")
-            if nested:
-                db.execute("RELEASE postbag")
+        if nested and _succeeds(db, "ROLLBACK TO postbag",
+                                "no such savepoint"):
+            db.execute("RELEASE postbag")
+        elif db.in_transaction:  # a storage error may have ended it
+            db.execute("ROLLBACK")
         raise
+
+
+class _Transaction:
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self._block = _transaction(db)
+
+    def __enter__(self) -> sqlite3.Connection:
+        return self._block.__enter__()
+
+    def __exit__(self, *error: Any) -> None:
+        self._block.__exit__(*error)
+
+    def __call__(self, body: _Function) -> _Function:
+        _check_function("the transaction's body", body)
+        return self._block(body)
+
+
+def transaction(db: sqlite3.Connection) -> _Transaction:
+    """Commit the block, or roll it back if it raises.  Blocks may nest."""
+    return _Transaction(db)
 
 
 def _text(name: str, value: object) -> str:
@@ -284,7 +474,7 @@ def _uuid(value: object) -> uuid.UUID:
     raise ValueError("id must be a UUID, as a string or as 16 bytes")
 
 
-def put(db: sqlite3.Connection, topic: str, payload: object, *,
+def put(db: Any, topic: str, payload: object, *,
         id: str | bytes | uuid.UUID | None = None,
         key: str | None = None,
         key_version: int | None = None,
@@ -298,6 +488,7 @@ def put(db: sqlite3.Connection, topic: str, payload: object, *,
         coalesce: str | None = None) -> str:
     """Queue a message in the open transaction, and return its id.
 
+    `db` is a connection of sqlite3, Django or SQLAlchemy, or a Session.
     A str or bytes payload is sent as it is, and any other value as JSON.
     """
     texts = dict(key=key, type=type, dest=dest, coalesce=coalesce)
@@ -315,11 +506,14 @@ def put(db: sqlite3.Connection, topic: str, payload: object, *,
                id=message_id.bytes, topic=_text("topic", topic),
                key_version=key_version, ttl_ms=ttl_ms, retain=retain,
                priority=_integer("priority", priority, 0, 3))
-    if not db.in_transaction:
-        raise Error("put needs a transaction: use"
-                    " `with postbag.transaction(db):`")
+    db = _unwrap(db)
+    _check_connection(db)
+    if not db.in_transaction and not _begins_implicitly(db):
+        raise Error("put needs a transaction: use your framework's, or without"
+                    " one `with postbag.transaction(db):`")
+    is_saved = _save_rowid(db)
     try:
-        db.execute(_PUT, row)
+        db.execute(_PUT, row | _boot_columns())
     except sqlite3.IntegrityError as error:
         kind = OutboxFull if str(error).startswith(_FULL) else Error
         raise kind(str(error)) from error
@@ -327,6 +521,8 @@ def put(db: sqlite3.Connection, topic: str, payload: object, *,
         if not _is_temporary(error):
             _check_database(db)
         raise
+    if is_saved:
+        db.execute(_RESTORE_ROWID)
     return str(message_id)
 
 
@@ -408,12 +604,12 @@ class Inbox:
     """Runs handlers for the commands that the relay has stored."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
+        _check_can_begin(db)
         _check_database(db)
-        if _rows(db, "PRAGMA synchronous")[0][0] < 2:
+        if _rows(db, "PRAGMA synchronous")[0][0] < 2 and _has_file(db):
             raise Error("commands need PRAGMA synchronous = FULL")
         self._db = db
-        self._boot = uuid.UUID(
-            Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
+        self._boot = _boot_id()
         self._consumers: dict[str, _Consumer] = {}
         self._failed: _Attempt | None = None  # not yet recorded
 
@@ -427,9 +623,7 @@ class Inbox:
         """
         if _text("consumer", consumer) in self._consumers:
             raise ValueError(f"consumer {consumer} already has a handler")
-        if (not callable(handler) or inspect.iscoroutinefunction(handler)
-                or inspect.isgeneratorfunction(handler)):
-            raise TypeError("handler must be a plain function, not async")
+        _check_function("handler", handler)
         self._consumers[consumer] = _Consumer(
             consumer, handler,
             _integer("max_attempts", max_attempts, 1, 1000000),
@@ -468,8 +662,7 @@ class Inbox:
     def _sql(self, sql: str, **values: object) -> list[sqlite3.Row]:
         return _rows(
             self._db, sql, boot=self._boot, now_ms=int(time.time() * 1000),
-            mono_ms=int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000),
-            **values)
+            mono_ms=_mono_ms(), **values)
 
     def _warn_if_unknown(self, consumer: _Consumer) -> None:
         """No exception, because the relay may start after the application."""

@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
--- The changes of a table become messages, whoever makes them, and the
--- application is left as it is:
+-- The changes of a table become messages, whoever makes them:
 --
 --   sqlite3 -bail -cmd '.timeout 5000' gateway.db <triggers.sql
+--
+-- The relay is a second writer, so the application needs a busy timeout and
+-- BEGIN IMMEDIATE.  A migration that copies the table removes its triggers, so
+-- run this file after each one.  See docs/guides/existing-application.md.
 --
 -- A trigger runs in the transaction of the change: both, or neither.  It also
 -- fails with it: while the outbox is full (options max_rows, max_bytes) nothing

@@ -3,10 +3,11 @@
 if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
   return()
 endif()
-foreach(name calls handlers install relay)
+foreach(name calls handlers install relay transactions frameworks recent)
   postbag_add_process_test(clients_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
+postbag_label(prove clients_recent)
 postbag_add_process_test(lint_node ${CMAKE_CURRENT_SOURCE_DIR}/lint_node.py)
 
 # The others need not hold a job slot while the driver compiles.

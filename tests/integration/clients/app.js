@@ -4,9 +4,10 @@
 
 const fs = require("node:fs");
 const postbag = require("postbag");
+const { connect } = require("./driver");
 
 const options = JSON.parse(process.argv[3]);
-const db = postbag.connect(process.argv[2], { timeoutMs: options.timeoutMs });
+const db = connect(process.argv[2], options.timeoutMs);
 if ("wallMs" in options)
   Date.now = () => options.wallMs;
 
@@ -74,7 +75,7 @@ function handle(command) {
 }
 
 if ("pragma" in options)
-  db.pragma(options.pragma);
+  db.exec(`PRAGMA ${options.pragma}`);
 const { consumer = "valve", maxAttempts, retryMs = 10 } = options;
 const inbox = new postbag.Inbox(db).on(consumer, handle,
   { maxAttempts, retryBaseMs: retryMs, retryCapMs: retryMs });

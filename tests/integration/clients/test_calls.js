@@ -3,24 +3,39 @@
 "use strict";
 
 const assert = require("node:assert/strict");
+const { execFileSync } = require("node:child_process");
 const fs = require("node:fs");
 const { test } = require("node:test");
-const Database = require("better-sqlite3");
 const postbag = require("postbag");
+const { Database, connect, isBuiltIn } = require("./driver");
 
 const ID = "01234567-89ab-4def-8123-456789abcdef";
 const path = process.env.POSTBAG_DB;
-const db = postbag.connect(path);
-const rows = (sql) => db.prepare(sql).safeIntegers().raw().all();
+const db = connect(path);
+const command = (...words) =>
+  execFileSync(process.env.POSTBAG_COMMAND, words, { encoding: "utf8" });
 const put = (...values) =>
   postbag.transaction(db, () => postbag.put(db, ...values));
 
-test("connection settings", () => {
+function rows(sql, from = db) {
+  const statement = from.prepare(sql);
+  statement[isBuiltIn ? "setReadBigInts" : "safeIntegers"](true);
+  return statement.all().map((row) => Object.values(row).map(
+    (value) => value instanceof Uint8Array ? Buffer.from(value) : value));
+}
+
+function inMemory() {
+  const own = new Database(":memory:");
+  own.exec(`${command("init", "--sql")} CREATE TABLE t(n INTEGER PRIMARY KEY)`);
+  return own;
+}
+
+test("connection settings", { skip: isBuiltIn }, () => {
   assert.deepEqual(["synchronous", "busy_timeout", "wal_autocheckpoint"].map(
     (name) => db.pragma(name, { simple: true })), [2, 5000, 0]);
 });
 
-test("wrong databases are refused", () => {
+test("wrong databases are refused", { skip: isBuiltIn }, () => {
   assert.throws(() => postbag.connect(`${path}.2`), /does not exist/);
   assert.ok(!fs.existsSync(`${path}.2`));
   const other = new Database(`${path}.2`).exec("CREATE TABLE state(n)");
@@ -45,6 +60,7 @@ test("values are stored exactly", () => {
     "c"]]);
   for (const [payload, stored] of [["text", "text"], [21.5, "21.5"],
     [[null], "[null]"], [Buffer.alloc(0), Buffer.alloc(0)],
+    ["", ""], [new Uint8Array(0), Buffer.alloc(0)],
     [new Uint8Array([255]), Buffer.from([255])]]) {
     const id = put("t", payload).replaceAll("-", "");
     assert.deepEqual(rows(`SELECT payload FROM outbox WHERE id = x'${id}'`),
@@ -109,4 +125,55 @@ test("run waits for the application's transaction, and stops", async () => {
   db.exec("COMMIT");
   await running;
   assert.deepEqual(rows("SELECT state FROM inbox"), [["done"]]);
+});
+
+test("the boot time is as in C", () => {
+  command("put", path, "t", "-m", "x");
+  put("t", "x");
+  command("put", path, "t", "-m", "x");
+  const [before, own, after] = rows(
+    "SELECT substr(boot, 1, 8), mono_ms FROM outbox ORDER BY seq").slice(-3);
+  assert.deepEqual(own[0], before[0]);
+  assert.ok(before[1] - 10n <= own[1] && own[1] <= after[1]);
+});
+
+test("put joins the application's transaction, and keeps its rowid", () => {
+  const own = inMemory();
+  for (const [rowid, end] of [[500n, "ROLLBACK"], [0n, "COMMIT"],
+    [2n ** 63n - 1n, "ROLLBACK"]]) {
+    own.exec(`BEGIN; INSERT INTO t VALUES (${rowid})`);
+    postbag.put(own, "t", "x");
+    assert.deepEqual(rows("SELECT last_insert_rowid()", own), [[rowid]]);
+    own.exec(end);
+  }
+  assert.deepEqual(rows("SELECT n FROM t, outbox", own), [[0n]]);
+});
+
+test("the inbox works in memory", () => {
+  const own = inMemory();
+  own.exec(`INSERT INTO inbox(consumer, id, received_ms, content_hash)
+    VALUES ('a', x'ff', 0, zeroblob(32))`);
+  new postbag.Inbox(own)
+    .on("a", ({ id }) => postbag.put(own, "t", id.toString("hex"))).step();
+  assert.deepEqual(rows("SELECT state, outbox.payload FROM inbox, outbox", own),
+    [["done", "ff"]]);
+});
+
+test("promises and async drivers are refused", () => {
+  const own = inMemory();
+  assert.throws(() => postbag.transaction(own,
+    () => Promise.resolve(postbag.put(own, "t", "x"))), /promise/);
+  assert.deepEqual(rows("SELECT seq FROM outbox", own), []);
+  const mock = { inTransaction: true, prepare() {}, async exec() {} };
+  for (const other of [mock, {}, Promise.resolve(own)]) {
+    assert.throws(() => postbag.put(other, "t", "x"), /async driver/);
+    assert.throws(() => postbag.transaction(other, String), /async driver/);
+    assert.throws(() => new postbag.Inbox(other), /async driver/);
+  }
+});
+
+test("a connection may be opened again", { skip: !isBuiltIn }, () => {
+  db.close();
+  db.open();
+  put("t", "x");
 });

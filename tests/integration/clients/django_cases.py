@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: MIT
+"""The unit tests of the Django project of test_frameworks.py."""
+import contextlib
+
+import postbag
+from django.db import connection, transaction
+from django.test import TestCase, TransactionTestCase
+
+from plant.models import Reading
+from record import record
+
+
+def counts():
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT count(*) FROM outbox")
+        return Reading.objects.count(), cursor.fetchall()[0][0]
+
+
+class InMemory(TestCase):
+    def test_many_puts(self):
+        for _ in range(300):
+            postbag.put(connection, "t", "x")
+        self.assertEqual(counts(), (0, 300))
+
+    def test_inner_block_rolls_back(self):
+        with contextlib.suppress(KeyError), transaction.atomic():
+            record("undone", {})
+            raise KeyError
+        record("kept", {})
+        self.assertEqual(counts(), (1, 1))
+
+    def test_broken_transaction_is_refused(self):
+        with transaction.atomic():
+            transaction.set_rollback(True)
+            with self.assertRaises(transaction.TransactionManagementError):
+                postbag.put(connection, "t", "x")
+
+
+class Autocommit(TransactionTestCase):
+    def test_put_is_refused(self):
+        for db in connection, connection.connection:
+            with self.assertRaisesRegex(postbag.Error, "needs a transaction"):
+                postbag.put(db, "t", "x")
+        with self.assertRaisesRegex(TypeError, "their own transaction"):
+            with postbag.transaction(connection):
+                pass
+        self.assertEqual(counts(), (0, 0))

@@ -1,0 +1,265 @@
+# SPDX-License-Identifier: MIT
+"""The Python client on the application's connections: atomic, or it raises."""
+import asyncio
+import contextlib
+import errno
+import os
+import sqlite3
+import subprocess
+import sys
+
+import aiosqlite
+import sqlalchemy
+from sqlalchemy import orm
+
+import languages
+import rig
+from node_tools import HERE
+
+sys.path[:0] = [str(languages.Python.CLIENT.parent), str(HERE.parent / "cli")]
+import postbag  # noqa: E402
+
+HAS_AUTOCOMMIT = sys.version_info >= (3, 12)
+IMPLICIT = [{}, {"isolation_level": "IMMEDIATE"}]
+EXPLICIT = [{"isolation_level": None},
+            *[{"autocommit": True}] * HAS_AUTOCOMMIT]
+ALWAYS_OPEN = [{"autocommit": False}] * HAS_AUTOCOMMIT
+INSERT = "INSERT INTO state VALUES (NULL)"
+
+
+class State(orm.declarative_base()):
+    __tablename__ = "state"
+    n = sqlalchemy.Column(sqlalchemy.Integer, primary_key=True)
+
+
+def put(db):
+    postbag.put(db, "t", "x")
+
+
+class Case(languages.Python, languages.Case):
+    def setUp(self):
+        super().setUp()
+        self.db.run("CREATE TABLE state(n INTEGER PRIMARY KEY)")
+
+    def connect(self, path=None, **mode):
+        db = sqlite3.connect(path or self.db_path, **mode)
+        self.addCleanup(db.close)
+        return db
+
+    def assert_both(self, count):
+        self.assertEqual((self.count("state"), self.count("outbox")),
+                         (count, count))
+
+    def assert_atomic(self, block, body):
+        before = self.count("state")
+        with contextlib.suppress(KeyError), block() as db:
+            body(db)
+            raise KeyError
+        self.assert_both(before)
+        with block() as db:
+            body(db)
+            self.assert_both(before)
+        self.assert_both(before + 1)
+
+
+class Sqlite3(Case):
+    def test_put_may_be_first_in_the_drivers_transaction(self):
+        for mode in IMPLICIT + ALWAYS_OPEN:
+            own = self.connect(**mode)
+            self.assert_atomic(lambda: own,
+                               lambda db: put(db) or db.execute(INSERT))
+
+    def test_transaction_commits_or_is_refused(self):
+        for mode in IMPLICIT + EXPLICIT:
+            self.assert_atomic(
+                lambda: postbag.transaction(self.connect(**mode)),
+                lambda db: put(db) or db.execute(INSERT))
+        for mode in ALWAYS_OPEN:
+            with self.assertRaisesRegex(postbag.Error, "autocommit=False"):
+                with postbag.transaction(self.connect(**mode)):
+                    pass
+
+    def test_put_that_would_commit_alone_is_refused(self):
+        for mode in EXPLICIT:
+            with self.connect(**mode) as db:
+                self.assertRaisesRegex(postbag.Error, "needs a", put, db)
+        self.assert_both(0)
+
+    def test_half_a_block_is_not_committed(self):
+        for rest in put, lambda db: db.execute(INSERT):
+            with self.assertRaisesRegex(postbag.Error, "transaction"):
+                with postbag.transaction(self.connect()) as db:
+                    db.rollback()
+                    rest(db)
+        self.assert_both(0)
+
+    def test_first_put_takes_no_snapshot_before_the_lock(self):
+        db = self.connect()
+        db.execute("BEGIN")
+        other = [INSERT]
+        db.set_trace_callback(lambda sql: "INTO outbox" in sql and other
+                              and self.db.run(other.pop()))
+        put(db)
+        db.commit()
+        self.assert_both(1)
+
+    def test_last_insert_rowid_stays(self):
+        db = self.connect()
+        for rowid in 500, 0, -2**63, 2**63 - 1:
+            db.execute("INSERT INTO state VALUES (?)", (rowid,))
+            put(db)
+            self.assertRaises(postbag.Error, postbag.put, db, "#", "x")
+            self.assertEqual(db.execute("SELECT last_insert_rowid()")
+                             .fetchall(), [(rowid,)])
+            db.commit() if rowid == 0 else db.rollback()
+
+    def test_first_put_does_not_disturb_a_select(self):
+        for _ in range(3):
+            self.db.run(INSERT)
+        with postbag.transaction(self.connect()) as db:
+            for _ in db.execute("SELECT (SELECT count(*) FROM state"
+                                " WHERE n < s.n) FROM state AS s"):
+                put(db)
+        self.assert_both(3)
+
+    def test_put_works_where_attach_is_forbidden(self):
+        with self.connect() as db:
+            db.set_authorizer(lambda action, *_: sqlite3.SQLITE_DENY * (
+                action == sqlite3.SQLITE_ATTACH))
+            db.execute(INSERT)
+            put(db)
+        self.assert_both(1)
+
+    def test_inbox_in_memory(self):
+        db = self.connect(":memory:")
+        db.executescript(subprocess.check_output(
+            [rig.COMMAND, "init", "--sql"], text=True))
+        with db:
+            db.execute("INSERT INTO inbox(consumer, id, received_ms,"
+                       " content_hash) VALUES ('a', 'c1', 0, zeroblob(32))")
+        self.assertTrue(postbag.Inbox(db).on("a", lambda _: put(db)).step())
+        self.assertEqual(db.execute("SELECT state FROM inbox, outbox")
+                         .fetchall(), [("done",)])
+
+    def test_boot_time_is_as_in_c_under_any_seccomp_filter(self):
+        os.environ["POSTBAG"] = rig.COMMAND
+        import test_boot_state as boot
+        in_c = [rig.COMMAND, "put", self.db_path, "t", "-m", "x"]
+        in_python = [
+            *self.PROGRAM, "-c", "import postbag, sys\n"
+            "with postbag.transaction(postbag.connect(sys.argv[1])) as db:"
+            " postbag.put(db, 't', 'x')", self.db_path]
+        actions = [boot.ALLOW, boot.FAIL, boot.FAIL | errno.EPERM, boot.KILL]
+        for action in [None] + (actions if boot.CALLS else []):
+            for command in in_c, in_python, in_c:
+                subprocess.check_output(
+                    command, env=self.env,
+                    preexec_fn=action and boot.filter_clock_calls(action))
+            boots, times = zip(*self.db.rows(
+                "SELECT boot, mono_ms FROM outbox ORDER BY seq")[-3:])
+            self.assertEqual(len(set(boots)), 1, boots)
+            self.assertEqual(list(times), sorted(times))
+
+
+class Async(Case):
+    def test_aiosqlite_is_refused(self):
+        async def main():
+            async with aiosqlite.connect(self.db_path) as db:
+                await db.execute(INSERT)
+                for call in put, postbag.Inbox, postbag.transaction(db)(id):
+                    self.assertRaisesRegex(TypeError, "async", call, db)
+        asyncio.run(main())
+
+    def test_async_session_is_refused(self):
+        from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+
+        async def main():
+            engine = create_async_engine(f"sqlite+aiosqlite:///{self.db_path}")
+            try:
+                async with AsyncSession(engine) as session:
+                    for db in session, await session.connection():
+                        self.assertRaisesRegex(TypeError, "async", put, db)
+                    with self.assertRaisesRegex(TypeError, "async"):
+                        await session.run_sync(put)
+            finally:
+                await engine.dispose()
+        asyncio.run(main())
+
+    def test_only_a_plain_function_can_be_decorated(self):
+        db = self.connect()
+        decorate = postbag.transaction(db)
+        self.assertRaisesRegex(TypeError, "async", decorate, asyncio.sleep)
+        both = decorate(lambda: put(db) or db.execute(INSERT))
+        both()
+        both()
+        self.assert_both(2)
+
+    def test_unrelated_task_cannot_join_a_transaction(self):
+        db = self.connect()
+
+        async def write():
+            with postbag.transaction(db):
+                db.execute(INSERT)
+                put(db)
+
+        async def main():
+            unrelated = asyncio.create_task(write())
+            with postbag.transaction(db):
+                await asyncio.create_task(write())
+            with self.assertRaisesRegex(postbag.Error, "another async task"):
+                await unrelated
+            await write()
+        asyncio.run(main())
+        self.assert_both(2)
+
+
+class SqlAlchemy(Case):
+    def engine(self, **options):
+        engine = sqlalchemy.create_engine(f"sqlite:///{self.db_path}",
+                                          **options)
+        self.addCleanup(engine.dispose)
+        return engine
+
+    def test_session_with_unflushed_objects(self):
+        for mode in IMPLICIT + ALWAYS_OPEN:
+            for target in (
+                    lambda s: s, lambda s: orm.scoped_session(lambda: s),
+                    lambda s: s.connection(),
+                    lambda s: s.connection().connection,
+                    lambda s: s.connection().connection.driver_connection):
+                self.assert_atomic(
+                    orm.sessionmaker(self.engine(connect_args=mode)).begin,
+                    lambda s: s.add(State()) or put(target(s)))
+
+    def test_put_in_a_flush_and_in_a_savepoint(self):
+        with orm.Session(self.engine()) as session, session.begin():
+            sqlalchemy.event.listen(session, "before_flush",
+                                    lambda *_: put(session))
+            session.add(State())
+            with contextlib.suppress(KeyError), session.begin_nested():
+                put(session)
+                raise KeyError
+        self.assert_both(1)
+
+    def test_connection(self):
+        self.assert_atomic(self.engine().begin,
+                           lambda db: put(db) or db.exec_driver_sql(INSERT))
+        with self.engine(future=True).connect() as db:
+            put(db)
+            db.commit()
+        self.assertEqual(self.count("outbox"), 2)
+
+    def test_autocommit_is_refused(self):
+        blocks = [self.engine(isolation_level="AUTOCOMMIT").begin]
+        if sqlalchemy.__version__.startswith("1."):
+            blocks += [self.engine().connect,
+                       orm.sessionmaker(self.engine(), autocommit=True)]
+        for block in blocks:
+            with block() as db:
+                self.assertRaisesRegex(postbag.Error, "needs a", put, db)
+        self.assertRaisesRegex(TypeError, "Engine", put, self.engine())
+        self.assert_both(0)
+
+
+if __name__ == "__main__":
+    rig.main()
