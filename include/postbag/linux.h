@@ -20,8 +20,10 @@ POSTBAG_API const struct postbag_port *postbag_linux_port(void);
 POSTBAG_API const struct postbag_port *postbag_linux_port_v2(void);
 /** @copydoc postbag_linux_port_v2 */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v3(void);
+/** @copydoc postbag_linux_port_v2 */
+POSTBAG_API const struct postbag_port *postbag_linux_port_v4(void);
 /** @cond */
-#define postbag_linux_port postbag_linux_port_v3
+#define postbag_linux_port postbag_linux_port_v4
 /** @endcond */
 
 #ifdef __cplusplus

@@ -24,6 +24,7 @@ struct postbag_wake;
 struct postbag_gate;
 struct postbag_thread;
 struct postbag_lock;
+struct postbag_guard;
 
 /** 2024-01-01.  An earlier wall clock counts as not set. */
 #define POSTBAG_CLOCK_IS_SET_MS INT64_C(1704067200000)
@@ -137,6 +138,17 @@ struct postbag_port {
     /** OPTIONAL.  Return 1 if the wall clock is known not to be synchronized;
         0 if it is, or if that is unknown.  Called for each put. */
     int (*is_clock_unsynced)(void *ctx);
+    /** OPTIONAL.  A number that differs in a forked child. */
+    int64_t (*process_id)(void *ctx);
+    /** OPTIONAL with the next two, for systems where a process can lose SQLite's
+        file locks.  Keep other processes from deleting the WAL of the database
+        at path, which SQLite has open until after guard_free.  *out is NULL if
+        that is impossible.  POSTBAG_ESTORAGE: it has already happened. */
+    int (*guard_new)(void *ctx, const char *path, struct postbag_guard **out);
+    /** Called before each commit.  POSTBAG_ESTORAGE: SQLite's files or locks are
+        lost for good.  POSTBAG_EBUSY: is_writing, but the write lock is lost. */
+    int (*guard_check)(void *ctx, struct postbag_guard *g, int is_writing);
+    void (*guard_free)(void *ctx, struct postbag_guard *g);
 };
 
 #ifdef __cplusplus

@@ -69,6 +69,10 @@
  *   the result, or repeat the call if that is idempotent.
  * - Use a writer only on the thread that uses its connection.  Its calls block
  *   on SQLite only, unless noted.
+ * - Open handles after fork() or daemon().  In a child, inherited ones return
+ *   ESTATE, and closing them does nothing.
+ * - A call that writes returns ESTORAGE once the database's files are gone from
+ *   their paths, or SQLite's locks are lost (docs/connection.md).
  * - The *gate* is a first-come, first-served lock in front of SQLite's write
  *   lock, shared by an engine and its writers.
  */
@@ -131,7 +135,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_open(struct postbag **out,
 POSTBAG_API POSTBAG_CHECK int postbag_start(struct postbag *p);
 
 /**
- * Create a writer on your connection.  It sets no hook and no pragma there.
+ * Create a writer on your connection.  It sets no hook and no pragma there, and
+ * leaves sqlite3_last_insert_rowid() as it is, though not sqlite3_changes().
  * @return POSTBAG_OK, ESTATE (no busy timeout), ESCHEMA (no outbox in "main",
  *         or see struct postbag_schema), ECORRUPT (the schema version is
  *         missing), ESTORAGE (not WAL, UTF-16, or not opened as the engine's
@@ -172,9 +177,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
 
 /**
  * COMMIT, leave the gate and wake the engine.
- * @return POSTBAG_OK: committed.  EBUSY, ENOSPC, ENOMEM, EINVAL (a deferred
- *         constraint failed): rolled back.  ENOTXN.  EIO, which includes no
- *         memory or space for the WAL index: the outcome is unknown.
+ * @return POSTBAG_OK: committed.  EBUSY, ENOSPC, ENOMEM, ESTORAGE, EINVAL (a
+ *         deferred constraint failed): rolled back.  ENOTXN.  EIO, which includes
+ *         no memory or space for the WAL index: the outcome is unknown.
  * @note Syncs only as the connection's own `synchronous` setting requires.
  * @see postbag_find() to resolve an unknown outcome
  */
@@ -255,7 +260,8 @@ struct postbag_message {
 struct postbag_writer_config {
     size_t struct_size;
     /** Borrowed until postbag_writer_close().  Must be in WAL mode, come from
-        the process's only copy of SQLite, and have the outbox in "main". */
+        the process's only copy of SQLite, and have the outbox in "main".
+        Without an engine it may be in memory, for unit tests. */
     struct sqlite3 *db;
     const struct postbag_port *port; /**< borrowed likewise */
     /** The engine in this process, whose gate the writer shares and which

@@ -53,6 +53,14 @@ int postbag__linux_lock_file(
     void *ctx, const char *path, struct postbag_lock **out);
 void postbag__linux_unlock_file(void *ctx, struct postbag_lock *l);
 
+/* guard.c */
+int64_t postbag__linux_process_id(void *ctx);
+int postbag__linux_guard_new(
+    void *ctx, const char *path, struct postbag_guard **out);
+int postbag__linux_guard_check(
+    void *ctx, struct postbag_guard *g, int is_writing);
+void postbag__linux_guard_free(void *ctx, struct postbag_guard *g);
+
 /* file.c */
 int postbag__linux_replace_file(
     void *ctx, const char *path, const void *buf, size_t len);

@@ -50,13 +50,30 @@ static const struct postbag_port v2 = {
     V2_FUNCTIONS,
 };
 
+#define V3_FUNCTIONS \
+    V2_FUNCTIONS, .is_copy_on_write = postbag__linux_is_copy_on_write, \
+                  .is_clock_unsynced = postbag__linux_is_clock_unsynced
+
 static const struct postbag_port v3 = {
-    .struct_size = sizeof(v3),
-    V2_FUNCTIONS,
-    .is_copy_on_write = postbag__linux_is_copy_on_write,
-    .is_clock_unsynced = postbag__linux_is_clock_unsynced,
+    .struct_size = offsetof(struct postbag_port, process_id),
+    V3_FUNCTIONS,
 };
 
+static const struct postbag_port v4 = {
+    .struct_size = sizeof(v4),
+    V3_FUNCTIONS,
+    .process_id = postbag__linux_process_id,
+    .guard_new = postbag__linux_guard_new,
+    .guard_check = postbag__linux_guard_check,
+    .guard_free = postbag__linux_guard_free,
+};
+
+const struct postbag_port *postbag_linux_port_v4(void)
+{
+    return &v4;
+}
+
+/* For binaries that were compiled against release 0.3.0. */
 const struct postbag_port *postbag_linux_port_v3(void)
 {
     return &v3;

@@ -193,7 +193,11 @@ static int storage_check(void *ctx, const char *path)
    make_directory  do not get the database's owner and mode
    deflate       without it option compress is refused
    is_copy_on_write  without it the database's free pages always count as room
-   is_clock_unsynced without it no message gets timequality=unsynced */
+   is_clock_unsynced without it no message gets timequality=unsynced
+   process_id    without it the use of a handle after a fork is not refused
+   guard_new     without these three, lost file locks are noticed only once the
+   guard_check   WAL has been deleted, and only with file_id
+   guard_free */
 static const struct postbag_port template_port = {
     .struct_size = sizeof(template_port),
     /* FILL: .ctx, if your functions need something; they all get it */

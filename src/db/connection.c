@@ -10,6 +10,8 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "db/fault.h"
+#include "db/guard.h"
+#include "db/last_close.h"
 #include "db/statement.h"
 #include "db/wal.h"
 #include "postbag/port.h"
@@ -330,10 +332,14 @@ static int configure(struct db *db, const struct postbag_port *port,
         err = postbag__exec(db, sync == DB_FULL ? "PRAGMA synchronous=FULL"
                                                 : "PRAGMA synchronous=NORMAL");
     db->sync = sync;
-    /* keep the -wal file's blocks: laying it out anew costs flash */
+    /* see last_close.h */
     (void)sqlite3_file_control(
         db->handle, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
-    return err;
+    if (err != POSTBAG_OK || port == NULL)
+        return err;
+    /* a new WAL is opened by the first read */
+    err = postbag__exec(db, "PRAGMA schema_version");
+    return err == POSTBAG_OK ? postbag__guard_open(db, port) : err;
 }
 
 /* Closes a connection that failed to open.  SQLite reports a lack of inodes as
@@ -458,12 +464,15 @@ int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
 
 void postbag__db_close(struct db *db)
 {
+    if (postbag__is_forked(db))
+        return;
+    postbag__guard_close(db);
     (void)sqlite3_finalize(db->rollback);
     db->rollback = NULL;
     if (db->owned && db->handle != NULL) {
         /* SQLite opens the WAL at the first read, which may not have come */
         postbag__shm_forget(db);
-        (void)sqlite3_close_v2(db->handle);
+        postbag__close_and_clear_wal(db);
     }
     db->handle = NULL;
 }
@@ -508,7 +517,8 @@ int postbag__db_borrow(struct db *db, struct sqlite3 *handle)
     if (err != POSTBAG_OK)
         return err;
     read_traits(db, vfs->zName);
-    err = require_pragma(db, "PRAGMA main.journal_mode", "wal",
+    err = require_pragma(db, "PRAGMA main.journal_mode",
+        postbag__db_file(db) == NULL ? "memory" : "wal",
         "the connection is not in WAL mode: PRAGMA journal_mode=WAL");
     if (err == POSTBAG_OK)
         err = check_encoding(db);

@@ -26,7 +26,7 @@ POSTBAG_CHECK int postbag__db_demand_traits(struct db *db, unsigned traits);
 POSTBAG_CHECK int postbag__db_open(struct db *db, const char *path,
     unsigned how, enum db_sync sync, uint32_t busy_ms);
 /* The same for a process's first connection, which also allocates the -shm
- * file: see postbag__shm_back. */
+ * file (postbag__shm_back).  If it writes, it gets a guard (guard.h). */
 POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
     const struct postbag_port *port, const char *path, unsigned how,
     enum db_sync sync, uint32_t busy_ms);
@@ -51,7 +51,7 @@ void postbag__db_run_triggers(struct db *db, int is_on);
 POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
 
 /* Wraps the application's connection.  It must belong to this SQLite library
- * and use WAL and UTF-8. */
+ * and use UTF-8, and WAL unless it is in memory. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
 
 /* Checks that SQLite is new enough and was built with threads and JSON. */

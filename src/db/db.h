@@ -8,6 +8,7 @@
 
 #include "db/connection.h"
 #include "db/fault.h"
+#include "db/guard.h"
 #include "db/statement.h"
 #include "db/wal.h"
 

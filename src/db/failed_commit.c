@@ -5,35 +5,7 @@
 #include <sqlite3.h>
 #include <string.h>
 
-enum {
-    WAL_HEADER_BYTES = 32,
-    FRAME_HEADER_BYTES = 24,
-    INDEX_REGION_BYTES = 32768,
-    INDEX_MAX_FRAME = 4 /* the header's 32-bit word with the last commit */
-};
-
-static int is_exclusive(void *ctx, int count, char **values, char **names)
-{
-    (void)ctx;
-    (void)count;
-    (void)names;
-    return values[0][0] == 'e';
-}
-
-/* NULL also in exclusive locking mode, where SQLite keeps it to itself. */
-static const volatile uint32_t *wal_index(struct db *db)
-{
-    sqlite3_file *file = postbag__db_file(db);
-    volatile void *index = NULL;
-
-    if (file->pMethods->iVersion < 2 || file->pMethods->xShmMap == NULL ||
-        sqlite3_exec(db->handle, "PRAGMA main.locking_mode", is_exclusive, NULL,
-            NULL) != SQLITE_OK ||
-        file->pMethods->xShmMap(file, 0, INDEX_REGION_BYTES, 0, &index) !=
-            SQLITE_OK)
-        return NULL;
-    return index;
-}
+enum { WAL_HEADER_BYTES = 32, FRAME_HEADER_BYTES = 24 };
 
 /* Zeroes the page number.  A full copy-on-write file system refuses even that,
  * but can still truncate. */
@@ -81,7 +53,7 @@ static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 int postbag__erase_failed_commit(struct db *db)
 {
     sqlite3_file *wal = postbag__db_wal(db);
-    const volatile uint32_t *index = wal == NULL ? NULL : wal_index(db);
+    const volatile uint32_t *index = postbag__db_wal_index(db);
     int is_erased;
 
     if (index == NULL)

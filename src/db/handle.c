@@ -35,3 +35,31 @@ int postbag__db_has_moved(struct db *db)
         db->handle, "main", SQLITE_FCNTL_HAS_MOVED, &moved);
     return moved;
 }
+
+static int is_exclusive(void *ctx, int count, char **values, char **names)
+{
+    (void)ctx;
+    (void)count;
+    (void)names;
+    return values[0][0] == 'e';
+}
+
+int postbag__db_is_exclusive(struct db *db)
+{
+    return sqlite3_exec(db->handle, "PRAGMA main.locking_mode", is_exclusive,
+               NULL, NULL) != SQLITE_OK;
+}
+
+const volatile uint32_t *postbag__db_wal_index(struct db *db)
+{
+    enum { INDEX_REGION_BYTES = 32768 };
+    sqlite3_file *file = postbag__db_file(db);
+    volatile void *index = NULL;
+
+    if (postbag__db_wal(db) == NULL || file->pMethods->iVersion < 2 ||
+        file->pMethods->xShmMap == NULL || postbag__db_is_exclusive(db) ||
+        file->pMethods->xShmMap(file, 0, INDEX_REGION_BYTES, 0, &index) !=
+            SQLITE_OK)
+        return NULL;
+    return index;
+}

@@ -11,6 +11,7 @@
 
 struct sqlite3_file;
 struct sqlite3_stmt;
+struct postbag_guard;
 struct postbag_port;
 
 /* How durable a commit is: SQLite's `synchronous` in WAL mode. */
@@ -26,16 +27,26 @@ enum db_trait {
     DB_TRAITS = DB_SINGLE | DB_PADDED
 };
 
+/* See guard.h. */
+struct db_guard {
+    const struct postbag_port *port; /* NULL: not guarded */
+    struct postbag_guard *locks;     /* NULL: the port has none */
+    int64_t process;
+    uint64_t wal_id; /* 0: unknown */
+};
+
 struct db {
     struct sqlite3 *handle;
     struct sqlite3_stmt *rollback; /* prepared ahead, to work without memory */
     int owned; /* 0: borrowed from the application, which closes it */
     enum db_sync sync;
-    unsigned traits;            /* enum db_trait */
-    uint32_t busy_ms;           /* longest wait for another process's lock */
-    uint32_t own_busy_ms;       /* busy_ms outside a write turn */
-    uint32_t random;            /* jitter of the waits */
-    uint32_t commits;           /* calls of postbag__commit */
+    unsigned traits;      /* enum db_trait */
+    uint32_t busy_ms;     /* longest wait for another process's lock */
+    uint32_t own_busy_ms; /* busy_ms outside a write turn */
+    uint32_t random;      /* jitter of the waits */
+    uint32_t commits;     /* calls of postbag__commit */
+    int64_t last_rowid;   /* borrowed: of our own last INSERT */
+    struct db_guard guard;
     struct postbag_fault fault; /* the last error */
 };
 
@@ -43,10 +54,17 @@ struct db {
 struct sqlite3_file *postbag__db_file(struct db *db);
 /* The same for the WAL; NULL before the connection's first read. */
 struct sqlite3_file *postbag__db_wal(struct db *db);
+/* The words of the WAL index's header, valid until close.  NULL without a WAL,
+ * and in exclusive locking mode, where SQLite keeps it to itself. */
+const volatile uint32_t *postbag__db_wal_index(struct db *db);
+/* Of the last commit: its frame, and the pages that the file must have. */
+enum { INDEX_MAX_FRAME = 4, INDEX_PAGES = 5 };
 /* Absolute path of the file, symbolic links resolved; borrowed until close. */
 const char *postbag__db_path(const struct db *db);
 
 /* 1 if the open file was moved, deleted or replaced. */
 int postbag__db_has_moved(struct db *db);
+/* Is its locking_mode EXCLUSIVE?  Also 1 if that cannot be read. */
+int postbag__db_is_exclusive(struct db *db);
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "db/failed_commit.h"
 #include "db/fault.h"
+#include "db/guard.h"
 
 /* ---- statements ---- */
 
@@ -120,13 +121,30 @@ void postbag__bind_column(struct stmt *s, int index, struct stmt *from, int col)
                             sqlite3_column_value(from->handle, col)));
 }
 
+/* The last_insert_rowid of a borrowed connection is the application's. */
+static int step(struct stmt *s)
+{
+    struct db *db = s->db;
+    int64_t before;
+    int rc;
+
+    if (db->owned)
+        return sqlite3_step(s->handle);
+    before = sqlite3_last_insert_rowid(db->handle);
+    sqlite3_set_last_insert_rowid(db->handle, db->last_rowid);
+    rc = sqlite3_step(s->handle);
+    db->last_rowid = sqlite3_last_insert_rowid(db->handle);
+    sqlite3_set_last_insert_rowid(db->handle, before);
+    return rc;
+}
+
 int postbag__row(struct stmt *s)
 {
     int err = is_ready(s) ? POSTBAG_OK : s->err;
     int rc;
 
     if (err == POSTBAG_OK) {
-        rc = sqlite3_step(s->handle);
+        rc = step(s);
         if (rc == SQLITE_ROW)
             return 1;
         err = rc == SQLITE_DONE ? POSTBAG_OK : postbag__db_fault(s->db, rc);
@@ -266,7 +284,7 @@ int64_t postbag__changes(struct db *db)
 
 int64_t postbag__last_rowid(struct db *db)
 {
-    return sqlite3_last_insert_rowid(db->handle);
+    return db->owned ? sqlite3_last_insert_rowid(db->handle) : db->last_rowid;
 }
 
 /* ---- transactions ---- */
@@ -308,8 +326,10 @@ static int commit_error(struct db *db, int err)
 
 int postbag__commit(struct db *db)
 {
-    int err = commit_error(db, postbag__exec(db, "COMMIT"));
+    int err = postbag__guard_check(db);
 
+    if (err == POSTBAG_OK)
+        err = commit_error(db, postbag__exec(db, "COMMIT"));
     db->commits++;
     if (err != POSTBAG_OK)
         postbag__rollback(db);
@@ -328,7 +348,7 @@ int postbag__rollback_prepare(struct db *db)
 
 void postbag__rollback(struct db *db)
 {
-    if (!postbag__in_transaction(db))
+    if (!postbag__in_transaction(db) || postbag__is_forked(db))
         return;
     if (db->rollback != NULL) {
         (void)sqlite3_step(db->rollback);

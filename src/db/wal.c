@@ -180,10 +180,24 @@ int64_t postbag__db_file_bytes(struct db *db)
                : 0;
 }
 
-int postbag__db_is_too_large(struct db *db, int64_t file_bytes)
+/* SQLite calls a file corrupt that is shorter than its last commit says.  That
+ * includes space ahead if the file was once opened without a WAL. */
+static int64_t least_size(struct db *db, int64_t page_size)
 {
-    return file_bytes != 0 &&
-           postbag__db_file_bytes(db) > file_bytes + CHUNK_BYTES;
+    const volatile uint32_t *index = postbag__db_wal_index(db);
+
+    return index == NULL || index[INDEX_MAX_FRAME] == 0
+               ? postbag__db_file_bytes(db)
+               : index[INDEX_PAGES] * page_size;
+}
+
+int postbag__db_is_too_large(
+    struct db *db, int64_t page_size, int64_t file_bytes)
+{
+    int64_t size = postbag__db_file_bytes(db) - CHUNK_BYTES;
+
+    return file_bytes != 0 && size > file_bytes &&
+           size > least_size(db, page_size);
 }
 
 static int64_t wanted_size(int64_t used_bytes, int64_t file_bytes)
@@ -231,12 +245,15 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t size = postbag__db_file_bytes(checkpoints);
     int64_t pages = 0;
     int64_t keep;
+    int64_t least;
     int err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
 
     *keep_out = 0;
     if (err != POSTBAG_OK || size == 0)
         return err;
-    keep = wanted_size(pages * page_size, file_bytes) + CHUNK_BYTES - 1;
+    keep = wanted_size(pages * page_size, file_bytes);
+    least = least_size(db, page_size);
+    keep = (keep > least ? keep : least) + CHUNK_BYTES - 1;
     keep -= keep % CHUNK_BYTES;
     if (keep < size)
         *keep_out = keep;

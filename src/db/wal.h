@@ -44,7 +44,8 @@ enum { DB_AHEAD_BYTES = 256 * 1024 };
 /* 0 if it is unknown. */
 int64_t postbag__db_file_bytes(struct db *db);
 /* Would a checkpoint shrink the file?  Never for file_bytes 0. */
-int postbag__db_is_too_large(struct db *db, int64_t file_bytes);
+int postbag__db_is_too_large(
+    struct db *db, int64_t page_size, int64_t file_bytes);
 /* Grows the file in chunks, as far as there is space.  It uses the file handle
  * of `checkpoints`.  frames: see postbag__wal_frames.
  * Returns 1 if the file has grown, 0 if not, or an error. */

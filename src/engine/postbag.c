@@ -26,6 +26,15 @@ static int64_t now_us(const struct postbag *p)
     return p->config.port->mono_us(p->config.port->ctx);
 }
 
+int postbag__refuse_fork(const struct postbag *p)
+{
+    if (!postbag__is_forked(&p->engine.db))
+        return 0;
+    postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, POSTBAG_ESTATE,
+        POSTBAG__FORKED_TEXT);
+    return 1;
+}
+
 int postbag_open(struct postbag **out, const struct postbag_config *config,
     struct postbag_fault *why)
 {
@@ -219,7 +228,8 @@ int postbag_start(struct postbag *p)
 
     if (p == NULL)
         return POSTBAG_EINVAL;
-    if (p->is_running || p->config.port->thread_start == NULL)
+    if (postbag__refuse_fork(p) || p->is_running ||
+        p->config.port->thread_start == NULL)
         return POSTBAG_ESTATE;
     err = prepare(p);
     if (err != POSTBAG_OK)
@@ -241,7 +251,7 @@ int postbag_step(struct postbag *p, int64_t *next_us_out)
 
     if (p == NULL || next_us_out == NULL)
         return POSTBAG_EINVAL;
-    if (p->is_running)
+    if (postbag__refuse_fork(p) || p->is_running)
         return POSTBAG_ESTATE;
     port = p->config.port;
     *next_us_out = now_us(p) + STORAGE_RETRY_US;
@@ -260,7 +270,7 @@ int postbag_work(struct postbag *p, int *did_out)
     if (p == NULL || did_out == NULL)
         return POSTBAG_EINVAL;
     *did_out = 0;
-    if (p->is_running)
+    if (postbag__refuse_fork(p) || p->is_running)
         return POSTBAG_ESTATE;
     err = prepare(p);
     if (err != POSTBAG_OK || p->engine.inbound.workers == NULL)
@@ -305,13 +315,15 @@ int postbag_stop(struct postbag *p, uint32_t grace_ms)
 {
     if (p == NULL)
         return POSTBAG_EINVAL;
+    if (postbag__refuse_fork(p))
+        return POSTBAG_ESTATE;
     halt(p, grace_ms);
     return p->is_drained ? POSTBAG_OK : POSTBAG_EAGAIN;
 }
 
 void postbag_close(struct postbag *p)
 {
-    if (p == NULL)
+    if (p == NULL || postbag__is_forked(&p->engine.db))
         return;
     if (p->is_running)
         halt(p, 0);

@@ -31,4 +31,8 @@ static inline struct shared *postbag__engine_shared(struct postbag *p)
     return p == NULL ? NULL : &p->engine.shared;
 }
 
+/* Returns 1, and logs it, in a forked child.  The threads are missing there, and
+ * the sockets and locks are the parent's. */
+int postbag__refuse_fork(const struct postbag *p);
+
 #endif

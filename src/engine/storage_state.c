@@ -18,13 +18,13 @@ int postbag__storage_check_file(struct storage_state *s, int64_t now_us)
     if (now_us < s->file_check_us)
         return 0;
     s->file_check_us = now_us + FILE_CHECK_US;
-    s->has_moved = postbag__db_has_moved(s->ctx->db);
+    s->has_moved = postbag__guard_check(s->ctx->db) != POSTBAG_OK;
     if (s->has_moved == had_moved)
         return 0;
     if (s->has_moved)
         postbag__log(s->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_ESTORAGE,
-            "the database was moved, deleted or replaced under the relay:"
-            " nothing is sent; restart the relay");
+            "nothing is sent until the relay is restarted: %s",
+            s->ctx->db->fault.text);
     else
         postbag__log(s->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
             "the database is back in its place");
@@ -77,6 +77,8 @@ int postbag__storage_note_error(
     int is_first = s->damage_us == 0;
 
     log_error(s, now_us, what, err);
+    if (err == POSTBAG_ESTORAGE && !s->has_moved)
+        s->file_check_us = 0;
     if (err != POSTBAG_ECORRUPT)
         return 0;
     s->damage_us = now_us;

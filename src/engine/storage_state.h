@@ -21,7 +21,7 @@ struct storage_state {
     int64_t damage_us; /* when corruption was last seen; 0: never */
     int64_t damage_pause_us;
     int64_t file_check_us; /* next check of has_moved */
-    int has_moved;         /* the file is gone from its path */
+    int has_moved;         /* the files or their locks are gone */
 };
 
 /* Update has_moved if a check is due.  Returns 1 if the file has just moved. */

@@ -51,6 +51,8 @@ int postbag_writer_open(struct postbag_writer **out,
     err = adopt_config(&mine, config, why);
     if (err != POSTBAG_OK)
         return err;
+    if (mine.engine != NULL && postbag__is_forked(&mine.engine->engine.db))
+        return postbag__fail(why, POSTBAG_ESTATE, POSTBAG__FORKED_TEXT);
     err = postbag__writer_open(
         &w, mine.db, mine.port, postbag__engine_shared(mine.engine), why);
     if (w == NULL)
@@ -58,7 +60,7 @@ int postbag_writer_open(struct postbag_writer **out,
     if (mine.begin_timeout_ms != 0)
         w->begin_timeout_ms = mine.begin_timeout_ms;
     w->reply_topics = mine.reply_topics;
-    if (!mine.allow_no_busy_timeout)
+    if (!mine.allow_no_busy_timeout && postbag__db_file(&w->db) != NULL)
         err = check_busy_timeout(w);
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, &w->db.fault);

@@ -92,13 +92,9 @@ int postbag_inbox_add(
     err = postbag__adopt(&c, sizeof(c), cmd);
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err, "add: unsupported struct_size");
-    if (!postbag__in_transaction(&w->db))
-        return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
-            "postbag_inbox_add needs an open transaction");
-    if (postbag__db_has_moved(&w->db))
-        return postbag__fail(&w->db.fault, POSTBAG_ESTORAGE,
-            "the database was moved, deleted or replaced: open it again");
-    err = check_arguments(&c, ttl_ms, &w->db.fault);
+    err = postbag__writer_check_transaction(w, "postbag_inbox_add");
+    if (err == POSTBAG_OK)
+        err = check_arguments(&c, ttl_ms, &w->db.fault);
     if (err == POSTBAG_OK)
         err = check_limits(w, &c);
     return err == POSTBAG_OK ? insert(w, &c, ttl_ms) : err;

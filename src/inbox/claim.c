@@ -46,15 +46,6 @@ static int is_between(const char *text, size_t least, size_t most)
            (len == 0 || postbag__utf8_is_valid(text, len));
 }
 
-static int check_transaction(struct postbag_writer *w)
-{
-    if (postbag__in_transaction(&w->db))
-        return POSTBAG_OK;
-    return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
-        "claim and finish need an open transaction: call postbag_begin or run"
-        " BEGIN IMMEDIATE");
-}
-
 static int check(const struct postbag_request *r, struct postbag_fault *why)
 {
     if (!is_between(r->consumer, 1, CONSUMER_MAX))
@@ -178,7 +169,7 @@ int postbag_inbox_claim(struct postbag_writer *w,
     w->result = NULL;
     err = check(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
-        err = check_transaction(w);
+        err = postbag__writer_check_transaction(w, "a claim");
     if (err == POSTBAG_OK)
         err = claim(w, &mine, &found);
     if (err == POSTBAG_OK)
@@ -221,6 +212,6 @@ int postbag_inbox_finish(struct postbag_writer *w, int64_t arrival,
     if (result_len > POSTBAG_RESULT_MAX)
         return postbag__fail(&w->db.fault, POSTBAG_ETOOBIG,
             "a result must be at most %d bytes", POSTBAG_RESULT_MAX);
-    err = check_transaction(w);
+    err = postbag__writer_check_transaction(w, "a claim");
     return err == POSTBAG_OK ? finish(w, arrival, result, result_len) : err;
 }

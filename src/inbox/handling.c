@@ -104,6 +104,8 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
     err = postbag__db_open(&h->db, c->db_path,
         DB_WRITE | postbag__shared_traits(c->shared), DB_FULL,
         HANDLING_LOCK_WAIT_MS);
+    if (err == POSTBAG_OK)
+        err = postbag__guard_open(&h->db, c->port);
     if (err != POSTBAG_OK)
         return err;
     err = c->port->boot_id(c->port->ctx, h->boot);

@@ -149,9 +149,9 @@ int postbag_inbox_done(struct postbag_writer *w, int64_t arrival)
 
     if (w == NULL)
         return POSTBAG_EINVAL;
-    if (!postbag__in_transaction(&w->db))
-        return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
-            "postbag_inbox_done needs the open transaction of the effect");
+    err = postbag__writer_check_transaction(w, "postbag_inbox_done");
+    if (err != POSTBAG_OK)
+        return err;
     at = now_of(w);
     postbag__inbox_open(&store, &w->db);
     err = postbag__feedback_trace(&store.feedback, arrival, &echo);

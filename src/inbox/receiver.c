@@ -109,6 +109,8 @@ static int start(struct receiver *r)
     err = postbag__db_open(&r->db, r->config.db_path,
         DB_WRITE | postbag__shared_traits(r->config.shared), DB_FULL,
         r->config.accept_ms);
+    if (err == POSTBAG_OK)
+        err = postbag__guard_open(&r->db, port);
     if (err != POSTBAG_OK)
         return err;
     r->identifier.max_payload = r->config.max_payload;
@@ -478,10 +480,6 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
 
 static int end(struct receiver *r, int err)
 {
-    /* Unacknowledged, the command is redelivered to the new file. */
-    if (err == POSTBAG_OK && postbag__db_has_moved(&r->db))
-        err = postbag__fail(&r->db.fault, POSTBAG_ESTORAGE,
-            "the database was moved, deleted or replaced");
     err = postbag__turn_end(&r->db, r->config.shared, err);
     if (err == POSTBAG_OK)
         postbag__writer_committed(r->writer, 1);

@@ -116,7 +116,8 @@ static struct checkpoint_plan plan_checkpoint(const struct housekeeper *h)
 
     if (space->wal_frames < plan.frames)
         plan.frames = plan.urgent_frames = space->wal_frames;
-    if (space->is_tight && postbag__db_is_too_large(h->db, space->file_bytes))
+    if (space->is_tight && postbag__db_is_too_large(h->db,
+                               h->checkpointer.page_size, space->file_bytes))
         plan.frames = 0; /* the checkpoint gives that space back */
     return plan;
 }

@@ -120,7 +120,8 @@ int postbag__room_measure(struct room *r)
         lesser(less(postbag__col_i64(&r->limits, 0), 0), INT64_C(1) << 52);
     r->max_payload = (uint32_t)postbag__col_i64(&r->limits, 1);
     postbag__reset(&r->limits);
-    if (!POSTBAG__PORT_HAS(r->port, room) ||
+    if (postbag__db_path(r->db)[0] == '\0' ||
+        !POSTBAG__PORT_HAS(r->port, room) ||
         r->port->room(r->port->ctx, postbag__db_path(r->db), &disk) !=
             POSTBAG_OK)
         disk = (struct postbag_room){.free_bytes = -1};

@@ -63,12 +63,17 @@ int postbag__writer_open(struct postbag_writer **out, struct sqlite3 *handle,
     w->shared = shared;
     w->begin_timeout_ms = BEGIN_TIMEOUT_MS;
     err = postbag__db_borrow(&w->db, handle);
+    if (err == POSTBAG_OK && shared != NULL && postbag__db_file(&w->db) == NULL)
+        err = postbag__fail(&w->db.fault, POSTBAG_ESTORAGE,
+            "an engine cannot read a database in memory");
     if (err == POSTBAG_OK)
         err = postbag__db_demand_traits(&w->db, postbag__shared_traits(shared));
     if (err == POSTBAG_OK)
         err = postbag__shm_back(&w->db, port, 0);
     if (err == POSTBAG_OK)
         err = postbag__schema_check(&w->db);
+    if (err == POSTBAG_OK)
+        err = postbag__guard_open(&w->db, port);
     if (err == POSTBAG_OK)
         err = prepare_all(w);
     if (err != POSTBAG_OK) {
@@ -82,7 +87,7 @@ int postbag__writer_open(struct postbag_writer **out, struct sqlite3 *handle,
 
 void postbag_writer_close(struct postbag_writer *w)
 {
-    if (w == NULL)
+    if (w == NULL || postbag__is_forked(&w->db))
         return;
     if (w->holds_gate)
         postbag__gate_leave(w->shared);
@@ -117,8 +122,10 @@ static void leave_gate(struct postbag_writer *w)
 
 int postbag_begin(struct postbag_writer *w)
 {
-    int err;
+    int err = postbag__guard_check_process(&w->db);
 
+    if (err != POSTBAG_OK)
+        return err;
     if (postbag__in_transaction(&w->db))
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
@@ -131,9 +138,27 @@ int postbag_begin(struct postbag_writer *w)
     w->holds_gate = 1;
     w->newest = 0;
     err = postbag__run(&w->begin);
-    if (err != POSTBAG_OK)
-        leave_gate(w);
-    return err;
+    if (err == POSTBAG_OK)
+        return err;
+    leave_gate(w);
+    /* SQLite's error would not name closed descriptors as the cause */
+    return postbag__guard_check(&w->db) == POSTBAG_OK ? err : w->db.fault.code;
+}
+
+int postbag__writer_check_transaction(
+    struct postbag_writer *w, const char *call)
+{
+    /* between postbag_begin and postbag_commit, once is enough */
+    int err = w->holds_gate && w->newest != 0
+                  ? postbag__guard_check_process(&w->db)
+                  : postbag__guard_check(&w->db);
+
+    if (err != POSTBAG_OK || postbag__in_transaction(&w->db))
+        return err;
+    return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
+        "%s needs an open transaction: postbag_begin or your own BEGIN "
+        "IMMEDIATE",
+        call);
 }
 
 void postbag__writer_committed(struct postbag_writer *w, int is_full)
@@ -162,8 +187,10 @@ static int commits_full(struct postbag_writer *w)
 int postbag_commit(struct postbag_writer *w)
 {
     int is_full;
-    int err;
+    int err = postbag__guard_check_process(&w->db);
 
+    if (err != POSTBAG_OK)
+        return err;
     if (!postbag__in_transaction(&w->db)) {
         leave_gate(w);
         return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
@@ -181,6 +208,8 @@ int postbag_commit(struct postbag_writer *w)
 
 void postbag_rollback(struct postbag_writer *w)
 {
+    if (postbag__is_forked(&w->db))
+        return;
     postbag__rollback(&w->db);
     w->newest = 0;
     leave_gate(w);
@@ -260,19 +289,6 @@ static int check_headers(struct postbag_writer *w, const char *headers)
     return err;
 }
 
-/* No relay would ever read a row in a file that was deleted or replaced.  At
- * most one stat a second. */
-static int check_file(struct postbag_writer *w, int64_t now_us)
-{
-    if (now_us < w->in_place_until_us)
-        return POSTBAG_OK;
-    if (postbag__db_has_moved(&w->db))
-        return postbag__fail(&w->db.fault, POSTBAG_ESTORAGE,
-            "the database was moved, deleted or replaced: open it again");
-    w->in_place_until_us = now_us + 1000000;
-    return POSTBAG_OK;
-}
-
 static int take_id(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *out)
 {
@@ -288,11 +304,12 @@ static int64_t message_bytes(const struct postbag_message *m)
                      (m->headers == NULL ? 0 : strlen(m->headers)));
 }
 
-static int check_room(struct postbag_writer *w, int64_t now_us, int64_t bytes)
+static int check_room(struct postbag_writer *w, int64_t bytes)
 {
     if (w->is_draining)
         return postbag__db_check_room_to_drain(&w->db, w->port, bytes);
-    return postbag__room_check(&w->gauge.room, now_us, bytes);
+    return postbag__room_check(
+        &w->gauge.room, w->port->mono_us(w->port->ctx), bytes);
 }
 
 int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
@@ -300,7 +317,6 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
 {
     struct postbag_message mine;
     struct postbag_id id;
-    int64_t now_us;
     int err =
         m == NULL ? POSTBAG_EINVAL : postbag__adopt(&mine, sizeof(mine), m);
 
@@ -308,19 +324,12 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
         return postbag__fail(&w->db.fault, err,
             "message: struct_size is unset, or unknown fields are set");
     err = postbag__message_check(&mine, &w->db.fault);
-    if (err != POSTBAG_OK)
-        return err;
-    if (!postbag__in_transaction(&w->db))
-        return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,
-            "put needs an open transaction: postbag_begin or your own"
-            " BEGIN IMMEDIATE");
-    err = check_headers(w, mine.headers);
-    if (err != POSTBAG_OK)
-        return err;
-    now_us = w->port->mono_us(w->port->ctx);
-    err = check_file(w, now_us);
     if (err == POSTBAG_OK)
-        err = check_room(w, now_us, message_bytes(&mine));
+        err = postbag__writer_check_transaction(w, "put");
+    if (err == POSTBAG_OK)
+        err = check_headers(w, mine.headers);
+    if (err == POSTBAG_OK)
+        err = check_room(w, message_bytes(&mine));
     if (err != POSTBAG_OK)
         return err;
     err = take_id(w, &mine, &id);

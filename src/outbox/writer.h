@@ -19,9 +19,8 @@ struct postbag_writer {
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
-    int is_draining; /* a put moves stored data, and may use all free space */
-    int64_t in_place_until_us; /* the file was seen at its path */
-    int64_t newest;            /* seq of the last put of this transaction */
+    int is_draining;   /* a put moves stored data, and may use all free space */
+    int64_t newest;    /* seq of the last put of this transaction */
     int64_t first_put; /* least seq caused by the pulled command; 0: none */
     const char *reply_topics; /* where replies may go; NULL: none are given */
     void *result;             /* of the last claim; NULL: none */
@@ -33,6 +32,11 @@ struct postbag_writer {
 POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
     struct sqlite3 *handle, const struct postbag_port *port,
     struct shared *shared, struct postbag_fault *why);
+
+/* Before a public call writes: is a transaction open, and would it last?  The
+ * caller may end it with a COMMIT of its own, which nobody checks. */
+POSTBAG_CHECK int postbag__writer_check_transaction(
+    struct postbag_writer *w, const char *call);
 
 /* After a commit that put rows up to newest (0: none): note what is durable
  * and wake the relay. */

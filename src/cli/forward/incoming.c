@@ -100,10 +100,12 @@ static int add_for(struct forward_context *ctx, struct route *r,
     char *topic = sqlite3_mprintf("%s%s", to.prefix, to.rest);
     const struct retained local = {r, topic, f};
     int err = add_row(&ctx->store, &local, a->is_replay);
-    const struct carrier by = {
-        .arrival = sqlite3_last_insert_rowid(ctx->store.db)};
+    struct carrier by = {0};
 
     *added += err == POSTBAG_OK;
+    if (err == POSTBAG_OK && f->retain)
+        err = store_integer(
+            &ctx->store, "SELECT max(arrival) FROM inbox", &by.arrival);
     if (err == POSTBAG_OK && f->retain)
         err = retained_note(ctx, &local, by);
     if (err == POSTBAG_OK && f->retain)

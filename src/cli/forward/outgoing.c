@@ -199,11 +199,13 @@ static int note_retained(struct forward_context *ctx,
     const struct retained *local, const struct postbag_message *m)
 {
     const struct retained remote = {NULL, m->topic, local->frame};
-    const struct carrier by = {
-        .seq = sqlite3_last_insert_rowid(ctx->store.db), .lane = m->priority};
+    struct carrier by = {.lane = m->priority};
     int err = POSTBAG_OK;
 
-    if (local->frame->retain)
+    if (local->frame->retain || m->retain)
+        err =
+            store_integer(&ctx->store, "SELECT max(seq) FROM outbox", &by.seq);
+    if (err == POSTBAG_OK && local->frame->retain)
         err = retained_note(ctx, local, by);
     if (err == POSTBAG_OK && m->retain)
         err = retained_note(ctx, &remote, by);

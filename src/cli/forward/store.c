@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/hash.h"
+#include "postbag/admin.h"
 #include "postbag/linux.h"
 
 /* For the write lock.  Paho may serve no other connection meanwhile, but giving
@@ -40,12 +41,30 @@ void store_init(struct store *s)
     (void)pthread_mutex_init(&s->lock, NULL);
 }
 
+/* As the last connection, this one would delete a prepared WAL.  The library's
+ * keeps it. */
+static void close_database(struct store *s)
+{
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = sqlite3_db_filename(s->db, "main"),
+        .port = postbag_linux_port(),
+        .writable = 1,
+        .single_process = s->single_process};
+    struct postbag_admin *last = NULL;
+    int err = postbag_admin_open(&last, &config, NULL);
+
+    (void)sqlite3_close(s->db);
+    if (err == POSTBAG_OK)
+        postbag_admin_close(last);
+}
+
 void store_destroy(struct store *s)
 {
     postbag_writer_close(s->writer);
     for (int i = 0; i < STORE_STATEMENTS; i++)
         (void)sqlite3_finalize(s->statements[i].stmt);
-    (void)sqlite3_close(s->db);
+    if (s->db != NULL)
+        close_database(s);
     (void)pthread_mutex_destroy(&s->lock);
 }
 
@@ -77,6 +96,7 @@ static int open_database(struct store *s, const struct postbag_config *engine)
             SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
             engine->single_process ? "unix-excl" : NULL);
     sqlite3_free(uri);
+    s->single_process = engine->single_process;
     if (rc == SQLITE_OK)
         rc = sqlite3_busy_timeout(s->db, WAIT_MS);
     if (rc == SQLITE_OK)
@@ -237,4 +257,16 @@ int store_query(struct store *s, sqlite3_stmt **row, const char *sql,
     else
         (void)sqlite3_reset(stmt);
     return result;
+}
+
+int store_integer(struct store *s, const char *sql, int64_t *out)
+{
+    sqlite3_stmt *row;
+    int found = store_query(s, &row, sql, "");
+
+    if (found != 1)
+        return found;
+    *out = sqlite3_column_int64(row, 0);
+    (void)sqlite3_reset(row);
+    return POSTBAG_OK;
 }

@@ -29,6 +29,7 @@ struct store_options {
 struct store {
     pthread_mutex_t lock;
     sqlite3 *db; /* NULL: not open */
+    uint32_t single_process;
     struct postbag_writer *writer;
     struct store_options options;
     char stream[STREAM_DIGITS + 1]; /* the outbox's id, in hex */
@@ -74,5 +75,7 @@ int store_explain(struct store *s, int err);
  */
 int store_query(struct store *s, sqlite3_stmt **row, const char *sql,
     const char *types, ...);
+/* The same for a query with one integer as its result: OK or an error. */
+int store_integer(struct store *s, const char *sql, int64_t *out);
 
 #endif

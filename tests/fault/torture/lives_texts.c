@@ -43,6 +43,10 @@ static int act_texts(struct torture *t)
         "an old port");
     EXPECT(t,
         NOTE_BARE(t, postbag_linux_port_v3)->struct_size ==
+            offsetof(struct postbag_port, process_id),
+        "an old port has grown");
+    EXPECT(t,
+        NOTE_BARE(t, postbag_linux_port_v4)->struct_size ==
             sizeof(struct postbag_port),
         "the newest port has another size");
     return POSTBAG_OK;

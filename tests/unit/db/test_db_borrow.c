@@ -51,16 +51,16 @@ static void test_borrow_begin_does_not_set_how_durable_a_commit_is(void **state)
     assert_int_equal(sql_get(t->app, "PRAGMA synchronous"), DB_FULL);
 }
 
-static void test_borrow_in_memory_is_refused(void **state)
+static void test_borrow_of_a_temporary_file_is_refused(void **state)
 {
-    sqlite3 *memory;
+    sqlite3 *temporary;
     struct db db;
 
     (void)state;
-    assert_int_equal(sqlite3_open(":memory:", &memory), SQLITE_OK);
-    assert_int_equal(postbag__db_borrow(&db, memory), POSTBAG_ESTORAGE);
+    assert_int_equal(sqlite3_open("", &temporary), SQLITE_OK);
+    assert_int_equal(postbag__db_borrow(&db, temporary), POSTBAG_ESTORAGE);
     assert_has(db.fault.text, "WAL");
-    assert_int_equal(sqlite3_close(memory), SQLITE_OK);
+    assert_int_equal(sqlite3_close(temporary), SQLITE_OK);
 }
 
 /* A VFS that our list does not have is what another library's looks like. */
@@ -88,7 +88,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_borrow_leaves_the_connection_as_it_was),
         TEST_IN(test_borrow_begin_does_not_set_how_durable_a_commit_is),
-        TEST_IN(test_borrow_in_memory_is_refused),
+        TEST_IN(test_borrow_of_a_temporary_file_is_refused),
         TEST_IN(test_borrow_from_another_sqlite_is_refused),
     };
 

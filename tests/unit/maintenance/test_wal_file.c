@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The database and -shm files grow ahead, and an oversized WAL is cut. */
+#include <unistd.h>
+
 #include "postbag/prepare.h"
 #include "reset_bug.h"
 #include "upkeep.h"
@@ -61,6 +63,21 @@ static void test_checkpoint_shrinks_a_vacuumed_file(void **state)
     relay_step(&b->r);
     assert_in_range(bytes_ahead(b), AHEAD_BYTES, AHEAD_BYTES * 3 / 2);
     assert_intact(b);
+}
+
+/* The application closed last, with nothing to copy.  SQLite then counts the
+ * space ahead as pages, and calls a shorter file corrupt. */
+static void test_file_that_was_left_large_is_not_cut(void **state)
+{
+    struct bench *b = *state;
+
+    assert_ok(sqlite3_close(b->w.t.app));
+    assert_ok(truncate(b->w.t.path, 4096 * KIB));
+    b->w.t.app = tempdb_connect(&b->w.t);
+    (void)start_with_short_wal(b);
+    commit_and_step(b, 150);
+    assert_int_equal(b->r.errors, 0);
+    assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
 }
 
 /* Another program's checkpoint truncates the file to its pages. */
@@ -255,6 +272,7 @@ int main(void)
         TEST_IN(test_database_file_grows_ahead_of_the_wal),
         TEST_IN(test_checkpoint_keeps_the_space_ahead),
         TEST_IN(test_checkpoint_shrinks_a_vacuumed_file),
+        TEST_IN(test_file_that_was_left_large_is_not_cut),
         TEST_IN(test_truncated_file_grows_again),
         TEST_IN(test_file_does_not_grow_during_a_checkpoint),
         TEST_IN(test_shm_file_grows_ahead_of_a_long_wal),

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Keeps other processes from deleting a WAL that this one uses.
+ *
+ * SQLite's POSIX locks end when the process closes any descriptor of the file.
+ * The next visitor then takes itself for the only user: it resets the -shm file
+ * and deletes the WAL.  A guard repeats the two locks that prevent this as
+ * open-file-description locks, which only their own descriptor can drop.
+ *
+ * It borrows SQLite's descriptors, since closing one of its own would drop the
+ * locks.  SQLite closes none of them while a connection is in WAL mode.
+ */
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "linux_port.h"
+
+/* The bytes that SQLite locks, in the database and in the -shm file. */
+enum {
+    SHARED_FIRST = 0x40000002,
+    SHARED_BYTES = 510,
+    SHM_WRITER = 120,
+    SHM_IN_USE = 128
+};
+
+struct descriptor {
+    int fd; /* -1: none */
+    dev_t device;
+    ino_t inode;
+};
+
+struct postbag_guard {
+    struct descriptor db;
+    struct descriptor shm; /* none: SQLite locks the database exclusively */
+    /* Guards share descriptors, so each locks its own byte of the shared range.
+       Two may pick the same one, so each check locks it again. */
+    off_t byte;
+    pid_t process;
+};
+
+/* What this process has open of one database. */
+struct open_files {
+    struct descriptor db, shm, wal, deleted;
+};
+
+int64_t postbag__linux_process_id(void *ctx)
+{
+    (void)ctx;
+    return getpid();
+}
+
+/* ---- SQLite's descriptors ---- */
+
+static struct descriptor *by_suffix(struct open_files *f, const char *suffix)
+{
+    if (suffix[0] == '\0')
+        return &f->db;
+    if (strcmp(suffix, "-shm") == 0)
+        return &f->shm;
+    if (strcmp(suffix, "-wal") == 0)
+        return &f->wal;
+    return strcmp(suffix, "-shm (deleted)") == 0 ||
+                   strcmp(suffix, "-wal (deleted)") == 0
+               ? &f->deleted
+               : NULL;
+}
+
+/* Takes the first descriptor that was opened the way SQLite does. */
+static void consider(struct descriptor *d, int fd)
+{
+    struct stat info;
+
+    if (d != NULL && d->fd < 0 && (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDWR &&
+        fcntl(fd, F_GETFD) == FD_CLOEXEC && fstat(fd, &info) == 0)
+        *d = (struct descriptor){fd, info.st_dev, info.st_ino};
+}
+
+static void find_open_files(const char *path, struct open_files *f)
+{
+    char *real = realpath(path, NULL);
+    DIR *folder = real == NULL ? NULL : opendir("/proc/thread-self/fd");
+    const struct dirent *entry;
+
+    f->db.fd = f->shm.fd = f->wal.fd = f->deleted.fd = -1;
+    while (folder != NULL && (entry = readdir(folder)) != NULL) {
+        char name[1024]; /* twice SQLite's longest */
+        ssize_t len =
+            readlinkat(dirfd(folder), entry->d_name, name, sizeof(name) - 1);
+
+        name[len < 0 ? 0 : len] = '\0';
+        if (strncmp(name, real, strlen(real)) == 0)
+            consider(by_suffix(f, name + strlen(real)),
+                (int)strtol(entry->d_name, NULL, 10));
+    }
+    if (folder != NULL)
+        (void)closedir(folder);
+    free(real);
+}
+
+/* The number of links of its file, or -1 if it was closed or reused. */
+static long links(const struct descriptor *d)
+{
+    struct stat info;
+
+    return fstat(d->fd, &info) == 0 && info.st_dev == d->device &&
+                   info.st_ino == d->inode
+               ? (long)info.st_nlink
+               : -1;
+}
+
+/* ---- locks ---- */
+
+/* Returns 0 only if another lock is in the way. */
+static int set_lock(int fd, short type, off_t at)
+{
+    struct flock range = {
+        .l_type = type, .l_whence = SEEK_SET, .l_start = at, .l_len = 1};
+
+    return fcntl(fd, F_OFD_SETLK, &range) == 0 || errno != EAGAIN;
+}
+
+/* Does this process hold a POSIX write lock there?  1, 0, or -1 if unknown. */
+static int has_write_lock(int fd, off_t at, pid_t process)
+{
+    struct flock range = {
+        .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = at, .l_len = 1};
+
+    if (fcntl(fd, F_OFD_GETLK, &range) != 0)
+        return -1;
+    return range.l_type == F_WRLCK && range.l_pid == process;
+}
+
+int postbag__linux_guard_check(
+    void *ctx, struct postbag_guard *g, int is_writing)
+{
+    (void)ctx;
+    if (links(&g->db) < 0)
+        return POSTBAG_ESTORAGE;
+    if (g->shm.fd < 0)
+        return has_write_lock(g->db.fd, SHARED_FIRST, g->process) != 0
+                   ? POSTBAG_OK
+                   : POSTBAG_ESTORAGE;
+    if (!set_lock(g->db.fd, F_RDLCK, g->byte) || links(&g->shm) <= 0 ||
+        !set_lock(g->shm.fd, F_RDLCK, SHM_IN_USE))
+        return POSTBAG_ESTORAGE;
+    return is_writing && has_write_lock(g->shm.fd, SHM_WRITER, g->process) == 0
+               ? POSTBAG_EBUSY
+               : POSTBAG_OK;
+}
+
+/* The lock on the -shm file is common to all guards.  If others remain, it ends
+ * when SQLite closes that file. */
+void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
+{
+    struct flock others = {.l_type = F_WRLCK,
+        .l_whence = SEEK_SET,
+        .l_start = SHARED_FIRST,
+        .l_len = SHARED_BYTES};
+
+    (void)ctx;
+    if (links(&g->db) >= 0 && set_lock(g->db.fd, F_UNLCK, g->byte) &&
+        fcntl(g->db.fd, F_GETLK, &others) == 0 && others.l_type == F_UNLCK &&
+        g->shm.fd >= 0 && links(&g->shm) >= 0)
+        (void)set_lock(g->shm.fd, F_UNLCK, SHM_IN_USE);
+    free(g);
+}
+
+int postbag__linux_guard_new(
+    void *ctx, const char *path, struct postbag_guard **out)
+{
+    static atomic_uint count;
+    struct open_files f = {0};
+    struct postbag_guard *g;
+    pid_t process = getpid();
+    int err;
+
+    *out = NULL;
+    find_open_files(path, &f);
+    if (f.db.fd < 0) /* no /proc, or a VFS without such files */
+        return POSTBAG_OK;
+    if (has_write_lock(f.db.fd, SHARED_FIRST, process) == 1)
+        f.shm.fd = -1;
+    else if (f.shm.fd < 0 || f.wal.fd < 0)
+        return f.deleted.fd < 0 ? POSTBAG_OK : POSTBAG_ESTORAGE;
+    g = malloc(sizeof(*g));
+    if (g == NULL)
+        return POSTBAG_ENOMEM;
+    *g = (struct postbag_guard){f.db, f.shm,
+        SHARED_FIRST + (off_t)(((unsigned)process + count++) % SHARED_BYTES),
+        process};
+    err = postbag__linux_guard_check(ctx, g, 0);
+    if (err == POSTBAG_OK)
+        *out = g;
+    else
+        postbag__linux_guard_free(ctx, g);
+    return err;
+}

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+#include "db/guard.h"
+
+#include <sqlite3.h>
+
+#include "base/abi.h"
+#include "base/error.h"
+
+static int64_t process_id(const struct postbag_port *port)
+{
+    return port != NULL && POSTBAG__PORT_HAS(port, process_id)
+               ? port->process_id(port->ctx)
+               : 0;
+}
+
+/* The file that has the WAL's name now.  0: none; guard.wal_id: unknown. */
+static uint64_t wal_id(const struct db *db)
+{
+    const struct postbag_port *port = db->guard.port;
+    uint64_t id = 0;
+    int err = port->file_id(
+        port->ctx, sqlite3_filename_wal(postbag__db_path(db)), &id);
+
+    if (err == POSTBAG_OK)
+        return id;
+    return err == POSTBAG_ENOTFOUND ? 0 : db->guard.wal_id;
+}
+
+static int explain(struct db *db, int err)
+{
+    if (err == POSTBAG_OK)
+        return err;
+    if (err == POSTBAG_EBUSY)
+        return postbag__fail(&db->fault, err,
+            "the write lock was lost, because this process closed a descriptor"
+            " of the -shm file: repeat the transaction");
+    if (err != POSTBAG_ESTORAGE)
+        return postbag__fail(&db->fault, err, "%s", postbag_error_text(err));
+    return postbag__fail(&db->fault, err,
+        "the -wal or -shm file was deleted, or SQLite's locks were lost by a"
+        " fork or by closing a descriptor of the database: close all"
+        " connections and open them again");
+}
+
+int postbag__guard_open(struct db *db, const struct postbag_port *port)
+{
+    if (postbag__db_file(db) == NULL) /* in memory */
+        return POSTBAG_OK;
+    db->guard.port = port;
+    db->guard.process = process_id(port);
+    if (POSTBAG__PORT_HAS(port, file_id))
+        db->guard.wal_id = wal_id(db);
+    /* the port's locks would keep SQLite from taking an exclusive one */
+    if (!POSTBAG__PORT_HAS(port, guard_new) || postbag__db_is_exclusive(db))
+        return POSTBAG_OK;
+    return explain(
+        db, port->guard_new(port->ctx, postbag__db_path(db), &db->guard.locks));
+}
+
+void postbag__guard_close(struct db *db)
+{
+    if (db->guard.locks != NULL)
+        db->guard.port->guard_free(db->guard.port->ctx, db->guard.locks);
+    db->guard = (struct db_guard){0};
+}
+
+int postbag__is_forked(const struct db *db)
+{
+    return process_id(db->guard.port) != db->guard.process;
+}
+
+int postbag__guard_check_process(struct db *db)
+{
+    return postbag__is_forked(db)
+               ? postbag__fail(&db->fault, POSTBAG_ESTATE, POSTBAG__FORKED_TEXT)
+               : POSTBAG_OK;
+}
+
+int postbag__guard_check(struct db *db)
+{
+    const struct db_guard *g = &db->guard;
+    int err = postbag__guard_check_process(db);
+
+    if (err != POSTBAG_OK || g->port == NULL)
+        return err;
+    if (postbag__db_has_moved(db))
+        return postbag__fail(&db->fault, POSTBAG_ESTORAGE,
+            "the database was moved, deleted or replaced: open it again");
+    if (g->locks != NULL)
+        err = g->port->guard_check(g->port->ctx, g->locks,
+            sqlite3_txn_state(db->handle, "main") == SQLITE_TXN_WRITE);
+    if (g->wal_id != 0 && wal_id(db) != g->wal_id)
+        err = POSTBAG_ESTORAGE;
+    return explain(db, err);
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Makes sure that a commit lasts.  SQLite reports success even if it writes to
+ * a deleted WAL, or without the locks that it believes it holds.  A process
+ * loses those when it forks, or closes any descriptor of the files.
+ */
+#ifndef POSTBAG_SRC_DB_GUARD_H
+#define POSTBAG_SRC_DB_GUARD_H
+
+#include "db/handle.h"
+
+#define POSTBAG__FORKED_TEXT \
+    "this handle was opened before a fork: open Postbag and SQLite after" \
+    " fork() or daemon()"
+
+/* Call after the connection's first read in WAL mode.  From then on
+ * postbag__commit checks the guard, and postbag__db_close closes it. */
+POSTBAG_CHECK int postbag__guard_open(
+    struct db *db, const struct postbag_port *port);
+void postbag__guard_close(struct db *db);
+
+/* Was the guard opened by another process, which has forked this one?  The
+ * connection must then not be used, not even to roll back.  Any thread. */
+int postbag__is_forked(const struct db *db);
+/* The same as an error: OK or ESTATE. */
+POSTBAG_CHECK int postbag__guard_check_process(struct db *db);
+/* Would a commit last?  ESTATE: forked.  EBUSY: not this transaction's.
+ * ESTORAGE: none on this connection. */
+POSTBAG_CHECK int postbag__guard_check(struct db *db);
+
+#endif

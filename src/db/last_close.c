@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Only SQLite knows, without a race, that it closes last and has copied every
+ * frame.  With a journal_size_limit it then truncates a persistent WAL, under
+ * its exclusive lock.  That one call is replaced here by erasing the header.
+ */
+#include "db/last_close.h"
+
+#include <sqlite3.h>
+#include <string.h>
+
+#include "db/statement.h"
+
+enum { WAL_HEADER_BYTES = 32 };
+
+struct closing {
+    sqlite3_io_methods methods; /* first, so that the WAL leads to this */
+    const sqlite3_io_methods *real;
+    sqlite3_file *database;
+    const volatile uint32_t *index; /* may be NULL */
+    int64_t page_size;
+};
+
+/* Without a WAL, SQLite would count the space that was allocated ahead as pages
+ * for ever.  Its own checkpoint cuts that off only if it had a frame to copy. */
+static void trim_database(const struct closing *c)
+{
+    sqlite3_file *file = c->database;
+    int no_chunks = 0;
+
+    if (c->index == NULL || c->index[INDEX_MAX_FRAME] == 0)
+        return;
+    (void)file->pMethods->xFileControl(
+        file, SQLITE_FCNTL_CHUNK_SIZE, &no_chunks);
+    (void)file->pMethods->xTruncate(file, c->index[INDEX_PAGES] * c->page_size);
+}
+
+static int erase_header(sqlite3_file *wal, sqlite3_int64 size)
+{
+    static const unsigned char zeros[WAL_HEADER_BYTES];
+    const struct closing *c = (const struct closing *)wal->pMethods;
+    unsigned char header[WAL_HEADER_BYTES];
+    int rc;
+
+    if (c->real->xRead(wal, header, sizeof(header), 0) == SQLITE_OK &&
+        memcmp(header, zeros, sizeof(zeros)) == 0)
+        return SQLITE_OK;
+    trim_database(c);
+    /* another connection may have copied the frames without a sync */
+    rc = c->database->pMethods->xSync(c->database, SQLITE_SYNC_NORMAL);
+    if (rc != SQLITE_OK)
+        return rc;
+    /* a full copy-on-write file system cannot overwrite, but can truncate */
+    if (c->real->xWrite(wal, zeros, sizeof(zeros), 0) != SQLITE_OK)
+        rc = c->real->xTruncate(wal, size);
+    return rc == SQLITE_OK ? c->real->xSync(wal, SQLITE_SYNC_NORMAL) : rc;
+}
+
+void postbag__close_and_clear_wal(struct db *db)
+{
+    struct closing c = {.database = postbag__db_file(db)};
+    sqlite3_file *wal = NULL;
+    const struct postbag_fault fault = db->fault; /* read after the close */
+    int persists = -1;
+
+    if (c.database != NULL)
+        (void)c.database->pMethods->xFileControl(
+            c.database, SQLITE_FCNTL_PERSIST_WAL, &persists);
+    if (persists == 1 &&
+        sqlite3_exec(db->handle, "PRAGMA main.journal_size_limit=0", NULL, NULL,
+            NULL) == SQLITE_OK)
+        wal = postbag__db_wal(db);
+    if (wal != NULL) {
+        if (postbag__query_i64(db, "PRAGMA main.page_size", &c.page_size) ==
+            POSTBAG_OK)
+            c.index = postbag__db_wal_index(db);
+        db->fault = fault;
+        c.real = wal->pMethods;
+        c.methods = *c.real;
+        c.methods.xTruncate = erase_header;
+        wal->pMethods = &c.methods;
+        if (sqlite3_close(db->handle) == SQLITE_OK)
+            return;
+        /* a handler has kept a statement, so SQLite closes later */
+        wal->pMethods = c.real;
+    }
+    (void)sqlite3_close_v2(db->handle);
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT */
+/* What the WAL holds after one of our connections has closed. */
+#include <sys/stat.h>
+
+#include "db/db.h"
+#include "hooked_vfs.h"
+#include "tempdb.h"
+
+static struct tempdb t;
+static struct db db;
+static int fails_sync, wal_writes;
+
+static int sync_database(sqlite3_file *file, int flags)
+{
+    return fails_sync ? SQLITE_IOERR_FSYNC : hooked_db.real.xSync(file, flags);
+}
+
+static int write_wal(
+    sqlite3_file *file, const void *bytes, int len, sqlite3_int64 at)
+{
+    wal_writes++;
+    return hooked_wal.real.xWrite(file, bytes, len, at);
+}
+
+static const char *path_with(const char *suffix)
+{
+    static char path[160];
+
+    (void)snprintf(path, sizeof(path), "%s%s", t.path, suffix);
+    return path;
+}
+
+static void shell(const char *command)
+{
+    char line[256];
+
+    (void)snprintf(line, sizeof(line), "f=%s; %s", t.path, command);
+    assert_int_equal(system(line), 0);
+}
+
+/* The backup has no row.  The WAL has one. */
+static void open_and_write(unsigned how)
+{
+    tempdb_make_outbox(&t);
+    sql_run(t.app, "CREATE TABLE state(x)");
+    assert_ok(sqlite3_close(t.app));
+    t.app = NULL;
+    shell("cp $f $f.backup");
+    assert_ok(postbag__db_open(&db, t.path, how, DB_NORMAL, 0));
+    sql_run(db.handle, "INSERT INTO state VALUES (zeroblob(50000))");
+}
+
+static int64_t rows_after(const char *command)
+{
+    int64_t rows;
+
+    shell(command);
+    t.app = tempdb_connect(&t);
+    assert_string_equal(sql_text(t.app, "PRAGMA integrity_check"), "ok");
+    rows = sql_get(t.app, "SELECT count(*) FROM state");
+    tempdb_remove(&t);
+    return rows;
+}
+
+static void test_last_close_leaves_no_frame_and_keeps_the_blocks(void **state)
+{
+    const unsigned modes[] = {
+        DB_WRITE, DB_ALONE, DB_WRITE | DB_SINGLE, DB_WRITE | DB_PADDED};
+    struct stat before, after;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(modes); i++) {
+        open_and_write(modes[i]);
+        assert_ok(stat(path_with("-wal"), &before));
+        postbag__db_close(&db);
+        assert_ok(stat(path_with("-wal"), &after));
+        assert_int_equal(after.st_size, before.st_size);
+        assert_true(after.st_blocks >= before.st_blocks);
+        assert_int_equal(rows_after("cp $f.backup $f"), 0);
+
+        open_and_write(modes[i]);
+        postbag__db_close(&db);
+        assert_int_equal(rows_after("true"), 1);
+    }
+}
+
+static void test_wal_stays_valid_beside_another_connection(void **state)
+{
+    struct db reader;
+
+    (void)state;
+    open_and_write(DB_WRITE);
+    assert_ok(postbag__db_open(&reader, t.path, DB_READ, DB_NORMAL, 0));
+    postbag__db_close(&db);
+    postbag__db_close(&reader);
+    assert_int_equal(rows_after("true"), 1);
+}
+
+/* The backup stands for a file whose unsynced pages a power cut has undone. */
+static void test_wal_stays_valid_unless_the_file_is_synced(void **state)
+{
+    (void)state;
+    for (int is_copied = 0; is_copied <= 1; is_copied++) {
+        open_and_write(DB_WRITE);
+        if (is_copied) {
+            sqlite3 *other = tempdb_connect(&t);
+
+            sql_run(other, "PRAGMA synchronous=OFF; PRAGMA wal_checkpoint");
+            assert_ok(sqlite3_close(other));
+        }
+        fails_sync = 1;
+        postbag__db_close(&db);
+        fails_sync = 0;
+        assert_int_equal(rows_after("cp $f.backup $f"), 1);
+    }
+}
+
+static void test_close_without_a_commit_writes_nothing(void **state)
+{
+    (void)state;
+    open_and_write(DB_WRITE);
+    postbag__db_close(&db);
+    wal_writes = 0;
+    assert_ok(postbag__db_open(&db, t.path, DB_WRITE, DB_NORMAL, 0));
+    postbag__db_close(&db);
+    assert_int_equal(wal_writes, 0);
+    tempdb_remove(&t);
+}
+
+/* A handler may keep a statement on our connection beyond postbag_close. */
+static void test_close_that_a_statement_delays_leaves_no_frame(void **state)
+{
+    sqlite3_stmt *kept;
+
+    (void)state;
+    open_and_write(DB_WRITE);
+    assert_ok(sqlite3_prepare_v2(db.handle, "SELECT 1", -1, &kept, NULL));
+    postbag__db_close(&db);
+    assert_ok(sqlite3_finalize(kept));
+    assert_int_equal(rows_after("cp $f.backup $f"), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_last_close_leaves_no_frame_and_keeps_the_blocks),
+        cmocka_unit_test(test_wal_stays_valid_beside_another_connection),
+        cmocka_unit_test(test_wal_stays_valid_unless_the_file_is_synced),
+        cmocka_unit_test(test_close_without_a_commit_writes_nothing),
+        cmocka_unit_test(test_close_that_a_statement_delays_leaves_no_frame),
+    };
+
+    hooked_db.hooks.xSync = sync_database;
+    hooked_wal.hooks.xWrite = write_wal;
+    install_hooked_vfs();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

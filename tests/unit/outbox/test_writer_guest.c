@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: MIT */
+/* The writer in a process with a daemon's habits: a commit lasts or fails.
+ * Real files, the Linux port and a mock transport. */
+#include <fcntl.h>
+#include <sqlite3.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fake_transport.h"
+#include "postbag/admin.h"
+#include "postbag/inbox.h"
+#include "postbag/linux.h"
+#include "tempdb.h"
+#include "unit.h"
+
+static const struct postbag_message message = {
+    .struct_size = sizeof(message), .topic = "t"};
+static struct tempdb t;
+static struct postbag *engine;
+static struct postbag_writer *w;
+static struct postbag_fault why;
+static const struct postbag_port *port;
+
+static int open_writer(struct postbag_writer **out)
+{
+    const struct postbag_writer_config c = {
+        .struct_size = sizeof(c), .db = t.app, .port = port, .engine = engine};
+
+    return postbag_writer_open(out, &c, &why);
+}
+
+static void open_engine(void)
+{
+    const struct postbag_config c = {.struct_size = sizeof(c),
+        .db_path = t.path,
+        .port = port,
+        .run_dir = "none",
+        .transport = &fake_transport_new()->base};
+
+    assert_ok(postbag_open(&engine, &c, &why));
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    port = postbag_linux_port();
+    engine = NULL;
+    w = NULL;
+    tempdb_make_outbox(&t);
+    sql_run(t.app, "CREATE TABLE state(x)");
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    postbag_writer_close(w);
+    postbag_close(engine);
+    tempdb_remove(&t);
+    return 0;
+}
+
+static int commit_one(void)
+{
+    int err = postbag_begin(w);
+
+    if (err == POSTBAG_OK)
+        err = postbag_put(w, &message, NULL);
+    if (err == POSTBAG_OK)
+        err = postbag_commit(w);
+    postbag_rollback(w);
+    return err;
+}
+
+static int has_failed(int err, int code, const char *cause)
+{
+    return err == code && strstr(postbag_writer_fault(w)->text, cause) != NULL;
+}
+
+static const char *path_with(const char *suffix)
+{
+    static char path[160];
+
+    (void)snprintf(path, sizeof(path), "%s%s", t.path, suffix);
+    return path;
+}
+
+static void drop_locks(const char *suffix)
+{
+    assert_ok(close(open(path_with(suffix), O_RDONLY)));
+}
+
+/* Another process counts the messages. */
+static int visit(void)
+{
+    char line[256];
+    int count = -1;
+    FILE *out;
+
+    (void)snprintf(
+        line, sizeof(line), "sqlite3 %s 'SELECT count(*) FROM outbox'", t.path);
+    out = popen(line, "r");
+    assert_int_equal(fscanf(out, "%d", &count), 1);
+    assert_ok(pclose(out));
+    return count;
+}
+
+static void assert_in_child(int (*holds)(void))
+{
+    pid_t child = fork();
+    int status;
+
+    if (child == 0) {
+        (void)alarm(20);
+        _exit(!holds());
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
+static void test_commits_last_after_the_files_were_read(void **state)
+{
+    struct postbag_writer *second;
+
+    (void)state;
+    assert_ok(open_writer(&w));
+    assert_ok(open_writer(&second));
+    postbag_writer_close(second);
+    for (int i = 0; i < 3; i++) {
+        drop_locks("");
+        drop_locks("-shm");
+        assert_int_equal(visit(), i);
+        assert_ok(commit_one());
+    }
+}
+
+static void test_an_engine_protects_plain_sql(void **state)
+{
+    (void)state;
+    open_engine();
+    drop_locks("");
+    assert_int_equal(visit(), 0);
+    sql_run(t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
+    assert_int_equal(visit(), 1);
+}
+
+static void test_closing_leaves_the_locks_as_they_were(void **state)
+{
+    (void)state;
+    assert_ok(open_writer(&w));
+    postbag_writer_close(w);
+    w = NULL;
+    assert_int_equal(visit(), 0);
+    assert_ok(access(path_with("-wal"), F_OK));
+    assert_string_equal(
+        sql_text(t.app, "PRAGMA journal_mode=DELETE"), "delete");
+}
+
+static void test_connection_that_has_lost_its_wal_is_refused(void **state)
+{
+    (void)state;
+    drop_locks("");
+    assert_int_equal(visit(), 0);
+    assert_int_equal(open_writer(&w), POSTBAG_ESTORAGE);
+    assert_has(why.text, "locks");
+}
+
+static void test_older_port_notices_the_lost_wal(void **state)
+{
+    (void)state;
+    port = postbag_linux_port_v3();
+    assert_ok(open_writer(&w));
+    assert_ok(commit_one());
+    drop_locks("");
+    assert_int_equal(visit(), 1);
+    assert_true(has_failed(commit_one(), POSTBAG_ESTORAGE, "locks"));
+}
+
+static void test_commit_fails_without_the_write_lock(void **state)
+{
+    (void)state;
+    assert_ok(open_writer(&w));
+    assert_ok(postbag_begin(w));
+    assert_ok(postbag_put(w, &message, NULL));
+    drop_locks("-shm");
+    assert_true(has_failed(postbag_commit(w), POSTBAG_EBUSY, "write lock"));
+    assert_ok(commit_one());
+    assert_int_equal(visit(), 1);
+}
+
+static void test_commit_fails_without_the_exclusive_lock(void **state)
+{
+    (void)state;
+    assert_ok(sqlite3_close(t.app));
+    assert_ok(
+        sqlite3_open_v2(t.path, &t.app, SQLITE_OPEN_READWRITE, "unix-excl"));
+    assert_ok(sqlite3_busy_timeout(t.app, 100));
+    assert_ok(open_writer(&w));
+    assert_ok(commit_one());
+    drop_locks("");
+    assert_true(has_failed(commit_one(), POSTBAG_ESTORAGE, "locks"));
+}
+
+static void test_exclusive_locking_mode_still_works(void **state)
+{
+    (void)state;
+    sql_run(t.app, "PRAGMA locking_mode=EXCLUSIVE");
+    assert_ok(open_writer(&w));
+    assert_ok(commit_one());
+    assert_ok(commit_one());
+}
+
+static void test_commit_fails_after_a_file_was_deleted(void **state)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
+
+    for (size_t i = 0; i < COUNT(suffixes); i++) {
+        assert_ok(open_writer(&w));
+        assert_ok(commit_one());
+        assert_ok(postbag_begin(w));
+        sql_run(t.app, "INSERT INTO state VALUES (1)");
+        assert_ok(unlink(path_with(suffixes[i])));
+        assert_true(has_failed(postbag_commit(w), POSTBAG_ESTORAGE, "deleted"));
+        assert_has(postbag_writer_fault(w)->text, suffixes[i]);
+        /* before a COMMIT of the caller's own, the put must say it */
+        sql_run(t.app, "BEGIN IMMEDIATE");
+        assert_int_equal(postbag_put(w, &message, NULL), POSTBAG_ESTORAGE);
+        assert_ok(tear_down(state) || set_up(state));
+    }
+}
+
+static void test_an_admin_handle_protects_the_wal(void **state)
+{
+    const struct postbag_admin_config c = {.struct_size = sizeof(c),
+        .db_path = t.path,
+        .port = port,
+        .writable = 1};
+    struct postbag_admin *a;
+
+    (void)state;
+    assert_ok(postbag_admin_open(&a, &c, &why));
+    drop_locks("");
+    assert_int_equal(visit(), 0);
+    assert_ok(access(path_with("-wal"), F_OK));
+    postbag_admin_close(a);
+}
+
+static int reuses_descriptors(void)
+{
+    int other = open(path_with(".log"), O_RDWR | O_CREAT, 0600);
+
+    t.app = tempdb_connect(&t);
+    if (open_writer(&w) != POSTBAG_OK || commit_one() != POSTBAG_OK)
+        return 0;
+    for (int fd = other + 1; fd < other + 20; fd++)
+        (void)dup2(other, fd);
+    return has_failed(commit_one(), POSTBAG_ESTORAGE, "descriptor") &&
+           lseek(other, 0, SEEK_END) == 0;
+}
+
+static void test_commit_fails_after_descriptors_were_closed(void **state)
+{
+    (void)state;
+    assert_ok(sqlite3_close(t.app));
+    t.app = NULL;
+    assert_in_child(reuses_descriptors);
+    assert_int_equal(visit(), 1);
+}
+
+static int refuses_everything(void)
+{
+    struct postbag_writer *second;
+    int64_t next_us;
+    int did;
+    int holds =
+        has_failed(commit_one(), POSTBAG_ESTATE, "fork") &&
+        has_failed(postbag_put(w, &message, NULL), POSTBAG_ESTATE, "fork") &&
+        has_failed(postbag_commit(w), POSTBAG_ESTATE, "fork") &&
+        open_writer(&second) == POSTBAG_ESTATE &&
+        strstr(why.text, "fork") != NULL &&
+        postbag_start(engine) == POSTBAG_ESTATE &&
+        postbag_step(engine, &next_us) == POSTBAG_ESTATE &&
+        postbag_work(engine, &did) == POSTBAG_ESTATE &&
+        postbag_stop(engine, 1000) == POSTBAG_ESTATE;
+
+    postbag_writer_close(w);
+    postbag_close(engine);
+    return holds;
+}
+
+static void test_forked_child_is_refused_and_harms_nothing(void **state)
+{
+    (void)state;
+    open_engine();
+    assert_ok(open_writer(&w));
+    assert_in_child(refuses_everything);
+    assert_ok(postbag_start(engine));
+    assert_in_child(refuses_everything);
+    assert_ok(postbag_begin(w));
+    assert_ok(postbag_put(w, &message, NULL));
+    assert_in_child(refuses_everything);
+    assert_ok(postbag_commit(w));
+    assert_int_equal(visit(), 1);
+}
+
+static void test_last_insert_rowid_stays(void **state)
+{
+    const struct postbag_command command = {
+        .struct_size = sizeof(command), .consumer = "c", .topic = "t"};
+
+    (void)state;
+    assert_ok(open_writer(&w));
+    assert_ok(postbag_begin(w));
+    sql_run(t.app, "INSERT INTO state(rowid) VALUES (500)");
+    assert_ok(postbag_put(w, &message, NULL));
+    assert_int_equal(sqlite3_last_insert_rowid(t.app), 500);
+    assert_ok(postbag_inbox_add(w, &command, 0));
+    assert_ok(postbag_commit(w));
+    assert_int_equal(sqlite3_last_insert_rowid(t.app), 500);
+}
+
+static void test_database_in_memory_takes_puts(void **state)
+{
+    struct postbag_writer *second;
+    sqlite3_backup *copy;
+    sqlite3 *memory;
+
+    (void)state;
+    assert_ok(sqlite3_open(":memory:", &memory));
+    copy = sqlite3_backup_init(memory, "main", t.app, "main");
+    assert_int_equal(sqlite3_backup_step(copy, -1), SQLITE_DONE);
+    assert_ok(sqlite3_backup_finish(copy) || sqlite3_close(t.app));
+    t.app = memory;
+    assert_ok(open_writer(&w));
+    for (int i = 0; i < 300; i++)
+        assert_ok(commit_one());
+    assert_int_equal(sql_get(memory, "SELECT count(*) FROM outbox"), 300);
+    open_engine(); /* it would never see those messages */
+    assert_int_equal(open_writer(&second), POSTBAG_ESTORAGE);
+    assert_has(why.text, "memory");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_commits_last_after_the_files_were_read),
+        TEST_IN(test_an_engine_protects_plain_sql),
+        TEST_IN(test_closing_leaves_the_locks_as_they_were),
+        TEST_IN(test_connection_that_has_lost_its_wal_is_refused),
+        TEST_IN(test_older_port_notices_the_lost_wal),
+        TEST_IN(test_commit_fails_without_the_write_lock),
+        TEST_IN(test_commit_fails_without_the_exclusive_lock),
+        TEST_IN(test_exclusive_locking_mode_still_works),
+        TEST_IN(test_commit_fails_after_a_file_was_deleted),
+        TEST_IN(test_an_admin_handle_protects_the_wal),
+        TEST_IN(test_commit_fails_after_descriptors_were_closed),
+        TEST_IN(test_forked_child_is_refused_and_harms_nothing),
+        TEST_IN(test_last_insert_rowid_stays),
+        TEST_IN(test_database_in_memory_takes_puts),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
