@@ -133,11 +133,13 @@ class Frameworks(Project):
 
     def test_sqlalchemy_with_alembic(self):
         begin, include, upgrade, put = blocks("### SQLAlchemy and Alembic")
+        # Without a pool, the default of 1.4, this takes three times as long.
+        pool = "" if rig.PROVE else "poolclass=pool.QueuePool"
         self.append("models.py", "from sqlalchemy import *\n"
-                    "from sqlalchemy import event\n"
+                    "from sqlalchemy import event, pool\n"
                     "from sqlalchemy.orm import Session, declarative_base\n"
-                    f"engine = create_engine('sqlite:///gateway.db')\n{begin}"
-                    "Base = declarative_base()\n"
+                    f"engine = create_engine('sqlite:///gateway.db', {pool})"
+                    f"\n{begin}Base = declarative_base()\n"
                     "class Reading(Base):\n"
                     "    __tablename__ = 'inbox_reading'\n"  # like our names
                     "    name = Column(Text, primary_key=True)")
