@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "postbag/admin.h"
 #include "query/status_store.h"
-#include "recovery/recovery.h"
+#include "recovery/vacuum.h"
 #include "recovery/verify.h"
 #include "schema/schema.h"
 
@@ -232,7 +232,7 @@ static int vacuum(struct db *db, int64_t *before, int64_t *after)
     if (err == POSTBAG_OK)
         err = file_bytes(db, before);
     if (err == POSTBAG_OK)
-        err = postbag__damage_vacuum(db);
+        err = postbag__vacuum(db);
     if (err == POSTBAG_ENOSPC) { /* its WAL has taken all that was free */
         struct postbag_fault first = db->fault;
 
@@ -256,7 +256,13 @@ int postbag_admin_vacuum(const struct postbag_admin_config *config,
     if (err != POSTBAG_OK)
         return err;
     err = postbag__db_open(
-        &db, c.db_path, DB_ALONE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
+        &db, c.db_path, DB_READ | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
+    if (err == POSTBAG_OK)
+        err = postbag__vacuum_check(&db);
+    postbag__db_close(&db);
+    if (err == POSTBAG_OK)
+        err = postbag__db_open(
+            &db, c.db_path, DB_ALONE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
     if (err == POSTBAG_OK)
         err = vacuum(&db, &before, &after);
     if (err == POSTBAG_EBUSY)

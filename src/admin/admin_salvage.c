@@ -15,13 +15,27 @@
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
+/* A definition that only a newer SQLite can parse must not be skipped like a
+ * damaged one. */
+static int refuse_newer_syntax(struct db *db)
+{
+    int err = postbag__exec(db, "PRAGMA writable_schema=RESET;"
+                                "SELECT 1 FROM sqlite_schema LIMIT 0");
+
+    return err == POSTBAG_ESQLITE || err == POSTBAG_ENOMEM
+               ? err
+               : postbag__exec(db, "PRAGMA writable_schema=ON");
+}
+
 /* Can it be read at all?  In a transaction, so that it stays as it is.  Of our
  * tables each may be unreadable. */
 static int begin_to_read(struct db *db)
 {
     int64_t n = 0;
-    int err = postbag__exec(db, "BEGIN");
+    int err = refuse_newer_syntax(db);
 
+    if (err == POSTBAG_OK)
+        err = postbag__exec(db, "BEGIN");
     if (err == POSTBAG_OK)
         err = postbag__query_i64(db,
             "SELECT EXISTS (SELECT 1 FROM main.sqlite_schema"
@@ -82,7 +96,8 @@ static int open_from(
         if (err == POSTBAG_EIO && !is_frozen)
             err = read_as_copy(db, path);
         /* locked is not damaged: without its WAL the newest would be lost */
-        if (err == POSTBAG_OK || err == POSTBAG_ENOMEM || err == POSTBAG_EBUSY)
+        if (err == POSTBAG_OK || err == POSTBAG_ENOMEM ||
+            err == POSTBAG_EBUSY || err == POSTBAG_ESQLITE)
             break;
         if (is_frozen == 0)
             postbag__db_close(db);
@@ -104,19 +119,48 @@ static int check_new(
     return postbag__storage_check(port, to, why);
 }
 
-static int open_to(struct db *db, const struct postbag_admin_config *c,
-    const struct postbag_salvage *how)
+/* Neither can change once the file is in WAL mode.  A rebuild may have
+ * suspended auto-vacuum. */
+static int copy_page_format(struct db *to, struct db *from)
 {
+    char sql[96];
+    int64_t size = 0;
+    int64_t mode = 0;
+    int err = postbag__query_i64(
+        from, "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'", &mode);
+
+    if (err != POSTBAG_OK && err != POSTBAG_ENOMEM)
+        err = postbag__db_pragma(from, "auto_vacuum", &mode);
+    if (err == POSTBAG_OK)
+        err = postbag__db_pragma(from, "page_size", &size);
+    if (err != POSTBAG_OK)
+        return err;
+    (void)snprintf(sql, sizeof(sql),
+        "PRAGMA page_size=%d;PRAGMA auto_vacuum=%d;PRAGMA user_version=0",
+        (int)size, (int)mode);
+    return postbag__exec(to, sql);
+}
+
+static int open_to(struct salvage *s, const struct postbag_admin_config *c)
+{
+    struct db *db = s->to;
+    const char *path = s->how->to;
     int64_t n = 0;
-    int err = postbag__db_open_backed(db, c->port, how->to,
-        DB_CREATE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
+    int err = postbag__db_open_backed(db, c->port, path,
+        DB_SCRATCH | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 
     if (err == POSTBAG_OK)
         err = postbag__query_i64(db, "SELECT count(*) FROM sqlite_schema", &n);
     if (err == POSTBAG_OK && n > 0)
         err = postbag__fail(&db->fault, POSTBAG_EINVAL,
-            "salvage: there is a database at %s", how->to);
-    return err;
+            "salvage: there is a database at %s", path);
+    if (err == POSTBAG_OK)
+        err = copy_page_format(db, s->from);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__db_close(db);
+    return postbag__db_open_backed(
+        db, c->port, path, DB_CREATE | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 }
 
 static int count(struct db *db, struct postbag_salvaged *out)
@@ -162,7 +206,7 @@ static int salvage(const struct postbag_admin_config *c,
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, &from.fault);
     } else {
-        err = open_to(&to, c, how);
+        err = open_to(&s, c);
         if (err == POSTBAG_OK)
             err = postbag__salvage(&s);
         if (err == POSTBAG_OK)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/unreadable.h"
 
 /* ---- result codes ---- */
 
@@ -115,7 +116,7 @@ int postbag__db_fault_at(struct db *db, int rc, const char *path)
     }
     if (err == POSTBAG_EIO || err == POSTBAG_ENOSPC)
         postbag__db_name_file(db, path, errnum);
-    return err;
+    return err == POSTBAG_ECORRUPT ? postbag__explain_unreadable(db) : err;
 }
 
 int postbag__db_fault(struct db *db, int rc)

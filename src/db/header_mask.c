@@ -4,13 +4,7 @@
 #include <sqlite3.h>
 #include <string.h>
 
-/* Offsets in the header; see SQLite's "Database File Format". */
-enum {
-    FREELIST_AT = 32, /* first page, and number of pages */
-    LARGEST_ROOT_AT = 52,
-    INCREMENTAL_AT = 64,
-    HEADER_BYTES = 100
-};
+#include "db/file_format.h"
 
 struct mask {
     sqlite3_io_methods methods; /* first, so that a file leads to its mask */
@@ -22,18 +16,18 @@ struct mask {
 /* In the WAL, page 1 has no fixed offset.  No other page starts like it. */
 static int read_masked(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
 {
-    static const char magic[] = "SQLite format 3";
+    static const char magic[] = FORMAT_MAGIC;
     const struct mask *m = (const struct mask *)file->pMethods;
     unsigned char *page = to;
     int rc = m->real->xRead(file, to, len, at);
 
-    if (rc != SQLITE_OK || len < HEADER_BYTES ||
+    if (rc != SQLITE_OK || len < FORMAT_HEADER_BYTES ||
         memcmp(page, magic, sizeof(magic)) != 0)
         return rc;
-    memset(page + LARGEST_ROOT_AT, 0, 4);
-    memset(page + INCREMENTAL_AT, 0, 4);
+    memset(page + FORMAT_LARGEST_ROOT_AT, 0, 4);
+    memset(page + FORMAT_INCREMENTAL_AT, 0, 4);
     if (m->drops_freelist)
-        memset(page + FREELIST_AT, 0, 8);
+        memset(page + FORMAT_FREELIST_AT, 0, 8);
     return rc;
 }
 

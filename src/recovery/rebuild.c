@@ -7,9 +7,10 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/page_check.h"
 #include "db/query.h"
 
-#define BLANK "postbag_rebuild"
+#define BLANK "postbag_rebuild_7c1e94" /* no name of an application */
 
 /* Every rowid of a damaged range is tried, up to EACH_ROWID of them.  Beyond
  * that the stride grows with the distance, and the search ends at max_gap. */
@@ -47,24 +48,23 @@ int postbag__table_is_damaged(struct db *reader, const char *table)
     return result;
 }
 
-/* Only a check of the whole file finds a page that is both free and in use.  Its
- * first row has the findings on pages, at most 100, with unused pages last. */
 int postbag__freelist_is_damaged(struct db *reader)
 {
-    int64_t is_damaged = 0;
+    struct page_check check = {0};
     int err;
 
     errno = 0;
-    err = postbag__query_i64(reader,
-        "SELECT t LIKE '%freelist%' OR t LIKE '%2nd reference%'"
-        " OR t NOT LIKE '%never used%'"
-        "  AND length(t) - length(replace(t, char(10), '')) >= 99"
-        " FROM (SELECT quick_check AS t FROM pragma_quick_check LIMIT 1)",
-        &is_damaged);
-    /* ESCHEMA: a table has a collation or function that we lack */
-    if (err == POSTBAG_ECORRUPT || err == POSTBAG_ESCHEMA || is_damaged)
+    err = postbag__check_pages(reader, &check);
+    if (err == POSTBAG_OK && check.is_freelist_unread &&
+        !check.is_freelist_damaged) {
+        check = (struct page_check){.hides_views = 1};
+        err = postbag__check_pages(reader, &check);
+    }
+    if (err != POSTBAG_OK && err != POSTBAG_ESCHEMA)
+        return err;
+    if (err != POSTBAG_OK || check.is_freelist_damaged)
         return unless_read_failed(reader, 1);
-    return err;
+    return 0;
 }
 
 /* ---- copying the rows ---- */

@@ -48,22 +48,6 @@ int postbag__damage_count(struct db *db, int64_t *out)
         out);
 }
 
-int postbag__damage_vacuum(struct db *db)
-{
-    int64_t mode = 0;
-    int err = postbag__find_once(db, &mode,
-        "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'", NULL);
-
-    if (err == 1)
-        err = postbag__exec(db,
-            mode == 1 ? "PRAGMA auto_vacuum = 1" : "PRAGMA auto_vacuum = 2");
-    if (err != POSTBAG_OK)
-        return err;
-    /* VACUUM has read every page that is in use, so no damage is left */
-    return postbag__exec(db, "VACUUM; DELETE FROM outbox_meta"
-                             " WHERE key IN ('damage_found', 'auto_vacuum')");
-}
-
 static int note_damage(struct db *db)
 {
     return postbag__exec(db,

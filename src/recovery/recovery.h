@@ -9,7 +9,8 @@
  * one transaction.  Checks are spaced out more and more.  Engine thread.
  *
  * A rebuild suspends auto-vacuum, which would fail at the damaged pages that
- * stay in the file, and abandons a damaged freelist (header_mask.h).
+ * stay in the file, and abandons a freelist that is damaged or cannot be
+ * checked (header_mask.h).
  */
 #ifndef POSTBAG_SRC_RECOVERY_H
 #define POSTBAG_SRC_RECOVERY_H
@@ -44,8 +45,5 @@ POSTBAG_CHECK int postbag__recovery_run(struct recovery *r, struct db *db,
 
 /* How often damage was found in this file since its last vacuum. */
 POSTBAG_CHECK int postbag__damage_count(struct db *db, int64_t *out);
-/* Runs VACUUM, which destroys the pages that rebuilds have left.  Restores
- * auto-vacuum and clears the count. */
-POSTBAG_CHECK int postbag__damage_vacuum(struct db *db);
 
 #endif

@@ -5,8 +5,6 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
-#include "recovery/salvage_table.h"
 
 struct copying {
     struct salvage *s;
@@ -54,12 +52,31 @@ int postbag__salvage_copy(struct salvage *s, const char *name, int *whole_out)
         .ctx = &c};
     int err = postbag__salvage_table(&t);
 
-    if (err != POSTBAG_OK)
-        return err;
+    return err == POSTBAG_OK ? postbag__salvage_count(s, &t, whole_out) : err;
+}
+
+int postbag__salvage_count(
+    struct salvage *s, const struct salvage_table *t, int *whole_out)
+{
     if (whole_out != NULL)
-        *whole_out &= t.damaged == 0 && t.holes == 0;
-    s->out->rows += t.rows;
-    return report_table(s, &t);
+        *whole_out &= t->damaged == 0 && t->holes == 0;
+    s->out->rows += t->rows;
+    return report_table(s, t);
+}
+
+int postbag__salvage_edit_schema(
+    struct db *to, const char *sql, const struct sql_arg *args)
+{
+    int err;
+    int reset;
+
+    postbag__db_defend(to, 0);
+    err = postbag__exec(to, "PRAGMA writable_schema=ON");
+    if (err == POSTBAG_OK)
+        err = postbag__run_once(to, sql, args);
+    reset = postbag__exec(to, "PRAGMA writable_schema=RESET");
+    postbag__db_defend(to, 1);
+    return err == POSTBAG_OK ? reset : err;
 }
 
 int postbag__salvage_aside(

@@ -6,8 +6,9 @@
 #ifndef POSTBAG_SRC_SALVAGE_COPY_H
 #define POSTBAG_SRC_SALVAGE_COPY_H
 
-#include "db/db.h"
+#include "db/query.h"
 #include "postbag/admin.h"
+#include "recovery/salvage_table.h"
 
 struct salvage {
     struct db *from; /* postbag__db_open_damaged */
@@ -25,6 +26,12 @@ struct salvage {
 /* Copies a table to s->to.  Clears *whole_out (may be NULL) on a loss. */
 POSTBAG_CHECK int postbag__salvage_copy(
     struct salvage *s, const char *name, int *whole_out);
+/* Counts and reports a table that the caller has copied. */
+POSTBAG_CHECK int postbag__salvage_count(
+    struct salvage *s, const struct salvage_table *t, int *whole_out);
+/* Runs a statement under writable_schema, then reloads the schema. */
+POSTBAG_CHECK int postbag__salvage_edit_schema(
+    struct db *to, const char *sql, const struct sql_arg *args);
 /* Copies a table to s->lines.  Its rows are not counted. */
 POSTBAG_CHECK int postbag__salvage_aside(
     struct salvage *s, const char *name, const char *into);

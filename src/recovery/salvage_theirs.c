@@ -12,6 +12,8 @@
 
 #include "base/error.h"
 #include "db/query.h"
+#include "db/stand_in.h"
+#include "recovery/salvage_opaque.h"
 
 #define PLAIN \
     " FROM lines WHERE typeof(name) = 'text' AND sql LIKE 'CREATE %'" \
@@ -24,6 +26,13 @@ static const char virtual_tables[] =
     "= 'table' AND sql LIKE 'CREATE VIRTUAL %' ORDER BY rowid";
 static const char others[] = "SELECT type, name, sql" PLAIN
                              "IN ('index', 'trigger', 'view') ORDER BY rowid";
+/* Tables of SQLite itself. */
+static const char internal_tables[] =
+    "SELECT 'table', column1, 'CREATE TABLE IF NOT EXISTS ' || column1"
+    " || column2 FROM (VALUES ('sqlite_sequence', '(name,seq)'),"
+    " ('sqlite_stat1', '(tbl,idx,stat)'),"
+    " ('sqlite_stat4', '(tbl,idx,neq,nlt,ndlt,sample)'))"
+    " WHERE column1 IN (SELECT name FROM lines)";
 /* An index that a constraint made has no definition. */
 static const char no_lines[] =
     "SELECT 'schema', 'line ' || rowid, NULL FROM lines WHERE NOT ifnull("
@@ -39,12 +48,14 @@ static int ask(struct db *db, const char *sql, const char *name)
     return found == 1 ? n != 0 : found;
 }
 
-static int is_ours(struct salvage *s, const char *name)
+/* Triggers have a namespace of their own. */
+static int is_ours(struct salvage *s, const char *kind, const char *name)
 {
     return POSTBAG__FIND(s->to, NULL,
         "SELECT 1 FROM main.sqlite_schema WHERE rowid <= ?1"
-        " AND name = ?2 COLLATE NOCASE",
-        SQL_INT(s->ours_upto), SQL_TEXT(name));
+        " AND name = ?2 COLLATE NOCASE"
+        " AND (type = 'trigger') = (?3 = 'trigger')",
+        SQL_INT(s->ours_upto), SQL_TEXT(name), SQL_TEXT(kind));
 }
 
 static int is_fatal(int err)
@@ -58,45 +69,61 @@ struct line {
     const char *kind, *name, *sql;
 };
 
-/* Which table is spoilt is kept for the virtual one that has its rows there. */
-static int copy_rows(struct salvage *s, const char *name)
+static int copy_opaque(struct salvage *s, const struct line *l, int *whole_out)
 {
-    int is_whole = 1;
-    int err = postbag__salvage_copy(s, name, &is_whole);
-
-    if (err != POSTBAG_OK || is_whole)
-        return err;
-    err = ask(&s->lines, "INSERT INTO spoilt VALUES (?1)", name);
-    return err < 0 ? postbag__pass(&s->to->fault, &s->lines.fault) : err;
+    if (strcmp(l->kind, "table") == 0)
+        return postbag__salvage_opaque_table(s, l->name, whole_out);
+    return strcmp(l->kind, "index") == 0
+               ? postbag__salvage_opaque_index(s, l->name)
+               : POSTBAG_ENOTFOUND;
 }
 
-static int take_plain(struct salvage *s, const struct line *l)
+/* Runs the definition and copies the rows.  If we cannot evaluate it, the
+ * stored form is copied. */
+static int create(struct salvage *s, const struct line *l, int *whole_out)
 {
     /* only the first statement of what the damaged schema says */
     int err = postbag__run_once(s->to, l->sql, NULL);
+    const struct postbag_fault why = s->to->fault;
 
-    if (is_fatal(err))
+    if (err == POSTBAG_OK && strcmp(l->kind, "table") == 0)
+        return postbag__salvage_copy(s, l->name, whole_out);
+    if (err == POSTBAG_OK || is_fatal(err))
         return err;
-    if (err != POSTBAG_OK)
-        return postbag__salvage_leave_out(
-            s, l->kind, l->name, s->to->fault.text);
-    return strcmp(l->kind, "table") == 0 ? copy_rows(s, l->name) : POSTBAG_OK;
+    err = err == POSTBAG_ESCHEMA ? copy_opaque(s, l, whole_out)
+                                 : POSTBAG_ENOTFOUND;
+    return err == POSTBAG_ENOTFOUND
+               ? postbag__salvage_leave_out(s, l->kind, l->name, why.text)
+               : err;
+}
+
+/* A table that lost rows is noted, since it may belong to a virtual one. */
+static int take_plain(struct salvage *s, const struct line *l)
+{
+    int is_whole = 1;
+    int err = postbag__salvage_is_opaque(s, l->name);
+
+    if (err >= 0)
+        err = err == 1 ? copy_opaque(s, l, &is_whole) : POSTBAG_ENOTFOUND;
+    if (err == POSTBAG_ENOTFOUND)
+        err = create(s, l, &is_whole);
+    if (err != POSTBAG_OK || is_whole)
+        return err;
+    err = ask(&s->lines, "INSERT INTO spoilt VALUES (?1)", l->name);
+    return err < 0 ? postbag__pass(&s->to->fault, &s->lines.fault) : err;
+}
+
+/* copy_numbers fills sqlite_sequence. */
+static int take_internal(struct salvage *s, const struct line *l)
+{
+    int err = postbag__salvage_edit_schema(s->to, l->sql, NULL);
+
+    return err != POSTBAG_OK || strcmp(l->name, "sqlite_sequence") == 0
+               ? err
+               : postbag__salvage_copy(s, l->name, NULL);
 }
 
 /* ---- virtual tables ---- */
-
-/* As SQLite's own dump has it: its module is not asked, for its tables are
- * there. */
-static int insert_line(struct db *to, const struct line *l)
-{
-    int err = postbag__exec(to, "PRAGMA writable_schema=ON");
-
-    if (err != POSTBAG_OK)
-        return err;
-    return POSTBAG__RUN(to,
-        "INSERT INTO main.sqlite_schema VALUES ('table', ?1, ?1, 0, ?2)",
-        SQL_TEXT(l->name), SQL_TEXT(l->sql));
-}
 
 /* What is no definition would keep the whole database from being opened. */
 static int is_understood(struct db *to, const char *name)
@@ -119,12 +146,10 @@ static int try_line(struct db *to, const struct line *l)
 
     if (err != POSTBAG_OK)
         return err;
-    postbag__db_defend(to, 0);
-    err = insert_line(to, l);
-    undone = postbag__exec(to, "PRAGMA writable_schema=RESET");
-    postbag__db_defend(to, 1);
-    if (err == POSTBAG_OK)
-        err = undone;
+    /* as in SQLite's own dump, the module is not asked: its tables exist */
+    err = postbag__salvage_edit_schema(to,
+        "INSERT INTO main.sqlite_schema VALUES ('table', ?1, ?1, 0, ?2)",
+        SQL_ARGS(SQL_TEXT(l->name), SQL_TEXT(l->sql)));
     if (err == POSTBAG_OK)
         err = is_understood(to, l->name);
     if (err == POSTBAG_OK)
@@ -137,10 +162,13 @@ static int try_line(struct db *to, const struct line *l)
  * for everybody to read. */
 static int take_virtual(struct salvage *s, const struct line *l)
 {
-    int err = ask(&s->lines,
+    int err = POSTBAG__FIND(&s->lines, NULL,
         "SELECT 1 FROM spoilt WHERE substr(name, 1, length(?1) + 1)"
-        " = ?1 || '_' COLLATE NOCASE",
-        l->name);
+        " = ?1 || '_' COLLATE NOCASE AND (substr(name, length(?1) + 2) IN"
+        " ('config', 'content', 'data', 'docsize', 'idx', 'segdir', 'segments',"
+        "  'stat', 'node', 'parent', 'rowid')"
+        " OR ?2 NOT LIKE '%USING fts%' AND ?2 NOT LIKE '%USING rtree%')",
+        SQL_TEXT(l->name), SQL_TEXT(l->sql));
 
     if (err < 0)
         return postbag__pass(&s->to->fault, &s->lines.fault);
@@ -173,7 +201,7 @@ static int take_each(struct salvage *s, const char *query,
         const struct line l = {postbag__col_text(&x, 0),
             postbag__col_text(&x, 1), postbag__col_text(&x, 2)};
 
-        err = is_ours(s, l.name);
+        err = is_ours(s, l.kind, l.name);
         if (err == 0)
             err = take(s, &l);
         else if (err == 1)
@@ -251,12 +279,20 @@ int postbag__salvage_theirs(struct salvage *s)
     int err = postbag__query_i64(
         s->to, "SELECT max(rowid) FROM main.sqlite_schema", &s->ours_upto);
 
+    postbag__stand_in_collations(s->from);
+    postbag__accept_quoted_strings(s->to);
+    if (err == POSTBAG_OK)
+        err = postbag__add_append_collations(s->to);
+    if (err == POSTBAG_OK) /* a row may be older than a CHECK */
+        err = postbag__exec(s->to, "PRAGMA ignore_check_constraints=ON");
     if (err == POSTBAG_OK)
         err = postbag__salvage_aside(s, "sqlite_schema", "lines");
     if (err == POSTBAG_OK)
         err = take_each(s, no_lines, take_no_line);
     if (err == POSTBAG_OK)
         err = take_each(s, tables, take_plain);
+    if (err == POSTBAG_OK)
+        err = take_each(s, internal_tables, take_internal);
     if (err == POSTBAG_OK)
         err = copy_numbers(s);
     if (err == POSTBAG_OK)

@@ -5,6 +5,7 @@
  */
 #include "recovery/verify.h"
 
+#include "recovery/verify_file.h"
 #include "recovery/verify_schema.h"
 #include "recovery/verify_values.h"
 #include "schema/receipt_schema.h"
@@ -232,14 +233,6 @@ static const struct verify_rule rules[] = {
              "  ('min_free_bytes'))"
              " WHERE column1 NOT IN (SELECT key FROM outbox_meta"
              "  WHERE value NOT NULL OR key IN ('machine', 'file'))"},
-    {"file", "SELECT NULL, quick_check FROM pragma_quick_check"
-             " WHERE quick_check <> 'ok'"},
-    /* what it says of pages, quick_check has said */
-    {"index", "SELECT NULL, integrity_check FROM sqlite_schema t"
-              " JOIN pragma_integrity_check(t.name)"
-              " WHERE t.type = 'table' AND (t.name GLOB 'outbox*'"
-              "  OR t.name GLOB 'inbox*')"
-              " AND integrity_check LIKE '% index %'"},
 };
 
 static const struct verify_rule receipt_rule = {"receipt",
@@ -260,6 +253,8 @@ int postbag__verify(struct db *db, const struct postbag_verify *v)
         err = postbag__verify_values(db, v);
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]) && err == 0; i++)
         err = postbag__verify_run(db, v, &rules[i]);
+    if (err == 0)
+        err = postbag__verify_file(db, v);
     if (err == 0 && postbag__has_receipts(db))
         err = postbag__verify_run(db, v, &receipt_rule);
     return err;

@@ -11,7 +11,6 @@
 #include "base/error.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
-#include "outbox/room.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
@@ -163,8 +162,8 @@ int postbag__verify_schema(struct db *db, const struct postbag_verify *v)
         err = compare_all(v, db,
             "SELECT type, name, sql FROM main.sqlite_schema"
             " WHERE type = 'trigger' AND tbl_name = 'outbox'"
-            "  AND substr(name, 1, 7) = 'outbox_'"
-            "  AND name <> '" POSTBAG__ROOM_GUARD "'",
+            "  AND (name IN ('outbox_limit_rows', 'outbox_limit_bytes',"
+            "  'outbox_receipt_keep') OR name GLOB 'outbox_profile_[0-9]*')",
             &model, has_name, "ought to be gone");
     if (err != POSTBAG_OK && model.fault.code == err)
         err = of_model(&model, db, err);

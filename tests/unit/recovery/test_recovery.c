@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "damaged_pages.h"
+#include "db/page_check.h"
 #include "postbag/admin.h"
 #include "relay.h"
 #include "sound.h"
@@ -601,6 +602,19 @@ static int64_t damage_beside_free_pages(struct bench *b)
     return zero_leaf(b, "outbox", 4);
 }
 
+/* The check for an encrypted file, here on a plain one. */
+static void assert_check_without_views(struct bench *b, int is_damaged)
+{
+    struct page_check check = {.hides_views = 1};
+    struct db db;
+
+    assert_ok(postbag__db_open(&db, b->w.t.path, DB_READ, DB_NORMAL, 0));
+    assert_ok(postbag__check_pages(&db, &check));
+    assert_int_equal(check.is_freelist_damaged, is_damaged);
+    assert_ok(postbag__exec(&db, "SELECT 1 FROM outbox_status LIMIT 0"));
+    postbag__db_close(&db);
+}
+
 /* Replaces the number at this offset of the first freelist page. */
 static void rebuild_with_bad_freelist(struct bench *b, int at, int is_live)
 {
@@ -610,6 +624,7 @@ static void rebuild_with_bad_freelist(struct bench *b, int at, int is_live)
     assert_int_equal(sqlite3_close(app(b)), SQLITE_OK);
     (void)access_number(b, (access_number(b, 32, -1) - 1) * PAGE + at, value);
     b->w.t.app = tempdb_connect(&b->w.t);
+    assert_check_without_views(b, 1);
     run(b);
     assert_int_equal(b->r.out->count, ROWS - rows);
     add_table(b, "later");
@@ -634,6 +649,7 @@ static void test_sound_freelist_is_used(void **state)
     int64_t rows = damage_beside_free_pages(b);
     int64_t pages = sql_get(app(b), "PRAGMA page_count");
 
+    assert_check_without_views(b, 0);
     run(b);
     assert_int_equal(b->r.out->count, ROWS - rows);
     assert_int_equal(sql_get(app(b), "PRAGMA page_count"), pages);

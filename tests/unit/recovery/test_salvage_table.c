@@ -63,9 +63,11 @@ static void test_salvage_table_names_a_row_that_cannot_be(void **state)
 {
     struct world *w = *state;
 
-    sql_run(w->t.app, "CREATE TABLE y(n INTEGER PRIMARY KEY, v CHECK (v > 0));"
-                      "PRAGMA ignore_check_constraints=ON;"
-                      "INSERT INTO y VALUES (1, 1), (2, -2), (3, 3)");
+    sql_run(w->t.app,
+        "CREATE TABLE y(n INTEGER PRIMARY KEY, v);"
+        "INSERT INTO y VALUES (1, 1), (2, NULL), (3, 3);"
+        "PRAGMA writable_schema=ON; UPDATE sqlite_schema"
+        " SET sql = replace(sql, 'v)', 'v NOT NULL)') WHERE name = 'y'");
     settle_file(w);
     assert_ok(salvage(w));
     assert_string_equal(w->told, "lost of y: 2 to 2\n");

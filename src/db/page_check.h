@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Checks the B-trees and the freelist of a whole file, whatever its schema
+ * needs.  Rows are not judged: their constraints are the application's affair.
+ *
+ * PRAGMA quick_check skips the freelist if a view or a virtual table happens to
+ * come first in SQLite's hash table, and no SQL lists the free pages.  So the
+ * reads of two checks are observed.  The check of sqlite_schema walks the
+ * freelist.  The check of all tables must then read no free page.
+ */
+#ifndef POSTBAG_SRC_DB_PAGE_CHECK_H
+#define POSTBAG_SRC_DB_PAGE_CHECK_H
+
+#include "db/handle.h"
+
+struct page_check {
+    /* May be NULL.  A result other than 0 ends the check. */
+    int (*finding)(void *ctx, const char *text);
+    void *ctx;
+    /* Holds the write lock, to hide the views in a transaction that is rolled
+     * back.  SQLite then checks the freelist itself, even if it is encrypted. */
+    int hides_views;
+    /* results */
+    int is_freelist_damaged; /* or other damage has ended the check early */
+    int is_freelist_unread;  /* as in an encrypted file */
+};
+
+/* Reads the file of db through a connection of its own.  OK, also with
+ * findings; an error in db->fault; or the result of `finding`. */
+POSTBAG_CHECK int postbag__check_pages(struct db *db, struct page_check *check);
+
+#endif

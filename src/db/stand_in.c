@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: MIT */
+#include "db/stand_in.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "db/fault.h"
+
+enum { MAX_FUNCTIONS = 1000 };
+
+/* SQLite passes the stored text first. */
+static int compare(
+    void *is_descending, int a_len, const void *a, int b_len, const void *b)
+{
+    if (a_len == b_len && (a_len == 0 || memcmp(a, b, (size_t)a_len) == 0))
+        return 0;
+    return is_descending != NULL ? 1 : -1;
+}
+
+static void add_collation(
+    void *ctx, sqlite3 *handle, int encoding, const char *name)
+{
+    (void)sqlite3_create_collation(handle, name, encoding, ctx, compare);
+}
+
+void postbag__stand_in_collations(struct db *reader)
+{
+    (void)sqlite3_collation_needed(reader->handle, NULL, add_collation);
+}
+
+static void return_null(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    (void)argc;
+    (void)argv;
+    sqlite3_result_null(ctx);
+}
+
+/* SQLite has no callback for a missing function; only its error names it. */
+static int add_missing_function(struct db *reader)
+{
+    static const char prefix[] = "unknown function: ";
+    const char *text = sqlite3_errmsg(reader->handle);
+    char name[256];
+
+    if (strncmp(text, prefix, strlen(prefix)) != 0)
+        return 0;
+    text += strlen(prefix);
+    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(text, "("), text);
+    return sqlite3_create_function(reader->handle, name, -1,
+               SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, return_null, NULL,
+               NULL) == SQLITE_OK;
+}
+
+int postbag__prepare_with_stand_ins(
+    struct db *reader, struct stmt *out, const char *sql)
+{
+    int added = 0;
+    int err;
+
+    postbag__stand_in_collations(reader);
+    do {
+        err = postbag__prepare(reader, out, sql);
+    } while (err == POSTBAG_ESCHEMA && added++ < MAX_FUNCTIONS &&
+             add_missing_function(reader));
+    return err;
+}
+
+void postbag__accept_quoted_strings(struct db *db)
+{
+    (void)sqlite3_db_config(
+        db->handle, SQLITE_DBCONFIG_DQS_DDL, 1, (int *)NULL);
+    (void)sqlite3_db_config(
+        db->handle, SQLITE_DBCONFIG_DQS_DML, 1, (int *)NULL);
+}
+
+int postbag__add_append_collations(struct db *db)
+{
+    int rc = sqlite3_create_collation(
+        db->handle, "postbag_append_0", SQLITE_UTF8, NULL, compare);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_create_collation(
+            db->handle, "postbag_append_1", SQLITE_UTF8, db, compare);
+    return postbag__db_fault(db, rc);
+}
+
+int postbag__define_imposter(struct db *db, int64_t root, const char *create)
+{
+    sqlite3_stmt *never_run = NULL;
+    int err;
+
+    (void)sqlite3_test_control(
+        SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 1, (int)root);
+    err = postbag__db_fault(
+        db, sqlite3_prepare_v2(db->handle, create, -1, &never_run, NULL));
+    (void)sqlite3_finalize(never_run);
+    (void)sqlite3_test_control(
+        SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 0, 0);
+    return err;
+}

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: MIT */
+/* Recognises files that SQLite calls corrupt, although the application's own
+ * SQLite may read them. */
+#ifndef POSTBAG_SRC_DB_UNREADABLE_H
+#define POSTBAG_SRC_DB_UNREADABLE_H
+
+#include "db/handle.h"
+
+/* After ECORRUPT in db->fault.  Changes it to ESQLITE if the file is encrypted,
+ * or if a newer SQLite wrote a schema that ours cannot parse.  Returns the
+ * code. */
+int postbag__explain_unreadable(struct db *db);
+
+#endif

@@ -1,0 +1,396 @@
+/* SPDX-License-Identifier: MIT */
+/* See salvage_opaque.h. */
+#include "recovery/salvage_opaque.h"
+
+#include "base/error.h"
+#include "db/query.h"
+#include "db/stand_in.h"
+
+/* Temporary names in the new database. */
+#define STAGE "`postbag stage`"     /* the entries that were read, in order */
+#define TREE "postbag tree"         /* becomes an index */
+#define ENTRIES "`postbag entries`" /* TREE, but accepts NULL */
+#define KEYS "`postbag keys`"       /* the keys of the index's table */
+
+/* ---- the statements ---- */
+
+/* A plan is a row of statements, generated from the old schema. */
+enum {
+    CREATE,
+    COLUMNS,
+    CREATE_STAGE,
+    READ_UP,
+    READ_DOWN,
+    WRITE_STAGE,
+    FILL,
+    /* of an index only: */
+    DEFINE_OLD,
+    DEFINE_ENTRIES,
+    DEFINE_KEYS,
+    IS_COMPLETE,
+    REINDEX
+};
+
+/* x: the fields of a record of the index or WITHOUT ROWID table ?1. */
+#define FIELDS \
+    "WITH x AS (SELECT *, 'c' || seqno AS c, iif(desc, ' DESC', '') AS up," \
+    "  printf('c%d COLLATE postbag_append_%d', seqno, desc) AS appended" \
+    "  FROM pragma_index_xinfo(?1))," \
+    " f AS (SELECT count(*) AS n, group_concat(c) AS cs," \
+    "  printf('CREATE TABLE " STAGE "(%s)', group_concat(c)) AS stage," \
+    "  printf('INSERT INTO " STAGE "(%s, rowid) VALUES (%s, ?)'," \
+    "   group_concat(c), group_concat('?')) AS write FROM x)"
+
+/* A table whose key we can compare needs CREATE alone. */
+static const char plan_of_table[] =
+    "SELECT printf('CREATE TABLE \"%w\"(%s%s', ?1, names, ifnull("
+    " ', PRIMARY KEY(' || (SELECT group_concat(printf('\"%w\" COLLATE %s %s',"
+    "  name, coll, iif(desc, 'DESC', ''))) FROM pragma_index_xinfo(?1)"
+    "  WHERE key) || ')) WITHOUT ROWID', ')')), 0"
+    " FROM (SELECT group_concat(printf('\"%w\"%s', name, iif(pk AND NOT EXISTS"
+    "  (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'),"
+    "  ' INTEGER PRIMARY KEY', ''))) AS names"
+    "  FROM pragma_table_xinfo(?1) WHERE hidden <> 2) WHERE names NOT NULL";
+
+/* A misplaced page repeats keys, which the stand-in would not notice. */
+static const char plan_of_ordered_table[] = FIELDS
+    " SELECT printf('CREATE TABLE \"%w\"(%s, PRIMARY KEY(%s)) WITHOUT ROWID',"
+    "  ?1, cs, (SELECT group_concat(appended || up) FROM x WHERE key)),"
+    " n, stage, scan || up, scan || iif(desc, '', ' DESC'), write,"
+    " printf('INSERT OR IGNORE INTO \"%w\" SELECT * FROM " STAGE
+    " WHERE rowid IN (SELECT min(rowid) FROM " STAGE " GROUP BY %s)"
+    " ORDER BY rowid', ?1, (SELECT group_concat(c) FROM x WHERE key))"
+    " FROM f, (SELECT up, desc, printf('SELECT %s FROM \"%w\" INDEXED BY \"%w\""
+    " ORDER BY \"%w\" COLLATE \"%w\"',"
+    "  (SELECT group_concat(printf('\"%w\"', name)) FROM x), ?1,"
+    "  (SELECT name FROM pragma_index_list(?1) WHERE origin = 'pk'),"
+    "  name, coll) AS scan FROM x WHERE seqno = 0)"
+    " WHERE EXISTS (SELECT 1 FROM x WHERE key"
+    "  AND upper(coll) NOT IN ('BINARY', 'NOCASE', 'RTRIM'))";
+
+/* ?2: its table.  ks: the table's key, NULL for a rowid.  refs: the fields of
+ * the index that hold it. */
+static const char plan_of_index[] = FIELDS
+    ", k AS (SELECT group_concat('c' || seqno) AS ks, ifnull(group_concat("
+    "  (SELECT c FROM x WHERE x.cid = p.cid)),"
+    "  (SELECT 'c' || (n - 1) FROM f)) AS refs"
+    "  FROM pragma_index_xinfo(?2) p WHERE key),"
+    " t AS (SELECT printf('\"postbag old %w\"', ?1) AS old,"
+    "  'CREATE TABLE %s(%s, PRIMARY KEY(%s)) WITHOUT ROWID' AS tree,"
+    "  printf('FROM " STAGE " WHERE (%s) IN (SELECT %s FROM " KEYS ")', refs,"
+    "   ifnull(replace(ks, 'c', '+c'), 'rowid')) AS kept FROM k)"
+    " SELECT printf(tree, '`" TREE "`', 'c', 'c'), n, stage,"
+    " 'SELECT * FROM ' || old, 'SELECT * FROM ' || old || ' ORDER BY c0 DESC',"
+    " write, 'INSERT OR IGNORE INTO " ENTRIES " SELECT * ' || kept"
+    "  || ' ORDER BY rowid',"
+    " printf(tree, old, cs, cs),"
+    " printf(tree, '" ENTRIES "', cs,"
+    "  (SELECT group_concat(appended || up) FROM x)),"
+    " printf(iif(ks IS NULL, 'CREATE TABLE %s(c)', tree), '" KEYS "', ks, ks),"
+    " printf('SELECT 1 WHERE ?1 = (SELECT count(*) FROM (SELECT DISTINCT %s"
+    " %s)) AND (%d AND ?2 OR ?1 = (SELECT count(*) FROM " KEYS "))',"
+    "  refs, kept, partial),"
+    " printf('REINDEX main.\"%w\"', ?1)"
+    " FROM f, k, t, pragma_index_list(?2) WHERE name = ?1";
+
+struct job {
+    struct salvage *s;
+    const char *name;
+    struct stmt line; /* type, name, tbl_name, sql, rootpage */
+    struct stmt plan;
+    struct salvage_table copied;
+};
+
+static const char *step(struct job *j, int which)
+{
+    return postbag__col_string(&j->plan, which);
+}
+
+/* For the result of a search in db.  What cannot be read is not found. */
+static int require(struct job *j, struct db *db, int found)
+{
+    if (found == 0 || found == POSTBAG_ECORRUPT || found == POSTBAG_ESCHEMA)
+        return POSTBAG_ENOTFOUND;
+    return found == 1 ? POSTBAG_OK
+                      : postbag__pass(&j->s->to->fault, &db->fault);
+}
+
+static int find_line(struct job *j)
+{
+    int is_taken = POSTBAG__FIND(j->s->to, NULL,
+        "SELECT 1 FROM sqlite_schema WHERE type <> 'trigger'"
+        " AND name = ?1 COLLATE NOCASE",
+        SQL_TEXT(j->name));
+
+    if (is_taken != 0)
+        return is_taken == 1 ? POSTBAG_ENOTFOUND : is_taken;
+    return require(j, &j->s->lines,
+        POSTBAG__SELECT(&j->s->lines, &j->line,
+            "SELECT type, name, iif(type = 'table', name, tbl_name), sql,"
+            " rootpage FROM lines"
+            " WHERE name = ?1 AND type IN ('table', 'index')",
+            SQL_TEXT(j->name)));
+}
+
+/* A generated column may fail for an old row, or give another value now.
+ * NOCASE, RTRIM, lower, upper and LIKE may be the application's own, as with
+ * ICU: then SQLite does not find all rows in the index. */
+int postbag__salvage_is_opaque(struct salvage *s, const char *name)
+{
+    int found = POSTBAG__FIND(s->from, NULL,
+        "SELECT 1 FROM pragma_table_xinfo(?1) WHERE hidden"
+        " UNION ALL SELECT 1 FROM sqlite_schema i WHERE CASE WHEN"
+        " type = 'index' AND (name = ?1 OR tbl_name = ?1 AND sql IS NULL)"
+        " AND (sql LIKE '%lower%' OR sql LIKE '%upper%' OR sql LIKE '%like%'"
+        "  OR EXISTS (SELECT 1 FROM pragma_index_xinfo(i.name)"
+        "   WHERE upper(coll) IN ('NOCASE', 'RTRIM')))"
+        " THEN EXISTS (SELECT 1 FROM pragma_integrity_check(i.tbl_name)"
+        "  WHERE integrity_check GLOB 'row * missing from index *') END",
+        SQL_TEXT(name));
+
+    return found == POSTBAG_ENOMEM
+               ? postbag__pass(&s->to->fault, &s->from->fault)
+               : found == 1;
+}
+
+/* ---- copying a B-tree in its order ---- */
+
+/* The upward scan gets rowids from INT64_MIN up, the other from -1 down. */
+static int scan(struct job *j, int which, struct stmt *write)
+{
+    struct db *from = j->s->from;
+    int columns = (int)postbag__col_i64(&j->plan, COLUMNS);
+    struct stmt read;
+    int err = POSTBAG_OK;
+    int got = postbag__prepare(from, &read, step(j, which));
+
+    while (got >= 0 && err == POSTBAG_OK && (got = postbag__row(&read)) == 1) {
+        int64_t n = ++j->copied.rows;
+
+        for (int i = 0; i < columns; i++)
+            postbag__bind_column(write, i + 1, &read, i);
+        postbag__bind_i64(
+            write, columns + 1, which == READ_UP ? INT64_MIN + n : -n);
+        err = postbag__run(write);
+    }
+    postbag__finalize(&read);
+    if (got == POSTBAG_ENOMEM)
+        return postbag__pass(&j->s->to->fault, &from->fault);
+    if (got < 0) {
+        j->copied.holes = 1;
+        j->copied.fault = from->fault;
+    }
+    return err;
+}
+
+static int copy_in_order(struct job *j)
+{
+    struct db *to = j->s->to;
+    struct stmt write = {0};
+    int err = postbag__exec(to, step(j, CREATE_STAGE));
+
+    if (err == POSTBAG_OK)
+        err = postbag__prepare(to, &write, step(j, WRITE_STAGE));
+    if (err == POSTBAG_OK)
+        err = scan(j, READ_UP, &write);
+    if (err == POSTBAG_OK && j->copied.holes > 0)
+        err = scan(j, READ_DOWN, &write);
+    postbag__finalize(&write);
+    if (err == POSTBAG_OK)
+        err = postbag__exec(to, step(j, FILL));
+    j->copied.damaged = j->copied.rows - postbag__changes(to);
+    j->copied.rows -= j->copied.damaged;
+    return err;
+}
+
+/* Reloading the schema forgets the imposters. */
+static int drop_stage(struct db *to)
+{
+    return postbag__exec(
+        to, "PRAGMA writable_schema = RESET; DROP TABLE IF EXISTS " STAGE);
+}
+
+/* Gives the B-tree of `table` the old definition. */
+static int adopt(struct job *j, const char *table)
+{
+    return postbag__salvage_edit_schema(j->s->to,
+        "UPDATE sqlite_schema SET (type, name, tbl_name, sql) = (?, ?, ?, ?)"
+        " WHERE type = 'table' AND name = ?",
+        SQL_ARGS(SQL_TEXT(postbag__col_text(&j->line, 0)), SQL_TEXT(j->name),
+            SQL_TEXT(postbag__col_text(&j->line, 2)),
+            SQL_TEXT(postbag__col_text(&j->line, 3)), SQL_TEXT(table)));
+}
+
+/* ---- an index ---- */
+
+static int define_over(struct job *j, const char *table, int which)
+{
+    int64_t root = 0;
+    int err = POSTBAG__GET(j->s->to, &root,
+        "SELECT rootpage FROM sqlite_schema WHERE type = 'table'"
+        " AND name = ?1 COLLATE NOCASE",
+        SQL_TEXT(table));
+
+    return err == POSTBAG_OK
+               ? postbag__define_imposter(j->s->to, root, step(j, which))
+               : err;
+}
+
+/* 1: TREE has one entry for each row; 0: it has not; or an error. */
+static int fill_index(struct job *j)
+{
+    struct salvage *s = j->s;
+    int err = postbag__define_imposter(
+        s->from, postbag__col_i64(&j->line, 4), step(j, DEFINE_OLD));
+
+    if (err != POSTBAG_OK)
+        err = require(j, s->from, err);
+    if (err == POSTBAG_OK)
+        err = define_over(j, TREE, DEFINE_ENTRIES);
+    if (err == POSTBAG_OK)
+        err = define_over(j, postbag__col_text(&j->line, 2), DEFINE_KEYS);
+    if (err == POSTBAG_OK)
+        err = copy_in_order(j);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__FIND(s->to, NULL, step(j, IS_COMPLETE),
+            SQL_INT(j->copied.rows), SQL_INT(j->copied.holes == 0));
+    return err == POSTBAG_ESCHEMA || err == POSTBAG_ENOTFOUND ? 0 : err;
+}
+
+/* A table cannot do without the index of a constraint.  It may be one that we
+ * can build, which is better than a copy. */
+static int adopt_constraint(struct job *j, int is_complete)
+{
+    int err = adopt(j, TREE);
+
+    if (err == POSTBAG_OK && is_complete)
+        err = postbag__salvage_is_opaque(j->s, j->name);
+    if (err != 0)
+        return err < 0 ? err : POSTBAG_OK;
+    err = postbag__exec(j->s->to, step(j, REINDEX));
+    if (err != POSTBAG_ESCHEMA && err != POSTBAG_EINVAL)
+        return err;
+    return is_complete && err == POSTBAG_ESCHEMA
+               ? POSTBAG_OK
+               : postbag__salvage_leave_out(j->s, "index", j->name,
+                     "it is incomplete: run REINDEX in the application");
+}
+
+static int copy_index(struct job *j)
+{
+    struct db *to = j->s->to;
+    int err = postbag__exec(to, step(j, CREATE));
+    int is_complete = err == POSTBAG_OK ? fill_index(j) : err;
+
+    err = is_complete < 0 ? is_complete : drop_stage(to);
+    if (err != POSTBAG_OK)
+        return err;
+    if (postbag__col_is_null(&j->line, 3))
+        return adopt_constraint(j, is_complete);
+    if (is_complete)
+        return adopt(j, TREE);
+    err = postbag__exec(to, "DROP TABLE `" TREE "`");
+    return err == POSTBAG_OK ? POSTBAG_ENOTFOUND : err;
+}
+
+int postbag__salvage_opaque_index(struct salvage *s, const char *name)
+{
+    struct job j = {.s = s, .name = name};
+    int err = find_line(&j);
+
+    if (err == POSTBAG_OK)
+        err = require(&j, s->from,
+            POSTBAG__SELECT(s->from, &j.plan, plan_of_index, SQL_TEXT(name),
+                SQL_TEXT(postbag__col_text(&j.line, 2))));
+    if (err == POSTBAG_OK)
+        err = copy_index(&j);
+    postbag__finalize(&j.plan);
+    postbag__finalize(&j.line);
+    return err;
+}
+
+/* ---- a table ---- */
+
+static int copy_rows(struct job *j, int *whole_out)
+{
+    int err = postbag__exec(j->s->to, step(j, CREATE));
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (postbag__col_i64(&j->plan, COLUMNS) == 0)
+        return postbag__salvage_copy(j->s, j->name, whole_out);
+    err = copy_in_order(j);
+    if (err == POSTBAG_OK)
+        err = drop_stage(j->s->to);
+    if (err == POSTBAG_OK && j->copied.holes > 0 && j->s->how->lost != NULL)
+        err = j->s->how->lost(j->s->how->ctx, j->name, 0, 0);
+    return err == POSTBAG_OK
+               ? postbag__salvage_count(j->s, &j->copied, whole_out)
+               : err;
+}
+
+/* Supplies the schema row of the index, in case that is lost or damaged. */
+static int copy_constraint(struct job *j, const char *index)
+{
+    struct db *lines = &j->s->lines;
+    int err = POSTBAG__RUN(lines,
+        "REPLACE INTO lines(rowid, type, name, tbl_name, rootpage)"
+        " SELECT min(rowid), 'index', ?1, ?2, rootpage FROM lines"
+        " WHERE name = ?1",
+        SQL_TEXT(index), SQL_TEXT(j->name));
+
+    return err == POSTBAG_OK ? postbag__salvage_opaque_index(j->s, index)
+                             : postbag__pass(&j->s->to->fault, &lines->fault);
+}
+
+static int copy_constraints(struct job *j)
+{
+    struct salvage *s = j->s;
+    struct stmt x;
+    int err = POSTBAG_OK;
+    int got = POSTBAG__SELECT(s->from, &x,
+        "SELECT name FROM pragma_index_list(?1) WHERE origin = 'u' OR origin ="
+        " 'pk' AND NOT EXISTS (SELECT 1 FROM pragma_index_xinfo(?1))"
+        " ORDER BY name",
+        SQL_TEXT(j->name));
+
+    while (got == 1 &&
+           (err = copy_constraint(j, postbag__col_string(&x, 0))) == POSTBAG_OK)
+        got = postbag__row(&x);
+    postbag__finalize(&x);
+    if (err == POSTBAG_ENOTFOUND)
+        return postbag__fail(&s->to->fault, POSTBAG_ECORRUPT,
+            "cannot copy the constraints of table %s", j->name);
+    return got < 0 ? postbag__pass(&s->to->fault, &s->from->fault) : err;
+}
+
+static int plan_table(struct job *j)
+{
+    struct db *from = j->s->from;
+    int found = POSTBAG__SELECT(
+        from, &j->plan, plan_of_ordered_table, SQL_TEXT(j->name));
+
+    if (found == 0) {
+        postbag__finalize(&j->plan);
+        found =
+            POSTBAG__SELECT(from, &j->plan, plan_of_table, SQL_TEXT(j->name));
+    }
+    return require(j, from, found);
+}
+
+int postbag__salvage_opaque_table(
+    struct salvage *s, const char *name, int *whole_out)
+{
+    struct job j = {.s = s, .name = name, .copied = {.name = name}};
+    int err = find_line(&j);
+
+    if (err == POSTBAG_OK)
+        err = plan_table(&j);
+    if (err == POSTBAG_OK)
+        err = copy_rows(&j, whole_out);
+    if (err == POSTBAG_OK)
+        err = adopt(&j, name);
+    postbag__finalize(&j.plan);
+    postbag__finalize(&j.line);
+    return err == POSTBAG_OK ? copy_constraints(&j) : err;
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Copies a table or index without evaluating its definition, which may need a
+ * collation or function that only the application has.
+ *
+ * The stored values go into a plain table with the same record layout, in the
+ * order of the old B-tree.  Its entry in sqlite_schema then gets the real
+ * definition.
+ */
+#ifndef POSTBAG_SRC_SALVAGE_OPAQUE_H
+#define POSTBAG_SRC_SALVAGE_OPAQUE_H
+
+#include "recovery/salvage_copy.h"
+
+/* 1 if running the definition could give another result than it gave in the
+ * application; 0; or ENOMEM. */
+POSTBAG_CHECK int postbag__salvage_is_opaque(
+    struct salvage *s, const char *name);
+
+/* Both return ENOTFOUND, and leave nothing behind, if the object cannot be
+ * copied this way. */
+
+/* With the indexes of its constraints.  Clears *whole_out on a loss. */
+POSTBAG_CHECK int postbag__salvage_opaque_table(
+    struct salvage *s, const char *name, int *whole_out);
+/* After its table.  Entries of rows that were lost are left out. */
+POSTBAG_CHECK int postbag__salvage_opaque_index(
+    struct salvage *s, const char *name);
+
+#endif

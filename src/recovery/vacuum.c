@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * VACUUM renumbers the rows of a table that has neither a primary key nor an
+ * index, which breaks whatever refers to them, such as a full-text index.  So
+ * these tables get an empty index meanwhile.  One that a power cut leaves behind
+ * does no harm, and the next vacuum drops it.
+ */
+#include "recovery/vacuum.h"
+
+#include "base/error.h"
+#include "base/mem.h"
+#include "db/page_check.h"
+#include "db/query.h"
+#include "db/stand_in.h"
+
+#define PREFIX "postbag keeps rowids of "
+
+static const char add_indexes[] =
+    "SELECT group_concat(printf('CREATE INDEX \"" PREFIX "%w\""
+    " ON \"%w\"(0 + 0) WHERE 0', name, name), ';') FROM sqlite_schema t"
+    " WHERE CASE WHEN type = 'table' AND rootpage > 0"
+    "  AND name NOT GLOB 'sqlite_*'"
+    " THEN NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name))"
+    "  AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk) END";
+static const char drop_indexes[] =
+    "SELECT group_concat(printf('DROP INDEX \"%w\"', name), ';')"
+    " FROM sqlite_schema WHERE type = 'index' AND name GLOB '" PREFIX "*'";
+
+/* A new index takes a free page, which must really be free. */
+static int check_freelist(struct db *db)
+{
+    struct page_check check = {0};
+    int err = postbag__check_pages(db, &check);
+
+    if (err == POSTBAG_OK && check.is_freelist_damaged)
+        return postbag__fail(&db->fault, POSTBAG_ECORRUPT,
+            "the database is damaged: run postbag doctor");
+    return err;
+}
+
+/* The statements that the query generates; NULL if there are none. */
+static int generate(struct db *db, const char *query, char **out)
+{
+    struct stmt s;
+    int err = postbag__select(db, &s, query, NULL);
+
+    if (err == 1 && !postbag__col_is_null(&s, 0)) {
+        *out = postbag__copy(postbag__col_text(&s, 0));
+        if (*out == NULL)
+            err = postbag__fail(&db->fault, POSTBAG_ENOMEM, "out of memory");
+    }
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+static int run_generated(struct db *db, const char *query)
+{
+    char *sql = NULL;
+    int err = generate(db, query, &sql);
+
+    if (sql != NULL) {
+        err = postbag__begin(db, DB_FULL);
+        if (err == POSTBAG_OK)
+            err = postbag__db_end(db, postbag__exec(db, sql));
+    }
+    postbag__free(sql);
+    return err;
+}
+
+int postbag__vacuum_check(struct db *reader)
+{
+    char *sql = NULL;
+    int err = generate(reader, add_indexes, &sql);
+
+    if (sql != NULL)
+        err = check_freelist(reader);
+    postbag__free(sql);
+    return err;
+}
+
+/* VACUUM sorts an index again unless it is BINARY.  The application may have
+ * replaced a built-in collation, as ICU does. */
+static int check_collations(struct db *db)
+{
+    struct stmt s;
+    int err = postbag__select(db, &s,
+        "SELECT name FROM sqlite_schema t WHERE CASE WHEN type = 'table'"
+        " AND EXISTS (SELECT 1 FROM pragma_index_list(t.name) l,"
+        "  pragma_index_xinfo(l.name) WHERE coll NOT LIKE 'BINARY')"
+        " THEN EXISTS (SELECT 1 FROM pragma_integrity_check(t.name)"
+        "  WHERE integrity_check GLOB 'row *') END",
+        NULL);
+
+    if (err == 1)
+        err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+            "an index of %s is not in SQLite's order",
+            postbag__col_string(&s, 0));
+    postbag__finalize(&s);
+    return err;
+}
+
+static int restore_auto_vacuum(struct db *db)
+{
+    int64_t mode = 0;
+    int err = postbag__find_once(db, &mode,
+        "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'", NULL);
+
+    if (err != 1)
+        return err;
+    return postbag__exec(
+        db, mode == 1 ? "PRAGMA auto_vacuum = 1" : "PRAGMA auto_vacuum = 2");
+}
+
+static int rewrite(struct db *db)
+{
+    int err = postbag__exec(db, "PRAGMA ignore_check_constraints = ON");
+
+    postbag__accept_quoted_strings(db);
+    if (err == POSTBAG_OK)
+        err = check_collations(db);
+    if (err == POSTBAG_OK)
+        err = run_generated(db, add_indexes);
+    if (err == POSTBAG_OK)
+        err = restore_auto_vacuum(db);
+    if (err != POSTBAG_OK)
+        return err;
+    /* VACUUM has read every page that is in use, so no damage is left */
+    return postbag__exec(db, "VACUUM; DELETE FROM outbox_meta"
+                             " WHERE key IN ('damage_found', 'auto_vacuum')");
+}
+
+int postbag__vacuum(struct db *db)
+{
+    int err = rewrite(db);
+    const struct postbag_fault first = db->fault;
+    int dropped = run_generated(db, drop_indexes);
+
+    if (err == POSTBAG_ESCHEMA)
+        return postbag__fail(&db->fault, err,
+            "only the application can vacuum this schema: %s", first.text);
+    return err == POSTBAG_OK ? dropped : postbag__pass(&db->fault, &first);
+}
