@@ -49,8 +49,8 @@
  * @endcode
  *
  * The other headers, by audience:
- * - firmware: linux.h and paho.h (setup), options.h, inbox.h (more ways to
- *   receive commands), stats.h (monitoring)
+ * - firmware: app.h (all of this setup in one call), linux.h, paho.h, options.h,
+ *   inbox.h (more ways to receive commands), stats.h (monitoring)
  * - tools that inspect or repair a database: admin.h
  * - new systems and MQTT clients: port.h, transport.h
  *
@@ -108,7 +108,7 @@ struct postbag_pressure;
 struct postbag_transport;
 struct postbag_writer_config;
 
-/* ---- The ten calls that most programs need ----------------------------- */
+/* ---- The calls that most programs need --------------------------------- */
 
 /**
  * Open the database and create Postbag's tables if they are missing.  No thread
@@ -176,6 +176,13 @@ POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
     const struct postbag_message *m, struct postbag_id *id_out);
 
 /**
+ * Queue a message whose payload is a UTF-8 string.
+ * @return as postbag_put()
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_put_text(
+    struct postbag_writer *w, const char *topic, const char *text);
+
+/**
  * COMMIT, leave the gate and wake the engine.
  * @return POSTBAG_OK: committed.  EBUSY, ENOSPC, ENOMEM, ESTORAGE, EINVAL (a
  *         deferred constraint failed): rolled back.  ENOTXN.  EIO, which includes
@@ -192,7 +199,8 @@ POSTBAG_API void postbag_rollback(struct postbag_writer *w);
  * Shut down cleanly: wait for outstanding PUBACKs, save the cursor, disconnect,
  * release the lease so that a standby relay takes over at once, and end the
  * threads.  A relay that exits without this counts as crashed, and the next one
- * treats the messages that were in flight as possible causes.
+ * treats the messages that were in flight as possible causes.  It sends nothing
+ * new; for that, call postbag_drain() first.
  *
  * Unacknowledged messages are resent with the same ID after the next start;
  * acknowledged ones are not.  Older messages that these overtook, such as those
@@ -522,9 +530,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
  *         err = postbag_find(w, &id, &stored);
  *     // if stored: postbag_rollback(w), and you are done
  *     // else: your state change; m.id = &id; postbag_put(w, &m, NULL)
- *     err = postbag_commit(w);
- *     unknown = err == POSTBAG_EIO;
- * } while (err == POSTBAG_EBUSY || unknown);
+ *     if (err == POSTBAG_OK)
+ *         err = postbag_commit(w);
+ *     else
+ *         postbag_rollback(w);
+ *     unknown |= err == POSTBAG_EIO;
+ * } while (err == POSTBAG_EBUSY || err == POSTBAG_EIO);
  * @endcode
  * @param stored_out  1 or 0
  * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
@@ -556,6 +567,21 @@ POSTBAG_API POSTBAG_CHECK int postbag_step(
 POSTBAG_API POSTBAG_CHECK int postbag_work(struct postbag *p, int *did_out);
 
 /* ---- Controlling a running engine -------------------------------------- */
+
+/**
+ * Wait until every message that was committed before the call is delivered to
+ * this engine's destination, and confirmed if it needs a receipt.  Pauses, rate
+ * limits and backoffs still apply.  Without postbag_start(), it calls
+ * postbag_step() meanwhile.
+ * @param timeout_ms  0: only check
+ * @return POSTBAG_OK, EAGAIN (time is up; the rest stays queued), EREFUSED
+ *         (nothing waits, but messages became dead letters or were dropped since
+ *         postbag_open() or the last such result), ESTATE (stopped), EINVAL,
+ *         EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
+ * @note One thread at a time, outside a transaction.  Blocks.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_drain(
+    struct postbag *p, uint32_t timeout_ms);
 
 /**
  * Check for new messages now, after a commit that bypassed postbag_commit().

@@ -328,12 +328,12 @@ static int poll_links(struct engine *e, int64_t now_us)
 }
 
 /* Only saved rows are purged, and a few large ones can fill a small disk.
- * Likewise only they make room for kept replies. */
+ * Likewise only they make room for kept replies, or end a postbag_drain. */
 static int must_save(const struct engine *e)
 {
     return e->is_draining ||
            ((e->housekeeper.space.level >= SPACE_LOW ||
-                e->inbound.replies.is_waiting) &&
+                e->inbound.replies.is_waiting || e->is_awaited) &&
                postbag__sender_status(&e->sender).in_flight == 0);
 }
 
@@ -355,6 +355,8 @@ static int serve(struct engine *e, int64_t now_us)
     postbag__sender_cork(&e->sender, now_us);
     if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)
         return postbag__worst(&worst);
+    if (e->is_awaited)
+        postbag__sender_hurry(&e->sender);
     if (!e->is_draining)
         postbag__worst_note(
             &worst, postbag__outbound_send(&e->outbound, now_us,

@@ -45,9 +45,10 @@ struct engine {
     struct alarm alarm;
     int64_t backfill_us; /* the next batch of a migration */
 
-    uint32_t commits;   /* db.commits at the last step */
-    int was_locked_out; /* the last step could not get the write lock */
-    int is_draining;    /* set by postbag_stop: send nothing new */
+    uint32_t commits;      /* db.commits at the last step */
+    int was_locked_out;    /* the last step could not get the write lock */
+    int is_draining;       /* set by postbag_stop: send nothing new */
+    atomic_int is_awaited; /* set by postbag_drain: do not put work off */
 };
 
 /* Borrows config and consumers; owns config's transports, even on failure.

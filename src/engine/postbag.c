@@ -61,6 +61,11 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
         postbag__free(p);
         return err;
     }
+    p->db_path = postbag__db_path(&p->engine.db);
+    /* damage must not prevent the start, which may repair it */
+    if (postbag__loss_mark_read(&p->engine.db, p->config.dest, &p->losses) !=
+        POSTBAG_OK)
+        p->losses = (struct loss_mark){0};
     atomic_init(&p->stop, 0);
     atomic_init(&p->due_s, UINT32_MAX);
     p->consumers.versions = p->engine.settings.order;

@@ -7,11 +7,14 @@
 
 #include "base/burst.h"
 #include "engine/engine.h"
+#include "query/drain_store.h"
 
 struct postbag {
     struct postbag_config config;
     struct consumers consumers;
     struct engine engine;
+    const char *db_path;     /* absolute; borrowed from the engine */
+    struct loss_mark losses; /* that postbag_drain does not report again */
     struct postbag_thread *thread;
     struct postbag_wake *nap; /* never signalled: for short sleeps */
     struct burst burst;

@@ -347,6 +347,18 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     return POSTBAG_OK;
 }
 
+int postbag_put_text(
+    struct postbag_writer *w, const char *topic, const char *text)
+{
+    const struct postbag_message m = {.struct_size = sizeof(m),
+        .topic = topic,
+        .payload = text,
+        .payload_len = text == NULL ? 0 : strlen(text),
+        .is_text = 1};
+
+    return postbag_put(w, &m, NULL);
+}
+
 int postbag_find(
     struct postbag_writer *w, const struct postbag_id *id, int *stored_out)
 {

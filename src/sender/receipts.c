@@ -450,6 +450,11 @@ static int64_t ask_deadline(const struct receipts *r)
         pause_us > r->pause_ask_us ? pause_us : r->pause_ask_us);
 }
 
+void postbag__receipts_hurry(struct receipts *r)
+{
+    r->pause_ask_us = 0;
+}
+
 static int ask(struct receipts *r, int64_t now_us)
 {
     struct question *q = &r->question;

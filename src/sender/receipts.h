@@ -50,6 +50,8 @@ void postbag__receipts_abandon(struct receipts *r);
 
 /* Take answers, and ask if that is due. */
 POSTBAG_CHECK int postbag__receipts_step(struct receipts *r, int64_t now_us);
+/* Ask at the next pause in deliveries, however recent the last question is. */
+void postbag__receipts_hurry(struct receipts *r);
 /* Save the confirmed cursors if that is due, or at once if force. */
 POSTBAG_CHECK int postbag__receipts_save(
     struct receipts *r, int64_t now_us, int force);

@@ -374,6 +374,11 @@ int postbag__sender_step(struct sender *s, int64_t now_us)
     return postbag__worst(&worst);
 }
 
+void postbag__sender_hurry(struct sender *s)
+{
+    postbag__receipts_hurry(&s->receipts);
+}
+
 int postbag__sender_save(struct sender *s, int64_t now_us, int force)
 {
     int err = postbag__cursor_save(&s->cursor, now_us, force);

@@ -120,6 +120,8 @@ void postbag__sender_link_down(struct sender *s);
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
 /* Also in steps that send nothing. */
 void postbag__sender_cork(struct sender *s, int64_t now_us);
+/* Somebody waits for the backlog: spend bytes to save time. */
+void postbag__sender_hurry(struct sender *s);
 /* Expire old messages, then send what the window allows. */
 POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
 /* Save the cursors if that is due, or at once if force. */

@@ -16,7 +16,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lint"))
 from csource import Source  # noqa: E402
 
-LIBRARY_OF_HEADER = {"linux": "postbag_linux", "paho": "postbag_paho"}
+LIBRARY_OF_HEADER = {"linux": "postbag_linux", "paho": "postbag_paho",
+                     "app": "postbag_paho"}
 NODE = "POSTBAG_0.1"
 
 

@@ -67,6 +67,7 @@ static int act_relay(struct torture *t)
 {
     int err = scene_run_ms(t, LONG_MS);
     struct postbag_stats stats = {.struct_size = sizeof(stats)};
+    int drained;
     int stopped;
 
     EXPECT(t, CALL(t, postbag_stats, t->p, &stats) == POSTBAG_OK, "no stats");
@@ -79,6 +80,8 @@ static int act_relay(struct torture *t)
     NOTE(t, postbag_problem_add, t->p, POSTBAG_PROBLEM_forwarded, 1);
     if (err == POSTBAG_OK)
         err = scene_run_ms(t, LONG_MS);
+    drained = CALL(t, postbag_drain, t->p, 5);
+    EXPECT(t, drained != POSTBAG_EINVAL, "drain refuses its arguments");
     stopped = CALL(t, postbag_stop, t->p, 500);
     return err != POSTBAG_OK ? err : stopped;
 }

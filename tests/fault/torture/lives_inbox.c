@@ -28,12 +28,10 @@ static int claim(struct torture *t, struct postbag_claim *out)
 
 static int act_on_it(struct torture *t, int64_t arrival)
 {
-    const struct postbag_message m = {
-        .struct_size = sizeof(m), .topic = "put", .payload = NULL};
     int err = scene_sql(t, "UPDATE state SET n = n + 1");
 
     if (err == POSTBAG_OK)
-        err = CALL(t, postbag_put, t->w, &m, NULL);
+        err = CALL(t, postbag_put_text, t->w, "put", "");
     if (err == POSTBAG_OK)
         err = CALL(
             t, postbag_inbox_finish, t->w, arrival, answer, sizeof(answer));

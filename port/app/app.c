@@ -1,0 +1,270 @@
+/* SPDX-License-Identifier: MIT */
+/* See postbag/app.h. */
+#include "postbag/app.h"
+
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "postbag/linux.h"
+
+enum { BUSY_MS = 5000, GRACE_MS = 1000, NAME_BYTES = 300 };
+
+struct app {
+    struct postbag_app parts; /* first: the caller holds a pointer to it */
+    void (*log)(void *ctx, const struct postbag_log_line *line);
+    void *log_ctx;
+    int log_level;      /* of log_to_stderr */
+    char *reply_topics; /* borrowed by the writer */
+    pid_t process;
+};
+
+/* The caller's settings with the defaults filled in. */
+struct settings {
+    struct postbag_app_config app;
+    struct postbag_config engine;
+    struct postbag_paho_config mqtt;
+    char source[NAME_BYTES]; /* one that is cut here is too long anyway */
+};
+
+/* ---- errors ---- */
+
+static void log_to_stderr(void *ctx, const struct postbag_log_line *line)
+{
+    const struct app *a = ctx;
+
+    if (line->level <= a->log_level)
+        (void)fprintf(stderr, "postbag: %s\n", line->text);
+}
+
+/* Logs the text if code is an error.  Returns code. */
+static int report(const struct app *a, int code, const char *text)
+{
+    const struct postbag_log_line line = {
+        code == POSTBAG_EAGAIN ? POSTBAG_LOG_WARNING : POSTBAG_LOG_ERROR, code,
+        0, text};
+
+    if (code != POSTBAG_OK)
+        a->log(a->log_ctx, &line);
+    return code;
+}
+
+/* ---- opening ---- */
+
+/* Copies an optional struct of any version into a zeroed one of ours.  Returns 0
+ * if its struct_size is unset, or if it has a field set that we do not know. */
+static int adopt(void *to, size_t size, const void *from)
+{
+    const unsigned char *bytes = from;
+    size_t theirs = from == NULL ? 0 : *(const size_t *)from;
+    int is_known = from == NULL || theirs >= sizeof(theirs);
+
+    for (size_t i = size; i < theirs && is_known; i++)
+        is_known = bytes[i] == 0;
+    if (from != NULL)
+        memcpy(to, from, theirs < size ? theirs : size);
+    *(size_t *)to = size;
+    return is_known;
+}
+
+static int read_settings(struct app *a, struct settings *s,
+    const struct postbag_app_config *config, const char *device)
+{
+    struct postbag_config *c = &s->engine;
+
+    if (!adopt(&s->app, sizeof(s->app), config) ||
+        !adopt(c, sizeof(*c), s->app.options) ||
+        !adopt(&s->mqtt, sizeof(s->mqtt), s->app.mqtt))
+        return report(a, POSTBAG_EVERSION,
+            "a struct_size is unset, or unknown fields are set");
+    if (c->log != NULL) {
+        a->log = c->log;
+        a->log_ctx = c->log_ctx;
+    }
+    c->log = a->log;
+    c->log_ctx = a->log_ctx;
+    if (c->log_attempts)
+        a->log_level = POSTBAG_LOG_DEBUG;
+    if (c->db_path != NULL || c->transport != NULL || c->inbound != NULL ||
+        s->mqtt.uri != NULL)
+        return report(a, POSTBAG_EINVAL,
+            "leave db_path, transport, inbound and uri unset in the options");
+    if (device == NULL || device[0] == '\0')
+        return report(a, POSTBAG_EINVAL, "the device has no name");
+    (void)snprintf(s->source, sizeof(s->source), "/gateways/%s", device);
+    if (c->source == NULL)
+        c->source = s->source;
+    if (c->port == NULL)
+        c->port = postbag_linux_port();
+    if (s->mqtt.client_id == NULL)
+        s->mqtt.client_id = device;
+    return POSTBAG_OK;
+}
+
+/* It connects only if there is a consumer.  The will belongs to the connection
+ * that sends. */
+static int new_inbound(struct settings *s, struct postbag_fault *why)
+{
+    struct postbag_paho_config mqtt = s->mqtt;
+    char id[NAME_BYTES];
+
+    (void)snprintf(id, sizeof(id), "%s-commands", mqtt.client_id);
+    mqtt.client_id = id;
+    mqtt.will_topic = mqtt.will_payload = NULL;
+    mqtt.will_retain = mqtt.will_delay_s = 0;
+    return postbag_paho_new(&s->engine.inbound, &mqtt, why);
+}
+
+static int open_engine(struct app *a, struct settings *s)
+{
+    struct postbag_config *c = &s->engine;
+    struct postbag_fault why = {0};
+    int err = postbag_paho_new(&c->transport, &s->mqtt, &why);
+
+    if (err == POSTBAG_OK && s->app.setup != NULL && !c->single_connection) {
+        err = new_inbound(s, &why);
+        if (err != POSTBAG_OK)
+            c->transport->ops->destroy(c->transport);
+    }
+    if (err == POSTBAG_OK)
+        err = postbag_open(&a->parts.engine, c, &why);
+    return report(a, err, why.text);
+}
+
+/* Only a URI can carry psow. */
+static char *uri_of(const struct postbag_config *c)
+{
+    sqlite3_str *uri = sqlite3_str_new(NULL);
+
+    sqlite3_str_appendall(uri, "file:");
+    for (const char *at = c->db_path; *at != '\0'; at++)
+        sqlite3_str_appendf(uri, "%%%02x", (unsigned char)*at);
+    sqlite3_str_appendall(uri, c->sector_padding ? "?psow=0" : "");
+    return sqlite3_str_finish(uri);
+}
+
+static int open_connection(struct app *a, const struct postbag_config *c)
+{
+    char *uri = uri_of(c);
+    int rc = SQLITE_NOMEM;
+
+    if (uri != NULL)
+        rc = sqlite3_open_v2(uri, &a->parts.db,
+            SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
+            c->single_process ? "unix-excl" : NULL);
+    sqlite3_free(uri);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_busy_timeout(a->parts.db, BUSY_MS);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_exec(a->parts.db,
+            "PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0", NULL, NULL,
+            NULL);
+    if (rc == SQLITE_OK)
+        return POSTBAG_OK;
+    return report(a, rc == SQLITE_NOMEM ? POSTBAG_ENOMEM : POSTBAG_EIO,
+        sqlite3_errmsg(a->parts.db));
+}
+
+static int open_writer(struct app *a, const struct postbag_config *c)
+{
+    struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .db = a->parts.db,
+        .port = c->port,
+        .engine = a->parts.engine};
+    struct postbag_fault why = {0};
+
+    if (c->reply_topics != NULL && c->reply_topics[0] != '\0') {
+        config.reply_topics = a->reply_topics = strdup(c->reply_topics);
+        if (a->reply_topics == NULL)
+            return report(a, POSTBAG_ENOMEM, "out of memory");
+    }
+    return report(
+        a, postbag_writer_open(&a->parts.writer, &config, &why), why.text);
+}
+
+/* The engine's connection closes last, so that the WAL keeps its blocks. */
+static void release(struct app *a)
+{
+    postbag_writer_close(a->parts.writer);
+    (void)sqlite3_close_v2(a->parts.db);
+    postbag_close(a->parts.engine);
+    free(a->reply_topics);
+    free(a);
+}
+
+int postbag_app_open(struct postbag_app **out, const char *db_path,
+    const char *uri, const char *device,
+    const struct postbag_app_config *config)
+{
+    struct settings s = {0};
+    struct app *a;
+    int err;
+
+    if (out == NULL)
+        return POSTBAG_EINVAL;
+    *out = NULL;
+    a = malloc(sizeof(*a));
+    if (a == NULL)
+        return POSTBAG_ENOMEM;
+    *a = (struct app){.parts.struct_size = sizeof(a->parts),
+        .log = log_to_stderr,
+        .log_ctx = a,
+        .log_level = POSTBAG_LOG_NOTICE,
+        .process = getpid()};
+    err = read_settings(a, &s, config, device);
+    s.engine.db_path = db_path;
+    s.mqtt.uri = uri;
+    if (err == POSTBAG_OK)
+        err = open_engine(a, &s);
+    if (err == POSTBAG_OK)
+        err = open_connection(a, &s.engine);
+    if (err == POSTBAG_OK)
+        err = open_writer(a, &s.engine);
+    if (err == POSTBAG_OK && s.app.setup != NULL)
+        err = report(a, s.app.setup(s.app.setup_ctx, &a->parts),
+            "the setup function failed");
+    if (err == POSTBAG_OK)
+        err = report(
+            a, postbag_start(a->parts.engine), "the engine cannot start");
+    if (err == POSTBAG_OK)
+        *out = &a->parts;
+    else
+        release(a);
+    return err;
+}
+
+/* ---- closing ---- */
+
+static const char *drain_text(int err)
+{
+    if (err == POSTBAG_EAGAIN)
+        return "undelivered messages stay queued for the next run";
+    if (err == POSTBAG_EREFUSED)
+        return "messages were refused or dropped: see postbag status";
+    return postbag_error_text(err);
+}
+
+int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms)
+{
+    struct app *a = (struct app *)app;
+    int was_open;
+    int err;
+
+    if (a == NULL)
+        return POSTBAG_OK;
+    if (getpid() != a->process)
+        return report(
+            a, POSTBAG_ESTATE, "this handle was opened before a fork");
+    was_open = !sqlite3_get_autocommit(app->db);
+    postbag_rollback(app->writer);
+    err = postbag_drain(app->engine, timeout_ms);
+    (void)report(a, err, drain_text(err));
+    (void)report(a, postbag_stop(app->engine, GRACE_MS),
+        "messages in flight will be sent again");
+    if (was_open)
+        err = report(a, POSTBAG_ESTATE, "an open transaction was rolled back");
+    release(a);
+    return err;
+}

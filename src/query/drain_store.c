@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+#include "query/drain_store.h"
+
+#include "db/query.h"
+#include "outbox/receipt_store.h"
+
+int postbag__loss_mark_read(
+    struct db *db, const char *dest, struct loss_mark *out)
+{
+    int err = POSTBAG__GET(db, &out->dropped,
+        "SELECT total(n) FROM outbox_lost"
+        " WHERE dest = ?1 AND reason <> 'coalesced'",
+        SQL_TEXT(dest));
+
+    return err != POSTBAG_OK ? err
+                             : POSTBAG__GET(db, &out->dead,
+                                   "SELECT total(seq) FROM outbox_held"
+                                   " WHERE dest = ?1 AND state = 'dead'",
+                                   SQL_TEXT(dest));
+}
+
+static int stop_at_first(void *ctx, const struct row *row)
+{
+    (void)ctx;
+    (void)row;
+    return 1;
+}
+
+#define UNSENT \
+    "SELECT 1 FROM outbox_cursor c CROSS JOIN outbox o WHERE c.dest = ?1" \
+    " AND seq > acked AND seq <= ?2 AND priority = lane" \
+    " AND ifnull(o.dest = ?1, 1)"
+
+/* The index of urgent rows is used only with a literal "priority > 0". */
+static const char waiting_sql[] =
+    UNSENT " AND lane > 0 AND priority > 0 UNION ALL " UNSENT " AND lane = 0"
+           " UNION ALL SELECT 1 FROM outbox_held"
+           " WHERE dest = ?1 AND seq <= ?2 AND state <> 'dead'";
+
+int postbag__has_backlog(struct db *db, const char *dest, int64_t upto)
+{
+    int found =
+        POSTBAG__FIND(db, NULL, waiting_sql, SQL_TEXT(dest), SQL_INT(upto));
+
+    return found != 0 ? found
+                      : postbag__receipt_list_all(
+                            db, dest, 0, upto, stop_at_first, NULL);
+}

@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: MIT */
+/* postbag/app.h, with mosquitto. */
+#include <sqlite3.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
+
+#include "broker.h"
+#include "postbag/app.h"
+#include "tempdb.h"
+#include "unit.h"
+
+enum { LONG_MS = 60000 };
+
+static struct tempdb t;
+static struct postbag_app *app;
+static struct postbag_config options;
+static struct postbag_paho_config mqtt;
+static struct postbag_app_config config;
+static char nowhere[40];
+static _Thread_local char last_line[256];
+static atomic_int handled;
+
+static void keep_line(void *ctx, const struct postbag_log_line *line)
+{
+    (void)ctx;
+    (void)snprintf(last_line, sizeof(last_line), "%s", line->text);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    tempdb_make(&t);
+    options = (struct postbag_config){
+        .struct_size = sizeof(options), .log = keep_line, .run_dir = "none"};
+    mqtt = (struct postbag_paho_config){.struct_size = sizeof(mqtt)};
+    config = (struct postbag_app_config){
+        .struct_size = sizeof(config), .options = &options, .mqtt = &mqtt};
+    (void)snprintf(
+        nowhere, sizeof(nowhere), "tcp://127.0.0.1:%d", broker_free_port());
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    tempdb_remove(&t);
+    return 0;
+}
+
+static int open_at(const char *uri)
+{
+    return postbag_app_open(&app, t.path, uri, "gw7", &config);
+}
+
+static void commit(const char *topic)
+{
+    assert_ok(postbag_begin(app->writer));
+    assert_ok(postbag_put_text(app->writer, topic, "x"));
+    assert_ok(postbag_commit(app->writer));
+}
+
+static enum postbag_outcome handle(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx;
+    (void)w;
+    handled += strcmp(cmd->source, "/gateways/gw7") == 0;
+    return POSTBAG_DONE;
+}
+
+static int subscribe(void *filter, struct postbag_app *opened)
+{
+    return postbag_on(opened->engine, "c", filter, handle, NULL);
+}
+
+static void test_sends_and_receives_over_tls(void **state)
+{
+    struct broker *b =
+        broker_start_mosquitto(&(struct broker_options){.tls = 1});
+    char filter[] = "cmd/#";
+
+    (void)state;
+    mqtt.ca_file = broker_file(b, "ca.pem");
+    config.setup = subscribe;
+    config.setup_ctx = filter;
+    assert_ok(open_at(broker_uri(b)));
+    /* the broker discards a command that precedes the subscription */
+    for (int i = 0; i < 5000 && handled == 0; i++) {
+        commit("cmd/a");
+        assert_ok(postbag_drain(app->engine, LONG_MS));
+    }
+    assert_true(handled > 0);
+    assert_true(broker_wait(b, "as gw7-commands ", 1));
+    assert_ok(postbag_app_close(app, LONG_MS));
+    broker_stop(b);
+}
+
+static void test_connection_follows_the_options(void **state)
+{
+    struct stat wal;
+    char path[160];
+
+    (void)state;
+    options.single_process = options.sector_padding = 1;
+    assert_ok(open_at(nowhere));
+    assert_int_equal(sql_get(app->db, "PRAGMA synchronous"), 2);
+    assert_int_equal(sql_get(app->db, "PRAGMA wal_autocheckpoint"), 0);
+    commit("t");
+    assert_int_equal(postbag_app_close(app, 20), POSTBAG_EAGAIN);
+    assert_has(last_line, "stay queued");
+    (void)snprintf(path, sizeof(path), "%s-wal", t.path);
+    assert_ok(stat(path, &wal));
+    assert_true(wal.st_size > 0);
+}
+
+static void test_close_reports_a_forgotten_commit(void **state)
+{
+    (void)state;
+    assert_ok(open_at(nowhere));
+    assert_ok(postbag_begin(app->writer));
+    assert_ok(postbag_put_text(app->writer, "t", "x"));
+    assert_int_equal(postbag_app_close(app, LONG_MS), POSTBAG_ESTATE);
+    assert_has(last_line, "rolled back");
+}
+
+static void assert_refused(int err, const char *cause)
+{
+    assert_int_equal(err, POSTBAG_EINVAL);
+    assert_has(last_line, cause);
+    assert_null(app);
+    assert_ok(postbag_app_close(app, 0));
+}
+
+static void test_failed_open_logs_the_cause(void **state)
+{
+    char filter[] = "#/a";
+
+    (void)state;
+    assert_refused(open_at("ftp://127.0.0.1"), "uri");
+    assert_refused(open_at(NULL), "uri");
+    assert_refused(
+        postbag_app_open(&app, NULL, nowhere, "gw7", &config), "db_path");
+    assert_refused(
+        postbag_app_open(&app, t.path, nowhere, NULL, &config), "device");
+    config.setup = subscribe;
+    config.setup_ctx = filter;
+    assert_refused(open_at(nowhere), "setup");
+    options.window = 100000;
+    assert_refused(open_at(nowhere), "window");
+    options.struct_size = 0;
+    assert_int_equal(open_at(nowhere), POSTBAG_EVERSION);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_sends_and_receives_over_tls),
+        TEST_IN(test_connection_follows_the_options),
+        TEST_IN(test_close_reports_a_forgotten_commit),
+        TEST_IN(test_failed_open_logs_the_cause),
+    };
+
+    (void)unsetenv("http_proxy");
+    (void)unsetenv("https_proxy");
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: MIT
+"""The README's C program, in a folder of its own, with mosquitto.
+
+    test_readme.py PROGRAM CXX
+"""
+import os
+import re
+import subprocess
+import sys
+import unittest
+
+import pages
+from forwarding import ForwardCase
+
+CODE, = pages.blocks(pages.read("README.md"), "c")
+
+
+class Program(ForwardCase):
+    def test_has_at_most_twenty_lines_of_code(self):
+        lines = re.sub(r"(?s)/\*.*?\*/", "", CODE).splitlines()
+        self.assertLessEqual(sum(bool(line.strip()) for line in lines), 20)
+
+    def test_compiles_as_cxx20(self):
+        subprocess.run(
+            [CXX, "-std=c++20", "-Wall", "-Wextra", "-Werror", "-fsyntax-only",
+             "-I", os.path.join(pages.ROOT, "include"), "-x", "c++", "-"],
+            input=CODE, text=True, check=True)
+
+    def test_has_delivered_when_it_ends(self):
+        broker = self.start_broker("broker")
+        client = self.client(broker)
+        subprocess.run([PROGRAM, broker.uri()], cwd=self.folder, check=True)
+        self.db = self.path("gateway.db")
+        self.assertEqual(self.status()["delivered"], 1)
+        self.assertEqual(self.sql("SELECT count(*) FROM door"), [(1,)])
+        client.until(b"open")
+        self.assertEqual(client.payloads(), [b"open"])
+
+    def test_logs_to_standard_error(self):
+        done = subprocess.run([PROGRAM, "ftp://127.0.0.1"], cwd=self.folder,
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stderr, "^postbag: .*uri")
+
+
+if __name__ == "__main__":
+    PROGRAM, CXX = sys.argv[1:]
+    unittest.main(argv=sys.argv[:1])
