@@ -33,8 +33,7 @@ class Program(ForwardCase):
         self.db = self.path("gateway.db")
         self.assertEqual(self.status()["delivered"], 1)
         self.assertEqual(self.sql("SELECT count(*) FROM door"), [(1,)])
-        client.until(b"open")
-        self.assertEqual(client.payloads(), [b"open"])
+        self.assertEqual(client.until("open"), ["open"])
 
     def test_logs_to_standard_error(self):
         done = subprocess.run([PROGRAM, "ftp://127.0.0.1"], cwd=self.folder,
