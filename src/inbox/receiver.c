@@ -690,8 +690,8 @@ int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
         log_conflicts(r, conflicts);
     if (dead > 0)
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-            "commands stored as dead, since they cannot be handled (no id, too"
-            " large, or version refused): %lu",
+            "commands stored as dead, since they cannot be handled (no id where"
+            " option identity looks, too large, or version refused): %lu",
             (unsigned long)dead);
     r->logged_conflicts += conflicts;
     r->logged_dead += dead;

@@ -98,6 +98,8 @@ static void failed_plain(const struct survey *s)
     out_plain(stdout, s->failed_consumer, strlen(s->failed_consumer));
     (void)fputs(") was not handled: ", stdout);
     out_plain(stdout, s->failed_error, strlen(s->failed_error));
+    if (strncmp(s->failed_error, "no id", 5) == 0)
+        (void)fputs(" (see option identity)", stdout);
     (void)fputc('\n', stdout);
 }
 

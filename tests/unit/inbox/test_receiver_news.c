@@ -25,8 +25,8 @@ static void test_receiver_logs_dead_commands_once_a_minute(void **state)
 {
     enum { MINUTE_US = 60 * 1000 * 1000 };
     static const char dead[] =
-        "commands stored as dead, since they cannot be handled (no id, too"
-        " large, or version refused): ";
+        "commands stored as dead, since they cannot be handled (no id where"
+        " option identity looks, too large, or version refused): ";
     char expected[400];
     char lines[1000] = "";
     struct postbag_frame f = {.topic = "cmd/x", .payload_len = 1};
