@@ -5,6 +5,12 @@
 #include "postbag/admin.h"
 #include "schema/schema.h"
 
+/* SQLite stores a definition without its IF NOT EXISTS. */
+#define DEFINITIONS \
+    "SELECT substr(sql, 1, instr(sql, name) - 1) || 'IF NOT EXISTS '" \
+    " || substr(sql, instr(sql, name)) || ';'" \
+    " FROM sqlite_schema WHERE sql NOT NULL AND "
+
 /* Each row of these queries is one statement. */
 static const char *const queries[] = {
     /* IF NOT EXISTS would accept the application's table of the same name, or
@@ -12,16 +18,13 @@ static const char *const queries[] = {
        error text is passed as an invalid JSON path. */
     "SELECT printf('SELECT json_extract(''{}'', ''postbag: run postbag init,"
     " because the database has no complete outbox, but has '' || names)"
-    " FROM (SELECT count(*) AS n, group_concat(name, '', '')"
+    " FROM (SELECT sum(type <> ''view'') AS n, group_concat(name, '', '')"
     " FILTER (WHERE name = tbl_name) AS names FROM sqlite_master"
-    " WHERE lower(name) IN (%s)) WHERE n NOT IN (0, %d);',"
-    " group_concat(quote(name), ', '), count(*))"
+    " WHERE lower(name) IN (%s)) WHERE n < %d;',"
+    " group_concat(quote(name), ', '), sum(type <> 'view'))"
     " FROM sqlite_schema WHERE sql NOT NULL",
 
-    /* SQLite stores a definition without its IF NOT EXISTS */
-    "SELECT substr(sql, 1, instr(sql, name) - 1) || 'IF NOT EXISTS '"
-    " || substr(sql, instr(sql, name)) || ';'"
-    " FROM sqlite_schema WHERE sql NOT NULL ORDER BY rowid",
+    DEFINITIONS "name <> 'outbox_check' ORDER BY rowid",
 
     /* the first rows; outbox_meta is last, and empty until then */
     "SELECT printf('INSERT INTO %s SELECT * FROM (VALUES %s)"
@@ -33,6 +36,9 @@ static const char *const queries[] = {
     " ('outbox_meta', (SELECT group_concat(printf('(%Q, %s)', key,"
     "  iif(key = 'stream', 'randomblob(16)', quote(value))), ', ')"
     "  FROM outbox_meta)))",
+
+    /* last, because Django's splitter (sqlparse) does not find its end */
+    DEFINITIONS "name = 'outbox_check'",
 };
 
 int postbag_admin_init_sql(uint32_t max_payload,
