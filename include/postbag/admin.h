@@ -46,6 +46,9 @@ struct postbag_admin_config {
         An existing database with another size gives EINVAL.  0: any size, and
         SQLite's default for a new database. */
     size_t page_bytes;
+    /** For postbag_admin_init(): told about dropped tables.  May be NULL. */
+    void (*log)(void *ctx, const struct postbag_log_line *line);
+    void *log_ctx; /**< passed to log */
 };
 
 /**
@@ -67,6 +70,8 @@ POSTBAG_API const struct postbag_fault *postbag_admin_fault(
 /**
  * Create the database and its tables if they are missing, or upgrade older
  * tables, with an fsync.  A database that is up to date is not changed.
+ * Tables, indexes and triggers that another program has dropped are recreated.
+ * That loss is logged, and appears in postbag_database::recreated.
  * @param max_payload  payload limit in bytes for all writers; 0: keep the
  *                     stored limit, 65536 in a new database
  * @return POSTBAG_OK, ESTORAGE (network file system, no WAL, UTF-16), ESCHEMA
@@ -152,6 +157,10 @@ struct postbag_database {
     int64_t disk_free_bytes;   /**< free on the file system; -1: unknown */
     int64_t kept_replies;      /**< replies that wait for room in the outbox */
     int64_t kept_reply_age_ms; /**< of the oldest; 0 if there is none */
+    /** A table, index or trigger that postbag_admin_init() must recreate, or "". */
+    char missing[32];
+    /** What was lost, if any were recreated in the last 24 hours, or "". */
+    char recreated[200];
 };
 
 /**

@@ -3,6 +3,7 @@
  * is in admin_care.c, destinations are in admin_dest.c. */
 #include "admin/admin.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "admin/repair_store.h"
@@ -20,6 +21,7 @@
 #include "query/list_store.h"
 #include "query/report_store.h"
 #include "query/status_store.h"
+#include "schema/names.h"
 #include "schema/schema.h"
 
 enum {
@@ -138,6 +140,34 @@ static int read_room(struct postbag_admin *a, struct postbag_database *out)
     return err;
 }
 
+/* A clock that is not set cannot tell the age after a reboot, so the report then
+ * ends. */
+static int read_dropped(
+    struct db *db, const struct moment *now, struct postbag_database *out)
+{
+    struct schema_names names;
+    struct stmt s;
+    int err = postbag__names_read(db, &names);
+
+    if (err != POSTBAG_OK)
+        return err;
+    (void)snprintf(out->missing, sizeof(out->missing), "%s", names.missing);
+    err = POSTBAG__SELECT(db, &s,
+        "SELECT json_extract(value, '$.text') FROM outbox_meta"
+        " WHERE key = 'recreated' AND json_valid(value) AND abs(CASE"
+        " WHEN json_extract(value, '$.boot') = hex(?1)"
+        " THEN json_extract(value, '$.mono_ms') - ?2"
+        " WHEN ?3 >= ?4 THEN json_extract(value, '$.at_ms') - ?3"
+        " END) < 86400000",
+        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
+        SQL_INT(now->wall_ms), SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
+    if (err == 1)
+        (void)snprintf(out->recreated, sizeof(out->recreated), "%s",
+            postbag__col_string(&s, 0));
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 int postbag_admin_database(
     struct postbag_admin *a, struct postbag_database *out)
 {
@@ -153,6 +183,8 @@ int postbag_admin_database(
     now = postbag__moment_now(a->port, a->boot);
     if (err == POSTBAG_OK)
         err = postbag__kept_replies_read(&a->db, &now, &full);
+    if (err == POSTBAG_OK)
+        err = read_dropped(&a->db, &now, &full);
     postbag__rollback(&a->db);
     return err == POSTBAG_OK
                ? postbag__admin_hand_out(a, out, &full, sizeof(full))

@@ -17,6 +17,7 @@
 #include "db/query.h"
 #include "postbag/admin.h"
 #include "recovery/recovery.h"
+#include "recovery/recreate.h"
 #include "schema/schema.h"
 
 /* ---- create ---- */
@@ -84,6 +85,9 @@ int postbag_admin_init(const struct postbag_admin_config *config,
     err = open_new(&db, &c);
     if (err == POSTBAG_OK && c.page_bytes != 0)
         err = check_page_size(&db, c.page_bytes);
+    if (err == POSTBAG_OK)
+        err = postbag__recreate(
+            &db, c.port, &(struct log){c.log, c.log_ctx}, NULL);
     if (err == POSTBAG_OK)
         err = postbag__schema_ensure(&db, max_payload);
     postbag__db_close(&db);

@@ -22,11 +22,7 @@ static const char *const outbox_tables[] = {
     "CREATE TABLE outbox_meta("
     " key TEXT PRIMARY KEY NOT NULL, value ANY) STRICT, WITHOUT ROWID",
 
-    "INSERT INTO outbox_meta VALUES"
-    " ('schema_version', 1), ('stream', randomblob(16)),"
-    " ('machine', NULL), ('file', NULL),"
-    " ('max_payload', 65536), ('max_rows', 0), ('max_bytes', 0),"
-    " ('overflow', 'reject'), ('min_free_bytes', 262144)",
+    POSTBAG__INSERT_META,
 
     "CREATE TABLE outbox_dest("
     " name TEXT PRIMARY KEY NOT NULL,"

@@ -9,6 +9,14 @@
 /* The most entries of outbox_lost per destination that name exact ranges. */
 enum { POSTBAG__LOST_MOST = 1000 };
 
+/* The rows of a new outbox_meta. */
+#define POSTBAG__INSERT_META \
+    "INSERT INTO outbox_meta VALUES" \
+    " ('schema_version', 1), ('stream', randomblob(16))," \
+    " ('machine', NULL), ('file', NULL)," \
+    " ('max_payload', 65536), ('max_rows', 0), ('max_bytes', 0)," \
+    " ('overflow', 'reject'), ('min_free_bytes', 262144)"
+
 /* Event attributes that come from a column or from Postbag, as an SQL list.  A
  * header of the same name would duplicate one. */
 #define POSTBAG__RESERVED_HEADERS \

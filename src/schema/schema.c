@@ -8,24 +8,16 @@
 #include "base/error.h"
 #include "db/query.h"
 #include "schema/migrations.h"
+#include "schema/names.h"
 
-/* Fails if the application has a table with one of our names. */
 static int check_names_free(struct db *db)
 {
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.sqlite_schema WHERE name IN ('outbox',"
-        " 'outbox_dest', 'outbox_cursor', 'outbox_held', 'outbox_acks',"
-        " 'outbox_late', 'outbox_lost', 'outbox_seen', 'outbox_sum',"
-        " 'outbox_status', 'inbox',"
-        " 'inbox_key', 'inbox_sum')",
-        &n);
+    struct schema_names names;
+    int err = postbag__names_read(db, &names);
 
-    if (err == POSTBAG_OK && n > 0)
-        err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-            "the database already has a table with a name that Postbag needs"
-            " (outbox*, inbox*)");
-    return err;
+    return err == POSTBAG_OK && names.found[0] != '\0'
+               ? postbag__schema_explain_missing(db, names.found)
+               : err;
 }
 
 int postbag__schema_note(struct db *db, const char *key, int64_t value)

@@ -2,6 +2,7 @@
 #include "schema/version.h"
 
 #include "base/error.h"
+#include "db/query.h"
 #include "schema/migration_count.h"
 
 int postbag__schema_check_finished(struct db *db)
@@ -91,25 +92,48 @@ int postbag__version_check(struct db *db, int64_t version)
         (long long)version, known);
 }
 
-/* The error for an outbox that is missing, entirely or in part. */
-static int missing_outbox(struct db *db)
+int postbag__schema_refuse_name(struct db *db, const char *name)
 {
-    int64_t n;
-    int err = postbag__query_i64(db,
-        "SELECT count(*) FROM main.sqlite_schema"
-        " WHERE type = 'table'"
-        "  AND name IN ('outbox_dest', 'outbox_cursor', 'outbox_held')",
-        &n);
+    return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
+        "the database already has a table or other object named %s, a name"
+        " that Postbag needs: rename it",
+        name);
+}
 
-    if (err != POSTBAG_OK)
-        return err;
-    if (n == 3)
-        return postbag__fail(
-            &db->fault, POSTBAG_ECORRUPT, "table outbox_meta is missing");
+int postbag__schema_explain_missing(struct db *db, const char *taken)
+{
+    int64_t is_mostly_there = 0;
+    int found = postbag__find_once(db, &is_mostly_there,
+        "SELECT n = 3 FROM (SELECT"
+        " sum(name IN ('outbox_dest', 'outbox_cursor', 'outbox_held')) AS n"
+        " FROM main.sqlite_schema WHERE name GLOB '*box*'"
+        " AND (sql GLOB 'CREATE TABLE ' || name || '( *) STRICT*'"
+        " OR sql GLOB '*outbox_status AS SELECT o.seq,*')) WHERE n NOT NULL",
+        NULL);
+
+    if (found < 0)
+        return found;
+    if (found)
+        return postbag__fail(&db->fault,
+            is_mostly_there ? POSTBAG_ECORRUPT : POSTBAG_ESCHEMA,
+            "table outbox_meta is missing: another program has dropped"
+            " Postbag's tables; run postbag init");
+    if (taken != NULL)
+        return postbag__schema_refuse_name(db, taken);
     return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
         "no outbox in the connection's main database"
         " (it must be the file of the application's own tables,"
         " not an attached one); postbag init makes it");
+}
+
+/* Knows only the likely names, to keep names.c out of a writer. */
+static int missing_outbox(struct db *db)
+{
+    const char *name =
+        postbag__has_column(db, "outbox", NULL) ? "outbox" : "inbox";
+
+    return postbag__schema_explain_missing(
+        db, postbag__has_column(db, name, NULL) ? name : NULL);
 }
 
 int postbag__schema_check(struct db *db)

@@ -16,6 +16,12 @@ POSTBAG_CHECK int postbag__schema_check_finished(struct db *db);
 /* ESCHEMA unless "main" holds an outbox that this library can use. */
 POSTBAG_CHECK int postbag__schema_check(struct db *db);
 
+/* Fails with ESCHEMA, because the application uses this name. */
+int postbag__schema_refuse_name(struct db *db, const char *name);
+/* Fails with the reason why there is no outbox_meta.  taken: one of our names
+ * that is in use, or NULL. */
+int postbag__schema_explain_missing(struct db *db, const char *taken);
+
 /* Reads the version numbers of an existing outbox. */
 POSTBAG_CHECK int postbag__schema_read(
     struct db *db, struct postbag_schema *out);

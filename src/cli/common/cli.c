@@ -8,6 +8,12 @@
 #include "postbag/linux.h"
 #include "postbag/stats.h"
 
+static void warn(void *ctx, const struct postbag_log_line *line)
+{
+    (void)ctx;
+    (void)cli_complain(CLI_OK, "warning: %s", line->text);
+}
+
 struct postbag_admin_config cli_config(
     const struct args *args, unsigned writable)
 {
@@ -20,6 +26,7 @@ struct postbag_admin_config cli_config(
         .page_bytes = (size_t)args->page_size,
         .single_process = (uint32_t)args->single_process,
         .sector_padding = (uint32_t)args->sector_padding,
+        .log = warn,
     };
 
     return config;

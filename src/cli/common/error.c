@@ -60,6 +60,18 @@ static int exit_of(int err)
     }
 }
 
+const char *cli_advice(const struct postbag_fault *fault)
+{
+    if (fault->code == POSTBAG_ESCHEMA &&
+        (strstr(fault->text, "no such table") != NULL ||
+            strstr(fault->text, "no such index") != NULL))
+        return "; if it was dropped, run postbag init";
+    if (strstr(fault->text, "not a database") != NULL)
+        return "; it may be encrypted (SQLCipher), and then this command can"
+               " neither read nor salvage it";
+    return "";
+}
+
 int cli_fail(const char *what, const struct postbag_fault *fault)
 {
     if (fault->code == POSTBAG_EBUSY)
@@ -67,7 +79,8 @@ int cli_fail(const char *what, const struct postbag_fault *fault)
             "%s: locked by another process: try a longer --wait, or stop a "
             "process that uses option single_process",
             what);
-    return cli_complain(exit_of(fault->code), "%s: %s", what, fault->text);
+    return cli_complain(
+        exit_of(fault->code), "%s: %s%s", what, fault->text, cli_advice(fault));
 }
 
 int cli_undone(

@@ -31,6 +31,8 @@ __attribute__((format(printf, 2, 3))) int cli_complain(
 const char *cli_last_complaint(void);
 /* Print "what: strerror(errno)" and return exit_code. */
 int cli_errno(int exit_code, const char *what);
+/* What to append to the text of a library error, or "". */
+const char *cli_advice(const struct postbag_fault *fault);
 /* Print a library error and return its exit code. */
 int cli_fail(const char *what, const struct postbag_fault *fault);
 

@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: MIT */
+/* The definitions are copied from a model: a new outbox in memory. */
+#include "recovery/recreate.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/abi.h"
+#include "base/error.h"
+#include "base/moment.h"
+#include "db/query.h"
+#include "outbox/ledger.h"
+#include "outbox/limit_store.h"
+#include "outbox/profile_store.h"
+#include "recovery/recreate_rows.h"
+#include "schema/names.h"
+#include "schema/receipt_schema.h"
+#include "schema/schema.h"
+
+/* Creating an outbox changes the schema more often than this. */
+enum { OUTBOX_SCHEMA_CHANGES = 40 };
+
+struct job {
+    struct db *db, model;
+    const struct postbag_port *port;
+    const char *dest;
+    struct schema_names names;
+    char tables[256]; /* that were created, as recreate_rows.h lists them */
+    int table_count, other_count;
+    char report[200]; /* "": nothing was lost */
+};
+
+static int is_recreated(const struct job *j, const char *table)
+{
+    return strstr(j->tables, table) != NULL;
+}
+
+/* ---- finding out ---- */
+
+/* With nothing left in the database, only a relay's witness file tells of an
+ * outbox.  It may also be left from a deleted database.  1, 0 or an error. */
+static int had_outbox(struct job *j)
+{
+    char path[4096];
+    uint64_t id;
+    int64_t changes = 0;
+    int err = postbag__db_pragma(j->db, "main.schema_version", &changes);
+
+    if (err != POSTBAG_OK || changes < OUTBOX_SCHEMA_CHANGES ||
+        !POSTBAG__PORT_HAS(j->port, file_id))
+        return err;
+    (void)snprintf(path, sizeof(path), "%s-witness", postbag__db_path(j->db));
+    return j->port->file_id(j->port->ctx, path, &id) == POSTBAG_OK;
+}
+
+/* 1, 0 or an error. */
+static int is_incomplete(struct job *j)
+{
+    int err = postbag__names_read(j->db, &j->names);
+
+    if (err != POSTBAG_OK || j->names.is_newer)
+        return err;
+    if (j->names.found[0] == '\0')
+        return had_outbox(j);
+    if (j->names.missing[0] != '\0' || j->dest != NULL)
+        return j->names.missing[0] != '\0';
+    return postbag__find_once(j->db, NULL,
+        "SELECT 1 WHERE 'outbox_status' NOT IN"
+        " (SELECT name FROM main.sqlite_schema)",
+        NULL);
+}
+
+/* ---- definitions ---- */
+
+static int of_model(struct job *j, int err)
+{
+    return err >= 0 ? err : postbag__pass(&j->db->fault, &j->model.fault);
+}
+
+static int open_model(struct job *j)
+{
+    int err = postbag__db_open(&j->model, ":memory:", DB_SCRATCH, DB_NORMAL, 0);
+
+    if (err == POSTBAG_OK)
+        err = postbag__schema_create(&j->model);
+    if (err == POSTBAG_OK && j->names.has_receipts)
+        err = postbag__receipt_schema_add(&j->model);
+    return of_model(j, err);
+}
+
+/* An existing object is ours if its definition begins like ours.  The rest may
+ * hold an option or an added column, and a rename adds quotes. */
+static int create_if_missing(
+    struct job *j, const char *name, const char *sql, int is_table)
+{
+    size_t used = strlen(j->tables);
+    int64_t is_ours = 0;
+    int found = POSTBAG__FIND(j->db, &is_ours,
+        "SELECT substr(replace(sql, '\"', ''), 1, 64) = substr(?2, 1, 64)"
+        " FROM main.sqlite_schema WHERE name = ?1 COLLATE NOCASE",
+        SQL_TEXT(name), SQL_TEXT(sql));
+
+    if (found < 0)
+        return found;
+    if (found)
+        return is_ours ? POSTBAG_OK : postbag__schema_refuse_name(j->db, name);
+    if (is_table)
+        (void)snprintf(
+            j->tables + used, sizeof(j->tables) - used, " %s,", name);
+    j->table_count += is_table;
+    j->other_count += !is_table;
+    return postbag__exec(j->db, sql);
+}
+
+/* Creates either the missing tables, or all other missing objects. */
+static int create_missing(struct job *j, int is_table)
+{
+    struct stmt s;
+    int err = of_model(
+        j, POSTBAG__SELECT(&j->model, &s,
+               "SELECT name, sql FROM sqlite_schema"
+               " WHERE sql NOT NULL AND (type = 'table') = ?1 ORDER BY rowid",
+               SQL_INT(is_table)));
+
+    while (err == 1) {
+        err = create_if_missing(j, postbag__col_string(&s, 0),
+            postbag__col_string(&s, 1), is_table);
+        if (err == POSTBAG_OK)
+            err = of_model(j, postbag__row(&s));
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
+static int create_others(struct job *j)
+{
+    int64_t max_payload = 0;
+    int err = postbag__query_i64(j->db,
+        "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
+        &max_payload);
+
+    if (err == POSTBAG_OK)
+        err = of_model(j,
+            postbag__schema_set_max_payload(&j->model, (uint32_t)max_payload));
+    return err == POSTBAG_OK ? create_missing(j, 0) : err;
+}
+
+/* Copies the text in the first row, so that the statement is over before the
+ * caller changes the schema.  ?1 is the previous text.  1, 0 or an error. */
+static int next_text(struct db *db, const char *sql, char *text, size_t size)
+{
+    struct stmt s;
+    int found = POSTBAG__SELECT(db, &s, sql, SQL_TEXT(text));
+
+    if (found == 1)
+        found = (size_t)snprintf(text, size, "%s", postbag__col_string(&s, 0)) <
+                size;
+    postbag__finalize(&s);
+    return found;
+}
+
+static int drop_profiles_of_lost_dests(struct db *db)
+{
+    char sql[200] = "";
+    int err = POSTBAG_OK;
+
+    while (
+        err == POSTBAG_OK &&
+        (err = next_text(db,
+             "SELECT printf('DROP TRIGGER \"%w\"', name) AS t FROM "
+             "sqlite_schema"
+             " WHERE name GLOB 'outbox_profile_*' AND instr(sql, 'postbag: "
+             "profile')"
+             " AND substr(name, 16) NOT IN (SELECT hex(name) FROM outbox_dest)"
+             " AND t <> ?1",
+             sql, sizeof(sql))) == 1)
+        err = postbag__exec(db, sql);
+    return err;
+}
+
+/* Each trigger that is missing takes a transaction of its own. */
+static int restore_options(struct db *db)
+{
+    const struct postbag_profile *profile;
+    struct limits limits;
+    char dest[65] = "";
+    int err = postbag__limits_read(db, &limits);
+
+    if (err == POSTBAG_OK)
+        err = postbag__limits_set(db, &limits);
+    while (
+        err == POSTBAG_OK &&
+        (err = next_text(db,
+             "SELECT name FROM outbox_dest WHERE profile NOT NULL AND name > ?1"
+             " ORDER BY name",
+             dest, sizeof(dest))) == 1) {
+        err = postbag__profile_read(db, dest, &profile);
+        if (err == POSTBAG_OK)
+            err = postbag__profile_set(db, dest, profile);
+        if (err == POSTBAG_EINVAL) /* a profile of a later release */
+            err = POSTBAG_OK;
+    }
+    return err;
+}
+
+/* ---- the loss ---- */
+
+static int record_loss(struct job *j)
+{
+    static const struct gaps unknown;
+    struct ledger_fix fix = {.reason = "discarded", .gaps = &unknown};
+    uint8_t boot[16] = {0};
+    struct moment now;
+    int err;
+
+    (void)j->port->boot_id(j->port->ctx, boot);
+    now = postbag__moment_now(j->port, boot);
+    fix.wall_ms = now.wall_ms;
+    err = postbag__ledger_fix_all(j->db, &fix);
+    if (err != POSTBAG_OK)
+        return err;
+    (void)snprintf(j->report, sizeof(j->report),
+        "another program dropped %d of Postbag's tables and %d of its other"
+        " objects; they were recreated%s%s",
+        j->table_count, j->other_count,
+        fix.lost > 0 || is_recreated(j, " outbox,") ||
+                is_recreated(j, " outbox_held,") ||
+                is_recreated(j, " outbox_owed,")
+            ? "; undelivered messages in them are lost"
+            : "",
+        is_recreated(j, " inbox,") ? "; stored commands are lost" : "");
+    return POSTBAG__RUN(j->db,
+        "REPLACE INTO outbox_meta VALUES ('recreated', json_object('text', ?1,"
+        " 'at_ms', ?2, 'boot', hex(?3), 'mono_ms', ?4))",
+        SQL_TEXT(j->report), SQL_INT(now.wall_ms), SQL_BLOB(boot, sizeof(boot)),
+        SQL_INT(now.mono_ms));
+}
+
+static void log_loss(const struct job *j, const struct log *log)
+{
+    postbag__log(log, POSTBAG_LOG_WARNING, POSTBAG_ESCHEMA, "%s", j->report);
+    if (j->table_count > 0)
+        postbag__log(log, POSTBAG_LOG_WARNING, POSTBAG_ESCHEMA,
+            "dropped tables:%.*s", (int)strlen(j->tables) - 1, j->tables);
+    if (is_recreated(j, " outbox_dest,") || is_recreated(j, " outbox_meta,"))
+        postbag__log(log, POSTBAG_LOG_WARNING, POSTBAG_ESCHEMA,
+            "stored options and destinations may be lost: repeat the flags of"
+            " postbag init, and each postbag dest add with --from oldest");
+}
+
+/* ---- the transaction ---- */
+
+static int rebuild(struct job *j)
+{
+    int err = create_missing(j, 1);
+
+    if (err == POSTBAG_OK)
+        err = postbag__recreate_rows(
+            j->db, j->tables, j->dest == NULL ? "main" : j->dest);
+    if (err == POSTBAG_OK)
+        err = create_others(j);
+    if (err == POSTBAG_OK)
+        err = drop_profiles_of_lost_dests(j->db);
+    if (err == POSTBAG_OK)
+        err = postbag__schema_note(
+            j->db, "schema_version", 1 + j->names.has_receipts);
+    if (err == POSTBAG_OK && j->names.has_receipts)
+        err = postbag__schema_note(j->db, "schema_oldest", 1);
+    return err == POSTBAG_OK ? record_loss(j) : err;
+}
+
+static int transact(struct job *j)
+{
+    int err = postbag__begin(j->db, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = is_incomplete(j); /* another process may have been faster */
+    if (err != 1)
+        return postbag__db_end(j->db, err);
+    err = open_model(j);
+    if (err == POSTBAG_OK)
+        err = j->names.missing[0] == '\0' ? create_others(j) : rebuild(j);
+    postbag__db_close(&j->model);
+    return postbag__db_end(j->db, err);
+}
+
+int postbag__recreate(struct db *db, const struct postbag_port *port,
+    const struct log *log, const char *dest)
+{
+    struct job j = {.db = db, .port = port, .dest = dest};
+    int64_t version;
+    int err = is_incomplete(&j);
+
+    if (err == 1)
+        err = transact(&j);
+    /* With all its tables a relay can start, and then repair or make room. */
+    if (dest != NULL && j.table_count == 0 &&
+        (err == POSTBAG_ECORRUPT || err == POSTBAG_ENOSPC))
+        return POSTBAG_OK;
+    if (err != POSTBAG_OK)
+        return err;
+    if (j.report[0] != '\0')
+        log_loss(&j, log);
+    else if (dest != NULL || j.names.is_newer || j.names.found[0] == '\0')
+        return POSTBAG_OK;
+    err = postbag__version_read(db, &version); /* refuses a damaged outbox */
+    return err == POSTBAG_OK ? restore_options(db) : err;
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Creates again the tables, indexes and triggers that another program, such as
+ * a schema tool, has dropped.  The remaining rows are kept.  The loss is logged,
+ * and recorded in outbox_meta in the same transaction.
+ */
+#ifndef POSTBAG_SRC_RECREATE_H
+#define POSTBAG_SRC_RECREATE_H
+
+#include "base/log.h"
+#include "db/db.h"
+
+/* Call before postbag__schema_ensure.  Writes nothing if the outbox is complete
+ * or never existed.  ESCHEMA: the application uses one of our names.
+ * dest: the relay's destination, in case all are lost.  NULL, for init, means
+ * "main", and also looks for the view and for the triggers of options. */
+POSTBAG_CHECK int postbag__recreate(struct db *db,
+    const struct postbag_port *port, const struct log *log, const char *dest);
+
+#endif
