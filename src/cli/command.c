@@ -35,8 +35,8 @@ const struct exit_row exit_rows[EXITS] = {
     [CLI_LOCKED] = {"locked", "the database stayed locked"},
     [CLI_REFUSED] = {"refused",
         "the broker or its profile refused the connection or a message"},
-    [CLI_UNSOUND] = {"unsound",
-        "the database has problems, or part of it is unreadable"},
+    [CLI_UNSOUND] = {"unsound", "the database has problems, part of it is "
+                                "unreadable, or the relay is stalled"},
     [CLI_UNKNOWN] = {"unknown", "the storage failed and the result is unknown; "
                                 "the error message says how to check"},
 };

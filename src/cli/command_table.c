@@ -35,7 +35,9 @@ const struct command command_table[] = {
     {"init", "DB", 1, 1, " max-payload page-size prepare profile dest sql" OPEN,
         "347", "postbag init gw.db --profile aws",
         "Create the Postbag tables in a database.\n"
-        "The database may be new or hold the application's tables.",
+        "The database may be new or hold the application's tables.\n"
+        "Tables that another program has dropped are recreated, with a "
+        "warning.",
         cli_init},
     {"put", "DB TOPIC [-]", 2, 3,
         " message file lines key key-version priority type content-type headers"
@@ -214,6 +216,8 @@ const struct command command_table[] = {
         "clock,\n"
         "and the broker's limits and certificates (from the relay, or "
         "--config).\n"
+        "It repeats what check finds, and exits with 6 if the relay is "
+        "stalled.\n"
         "--salvage OUT copies every readable row, including the application's, "
         "to a\n"
         "new database. DB is not changed and should not be open. OUT must not "

@@ -3,13 +3,15 @@
  * The command check, as the Monitoring Plugins' guidelines have it: one line,
  * figures behind a bar, and the worst finding as the exit code.
  */
+#include "cmd/check.h"
+
 #include <stdarg.h>
 #include <string.h>
 
 #include "cmd/cmd.h"
 #include "common/when.h"
 #include "state/problems.h"
-#include "state/report.h"
+#include "state/stall.h"
 
 /* In the order of how bad it is. */
 enum grade { FINE, UNKNOWN, WARNING, CRITICAL };
@@ -47,7 +49,7 @@ struct check {
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[7 + (8 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[10 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -186,6 +188,11 @@ static void check_all(struct check *c)
 
     if (s->damage[0] != '\0')
         find(c, CRITICAL, "database", "damaged (%s)", s->damage);
+    if (d->missing[0] != '\0')
+        find(c, CRITICAL, "schema", "%s was dropped: run postbag init",
+            d->missing);
+    if (d->recreated[0] != '\0')
+        find(c, WARNING, "recreated", "%s", d->recreated);
     find(c, grade_of(d->wal_used_bytes, &c->wal), "wal", "the WAL holds %s",
         words_bytes(&w, d->wal_used_bytes));
     find(c, grade_of(survey_fill(s), &fill), "pressure", "%lld %% full",
@@ -220,6 +227,15 @@ static void put_text(const char *text)
     }
 }
 
+static void put_finding(const struct finding *f)
+{
+    if (f->dest != NULL) {
+        put_text(f->dest);
+        (void)fputs(": ", stdout);
+    }
+    put_text(f->text);
+}
+
 static void put_figure(
     const char *name, int64_t value, const char *unit, const struct bounds *b)
 {
@@ -241,11 +257,7 @@ static void tell_plain(const struct check *c)
         grades[c->worst].name, out_color_end(has_color));
     for (int i = 0; i < c->count; i++) {
         (void)fputs(i == 0 ? ": " : "; ", stdout);
-        if (c->found[i].dest != NULL) {
-            put_text(c->found[i].dest);
-            (void)fputs(": ", stdout);
-        }
-        put_text(c->found[i].text);
+        put_finding(&c->found[i]);
     }
     if (c->bulk_waits)
         (void)fputs(" (bulk waits for its window)", stdout);
@@ -263,23 +275,21 @@ static void tell_plain(const struct check *c)
         put_figure("command_age", c->survey.due_age_ms / 1000, "s", &c->age);
 }
 
-static void tell_json(const struct check *c)
+static void tell_json(const struct check *c, struct json *j, const char *name)
 {
-    struct json j = {.to = stdout, .is_first = 1};
-
-    json_open(&j, NULL, '{');
-    json_text(&j, "state", grades[c->worst].name);
-    json_open(&j, "findings", '[');
+    json_open(j, name, '{');
+    json_text(j, "state", grades[c->worst].name);
+    json_open(j, "findings", '[');
     for (int i = 0; i < c->count; i++) {
-        json_open(&j, NULL, '{');
-        json_text(&j, "state", grades[c->found[i].grade].name);
-        json_text(&j, "check", c->found[i].check);
-        json_text(&j, "dest", c->found[i].dest);
-        json_text(&j, "text", c->found[i].text);
-        json_close(&j, '}');
+        json_open(j, NULL, '{');
+        json_text(j, "state", grades[c->found[i].grade].name);
+        json_text(j, "check", c->found[i].check);
+        json_text(j, "dest", c->found[i].dest);
+        json_text(j, "text", c->found[i].text);
+        json_close(j, '}');
     }
-    json_close(&j, ']');
-    json_close(&j, '}');
+    json_close(j, ']');
+    json_close(j, '}');
 }
 
 /* ---- the command ------------------------------------------------------- */
@@ -293,16 +303,21 @@ static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
         warn == 0 ? usual.warn : warn, crit == 0 ? usual.crit : crit};
 }
 
+static void set_bounds(struct check *c, const struct args *args)
+{
+    c->age = bounds_of(
+        args->warn_age_s, args->crit_age_s, (struct bounds){300, 3600});
+    c->dead =
+        bounds_of(args->warn_dead, args->crit_dead, (struct bounds){1, 100});
+    c->wal = bounds_of(args->warn_wal, args->crit_wal,
+        (struct bounds){INT64_C(16) * MIB, INT64_C(64) * MIB});
+}
+
 int cli_check(const struct args *args)
 {
     static struct check c;
 
-    c.age = bounds_of(
-        args->warn_age_s, args->crit_age_s, (struct bounds){300, 3600});
-    c.dead =
-        bounds_of(args->warn_dead, args->crit_dead, (struct bounds){1, 100});
-    c.wal = bounds_of(args->warn_wal, args->crit_wal,
-        (struct bounds){INT64_C(16) * MIB, INT64_C(64) * MIB});
+    set_bounds(&c, args);
     if (survey_take(&c.survey, args) == CLI_OK &&
         survey_take_due(&c.survey) == CLI_OK) {
         check_all(&c);
@@ -314,7 +329,63 @@ int cli_check(const struct args *args)
     if (args->format == FORMAT_TABLE)
         tell_plain(&c);
     else
-        tell_json(&c);
+        tell_json(&c, &(struct json){.to = stdout, .is_first = 1}, NULL);
     (void)fputc('\n', stdout);
     return grades[c.worst].code;
+}
+
+/* ---- for doctor -------------------------------------------------------- */
+
+static struct check diagnosis;
+
+/* Returns whether a relay may be running. */
+static int probe_stalls(struct check *c)
+{
+    int has_relay = 0;
+
+    for (int i = 0; i < c->survey.count; i++) {
+        const struct report *r = &c->survey.dests[i];
+
+        c->dest = r->dest;
+        has_relay |= r->relay != RELAY_STOPPED;
+        if (r->live.stalled[0] == '\0' && stall_is_hung(r))
+            find(c, CRITICAL, "stalled",
+                "stalled (the relay does not react: see its log, or restart "
+                "it)");
+    }
+    c->dest = NULL;
+    if (stall_is_locked(c->survey.args->words[0]))
+        find(c, CRITICAL, "stalled",
+            "locked by a transaction that does not end: is a COMMIT missing?");
+    return has_relay;
+}
+
+enum delivery check_diagnose(const struct survey *survey)
+{
+    struct check *c = &diagnosis;
+    int has_relay;
+
+    c->survey = *survey;
+    set_bounds(c, survey->args);
+    check_all(c);
+    has_relay = probe_stalls(c);
+    for (int i = 0; i < c->count; i++)
+        if (strcmp(c->found[i].check, "stalled") == 0)
+            return has_relay ? DELIVERY_STALLED : DELIVERY_DOUBTFUL;
+    return has_relay && c->count > 0 ? DELIVERY_DOUBTFUL : DELIVERY_FINE;
+}
+
+void check_repeat(struct json *j)
+{
+    if (j != NULL) {
+        tell_json(&diagnosis, j, "check");
+        return;
+    }
+    for (int i = 0; i < diagnosis.count; i++) {
+        const struct finding *f = &diagnosis.found[i];
+
+        (void)printf("check %s: ", grades[f->grade].name);
+        put_finding(f);
+        (void)fputc('\n', stdout);
+    }
 }

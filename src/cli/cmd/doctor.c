@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The doctor command: tests the storage, the clock and the broker, then runs
- * verify. */
+ * check and verify. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -11,6 +11,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "cmd/check.h"
 #include "cmd/cmd.h"
 #include "common/when.h"
 #include "config/config_read.h"
@@ -211,6 +212,7 @@ struct doctor {
     struct survey survey;
     struct storage_probe storage;
     struct broker_probe brokers[SURVEY_DESTS];
+    enum delivery delivery;
     int is_refused; /* the broker of --config could not be reached */
 };
 
@@ -249,9 +251,12 @@ static int examine(struct doctor *d, const struct args *args)
 {
     int code = survey_take(&d->survey, args);
 
+    if (code == CLI_OK)
+        code = survey_take_due(&d->survey);
     survey_end(&d->survey);
     if (code != CLI_OK)
         return code;
+    d->delivery = check_diagnose(&d->survey);
     probe_storage(args->words[0], &d->storage);
     for (int i = 0; i < d->survey.count; i++)
         ask_relay(&d->survey.dests[i], &d->brokers[i]);
@@ -386,6 +391,7 @@ static int tell_plain(const struct doctor *d, const struct args *args)
     machine_plain(&d->storage);
     for (int i = 0; i < d->survey.count; i++)
         broker_plain(d->survey.dests[i].dest, &d->brokers[i]);
+    check_repeat(NULL);
     return cli_findings(args, &unused, NULL);
 }
 
@@ -447,6 +453,7 @@ static int tell_json(const struct doctor *d, const struct args *args)
     for (int i = 0; i < d->survey.count; i++)
         broker_json(&j, d->survey.dests[i].dest, &d->brokers[i]);
     json_close(&j, ']');
+    check_repeat(&j);
     code = cli_findings(args, &j, "verify");
     json_close(&j, '}');
     (void)fputc('\n', stdout);
@@ -468,6 +475,8 @@ int cli_doctor(const struct args *args)
         return code;
     code = args->format == FORMAT_TABLE ? tell_plain(&d, args)
                                         : tell_json(&d, args);
+    if (code == CLI_OK && !d.is_refused && d.delivery == DELIVERY_STALLED)
+        return CLI_UNSOUND;
     if (code != CLI_OK || !d.is_refused)
         return code;
     if (args->format == FORMAT_TABLE)

@@ -15,6 +15,7 @@ enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 struct live {
     int is_known; /* the file is there, of this boot, of the owner */
     int64_t written_ms;
+    int64_t put_seq;          /* the newest message that the relay has seen */
     char link[16];            /* "up", "connecting", "down" */
     char inbound[16];         /* also "off" */
     char error[280];          /* why the link is down */

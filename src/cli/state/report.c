@@ -147,7 +147,8 @@ static int note(struct survey *s, int err, const struct postbag_fault *why)
     if (err != POSTBAG_ECORRUPT && (err != POSTBAG_ESCHEMA || s->admin == NULL))
         return cli_fail(s->args->words[0], why);
     if (s->damage[0] == '\0')
-        (void)snprintf(s->damage, sizeof(s->damage), "%s", why->text);
+        (void)snprintf(
+            s->damage, sizeof(s->damage), "%s%s", why->text, cli_advice(why));
     return CLI_OK;
 }
 
@@ -194,7 +195,7 @@ static int read_due_age(struct survey *s, struct report *r)
 /* An earlier relay may have left a file elsewhere, so the newest one wins. */
 static int read_live_in(struct survey *s, struct report *r, const char *folder)
 {
-    char path[512];
+    char path[sizeof(r->live_path)];
     struct live live;
     int err =
         postbag_admin_live_path(s->admin, folder, r->dest, path, sizeof(path));
@@ -203,8 +204,10 @@ static int read_live_in(struct survey *s, struct report *r, const char *folder)
         return err;
     live_read(&live, path);
     if (!r->live.is_known ||
-        (live.is_known && live.written_ms > r->live.written_ms))
+        (live.is_known && live.written_ms > r->live.written_ms)) {
         r->live = live;
+        memcpy(r->live_path, path, sizeof(path));
+    }
     return POSTBAG_OK;
 }
 

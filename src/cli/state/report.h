@@ -17,6 +17,7 @@ struct report {
     int64_t due_age_ms;         /* of the oldest, less its wait for a window */
     int64_t unconfirmed_due_ms; /* likewise, of the oldest unconfirmed */
     struct live live;
+    char live_path[512];
     int relay; /* enum relay_life */
 };
 
