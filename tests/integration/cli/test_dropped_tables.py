@@ -63,8 +63,8 @@ class Init(Case):
         for change, is_reported in (("'$.mono_ms', -86400000", False),
                                     ("'$.boot', 'another'", True),
                                     ("'$.at_ms', 1704067200000", False)):
-            self.sql(f"UPDATE outbox_meta SET value = json_set(value, {change})"
-                     " WHERE key = 'recreated'")
+            self.sql("UPDATE outbox_meta SET value = json_set(value,"
+                     f" {change}) WHERE key = 'recreated'")
             self.assertEqual(REPORT in self.check(), is_reported, change)
 
     def test_check_notices_each_object(self):

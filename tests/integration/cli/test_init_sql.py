@@ -66,15 +66,15 @@ class InitSql(RelayCase):
             db = self.connect(path)
             db.execute(change)
             before = dump(db)
-            with self.assertRaisesRegex(sqlite3.Error, "postbag init.*" + name):
+            with self.assertRaisesRegex(sqlite3.Error, f"postbag init.*{name}"):
                 db.executescript(self.ok("init", "--sql"))
             self.assertEqual(dump(db), before)
 
     def test_it_refuses_flags_that_need_a_database(self):
         self.refused(USAGE, "no DB", "init", "--sql", self.db)
-        for flag in ("--profile=aws", "--dest=a", "--page-size=512", "--wait=1",
+        for flag in ("--profile=aws", "--dest=a", "--page-size=512",
                      "--prepare=8M", "--single-process", "--sector-padding",
-                     "--config=a.ini"):
+                     "--wait=1", "--config=a.ini"):
             self.refused(USAGE, flag.split("=")[0], "init", "--sql", flag)
 
 
