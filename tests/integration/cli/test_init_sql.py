@@ -66,7 +66,8 @@ class InitSql(RelayCase):
             db = self.connect(path)
             db.execute(change)
             before = dump(db)
-            with self.assertRaisesRegex(sqlite3.Error, f"postbag init.*{name}"):
+            with self.assertRaisesRegex(sqlite3.Error,
+                                        f"postbag init.*{name}"):
                 db.executescript(self.ok("init", "--sql"))
             self.assertEqual(dump(db), before)
 
