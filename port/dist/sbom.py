@@ -98,7 +98,7 @@ def contents(paths):
         relations.append(relation(DOCUMENT, "DESCRIBES", owner))
         relations += [relation(owner, "CONTAINS", f["SPDXID"]) for f in own]
         for demand in filter(None, fields.get("Depends", "").split(", ")):
-            name = demand.split()[0]
+            name = demand.split()[0].removesuffix(":any")
             needed.add(name)
             relations.append(relation(owner, "DEPENDS_ON", package_id(name))
                              | {"comment": demand})
