@@ -66,15 +66,17 @@
     X(U32, max_attempts, 12, 1, 1000000, "attempts", \
         "dead-letter a message or command after this many failed attempts, " \
         "or crashes that it is suspected of") \
-    X(U32, held_max_rows, 10000, 1, 100000000, "messages", \
+    X(U32, held_max_rows, 0, 0, 100000000, "messages", \
         "maximum held messages (refused, or waiting behind those); further " \
-        "ones wait in the log; bulk stops at seven eighths") \
-    X(U32, held_max_bytes, 16777216, 1, 4000000000, "bytes", \
+        "ones wait in the log; bulk stops at seven eighths; 0: a share of " \
+        "the disk, or 10000 if held_max_bytes is set") \
+    X(U32, held_max_bytes, 0, 0, 4000000000, "bytes", \
         "like held_max_rows, for topic and payload bytes; the last message " \
-        "may exceed it") \
-    X(U32, held_max_per_key, 1000, 1, 100000000, "messages", \
+        "may exceed it; 0: a share of the disk, or 16M if held_max_rows is " \
+        "set") \
+    X(U32, held_max_per_key, 0, 0, 100000000, "messages", \
         "maximum messages of one key held behind a refused one; later ones " \
-        "wait in the log") \
+        "wait in the log; 0: no limit, or 1000 if one of those two is set") \
     X(U32, dead_max_rows, 10000, 1, 100000000, "messages", \
         "maximum dead messages; beyond it the oldest are dropped " \
         "(dead_overflow in outbox_lost)") \

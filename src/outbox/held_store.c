@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Held rows are copies, so that a refused row never keeps the log from being
- * purged.  Only refused, waiting and dead rows are here: the table is small. */
+ * purged.  Only refused, waiting and dead rows are here. */
 #include "outbox/held_store.h"
 
 #include <stddef.h>
@@ -21,8 +21,12 @@
 /* of one lane */
 #define RETRIES \
     "FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?5"
+#define OLDER_RETAINED " WHERE dest = ?1 AND seq < ?2 AND topic = ?3 AND retain"
 #define PLANNED \
     "FROM outbox_held WHERE dest = ?1 AND state = 'dead' AND due_ms NOTNULL"
+
+static const uint8_t no_boot[16];
+const struct due postbag__parked = {.boot = no_boot};
 
 static const struct stmt_plan plan[] = {
     {offsetof(struct held_store, hold),
@@ -49,14 +53,16 @@ static const struct stmt_plan plan[] = {
         "SELECT seq, attempts, " ROW_COLUMNS
         ", replay FROM outbox_held WHERE dest = ?1 AND seq = (SELECT seq FROM ("
         "SELECT seq " RETRIES " AND due_boot IS NULL UNION ALL"
-        " SELECT seq " RETRIES " AND due_boot < ?3 UNION ALL"
+        " SELECT seq " RETRIES " AND due_boot < ?3"
+        " AND due_boot > " HELD_PARKED " UNION ALL"
         " SELECT seq " RETRIES " AND due_boot > ?3 UNION ALL"
         " SELECT seq " RETRIES " AND due_boot = ?3 AND due_ms > ?6 UNION ALL"
         " SELECT seq " RETRIES " AND due_boot = ?3 AND due_ms <= ?4)"
         " LIMIT 1 OFFSET ?2)"},
     {offsetof(struct held_store, next_due),
         "SELECT CASE WHEN EXISTS (SELECT 1 " RETRIES " AND due_boot IS NULL)"
-        " OR EXISTS (SELECT 1 " RETRIES " AND due_boot < ?2)"
+        " OR EXISTS (SELECT 1 " RETRIES " AND due_boot < ?2"
+        " AND due_boot > " HELD_PARKED ")"
         " OR EXISTS (SELECT 1 " RETRIES " AND due_boot > ?2)"
         " OR EXISTS (SELECT 1 " RETRIES " AND due_boot = ?2 AND due_ms > ?4)"
         " THEN ?3 ELSE (SELECT min(due_ms) " RETRIES " AND due_boot = ?2) END"},
@@ -114,6 +120,30 @@ static const struct stmt_plan plan[] = {
     {offsetof(struct held_store, count_dropped),
         "UPDATE outbox_cursor SET dropped = dropped + 1"
         " WHERE dest = ?1 AND lane = ?2"},
+    /* Not if no query could use it: outbox_acks has no time for the row, the
+     * row is purged, or it is a replay. */
+    {offsetof(struct held_store, note_late),
+        "INSERT INTO outbox_late(dest, lane, seq, at_ms, attempts)"
+        " SELECT h.dest, h.priority, h.seq, ?3, h.attempts + 1"
+        " FROM outbox_held h WHERE h.dest = ?1 AND h.seq = ?2 AND h.replay = 0"
+        " AND EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)"
+        " AND EXISTS (SELECT 1 FROM outbox_acks a WHERE a.dest = h.dest"
+        "  AND a.lane = h.priority AND a.upto >= h.seq)"
+        " ON CONFLICT(dest, lane, seq) DO NOTHING"},
+    {offsetof(struct held_store, parked),
+        "SELECT seq, topic" HELD_PARKED_ROWS " AND seq > ?3 ORDER BY seq"},
+    {offsetof(struct held_store, is_parked),
+        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
+        " AND deaths = 0 AND due_boot = " HELD_PARKED},
+    {offsetof(struct held_store, is_outdated),
+        "SELECT 1 FROM outbox o CROSS JOIN outbox_cursor c CROSS JOIN outbox n"
+        " WHERE o.seq = ?2 AND o.retain AND c.dest = ?1 AND lane = o.priority"
+        " AND n.seq > ?2 AND n.seq <= sent_hi AND n.retain AND n.topic = "
+        "o.topic"
+        " AND ifnull(n.dest = ?1, 1) AND n.priority = lane"
+        " AND ifnull(n.key <> o.key, 1)"},
+    {offsetof(struct held_store, older_retained),
+        "SELECT 1 FROM outbox_held" OLDER_RETAINED},
     {offsetof(struct held_store, any), "SELECT 1 FROM outbox_held"},
     {offsetof(struct held_store, stats),
         "SELECT (SELECT max(seq) FROM outbox_held WHERE dest = ?1),"
@@ -171,6 +201,8 @@ static int has_row(struct held_store *h, struct stmt *s, int64_t seq)
         return has_row(h, &h->question, seq); \
     }
 ANSWERS(exists)
+ANSWERS(is_outdated)
+ANSWERS(is_parked)
 ANSWERS(is_refused)
 ANSWERS(is_suspect)
 ANSWERS(was_turned_down)
@@ -225,6 +257,7 @@ int postbag__held_hold(
     int omitted = strcmp(hold->state, "dead") == 0
                       ? postbag__oversize_mask(h->db, seq)
                       : 0;
+    int err;
 
     if (omitted < 0)
         return omitted;
@@ -237,7 +270,36 @@ int postbag__held_hold(
     bind_error(s, 7, hold->error, &clean);
     postbag__bind_i64(s, 8, wall_ms);
     postbag__bind_i64(s, 9, hold->deaths);
-    return postbag__run(s);
+    err = postbag__run(s);
+    if (err == POSTBAG_OK)
+        err = postbag__held_is_outdated(h, seq);
+    return err != 1 ? err
+                    : POSTBAG__RUN(h->db,
+                          "UPDATE outbox_held SET retain = 0 WHERE dest = ?1 "
+                          "AND seq = ?2",
+                          SQL_TEXT(h->dest), SQL_INT(seq));
+}
+
+int postbag__held_has_older_retained(
+    struct held_store *h, const struct row *row)
+{
+    return postbag__has_row(POSTBAG__BIND(&h->older_retained, SQL_TEXT(h->dest),
+        SQL_INT(row->seq), SQL_TEXT(row->topic)));
+}
+
+int postbag__held_clear_older_retained(
+    struct held_store *h, const struct row *row)
+{
+    return POSTBAG__RUN(h->db,
+        "UPDATE outbox_held SET retain = 0" OLDER_RETAINED, SQL_TEXT(h->dest),
+        SQL_INT(row->seq), SQL_TEXT(row->topic));
+}
+
+int postbag__held_index_retained(struct held_store *h)
+{
+    return postbag__exec(h->db,
+        "CREATE INDEX IF NOT EXISTS outbox_held_retained"
+        " ON outbox_held(dest, topic, seq) WHERE retain");
 }
 
 static int reschedule(struct held_store *h, struct stmt *s, int64_t seq,
@@ -314,27 +376,10 @@ int postbag__held_bury(struct held_store *h, int64_t seq, const char *error,
     return err == 1 ? release_next(h, &h->bury) : err;
 }
 
-/* Records in outbox_late when a held row was delivered, while it is still held.
- * Nothing is written if no query could use it: outbox_acks has no time for the
- * row, the row is purged, or it is a replay.  Such deliveries are rare and each
- * costs a commit, so the statement is not cached. */
-static int note_late(
-    struct db *db, const char *dest, int64_t seq, int64_t wall_ms)
-{
-    return POSTBAG__RUN(db,
-        "INSERT INTO outbox_late(dest, lane, seq, at_ms, attempts)"
-        " SELECT h.dest, h.priority, h.seq, ?3, h.attempts + 1"
-        " FROM outbox_held h WHERE h.dest = ?1 AND h.seq = ?2 AND h.replay = 0"
-        " AND EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)"
-        " AND EXISTS (SELECT 1 FROM outbox_acks a WHERE a.dest = h.dest"
-        "  AND a.lane = h.priority AND a.upto >= h.seq)"
-        " ON CONFLICT(dest, lane, seq) DO NOTHING",
-        SQL_TEXT(dest), SQL_INT(seq), SQL_INT(wall_ms));
-}
-
 int postbag__held_deliver(struct held_store *h, int64_t seq, int64_t wall_ms)
 {
-    int err = note_late(h->db, h->dest, seq, wall_ms);
+    int err = postbag__run(POSTBAG__BIND(
+        &h->note_late, SQL_TEXT(h->dest), SQL_INT(seq), SQL_INT(wall_ms)));
 
     if (err == POSTBAG_OK)
         err = start_update(h, &h->remove, seq);

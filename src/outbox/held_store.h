@@ -13,7 +13,9 @@ struct held_store {
     struct stmt any, hold, exists, before, is_refused, due, next_due, fetch,
         again, postpone, is_suspect, was_turned_down, bury, remove, release,
         oldest_dead, has_old_plans, plan_anew, next_revival, revive,
-        count_delivered, count_dropped, stats;
+        count_delivered, count_dropped, stats, is_parked, note_late,
+        is_outdated, older_retained;
+    struct stmt parked; /* seq and topic, for dest ?1 and lane ?2, after ?3 */
 };
 
 /* When a row may be tried again: CLOCK_BOOTTIME ms of one boot.  In another
@@ -25,6 +27,14 @@ struct due {
     int64_t furthest_ms; /* later times count as due, see moment.h */
     int first_lane;      /* lower lanes are skipped */
 };
+
+/* A parked row is a retry that is due at time 0 of this impossible boot.  To
+ * release 0.3.0 it is therefore due at once. */
+#define HELD_PARKED "x'00000000000000000000000000000000'"
+#define HELD_PARKED_ROWS \
+    " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2" \
+    " AND due_boot = " HELD_PARKED " AND due_ms = 0"
+extern const struct due postbag__parked;
 
 struct held_stats {
     int64_t newest; /* highest seq held; 0: none */
@@ -55,9 +65,19 @@ POSTBAG_CHECK int postbag__held_is_refused(struct held_store *h, int64_t seq);
 #define HELD_SUSPECT "suspect:"
 POSTBAG_CHECK int postbag__held_is_suspect(struct held_store *h, int64_t seq);
 
+/* Is it parked, with no crash counted against it? */
+POSTBAG_CHECK int postbag__held_is_parked(struct held_store *h, int64_t seq);
+
 /* Was its last refusal a temporary one (0x97, 0x91)? */
 POSTBAG_CHECK int postbag__held_was_turned_down(
     struct held_store *h, int64_t seq);
+
+/* Is this row of the log retained, and may a newer retained value of its topic
+ * have overtaken it?  If so, its held copy gets no RETAIN.  1, 0 or an error. */
+POSTBAG_CHECK int postbag__held_is_outdated(struct held_store *h, int64_t seq);
+/* Is an older retained value of the row's topic held?  1, 0 or an error. */
+POSTBAG_CHECK int postbag__held_has_older_retained(
+    struct held_store *h, const struct row *row);
 
 /* Most bytes of a stored error text, which is always made printable. */
 enum { HELD_ERROR_MAX = 200 };
@@ -76,6 +96,10 @@ struct hold {
 /* Copy a row of the log. */
 POSTBAG_CHECK int postbag__held_hold(struct held_store *h, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
+POSTBAG_CHECK int postbag__held_clear_older_retained(
+    struct held_store *h, const struct row *row);
+/* Creates the index that finds those in a long table, unless it exists. */
+POSTBAG_CHECK int postbag__held_index_retained(struct held_store *h);
 typedef int held_planner(struct held_store *h, int64_t seq,
     const struct due *due, const char *error);
 /* Counts another attempt, and clears `deaths`: the broker answered. */

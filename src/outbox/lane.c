@@ -191,6 +191,13 @@ int postbag__lane_can_drop(struct lane *l, const struct entry *e, int is_damage)
     return last->hi + 1 == e->seq && l->gain.is_damage == is_damage ? 1 : -1;
 }
 
+void postbag__entry_reset(struct entry *e)
+{
+    e->state = ENTRY_READY;
+    e->turned_down = 1;
+    e->taken_then = 0;
+}
+
 void postbag__lane_release(struct lane *l)
 {
     for (uint32_t i = 0; i < l->count; i++) {
@@ -198,6 +205,8 @@ void postbag__lane_release(struct lane *l)
 
         if (e->state == ENTRY_FLYING)
             e->state = ENTRY_READY;
+        if (e->state == ENTRY_REFUSED)
+            postbag__entry_reset(e);
     }
 }
 

@@ -21,7 +21,12 @@
 enum { POSTBAG__LANES = 4 };
 /* Ranges of replaced rows that are told apart, between two saves. */
 enum { POSTBAG__LANE_RANGES = 16 };
-enum entry_state { ENTRY_READY, ENTRY_FLYING, ENTRY_SETTLED };
+enum entry_state {
+    ENTRY_READY,
+    ENTRY_FLYING,
+    ENTRY_SETTLED,
+    ENTRY_REFUSED /* it waits to be held: see sender/grouping.h */
+};
 /* How a row was settled. */
 enum outcome {
     OUTCOME_DELIVERED,
@@ -48,6 +53,7 @@ struct entry {
     unsigned batch : 10;    /* in flight: its batch's slot, from 1; or 0 */
     union {
         uint32_t taken_then; /* if turned down: how many had been taken */
+        uint32_t reason;     /* if ENTRY_REFUSED: the PUBACK's code */
         uint32_t topic;      /* otherwise: see sender/key_order.h */
     };
 };
@@ -104,7 +110,9 @@ void postbag__lane_settle(
  * it, for the same reason.  0: later.  -1: after a save. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, int is_damage);
-/* Nothing is in flight any more: FLYING becomes READY. */
+/* ENTRY_REFUSED becomes READY, as a row that was turned down. */
+void postbag__entry_reset(struct entry *e);
+/* Nothing is in flight any more: FLYING and REFUSED become READY. */
 void postbag__lane_release(struct lane *l);
 /* All rows up to seq were looked at; an empty lane's cursor moves there. */
 void postbag__lane_scanned_to(struct lane *l, int64_t seq);

@@ -25,6 +25,17 @@ static int restart_lane(struct attempt *a, int err)
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
 
+/* An older retained value must not replace a newer one at the broker. */
+static int keep_newest_retained(
+    struct attempt *a, struct row *row, int is_retry)
+{
+    int err =
+        postbag__outbox_clear_stale_retain(&a->ctx->outbox, row, is_retry);
+
+    return err == POSTBAG_OK ? postbag__held_queue_supersede(a->held, row)
+                             : err;
+}
+
 /* ---- a row of the log ---- */
 
 static int drop_older_held(struct attempt *a, int lane, const struct entry *e)
@@ -69,8 +80,8 @@ static int coalesce(struct attempt *a, int lane, struct entry *e)
  * leave soon, and waiting costs neither a copy nor a sync. */
 static int keep_key_order(struct attempt *a, int lane, struct entry *e)
 {
-    uint32_t limit = a->ctx->config->held_max_per_key;
-    int before = postbag__held_before(&a->ctx->held, e->seq, limit);
+    uint32_t limit = a->held->max_per_key;
+    int before = postbag__held_queue_before(a->held, e->seq);
 
     if (before <= 0)
         return before;
@@ -82,6 +93,8 @@ static int keep_key_order(struct attempt *a, int lane, struct entry *e)
         if (is_refused <= 0)
             return is_refused < 0 ? is_refused : ATTEMPT_SKIPPED;
     }
+    if (postbag__grouping_follow(a->grouping, lane, e))
+        return ATTEMPT_SKIPPED;
     return restart_lane(a, postbag__held_queue_add_behind(a->held, lane, e));
 }
 
@@ -169,9 +182,12 @@ static int fetch_and_send(
     }
     if (err == POSTBAG_OK)
         err = make_durable(a, e->seq);
-    if (err == POSTBAG_OK)
-        err = postbag__outbox_clear_stale_retain(
-            &a->ctx->outbox, &row, e->turned_down != 0);
+    if (err == POSTBAG_OK && row.retain && e->turned_down != 0) {
+        err = postbag__held_is_outdated(&a->ctx->held, e->seq);
+        row.retain = err == 0;
+    }
+    if (err >= 0)
+        err = keep_newest_retained(a, &row, e->turned_down != 0);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
     if (err == POSTBAG_OK) {
@@ -248,7 +264,7 @@ static int send_held(struct attempt *a, const struct turn *t, struct row *row)
         return err;
     err = mark(a, TRIAL_HELD, row->seq, against.deaths);
     if (err == POSTBAG_OK)
-        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, row, 1);
+        err = keep_newest_retained(a, row, 1);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK) {

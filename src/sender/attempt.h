@@ -9,6 +9,7 @@
 
 #include "outbox/coalesce_store.h"
 #include "sender/batch.h"
+#include "sender/grouping.h"
 #include "sender/quarantine.h"
 
 struct attempt {
@@ -22,6 +23,7 @@ struct attempt {
     struct transmit *transmit;
     struct receipts *receipts;
     struct batch *batch;
+    struct grouping *grouping;
 
     struct coalesce_store coalesce;
 };

@@ -9,6 +9,9 @@
 
 #include <stdint.h>
 
+/* The limits that are not set, where they cannot follow the disk. */
+enum { BOUND_ROWS = 10000, BOUND_BYTES = 16777216, BOUND_PER_KEY = 1000 };
+
 struct bound {
     uint32_t max_rows, max_bytes;
     int is_reached; /* bulk waits; so it is told until an eighth is free */

@@ -8,6 +8,7 @@
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
 #include "outbox/outbox_store.h"
+#include "outbox/room.h"
 #include "outbox/wire_form.h"
 
 struct sender_context {
@@ -24,6 +25,7 @@ struct sender_context {
     struct outbox_store outbox;
     struct lost_store lost;
     struct held_store held;
+    struct room room;
     struct arena arena; /* the row that was fetched last */
 };
 

@@ -157,3 +157,11 @@ int64_t postbag__delivery_log_deadline(const struct delivery_log *d)
         return d->expired_limit.next_us;
     return at;
 }
+
+void postbag__describe_refusal(
+    char out[HELD_ERROR_MAX + 1], int reason, const char *text)
+{
+    (void)snprintf(out, HELD_ERROR_MAX + 1, SENDER_REFUSED "%s (0x%02x)%s%s",
+        postbag_reason_text(reason, 0), (unsigned)reason & 0xffu,
+        text[0] == '\0' ? "" : ": ", text);
+}

@@ -32,4 +32,8 @@ void postbag__delivery_log_flush(
     struct delivery_log *d, int64_t now_us, int is_final);
 int64_t postbag__delivery_log_deadline(const struct delivery_log *d);
 
+/* The stored error: part of the database format.  text: the Reason String. */
+void postbag__describe_refusal(
+    char out[HELD_ERROR_MAX + 1], int reason, const char *text);
+
 #endif

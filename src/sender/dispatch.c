@@ -13,6 +13,7 @@ struct pass {
     int has_lost;       /* rows may wait for a resend */
     int has_held;       /* held rows may be due ... */
     int64_t held_skip;  /* ... after this many that were tried */
+    int has_parked;     /* the probe may have rows to try */
     uint32_t at;        /* the next entry of the look-ahead */
     struct entry *next; /* the row to try; NULL: not found yet */
     uint8_t met[KEY_BUCKETS / 8];
@@ -88,6 +89,10 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
             (e->state == ENTRY_FLYING && d->ctx->is_pipelined) ||
             waits_for_key(p, l, k) || e->state == ENTRY_FLYING)
             continue;
+        if (e->state == ENTRY_REFUSED) {
+            add_to(p->stays, e->key);
+            continue;
+        }
         /* Turned down, and nothing was accepted since: only other rows can show
            whether the rate or this row is the cause. */
         if (r->defers && e->turned_down != 0 &&
@@ -98,7 +103,7 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
         p->next = e;
         return;
     }
-    p->is_over = !p->has_held && !p->has_lost;
+    p->is_over = !p->has_held && !p->has_parked && !p->has_lost;
 }
 
 static int ends_lane(int result)
@@ -119,6 +124,19 @@ static int try_held(struct dispatch *d, const struct turn *t, struct pass *p)
         result = postbag__attempt_held_row(d->attempt, t, &row);
     p->held_skip += result != ATTEMPT_SETTLED;
     p->is_over = ends_lane(result);
+    return result;
+}
+
+static int try_parked(struct dispatch *d, const struct turn *t, struct pass *p)
+{
+    struct row row = {0};
+    int result = postbag__probe_next(d->probe, t, &row);
+
+    if (result == 1 || row.is_damaged)
+        result = postbag__attempt_held_row(d->attempt, t, &row);
+    p->has_parked = result >= ATTEMPT_SKIPPED;
+    if (p->has_parked)
+        postbag__probe_note_tried(d->probe, t->lane, row.seq);
     return result;
 }
 
@@ -177,13 +195,16 @@ static int take_turn(struct dispatch *d, struct round *r, unsigned waiting)
         .lane = lane, .is_owed = waiting >> lane > 1, .now_us = r->now_us};
     struct pass *p = &r->passes[lane];
     unsigned bit = 1u << lane;
-    int is_held = p->has_held && (p->next == NULL || (d->held_last & bit) == 0);
+    int is_held = (p->has_held || p->has_parked) &&
+                  (p->next == NULL || (d->held_last & bit) == 0);
     int result;
 
     if (p->has_lost)
         result = try_lost(d, &t, p);
+    else if (is_held)
+        result = p->has_held ? try_held(d, &t, p) : try_parked(d, &t, p);
     else
-        result = is_held ? try_held(d, &t, p) : try_log(d, &t, p);
+        result = try_log(d, &t, p);
     if (result == ATTEMPT_SENT) {
         d->held_last = is_held ? d->held_last | bit : d->held_last & ~bit;
         postbag__lane_scheduler_note_sent(&d->scheduler, lane, waiting);
@@ -203,6 +224,8 @@ static void run_passes(struct dispatch *d, struct round *r)
             postbag__cursor_scan(d->cursor, i, d->held->stats.newest));
         r->passes[i].is_over = i == 0 && d->pauses->bulk_waits;
         r->passes[i].has_held = r->has_held && !r->passes[i].is_over;
+        r->passes[i].has_parked =
+            d->probe->rounds[i].due_ms <= r->now_us / 1000;
         r->passes[i].has_lost = d->receipts->list.lanes[i].lost > 0;
     }
     while (result != ATTEMPT_END_STEP && r->worst.err != POSTBAG_EFENCED &&

@@ -12,6 +12,7 @@
 
 #include "sender/attempt.h"
 #include "sender/lane_scheduler.h"
+#include "sender/probe.h"
 
 struct dispatch {
     struct sender_context *ctx;
@@ -21,6 +22,7 @@ struct dispatch {
     struct held_queue *held;
     struct receipts *receipts;
     struct attempt *attempt;
+    struct probe *probe;
 
     struct lane_scheduler scheduler;
     unsigned held_last; /* bit i: lane i last sent a held row */

@@ -170,6 +170,8 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     slot->needs_receipt = message->needs_receipt;
     slot->bytes = message->bytes;
     slot->packet = message->packet;
+    slot->topic = message->topic;
+    slot->is_counted = 0;
     slot->more = message->more;
     f->window.more += slot->more;
     f->window.bytes += slot->bytes;

@@ -5,17 +5,67 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "outbox/parked_store.h"
+#include "sender/held_share.h"
 
 enum {
     STEP_MS = 60000, /* a step may set a due time this long after its start */
     POLL_MS = 200,
-    REQUEUE_ROWS = 64
+    REQUEUE_ROWS = 64,
+    SHED_ROWS = 64,
+    FEW_BYTES = 256 * 1024 /* with HELD_MANY: within the share of any disk */
 };
+
+static uint32_t limit_of(
+    const struct held_queue *h, uint32_t option, uint32_t fixed)
+{
+    if (option != 0)
+        return option;
+    return h->excess == 0 ? UINT32_MAX : fixed;
+}
+
+/* Within the share of the disk, no other default applies. */
+static void set_limits(struct held_queue *h)
+{
+    const struct postbag_config *c = h->ctx->config;
+
+    h->bound.max_rows = limit_of(h, c->held_max_rows, BOUND_ROWS);
+    h->bound.max_bytes = limit_of(h, c->held_max_bytes, BOUND_BYTES);
+    h->max_per_key = limit_of(h, c->held_max_per_key, BOUND_PER_KEY);
+}
+
+static int has_share(const struct postbag_config *c)
+{
+    return c->held_max_rows == 0 && c->held_max_bytes == 0;
+}
+
+/* Only growth can exceed the share: a full disk alone costs no message. */
+static int measure_share(struct held_queue *h)
+{
+    int64_t rows = h->stats.live + h->stats.dead;
+    int err = POSTBAG_OK;
+
+    if (!has_share(h->ctx->config))
+        return err;
+    if (h->stats.live <= HELD_MANY && h->stats.live_bytes < FEW_BYTES)
+        h->excess = 0;
+    else if (rows > h->measured_rows || h->excess > 0)
+        err = postbag__held_excess(h->ctx, &h->stats, &h->excess);
+    h->measured_rows = rows;
+    set_limits(h);
+    return err;
+}
+
+int postbag__held_queue_is_roomy(const struct held_queue *h)
+{
+    return h->excess == 0 && h->max_per_key == UINT32_MAX;
+}
 
 void postbag__held_queue_init(struct held_queue *h)
 {
-    h->bound.max_rows = h->ctx->config->held_max_rows;
-    h->bound.max_bytes = h->ctx->config->held_max_bytes;
+    h->excess = has_share(h->ctx->config) ? 0 : -1;
+    h->measured_rows = INT64_MAX;
+    set_limits(h);
     h->retry_ms = h->requeue_ms = INT64_MAX;
 }
 
@@ -29,13 +79,14 @@ static struct due due_now(const struct held_queue *h, int64_t now_us)
 }
 
 /* Exponential backoff with full jitter. */
-static struct due due_after(const struct sender_context *ctx, int attempts)
+struct due postbag__held_queue_backoff(const struct held_queue *h, int failures)
 {
+    const struct sender_context *ctx = h->ctx;
     uint32_t bits = 0x80000000u;
 
     (void)ctx->port->random(ctx->port->ctx, &bits, sizeof(bits));
     return sender_due_in(
-        ctx, postbag__backoff_ms((uint32_t)attempts, ctx->config->retry_base_ms,
+        ctx, postbag__backoff_ms((uint32_t)failures, ctx->config->retry_base_ms,
                  ctx->config->retry_cap_ms, bits));
 }
 
@@ -57,6 +108,7 @@ int postbag__held_queue_load(struct held_queue *h)
     struct due due;
     int err;
 
+    h->has_index = 0;
     h->may_trim = 1; /* the limit may be lower than it was */
     if (requeue_time(ctx, 1, &due) == NULL)
         return POSTBAG_OK;
@@ -98,6 +150,8 @@ int postbag__held_queue_refresh(struct held_queue *h)
     if (err == POSTBAG_OK)
         err = postbag__held_stats(&ctx->held, &h->stats);
     if (err == POSTBAG_OK)
+        err = measure_share(h);
+    if (err == POSTBAG_OK)
         watch_bound(h);
     h->requeue_ms = INT64_MAX;
     if (err == POSTBAG_OK && ctx->config->dead_requeue_s != 0)
@@ -138,7 +192,38 @@ static int finish(struct held_queue *h, int err)
     return err;
 }
 
+/* The index is made when it is first needed, so that others never pay for it. */
+int postbag__held_queue_supersede(struct held_queue *h, const struct row *row)
+{
+    struct sender_context *ctx = h->ctx;
+    int64_t rows = h->stats.live + h->stats.dead;
+    int needs_index = !h->has_index && rows > HELD_MANY;
+    int err;
+
+    if (!row->retain || rows == 0)
+        return POSTBAG_OK;
+    err = needs_index ? 1 : postbag__held_has_older_retained(&ctx->held, row);
+    if (err != 1)
+        return err;
+    err = postbag__lease_begin(ctx->lease, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    if (needs_index)
+        err = postbag__held_index_retained(&ctx->held);
+    h->has_index |= needs_index; /* on a full disk, go on without it */
+    if (err == POSTBAG_OK)
+        err = postbag__held_clear_older_retained(&ctx->held, row);
+    return postbag__lease_end(ctx->lease, err);
+}
+
 /* ---- rows of the log ---- */
+
+int postbag__held_queue_before(struct held_queue *h, int64_t seq)
+{
+    return postbag__held_before(&h->ctx->held, seq,
+        h->max_per_key == UINT32_MAX ? h->cursor->lanes[0].size + 1
+                                     : h->max_per_key);
+}
 
 /* Held rows that cannot be sent, because the cursor has not passed them. */
 static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
@@ -196,9 +281,15 @@ static int add(struct held_queue *h, int lane, struct entry *e,
 int postbag__held_queue_add_retry(
     struct held_queue *h, int lane, struct entry *e, const char *error)
 {
-    const struct due due = due_after(h->ctx, 1);
+    const struct due due = postbag__held_queue_backoff(h, 1);
 
     return add(h, lane, e, "retry", error, &due);
+}
+
+int postbag__held_queue_add_parked(
+    struct held_queue *h, int lane, struct entry *e, const char *error)
+{
+    return add(h, lane, e, "retry", error, &postbag__parked);
 }
 
 int postbag__held_queue_add_behind(
@@ -223,7 +314,7 @@ int postbag__held_queue_add_dead(struct held_queue *h, int lane,
 static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
 {
     struct sender_context *ctx = h->ctx;
-    uint32_t limit = ctx->config->held_max_per_key;
+    uint32_t limit = h->max_per_key;
     struct row row;
     int before;
     int err = postbag__outbox_fetch(&ctx->outbox, e->seq, &ctx->arena, &row);
@@ -238,7 +329,7 @@ static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
     }
     if (err != POSTBAG_OK || !postbag__held_queue_has_room(h, lane, e))
         return err;
-    before = postbag__held_before(&ctx->held, e->seq, limit);
+    before = postbag__held_queue_before(h, e->seq);
     if (before < 0)
         return before;
     if ((uint32_t)before >= limit ||
@@ -265,11 +356,19 @@ int postbag__held_queue_add_overtaken(struct held_queue *h)
 
 /* ---- held rows ---- */
 
+/* Has it been sent, with no result in the table yet? */
+static int is_unsettled(const struct held_queue *h, int64_t seq)
+{
+    for (int i = 0; i < h->delivered_count; i++)
+        if (h->delivered[i] == seq)
+            return 1;
+    return postbag__window_has_held(h->window, seq);
+}
+
 int postbag__held_queue_is_pinned(
     const struct held_queue *h, int lane, int64_t seq)
 {
-    return postbag__window_has_held(h->window, seq) ||
-           seq > h->cursor->lanes[lane].saved;
+    return is_unsettled(h, seq) || seq > h->cursor->lanes[lane].saved;
 }
 
 int postbag__held_queue_next(
@@ -301,10 +400,52 @@ int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
         h, postbag__held_deliver(&h->ctx->held, seq, sender_wall_ms(h->ctx)));
 }
 
+void postbag__held_queue_note_delivered(struct held_queue *h, int64_t seq)
+{
+    h->delivered[h->delivered_count++] = seq;
+}
+
+/* After an error the rows stay noted: removing one twice does no harm. */
+int postbag__held_queue_remove_delivered(struct held_queue *h)
+{
+    int64_t wall_ms = sender_wall_ms(h->ctx);
+    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < h->delivered_count && err == POSTBAG_OK; i++)
+        err = postbag__held_deliver(&h->ctx->held, h->delivered[i], wall_ms);
+    err = finish(h, err);
+    if (err == POSTBAG_OK)
+        h->delivered_count = 0;
+    /* a small WAL may still take one row */
+    if (err == POSTBAG_ENOSPC && h->delivered_count > 1 &&
+        postbag__held_queue_deliver(h, h->delivered[h->delivered_count - 1]) ==
+            POSTBAG_OK)
+        h->delivered_count--;
+    return err;
+}
+
+void postbag__held_queue_forget_delivered(struct held_queue *h)
+{
+    h->delivered_count = 0;
+}
+
+int postbag__held_queue_park(
+    struct held_queue *h, int64_t seq, const char *error)
+{
+    int err = postbag__lease_begin(h->ctx->lease, DB_NORMAL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return finish(
+        h, postbag__held_again(&h->ctx->held, seq, &postbag__parked, error));
+}
+
 int postbag__held_queue_retry(
     struct held_queue *h, int64_t seq, int nth, const char *error)
 {
-    const struct due due = due_after(h->ctx, nth);
+    const struct due due = postbag__held_queue_backoff(h, nth);
     int err = postbag__lease_begin(h->ctx->lease, DB_NORMAL);
 
     if (err != POSTBAG_OK)
@@ -439,6 +580,50 @@ int postbag__held_queue_trim(struct held_queue *h)
     h->may_trim = dropped != 0;
     h->trim_saves = h->cursor->saves;
     return POSTBAG_OK;
+}
+
+/* Returns how many it has dropped, or an error. */
+static int shed(struct held_queue *h, int most)
+{
+    struct held_store *store = &h->ctx->held;
+    int64_t wall_ms = sender_wall_ms(h->ctx);
+    int64_t keep = h->stats.dead > most ? h->stats.dead - most : 0;
+    int64_t seq = 0;
+    int count =
+        postbag__held_trim_dead(store, (uint32_t)keep, UINT32_MAX, wall_ms);
+
+    while (count >= 0 && count < most) {
+        int err = postbag__oldest_waiting(store, &seq);
+
+        if (err == 0)
+            break;
+        if (err == 1 && !is_unsettled(h, seq)) {
+            err = postbag__held_drop(store, seq, "dead_overflow", wall_ms);
+            count++;
+        }
+        if (err < 0)
+            return err;
+    }
+    return count;
+}
+
+int postbag__held_queue_shed(struct held_queue *h)
+{
+    int dropped;
+    int err;
+
+    if (h->excess <= 0)
+        return POSTBAG_OK;
+    err = postbag__lease_begin(h->ctx->lease, DB_FULL);
+    if (err != POSTBAG_OK)
+        return err;
+    dropped = shed(h, h->excess < SHED_ROWS ? (int)h->excess : SHED_ROWS);
+    err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
+    if (err == POSTBAG_OK && dropped > 0) {
+        postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
+        postbag__flow_note_more(h->cursor->flow);
+    }
+    return err;
 }
 
 int64_t postbag__held_queue_deadline(const struct held_queue *h)

@@ -13,6 +13,9 @@
 #include "sender/bound.h"
 #include "sender/cursor.h"
 
+/* With more live rows than HELD_MANY, they come and go in groups (grouping.h). */
+enum { HELD_MANY = 100, HELD_GROUP = 64 };
+
 struct held_queue {
     struct sender_context *ctx;
     struct delivery_log *log;
@@ -23,6 +26,12 @@ struct held_queue {
 
     struct held_stats stats;
     struct bound bound;
+    uint32_t max_per_key; /* UINT32_MAX: none */
+    int64_t excess; /* rows beyond the share of the disk; -1: it has none */
+    int64_t measured_rows;         /* live and dead ones at that measurement */
+    int has_index;                 /* outbox_held_retained */
+    int64_t delivered[HELD_GROUP]; /* acknowledged, but still in the table */
+    int delivered_count;
     int64_t retry_ms;     /* the next retry is due; INT64_MAX: none */
     int64_t requeue_ms;   /* the next dead letter is requeued; likewise */
     int is_stale;         /* a refresh is owed */
@@ -42,13 +51,27 @@ void postbag__held_queue_invalidate(struct held_queue *h);
 /* Is anything held, unsettled in the log, or settled but not saved? */
 int postbag__held_queue_has_work(const struct held_queue *h);
 
+/* Do the limits follow the disk, and is there room? */
+int postbag__held_queue_is_roomy(const struct held_queue *h);
+/* When to retry after so many failures. */
+struct due postbag__held_queue_backoff(
+    const struct held_queue *h, int failures);
+/* Before a retained row is sent: older values of its topic lose RETAIN. */
+POSTBAG_CHECK int postbag__held_queue_supersede(
+    struct held_queue *h, const struct row *row);
+
 /* Rows of the log. */
 
+/* How many rows of its key are held before it?  It counts no further than
+ * max_per_key or the size of the look-ahead needs.  Negative: an error. */
+POSTBAG_CHECK int postbag__held_queue_before(struct held_queue *h, int64_t seq);
 /* Is there room for this row, should it have to be held? */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e);
-/* Each of these three settles the row by copying it to the queue. */
+/* Each of these settles the row by copying it to the queue. */
 POSTBAG_CHECK int postbag__held_queue_add_retry(
+    struct held_queue *h, int lane, struct entry *e, const char *error);
+POSTBAG_CHECK int postbag__held_queue_add_parked(
     struct held_queue *h, int lane, struct entry *e, const char *error);
 POSTBAG_CHECK int postbag__held_queue_add_behind(
     struct held_queue *h, int lane, struct entry *e);
@@ -72,6 +95,13 @@ POSTBAG_CHECK int postbag__held_queue_plan(
     struct held_queue *h, int64_t now_us);
 POSTBAG_CHECK int postbag__held_queue_deliver(
     struct held_queue *h, int64_t seq);
+/* The same in two steps, for up to HELD_GROUP rows.  They are pinned between. */
+void postbag__held_queue_note_delivered(struct held_queue *h, int64_t seq);
+POSTBAG_CHECK int postbag__held_queue_remove_delivered(struct held_queue *h);
+void postbag__held_queue_forget_delivered(struct held_queue *h);
+/* Count a failed attempt, and leave the retry to the probe. */
+POSTBAG_CHECK int postbag__held_queue_park(
+    struct held_queue *h, int64_t seq, const char *error);
 /* Count a failed attempt, the nth, and retry after a backoff. */
 POSTBAG_CHECK int postbag__held_queue_retry(
     struct held_queue *h, int64_t seq, int nth, const char *error);
@@ -98,6 +128,8 @@ POSTBAG_CHECK int postbag__held_queue_requeue(
 /* Drop a batch of the oldest beyond dead_max_rows and dead_max_bytes. */
 POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);
 int postbag__held_queue_must_trim(const struct held_queue *h);
+/* Drop a batch of the rows beyond the share: dead letters, then the oldest. */
+POSTBAG_CHECK int postbag__held_queue_shed(struct held_queue *h);
 /* The next retry or requeue. */
 int64_t postbag__held_queue_deadline(const struct held_queue *h);
 

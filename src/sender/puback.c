@@ -2,8 +2,6 @@
 /* See puback.h. */
 #include "sender/puback.h"
 
-#include <stdio.h>
-
 #include "mqtt/verdict.h"
 
 /* EIO may come from a COMMIT that succeeded; the retry then changes nothing. */
@@ -41,13 +39,14 @@ static int is_final(
     return !may_succeed_later(result) || attempts >= max_attempts;
 }
 
-/* The stored error: part of the database format. */
-static void describe(char out[HELD_ERROR_MAX + 1], const struct settled *result)
+/* Notes the refusal once, however often the write has to be retried. */
+static int must_park(const struct puback *p, struct slot *slot,
+    const struct settled *result, int is_new)
 {
-    (void)snprintf(out, HELD_ERROR_MAX + 1, SENDER_REFUSED "%s (0x%02x)%s%s",
-        postbag_reason_text(result->reason, 0),
-        (unsigned)result->reason & 0xffu, result->text[0] == '\0' ? "" : ": ",
-        result->text);
+    is_new = is_new && !slot->is_counted;
+    slot->is_counted = 1;
+    return may_succeed_later(result) &&
+           postbag__probe_note_refusal(p->probe, slot, is_new);
 }
 
 /* Count a turn-down.  If the broker keeps turning this message down while it
@@ -62,8 +61,8 @@ static int is_the_cause(const struct flow *f, struct entry *e)
 
 /* ---- a row of the log ---- */
 
-static int apply_to_log(const struct puback *p, const struct slot *slot,
-    const struct settled *result)
+static int apply_to_log(
+    const struct puback *p, struct slot *slot, const struct settled *result)
 {
     struct entry *e =
         postbag__lane_find(&p->cursor->lanes[slot->lane], slot->seq);
@@ -83,8 +82,13 @@ static int apply_to_log(const struct puback *p, const struct slot *slot,
         e->state = ENTRY_READY;
         return POSTBAG_OK;
     }
-    describe(error, result);
-    if (is_final(p, result, 1))
+    postbag__describe_refusal(error, result->reason, result->text);
+    if (must_park(p, slot, result, 1))
+        err =
+            postbag__grouping_park(p->grouping, slot->lane, e, result->reason)
+                ? POSTBAG_OK
+                : postbag__held_queue_add_parked(p->held, slot->lane, e, error);
+    else if (is_final(p, result, 1))
         err = postbag__held_queue_add_dead(
             p->held, slot->lane, e, error, may_succeed_later(result));
     else
@@ -97,19 +101,31 @@ static int apply_to_log(const struct puback *p, const struct slot *slot,
 /* ---- a held row ---- */
 
 static int settle_held(
-    const struct puback *p, int64_t seq, const struct settled *result)
+    const struct puback *p, struct slot *slot, const struct settled *result)
 {
+    int64_t seq = slot->seq;
     char error[HELD_ERROR_MAX + 1];
     struct row row;
     int attempts = 0;
+    int is_parked;
     int err = postbag__held_fetch(
         &p->ctx->held, seq, &p->ctx->arena, &row, &attempts);
 
     if (err != 1)
         return err; /* 0: an operator removed it */
+    /* a receipt is awaited only for a row that has left the table */
     if (result->err == POSTBAG_OK)
-        return postbag__held_queue_deliver(p->held, seq);
-    describe(error, result);
+        return !p->receipts->is_on &&
+                       postbag__grouping_deliver(p->grouping, seq)
+                   ? POSTBAG_OK
+                   : postbag__held_queue_deliver(p->held, seq);
+    is_parked = postbag__held_is_parked(&p->ctx->held, seq);
+    if (is_parked < 0)
+        return is_parked;
+    postbag__describe_refusal(error, result->reason, result->text);
+    if (must_park(p, slot, result, is_parked || attempts == 0))
+        return is_parked ? POSTBAG_OK
+                         : postbag__held_queue_park(p->held, seq, error);
     if (is_final(p, result, attempts + 1))
         return postbag__held_queue_dead_letter(
             p->held, seq, error, may_succeed_later(result));
@@ -119,8 +135,9 @@ static int settle_held(
 /* The attempt counts if the row is held for being turned down, or now proves
  * to be the cause.  Other rows are postponed. */
 static int turn_down_held(
-    const struct puback *p, int64_t seq, const struct settled *result)
+    const struct puback *p, struct slot *slot, const struct settled *result)
 {
+    int64_t seq = slot->seq;
     int counts = postbag__held_was_turned_down(&p->ctx->held, seq);
     int err;
 
@@ -134,21 +151,21 @@ static int turn_down_held(
     if (!counts)
         return postbag__held_queue_postpone(
             p->held, seq, DB_NORMAL, NULL, postbag__held_postpone);
-    err = settle_held(p, seq, result);
+    err = settle_held(p, slot, result);
     if (err == POSTBAG_OK)
         postbag__held_queue_unwatch(p->held, seq);
     return err;
 }
 
 static int apply_to_held(
-    const struct puback *p, int64_t seq, const struct settled *result)
+    const struct puback *p, struct slot *slot, const struct settled *result)
 {
     if (is_turned_down(result))
-        return turn_down_held(p, seq, result);
+        return turn_down_held(p, slot, result);
     if (!is_judged(result))
         return POSTBAG_OK;
-    postbag__held_queue_unwatch(p->held, seq);
-    return settle_held(p, seq, result);
+    postbag__held_queue_unwatch(p->held, slot->seq);
+    return settle_held(p, slot, result);
 }
 
 /* ---- any result ---- */
@@ -166,14 +183,16 @@ static void note_result(const struct puback *p, struct slot *slot,
     if (!slot->is_resend) /* max_attempts bounds those */
         postbag__poison_note_result(
             p->poison, slot, result->err, is_judged(result));
-    if (result->err == POSTBAG_OK)
+    if (result->err == POSTBAG_OK) {
         postbag__flow_note_puback(p->flow);
-    else if (is_turned_down(result))
+        postbag__probe_note_puback(p->probe, slot);
+    } else if (is_turned_down(result)) {
         postbag__flow_note_turned_down(p->flow, result->reason, now_us);
+    }
 }
 
-static int apply(const struct puback *p, const struct slot *slot,
-    const struct settled *result)
+static int apply(
+    const struct puback *p, struct slot *slot, const struct settled *result)
 {
     int err = p->receipts->is_on ? postbag__receipts_reserve(p->receipts)
                                  : POSTBAG_OK;
@@ -186,7 +205,7 @@ static int apply(const struct puback *p, const struct slot *slot,
         return err;
     if (!slot->is_held)
         return apply_to_log(p, slot, result);
-    err = apply_to_held(p, slot->seq, result);
+    err = apply_to_held(p, slot, result);
     if (err == POSTBAG_OK && result->err == POSTBAG_OK && p->receipts->is_on)
         postbag__receipts_delivered(p->receipts, slot);
     return err;

@@ -8,6 +8,8 @@
 #define POSTBAG_SRC_SENDER_PUBACK_H
 
 #include "sender/batch.h"
+#include "sender/grouping.h"
+#include "sender/probe.h"
 
 struct puback {
     struct sender_context *ctx;
@@ -18,6 +20,8 @@ struct puback {
     struct held_queue *held;
     struct receipts *receipts;
     struct batch *batch;
+    struct probe *probe;
+    struct grouping *grouping;
 };
 
 /* After a retryable error the row is still in flight: call again with the same

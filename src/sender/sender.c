@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/topicfilter.h"
 
 static int configure_receipts(struct sender *s, struct postbag_fault *why)
@@ -87,6 +88,12 @@ static void connect_parts(struct sender *s)
         .cursor = &s->cursor,
         .poison = &s->poison,
         .window = &s->flow.window};
+    s->grouping = (struct grouping){.ctx = ctx,
+        .poison = &s->poison,
+        .flow = &s->flow,
+        .cursor = &s->cursor,
+        .held = &s->held};
+    s->probe = (struct probe){.ctx = ctx, .held = &s->held, .flow = &s->flow};
     s->expiry =
         (struct expiry){.ctx = ctx, .cursor = &s->cursor, .held = &s->held};
     s->receipts = (struct receipts){.ctx = ctx,
@@ -108,7 +115,7 @@ static void connect_parts(struct sender *s)
         .transmit = &s->transmit,
         .receipts = &s->receipts};
     s->puback = (struct puback){ctx, &s->log, &s->poison, &s->flow, &s->cursor,
-        &s->held, &s->receipts, &s->batch};
+        &s->held, &s->receipts, &s->batch, &s->probe, &s->grouping};
     s->quarantine =
         (struct quarantine){ctx, &s->poison, &s->flow, &s->cursor, &s->held};
     s->attempt = (struct attempt){.ctx = ctx,
@@ -120,7 +127,8 @@ static void connect_parts(struct sender *s)
         .quarantine = &s->quarantine,
         .transmit = &s->transmit,
         .receipts = &s->receipts,
-        .batch = &s->batch};
+        .batch = &s->batch,
+        .grouping = &s->grouping};
     s->dispatch = (struct dispatch){.ctx = ctx,
         .pauses = &s->pauses,
         .flow = &s->flow,
@@ -128,6 +136,7 @@ static void connect_parts(struct sender *s)
         .held = &s->held,
         .receipts = &s->receipts,
         .attempt = &s->attempt,
+        .probe = &s->probe,
         .scheduler.share = ctx->config->lane_share};
 }
 
@@ -141,6 +150,8 @@ static int open_stores(struct sender *s)
         err = postbag__lost_open(&ctx->lost, ctx->db, dest);
     if (err == POSTBAG_OK)
         err = postbag__held_open(&ctx->held, ctx->db, &ctx->lost);
+    if (err == POSTBAG_OK)
+        err = postbag__room_open(&ctx->room, ctx->db, ctx->port);
     if (err == POSTBAG_OK)
         err = postbag__trial_store_open(&s->poison.store, ctx->db, dest);
     if (err == POSTBAG_OK)
@@ -225,6 +236,7 @@ void postbag__sender_close(struct sender *s)
     postbag__trial_store_close(&s->poison.store);
     postbag__coalesce_close(&s->attempt.coalesce);
     postbag__ttl_close(&s->expiry.store);
+    postbag__room_close(&s->ctx.room);
     postbag__held_close(&s->ctx.held);
     postbag__lost_close(&s->ctx.lost);
     postbag__outbox_close(&s->ctx.outbox);
@@ -247,6 +259,8 @@ int postbag__sender_load(struct sender *s)
         err = postbag__held_queue_load(&s->held);
     if (err == POSTBAG_OK)
         err = postbag__sender_refresh(s, 1);
+    if (err == POSTBAG_OK)
+        err = postbag__probe_load(&s->probe);
     if (err != POSTBAG_OK)
         return err;
     postbag__cursor_begin(&s->cursor);
@@ -264,6 +278,7 @@ int postbag__sender_load(struct sender *s)
 void postbag__sender_abandon(struct sender *s)
 {
     postbag__cursor_abandon(&s->cursor);
+    postbag__grouping_abandon(&s->grouping);
     postbag__receipts_abandon(&s->receipts);
     postbag__poison_forget_crashes(&s->poison);
     postbag__held_queue_unwatch(&s->held, s->held.watched.seq);
@@ -272,9 +287,11 @@ void postbag__sender_abandon(struct sender *s)
 /* Rows that could not be held are sent again: no reason to keep the lease. */
 int postbag__sender_release(struct sender *s)
 {
-    int held = postbag__held_queue_add_overtaken(&s->held);
+    int held = postbag__grouping_commit(&s->grouping, 0, 1);
     int err;
 
+    if (held == POSTBAG_OK)
+        held = postbag__held_queue_add_overtaken(&s->held);
     if (held == POSTBAG_OK && s->receipts.is_on)
         held = postbag__sender_save(s, sender_now_us(&s->ctx), 1);
     err = postbag__cursor_release(&s->cursor);
@@ -338,9 +355,13 @@ const char *postbag__sender_gives_up(struct sender *s, int64_t now_us)
 
 int postbag__sender_judge(struct sender *s, enum suspicion_end end)
 {
+    int err;
+
     if (s->receipts.question.was_cut || s->poison.lost_batch)
         end = SUSPICION_NO_ROWS; /* the question or a batch may be the cause */
-    return postbag__quarantine_disconnect(&s->quarantine, end);
+    err = postbag__quarantine_disconnect(&s->quarantine, end);
+    return err == POSTBAG_OK ? postbag__grouping_commit(&s->grouping, 0, 1)
+                             : err;
 }
 
 void postbag__sender_link_down(struct sender *s)
@@ -381,14 +402,22 @@ void postbag__sender_hurry(struct sender *s)
 
 int postbag__sender_save(struct sender *s, int64_t now_us, int force)
 {
-    int err = postbag__cursor_save(&s->cursor, now_us, force);
+    struct worst worst = {.last = &s->ctx.db->fault};
+    int err;
 
+    postbag__worst_note(
+        &worst, postbag__grouping_commit(&s->grouping, now_us, force));
+    err = postbag__cursor_save(&s->cursor, now_us, force);
+    /* without refusals, new rows wait in the log until the queue drains */
+    if (err == POSTBAG_OK && postbag__probe_is_refused(&s->probe))
+        err = postbag__held_queue_shed(&s->held);
     if (err == POSTBAG_OK)
         err = postbag__held_queue_trim(&s->held);
     if (err == POSTBAG_OK)
         err = postbag__receipts_save(&s->receipts, now_us, force);
     postbag__expiry_plan(&s->expiry);
-    return err;
+    postbag__worst_note(&worst, err);
+    return postbag__worst(&worst);
 }
 
 void postbag__sender_log_losses(struct sender *s, int64_t now_us, int is_final)
@@ -403,10 +432,13 @@ int64_t postbag__sender_cork_deadline(const struct sender *s)
 
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
 {
-    int64_t at = postbag__cursor_deadline(&s->cursor);
+    int64_t at = lesser(postbag__cursor_deadline(&s->cursor),
+        postbag__grouping_deadline(&s->grouping));
     int64_t receipts_us = postbag__receipts_deadline(&s->receipts);
-    int64_t send_us = postbag__flow_deadline(&s->flow, now_us,
-        s->pauses.may_be_paused, postbag__held_queue_deadline(&s->held));
+    int64_t send_us =
+        postbag__flow_deadline(&s->flow, now_us, s->pauses.may_be_paused,
+            lesser(postbag__held_queue_deadline(&s->held),
+                postbag__probe_deadline(&s->probe, now_us)));
 
     if (postbag__held_queue_must_trim(&s->held))
         return now_us;
@@ -453,7 +485,8 @@ struct sender_status postbag__sender_status(const struct sender *s)
         .is_held_full = s->held.bound.is_reached,
         .is_paused = s->pauses.is_paused,
         .bulk_waits = s->pauses.bulk_waits,
-        .has_unsaved = s->cursor.unsaved_us != 0,
+        .has_unsaved =
+            s->cursor.unsaved_us != 0 || s->held.delivered_count != 0,
         .has_dropped_damaged = s->log.unlogged[LOSS_DAMAGED] != 0,
         .has_id_conflict = s->flow.has_id_conflict};
 }

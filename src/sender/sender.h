@@ -30,6 +30,8 @@ struct sender {
     struct flow flow;
     struct cursor cursor;
     struct held_queue held;
+    struct grouping grouping;
+    struct probe probe;
     struct expiry expiry;
     struct transmit transmit;
     struct receipts receipts;

@@ -52,6 +52,7 @@ struct slot postbag__transmit_slot(
     return (struct slot){.seq = row->seq,
         .waited_ms = postbag__row_waited_ms(row, now),
         .bytes = postbag__row_bytes(row),
+        .topic = postbag__outbox_hash(row->topic),
         .needs_receipt = (uint8_t)postbag__transmit_needs_receipt(x, row)};
 }
 

@@ -22,13 +22,15 @@ struct slot {
     uint32_t bytes;    /* of the row */
     uint32_t packet;   /* bytes of the whole PUBLISH */
     uint32_t generation;
-    uint16_t more; /* of a batch: its rows after the first, which is seq */
+    uint32_t topic; /* its hash */
+    uint16_t more;  /* of a batch: its rows after the first, which is seq */
     uint8_t used;
     uint8_t lane;
     uint8_t is_held;   /* a row of outbox_held, not of the log */
     uint8_t is_resend; /* it was delivered before, but got no receipt */
     uint8_t needs_receipt;
     uint8_t is_answered; /* what the answer means is not written yet */
+    uint8_t is_counted;  /* as a refused message of the episode */
 };
 
 struct window {

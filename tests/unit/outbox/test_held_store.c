@@ -165,7 +165,8 @@ static void test_held_looks_for_what_is_due_are_seeks(void **state)
             sql_text(s->t.app, "EXPLAIN QUERY PLAN %s", all[i]->shelved);
 
         assert_has(plan, "(dest=? AND priority=? AND due_boot=? AND due_ms>?)");
-        assert_has(plan, "(dest=? AND priority=? AND due_boot<?)");
+        assert_has(
+            plan, "(dest=? AND priority=? AND due_boot>? AND due_boot<?)");
         assert_null(strstr(plan, "SCAN outbox_held"));
         assert_null(strstr(plan, "(dest=? AND priority=?)"));
     }

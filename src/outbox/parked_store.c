@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: MIT */
+#include "outbox/parked_store.h"
+
+#include "db/query.h"
+
+int postbag__parked_range(
+    struct held_store *h, int lane, int64_t *first, int64_t *last)
+{
+    int err = POSTBAG__GET(h->db, first, "SELECT min(seq)" HELD_PARKED_ROWS,
+        SQL_TEXT(h->dest), SQL_INT(lane));
+
+    return err != POSTBAG_OK
+               ? err
+               : POSTBAG__GET(h->db, last, "SELECT max(seq)" HELD_PARKED_ROWS,
+                     SQL_TEXT(h->dest), SQL_INT(lane));
+}
+
+int postbag__count_refused(struct held_store *h, int most, int64_t since_ms)
+{
+    int64_t count = 0;
+    int err;
+
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        err = POSTBAG__FIND(h->db, NULL, "SELECT 1" HELD_PARKED_ROWS,
+            SQL_TEXT(h->dest), SQL_INT(i));
+        if (err != 0)
+            return err < 0 ? err : most;
+    }
+    err = POSTBAG__GET(h->db, &count,
+        "SELECT min(count(*), ?2) FROM (SELECT error FROM (SELECT error"
+        " FROM outbox_held WHERE dest = ?1 AND state = 'retry' LIMIT ?2)"
+        " UNION ALL SELECT error FROM (SELECT error, dead_ms FROM outbox_held"
+        " WHERE dest = ?1 AND state = 'dead' ORDER BY seq DESC LIMIT ?2)"
+        " WHERE dead_ms >= ?3) WHERE error GLOB 'refused: *'"
+        " AND error NOT GLOB '*(0x9[059])*'",
+        SQL_TEXT(h->dest), SQL_INT(most), SQL_INT(since_ms));
+    return err == POSTBAG_OK ? (int)count : err;
+}
+
+int postbag__oldest_waiting(struct held_store *h, int64_t *seq)
+{
+    return POSTBAG__FIND(h->db, seq,
+        "SELECT seq FROM outbox_held h CROSS JOIN outbox_cursor c"
+        " WHERE h.dest = ?1 AND seq > ?2 AND state <> 'dead' AND NOT replay"
+        " AND c.dest = ?1 AND lane = priority AND seq <= acked ORDER BY seq",
+        SQL_TEXT(h->dest), SQL_INT(*seq));
+}
+
+/* 170 bytes are the other columns and the indexes.  The second term is the
+ * unused end of a page. */
+int postbag__held_row_overhead(
+    struct held_store *h, int64_t page_size, int64_t *out)
+{
+    return POSTBAG__GET(h->db, out,
+        "SELECT avg(more + iif(n < ?2, ?2 / (?2 / n) - n, ?2 / 2)) FROM"
+        " (SELECT more, more + bytes AS n FROM (SELECT length(topic) + "
+        "length(payload) AS bytes,"
+        " 170 + length(printf('%s%s%s%s%s%s%s', key, key, type, content_type, "
+        "headers, coalesce, error)) AS more"
+        " FROM outbox_held WHERE dest = ?1 ORDER BY seq DESC LIMIT 16))",
+        SQL_TEXT(h->dest), SQL_INT(page_size));
+}

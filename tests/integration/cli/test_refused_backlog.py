@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: MIT
+"""A backlog outlasts a wrong ACL in mosquitto."""
+import unittest
+
+from harness import Relay, RelayCase
+
+
+class WrongAcl(RelayCase):
+    def test_backlog_leaves_once_the_acl_is_fixed(self):
+        self.init()
+        self.put_many(2000)
+        self.put("allowed", "x")
+        acl = self.write("acl", "topic write allowed\n")
+        broker = self.broker("allow_anonymous true", f"acl_file {acl}")
+        config = self.write("acl.ini", "\n".join((
+            "[postbag]", f"db = {self.db}", f"run_dir = {self.run_dir}",
+            "retry_base_ms = 10", "retry_cap_ms = 20", "max_attempts = 2",
+            "[mqtt]", f"uri = tcp://127.0.0.1:{broker.port}",
+            "client_id = gw", "")))
+        relay = Relay(config, self.path("acl.log"))
+        self.addCleanup(relay.close)
+        self.wait_for_status(pending=0, delivered=1)
+        self.assertIn("refused", self.run_cli("check", self.db).out)
+        self.ok("verify", self.db)
+        broker.stop()
+        self.broker("allow_anonymous true", port=broker.port)
+        self.wait_for_status(held=0)
+        status = self.status()
+        self.assertLessEqual(status["dead"], 100)
+        self.assertEqual(status["delivered"] + status["dead"], 2001)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: MIT */
+/* A backlog that the broker refuses waits, as in an outage.  Default options, a
+ * mock broker with an ACL, and simulated time. */
+#include <fnmatch.h>
+
+#include "hooked_vfs.h"
+#include "relay.h"
+#include "sound.h"
+
+enum { MAX_ROWS = 130000, KEYS = 50, MINUTE_MS = 60000 };
+
+static int rows = 1500, minutes = 90;
+static int64_t written;
+static struct broker {
+    const char *denied;  /* pattern of topics; NULL: none */
+    int poison;          /* it also refuses each such seq; 0: none */
+    int sends, accepted; /* the latter without repeats */
+    int repeats;
+    long long last_of_key[KEYS], retained;
+    char has[MAX_ROWS];
+} broker;
+
+static int write_database(
+    sqlite3_file *f, const void *from, int len, sqlite3_int64 at)
+{
+    written += len;
+    return hooked_db.real.xWrite(f, from, len, at);
+}
+
+static int write_wal(
+    sqlite3_file *f, const void *from, int len, sqlite3_int64 at)
+{
+    written += len;
+    return hooked_wal.real.xWrite(f, from, len, at);
+}
+
+static void judge(void *transport, const struct fake_sent *s)
+{
+    int is_refused =
+        (broker.denied != NULL && fnmatch(broker.denied, s->topic, 0) == 0) ||
+        (broker.poison != 0 && s->seq % broker.poison == 0);
+
+    ((struct fake_transport *)transport)->reason = is_refused ? 0x87 : 0;
+    broker.sends++;
+    if (is_refused)
+        return;
+    if (s->retain)
+        broker.retained = s->seq;
+    if (broker.has[s->seq]++) {
+        broker.repeats++;
+        return;
+    }
+    broker.accepted++;
+    if (s->key[0] != '\0') {
+        assert_true(s->seq > broker.last_of_key[atoi(s->key)]);
+        broker.last_of_key[atoi(s->key)] = s->seq;
+    }
+}
+
+/* Keeps the mock's record from overflowing. */
+static int forget_sends(void *transport, enum fake_call call)
+{
+    (void)call;
+    ((struct fake_transport *)transport)->count = 0;
+    return 0;
+}
+
+static void connect_broker(struct relay *r)
+{
+    r->out->auto_settle = 1;
+    r->out->on_send = judge;
+    r->out->decide = forget_sends;
+    r->out->on_send_ctx = r->out->decide_ctx = r->out;
+    relay_open(r);
+}
+
+static int set_up(void **state)
+{
+    memset(&broker, 0, sizeof(broker));
+    broker.denied = "no/*";
+    return bench_set_up(state);
+}
+
+static int tear_down(void **state)
+{
+    struct bench *b = *state;
+
+    assert_int_equal(b->r.err, POSTBAG_OK);
+    assert_sound(&b->w.t);
+    return bench_tear_down(state);
+}
+
+/* values: SQL for topic, key and retain, of the number i. */
+static void put(struct bench *b, int count, const char *values)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, key, retain, payload) WITH RECURSIVE n(i) AS"
+        " (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < %d)"
+        " SELECT %s, zeroblob(100) FROM n",
+        count, values);
+}
+
+static int64_t total(struct bench *b, const char *column)
+{
+    return sql_get(b->w.t.app, "SELECT sum(%s) FROM outbox_cursor", column);
+}
+
+static void run_minutes(struct bench *b, int count)
+{
+    int64_t end_us = b->w.sim.mono_us + (int64_t)count * MINUTE_MS * 1000;
+    int steps = 0;
+
+    do {
+        b->w.sim.is_woken = 0;
+        relay_step(&b->r);
+        if (!b->w.sim.is_woken && b->r.next_us > b->w.sim.mono_us) {
+            b->w.sim.wall_ms += (b->r.next_us - b->w.sim.mono_us) / 1000;
+            b->w.sim.mono_us = b->r.next_us;
+        }
+        assert_true(++steps < 6 * rows + 200 * count); /* it does not spin */
+    } while (b->w.sim.mono_us < end_us);
+}
+
+static void assert_all_arrive(struct bench *b)
+{
+    broker.denied = NULL;
+    run_minutes(b, 10);
+    assert_int_equal(total(b, "dropped + held_rows"), 0);
+    assert_int_equal(broker.accepted + total(b, "dead_rows"),
+        sql_get(b->w.t.app, "SELECT max(seq) FROM outbox"));
+    assert_int_equal(total(b, "delivered"), broker.accepted);
+}
+
+static void refuse_then_allow(struct bench *b, int allowed, const char *values)
+{
+    int64_t refused_bytes;
+
+    put(b, rows + allowed, values);
+    written = 0;
+    connect_broker(&b->r);
+    run_minutes(b, 1);
+    assert_int_equal(broker.accepted, allowed);
+    run_minutes(b, minutes);
+    refused_bytes = written / rows;
+    print_message("%d sends, %lld dead, %lld bytes each\n",
+        broker.sends - allowed, (long long)total(b, "dead_rows"),
+        (long long)refused_bytes);
+    assert_in_range(total(b, "dead_rows"), 0, 100);
+    /* the attempts of the first 100 cost the same for any backlog */
+    assert_in_range(
+        written, 0, rows == 60000 ? 8000 * rows : 8000 * rows + 15000000);
+    assert_in_range(broker.sends - allowed, 0, rows + 1500 + 8 * minutes);
+    assert_all_arrive(b);
+    print_message("%lld bytes each to drain\n",
+        (long long)(written / rows - refused_bytes));
+    assert_int_equal(broker.repeats, 0);
+}
+
+static void test_one_topic(void **state)
+{
+    refuse_then_allow(*state, 0, "'no/a', NULL, 0");
+}
+
+static void test_a_topic_per_message(void **state)
+{
+    refuse_then_allow(*state, 0, "'no/' || i, NULL, 0");
+}
+
+static void test_keys(void **state)
+{
+    refuse_then_allow(*state, 0, "'no/a', i % 50, 0");
+}
+
+static void test_beside_an_allowed_topic(void **state)
+{
+    refuse_then_allow(*state, rows, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
+}
+
+static void test_one_key_beside_an_allowed_one(void **state)
+{
+    refuse_then_allow(*state, rows, "iif(i % 2, 'no/a', 'ok'), i % 2, 0");
+}
+
+static void test_one_of_two_topics_is_allowed_again(void **state)
+{
+    struct bench *b = *state;
+    int sends;
+
+    put(b, 1000, "iif(i > 995, 'no/b', 'no/a'), NULL, 0");
+    connect_broker(&b->r);
+    run_minutes(b, 30);
+    broker.denied = "no/a";
+    sends = broker.sends;
+    run_minutes(b, 10);
+    assert_int_equal(broker.accepted, 5);
+    assert_in_range(broker.sends - sends, 5, 100);
+}
+
+static void test_trickle_stops_dying_across_restarts(void **state)
+{
+    struct bench *b = *state;
+
+    for (int i = 0; i < 8; i++) {
+        connect_broker(&b->r);
+        put(b, 30, "'no/a', NULL, 0");
+        run_minutes(b, 30);
+        relay_close(&b->r);
+        relay_init(&b->r, &b->w);
+    }
+    assert_int_equal(total(b, "dead_rows"), 90);
+    connect_broker(&b->r);
+    assert_all_arrive(b);
+    broker.denied = "no/*"; /* a new episode */
+    put(b, 3, "'no/a', NULL, 0");
+    run_minutes(b, 30);
+    assert_int_equal(total(b, "dead_rows"), 93);
+}
+
+static void test_bad_messages_on_an_accepted_topic_die(void **state)
+{
+    struct bench *b = *state;
+
+    broker.poison = 97;
+    put(b, 600, "'no/a', NULL, 0");
+    connect_broker(&b->r);
+    run_minutes(b, 10);
+    broker.denied = NULL;
+    run_minutes(b, 40);
+    assert_int_equal(total(b, "dead_rows"), 6);
+    assert_all_arrive(b);
+}
+
+static void test_kills_and_outages_lose_nothing(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, 1500, "iif(i % 5, 'no/a', 'ok'), iif(i % 3, i % 50, NULL), 0");
+    for (int i = 0; i < 16; i++) {
+        broker.denied = i < 10 ? "no/*" : NULL;
+        connect_broker(&b->r);
+        for (int k = 0; k < 8 + i % 5; k++) {
+            b->w.sim.mono_us += 300000;
+            relay_step(&b->r);
+            if (i % 3 == 0 && k == 6 && b->r.out->is_up)
+                fake_lose(b->r.out, POSTBAG_ELINK, 0);
+        }
+        (i % 2 ? relay_kill : relay_close)(&b->r);
+        assert_sound(&b->w.t);
+        relay_init(&b->r, &b->w);
+    }
+    connect_broker(&b->r);
+    assert_all_arrive(b);
+    assert_int_equal(broker.accepted, 1500);
+}
+
+static void test_at_the_users_limit_they_die_in_turn(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.held_max_rows = 200;
+    b->r.options.max_attempts = 9;
+    put(b, 140, "'no/a', NULL, 0");
+    connect_broker(&b->r);
+    run_minutes(b, 30);
+    assert_int_equal(total(b, "held_rows"), 140);
+    put(b, 60, "iif(i = 60, 'ok', 'no/a'), NULL, 0");
+    relay_run_ms(&b->r, 2000);
+    assert_int_equal(total(b, "held_rows"), 175);
+    assert_int_equal(broker.accepted, 0);
+    run_minutes(b, 30);
+    assert_int_equal(broker.accepted, 1);
+    assert_all_arrive(b);
+}
+
+static void test_beyond_their_share_the_oldest_go_on_record(void **state)
+{
+    struct bench *b = *state;
+    const int64_t disk = 4 << 20;
+
+    b->w.sim.room.size_bytes = disk;
+    connect_broker(&b->r);
+    for (int i = 1; i <= 40; i++) {
+        b->w.sim.room.free_bytes =
+            disk - 4096 * sql_get(b->w.t.app, "PRAGMA page_count");
+        assert_true(b->w.sim.room.free_bytes > 0);
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
+            " (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < 40)"
+            " SELECT iif(i = 40, 'ok', 'no/a'), zeroblob(2100) FROM n");
+        run_minutes(b, 1);
+        assert_int_equal(broker.accepted, i);
+    }
+    assert_in_range(total(b, "held_rows"), 400, 900);
+    assert_int_equal(total(b, "held_rows + dead_rows") +
+                         sql_get(b->w.t.app, "SELECT sum(n) FROM outbox_lost"),
+        40 * 39);
+}
+
+static void test_old_retained_value_never_wins(void **state)
+{
+    struct bench *b = *state;
+
+    connect_broker(&b->r);
+    for (int count = 1; count <= 300; count += 299) {
+        broker.denied = "no/*";
+        put(b, count, "'no/a', NULL, 1");
+        run_minutes(b, 5);
+        put(b, 1, "'no/a', NULL, 1");
+        assert_all_arrive(b);
+        assert_int_equal(broker.retained, broker.accepted);
+    }
+}
+
+static void test_retained_value_that_was_overtaken_never_wins(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+    const int reasons[] = {0x87, 0x97};
+
+    for (size_t i = 0; i < COUNT(reasons); i++) {
+        put(b, 2, "'a', NULL, 1");
+        relay_run_ms(r, 10);
+        fake_settle(r->out, 3 * i, reasons[i]);
+        fake_settle(r->out, 3 * i + 1, 0);
+        relay_run_ms(r, 5000);
+        assert_int_equal(fake_settle_all(r->out, 0), 1);
+        assert_true(r->out->sent[3 * i + 1].retain);
+        assert_false(r->out->sent[3 * i + 2].retain);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_one_topic),
+        TEST_IN(test_a_topic_per_message),
+        TEST_IN(test_keys),
+        TEST_IN(test_beside_an_allowed_topic),
+        TEST_IN(test_one_key_beside_an_allowed_one),
+        TEST_IN(test_one_of_two_topics_is_allowed_again),
+        TEST_IN(test_trickle_stops_dying_across_restarts),
+        TEST_IN(test_bad_messages_on_an_accepted_topic_die),
+        TEST_IN(test_kills_and_outages_lose_nothing),
+        TEST_IN(test_at_the_users_limit_they_die_in_turn),
+        TEST_IN(test_beyond_their_share_the_oldest_go_on_record),
+        TEST_IN(test_old_retained_value_never_wins),
+        TEST_IN(test_retained_value_that_was_overtaken_never_wins),
+    };
+
+    if (getenv("POSTBAG_PROVE") != NULL) {
+        rows = 60000;
+        minutes = 24 * 60;
+    }
+    hooked_db.hooks.xWrite = write_database;
+    hooked_wal.hooks.xWrite = write_wal;
+    install_hooked_vfs();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
