@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/side_file.h"
 #include "db/write_turn.h"
+#include "recovery/recreate.h"
 #include "schema/backfill.h"
 #include "schema/schema.h"
 
@@ -43,6 +44,8 @@ static int open_database(struct engine *e)
         DB_CREATE | e->shared.traits, DB_NORMAL, OPEN_BUSY_MS);
     if (err == POSTBAG_OK)
         err = postbag__db_check_writable(&e->db);
+    if (err == POSTBAG_OK)
+        err = postbag__recreate(&e->db, c->port, &e->log, c->dest);
     if (err == POSTBAG_OK)
         err = postbag__schema_ensure(&e->db, c->max_payload);
     if (err == POSTBAG_OK)

@@ -65,6 +65,9 @@ static void log_error(
     if (err == POSTBAG_ECORRUPT)
         postbag__log(s->ctx->log, POSTBAG_LOG_ERROR, err,
             "%s: %s: run postbag doctor", what, text);
+    else if (err == POSTBAG_ESCHEMA)
+        postbag__log(s->ctx->log, POSTBAG_LOG_ERROR, err,
+            "%s: %s: if tables were dropped, run postbag init", what, text);
     else if (fault->code == err)
         postbag__log_fault(s->ctx->log, POSTBAG_LOG_ERROR, what, fault);
     else

@@ -66,6 +66,31 @@ class Case(released.Case):
         self.verify_with_both()
 
 
+class DroppedTables(Case):
+    options = RECEIPTS
+
+    def test_tables_from_sql_are_dropped_and_recreated(self):
+        self.old = released.command(self.version)
+        self.mosquitto = self.broker()
+        db = sqlite3.connect(self.db_path)
+        db.executescript(subprocess.check_output(
+            [rig.COMMAND, "init", "--sql"], text=True))
+        db.close()
+        self.db = self.database()
+        self.expected, self.puts = set(), 0
+        self.start_consumer(self.mosquitto)
+        self.take_over(self.old, self.put)
+        for tables in (["outbox"], ["outbox_receipt", "outbox_meta"],
+                       ["outbox", "outbox_cursor", "outbox_receipt"]):
+            for table in tables:
+                self.db.run("DROP TABLE " + table)
+            self.ok_with(rig.COMMAND, "init")
+            self.assertIn("recreated", self.meta())
+            self.put()
+            self.take_over(self.old, self.put)
+        self.take_over(rig.COMMAND, self.put)
+
+
 class SmallDisk(Case):
     def setUp(self):
         if not CAN_MOUNT:

@@ -8,9 +8,17 @@
 
 enum { BENCH_MAX_PAYLOAD = 65536 };
 
+/* What doctor has found out about the relays. */
+enum delivery {
+    DELIVERY_FINE,     /* or no relay is running */
+    DELIVERY_DOUBTFUL, /* a stall cannot be ruled out */
+    DELIVERY_STALLED
+};
+
 /* What verify finds, in the form that args ask for; as JSON it is a member of
  * the object that is open, or without a name the whole. */
-int cli_findings(const struct args *args, struct json *j, const char *name);
+int cli_findings(const struct args *args, struct json *j, const char *name,
+    enum delivery delivery);
 
 /* The commands; each returns an exit code. */
 int cli_init(const struct args *args);

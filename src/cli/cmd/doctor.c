@@ -392,7 +392,7 @@ static int tell_plain(const struct doctor *d, const struct args *args)
     for (int i = 0; i < d->survey.count; i++)
         broker_plain(d->survey.dests[i].dest, &d->brokers[i]);
     check_repeat(NULL);
-    return cli_findings(args, &unused, NULL);
+    return cli_findings(args, &unused, NULL, d->delivery);
 }
 
 /* ---- for programs ------------------------------------------------------ */
@@ -454,7 +454,7 @@ static int tell_json(const struct doctor *d, const struct args *args)
         broker_json(&j, d->survey.dests[i].dest, &d->brokers[i]);
     json_close(&j, ']');
     check_repeat(&j);
-    code = cli_findings(args, &j, "verify");
+    code = cli_findings(args, &j, "verify", d->delivery);
     json_close(&j, '}');
     (void)fputc('\n', stdout);
     return code;

@@ -10,6 +10,7 @@
 struct check {
     struct json json;
     int64_t findings;
+    enum delivery delivery;
     int is_in_ledger;
     int is_damaged; /* a page of it, or more */
 };
@@ -35,6 +36,8 @@ static int finding_plain(
         out_plain(stdout, dest, strlen(dest));
     (void)fputs(": ", stdout);
     out_plain(stdout, text, strlen(text));
+    if (strcmp(check, "schema") == 0 && strstr(text, " is missing") != NULL)
+        (void)fputs(": run postbag init", stdout);
     (void)fputc('\n', stdout);
     return 0;
 }
@@ -158,7 +161,10 @@ static int verify_plain(struct subject *u, struct check *c)
     err = find_all(u, &v);
     progress_end();
     if (err == POSTBAG_OK && c->findings == 0)
-        (void)puts("sound");
+        (void)puts(
+            c->delivery == DELIVERY_FINE
+                ? "sound"
+                : "the database is consistent, but see the lines of check");
     return err;
 }
 
@@ -180,15 +186,17 @@ static int verify_json(struct subject *u, struct check *c, const char *name)
         return err;
     end_part(c);
     json_close(&c->json, ']');
-    json_bool(&c->json, "sound", c->findings == 0);
+    json_bool(
+        &c->json, "sound", c->findings == 0 && c->delivery != DELIVERY_STALLED);
     json_close(&c->json, '}');
     return POSTBAG_OK;
 }
 
-int cli_findings(const struct args *args, struct json *j, const char *name)
+int cli_findings(const struct args *args, struct json *j, const char *name,
+    enum delivery delivery)
 {
     const struct postbag_admin_config config = cli_config(args, 0);
-    struct check c = {.json = *j};
+    struct check c = {.json = *j, .delivery = delivery};
     struct subject u = {0};
     int code = cli_find(args);
     int err;
@@ -217,7 +225,7 @@ int cli_findings(const struct args *args, struct json *j, const char *name)
 int cli_verify(const struct args *args)
 {
     struct json j = {.to = stdout, .is_first = 1};
-    int code = cli_findings(args, &j, NULL);
+    int code = cli_findings(args, &j, NULL, DELIVERY_FINE);
 
     if (args->format != FORMAT_TABLE && (code == CLI_OK || code == CLI_UNSOUND))
         (void)fputc('\n', stdout);

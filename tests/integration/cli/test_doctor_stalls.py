@@ -24,6 +24,7 @@ class Stalls(RelayCase):
     def finds(self, code, text):
         out = self.doctor(code)
         self.assertIn(text, out)
+        self.assertNotIn("sound", out)
 
     def test_a_writer_that_never_commits(self):
         self.start()
@@ -46,6 +47,7 @@ class Stalls(RelayCase):
             self.finds(UNSOUND, f"check CRITICAL: main: stalled ({reason})")
         report = json.loads(self.doctor(UNSOUND, "-o", "json"))
         self.assertEqual(report["check"]["findings"][0]["check"], "stalled")
+        self.assertFalse(report["verify"]["sound"])
 
     def test_an_offline_or_paused_relay_keeps_the_exit_code(self):
         self.relay(self.nowhere(), base_ms=60000)

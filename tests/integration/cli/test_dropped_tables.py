@@ -149,6 +149,17 @@ class Relays(Case):
         self.mosquitto = self.broker("allow_anonymous true", "log_type all")
         return self.relay(self.mosquitto.port)
 
+    def test_a_relay_that_starts_recovers_and_reports(self):
+        self.put_many(100)
+        self.drop(self.objects("table"))
+        relay = self.start()
+        wait_for(lambda: ", epoch " in relay.log_text(), "its start")
+        self.assertIn(REPORT, relay.log_text())
+        self.deliver("after")
+        self.assertIn(REPORT, self.check())
+        self.drop(self.objects("table"))
+        wait_for(lambda: "run postbag init" in relay.log_text(), "advice")
+
     def test_a_running_relay_goes_on_after_init(self):
         self.start()
         self.put_many(300)
