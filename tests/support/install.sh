@@ -30,10 +30,10 @@ test=(git g++ libcmocka-dev libcjson-dev libmosquitto-dev bindfs
 full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
     musl-dev python3-pip tinyproxy-bin softhsm2 opensc libengine-pkcs11-openssl
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
-    libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0 libsqlcipher-dev
+    libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0
     python3-django python3-sqlalchemy python3-alembic python3-aiosqlite)
 fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
-debs=("${demo[@]}" build-essential debhelper scdoc)
+debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
     python3-psycopg2 golang-go golang-github-mattn-go-sqlite3-dev prometheus
     prometheus-node-exporter lintian debootstrap systemd-container

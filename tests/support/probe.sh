@@ -12,7 +12,7 @@ declare -A header=(
     [libc6-dev]=stdio.h [libsqlite3-dev]=sqlite3.h [libssl-dev]=openssl/ssl.h
     [libpaho-mqtt-dev]=MQTTAsync.h [uuid-dev]=uuid/uuid.h [zlib1g-dev]=zlib.h
     [libcmocka-dev]=cmocka.h [libcjson-dev]=cjson/cJSON.h [libinih-dev]=ini.h
-    [libmosquitto-dev]=mosquitto.h [libsqlcipher-dev]=sqlcipher/sqlite3.h)
+    [libmosquitto-dev]=mosquitto.h)
 declare -A program=(
     [gcc]=${compiler%% *} [ninja-build]=ninja [mosquitto-clients]=mosquitto_sub
     [procps]=ps [iproute2]=ip [nftables]=nft [e2fsprogs]=mkfs.ext4
@@ -20,6 +20,7 @@ declare -A program=(
     [abigail-tools]=abidiff [postgresql]=psql [nodejs]=node [golang-go]=go
     [devscripts]=checkbashisms [tinyproxy-bin]=tinyproxy [opensc]=pkcs11-tool
     [softhsm2]=softhsm2-util [tpm2-tools]=tpm2_getcap [debhelper]=dh
+    [dh-python]=dh_python3
     [build-essential]=dpkg-buildpackage [systemd-container]=systemd-nspawn
     [qemu-system-x86]=qemu-system-x86_64 [qemu-user-static]=qemu-arm-static
     [f2fs-tools]=mkfs.f2fs [llvm-14]=llvm-cov-14)
