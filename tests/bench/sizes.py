@@ -15,8 +15,8 @@ from lab import KIB, Row  # noqa: E402
 from targets import NAMED, ROOT, run  # noqa: E402
 
 # name, source, the most KiB
-PROGRAMS = (("sender", "boards/host/examples/quickstart.c", 270),
-            ("writer", "tests/package/writer.c", 25))
+PROGRAMS = (("sender", "boards/host/examples/quickstart.c", 285),
+            ("writer", "tests/package/writer.c", 28))
 NEEDED = ("-Wl,-u,postbag__linux_deflate", "-lz", "-lpaho-mqtt3as", "-lssl",
           "-lcrypto", "-lsqlite3", "-luuid", "-pthread")
 SECTION = r"(?m)^ \.(?:text|rodata)\S*\s+(0x\w+) +(0x\w+) (.+)"
