@@ -263,6 +263,13 @@ void postbag__db_defend(struct db *db, int is_on)
         db->handle, SQLITE_DBCONFIG_DEFENSIVE, is_on, (int *)NULL);
 }
 
+void postbag__db_enlarge_cache(struct db *db, int is_on)
+{
+    (void)sqlite3_exec(db->handle,
+        is_on ? "PRAGMA cache_size=-512" : "PRAGMA cache_size=-64", NULL, NULL,
+        NULL);
+}
+
 void postbag__db_run_triggers(struct db *db, int is_on)
 {
     (void)sqlite3_db_config(

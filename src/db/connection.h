@@ -44,6 +44,9 @@ void postbag__db_close(struct db *db);
 /* Sets SQLite's defensive mode, which forbids writes to sqlite_schema and to
  * shadow tables.  It is on after open. */
 void postbag__db_defend(struct db *db, int is_on);
+/* For a transaction that returns to many pages: with the usual cache, SQLite
+ * would write them again and again. */
+void postbag__db_enlarge_cache(struct db *db, int is_on);
 /* Triggers run after open.  A change makes all statements compile again. */
 void postbag__db_run_triggers(struct db *db, int is_on);
 /* SQLite opens a -wal or -shm file read-only if it must, and keeps it so.

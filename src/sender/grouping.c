@@ -112,6 +112,7 @@ static int copy_group(struct grouping *g, int lane)
         err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
+    postbag__db_enlarge_cache(ctx->db, 1);
     for (uint32_t k = 0; k < l->count && err >= 0 && bytes < GROUP_BYTES; k++) {
         err = copy_row(g, lane, k);
         if (err == 1) {
@@ -122,6 +123,7 @@ static int copy_group(struct grouping *g, int lane)
     if (err >= 0)
         err = postbag__db_check_room(ctx->db, ctx->port, 0);
     err = postbag__lease_end(ctx->lease, err);
+    postbag__db_enlarge_cache(ctx->db, 0);
     return err == POSTBAG_OK ? bytes >= GROUP_BYTES : err;
 }
 

@@ -7,7 +7,7 @@
 #include "relay.h"
 #include "sound.h"
 
-enum { MAX_ROWS = 130000, KEYS = 50, MINUTE_MS = 60000 };
+enum { MAX_ROWS = 130000, KEYS = 1000, MINUTE_MS = 60000 };
 
 static int rows = 1500, minutes = 90;
 static int64_t written;
@@ -171,6 +171,11 @@ static void test_keys(void **state)
     refuse_then_allow(*state, 0, "'no/a', i % 50, 0");
 }
 
+static void test_many_keys(void **state)
+{
+    refuse_then_allow(*state, 0, "'no/a', i * 617 % 1000, 0");
+}
+
 static void test_beside_an_allowed_topic(void **state)
 {
     refuse_then_allow(*state, rows, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
@@ -329,12 +334,13 @@ static void test_retained_value_that_was_overtaken_never_wins(void **state)
     }
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_one_topic),
         TEST_IN(test_a_topic_per_message),
         TEST_IN(test_keys),
+        TEST_IN(test_many_keys),
         TEST_IN(test_beside_an_allowed_topic),
         TEST_IN(test_one_key_beside_an_allowed_one),
         TEST_IN(test_one_of_two_topics_is_allowed_again),
@@ -351,6 +357,8 @@ int main(void)
         rows = 60000;
         minutes = 24 * 60;
     }
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     hooked_db.hooks.xWrite = write_database;
     hooked_wal.hooks.xWrite = write_wal;
     install_hooked_vfs();
