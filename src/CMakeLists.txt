@@ -8,7 +8,7 @@ target_include_directories(postbag PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
   PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(postbag PUBLIC SQLite::SQLite3 PRIVATE $<BUILD_INTERFACE:postbag_build>)
+target_link_libraries(postbag PUBLIC postbag::sqlite PRIVATE $<BUILD_INTERFACE:postbag_build>)
 
 if(POSTBAG_TOOLS AND POSTBAG_WITH_PAHO AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/cli/CMakeLists.txt)
   add_subdirectory(cli)

@@ -31,7 +31,7 @@ target_link_libraries(postbag_example_mainloop PRIVATE
 foreach(name readings commands)
   add_executable(postbag_example_${name} examples/${name}.c)
   target_link_libraries(postbag_example_${name} PRIVATE
-    SQLite::SQLite3 postbag_build)
+    postbag::sqlite postbag_build)
 endforeach()
 
 if(NOT POSTBAG_TESTS)

@@ -3,12 +3,37 @@
 # installed beside postbagConfig.cmake, by everyone who finds the package, so
 # that no path of the build machine gets into the package.
 
+# CMake has renamed SQLite::SQLite3 to SQLite3::SQLite3, and the application may
+# define either.  postbag::sqlite stands for the one to use.
 macro(postbag_find_sqlite)
-  if(NOT TARGET SQLite::SQLite3)
+  if(NOT TARGET SQLite::SQLite3 AND NOT TARGET SQLite3::SQLite3)
     find_package(SQLite3 3.37 REQUIRED)
-    set_target_properties(SQLite::SQLite3 PROPERTIES IMPORTED_GLOBAL TRUE)
+    foreach(postbag_name SQLite::SQLite3 SQLite3::SQLite3)
+      if(TARGET ${postbag_name})
+        set_target_properties(${postbag_name} PROPERTIES IMPORTED_GLOBAL TRUE)
+      endif()
+    endforeach()
   endif()
+  postbag_choose_sqlite()
 endmacro()
+
+function(postbag_choose_sqlite)
+  if(TARGET postbag::sqlite)
+    return()
+  endif()
+  set(name SQLite3::SQLite3)
+  if(TARGET SQLite::SQLite3)
+    set(is_deprecated OFF)
+    if(TARGET SQLite3::SQLite3 AND CMAKE_VERSION VERSION_GREATER_EQUAL 4)
+      get_target_property(is_deprecated SQLite::SQLite3 DEPRECATION)
+    endif()
+    if(NOT is_deprecated)
+      set(name SQLite::SQLite3)
+    endif()
+  endif()
+  add_library(postbag::sqlite INTERFACE IMPORTED GLOBAL)
+  target_link_libraries(postbag::sqlite INTERFACE ${name})
+endfunction()
 
 macro(postbag_find_threads)
   if(NOT TARGET Threads::Threads)
