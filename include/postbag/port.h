@@ -29,6 +29,9 @@ struct postbag_guard;
 /** 2024-01-01.  An earlier wall clock counts as not set. */
 #define POSTBAG_CLOCK_IS_SET_MS INT64_C(1704067200000)
 
+/** The name of each thread that runs the application's handlers. */
+#define POSTBAG_WORKER_THREAD "postbag-worker"
+
 /** Bits that say why a wait ended. */
 enum postbag_wake_reason {
     POSTBAG_WOKEN = 1,       /**< wake() was called */
@@ -84,7 +87,9 @@ struct postbag_port {
     void (*gate_leave)(void *ctx, struct postbag_gate *g);
 
     /** OPTIONAL with thread_join, for ports that use only postbag_step().
-        niceness is 0..19.  The thread has all signals blocked. */
+        niceness is 0..19.  The thread blocks all signals except those of
+        faults.  A POSTBAG_WORKER_THREAD should get the stack size and priority
+        of an application's thread. */
     int (*thread_start)(void *ctx, struct postbag_thread **out,
         const char *name, int niceness, void (*run)(void *arg), void *arg);
     /** Wait for run to return, then free the thread. */
@@ -149,6 +154,10 @@ struct postbag_port {
         lost for good.  POSTBAG_EBUSY: is_writing, but the write lock is lost. */
     int (*guard_check)(void *ctx, struct postbag_guard *g, int is_writing);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
+    /** OPTIONAL.  Called with 1 before a handler or slow part, and with 0 after
+        it, on its thread.  In between, a POSTBAG_WORKER_THREAD should block
+        only the signals that the application blocks. */
+    void (*in_handler)(void *ctx, int is_inside);
 };
 
 #ifdef __cplusplus

@@ -48,6 +48,9 @@ int postbag__linux_thread_start(void *ctx, struct postbag_thread **out,
     const char *name, int niceness, void (*run)(void *arg), void *arg);
 void postbag__linux_thread_join(void *ctx, struct postbag_thread *t);
 
+/* signals.c */
+void postbag__linux_in_handler(void *ctx, int is_inside);
+
 /* lock.c */
 int postbag__linux_lock_file(
     void *ctx, const char *path, struct postbag_lock **out);

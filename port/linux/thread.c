@@ -1,25 +1,28 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Threads of low priority.
+ * Threads.  A worker runs the application's handlers, so it gets the stack and
+ * priority of a thread that the application creates, but no real-time policy.
  *
- * SCHED_BATCH and a nice value, never SCHED_IDLE: a thread that is preempted
- * while it holds SQLite's write lock holds up the firmware, so it must get
- * some time at any load.  Lowering the priority may be refused (by a sandbox);
- * the thread then runs as it is.
- *
- * All signals are blocked: they are the application's business.
+ * The others have SCHED_BATCH and a nice value, never SCHED_IDLE: a thread that
+ * is preempted while it holds SQLite's write lock holds up the firmware, so it
+ * must get some time at any load.  Lowering the priority may be refused (by a
+ * sandbox); the thread then runs as it is.
  */
-#include <limits.h>
 #include <pthread.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "linux_port.h"
+#include "signals.h"
 
 #define STACK_BYTES ((size_t)256 * 1024)
+#define GUARD_BYTES ((size_t)64 * 1024) /* a multiple of the page size */
 
 struct postbag_thread {
     pthread_t id;
@@ -27,15 +30,22 @@ struct postbag_thread {
     void *arg;
     int niceness;
     char name[16]; /* what the kernel keeps, NUL included */
+    pid_t starter;
+    sigset_t starter_mask;
+    char *mapping; /* a worker's stack, with its guard */
+    size_t mapping_bytes;
 };
 
-static void lower_priority(int niceness)
+static int is_worker(const struct postbag_thread *t)
+{
+    return strcmp(t->name, POSTBAG_WORKER_THREAD) == 0;
+}
+
+static void set_policy(int policy)
 {
     const struct sched_param none = {0};
 
-    /* Linux takes PRIO_PROCESS with 0 as the calling thread alone. */
-    (void)setpriority(PRIO_PROCESS, 0, niceness);
-    (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &none);
+    (void)pthread_setschedparam(pthread_self(), policy, &none);
 }
 
 static void *run_thread(void *arg)
@@ -43,36 +53,61 @@ static void *run_thread(void *arg)
     struct postbag_thread *t = arg;
 
     (void)pthread_setname_np(pthread_self(), t->name);
-    lower_priority(t->niceness);
+    if (is_worker(t)) {
+        set_policy(SCHED_OTHER);
+        postbag__linux_worker_signals(t->starter, &t->starter_mask);
+    } else {
+        /* Linux takes PRIO_PROCESS with 0 as the calling thread alone. */
+        (void)setpriority(PRIO_PROCESS, 0, t->niceness);
+        set_policy(SCHED_BATCH);
+    }
     t->run(t->arg);
     return NULL;
 }
 
+/* A stack of the default size, of which mlockall() pins only STACK_BYTES. */
+static int map_stack(struct postbag_thread *t, pthread_attr_t *attr)
+{
+    size_t bytes = 0;
+
+    (void)pthread_attr_getstacksize(attr, &bytes);
+    bytes = bytes > STACK_BYTES ? bytes : STACK_BYTES;
+    char *mapping = mmap(NULL, GUARD_BYTES + bytes, PROT_NONE,
+        MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+    if (mapping == MAP_FAILED) /* as under a low RLIMIT_MEMLOCK */
+        return pthread_attr_setstacksize(attr, STACK_BYTES);
+    t->mapping = mapping;
+    t->mapping_bytes = GUARD_BYTES + bytes;
+    (void)munlock(mapping, t->mapping_bytes - STACK_BYTES);
+    (void)madvise(mapping, t->mapping_bytes, MADV_NOHUGEPAGE);
+    return mprotect(mapping + GUARD_BYTES, bytes, PROT_READ | PROT_WRITE) ||
+           pthread_attr_setstack(attr, mapping + GUARD_BYTES, bytes);
+}
+
 static int create(struct postbag_thread *t)
 {
-    const size_t least = (size_t)PTHREAD_STACK_MIN;
     pthread_attr_t attr;
-    sigset_t all;
-    sigset_t before;
-    int failed = pthread_attr_init(&attr);
 
-    if (failed)
+    if (pthread_attr_init(&attr) != 0)
         return POSTBAG_ENOMEM;
-    failed = pthread_attr_setstacksize(
-        &attr, least > STACK_BYTES ? least : STACK_BYTES);
-    if (failed)
-        goto out;
-    /* The new thread inherits the mask, so there is no moment in which a
-       signal could reach it. */
-    (void)sigfillset(&all);
-    failed = pthread_sigmask(SIG_SETMASK, &all, &before);
-    if (failed)
-        goto out;
-    failed = pthread_create(&t->id, &attr, run_thread, t);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-out:
+    int failed = is_worker(t) ? map_stack(t, &attr)
+                              : pthread_attr_setstacksize(&attr, STACK_BYTES);
+    if (!failed) {
+        /* The new thread inherits the mask, so there is no moment in which a
+           signal could reach it. */
+        postbag__linux_block_signals(&t->starter_mask);
+        failed = pthread_create(&t->id, &attr, run_thread, t);
+        (void)pthread_sigmask(SIG_SETMASK, &t->starter_mask, NULL);
+    }
     (void)pthread_attr_destroy(&attr);
     return failed ? POSTBAG_EIO : POSTBAG_OK;
+}
+
+static void release(struct postbag_thread *t)
+{
+    if (t->mapping != NULL)
+        (void)munmap(t->mapping, t->mapping_bytes);
+    free(t);
 }
 
 int postbag__linux_thread_start(void *ctx, struct postbag_thread **out,
@@ -87,10 +122,11 @@ int postbag__linux_thread_start(void *ctx, struct postbag_thread **out,
     t->run = run;
     t->arg = arg;
     t->niceness = niceness;
+    t->starter = (pid_t)syscall(SYS_gettid);
     (void)snprintf(t->name, sizeof(t->name), "%s", name);
     err = create(t);
     if (err != POSTBAG_OK) {
-        free(t);
+        release(t);
         return err;
     }
     *out = t;
@@ -100,6 +136,9 @@ int postbag__linux_thread_start(void *ctx, struct postbag_thread **out,
 void postbag__linux_thread_join(void *ctx, struct postbag_thread *t)
 {
     (void)ctx;
+    /* A handler has called exit(), and a destructor stops the engine. */
+    if (pthread_equal(t->id, pthread_self()))
+        return;
     (void)pthread_join(t->id, NULL);
-    free(t);
+    release(t);
 }

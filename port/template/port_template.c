@@ -197,7 +197,8 @@ static int storage_check(void *ctx, const char *path)
    process_id    without it the use of a handle after a fork is not refused
    guard_new     without these three, lost file locks are noticed only once the
    guard_check   WAL has been deleted, and only with file_id
-   guard_free */
+   guard_free
+   in_handler    without it handlers and their children have signals blocked */
 static const struct postbag_port template_port = {
     .struct_size = sizeof(template_port),
     /* FILL: .ctx, if your functions need something; they all get it */

@@ -17,6 +17,7 @@
 
 #include <string.h>
 
+#include "base/abi.h"
 #include "base/error.h"
 #include "base/utf8.h"
 #include "db/wal.h"
@@ -36,6 +37,14 @@ static void hook(const struct handling *h, const char *point)
 
     if (port->hook != NULL)
         port->hook(port->ctx, point);
+}
+
+static void tell_port(const struct handling *h, int is_in_handler)
+{
+    const struct postbag_port *port = h->config.port;
+
+    if (POSTBAG__PORT_HAS(port, in_handler))
+        port->in_handler(port->ctx, is_in_handler);
 }
 
 struct inbox_now postbag__handling_now(const struct handling *h)
@@ -304,7 +313,9 @@ static struct outcome call_handler(struct handling *h,
 
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
     h->in_handler = 1;
+    tell_port(h, 1);
     o.is = consumer->handler(consumer->ctx, &row->command, h->writer);
+    tell_port(h, 0);
     h->in_handler = 0;
     fault = handler_fault(h);
     if (fault->code == POSTBAG_ENOSPC)
@@ -428,7 +439,9 @@ static int handle_slow(
     if (err != POSTBAG_OK)
         return postbag__fail(&h->db.fault, err, "no memory for a command");
     leave_gate(h);
+    tell_port(h, 1);
     o.is = consumer->slow(consumer->ctx, &copy);
+    tell_port(h, 0);
     if (o.is != POSTBAG_DONE)
         explain_slow(consumer, &o);
     if (!consumer->has_outside_effect)

@@ -343,8 +343,8 @@ int postbag__worker_pool_start(struct worker_pool *pool)
     for (size_t i = 0; i < pool->count && err == POSTBAG_OK; i++) {
         struct member *m = &pool->members[i];
 
-        err = port->thread_start(port->ctx, &m->thread, "postbag-worker", 0,
-            postbag__worker_loop, m->worker);
+        err = port->thread_start(port->ctx, &m->thread, POSTBAG_WORKER_THREAD,
+            0, postbag__worker_loop, m->worker);
     }
     return err;
 }
