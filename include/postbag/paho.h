@@ -30,10 +30,13 @@
  *
  * Each attempt resolves the host name on a temporary thread (at most one per
  * transport, 128 KiB of stack), so a hung resolver delays only that attempt.
- * getaddrinfo cannot be cancelled and the thread may outlive the transport, so
- * never dlclose this library.  Attempts rotate through all addresses of a name
- * and keep a working one until it fails.  Link-local IPv6 addresses are
- * skipped, because Paho cannot reach them.
+ * getaddrinfo cannot be cancelled and the thread may outlive the transport.
+ * Attempts rotate through all addresses of a name and keep a working one until
+ * it fails.  Link-local IPv6 addresses are skipped, because Paho cannot reach
+ * them.
+ *
+ * If you link several Paho libraries, put libpaho-mqtt3as first.  For that, and
+ * for exit, dlclose and mlockall, see docs/porting.md.
  */
 #ifndef POSTBAG_PAHO_H
 #define POSTBAG_PAHO_H
@@ -131,7 +134,8 @@ struct postbag_paho_config {
  * the variable first; Postbag does not change your environment.
  * @param out     pass it to postbag_open(), or free it with its destroy
  * @param config  copied
- * @return POSTBAG_OK, EINVAL (the fault names the option), EVERSION, ENOMEM
+ * @return POSTBAG_OK, EINVAL (the fault names the option, or the Paho libraries
+ *         that cannot work together), EVERSION, ENOMEM
  * @note Any thread.  Does not block.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_paho_new(struct postbag_transport **out,

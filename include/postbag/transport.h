@@ -198,7 +198,7 @@ struct postbag_transport_ops {
         brokers or log in as different devices. */
     int (*is_other_device)(const struct postbag_transport *t,
         const struct postbag_transport *other);
-    /* The engine does not use the rest; forwarding does. */
+    /* The engine does not use the next three; forwarding does. */
     /** Only called in arrived.  Return a number that tells the POSTBAG_TWO_WAY
         filters apart, or 0 if unknown.  *is_replay is 1 for a retained message
         that the broker sends because of a SUBSCRIBE. */
@@ -211,6 +211,14 @@ struct postbag_transport_ops {
         After EAGAIN some are not written yet: call again later, with 0.  Any
         thread; does not block. */
     int (*acknowledge)(struct postbag_transport *t, size_t count);
+    /** Return EINVAL, with the cause and the remedy in why, if the transport
+        could lose a message that it receives.  postbag_on() then fails. */
+    int (*check_receiving)(
+        struct postbag_transport *t, struct postbag_fault *why);
+    /** Called on the application's thread: with 1 before the engine's thread
+        starts, and with 0 after it has ended.  A thread that is created here
+        does not inherit the engine's low priority. */
+    void (*engine_runs)(struct postbag_transport *t, unsigned is_on);
 };
 
 /** The first member of every implementation's own struct. */

@@ -29,7 +29,7 @@ int postbag__paho_error(int rc)
     switch (rc) {
     case MQTTASYNC_SUCCESS:
         return POSTBAG_OK;
-    case -99: /* PAHO_MEMORY_ERROR, which is in no public header */
+    case PAHO_NO_MEMORY:
         return POSTBAG_ENOMEM;
     case MQTTASYNC_MAX_MESSAGES_INFLIGHT:
     case MQTTASYNC_NO_MORE_MSGIDS:

@@ -43,6 +43,28 @@ void postbag__paho_link_drop(
     report_lost(t, err, reason, text);
 }
 
+int postbag__paho_link_result(struct paho *t, const char *action, int rc)
+{
+    char text[TEXT_BYTES];
+    int err = postbag__paho_error(rc);
+    if (err != POSTBAG_EINVAL)
+        return err;
+    const char *cause = MQTTAsync_strerror(rc);
+    (void)snprintf(text, sizeof(text), "Paho %s cannot %s: error %d (%s)",
+        postbag_paho_version(NULL), action, rc,
+        cause != NULL ? cause : "unknown");
+    postbag__paho_link_drop(t, POSTBAG_ELINK, 0, text);
+    return POSTBAG_ELINK;
+}
+
+enum link_state postbag__paho_link_state(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    enum link_state state = t->state;
+    pthread_mutex_unlock(&t->lock);
+    return state;
+}
+
 /* ---- up ------------------------------------------------------------------ */
 
 static uint32_t get_number(
@@ -447,7 +469,8 @@ int postbag__paho_link_begin(
     if (err == POSTBAG_OK)
         err = fill_will(&o, t, &parts);
     if (err == POSTBAG_OK)
-        err = postbag__paho_error(MQTTAsync_connect(t->handle, &o));
+        err = postbag__paho_link_result(
+            t, "connect", postbag__paho_launch(t->handle, &o));
     MQTTProperties_free(&parts.properties);
     MQTTProperties_free(&parts.will_properties);
     return err;

@@ -15,6 +15,8 @@
 
 #include "workarounds/workarounds.h"
 
+#define EXITING "no connection: the process is exiting, and OpenSSL shuts down"
+
 /* The configured ID, or the one this broker assigned, or "" to ask for one. */
 static const char *client_id(const struct paho *t)
 {
@@ -44,8 +46,9 @@ static int create_handle(struct paho *t)
     o.sendWhileDisconnected = 0;
     o.maxBufferedMessages = SLOT_COUNT;
     postbag__paho_target_uri(t, uri, sizeof(uri));
-    return postbag__paho_error(MQTTAsync_createWithOptions(
-        &t->handle, uri, client_id(t), MQTTCLIENT_PERSISTENCE_NONE, NULL, &o));
+    return postbag__paho_link_result(t, "create a client",
+        MQTTAsync_createWithOptions(&t->handle, uri, client_id(t),
+            MQTTCLIENT_PERSISTENCE_NONE, NULL, &o));
 }
 
 /* Connect to the chosen address. */
@@ -115,11 +118,29 @@ static void prepare(struct paho *t, const struct postbag_connect *c,
     set_state(t, LINK_CONNECTING);
 }
 
+static unsigned uses_openssl(const struct paho *t)
+{
+    return t->servers.is_tls || t->servers.has_tunnel;
+}
+
+static int check_attempt(struct paho *t, struct postbag_fault *why)
+{
+    postbag__paho_exit_note_attempt(t);
+    if (uses_openssl(t) && postbag__paho_exit_phase() != EXIT_NONE)
+        return postbag__paho_refuse(why, POSTBAG_ELINK, EXITING);
+    /* A kept session delivers messages without a SUBSCRIBE. */
+    if (t->request.session_expiry_s > 0 || t->request.receive_max > 0)
+        return postbag__paho_check_receiving(&t->base, why);
+    return POSTBAG_OK;
+}
+
 /* Load the current credentials and certificates; 0: reported as lost. */
-static unsigned load_secrets(struct paho *t)
+static unsigned get_ready(struct paho *t)
 {
     struct postbag_fault why;
-    int err = postbag__paho_credentials_take(t, &why);
+    int err = check_attempt(t, &why);
+    if (err == POSTBAG_OK)
+        err = postbag__paho_credentials_take(t, &why);
     if (err == POSTBAG_OK)
         err = postbag__paho_tls_prepare(t, &why);
     if (err != POSTBAG_OK)
@@ -134,10 +155,12 @@ static void destroy_handle(struct paho *t)
     struct sigpipe sigpipe;
     if (t->handle == NULL)
         return;
+    pthread_rwlock_wrlock(&t->handle_in_use);
     postbag__paho_handles_lock(&sigpipe);
     MQTTAsync_destroy(&t->handle);
     postbag__paho_handles_unlock(&sigpipe);
     t->handle = NULL;
+    pthread_rwlock_unlock(&t->handle_in_use);
 }
 
 /* Release everything that belongs to the connection. */
@@ -159,6 +182,27 @@ static void end_connection(struct paho *t)
     t->up = NULL;
 }
 
+/* At exit (tls_exit.c).  The engine sees a lost connection. */
+static void *leave_openssl(void *transport)
+{
+    struct paho *t = transport;
+    struct sigpipe sigpipe;
+    postbag__paho_resolver_lock(t->resolver);
+    postbag__paho_handles_lock(&sigpipe);
+    (void)postbag__paho_idle_handle_acquire(t);
+    postbag__paho_handles_unlock(&sigpipe);
+    if (uses_openssl(t) && (postbag__paho_link_state(t) != LINK_UP ||
+                               postbag__paho_exit_phase() == EXIT_NO_OPENSSL)) {
+        postbag__paho_resolver_forget(t->resolver);
+        postbag__paho_link_drop(t, POSTBAG_ELINK, 0, EXITING);
+        destroy_handle(t);
+        if (t->tunnel != NULL)
+            postbag__paho_tunnel_shut(t->tunnel);
+    }
+    postbag__paho_resolver_unlock(t->resolver);
+    return NULL;
+}
+
 /* ---- operations ---------------------------------------------------------- */
 
 static int connect_link(struct postbag_transport *base,
@@ -171,8 +215,10 @@ static int connect_link(struct postbag_transport *base,
     prepare(t, c, up);
     const struct server *s = postbag__paho_target_server(t, c->server);
     int err = POSTBAG_OK;
-    if (load_secrets(t))
+    if (get_ready(t))
         err = s->is_numeric ? start_attempt(t) : look_up(t, s->host);
+    if (postbag__paho_link_state(t) == LINK_LOST)
+        err = POSTBAG_OK; /* the event has the cause */
     if (err != POSTBAG_OK)
         end_connection(t);
     postbag__paho_resolver_unlock(t->resolver);
@@ -202,12 +248,20 @@ static void destroy_transport(struct postbag_transport *base)
 {
     struct paho *t = postbag__paho_of(base);
     struct sigpipe sigpipe;
+    postbag__paho_exit_forget(t);
     postbag__paho_resolver_free(t->resolver);
     postbag__paho_handles_lock(&sigpipe);
     postbag__paho_idle_handle_release(t);
     postbag__paho_handles_unlock(&sigpipe);
+    (void)pthread_rwlock_destroy(&t->handle_in_use);
     (void)pthread_mutex_destroy(&t->lock);
     free_transport(t);
+}
+
+static const char *warning(struct postbag_transport *base)
+{
+    const char *text = postbag__paho_mixture_warning();
+    return text != NULL ? text : postbag__paho_write_guard_warning(base);
 }
 
 static const struct postbag_transport_ops ops = {
@@ -221,7 +275,7 @@ static const struct postbag_transport_ops ops = {
     .transfers = postbag__paho_transfers,
     .is_rival = postbag__paho_is_rival,
     .cork = postbag__paho_cork,
-    .warning = postbag__paho_write_guard_warning,
+    .warning = warning,
     .update_subscriptions = postbag__paho_update_subscriptions,
     .arrived_qos = postbag__paho_arrived_qos,
     .session_expiry = postbag__paho_session_expiry,
@@ -230,6 +284,8 @@ static const struct postbag_transport_ops ops = {
     .arrived_filter = postbag__paho_arrived_filter,
     .defer_pubacks = postbag__paho_defer_pubacks,
     .acknowledge = postbag__paho_acknowledge,
+    .check_receiving = postbag__paho_check_receiving,
+    .engine_runs = postbag__paho_engine_runs,
 };
 
 int postbag_paho_new(struct postbag_transport **out,
@@ -243,6 +299,8 @@ int postbag_paho_new(struct postbag_transport **out,
     if (t == NULL)
         return postbag__paho_no_memory(why);
     int err = postbag__paho_config_load(t, config, why);
+    if (err == POSTBAG_OK)
+        err = postbag__paho_libraries_check(t, why);
     if (err != POSTBAG_OK) {
         free_transport(t);
         return err;
@@ -254,9 +312,12 @@ int postbag_paho_new(struct postbag_transport **out,
     }
     t->base.ops = &ops;
     t->fd = -1;
-    /* with default attributes this does not fail on Linux */
+    /* with default attributes these do not fail on Linux */
     (void)pthread_mutex_init(&t->lock, NULL);
+    (void)pthread_rwlock_init(&t->handle_in_use, NULL);
     postbag__paho_send_init(t);
+    postbag__paho_stay_loaded();
+    postbag__paho_exit_watch(t, leave_openssl);
     *out = &t->base;
     return POSTBAG_OK;
 }

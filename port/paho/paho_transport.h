@@ -6,7 +6,7 @@
  * Threads.  The engine's thread connects, sends and disconnects.  Paho's two
  * threads, one pair per process, run the callbacks; while the transport is
  * corked they also send.  Each DNS lookup and each tunnel has a thread of
- * its own.
+ * its own; see also threads.c.
  *
  * Lock order, outermost first: the resolver's lock, the handle lock, Paho's
  * global mutex, paho.lock or the TLS hook's lock, the lock of tls.c, of a
@@ -30,7 +30,13 @@
 #define TLS_TEXT_BYTES 256
 #define HOST_BYTES 256 /* a DNS name has at most 253 */
 #define ALIAS_BYTES (HOST_BYTES + 16)
-#define STRING_MAX 65535u /* of an MQTT string */
+#define STRING_MAX 65535u    /* of an MQTT string */
+#define PAHO_NO_MEMORY (-99) /* in no public header of Paho */
+/* A DNS lookup with glibc takes less than a quarter. */
+#define SMALL_STACK_BYTES 131072u
+
+/* Part of Paho's heap tracking, which PAHO_HIGH_PERFORMANCE leaves out. */
+extern void *Heap_get_info(void) __attribute__((weak, visibility("default")));
 
 struct addrinfo;
 
@@ -86,6 +92,15 @@ struct deferred_pubacks {
     int64_t written_s;       /* when the broker last got a packet */
 };
 
+/* See tls_exit.c, whose lock guards this. */
+struct at_exit {
+    struct paho *next;
+    void *(*leave)(void *transport);
+    _Atomic pid_t process; /* that made the last attempt */
+    pthread_t thread;
+    unsigned has_thread;
+};
+
 enum link_state {
     LINK_NONE,       /* no attempt, no handle */
     LINK_CONNECTING, /* neither up nor lost was reported */
@@ -101,6 +116,10 @@ struct paho {
     unsigned is_corked;       /* engine's thread only */
     unsigned has_idle_handle; /* workarounds/idle_handle.c */
     unsigned defers_pubacks;
+    struct at_exit at_exit;
+    /* At exit another thread destroys the handle.  Its users only try for the
+       read lock, since they may be in a callback. */
+    pthread_rwlock_t handle_in_use;
 
     /* The current connection. */
     MQTTAsync handle;         /* NULL during the DNS lookup */
@@ -158,6 +177,34 @@ int postbag__paho_refuse(struct postbag_fault *why, int code,
 int postbag__paho_no_memory(struct postbag_fault *why);
 /* Translate the return code of a Paho function. */
 int postbag__paho_error(int rc);
+
+/* version.c */
+unsigned postbag__paho_has_tls(void);
+
+/* libraries.c.  check returns EINVAL if they cannot serve this transport. */
+int postbag__paho_libraries_check(
+    const struct paho *t, struct postbag_fault *why);
+const char *postbag__paho_mixture_warning(void); /* or NULL */
+int postbag__paho_check_receiving(
+    struct postbag_transport *base, struct postbag_fault *why);
+/* Survive dlclose: threads and OpenSSL's callbacks outlive a transport. */
+void postbag__paho_stay_loaded(void);
+
+/* threads.c.  Start a SCHED_OTHER thread that blocks all signals except those
+   of faults.  OK or ENOMEM. */
+int postbag__paho_thread_start(
+    pthread_t *out, size_t stack_bytes, void *(*run)(void *), void *arg);
+void postbag__paho_engine_runs(struct postbag_transport *base, unsigned is_on);
+/* Like MQTTAsync_connect. */
+int postbag__paho_launch(MQTTAsync handle, const MQTTAsync_connectOptions *o);
+
+/* tls_exit.c, or tls_none.c.  Once t has made an attempt, leave(t) runs on a
+   thread of its own as each phase begins. */
+enum exit_phase { EXIT_NONE, EXIT_BEGUN, EXIT_NO_OPENSSL };
+enum exit_phase postbag__paho_exit_phase(void);
+void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport));
+void postbag__paho_exit_note_attempt(struct paho *t);
+void postbag__paho_exit_forget(struct paho *t);
 
 /* config.c.  Fill t->config and t->servers; call free even after an error. */
 int postbag__paho_config_load(struct paho *t,
@@ -241,6 +288,10 @@ int postbag__paho_link_begin(
 /* Shut the socket down and report the loss, once per connection. */
 void postbag__paho_link_drop(
     struct paho *t, int err, int reason, const char *text);
+/* Like postbag__paho_error.  A code without a translation drops the connection
+   with Paho's text, and gives ELINK. */
+int postbag__paho_link_result(struct paho *t, const char *action, int rc);
+enum link_state postbag__paho_link_state(struct paho *t);
 uint32_t postbag__paho_session_expiry(struct postbag_transport *base);
 
 /* socket.c.  Duplicate and configure Paho's descriptor; EPROTO if invalid. */

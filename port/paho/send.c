@@ -140,8 +140,15 @@ static int publish(struct paho *t, const struct publish *m)
         r.onSuccess = on_acked;
         r.onFailure = on_failed;
     }
-    return postbag__paho_error(MQTTAsync_send(t->handle, m->topic,
-        (int)m->payload_len, m->payload, 1, m->retain, &r));
+    if (pthread_rwlock_tryrdlock(&t->handle_in_use) != 0)
+        return POSTBAG_ELINK;
+    int rc = MQTTAsync_send(
+        t->handle, m->topic, (int)m->payload_len, m->payload, 1, m->retain, &r);
+    pthread_rwlock_unlock(&t->handle_in_use);
+    /* Only this error is the message's fault. */
+    return rc == MQTTASYNC_BAD_UTF8_STRING
+               ? POSTBAG_EINVAL
+               : postbag__paho_link_result(t, "publish", rc);
 }
 
 /* ---- properties ---------------------------------------------------------- */

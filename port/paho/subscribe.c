@@ -149,13 +149,19 @@ static int send_request(
         r.onSuccess = on_granted;
         r.onFailure = on_refused;
     }
+    if (pthread_rwlock_tryrdlock(&t->handle_in_use) != 0)
+        return POSTBAG_ELINK;
+    int rc;
     if (request->unsubscribe)
-        return postbag__paho_error(
-            MQTTAsync_unsubscribe(t->handle, filter, &r));
-    return postbag__paho_error(
-        is_two_way && t->has_filter_ids
-            ? subscribe_twice(t, filter, &r)
-            : MQTTAsync_subscribe(t->handle, filter, !request->qos0, &r));
+        rc = MQTTAsync_unsubscribe(t->handle, filter, &r);
+    else if (is_two_way && t->has_filter_ids)
+        rc = subscribe_twice(t, filter, &r);
+    else
+        rc = MQTTAsync_subscribe(t->handle, filter, !request->qos0, &r);
+    pthread_rwlock_unlock(&t->handle_in_use);
+    int err = postbag__paho_link_result(t, "subscribe", rc);
+    /* The event `lost` has the cause, which an error here would hide. */
+    return postbag__paho_link_state(t) == LINK_LOST ? POSTBAG_OK : err;
 }
 
 int postbag__paho_subscribe(

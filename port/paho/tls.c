@@ -30,7 +30,7 @@ static void release(struct tls *s)
     pthread_mutex_lock(&tls_lock);
     unsigned owners = --s->owners;
     pthread_mutex_unlock(&tls_lock);
-    if (owners > 0)
+    if (owners > 0 || postbag__paho_exit_phase() == EXIT_NO_OPENSSL)
         return;
     postbag__paho_tls_clear(s);
     free(s);

@@ -94,3 +94,24 @@ void postbag__paho_tunnel_free(struct tunnel *n)
 {
     (void)n;
 }
+
+enum exit_phase postbag__paho_exit_phase(void)
+{
+    return EXIT_NONE;
+}
+
+void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport))
+{
+    (void)t;
+    (void)leave;
+}
+
+void postbag__paho_exit_note_attempt(struct paho *t)
+{
+    (void)t;
+}
+
+void postbag__paho_exit_forget(struct paho *t)
+{
+    (void)t;
+}

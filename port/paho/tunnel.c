@@ -179,6 +179,7 @@ static void *run(void *arg)
     }
     if (n->remote.fd >= 0)
         (void)shutdown(n->remote.fd, SHUT_RDWR);
+    OPENSSL_thread_stop(); /* later it could race with the cleanup at exit */
     pthread_mutex_lock(&n->lock);
     n->is_closed = 1;
     pthread_cond_broadcast(&n->closed);
@@ -210,7 +211,8 @@ static unsigned open_listener(struct tunnel *n)
 static void release(struct tunnel *n)
 {
     const int fds[] = {n->wake, n->listener, n->paho.fd, n->remote.fd};
-    SSL_free(n->remote.ssl);
+    if (postbag__paho_exit_phase() != EXIT_NO_OPENSSL)
+        SSL_free(n->remote.ssl);
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++) {
         if (fds[i] >= 0)
             (void)close(fds[i]);

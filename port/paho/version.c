@@ -4,11 +4,9 @@
 
 #include "paho_transport.h"
 
-/* Part of Paho's heap tracking, which PAHO_HIGH_PERFORMANCE leaves out. */
-extern void *Heap_get_info(void) __attribute__((weak, visibility("default")));
-
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static const char *version = "unknown";
+static unsigned has_tls;
 
 /* Once, because Paho rewrites a static table in each call. */
 static void read_version(void)
@@ -17,7 +15,14 @@ static void read_version(void)
          item->name != NULL; item++) {
         if (strcmp(item->name, "Version") == 0)
             version = item->value;
+        has_tls |= strcmp(item->name, "OpenSSL version") == 0;
     }
+}
+
+unsigned postbag__paho_has_tls(void)
+{
+    (void)pthread_once(&once, read_version);
+    return has_tls;
 }
 
 const char *postbag_paho_version(unsigned *is_high_performance)

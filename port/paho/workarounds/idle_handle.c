@@ -9,6 +9,8 @@
  *
  * Earlier versions get none.  They lack that socket pair, which wakes Paho's
  * poll, and once running they take a second or two to notice a new connection.
+ * They do get one at exit (tls_exit.c), because starting or stopping Paho calls
+ * OpenSSL.
  *
  * Call with the lock of handles.c held.
  */
@@ -22,7 +24,8 @@ static unsigned users;
 int postbag__paho_idle_handle_acquire(struct paho *t)
 {
     if (t->has_idle_handle ||
-        strverscmp(postbag_paho_version(NULL), "1.3.16") < 0)
+        (postbag__paho_exit_phase() == EXIT_NONE &&
+            strverscmp(postbag_paho_version(NULL), "1.3.16") < 0))
         return POSTBAG_OK;
     if (users == 0) {
         int rc = MQTTAsync_create(&idle_handle, "tcp://127.0.0.1:1", "idle",

@@ -17,15 +17,11 @@
  */
 #include <errno.h>
 #include <netdb.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "workarounds.h"
-
-/* Of which glibc takes less than a quarter, with files and DNS. */
-#define STACK_BYTES 131072u
 
 struct resolver {
     pthread_mutex_t lock; /* guards what follows */
@@ -105,24 +101,6 @@ static void *look_up(void *arg)
     return NULL;
 }
 
-/* Signals are for the application's threads. */
-int postbag__paho_thread_start(
-    pthread_t *out, size_t stack_bytes, void *(*run)(void *), void *arg)
-{
-    pthread_attr_t attributes;
-    sigset_t all;
-    sigset_t before;
-    if (pthread_attr_init(&attributes) != 0)
-        return POSTBAG_ENOMEM;
-    (void)pthread_attr_setstacksize(&attributes, stack_bytes);
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(out, &attributes, run, arg);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    (void)pthread_attr_destroy(&attributes);
-    return error == 0 ? POSTBAG_OK : POSTBAG_ENOMEM;
-}
-
 /* ---- questions, with the lock held --------------------------------------- */
 
 const char *postbag__paho_resolver_busy(
@@ -140,7 +118,8 @@ int postbag__paho_resolver_ask(
         return POSTBAG_OK;
     (void)snprintf(r->host, sizeof(r->host), "%s", host);
     pthread_t thread;
-    int err = postbag__paho_thread_start(&thread, STACK_BYTES, look_up, r);
+    int err =
+        postbag__paho_thread_start(&thread, SMALL_STACK_BYTES, look_up, r);
     if (err != POSTBAG_OK) {
         r->answer = NULL;
         return err;

@@ -6,10 +6,9 @@
  * Paho writes without MSG_NOSIGNAL and has the signal ignored instead, once,
  * with the process's first connection.  An application may have other plans
  * for it, and we change no signal of the process.  So the signal is blocked on
- * the threads that write: on Paho's, which inherit what is blocked where the
- * first connection begins, and on ours while a handle is destroyed, which
- * writes a DISCONNECT.  A write raises it on its own thread, where it waits;
- * ours is cleared of it.
+ * the threads that write: on Paho's, which inherit that (threads.c), and on
+ * ours while a handle is destroyed, which writes a DISCONNECT.  A write raises
+ * it on its own thread, where it waits; ours is cleared of it.
  */
 #include <errno.h>
 #include <time.h>

@@ -83,10 +83,6 @@ int postbag__paho_resolver_ask(
     struct resolver *r, const char *host, resolver_answer *answer, void *ctx);
 void postbag__paho_resolver_forget(struct resolver *r);
 
-/* Also for tunnels: start a thread with all signals blocked.  OK or ENOMEM. */
-int postbag__paho_thread_start(
-    pthread_t *out, size_t stack_bytes, void *(*run)(void *), void *arg);
-
 /* socket_trace.c.  In a CONNACK's callback, socket returns Paho's, or -1. */
 void postbag__paho_trace_begin(struct paho *t);
 int postbag__paho_trace_socket(void);

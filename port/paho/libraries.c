@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The libraries in the process: whether its Paho is fit, and keeping ours loaded.
+ *
+ * Paho's four libraries export the same names, and the first one loaded wins,
+ * even for calls within another.  libpaho-mqtt3a thus replaces all of 3as.  3c
+ * and 3cs replace only MQTTProperties_*, which then use their heap.
+ */
+#include <dlfcn.h>
+#include <link.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "paho_transport.h"
+
+/* A link line without -ldl must still work before glibc 2.34. */
+#pragma weak dlopen
+
+struct search {
+    uintptr_t address;
+    const char *path;
+};
+
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static char warning[250];
+
+static int search_object(struct dl_phdr_info *object, size_t size, void *arg)
+{
+    struct search *s = arg;
+    (void)size;
+    for (size_t i = 0; i < object->dlpi_phnum; i++) {
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+        if (segment->p_type == PT_LOAD &&
+            s->address - object->dlpi_addr - segment->p_vaddr <
+                segment->p_memsz)
+            s->path = object->dlpi_name;
+    }
+    return 0;
+}
+
+/* The library that contains an address, or "". */
+static const char *path_of(uintptr_t address)
+{
+    struct search s = {address, ""};
+    (void)dl_iterate_phdr(search_object, &s);
+    return s.path;
+}
+
+static const char *name_of(uintptr_t address)
+{
+    const char *path = path_of(address);
+    const char *slash = strrchr(path, '/');
+    if (slash != NULL)
+        return slash + 1;
+    return path[0] != '\0' ? path : "the program";
+}
+
+static const char *async_library(void)
+{
+    return name_of((uintptr_t)MQTTAsync_setDisconnected);
+}
+
+static const char *properties_library(void)
+{
+    return name_of((uintptr_t)MQTTProperties_copy);
+}
+
+static void describe_mixture(void)
+{
+    if (strcmp(async_library(), properties_library()) != 0)
+        (void)snprintf(warning, sizeof(warning),
+            "%.32s replaces functions of %.32s, which can leak memory or crash "
+            "with MQTT 5; link %.32s first",
+            properties_library(), async_library(), async_library());
+}
+
+const char *postbag__paho_mixture_warning(void)
+{
+    (void)pthread_once(&once, describe_mixture);
+    return warning[0] != '\0' ? warning : NULL;
+}
+
+int postbag__paho_libraries_check(
+    const struct paho *t, struct postbag_fault *why)
+{
+    if (t->servers.is_tls && t->servers.has_direct && !postbag__paho_has_tls())
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "uri: ssl:// needs libpaho-mqtt3as, but Paho's functions come from "
+            "%s, which has no TLS; link libpaho-mqtt3as instead, or first",
+            async_library());
+    /* One would pass the other's tracked blocks to free(). */
+    if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
+        Heap_get_info != NULL &&
+        strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)
+        return postbag__paho_refuse(why, POSTBAG_EINVAL,
+            "%s replaces functions of %s, but has another allocator "
+            "(PAHO_HIGH_PERFORMANCE); link %s first",
+            properties_library(), async_library(), async_library());
+    return POSTBAG_OK;
+}
+
+int postbag__paho_check_receiving(
+    struct postbag_transport *base, struct postbag_fault *why)
+{
+    const char *version = postbag_paho_version(NULL);
+    (void)base;
+    if (strverscmp(version, "1.3.10") >= 0)
+        return POSTBAG_OK;
+    return postbag__paho_refuse(why, POSTBAG_EINVAL,
+        "cannot subscribe: Paho %s acknowledges a message before it is stored, "
+        "which loses commands; install Paho 1.3.12 or later",
+        version);
+}
+
+/* Unlike -z nodelete, this needs no flag from a plugin that links us in. */
+void postbag__paho_stay_loaded(void)
+{
+    const char *path = path_of((uintptr_t)&once);
+    if (path[0] != '\0' && dlopen != NULL)
+        (void)dlopen(path, RTLD_LAZY | RTLD_NOLOAD | RTLD_NODELETE);
+}

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * OpenSSL 3 frees its state in an exit handler, while threads still use it, and
+ * before the destructors of C++ globals, which may stop the engine.
+ *
+ * The first user of OpenSSL can turn that handler off, so we do.  If the
+ * application was first, we leave OpenSSL in two steps:
+ * - Our own exit handler, which runs earlier, ends TLS attempts and allows no
+ *   more.  Paho crashes if it starts a handshake once the cleanup has begun.
+ * - When the cleanup begins, established connections end.  Until then, another
+ *   exit handler can still deliver messages and disconnect in order.
+ *
+ * exit() may be called from a callback that holds our locks or Paho's.  So each
+ * connection is ended by a thread, for which we wait a limited time.
+ */
+#include <openssl/crypto.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "workarounds/workarounds.h"
+
+#define WAIT_S 5
+
+static _Atomic enum exit_phase phase;
+static _Atomic pid_t process; /* a forked child must leave the sockets alone */
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct paho *transports; /* linked by at_exit.next */
+
+enum exit_phase postbag__paho_exit_phase(void)
+{
+    return phase;
+}
+
+void postbag__paho_exit_note_attempt(struct paho *t)
+{
+    process = t->at_exit.process = getpid();
+}
+
+#if OPENSSL_VERSION_MAJOR == 3
+static void enter(enum exit_phase next)
+{
+    struct timespec deadline;
+    if (phase >= next) /* the application has called OPENSSL_cleanup */
+        return;
+    phase = next;
+    if (process != getpid())
+        return;
+    (void)clock_gettime(CLOCK_REALTIME, &deadline);
+    deadline.tv_sec += WAIT_S;
+    pthread_mutex_lock(&lock);
+    for (struct paho *t = transports; t != NULL; t = t->at_exit.next) {
+        struct at_exit *e = &t->at_exit;
+        if (e->process == process && !e->has_thread)
+            e->has_thread = postbag__paho_thread_start(&e->thread,
+                                SMALL_STACK_BYTES, e->leave, t) == POSTBAG_OK;
+    }
+    for (struct paho *t = transports; t != NULL; t = t->at_exit.next) {
+        struct at_exit *e = &t->at_exit;
+        if (e->has_thread &&
+            pthread_timedjoin_np(e->thread, NULL, &deadline) == 0)
+            e->has_thread = 0;
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+static void before_cleanup(void)
+{
+    enter(EXIT_BEGUN);
+}
+
+static void on_cleanup(void)
+{
+    enter(EXIT_NO_OPENSSL);
+}
+
+/* Its default allocator can be replaced until the first allocation. */
+static unsigned is_openssl_unused(void)
+{
+    CRYPTO_malloc_fn allocate = NULL;
+    CRYPTO_get_mem_functions(&allocate, NULL, NULL);
+    return allocate == CRYPTO_malloc &&
+           CRYPTO_set_mem_functions(NULL, NULL, NULL) == 1;
+}
+#endif
+
+static void install(void)
+{
+#if OPENSSL_VERSION_MAJOR == 3
+    unsigned is_first = is_openssl_unused();
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+    (void)OPENSSL_atexit(on_cleanup);
+    if (!is_first)
+        (void)atexit(before_cleanup);
+#endif
+}
+
+void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport))
+{
+    (void)pthread_once(&once, install);
+    pthread_mutex_lock(&lock);
+    t->at_exit.leave = leave;
+    t->at_exit.next = transports;
+    transports = t;
+    pthread_mutex_unlock(&lock);
+}
+
+void postbag__paho_exit_forget(struct paho *t)
+{
+    pthread_mutex_lock(&lock);
+    struct paho **at = &transports;
+    while (*at != t)
+        at = &(*at)->at_exit.next;
+    *at = t->at_exit.next;
+    pthread_mutex_unlock(&lock);
+    if (t->at_exit.has_thread)
+        (void)pthread_join(t->at_exit.thread, NULL);
+}

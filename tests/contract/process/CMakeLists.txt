@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: MIT
+# Postbag inside an application's process.  Sanitizers have signal handlers,
+# threads and exit handlers of their own.
+if(POSTBAG_SANITIZE OR CMAKE_CROSSCOMPILING OR NOT POSTBAG_WITH_TLS
+    OR NOT TARGET postbag_cli)
+  return()
+endif()
+add_executable(process_firmware firmware.c)
+add_library(process_plugin MODULE firmware.c)
+foreach(target process_firmware process_plugin)
+  target_link_libraries(${target} PRIVATE
+    postbag_paho postbag_linux postbag_build OpenSSL::SSL Threads::Threads)
+endforeach()
+add_library(process_mock_paho MODULE mock_paho.c)
+target_link_libraries(process_mock_paho PRIVATE
+  postbag::mqtt postbag_build ${CMAKE_DL_LIBS})
+
+foreach(class Threads Exit Libraries)
+  string(TOLOWER process_${class} name)
+  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_process.py ${class})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 300)
+  set_property(TEST ${name} PROPERTY ENVIRONMENT PYTHONPATH=${support}
+    POSTBAG_COMMAND=$<TARGET_FILE:postbag_cli>
+    POSTBAG_FIRMWARE=$<TARGET_FILE:process_firmware>
+    POSTBAG_PLUGIN=$<TARGET_FILE:process_plugin>
+    POSTBAG_MOCK_PAHO=$<TARGET_FILE:process_mock_paho>)
+endforeach()

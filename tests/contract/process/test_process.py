@@ -1,0 +1,271 @@
+# SPDX-License-Identifier: MIT
+"""Postbag in the process of firmware.c, with real Paho and mosquitto."""
+import itertools
+import os
+import re
+import signal
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import rig
+
+FIRMWARE = os.environ["POSTBAG_FIRMWARE"]
+MOCK_PAHO = os.environ["POSTBAG_MOCK_PAHO"]
+FAULTS = {signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL,
+          signal.SIGTRAP, signal.SIGSYS, signal.SIGABRT}
+PLUGIN_HOST = """
+import _ctypes, ctypes, os, ssl
+for _ in range(2):
+    plugin = ctypes.CDLL(os.environ["POSTBAG_PLUGIN"])
+    plugin.plugin_run()
+    _ctypes.dlclose(plugin._handle)
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).wrap_bio(
+        ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
+    print("unloaded", flush=True)
+"""
+
+
+def masks(text):
+    return [{n for n in range(1, 32) if int(bits, 16) >> n - 1 & 1}
+            for bits in re.findall(r"SigBlk:\s(\w+)", text)]
+
+
+def threads(app):
+    return [(int(task.name), (task / "comm").read_text().strip())
+            for task in Path(f"/proc/{app.pid}/task").iterdir()
+            if int(task.name) != app.pid]
+
+
+class Case(rig.Case):
+    def setUp(self):
+        super().setUp()
+        self.numbers = itertools.count()
+        self.ca = f"{self.folder}/tls.pem"
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+             "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=broker",
+             "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "tls.key",
+             "-out", self.ca],
+            cwd=self.folder, check=True, capture_output=True)
+        port = rig.free_port()
+        self.tls = f"ssl://127.0.0.1:{port}"
+        self.mosquitto = self.broker(lines=(
+            f"listener {port} 127.0.0.1", f"certfile {self.ca}",
+            f"keyfile {self.folder}/tls.key"))
+
+    def start(self, habits, uri=None, command=(FIRMWARE,), **env):
+        """Each run gets a new database, unless DB is given."""
+        name = f"firmware{next(self.numbers)}"
+        self.db_path = env.setdefault("DB", f"{self.folder}/{name}.db")
+        if uri and uri.startswith(("ssl", "wss")):
+            env["CA"] = self.ca
+        env.update(HABITS=habits, URI=uri or self.mosquitto.uri())
+        app = self.keep(rig.Process(self.folder, name, command, env,
+                                    stdin=subprocess.PIPE, bufsize=0))
+        self.addCleanup(app.popen.stdin.close)
+        return app
+
+    def subscribed(self, habits="", uri=None):
+        before = self.mosquitto.err().count("Sending SUBACK")
+        app = self.start("commands " + habits, uri)
+        self.mosquitto.wait_err("Sending SUBACK", before + 2)
+        return app
+
+    def command(self, topic, word):
+        self.publish(self.mosquitto, topic, word, "-D", "publish",
+                     "user-property", "id", str(next(self.numbers)))
+
+    def assert_delivers(self):
+        database = self.database()
+        database.put("x")
+        database.wait_drained()
+
+    def assert_ends(self, app, code=0):
+        self.assertEqual(app.popen.wait(rig.WAIT_S), code, app.name)
+
+
+class Threads(Case):
+    def test_children_block_no_signal(self):
+        app = self.subscribed()
+        self.command("slow", "children")
+        app.wait_out("acted", 2)
+        self.assertEqual(masks(app.out()), [set()] * 8)
+
+    def test_children_block_only_what_the_application_does(self):
+        app = self.subscribed("block_after")
+        self.command("quick", "children")
+        app.wait_out("acted")
+        self.assertEqual(set().union(*masks(app.out())), {signal.SIGTERM})
+
+    def test_handlers_have_the_default_stack(self):
+        app = self.subscribed()
+        self.command("slow", "stack")
+        app.wait_out("acted", 2)
+
+    def test_mlockall_pins_little_of_a_handlers_stack(self):
+        app = self.start("commands mlockall", rig.nowhere(), (
+            "sh", "-c", 'ulimit -s 1024; exec "$0"', FIRMWARE))
+        app.wait_out("started")
+        stacks = re.findall(
+            r" rw-p .*\nSize: +768 kB\n(?:.*\n){2}Rss: +(\d+)",
+            Path(f"/proc/{app.pid}/smaps").read_text())
+        self.assertEqual(stacks, ["0", "0"])
+
+    def test_crash_handler_runs(self):
+        app = self.subscribed()
+        self.command("quick", "crash")
+        self.assert_ends(app, 42)
+
+    def test_idle_threads_block_all_but_faults(self):
+        others = set(range(1, 32)) - FAULTS - {signal.SIGKILL, signal.SIGSTOP}
+        for habits in ("", "mainloop"):
+            app = self.subscribed(habits)
+            for thread, name in threads(app):
+                status = Path(f"/proc/{thread}/status").read_text()
+                self.assertEqual(masks(status), [others], name)
+            app.kill()
+
+    def assert_sigterm_waits(self, app):
+        steps = app.out().count("stepped")
+        app.signal(signal.SIGTERM)
+        app.popen.stdin.write(b"w")
+        app.wait_out("stepped", steps + 1)
+        app.kill()
+
+    def test_running_handler_leaves_blocked_signals(self):
+        for habits, step in (("block_before", b"."), ("", b"b")):
+            app = self.subscribed(habits)
+            app.popen.stdin.write(step)
+            app.wait_out("stepped")
+            self.command("slow", "stay")
+            app.wait_out("acted")
+            self.assert_sigterm_waits(app)
+
+    def test_stored_command_leaves_signals_blocked_after_the_start(self):
+        app = self.subscribed()
+        self.command("slow", "stay")
+        app.wait_out("acted")
+        app.kill()
+        app = self.start("commands block_after", DB=self.db_path)
+        app.wait_out("acted")
+        self.assert_sigterm_waits(app)
+
+    def test_handler_that_begins_during_sigwait(self):
+        app = self.subscribed()
+        app.popen.stdin.write(b"bw")
+        app.wait_out("stepped")
+        status = Path(f"/proc/{app.pid}/status")
+        rig.wait_for(lambda: masks(status.read_text()) == [set()], "sigwait")
+        self.command("slow", "stay")
+        app.wait_out("acted")
+        app.signal(signal.SIGTERM)
+        app.wait_out("stepped", 2)
+        self.assert_sigterm_waits(app)
+
+    def test_pause_returns_while_a_handler_runs(self):
+        app = self.subscribed()
+        self.command("slow", "stay")
+        app.wait_out("acted")
+        app.popen.stdin.write(b"." + b"p" * 10)
+        status = Path(f"/proc/{app.pid}/status")
+        for steps in range(1, 11):
+            app.wait_out("stepped", steps)
+            rig.wait_for(lambda: "State:\tS" in status.read_text(), "pause")
+            app.signal(signal.SIGUSR1)
+        app.wait_out("stepped", 11)
+
+
+class Exit(Case):
+    WAYS = ("", "stop", "openssl", "openssl stop")
+
+    def test_exit_while_connecting(self):
+        for habits, base in itertools.product(self.WAYS, (
+                "ssl://127.0.0.1", "ssl://127.0.0.1", "ssl://localhost",
+                "wss://127.0.0.1", "tcp://127.0.0.1")):
+            with socket.create_server(("127.0.0.1", 0)) as server:
+                server.settimeout(rig.WAIT_S)
+                app = self.start(habits, f"{base}:{server.getsockname()[1]}")
+                with server.accept()[0]:
+                    app.popen.stdin.write(b"q")
+                    self.assert_ends(app)
+
+    def test_exit_while_sending(self):
+        for habits in self.WAYS:
+            app = self.subscribed(habits + " linger", self.tls)
+            self.database().put_many(0, 500)
+            app.popen.stdin.write(b"q")
+            app.wait_out("exiting")
+            app.popen.stdin.close()
+            self.assert_ends(app)
+
+    def test_exit_in_a_handler(self):
+        for habits, topic in itertools.product(self.WAYS, ("quick", "slow")):
+            self.mosquitto.end()
+            self.mosquitto.restart()  # forget an unacknowledged command
+            app = self.subscribed(habits, self.tls)
+            self.command(topic, "exit")
+            self.assert_ends(app)
+
+    def test_exit_in_the_log_callback(self):
+        for habits in self.WAYS:
+            self.assert_ends(self.start(habits + " log_exits", self.tls))
+
+    def test_destructor_can_still_connect_and_deliver(self):
+        for habits, uri in (("", self.tls), ("openssl", None)):
+            self.mosquitto.end()
+            app = self.start(habits + " linger stop", uri)
+            app.popen.stdin.write(b"q")
+            app.wait_out("exiting")
+            self.mosquitto.restart()
+            self.assert_delivers()
+            app.popen.stdin.close()
+            self.assert_ends(app)
+
+    def test_exit_of_a_child_leaves_the_connection(self):
+        app = self.subscribed("openssl", self.tls)
+        app.popen.stdin.write(b"f")
+        app.wait_out("stepped")
+        self.assert_delivers()
+        self.assertEqual(self.mosquitto.err().count("Sending CONNACK"), 1)
+
+    def test_plugin_is_unloaded_and_loaded_again(self):
+        app = self.start("", self.tls, (sys.executable, "-c", PLUGIN_HOST))
+        for count in (1, 2):
+            self.mosquitto.wait_err("Sending CONNACK", count)
+            app.popen.stdin.write(b".")
+            app.wait_out("unloaded", count)
+        self.assert_ends(app)
+
+
+class Libraries(Case):
+    def test_each_order_of_two_libraries(self):
+        for order in itertools.permutations(("a", "as", "c", "cs"), 2):
+            names = [f"libpaho-mqtt3{kind}.so.1" for kind in order]
+            preload = " ".join(names)
+            app = self.start("", self.tls, LD_PRELOAD=preload)
+            if "a" in order and order[0] != "as":
+                self.assert_ends(app, 1)
+                self.assertRegex(app.err(), "3a.so.*link libpaho-mqtt3as")
+                app = self.start("", LD_PRELOAD=preload)
+            app.wait_out("started")
+            self.assert_delivers()
+            self.assertEqual(re.findall(r"(\S+) replaces .* first", app.err()),
+                             names[:1] if "c" in order[0] else [])
+            app.kill()
+
+    def test_unusual_errors_are_named_and_lose_nothing(self):
+        for call in ("connect", "subscribe", "send"):
+            app = self.start("commands", LD_PRELOAD=MOCK_PAHO,
+                             MOCK_FAILS=f"MQTTAsync_{call}")
+            app.wait_out("started")
+            database = self.database()
+            database.put("x")
+            app.wait_err("error -8 (Bad structure)")
+            self.assertEqual(database.counts()["settled"], 0)
+            app.kill()
+
+
+if __name__ == "__main__":
+    rig.main()
