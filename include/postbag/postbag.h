@@ -470,7 +470,8 @@ typedef enum postbag_outcome (*postbag_handler)(
  * @param handler   NULL: commands are stored and acknowledged, and you pull
  *                  them with postbag_inbox_next()
  * @param ctx       borrowed until postbag_close()
- * @return POSTBAG_OK, ESTATE (running, or no inbound transport), EINVAL, ENOMEM
+ * @return POSTBAG_OK, ESTATE (running, or no inbound transport), EINVAL (also if
+ *         the transport could lose commands; the log says why), ENOMEM
  */
 POSTBAG_API POSTBAG_CHECK int postbag_on(struct postbag *p,
     const char *consumer, const char *filter, postbag_handler handler,

@@ -193,6 +193,20 @@ static void run(void *arg)
     note_due(p, INT64_MAX);
 }
 
+static void set_running(struct postbag *p, int is_running)
+{
+    struct postbag_transport *both[] = {
+        p->engine.out.link.transport, p->engine.in.link.transport};
+
+    if (p->is_running == is_running)
+        return;
+    p->is_running = is_running;
+    for (size_t i = 0; i < 2; i++)
+        if (both[i] != NULL &&
+            POSTBAG__TRANSPORT_HAS(both[i]->ops, engine_runs))
+            both[i]->ops->engine_runs(both[i], is_running != 0);
+}
+
 /* The workers first, so that their last replies still find a relay. */
 static void halt(struct postbag *p, uint32_t grace_ms)
 {
@@ -210,7 +224,7 @@ static void halt(struct postbag *p, uint32_t grace_ms)
         p->config.port->wake_free(p->config.port->ctx, p->nap);
     p->nap = NULL;
     p->thread = NULL;
-    p->is_running = 0;
+    set_running(p, 0);
 }
 
 static int start_threads(struct postbag *p)
@@ -241,7 +255,7 @@ int postbag_start(struct postbag *p)
         return err;
     atomic_store(&p->stop, 0);
     p->engine.is_draining = 0;
-    p->is_running = 1;
+    set_running(p, 1);
     err = start_threads(p);
     if (err != POSTBAG_OK)
         halt(p, 0); /* what did start */

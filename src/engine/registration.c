@@ -8,13 +8,17 @@
 
 static int add_consumer(struct postbag *p, const struct consumer *one)
 {
+    struct postbag_transport *t = p->engine.inbound.connection->link.transport;
     struct postbag_fault why;
-    int err;
+    int err = POSTBAG_OK;
 
-    if (p->is_prepared || p->engine.inbound.connection->link.transport == NULL)
+    if (p->is_prepared || t == NULL)
         return POSTBAG_ESTATE;
     postbag__reception_install(&p->engine.inbound);
-    err = postbag__consumers_add(&p->consumers, one, &why);
+    if (POSTBAG__TRANSPORT_HAS(t->ops, check_receiving))
+        err = t->ops->check_receiving(t, &why);
+    if (err == POSTBAG_OK)
+        err = postbag__consumers_add(&p->consumers, one, &why);
     if (err != POSTBAG_OK)
         postbag__log(&p->engine.log, POSTBAG_LOG_ERROR, err, "%s", why.text);
     return err;

@@ -367,6 +367,9 @@ static void paho_plain(void)
     (void)printf("Paho %s%s%s\n", version,
         strcmp(version, "1.3.11") == 0
             ? " (Debian's 1.3.12 reports this number too)"
+        : strverscmp(version, "1.3.10") < 0
+            ? " (it loses commands, so subscribing is refused; install 1.3.12"
+              " or later)"
             : "",
         is_high_performance
             ? ": built with PAHO_HIGH_PERFORMANCE; this command is safe, but"

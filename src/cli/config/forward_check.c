@@ -225,9 +225,13 @@ int forward_transport(const struct config *c, const struct section *s,
     mqtt.struct_size = sizeof(mqtt);
     mqtt.client_id = client_id;
     no_proxy_apply(mqtt.uri);
-    return postbag_paho_new(out, &mqtt, &why) == POSTBAG_OK
-               ? CLI_OK
-               : refuse(c, s, why.text);
+    if (postbag_paho_new(out, &mqtt, &why) != POSTBAG_OK)
+        return refuse(c, s, why.text);
+    if ((*out)->ops->check_receiving(*out, &why) == POSTBAG_OK)
+        return CLI_OK;
+    (*out)->ops->destroy(*out);
+    *out = NULL;
+    return refuse(c, s, why.text);
 }
 
 static int is_topic(const char *text)

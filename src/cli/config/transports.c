@@ -25,10 +25,11 @@ int transports_new(struct postbag_config *engine, const struct config *c,
     engine->inbound = NULL;
     no_proxy_apply(c->mqtt.uri);
     int err = postbag_paho_new(&engine->transport, &c->mqtt, why);
-    if (err != POSTBAG_OK || c->engine.single_connection ||
-        config_count(c, SECTION_CONSUMER) == 0)
+    if (err != POSTBAG_OK || config_count(c, SECTION_CONSUMER) == 0)
         return err;
-    err = inbound_new(&engine->inbound, c, why);
+    err = engine->transport->ops->check_receiving(engine->transport, why);
+    if (err == POSTBAG_OK && !c->engine.single_connection)
+        err = inbound_new(&engine->inbound, c, why);
     if (err != POSTBAG_OK)
         engine->transport->ops->destroy(engine->transport);
     return err;

@@ -127,6 +127,18 @@ class Threads(Case):
                 self.assertEqual(masks(status), [others], name)
             app.kill()
 
+    def test_workers_and_paho_have_ordinary_priority(self):
+        ordinary = os.SCHED_OTHER, os.nice(0)
+        for habits, count in (("", 5), ("realtime", 5),
+                              ("realtime mainloop", 2)):
+            app = self.subscribed(habits)
+            self.assertEqual(
+                [(os.sched_getscheduler(thread),
+                  os.getpriority(os.PRIO_PROCESS, thread))
+                 for thread, name in threads(app) if name != "postbag-relay"],
+                [ordinary] * count, habits)
+            app.kill()
+
     def assert_sigterm_waits(self, app):
         steps = app.out().count("stepped")
         app.signal(signal.SIGTERM)
@@ -254,6 +266,26 @@ class Libraries(Case):
             self.assertEqual(re.findall(r"(\S+) replaces .* first", app.err()),
                              names[:1] if "c" in order[0] else [])
             app.kill()
+
+    def test_old_paho_only_sends(self):
+        app = self.start("commands", LD_PRELOAD=MOCK_PAHO)
+        self.assert_ends(app, 1)
+        self.assertRegex(app.err(), "Paho 1.3.9 .* install Paho 1.3.12")
+        self.start("", LD_PRELOAD=MOCK_PAHO).wait_out("started")
+        self.assert_delivers()
+
+    def test_relay_refuses_to_subscribe_with_old_paho(self):
+        ini, uri = Path(self.folder, "relay.ini"), self.mosquitto.uri()
+        for section in ("[consumer c]\nfilter = c",
+                        f"[forward f]\nuri = {rig.nowhere()}\ntopic = f out"):
+            ini.write_text(f"[postbag]\ndb = {self.db_path}\n[mqtt]\n"
+                           f"uri = {uri}\nclient_id = gw\n{section}\n")
+            done = subprocess.run(
+                [rig.COMMAND, "relay", "--check", "--config", ini], text=True,
+                env={**os.environ, "LD_PRELOAD": MOCK_PAHO}, check=False,
+                capture_output=True)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn("install Paho 1.3.12", done.stderr)
 
     def test_unusual_errors_are_named_and_lose_nothing(self):
         for call in ("connect", "subscribe", "send"):
