@@ -120,6 +120,9 @@ static int rewrite(struct db *db)
         err = check_collations(db);
     if (err == POSTBAG_OK)
         err = run_generated(db, add_indexes);
+    /* later the WAL may fill the disk, and the file could not take them */
+    if (err == POSTBAG_OK)
+        err = postbag__wal_truncate(db);
     if (err == POSTBAG_OK)
         err = restore_auto_vacuum(db);
     if (err != POSTBAG_OK)
