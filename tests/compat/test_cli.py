@@ -193,11 +193,13 @@ class Output(Case):
         own = self.database()
         own.connection.create_collation("unknown", lambda a, b: 0)
         own.run("CREATE INDEX left_out ON state(n COLLATE unknown)")
-        (page,), = own.rows(
-            "SELECT rootpage FROM sqlite_schema WHERE name = 'outbox'")
+        pages = own.rows("SELECT rootpage FROM sqlite_schema"
+                         " WHERE name IN ('outbox', 'left_out')")
+        own.connection.close()
         with open(self.db_path, "r+b") as file:
-            file.seek((page - 1) * 1024)
-            file.write(bytes(1024))
+            for page, in pages:
+                file.seek((page - 1) * 1024)
+                file.write(bytes(1024))
 
     def test_json_keys_of_a_damaged_database(self):
         self.damage()
