@@ -77,7 +77,7 @@ int postbag__probe_note_refusal(
         postbag__refusals_note(&p->refusals, slot->topic, slot->lane, is_new) &&
         may_park(p);
     if (parks && was_few)
-        postbag__log(p->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_EREFUSED,
+        postbag__log(p->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the broker has refused over %d messages: they wait until it "
             "accepts them",
             REFUSALS_FEW);

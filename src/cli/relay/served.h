@@ -22,6 +22,9 @@ struct served {
     struct exec_handler *handlers;
     struct bridge *bridge; /* stays while the engine restarts */
     int64_t dead_before;
+    int may_have_parked;
+    uint32_t delivered; /* unchanged since: */
+    int64_t quiet_since_ms;
     atomic_int is_refused;
     char waits_for[256]; /* why the last start failed, as it was logged */
 };

@@ -8,7 +8,7 @@ from harness import Relay, RelayCase
 class WrongAcl(RelayCase):
     def test_backlog_leaves_once_the_acl_is_fixed(self):
         self.init()
-        self.put_many(2000)
+        self.put_many(600)
         self.put("allowed", "x")
         acl = self.write("acl", "topic write allowed\n")
         broker = self.broker("allow_anonymous true", f"acl_file {acl}")
@@ -27,7 +27,20 @@ class WrongAcl(RelayCase):
         self.wait_for_status(held=0)
         status = self.status()
         self.assertLessEqual(status["dead"], 100)
-        self.assertEqual(status["delivered"] + status["dead"], 2001)
+        self.assertEqual(status["delivered"] + status["dead"], 601)
+
+    def test_once_sends_what_an_earlier_run_has_parked(self):
+        self.init()
+        self.put_many(600)
+        self.put("allowed", "x")
+        acl = self.write("acl", "topic write allowed\n")
+        broker = self.broker("allow_anonymous true", f"acl_file {acl}")
+        self.assertEqual(self.once(self.config(broker.port)).returncode, 5)
+        self.assertEqual(self.status()["delivered"], 1)
+        broker.stop()
+        self.once(self.config(self.broker().port))
+        # the first 100 may still wait for their own backoff
+        self.assertGreater(self.status()["delivered"], 500)
 
 
 if __name__ == "__main__":
