@@ -622,19 +622,25 @@ CREATE TRIGGER outbox_limit_bytes AFTER INSERT ON outbox
    max(sent_hi) FROM outbox_cursor  WHERE lane = NEW.priority))) -
    (length(CAST(NEW.topic AS BLOB)) + length(CAST(NEW.payload AS BLOB))) >=
    iif(NEW.priority > 0, 80000, 70000)
-   BEGIN SELECT iif(NEW.priority > 0, RAISE(ABORT,
+   BEGIN INSERT INTO outbox_meta SELECT 'no_bulk', printf('%-20d%d',
+   ifnull((SELECT seq - 1 FROM outbox WHERE seq > $1 AND priority = 0 ORDER BY
+   seq LIMIT 1), NEW.seq), (SELECT max(sent_hi) FROM outbox_cursor WHERE lane =
+   0)) WHERE (SELECT sum(priority > 0) FROM (SELECT priority FROM outbox WHERE
+   seq > $1 ORDER BY seq LIMIT 32)) = 32 ON CONFLICT DO UPDATE SET value =
+   excluded.value;
+   SELECT iif(NEW.priority > 0, RAISE(ABORT,
    'postbag: outbox is full: max_bytes (80000) bytes wait'), RAISE(ABORT,
    'postbag: outbox is full: max_bytes (80000) bytes wait, less an eighth that is kept for priority 1 to 3'))
-   WHERE ifnull($1, $2) IS NULL;
+   WHERE $2 IS NULL;
    UPDATE outbox_cursor SET settled_rows = settled_rows + l.n, settled_bytes =
    settled_bytes + l.bytes, dropped = dropped + l.ours, passed = passed + l.n -
    l.ours FROM (SELECT d.name, count(*) AS n,  sum(o.dest IS NULL OR o.dest =
    d.name) AS ours,  sum(iif(o.seq <= (SELECT max(seq) FROM outbox_sum),
    length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob',
    length(o.payload), length(CAST(o.payload AS BLOB))), 0)) AS bytes FROM
-   outbox o CROSS JOIN outbox_dest d WHERE o.priority = 0 AND o.seq > (SELECT
-   max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND (NEW.coalesce IS NULL OR
-   o.coalesce IS NOT NEW.coalesce) AND o.seq <= ifnull($1, $2)  GROUP BY
+   outbox o CROSS JOIN outbox_dest d WHERE o.priority = 0 AND o.seq > $1 AND
+   (o.coalesce = NEW.coalesce AND NEW.priority = 0 AND o.key IS NEW.key AND
+   (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1 AND o.seq <= $2  GROUP BY
    d.name) l WHERE dest = l.name AND lane = 0;UPDATE outbox_lost SET lo =
    min(outbox_lost.lo, l.lo), hi = max(outbox_lost.hi, l.hi), n = outbox_lost.n
    + l.n, bytes = outbox_lost.bytes + l.bytes, at_ms = CAST((julianday('now') -
@@ -647,9 +653,9 @@ CREATE TRIGGER outbox_limit_bytes AFTER INSERT ON outbox
    2440587.5) * 86400000 AS INTEGER) FROM $3 l WHERE NOT EXISTS (SELECT 1  FROM
    outbox_lost WHERE dest = l.name AND reason = 'limit' AND hi = l.hi);DELETE
    FROM outbox WHERE seq IN (SELECT o.seq FROM outbox o WHERE o.priority = 0
-   AND o.seq > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND
-   (NEW.coalesce IS NULL OR o.coalesce IS NOT NEW.coalesce) AND o.seq <=
-   ifnull($1, $2));
+   AND o.seq > $1 AND (o.coalesce = NEW.coalesce AND NEW.priority = 0 AND o.key
+   IS NEW.key AND (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1 AND o.seq
+   <= $2);
    END;
 
 CREATE TRIGGER outbox_limit_rows AFTER INSERT ON outbox
@@ -660,7 +666,13 @@ CREATE TRIGGER outbox_limit_rows AFTER INSERT ON outbox
    (NEW.dest IS NULL OR o.dest IS NEW.dest) AND o.seq > (SELECT max(sent_hi)
    FROM outbox_cursor  WHERE lane = NEW.priority))) - 1 >= iif(NEW.priority >
    0, 800, 700)
-   BEGIN SELECT iif(NEW.priority > 0, RAISE(ABORT,
+   BEGIN INSERT INTO outbox_meta SELECT 'no_bulk', printf('%-20d%d',
+   ifnull((SELECT seq - 1 FROM outbox WHERE seq > $1 AND priority = 0 ORDER BY
+   seq LIMIT 1), NEW.seq), (SELECT max(sent_hi) FROM outbox_cursor WHERE lane =
+   0)) WHERE (SELECT sum(priority > 0) FROM (SELECT priority FROM outbox WHERE
+   seq > $1 ORDER BY seq LIMIT 32)) = 32 ON CONFLICT DO UPDATE SET value =
+   excluded.value;
+   SELECT iif(NEW.priority > 0, RAISE(ABORT,
    'postbag: outbox is full: max_rows (800) messages wait'), RAISE(ABORT,
    'postbag: outbox is full: max_rows (800) messages wait, less an eighth that is kept for priority 1 to 3'))
    WHERE $4 IS NULL;
@@ -670,23 +682,34 @@ CREATE TRIGGER outbox_limit_rows AFTER INSERT ON outbox
    d.name) AS ours,  sum(iif(o.seq <= (SELECT max(seq) FROM outbox_sum),
    length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob',
    length(o.payload), length(CAST(o.payload AS BLOB))), 0)) AS bytes FROM
-   outbox o CROSS JOIN outbox_dest d WHERE o.priority = 0 AND o.seq > (SELECT
-   max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND (NEW.coalesce IS NULL OR
-   o.coalesce IS NOT NEW.coalesce) AND o.seq <= $4  GROUP BY d.name) l WHERE
-   dest = l.name AND lane = 0;UPDATE outbox_lost SET lo = min(outbox_lost.lo,
-   l.lo), hi = max(outbox_lost.hi, l.hi), n = outbox_lost.n + l.n, bytes =
-   outbox_lost.bytes + l.bytes, at_ms = CAST((julianday('now') - 2440587.5) *
-   86400000 AS INTEGER) FROM $5 l WHERE dest = l.name AND reason = 'limit' AND
-   outbox_lost.hi = (SELECT max(hi) FROM outbox_lost x WHERE x.dest = l.name
-   AND x.reason = 'limit'  AND x.exact) AND outbox_lost.hi < l.lo AND
+   outbox o CROSS JOIN outbox_dest d WHERE o.priority = 0 AND o.seq > $1 AND
+   (o.coalesce = NEW.coalesce AND NEW.priority = 0 AND o.key IS NEW.key AND
+   (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1 AND o.seq <= $4  GROUP BY
+   d.name) l WHERE dest = l.name AND lane = 0;UPDATE outbox_lost SET lo =
+   min(outbox_lost.lo, l.lo), hi = max(outbox_lost.hi, l.hi), n = outbox_lost.n
+   + l.n, bytes = outbox_lost.bytes + l.bytes, at_ms = CAST((julianday('now') -
+   2440587.5) * 86400000 AS INTEGER) FROM $5 l WHERE dest = l.name AND reason =
+   'limit' AND outbox_lost.hi = (SELECT max(hi) FROM outbox_lost x WHERE x.dest
+   = l.name AND x.reason = 'limit'  AND x.exact) AND outbox_lost.hi < l.lo AND
    outbox_lost.hi > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane =
    0);INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms) SELECT
    l.name, l.lo, l.hi, l.n, l.bytes, 'limit', CAST((julianday('now') -
    2440587.5) * 86400000 AS INTEGER) FROM $5 l WHERE NOT EXISTS (SELECT 1  FROM
    outbox_lost WHERE dest = l.name AND reason = 'limit' AND hi = l.hi);DELETE
    FROM outbox WHERE seq IN (SELECT o.seq FROM outbox o WHERE o.priority = 0
-   AND o.seq > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND
-   (NEW.coalesce IS NULL OR o.coalesce IS NOT NEW.coalesce) AND o.seq <= $4);
+   AND o.seq > $1 AND (o.coalesce = NEW.coalesce AND NEW.priority = 0 AND o.key
+   IS NEW.key AND (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1 AND o.seq
+   <= $4);
+   END;
+
+CREATE TRIGGER postbag_skip_urgent AFTER INSERT ON outbox
+   WHEN NEW.priority > 0
+   BEGIN INSERT INTO outbox_meta SELECT 'no_bulk', printf('%-20d%d',
+   ifnull((SELECT seq - 1 FROM outbox WHERE seq > $1 AND priority = 0 ORDER BY
+   seq LIMIT 1), NEW.seq), (SELECT max(sent_hi) FROM outbox_cursor WHERE lane =
+   0)) WHERE (SELECT sum(priority > 0) FROM (SELECT priority FROM outbox WHERE
+   seq > $1 ORDER BY seq LIMIT 32)) = 32 ON CONFLICT DO UPDATE SET value =
+   excluded.value;
    END;
 
 -- While free space is short
@@ -800,45 +823,35 @@ CREATE TRIGGER outbox_profile_6D61696E BEFORE INSERT ON outbox
 
 -- Subqueries
 
-$1 = (SELECT seq FROM (SELECT seq, sum(b) OVER (ORDER BY seq  ROWS UNBOUNDED
-   PRECEDING) AS upto FROM (SELECT o.seq,   iif(o.priority = 0 AND o.seq >
-   (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND (NEW.coalesce IS
-   NULL OR o.coalesce IS NOT NEW.coalesce) AND o.seq < NEW.seq,
-   length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob',
-   length(o.payload), length(CAST(o.payload AS BLOB))), 0) AS b   FROM outbox o
-   WHERE o.seq > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0) ORDER
-   BY o.seq LIMIT 16)) WHERE upto >= min((length(CAST(NEW.topic AS BLOB)) +
-   length(CAST(NEW.payload AS BLOB))), (SELECT iif(NEW.priority > 0, value,
-    value - max(value / 8, value > 1)) FROM outbox_meta WHERE key =
-   'max_bytes')) LIMIT 1);
-$2 = (SELECT seq FROM (SELECT seq, sum(b) OVER (ORDER BY seq  ROWS UNBOUNDED
-   PRECEDING) AS upto FROM (SELECT o.seq,   iif(o.priority = 0 AND o.seq >
-   (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND (NEW.coalesce IS
-   NULL OR o.coalesce IS NOT NEW.coalesce) AND o.seq < NEW.seq,
-   length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob',
-   length(o.payload), length(CAST(o.payload AS BLOB))), 0) AS b   FROM outbox o
-   WHERE o.seq > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0) ORDER
-   BY o.seq LIMIT 10000)) WHERE upto >= min((length(CAST(NEW.topic AS BLOB)) +
-   length(CAST(NEW.payload AS BLOB))), (SELECT iif(NEW.priority > 0, value,
-    value - max(value / 8, value > 1)) FROM outbox_meta WHERE key =
-   'max_bytes')) LIMIT 1);
+$1 = (SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta
+   WHERE key = 'no_bulk' AND CAST(substr(value, 21) AS INTEGER) <= r AND
+   CAST(value AS INTEGER) <= NEW.seq), 0)) FROM (SELECT max(sent_hi) AS r FROM
+   outbox_cursor WHERE lane = 0));
+$2 = (SELECT seq FROM (SELECT o.seq, sum(length(CAST(o.topic AS BLOB)) +
+   iif(typeof(o.payload) = 'blob', length(o.payload), length(CAST(o.payload AS
+   BLOB)))) OVER (ORDER BY o.seq ROWS UNBOUNDED PRECEDING) AS upto FROM outbox
+   o WHERE o.priority = 0 AND o.seq > $1 AND (o.coalesce = NEW.coalesce AND
+   NEW.priority = 0 AND o.key IS NEW.key AND (NEW.dest IS NULL OR o.dest IS
+   NEW.dest)) IS NOT 1 AND o.seq < NEW.seq) WHERE upto >=
+   min((length(CAST(NEW.topic AS BLOB)) + length(CAST(NEW.payload AS BLOB))),
+   (SELECT iif(NEW.priority > 0, value,  value - max(value / 8, value > 1))
+   FROM outbox_meta WHERE key = 'max_bytes')) LIMIT 1);
 $3 = (SELECT d.name, min(o.seq) AS lo, max(o.seq) AS hi, count(*) AS n,
     sum(length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob',
    length(o.payload), length(CAST(o.payload AS BLOB)))) AS bytes FROM outbox o
-   CROSS JOIN outbox_dest d  WHERE o.priority = 0 AND o.seq > (SELECT
-   max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND (NEW.coalesce IS NULL OR
-   o.coalesce IS NOT NEW.coalesce) AND o.seq <= ifnull($1, $2) AND (o.dest IS
-   NULL OR o.dest = d.name)  GROUP BY d.name);
-$4 = (SELECT seq FROM (SELECT o.seq, o.priority = 0 AND o.seq > (SELECT
-   max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND (NEW.coalesce IS NULL OR
-   o.coalesce IS NOT NEW.coalesce) AND o.seq < NEW.seq AS may FROM outbox o
-   WHERE o.seq > (SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0) ORDER
-   BY o.seq LIMIT 10000) WHERE may LIMIT 1);
+   CROSS JOIN outbox_dest d  WHERE o.priority = 0 AND o.seq > $1 AND
+   (o.coalesce = NEW.coalesce AND NEW.priority = 0 AND o.key IS NEW.key AND
+   (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1 AND o.seq <= $2 AND
+   (o.dest IS NULL OR o.dest = d.name)  GROUP BY d.name);
+$4 = (SELECT o.seq FROM outbox o WHERE o.priority = 0 AND o.seq > $1 AND
+   (o.coalesce = NEW.coalesce AND NEW.priority = 0 AND o.key IS NEW.key AND
+   (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1 AND o.seq < NEW.seq ORDER
+   BY o.seq LIMIT 1);
 $5 = (SELECT d.name, min(o.seq) AS lo, max(o.seq) AS hi, count(*) AS n,
     sum(length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob',
    length(o.payload), length(CAST(o.payload AS BLOB)))) AS bytes FROM outbox o
-   CROSS JOIN outbox_dest d  WHERE o.priority = 0 AND o.seq > (SELECT
-   max(sent_hi) FROM outbox_cursor WHERE lane = 0) AND (NEW.coalesce IS NULL OR
-   o.coalesce IS NOT NEW.coalesce) AND o.seq <= $4 AND (o.dest IS NULL OR
-   o.dest = d.name)  GROUP BY d.name);
+   CROSS JOIN outbox_dest d  WHERE o.priority = 0 AND o.seq > $1 AND
+   (o.coalesce = NEW.coalesce AND NEW.priority = 0 AND o.key IS NEW.key AND
+   (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1 AND o.seq <= $4 AND
+   (o.dest IS NULL OR o.dest = d.name)  GROUP BY d.name);
 */

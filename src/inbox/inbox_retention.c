@@ -200,6 +200,37 @@ int postbag__inbox_cap_dead(
     return err;
 }
 
+/* Dead commands have no total.  Arrivals that are neither open nor done are dead
+ * or deleted, so their increase bounds the number that have died since the last
+ * count.  Counting waits until that bound exceeds the limit. */
+#define ENDED \
+    "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \
+    " FROM main.inbox_sum"
+
+static int cap_dead_if_needed(struct inbox_retention *r,
+    const struct inbox_purge *p, int64_t *discarded_out)
+{
+    int64_t ended = 0;
+    struct stmt s;
+    int err = postbag__query_i64(r->db, "SELECT " ENDED, &ended);
+
+    if (err != POSTBAG_OK ||
+        (ended >= r->ended && ended - p->dead_max_rows <= r->ended - r->dead))
+        return err;
+    err = postbag__inbox_cap_dead(r->db, p, discarded_out);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__select(r->db, &s,
+        "SELECT (SELECT count(*) FROM main.inbox WHERE state = 'dead'), " ENDED,
+        NULL);
+    if (err == 1) {
+        r->dead = postbag__col_i64(&s, 0);
+        r->ended = postbag__col_i64(&s, 1);
+    }
+    postbag__finalize(&s);
+    return error_of(err);
+}
+
 /* ---- scheduling and logging -------------------------------------------- */
 
 /* Only once: at the same command rate the condition never ends. */
@@ -262,7 +293,7 @@ static int run_batch(struct inbox_retention *r, int64_t now_us)
     p.now = postbag__moment_now(r->shared->port, r->boot);
     err = postbag__inbox_purge(r->db, &r->sweep, &p, &deleted, &more);
     if (err == POSTBAG_OK)
-        err = postbag__inbox_cap_dead(r->db, &p, &discarded);
+        err = cap_dead_if_needed(r, &p, &discarded);
     postbag__turn_release(r->db, r->shared);
     if (err == POSTBAG_OK)
         schedule(r, now_us, more, discarded);
@@ -295,6 +326,7 @@ int64_t postbag__inbox_retention_deadline(const struct inbox_retention *r)
 void postbag__inbox_retention_rewind(struct inbox_retention *r)
 {
     r->sweep = (struct inbox_sweep){0};
+    r->dead = r->ended = 0;
 }
 
 void postbag__inbox_retention_end(struct inbox_retention *r)

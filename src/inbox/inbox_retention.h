@@ -39,6 +39,7 @@ struct inbox_retention {
     int64_t next_us; /* the earliest time for the next batch */
     int is_due;      /* the database has changed, or a limit is exceeded */
     struct inbox_sweep sweep;
+    int64_t dead, ended; /* at the last count of dead commands */
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
     struct log_limit log_limit;

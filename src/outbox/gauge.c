@@ -8,22 +8,23 @@
 
 /*
  * The first row behind the cursor of each lane that is its destination's, and
- * of these the oldest.  Of one lane at most 1000 rows are looked at: behind
- * them may stand more of other lanes, or for others.  "priority > 0" must stand
- * there literally, or the index of urgent rows is not used.
+ * of these the oldest.  At most 1000 rows are examined for a lane.  SQLite uses
+ * the index of urgent rows only with both terms on the priority.
  */
 #define FIRST(where) \
     "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox" \
     "  WHERE seq > c.acked" where " ORDER BY seq LIMIT 1000)" \
     " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
 
-#define BULK FIRST("") " AS seq FROM main.outbox_cursor c WHERE lane = 0"
-#define URGENT \
-    FIRST(" AND priority > 0") " FROM main.outbox_cursor c WHERE lane > 0"
+#define URGENT FIRST(" AND priority > 0 AND priority = c.lane")
+#define OLDER_BULK FIRST(" AND seq < urgent")
 
 static const char oldest_sql[] =
     "SELECT created_ms, boot, mono_ms FROM main.outbox WHERE seq ="
-    " (SELECT min(seq) FROM (SELECT " BULK " UNION ALL SELECT " URGENT "))";
+    " (SELECT min(ifnull(" OLDER_BULK ", urgent)) FROM"
+    " (SELECT ifnull(min(" URGENT "), 1 << 62) AS urgent"
+    " FROM main.outbox_cursor c WHERE lane > 0), main.outbox_cursor c"
+    " WHERE lane = 0)";
 
 int postbag__gauge_open(
     struct gauge *g, struct db *db, const struct postbag_port *port)

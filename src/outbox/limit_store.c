@@ -37,30 +37,52 @@
     " WHERE key = 'max_bytes'))"
 
 /*
- * The oldest bulk rows that no relay has begun with and that have so many
- * bytes together, up to the last of them, CUT.  A few rows are looked at, and
- * only if these are too small, many.  What the rows' condition reads is not
- * what dropping them changes (drop_sql.h).  It has one upper bound, or SQLite
- * may walk up to the other.
+ * Urgent rows are never dropped, so they gather at the head of the log, and bulk
+ * rows have no index.  The key no_bulk of outbox_meta skips them.  Its value
+ * "HI LO" says that no bulk row has LO < seq <= HI, which stays true whoever
+ * writes next.  It moves only over 32 rows or more, so it is rarely written.
  */
 #define RESERVED "(SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0)"
-#define MAY_DROP \
-    "o.priority = 0 AND o.seq > " RESERVED \
-    " AND (NEW.coalesce IS NULL OR o.coalesce IS NOT NEW.coalesce)"
-#define CUT_WITHIN(look, bytes) \
-    "(SELECT seq FROM (SELECT seq, sum(b) OVER (ORDER BY seq" \
-    "  ROWS UNBOUNDED PRECEDING) AS upto FROM (SELECT o.seq," \
-    "   iif({may_drop} AND o.seq < NEW.seq, {bytes}, 0) AS b" \
-    "   FROM outbox o WHERE o.seq > " RESERVED " ORDER BY o.seq LIMIT " look \
-    "))" \
-    " WHERE upto >= " bytes " LIMIT 1)"
-#define CUT(bytes) \
-    "ifnull(" CUT_WITHIN("16", bytes) ", " CUT_WITHIN("10000", bytes) ")"
-#define CUT_ONE \
-    "(SELECT seq FROM (SELECT o.seq, {may_drop} AND o.seq < NEW.seq AS may" \
-    " FROM outbox o WHERE o.seq > " RESERVED " ORDER BY o.seq LIMIT 10000)" \
-    " WHERE may LIMIT 1)"
+#define HEAD \
+    "(SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta" \
+    " WHERE key = 'no_bulk' AND CAST(substr(value, 21) AS INTEGER) <= r" \
+    " AND CAST(value AS INTEGER) <= NEW.seq), 0))" \
+    " FROM (SELECT max(sent_hi) AS r FROM outbox_cursor WHERE lane = 0))"
+#define SKIP \
+    "INSERT INTO outbox_meta SELECT 'no_bulk', printf('%-20d%d'," \
+    " ifnull((SELECT seq - 1 FROM outbox WHERE seq > {head} AND priority = 0" \
+    " ORDER BY seq LIMIT 1), NEW.seq), {reserved})" \
+    " WHERE (SELECT sum(priority > 0) FROM (SELECT priority FROM outbox" \
+    " WHERE seq > {head} ORDER BY seq LIMIT 32)) = 32" \
+    " ON CONFLICT DO UPDATE SET value = excluded.value; "
+
+/*
+ * A put drops the oldest bulk rows that no relay has reserved and that it does
+ * not replace anyway, up to the cut.  The search ends there, because it needs no
+ * sort.  Dropping does not change what the condition reads (drop_sql.h).  It has
+ * one bound on each side, or SQLite may walk to the other.
+ */
+#define CANDIDATES " FROM outbox o WHERE {may_drop} AND o.seq < NEW.seq"
+static const struct sql_part current_search[] = {
+    {"{cut_rows}", "(SELECT o.seq" CANDIDATES " ORDER BY o.seq LIMIT 1)"},
+    {"{cut_bytes}",
+        "(SELECT seq FROM (SELECT o.seq, sum({bytes}) OVER"
+        " (ORDER BY o.seq ROWS UNBOUNDED PRECEDING) AS upto" CANDIDATES
+        ") WHERE upto >= {needed} LIMIT 1)"},
+    {"{may_drop}", "o.priority = 0 AND o.seq > {head}"
+                   " AND (o.coalesce = NEW.coalesce AND NEW.priority = 0"
+                   " AND o.key IS NEW.key"
+                   " AND (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1"},
+    {"{skip}", SKIP},
+    {"{head}", HEAD},
+    {0},
+};
 #define OLDEST "{may_drop} AND o.seq <= {cut}"
+
+/* A refused put cannot save no_bulk, so urgent puts keep it current. */
+static const char skip_trigger[] =
+    "CREATE TRIGGER " POSTBAG__SKIP_TRIGGER " AFTER INSERT ON outbox"
+    " WHEN NEW.priority > 0 BEGIN {skip}END";
 
 /* An entry may grow as long as nothing above it was sent: what it then spans
  * was dropped, is of other lanes, or for others. */
@@ -68,7 +90,7 @@
     "reason = 'limit' AND outbox_lost.hi = (SELECT max(hi)" \
     " FROM outbox_lost x WHERE x.dest = l.name AND x.reason = 'limit'" \
     "  AND x.exact)" \
-    " AND outbox_lost.hi < l.lo AND outbox_lost.hi > " RESERVED
+    " AND outbox_lost.hi < l.lo AND outbox_lost.hi > {reserved}"
 #define GREW "reason = 'limit' AND hi = l.hi"
 #define DROP "{count}" DROP_EXTEND(GROWS) DROP_RECORD("limit", GREW) "{delete}"
 
@@ -80,9 +102,10 @@ struct rule {
 
 static const struct rule rules[] = {
     {"outbox_limit_rows", ROWS_WAIT(""), REPLACED("count(*)"), "1", "max_rows",
-        "messages", CUT_ONE},
+        "messages", "{cut_rows}"},
     {"outbox_limit_bytes", BYTES_WAIT(""), REPLACED("ifnull(sum({bytes}), 0)"),
-        NEW_BYTES, "max_bytes", "bytes", CUT("{needed}")},
+        NEW_BYTES, "max_bytes", "bytes", "{cut_bytes}"},
+    {.name = POSTBAG__SKIP_TRIGGER, .cut = ""},
 };
 enum { RULES = sizeof(rules) / sizeof(rules[0]), TRIGGER_SIZE = 12000 };
 
@@ -98,35 +121,35 @@ enum { RULES = sizeof(rules) / sizeof(rules[0]), TRIGGER_SIZE = 12000 };
 
 /* The statement that makes its trigger; "" without a limit.  Before the row
  * exists it is refused; dropping comes after, or the newest row would go. */
-static void write_trigger(
-    char out[TRIGGER_SIZE], const struct rule *r, uint32_t most, int drops)
+static void write_trigger(char out[TRIGGER_SIZE], const struct rule *r,
+    const struct limits *l, const struct sql_part *search)
 {
+    uint32_t most = r == &rules[0] ? l->max_rows : l->max_bytes;
     unsigned long limit = most;
     unsigned long bulk = (unsigned long)postbag__bulk_part(most);
-    const struct sql_part parts[] = {{"{cut}", r->cut},
-        {"{may_drop}", MAY_DROP}, {"{needed}", NEEDED}, {"{bytes}", DROP_BYTES},
-        {0}};
+    int drops = l->drop_oldest && (l->max_rows != 0 || l->max_bytes != 0);
+    const struct sql_part cut[] = {{"{cut}", r->cut}, {0}};
+    static const struct sql_part terms[] = {{"{needed}", NEEDED},
+        {"{bytes}", DROP_BYTES}, {"{reserved}", RESERVED}, {0}};
 
     out[0] = '\0';
-    if (limit == 0)
-        return;
-    (void)snprintf(out, TRIGGER_SIZE,
-        "CREATE TRIGGER %s %s INSERT ON outbox WHEN %s - %s%s%s" IS_REACHED
-        " BEGIN " FULL "%s END",
-        r->name, drops ? "AFTER" : "BEFORE", r->waits, r->replaced,
-        drops ? " - " : "", drops ? r->brought : "", limit, bulk, r->option,
-        limit, r->unit, r->option, limit, r->unit,
-        drops ? " WHERE {cut} IS NULL; " DROP : ";");
+    if (r->option == NULL && drops && search == current_search)
+        memcpy(out, skip_trigger, sizeof(skip_trigger));
+    if (r->option != NULL && limit != 0)
+        (void)snprintf(out, TRIGGER_SIZE,
+            "CREATE TRIGGER %s %s INSERT ON outbox WHEN %s - %s%s%s" IS_REACHED
+            " BEGIN %s" FULL "%s END",
+            r->name, drops ? "AFTER" : "BEFORE", r->waits, r->replaced,
+            drops ? " - " : "", drops ? r->brought : "", limit, bulk,
+            drops ? "{skip}" : "", r->option, limit, r->unit, r->option, limit,
+            r->unit, drops ? " WHERE {cut} IS NULL; " DROP : ";");
     postbag__drop_expand(out, TRIGGER_SIZE, OLDEST, "0");
-    postbag__sql_expand(out, TRIGGER_SIZE, parts);
+    postbag__sql_expand(out, TRIGGER_SIZE, cut);
+    postbag__sql_expand(out, TRIGGER_SIZE, search);
+    postbag__sql_expand(out, TRIGGER_SIZE, terms);
 }
 
 /* ---- setting them ---- */
-
-static uint32_t limit_of(const struct limits *l, size_t rule)
-{
-    return rule == 0 ? l->max_rows : l->max_bytes;
-}
 
 static const char *overflow_of(const struct limits *l)
 {
@@ -205,19 +228,20 @@ static int is_set(struct db *db, const struct limits *l)
     int err = is_stored(db, l);
 
     for (size_t i = 0; i < RULES && err == 1; i++) {
-        write_trigger(sql, &rules[i], limit_of(l, i), l->drop_oldest);
+        write_trigger(sql, &rules[i], l, current_search);
         err = has_trigger(db, rules[i].name, sql);
     }
     return err;
 }
 
-static int set(struct db *db, const struct limits *l)
+int postbag__limits_write(
+    struct db *db, const struct limits *l, const struct sql_part *search)
 {
     char sql[TRIGGER_SIZE];
     int err = store(db, l);
 
     for (size_t i = RULES; i-- > 0 && err == POSTBAG_OK;) {
-        write_trigger(sql, &rules[i], limit_of(l, i), l->drop_oldest);
+        write_trigger(sql, &rules[i], l, search);
         err = set_trigger(db, rules[i].name, sql);
     }
     return err;
@@ -285,7 +309,7 @@ int postbag__limits_take(struct db *db, const struct limit_options *options,
         return err;
     err = compare(db, options, was, now);
     if (err == 0)
-        err = set(db, now);
+        err = postbag__limits_write(db, now, current_search);
     return postbag__db_end(db, err < 0 ? err : POSTBAG_OK);
 }
 

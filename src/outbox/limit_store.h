@@ -7,6 +7,11 @@
 #define POSTBAG_SRC_LIMIT_STORE_H
 
 #include "db/db.h"
+#include "schema/sql_parts.h"
+
+/* A third trigger for drop_oldest.  It only saves time, and stays after a
+ * rollback.  0.3.0 would report it in `verify` if its name began with outbox_. */
+#define POSTBAG__SKIP_TRIGGER "postbag_skip_urgent"
 
 struct limits {
     uint32_t max_rows;  /* 0: any number */
@@ -34,6 +39,11 @@ POSTBAG_CHECK int postbag__limits_take(struct db *db,
 
 /* Set these and no others, likewise. */
 POSTBAG_CHECK int postbag__limits_set(struct db *db, const struct limits *l);
+
+/* Writes the limits and their triggers, in the caller's transaction.  search:
+ * the parts {cut_rows}, {cut_bytes}, {may_drop} and {skip} of drop_oldest. */
+POSTBAG_CHECK int postbag__limits_write(
+    struct db *db, const struct limits *l, const struct sql_part *search);
 
 /* As the database has them; 0 where it has none. */
 POSTBAG_CHECK int postbag__limits_read(struct db *db, struct limits *out);

@@ -8,8 +8,15 @@
 #include "outbox/pressure_store.h"
 #include "outbox/row.h"
 #include "query/status_store.h"
+#include "schema/drop_sql.h"
 
 /* ---- the file ---- */
+
+/* Each of these is a partial index.  Done commands have a total, and claims are
+ * the open rows that remain. */
+#define UNFINISHED " FROM inbox WHERE state IN ('due', 'deferred')"
+#define DEFERRED " FROM inbox WHERE state = 'deferred'"
+#define DEAD " FROM inbox WHERE state = 'dead'"
 
 static int read_inbox(struct db *db, struct postbag_database *out)
 {
@@ -18,13 +25,10 @@ static int read_inbox(struct db *db, struct postbag_database *out)
         &out->inbox_expired};
     struct stmt s;
     int err = postbag__select(db, &s,
-        "SELECT count(*) FILTER (WHERE state = 'due'),"
-        " count(*) FILTER (WHERE state = 'deferred'),"
-        " count(*) FILTER (WHERE state = 'done'),"
-        " count(*) FILTER (WHERE state = 'dead'),"
-        " count(*) FILTER (WHERE state = 'claimed'),"
-        " count(*) FILTER (WHERE state = 'dead' AND error GLOB 'expired*')"
-        " FROM inbox",
+        "SELECT u - w, w, done_rows, dead, open_rows - u, expired"
+        " FROM (SELECT count(*) AS u" UNFINISHED "),"
+        " (SELECT count(*) AS w" DEFERRED "), (SELECT count(*) AS dead,"
+        "  sum(error GLOB 'expired*') AS expired" DEAD "), inbox_sum",
         NULL);
 
     return postbag__read_integers(&s, err, to, 6);
@@ -158,46 +162,40 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
 #define ACKED(lane) \
     "(SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = " lane ")"
 
-/* The literal "priority > 0" is needed here too. */
-static const char lane_sql[] =
-    "SELECT count(*),"
-    " sum(length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))),"
-    " max(0, " ACKED(
-        "0") " + 1 - (SELECT min(seq) FROM outbox)) FROM outbox"
-             " WHERE priority = ?2 AND priority > 0 AND seq > " ACKED("?2");
+/* The lanes are merged in the order of the log, so each page is read once.  The
+ * literal "priority > 0" is needed here too. */
+#define PENDING(lane) \
+    "SELECT seq, " lane ", " DROP_BYTES \
+    " FROM outbox o WHERE priority = " lane \
+    " AND priority > 0 AND seq > " ACKED(lane)
+#define AND_PENDING(lane) " UNION ALL " PENDING(lane)
+static const char lanes_sql[] =
+    PENDING("1") AND_PENDING("2") AND_PENDING("3") " ORDER BY 1";
 
 /* Lane 0 gets the pending rows that are in no urgent lane. */
-static int read_lane(
-    struct stmt *s, const char *dest, int lane, struct postbag_backlog *out)
-{
-    int err;
-
-    postbag__bind_text(s, 1, dest);
-    postbag__bind_i64(s, 2, lane);
-    err = postbag__only_row(s);
-    if (err != POSTBAG_OK)
-        return err;
-    out->rows[lane] = postbag__col_i64(s, 0);
-    out->bytes[lane] = postbag__col_i64(s, 1);
-    out->purge_lag = postbag__col_i64(s, 2);
-    out->rows[0] -= out->rows[lane];
-    out->bytes[0] -= out->bytes[lane];
-    postbag__reset(s);
-    return POSTBAG_OK;
-}
-
 int postbag__backlog_read(struct db *db, const char *dest,
     const struct postbag_status *status, struct postbag_backlog *out)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s, lane_sql);
+    int err = POSTBAG__SELECT(db, &s, lanes_sql, SQL_TEXT(dest));
 
     out->rows[0] = status->pending;
     out->bytes[0] = status->pending_bytes;
-    for (int lane = 1; lane < POSTBAG_LANES && err == POSTBAG_OK; lane++)
-        err = read_lane(&s, dest, lane, out);
+    for (; err == 1; err = postbag__row(&s)) {
+        int64_t lane = postbag__col_i64(&s, 1);
+        int64_t bytes = postbag__col_i64(&s, 2);
+
+        out->rows[lane]++;
+        out->bytes[lane] += bytes;
+        out->rows[0]--;
+        out->bytes[0] -= bytes;
+    }
     postbag__finalize(&s);
-    return err;
+    if (err != POSTBAG_OK)
+        return err;
+    return POSTBAG__GET(db, &out->purge_lag,
+        "SELECT max(0, 1 - (SELECT min(seq) FROM outbox) + " ACKED("0") ")",
+        SQL_TEXT(dest));
 }
 
 /* The oldest urgent row: the first pending one of a lane, or a held one. */
@@ -207,7 +205,9 @@ static const char urgent_sql[] =
     "   AND seq > c.acked AND ifnull(o.dest = ?1, 1))"
     "  FROM outbox_cursor c WHERE c.dest = ?1 AND lane > 0)"
     " UNION ALL SELECT created_ms, boot, mono_ms, seq FROM outbox_held"
-    "  WHERE dest = ?1 AND priority > 0 AND state <> 'dead' AND NOT replay"
+    "  WHERE dest = (SELECT dest FROM outbox_cursor WHERE dest = ?1"
+    "   AND lane > 0 AND held_rows > 0)"
+    "  AND priority > 0 AND state <> 'dead' AND NOT replay"
     " ORDER BY seq LIMIT 1";
 
 int postbag__urgent_age_read(
@@ -221,13 +221,22 @@ int postbag__urgent_age_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
+/* No done row is read: a consumer's total comes from the index of ids.  Claims
+ * have no index, and are searched for from the newest row until all are found. */
 static const char consumers_sql[] =
-    "SELECT c.*, received_ms, boot, mono_ms FROM (SELECT consumer,"
-    "  sum(state = 'due'), sum(state = 'deferred'), sum(state = 'done'),"
-    "  sum(state = 'dead'), sum(state = 'claimed'),"
-    "  min(arrival) FILTER (WHERE state = 'due') AS oldest"
-    "  FROM inbox GROUP BY consumer) c"
-    " LEFT JOIN inbox ON arrival = oldest ORDER BY 1";
+    "SELECT c.*, received_ms, boot, mono_ms FROM (SELECT consumer AS name,"
+    "  sum(u - w), sum(w), sum(n - u - dead - claimed), sum(dead), sum(claimed)"
+    "  FROM (SELECT consumer, count(*) AS n, 0 AS u, 0 AS w, 0 AS dead,"
+    "   0 AS claimed FROM inbox GROUP BY 1"
+    "  UNION ALL SELECT consumer, 0, count(*), 0, 0, 0" UNFINISHED " GROUP BY 1"
+    "  UNION ALL SELECT consumer, 0, 0, count(*), 0, 0" DEFERRED " GROUP BY 1"
+    "  UNION ALL SELECT consumer, 0, 0, 0, 1, 0" DEAD
+    "  UNION ALL SELECT * FROM (SELECT consumer, 0, 0, 0, 0, 1 FROM inbox"
+    "   WHERE state = 'claimed' ORDER BY arrival DESC"
+    "   LIMIT (SELECT total(open_rows) FROM inbox_sum)"
+    "    - (SELECT count(*)" UNFINISHED "))) GROUP BY 1) c"
+    " LEFT JOIN inbox ON arrival = (SELECT min(arrival)" UNFINISHED
+    "  AND +state = 'due' AND consumer = name) ORDER BY 1";
 
 static struct postbag_consumer consumer_of(
     struct stmt *s, const struct moment *now)
@@ -242,7 +251,7 @@ static struct postbag_consumer consumer_of(
     };
 
     if (c.due > 0)
-        c.oldest_due_age_ms = postbag__row_age_ms(s, 7, now);
+        c.oldest_due_age_ms = postbag__row_age_ms(s, 6, now);
     return c;
 }
 

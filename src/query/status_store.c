@@ -20,6 +20,8 @@ enum {
     LANES = 4,
     /* most rows scanned for the destination's oldest pending row */
     LOOK_ROWS = 10000,
+    /* how far after the first urgent row an older bulk row is searched for */
+    LOOK_PAST_URGENT = 64,
     RATE_WINDOW_MS = 10000,
     RATE_LEAST_MS = 100
 };
@@ -177,9 +179,9 @@ static int read_trial(
     "(SELECT " #column " FROM outbox_cursor WHERE dest = ?1 AND lane = ?2)"
 #define OURS " (dest IS NULL OR dest = ?1)"
 #define OLDEST(lane) \
-    "SELECT created_ms, boot, mono_ms FROM (SELECT created_ms, boot," \
-    "  mono_ms, dest FROM outbox WHERE seq > " CURSOR(acked) lane \
-        "  ORDER BY seq LIMIT ?3) WHERE" OURS " LIMIT 1"
+    "SELECT created_ms, boot, mono_ms, seq FROM (SELECT created_ms, boot," \
+    " mono_ms, seq, dest FROM outbox WHERE seq > " CURSOR(acked) lane \
+        " AND seq <= ?4 ORDER BY seq LIMIT ?3) WHERE" OURS " LIMIT 1"
 #define RESERVED(lane) \
     "SELECT count(*) FROM outbox WHERE seq > " CURSOR( \
         acked) " AND seq <= " CURSOR(sent_hi) lane " AND" OURS
@@ -197,13 +199,18 @@ static int take_oldest(struct stmt *s, int err, const struct moment *now,
     return err < 0 ? err : POSTBAG_OK;
 }
 
+/* Bulk rows have no index.  Those long after a pending urgent row are newer than
+ * it, so each urgent lane lowers *bulk_end, where the search for them stops. */
 static int read_oldest(struct db *db, const char *dest, int lane,
-    const struct moment *now, struct postbag_status *out)
+    int64_t *bulk_end, const struct moment *now, struct postbag_status *out)
 {
     struct stmt s;
     int err = POSTBAG__SELECT(db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT),
-        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(LOOK_ROWS));
+        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(LOOK_ROWS),
+        SQL_INT(lane == 0 ? *bulk_end : INT64_MAX));
 
+    if (err == 1 && postbag__col_i64(&s, 3) < *bulk_end - LOOK_PAST_URGENT)
+        *bulk_end = postbag__col_i64(&s, 3) + LOOK_PAST_URGENT;
     return take_oldest(&s, err, now, out);
 }
 
@@ -298,6 +305,7 @@ static int read_rate(
 int postbag__status_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
+    int64_t bulk_end = INT64_MAX;
     int err = read_lease(db, dest, now, out);
 
     if (err == POSTBAG_OK)
@@ -310,8 +318,8 @@ int postbag__status_read(struct db *db, const char *dest,
         err = read_trial(db, dest, out);
     if (err == POSTBAG_OK)
         err = read_lost(db, dest, out);
-    for (int lane = 0; lane < LANES && err == POSTBAG_OK; lane++) {
-        err = read_oldest(db, dest, lane, now, out);
+    for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--) {
+        err = read_oldest(db, dest, lane, &bulk_end, now, out);
         if (err == POSTBAG_OK)
             err = read_reserved(db, dest, lane, out);
     }

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
+#include "recovery/released_limits.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
@@ -27,6 +28,7 @@ static int set_options(struct db *model, struct db *db)
 {
     struct limits limits;
     int64_t max_payload = 0;
+    int64_t is_released = 0;
     int err = postbag__query_i64(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
         " WHERE key = 'max_payload'), 0)",
@@ -34,11 +36,18 @@ static int set_options(struct db *model, struct db *db)
 
     if (err == POSTBAG_OK)
         err = postbag__limits_read(db, &limits);
+    if (err == POSTBAG_OK)
+        err = postbag__query_i64(db,
+            "SELECT count(*) FROM main.sqlite_schema"
+            " WHERE name GLOB 'outbox_limit_*' AND instr(sql, 'LIMIT 10000')",
+            &is_released);
     if (err != POSTBAG_OK)
         return err;
     err = postbag__schema_ensure(model, (uint32_t)max_payload);
     if (err == POSTBAG_OK)
-        err = postbag__limits_set(model, &limits);
+        err = is_released
+                  ? postbag__limits_write(model, &limits, released_search)
+                  : postbag__limits_set(model, &limits);
     return of_model(model, db, err);
 }
 

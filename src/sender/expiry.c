@@ -16,6 +16,7 @@ int postbag__expiry_load(struct expiry *x)
 {
     x->is_seen_unsaved = 0;
     x->due_us = 0;
+    x->bulk_after = 0;
     return postbag__ttl_load(&x->store, &x->seen);
 }
 
@@ -52,13 +53,17 @@ void postbag__expiry_plan(struct expiry *x)
 static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
 {
     struct ageing found;
+    int64_t after = x->cursor->lanes[lane].acked;
     int64_t left_ms = 0;
     int rows = 0;
     int err;
 
     *last = 0;
-    postbag__ttl_ahead(
-        &x->store, lane, x->cursor->lanes[lane].acked, LANE_ROWS);
+    if (lane == 0 && x->bulk_after > after) {
+        after = x->bulk_after;
+        rows = x->bulk_others;
+    }
+    postbag__ttl_ahead(&x->store, lane, after, LANE_ROWS);
     /* the next refresh plans a pass for newer rows */
     while ((err = postbag__ttl_ahead_next(&x->store, lane, &found)) == 1 &&
            found.row.seq <= x->cursor->newest) {
@@ -70,6 +75,10 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
             *last = found.row.seq;
     }
     postbag__ttl_ahead_end(&x->store, lane);
+    if (lane == 0 && *last == 0 && err >= 0) {
+        x->bulk_after = err == 1 ? found.row.seq - 1 : x->cursor->newest;
+        x->bulk_others = rows;
+    }
     if (*last != 0)
         plan_in(x, now_us, 0);
     else if (left_ms > 0)

@@ -192,6 +192,7 @@ class Output(Case):
         self.copy("reject.db")
         own = self.database()
         own.connection.create_collation("unknown", lambda a, b: 0)
+        own.run("INSERT INTO state(n) VALUES (1)")
         own.run("CREATE INDEX left_out ON state(n COLLATE unknown)")
         pages = own.rows("SELECT rootpage FROM sqlite_schema"
                          " WHERE name IN ('outbox', 'left_out')")

@@ -46,6 +46,8 @@ WIRE = release.samples("wire.json")
 WITHOUT_WIRE = ["false-range.db", "replies.db"]
 DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
 MIGRATE = "changed DDL needs a new schema version and a migration"
+# Each relay writes its own text of these for drop_oldest when it starts.
+DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
 
 
 def destinations(name):
@@ -154,9 +156,20 @@ class Databases(release.Case):
                 self.create_like(name)
                 old = dict(frozen(name, DDL))
                 new = dict(query(self.db_path, DDL))
-                self.assertEqual(sorted(new), sorted(old), MIGRATE)
-                for key, sql in old.items():
-                    self.assertEqual(new[key], sql, f"{key}: {MIGRATE}")
+                dropping = {key for key in DROPPING
+                            if "AFTER INSERT" in old.get(key, "")}
+                added = {"postbag_skip_urgent"} if dropping else set()
+                self.assertCountEqual(new, {*old, *added}, MIGRATE)
+                for key in old.keys() - dropping:
+                    self.assertEqual(new[key], old[key], f"{key}: {MIGRATE}")
+
+    def test_a_relay_brings_indexes_and_triggers_up_to_date(self):
+        self.create_like("drop-oldest.db")
+        today = query(self.db_path, DDL)
+        self.copy("drop-oldest.db")
+        self.gateway(rig.nowhere()).end()
+        self.assertCountEqual(query(self.db_path, DDL), today)
+        self.ok("verify")
 
 
 if __name__ == "__main__":

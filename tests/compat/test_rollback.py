@@ -136,6 +136,27 @@ class SmallDisk020(SmallDisk):
         self.put_some()
 
 
+class DropOldest(Case):
+    options = {"max_rows": 80, "max_bytes": 100000, "overflow": "drop_oldest"}
+
+    def test_each_relay_writes_its_own_triggers(self):
+        self.begin()
+        for build in (rig.COMMAND, self.old, rig.COMMAND):
+            relay = self.start(build, rig.nowhere())
+            self.verify_with(build, rig.COMMAND)
+            for _ in range(0 if self.puts else 40):
+                self.db.run("INSERT INTO outbox(topic, payload, priority)"
+                            " VALUES ('gw/t', 'urgent', 1)")
+            newest = [self.put(coalesce=str(self.puts)) for _ in range(50)]
+            self.assertEqual(relay.end(), 0, relay.err())
+            self.assertIn("no_bulk", self.meta())
+            self.assertEqual(
+                [payload for payload, in self.db.rows(
+                    "SELECT payload FROM outbox ORDER BY seq")],
+                ["urgent"] * 40 + newest[-30:])
+            self.verify_with(build, rig.COMMAND)
+
+
 class KeptReplies(Case):
     # The replies so far, after the rollback and after the next upgrade.
     sent = (["res/1", "res/2"], ["res/1", "res/2"])

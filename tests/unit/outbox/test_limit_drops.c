@@ -294,6 +294,63 @@ static void test_drops_nothing_for_a_row_that_replaces_one(void **state)
     expect_balance();
 }
 
+/* values: priority, key and coalesce of row i.  Each has one byte. */
+static void put_many(int count, const char *values)
+{
+    sql_run(t.app,
+        "INSERT OR IGNORE INTO outbox(topic, payload, priority, key, coalesce)"
+        " WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)"
+        " SELECT 't', '', %s FROM n",
+        count, values);
+}
+
+static void test_drops_behind_any_number_of_urgent_rows(void **state)
+{
+    (void)state;
+    put_many(10010, "i <= 10001, NULL, NULL");
+    set(10010, 0);
+    put(1, "", "");
+    set(0, 10010);
+    put(2, "", "");
+    assert_string_equal(lost(), "main|10002|10004|3|3|limit");
+    expect_balance();
+}
+
+static void test_drops_any_number_of_small_rows(void **state)
+{
+    (void)state;
+    put_many(10010, "0, NULL, NULL");
+    set(0, 10010);
+    put(10005, "", "");
+    assert_string_equal(lost(), "main|1|10005|10005|10005|limit");
+    expect_balance();
+}
+
+static void test_drops_other_keys_of_the_same_coalesce(void **state)
+{
+    (void)state;
+    set(3, 0);
+    put_many(5, "0, i, 'c'");
+    assert_string_equal(rows(), "3,4,5");
+    put_many(2, "1, 2 + i, 'c'");
+    assert_string_equal(rows(), "4,5,6,7");
+    assert_string_equal(lost(), "main|1|3|3|3|limit");
+    expect_balance();
+}
+
+static void test_drops_return_to_rows_that_are_unreserved(void **state)
+{
+    (void)state;
+    set(105, 0);
+    reserve(1);
+    put_many(106, "i BETWEEN 2 AND 100, NULL, NULL");
+    assert_string_equal(lost(), "main|101|101|1|1|limit");
+    reserve(0);
+    put_bulk(2);
+    assert_string_equal(lost(), "main|1|1|1|1|limit main|101|102|2|2|limit");
+    expect_balance();
+}
+
 static void test_drops_stop_with_the_policy(void **state)
 {
     const struct limits reject = {.max_rows = 2};
@@ -330,6 +387,10 @@ int main(void)
         TEST(test_drops_count_for_each_destination),
         TEST(test_drops_are_undone_by_a_rollback),
         TEST(test_drops_nothing_for_a_row_that_replaces_one),
+        TEST(test_drops_behind_any_number_of_urgent_rows),
+        TEST(test_drops_any_number_of_small_rows),
+        TEST(test_drops_other_keys_of_the_same_coalesce),
+        TEST(test_drops_return_to_rows_that_are_unreserved),
         TEST(test_drops_stop_with_the_policy),
     };
 

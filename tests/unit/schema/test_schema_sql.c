@@ -158,6 +158,7 @@ static void print_limits(struct db *db, int drop_oldest)
         "\n-- max_rows = 800, max_bytes = 80000, overflow = %s\n",
         drop_oldest ? "drop_oldest" : "reject");
     assert_int_equal(print_stored(db, "outbox_limit_*", 1), 2);
+    assert_int_equal(print_stored(db, POSTBAG__SKIP_TRIGGER, 1), drop_oldest);
 }
 
 static void print_guard(struct db *db, int64_t free_bytes, const char *when)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Receipts together with coalescing, expiry and drop_oldest. */
 #include "mock_consumer.h"
+#include "outbox/limit_store.h"
+#include "recovery/released_limits.h"
 
 static void put_value(struct bench *b, const char *topic, const char *value)
 {
@@ -134,14 +136,17 @@ static void test_lost_rows_that_expired_are_recorded_once(void **state)
     assert_string_equal(losses(b), "ttl|10|20");
 }
 
+/* The released trigger spares rows within the range that it records. */
 static void test_drop_oldest_with_coalescing_cancels_no_receipt(void **state)
 {
+    const struct limits limits = {.max_rows = 80, .drop_oldest = 1};
     struct bench *b = *state;
     struct relay *r = &b->r;
 
     r->options.max_rows = 80;
     r->options.overflow = "drop_oldest";
     relay_open(r);
+    assert_ok(postbag__limits_write(&r->e.db, &limits, released_search));
     for (int i = 1; i <= 65; i++) {
         if (i <= 35)
             relay_put(r, "t", 1);

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: MIT */
+/* The cost of a command, from its arrival until the worker is idle again, and of
+ * a health check, beside N and 10 N commands.  The clock is a mock. */
+#include <sqlite3.h>
+
+#include "inbox/inbox_retention.h"
+#include "inbox_world.h"
+#include "meter.h"
+#include "postbag/admin.h"
+#include "postbag/stats.h"
+
+enum { COMMANDS = 32 };
+
+struct mix {
+    const char *name;
+    const char *values; /* consumer, state, key and due_ms of command i */
+    int is_done;        /* status need not count them */
+};
+
+/* Within retry_cap_ms of the start; a later time would count as due. */
+#define LATER "63000"
+
+static const struct mix mixes[] = {
+    {"done", "'a', 'done', NULL, NULL", 1},
+    {"done, keys, two consumers", "iif(i % 2, 'a', 'pull'), 'done', 'k', NULL",
+        1},
+    {"dead", "'a', 'dead', 'k', NULL", 0},
+    {"claimed", "'claims', 'claimed', NULL, NULL", 0},
+    {"due", "'a', 'due', NULL, NULL", 0},
+    {"due, a key each", "'a', 'due', 'k' || i, NULL", 0},
+};
+
+static int handled;
+
+static enum postbag_outcome handle(
+    void *ctx, const struct postbag_command *command, struct postbag_writer *w)
+{
+    (void)ctx;
+    (void)command;
+    (void)w;
+    handled++;
+    return POSTBAG_DONE;
+}
+
+static int ignore(void *ctx, const struct postbag_consumer *consumer)
+{
+    (void)ctx;
+    (void)consumer;
+    return 0;
+}
+
+static void measure_commands(struct inbox_world *w, const struct mix *mix)
+{
+    uint8_t boot[16];
+    struct inbox_retention retention = {.db = &w->t.db,
+        .shared = &w->shared,
+        .log = &w->log,
+        .boot = boot,
+        .options = {.keep_s = 86400,
+            .done_max_rows = 100000000,
+            .dead_max_rows = 100000000}};
+
+    world_boot_id(w, boot);
+    handled = 0;
+    for (int i = 0; i <= COMMANDS; i++) {
+        char id[16];
+
+        if (i == 1) /* the first one includes the work of a start */
+            meter_start();
+        meter_cool();
+        (void)snprintf(id, sizeof(id), "%d", i);
+        world_deliver(w, id, i % 2 ? "k" : NULL);
+        world_run_one(w);
+        world_run_one(w);
+        retention.next_us = 0;
+        assert_ok(postbag__inbox_retention_step(&retention, w->mono_us, 1));
+        world_pass_ms(w, 10);
+    }
+    meter_flat("command", COMMANDS);
+    if (strstr(mix->values, LATER) != NULL)
+        assert_int_equal(handled, COMMANDS + 1);
+    assert_true(handled > COMMANDS);
+}
+
+static void measure_checks(
+    struct inbox_world *w, const struct mix *mix, struct sqlite3 *app)
+{
+    const struct postbag_admin_config config = {
+        .struct_size = sizeof(config), .db_path = w->t.path, .port = &w->port};
+    struct postbag_database database = {.struct_size = sizeof(database)};
+    struct postbag_admin *admin;
+
+    assert_ok(postbag_admin_open(&admin, &config, NULL));
+    meter_start();
+    assert_ok(postbag_admin_database(admin, &database));
+    if (mix->is_done)
+        meter_flat("status", 1);
+    else
+        meter_once("status", app);
+    meter_start();
+    assert_ok(postbag_admin_consumers(admin, ignore, NULL));
+    meter_once("consumers", app);
+    postbag_admin_close(admin);
+}
+
+static void run(const void *one, int rows)
+{
+    const struct mix *mix = one;
+    struct inbox_world *w = world_new();
+    struct sqlite3 *app = tempdb_connect(&w->t.file);
+
+    /* The ids are scattered, as random ones are.  N is doubled, so that the
+       retention has a full batch beyond INBOX_KEEP_NEWEST. */
+    sql_run(app,
+        "UPDATE inbox_sum SET max_rows = 0, max_bytes = 0;"
+        "INSERT INTO inbox(id, topic, payload, received_ms, due_boot, consumer,"
+        " state, key, due_ms) WITH s(i) AS (SELECT 1 UNION ALL"
+        " SELECT i + 1 FROM s LIMIT %d)"
+        " SELECT printf('%%036d', i * 2654435761 %% 4294967296), 'cmd/a',"
+        " zeroblob(65), %lld, CAST(printf('%%.16c', char(1)) AS BLOB), %s"
+        " FROM s",
+        2 * rows, (long long)w->wall_ms, mix->values);
+    world_add(w, "a", "cmd/a", handle, NULL);
+    world_add(w, "pull", "cmd/pull", NULL, NULL);
+    world_restart(w);
+    measure_commands(w, mix);
+    measure_checks(w, mix, app);
+    sqlite3_close(app);
+    world_free(w);
+}
+
+static void test_no_cost_grows_with_the_inbox(void **state)
+{
+    int missed = 0;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(mixes); i++)
+        missed += meter_compare(mixes[i].name, run, &mixes[i]);
+    assert_int_equal(missed, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_no_cost_grows_with_the_inbox)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: MIT */
+/* The cost of a put, a send and a health check beside N and 10 N messages.  The
+ * engine and its database are real; the clock and the transport are mocks. */
+#include <sqlite3.h>
+
+#include "meter.h"
+#include "outbox/gauge.h"
+#include "outbox/limit_store.h"
+#include "postbag/admin.h"
+#include "relay.h"
+#include "unit.h"
+
+enum { PUTS = 64, SENDS = 512, MESSAGE_BYTES = 66 };
+enum stored { PENDING, KEPT, HELD, DEAD };
+enum limit { NO_LIMIT, DROP_BY_ROWS, DROP_BY_BYTES };
+
+struct mix {
+    const char *name;
+    /* priority, key, coalesce and ttl_ms of message i, in a store of n */
+    const char *values;
+    enum stored stored;
+    enum limit limit;
+    int is_large;   /* a measured put is as large as 20 stored messages */
+    int is_refused; /* nothing can be dropped for it */
+};
+
+#define PRIORITY(sql) .values = sql ", NULL, NULL, NULL"
+#define EVERYTHING .values = "i % 4, 'k' || i, 'c' || i, 86400000"
+
+static const struct mix mixes[] = {
+    {"bulk", PRIORITY("0")},
+    {"urgent", PRIORITY("1")},
+    {"bulk behind urgent", PRIORITY("i <= n")},
+    {"one key, TTL", .values = "0, 'k', NULL, 86400000"},
+    {"a coalesce each", .values = "0, NULL, 'c' || (i % n), NULL"},
+    {"kept, everything", EVERYTHING, .stored = KEPT},
+    {"max_rows, urgent head", PRIORITY("i < n / 2"), .limit = DROP_BY_ROWS},
+    {"max_rows, only urgent", PRIORITY("i <= n"), .limit = DROP_BY_ROWS,
+        .is_refused = 1},
+    {"max_bytes, urgent head", PRIORITY("i < n / 2 OR i % 20 = 0"),
+        .limit = DROP_BY_BYTES},
+    {"max_bytes, large puts", PRIORITY("0"), .limit = DROP_BY_BYTES,
+        .is_large = 1},
+};
+
+static const struct mix *mix;
+static struct world world;
+static struct relay relay;
+static struct db db;
+static sqlite3_stmt *insert;
+static int stored_rows, put_rows;
+
+static int put(int count, int bytes)
+{
+    sqlite3_bind_int(insert, 1, put_rows + 1);
+    sqlite3_bind_int(insert, 2, put_rows += count);
+    sqlite3_bind_int(insert, 3, bytes - 1);
+    sqlite3_step(insert);
+    return sqlite3_reset(insert);
+}
+
+static void prepare_put(void)
+{
+    char *sql = sqlite3_mprintf(
+        "INSERT INTO outbox(topic, payload, created_ms, priority, key,"
+        " coalesce, ttl_ms) WITH s(i, n) AS (SELECT ?1, %d UNION ALL"
+        " SELECT i + 1, n FROM s WHERE i < ?2)"
+        " SELECT 't', zeroblob(?3), %lld, %s FROM s",
+        stored_rows, (long long)world.sim.wall_ms, mix->values);
+
+    assert_ok(sqlite3_prepare_v2(world.t.app, sql, -1, &insert, NULL));
+    sqlite3_free(sql);
+}
+
+/* Returns how many were acknowledged. */
+static int send_some(int wanted)
+{
+    int sent = 0;
+
+    for (int i = 0; sent < wanted; i++) {
+        assert_true(i < 10 * wanted);
+        meter_cool();
+        relay_run_ms(&relay, 5);
+        sent += (int)fake_settle_all(relay.out, 0);
+        relay.out->count = 0;
+    }
+    return sent;
+}
+
+static void start_relay(int is_online)
+{
+    relay_init(&relay, &world);
+    relay.options.keep_s = mix->stored == KEPT ? 86400 : 0;
+    relay.options.held_max_rows = relay.options.dead_max_rows = 100000000;
+    relay.options.held_max_bytes = relay.options.dead_max_bytes = 1 << 30;
+    relay.options.retry_cap_ms = 3600000;
+    relay.out->auto_up = is_online;
+    relay_open(&relay);
+    relay_run_ms(&relay, 2000);
+}
+
+/* The state that refusals leave, with the next attempts far ahead. */
+static void hold_all(void)
+{
+    sql_run(world.t.app,
+        "INSERT INTO outbox_held(dest, seq, state, attempts, due_boot, due_ms,"
+        " id, topic, payload, retain, created_ms, priority, key, coalesce,"
+        " ttl_ms) WITH s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT "
+        "%d)"
+        " SELECT 'main', i, '%s', 1, CAST(printf('%%.16c', char(%d)) AS BLOB),"
+        " %s, randomblob(16), 'h', zeroblob(65), 0, %lld, %s FROM s",
+        stored_rows, mix->stored == DEAD ? "dead" : "retry", world.sim.boot,
+        mix->stored == DEAD ? "NULL" : "3000000", (long long)world.sim.wall_ms,
+        mix->values);
+    sql_run(world.t.app,
+        "UPDATE outbox_cursor SET acked = %d, sent_hi = %d,"
+        " settled_rows = held_rows + dead_rows,"
+        " settled_bytes = held_bytes + dead_bytes;"
+        "DELETE FROM outbox WHERE seq < %d",
+        stored_rows, stored_rows, stored_rows);
+}
+
+static void fill(void)
+{
+    struct limits limits = {.drop_oldest = 1};
+
+    /* Filling under a byte limit would take most of the run's time. */
+    if (mix->limit != NO_LIMIT)
+        limits.max_rows = (uint32_t)stored_rows / 7 * 8;
+    assert_ok(postbag__limits_set(&db, &limits));
+    assert_ok(put(stored_rows, MESSAGE_BYTES));
+    if (mix->limit == DROP_BY_BYTES) {
+        limits.max_bytes = limits.max_rows * MESSAGE_BYTES;
+        limits.max_rows = 0;
+        assert_ok(postbag__limits_set(&db, &limits));
+    }
+    if (mix->stored == HELD || mix->stored == DEAD)
+        hold_all();
+    if (mix->stored == KEPT) {
+        start_relay(1);
+        send_some(stored_rows);
+        relay_run_ms(&relay, 2000);
+        relay_close(&relay);
+        /* as if each had been sent by itself */
+        sql_run(world.t.app,
+            "INSERT OR IGNORE INTO outbox_acks SELECT a.dest, priority, seq,"
+            " at_ms, a.boot, a.mono_ms"
+            " FROM (SELECT * FROM outbox_acks LIMIT 1) a, outbox");
+    }
+}
+
+static void measure_puts(const char *operation)
+{
+    int count = mix->is_large ? 4 : PUTS;
+
+    meter_start();
+    for (int i = 0; i < count; i++) {
+        meter_cool();
+        assert_int_equal(put(1, MESSAGE_BYTES * (mix->is_large ? 20 : 1)),
+            mix->is_refused ? SQLITE_CONSTRAINT : SQLITE_OK);
+        if (relay.is_open)
+            relay_run_ms(&relay, 1100);
+    }
+    meter_flat(operation, count);
+}
+
+static void measure_checks(void)
+{
+    const struct postbag_admin_config config = {.struct_size = sizeof(config),
+        .db_path = world.t.path,
+        .port = &world.sim.port};
+    struct postbag_database database = {.struct_size = sizeof(database)};
+    struct postbag_status status = {.struct_size = sizeof(status)};
+    struct postbag_backlog backlog = {.struct_size = sizeof(backlog)};
+    struct postbag_pressure pressure = {.struct_size = sizeof(pressure)};
+    struct postbag_admin *admin;
+    struct gauge gauge = {0};
+
+    assert_ok(postbag_admin_open(&admin, &config, NULL));
+    assert_ok(postbag__gauge_open(&gauge, &db, &world.sim.port));
+    meter_start();
+    assert_ok(postbag__gauge_read(&gauge, &pressure));
+    meter_flat("pressure", 1);
+    meter_start();
+    assert_ok(postbag_admin_database(admin, &database));
+    assert_ok(postbag_admin_status(admin, NULL, &status));
+    if (mix->stored == HELD)
+        meter_once("status", world.t.app);
+    else
+        meter_flat("status", 1);
+    meter_start();
+    assert_ok(postbag_admin_backlog(admin, NULL, &backlog));
+    if (backlog.rows[1] > PUTS)
+        meter_once("lanes", world.t.app);
+    else
+        meter_flat("lanes", 1);
+    postbag__gauge_close(&gauge);
+    postbag_admin_close(admin);
+}
+
+static void run(const void *one, int rows)
+{
+    mix = one;
+    stored_rows = rows;
+    put_rows = 0;
+    world_make(&world);
+    assert_ok(postbag__db_open(&db, world.t.path, DB_WRITE, DB_NORMAL, 0));
+    prepare_put();
+    fill();
+    measure_puts("put");
+    measure_checks();
+    start_relay(0);
+    measure_puts("put, relay offline");
+    relay_close(&relay);
+    if (mix->stored != PENDING)
+        assert_ok(put(4 * SENDS, MESSAGE_BYTES));
+    start_relay(1);
+    /* The first purge after a start passes all waiting urgent rows, once. */
+    send_some(SENDS / 2);
+    relay_run_ms(&relay, 2000);
+    meter_start();
+    meter_flat("send", send_some(SENDS));
+    relay_close(&relay);
+    sqlite3_finalize(insert);
+    postbag__db_close(&db);
+    world_remove(&world);
+}
+
+static void test_no_cost_grows_with_the_outbox(void **state)
+{
+    int missed = 0;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(mixes); i++)
+        missed += meter_compare(mixes[i].name, run, &mixes[i]);
+    assert_int_equal(missed, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_no_cost_grows_with_the_outbox)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
