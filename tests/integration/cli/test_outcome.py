@@ -28,7 +28,8 @@ class Outcome(CliTest):
         self.init()
         # like the application: so no command is the last one that closes
         self.app = sqlite3.connect(self.db)
-        self.app.execute("SELECT count(*) FROM outbox").fetchall()
+        # and no command's first sync is that of a new WAL header
+        self.app.execute("CREATE TABLE state(x)")
         self.addCleanup(self.app.close)
 
     def fails(self, *args):

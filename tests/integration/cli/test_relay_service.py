@@ -90,8 +90,8 @@ class Service(ServiceCase):
     @unittest.skipUnless(KILLPOINT, "nothing is preloaded below a sanitizer")
     def test_service_starves_the_watchdog_when_the_thread_stands_still(self):
         manager = Manager(self.path("notify"), watchdog_us=2_000_000)
-        # the first two are of the opening
-        manager.env.update(LD_PRELOAD=KILLPOINT, KILLPOINT="fdatasync:3:hang")
+        # the first three are of the opening
+        manager.env.update(LD_PRELOAD=KILLPOINT, KILLPOINT="fdatasync:4:hang")
         relay = self.serve(manager)
         self.assertEqual(manager.hear(), "READY=1")
         wait_for(lambda: "the relay's thread has been stuck for "
