@@ -19,7 +19,7 @@
 #include "postbag/stats.h"
 #include "state/run_dir.h"
 
-enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000, PARKED_FROM = 100 };
+enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000 };
 
 static void say(const struct served *d, int level, const char *text)
 {
@@ -133,13 +133,13 @@ static int has_tried_to_connect(struct served *d)
            s.lost_network > 0 || s.lost_refused > 0 || s.lost_timeout > 0;
 }
 
-/* The probe tries parked messages at the start of a connection.  Wait for its
- * answer, and for as long as messages then leave. */
-static int may_send_parked(struct served *d)
+/* Due retries and the probe go at the start of a connection.  Wait for their
+ * answers, and for as long as messages then leave. */
+static int may_send_held(struct served *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
 
-    if (!d->may_have_parked || postbag_stats(d->postbag, &s) != POSTBAG_OK)
+    if (!d->had_held || postbag_stats(d->postbag, &s) != POSTBAG_OK)
         return 0;
     if (s.connects == 0 || s.delivered != d->delivered) {
         d->delivered = s.delivered;
@@ -160,7 +160,7 @@ int served_outcome(struct served *d)
 
     if (code == CLI_OK)
         code = look(d, &s);
-    if (code == CLI_OK && (s.held == 0 || s.paused || !may_send_parked(d)))
+    if (code == CLI_OK && (s.held == 0 || s.paused || !may_send_held(d)))
         code = held_rows_were_tried(d, bulk_waits, &tried);
     if (code != CLI_OK)
         return code;
@@ -259,7 +259,7 @@ static int open_admin(struct served *d)
     if (code == CLI_OK)
         code = look(d, &s);
     d->dead_before = s.dead;
-    d->may_have_parked = s.held + s.dead > PARKED_FROM;
+    d->had_held = s.held > 0;
     d->quiet_since_ms = when_boot_ms();
     return code;
 }

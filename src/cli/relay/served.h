@@ -22,7 +22,7 @@ struct served {
     struct exec_handler *handlers;
     struct bridge *bridge; /* stays while the engine restarts */
     int64_t dead_before;
-    int may_have_parked;
+    int had_held;       /* at the start */
     uint32_t delivered; /* unchanged since: */
     int64_t quiet_since_ms;
     atomic_int is_refused;
