@@ -59,7 +59,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
  * statements first.  Undelivered messages stay queued for the next run.  The
  * cause of any result but POSTBAG_OK is logged.  Accepts NULL.
  * @param timeout_ms  longest wait for the backlog
- * @return as postbag_drain(); ESTATE (an open transaction was rolled back)
+ * @return as postbag_drain(); ESTATE (a transaction was not committed)
  * @note The thread that opened it.  Blocks up to a second longer for PUBACKs,
  *       and until a running handler returns.
  */

@@ -136,7 +136,8 @@ struct postbag_paho_config {
  * @param config  copied
  * @return POSTBAG_OK, EINVAL (the fault names the option, or the Paho libraries
  *         that cannot work together), EVERSION, ENOMEM
- * @note Any thread.  Does not block.
+ * @note Any thread.  Does not block.  Returns ESTATE in a child that was forked
+ *       while an engine ran.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_paho_new(struct postbag_transport **out,
     const struct postbag_paho_config *config, struct postbag_fault *why);

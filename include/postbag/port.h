@@ -151,8 +151,11 @@ struct postbag_port {
         that is impossible.  POSTBAG_ESTORAGE: it has already happened. */
     int (*guard_new)(void *ctx, const char *path, struct postbag_guard **out);
     /** Called before each commit.  POSTBAG_ESTORAGE: SQLite's files or locks are
-        lost for good.  POSTBAG_EBUSY: is_writing, but the write lock is lost. */
-    int (*guard_check)(void *ctx, struct postbag_guard *g, int is_writing);
+        lost for good.  In a write transaction, version is not NULL, and points to
+        a word that each commit changes.  Take a lost write lock again if that
+        word is still `expected`; else return POSTBAG_EBUSY. */
+    int (*guard_check)(void *ctx, struct postbag_guard *g,
+        const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
     /** OPTIONAL.  Called with 1 before a handler or slow part, and with 0 after
         it, on its thread.  In between, a POSTBAG_WORKER_THREAD should block

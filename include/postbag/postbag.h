@@ -161,7 +161,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
 /**
  * Queue a message in the open transaction.  It is sent if, and only if, that
  * transaction commits.  On error nothing is queued and the transaction stays
- * open, except that SQLite may roll it back on ENOSPC, EIO and ENOMEM; the
+ * open, except that it may be rolled back on ENOSPC, EIO, ENOMEM and EBUSY; the
  * commit then returns ENOTXN.
  * @param m       copied
  * @param id_out  optional; the stored ID

@@ -257,14 +257,16 @@ int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms)
     if (getpid() != a->process)
         return report(
             a, POSTBAG_ESTATE, "this handle was opened before a fork");
-    was_open = !sqlite3_get_autocommit(app->db);
+    was_open = !sqlite3_get_autocommit(app->db) ||
+               sqlite3_txn_state(app->db, NULL) == SQLITE_TXN_WRITE;
     postbag_rollback(app->writer);
     err = postbag_drain(app->engine, timeout_ms);
     (void)report(a, err, drain_text(err));
     (void)report(a, postbag_stop(app->engine, GRACE_MS),
         "messages in flight will be sent again");
     if (was_open)
-        err = report(a, POSTBAG_ESTATE, "an open transaction was rolled back");
+        err = report(a, POSTBAG_ESTATE,
+            "an open transaction or unfinished statement was not committed");
     release(a);
     return err;
 }

@@ -135,8 +135,26 @@ static int has_write_lock(int fd, off_t at, pid_t process)
     return range.l_type == F_WRLCK && range.l_pid == process;
 }
 
-int postbag__linux_guard_check(
-    void *ctx, struct postbag_guard *g, int is_writing)
+/* As a POSIX lock, which SQLite releases at the end of the transaction. */
+static int retake_write_lock(
+    int fd, const volatile uint32_t *version, uint32_t expected)
+{
+    struct flock range = {.l_type = F_WRLCK,
+        .l_whence = SEEK_SET,
+        .l_start = SHM_WRITER,
+        .l_len = 1};
+
+    if (fcntl(fd, F_SETLK, &range) != 0)
+        return POSTBAG_EBUSY;
+    if (*version == expected)
+        return POSTBAG_OK;
+    range.l_type = F_UNLCK;
+    (void)fcntl(fd, F_SETLK, &range);
+    return POSTBAG_EBUSY;
+}
+
+int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
+    const volatile uint32_t *version, uint32_t expected)
 {
     (void)ctx;
     if (links(&g->db) < 0)
@@ -148,8 +166,9 @@ int postbag__linux_guard_check(
     if (!set_lock(g->db.fd, F_RDLCK, g->byte) || links(&g->shm) <= 0 ||
         !set_lock(g->shm.fd, F_RDLCK, SHM_IN_USE))
         return POSTBAG_ESTORAGE;
-    return is_writing && has_write_lock(g->shm.fd, SHM_WRITER, g->process) == 0
-               ? POSTBAG_EBUSY
+    return version != NULL &&
+                   has_write_lock(g->shm.fd, SHM_WRITER, g->process) == 0
+               ? retake_write_lock(g->shm.fd, version, expected)
                : POSTBAG_OK;
 }
 
@@ -193,7 +212,7 @@ int postbag__linux_guard_new(
     *g = (struct postbag_guard){f.db, f.shm,
         SHARED_FIRST + (off_t)(((unsigned)process + count++) % SHARED_BYTES),
         process};
-    err = postbag__linux_guard_check(ctx, g, 0);
+    err = postbag__linux_guard_check(ctx, g, NULL, 0);
     if (err == POSTBAG_OK)
         *out = g;
     else

@@ -60,8 +60,8 @@ void postbag__linux_unlock_file(void *ctx, struct postbag_lock *l);
 int64_t postbag__linux_process_id(void *ctx);
 int postbag__linux_guard_new(
     void *ctx, const char *path, struct postbag_guard **out);
-int postbag__linux_guard_check(
-    void *ctx, struct postbag_guard *g, int is_writing);
+int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
+    const volatile uint32_t *version, uint32_t expected);
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g);
 
 /* file.c */

@@ -295,6 +295,10 @@ int postbag_paho_new(struct postbag_transport **out,
         return postbag__paho_refuse(
             why, POSTBAG_EINVAL, "postbag_paho_new: NULL argument");
     *out = NULL;
+    if (postbag__paho_is_forked())
+        return postbag__paho_refuse(why, POSTBAG_ESTATE,
+            "Paho cannot work after the fork of a running engine: call fork() "
+            "or daemon() first");
     struct paho *t = calloc(1, sizeof(*t));
     if (t == NULL)
         return postbag__paho_no_memory(why);

@@ -197,6 +197,8 @@ int postbag__paho_thread_start(
 void postbag__paho_engine_runs(struct postbag_transport *base, unsigned is_on);
 /* Like MQTTAsync_connect. */
 int postbag__paho_launch(MQTTAsync handle, const MQTTAsync_connectOptions *o);
+/* Was this process forked while an engine ran?  Paho's threads are then gone. */
+int postbag__paho_is_forked(void);
 
 /* tls_exit.c, or tls_none.c.  Once t has made an attempt, leave(t) runs on a
    thread of its own as each phase begins. */

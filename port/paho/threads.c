@@ -17,7 +17,7 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards: */
 static struct {
-    pid_t process; /* in which it runs; 0: none */
+    _Atomic pid_t process; /* in which it runs; 0: none */
     unsigned users;
     pthread_t thread;
     sem_t asked, answered;
@@ -93,6 +93,13 @@ static void release(void)
     (void)sem_post(&launcher.asked);
     (void)pthread_join(launcher.thread, NULL);
     launcher.process = 0;
+}
+
+int postbag__paho_is_forked(void)
+{
+    pid_t process = launcher.process;
+
+    return process != 0 && process != getpid();
 }
 
 void postbag__paho_engine_runs(struct postbag_transport *base, unsigned is_on)

@@ -295,7 +295,7 @@ int postbag_admin_inbox_list(struct postbag_admin *a,
 int postbag__admin_writable(struct postbag_admin *a)
 {
     if (a->is_writable)
-        return POSTBAG_OK;
+        return postbag__guard_check_process(&a->db);
     return postbag__fail(&a->db.fault, POSTBAG_ESTATE,
         "admin: the database was opened read-only");
 }

@@ -32,7 +32,8 @@ static int explain(struct db *db, int err)
         return err;
     if (err == POSTBAG_EBUSY)
         return postbag__fail(&db->fault, err,
-            "the write lock was lost, because this process closed a descriptor"
+            "another process may have taken the write lock, because this "
+            "process closed a descriptor"
             " of the -shm file: repeat the transaction");
     if (err != POSTBAG_ESTORAGE)
         return postbag__fail(&db->fault, err, "%s", postbag_error_text(err));
@@ -44,6 +45,8 @@ static int explain(struct db *db, int err)
 
 int postbag__guard_open(struct db *db, const struct postbag_port *port)
 {
+    const volatile uint32_t *index;
+
     if (postbag__db_file(db) == NULL) /* in memory */
         return POSTBAG_OK;
     db->guard.port = port;
@@ -53,6 +56,8 @@ int postbag__guard_open(struct db *db, const struct postbag_port *port)
     /* the port's locks would keep SQLite from taking an exclusive one */
     if (!POSTBAG__PORT_HAS(port, guard_new) || postbag__db_is_exclusive(db))
         return POSTBAG_OK;
+    index = postbag__db_wal_index(db);
+    db->guard.version = index == NULL ? NULL : index + INDEX_CHECKSUM;
     return explain(
         db, port->guard_new(port->ctx, postbag__db_path(db), &db->guard.locks));
 }
@@ -76,6 +81,23 @@ int postbag__guard_check_process(struct db *db)
                : POSTBAG_OK;
 }
 
+void postbag__guard_note_write_lock(struct db *db)
+{
+    if (db->guard.version != NULL)
+        db->guard.seen = *db->guard.version;
+}
+
+static int is_writing(const struct db *db)
+{
+    return sqlite3_txn_state(db->handle, "main") == SQLITE_TXN_WRITE;
+}
+
+int postbag__guard_is_overtaken(const struct db *db)
+{
+    return db->guard.version != NULL && is_writing(db) &&
+           *db->guard.version != db->guard.seen;
+}
+
 int postbag__guard_check(struct db *db)
 {
     const struct db_guard *g = &db->guard;
@@ -88,7 +110,7 @@ int postbag__guard_check(struct db *db)
             "the database was moved, deleted or replaced: open it again");
     if (g->locks != NULL)
         err = g->port->guard_check(g->port->ctx, g->locks,
-            sqlite3_txn_state(db->handle, "main") == SQLITE_TXN_WRITE);
+            is_writing(db) ? g->version : NULL, g->seen);
     if (g->wal_id != 0 && wal_id(db) != g->wal_id)
         err = POSTBAG_ESTORAGE;
     return explain(db, err);

@@ -10,8 +10,8 @@
 #include "db/handle.h"
 
 #define POSTBAG__FORKED_TEXT \
-    "this handle was opened before a fork: open Postbag and SQLite after" \
-    " fork() or daemon()"
+    "this handle was opened before a fork: call fork() or daemon() before" \
+    " you first open Postbag or SQLite"
 
 /* Call after the connection's first read in WAL mode.  From then on
  * postbag__commit checks the guard, and postbag__db_close closes it. */
@@ -24,6 +24,11 @@ void postbag__guard_close(struct db *db);
 int postbag__is_forked(const struct db *db);
 /* The same as an error: OK or ESTATE. */
 POSTBAG_CHECK int postbag__guard_check_process(struct db *db);
+/* Call after BEGIN IMMEDIATE.  If the write lock is then lost, and nobody else
+ * commits, the check takes it again. */
+void postbag__guard_note_write_lock(struct db *db);
+/* May another process have committed during this write transaction? */
+int postbag__guard_is_overtaken(const struct db *db);
 /* Would a commit last?  ESTATE: forked.  EBUSY: not this transaction's.
  * ESTORAGE: none on this connection. */
 POSTBAG_CHECK int postbag__guard_check(struct db *db);

@@ -32,7 +32,9 @@ struct db_guard {
     const struct postbag_port *port; /* NULL: not guarded */
     struct postbag_guard *locks;     /* NULL: the port has none */
     int64_t process;
-    uint64_t wal_id; /* 0: unknown */
+    uint64_t wal_id;                  /* 0: unknown */
+    const volatile uint32_t *version; /* the WAL index's checksum, or NULL */
+    uint32_t seen; /* its value when we last had the write lock */
 };
 
 struct db {
@@ -59,6 +61,7 @@ struct sqlite3_file *postbag__db_wal(struct db *db);
 const volatile uint32_t *postbag__db_wal_index(struct db *db);
 /* Of the last commit: its frame, and the pages that the file must have. */
 enum { INDEX_MAX_FRAME = 4, INDEX_PAGES = 5 };
+enum { INDEX_CHECKSUM = 11 };
 /* Absolute path of the file, symbolic links resolved; borrowed until close. */
 const char *postbag__db_path(const struct db *db);
 

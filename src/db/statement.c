@@ -291,15 +291,19 @@ int64_t postbag__last_rowid(struct db *db)
 
 int postbag__begin(struct db *db, enum db_sync sync)
 {
+    int err;
+
     if (db->owned && sync != db->sync) {
-        int err =
-            postbag__exec(db, sync == DB_FULL ? "PRAGMA synchronous=FULL"
-                                              : "PRAGMA synchronous=NORMAL");
+        err = postbag__exec(db, sync == DB_FULL ? "PRAGMA synchronous=FULL"
+                                                : "PRAGMA synchronous=NORMAL");
         if (err != POSTBAG_OK)
             return err;
         db->sync = sync;
     }
-    return postbag__exec(db, "BEGIN IMMEDIATE");
+    err = postbag__exec(db, "BEGIN IMMEDIATE");
+    if (err == POSTBAG_OK)
+        postbag__guard_note_write_lock(db);
+    return err;
 }
 
 /* A commit reaches the WAL before the WAL index.  If the index then lacks
@@ -348,8 +352,11 @@ int postbag__rollback_prepare(struct db *db)
 
 void postbag__rollback(struct db *db)
 {
+    int is_overtaken;
+
     if (!postbag__in_transaction(db) || postbag__is_forked(db))
         return;
+    is_overtaken = postbag__guard_is_overtaken(db);
     if (db->rollback != NULL) {
         (void)sqlite3_step(db->rollback);
         (void)sqlite3_reset(db->rollback);
@@ -357,6 +364,9 @@ void postbag__rollback(struct db *db)
     /* not postbag__exec, which could overwrite db->fault */
     if (postbag__in_transaction(db))
         (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
+    /* the rollback has adopted that commit, but kept the pages from before */
+    if (is_overtaken)
+        (void)sqlite3_db_release_memory(db->handle);
 }
 
 int postbag__db_end(struct db *db, int err)

@@ -312,6 +312,7 @@ static struct outcome call_handler(struct handling *h,
     const struct postbag_fault *fault;
 
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
+    postbag__guard_note_write_lock(&h->writer->db);
     h->in_handler = 1;
     tell_port(h, 1);
     o.is = consumer->handler(consumer->ctx, &row->command, h->writer);

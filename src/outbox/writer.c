@@ -138,8 +138,10 @@ int postbag_begin(struct postbag_writer *w)
     w->holds_gate = 1;
     w->newest = 0;
     err = postbag__run(&w->begin);
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK) {
+        postbag__guard_note_write_lock(&w->db);
         return err;
+    }
     leave_gate(w);
     /* SQLite's error would not name closed descriptors as the cause */
     return postbag__guard_check(&w->db) == POSTBAG_OK ? err : w->db.fault.code;
@@ -153,6 +155,8 @@ int postbag__writer_check_transaction(
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
+    if (err == POSTBAG_EBUSY) /* a COMMIT would overwrite another process's */
+        postbag__rollback(&w->db);
     if (err != POSTBAG_OK || postbag__in_transaction(&w->db))
         return err;
     return postbag__fail(&w->db.fault, POSTBAG_ENOTXN,

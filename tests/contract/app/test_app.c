@@ -3,6 +3,8 @@
 #include <sqlite3.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "broker.h"
 #include "postbag/app.h"
@@ -120,7 +122,43 @@ static void test_close_reports_a_forgotten_commit(void **state)
     assert_ok(postbag_begin(app->writer));
     assert_ok(postbag_put_text(app->writer, "t", "x"));
     assert_int_equal(postbag_app_close(app, LONG_MS), POSTBAG_ESTATE);
-    assert_has(last_line, "rolled back");
+    assert_has(last_line, "not committed");
+}
+
+static void test_close_reports_an_unfinished_write(void **state)
+{
+    sqlite3_stmt *s;
+
+    (void)state;
+    assert_ok(open_at(nowhere));
+    sql_run(app->db, "CREATE TABLE t(x)");
+    assert_ok(sqlite3_prepare_v2(
+        app->db, "INSERT INTO t VALUES (1) RETURNING x", -1, &s, NULL));
+    assert_int_equal(sqlite3_step(s), SQLITE_ROW);
+    assert_int_equal(postbag_app_close(app, 0), POSTBAG_ESTATE);
+    assert_ok(sqlite3_finalize(s));
+}
+
+/* Paho's threads are missing there, so it could never connect. */
+static void test_child_of_a_running_engine_cannot_open(void **state)
+{
+    pid_t child;
+    int status;
+
+    (void)state;
+    options.start_jitter_ms = 86400000;
+    assert_ok(open_at(nowhere));
+    mqtt.uri = nowhere;
+    child = fork();
+    if (child == 0) {
+        (void)alarm(20);
+        _exit(postbag_paho_new(&options.transport, &mqtt, NULL) !=
+                  POSTBAG_ESTATE ||
+              postbag_app_close(app, 0) != POSTBAG_ESTATE);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    assert_ok(postbag_app_close(app, 0));
 }
 
 static void assert_refused(int err, const char *cause)
@@ -157,6 +195,8 @@ int main(void)
         TEST_IN(test_sends_and_receives_over_tls),
         TEST_IN(test_connection_follows_the_options),
         TEST_IN(test_close_reports_a_forgotten_commit),
+        TEST_IN(test_close_reports_an_unfinished_write),
+        TEST_IN(test_child_of_a_running_engine_cannot_open),
         TEST_IN(test_failed_open_logs_the_cause),
     };
 

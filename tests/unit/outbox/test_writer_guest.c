@@ -176,16 +176,38 @@ static void test_older_port_notices_the_lost_wal(void **state)
     assert_true(has_failed(commit_one(), POSTBAG_ESTORAGE, "locks"));
 }
 
-static void test_commit_fails_without_the_write_lock(void **state)
+static void test_write_lock_is_taken_again(void **state)
 {
     (void)state;
     assert_ok(open_writer(&w));
+    assert_ok(commit_one());
     assert_ok(postbag_begin(w));
+    drop_locks("-shm");
     assert_ok(postbag_put(w, &message, NULL));
     drop_locks("-shm");
-    assert_true(has_failed(postbag_commit(w), POSTBAG_EBUSY, "write lock"));
-    assert_ok(commit_one());
-    assert_int_equal(visit(), 1);
+    assert_ok(postbag_commit(w));
+    assert_int_equal(visit(), 2);
+}
+
+static void test_commit_fails_without_the_write_lock(void **state)
+{
+    char line[256];
+
+    (void)state;
+    (void)snprintf(line, sizeof(line),
+        "sqlite3 %s 'INSERT INTO state VALUES (1)'", t.path);
+    assert_ok(open_writer(&w));
+    for (int i = 1; i <= 2; i++) {
+        assert_ok(postbag_begin(w));
+        drop_locks("-shm");
+        assert_ok(system(line));
+        assert_true(has_failed(
+            i == 1 ? postbag_commit(w) : postbag_put(w, &message, NULL),
+            POSTBAG_EBUSY, "write lock"));
+        assert_ok(commit_one());
+        assert_int_equal(visit(), i);
+        assert_int_equal(sql_get(t.app, "SELECT count(*) FROM state"), i);
+    }
 }
 
 static void test_commit_fails_without_the_exclusive_lock(void **state)
@@ -348,6 +370,7 @@ int main(void)
         TEST_IN(test_closing_leaves_the_locks_as_they_were),
         TEST_IN(test_connection_that_has_lost_its_wal_is_refused),
         TEST_IN(test_older_port_notices_the_lost_wal),
+        TEST_IN(test_write_lock_is_taken_again),
         TEST_IN(test_commit_fails_without_the_write_lock),
         TEST_IN(test_commit_fails_without_the_exclusive_lock),
         TEST_IN(test_exclusive_locking_mode_still_works),
