@@ -494,6 +494,15 @@ CREATE VIEW outbox_status AS SELECT o.seq, d.name AS dest, o.id, o.topic,
    NULL, NULL FROM outbox_held h WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE
    o.seq = h.seq);
 
+CREATE INDEX outbox_alike ON outbox(coalesce, key, priority, seq) WHERE
+   coalesce IS NOT NULL;
+
+CREATE INDEX outbox_held_alike ON outbox_held(dest, coalesce, key, priority,
+   seq) WHERE coalesce IS NOT NULL AND state <> 'dead';
+
+CREATE INDEX inbox_retry ON inbox(consumer, due_boot, due_ms) WHERE due_ms IS
+   NOT NULL;
+
 -- Schema 2: only while receipts are on
 
 CREATE TABLE outbox_owed(

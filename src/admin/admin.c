@@ -202,6 +202,9 @@ int postbag_admin_status(
         return err;
     now = postbag__moment_now(a->port, a->boot);
     err = postbag__status_read(&a->db, postbag__admin_dest(dest), &now, &full);
+    if (err == POSTBAG_OK)
+        err =
+            postbag__held_states_read(&a->db, postbag__admin_dest(dest), &full);
     postbag__rollback(&a->db);
     return err == POSTBAG_OK
                ? postbag__admin_hand_out(a, out, &full, sizeof(full))

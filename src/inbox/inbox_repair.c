@@ -6,6 +6,7 @@
  */
 #include "inbox/inbox_repair.h"
 
+#include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
 /* Named ones need not be dead yet; ?1 to ?4 as bind() says. */
@@ -40,7 +41,7 @@ static int run(struct db *db, struct stmt *s, int64_t *count_out)
 
     *count_out = err == POSTBAG_OK ? postbag__changes(db) : 0;
     postbag__finalize(s);
-    return err;
+    return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
 /* What was refused at the door counts from now on as taken: those after it

@@ -41,7 +41,7 @@ static const char *const texts[INBOX_STATEMENTS] = {
     [INBOX_NEXT] =
         "SELECT " COLUMNS
         " FROM main.inbox AS i WHERE consumer = ?1 AND " UNFINISHED
-        " AND state = 'due'"
+        " AND state = 'due' AND arrival >= ?5"
         " AND (due_ms IS NULL OR due_ms <= ?3 OR due_ms > ?4"
         "  OR due_boot IS NOT ?2)" IS_FIRST " ORDER BY arrival LIMIT 1",
     [INBOX_RELOAD] =
@@ -67,6 +67,7 @@ void postbag__inbox_open(struct inbox_store *s, struct db *db)
 {
     memset(s, 0, sizeof(*s));
     s->db = db;
+    s->from = INT64_MIN;
     s->feedback.db = db;
 }
 
@@ -180,9 +181,9 @@ int postbag__inbox_next(struct inbox_store *s, const char *consumer,
     *found = 0;
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__row(
-        POSTBAG__BIND(next, SQL_TEXT(consumer), SQL_BLOB(now->boot, 16),
-            SQL_INT(now->mono_ms), SQL_INT(now->furthest_ms)));
+    err = postbag__row(POSTBAG__BIND(next, SQL_TEXT(consumer),
+        SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms),
+        SQL_INT(now->furthest_ms), SQL_INT(s->from)));
     if (err != 1)
         return err;
     *found = 1;

@@ -80,6 +80,7 @@ enum inbox_statement {
     INBOX_INSERT, /* these three are in duplicates.c */
     INBOX_STORED,
     INBOX_REPEAT,
+    INBOX_BOOKMARK, /* in bookmark.c */
     INBOX_NEXT,
     INBOX_RELOAD,
     INBOX_EARLIEST,
@@ -93,6 +94,7 @@ struct inbox_store {
     struct db *db;
     struct stmt stmts[INBOX_STATEMENTS];
     struct feedback feedback;
+    int64_t from; /* postbag__inbox_next skips earlier arrivals */
 };
 
 /* The current time.  Deadlines are stored as a boot id and time since boot. */

@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "inbox/bookmark.h"
 #include "inbox/handling.h"
 
 enum {
@@ -23,11 +24,16 @@ enum {
     PAUSE_CAP_MS = 10000
 };
 
+struct progress {
+    unsigned char is_proven; /* see handling.h */
+    struct bookmark bookmark;
+};
+
 struct worker {
     const struct postbag_port *port;
     const struct consumers *consumers;
     struct handling handling;
-    unsigned char *is_proven; /* per consumer, see handling.h */
+    struct progress *progress; /* per consumer */
     struct postbag_wake *wake;
     size_t turn;     /* the consumer to try first */
     uint32_t failed; /* storage errors in a row */
@@ -78,8 +84,9 @@ static int init_worker(struct worker *w, const struct inbox_config *c)
 
     if (err != POSTBAG_OK)
         return postbag__fail(fault, err, "the port's wake_new failed");
-    w->is_proven = postbag__alloc(c->consumers->count + 1);
-    if (w->is_proven == NULL)
+    w->progress =
+        postbag__alloc((c->consumers->count + 1) * sizeof(*w->progress));
+    if (w->progress == NULL)
         return postbag__fail(fault, POSTBAG_ENOMEM, "no memory for a worker");
     return postbag__handling_open(&w->handling, c);
 }
@@ -113,7 +120,7 @@ void postbag__worker_close(struct worker *w)
     postbag__handling_close(&w->handling);
     if (w->wake != NULL)
         w->port->wake_free(w->port->ctx, w->wake);
-    postbag__free(w->is_proven);
+    postbag__free(w->progress);
     postbag__free(w);
 }
 
@@ -123,16 +130,12 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
 }
 
 /* Takes no lock. */
-static int has_due_command(
-    struct worker *w, const struct consumer *consumer, int *found_out)
+static int has_due_command(struct worker *w, size_t index, int *found_out)
 {
     struct inbox_now at = postbag__handling_now(&w->handling);
-    struct inbox_row row;
-    int err = postbag__inbox_next(
-        &w->handling.inbox, consumer->name, &at, &row, found_out);
 
-    postbag__inbox_release(&w->handling.inbox);
-    return err;
+    return postbag__bookmark_find(&w->progress[index].bookmark,
+        &w->handling.inbox, w->consumers->list[index].name, &at, found_out);
 }
 
 static int run_locked(struct worker *w, size_t index, int *did_out)
@@ -145,7 +148,7 @@ static int run_locked(struct worker *w, size_t index, int *did_out)
         return POSTBAG_OK;
     }
     err = postbag__handling_run(
-        &w->handling, consumer, &w->is_proven[index], did_out);
+        &w->handling, consumer, &w->progress[index].is_proven, did_out);
     unlock(w, consumer);
     return err;
 }
@@ -163,7 +166,7 @@ static int run_next(struct worker *w, int *did_out)
 
         err = postbag__handling_release_overdue(&w->handling, &c->list[index]);
         if (err == POSTBAG_OK && c->list[index].handler != NULL)
-            err = has_due_command(w, &c->list[index], &found);
+            err = has_due_command(w, index, &found);
         if (err == POSTBAG_OK && found)
             err = run_locked(w, index, did_out);
         if (*did_out) {

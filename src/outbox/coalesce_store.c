@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Coalescing.  The index outbox_coalesce has only rows that ask for it, so
+ * Coalescing.  Its indexes have only rows that ask for it, so
  * others pay nothing.  The trigger runs in the application's transaction, the
  * rest on the engine's thread.
  */
@@ -12,7 +12,8 @@
 /* An operator's replay is wanted as it was.  A copy that is queued for lack of
  * a receipt has `revived`, and gives way. */
 #define MAY_REPLACE " AND (NOT h.replay OR h.revived)"
-#define WAITS(alias) alias ".state IN ('retry', 'behind')"
+/* The first term lets SQLite use the index outbox_held_alike. */
+#define WAITS(alias) alias ".state <> 'dead' AND " alias ".state <> 'suspect'"
 
 /* clang-format off */
 static const struct stmt_plan plan[] = {

@@ -162,6 +162,28 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
 #define ACKED(lane) \
     "(SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = " lane ")"
 
+#define COUNT_HELD(index, where) \
+    "SELECT count(*) FROM outbox_held INDEXED BY " index " WHERE dest = ?1" \
+    " AND " where " AND seq <= " ACKED("priority")
+
+int postbag__held_states_read(
+    struct db *db, const char *dest, struct postbag_status *status)
+{
+    int err = POSTBAG_OK;
+
+    if (status->held > 0)
+        err = POSTBAG__GET(db, &status->held_retry,
+            COUNT_HELD("outbox_held_due", "state = 'retry'"), SQL_TEXT(dest));
+    if (err == POSTBAG_OK && status->held > status->held_retry)
+        err = POSTBAG__GET(db, &status->held_behind,
+            COUNT_HELD("outbox_held_key",
+                "key IS NOT NULL AND state <> 'dead' AND +state = 'behind'"),
+            SQL_TEXT(dest));
+    status->held_suspect =
+        status->held - status->held_retry - status->held_behind;
+    return err;
+}
+
 /* The lanes are merged in the order of the log, so each page is read once.  The
  * literal "priority > 0" is needed here too. */
 #define PENDING(lane) \

@@ -27,4 +27,8 @@ POSTBAG_CHECK int postbag__consumers_read(struct db *db,
     const struct moment *now,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
 
+/* Splits status->held by state, by counting index entries. */
+POSTBAG_CHECK int postbag__held_states_read(
+    struct db *db, const char *dest, struct postbag_status *status);
+
 #endif

@@ -132,26 +132,25 @@ static int read_lost(
     return err;
 }
 
-/* A row that was held ahead of the cursor still counts as pending. */
+/* The cursors have the totals.  A row that was held ahead of its cursor still
+ * counts as pending. */
 static int read_held(
     struct db *db, const char *dest, struct postbag_status *out)
 {
-    int64_t *const to[] = {
-        &out->held_retry, &out->held_behind, &out->held_suspect, &out->dead};
+    int64_t *const to[] = {&out->held, &out->dead};
     struct stmt s;
     int err = POSTBAG__SELECT(db, &s,
-        "SELECT count(*) FILTER (WHERE state = 'retry'),"
-        " count(*) FILTER (WHERE state = 'behind'),"
-        " count(*) FILTER (WHERE state = 'suspect'),"
-        " count(*) FILTER (WHERE state = 'dead')"
-        " FROM outbox_held h JOIN outbox_cursor c"
-        " ON c.dest = h.dest AND c.lane = h.priority AND h.seq <= c.acked"
-        " WHERE h.dest = ?1",
+        "SELECT live - total(state <> 'dead'), dead - total(state = 'dead')"
+        " FROM (SELECT sum(held_rows) AS live, sum(dead_rows) AS dead,"
+        "  min(acked) AS low FROM outbox_cursor"
+        "  WHERE dest = ?1 AND held_rows + dead_rows > 0)"
+        " LEFT JOIN outbox_held h ON dest = ?1 AND seq > low"
+        " AND EXISTS (SELECT 1 FROM outbox o JOIN outbox_cursor c"
+        "  ON c.dest = ?1 AND lane = o.priority"
+        "  WHERE o.seq = h.seq AND o.seq > acked)",
         SQL_TEXT(dest));
 
-    err = postbag__read_integers(&s, err, to, 4);
-    out->held = out->held_retry + out->held_behind + out->held_suspect;
-    return err;
+    return postbag__read_integers(&s, err, to, 2);
 }
 
 /* A lane's crash mark is stale once its row is settled. */

@@ -11,7 +11,8 @@
 #include "postbag/admin.h"
 #include "postbag/stats.h"
 
-/* The cost does not grow with the backlog.  ENOTFOUND: no such destination. */
+/* The cost does not grow with the backlog.  It leaves the split of `held` to
+ * postbag__held_states_read.  ENOTFOUND: no such destination. */
 POSTBAG_CHECK int postbag__status_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out);
 

@@ -26,6 +26,7 @@ static const struct step {
         " ('max_bytes', 'outbox_limit_bytes', 'max_bytes (', NULL),"
         " ('overflow', 'outbox_limit_*', 'AFTER INSERT', 'drop_oldest'))"
         " WHERE name GLOB column2 AND instr(sql, column3)"},
+    {" outbox,", "DELETE FROM outbox_meta WHERE key = 'no_bulk'"},
     {" outbox_dest,",
         "INSERT INTO outbox_dest(name) SELECT dest FROM outbox_cursor"
         " UNION SELECT dest FROM (SELECT dest FROM {marks} UNION SELECT ?1"

@@ -12,6 +12,7 @@
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "recovery/released_limits.h"
+#include "schema/indexes.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
@@ -161,7 +162,9 @@ int postbag__verify_schema(struct db *db, const struct postbag_verify *v)
     model.fault.code = POSTBAG_OK;
     if (err == POSTBAG_OK)
         err = compare_all(v, &model,
-            "SELECT type, name, sql FROM sqlite_schema WHERE sql NOT NULL", db,
+            "SELECT type, name, sql FROM sqlite_schema WHERE sql NOT NULL"
+            " AND name NOT IN (" POSTBAG__ADDED_INDEXES ")",
+            db,
             is_newer ? has_name
                      : "SELECT sql = ?3 FROM main.sqlite_schema"
                        " WHERE type = ?1 AND name = ?2",

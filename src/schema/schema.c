@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "db/query.h"
+#include "schema/indexes.h"
 #include "schema/migrations.h"
 #include "schema/names.h"
 
@@ -34,6 +35,8 @@ static int expand(struct db *db, int64_t to)
 
     postbag__skip_table_checks(db, 1);
     err = postbag__migration(to)->expand(db);
+    if (err == POSTBAG_OK && to == 1)
+        err = postbag__exec(db, POSTBAG__ADD_INDEXES);
     postbag__skip_table_checks(db, 0);
     if (err == POSTBAG_OK)
         err = postbag__rollback_prepare(db);
@@ -94,6 +97,24 @@ int postbag__schema_finish(struct db *db)
         postbag__schema_note(db, "schema_version", postbag__migration_count()));
 }
 
+/* A database that is full, busy or damaged must still open, so a failure to
+ * create them is left to the next start. */
+static int add_missing_indexes(struct db *db)
+{
+    int64_t found = 0;
+    int err = postbag__query_i64(db,
+        "SELECT count(*) FROM main.sqlite_schema"
+        " WHERE name IN (" POSTBAG__ADDED_INDEXES ")",
+        &found);
+
+    if (err != POSTBAG_OK || found >= POSTBAG__ADDED_INDEX_COUNT)
+        return err;
+    err = postbag__begin(db, DB_FULL);
+    if (err == POSTBAG_OK)
+        err = postbag__db_end(db, postbag__exec(db, POSTBAG__ADD_INDEXES));
+    return err == POSTBAG_ENOMEM ? err : POSTBAG_OK;
+}
+
 int postbag__schema_ensure(struct db *db, uint32_t max_payload)
 {
     int64_t limit = 0;
@@ -104,6 +125,8 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
     if (err == POSTBAG_OK && is_up)
         err = postbag__version_check(db, version);
     /* the usual open writes nothing */
+    if (err == POSTBAG_OK && is_up)
+        err = add_missing_indexes(db);
     if (err == POSTBAG_OK && is_up)
         err = postbag__query_i64(db,
             "SELECT value FROM outbox_meta WHERE key = 'max_payload'", &limit);

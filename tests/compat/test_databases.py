@@ -46,6 +46,8 @@ WIRE = release.samples("wire.json")
 WITHOUT_WIRE = ["false-range.db", "replies.db"]
 DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
 MIGRATE = "changed DDL needs a new schema version and a migration"
+# These only save time, and a release works beside them.
+ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # Each relay writes its own text of these for drop_oldest when it starts.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
 
@@ -158,7 +160,7 @@ class Databases(release.Case):
                 new = dict(query(self.db_path, DDL))
                 dropping = {key for key in DROPPING
                             if "AFTER INSERT" in old.get(key, "")}
-                added = {"postbag_skip_urgent"} if dropping else set()
+                added = ADDED | {"postbag_skip_urgent"} if dropping else ADDED
                 self.assertCountEqual(new, {*old, *added}, MIGRATE)
                 for key in old.keys() - dropping:
                     self.assertEqual(new[key], old[key], f"{key}: {MIGRATE}")

@@ -156,6 +156,16 @@ class DropOldest(Case):
                 ["urgent"] * 40 + newest[-30:])
             self.verify_with(build, rig.COMMAND)
 
+    def test_requeued_command(self):
+        self.begin()
+        self.db.run("INSERT INTO inbox(consumer, id, state, topic, payload,"
+                    " received_ms, content_hash)"
+                    " VALUES ('a', '1', 'dead', 't', 'p', 0, zeroblob(32))")
+        self.ok("inbox requeue", "--all")
+        self.assertIn("inbox_repairs", self.meta())
+        self.assertEqual(self.start(self.old).end(), 0)
+        self.verify_with_both()
+
 
 class KeptReplies(Case):
     # The replies so far, after the rollback and after the next upgrade.

@@ -28,6 +28,9 @@ static const struct mix mixes[] = {
     {"claimed", "'claims', 'claimed', NULL, NULL", 0},
     {"due", "'a', 'due', NULL, NULL", 0},
     {"due, a key each", "'a', 'due', 'k' || i, NULL", 0},
+    {"due, absent consumer", "'pull', 'due', 'k', NULL", 0},
+    {"waiting for a retry", "'a', 'due', NULL, " LATER, 0},
+    {"behind a retry", "'a', 'due', 'stuck', iif(i = 1, " LATER ", NULL)", 0},
 };
 
 static int handled;

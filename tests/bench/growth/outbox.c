@@ -25,7 +25,7 @@ struct mix {
 };
 
 #define PRIORITY(sql) .values = sql ", NULL, NULL, NULL"
-#define EVERYTHING .values = "i % 4, 'k' || i, 'c' || i, 86400000"
+#define EVERYTHING .values = "i % 4, 'k' || i, 'c' || (i % 3), 86400000"
 
 static const struct mix mixes[] = {
     {"bulk", PRIORITY("0")},
@@ -33,8 +33,15 @@ static const struct mix mixes[] = {
     {"bulk behind urgent", PRIORITY("i <= n")},
     {"one key, TTL", .values = "0, 'k', NULL, 86400000"},
     {"a coalesce each", .values = "0, NULL, 'c' || (i % n), NULL"},
+    {"one coalesce, a key each", .values = "0, 'k' || (i % n), 'c', NULL"},
+    {"everything", EVERYTHING},
     {"kept, everything", EVERYTHING, .stored = KEPT},
+    {"held, bulk", PRIORITY("0"), .stored = HELD},
+    {"held, everything", EVERYTHING, .stored = HELD},
+    {"dead, one coalesce", .values = "0, NULL, iif(i % 2, 'c', NULL), NULL",
+        .stored = DEAD},
     {"max_rows, urgent head", PRIORITY("i < n / 2"), .limit = DROP_BY_ROWS},
+    {"max_rows, everything", EVERYTHING, .limit = DROP_BY_ROWS},
     {"max_rows, only urgent", PRIORITY("i <= n"), .limit = DROP_BY_ROWS,
         .is_refused = 1},
     {"max_bytes, urgent head", PRIORITY("i < n / 2 OR i % 20 = 0"),

@@ -15,6 +15,7 @@ static struct postbag_status read_status(struct temp_db *t, const char *dest)
     struct postbag_status s = {0};
 
     assert_int_equal(postbag__status_read(&t->db, dest, &now, &s), POSTBAG_OK);
+    assert_int_equal(postbag__held_states_read(&t->db, dest, &s), POSTBAG_OK);
     return s;
 }
 
@@ -132,6 +133,7 @@ static void test_status_held_rows_are_told_apart_and_balance(void **state)
         "  WHEN 3 THEN 'behind' WHEN 4 THEN 'suspect' ELSE 'dead' END,"
         "  id, topic, payload, priority, retain, created_ms FROM outbox"
         " WHERE seq <= 6");
+    temp_db_run(&t, "UPDATE outbox_held SET key = 'k' WHERE seq <= 3");
     temp_db_run(&t, "UPDATE outbox_cursor SET acked = 6, settled_rows = 6"
                     " WHERE dest = 'main' AND lane = 0");
     s = read_status(&t, "main");

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: MIT */
+/* A search with a bookmark finds what a search from the start finds. */
+#include "inbox/bookmark.h"
+#include "inbox/inbox_repair.h"
+#include "inbox_world.h"
+
+static struct inbox_world *w;
+static struct inbox_store store;
+static struct bookmark bookmark;
+static const uint8_t boot[16] = {1};
+static struct inbox_now now;
+
+static int set_up(void **state)
+{
+    (void)state;
+    w = world_new();
+    postbag__inbox_open(&store, &w->t.db);
+    bookmark = (struct bookmark){0};
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    postbag__inbox_close(&store);
+    world_free(w);
+    return 0;
+}
+
+/* Key 0 is no key. */
+static void add(unsigned key)
+{
+    sql_run(w->t.db.handle,
+        "INSERT INTO inbox(consumer, id, topic, payload, received_ms, key)"
+        " VALUES ('a', randomblob(16), 't', '', 0, nullif(%u, 0))",
+        key);
+}
+
+static int64_t next(struct bookmark *with)
+{
+    struct inbox_row row;
+    int found;
+
+    now = postbag__inbox_now(&w->port, boot);
+    store.from = INT64_MIN;
+    if (with != NULL)
+        assert_ok(postbag__bookmark_find(with, &store, "a", &now, &found));
+    assert_ok(postbag__inbox_next(&store, "a", &now, &row, &found));
+    postbag__inbox_release(&store);
+    return found ? row.arrival : 0;
+}
+
+static void block_a_key(void)
+{
+    for (int i = 0; i < 100; i++)
+        add(99);
+    assert_int_equal(next(&bookmark), 1);
+    assert_ok(postbag__inbox_retry(&store, 1, &now, 3600000, 1, "later"));
+    assert_int_equal(next(&bookmark), 0);
+    assert_int_equal(bookmark.after, 100);
+}
+
+static unsigned below(unsigned bound)
+{
+    static uint32_t seed = 48;
+
+    seed = seed * 1664525u + 1013904223u;
+    return (seed >> 16) % bound;
+}
+
+static void repair_a_recent_one(void)
+{
+    const struct moment at = {0};
+    const struct postbag_inbox_choice which = {
+        .arrival = bookmark.newest - below(10)};
+    int64_t count;
+
+    assert_ok(below(2) ? postbag__inbox_requeue(&w->t.db, &which, &count)
+                       : postbag__inbox_discard(&w->t.db, &which, &at, &count));
+}
+
+static void test_bookmark_changes_no_result(void **state)
+{
+    (void)state;
+    block_a_key();
+    for (int i = 0; i < 2000; i++) {
+        int64_t arrival = next(&bookmark);
+
+        assert_int_equal(arrival, next(NULL));
+        if (arrival != 0 && below(2) == 0)
+            assert_ok(
+                postbag__inbox_retry(&store, arrival, &now, below(20), 1, "e"));
+        else if (arrival != 0)
+            assert_ok(below(3)
+                          ? postbag__inbox_done(&store, arrival, &now, 1)
+                          : postbag__inbox_dead(&store, arrival, &now, 1, "e"));
+        if (below(4) == 0)
+            add(below(4));
+        if (below(20) == 0)
+            repair_a_recent_one();
+        world_pass_ms(w, 1);
+    }
+}
+
+static void test_bookmark_notices_other_sql_within_a_minute(void **state)
+{
+    (void)state;
+    block_a_key();
+    sql_run(w->t.db.handle, "DELETE FROM inbox WHERE arrival = 1");
+    world_pass_ms(w, 60000);
+    assert_int_equal(next(&bookmark), 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_bookmark_changes_no_result),
+        TEST_IN(test_bookmark_notices_other_sql_within_a_minute),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
