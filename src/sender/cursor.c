@@ -155,6 +155,16 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
     return postbag__outbox_note_ack(&ctx->outbox, lane, l->acked, &now);
 }
 
+/* The bulk cursor also follows a long run of urgent rows, because readers have
+ * no index to skip them with. */
+static int has_moved(const struct cursor *c, int lane)
+{
+    enum { LONG_RUN = 64 };
+    const struct lane *l = &c->lanes[lane];
+
+    return l->gain.rows != 0 || (lane == 0 && l->acked - l->saved >= LONG_RUN);
+}
+
 /* Write the lanes that settled rows of their own, the lane that must be
  * reserved up to `wanted`, and the crash marks. */
 static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
@@ -162,7 +172,7 @@ static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
     int err = POSTBAG_OK;
 
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        if (c->lanes[i].gain.rows != 0 || i == wanted_lane)
+        if (has_moved(c, i) || i == wanted_lane)
             err = write_lane(c, i, i == wanted_lane ? wanted : 0);
     return err == POSTBAG_OK ? postbag__poison_write(c->poison) : err;
 }
@@ -173,7 +183,7 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
         struct lane *l = &c->lanes[i];
         int64_t hi = reservation(c, i, i == wanted_lane ? wanted : 0);
 
-        if (l->gain.rows == 0 && i != wanted_lane)
+        if (!has_moved(c, i) && i != wanted_lane)
             continue;
         l->saved = l->acked;
         postbag__anchor_note_settled(&c->ctx->lease->anchor, l->gain.rows);

@@ -36,6 +36,7 @@ static const struct mix mixes[] = {
     {"one coalesce, a key each", .values = "0, 'k' || (i % n), 'c', NULL"},
     {"everything", EVERYTHING},
     {"kept, everything", EVERYTHING, .stored = KEPT},
+    {"kept, urgent", PRIORITY("i <= n"), .stored = KEPT},
     {"held, bulk", PRIORITY("0"), .stored = HELD},
     {"held, everything", EVERYTHING, .stored = HELD},
     {"dead, one coalesce", .values = "0, NULL, iif(i % 2, 'c', NULL), NULL",
