@@ -162,6 +162,12 @@ int served_outcome(struct served *d)
         code = look(d, &s);
     if (code == CLI_OK && (s.held == 0 || s.paused || !may_send_held(d)))
         code = held_rows_were_tried(d, bulk_waits, &tried);
+    if (code == CLI_OK && tried) { /* they may have been delivered meanwhile */
+        int64_t held = s.held;
+
+        code = look(d, &s);
+        tried = s.held == held;
+    }
     if (code != CLI_OK)
         return code;
     if (atomic_load(&d->is_refused))
