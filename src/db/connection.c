@@ -136,17 +136,17 @@ static int connect_reader(struct db *db, const char *path, const char *query)
 
 static int connect_as(struct db *db, const char *path, enum db_open_mode mode)
 {
+    const char *query = (db->traits & DB_PADDED) != 0 ? "?psow=0" : NULL;
     int flags = SQLITE_OPEN_READWRITE;
 
     if ((db->traits & DB_SINGLE) != 0 && sqlite3_vfs_find(single_vfs) == NULL)
         return postbag__fail(&db->fault, POSTBAG_ESQLITE,
             "single_process: this SQLite has no VFS %s", single_vfs);
     if (mode == DB_READ)
-        return connect_reader(db, path, NULL);
+        return connect_reader(db, path, query);
     if (mode == DB_CREATE || mode == DB_SCRATCH)
         flags |= SQLITE_OPEN_CREATE;
-    return open_name(
-        db, path, (db->traits & DB_PADDED) != 0 ? "?psow=0" : NULL, flags);
+    return open_name(db, path, query, flags);
 }
 
 unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)

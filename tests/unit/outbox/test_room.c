@@ -14,6 +14,8 @@ static int set_up(void **state)
 {
     struct world *w = world_open(state);
 
+    /* as the housekeeper would */
+    assert_true(postbag__db_grow_ahead(&w->db, &w->db, 4096, 0, 0) >= 0);
     memset(&room, 0, sizeof(room));
     assert_ok(postbag__room_open(&room, &w->db, &w->sim.port));
     return 0;
