@@ -2,6 +2,7 @@
 /* Everything here comes from the one table in options.h. */
 #include "base/config.h"
 
+#include <stddef.h>
 #include <string.h>
 
 #include "base/abi.h"
@@ -10,112 +11,96 @@
 #include "base/topicfilter.h"
 #include "postbag/transport.h"
 
-struct range {
-    const char *name, *unit;
-    uint32_t min, max;
+struct option {
+    const char *words; /* name, NUL, then a number's unit or a text's default */
+    uint16_t offset, is_text;
+    uint32_t def, min, max;
 };
 
-/* Only the first error is told. */
-struct taking {
-    int err;
-    struct postbag_fault *why;
-};
+#define AT(field) offsetof(struct postbag_config, field)
+#define ROW_U32(field, def, unit) #field "\0" unit, AT(field), 0, def
+#define ROW_STR(field, def, unit) #field "\0" def, AT(field), 1, 0
+#define ROW(kind, field, def, min, max, unit, help) \
+    {ROW_##kind(field, def, unit), min, max},
+static const struct option options[] = {POSTBAG_OPTION_MAP(ROW)};
+enum { OPTIONS = sizeof(options) / sizeof(options[0]) };
 
-static void take_u32(
-    struct taking *t, uint32_t *value, uint32_t def, const struct range *range)
+static const char *after_name(const struct option *o)
+{
+    return o->words + strlen(o->words) + 1;
+}
+
+static void *field_of(struct postbag_config *c, const struct option *o)
+{
+    return (char *)c + o->offset;
+}
+
+static const struct option *find(const char *name)
+{
+    const struct option *o = options;
+
+    while (strcmp(o->words, name) != 0)
+        o++;
+    return o;
+}
+
+static int take_u32(
+    const struct option *o, uint32_t *value, struct postbag_fault *why)
 {
     if (*value == 0)
-        *value = def;
-    if (t->err != POSTBAG_OK || (*value >= range->min && *value <= range->max))
-        return;
-    t->err = postbag__fail(t->why, POSTBAG_EINVAL,
-        "option %s is %lu; it must be %lu..%lu %s", range->name,
-        (unsigned long)*value, (unsigned long)range->min,
-        (unsigned long)range->max, range->unit);
+        *value = o->def;
+    if (*value >= o->min && *value <= o->max)
+        return POSTBAG_OK;
+    return postbag__fail(why, POSTBAG_EINVAL,
+        "option %s is %lu; it must be %lu..%lu %s", o->words,
+        (unsigned long)*value, (unsigned long)o->min, (unsigned long)o->max,
+        after_name(o));
 }
 
 /* *value points to the caller's text and becomes our copy; after an error
  * NULL, so that free never meets the caller's. */
-static void take_str(struct taking *t, const char **value, const char *def,
-    const struct range *range)
+static int take_str(
+    const struct option *o, const char **value, struct postbag_fault *why)
 {
-    const char *text = *value == NULL ? def : *value;
+    const char *text = *value == NULL ? after_name(o) : *value;
     size_t len = strlen(text);
 
     *value = NULL;
-    if (t->err != POSTBAG_OK)
-        return;
-    if (len < range->min || len > range->max) {
-        t->err = postbag__fail(t->why, POSTBAG_EINVAL,
-            "option %s has %zu bytes; it must have %lu..%lu", range->name, len,
-            (unsigned long)range->min, (unsigned long)range->max);
-        return;
-    }
+    if (len < o->min || len > o->max)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option %s has %zu bytes; it must have %lu..%lu", o->words, len,
+            (unsigned long)o->min, (unsigned long)o->max);
     *value = postbag__copy(text);
     if (*value == NULL)
-        t->err = postbag__fail(t->why, POSTBAG_ENOMEM, "no memory for options");
+        return postbag__fail(why, POSTBAG_ENOMEM, "no memory for options");
+    return POSTBAG_OK;
 }
-
-/* Of each option, by the TAKE_U32 and TAKE_STR of the place. */
-#define TAKE(kind, field, def, low, high, what, help) \
-    { \
-        const struct range range = { \
-            .name = #field, .unit = what, .min = low, .max = high}; \
-        TAKE_##kind(field, def, &range) \
-    }
 
 static int take_options(struct postbag_config *c, struct postbag_fault *why)
 {
-    struct taking t = {.err = POSTBAG_OK, .why = why};
+    int err = POSTBAG_OK;
 
-#define TAKE_U32(field, def, range) take_u32(&t, &c->field, def, range);
-#define TAKE_STR(field, def, range) take_str(&t, &c->field, def, range);
-    POSTBAG_OPTION_MAP(TAKE)
-#undef TAKE_STR
-#undef TAKE_U32
-    return t.err;
+    for (const struct option *o = options; o < options + OPTIONS; o++) {
+        void *field = field_of(c, o);
+
+        if (err == POSTBAG_OK)
+            err =
+                o->is_text ? take_str(o, field, why) : take_u32(o, field, why);
+        else if (o->is_text)
+            *(const char **)field = NULL;
+    }
+    return err;
 }
 
 int postbag__config_u32(
     const char *name, uint32_t *value, struct postbag_fault *why)
 {
-    static const struct {
-        uint32_t def;
-        struct range range;
-    } all[] = {
-#define ROW(kind, field, def, low, high, what, help) \
-    ROW_##kind(field, def, low, high, what)
-#define ROW_U32(field, def, low, high, what) \
-    {def, {.name = #field, .unit = what, .min = low, .max = high}},
-#define ROW_STR(field, def, low, high, what)
-        POSTBAG_OPTION_MAP(ROW)
-#undef ROW_STR
-#undef ROW_U32
-#undef ROW
-    };
-    struct taking t = {.err = POSTBAG_OK, .why = why};
-
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-        if (strcmp(name, all[i].range.name) == 0)
-            take_u32(&t, value, all[i].def, &all[i].range);
-    return t.err;
+    return take_u32(find(name), value, why);
 }
 
 const char *postbag__config_default(const char *name)
 {
-#define ROW(kind, field, def, low, high, what, help) ROW_##kind(field, def)
-#define ROW_U32(field, def)
-#define ROW_STR(field, def) #field "\0" def "\0"
-    const char *at = POSTBAG_OPTION_MAP(ROW);
-#undef ROW_STR
-#undef ROW_U32
-#undef ROW
-
-    while (strcmp(at, name) != 0) {
-        at += strlen(at) + 1;
-        at += strlen(at) + 1;
-    }
-    return at + strlen(at) + 1;
+    return after_name(find(name));
 }
 
 /* These leave with messages or stand for topics.  A broker hangs up on a
@@ -192,19 +177,10 @@ static void free_str(const char **value)
     *value = NULL;
 }
 
-static void free_u32(const uint32_t *value)
-{
-    (void)value;
-}
-
 void postbag__config_free(struct postbag_config *c)
 {
-#define FREE_U32(field) free_u32(&c->field);
-#define FREE_STR(field) free_str(&c->field);
-#define FREE(kind, field, def, low, high, what, help) FREE_##kind(field)
-    POSTBAG_OPTION_MAP(FREE)
-#undef FREE
-#undef FREE_STR
-#undef FREE_U32
+    for (const struct option *o = options; o < options + OPTIONS; o++)
+        if (o->is_text)
+            free_str(field_of(c, o));
     free_str(&c->db_path);
 }
