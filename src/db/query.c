@@ -5,44 +5,46 @@
 
 #include "base/error.h"
 
-struct stmt *postbag__bind_all(struct stmt *s, const struct sql_arg *args)
+static struct stmt *vbind(struct stmt *s, va_list args)
 {
-    for (int i = 1; args != NULL && args->type != SQL_ARG_END; i++, args++) {
-        if (args->type == SQL_ARG_INT)
-            postbag__bind_i64(s, i, args->number);
-        else if (args->type == SQL_ARG_TEXT)
-            postbag__bind_text(s, i, args->text);
-        else
-            postbag__bind_blob(s, i, args->blob, (size_t)args->number);
+    const void *tag;
+
+    for (int i = 1; (tag = va_arg(args, void *)) != NULL; i++) {
+        if (tag == SQL_TAG_INT) {
+            postbag__bind_i64(s, i, va_arg(args, int64_t));
+        } else if (tag == SQL_TAG_TEXT) {
+            postbag__bind_text(s, i, va_arg(args, const char *));
+        } else {
+            const void *blob = va_arg(args, const void *);
+
+            postbag__bind_blob(s, i, blob, va_arg(args, size_t));
+        }
     }
     return s;
 }
 
-int postbag__run_once(
-    struct db *db, const char *sql, const struct sql_arg *args)
+int postbag__vrun_once(struct db *db, const char *sql, va_list args)
 {
     struct stmt s;
     int err = postbag__prepare(db, &s, sql);
 
     if (err == POSTBAG_OK)
-        err = postbag__run(postbag__bind_all(&s, args));
+        err = postbag__run(vbind(&s, args));
     postbag__finalize(&s);
     return err;
 }
 
-int postbag__select(
-    struct db *db, struct stmt *s, const char *sql, const struct sql_arg *args)
+static int vselect(struct db *db, struct stmt *s, const char *sql, va_list args)
 {
     int err = postbag__prepare(db, s, sql);
 
-    return err == POSTBAG_OK ? postbag__row(postbag__bind_all(s, args)) : err;
+    return err == POSTBAG_OK ? postbag__row(vbind(s, args)) : err;
 }
 
-int postbag__find_once(
-    struct db *db, int64_t *out, const char *sql, const struct sql_arg *args)
+static int vfind(struct db *db, int64_t *out, const char *sql, va_list args)
 {
     struct stmt s;
-    int found = postbag__select(db, &s, sql, args);
+    int found = vselect(db, &s, sql, args);
 
     if (found == 1 && out != NULL)
         *out = postbag__col_i64(&s, 0);
@@ -50,11 +52,57 @@ int postbag__find_once(
     return found;
 }
 
-int postbag__get_once(
-    struct db *db, int64_t *out, const char *sql, const struct sql_arg *args)
+struct stmt *postbag__bind_all(struct stmt *s, ...)
 {
-    int found = postbag__find_once(db, out, sql, args);
+    va_list args;
 
+    va_start(args, s);
+    (void)vbind(s, args);
+    va_end(args);
+    return s;
+}
+
+int postbag__run_once(struct db *db, const char *sql, ...)
+{
+    va_list args;
+    int err;
+
+    va_start(args, sql);
+    err = postbag__vrun_once(db, sql, args);
+    va_end(args);
+    return err;
+}
+
+int postbag__select(struct db *db, struct stmt *s, const char *sql, ...)
+{
+    va_list args;
+    int found;
+
+    va_start(args, sql);
+    found = vselect(db, s, sql, args);
+    va_end(args);
+    return found;
+}
+
+int postbag__find_once(struct db *db, int64_t *out, const char *sql, ...)
+{
+    va_list args;
+    int found;
+
+    va_start(args, sql);
+    found = vfind(db, out, sql, args);
+    va_end(args);
+    return found;
+}
+
+int postbag__get_once(struct db *db, int64_t *out, const char *sql, ...)
+{
+    va_list args;
+    int found;
+
+    va_start(args, sql);
+    found = vfind(db, out, sql, args);
+    va_end(args);
     if (found == 0)
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND, "no such row");
     return found == 1 ? POSTBAG_OK : found;

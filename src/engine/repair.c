@@ -54,9 +54,7 @@ static int free_lease(const struct lease *l)
 
 static int fix_tables(struct repair *r)
 {
-    static const struct gaps unknown;
     struct ledger_fix fix = {.reason = "discarded",
-        .gaps = &unknown,
         .wall_ms = r->ctx->port->wall_ms(r->ctx->port->ctx)};
     int err = postbag__begin(r->ctx->db, DB_NORMAL);
 

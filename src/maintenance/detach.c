@@ -75,17 +75,13 @@ static const char over_age[] =
     "  WHEN o.created_ms >= ?6 THEN ?5 - o.created_ms ELSE 0 END"
     " ORDER BY t.dest LIMIT 1";
 
-/* 1: d->other is the first; 0: there is none. */
-static int find_by(
-    struct detach *d, const char *sql, const struct sql_arg *args)
+/* Keeps the name that `s` has found, if any, and finalizes it. */
+static int take_other(struct detach *d, struct stmt *s, int found)
 {
-    struct stmt s;
-    int found = postbag__select(d->db, &s, sql, args);
-
     if (found == 1)
         (void)snprintf(
-            d->other, sizeof(d->other), "%s", postbag__col_string(&s, 0));
-    postbag__finalize(&s);
+            d->other, sizeof(d->other), "%s", postbag__col_string(s, 0));
+    postbag__finalize(s);
     return found;
 }
 
@@ -110,14 +106,16 @@ static int find(struct detach *d, int64_t now_us)
 {
     const struct lease *l = d->lease;
     const struct postbag_port *port = l->shared->port;
+    struct stmt s;
     int err = 0;
 
     if (d->options.after_bytes != 0)
-        err = find_by(d, over_bytes,
-            SQL_ARGS(SQL_TEXT(l->dest), SQL_INT(d->options.after_bytes)));
+        err = take_other(d, &s,
+            POSTBAG__SELECT(d->db, &s, over_bytes, SQL_TEXT(l->dest),
+                SQL_INT(d->options.after_bytes)));
     if (err == 0 && d->options.after_s != 0)
-        err = find_by(d, over_age,
-            SQL_ARGS(SQL_TEXT(l->dest),
+        err = take_other(d, &s,
+            POSTBAG__SELECT(d->db, &s, over_age, SQL_TEXT(l->dest),
                 SQL_INT((int64_t)d->options.after_s * 1000),
                 SQL_BLOB(l->boot, sizeof(l->boot)), SQL_INT(now_us / 1000),
                 SQL_INT(port->wall_ms(port->ctx)),

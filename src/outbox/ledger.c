@@ -110,6 +110,7 @@ static int record_log(struct lost_store *store, const struct deficit *d,
     const struct ledger_fix *fix)
 {
     const struct gaps *gaps = fix->gaps;
+    int ranges = gaps != NULL ? gaps->count : 0;
     struct lost all = {.lo = 1,
         .hi = d->put,
         .n = d->rows,
@@ -118,22 +119,22 @@ static int record_log(struct lost_store *store, const struct deficit *d,
     int64_t named = 0;
     int err = POSTBAG_OK;
 
-    for (int i = 0; i < gaps->count; i++)
+    for (int i = 0; i < ranges; i++)
         named += pending_in(&gaps->list[i], d->acked).n;
     if (named != d->rows) {
-        if (gaps->count > 0 && named > d->rows) {
+        if (ranges > 0 && named > d->rows) {
             all.lo = gaps->list[0].lo;
-            all.hi = gaps->list[gaps->count - 1].hi;
+            all.hi = gaps->list[ranges - 1].hi;
         }
         return postbag__lost_note(store, &all, fix->reason, fix->wall_ms);
     }
-    for (int i = 0; i < gaps->count && err == POSTBAG_OK; i++) {
+    for (int i = 0; i < ranges && err == POSTBAG_OK; i++) {
         struct lost lost = pending_in(&gaps->list[i], d->acked);
 
         if (lost.n <= 0)
             continue;
         lost.bytes = lost.n >= all.n ? all.bytes : all.bytes / all.n * lost.n;
-        lost.is_replay = gaps->is_open_ended && i == gaps->count - 1;
+        lost.is_replay = gaps->is_open_ended && i == ranges - 1;
         all.bytes -= lost.bytes;
         all.n -= lost.n;
         err = postbag__lost_note(store, &lost, fix->reason, fix->wall_ms);

@@ -26,7 +26,7 @@ void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi);
 
 struct ledger_fix {
     const char *reason;      /* for outbox_lost */
-    const struct gaps *gaps; /* where rows are missing, as far as known */
+    const struct gaps *gaps; /* where rows are missing; NULL: unknown */
     int64_t wall_ms;
     int64_t lost; /* result, added to: messages recorded as lost */
 };

@@ -207,8 +207,7 @@ static int restore_options(struct db *db)
 
 static int record_loss(struct job *j)
 {
-    static const struct gaps unknown;
-    struct ledger_fix fix = {.reason = "discarded", .gaps = &unknown};
+    struct ledger_fix fix = {.reason = "discarded"};
     uint8_t boot[16] = {0};
     struct moment now;
     int err;

@@ -64,16 +64,18 @@ int postbag__salvage_count(
     return report_table(s, t);
 }
 
-int postbag__salvage_edit_schema(
-    struct db *to, const char *sql, const struct sql_arg *args)
+int postbag__salvage_edit_schema(struct db *to, const char *sql, ...)
 {
+    va_list args;
     int err;
     int reset;
 
     postbag__db_defend(to, 0);
     err = postbag__exec(to, "PRAGMA writable_schema=ON");
+    va_start(args, sql);
     if (err == POSTBAG_OK)
-        err = postbag__run_once(to, sql, args);
+        err = postbag__vrun_once(to, sql, args);
+    va_end(args);
     reset = postbag__exec(to, "PRAGMA writable_schema=RESET");
     postbag__db_defend(to, 1);
     return err == POSTBAG_OK ? reset : err;

@@ -29,9 +29,9 @@ POSTBAG_CHECK int postbag__salvage_copy(
 /* Counts and reports a table that the caller has copied. */
 POSTBAG_CHECK int postbag__salvage_count(
     struct salvage *s, const struct salvage_table *t, int *whole_out);
-/* Runs a statement under writable_schema, then reloads the schema. */
+/* postbag__run_once under writable_schema; then reloads the schema. */
 POSTBAG_CHECK int postbag__salvage_edit_schema(
-    struct db *to, const char *sql, const struct sql_arg *args);
+    struct db *to, const char *sql, ...);
 /* Copies a table to s->lines.  Its rows are not counted. */
 POSTBAG_CHECK int postbag__salvage_aside(
     struct salvage *s, const char *name, const char *into);

@@ -216,9 +216,9 @@ static int adopt(struct job *j, const char *table)
     return postbag__salvage_edit_schema(j->s->to,
         "UPDATE sqlite_schema SET (type, name, tbl_name, sql) = (?, ?, ?, ?)"
         " WHERE type = 'table' AND name = ?",
-        SQL_ARGS(SQL_TEXT(postbag__col_text(&j->line, 0)), SQL_TEXT(j->name),
-            SQL_TEXT(postbag__col_text(&j->line, 2)),
-            SQL_TEXT(postbag__col_text(&j->line, 3)), SQL_TEXT(table)));
+        SQL_TEXT(postbag__col_text(&j->line, 0)), SQL_TEXT(j->name),
+        SQL_TEXT(postbag__col_text(&j->line, 2)),
+        SQL_TEXT(postbag__col_text(&j->line, 3)), SQL_TEXT(table), NULL);
 }
 
 /* ---- an index ---- */

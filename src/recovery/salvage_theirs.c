@@ -149,7 +149,7 @@ static int try_line(struct db *to, const struct line *l)
     /* as in SQLite's own dump, the module is not asked: its tables exist */
     err = postbag__salvage_edit_schema(to,
         "INSERT INTO main.sqlite_schema VALUES ('table', ?1, ?1, 0, ?2)",
-        SQL_ARGS(SQL_TEXT(l->name), SQL_TEXT(l->sql)));
+        SQL_TEXT(l->name), SQL_TEXT(l->sql), NULL);
     if (err == POSTBAG_OK)
         err = is_understood(to, l->name);
     if (err == POSTBAG_OK)
