@@ -3,6 +3,7 @@
  * The options of postbag_paho_new: copy them, fill in the defaults and validate
  * them.  An error names the option and never shows a secret.
  */
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,60 +18,71 @@
 
 /* ---- copying ------------------------------------------------------------- */
 
-struct range {
+struct option {
     const char *name;
-    uint32_t min;
-    uint32_t max;
+    uint16_t offset, is_text;
+    uint32_t def, min, max;
 };
 
-static int copy_u32(uint32_t *out, uint32_t in, uint32_t def,
-    const struct range *range, struct postbag_fault *why)
+#define AT(field) offsetof(struct postbag_paho_config, field)
+#define ROW_U32(def) 0, def
+#define ROW_STR(def) 1, 0 /* no string option has a default */
+#define ROW(kind, field, def, min, max, unit, help) \
+    {#field, AT(field), ROW_##kind(def), min, max},
+static const struct option options[] = {POSTBAG_PAHO_OPTION_MAP(ROW)};
+enum { OPTIONS = sizeof(options) / sizeof(options[0]) };
+
+static const char *text_at(const struct postbag_paho_config *c, size_t offset)
 {
-    *out = in == 0 ? def : in;
-    if (*out >= range->min && *out <= range->max)
-        return POSTBAG_OK;
-    return postbag__paho_refuse(why, POSTBAG_EINVAL,
-        "%s: %lu is outside the range %lu to %lu", range->name,
-        (unsigned long)in, (unsigned long)range->min,
-        (unsigned long)range->max);
+    return *(const char *const *)(const void *)((const char *)c + offset);
 }
 
-/* No string option has a default. */
-static int copy_str(const char **out, const char *in, const struct range *range,
+static const char *name_at(size_t offset)
+{
+    const struct option *o = options;
+    while (o->offset != offset)
+        o++;
+    return o->name;
+}
+
+static int copy_u32(uint32_t *out, const uint32_t *in, const struct option *o,
+    struct postbag_fault *why)
+{
+    *out = *in == 0 ? o->def : *in;
+    if (*out >= o->min && *out <= o->max)
+        return POSTBAG_OK;
+    return postbag__paho_refuse(why, POSTBAG_EINVAL,
+        "%s: %lu is outside the range %lu to %lu", o->name, (unsigned long)*in,
+        (unsigned long)o->min, (unsigned long)o->max);
+}
+
+static int copy_str(const char **out, const char *in, const struct option *o,
     struct postbag_fault *why)
 {
     if (in == NULL)
         return POSTBAG_OK;
     size_t len = strlen(in);
-    if (len < range->min || len > range->max)
+    if (len < o->min || len > o->max)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
-            "%s: %zu bytes long, must be %lu to %lu", range->name, len,
-            (unsigned long)range->min, (unsigned long)range->max);
+            "%s: %zu bytes long, must be %lu to %lu", o->name, len,
+            (unsigned long)o->min, (unsigned long)o->max);
     *out = strdup(in);
     if (*out == NULL)
         return postbag__paho_no_memory(why);
     return POSTBAG_OK;
 }
 
-#define RANGE(name, min, max) \
-    &(const struct range) \
-    { \
-#name, min, max \
-    }
-#define COPY_U32(name, def, min, max) \
-    copy_u32(&out->name, in->name, def, RANGE(name, min, max), why)
-#define COPY_STR(name, def, min, max) \
-    copy_str(&out->name, in->name, RANGE(name, min, max), why)
-#define COPY(kind, name, def, min, max, unit, help) \
-    if (err == POSTBAG_OK) \
-        err = COPY_##kind(name, def, min, max);
-
-/* NOLINTNEXTLINE(readability-function-cognitive-complexity): one per option */
 static int copy_values(struct postbag_paho_config *out,
     const struct postbag_paho_config *in, struct postbag_fault *why)
 {
     int err = POSTBAG_OK;
-    POSTBAG_PAHO_OPTION_MAP(COPY)
+    for (size_t i = 0; i < OPTIONS && err == POSTBAG_OK; i++) {
+        const struct option *o = &options[i];
+        const void *from = (const char *)in + o->offset;
+        void *to = (char *)out + o->offset;
+        err = o->is_text ? copy_str(to, text_at(in, o->offset), o, why)
+                         : copy_u32(to, from, o, why);
+    }
     return err;
 }
 
@@ -109,19 +121,11 @@ static unsigned is_alpn(const char *names)
 /* The first option that is set and requires TLS, or NULL. */
 static const char *tls_option(const struct postbag_paho_config *c)
 {
-    const struct {
-        const char *name, *value;
-    } options[] = {
-        {"server_name", c->server_name},
-        {"ca_file", c->ca_file},
-        {"ca_path", c->ca_path},
-        {"cert_file", c->cert_file},
-        {"alpn", c->alpn},
-        {"psk_identity", c->psk_identity},
-    };
-    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
-        if (options[i].value != NULL)
-            return options[i].name;
+    static const uint16_t tls[] = {AT(server_name), AT(ca_file), AT(ca_path),
+        AT(cert_file), AT(alpn), AT(psk_identity)};
+    for (size_t i = 0; i < sizeof(tls) / sizeof(tls[0]); i++) {
+        if (text_at(c, tls[i]) != NULL)
+            return name_at(tls[i]);
     }
     return NULL;
 }
@@ -155,37 +159,37 @@ static int check_tls(const struct postbag_paho_config *c,
 }
 
 struct pair {
-    const char *name, *value;
-    const char *other_name, *other;
+    uint16_t one, other; /* offsets */
 };
 
 /* Options that require or exclude each other. */
 static int check_pairs(
     const struct postbag_paho_config *c, struct postbag_fault *why)
 {
-    const struct pair needs[] = {
-        {"key_file", c->key_file, "cert_file", c->cert_file},
-        {"key_password", c->key_password, "cert_file", c->cert_file},
-        {"psk_identity", c->psk_identity, "psk_file", c->psk_file},
-        {"psk_file", c->psk_file, "psk_identity", c->psk_identity},
+    static const struct pair needs[] = {
+        {AT(key_file), AT(cert_file)},
+        {AT(key_password), AT(cert_file)},
+        {AT(psk_identity), AT(psk_file)},
+        {AT(psk_file), AT(psk_identity)},
     };
-    const struct pair excludes[] = {
-        {"password_file", c->password_file, "password", c->password},
-        {"psk_identity", c->psk_identity, "ca_file", c->ca_file},
-        {"psk_identity", c->psk_identity, "ca_path", c->ca_path},
-        {"psk_identity", c->psk_identity, "cert_file", c->cert_file},
+    static const struct pair excludes[] = {
+        {AT(password_file), AT(password)},
+        {AT(psk_identity), AT(ca_file)},
+        {AT(psk_identity), AT(ca_path)},
+        {AT(psk_identity), AT(cert_file)},
     };
     for (size_t i = 0; i < sizeof(needs) / sizeof(needs[0]); i++) {
         const struct pair *p = &needs[i];
-        if (p->value != NULL && p->other == NULL)
-            return postbag__paho_refuse(
-                why, POSTBAG_EINVAL, "%s: needs %s", p->name, p->other_name);
+        if (text_at(c, p->one) != NULL && text_at(c, p->other) == NULL)
+            return postbag__paho_refuse(why, POSTBAG_EINVAL, "%s: needs %s",
+                name_at(p->one), name_at(p->other));
     }
     for (size_t i = 0; i < sizeof(excludes) / sizeof(excludes[0]); i++) {
         const struct pair *p = &excludes[i];
-        if (p->value != NULL && p->other != NULL)
+        if (text_at(c, p->one) != NULL && text_at(c, p->other) != NULL)
             return postbag__paho_refuse(why, POSTBAG_EINVAL,
-                "%s: cannot be combined with %s", p->name, p->other_name);
+                "%s: cannot be combined with %s", name_at(p->one),
+                name_at(p->other));
     }
     return POSTBAG_OK;
 }
@@ -213,19 +217,14 @@ static int check_will(
 static int check_texts(
     const struct postbag_paho_config *c, struct postbag_fault *why)
 {
-    const struct {
-        const char *name, *value;
-    } texts[] = {
-        {"client_id", c->client_id},
-        {"username", c->username},
-        {"will_topic", c->will_topic},
-        {"server_name", c->server_name},
-    };
+    static const uint16_t texts[] = {
+        AT(client_id), AT(username), AT(will_topic), AT(server_name)};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        const char *value = texts[i].value;
+        const char *value = text_at(c, texts[i]);
         if (value != NULL && !postbag_is_mqtt_text(value, strlen(value)))
             return postbag__paho_refuse(why, POSTBAG_EINVAL,
-                "%s: is not UTF-8, or has control characters", texts[i].name);
+                "%s: is not UTF-8, or has control characters",
+                name_at(texts[i]));
     }
     /* OpenSSL would accept any subdomain. */
     if (c->server_name != NULL && c->server_name[0] == '.')
@@ -287,10 +286,6 @@ int postbag__paho_config_load(struct paho *t,
     return err;
 }
 
-#define FREE_U32(name) (void)c->name
-#define FREE_STR(name) free((void *)(uintptr_t)c->name)
-#define FREE(kind, name, def, min, max, unit, help) FREE_##kind(name);
-
 static void wipe(const char *secret)
 {
     if (secret != NULL)
@@ -306,7 +301,10 @@ void postbag__paho_config_free(struct paho *t)
     wipe(c->proxy);
     wipe(t->servers.proxy_login);
     free(t->servers.proxy_login);
-    POSTBAG_PAHO_OPTION_MAP(FREE)
+    for (size_t i = 0; i < OPTIONS; i++) {
+        if (options[i].is_text)
+            free((void *)(uintptr_t)text_at(c, options[i].offset));
+    }
     for (size_t i = 0; i < t->servers.count; i++)
         free(t->servers.list[i].assigned_id);
     free(t->servers.list);
