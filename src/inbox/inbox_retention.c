@@ -9,6 +9,7 @@
 #include "db/write_turn.h"
 #include "inbox/inbox_store.h"
 #include "inbox/retained.h"
+#include "schema/sql_parts.h"
 
 enum {
     BATCH_ROWS = 64,
@@ -34,15 +35,17 @@ struct range {
         SQL_BLOB((now).boot, sizeof((now).boot)), SQL_INT((now).mono_ms), \
         SQL_INT((now).wall_ms < POSTBAG_CLOCK_IS_SET_MS ? 0 : (now).wall_ms), \
         SQL_INT(limit), SQL_INT(POSTBAG_CLOCK_IS_SET_MS)
-#define DONE_IN_RANGE \
-    "main.inbox WHERE arrival > ?1 AND arrival <= ?2 AND state = 'done'"
-#define DONE_MS "coalesce(processed_ms, received_ms)"
-/* The least time since a row was done: postbag__moment_age_ms in SQL. */
-#define AGE \
-    "iif(boot IS ?3, ?4 - mono_ms, max(iif(boot IS NULL, 0, ?4)," \
-    " iif(" DONE_MS " >= ?7 AND ?5 > 0, ?5 - " DONE_MS ", 0)))"
-/* Done before the clock was set, and the clock is set now. */
-#define UNDATED "(?5 > 0 AND " DONE_MS " < ?7)"
+static const struct sql_part parts[] = {
+    {"{done_in_range}",
+        "main.inbox WHERE arrival > ?1 AND arrival <= ?2 AND state = 'done'"},
+    /* the least time since a row was done: postbag__moment_age_ms in SQL */
+    {"{age}", "iif(boot IS ?3, ?4 - mono_ms, max(iif(boot IS NULL, 0, ?4),"
+              " iif({done_ms} >= ?7 AND ?5 > 0, ?5 - {done_ms}, 0)))"},
+    /* done before the clock was set, and the clock is set now */
+    {"{undated}", "(?5 > 0 AND {done_ms} < ?7)"},
+    {"{done_ms}", "coalesce(processed_ms, received_ms)"},
+    {0},
+};
 
 /* Each query that uses this may return no row, which leaves its result 0. */
 static int error_of(int found)
@@ -66,8 +69,8 @@ static int delete_old(struct db *db, const struct range *r,
 {
     struct stmt s;
     int err = POSTBAG__SELECT(db, &s,
-        "DELETE FROM " DONE_IN_RANGE " AND " AGE " > ?6"
-        " RETURNING " POSTBAG__RETAINED_COLUMNS,
+        SQL_WITH(parts, "DELETE FROM {done_in_range} AND {age} > ?6"
+                        " RETURNING " POSTBAG__RETAINED_COLUMNS),
         RANGE_ARGS(r, p->now, p->keep_ms));
 
     for (; err == 1; err = postbag__row(&s)) {
@@ -85,9 +88,10 @@ static int delete_excess(struct db *db, const struct range *r,
 {
     struct stmt s;
     int err = POSTBAG__SELECT(db, &s,
-        "DELETE FROM main.inbox WHERE arrival IN (SELECT arrival "
-        "FROM " DONE_IN_RANGE " ORDER BY arrival LIMIT ?6)"
-        " RETURNING " POSTBAG__RETAINED_COLUMNS ", " AGE,
+        SQL_WITH(parts,
+            "DELETE FROM main.inbox WHERE arrival IN (SELECT arrival "
+            "FROM {done_in_range} ORDER BY arrival LIMIT ?6)"
+            " RETURNING " POSTBAG__RETAINED_COLUMNS ", {age}"),
         RANGE_ARGS(r, p->now, sweep->excess));
 
     for (; err == 1; err = postbag__row(&s)) {
@@ -118,10 +122,10 @@ static int purge_range(struct db *db, const struct range *r,
     if (err != POSTBAG_OK)
         return err;
     err = POSTBAG__RUN(db,
-        "UPDATE main.inbox SET processed_ms ="
-        " ?5 - iif(boot IS ?3, ?4 - mono_ms, 0)"
-        " WHERE arrival IN (SELECT arrival FROM " DONE_IN_RANGE " AND " UNDATED
-        ")",
+        SQL_WITH(parts, "UPDATE main.inbox SET processed_ms ="
+                        " ?5 - iif(boot IS ?3, ?4 - mono_ms, 0)"
+                        " WHERE arrival IN (SELECT arrival FROM "
+                        "{done_in_range} AND {undated})"),
         RANGE_ARGS(r, p->now, p->keep_ms));
     if (err == POSTBAG_OK)
         err = delete_old(db, r, p, &deleted);
@@ -154,8 +158,8 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
         err = find_range(db, p->rows, &r);
     if (err == POSTBAG_OK && r.to > r.from)
         err = POSTBAG__GET(db, &has_work,
-            "SELECT EXISTS (SELECT 1 FROM " DONE_IN_RANGE
-            " AND (?8 > 0 OR " UNDATED " OR " AGE " > ?6))",
+            SQL_WITH(parts, "SELECT EXISTS (SELECT 1 FROM {done_in_range}"
+                            " AND (?8 > 0 OR {undated} OR {age} > ?6))"),
             RANGE_ARGS(&r, p->now, p->keep_ms), SQL_INT(next.excess));
     if (err == POSTBAG_OK && has_work)
         err = purge_range(db, &r, p, &next, deleted_out);

@@ -2,8 +2,6 @@
 /* See sql_guard.h. */
 #include "maintenance/sql_guard.h"
 
-#include <stdio.h>
-
 #include "db/query.h"
 #include "db/write_turn.h"
 #include "schema/fragments.h"
@@ -11,7 +9,6 @@
 
 /* For the pages of other tables, and the rest of the last row's page. */
 enum { SLACK_BYTES = 16 * 1024 };
-enum { SQL_BYTES = 2048 };
 
 /* {pages}: two upper bounds for the pages of all rows so far.  A row wastes at
  * most its own size, and at most half a page.  The running total has only topics
@@ -21,11 +18,8 @@ static const struct sql_part parts[] = {
     {"{left}", "SELECT max(value - iif(key = 'room_small', small, large))"
                " FROM {pages} CROSS JOIN outbox_meta"
                " WHERE key IN ('room_small', 'room_large')"},
-    {"{pages}",
-        "(SELECT 2 * b + 128 * n AS small, b + 2176 * n AS large FROM"
-        " (SELECT " POSTBAG__BYTES_PUT(
-            "") " AS b,"
-                " (SELECT ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1))"},
+    {"{pages}", "(SELECT 2 * b + 128 * n AS small, b + 2176 * n AS large FROM"
+                " (SELECT {bytes_put} AS b, {put} AS n LIMIT 1))"},
     {"{extra}", "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')"
                 " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')"
                 " || ifnull(NEW.coalesce, '') AS BLOB))"},
@@ -45,13 +39,6 @@ static const char *const triggers[] = {
         " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload'); END",
     [GUARD_CLOSED] = POSTBAG__CREATE_ROOM_GUARD,
 };
-
-static const char *expand(char sql[SQL_BYTES], const char *text)
-{
-    (void)snprintf(sql, SQL_BYTES, "%s", text);
-    postbag__sql_expand(sql, SQL_BYTES, parts);
-    return sql;
-}
 
 void postbag__sql_guard_init(struct sql_guard *g, struct disk_space *space)
 {
@@ -87,10 +74,9 @@ static int needs_renewal(struct sql_guard *g)
     const struct disk_space *space = g->space;
     int64_t wanted = allowance(space);
     int64_t left;
-    char sql[SQL_BYTES];
     int err = g->left.handle != NULL ? POSTBAG_OK
                                      : postbag__prepare(space->db, &g->left,
-                                           expand(sql, "{left}"));
+                                           SQL_WITH(parts, "{left}"));
 
     if (err == POSTBAG_OK)
         err = postbag__only_row(&g->left);
@@ -107,7 +93,6 @@ static int needs_renewal(struct sql_guard *g)
 static int write_state(struct sql_guard *g, enum guard_state state)
 {
     struct db *db = g->space->db;
-    char sql[SQL_BYTES];
     int err = POSTBAG_OK;
 
     if (state != g->state)
@@ -116,13 +101,14 @@ static int write_state(struct sql_guard *g, enum guard_state state)
                               "DELETE FROM outbox_meta WHERE key IN "
                               "('room_small', 'room_large')");
     if (err == POSTBAG_OK && state != g->state)
-        err = postbag__exec(db, expand(sql, triggers[state]));
+        err = postbag__exec(db, SQL_WITH(parts, triggers[state]));
     if (err != POSTBAG_OK || state != GUARD_METERED)
         return err;
     return POSTBAG__RUN(db,
-        expand(sql, "REPLACE INTO outbox_meta SELECT column1,"
-                    " ?1 + iif(column1 = 'room_small', small, large)"
-                    " FROM {pages}, (VALUES ('room_small'), ('room_large'))"),
+        SQL_WITH(parts,
+            "REPLACE INTO outbox_meta SELECT column1,"
+            " ?1 + iif(column1 = 'room_small', small, large)"
+            " FROM {pages}, (VALUES ('room_small'), ('room_large'))"),
         SQL_INT(allowance(g->space)));
 }
 

@@ -12,6 +12,7 @@
 #include "outbox/profile_store.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
+#include "schema/sql_parts.h"
 
 enum { NAME_MAX_BYTES = 64 };
 
@@ -43,7 +44,7 @@ static int run_all_for(
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = POSTBAG__RUN(db, sql[i], SQL_TEXT(name));
+        err = POSTBAG__RUN(db, SQL_WITH(NULL, sql[i]), SQL_TEXT(name));
     return err;
 }
 
@@ -67,7 +68,7 @@ static const char *const from_now[] = {
     "  UNION ALL SELECT 3) WHERE name = ?1",
 
     "UPDATE outbox_cursor SET settled_rows = acked, passed = acked,"
-    " settled_bytes = " POSTBAG__BYTES_PUT("") " WHERE dest = ?1 AND lane = 0",
+    " settled_bytes = {bytes_put} WHERE dest = ?1 AND lane = 0",
 };
 
 static int add(struct db *db, const char *name, enum postbag_from from)

@@ -5,6 +5,7 @@
 #include "db/query.h"
 #include "outbox/lost_store.h"
 #include "schema/schema.h"
+#include "schema/sql_parts.h"
 
 void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi)
 {
@@ -14,19 +15,21 @@ void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi)
     g->list[g->count - 1].hi = hi;
 }
 
-#define PUT "(SELECT ifnull(max(seq), 0) FROM outbox)"
-#define BYTES "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
+static const struct sql_part parts[] = {
+    {"{size}", "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"},
+    {0},
+};
 
 static const char *const repairs[] = {
     /* a cursor beyond the end of the log would skip what is put next */
-    "UPDATE outbox_cursor SET acked = min(acked, " PUT "),"
-    " sent_hi = max(sent_hi, min(acked, " PUT ")) WHERE dest = ?1",
+    "UPDATE outbox_cursor SET acked = min(acked, {put}),"
+    " sent_hi = max(sent_hi, min(acked, {put})) WHERE dest = ?1",
 
     "UPDATE outbox_cursor SET (held_rows, held_bytes, dead_rows, dead_bytes) ="
     " (SELECT count(*) FILTER (WHERE state <> 'dead'),"
-    "  ifnull(sum(" BYTES ") FILTER (WHERE state <> 'dead'), 0),"
+    "  ifnull(sum({size}) FILTER (WHERE state <> 'dead'), 0),"
     "  count(*) FILTER (WHERE state = 'dead'),"
-    "  ifnull(sum(" BYTES ") FILTER (WHERE state = 'dead'), 0)"
+    "  ifnull(sum({size}) FILTER (WHERE state = 'dead'), 0)"
     "  FROM outbox_held WHERE dest = ?1 AND priority = lane) WHERE dest = ?1",
 
     /* rows that wait behind one that is gone */
@@ -47,21 +50,20 @@ static int measure(struct db *db, const char *dest, struct deficit *out)
 {
     static const char sql[] =
         "WITH above AS MATERIALIZED (SELECT count(*) AS n,"
-        "  ifnull(sum(" BYTES "), 0) AS bytes FROM outbox o CROSS JOIN"
+        "  ifnull(sum({size}), 0) AS bytes FROM outbox o CROSS JOIN"
         "  outbox_cursor c ON c.dest = ?1 AND c.lane = o.priority"
         "  WHERE o.seq > c.acked)"
-        " SELECT " PUT " - sum(settled_rows) - (SELECT n FROM above),"
-        " ifnull(" POSTBAG__BYTES_PUT(
-            "") ", 0) - sum(settled_bytes)"
-                "  - (SELECT bytes FROM above),"
-                " sum(settled_rows + replayed - delivered - dropped - passed)"
-                "  - (SELECT count(*) FROM outbox_held h JOIN outbox_cursor c"
-                "   ON c.dest = h.dest AND c.lane = h.priority"
-                "   WHERE h.dest = ?1 AND h.seq <= c.acked),"
-                " " PUT ", sum(acked) FILTER (WHERE lane = 0)"
-                " FROM outbox_cursor WHERE dest = ?1";
+        " SELECT {put} - sum(settled_rows) - (SELECT n FROM above),"
+        " ifnull({bytes_put}, 0) - sum(settled_bytes)"
+        "  - (SELECT bytes FROM above),"
+        " sum(settled_rows + replayed - delivered - dropped - passed)"
+        "  - (SELECT count(*) FROM outbox_held h JOIN outbox_cursor c"
+        "   ON c.dest = h.dest AND c.lane = h.priority"
+        "   WHERE h.dest = ?1 AND h.seq <= c.acked),"
+        " {put}, sum(acked) FILTER (WHERE lane = 0)"
+        " FROM outbox_cursor WHERE dest = ?1";
     struct stmt s;
-    int err = postbag__prepare(db, &s, sql);
+    int err = postbag__prepare(db, &s, SQL_WITH(parts, sql));
 
     if (err != POSTBAG_OK)
         return err;
@@ -165,7 +167,7 @@ int postbag__ledger_fix(struct db *db, const char *dest, struct ledger_fix *fix)
 
     for (size_t i = 0;
          i < sizeof(repairs) / sizeof(repairs[0]) && err == POSTBAG_OK; i++)
-        err = POSTBAG__RUN(db, repairs[i], SQL_TEXT(dest));
+        err = POSTBAG__RUN(db, SQL_WITH(parts, repairs[i]), SQL_TEXT(dest));
     if (err == POSTBAG_OK)
         err = measure(db, dest, &d);
     if (err == POSTBAG_OK)

@@ -2,17 +2,27 @@
 #include "outbox/parked_store.h"
 
 #include "db/query.h"
+#include "schema/sql_parts.h"
+
+/* 1 and the column of the lane's first result row, 0, or an error. */
+static int find_parked(
+    struct held_store *h, const char *column, int lane, int64_t *out)
+{
+    const struct sql_part parts[] = {{"{column}", column}, {0}};
+
+    return POSTBAG__FIND(h->db, out,
+        SQL_WITH(parts, "SELECT {column}" HELD_PARKED_ROWS), SQL_TEXT(h->dest),
+        SQL_INT(lane));
+}
 
 int postbag__parked_range(
     struct held_store *h, int lane, int64_t *first, int64_t *last)
 {
-    int err = POSTBAG__GET(h->db, first, "SELECT min(seq)" HELD_PARKED_ROWS,
-        SQL_TEXT(h->dest), SQL_INT(lane));
+    int found = find_parked(h, "min(seq)", lane, first);
 
-    return err != POSTBAG_OK
-               ? err
-               : POSTBAG__GET(h->db, last, "SELECT max(seq)" HELD_PARKED_ROWS,
-                     SQL_TEXT(h->dest), SQL_INT(lane));
+    if (found == 1)
+        found = find_parked(h, "max(seq)", lane, last);
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 int postbag__count_refused(struct held_store *h, int most, int64_t since_ms)
@@ -21,8 +31,7 @@ int postbag__count_refused(struct held_store *h, int most, int64_t since_ms)
     int err;
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
-        err = POSTBAG__FIND(h->db, NULL, "SELECT 1" HELD_PARKED_ROWS,
-            SQL_TEXT(h->dest), SQL_INT(i));
+        err = find_parked(h, "1", i, NULL);
         if (err != 0)
             return err < 0 ? err : most;
     }

@@ -9,8 +9,8 @@
 
 #include "base/error.h"
 #include "db/query.h"
-#include "schema/fragments.h"
 #include "schema/receipt_schema.h"
+#include "schema/sql_parts.h"
 
 enum {
     LANES = 4,
@@ -35,27 +35,18 @@ static int find_end(struct db *db, int64_t *end)
     return err;
 }
 
-static int run_for_i64(struct stmt *s, int64_t *out)
-{
-    int err = postbag__row(s);
-
-    if (err == 1) {
-        *out = postbag__col_i64(s, 0);
-        err = POSTBAG_OK;
-    }
-    return err;
-}
-
 /*
+ * How far every destination settled the lane long enough ago.
+ *
  * The low end of outbox_acks only: it is in the order of settling, and so of
  * age.  In the boot that wrote an entry CLOCK_BOOTTIME tells its age, whatever
  * the wall clock did.  In a later boot it is as old as that boot at least, and
  * as the wall clock says, if that was set then and did not go back since.
  */
-static int prepare_expired(struct db *db, struct stmt *s, const struct purge *p,
-    int lane, const struct moment *now)
+static int find_expired(struct db *db, const struct purge *p, int lane,
+    const struct moment *now, int64_t *limit)
 {
-    int err = postbag__prepare(db, s,
+    return POSTBAG__GET(db, limit,
         "SELECT ifnull(min(max(d.first_seq - 1, min(ifnull(c.acked, 0),"
         "  ifnull((SELECT max(upto) FROM"
         "   (SELECT upto, at_ms, boot, mono_ms FROM outbox_acks a"
@@ -64,19 +55,11 @@ static int prepare_expired(struct db *db, struct stmt *s, const struct purge *p,
         "   WHERE iif(boot IS ?4, ?5 - mono_ms >= ?6,"
         "    ?5 >= ?6 OR at_ms BETWEEN ?7 AND ?8 - ?6)), 0)))), 0)"
         " FROM outbox_dest d LEFT JOIN outbox_cursor c"
-        "  ON c.dest = d.name AND c.lane = ?1");
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(s, 1, lane);
-    postbag__bind_i64(s, 2, p->from[lane]);
-    postbag__bind_i64(s, 3, ENTRIES);
-    postbag__bind_blob(s, 4, now->boot, sizeof(now->boot));
-    postbag__bind_i64(s, 5, now->mono_ms);
-    postbag__bind_i64(s, 6, p->keep_ms);
-    postbag__bind_i64(s, 7, POSTBAG_CLOCK_IS_SET_MS);
-    postbag__bind_i64(s, 8, now->wall_ms);
-    return POSTBAG_OK;
+        "  ON c.dest = d.name AND c.lane = ?1",
+        SQL_INT(lane), SQL_INT(p->from[lane]), SQL_INT(ENTRIES),
+        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
+        SQL_INT(p->keep_ms), SQL_INT(POSTBAG_CLOCK_IS_SET_MS),
+        SQL_INT(now->wall_ms));
 }
 
 /* How far every destination has settled the lane. */
@@ -87,20 +70,6 @@ static int find_settled(struct db *db, int lane, int64_t *limit)
         " FROM outbox_dest d LEFT JOIN outbox_cursor c"
         "  ON c.dest = d.name AND c.lane = ?1",
         SQL_INT(lane));
-}
-
-/* ... and long enough ago. */
-static int find_expired(struct db *db, const struct purge *p, int lane,
-    const struct moment *now, int64_t *limit)
-{
-    struct stmt s;
-    int err = prepare_expired(db, &s, p, lane, now);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = run_for_i64(&s, limit);
-    postbag__finalize(&s);
-    return err;
 }
 
 /* Lowers the limit to what every destination with receipts has confirmed. */
@@ -138,21 +107,21 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
  * or SQLite does not use the index of urgent rows; bulk has none and walks
  * the log.
  */
-#define IN_RANGE "seq > ?1 AND seq <= ?2"
 #define IS_URGENT " AND priority > 0 AND priority = ?3"
+static const struct sql_part bulk[] = {
+    {"{if_urgent}", ""}, {"{of_lane}", " AND priority = 0"}, {0}};
+static const struct sql_part urgent[] = {
+    {"{if_urgent}", IS_URGENT}, {"{of_lane}", IS_URGENT}, {0}};
 
 static int prepare_range(struct db *db, struct stmt *s, const char *sql,
     const struct purge *p, int lane, int64_t upto)
 {
-    int err = postbag__prepare(db, s, sql);
+    int err = postbag__prepare(db, s, SQL_WITH(lane == 0 ? bulk : urgent, sql));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(s, 1, p->from[lane]);
-    postbag__bind_i64(s, 2, upto);
-    if (lane > 0)
-        postbag__bind_i64(s, 3, lane);
-    return POSTBAG_OK;
+    if (err == POSTBAG_OK)
+        (void)POSTBAG__BIND(
+            s, SQL_INT(p->from[lane]), SQL_INT(upto), SQL_INT(lane));
+    return err;
 }
 
 /* The last of the next rows up to limit, at most as many as are left of
@@ -160,14 +129,11 @@ static int prepare_range(struct db *db, struct stmt *s, const char *sql,
 static int find_next(struct db *db, const struct purge *p, int lane,
     int64_t limit, int64_t *last, int64_t *found)
 {
-    static const char bulk[] =
-        "SELECT ifnull(max(seq), 0), count(*) FROM (SELECT seq FROM outbox"
-        " WHERE " IN_RANGE " ORDER BY seq LIMIT ?4)";
-    static const char urgent[] =
-        "SELECT ifnull(max(seq), 0), count(*) FROM (SELECT seq FROM outbox"
-        " WHERE " IN_RANGE IS_URGENT " ORDER BY seq LIMIT ?4)";
     struct stmt s;
-    int err = prepare_range(db, &s, lane == 0 ? bulk : urgent, p, lane, limit);
+    int err = prepare_range(db, &s,
+        "SELECT ifnull(max(seq), 0), count(*) FROM (SELECT seq FROM outbox"
+        " WHERE seq > ?1 AND seq <= ?2{if_urgent} ORDER BY seq LIMIT ?4)",
+        p, lane, limit);
 
     if (err != POSTBAG_OK)
         return err;
@@ -188,18 +154,15 @@ static int find_next(struct db *db, const struct purge *p, int lane,
  * a disk that may be full or read-only.  A row may have a page of 4 KiB to
  * itself.
  */
-#define DELETE_FEW(of_lane) \
-    "DELETE FROM outbox WHERE seq > ?1 AND seq <= (SELECT max(seq) FROM" \
-    " (SELECT seq FROM outbox WHERE " IN_RANGE of_lane \
-    " ORDER BY seq LIMIT ?4))" of_lane
-
 static int delete_rows(
     struct db *db, struct purge *p, int lane, int64_t upto, int64_t count)
 {
-    static const char bulk[] = DELETE_FEW(" AND priority = 0");
-    static const char urgent[] = DELETE_FEW(IS_URGENT);
     struct stmt s;
-    int err = prepare_range(db, &s, lane == 0 ? bulk : urgent, p, lane, upto);
+    int err = prepare_range(db, &s,
+        "DELETE FROM outbox WHERE seq > ?1 AND seq <= (SELECT max(seq) FROM"
+        " (SELECT seq FROM outbox WHERE seq > ?1 AND seq <= ?2{of_lane}"
+        " ORDER BY seq LIMIT ?4)){of_lane}",
+        p, lane, upto);
 
     if (err != POSTBAG_OK)
         return err;
@@ -276,9 +239,10 @@ static int delete_sums(struct db *db, struct purge *p)
 static int write_total(struct db *db, int64_t wanted)
 {
     return POSTBAG__RUN(db,
-        "INSERT INTO outbox_sum SELECT seq, " POSTBAG__BYTES_PUT(
-            "") " FROM (SELECT max(seq) AS seq FROM outbox)"
-                " WHERE min(seq - 1, ?1) > (SELECT max(seq) FROM outbox_sum)",
+        SQL_WITH(NULL,
+            "INSERT INTO outbox_sum SELECT seq, {bytes_put} FROM (SELECT "
+            "max(seq) AS seq FROM outbox)"
+            " WHERE min(seq - 1, ?1) > (SELECT max(seq) FROM outbox_sum)"),
         SQL_INT(wanted));
 }
 

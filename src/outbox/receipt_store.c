@@ -8,7 +8,8 @@
 #include "db/query.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/receipt_options.h"
-#include "schema/drop_sql.h"
+#include "schema/fragments.h"
+#include "schema/sql_parts.h"
 
 enum { BATCH_ROWS = 128 };
 
@@ -21,30 +22,35 @@ enum { BATCH_ROWS = 128 };
     "SELECT " columns " FROM outbox_owed o" OF_ROW " UNION ALL" \
     " SELECT " columns " FROM outbox o WHERE seq = ?2 LIMIT 1"
 
+static const struct sql_part parts[] = {
+    {"{columns}", ROW_COLUMNS},
+    {"{listed}", "SELECT seq, topic, headers, priority, retain,"
+                 " length(CAST(topic AS BLOB)), {bytes},"
+                 " ttl_ms, created_ms, boot, mono_ms"},
+    {"{range}", "outbox o WHERE priority = ?2 AND seq > ?3 AND seq <= ?4"},
+    {"{is_delivered}",
+        "ifnull(o.dest = ?1, 1)"
+        " AND NOT EXISTS (SELECT 1 FROM outbox_held WHERE dest = ?1"
+        "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_owed WHERE dest = ?1"
+        "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_lost l"
+        " WHERE dest = ?1  AND " POSTBAG__LOST_NAMES_ROW ")"},
+    {"{has_successor}", "EXISTS (SELECT 1 FROM outbox n"
+                        " WHERE ifnull(n.dest = ?1, 1) AND {n_replaces_o})"},
+    {"{n_replaces_o}", COALESCE_ALIKE("n", "o")},
+    {0},
+};
+
 /* ---- unconfirmed messages ---- */
-
-/* clang-format off */
-#define LISTED \
-    "SELECT seq, topic, headers, priority, retain," \
-    " length(CAST(topic AS BLOB)), " DROP_BYTES "," \
-    " ttl_ms, created_ms, boot, mono_ms"
-
-/* The index of urgent rows is used only with a literal "priority > 0". */
-#define DELIVERED(urgent) \
-    LISTED " FROM outbox o WHERE priority = ?2 AND seq > ?3 AND seq <= ?4" \
-    urgent " AND ifnull(o.dest = ?1, 1)" \
-    " AND NOT EXISTS (SELECT 1 FROM outbox_held WHERE dest = ?1" \
-    "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_owed WHERE dest = ?1" \
-    "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_lost l WHERE dest = ?1" \
-    "  AND " POSTBAG__LOST_NAMES_ROW ") ORDER BY seq"
-/* clang-format on */
 
 static const char *sql_of(int lane)
 {
     if (lane == RECEIPT_OWED)
-        return LISTED " FROM outbox_owed o WHERE dest = ?1"
-                      " AND seq > ?3 AND seq <= ?4 ORDER BY seq";
-    return lane == 0 ? DELIVERED("") : DELIVERED(" AND priority > 0");
+        return "{listed} FROM outbox_owed o WHERE dest = ?1"
+               " AND seq > ?3 AND seq <= ?4 ORDER BY seq";
+    /* The index of urgent rows is used only with a literal "priority > 0". */
+    return lane == 0 ? "{listed} FROM {range} AND {is_delivered} ORDER BY seq"
+                     : "{listed} FROM {range} AND priority > 0"
+                       " AND {is_delivered} ORDER BY seq";
 }
 
 /* The stored rules. */
@@ -72,8 +78,9 @@ static int list(struct db *db, const char *dest, struct lane_range range,
     const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s, sql_of(range.lane), SQL_TEXT(dest),
-        SQL_INT(range.lane), SQL_INT(range.after), SQL_INT(range.upto));
+    int err = POSTBAG__SELECT(db, &s, SQL_WITH(parts, sql_of(range.lane)),
+        SQL_TEXT(dest), SQL_INT(range.lane), SQL_INT(range.after),
+        SQL_INT(range.upto));
 
     for (; err == 1; err = postbag__row(&s)) {
         struct row row = {.seq = postbag__col_i64(&s, 0),
@@ -183,19 +190,16 @@ int postbag__receipt_status(struct db *db, const char *dest,
 
 /* ---- one message ---- */
 
-/* The log has a row that replaces o. */
-#define HAS_SUCCESSOR \
-    "EXISTS (SELECT 1 FROM outbox n WHERE ifnull(n.dest = ?1, 1)" \
-    " AND " COALESCE_ALIKE("n", "o") ")"
-
 int postbag__receipt_owe(struct db *db, const char *dest, int64_t seq)
 {
     int64_t bytes = 0;
     int err = POSTBAG__FIND(db, &bytes,
-        "INSERT OR IGNORE INTO outbox_owed(dest, seq, attempts, " ROW_COLUMNS
-        ") SELECT ?1, seq, 0, " ROW_COLUMNS " FROM outbox WHERE seq = ?2"
-        " RETURNING length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
-        " + ifnull(length(CAST(headers AS BLOB)), 0)",
+        SQL_WITH(parts,
+            "INSERT OR IGNORE INTO outbox_owed(dest, seq, attempts, {columns}"
+            ") SELECT ?1, seq, 0, {columns} FROM outbox WHERE seq = ?2"
+            " RETURNING length(CAST(topic AS BLOB)) + length(CAST(payload AS "
+            "BLOB))"
+            " + ifnull(length(CAST(headers AS BLOB)), 0)"),
         SQL_TEXT(dest), SQL_INT(seq));
 
     /* The fixed part limits a transaction to BATCH_ROWS small rows. */
@@ -206,8 +210,8 @@ int postbag__receipt_fetch(struct db *db, const char *dest, int64_t seq,
     struct arena *arena, struct row *out)
 {
     struct stmt s;
-    int found = POSTBAG__SELECT(
-        db, &s, OF_MESSAGE(ROW_COLUMNS), SQL_TEXT(dest), SQL_INT(seq));
+    int found = POSTBAG__SELECT(db, &s,
+        SQL_WITH(parts, OF_MESSAGE("{columns}")), SQL_TEXT(dest), SQL_INT(seq));
     int err = POSTBAG_OK;
 
     out->is_damaged = 0;
@@ -227,12 +231,13 @@ int postbag__receipt_is_replaced(struct db *db, const char *dest, int64_t seq)
         "SELECT 1 FROM outbox_owed" OF_ROW " AND " RECEIPT_IS_REPLACED
         " UNION ALL SELECT 1"
         " FROM (" OF_MESSAGE("seq, coalesce, key, priority") ") o"
-        " WHERE o.coalesce NOT NULL AND (" HAS_SUCCESSOR
+        " WHERE o.coalesce NOT NULL AND ({has_successor}"
         "  OR EXISTS (SELECT 1 FROM outbox_owed n WHERE n.dest = ?1"
-        "   AND " COALESCE_ALIKE("n", "o") "))";
+        "   AND {n_replaces_o}))";
     /* clang-format on */
 
-    return POSTBAG__FIND(db, NULL, sql, SQL_TEXT(dest), SQL_INT(seq));
+    return POSTBAG__FIND(
+        db, NULL, SQL_WITH(parts, sql), SQL_TEXT(dest), SQL_INT(seq));
 }
 
 int postbag__receipt_forget(struct db *db, const char *dest, int64_t seq)
@@ -251,11 +256,11 @@ int postbag__receipt_drop(
         "UPDATE outbox_cursor SET replayed = replayed + 1,"
         " dropped = dropped + 1 WHERE dest = ?1"
         " AND lane = (" OF_MESSAGE("ifnull(priority & 3, 0)") ")"
-        " RETURNING (" OF_MESSAGE(DROP_BYTES) ")";
+        " RETURNING (" OF_MESSAGE("{bytes}") ")";
     /* clang-format on */
     struct lost entry = {.lo = seq, .hi = seq, .n = 1};
-    int err = POSTBAG__FIND(
-        lost->db, &entry.bytes, count, SQL_TEXT(lost->dest), SQL_INT(seq));
+    int err = POSTBAG__FIND(lost->db, &entry.bytes, SQL_WITH(parts, count),
+        SQL_TEXT(lost->dest), SQL_INT(seq));
 
     if (err == 1)
         err = postbag__lost_note(lost, &entry, reason, wall_ms);
@@ -277,11 +282,13 @@ int postbag__receipt_requeue(
             SQL_TEXT(dest), SQL_INT(seq));
     if (err == POSTBAG_OK)
         err = POSTBAG__RUN(db,
-            "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
-            " revived, state, error, held_ms, dead_ms, " ROW_COLUMNS
-            ") SELECT dest, seq, ?3 * attempts, 1, 1, iif(?3, 'dead', 'retry'),"
-            " iif(?3, 'no receipt', NULL), ?4, iif(?3, ?4, NULL), " ROW_COLUMNS
-            " FROM outbox_owed" OF_ROW,
+            SQL_WITH(parts,
+                "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
+                " revived, state, error, held_ms, dead_ms, {columns}"
+                ") SELECT dest, seq, ?3 * attempts, 1, 1, iif(?3, 'dead', "
+                "'retry'),"
+                " iif(?3, 'no receipt', NULL), ?4, iif(?3, ?4, NULL), {columns}"
+                " FROM outbox_owed" OF_ROW),
             SQL_TEXT(dest), SQL_INT(seq), SQL_INT(is_dead), SQL_INT(wall_ms));
     if (err == POSTBAG_OK && postbag__changes(db) > 0)
         err = POSTBAG__RUN(db,
@@ -320,8 +327,10 @@ int postbag__receipt_save(
     if (is_skipped < 0)
         return is_skipped;
     err = POSTBAG__RUN(db,
-        "UPDATE outbox_owed AS o SET " RECEIPT_IS_REPLACED " WHERE dest = ?1"
-        " AND priority = ?2 AND NOT " RECEIPT_IS_REPLACED " AND " HAS_SUCCESSOR,
+        SQL_WITH(parts, "UPDATE outbox_owed AS o SET " RECEIPT_IS_REPLACED
+                        " WHERE dest = ?1"
+                        " AND priority = ?2 AND NOT " RECEIPT_IS_REPLACED
+                        " AND {has_successor}"),
         SQL_TEXT(dest), SQL_INT(lane));
     if (err == POSTBAG_OK)
         err = POSTBAG__RUN(db,

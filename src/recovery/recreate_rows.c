@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "recovery/recreate_rows.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "db/query.h"
-#include "schema/drop_sql.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"
 #include "schema/sql_parts.h"
@@ -84,12 +82,12 @@ static const struct step {
     {"",
         "REPLACE INTO outbox_sum SELECT {put}, max(bytes) FROM (SELECT bytes"
         " FROM outbox_sum UNION ALL SELECT sum(settled_bytes) + (SELECT"
-        " ifnull(sum(" DROP_BYTES "), 0) FROM outbox o)"
+        " ifnull(sum({bytes}), 0) FROM outbox o)"
         " FROM outbox_cursor GROUP BY dest)"},
     {"", "DELETE FROM outbox_sum WHERE seq < {put}"},
     {" outbox_lost,",
         "INSERT INTO outbox_lost SELECT dest, 1, {put}, sum(dropped) AS n, 0,"
-        " 'discarded', 0, " DROP_NOW " FROM outbox_cursor GROUP BY dest"
+        " 'discarded', 0, {now} FROM outbox_cursor GROUP BY dest"
         " HAVING n > 0"},
     {"",
         "REPLACE INTO outbox_lost SELECT dest, min(lo), max(hi), sum(n),"
@@ -140,7 +138,6 @@ int postbag__recreate_rows(struct db *db, const char *tables, const char *dest)
     const struct sql_part parts[] = {
         {"{marks}", marks},
         {"{receipts}", postbag__has_receipts(db) ? receipt_marks : ""},
-        {"{put}", "(SELECT ifnull(max(seq), 0) FROM outbox)"},
         {"{lost}", "(SELECT total(n) FROM outbox_lost WHERE dest = c.dest)"},
         {0},
     };
@@ -149,14 +146,13 @@ int postbag__recreate_rows(struct db *db, const char *tables, const char *dest)
 
     postbag__db_run_triggers(db, 0);
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
-        char sql[1280];
+        const char *sql = steps[i].sql;
 
         if (strstr(tables, steps[i].table) == NULL)
             continue;
-        (void)snprintf(sql, sizeof(sql), "%s", steps[i].sql);
-        postbag__sql_expand(sql, sizeof(sql), parts);
-        err = strstr(sql, "?1") != NULL ? POSTBAG__RUN(db, sql, SQL_TEXT(dest))
-                                        : postbag__exec(db, sql);
+        err = strstr(sql, "?1") != NULL
+                  ? POSTBAG__RUN(db, SQL_WITH(parts, sql), SQL_TEXT(dest))
+                  : postbag__exec(db, SQL_WITH(parts, sql));
     }
     postbag__db_run_triggers(db, 1);
     return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;

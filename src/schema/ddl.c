@@ -4,7 +4,7 @@
  * them byte for byte, so they never change: add a step to migrations.c instead.
  * The triggers for limits and profiles are composed at run time in outbox/.
  * docs/schema.sql shows all of them.  A name in braces is an entry of `parts`
- * below, or of drop_sql.h.
+ * below, of drop_sql.h or of sql_parts.c.
  */
 #include "schema/ddl.h"
 
@@ -91,8 +91,8 @@ static const char *const outbox_triggers[] = {
     "  OR NEW.seq < 1 BEGIN"
     " SELECT RAISE(ABORT, 'postbag: seq is given by the log')"
     "  WHERE NEW.seq < 1;"
-    " INSERT INTO outbox_sum SELECT NEW.seq, " POSTBAG__BYTES_PUT("") ";"
-                                                                      " END",
+    " INSERT INTO outbox_sum SELECT NEW.seq, {bytes_put};"
+    " END",
 
     "CREATE TRIGGER outbox_frozen BEFORE UPDATE ON outbox BEGIN"
     " SELECT RAISE(ABORT, 'postbag: a queued message is not changed');"
@@ -312,8 +312,7 @@ static const char *const held_table[] = {
     " AND " LOSSES " > 1000 ORDER BY hi, lo, reason LIMIT 1"
 #define SUM_UP_SURPLUS \
     " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)" \
-    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms{surplus}" DROP_MERGE \
-    ";" \
+    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms{surplus}{merge};" \
     " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)" \
     "  = (SELECT dest, hi, lo, reason, exact{surplus});"
 
@@ -472,7 +471,7 @@ static int create(struct db *db, const char *text)
 
     (void)snprintf(sql, sizeof(sql), "%s", text);
     postbag__sql_expand(sql, sizeof(sql), parts);
-    /* for outbox_replace, the only trigger here that drops rows */
+    /* the rows are those of outbox_replace, the only trigger here that drops any */
     postbag__drop_expand(sql, sizeof(sql), POSTBAG__REPLACED, "NEW.priority");
     return postbag__exec(db, sql);
 }

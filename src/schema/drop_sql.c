@@ -29,8 +29,9 @@ void postbag__drop_expand(
     char *sql, size_t size, const char *rows, const char *lane)
 {
     const struct sql_part parts[] = {{"{count}", count_sql},
-        {"{losses}", losses_sql}, {"{delete}", delete_sql},
-        {"{bytes}", DROP_BYTES}, {"{rows}", rows}, {"{lane}", lane}, {0}};
+        {"{losses}", losses_sql}, {"{delete}", delete_sql}, {"{rows}", rows},
+        {"{lane}", lane}, {0}};
 
     postbag__sql_expand(sql, size, parts);
+    postbag__sql_expand(sql, size, postbag__common_parts);
 }

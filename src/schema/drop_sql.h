@@ -32,25 +32,25 @@
 #define DROP_EXTEND(entry) \
     "UPDATE outbox_lost SET lo = min(outbox_lost.lo, l.lo)," \
     " hi = max(outbox_lost.hi, l.hi), n = outbox_lost.n + l.n," \
-    " bytes = outbox_lost.bytes + l.bytes, at_ms = " DROP_NOW \
+    " bytes = outbox_lost.bytes + l.bytes, at_ms = {now}" \
     " FROM {losses} WHERE dest = l.name AND " entry ";"
 
 /* ... else into a new one; `entry` selects the extended one. */
 #define DROP_RECORD(why, entry) \
     "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms)" \
-    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, '" why "', " DROP_NOW \
+    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, '" why "', {now}" \
     " FROM {losses} WHERE NOT EXISTS (SELECT 1" \
     "  FROM outbox_lost WHERE dest = l.name AND " entry ");"
 
 /* Into the entry that sums up its reason: what is deleted needs no name. */
 #define DROP_SUM_UP(why) \
     "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)" \
-    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, '" why "', " DROP_NOW ", 0" \
-    " FROM {losses} WHERE true" DROP_MERGE ";"
+    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, '" why "', {now}, 0" \
+    " FROM {losses} WHERE true{merge};"
 
 /* Expands these parts (sql_parts.h) in place: {count}, the statement that counts
  * the rows in the cursors of `lane`; {losses}, a subquery for the macros above;
- * and {delete}, the statement that deletes the rows. */
+ * and {delete}, the statement that deletes the rows.  Then the common parts. */
 void postbag__drop_expand(
     char *sql, size_t size, const char *rows, const char *lane);
 

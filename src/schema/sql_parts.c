@@ -1,7 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 #include "schema/sql_parts.h"
 
+#include <stdio.h>
 #include <string.h>
+
+#include "schema/drop_sql.h"
+#include "schema/fragments.h"
+
+/* Stored triggers contain some of these, so the texts must not change. */
+const struct sql_part postbag__common_parts[] = {
+    {"{put}", "(SELECT ifnull(max(seq), 0) FROM outbox)"},
+    {"{bytes_put}", POSTBAG__BYTES_PUT("")},
+    {"{bytes}", DROP_BYTES},
+    {"{merge}", DROP_MERGE},
+    {"{now}", DROP_NOW},
+    {0},
+};
 
 static void expand(char *sql, size_t size, const struct sql_part *part)
 {
@@ -18,6 +32,17 @@ static void expand(char *sql, size_t size, const struct sql_part *part)
 
 void postbag__sql_expand(char *sql, size_t size, const struct sql_part *parts)
 {
-    for (; parts->name != NULL; parts++)
+    for (; parts != NULL && parts->name != NULL; parts++)
         expand(sql, size, parts);
+}
+
+struct sql_text postbag__sql_text(
+    const struct sql_part *parts, const char *text)
+{
+    struct sql_text out;
+
+    (void)snprintf(out.sql, sizeof(out.sql), "%s", text);
+    postbag__sql_expand(out.sql, sizeof(out.sql), parts);
+    postbag__sql_expand(out.sql, sizeof(out.sql), postbag__common_parts);
+    return out;
 }

@@ -17,4 +17,16 @@ struct sql_part {
  * SQLite refuses as a syntax error. */
 void postbag__sql_expand(char *sql, size_t size, const struct sql_part *parts);
 
+struct sql_text {
+    char sql[2048];
+};
+
+/* A statement of ours with `parts` (may be NULL) expanded, and then the common
+ * parts of sql_parts.c.  Valid until the end of the full expression. */
+#define SQL_WITH(parts, text) (postbag__sql_text(parts, text).sql)
+struct sql_text postbag__sql_text(
+    const struct sql_part *parts, const char *text);
+
+extern const struct sql_part postbag__common_parts[];
+
 #endif
