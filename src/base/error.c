@@ -6,34 +6,34 @@
 #include <stdio.h>
 #include <string.h>
 
+#define CODE(name, value, text) value,
+#define NAME(name, value, text) #name "\0"
+#define TEXT(name, value, text) text "\0"
+
+/* `words` has one string for each code, then one for an unknown code. */
+static const char *word_of(int code, const char *words)
+{
+    static const int16_t codes[] = {POSTBAG_OK, POSTBAG_ERROR_MAP(CODE)};
+
+    for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]) && codes[i] != code;
+         i++)
+        words += strlen(words) + 1;
+    return words;
+}
+
 const char *postbag_error_text(int code)
 {
-    switch (code) {
-    case POSTBAG_OK:
-        return "no error";
-#define ERROR_TEXT(name, value, text) \
-    case value: \
-        return text;
-        POSTBAG_ERROR_MAP(ERROR_TEXT)
-#undef ERROR_TEXT
-    default:
-        return "unknown error";
-    }
+    static const char texts[] =
+        "no error\0" POSTBAG_ERROR_MAP(TEXT) "unknown error";
+
+    return word_of(code, texts);
 }
 
 const char *postbag_error_name(int code)
 {
-    switch (code) {
-    case POSTBAG_OK:
-        return "OK";
-#define ERROR_NAME(name, value, text) \
-    case value: \
-        return #name;
-        POSTBAG_ERROR_MAP(ERROR_NAME)
-#undef ERROR_NAME
-    default:
-        return "?";
-    }
+    static const char names[] = "OK\0" POSTBAG_ERROR_MAP(NAME) "?";
+
+    return word_of(code, names);
 }
 
 const char *postbag_version(void)

@@ -17,18 +17,18 @@ struct date {
  */
 static struct date date_of(int64_t days)
 {
-    int64_t shifted = days + 719468; /* since 0000-03-01; never negative */
-    int64_t era = shifted / 146097;
-    int64_t in_era = shifted - era * 146097;
-    int64_t year =
+    uint32_t shifted = (uint32_t)(days + 719468); /* since 0000-03-01 */
+    uint32_t era = shifted / 146097;
+    uint32_t in_era = shifted - era * 146097;
+    uint32_t year =
         (in_era - in_era / 1460 + in_era / 36524 - in_era / 146096) / 365;
-    int64_t in_year = in_era - (365 * year + year / 4 - year / 100);
-    int64_t month = (5 * in_year + 2) / 153; /* 0 = March */
+    uint32_t in_year = in_era - (365 * year + year / 4 - year / 100);
+    uint32_t month = (5 * in_year + 2) / 153; /* 0 = March */
     struct date d;
 
-    d.day = (unsigned)(in_year - (153 * month + 2) / 5 + 1);
-    d.month = (unsigned)(month < 10 ? month + 3 : month - 9);
-    d.year = (unsigned)(year + era * 400 + (d.month <= 2));
+    d.day = in_year - (153 * month + 2) / 5 + 1;
+    d.month = month < 10 ? month + 3 : month - 9;
+    d.year = year + era * 400 + (d.month <= 2);
     return d;
 }
 
