@@ -10,9 +10,7 @@
 #include "query/drain_store.h"
 
 struct postbag {
-    struct postbag_config config;
     struct consumers consumers;
-    struct engine engine;
     const char *db_path;     /* absolute; borrowed from the engine */
     struct loss_mark losses; /* that postbag_drain does not report again */
     struct postbag_thread *thread;
@@ -25,6 +23,8 @@ struct postbag {
     atomic_int is_owner; /* of the lease, after the thread's last step */
     atomic_int stop;
     int64_t stop_us; /* until when to wait for PUBACKs */
+    struct postbag_config config;
+    struct engine engine;
 };
 
 /* The state that an engine shares with writers.  Returns NULL for NULL.

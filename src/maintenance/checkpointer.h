@@ -20,12 +20,12 @@
 struct checkpointer {
     struct db *db; /* the engine's connection, which takes the write lock */
     struct shared *shared;
-    struct db copier; /* a connection that writes cannot checkpoint */
-    struct db pin;    /* open only on a version with the bug */
     int64_t page_size;
     int64_t frames;    /* in the WAL, when last counted */
     int64_t precopied; /* frames at the last copy without the lock */
     int is_requested;  /* whatever the WAL's length */
+    struct db copier;  /* a connection that writes cannot checkpoint */
+    struct db pin;     /* open only on a version with the bug */
 };
 
 struct checkpoint_plan {

@@ -127,14 +127,14 @@ static int find(struct detach *d, int64_t now_us)
 
 struct jump {
     struct detach *d;
-    struct outbox_store outbox;
-    struct lost_store lost;
-    struct held_store held;
-    struct lane lanes[POSTBAG__LANES];
     struct lost run; /* rows one after the other, not recorded yet */
     int64_t rows;    /* settled */
     struct moment now;
     int is_cut; /* there is more to do */
+    struct lost_store lost;
+    struct outbox_store outbox;
+    struct held_store held;
+    struct lane lanes[POSTBAG__LANES];
 };
 
 static int record(struct jump *j)

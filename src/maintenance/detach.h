@@ -27,9 +27,9 @@ struct detach {
     int64_t next_us;
     /* one that is under way: whom, and up to where; it takes several steps */
     int is_running;
-    char other[65];
     int64_t upto[POSTBAG__LANES];
     int64_t rows, bytes; /* dropped so far */
+    char other[65];
 };
 
 void postbag__detach_init(struct detach *d, struct db *db, struct lease *lease,

@@ -24,7 +24,6 @@ enum space_level {
 struct disk_space {
     struct db *db;
     struct shared *shared;
-    struct room room;
     int64_t prepared_wal_bytes; /* by postbag_prepare; 0: none */
 
     /* The results of the last measurement. */
@@ -38,6 +37,7 @@ struct disk_space {
     int64_t measured_us;
     int is_stale;         /* something was written since */
     int64_t low_until_us; /* after a failed write */
+    struct room room;
 };
 
 POSTBAG_CHECK int postbag__disk_space_open(

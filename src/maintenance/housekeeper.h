@@ -55,11 +55,11 @@ struct housekeeper {
     int64_t full_pause_us[JOB_COUNT]; /* after its last ENOSPC, or 0 */
 
     struct disk_space space;
-    struct checkpointer checkpointer;
     struct wal_file wal;
     struct sql_guard guard;
     struct purger purger;
     struct inbox_retention inbox;
+    struct checkpointer checkpointer;
 };
 
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,

@@ -31,9 +31,9 @@ struct purger {
     uint32_t most_rows;              /* lowered while the WAL has no room */
     int64_t stuck_us; /* since then, even one row has had none; 0: no */
     int64_t tried_us;
-    struct purge purge;
-    struct purge_pace pace;
     struct log_limit log_limit;
+    struct purge_pace pace;
+    struct purge purge;
 };
 
 POSTBAG_CHECK int postbag__purger_open(struct purger *p);

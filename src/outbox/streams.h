@@ -28,8 +28,8 @@ struct stream {
 
 /* Stored as it is, oldest first. */
 struct streams {
-    struct stream list[STREAMS_MAX];
     size_t count;
+    struct stream list[STREAMS_MAX];
 };
 
 /* Starts a run's stream, in the caller's FULL transaction.  is_unbroken: only

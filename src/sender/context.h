@@ -22,11 +22,11 @@ struct sender_context {
     const struct postbag_profile *profile;
     int is_pipelined; /* option key_order */
     uint8_t boot[16];
+    struct arena arena; /* the row that was fetched last */
     struct outbox_store outbox;
     struct lost_store lost;
     struct held_store held;
     struct room room;
-    struct arena arena; /* the row that was fetched last */
 };
 
 static inline int64_t sender_now_us(const struct sender_context *ctx)

@@ -25,12 +25,12 @@ struct cursor {
     struct poison *poison;
     struct flow *flow;
 
-    struct lane lanes[POSTBAG__LANES];
     int64_t newest;     /* highest seq of the log at the last refresh */
     int64_t unsaved_us; /* time of the first unsaved move; 0: none */
     uint32_t saves;     /* lets other parts notice a save */
     int is_offline;
     int is_stalled[POSTBAG__LANES]; /* for want of receipts */
+    struct lane lanes[POSTBAG__LANES];
 };
 
 POSTBAG_CHECK int postbag__cursor_init(struct cursor *c);

@@ -24,19 +24,19 @@ struct envelope {
     const struct postbag_profile *profile; /* "any" until the owner sets it */
     char stream[33];                       /* hex id of this log */
     const struct streams *streams;         /* with receipts, these replace it */
-    struct stmt each_header, structured, is_json;
     struct arena text;
     struct arena renamed; /* the headers, if some needed a new name */
     struct arena topic;   /* if it differs from the row's */
-    struct {
-        ptrdiff_t name, value;
-    } pending[ENVELOPE_PROPERTIES_MAX];
     size_t count;
     size_t header_count;       /* the first of count, which came from headers */
     int is_forwarded;          /* see the header postbag.forwarded */
     int has_time, has_quality; /* a header sets time, timequality */
     ptrdiff_t response_topic, correlation;
     size_t correlation_len;
+    struct stmt each_header, structured, is_json;
+    struct {
+        ptrdiff_t name, value;
+    } pending[ENVELOPE_PROPERTIES_MAX];
     struct postbag_property properties[ENVELOPE_PROPERTIES_MAX];
 };
 

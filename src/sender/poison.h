@@ -14,12 +14,12 @@
 
 struct poison {
     struct sender_context *ctx;
-    struct trial_store store;
-    struct suspicion disconnects;
-    struct trial crashes;
     int is_probing; /* after crashes: one message at a time, each save synced */
     int has_probed; /* since the load */
     int lost_batch; /* on this connection: no single message is to blame */
+    struct trial_store store;
+    struct trial crashes;
+    struct suspicion disconnects;
 };
 
 /* Read the crash marks if the last relay did not stop cleanly. */

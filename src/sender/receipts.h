@@ -27,9 +27,6 @@ struct receipts {
     int is_adopted; /* the stored options are ours, so messages may leave */
     int is_ending;  /* they are being switched off, so messages wait */
     struct receipt_change change;
-    struct streams streams;
-    struct unconfirmed_list list;
-    struct question question;
     struct {
         int64_t confirmed; /* as saved */
         /* Rows in (read, read_end] were delivered before the load, and are not
@@ -41,6 +38,9 @@ struct receipts {
     int64_t delivered_us;
     int64_t pause_ask_us; /* a pause in deliveries causes no question before */
     int64_t save_us;      /* INT64_MAX: nothing to save */
+    struct unconfirmed_list list;
+    struct question question;
+    struct streams streams;
 };
 
 /* After the cursors are loaded: switch receipts on or off in the database. */

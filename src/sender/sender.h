@@ -28,21 +28,21 @@ struct sender {
     struct pauses pauses;
     struct poison poison;
     struct flow flow;
-    struct cursor cursor;
     struct held_queue held;
     struct grouping grouping;
-    struct probe probe;
-    struct expiry expiry;
-    struct transmit transmit;
-    struct receipts receipts;
     struct batch batch;
     struct puback puback;
     struct quarantine quarantine;
     struct attempt attempt;
     struct dispatch dispatch;
     const struct postbag_config *own_config;
+    struct receipts receipts;
+    struct transmit transmit;
     struct inherited_config inherited; /* ctx.config is one of these two */
     char answer_topic[QUESTION_TOPIC_SIZE];
+    struct probe probe;
+    struct cursor cursor;
+    struct expiry expiry;
 };
 
 /* What the sender borrows from the engine. */

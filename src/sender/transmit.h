@@ -11,8 +11,8 @@ struct transmit {
     struct flow *flow;
 
     enum envelope_kind kind;
-    struct envelope envelope;
     struct pack pack;
+    struct envelope envelope;
 };
 
 /* Will the consumer be asked about this row? */
