@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <sqlite3.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -30,14 +31,27 @@ void postbag__finalize(struct stmt *s)
     s->shelved = NULL;
 }
 
+static int prepare_shelved(struct stmt *s)
+{
+    const char *shelved = s->shelved;
+    const char *sql = shelved;
+    char expanded[2048];
+
+    if (s->expand != NULL) {
+        (void)snprintf(expanded, sizeof(expanded), "%s", shelved);
+        s->expand(expanded, sizeof(expanded));
+        sql = expanded;
+    }
+    if (postbag__prepare(s->db, s, sql) != POSTBAG_OK)
+        s->shelved = shelved;
+    return s->err;
+}
+
 /* Prepares the statement on its first use.  Returns 0 after an error. */
 static int is_ready(struct stmt *s)
 {
-    const char *sql = s->shelved;
-
-    if (s->err == POSTBAG_OK && sql != NULL &&
-        postbag__prepare(s->db, s, sql) != POSTBAG_OK)
-        s->shelved = sql;
+    if (s->err == POSTBAG_OK && s->shelved != NULL)
+        (void)prepare_shelved(s);
     return s->err == POSTBAG_OK;
 }
 
@@ -49,12 +63,19 @@ static struct stmt *stmt_at(void *base, size_t at)
 int postbag__prepare_all(
     struct db *db, void *base, const struct stmt_plan *plan, size_t count)
 {
+    return postbag__prepare_all_with(db, base, plan, count, NULL);
+}
+
+int postbag__prepare_all_with(struct db *db, void *base,
+    const struct stmt_plan *plan, size_t count, sql_expand_fn *expand)
+{
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
         struct stmt *s = stmt_at(base, plan[i].at);
 
-        err = postbag__prepare(db, s, plan[i].sql);
+        *s = (struct stmt){.db = db, .shelved = plan[i].sql, .expand = expand};
+        err = prepare_shelved(s);
         postbag__finalize(s);
         s->shelved = plan[i].sql;
     }
@@ -385,7 +406,7 @@ int postbag__in_transaction(const struct db *db)
 /* Would this PRAGMA change the shared connection beyond the transaction? */
 static int is_lasting_pragma(const char *name, const char *value)
 {
-    static const char *const harmless[] = {"table_info", "table_xinfo",
+    static const char harmless[][24] = {"table_info", "table_xinfo",
         "index_info", "index_list", "index_xinfo", "foreign_key_list",
         "foreign_key_check", "integrity_check", "quick_check",
         "defer_foreign_keys"};

@@ -9,11 +9,15 @@
 
 #include "db/handle.h"
 
+/* Completes an SQL text in place. */
+typedef void sql_expand_fn(char *sql, size_t size);
+
 struct stmt {
     struct db *db;
     struct sqlite3_stmt *handle;
     const char *shelved; /* the SQL, until the statement is first used */
     int err;
+    sql_expand_fn *expand; /* for `shelved`, or NULL */
 };
 
 POSTBAG_CHECK int postbag__prepare(
@@ -28,6 +32,8 @@ struct stmt_plan {
  * are rarely needed, and together they take 400 KiB. */
 POSTBAG_CHECK int postbag__prepare_all(
     struct db *db, void *base, const struct stmt_plan *plan, size_t count);
+POSTBAG_CHECK int postbag__prepare_all_with(struct db *db, void *base,
+    const struct stmt_plan *plan, size_t count, sql_expand_fn *expand);
 void postbag__finalize_all(
     void *base, const struct stmt_plan *plan, size_t count);
 void postbag__bind_i64(struct stmt *s, int index, int64_t value);

@@ -10,20 +10,30 @@
 #include "db/query.h"
 #include "outbox/oversize.h"
 #include "outbox/receipt_store.h"
-
-/* The columns that are needed after a row is removed or dead-lettered. */
-#define RETURNING_ROW \
-    " RETURNING key, priority, length(CAST(topic AS BLOB))" \
-    " + length(CAST(payload AS BLOB)), replay"
+#include "schema/sql_parts.h"
 
 #define KEPT_COLUMNS OVERSIZE_ROW_COLUMNS("?10")
-
-/* of one lane */
-#define RETRIES \
-    "FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?5"
 #define OLDER_RETAINED " WHERE dest = ?1 AND seq < ?2 AND topic = ?3 AND retain"
-#define PLANNED \
-    "FROM outbox_held WHERE dest = ?1 AND state = 'dead' AND due_ms NOTNULL"
+
+static const struct sql_part parts[] = {
+    {"{columns}", ROW_COLUMNS},
+    {"{is_row}", "dest = ?1 AND seq = ?2"},
+    {"{parked}", HELD_PARKED},
+    /* of one lane */
+    {"{retries}", "FROM outbox_held WHERE dest = ?1 AND state = 'retry'"
+                  " AND priority = ?5"},
+    {"{planned}", "FROM outbox_held WHERE dest = ?1 AND state = 'dead'"
+                  " AND due_ms NOTNULL"},
+    /* what is needed after a row is removed or dead-lettered */
+    {"{returning}", "RETURNING key, priority, length(CAST(topic AS BLOB))"
+                    " + length(CAST(payload AS BLOB)), replay"},
+    {0},
+};
+
+static void expand(char *sql, size_t size)
+{
+    postbag__sql_expand(sql, size, parts);
+}
 
 static const uint8_t no_boot[16];
 const struct due postbag__parked = {.boot = no_boot};
@@ -31,13 +41,13 @@ const struct due postbag__parked = {.boot = no_boot};
 static const struct stmt_plan plan[] = {
     {offsetof(struct held_store, hold),
         "INSERT INTO outbox_held(dest, seq, state, attempts,"
-        " due_boot, due_ms, error, held_ms, dead_ms, deaths, " ROW_COLUMNS
+        " due_boot, due_ms, error, held_ms, dead_ms, deaths, {columns}"
         ") SELECT ?1, seq, ?3, ?4, ?5, ?6, ?7, ?8,"
         " iif(?3 = 'dead', ?8, NULL), ?9, " KEPT_COLUMNS
         " FROM outbox WHERE seq = ?2"
         " ON CONFLICT(dest, seq) DO NOTHING"},
     {offsetof(struct held_store, exists),
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"},
+        "SELECT 1 FROM outbox_held WHERE {is_row}"},
     {offsetof(struct held_store, before),
         "SELECT count(*) FROM (SELECT 1 FROM outbox_held h"
         " JOIN outbox o ON o.seq = ?2"
@@ -50,45 +60,45 @@ static const struct stmt_plan plan[] = {
         " h.state <> 'dead' AND h.seq < ?2 AND h.error IS NOT NULL"},
     /* each part is one range of the index on due times */
     {offsetof(struct held_store, due),
-        "SELECT seq, attempts, " ROW_COLUMNS
+        "SELECT seq, attempts, {columns}"
         ", replay FROM outbox_held WHERE dest = ?1 AND seq = (SELECT seq FROM ("
-        "SELECT seq " RETRIES " AND due_boot IS NULL UNION ALL"
-        " SELECT seq " RETRIES " AND due_boot < ?3"
-        " AND due_boot > " HELD_PARKED " UNION ALL"
-        " SELECT seq " RETRIES " AND due_boot > ?3 UNION ALL"
-        " SELECT seq " RETRIES " AND due_boot = ?3 AND due_ms > ?6 UNION ALL"
-        " SELECT seq " RETRIES " AND due_boot = ?3 AND due_ms <= ?4)"
+        "SELECT seq {retries} AND due_boot IS NULL UNION ALL"
+        " SELECT seq {retries} AND due_boot < ?3"
+        " AND due_boot > {parked} UNION ALL"
+        " SELECT seq {retries} AND due_boot > ?3 UNION ALL"
+        " SELECT seq {retries} AND due_boot = ?3 AND due_ms > ?6 UNION ALL"
+        " SELECT seq {retries} AND due_boot = ?3 AND due_ms <= ?4)"
         " LIMIT 1 OFFSET ?2)"},
     {offsetof(struct held_store, next_due),
-        "SELECT CASE WHEN EXISTS (SELECT 1 " RETRIES " AND due_boot IS NULL)"
-        " OR EXISTS (SELECT 1 " RETRIES " AND due_boot < ?2"
-        " AND due_boot > " HELD_PARKED ")"
-        " OR EXISTS (SELECT 1 " RETRIES " AND due_boot > ?2)"
-        " OR EXISTS (SELECT 1 " RETRIES " AND due_boot = ?2 AND due_ms > ?4)"
-        " THEN ?3 ELSE (SELECT min(due_ms) " RETRIES " AND due_boot = ?2) END"},
+        "SELECT CASE WHEN EXISTS (SELECT 1 {retries} AND due_boot IS NULL)"
+        " OR EXISTS (SELECT 1 {retries} AND due_boot < ?2"
+        " AND due_boot > {parked})"
+        " OR EXISTS (SELECT 1 {retries} AND due_boot > ?2)"
+        " OR EXISTS (SELECT 1 {retries} AND due_boot = ?2 AND due_ms > ?4)"
+        " THEN ?3 ELSE (SELECT min(due_ms) {retries} AND due_boot = ?2) END"},
     {offsetof(struct held_store, fetch),
-        "SELECT seq, attempts, " ROW_COLUMNS
-        ", replay FROM outbox_held WHERE dest = ?1 AND seq = ?2"},
+        "SELECT seq, attempts, {columns}"
+        ", replay FROM outbox_held WHERE {is_row}"},
     {offsetof(struct held_store, again),
         "UPDATE outbox_held SET attempts = attempts + 1, deaths = 0,"
         " due_boot = ?3, due_ms = ?4, error = ?5"
-        " WHERE dest = ?1 AND seq = ?2"},
+        " WHERE {is_row}"},
     {offsetof(struct held_store, postpone),
         "UPDATE outbox_held SET due_boot = ?3, due_ms = ?4,"
-        " error = ifnull(?5, error) WHERE dest = ?1 AND seq = ?2"},
+        " error = ifnull(?5, error) WHERE {is_row}"},
     {offsetof(struct held_store, is_suspect),
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
+        "SELECT 1 FROM outbox_held WHERE {is_row}"
         " AND state = 'retry' AND error LIKE '" HELD_SUSPECT " the link%'"},
     {offsetof(struct held_store, was_turned_down),
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
+        "SELECT 1 FROM outbox_held WHERE {is_row}"
         " AND error GLOB 'refused: *(0x9[17])*'"},
     {offsetof(struct held_store, bury),
         "UPDATE outbox_held SET state = 'dead',"
         " attempts = attempts + 1, error = ?3, dead_ms = ?4,"
         " due_boot = iif(revived, NULL, ?5), due_ms = iif(revived, NULL, ?6)"
-        " WHERE dest = ?1 AND seq = ?2" RETURNING_ROW},
+        " WHERE {is_row} {returning}"},
     {offsetof(struct held_store, remove),
-        "DELETE FROM outbox_held WHERE dest = ?1 AND seq = ?2" RETURNING_ROW},
+        "DELETE FROM outbox_held WHERE {is_row} {returning}"},
     /* due_boot NULL means due at once */
     {offsetof(struct held_store, release),
         "UPDATE outbox_held SET state = 'retry', due_boot = NULL,"
@@ -96,17 +106,17 @@ static const struct stmt_plan plan[] = {
         " (SELECT min(seq) FROM outbox_held WHERE dest = ?1 AND key = ?2"
         "  AND key IS NOT NULL AND priority = ?3 AND state <> 'dead')"},
     {offsetof(struct held_store, has_old_plans),
-        "SELECT 1 " PLANNED " AND (due_boot IS NOT ?2 OR due_ms > ?3) LIMIT 1"},
+        "SELECT 1 {planned} AND (due_boot IS NOT ?2 OR due_ms > ?3) LIMIT 1"},
     {offsetof(struct held_store, plan_anew),
         "UPDATE outbox_held SET due_boot = ?2, due_ms = ?3"
         " WHERE dest = ?1 AND state = 'dead' AND due_ms IS NOT NULL"
         " AND (due_boot IS NOT ?2 OR due_ms > ?3)"},
     {offsetof(struct held_store, next_revival),
-        "SELECT ifnull(min(due_ms), 9223372036854775807) " PLANNED},
+        "SELECT ifnull(min(due_ms), 9223372036854775807) {planned}"},
     {offsetof(struct held_store, revive),
         "UPDATE outbox_held SET state = 'retry', attempts = 0,"
         " due_boot = NULL, due_ms = NULL, dead_ms = NULL, revived = 1"
-        " WHERE dest = ?1 AND seq IN (SELECT seq " PLANNED
+        " WHERE dest = ?1 AND seq IN (SELECT seq {planned}"
         " AND due_ms <= ?2 ORDER BY due_ms LIMIT ?3)"},
     /* only rows that the saved cursor has passed: without its copy, another
      * would be sent after the next start and counted twice */
@@ -133,8 +143,8 @@ static const struct stmt_plan plan[] = {
     {offsetof(struct held_store, parked),
         "SELECT seq, topic" HELD_PARKED_ROWS " AND seq > ?3 ORDER BY seq"},
     {offsetof(struct held_store, is_parked),
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND deaths = 0 AND due_boot = " HELD_PARKED},
+        "SELECT 1 FROM outbox_held WHERE {is_row}"
+        " AND deaths = 0 AND due_boot = {parked}"},
     {offsetof(struct held_store, is_outdated),
         "SELECT 1 FROM outbox o CROSS JOIN outbox_cursor c CROSS JOIN outbox n"
         " WHERE o.seq = ?2 AND o.retain AND c.dest = ?1 AND lane = o.priority"
@@ -159,7 +169,7 @@ int postbag__held_open(
     h->db = db;
     h->dest = lost->dest;
     h->lost = lost;
-    return postbag__prepare_all(db, h, plan, STATEMENTS);
+    return postbag__prepare_all_with(db, h, plan, STATEMENTS, expand);
 }
 
 void postbag__held_close(struct held_store *h)
@@ -328,19 +338,16 @@ int postbag__held_postpone(
 
 /* ---- delivering, dropping and dead-lettering ---- */
 
-/* 1: s is on the row's RETURNING_ROW columns.  0: there is no such row. */
+/* 1: s is on the row's {returning} columns.  0: there is no such row. */
 static int start_update(struct held_store *h, struct stmt *s, int64_t seq)
 {
-    postbag__bind_text(s, 1, h->dest);
-    postbag__bind_i64(s, 2, seq);
-    return postbag__row(s);
+    return postbag__row(POSTBAG__BIND(s, SQL_TEXT(h->dest), SQL_INT(seq)));
 }
 
 static int count(struct held_store *h, struct stmt *counter, struct stmt *ended)
 {
-    postbag__bind_text(counter, 1, h->dest);
-    postbag__bind_i64(counter, 2, postbag__col_i64(ended, 1));
-    return postbag__run(counter);
+    return postbag__run(POSTBAG__BIND(
+        counter, SQL_TEXT(h->dest), SQL_INT(postbag__col_i64(ended, 1))));
 }
 
 /* Makes the oldest live row of the same key due, if it is 'behind'.  Resets
@@ -352,10 +359,8 @@ static int release_next(struct held_store *h, struct stmt *ended)
     int err = POSTBAG_OK;
 
     if (key != NULL) {
-        postbag__bind_text(s, 1, h->dest);
-        postbag__bind_text(s, 2, key);
-        postbag__bind_i64(s, 3, postbag__col_i64(ended, 1));
-        err = postbag__run(s);
+        err = postbag__run(POSTBAG__BIND(s, SQL_TEXT(h->dest), SQL_TEXT(key),
+            SQL_INT(postbag__col_i64(ended, 1))));
     }
     postbag__reset(ended);
     return err;
@@ -498,10 +503,8 @@ int postbag__held_revive(
 {
     int err;
 
-    postbag__bind_text(&h->revive, 1, h->dest);
-    postbag__bind_i64(&h->revive, 2, now_ms);
-    postbag__bind_i64(&h->revive, 3, most);
-    err = postbag__run(&h->revive);
+    err = postbag__run(POSTBAG__BIND(
+        &h->revive, SQL_TEXT(h->dest), SQL_INT(now_ms), SQL_INT(most)));
     *count_out = postbag__changes(h->db);
     return err;
 }

@@ -212,16 +212,10 @@ int postbag__outbox_save(
     struct stmt *s = &o->save;
     int err;
 
-    postbag__bind_text(s, 1, o->dest);
-    postbag__bind_i64(s, 2, lane);
-    postbag__bind_i64(s, 3, l->acked);
-    postbag__bind_i64(s, 4, sent_hi);
-    postbag__bind_i64(s, 5, l->gain.rows);
-    postbag__bind_i64(s, 6, l->gain.bytes);
-    postbag__bind_i64(s, 7, l->gain.delivered);
-    postbag__bind_i64(s, 8, l->gain.passed);
-    postbag__bind_i64(s, 9, l->gain.dropped);
-    err = postbag__run(s);
+    err = postbag__run(POSTBAG__BIND(s, SQL_TEXT(o->dest), SQL_INT(lane),
+        SQL_INT(l->acked), SQL_INT(sent_hi), SQL_INT(l->gain.rows),
+        SQL_INT(l->gain.bytes), SQL_INT(l->gain.delivered),
+        SQL_INT(l->gain.passed), SQL_INT(l->gain.dropped)));
     if (err == POSTBAG_OK && postbag__changes(o->db) != 1)
         err = postbag__fail(&o->db->fault, POSTBAG_EFENCED,
             "the cursor of lane %d moved past ours", lane);
@@ -230,20 +224,14 @@ int postbag__outbox_save(
 
 int postbag__outbox_release(struct outbox_store *o, int lane, int64_t begun)
 {
-    postbag__bind_text(&o->release, 1, o->dest);
-    postbag__bind_i64(&o->release, 2, lane);
-    postbag__bind_i64(&o->release, 3, begun);
-    return postbag__run(&o->release);
+    return postbag__run(POSTBAG__BIND(
+        &o->release, SQL_TEXT(o->dest), SQL_INT(lane), SQL_INT(begun)));
 }
 
 int postbag__outbox_note_ack(
     struct outbox_store *o, int lane, int64_t upto, const struct moment *now)
 {
-    postbag__bind_text(&o->note_ack, 1, o->dest);
-    postbag__bind_i64(&o->note_ack, 2, lane);
-    postbag__bind_i64(&o->note_ack, 3, upto);
-    postbag__bind_i64(&o->note_ack, 4, now->wall_ms);
-    postbag__bind_blob(&o->note_ack, 5, now->boot, sizeof(now->boot));
-    postbag__bind_i64(&o->note_ack, 6, now->mono_ms);
-    return postbag__run(&o->note_ack);
+    return postbag__run(POSTBAG__BIND(&o->note_ack, SQL_TEXT(o->dest),
+        SQL_INT(lane), SQL_INT(upto), SQL_INT(now->wall_ms),
+        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms)));
 }

@@ -26,29 +26,24 @@ static const char *const outbox_tables[] = {
 
     "CREATE TABLE outbox_dest("
     " name TEXT PRIMARY KEY NOT NULL,"
-    " epoch INTEGER NOT NULL DEFAULT 0,"
+    " epoch {int_or_0},"
     " owner BLOB, boot BLOB, lease_until INTEGER,"
     " first_seq INTEGER NOT NULL DEFAULT 1,"
-    " archived INTEGER NOT NULL DEFAULT 0,"
-    " profile TEXT, paused INTEGER NOT NULL DEFAULT 0"
+    " archived {int_or_0},"
+    " profile TEXT, paused {int_or_0}"
     ") STRICT, WITHOUT ROWID",
 
     /* one row per lane; the counters are beside the cursor, so that settling a
        batch dirties one page */
     "CREATE TABLE outbox_cursor("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL,"
-    " acked INTEGER NOT NULL DEFAULT 0, sent_hi INTEGER NOT NULL DEFAULT 0,"
-    " tried INTEGER NOT NULL DEFAULT 0, deaths INTEGER NOT NULL DEFAULT 0,"
-    " settled_rows INTEGER NOT NULL DEFAULT 0,"
-    " settled_bytes INTEGER NOT NULL DEFAULT 0,"
-    " delivered INTEGER NOT NULL DEFAULT 0,"
-    " dropped INTEGER NOT NULL DEFAULT 0, passed INTEGER NOT NULL DEFAULT 0,"
-    " held_rows INTEGER NOT NULL DEFAULT 0,"
-    " held_bytes INTEGER NOT NULL DEFAULT 0,"
-    " dead_rows INTEGER NOT NULL DEFAULT 0,"
-    " dead_bytes INTEGER NOT NULL DEFAULT 0,"
-    " replayed INTEGER NOT NULL DEFAULT 0,"
-    " losses INTEGER NOT NULL DEFAULT 0,"
+    " acked {int_or_0}, sent_hi {int_or_0},"
+    " tried {int_or_0}, deaths {int_or_0},"
+    " settled_rows {int_or_0}, settled_bytes {int_or_0},"
+    " delivered {int_or_0}, dropped {int_or_0}, passed {int_or_0},"
+    " held_rows {int_or_0}, held_bytes {int_or_0},"
+    " dead_rows {int_or_0}, dead_bytes {int_or_0},"
+    " replayed {int_or_0}, losses {int_or_0},"
     " PRIMARY KEY(dest, lane)) STRICT, WITHOUT ROWID",
 
     "CREATE TABLE outbox("
@@ -59,11 +54,10 @@ static const char *const outbox_tables[] = {
     " payload ANY NOT NULL,"
     " key TEXT, key_version INTEGER, type TEXT, content_type TEXT,"
     " headers TEXT,"
-    " priority INTEGER NOT NULL DEFAULT 0,"
-    " retain INTEGER NOT NULL DEFAULT 0,"
+    " priority {int_or_0},"
+    " retain {int_or_0},"
     " dest TEXT, ttl_ms INTEGER, coalesce TEXT,"
-    " created_ms INTEGER NOT NULL DEFAULT"
-    "  (CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)),"
+    " created_ms INTEGER NOT NULL DEFAULT  ({now}),"
     " boot BLOB, mono_ms INTEGER) STRICT",
 
     "CREATE INDEX outbox_urgent ON outbox(priority, seq) WHERE priority > 0",
@@ -150,13 +144,11 @@ static const char check_trigger[] =
     "   THEN RAISE(ABORT, 'postbag: topic must have 1..65535 bytes')"
     "  WHEN NEW.topic GLOB '*[+#]*' OR instr(NEW.topic, char(0))"
     "   THEN RAISE(ABORT, 'postbag: topic must not contain + # or NUL')"
-    "  WHEN NEW.topic GLOB " POSTBAG__CONTROL_PATTERN
+    "  WHEN NEW.topic GLOB {control}"
     "   THEN RAISE(ABORT, 'postbag: topic has a control character')"
     "  WHEN coalesce(NEW.key, NEW.type, NEW.content_type) IS NOT NULL"
-    "   AND (ifnull(NEW.key, '') || ifnull(NEW.type, '')"
-    "    || ifnull(NEW.content_type, '') GLOB " POSTBAG__CONTROL_PATTERN
-    "   OR instr(ifnull(NEW.key, '') || ifnull(NEW.type, '')"
-    "    || ifnull(NEW.content_type, ''), char(0)))"
+    "   AND ({labels} GLOB {control}"
+    "   OR instr({labels}, char(0)))"
     "   THEN RAISE(ABORT,"
     "    'postbag: key, type or content_type has a control character')"
     "  WHEN typeof(NEW.payload) NOT IN ('text', 'blob')"
@@ -184,7 +176,7 @@ static const char check_trigger[] =
     "  WHEN NEW.headers IS NOT NULL"
     "   AND (instr(replace(NEW.headers, '\\\\', ''), '\\u0000')"
     "   OR EXISTS (SELECT 1 FROM json_each(NEW.headers)"
-    "    WHERE key || ifnull(value, '') GLOB " POSTBAG__CONTROL_PATTERN "))"
+    "    WHERE key || ifnull(value, '') GLOB {control}))"
     "   THEN RAISE(ABORT, 'postbag: a header has a control character')"
     "  WHEN NEW.headers IS NOT NULL"
     "   AND (SELECT count(*) <> count(DISTINCT key)"
@@ -192,22 +184,12 @@ static const char check_trigger[] =
     "   THEN RAISE(ABORT, 'postbag: two headers have the same name')"
     "  WHEN NEW.headers IS NOT NULL"
     "   AND EXISTS (SELECT 1 FROM json_each(NEW.headers)"
-    "    WHERE key IN (" POSTBAG__RESERVED_HEADERS "))"
+    "    WHERE key IN ({reserved}))"
     "   THEN RAISE(ABORT, 'postbag: no header may be named specversion, id,"
     " source, type, sequence, partitionkey, keyversion, replay,"
     " datacontenttype, data or data_base64')"
     "  END;"
     " END";
-
-static int write_check_trigger(struct db *db, uint32_t max_payload)
-{
-    char sql[sizeof(check_trigger) + 16];
-    int err;
-
-    (void)snprintf(sql, sizeof(sql), check_trigger, (unsigned long)max_payload);
-    err = postbag__exec(db, "DROP TRIGGER IF EXISTS outbox_check");
-    return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
-}
 
 /* ---- held messages ---- */
 
@@ -252,16 +234,11 @@ static const char *const held_table[] = {
     " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
     " state TEXT NOT NULL"
     "  CHECK (state IN ('retry', 'behind', 'suspect', 'dead')),"
-    " attempts INTEGER NOT NULL DEFAULT 0,"
+    " attempts {int_or_0},"
     " due_boot BLOB, due_ms INTEGER,"
     " error TEXT, held_ms INTEGER, dead_ms INTEGER, revived INTEGER,"
-    " deaths INTEGER NOT NULL DEFAULT 0,"
-    " id BLOB NOT NULL, topic TEXT NOT NULL, payload ANY NOT NULL,"
-    " key TEXT, key_version INTEGER, type TEXT, content_type TEXT,"
-    " headers TEXT, priority INTEGER NOT NULL, retain INTEGER NOT NULL,"
-    " ttl_ms INTEGER, coalesce TEXT, created_ms INTEGER NOT NULL,"
-    " boot BLOB, mono_ms INTEGER,"
-    " replay INTEGER NOT NULL DEFAULT 0,"
+    " deaths {int_or_0},"
+    " {copy_columns}, replay {int_or_0},"
     " PRIMARY KEY(dest, seq)) STRICT",
     "CREATE INDEX outbox_held_due ON outbox_held("
     " dest, priority, due_boot, due_ms, seq)"
@@ -358,9 +335,9 @@ static const char *const expiry[] = {
     " wall_ms INTEGER NOT NULL, PRIMARY KEY(dest, n))"
     " STRICT, WITHOUT ROWID",
     "CREATE INDEX outbox_unstamped ON outbox(seq)"
-    " WHERE " POSTBAG__UNSTAMPED,
+    " WHERE {unstamped}",
     "CREATE INDEX outbox_held_unstamped ON outbox_held(dest, seq)"
-    " WHERE " POSTBAG__UNSTAMPED,
+    " WHERE {unstamped}",
 };
 
 /* ---- inbox ---- */
@@ -404,7 +381,7 @@ static const char *const inbox_tables[] = {
     " topic TEXT, payload ANY, content_type TEXT, key TEXT,"
     " key_version INTEGER, response_topic TEXT, correlation_data BLOB,"
     " headers TEXT, expires_ms INTEGER,"
-    " attempts INTEGER NOT NULL DEFAULT 0, due_boot BLOB, due_ms INTEGER,"
+    " attempts {int_or_0}, due_boot BLOB, due_ms INTEGER,"
     " error TEXT, result ANY, received_ms INTEGER NOT NULL,"
     " boot BLOB, mono_ms INTEGER, processed_ms INTEGER, reply TEXT,"
     " previous_version INTEGER,"
@@ -432,10 +409,8 @@ static const char *const inbox_tables[] = {
        row */
     "CREATE TABLE inbox_sum("
     " only INTEGER PRIMARY KEY CHECK (only = 1),"
-    " open_rows INTEGER NOT NULL DEFAULT 0,"
-    " open_bytes INTEGER NOT NULL DEFAULT 0,"
-    " done_rows INTEGER NOT NULL DEFAULT 0,"
-    " forgotten INTEGER NOT NULL DEFAULT 0,"
+    " open_rows {int_or_0},"
+    " open_bytes {int_or_0}, done_rows {int_or_0}, forgotten {int_or_0},"
     " max_rows INTEGER NOT NULL DEFAULT 100000,"
     " max_bytes INTEGER NOT NULL DEFAULT 67108864) STRICT",
     "INSERT INTO inbox_sum(only) VALUES (1)",
@@ -458,6 +433,11 @@ static const struct sql_part parts[] = {
     {"{old_bytes}", OLD_BYTES},
     {"{line_up}", LINE_UP},
     {"{live_of_key}", LIVE_OF_KEY},
+    {"{control}", POSTBAG__CONTROL_PATTERN},
+    {"{labels}", "ifnull(NEW.key, '') || ifnull(NEW.type, '')"
+                 "    || ifnull(NEW.content_type, '')"},
+    {"{unstamped}", POSTBAG__UNSTAMPED},
+    {"{reserved}", POSTBAG__RESERVED_HEADERS},
     {"{surplus}", SURPLUS},
     {"{forget_key}", FORGET_KEY},
     {"{inbox_add}", COUNT_INBOX("+", "NEW")},
@@ -474,6 +454,16 @@ static int create(struct db *db, const char *text)
     /* the rows are those of outbox_replace, the only trigger here that drops any */
     postbag__drop_expand(sql, sizeof(sql), POSTBAG__REPLACED, "NEW.priority");
     return postbag__exec(db, sql);
+}
+
+static int write_check_trigger(struct db *db, uint32_t max_payload)
+{
+    char sql[sizeof(check_trigger) + 16];
+    int err;
+
+    (void)snprintf(sql, sizeof(sql), check_trigger, (unsigned long)max_payload);
+    err = postbag__exec(db, "DROP TRIGGER IF EXISTS outbox_check");
+    return err == POSTBAG_OK ? create(db, sql) : err;
 }
 
 static int create_all(struct db *db, const char *const *list, size_t count)

@@ -14,19 +14,7 @@
 
 #include <stddef.h>
 
-/* A blob's length is known without reading it; a text must be read. */
-#define DROP_BYTES \
-    "length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob'," \
-    " length(o.payload), length(CAST(o.payload AS BLOB)))"
-
-#define DROP_NOW "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
-
-/* An INSERT into outbox_lost adds to the entry that is there: of the same range
- * and reason, or summing up the same reason. */
-#define DROP_MERGE \
-    " ON CONFLICT DO UPDATE SET lo = min(lo, excluded.lo)," \
-    " hi = max(hi, excluded.hi), n = n + excluded.n," \
-    " bytes = bytes + excluded.bytes, at_ms = max(at_ms, excluded.at_ms)"
+#include "schema/fragments.h"
 
 /* Into the entry of outbox_lost that `entry` selects, if there is one, ... */
 #define DROP_EXTEND(entry) \

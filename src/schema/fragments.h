@@ -47,6 +47,20 @@ enum { POSTBAG__LOST_MOST = 1000 };
     "        length(CAST(payload AS BLOB)))), 0) FROM " in "outbox" \
     "  WHERE seq > (SELECT max(seq) FROM " in "outbox_sum)))"
 
+/* A blob's length is known without reading it; a text must be read. */
+#define DROP_BYTES \
+    "length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob'," \
+    " length(o.payload), length(CAST(o.payload AS BLOB)))"
+
+#define DROP_NOW "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
+
+/* An INSERT into outbox_lost adds to the entry that is there: of the same range
+ * and reason, or summing up the same reason. */
+#define DROP_MERGE \
+    " ON CONFLICT DO UPDATE SET lo = min(lo, excluded.lo)," \
+    " hi = max(hi, excluded.hi), n = n + excluded.n," \
+    " bytes = bytes + excluded.bytes, at_ms = max(at_ms, excluded.at_ms)"
+
 /* The state of an outbox row o for one destination, shared by the view
  * outbox_status and the listings.  d is the destination's row of outbox_dest, c
  * its row of outbox_cursor for o's lane, and h the copy of o in outbox_held, if

@@ -2,6 +2,10 @@
 /* See receipt_schema.h.  The texts are part of the database format. */
 #include "schema/receipt_schema.h"
 
+#include <string.h>
+
+#include "schema/sql_parts.h"
+
 #define MESSAGE(t) \
     t "id, " t "topic, " t "payload, " t "key, " t "key_version, " t \
       "type, " t "content_type, " t "headers, " t "priority, " t "retain, " t \
@@ -10,19 +14,13 @@
 /* clang-format off */
 static const char add[] =
     "CREATE TABLE outbox_receipt( dest TEXT NOT NULL, lane INTEGER NOT NULL,"
-    " confirmed INTEGER NOT NULL, epoch INTEGER NOT NULL DEFAULT 0,"
-    " purge_upto INTEGER NOT NULL DEFAULT 0,"
-    " extra_rows INTEGER NOT NULL DEFAULT 0,"
-    " extra_bytes INTEGER NOT NULL DEFAULT 0,"
-    " paused INTEGER NOT NULL DEFAULT 0,"
+    " confirmed INTEGER NOT NULL, epoch {int_or_0}, purge_upto {int_or_0},"
+    " extra_rows {int_or_0},"
+    " extra_bytes {int_or_0}, paused {int_or_0},"
     " PRIMARY KEY(dest, lane)) STRICT, WITHOUT ROWID;"
 
     "CREATE TABLE outbox_owed( dest TEXT NOT NULL, seq INTEGER NOT NULL,"
-    " attempts INTEGER NOT NULL, id BLOB NOT NULL, topic TEXT NOT NULL,"
-    " payload ANY NOT NULL, key TEXT, key_version INTEGER, type TEXT,"
-    " content_type TEXT, headers TEXT, priority INTEGER NOT NULL,"
-    " retain INTEGER NOT NULL, ttl_ms INTEGER, coalesce TEXT,"
-    " created_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
+    " attempts INTEGER NOT NULL, {copy_columns},"
     " PRIMARY KEY(dest, seq)) STRICT;"
 
     /* The row is skipped silently, because after an error an older purge would
@@ -88,7 +86,11 @@ int postbag__has_receipts(struct db *db)
 
 int postbag__receipt_schema_add(struct db *db)
 {
-    return postbag__exec(db, add);
+    char sql[4096];
+
+    memcpy(sql, add, sizeof(add));
+    postbag__sql_expand(sql, sizeof(sql), postbag__common_parts);
+    return postbag__exec(db, sql);
 }
 
 int postbag__receipt_schema_remove(struct db *db)

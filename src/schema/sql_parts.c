@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "schema/drop_sql.h"
 #include "schema/fragments.h"
 
 /* Stored triggers contain some of these, so the texts must not change. */
@@ -14,6 +13,14 @@ const struct sql_part postbag__common_parts[] = {
     {"{bytes}", DROP_BYTES},
     {"{merge}", DROP_MERGE},
     {"{now}", DROP_NOW},
+    {"{int_or_0}", "INTEGER NOT NULL DEFAULT 0"},
+    /* the columns of a table that keeps copies of messages */
+    {"{copy_columns}",
+        "id BLOB NOT NULL, topic TEXT NOT NULL, payload ANY NOT NULL,"
+        " key TEXT, key_version INTEGER, type TEXT, content_type TEXT,"
+        " headers TEXT, priority INTEGER NOT NULL, retain INTEGER NOT NULL,"
+        " ttl_ms INTEGER, coalesce TEXT, created_ms INTEGER NOT NULL,"
+        " boot BLOB, mono_ms INTEGER"},
     {0},
 };
 

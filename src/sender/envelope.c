@@ -15,17 +15,21 @@
 #include "db/query.h"
 #include "outbox/message.h"
 #include "outbox/wire_form.h"
+#include "schema/sql_parts.h"
 #include "sender/envelope_names.h"
 
-/* For the rows of json_each: which headers are sent, and their text. */
-#define HEADER_IS_SENT "type NOT IN ('null', 'object', 'array')"
-#define HEADER_TEXT "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
-
-/* As a JSON value.  The only numbers of CloudEvents are 32-bit integers. */
-#define HEADER_JSON \
-    "iif(type IN ('true', 'false')" \
-    " OR type = 'integer' AND value BETWEEN -2147483648 AND 2147483647," \
-    " " HEADER_TEXT ", json_quote(CAST(value AS TEXT) || ''))"
+/* For the rows of json_each: which headers are sent, and in what form. */
+static const struct sql_part header_parts[] = {
+    {"{is_sent}", "type NOT IN ('null', 'object', 'array')"},
+    /* the only numbers of CloudEvents are 32-bit integers */
+    {"{as_json}",
+        "iif(type IN ('true', 'false')"
+        " OR type = 'integer' AND value BETWEEN -2147483648 AND 2147483647,"
+        " {as_text}, json_quote(CAST(value AS TEXT) || ''))"},
+    {"{as_text}", "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"},
+    {"{reserved}", POSTBAG__RESERVED_HEADERS},
+    {0},
+};
 
 /* The event attributes that Postbag sets.  NULL: omitted. */
 struct attributes {
@@ -324,7 +328,7 @@ static const char structured_sql[] =
     " ELSE json_set(event, '$.data_base64', ?12) END"
     " FROM (SELECT json_patch("
     "  json_group_object(key, json(iif(key = 'subject', json_quote(text),"
-    "   " HEADER_JSON ")))"
+    "   {as_json})))"
     "   FILTER (WHERE key NOT IN ('baggage', 'response_topic',"
     "    'correlation_data', 'correlation_data_hex')),"
     "  json_patch('{}', json_object('specversion', '1.0', 'id', ?1,"
@@ -339,9 +343,9 @@ static const char structured_sql[] =
     "   'correlationdata', max(iif(key = 'correlation_data', text, NULL)),"
     "   'correlationdatahex',"
     "   max(iif(key = 'correlation_data_hex', text, NULL))))) AS event"
-    "  FROM (SELECT key, type, value, " HEADER_TEXT " AS text"
+    "  FROM (SELECT key, type, value, {as_text} AS text"
     "   FROM json_each(postbag_json(ifnull(?10, '{}')))"
-    "   WHERE " HEADER_IS_SENT "))";
+    "   WHERE {is_sent}))";
 
 /* "application/json; charset=utf-8", "text/json", "application/x+json" */
 static int names_json(const char *content_type)
@@ -805,12 +809,13 @@ int postbag__envelope_open(struct envelope *e, struct db *db,
         err = postbag__json5_register(db);
     if (err == POSTBAG_OK)
         err = postbag__prepare(db, &e->each_header,
-            "SELECT key, " HEADER_TEXT ", key IN (" POSTBAG__RESERVED_HEADERS
-            "), iif(?2, " HEADER_JSON ", NULL)"
-            " FROM json_each(postbag_json(?1))"
-            " WHERE " HEADER_IS_SENT);
+            SQL_WITH(header_parts,
+                "SELECT key, {as_text}, key IN ({reserved}),"
+                " iif(?2, {as_json}, NULL)"
+                " FROM json_each(postbag_json(?1)) WHERE {is_sent}"));
     if (err == POSTBAG_OK)
-        err = postbag__prepare(db, &e->structured, structured_sql);
+        err = postbag__prepare(
+            db, &e->structured, SQL_WITH(header_parts, structured_sql));
     if (err == POSTBAG_OK)
         err = postbag__prepare(db, &e->is_json, "SELECT json_valid(?1)");
     return err;

@@ -35,9 +35,9 @@ struct sender {
     struct quarantine quarantine;
     struct attempt attempt;
     struct dispatch dispatch;
-    const struct postbag_config *own_config;
     struct receipts receipts;
     struct transmit transmit;
+    const struct postbag_config *own_config;
     struct inherited_config inherited; /* ctx.config is one of these two */
     char answer_topic[QUESTION_TOPIC_SIZE];
     struct probe probe;

@@ -6,6 +6,7 @@
 
 #include "base/utf8.h"
 #include "db/db_json5.h"
+#include "db/query.h"
 
 static const char trace_sql[] =
     "SELECT id, min(attempts, 1000000),"
@@ -62,9 +63,7 @@ int postbag__trace_read(
         err = postbag__prepare(db, &s, trace_sql);
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_i64(&s, 2, seq);
-    err = postbag__only_row(&s);
+    err = postbag__only_row(POSTBAG__BIND(&s, SQL_TEXT(dest), SQL_INT(seq)));
     if (err == POSTBAG_OK)
         take(&s, out);
     postbag__finalize(&s);
@@ -80,9 +79,7 @@ int postbag__trace_topic(
     postbag__printable(out, size, "?");
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_i64(&s, 2, seq);
-    err = postbag__only_row(&s);
+    err = postbag__only_row(POSTBAG__BIND(&s, SQL_TEXT(dest), SQL_INT(seq)));
     if (err == POSTBAG_OK)
         postbag__printable(out, size, postbag__col_string(&s, 0));
     postbag__finalize(&s);

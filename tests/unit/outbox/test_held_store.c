@@ -158,12 +158,14 @@ static void test_held_deadline_that_was_never_set_so_far_has_come(void **state)
 static void test_held_looks_for_what_is_due_are_seeks(void **state)
 {
     struct shelf *s = *state;
-    const struct stmt *const all[] = {&s->h.due, &s->h.next_due};
+    struct stmt *const all[] = {&s->h.due, &s->h.next_due};
 
     for (size_t i = 0; i < COUNT(all); i++) {
-        const char *plan =
-            sql_text(s->t.app, "EXPLAIN QUERY PLAN %s", all[i]->shelved);
+        const char *plan;
 
+        postbag__bind_null(all[i], 1); /* prepares it */
+        plan = sql_text(
+            s->t.app, "EXPLAIN QUERY PLAN %s", sqlite3_sql(all[i]->handle));
         assert_has(plan, "(dest=? AND priority=? AND due_boot=? AND due_ms>?)");
         assert_has(
             plan, "(dest=? AND priority=? AND due_boot>? AND due_boot<?)");
