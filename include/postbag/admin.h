@@ -161,6 +161,9 @@ struct postbag_database {
     char missing[32];
     /** What was lost, if any were recreated in the last 24 hours, or "". */
     char recreated[200];
+    /** Per mille of what fits on the disk; puts are refused from 1000. */
+    int64_t disk_fill;
+    int64_t lacks_room; /**< 1: the disk has no room for a put of max_payload */
 };
 
 /**
@@ -198,7 +201,7 @@ struct postbag_status {
     int64_t put_bytes;
     int64_t pending_bytes;
     int64_t sending;      /**< part of pending: reserved, perhaps in flight */
-    int64_t held_retry;   /**< refused and waiting for a retry */
+    int64_t held_retry;   /**< waiting for a retry or a replay */
     int64_t held_behind;  /**< waiting behind such a message of their key */
     int64_t held_suspect; /**< suspected of causing disconnects */
     /** Put time of the oldest pending or held message.  This and its age are 0
@@ -227,6 +230,7 @@ struct postbag_status {
     /** Delivered messages that are kept until the consumer confirms them. */
     int64_t unconfirmed;
     int64_t unconfirmed_age_ms; /**< of the oldest, like oldest_age_ms */
+    int64_t held_refused; /**< part of held_retry that the broker refused */
 };
 
 /**

@@ -119,7 +119,8 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
  * Add new rows at the end.
  * - kind: COUNTER (how often it happened) or STATE (how many there are now)
  * - severity: what `postbag check` reports while a STATE is nonzero, or for
- *   POSTBAG_PROBLEM_RECENT_S after a COUNTER rose: OK, WARNING or CRITICAL
+ *   POSTBAG_PROBLEM_RECENT_S after a COUNTER rose: OK, WARNING or CRITICAL.
+ *   The rows of #POSTBAG_LOSS_MAP are reported for longer.
  */
 #define POSTBAG_PROBLEM_MAP(X) \
     X(no_subscribers, COUNTER, OK, \
@@ -181,9 +182,51 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(forward_repeats, COUNTER, WARNING, \
         "Seconds in which one forwarded message repeated as if in a loop") \
     X(replies_dropped, COUNTER, WARNING, \
-        "Replies that could not be queued (see the log)")
+        "Replies that could not be queued (see the log)") \
+    X(limit_drops, COUNTER, WARNING, \
+        "Messages or dead letters dropped by a limit (see lost ls)") \
+    X(receipts_exempt, COUNTER, OK, \
+        "Messages delivered without a receipt although receipts are on")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
+
+/**
+ * X(name): the problems that count certain or possible losses.  Their totals are
+ * stored in this order; see postbag_admin_losses().  Each is reported for
+ * POSTBAG_LOSS_RECENT_S after it rose.
+ */
+#define POSTBAG_LOSS_MAP(X) \
+    X(limit_drops) \
+    X(qos0_lost) \
+    X(sessions_lost) \
+    X(database_changes) \
+    X(commands_unmatched) \
+    X(forward_lost) \
+    X(forward_sessions_lost) X(receipts_expired) X(replies_dropped)
+
+#define POSTBAG_LOSS_RECENT_S 86400
+
+/**
+ * X(name, warning, critical): what `postbag check`, the metrics and the health
+ * message report besides #POSTBAG_PROBLEM_MAP, and from which value on; 0:
+ * never.  Ages are in seconds, wal is in bytes and pressure is per mille.
+ */
+#define POSTBAG_FINDING_MAP(X) \
+    X(database, 0, 1) \
+    X(schema, 0, 1) \
+    X(recreated, 1, 0) \
+    X(wal, 16 << 20, 64 << 20) \
+    X(pressure, 800, 1000) \
+    X(room, 1, 0) \
+    X(inbox, 1, 100) \
+    X(command_age, 300, 3600) \
+    X(replies, 300, 3600) \
+    X(connection, 0, 1) \
+    X(inbound, 0, 1) \
+    X(stalled, 0, 1) \
+    X(lease, 1, 0) \
+    X(age, 300, 3600) \
+    X(dead, 1, 100) X(paused, 1, 0) X(refused, 1, 0) X(unconfirmed, 300, 3600)
 
 /** The value of one row of #POSTBAG_PROBLEM_MAP. */
 struct postbag_problem {
@@ -283,6 +326,16 @@ struct postbag_backlog {
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_backlog(
     struct postbag_admin *a, const char *dest, struct postbag_backlog *out);
+
+/**
+ * Read a destination's stored totals of #POSTBAG_LOSS_MAP, which include earlier
+ * runs; the other fields are 0.  An engine saves them within about a minute.
+ * last_s wraps for a time before this boot, so subtract it as a uint32_t.
+ * @return POSTBAG_OK, EINVAL (NULL), EVERSION, EBUSY, EIO, ENOSPC, ENOMEM,
+ *         ECORRUPT
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_admin_losses(
+    struct postbag_admin *a, const char *dest, struct postbag_stats *out);
 
 /** The commands of one consumer, by state. */
 struct postbag_consumer {

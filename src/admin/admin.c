@@ -17,11 +17,12 @@
 #include "outbox/purge_store.h"
 #include "outbox/room.h"
 #include "outbox/writer.h"
+#include "query/finding_store.h"
 #include "query/inspect_store.h"
 #include "query/list_store.h"
+#include "query/loss_store.h"
 #include "query/report_store.h"
 #include "query/status_store.h"
-#include "schema/names.h"
 #include "schema/schema.h"
 
 enum {
@@ -126,48 +127,6 @@ int postbag__admin_hand_out(
         "admin: struct_size is unset or unsupported");
 }
 
-static int read_room(struct postbag_admin *a, struct postbag_database *out)
-{
-    struct room room;
-    int err = postbag__room_open(&room, &a->db, a->port);
-
-    if (err == POSTBAG_OK)
-        err = postbag__room_measure(&room);
-    postbag__room_close(&room);
-    out->room_bytes = room.bytes;
-    out->disk_free_bytes = room.disk_free_bytes;
-    out->min_free_bytes = room.min_free_bytes;
-    return err;
-}
-
-/* A clock that is not set cannot tell the age after a reboot, so the report then
- * ends. */
-static int read_dropped(
-    struct db *db, const struct moment *now, struct postbag_database *out)
-{
-    struct schema_names names;
-    struct stmt s;
-    int err = postbag__names_read(db, &names);
-
-    if (err != POSTBAG_OK)
-        return err;
-    (void)snprintf(out->missing, sizeof(out->missing), "%s", names.missing);
-    err = POSTBAG__SELECT(db, &s,
-        "SELECT json_extract(value, '$.text') FROM outbox_meta"
-        " WHERE key = 'recreated' AND json_valid(value) AND abs(CASE"
-        " WHEN json_extract(value, '$.boot') = hex(?1)"
-        " THEN json_extract(value, '$.mono_ms') - ?2"
-        " WHEN ?3 >= ?4 THEN json_extract(value, '$.at_ms') - ?3"
-        " END) < 86400000",
-        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
-        SQL_INT(now->wall_ms), SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
-    if (err == 1)
-        (void)snprintf(out->recreated, sizeof(out->recreated), "%s",
-            postbag__col_string(&s, 0));
-    postbag__finalize(&s);
-    return err < 0 ? err : POSTBAG_OK;
-}
-
 int postbag_admin_database(
     struct postbag_admin *a, struct postbag_database *out)
 {
@@ -179,12 +138,12 @@ int postbag_admin_database(
         return err;
     err = postbag__database_read(&a->db, &full);
     if (err == POSTBAG_OK)
-        err = read_room(a, &full);
+        err = postbag__disk_read(&a->db, a->port, &full);
     now = postbag__moment_now(a->port, a->boot);
     if (err == POSTBAG_OK)
         err = postbag__kept_replies_read(&a->db, &now, &full);
     if (err == POSTBAG_OK)
-        err = read_dropped(&a->db, &now, &full);
+        err = postbag__dropped_tables_read(&a->db, &now, &full);
     postbag__rollback(&a->db);
     return err == POSTBAG_OK
                ? postbag__admin_hand_out(a, out, &full, sizeof(full))
@@ -205,10 +164,29 @@ int postbag_admin_status(
     if (err == POSTBAG_OK)
         err =
             postbag__held_states_read(&a->db, postbag__admin_dest(dest), &full);
+    if (err == POSTBAG_OK)
+        err = postbag__refused_read(
+            &a->db, postbag__admin_dest(dest), full.held_retry, &full);
     postbag__rollback(&a->db);
     return err == POSTBAG_OK
                ? postbag__admin_hand_out(a, out, &full, sizeof(full))
                : err;
+}
+
+int postbag_admin_losses(
+    struct postbag_admin *a, const char *dest, struct postbag_stats *out)
+{
+    const struct moment now = postbag__moment_now(a->port, a->boot);
+    struct postbag_problem totals[LOSS_TOTALS];
+    struct postbag_stats full = {0};
+    int err =
+        postbag__losses_read(&a->db, postbag__admin_dest(dest), &now, totals);
+
+    if (err != POSTBAG_OK)
+        return err;
+    for (int i = 0; i < LOSS_TOTALS; i++)
+        *stats_problem(&full, postbag__loss_ids[i]) = totals[i];
+    return postbag__admin_hand_out(a, out, &full, sizeof(full));
 }
 
 int postbag_admin_destinations(struct postbag_admin *a,
@@ -471,7 +449,7 @@ static int purge_all(
 {
     struct postbag_database d = {0};
     struct purge p = {.more = 1};
-    int err = read_room(a, &d);
+    int err = postbag__disk_read(&a->db, a->port, &d);
     int is_short = d.disk_free_bytes >= 0 &&
                    d.disk_free_bytes < d.min_free_bytes + ROOM_AMPLE_BYTES;
     int64_t rows = is_short ? SHORT_PURGE_ROWS : PURGE_ROWS;

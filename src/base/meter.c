@@ -6,6 +6,12 @@ static const uint32_t bounds_ms[] = {POSTBAG_BUCKET_BOUNDS_MS};
 _Static_assert(sizeof(bounds_ms) / sizeof(bounds_ms[0]) == POSTBAG_BUCKETS - 1,
     "each bucket but the last has a bound");
 
+#define OFFSET(name, kind, severity, meaning) offsetof(struct meter, name),
+static const uint16_t offsets[] = {POSTBAG_PROBLEM_MAP(OFFSET)};
+
+#define NAME(name, kind, severity, meaning) #name "\0"
+const char postbag__problem_names[] = POSTBAG_PROBLEM_MAP(NAME);
+
 /* The sum needs two words: fifty messages that waited for a day fill one. */
 void postbag__meter_observe(struct meter_histogram *h, int64_t ms)
 {
@@ -36,10 +42,8 @@ int postbag__meter_count(struct meter_problem *p, int64_t now_us)
 struct meter_problem *postbag__meter_problem(
     struct meter *m, enum postbag_problem_id id)
 {
-#define OFFSET(name, kind, severity, meaning) offsetof(struct meter, name),
-    static const uint16_t offsets[] = {POSTBAG_PROBLEM_MAP(OFFSET)};
 
-    if ((size_t)id >= sizeof(offsets) / sizeof(offsets[0]))
+    if ((size_t)id >= METER_PROBLEMS)
         return NULL;
     return (void *)((char *)m + offsets[id]);
 }
@@ -58,10 +62,13 @@ void postbag__meter_read(const struct meter *m, struct postbag_stats *out)
 {
 #define READ_HISTOGRAM(name, meaning) read_histogram(&m->name, &out->name);
 #define READ_NUMBER(name, meaning) out->name = m->name;
-#define READ_PROBLEM(name, kind, severity, meaning) \
-    out->name.count = m->name.count; \
-    out->name.last_s = m->name.last_s;
     POSTBAG_HISTOGRAM_MAP(READ_HISTOGRAM)
     POSTBAG_STATS_MAP(READ_NUMBER)
-    POSTBAG_PROBLEM_MAP(READ_PROBLEM)
+    for (size_t id = 0; id < METER_PROBLEMS; id++) {
+        const struct meter_problem *p =
+            (const void *)((const char *)m + offsets[id]);
+
+        stats_problem(out, id)->count = p->count;
+        stats_problem(out, id)->last_s = p->last_s;
+    }
 }

@@ -32,6 +32,20 @@ struct meter {
     POSTBAG_PROBLEM_MAP(METER_PROBLEM)
 };
 
+#define METER_INDEX(name, kind, severity, meaning) METER_##name,
+enum { POSTBAG_PROBLEM_MAP(METER_INDEX) METER_PROBLEMS };
+
+/* The names of the problems in their order, each ended by a NUL. */
+extern const char postbag__problem_names[];
+
+/* The problems are consecutive fields. */
+static inline struct postbag_problem *stats_problem(
+    struct postbag_stats *s, size_t id)
+{
+    return (void *)((char *)s + offsetof(struct postbag_stats, no_subscribers) +
+                    id * sizeof(struct postbag_problem));
+}
+
 /* Count one occurrence of a COUNTER.  Returns 1 if the caller should log it:
  * the first time, and then at most once in ten minutes. */
 int postbag__meter_count(struct meter_problem *p, int64_t now_us);

@@ -78,6 +78,7 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
     if (err == POSTBAG_OK)
         err =
             postbag__outbound_open(&e->outbound, &e->ctx, &e->out, &e->sender);
+    e->outbound.health.losses = &e->losses;
     if (err == POSTBAG_OK)
         postbag__inbound_init(
             &e->inbound, &e->ctx, is_single ? &e->out : &e->in, consumers);
@@ -111,6 +112,7 @@ static int open_background_jobs(struct engine *e)
     if (err != POSTBAG_OK)
         return err;
     err = postbag__live_open(&e->live, e->ctx.port, c->run_dir, path, c->dest);
+    e->live.poll_ms = c->poll_ms;
     return err == POSTBAG_OK
                ? POSTBAG_OK
                : postbag__fail(&e->db.fault, err, "option run_dir is too long");
@@ -143,7 +145,7 @@ int postbag__engine_open(struct engine *e, const struct postbag_config *config,
     e->log = (struct log){config->log, config->log_ctx};
     e->ctx = (struct engine_context){
         config, config->port, &e->log, &e->shared, &e->db, &e->lease};
-    e->storage.ctx = &e->ctx;
+    e->storage.ctx = e->losses.ctx = &e->ctx;
     e->repair = (struct repair){.ctx = &e->ctx,
         .settings = &e->settings,
         .storage = &e->storage,
@@ -236,9 +238,10 @@ static void report(struct engine *e, int64_t now_us)
 
     postbag__outbound_report(&e->outbound, now_us, &facts);
     postbag__inbound_report(&e->inbound, &facts);
+    e->outbound.health.inbound_down_ms = facts.inbound_down_ms;
     if (!e->lease.is_owner)
         return;
-    postbag__meter_read(&e->shared.meter, &facts.stats);
+    postbag__losses_stats(&e->losses, &facts.stats);
     postbag__live_step(&e->live, &e->log, now_us, &facts);
 }
 
@@ -271,6 +274,8 @@ static int start_serving(struct engine *e, int64_t now_us)
         postbag__lease_note_failed_start(&e->lease, now_us);
         return err;
     }
+    e->losses.read_s = 0; /* the previous owner may have just saved some */
+    postbag__losses_step(&e->losses, now_us, 1, 0);
     postbag__detach_begin(&e->detach, now_us);
     postbag__outbound_start(&e->outbound, now_us);
     postbag__inbound_start(&e->inbound, now_us);
@@ -413,6 +418,8 @@ static int maintain(
     if (changed)
         postbag__housekeeper_note_commit(
             &e->housekeeper, now_us, postbag__sender_status(&e->sender).newest);
+    postbag__losses_step(
+        &e->losses, now_us, changed || e->db.commits != e->commits, 0);
     changed |= e->db.commits != e->commits;
     e->commits = e->db.commits;
     news = (struct housekeeper_news){.has_changed = changed,
@@ -535,6 +542,8 @@ void postbag__engine_shut(struct engine *e)
     postbag__set_lock_wait(&e->db, TURN_POLL_MS);
     stop_links(e, now_us, 1);
     postbag__sender_log_losses(&e->sender, now_us, 1);
+    if (!e->storage.has_moved)
+        postbag__losses_step(&e->losses, now_us, 0, 1);
     postbag__live_hurry(&e->live);
     report(e, now_us); /* while the lease is still held */
     err = release_lease(e);

@@ -38,6 +38,7 @@ struct engine {
     struct repair repair;
     struct watch watch;
     struct live live;
+    struct losses losses;
 
     struct housekeeper housekeeper;
     struct detach detach;

@@ -6,24 +6,22 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "query/status_store.h"
 
 /* The least pause between messages; each failure doubles it, up to 43 min. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
+enum { READ_US = 60 * 1000000 };
+/* The inbound link usually comes up just after the first message has left. */
+enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
 
 /* If the database cannot be read, the message is still sent, with the error. */
 static void describe_ledger(
-    const struct health *h, const struct moment *now, char *out, size_t size)
+    struct health *h, const struct moment *now, char *out, size_t size)
 {
     struct postbag_status status = {0};
-    struct db *db = h->ctx->db;
-    int err = postbag__pin(db);
+    int err = postbag__findings_read(&h->findings, h->ctx, now, &status);
 
-    if (err == POSTBAG_OK)
-        err = postbag__status_read(db, h->ctx->config->dest, now, &status);
-    postbag__rollback(db);
     if (err != POSTBAG_OK) {
         (void)snprintf(out, size, "\"error\":\"%s\"", postbag_error_name(err));
         return;
@@ -38,25 +36,31 @@ static void describe_ledger(
 
 /* None of the values needs JSON escaping. */
 static size_t describe(
-    const struct health *h, int64_t now_us, char *out, size_t size)
+    struct health *h, int64_t now_us, struct postbag_stats *stats)
 {
     const struct sender_status s = postbag__sender_status(h->sender);
     struct moment now =
         postbag__moment_at(h->ctx->port, h->ctx->lease->boot, now_us);
     char at[RFC3339_SIZE];
     char ledger[192];
+    char *end;
 
+    h->read_us = now_us + READ_US;
     postbag__rfc3339(now.wall_ms, at);
     describe_ledger(h, &now, ledger, sizeof(ledger));
-    (void)snprintf(out, size,
+    (void)snprintf(h->text, HEALTH_BASE_BYTES,
         "{\"state\":\"online\",\"dest\":\"%s\",\"time\":\"%s\","
         "\"interval_s\":%lu,\"paused\":%s,\"stalled\":\"%s\",\"held\":%lld,"
-        "\"dead\":%lld,%s%s}",
+        "\"dead\":%lld,%s%s",
         h->ctx->config->dest, at,
         (unsigned long)h->ctx->config->health_interval_s,
         s.is_paused ? "true" : "false", h->reported.stalled, (long long)s.held,
         (long long)s.dead, ledger, s.bulk_waits ? ",\"bulk_waits\":true" : "");
-    return strlen(out);
+    end = postbag__findings_describe(
+        &h->findings, stats, h->text + strlen(h->text));
+    *end++ = '}';
+    *end = '\0';
+    return (size_t)(end - h->text);
 }
 
 /* ---- one message ---- */
@@ -74,13 +78,12 @@ static void fail(struct health *h, int64_t now_us, const char *why)
         (long long)(rest_us / 1000000));
 }
 
-static void publish(struct health *h, int64_t now_us)
+static void publish(struct health *h, int64_t now_us, size_t len)
 {
     const struct sender_status s = postbag__sender_status(h->sender);
-    char text[512];
     const struct postbag_frame frame = {.topic = h->ctx->config->health_topic,
-        .payload = text,
-        .payload_len = describe(h, now_us, text, sizeof(text)),
+        .payload = h->text,
+        .payload_len = len,
         .retain = 1};
     int err = postbag__sender_send_aside(h->sender, &frame);
 
@@ -91,6 +94,7 @@ static void publish(struct health *h, int64_t now_us)
         return;
     }
     h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
+    h->sent = h->findings;
     h->behind = s.in_flight > 0 ? s.sends : 0;
     h->due_us = now_us + (int64_t)h->ctx->config->health_interval_s * 1000000;
 }
@@ -142,6 +146,9 @@ static void take_news(struct health *h, const char *stalled)
     if (!is_same(&news, &h->reported))
         h->due_us = 0;
     h->reported = news;
+    postbag__findings_set(&h->findings, FINDING_stalled, stalled[0] != '\0');
+    postbag__findings_set(&h->findings, FINDING_paused, s.is_paused);
+    postbag__findings_set(&h->findings, FINDING_dead, s.dead);
 }
 
 static int64_t next_us(const struct health *h)
@@ -151,11 +158,23 @@ static int64_t next_us(const struct health *h)
 
 void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
 {
+    struct postbag_stats stats;
+
     if (!is_on(h))
         return;
     take_news(h, stalled);
+    postbag__losses_stats(h->losses, &stats);
+    postbag__findings_take_stats(
+        &h->findings, &stats, (uint32_t)(now_us / 1000000));
+    postbag__findings_set(&h->findings, FINDING_inbound,
+        h->inbound_down_ms != 0 &&
+            now_us / 1000 - h->inbound_down_ms >= INBOUND_GRACE_MS);
+    if (now_us >= h->read_us && now_us < next_us(h))
+        (void)describe(h, now_us, &stats); /* to refresh the findings */
+    if (memcmp(&h->findings, &h->sent, sizeof(h->sent)) != 0)
+        h->due_us = 0;
     if (now_us >= next_us(h) && postbag__sender_can_send_aside(h->sender))
-        publish(h, now_us);
+        publish(h, now_us, describe(h, now_us, &stats));
 }
 
 /* The timeout starts once the messages ahead of it are acknowledged. */

@@ -10,10 +10,12 @@
 #ifndef POSTBAG_SRC_HEALTH_H
 #define POSTBAG_SRC_HEALTH_H
 
-#include "engine/context.h"
+#include "engine/findings.h"
 #include "sender/sender.h"
 
 #define HEALTH_WILL "{\"state\":\"offline\"}"
+
+enum { HEALTH_BASE_BYTES = 512 };
 
 /* A change of these is published without waiting for the interval. */
 struct health_news {
@@ -28,14 +30,19 @@ struct health {
     const struct engine_context *ctx;
     struct sender *sender;
     const struct link *link;
+    const struct losses *losses;
+    int64_t inbound_down_ms; /* as in the live state; kept up to date */
 
     struct health_news reported;
+    struct findings findings, sent;
+    int64_t read_us;   /* when the database is next read for findings */
     int64_t due_us;    /* the next periodic message */
     int64_t rest_us;   /* no message before */
     int64_t answer_us; /* PUBACK deadline; 0: none is in flight */
     uint64_t behind;   /* sends ahead of it; 0: all are acknowledged */
     uint32_t failures; /* in a row */
     uint32_t cut; /* generation of the last connection that ended with one */
+    char text[HEALTH_BASE_BYTES + FINDINGS_BYTES];
 };
 
 /* Send one if it is time.  Before rows are sent, no transaction open. */

@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/abi.h"
 #include "base/hex.h"
 #include "base/live_path.h"
+#include "base/meter.h"
 #include "base/side_file.h"
 
 enum { EVERY_US = 1000 * 1000, TROUBLE_US = 60 * 1000 * 1000 };
-enum { RATE_US = 10 * 1000 * 1000 };
+enum { RATE_US = 10 * 1000 * 1000, HEARTBEAT_US = 10 * 1000 * 1000 };
 
 int postbag__live_open(struct live *l, const struct postbag_port *port,
     const char *run_dir, const char *db_path, const char *dest)
@@ -104,22 +106,58 @@ static void append_histogram(
         append(l, " ", h->buckets[i], i == POSTBAG_BUCKETS - 1 ? "\n" : "");
 }
 
-static void describe_stats(struct live *l, const struct postbag_stats *s)
+static void describe_stats(struct live *l, struct postbag_stats s)
 {
-#define NUMBER(name, meaning) append(l, #name "=", s->name, "\n");
-#define HISTOGRAM(name, meaning) append_histogram(l, #name "=", &s->name);
-#define PROBLEM(name, kind, severity, meaning) \
-    append(l, #name "=", s->name.count, " "); \
-    append(l, "", s->name.last_s, "\n");
-    POSTBAG_STATS_MAP(NUMBER)
+#define KEY(name, meaning) #name "=\0"
+#define OFFSET(name, meaning) offsetof(struct postbag_stats, name),
+#define HISTOGRAM(name, meaning) append_histogram(l, #name "=", &s.name);
+    static const uint16_t offsets[] = {POSTBAG_STATS_MAP(OFFSET)};
+    const char *name = POSTBAG_STATS_MAP(KEY);
+
+    for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
+        const uint32_t *number = (void *)((char *)&s + offsets[i]);
+
+        append(l, name, *number, "\n");
+        name += strlen(name) + 1;
+    }
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
-    POSTBAG_PROBLEM_MAP(PROBLEM)
+    name = postbag__problem_names;
+    for (size_t id = 0; id < METER_PROBLEMS; id++) {
+        const struct postbag_problem *p = stats_problem(&s, id);
+        size_t len = strlen(l->text);
+
+        (void)snprintf(l->text + len, sizeof(l->text) - len, "%s=%lu %lu\n",
+            name, (unsigned long)p->count, (unsigned long)p->last_s);
+        name += strlen(name) + 1;
+    }
+}
+
+/* The writer asks, because the file system may hang. */
+static int is_in_ram(const struct live *l)
+{
+    const struct postbag_port *port = l->port;
+    struct postbag_room room = {0};
+
+    if (POSTBAG__PORT_HAS(port, make_directory))
+        port->make_directory(port->ctx, l->path, l->db_path);
+    return POSTBAG__PORT_HAS(port, room) &&
+           port->room(port->ctx, l->path, &room) == POSTBAG_OK &&
+           room.is_in_ram;
 }
 
 static void write_file(struct live *l)
 {
+    size_t len = strlen(l->file);
+
+    if (!l->has_file)
+        l->has_heartbeat = is_in_ram(l);
+    if (l->has_heartbeat)
+        (void)snprintf(l->file + len, sizeof(l->file) - len,
+            "heartbeat_ms=%lu\n",
+            (unsigned long)l->poll_ms + HEARTBEAT_US / 1000);
     l->fault.code = postbag__side_replace(
         l->port, l->db_path, l->path, l->file, strlen(l->file), &l->fault);
+    l->has_file = l->fault.code == POSTBAG_OK;
 }
 
 static void run_writer(void *arg)
@@ -190,11 +228,13 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
         return;
     measure_rate(l, now_us, facts->stats.delivered);
     describe(l, facts);
-    describe_stats(l, &facts->stats);
+    describe_stats(l, facts->stats);
     describe_inbound(l, facts);
     describe_waits(l, facts);
-    if (strcmp(l->text, l->last) == 0)
+    if (strcmp(l->text, l->last) == 0 &&
+        (!l->has_heartbeat || now_us < l->heartbeat_us))
         return;
+    l->heartbeat_us = now_us + HEARTBEAT_US;
     (void)snprintf(l->file, sizeof(l->file), "mono_ms=%lld\n%s",
         (long long)(now_us / 1000), l->text);
     memcpy(l->last, l->text, sizeof(l->last));

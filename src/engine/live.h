@@ -4,6 +4,9 @@
  * as key=value lines in a small file on a RAM disk.  At most once a second,
  * and only if something changed.  Where the engine has a thread, the file is
  * written by another one, so that a file system that hangs stops no delivery.
+ *
+ * If the file really is in RAM, it is also rewritten as a heartbeat, in steps
+ * that the engine takes anyway.
  */
 #ifndef POSTBAG_SRC_LIVE_H
 #define POSTBAG_SRC_LIVE_H
@@ -52,9 +55,12 @@ struct live {
     int64_t rate_us;    /* when that was */
     int64_t rate_milli; /* messages per 1000 s; -1: not measured yet */
     int is_off;
+    uint32_t poll_ms;     /* the longest time between steps; set after open */
+    int64_t heartbeat_us; /* the next one */
 
     /* One write.  The writer thread owns these while is_writing is set. */
-    char file[LIVE_BYTES + 32];
+    char file[LIVE_BYTES + 64];
+    int has_file, has_heartbeat;
     struct postbag_fault fault; /* code 0: none to report */
     atomic_int is_writing, must_end;
     struct postbag_thread *writer; /* NULL: the engine writes */

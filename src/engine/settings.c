@@ -274,6 +274,15 @@ static void warn_if_in_ram(const struct engine_context *ctx)
             "the database is in RAM (tmpfs): a reboot loses queued messages");
 }
 
+static void warn_if_inherited(const struct engine_context *ctx,
+    const char *name, uint32_t option, int64_t stored)
+{
+    if (option == 0 && stored != 0)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "%s is not set, but the stored limit of %lld applies", name,
+            (long long)stored);
+}
+
 static int store_limits(const struct engine_context *ctx)
 {
     const struct limit_options options = {.max_rows = ctx->config->max_rows,
@@ -286,6 +295,8 @@ static int store_limits(const struct engine_context *ctx)
     if (err != POSTBAG_OK)
         return err;
     warn_if_in_ram(ctx);
+    warn_if_inherited(ctx, "max_rows", ctx->config->max_rows, now.max_rows);
+    warn_if_inherited(ctx, "max_bytes", ctx->config->max_bytes, now.max_bytes);
     log_limit_change(ctx, "max_rows", was.max_rows, now.max_rows);
     log_limit_change(ctx, "max_bytes", was.max_bytes, now.max_bytes);
     log_change(ctx, "overflow", policy(&was), policy(&now));

@@ -37,6 +37,7 @@
 struct tally {
     uint32_t accepted;
     uint32_t duplicates;
+    uint32_t json_repeats; /* duplicates by an id in the payload */
     uint32_t conflicts;
     uint32_t dead;
     uint32_t unanswerable; /* accepted, but its template could not be filled */
@@ -69,6 +70,7 @@ struct receiver {
     atomic_uint duplicates;
     atomic_uint conflicts;
     _Atomic(const char *) conflict_place; /* of the last conflict's id */
+    int has_warned_of_repeat;
     atomic_uint dead;
     atomic_uint nacks;
     atomic_uint unmatched;
@@ -374,6 +376,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
         break;
     case INBOX_DUPLICATE:
         t->duplicates++;
+        t->json_repeats += identity->place != NULL &&
+                           strncmp(identity->place, "json:", 5) == 0;
         return answer_again(r, a);
     case INBOX_CONFLICT:
         t->conflicts++;
@@ -581,6 +585,22 @@ static void warn_of_reply_topic(struct receiver *r, const char *topic)
         text);
 }
 
+/* Without DUP, it is the sender that has repeated it, perhaps as a new command. */
+static void warn_of_repeat(struct receiver *r, const struct postbag_frame *f)
+{
+    char topic[128];
+
+    if (f->dup || f->retain || r->has_warned_of_repeat ||
+        !r->identifier.is_default)
+        return;
+    r->has_warned_of_repeat = 1;
+    postbag__printable(topic, sizeof(topic), f->topic);
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "a command on %s is ignored as a duplicate; if the id in its payload"
+        " names a device, set option identity",
+        topic);
+}
+
 static void count(struct receiver *r, const struct tally *t)
 {
     atomic_fetch_add(&r->accepted, t->accepted);
@@ -621,6 +641,8 @@ int postbag__receiver_store(
     warn_of_own_output(r);
     if (tally.accepted > 0 && r->bad_expiry[0] != '\0')
         warn_of_expirytime(r);
+    if (tally.json_repeats > 0)
+        warn_of_repeat(r, f);
     if (tally.unanswerable > 0)
         warn_of_reply_topic(r, f->topic);
     if (tally.forbidden[0] != '\0')

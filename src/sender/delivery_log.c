@@ -68,6 +68,9 @@ void postbag__delivery_log_attempt(struct delivery_log *d,
     ++*counter_of(m, result);
     if (result->err == POSTBAG_OK)
         postbag__meter_observe(&m->put_to_puback, slot->waited_ms + took_ms);
+    if (result->err == POSTBAG_OK && !slot->needs_receipt &&
+        ctx->config->receipt_topic[0] != '\0')
+        (void)postbag__meter_count(&m->receipts_exempt, now_us);
     if (result->err == POSTBAG_EREFUSED)
         note_refusal(d, slot->seq, result, now_us);
     if (!ctx->config->log_attempts)

@@ -421,6 +421,11 @@ def held_up(view):
                    f" {waiting[0].seq} with {used - 1} unconfirmed")
 
 
+def limit_drops(view):
+    return [loss for loss in view.state.losses
+            if loss.reason in ("limit", "dead_overflow")]
+
+
 @rule(5, "check is OK although a message is overdue")
 def overdue(view, verdict, before):
     """verdict: of a check that warns of messages put before that time."""
@@ -454,6 +459,7 @@ def silent_loss(view, verdict):
     if verdict == "OK":
         yield from map(view.describe, lapsed(view))
         yield from (f"seq {seq} is dead" for seq in view.state.dead())
+        yield from map(str, limit_drops(view))
 
 
 @rule(5, "check is not OK although all is well")
@@ -469,6 +475,8 @@ def false_alarm(view, report, happened):
             view.had(message, "lost") or view.may_count_as_dropped(message))
             for message in trail.sends) or trail.rewinds,
         "pressure": "small_disk" in happened,
+        "room": "small_disk" in happened,
+        "limit_drops": limit_drops(view),
     }
     for finding in report["findings"]:
         if finding["state"] != "OK" and not causes.get(finding["check"]):

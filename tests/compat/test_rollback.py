@@ -278,6 +278,25 @@ class Forwarding020(Forwarding):
     old_rules = "filter = t/#"
 
 
+class Losses(Case):
+    def test_their_counts_outlast_a_rollback(self):
+        self.begin()
+        local = self.broker(name="local")
+        self.options = {"sections": "[forward site]\n"
+                        f"uri = {local.uri()}\ntopic = t/# out"}
+        self.start_consumer(self.mosquitto)
+        for count in (1, 2):
+            relay = self.start(rig.COMMAND)
+            relay.wait_err("subscribed to")
+            self.publish(local, "t/large", "x" * 70000)
+            rig.wait_for(lambda n=count: self.status()["forward_lost"] == n,
+                         "the loss is counted", interval=.05)
+            self.assertEqual(relay.end(), 0, relay.err())
+            self.assertIn("losses/main", self.meta())
+            self.take_over(self.old, self.put)
+            self.assertEqual(self.status()["forward_lost"], count)
+
+
 class Receipts(Case):
     options = RECEIPTS
 

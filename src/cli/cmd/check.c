@@ -26,12 +26,22 @@ static const struct {
     [CRITICAL] = {"CRITICAL", "dead", CHECK_CRITICAL},
 };
 
-enum { MIB = 1 << 20, TAKEOVER_S = 900 };
+#define HUNG_TEXT \
+    "stalled (the relay does not react: see its log, or restart it)"
 
 /* From which value on. */
 struct bounds {
     int64_t warn, crit;
 };
+
+struct all_bounds {
+#define FIELD(name, warning, critical) struct bounds name;
+    POSTBAG_FINDING_MAP(FIELD)
+};
+
+#define BOUND(value) ((value) == 0 ? INT64_MAX : (value))
+#define DEFAULT(name, warning, critical) {BOUND(warning), BOUND(critical)},
+static const struct all_bounds defaults = {POSTBAG_FINDING_MAP(DEFAULT)};
 
 struct finding {
     enum grade grade;
@@ -41,7 +51,7 @@ struct finding {
 
 struct check {
     struct survey survey;
-    struct bounds age, dead, wal;
+    struct all_bounds bounds;
     int64_t pending, oldest_s, most_dead; /* of the worst destination */
     int64_t unconfirmed, unconfirmed_s;   /* likewise */
     int has_receipts;                     /* any destination */
@@ -49,7 +59,7 @@ struct check {
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[10 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[11 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -78,6 +88,10 @@ __attribute__((format(printf, 4, 5))) static void find(struct check *c,
     va_end(args);
 }
 
+/* Grades a row of POSTBAG_FINDING_MAP. */
+#define GRADE(c, name, value, ...) \
+    find(c, grade_of(value, &(c)->bounds.name), #name, __VA_ARGS__)
+
 static void raise_to(int64_t *most, int64_t value)
 {
     if (value > *most)
@@ -92,22 +106,20 @@ static void check_ledger(struct check *c, const struct report *r)
     raise_to(&c->pending, s->pending);
     raise_to(&c->oldest_s, r->due_age_ms / 1000);
     raise_to(&c->most_dead, s->dead);
-    find(c, grade_of(r->due_age_ms / 1000, &c->age), "age",
-        "the oldest message has waited for %s", words_span(&w, r->due_age_ms));
-    find(c, grade_of(s->dead, &c->dead), "dead", "dead messages: %lld",
-        (long long)s->dead);
+    GRADE(c, age, r->due_age_ms / 1000, "the oldest message has waited for %s",
+        words_span(&w, r->due_age_ms));
+    GRADE(c, dead, s->dead, "dead messages: %lld", (long long)s->dead);
     if (s->paused)
-        find(c, WARNING, "paused", "paused");
+        GRADE(c, paused, 1, "paused");
 }
 
 static void check_refusals(struct check *c, const struct report *r)
 {
     const char *last = report_refusal(r);
 
-    if (r->status.held_retry != 0)
-        find(c, WARNING, "refused",
-            "refused messages that wait for a retry: %lld%s%s",
-            (long long)r->status.held_retry,
+    if (r->status.held_refused != 0)
+        GRADE(c, refused, 1, "refused messages that wait for a retry: %lld%s%s",
+            (long long)r->status.held_refused,
             last == NULL ? "" : ", the last on ", last == NULL ? "" : last);
 }
 
@@ -119,14 +131,15 @@ static void check_receipts(struct check *c, const struct report *r)
     c->has_receipts |= r->status.receipts != 0;
     raise_to(&c->unconfirmed, r->status.unconfirmed);
     raise_to(&c->unconfirmed_s, age_s);
-    find(c, grade_of(age_s, &c->age), "unconfirmed",
+    GRADE(c, unconfirmed, age_s,
         "unconfirmed messages: %lld, the oldest has waited for %s",
         (long long)r->status.unconfirmed,
         words_span(&w, r->unconfirmed_due_ms));
 }
 
-static void check_live(struct check *c, const struct live *l)
+static void check_live(struct check *c, const struct report *r)
 {
+    const struct live *l = &r->live;
     int64_t now_s = when_boot_ms() / 1000;
     int64_t down_s = now_s - l->stats.since_s;
     int64_t inbound_down_s = now_s - l->inbound_down_ms / 1000;
@@ -135,18 +148,20 @@ static void check_live(struct check *c, const struct live *l)
     struct words w;
 
     if (!l->stats.connected && down_s >= c->survey.args->offline_s)
-        find(c, CRITICAL, "connection", "not connected for %s (%s)",
+        GRADE(c, connection, 1, "not connected for %s (%s)",
             words_span(&w, down_s * 1000),
             l->error[0] == '\0' ? why : l->error);
     else if (l->inbound_down_ms != 0 &&
              inbound_down_s >= c->survey.args->offline_s)
-        find(c, CRITICAL, "inbound", "not subscribed to commands for %s (%s)",
+        GRADE(c, inbound, 1, "not subscribed to commands for %s (%s)",
             words_span(&w, inbound_down_s * 1000),
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
     if (l->stalled[0] != '\0')
-        find(c, CRITICAL, "stalled", "stalled (%s)", l->stalled);
-    if (l->stats.takeovers > 0 && taken_s < TAKEOVER_S)
-        find(c, WARNING, "lease",
+        GRADE(c, stalled, 1, "stalled (%s)", l->stalled);
+    else if (r->is_hung)
+        GRADE(c, stalled, 1, HUNG_TEXT);
+    if (l->stats.takeovers > 0 && taken_s < POSTBAG_PROBLEM_RECENT_S)
+        GRADE(c, lease, 1,
             "taken over %s ago from a relay that did not shut down cleanly",
             words_span(&w, taken_s * 1000));
 }
@@ -171,7 +186,7 @@ static void check_dest(struct check *c, const struct report *r)
         find(c, UNKNOWN, "connection", "no relay state in %s (see --run-dir)",
             report_run_dir(r));
     else
-        check_live(c, &r->live);
+        check_live(c, r);
     check_problems(c, r);
     check_ledger(c, r);
     check_refusals(c, r);
@@ -181,28 +196,29 @@ static void check_dest(struct check *c, const struct report *r)
 
 static void check_all(struct check *c)
 {
-    static const struct bounds fill = {800, 1000};
     const struct survey *s = &c->survey;
     const struct postbag_database *d = &s->database;
     struct words w;
 
     if (s->damage[0] != '\0')
-        find(c, CRITICAL, "database", "damaged (%s)", s->damage);
+        GRADE(c, database, 1, "damaged (%s)", s->damage);
     if (d->missing[0] != '\0')
-        find(c, CRITICAL, "schema", "%s was dropped: run postbag init",
-            d->missing);
+        GRADE(c, schema, 1, "%s was dropped: run postbag init", d->missing);
     if (d->recreated[0] != '\0')
-        find(c, WARNING, "recreated", "%s", d->recreated);
-    find(c, grade_of(d->wal_used_bytes, &c->wal), "wal", "the WAL holds %s",
+        GRADE(c, recreated, 1, "%s", d->recreated);
+    GRADE(c, wal, d->wal_used_bytes, "the WAL holds %s",
         words_bytes(&w, d->wal_used_bytes));
-    find(c, grade_of(survey_fill(s), &fill), "pressure", "%lld %% full",
+    GRADE(c, pressure, survey_fill(s), "%lld %% full",
         (long long)(survey_fill(s) / 10));
-    find(c, grade_of(d->inbox_dead, &c->dead), "inbox", "dead commands: %lld",
+    GRADE(c, room, d->lacks_room && d->disk_fill < 1000,
+        "the disk has no room for a message of max_payload (%s)",
+        words_bytes(&w, d->max_payload));
+    GRADE(c, inbox, d->inbox_dead, "dead commands: %lld",
         (long long)d->inbox_dead);
-    find(c, grade_of(s->due_age_ms / 1000, &c->age), "command_age",
+    GRADE(c, command_age, s->due_age_ms / 1000,
         "the oldest due command (consumer %s) has waited for %s",
         s->due_consumer, words_span(&w, s->due_age_ms));
-    find(c, grade_of(d->kept_reply_age_ms / 1000, &c->age), "replies",
+    GRADE(c, replies, d->kept_reply_age_ms / 1000,
         "replies that wait to enter the outbox: %lld, the oldest for %s",
         (long long)d->kept_replies, words_span(&w, d->kept_reply_age_ms));
     if (s->has_more)
@@ -263,16 +279,18 @@ static void tell_plain(const struct check *c)
         (void)fputs(" (bulk waits for its window)", stdout);
     if (c->survey.has_database) {
         (void)printf(" | pending=%lld", (long long)c->pending);
-        put_figure("age", c->oldest_s, "s", &c->age);
-        put_figure("dead", c->most_dead, "", &c->dead);
-        put_figure("wal", c->survey.database.wal_used_bytes, "B", &c->wal);
+        put_figure("age", c->oldest_s, "s", &c->bounds.age);
+        put_figure("dead", c->most_dead, "", &c->bounds.dead);
+        put_figure(
+            "wal", c->survey.database.wal_used_bytes, "B", &c->bounds.wal);
     }
     if (c->survey.has_database && c->has_receipts) {
         (void)printf(" unconfirmed=%lld", (long long)c->unconfirmed);
-        put_figure("unconfirmed_age", c->unconfirmed_s, "s", &c->age);
+        put_figure("unconfirmed_age", c->unconfirmed_s, "s", &c->bounds.age);
     }
     if (c->survey.has_database && has_commands(&c->survey.database))
-        put_figure("command_age", c->survey.due_age_ms / 1000, "s", &c->age);
+        put_figure(
+            "command_age", c->survey.due_age_ms / 1000, "s", &c->bounds.age);
 }
 
 static void tell_json(const struct check *c, struct json *j, const char *name)
@@ -305,12 +323,14 @@ static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
 
 static void set_bounds(struct check *c, const struct args *args)
 {
-    c->age = bounds_of(
-        args->warn_age_s, args->crit_age_s, (struct bounds){300, 3600});
-    c->dead =
-        bounds_of(args->warn_dead, args->crit_dead, (struct bounds){1, 100});
-    c->wal = bounds_of(args->warn_wal, args->crit_wal,
-        (struct bounds){INT64_C(16) * MIB, INT64_C(64) * MIB});
+    struct all_bounds *b = &c->bounds;
+
+    *b = defaults;
+    b->age = bounds_of(args->warn_age_s, args->crit_age_s, b->age);
+    b->unconfirmed = b->command_age = b->replies = b->age;
+    b->dead = bounds_of(args->warn_dead, args->crit_dead, b->dead);
+    b->inbox = b->dead;
+    b->wal = bounds_of(args->warn_wal, args->crit_wal, b->wal);
 }
 
 int cli_check(const struct args *args)
@@ -334,9 +354,28 @@ int cli_check(const struct args *args)
     return grades[c.worst].code;
 }
 
-/* ---- for doctor -------------------------------------------------------- */
+/* ---- for doctor and metrics -------------------------------------------- */
 
 static struct check diagnosis;
+
+static struct check *diagnose(const struct survey *survey)
+{
+    diagnosis.survey = *survey;
+    set_bounds(&diagnosis, survey->args);
+    check_all(&diagnosis);
+    return &diagnosis;
+}
+
+int check_list(const struct survey *survey,
+    void (*each)(void *ctx, const char *check, const char *dest, int code),
+    void *ctx)
+{
+    const struct check *c = diagnose(survey);
+
+    for (const struct finding *f = c->found; f < c->found + c->count; f++)
+        each(ctx, f->check, f->dest, grades[f->grade].code);
+    return grades[c->worst].code;
+}
 
 /* Returns whether a relay may be running. */
 static int probe_stalls(struct check *c)
@@ -348,27 +387,21 @@ static int probe_stalls(struct check *c)
 
         c->dest = r->dest;
         has_relay |= r->relay != RELAY_STOPPED;
-        if (r->live.stalled[0] == '\0' && stall_is_hung(r))
-            find(c, CRITICAL, "stalled",
-                "stalled (the relay does not react: see its log, or restart "
-                "it)");
+        if (r->live.stalled[0] == '\0' && !r->is_hung && stall_is_hung(r))
+            GRADE(c, stalled, 1, HUNG_TEXT);
     }
     c->dest = NULL;
     if (stall_is_locked(c->survey.args->words[0]))
-        find(c, CRITICAL, "stalled",
+        GRADE(c, stalled, 1,
             "locked by a transaction that does not end: is a COMMIT missing?");
     return has_relay;
 }
 
 enum delivery check_diagnose(const struct survey *survey)
 {
-    struct check *c = &diagnosis;
-    int has_relay;
+    struct check *c = diagnose(survey);
+    int has_relay = probe_stalls(c);
 
-    c->survey = *survey;
-    set_bounds(c, survey->args);
-    check_all(c);
-    has_relay = probe_stalls(c);
     for (int i = 0; i < c->count; i++)
         if (strcmp(c->found[i].check, "stalled") == 0)
             return has_relay ? DELIVERY_STALLED : DELIVERY_DOUBTFUL;

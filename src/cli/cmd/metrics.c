@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/check.h"
 #include "cmd/cmd.h"
 #include "common/when.h"
 #include "postbag/admin.h"
@@ -287,7 +288,8 @@ static double session_expiry(const struct report *r)
 
 static double stalled(const struct report *r)
 {
-    return report_link_is_known(r) ? r->live.stalled[0] != '\0' : -1;
+    return report_link_is_known(r) ? r->is_hung || r->live.stalled[0] != '\0'
+                                   : -1;
 }
 
 /* Reported as an age: a counter that restarts at 1 would show no increase. */
@@ -327,8 +329,8 @@ static void put_relays(struct metrics *m)
     put_rule(m, "inbound_session_expiry_seconds",
         "How long the broker keeps commands while the device is offline",
         session_expiry);
-    put_rule(
-        m, "stalled", "Whether a storage problem prevents sending", stalled);
+    put_rule(m, "stalled",
+        "Whether a storage problem or a hang prevents sending", stalled);
     put_rule(m, "lease_takeover_age_seconds",
         "Time since the last lease takeover", takeover_age);
 #define HISTOGRAM(name, meaning) \
@@ -343,7 +345,7 @@ static void put_problem_counts(struct metrics *m, const struct problem *p)
     for (int i = 0; i < m->survey.count; i++) {
         const struct report *r = turn_to(m, i);
 
-        if (report_link_is_known(r))
+        if (problem_is_known(p, r))
             expose(&m->x, NULL, problem_count(p, r));
     }
 }
@@ -357,7 +359,7 @@ static void put_problem_state(struct metrics *m, const struct problem *p)
     for (int i = 0; i < m->survey.count; i++) {
         const struct report *r = turn_to(m, i);
 
-        if (report_link_is_known(r))
+        if (problem_is_known(p, r))
             expose(&m->x, labels, problem_is_active(p, r));
     }
 }
@@ -371,6 +373,29 @@ static void put_problems(struct metrics *m)
     for (const struct problem *p = problems; p->name != NULL; p++)
         if (p->severity != SEVERITY_OK)
             put_problem_state(m, p);
+}
+
+static void put_finding(
+    void *ctx, const char *check, const char *dest, int code)
+{
+    struct exposition *x = ctx;
+    char labels[64];
+
+    x->of = dest == NULL ? NULL : "dest";
+    x->which = dest;
+    (void)snprintf(labels, sizeof(labels), "check=\"%s\"", check);
+    expose(x, labels, code);
+}
+
+static void put_verdict(struct metrics *m)
+{
+    int code;
+
+    expose_family(&m->x, "check_finding",
+        "A finding of postbag check: 1 warning, 2 critical, 3 unknown");
+    code = check_list(&m->survey, put_finding, &m->x);
+    expose_family(&m->x, "check_state", "The exit code of postbag check");
+    expose(&m->x, NULL, code);
 }
 
 /* ---- of lanes and consumers -------------------------------------------- */
@@ -488,6 +513,7 @@ static void put_all(struct metrics *m, FILE *to)
     put_table(m);
     put_relays(m);
     put_problems(m);
+    put_verdict(m);
     put_consumers(m);
 }
 
@@ -514,7 +540,7 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     sum->claimed += c->claimed;
     if (c->oldest_due_age_ms > sum->oldest_due_age_ms)
         sum->oldest_due_age_ms = c->oldest_due_age_ms;
-    return 0;
+    return survey_note_due(&m->survey, c);
 }
 
 static int gather(struct metrics *m, const struct args *args)

@@ -183,7 +183,7 @@ static void refusal_plain(const struct report *r)
 {
     const char *refusal = report_refusal(r);
     int64_t age_ms = when_boot_ms() - r->live.refusal_ms;
-    int has_rows = r->status.held_retry != 0 || r->status.dead != 0;
+    int has_rows = r->status.held_refused != 0 || r->status.dead != 0;
     struct words w;
 
     if (refusal == NULL ||
@@ -413,6 +413,10 @@ static void stalled_plain(const struct report *r)
 
 static void problems_plain(const struct report *r)
 {
+    if (r->is_hung) {
+        label("STALLED");
+        (void)puts("the relay does not react: see its log, or restart it");
+    }
     for (const struct problem *p = problems; p->name != NULL; p++) {
         char text[PROBLEM_TEXT_BYTES];
 
@@ -606,7 +610,7 @@ static void relay_json(struct json *j, const struct report *r)
     json_maybe(j, "inbound_duplicates", l->stats.duplicates, is_known);
     json_maybe(j, "inbound_nacks", l->stats.nacks, is_known);
     for (const struct problem *p = problems; p->name != NULL; p++)
-        json_maybe(j, p->name, problem_count(p, r), is_known);
+        json_maybe(j, p->name, problem_count(p, r), problem_is_known(p, r));
 }
 
 static void dest_json(struct json *j, const struct report *r)

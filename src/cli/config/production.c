@@ -71,6 +71,18 @@ static int shows_token(const struct config *c)
            (info.st_mode & S_IROTH) != 0;
 }
 
+void production_warn_of_replies(const struct config *c)
+{
+    const struct postbag_config *e = &c->engine;
+
+    warn_if(c,
+        !is_default("receipt_topic", e->receipt_topic) &&
+            is_default("receipt_topics", e->receipt_topics) &&
+            !is_default("reply_topics", e->reply_topics),
+        "receipt_topics is #, so replies need a receipt too, and die unless "
+        "the back end subscribes to them");
+}
+
 void production_warn(const struct config *c)
 {
     const struct postbag_config *e = &c->engine;
@@ -84,6 +96,16 @@ void production_warn(const struct config *c)
         !is_limit("max_bytes", e->max_bytes) &&
             !is_limit("max_rows", e->max_rows),
         "max_bytes is not limited here, so a long outage may fill the disk");
+    warn_if(c,
+        is_default("receipt_topic", e->receipt_topic) && e->bulk_rate == 0 &&
+            e->bulk_bytes_rate == 0,
+        "without receipt_topic or bulk_rate, a backlog may overflow the "
+        "broker's queue unnoticed");
+    warn_if(c,
+        config_count(c, SECTION_CONSUMER) > 0 &&
+            is_default("reply_topics", e->reply_topics),
+        "reply_topics is empty, so a command's response topic gets no reply");
+    production_warn_of_replies(c);
     warn_if(c, is_in_clear(c->mqtt.uri),
         "uri has no TLS, so messages and passwords travel in clear");
     warn_if(c, shows_token(c),

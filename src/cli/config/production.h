@@ -7,5 +7,7 @@
 
 /* One warning on stderr for each. */
 void production_warn(const struct config *c);
+/* The one of these that a relay also logs when it starts. */
+void production_warn_of_replies(const struct config *c);
 
 #endif

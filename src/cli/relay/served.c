@@ -14,6 +14,7 @@
 #include "config/config_check.h"
 #include "config/config_read.h"
 #include "config/forward_check.h"
+#include "config/production.h"
 #include "config/transports.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
@@ -296,6 +297,7 @@ int served_retry(struct served *d)
 
     if (code == CLI_OK) {
         config_warn_of_programs(&d->config, d->name);
+        production_warn_of_replies(&d->config);
         code =
             consumers_subscribe(&d->handlers, d->postbag, &d->config, d->name);
     }

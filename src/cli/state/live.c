@@ -44,6 +44,7 @@ static const struct {
     NUMBER("last_puback_ms", last_puback_ms),
     NUMBER("rate_delivered_milli", rate_milli),
     NUMBER("mono_ms", written_ms),
+    NUMBER("heartbeat_ms", heartbeat_ms),
     NUMBER("server", server),
     TEXT("refusal", refusal),
     NUMBER("refusal_ms", refusal_ms),

@@ -15,11 +15,12 @@ enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 struct live {
     int is_known; /* the file is there, of this boot, of the owner */
     int64_t written_ms;
-    int64_t put_seq;          /* the newest message that the relay has seen */
-    char link[16];            /* "up", "connecting", "down" */
-    char inbound[16];         /* also "off" */
-    char error[280];          /* why the link is down */
-    char stalled[16];         /* why nothing can be saved; "": it can */
+    int64_t heartbeat_ms; /* it is rewritten at least this often; 0: unknown */
+    int64_t put_seq;      /* the newest message that the relay has seen */
+    char link[16];        /* "up", "connecting", "down" */
+    char inbound[16];     /* also "off" */
+    char error[280];      /* why the link is down */
+    char stalled[16];     /* why nothing can be saved; "": it can */
     char inbound_error[280];  /* why the inbound link is down */
     int64_t inbound_down_ms;  /* not subscribed since; 0: it is, or off */
     int64_t session_expiry_s; /* inbound, as granted; -1: unknown */

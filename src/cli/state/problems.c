@@ -13,27 +13,50 @@
 
 const struct problem problems[PROBLEM_COUNT + 1] = {POSTBAG_PROBLEM_MAP(ROW)};
 
+static int is_loss(const struct problem *p)
+{
+#define LOSS(name) [PROBLEM_##name] = 1,
+    static const char losses[PROBLEM_COUNT] = {POSTBAG_LOSS_MAP(LOSS)};
+
+    return losses[p - problems];
+}
+
+/* Either the relay or the database may be ahead. */
 static const struct postbag_problem *value_of(
     const struct problem *p, const struct report *r)
 {
-    return (const void *)((const char *)&r->live.stats + p->offset);
+    const struct postbag_problem *live =
+        (const void *)((const char *)&r->live.stats + p->offset);
+    const struct postbag_problem *stored =
+        (const void *)((const char *)&r->losses + p->offset);
+
+    return report_link_is_known(r) && live->count >= stored->count ? live
+                                                                   : stored;
 }
 
 static int64_t age_s(const struct problem *p, const struct report *r)
 {
-    return when_boot_ms() / 1000 - value_of(p, r)->last_s;
+    return (
+        int32_t)((uint32_t)(when_boot_ms() / 1000) - value_of(p, r)->last_s);
 }
 
 uint32_t problem_count(const struct problem *p, const struct report *r)
 {
-    return report_link_is_known(r) ? value_of(p, r)->count : 0;
+    return value_of(p, r)->count;
+}
+
+int problem_is_known(const struct problem *p, const struct report *r)
+{
+    return report_link_is_known(r) || problem_count(p, r) != 0;
 }
 
 int problem_is_active(const struct problem *p, const struct report *r)
 {
     if (p->severity == SEVERITY_OK || problem_count(p, r) == 0)
         return 0;
-    return p->kind == KIND_STATE || age_s(p, r) < POSTBAG_PROBLEM_RECENT_S;
+    return p->kind == KIND_STATE ||
+           age_s(p, r) <
+               (is_loss(p) ? POSTBAG_LOSS_RECENT_S : POSTBAG_PROBLEM_RECENT_S);
 }
 
 const char *problem_text(const struct problem *p, const struct report *r,

@@ -22,7 +22,9 @@ enum { PROBLEM_TEXT_BYTES = 200 };
 /* Ends with a row whose name is NULL. */
 extern const struct problem problems[PROBLEM_COUNT + 1];
 
-/* 0 if no relay runs or its state is unknown. */
+/* Without the relay's state, only stored losses are. */
+int problem_is_known(const struct problem *p, const struct report *r);
+/* 0 if it is not known. */
 uint32_t problem_count(const struct problem *p, const struct report *r);
 /* Whether check reports it now. */
 int problem_is_active(const struct problem *p, const struct report *r);

@@ -112,13 +112,8 @@ int64_t survey_fill(const struct survey *s)
 {
     const struct postbag_database *d = &s->database;
     int64_t fill = d->rows_fill > d->bytes_fill ? d->rows_fill : d->bytes_fill;
-    int64_t room = 1000;
 
-    if (!s->has_database || d->room_bytes < 0)
-        return fill;
-    if (d->room_bytes > d->min_free_bytes && d->min_free_bytes >= 0)
-        room = d->min_free_bytes * 1000 / d->room_bytes;
-    return room > fill ? room : fill;
+    return d->disk_fill > fill ? d->disk_fill : fill;
 }
 
 void certificate_plain(const char *whose, int64_t end_s)
@@ -235,6 +230,16 @@ static int read_live(struct survey *s, struct report *r)
     return err;
 }
 
+static int is_hung(const struct report *r)
+{
+    enum { SLOW_STEP_MS = 15000 };
+    const struct live *l = &r->live;
+
+    return report_link_is_known(r) && l->heartbeat_ms > 0 &&
+           l->written_ms >= 0 && l->written_ms < when_boot_ms() &&
+           when_boot_ms() - l->written_ms - SLOW_STEP_MS > l->heartbeat_ms;
+}
+
 static int read_dest(struct survey *s, struct report *r)
 {
     int err;
@@ -245,10 +250,13 @@ static int read_dest(struct survey *s, struct report *r)
     err = read_live(s, r);
     if (err != POSTBAG_OK)
         return survey_note(s, err);
+    r->is_hung = is_hung(r);
     err = postbag_admin_status(s->admin, r->dest, &r->status);
     r->has_status = err == POSTBAG_OK;
     if (r->has_status)
         err = read_due_age(s, r);
+    if (err == POSTBAG_OK)
+        err = postbag_admin_losses(s->admin, r->dest, &r->losses);
     return survey_note(s, err);
 }
 
@@ -265,6 +273,7 @@ static int add_dest(void *ctx, const char *dest)
     s->count++;
     r->args = s->args;
     r->status.struct_size = sizeof(r->status);
+    r->losses.struct_size = sizeof(r->losses);
     (void)snprintf(r->dest, sizeof(r->dest), "%s", dest);
     return 0;
 }
@@ -301,7 +310,7 @@ int survey_take(struct survey *s, const struct args *args)
     return code;
 }
 
-static int note_due(void *ctx, const struct postbag_consumer *c)
+int survey_note_due(void *ctx, const struct postbag_consumer *c)
 {
     struct survey *s = ctx;
 
@@ -317,7 +326,8 @@ int survey_take_due(struct survey *s)
 {
     if (!s->has_database || s->database.inbox_due == 0)
         return CLI_OK;
-    return survey_note(s, postbag_admin_consumers(s->admin, note_due, s));
+    return survey_note(
+        s, postbag_admin_consumers(s->admin, survey_note_due, s));
 }
 
 static int note_failed(void *ctx, const struct postbag_inbox_row *row)

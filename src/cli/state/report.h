@@ -13,10 +13,12 @@ struct report {
     const struct args *args;
     char dest[65];
     struct postbag_status status;
-    int has_status;             /* else it cannot be read */
-    int64_t due_age_ms;         /* of the oldest, less its wait for a window */
-    int64_t unconfirmed_due_ms; /* likewise, of the oldest unconfirmed */
+    int has_status;              /* else it cannot be read */
+    int64_t due_age_ms;          /* of the oldest, less its wait for a window */
+    int64_t unconfirmed_due_ms;  /* likewise, of the oldest unconfirmed */
+    struct postbag_stats losses; /* the stored totals */
     struct live live;
+    int is_hung; /* the relay runs, but its heartbeat has stopped */
     char live_path[512];
     int relay; /* enum relay_life */
 };
@@ -45,6 +47,8 @@ struct survey {
 int survey_take(struct survey *s, const struct args *args);
 /* Add the oldest due command, which costs a scan of the inbox.  An exit code. */
 int survey_take_due(struct survey *s);
+/* The same for a caller that lists the consumers itself.  Returns 0. */
+int survey_note_due(void *ctx, const struct postbag_consumer *c);
 /* Likewise, the newest command that has failed and is not done. */
 int survey_take_failed(struct survey *s);
 /* What a further call of its admin has answered, in the same way. */

@@ -64,6 +64,8 @@ int stall_is_hung(const struct report *r)
     if (r->relay != RELAY_RUNS || !l->is_known || !r->has_status)
         return 0;
     if (l->put_seq == r->status.put &&
+        !(l->heartbeat_ms > 0 &&
+            l->written_ms < when_boot_ms() - l->heartbeat_ms) &&
         !(l->unsaved > 0 && is_overdue(l->save_ms)) &&
         !(strcmp(l->link, "down") == 0 && is_overdue(l->next_try_ms)))
         return 0;

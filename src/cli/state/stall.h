@@ -11,7 +11,7 @@
 int stall_is_locked(const char *db_path);
 
 /* Whether a running relay neither notices new messages nor keeps its own
- * deadlines. */
+ * deadlines.  This is quicker than report.is_hung, and needs no heartbeat. */
 int stall_is_hung(const struct report *r);
 
 #endif

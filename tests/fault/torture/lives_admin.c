@@ -248,10 +248,14 @@ static int check_consumer(void *ctx, const struct postbag_consumer *c)
 
 static int consumers(struct torture *t)
 {
+    struct postbag_stats losses = {.struct_size = sizeof(losses)};
     int err = CALL(t, postbag_admin_consumer_known, t->a, "mistyped");
 
     EXPECT(t, err != POSTBAG_OK, "an unknown consumer is known");
     if (err != POSTBAG_ENOTFOUND)
+        return err;
+    err = CALL(t, postbag_admin_losses, t->a, NULL, &losses);
+    if (err != POSTBAG_OK)
         return err;
     return CALL(t, postbag_admin_consumers, t->a, check_consumer, t);
 }

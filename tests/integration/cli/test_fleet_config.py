@@ -132,12 +132,14 @@ class Production(Case):
                             postbag="skip_sync_before_send = yes")
         self.assertEqual(result.returncode, 0, result.err)
         for words in ("source", "client_id", "max_bytes", "no TLS", "token",
-                      "skip_sync"):
+                      "skip_sync", "bulk_rate"):
             self.assertIn(words, result.advice)
         self.assertIn("source is the default", self.check(
             postbag="source = /gateways/postbag").advice)
         self.assertIn("max_bytes",
                       self.check(postbag="max_bytes = unlimited").advice)
+        self.assertIn("reply_topics is empty", self.check(
+            mqtt="client_id = gw\n[consumer a]\nfilter = c").advice)
         self.assertIn("token", self.check(mqtt="username = A1b2").advice)
         self.assertNotIn(
             "token", self.check(mqtt="username = A1b2", mode=0o640).advice)

@@ -31,7 +31,7 @@ class Health(RelayCase):
         self.assertEqual(list(health), [
             "state", "dest", "time", "interval_s", "paused", "stalled", "held",
             "dead", "pending", "pending_bytes", "oldest_age_s", "delivered",
-            "dropped"])
+            "dropped", "problems"])
         relay.kill()
         self.retained(state="offline")
         self.relay(self.port, more=HEALTH)

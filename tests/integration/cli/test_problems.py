@@ -33,9 +33,11 @@ class Problems(RelayCase):
         self.assertIn('problem="qos0_lost",severity="critical"} 1', metrics)
 
     def test_an_old_loss_is_only_counted(self):
-        if self.now <= 900:
-            self.skipTest("the machine booted less than 15 minutes ago")
-        self.rewrite_state(self.running, qos0_lost=f"3 {self.now - 900}")
+        then = (self.now - 86400) % 2**32
+        self.rewrite_state(self.running, qos0_lost=f"3 {then + 60}",
+                           forward_loops=f"1 {(self.now - 900) % 2**32}")
+        self.assertEqual(self.check(), (2, ["qos0_lost"]))
+        self.rewrite_state(self.running, qos0_lost=f"3 {then}")
         self.assertEqual(self.check(), (0, []))
         self.assertEqual(self.status()["qos0_lost"], 3)
 

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/findings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/lesser.h"
+#include "db/query.h"
+#include "outbox/pressure_store.h"
+#include "outbox/row.h"
+#include "query/finding_store.h"
+#include "query/report_store.h"
+#include "query/status_store.h"
+
+enum { GRADE_OK, GRADE_WARNING, GRADE_CRITICAL, GRADE_MASK };
+enum { KIND_COUNTER = 0, KIND_STATE = 4 };
+
+void postbag__findings_set(struct findings *f, int id, int64_t value)
+{
+#define BOUNDS(name, warning, critical) {warning, critical},
+    static const int32_t bounds[][2] = {POSTBAG_FINDING_MAP(BOUNDS)};
+
+    f->grades[id] = GRADE_OK;
+    for (int i = 0; i < 2; i++)
+        if (bounds[id][i] != 0 && value >= bounds[id][i])
+            f->grades[id] = (uint8_t)(GRADE_WARNING + i);
+}
+
+static int is_loss(size_t id)
+{
+    return memchr(postbag__loss_ids, (int)id, LOSS_TOTALS) != NULL;
+}
+
+void postbag__findings_take_stats(
+    struct findings *f, struct postbag_stats *stats, uint32_t now_s)
+{
+#define TRAITS(name, kind, severity, meaning) KIND_##kind + GRADE_##severity,
+    static const uint8_t traits[] = {POSTBAG_PROBLEM_MAP(TRAITS)};
+    const struct postbag_problem takeovers = {
+        stats->takeovers, stats->takeover_s};
+
+    for (size_t id = 0; id < METER_PROBLEMS; id++) {
+        int32_t span_s =
+            is_loss(id) ? POSTBAG_LOSS_RECENT_S : POSTBAG_PROBLEM_RECENT_S;
+
+        if (traits[id] & KIND_STATE)
+            span_s = INT32_MAX;
+        f->grades[FINDING_KINDS + id] =
+            is_recent(stats_problem(stats, id), now_s, span_s)
+                ? traits[id] & GRADE_MASK
+                : GRADE_OK;
+    }
+    postbag__findings_set(f, FINDING_lease,
+        is_recent(&takeovers, now_s, POSTBAG_PROBLEM_RECENT_S));
+}
+
+/* ---- from the database ---- */
+
+static int64_t greater(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* Bulk is due from when its window opens, and stays due if that left it behind. */
+static int read_outbox(struct findings *f, const struct engine_context *ctx,
+    const struct moment *now, struct postbag_status *s)
+{
+    const struct meter *m = &ctx->shared->meter;
+    int64_t began_ms = m->bulk_began_s * INT64_C(1000);
+    int64_t open_ms = began_ms == 0 ? INT64_MAX : now->mono_ms - began_ms;
+    int64_t due_ms = lesser(s->oldest_age_ms, open_ms);
+    int64_t urgent_ms = 0;
+    int err = postbag__refused_read(ctx->db, ctx->config->dest, 1, s);
+
+    if (due_ms == s->oldest_age_ms && m->bulk_waits)
+        due_ms = 0;
+    if (err == POSTBAG_OK && due_ms != s->oldest_age_ms)
+        err = postbag__urgent_age_read(
+            ctx->db, ctx->config->dest, now, &urgent_ms);
+    postbag__findings_set(f, FINDING_age, greater(due_ms, urgent_ms) / 1000);
+    postbag__findings_set(f, FINDING_refused, s->held_refused);
+    postbag__findings_set(
+        f, FINDING_unconfirmed, lesser(s->unconfirmed_age_ms, open_ms) / 1000);
+    return err;
+}
+
+/* Without a due command, a time in the future gives the age 0. */
+static int read_inbox(
+    struct findings *f, struct db *db, const struct moment *now)
+{
+    struct stmt s;
+    int err = postbag__select(db, &s,
+        "SELECT n, ifnull(received_ms, 1 << 62), boot, mono_ms"
+        " FROM (SELECT count(*) n FROM inbox WHERE state = 'dead')"
+        " LEFT JOIN inbox ON arrival = (SELECT arrival FROM inbox"
+        " WHERE +state = 'due' AND arrival IN (SELECT arrival FROM inbox"
+        " WHERE state IN ('due', 'deferred')) ORDER BY 1)",
+        NULL);
+
+    if (err == 1) {
+        postbag__findings_set(f, FINDING_inbox, postbag__col_i64(&s, 0));
+        postbag__findings_set(
+            f, FINDING_command_age, postbag__row_age_ms(&s, 1, now) / 1000);
+    }
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+static int read_file(struct findings *f, const struct engine_context *ctx,
+    const struct moment *now)
+{
+    enum { FRAME_HEADER = 24 };
+    struct db *db = ctx->db;
+    struct postbag_database d = {0};
+    struct postbag_pressure p = {0};
+    int64_t frames = 0;
+    struct stmt s;
+    int err = postbag__pressure_prepare(db, &s);
+
+    if (err == POSTBAG_OK)
+        err = postbag__pressure_read(&s, &p);
+    postbag__finalize(&s);
+    if (err == POSTBAG_OK)
+        err = postbag__disk_read(db, ctx->port, &d);
+    if (err == POSTBAG_OK)
+        err = postbag__wal_frames(db, &frames);
+    if (err == POSTBAG_OK)
+        err = postbag__dropped_tables_read(db, now, &d);
+    if (err == POSTBAG_OK)
+        err = postbag__kept_replies_read(db, now, &d);
+    postbag__findings_set(f, FINDING_schema, d.missing[0] != '\0');
+    postbag__findings_set(f, FINDING_recreated, d.recreated[0] != '\0');
+    postbag__findings_set(
+        f, FINDING_wal, frames * (d.page_bytes + FRAME_HEADER));
+    postbag__findings_set(f, FINDING_pressure,
+        greater(d.disk_fill, greater(p.rows_fill, p.bytes_fill)));
+    postbag__findings_set(f, FINDING_room, d.lacks_room && d.disk_fill < 1000);
+    postbag__findings_set(f, FINDING_replies, d.kept_reply_age_ms / 1000);
+    return err;
+}
+
+int postbag__findings_read(struct findings *f, const struct engine_context *ctx,
+    const struct moment *now, struct postbag_status *status)
+{
+    int err = postbag__pin(ctx->db);
+
+    if (err == POSTBAG_OK)
+        err = postbag__status_read(ctx->db, ctx->config->dest, now, status);
+    postbag__findings_set(f, FINDING_database,
+        err != POSTBAG_OK || read_outbox(f, ctx, now, status) != POSTBAG_OK ||
+            read_file(f, ctx, now) != POSTBAG_OK ||
+            read_inbox(f, ctx->db, now) != POSTBAG_OK);
+    postbag__rollback(ctx->db);
+    return err;
+}
+
+/* ---- as JSON ---- */
+
+enum { MEMBER_BYTES = 64 };
+
+static char *describe_losses(struct postbag_stats *stats, char *out)
+{
+    const char *name = postbag__problem_names;
+    char *at = out;
+
+    for (size_t id = 0; id < METER_PROBLEMS; id++) {
+        unsigned long count = stats_problem(stats, id)->count;
+
+        if (count != 0 && is_loss(id))
+            at += snprintf(at, MEMBER_BYTES, ",%s\"%s\":%lu",
+                at == out ? "\"losses\":{" : "", name, count);
+        name += strlen(name) + 1;
+    }
+    if (at != out)
+        *at++ = '}';
+    return at;
+}
+
+char *postbag__findings_describe(
+    const struct findings *f, struct postbag_stats *stats, char *out)
+{
+#define NAME(name, warning, critical) #name "\0"
+    const char *name = POSTBAG_FINDING_MAP(NAME);
+    char *at = out;
+
+    for (size_t i = 0; i < sizeof(f->grades); i++) {
+        if (i == FINDING_KINDS)
+            name = postbag__problem_names;
+        if (f->grades[i] != GRADE_OK)
+            at += snprintf(at, MEMBER_BYTES, ",%s\"%s\":\"%s\"",
+                at == out ? "\"problems\":{" : "", name,
+                f->grades[i] == GRADE_WARNING ? "WARNING" : "CRITICAL");
+        name += strlen(name) + 1;
+    }
+    if (at != out)
+        *at++ = '}';
+    return describe_losses(stats, at);
+}

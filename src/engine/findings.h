@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/* What `postbag check` would report with its default thresholds, for the health
+ * message.  Engine thread. */
+#ifndef POSTBAG_SRC_FINDINGS_H
+#define POSTBAG_SRC_FINDINGS_H
+
+#include "engine/losses.h"
+
+#define FINDING_INDEX(name, warning, critical) FINDING_##name,
+enum { POSTBAG_FINDING_MAP(FINDING_INDEX) FINDING_KINDS };
+
+/* Room for the longest text. */
+#define FINDING_TEXT(name, ...) ",'" #name "':'CRITICAL'"
+#define LOSS_TEXT(name) ",'" #name "':4294967295"
+enum {
+    FINDINGS_BYTES = 32 + sizeof(POSTBAG_FINDING_MAP(FINDING_TEXT)) +
+                     sizeof(POSTBAG_PROBLEM_MAP(FINDING_TEXT)) +
+                     sizeof(POSTBAG_LOSS_MAP(LOSS_TEXT))
+};
+
+/* Zeros: all is well. */
+struct findings {
+    uint8_t grades[FINDING_KINDS + METER_PROBLEMS];
+};
+
+/* Grades one row of POSTBAG_FINDING_MAP. */
+void postbag__findings_set(struct findings *f, int id, int64_t value);
+/* Grades what the figures of postbag__losses_stats tell. */
+void postbag__findings_take_stats(
+    struct findings *f, struct postbag_stats *stats, uint32_t now_s);
+/* Grades what the database tells, and fills *status, which must be zeros.
+ * Returns an error only if that could not be read. */
+POSTBAG_CHECK int postbag__findings_read(struct findings *f,
+    const struct engine_context *ctx, const struct moment *now,
+    struct postbag_status *status);
+/* Writes the JSON members "problems" and "losses", each after a comma and only
+ * if it is not empty.  Returns the end of the text, which has no NUL. */
+char *postbag__findings_describe(
+    const struct findings *f, struct postbag_stats *stats, char *out);
+
+#endif

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT */
+#include "query/finding_store.h"
+
+#include <stdio.h>
+
+#include "base/lesser.h"
+#include "db/query.h"
+#include "outbox/held_store.h"
+#include "outbox/room.h"
+#include "schema/names.h"
+
+/* A WAL up to this size gives its space back as the disk fills.  A larger one
+ * is not being checkpointed. */
+enum { USUAL_WAL_BYTES = 4 << 20 };
+/* With two messages, about what room.c keeps from puts. */
+enum { RESERVE_BYTES = 192 * 1024 };
+
+/* The share of Postbag's space that the pages in use and min_free_bytes take. */
+static int64_t disk_fill(const struct room *r, int64_t pages, int64_t wal_bytes)
+{
+    int64_t used =
+        pages * r->page_size - r->free_page_bytes + r->min_free_bytes;
+    int64_t all = r->disk_free_bytes + postbag__db_file_bytes(r->db) +
+                  lesser(wal_bytes, USUAL_WAL_BYTES);
+
+    if (r->bytes <= r->min_free_bytes)
+        return r->bytes < 0 ? 0 : 1000;
+    all -= lesser(2 * r->max_payload + RESERVE_BYTES, all / 2);
+    return lesser(used * 1000 / (all + 1), 999);
+}
+
+int postbag__disk_read(struct db *db, const struct postbag_port *port,
+    struct postbag_database *out)
+{
+    struct room r;
+    int64_t pages = 0;
+    int err = postbag__room_open(&r, db, port);
+
+    if (err == POSTBAG_OK)
+        err = postbag__room_measure(&r);
+    if (err == POSTBAG_OK)
+        err = postbag__db_pragma(db, "main.page_count", &pages);
+    if (err == POSTBAG_OK)
+        err = postbag__wal_bytes(db, &out->wal_bytes);
+    if (err == POSTBAG_OK) {
+        out->disk_fill = disk_fill(&r, pages, out->wal_bytes);
+        err = postbag__room_check(&r, 0, r.max_payload);
+    }
+    postbag__room_close(&r);
+    out->page_bytes = r.page_size;
+    out->room_bytes = r.bytes;
+    out->disk_free_bytes = r.disk_free_bytes;
+    out->min_free_bytes = r.min_free_bytes;
+    out->lacks_room = err == POSTBAG_EFULL;
+    return err == POSTBAG_EFULL ? POSTBAG_OK : err;
+}
+
+/* A clock that is not set cannot tell the age after a reboot, so the report then
+ * ends. */
+int postbag__dropped_tables_read(
+    struct db *db, const struct moment *now, struct postbag_database *out)
+{
+    struct schema_names names;
+    struct stmt s;
+    int err = postbag__names_read(db, &names);
+
+    if (err != POSTBAG_OK)
+        return err;
+    (void)snprintf(out->missing, sizeof(out->missing), "%s", names.missing);
+    err = POSTBAG__SELECT(db, &s,
+        "SELECT json_extract(value, '$.text') FROM outbox_meta"
+        " WHERE key = 'recreated' AND json_valid(value) AND abs(CASE"
+        " WHEN json_extract(value, '$.boot') = hex(?1)"
+        " THEN json_extract(value, '$.mono_ms') - ?2"
+        " WHEN ?3 >= ?4 THEN json_extract(value, '$.at_ms') - ?3"
+        " END) < 86400000",
+        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
+        SQL_INT(now->wall_ms), SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
+    if (err == 1)
+        (void)snprintf(out->recreated, sizeof(out->recreated), "%s",
+            postbag__col_string(&s, 0));
+    postbag__finalize(&s);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+/* A requeued dead letter keeps its error, but not its attempts.  The order of
+ * the index of retries would read a page many times. */
+int postbag__refused_read(
+    struct db *db, const char *dest, int64_t most, struct postbag_status *out)
+{
+    if (out->held == 0)
+        return POSTBAG_OK;
+    return POSTBAG__GET(db, &out->held_refused,
+        "SELECT count(*) FROM (SELECT 1 FROM outbox_held WHERE dest = ?1"
+        " AND +state = 'retry' AND (due_boot = " HELD_PARKED
+        " OR attempts AND error GLOB 'refused*') LIMIT ?2)",
+        SQL_TEXT(dest), SQL_INT(most));
+}

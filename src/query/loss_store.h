@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+/* The totals of POSTBAG_LOSS_MAP, in the key losses/<dest> of outbox_meta. */
+#ifndef POSTBAG_SRC_LOSS_STORE_H
+#define POSTBAG_SRC_LOSS_STORE_H
+
+#include "base/meter.h"
+#include "base/moment.h"
+#include "db/db.h"
+
+#define LOSS_INDEX(name) LOSS_##name,
+enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
+
+/* The enum postbag_problem_id of each. */
+extern const uint8_t postbag__loss_ids[LOSS_TOTALS];
+
+/* Times are converted to this boot.  Drops by a limit are counted in
+ * outbox_lost, since any writer's trigger can add to them. */
+POSTBAG_CHECK int postbag__losses_read(struct db *db, const char *dest,
+    const struct moment *now, struct postbag_problem out[LOSS_TOTALS]);
+POSTBAG_CHECK int postbag__losses_write(struct db *db, const char *dest,
+    const struct moment *now, const struct postbag_problem totals[LOSS_TOTALS]);
+
+/* Another thread may have counted after now_s was read. */
+static inline int is_recent(
+    const struct postbag_problem *p, uint32_t now_s, int32_t span_s)
+{
+    return p->count != 0 && (int32_t)(now_s - p->last_s) < span_s;
+}
+
+#endif

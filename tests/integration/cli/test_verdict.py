@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: MIT
+"""check, the metrics and the health message give one verdict, which lasts."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from harness import OK, UNSOUND, RelayCase, wait_for
+
+sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
+import mounts  # noqa: E402
+
+STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
+
+
+class Verdict(RelayCase):
+    def setUp(self):
+        super().setUp()
+        self.port = self.strict_broker().port
+
+    def start(self, more=""):
+        relay = self.relay(
+            self.port, more="[postbag]\nhealth_topic = gw/health\n" + more)
+        self.wait_for_status(link="up")
+        return relay
+
+    def tool(self, *args):
+        return self.run_cli(*args, self.db, "--run-dir", self.run_dir)
+
+    def check(self):
+        report = json.loads(self.tool("check", "-o", "json").out)
+        return {one["check"]: one["state"] for one in report["findings"]}
+
+    def metrics(self):
+        return {name: STATES[int(code)] for name, code in re.findall(
+            r'check="(\w+)"} (\d)', self.tool("metrics").out)}
+
+    def health(self):
+        return json.loads(subprocess.run(
+            ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.port), "-t",
+             "gw/health", "-C", "1", "-W", "1"],
+            capture_output=True, check=False).stdout or "{}")
+
+    def all_say(self, **wanted):
+        wait_for(lambda: self.check() == wanted, f"check says {wanted}")
+        self.assertEqual(self.metrics(), wanted)
+        wait_for(lambda: self.health().get("problems", {}) == wanted,
+                 f"health says {wanted}")
+
+    def command(self, lines):
+        self.wait_for_status(inbound="up")
+        subprocess.run(
+            ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.port), "-q",
+             "1", "-t", "gw/cmd", "-l"], input=lines, check=True)
+
+    def put_old(self, topic):
+        self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
+                 f" ('{topic}', '', (strftime('%s') - 600) * 1000)")
+
+    def test_a_hung_idle_relay(self):
+        self.run_dir = tempfile.mkdtemp(dir="/dev/shm")
+        self.addCleanup(shutil.rmtree, self.run_dir)
+        relay = self.start()
+        self.all_say()
+        self.rewrite_state(relay, mono_ms=1)  # spares the wait of 30 s
+        self.assertEqual(self.check(), {"stalled": "CRITICAL"})
+        self.assertEqual(self.metrics(), {"stalled": "CRITICAL"})
+        self.assertIn("STALLED", self.tool("status").out)
+        doctor = self.tool("doctor")
+        self.assertEqual(doctor.returncode, UNSOUND)
+        self.assertNotIn("sound", doctor.out)
+        relay.process.send_signal(signal.SIGCONT)
+        self.put("gw/t", "x")
+        self.all_say()
+
+    def test_drops_by_a_limit(self):
+        self.start("max_rows = 64\noverflow = drop_oldest\n").stop()
+        self.sql(*["INSERT INTO outbox(topic, payload)"
+                   " VALUES ('gw/t', '')"] * 100)
+        self.assertIn("limit_drops", self.check())
+        self.assertEqual(self.once(self.config(self.port)).returncode, OK)
+        self.assertIn("max_rows is not set", self.start().log_text())
+        self.all_say(limit_drops="WARNING")
+        self.assertEqual(self.health()["losses"],
+                         {"limit_drops": self.status()["dropped"]})
+
+    def test_unconfirmed_and_refused_messages(self):
+        receipts = "receipt_topic = gw/r\n"
+        self.put_old("gw/t")
+        self.put_old("denied")
+        relay = self.start(receipts)
+        self.wait_for_status(unconfirmed=1, held=1)
+        relay.stop()
+        self.start(receipts)
+        self.all_say(age="WARNING", refused="WARNING", unconfirmed="WARNING")
+
+    def test_dead_and_waiting_commands(self):
+        pull = "[consumer a]\nfilter = gw/cmd\n"
+        relay = self.start(pull)
+        self.command(b'x\n{"id":1}\n')
+        wait_for(lambda: len(self.sql("SELECT 1 FROM inbox")) == 2, "both")
+        relay.stop()
+        self.sql("UPDATE inbox SET mono_ms = mono_ms - 4000000")
+        self.start(pull)
+        self.all_say(inbox="WARNING", command_age="CRITICAL")
+
+    def test_replays_and_requeued_messages_are_not_refused(self):
+        keep = "keep_s = 1000\nmax_attempts = 1\n"
+        self.put("gw/t", "x")
+        self.put("denied", "x")
+        relay = self.start(keep)
+        self.wait_for_status(delivered=1, dead=1)
+        relay.stop()
+        self.ok("pause", self.db)
+        self.ok("replay", self.db, "--from", "1")
+        self.ok("dead", "requeue", self.db, "--all")
+        self.assertEqual(self.status()["held_retry"], 2)
+        self.start(keep)
+        self.all_say(paused="WARNING")
+
+    def test_messages_without_a_receipt_are_counted(self):
+        self.put("gw/raw", "x")
+        self.put("gw/t", "x")
+        self.start("receipt_topic = gw/r\nraw_topics = gw/raw\n")
+        self.wait_for_status(delivered=2, unconfirmed=1, receipts_exempt=1)
+
+    def test_traps_of_commands_are_logged(self):
+        relay = self.start("receipt_topic = gw/r\nreply_topics = gw/res\n"
+                           "[consumer a]\nfilter = gw/cmd\n")
+        self.command(b'{"id":"door"}\n' * 3)
+        self.wait_for_status(inbound_duplicates=2)
+        relay.stop()
+        self.assertEqual(relay.log_text().count("set option identity"), 1)
+        self.assertIn("replies need a receipt", relay.log_text())
+
+    def fill(self, mib, rows):
+        """Returns the share of what fitted at which check first warned."""
+        if not CAN_MOUNT:
+            self.skipTest("not permitted: mount")
+        disk = self.path("disk")
+        os.mkdir(disk)
+        mounts.small_disk(disk, mib << 20)
+        self.addCleanup(mounts.unmount, disk)
+        self.db = self.path("disk/gw.db")
+        self.init()
+        self.ok("pause", self.db)
+        self.start()
+        warned = []
+        while self.run_cli("put", self.db, "gw/t", "-", "--lines", stdin=(
+                b"x" * 30000 + b"\n") * rows).returncode == OK:
+            warned.append("pressure" in self.check())
+        self.assertTrue(warned[-1])
+        return warned.count(False) / len(warned)
+
+    def test_a_filling_disk(self):
+        self.assertAlmostEqual(self.fill(16, 13), .8, delta=.05)
+
+    def test_a_disk_that_refuses_large_transactions(self):
+        self.fill(4, 13)
+
+
+if __name__ == "__main__":
+    CAN_MOUNT = mounts.isolate()
+    unittest.main()
