@@ -35,10 +35,9 @@ static void trim_database(const struct closing *c)
     (void)file->pMethods->xTruncate(file, c->index[INDEX_PAGES] * c->page_size);
 }
 
-static int erase_header(sqlite3_file *wal, sqlite3_int64 size)
+static int erase_header(const struct closing *c, sqlite3_file *wal)
 {
     static const unsigned char zeros[WAL_HEADER_BYTES];
-    const struct closing *c = (const struct closing *)wal->pMethods;
     unsigned char header[WAL_HEADER_BYTES];
     int rc;
 
@@ -52,8 +51,57 @@ static int erase_header(sqlite3_file *wal, sqlite3_int64 size)
         return rc;
     /* a full copy-on-write file system cannot overwrite, but can truncate */
     if (c->real->xWrite(wal, zeros, sizeof(zeros), 0) != SQLITE_OK)
-        rc = c->real->xTruncate(wal, size);
+        rc = c->real->xTruncate(wal, 0);
     return rc == SQLITE_OK ? c->real->xSync(wal, SQLITE_SYNC_NORMAL) : rc;
+}
+
+/* ---- the calls on a WAL that closes ---- */
+
+/* A VFS may find its state through pMethods, so each call gets the real ones. */
+static const struct closing *unwrap(sqlite3_file *wal)
+{
+    const struct closing *c = (const struct closing *)wal->pMethods;
+
+    wal->pMethods = c->real;
+    return c;
+}
+
+static int rewrap(const struct closing *c, sqlite3_file *wal, int rc)
+{
+    wal->pMethods = &c->methods;
+    return rc;
+}
+
+static int on_read(sqlite3_file *wal, void *to, int len, sqlite3_int64 at)
+{
+    const struct closing *c = unwrap(wal);
+
+    return rewrap(c, wal, c->real->xRead(wal, to, len, at));
+}
+
+static int on_sync(sqlite3_file *wal, int flags)
+{
+    const struct closing *c = unwrap(wal);
+
+    return rewrap(c, wal, c->real->xSync(wal, flags));
+}
+
+static int on_size(sqlite3_file *wal, sqlite3_int64 *out)
+{
+    const struct closing *c = unwrap(wal);
+
+    return rewrap(c, wal, c->real->xFileSize(wal, out));
+}
+
+static int on_truncate(sqlite3_file *wal, sqlite3_int64 size)
+{
+    (void)size;
+    return erase_header(unwrap(wal), wal);
+}
+
+static int on_close(sqlite3_file *wal)
+{
+    return unwrap(wal)->real->xClose(wal);
 }
 
 void postbag__close_and_clear_wal(struct db *db)
@@ -77,7 +125,11 @@ void postbag__close_and_clear_wal(struct db *db)
         db->fault = fault;
         c.real = wal->pMethods;
         c.methods = *c.real;
-        c.methods.xTruncate = erase_header;
+        c.methods.xRead = on_read;
+        c.methods.xSync = on_sync;
+        c.methods.xFileSize = on_size;
+        c.methods.xTruncate = on_truncate;
+        c.methods.xClose = on_close;
         wal->pMethods = &c.methods;
         if (sqlite3_close(db->handle) == SQLITE_OK)
             return;

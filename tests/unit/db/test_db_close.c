@@ -18,6 +18,7 @@ static int sync_database(sqlite3_file *file, int flags)
 static int write_wal(
     sqlite3_file *file, const void *bytes, int len, sqlite3_int64 at)
 {
+    assert_ptr_equal(file->pMethods, &hooked_wal.merged);
     wal_writes++;
     return hooked_wal.real.xWrite(file, bytes, len, at);
 }
