@@ -13,7 +13,6 @@
 #include "schema/sql_parts.h"
 
 #define KEPT_COLUMNS OVERSIZE_ROW_COLUMNS("?10")
-#define OLDER_RETAINED " WHERE dest = ?1 AND seq < ?2 AND topic = ?3 AND retain"
 
 static const struct sql_part parts[] = {
     {"{columns}", ROW_COLUMNS},
@@ -145,15 +144,6 @@ static const struct stmt_plan plan[] = {
     {offsetof(struct held_store, is_parked),
         "SELECT 1 FROM outbox_held WHERE {is_row}"
         " AND deaths = 0 AND due_boot = {parked}"},
-    {offsetof(struct held_store, is_outdated),
-        "SELECT 1 FROM outbox o CROSS JOIN outbox_cursor c CROSS JOIN outbox n"
-        " WHERE o.seq = ?2 AND o.retain AND c.dest = ?1 AND lane = o.priority"
-        " AND n.seq > ?2 AND n.seq <= sent_hi AND n.retain AND n.topic = "
-        "o.topic"
-        " AND ifnull(n.dest = ?1, 1) AND n.priority = lane"
-        " AND ifnull(n.key <> o.key, 1)"},
-    {offsetof(struct held_store, older_retained),
-        "SELECT 1 FROM outbox_held" OLDER_RETAINED},
     {offsetof(struct held_store, any), "SELECT 1 FROM outbox_held"},
     {offsetof(struct held_store, stats),
         "SELECT (SELECT max(seq) FROM outbox_held WHERE dest = ?1),"
@@ -211,7 +201,6 @@ static int has_row(struct held_store *h, struct stmt *s, int64_t seq)
         return has_row(h, &h->question, seq); \
     }
 ANSWERS(exists)
-ANSWERS(is_outdated)
 ANSWERS(is_parked)
 ANSWERS(is_refused)
 ANSWERS(is_suspect)
@@ -281,35 +270,11 @@ int postbag__held_hold(
     postbag__bind_i64(s, 8, wall_ms);
     postbag__bind_i64(s, 9, hold->deaths);
     err = postbag__run(s);
-    if (err == POSTBAG_OK)
-        err = postbag__held_is_outdated(h, seq);
-    return err != 1 ? err
-                    : POSTBAG__RUN(h->db,
-                          "UPDATE outbox_held SET retain = 0 WHERE dest = ?1 "
-                          "AND seq = ?2",
-                          SQL_TEXT(h->dest), SQL_INT(seq));
-}
-
-int postbag__held_has_older_retained(
-    struct held_store *h, const struct row *row)
-{
-    return postbag__has_row(POSTBAG__BIND(&h->older_retained, SQL_TEXT(h->dest),
-        SQL_INT(row->seq), SQL_TEXT(row->topic)));
-}
-
-int postbag__held_clear_older_retained(
-    struct held_store *h, const struct row *row)
-{
+    if (err != POSTBAG_OK || !hold->is_outdated)
+        return err;
     return POSTBAG__RUN(h->db,
-        "UPDATE outbox_held SET retain = 0" OLDER_RETAINED, SQL_TEXT(h->dest),
-        SQL_INT(row->seq), SQL_TEXT(row->topic));
-}
-
-int postbag__held_index_retained(struct held_store *h)
-{
-    return postbag__exec(h->db,
-        "CREATE INDEX IF NOT EXISTS outbox_held_retained"
-        " ON outbox_held(dest, topic, seq) WHERE retain");
+        "UPDATE outbox_held SET retain = 0 WHERE dest = ?1 AND seq = ?2",
+        SQL_TEXT(h->dest), SQL_INT(seq));
 }
 
 static int reschedule(struct held_store *h, struct stmt *s, int64_t seq,

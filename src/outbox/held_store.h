@@ -13,8 +13,7 @@ struct held_store {
     struct stmt any, hold, exists, before, is_refused, due, next_due, fetch,
         again, postpone, is_suspect, was_turned_down, bury, remove, release,
         oldest_dead, has_old_plans, plan_anew, next_revival, revive,
-        count_delivered, count_dropped, stats, is_parked, note_late,
-        is_outdated, older_retained;
+        count_delivered, count_dropped, stats, is_parked, note_late;
     struct stmt parked; /* seq and topic, for dest ?1 and lane ?2, after ?3 */
 };
 
@@ -72,13 +71,6 @@ POSTBAG_CHECK int postbag__held_is_parked(struct held_store *h, int64_t seq);
 POSTBAG_CHECK int postbag__held_was_turned_down(
     struct held_store *h, int64_t seq);
 
-/* Is this row of the log retained, and may a newer retained value of its topic
- * have overtaken it?  If so, its held copy gets no RETAIN.  1, 0 or an error. */
-POSTBAG_CHECK int postbag__held_is_outdated(struct held_store *h, int64_t seq);
-/* Is an older retained value of the row's topic held?  1, 0 or an error. */
-POSTBAG_CHECK int postbag__held_has_older_retained(
-    struct held_store *h, const struct row *row);
-
 /* Most bytes of a stored error text, which is always made printable. */
 enum { HELD_ERROR_MAX = 200 };
 
@@ -90,16 +82,13 @@ struct hold {
     int attempts;
     const struct due *due; /* NULL: not by the clock */
     const char *error;
-    int deaths; /* of the process, with it in flight; see trial.h */
+    int deaths;      /* of the process, with it in flight; see trial.h */
+    int is_outdated; /* the copy gets no RETAIN */
 };
 
 /* Copy a row of the log. */
 POSTBAG_CHECK int postbag__held_hold(struct held_store *h, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
-POSTBAG_CHECK int postbag__held_clear_older_retained(
-    struct held_store *h, const struct row *row);
-/* Creates the index that finds those in a long table, unless it exists. */
-POSTBAG_CHECK int postbag__held_index_retained(struct held_store *h);
 typedef int held_planner(struct held_store *h, int64_t seq,
     const struct due *due, const char *error);
 /* Counts another attempt, and clears `deaths`: the broker answered. */

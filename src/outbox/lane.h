@@ -45,8 +45,9 @@ struct entry {
     int64_t seq;
     uint32_t bytes; /* topic and payload */
     uint32_t key;   /* hash of its key, not 0; 0: no key */
-    uint8_t state;
-    uint8_t turned_down; /* so often, others being taken in between */
+    unsigned state : 7;
+    unsigned is_outdated : 1; /* see sender/retain_order.h */
+    uint8_t turned_down;      /* so often, others being taken in between */
     unsigned outcome : 3;
     unsigned coalesces : 1; /* and so may be replaced by a newer row */
     unsigned splits : 2;    /* how far its failed batches were split */

@@ -5,6 +5,7 @@
 #include "outbox/oversize.h"
 #include "outbox/receipt_store.h"
 #include "sender/key_order.h"
+#include "sender/retain_order.h"
 
 /* Commit the row's crash mark, if it needs one. */
 static int mark(struct attempt *a, int which, int64_t seq, int deaths)
@@ -23,17 +24,6 @@ static int restart_lane(struct attempt *a, int err)
 {
     postbag__flow_note_more(a->flow);
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
-}
-
-/* An older retained value must not replace a newer one at the broker. */
-static int keep_newest_retained(
-    struct attempt *a, struct row *row, int is_retry)
-{
-    int err =
-        postbag__outbox_clear_stale_retain(&a->ctx->outbox, row, is_retry);
-
-    return err == POSTBAG_OK ? postbag__held_queue_supersede(a->held, row)
-                             : err;
 }
 
 /* ---- a row of the log ---- */
@@ -169,7 +159,8 @@ static int fetch_and_send(
         return drop(a, t->lane, e, OUTCOME_EXPIRED);
     if (a->ctx->is_pipelined)
         postbag__key_note_topic(e, &row);
-    if (must_wait(a, t->lane, e))
+    if (must_wait(a, t->lane, e) ||
+        postbag__retain_must_wait(&a->flow->window, &row))
         return ATTEMPT_SKIPPED;
     if (!postbag__receipts_admit(a->receipts, t->lane, &row))
         return ATTEMPT_END_LANE;
@@ -182,12 +173,10 @@ static int fetch_and_send(
     }
     if (err == POSTBAG_OK)
         err = make_durable(a, e->seq);
-    if (err == POSTBAG_OK && row.retain && e->turned_down != 0) {
-        err = postbag__held_is_outdated(&a->ctx->held, e->seq);
-        row.retain = err == 0;
-    }
-    if (err >= 0)
-        err = keep_newest_retained(a, &row, e->turned_down != 0);
+    row.retain = row.retain && !e->is_outdated;
+    if (err == POSTBAG_OK)
+        err = postbag__outbox_clear_stale_retain(
+            &a->ctx->outbox, &row, e->turned_down != 0);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
     if (err == POSTBAG_OK) {
@@ -264,7 +253,7 @@ static int send_held(struct attempt *a, const struct turn *t, struct row *row)
         return err;
     err = mark(a, TRIAL_HELD, row->seq, against.deaths);
     if (err == POSTBAG_OK)
-        err = keep_newest_retained(a, row, 1);
+        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, row, 1);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK) {
@@ -287,7 +276,8 @@ int postbag__attempt_held_row(
 
     if (row->is_damaged)
         return drop_held(a, row->seq, "damaged");
-    if (postbag__held_queue_is_pinned(a->held, t->lane, row->seq))
+    if (postbag__held_queue_is_pinned(a->held, t->lane, row->seq) ||
+        postbag__retain_must_wait(&a->flow->window, row))
         return ATTEMPT_SKIPPED;
     if (postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0)
         return drop_held(a, row->seq, "ttl");

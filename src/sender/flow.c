@@ -171,6 +171,7 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     slot->bytes = message->bytes;
     slot->packet = message->packet;
     slot->topic = message->topic;
+    slot->is_retained = message->is_retained;
     slot->is_counted = 0;
     slot->more = message->more;
     f->window.more += slot->more;

@@ -86,7 +86,7 @@ static int copy_row(struct grouping *g, int lane, uint32_t k)
 
     if (e->state == ENTRY_REFUSED) {
         postbag__describe_refusal(error, (int)e->reason, "");
-        hold = (struct hold){"retry", 1, &postbag__parked, error, 0};
+        hold = (struct hold){"retry", 1, &postbag__parked, error, 0, 0};
         err = 1;
     } else if (e->state == ENTRY_READY && e->key != 0 && !e->coalesces &&
                !has_older(l, k)) {
@@ -94,6 +94,7 @@ static int copy_row(struct grouping *g, int lane, uint32_t k)
     }
     if (err != 1)
         return err;
+    hold.is_outdated = e->is_outdated;
     err = postbag__held_hold(&ctx->held, e->seq, &hold, sender_wall_ms(ctx));
     return err == POSTBAG_OK ? 1 : err;
 }

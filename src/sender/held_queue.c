@@ -108,7 +108,6 @@ int postbag__held_queue_load(struct held_queue *h)
     struct due due;
     int err;
 
-    h->has_index = 0;
     h->may_trim = 1; /* the limit may be lower than it was */
     if (requeue_time(ctx, 1, &due) == NULL)
         return POSTBAG_OK;
@@ -192,30 +191,6 @@ static int finish(struct held_queue *h, int err)
     return err;
 }
 
-/* The index is made when it is first needed, so that others never pay for it. */
-int postbag__held_queue_supersede(struct held_queue *h, const struct row *row)
-{
-    struct sender_context *ctx = h->ctx;
-    int64_t rows = h->stats.live + h->stats.dead;
-    int needs_index = !h->has_index && rows > HELD_MANY;
-    int err;
-
-    if (!row->retain || rows == 0)
-        return POSTBAG_OK;
-    err = needs_index ? 1 : postbag__held_has_older_retained(&ctx->held, row);
-    if (err != 1)
-        return err;
-    err = postbag__lease_begin(ctx->lease, DB_NORMAL);
-    if (err != POSTBAG_OK)
-        return err;
-    if (needs_index)
-        err = postbag__held_index_retained(&ctx->held);
-    h->has_index |= needs_index; /* on a full disk, go on without it */
-    if (err == POSTBAG_OK)
-        err = postbag__held_clear_older_retained(&ctx->held, row);
-    return postbag__lease_end(ctx->lease, err);
-}
-
 /* ---- rows of the log ---- */
 
 int postbag__held_queue_before(struct held_queue *h, int64_t seq)
@@ -263,6 +238,7 @@ static int add(struct held_queue *h, int lane, struct entry *e,
         .due = due,
         .error = error,
         .deaths = postbag__trial_deaths(&h->poison->crashes, lane, e->seq),
+        .is_outdated = e->is_outdated,
     };
     /* each retry of a copy that fails halfway would wear the flash */
     int err = postbag__db_check_room_to_drain(ctx->db, ctx->port, e->bytes);

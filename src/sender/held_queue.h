@@ -29,7 +29,6 @@ struct held_queue {
     uint32_t max_per_key; /* UINT32_MAX: none */
     int64_t excess; /* rows beyond the share of the disk; -1: it has none */
     int64_t measured_rows;         /* live and dead ones at that measurement */
-    int has_index;                 /* outbox_held_retained */
     int64_t delivered[HELD_GROUP]; /* acknowledged, but still in the table */
     int delivered_count;
     int64_t retry_ms;     /* the next retry is due; INT64_MAX: none */
@@ -56,9 +55,6 @@ int postbag__held_queue_is_roomy(const struct held_queue *h);
 /* When to retry after so many failures. */
 struct due postbag__held_queue_backoff(
     const struct held_queue *h, int failures);
-/* Before a retained row is sent: older values of its topic lose RETAIN. */
-POSTBAG_CHECK int postbag__held_queue_supersede(
-    struct held_queue *h, const struct row *row);
 
 /* Rows of the log. */
 

@@ -3,6 +3,7 @@
 #include "sender/puback.h"
 
 #include "mqtt/verdict.h"
+#include "sender/retain_order.h"
 
 /* EIO may come from a COMMIT that succeeded; the retry then changes nothing. */
 int postbag__puback_is_retryable(int err)
@@ -201,7 +202,11 @@ static int apply(
         postbag__receipts_resent(p->receipts, slot->seq);
         return POSTBAG_OK;
     }
-    if (err != POSTBAG_OK)
+    if (err == POSTBAG_OK && result->err == POSTBAG_OK && slot->is_retained)
+        err = postbag__retain_supersede(
+            p->held, &p->cursor->lanes[slot->lane], slot);
+    /* other errors, such as damage, must not leave the row in flight for ever */
+    if (postbag__puback_is_retryable(err) || err == POSTBAG_EFENCED)
         return err;
     if (!slot->is_held)
         return apply_to_log(p, slot, result);

@@ -53,6 +53,7 @@ struct slot postbag__transmit_slot(
         .waited_ms = postbag__row_waited_ms(row, now),
         .bytes = postbag__row_bytes(row),
         .topic = postbag__outbox_hash(row->topic),
+        .is_retained = row->retain != 0,
         .needs_receipt = (uint8_t)postbag__transmit_needs_receipt(x, row)};
 }
 

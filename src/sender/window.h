@@ -29,6 +29,7 @@ struct slot {
     uint8_t is_held;   /* a row of outbox_held, not of the log */
     uint8_t is_resend; /* it was delivered before, but got no receipt */
     uint8_t needs_receipt;
+    uint8_t is_retained;
     uint8_t is_answered; /* what the answer means is not written yet */
     uint8_t is_counted;  /* as a refused message of the episode */
 };
