@@ -71,7 +71,8 @@ int postbag__explain_unreadable(struct db *db)
 
     if (file != NULL && was.cause == SQLITE_NOTADB && looks_encrypted(file))
         return postbag__fail(&db->fault, POSTBAG_ESQLITE,
-            "the file is encrypted, or not a database: only a program with"
+            "the file may be encrypted, or is not a database: only a program "
+            "with"
             " the key can open it");
     if (file == NULL ||
         sqlite3_strglob("malformed database schema (*) - *", was.text) != 0 ||

@@ -249,19 +249,19 @@ class Damage(Case):
 
 
 class Refusals(Case):
-    def assert_refused(self, cause):
+    def assert_refused(self, cause, codes=(1, 3, 5)):
         self.uri = rig.nowhere()
         before = pathlib.Path(self.db_path).read_bytes()
         for line in ("init DB", "status DB", "verify DB", "doctor DB",
                      "check DB", "vacuum DB", "doctor DB --salvage new.db",
                      "relay DB --uri URI --once"):
-            self.assertIn(cause, self.calmly(line, (1, 3, 5)), line)
+            self.assertIn(cause, self.calmly(line, codes), line)
         self.assertEqual(pathlib.Path(self.db_path).read_bytes(), before)
         self.remove("")
 
     def test_mock_of_an_encrypted_file(self):
         pathlib.Path(self.db_path).write_bytes(self.random.randbytes(40960))
-        self.assert_refused("encrypted")
+        self.assert_refused("encrypted", (1, 2, 5, 6))  # as released
 
     def test_mock_of_a_newer_sqlite(self):
         self.start()

@@ -201,7 +201,8 @@ static void check_all(struct check *c)
     struct words w;
 
     if (s->damage[0] != '\0')
-        GRADE(c, database, 1, "damaged (%s)", s->damage);
+        GRADE(c, database, 1, "%s (%s)",
+            s->may_be_encrypted ? "unreadable" : "damaged", s->damage);
     if (d->missing[0] != '\0')
         GRADE(c, schema, 1, "%s was dropped: run postbag init", d->missing);
     if (d->recreated[0] != '\0')

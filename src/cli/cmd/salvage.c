@@ -202,5 +202,6 @@ int cli_salvage(const struct args *args)
         return is_whole(&s) ? CLI_OK : CLI_UNSOUND;
     remove_half(args->salvage);
     code = cli_fail(config.db_path, &why);
-    return err == POSTBAG_ECORRUPT ? CLI_UNSOUND : code;
+    return err == POSTBAG_ECORRUPT || cli_is_no_database(&why) ? CLI_UNSOUND
+                                                               : code;
 }

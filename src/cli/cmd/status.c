@@ -667,6 +667,8 @@ int cli_status(const struct args *args)
     survey_end(&s);
     if (code != CLI_OK)
         return code;
+    if (s.may_be_encrypted && args->format == FORMAT_TABLE)
+        return cli_complain(CLI_ERROR, "%s: %s", args->words[0], s.damage);
     if (args->format == FORMAT_TABLE)
         survey_plain(&s);
     else

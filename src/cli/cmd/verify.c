@@ -204,7 +204,8 @@ int cli_findings(const struct args *args, struct json *j, const char *name,
     if (code != CLI_OK)
         return code;
     err = postbag_admin_open(&u.admin, &config, &u.why);
-    if (err != POSTBAG_OK && err != POSTBAG_ECORRUPT)
+    if (err != POSTBAG_OK && err != POSTBAG_ECORRUPT &&
+        !cli_is_no_database(&u.why))
         return cli_fail(config.db_path, &u.why);
     err = args->format == FORMAT_TABLE ? verify_plain(&u, &c)
                                        : verify_json(&u, &c, name);
@@ -213,7 +214,7 @@ int cli_findings(const struct args *args, struct json *j, const char *name,
         code = cli_fail(config.db_path, postbag_admin_fault(u.admin));
     else if (c.findings != 0)
         code = CLI_UNSOUND;
-    if (c.is_damaged)
+    if (c.is_damaged && u.why.code != POSTBAG_ESQLITE)
         (void)cli_complain(CLI_OK,
             "%s: copy the readable data to a new database with postbag doctor "
             "--salvage",

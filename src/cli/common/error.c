@@ -60,13 +60,18 @@ static int exit_of(int err)
     }
 }
 
+int cli_is_no_database(const struct postbag_fault *fault)
+{
+    return strstr(fault->text, "not a database") != NULL;
+}
+
 const char *cli_advice(const struct postbag_fault *fault)
 {
     if (fault->code == POSTBAG_ESCHEMA &&
         (strstr(fault->text, "no such table") != NULL ||
             strstr(fault->text, "no such index") != NULL))
         return "; if it was dropped, run postbag init";
-    if (strstr(fault->text, "not a database") != NULL)
+    if (fault->code == POSTBAG_ECORRUPT && cli_is_no_database(fault))
         return "; it may be encrypted (SQLCipher), and then this command can"
                " neither read nor salvage it";
     return "";

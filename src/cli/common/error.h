@@ -46,4 +46,7 @@ int cli_can_ask(void);
 /* CLI_OK if --yes is given, or the user confirms `what` at the terminal. */
 int cli_agree(const struct args *args, const char *what);
 
+/* Is the file encrypted, or something else?  For verify that is a finding. */
+int cli_is_no_database(const struct postbag_fault *fault);
+
 #endif

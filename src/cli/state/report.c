@@ -139,8 +139,10 @@ static int note(struct survey *s, int err, const struct postbag_fault *why)
     if (err == POSTBAG_OK)
         return CLI_OK;
     /* of an outbox that could be opened: one of its tables is not as it was */
-    if (err != POSTBAG_ECORRUPT && (err != POSTBAG_ESCHEMA || s->admin == NULL))
+    if (err != POSTBAG_ECORRUPT && !cli_is_no_database(why) &&
+        (err != POSTBAG_ESCHEMA || s->admin == NULL))
         return cli_fail(s->args->words[0], why);
+    s->may_be_encrypted = err == POSTBAG_ESQLITE;
     if (s->damage[0] == '\0')
         (void)snprintf(
             s->damage, sizeof(s->damage), "%s%s", why->text, cli_advice(why));

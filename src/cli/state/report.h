@@ -30,6 +30,7 @@ struct survey {
     struct postbag_admin *admin; /* NULL: too damaged to be opened */
     struct postbag_database database;
     int has_database; /* else it cannot be read */
+    int may_be_encrypted;
     char damage[280]; /* what was said of it; "": all could be read */
     struct report dests[SURVEY_DESTS];
     int count, has_more;
