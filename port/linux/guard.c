@@ -87,6 +87,7 @@ static void find_open_files(const char *path, struct open_files *f)
     const struct dirent *entry;
 
     f->db.fd = f->shm.fd = f->wal.fd = f->deleted.fd = -1;
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread has the stream */
     while (folder != NULL && (entry = readdir(folder)) != NULL) {
         char name[1024]; /* twice SQLite's longest */
         ssize_t len =

@@ -70,7 +70,7 @@ int postbag__sender_configure(struct sender *s,
     return postbag__schedule_read(&s->pauses.schedule, config->bulk_hours, why);
 }
 
-static void connect_parts(struct sender *s)
+static void connect_state(struct sender *s)
 {
     struct sender_context *ctx = &s->ctx;
 
@@ -105,6 +105,12 @@ static void connect_parts(struct sender *s)
             .transmit = &s->transmit,
             .list = &s->receipts.list,
             .streams = &s->receipts.streams}};
+}
+
+static void connect_send_path(struct sender *s)
+{
+    struct sender_context *ctx = &s->ctx;
+
     s->batch = (struct batch){.ctx = ctx,
         .log = &s->log,
         .poison = &s->poison,
@@ -204,7 +210,8 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     ctx->lease = setup->lease;
     ctx->link = setup->link;
     ctx->profile = setup->profile;
-    connect_parts(s);
+    connect_state(s);
+    connect_send_path(s);
     postbag__held_queue_init(&s->held);
     err = open_stores(s);
     if (err == POSTBAG_OK)

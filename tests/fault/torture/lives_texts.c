@@ -15,6 +15,22 @@
 #include "postbag/paho.h"
 #endif
 
+static int count_statement(void *count, const char *sql)
+{
+    *(int *)count += sql[strlen(sql) - 1] == ';';
+    return 0;
+}
+
+static int act_init_sql(struct torture *t)
+{
+    struct postbag_fault why;
+    int count = 0;
+    int err = CALL(t, postbag_admin_init_sql, 0, count_statement, &count, &why);
+
+    EXPECT(t, err != POSTBAG_OK || count > 13, "only %d statements", count);
+    return err;
+}
+
 static void set_up_nothing(struct torture *t)
 {
     (void)t;
@@ -49,7 +65,7 @@ static int act_texts(struct torture *t)
         NOTE_BARE(t, postbag_linux_port_v4)->struct_size ==
             sizeof(struct postbag_port),
         "the newest port has another size");
-    return POSTBAG_OK;
+    return act_init_sql(t);
 }
 
 const struct life life_texts = {.name = "texts",
