@@ -183,7 +183,7 @@ static int commits_full(struct postbag_writer *w)
 
     if (w->newest == 0 || w->shared == NULL)
         return 0;
-    return postbag__db_pragma(&w->db, "main.synchronous", &level) ==
+    return postbag__query_i64(&w->db, "PRAGMA main.synchronous", &level) ==
                POSTBAG_OK &&
            level >= DB_FULL;
 }
