@@ -241,6 +241,9 @@
         "compression of batches: none or deflate") \
     X(U32, receipt_inherit, 0, 0, 1, "", \
         "1: without receipt_topic, do not switch receipts off, but use the " \
-        "receipt options, raw_topics and source of the last relay")
+        "receipt options, raw_topics and source of the last relay") \
+    X(U32, batch_wait_ms, 0, 0, 86400000, "ms", \
+        "let bulk (priority 0) wait up to this long for a fuller batch; " \
+        "needs batch_max")
 
 #endif

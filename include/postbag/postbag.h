@@ -325,7 +325,12 @@ struct postbag_config {
 #define POSTBAG_FIELD_STR(name) const char *name;
 #define POSTBAG_FIELD(kind, name, def, min, max, unit, help) \
     POSTBAG_FIELD_##kind(name)
+/* Release 0.3.0 ended before this option, with padding that must stay unused. */
+#define batch_wait_ms \
+    reserved_1; \
+    uint32_t batch_wait_ms
     POSTBAG_OPTION_MAP(POSTBAG_FIELD)
+#undef batch_wait_ms
 };
 
 /* ---- Errors ------------------------------------------------------------ */
@@ -572,8 +577,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_work(struct postbag *p, int *did_out);
 /**
  * Wait until every message that was committed before the call is delivered to
  * this engine's destination, and confirmed if it needs a receipt.  Pauses, rate
- * limits and backoffs still apply.  Without postbag_start(), it calls
- * postbag_step() meanwhile.
+ * limits and backoffs still apply, but not batch_wait_ms.  Without
+ * postbag_start(), it calls postbag_step() meanwhile.
  * @param timeout_ms  0: only check
  * @return POSTBAG_OK, EAGAIN (time is up; the rest stays queued), EREFUSED
  *         (nothing waits, but messages became dead letters or were dropped since

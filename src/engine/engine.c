@@ -233,6 +233,7 @@ static void report(struct engine *e, int64_t now_us)
         .wal_frames = e->housekeeper.checkpointer.frames,
         .bulk_rate = e->ctx.config->bulk_rate,
         .bulk_bytes_rate = e->ctx.config->bulk_bytes_rate,
+        .batch_wait_ms = e->ctx.config->batch_wait_ms,
         .pace_all = e->ctx.config->pace_all,
     };
 
@@ -355,7 +356,9 @@ static int serve(struct engine *e, int64_t now_us)
         /* a standby's links are off, and only take hints */
         (void)postbag__link_step(&e->out.link, now_us);
         (void)postbag__link_step(&e->in.link, now_us);
-        return POSTBAG_OK;
+        return e->is_awaited && e->lease.is_standby
+                   ? postbag__sender_hurry_owner(&e->sender)
+                   : POSTBAG_OK;
     }
     postbag__worst_note(
         &worst, err == POSTBAG_OK ? poll_links(e, now_us) : err);

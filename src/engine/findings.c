@@ -61,7 +61,8 @@ static int64_t greater(int64_t a, int64_t b)
     return a > b ? a : b;
 }
 
-/* Bulk is due from when its window opens, and stays due if that left it behind. */
+/* Bulk is due from when its window opens, and stays due if that left it behind.
+ * The wait for a fuller batch is no delay either. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {
@@ -74,13 +75,15 @@ static int read_outbox(struct findings *f, const struct engine_context *ctx,
 
     if (due_ms == s->oldest_age_ms && m->bulk_waits)
         due_ms = 0;
+    due_ms = lesser(due_ms, s->oldest_age_ms - ctx->config->batch_wait_ms);
     if (err == POSTBAG_OK && due_ms != s->oldest_age_ms)
         err = postbag__urgent_age_read(
             ctx->db, ctx->config->dest, now, &urgent_ms);
     postbag__findings_set(f, FINDING_age, greater(due_ms, urgent_ms) / 1000);
     postbag__findings_set(f, FINDING_refused, s->held_refused);
-    postbag__findings_set(
-        f, FINDING_unconfirmed, lesser(s->unconfirmed_age_ms, open_ms) / 1000);
+    postbag__findings_set(f, FINDING_unconfirmed,
+        lesser(s->unconfirmed_age_ms - ctx->config->batch_wait_ms, open_ms) /
+            1000);
     return err;
 }
 

@@ -27,8 +27,9 @@ struct live_facts {
     int64_t inbound_down_ms;    /* not subscribed since; 0: it is, or off */
     int64_t session_expiry_s;   /* inbound, as granted; -1: unknown */
     uint32_t link_attempts;
-    uint32_t bulk_rate, bulk_bytes_rate, pace_all; /* the options */
-    uint32_t server; /* of the link that is up; 1 is the first, 0: not up */
+    uint32_t bulk_rate, bulk_bytes_rate, pace_all,
+        batch_wait_ms; /* the options */
+    uint32_t server;   /* of the link that is up; 1 is the first, 0: not up */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
     int64_t next_try_ms, last_puback_ms, put_seq, wal_frames;
     int is_jitter; /* the link waits for start_jitter_ms */
@@ -42,7 +43,7 @@ struct live_facts {
 /* Room for the largest facts. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 3200 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum { LIVE_BYTES = 3232 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

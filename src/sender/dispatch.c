@@ -100,6 +100,8 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
             r->has_deferred = 1;
             continue;
         }
+        if (lane == 0 && e->seq > d->wait->released)
+            break;
         p->next = e;
         return;
     }

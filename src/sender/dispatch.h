@@ -11,6 +11,7 @@
 #define POSTBAG_SRC_SENDER_DISPATCH_H
 
 #include "sender/attempt.h"
+#include "sender/batch_wait.h"
 #include "sender/lane_scheduler.h"
 #include "sender/probe.h"
 
@@ -23,6 +24,7 @@ struct dispatch {
     struct receipts *receipts;
     struct attempt *attempt;
     struct probe *probe;
+    const struct batch_wait *wait;
 
     struct lane_scheduler scheduler;
     unsigned held_last; /* bit i: lane i last sent a held row */

@@ -104,6 +104,12 @@ int postbag__schedule_is_open(
         s->is_allowed = (word & WORD_ALLOWS) != 0;
         s->until_us = now_us + (int64_t)(word >> WORD_BITS) * 1000000;
     }
+    return postbag__schedule_allows(s, now_us, wall_ms);
+}
+
+int postbag__schedule_allows(
+    const struct schedule *s, int64_t now_us, int64_t wall_ms)
+{
     if (now_us < s->until_us)
         return s->is_allowed;
     return s->is_always || is_in_hours(s, now_us, wall_ms);

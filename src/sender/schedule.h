@@ -32,5 +32,8 @@ void postbag__schedule_overrule(
     struct schedule *s, int is_allowed, uint32_t for_s);
 int postbag__schedule_is_open(
     struct schedule *s, int64_t now_us, int64_t wall_ms);
+/* The same for any time, without taking a new postbag_allow_bulk. */
+int postbag__schedule_allows(
+    const struct schedule *s, int64_t now_us, int64_t wall_ms);
 
 #endif

@@ -36,9 +36,10 @@ static int configure_batches(struct sender *s, struct postbag_fault *why)
         return postbag__fail(why, POSTBAG_EINVAL,
             "option compress is %s; it must be none or deflate",
             config->compress);
-    if (deflates && config->batch_max == 1)
-        return postbag__fail(
-            why, POSTBAG_EINVAL, "option compress needs batch_max above 1");
+    if ((deflates || config->batch_wait_ms != 0) && config->batch_max == 1)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option %s needs batch_max above 1",
+            deflates ? "compress" : "batch_wait_ms");
     if (config->batch_max > 1 && s->transmit.kind == ENVELOPE_MINIMAL)
         return postbag__fail(why, POSTBAG_EINVAL,
             "option batch_max needs envelope cloudevents or raw");
@@ -120,6 +121,8 @@ static void connect_send_path(struct sender *s)
         .expiry = &s->expiry,
         .transmit = &s->transmit,
         .receipts = &s->receipts};
+    s->wait.expiry = &s->expiry;
+    postbag__batch_wait_end(&s->wait);
     s->puback = (struct puback){ctx, &s->log, &s->poison, &s->flow, &s->cursor,
         &s->held, &s->receipts, &s->batch, &s->probe, &s->grouping};
     s->quarantine =
@@ -143,6 +146,7 @@ static void connect_send_path(struct sender *s)
         .receipts = &s->receipts,
         .attempt = &s->attempt,
         .probe = &s->probe,
+        .wait = &s->wait,
         .scheduler.share = ctx->config->lane_share};
 }
 
@@ -334,6 +338,7 @@ void postbag__sender_link_up(struct sender *s, int64_t now_us)
     s->poison.lost_batch = 0;
     postbag__suspicion_link_up(&s->poison.disconnects);
     postbag__flow_link_up(&s->flow, now_us);
+    postbag__batch_wait_end(&s->wait);
     postbag__question_link_up(&s->receipts.question);
 }
 
@@ -397,6 +402,8 @@ int postbag__sender_step(struct sender *s, int64_t now_us)
 
     postbag__worst_note(&worst, postbag__expiry_step(&s->expiry, now_us));
     postbag__worst_note(&worst, postbag__receipts_step(&s->receipts, now_us));
+    if (s->ctx.config->batch_wait_ms != 0)
+        postbag__batch_wait_step(&s->wait, now_us);
     postbag__worst_note(&worst, postbag__dispatch_step(&s->dispatch, now_us));
     postbag__expiry_plan(&s->expiry);
     return postbag__worst(&worst);
@@ -405,6 +412,12 @@ int postbag__sender_step(struct sender *s, int64_t now_us)
 void postbag__sender_hurry(struct sender *s)
 {
     postbag__receipts_hurry(&s->receipts);
+    postbag__batch_wait_end(&s->wait);
+}
+
+int postbag__sender_hurry_owner(struct sender *s)
+{
+    return postbag__batch_wait_ask_owner(&s->ctx);
 }
 
 int postbag__sender_save(struct sender *s, int64_t now_us, int force)
@@ -453,7 +466,7 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
         at = receipts_us;
     if (s->expiry.due_us < at)
         at = s->expiry.due_us;
-    return send_us < at ? send_us : at;
+    return lesser(lesser(send_us, s->wait.due_us), at);
 }
 
 int64_t postbag__sender_log_deadline(const struct sender *s)

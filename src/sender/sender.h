@@ -31,6 +31,7 @@ struct sender {
     struct held_queue held;
     struct grouping grouping;
     struct batch batch;
+    struct batch_wait wait;
     struct puback puback;
     struct quarantine quarantine;
     struct attempt attempt;
@@ -124,6 +125,8 @@ void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
 void postbag__sender_cork(struct sender *s, int64_t now_us);
 /* Somebody waits for the backlog: spend bytes to save time. */
 void postbag__sender_hurry(struct sender *s);
+/* The same on a standby, which passes it on to the lease owner. */
+POSTBAG_CHECK int postbag__sender_hurry_owner(struct sender *s);
 /* Expire old messages, then send what the window allows. */
 POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
 /* Save the cursors if that is due, or at once if force. */

@@ -16,6 +16,7 @@ OPTIONS = (
     Option("raw_topics", .4, ("act/#",)),
     Option("batch_max", .35, (2, 10, 100)),
     Option("compress", .4, ("deflate",), needs="batch_max"),
+    Option("batch_wait_ms", .5, (30, 300), needs="batch_max"),
     Option("key_order", .3, ("pipelined",)),
     Option("window", .3, (16, 200)),
     Option("window_bytes", .1, (4096, 1000000)),

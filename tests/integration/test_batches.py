@@ -242,6 +242,7 @@ class Batches(rig.Case):
         for options, cause in (
                 ("key_order=any", "strict or pipelined"),
                 ("batch_max=2 compress=zstd", "none or deflate"),
+                ("batch_wait_ms=9", "batch_wait_ms needs batch_max"),
                 ("compress=deflate", "needs batch_max"),
                 ("batch_max=2 envelope=minimal", "cloudevents or raw"),
                 ("batch_max=2 profile=thingsboard", "takes no batches"),

@@ -20,7 +20,7 @@
 #include "postbag/stats.h"
 #include "state/run_dir.h"
 
-enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000 };
+enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000, HURRY_MS = 10 };
 
 static void say(const struct served *d, int level, const char *text)
 {
@@ -181,6 +181,10 @@ int served_outcome(struct served *d)
     if (s.paused && (is_loaded || !s.receipts))
         return cli_complain(CLI_ERROR, "%s: paused: see postbag resume",
             d->config.engine.db_path);
+    /* this ends the batch_wait_ms of the relay that has the lease */
+    if (!postbag_is_owner(d->postbag) &&
+        postbag_drain(d->postbag, HURRY_MS) == POSTBAG_ENOMEM)
+        return cli_complain(CLI_ERROR, "out of memory");
     return SERVED_NOT_YET;
 }
 
@@ -220,6 +224,8 @@ static int open_with_run_dir(struct served *d, struct postbag_fault *why)
 
     if (own != NULL)
         c.run_dir = own;
+    if (d->args->once && c.batch_max > 1)
+        c.batch_wait_ms = 0;
     err = postbag_open(&d->postbag, &c, why);
     if (err != POSTBAG_OK || own == NULL)
         return err;

@@ -56,6 +56,7 @@ static const struct {
     NUMBER("held_full", held_full),
     NUMBER("bulk_rate", bulk_rate),
     NUMBER("bulk_bytes_rate", bulk_bytes_rate),
+    NUMBER("batch_wait_ms", batch_wait_ms),
     NUMBER("pace_all", pace_all),
     NUMBER("own_certificate_end_s", own_certificate_end_s),
     NUMBER("server_certificate_end_s", server_certificate_end_s),

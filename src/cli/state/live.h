@@ -28,7 +28,8 @@ struct live {
     int64_t rate_milli; /* delivered per 1000 s */
     int64_t server;     /* 1 is the first; 0: not up */
     int64_t held_full;  /* no more may be held */
-    int64_t bulk_rate, bulk_bytes_rate, pace_all;            /* the options */
+    int64_t bulk_rate, bulk_bytes_rate, pace_all,
+        batch_wait_ms;                                       /* the options */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
     int64_t jitter;           /* the link waits for start_jitter_ms */
     char refusal[200];        /* the latest: topic and reason; "": none */

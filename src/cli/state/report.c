@@ -76,6 +76,10 @@ const char *report_waiting_for(const struct report *r)
     if (l->needs_receipts &&
         (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
         return "receipts";
+    if (l->batch_wait_ms > 0 && r->due_age_ms == 0 && l->stats.in_flight == 0 &&
+        r->status.pending > l->unsaved && !r->status.paused &&
+        !l->stats.bulk_waits)
+        return "a fuller batch";
     return NULL;
 }
 
@@ -164,12 +168,21 @@ static int64_t since_window_ms(const struct report *r, int64_t age_ms)
     return s->bulk_began_s != 0 && opened_ms < age_ms ? opened_ms : age_ms;
 }
 
+/* Nor is it due while it may wait for a fuller batch. */
+static int64_t since_due_ms(const struct report *r, int64_t age_ms)
+{
+    int64_t wait_ms = r->live.batch_wait_ms;
+
+    return since_window_ms(r, age_ms > wait_ms ? age_ms - wait_ms : 0);
+}
+
 static int64_t bulk_due_ms(const struct report *r)
 {
     int64_t age_ms = r->status.oldest_age_ms;
-    int64_t due_ms = since_window_ms(r, age_ms);
 
-    return due_ms == age_ms && r->live.stats.bulk_waits ? 0 : due_ms;
+    if (since_window_ms(r, age_ms) == age_ms && r->live.stats.bulk_waits)
+        return 0;
+    return since_due_ms(r, age_ms);
 }
 
 static int read_due_age(struct survey *s, struct report *r)
@@ -180,7 +193,7 @@ static int read_due_age(struct survey *s, struct report *r)
 
     r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
     if (report_link_is_known(r))
-        r->unconfirmed_due_ms = since_window_ms(r, r->unconfirmed_due_ms);
+        r->unconfirmed_due_ms = since_due_ms(r, r->unconfirmed_due_ms);
     r->due_age_ms = r->status.oldest_age_ms;
     if (!report_link_is_known(r) || bulk_ms == r->due_age_ms)
         return POSTBAG_OK;

@@ -76,6 +76,23 @@ class Bulk(RelayCase):
         self.assertIn("1 message is held", result.err)
         self.assertEqual(self.status()["delivered"], 1)
 
+    def test_the_wait_for_a_batch_is_no_alarm_and_once_ends_it(self):
+        more = ("[postbag]\nack_delay_ms = 10\nbatch_max = 9\n"
+                "batch_wait_ms = 3h\n")
+        port = self.strict_broker().port
+        self.relay(port, more=more)
+        self.wait_for_status(link="up")
+        self.put_old(0)
+        self.put_old(1)
+        self.wait_for_status(delivered=1, pending=1,
+                             waiting_for="a fuller batch")
+        self.assertNotIn("the oldest", self.said("check"))
+        self.assertRegex(self.said("metrics"), r"due_age_seconds{.*} 0\n")
+        self.assertEqual(self.once(self.config(port)).returncode, OK)
+        self.put_old(1, "forbidden")
+        self.wait_for_status(delivered=2, held=1)
+        self.assertIn("has waited for 2 h", self.said("check"))
+
     def test_hours_that_are_none_are_refused(self):
         result = self.once(self.config(1, more="[postbag]\nbulk_hours = 2-3\n"))
         self.assertNotEqual(result.returncode, OK)

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: MIT */
+/* Option batch_wait_ms: what waits, and what ends the wait. */
+#include "relay.h"
+#include "unit.h"
+
+enum { MINUTE_MS = 60 * 1000, WAIT_MS = 30 * MINUTE_MS };
+
+static void put(struct bench *b, const char *column, const char *value)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, boot, mono_ms, %s) VALUES"
+        " ('t', 'x', CAST(printf('%%.8c', char(%d)) AS BLOB), %lld, %s)",
+        column, b->w.sim.boot, (long long)(b->w.sim.mono_us / 1000), value);
+    relay_run_ms(&b->r, 10);
+}
+
+static unsigned sent(const struct bench *b)
+{
+    return b->r.e.shared.meter.sent;
+}
+
+/* Returns with one message waiting. */
+static struct bench *start(struct bench *b)
+{
+    b->r.options.batch_max = 16;
+    b->r.options.batch_wait_ms = WAIT_MS;
+    b->r.out->auto_settle = 1;
+    (void)bench_up(b);
+    put(b, "key", "'k'");
+    assert_int_equal(sent(b), 0);
+    return b;
+}
+
+static void assert_leaves_in(struct bench *b, int ms, unsigned count)
+{
+    unsigned before = sent(b);
+
+    relay_idle_ms(&b->r, ms - 100);
+    assert_int_equal(sent(b), before);
+    relay_idle_ms(&b->r, 100);
+    assert_int_equal(sent(b), before + count);
+}
+
+static void assert_leaves_with(struct bench *b, unsigned count)
+{
+    for (unsigned i = 1; i < count; i++) {
+        assert_int_equal(sent(b), 0);
+        put(b, "key", "NULL");
+    }
+    assert_int_equal(sent(b), count);
+}
+
+static void test_the_oldest_sets_the_time_whatever_the_clock(void **state)
+{
+    struct bench *b = start(*state);
+
+    relay_idle_ms(&b->r, MINUTE_MS);
+    b->w.sim.wall_ms += 10 * WAIT_MS;
+    put(b, "key", "'k'");
+    b->w.sim.wall_ms = 1000;
+    assert_leaves_in(b, WAIT_MS - MINUTE_MS, 2);
+    assert_int_equal(b->r.out->count, 1);
+    put(b, "key", "'k'");
+    assert_leaves_in(b, WAIT_MS, 1);
+}
+
+static void test_waiting_neither_polls_nor_writes(void **state)
+{
+    struct bench *b = start(*state);
+    uint32_t commits = b->r.e.db.commits;
+
+    b->r.steps = 0;
+    relay_idle_ms(&b->r, 20 * MINUTE_MS);
+    assert_int_equal(b->r.e.db.commits, commits);
+    assert_in_range(b->r.steps, 1, 20 * 30); /* poll_ms and the lease */
+}
+
+static void test_a_full_batch_leaves(void **state)
+{
+    assert_leaves_with(start(*state), 16);
+}
+
+static void test_a_half_full_outbox_ends_it(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.max_rows = 16;
+    assert_leaves_with(start(b), 7);
+}
+
+static void test_a_filling_disk_ends_it(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.min_free_bytes = 100000000;
+    start(b)->w.sim.room.free_bytes = 150000000;
+    assert_leaves_with(b, 2);
+}
+
+static void test_urgent_messages_do_not_wait(void **state)
+{
+    struct bench *b = start(*state);
+
+    put(b, "key, priority", "'k', 1");
+    assert_int_equal(sent(b), 1);
+    assert_leaves_in(b, WAIT_MS, 1);
+}
+
+static void test_a_ttl_shortens_it(void **state)
+{
+    put(start(*state), "ttl_ms", "60000");
+    assert_leaves_in(*state, 30000, 2);
+}
+
+static void test_it_ends_before_a_detach(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.detach_after_s = 600;
+    assert_leaves_in(start(b), 5 * MINUTE_MS, 1);
+}
+
+static void test_replies_and_requests_end_it(void **state)
+{
+    put(start(*state), "headers", "'{\"causationid\":\"c\"}'");
+    assert_int_equal(sent(*state), 2);
+    put(*state, "headers", "'{\"response_topic\":\"r\"}'");
+    assert_int_equal(sent(*state), 3);
+}
+
+static void test_a_value_that_is_always_replaced_leaves(void **state)
+{
+    struct bench *b = start(*state);
+
+    assert_leaves_in(b, WAIT_MS, 1);
+    for (int i = 0; i < 3; i++) {
+        put(b, "coalesce", "'c'");
+        assert_leaves_in(b, WAIT_MS / 3, i == 2);
+    }
+}
+
+static void test_it_does_not_miss_the_bulk_window(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.bulk_hours = "00:00-01:00";
+    b->w.sim.wall_ms -= b->w.sim.wall_ms % (24 * 60 * MINUTE_MS);
+    assert_leaves_in(start(b), WAIT_MS, 1);
+    put(b, "key", "'k'");
+    assert_int_equal(sent(b), 2);
+}
+
+static void test_a_new_connection_ends_it(void **state)
+{
+    struct bench *b = start(*state);
+
+    fake_lose(b->r.out, POSTBAG_ELINK, 0);
+    relay_run_ms(&b->r, 5000);
+    assert_int_equal(sent(b), 1);
+}
+
+static void test_a_drain_ends_it(void **state)
+{
+    struct bench *b = start(*state);
+
+    b->r.e.is_awaited = 1;
+    relay_step(&b->r);
+    assert_int_equal(sent(b), 1);
+}
+
+static void test_a_drain_on_a_standby_ends_it(void **state)
+{
+    static struct relay standby;
+    struct bench *b = start(*state);
+    int64_t version;
+
+    relay_init(&standby, &b->w);
+    relay_open(&standby);
+    standby.e.is_awaited = 1;
+    relay_step(&standby);
+    version = sql_get(b->w.t.app, "PRAGMA data_version");
+    relay_step(&standby);
+    assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), version);
+    relay_close(&standby);
+    relay_step(&b->r);
+    assert_int_equal(sent(b), 1);
+    put(b, "key", "'k'");
+    assert_leaves_in(b, WAIT_MS, 1);
+}
+
+static void test_health_reports_no_delay(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.health_topic = "health";
+    relay_idle_ms(&start(b)->r, WAIT_MS - 1000);
+    assert_int_equal(b->r.e.outbound.health.sent.grades[FINDING_age], 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_the_oldest_sets_the_time_whatever_the_clock),
+        BENCH(test_waiting_neither_polls_nor_writes),
+        BENCH(test_a_full_batch_leaves),
+        BENCH(test_a_half_full_outbox_ends_it),
+        BENCH(test_a_filling_disk_ends_it),
+        BENCH(test_urgent_messages_do_not_wait),
+        BENCH(test_a_ttl_shortens_it),
+        BENCH(test_it_ends_before_a_detach),
+        BENCH(test_replies_and_requests_end_it),
+        BENCH(test_a_value_that_is_always_replaced_leaves),
+        BENCH(test_it_does_not_miss_the_bulk_window),
+        BENCH(test_a_new_connection_ends_it),
+        BENCH(test_a_drain_ends_it),
+        BENCH(test_a_drain_on_a_standby_ends_it),
+        BENCH(test_health_reports_no_delay),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
