@@ -140,6 +140,9 @@ struct postbag_consumer_options {
         recorded or given up. */
     int (*try_lock)(void *ctx);
     void (*unlock)(void *ctx);
+    /** 0..3: the priority of replies that have none.  It is stored in the
+        database, so it also applies to commands that other programs pull. */
+    uint32_t reply_priority;
 };
 
 /**

@@ -8,7 +8,6 @@
 #include "base/utf8.h"
 #include "db/query.h"
 
-#define KEY "'consumers/' || ?1"
 #define SAVED_NAMES \
     "SELECT j.key AS name FROM main.outbox_meta AS m," \
     " json_each(iif(json_valid(m.value), m.value, NULL)) AS j" \
@@ -24,22 +23,26 @@ static const char unknown_sql[] =
     " WHERE NOT EXISTS (SELECT 1 FROM main.inbox WHERE consumer = ?1)"
     " AND NOT EXISTS (" SAVED_NAMES " AND j.key = ?1)";
 
-static int save_if_changed(struct lease *lease, const char *json)
+/* Frees the object.  An empty one needs no row. */
+static int save_if_changed(
+    struct lease *lease, const char *prefix, struct jsonobject *j)
 {
-    int64_t unused;
-    int err = POSTBAG__FIND(lease->db, &unused,
-        "SELECT 1 FROM outbox_meta WHERE key = " KEY " AND value = ?2",
-        SQL_TEXT(lease->dest), SQL_TEXT(json));
+    char *json = postbag__jsonobject_end(j);
+    int err = POSTBAG_ENOMEM;
 
-    if (err != 0)
-        return err < 0 ? err : POSTBAG_OK;
-    err = postbag__lease_begin(lease, DB_NORMAL);
-    if (err != POSTBAG_OK)
-        return err;
-    err = POSTBAG__RUN(lease->db,
-        "REPLACE INTO outbox_meta(key, value) VALUES (" KEY ", ?2)",
-        SQL_TEXT(lease->dest), SQL_TEXT(json));
-    return postbag__lease_end(lease, err);
+    if (json != NULL)
+        err = POSTBAG__FIND(lease->db, NULL,
+            "SELECT 1 WHERE ?3 <> ifnull("
+            "(SELECT value FROM outbox_meta WHERE key = ?1 || ?2), '{}')",
+            SQL_TEXT(prefix), SQL_TEXT(lease->dest), SQL_TEXT(json));
+    if (err == 1 &&
+        (err = postbag__lease_begin(lease, DB_NORMAL)) == POSTBAG_OK)
+        err = postbag__lease_end(lease,
+            POSTBAG__RUN(lease->db,
+                "REPLACE INTO outbox_meta(key, value) VALUES (?1 || ?2, ?3)",
+                SQL_TEXT(prefix), SQL_TEXT(lease->dest), SQL_TEXT(json)));
+    postbag__free(json);
+    return err;
 }
 
 static const char *kind_of(const struct consumer *who)
@@ -51,16 +54,22 @@ static const char *kind_of(const struct consumer *who)
 
 int postbag__consumers_save(struct lease *lease, const struct consumers *c)
 {
-    struct jsonobject j = {0};
-    char *json;
+    struct jsonobject kinds = {0};
+    struct jsonobject priorities = {0};
     int err;
 
+    for (size_t i = 0; i < c->count; i++) {
+        const char digit[] = {(char)('0' + c->list[i].reply_priority), '\0'};
+
+        if (digit[0] != '0')
+            postbag__jsonobject_add(&priorities, c->list[i].name, digit);
+    }
+    err = save_if_changed(lease, "reply-priority/", &priorities);
+    if (err != POSTBAG_OK)
+        return err;
     for (size_t i = 0; i < c->count; i++)
-        postbag__jsonobject_add(&j, c->list[i].name, kind_of(&c->list[i]));
-    json = postbag__jsonobject_end(&j);
-    err = json == NULL ? POSTBAG_ENOMEM : save_if_changed(lease, json);
-    postbag__free(json);
-    return err;
+        postbag__jsonobject_add(&kinds, c->list[i].name, kind_of(&c->list[i]));
+    return save_if_changed(lease, "consumers/", &kinds);
 }
 
 int postbag__consumer_check_known(struct db *db, const char *name)

@@ -3,7 +3,8 @@
  * The names of the consumers, so that another process can tell a mistyped name
  * from a consumer that has no command yet.  One row of outbox_meta for each
  * destination whose engine has consumers, with the key "consumers/DEST": a JSON
- * object that maps each name to "pull", "handler" or "exec".
+ * object that maps each name to "pull", "handler" or "exec".  Likewise,
+ * "reply-priority/DEST" has those with a reply_priority, for reply.c.
  */
 #ifndef POSTBAG_SRC_CONSUMER_STORE_H
 #define POSTBAG_SRC_CONSUMER_STORE_H

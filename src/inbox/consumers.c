@@ -62,6 +62,9 @@ int postbag_consumer_options_check(
     if ((o.try_lock == NULL) != (o.unlock == NULL))
         return postbag__fail(
             why, POSTBAG_EINVAL, "set both try_lock and unlock, or neither");
+    if (o.reply_priority > 3)
+        return postbag__fail(
+            why, POSTBAG_EINVAL, "reply_priority must be 0..3");
     err =
         postbag__identity_check_options(o.identity == NULL ? "id" : o.identity,
             o.no_identity == NULL ? "dead" : o.no_identity, why);
@@ -100,6 +103,7 @@ int postbag__consumer_set_options(struct consumer *who,
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for its options");
     changed.slow_error = o->slow_error;
     changed.max_attempts = o->max_attempts;
+    changed.reply_priority = o->reply_priority;
     changed.has_outside_effect = o->has_outside_effect != 0;
     changed.try_lock = o->try_lock;
     changed.unlock = o->unlock;

@@ -24,7 +24,7 @@ struct consumer {
     char *identity, *no_identity, *reply_topic; /* its own, or NULL */
     const char *(*slow_error)(void *ctx);       /* or NULL */
     /* As in struct postbag_consumer_options. */
-    uint32_t max_attempts;
+    uint32_t max_attempts, reply_priority;
     int has_outside_effect;
     int (*try_lock)(void *ctx);
     void (*unlock)(void *ctx);

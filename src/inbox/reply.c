@@ -164,6 +164,8 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     if (err == POSTBAG_OK)
         err = check_topic(w, &how, cmd->response_topic);
     if (err == POSTBAG_OK)
+        err = postbag__reply_priority(&w->db, cmd->consumer, &reply);
+    if (err == POSTBAG_OK)
         err = postbag__prepare(&w->db, &merge, merge_sql);
     if (err != POSTBAG_OK)
         return err;

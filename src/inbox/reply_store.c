@@ -219,6 +219,23 @@ static void read_kept(struct reply_row *r)
     r->kept.mono_ms = postbag__col_i64(s, 23);
 }
 
+int postbag__reply_priority(
+    struct db *db, const char *consumer, struct postbag_message *m)
+{
+    int64_t priority = m->priority;
+    int err = POSTBAG_OK;
+
+    if (priority == 0)
+        err = POSTBAG__FIND(db, &priority,
+            "SELECT j.value & 3 FROM main.outbox_meta m,"
+            " json_each(iif(json_valid(m.value), m.value, NULL)) j"
+            " WHERE m.key > 'reply-priority/' AND m.key < 'reply-priority0'"
+            " AND j.key = ?1",
+            SQL_TEXT(consumer));
+    m->priority = (unsigned)priority;
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 int postbag__kept_next(struct db *db, int64_t after, struct reply_row *out)
 {
     int found;
@@ -229,11 +246,12 @@ int postbag__kept_next(struct db *db, int64_t after, struct reply_row *out)
         " correlation_data, headers, status, is_allowed, kept_ms, boot, mono_ms"
         " FROM main.inbox_reply WHERE n > ?1 ORDER BY n LIMIT 1",
         SQL_INT(after));
-    if (found == 1) {
-        read_message(out);
-        read_kept(out);
-    }
-    return found;
+    if (found != 1)
+        return found;
+    read_message(out);
+    read_kept(out);
+    found = postbag__reply_priority(db, out->command.consumer, &out->message);
+    return found < 0 ? found : 1;
 }
 
 int postbag__kept_exists(struct db *db)

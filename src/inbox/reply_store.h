@@ -50,4 +50,8 @@ POSTBAG_CHECK int postbag__kept_add(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
 POSTBAG_CHECK int postbag__kept_delete(struct db *db, int64_t n);
 
+/* If the reply has no priority, give it its consumer's (consumer_store.h). */
+POSTBAG_CHECK int postbag__reply_priority(
+    struct db *db, const char *consumer, struct postbag_message *m);
+
 #endif

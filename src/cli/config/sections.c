@@ -35,8 +35,8 @@ static const struct option_row consumer_rows[] = {
     KEY(consumer, "reply_content_type", reply_content_type, 1, 255, "", "",
         "MIME type of the program's replies"),
     KEY(consumer, "reply_priority", reply_priority, 0, 3, "0", "",
-        "priority of the program's replies; above 0 they overtake a bulk "
-        "backlog"),
+        "priority of replies, also to pulled commands; above 0 they overtake "
+        "a bulk backlog"),
     KEY(consumer, "reply_ttl_ms", reply_ttl_ms, 0, 2147483647, "0", "ms",
         "lifetime of the program's replies; 0: the service's, or unlimited"),
     KEY(consumer, "reply_topic", options.reply_topic, 1, 1000, "", "",

@@ -231,6 +231,7 @@ static int subscribe(
 
     versions.struct_size = sizeof(versions);
     options.struct_size = sizeof(options);
+    options.reply_priority = keys->reply_priority;
     if (h != NULL) {
         options.slow_error = last_error;
         options.has_outside_effect = 1;

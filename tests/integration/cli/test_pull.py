@@ -4,7 +4,9 @@ import base64
 import json
 import sqlite3
 import subprocess
+import sys
 import unittest
+from pathlib import Path
 
 from consumer_case import ConsumerCase, section, versioned
 from harness import (DEADLINE_S, ERROR, LOCKED, NOT_FOUND, OK, POSTBAG, USAGE,
@@ -13,6 +15,13 @@ import pages
 
 ALLOW = ("--reply-topics", "res/#")
 BINARY = bytes(range(256))
+PULL_IN_PYTHON = """
+import sys, time, postbag
+inbox = postbag.Inbox(postbag.connect(sys.argv[1]))
+inbox.on("a", lambda command: "python")
+while not inbox.step():
+    time.sleep(.02)
+"""
 
 
 class Pull(ConsumerCase):
@@ -169,6 +178,25 @@ class Pull(ConsumerCase):
             cwd=self.folder, check=True, timeout=DEADLINE_S)
         self.assertIn(b"too large", self.wait_for_replies(1)[0].payload)
         self.wait_for_inbox("state, attempts", ("done", 1))
+
+
+class ReplyPriority(ConsumerCase):
+    def test_replies_of_every_puller_pass_a_closed_bulk_window(self):
+        self.start(section("a", None, "reply_priority = 2"), section("b"),
+                   "[postbag]\nbulk_hours = never\n")
+        for n, name in enumerate("ba", 1):
+            self.send(name, f"c{n}", b"x")
+            self.ok("inbox", "next", self.db, name, "--wait", "15s")
+            self.ok("inbox", "done", self.db, str(n), "-f", "-", *ALLOW,
+                    stdin=name.encode())
+        self.assertEqual(self.wait_for_replies(1)[0].payload, b"a")
+        self.send("a", "c3", b"x")
+        subprocess.run([sys.executable, "-B", "-c", PULL_IN_PYTHON, self.db],
+                       cwd=Path(__file__).parents[3] / "port/python",
+                       check=True, timeout=DEADLINE_S)
+        self.assertEqual(self.wait_for_replies(2)[1].payload, b"python")
+        self.assertEqual(self.sql("SELECT priority FROM outbox"),
+                         [(0,), (2,), (2,)])
 
 
 class BesideExec(ConsumerCase):
