@@ -1,0 +1,302 @@
+# SPDX-License-Identifier: MIT
+"""The ends of an emulated link: a server, and Postbag or a mosquitto bridge.
+
+Both use mutual TLS 1.3 with RSA 2048; the server sends three certificates.
+A payload carries its name as "n":"NAME", by which the server notes arrivals.
+"""
+import base64
+import collections
+import configparser
+import json
+import os
+import re
+import socket
+import sqlite3
+import subprocess
+import threading
+import time
+import zlib
+from pathlib import Path
+
+import mqttwire as wire
+from emulator import SERVER
+
+DIST = Path(__file__).resolve().parents[3] / "port/dist"
+
+
+def make_certificates(folder):
+    authority = "basicConstraints=critical,CA:TRUE"
+    for name, issuer, extension in (
+        ("root", None, authority),
+        ("middle", "root", authority),
+        ("server", "middle", f"subjectAltName=IP:{SERVER}"),
+        ("client", "root", "extendedKeyUsage=clientAuth"),
+    ):
+        signer = f"-CA {issuer}.pem -CAkey {issuer}.key" if issuer else ""
+        # The comment stands for the URLs and policies of a public certificate.
+        comment = "x" * (1 if name == "client" else 430)
+        subprocess.run(
+            f"openssl req -config /dev/null -x509 -newkey rsa:2048 -nodes "
+            f"-days 90 -subj /CN={name} -keyout {name}.key -out {name}.pem "
+            f"-addext {extension} -addext nsComment={comment} "
+            f"{signer}".split(),
+            cwd=folder,
+            check=True,
+            capture_output=True,
+        )
+    (folder / "chain.pem").write_text(
+        "".join(
+            (folder / f"{name}.pem").read_text()
+            for name in ("server", "middle", "root")
+        )
+    )
+
+
+def payload(name, size):
+    """JSON of that size, filled with random text."""
+    start = f'{{"n":"{name}","v":"'
+    return (
+        start
+        + base64.b64encode(os.urandom(size)).decode()[
+            : max(0, size - len(start) - 2)
+        ]
+        + '"}'
+    )
+
+
+def wait_for(condition, seconds, step_s=0.25):
+    end = time.monotonic() + seconds
+    while not condition() and time.monotonic() < end:
+        time.sleep(step_s)
+    return condition()
+
+
+class Client:
+    """Of the broker on a host.  Its thread calls take(payload)."""
+
+    def __init__(self, host, topic, take):
+        with host.entered():
+            self.socket = socket.socket()
+        wait_for(
+            lambda: self.socket.connect_ex(("127.0.0.1", 1883)) in (0, 106), 60
+        )
+        self.socket.sendall(
+            wire.packet(
+                wire.CONNECT,
+                0,
+                wire.text("MQTT") + b"\5\2\0\0\0" + wire.text("bench"),
+            )
+            + wire.packet(
+                wire.SUBSCRIBE,
+                2,  # QoS 0, No Local
+                b"\0\1\0" + wire.text(topic) + b"\4",
+            )
+        )
+        self.lock = threading.Lock()
+        threading.Thread(target=self._read, args=[take], daemon=True).start()
+
+    def publish(self, topic, text, properties=b""):
+        with self.lock:
+            self.socket.sendall(
+                wire.packet(
+                    wire.PUBLISH,
+                    2,
+                    wire.text(topic)
+                    + b"\0\2"
+                    + wire.varint(len(properties))
+                    + properties
+                    + text.encode(),
+                )
+            )
+
+    def _read(self, take):
+        data = bytearray()
+        while more := self.socket.recv(1 << 16):
+            data += more
+            for first, body, _ in wire.packets(data):
+                if first >> 4 == wire.PUBLISH:
+                    take(wire.Reader(body).publish(first)[3])
+
+
+class End:
+    process = None
+
+    def run(self, host, log, *command):
+        self.log = Path(log)
+        with host.entered(), open(log, "a") as output:
+            self.process = subprocess.Popen(command, stderr=output)
+
+    def run_mosquitto(self, host, name, settings):
+        Path(f"{name}.conf").write_text(
+            "user root\nallow_anonymous true\nlistener 1883 127.0.0.1\n"
+            + settings
+        )
+        self.run(host, f"{name}.log", "mosquitto", "-c", f"{name}.conf")
+
+    def stop(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+
+class Server(End):
+    def __init__(self, link):
+        self.link = link
+        self.arrivals = collections.defaultdict(list)  # name: times
+        self.run_mosquitto(
+            link.server,
+            "server",
+            """listener 8883
+cafile ../root.pem
+certfile ../chain.pem
+keyfile ../server.key
+require_certificate true
+""",
+        )
+        self.client = Client(link.server, "gw/#", self._take)
+
+    def _take(self, data):
+        if data.startswith(b"\x78"):
+            data = zlib.decompress(data)
+        for name in re.findall(rb'"n":"(\w+)"', data):
+            self.arrivals[name.decode()].append(time.monotonic())
+
+    def command(self, name):
+        """The device replies with the same payload."""
+        self.client.publish(
+            "gw/7/cmd/echo",
+            payload(name, 40),
+            b"\x08"
+            + wire.text("gw/7/res/echo")
+            + b"\x26"
+            + wire.text("id")
+            + wire.text(name),
+        )
+
+
+class Bridge(End):
+    """mosquitto's defaults, but with a queue that holds any backlog."""
+
+    def __init__(self, link, speed):
+        self.link, self.speed = link, speed
+
+    def start(self):
+        self.run_mosquitto(
+            self.link.device,
+            "device",
+            f"""max_queued_messages 0
+connection up
+address {SERVER}:8883
+remote_clientid gw-7
+keepalive_interval {60 // self.speed}
+bridge_cafile ../root.pem
+bridge_certfile ../client.pem
+bridge_keyfile ../client.key
+topic gw/7/data/# out 1
+topic gw/7/res/# out 1
+topic gw/7/cmd/# in 1
+""",
+        )
+        self.client = Client(
+            self.link.device,
+            "gw/7/cmd/#",
+            lambda data: self.client.publish("gw/7/res/echo", data.decode()),
+        )
+
+    def put(self, texts, priority=0):
+        for text in texts:
+            self.client.publish("gw/7/data/meter", text)
+
+    def dead(self):
+        return 0
+
+
+class Postbag(End):
+    """With a file of port/dist, or with defaults and urgent replies.  speed
+    divides the periods that decide the bill."""
+
+    PERIODS = (
+        ("mqtt", "keepalive_s", "60s"),
+        ("postbag", "health_interval_s", "5m"),
+        ("postbag", "batch_wait_ms", None),
+    )
+
+    def __init__(self, link, speed, command, file, options):
+        self.link, self.command = link, command
+        ini = configparser.ConfigParser(interpolation=None)
+        if file == "default":
+            ini.read_dict(
+                {
+                    "postbag": {
+                        "source": "/gateways/7",
+                        "reply_topics": "gw/7/res/#",
+                    },
+                    "mqtt": {"client_id": "gw-7"},
+                    "consumer commands": {
+                        "filter": "gw/7/cmd/#",
+                        "reply_priority": 1,
+                    },
+                }
+            )
+        else:
+            ini.read_string(
+                (DIST / f"{file}.ini").read_text().replace("${device}", "7")
+            )
+            del (
+                ini["variables"],
+                ini["mqtt"]["username"],
+                ini["mqtt"]["password_file"],
+            )
+        ini["postbag"].update(db="gateway.db", run_dir=os.getcwd())
+        ini["mqtt"].update(
+            uri=f"ssl://{SERVER}:8883",
+            ca_file="../root.pem",
+            cert_file="../client.pem",
+            key_file="../client.key",
+        )
+        ini["consumer commands"]["exec"] = "/bin/cat"
+        for name, value in options.items():
+            section, _, key = name.rpartition(".")
+            ini[section or "postbag"][key] = str(value)
+        for section, key, default in self.PERIODS if speed > 1 else ():
+            if value := ini[section].get(key, default):
+                seconds = int(value[:-1]) * 60 ** "smh".index(value[-1])
+                ini[section][key] = f"{seconds // speed}s"
+        with open("gateway.ini", "w") as out:
+            ini.write(out)
+        subprocess.run(
+            [command, "init", "gateway.db"],
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
+        self.db = sqlite3.connect("gateway.db", timeout=30)
+
+    def start(self):
+        self.run(
+            self.link.device,
+            "device.log",
+            self.command,
+            "relay",
+            "--config",
+            "gateway.ini",
+        )
+
+    def put(self, texts, priority=0):
+        with self.db:
+            self.db.executemany(
+                "INSERT INTO outbox(topic, payload, priority, content_type) "
+                "VALUES ('gw/7/data/meter', ?, ?, 'application/json')",
+                [(text, priority) for text in texts],
+            )
+
+    def status(self):
+        return json.loads(
+            subprocess.check_output(
+                [self.command, "status", "--config", "gateway.ini", "--json"]
+            )
+        )
+
+    def dead(self):
+        return self.db.execute(
+            "SELECT count(*) FROM outbox_held WHERE state = 'dead'"
+        ).fetchone()[0]

@@ -1,0 +1,178 @@
+# SPDX-License-Identifier: MIT
+"""What is measured on one link.  Each scenario returns a dict of figures."""
+import random
+import statistics
+import time
+
+from ends import payload, wait_for
+
+now = time.monotonic
+
+
+def delays(server, sent):
+    """Of the messages in {name: time} that have arrived."""
+    return [
+        server.arrivals[name][0] - at
+        for name, at in sent.items()
+        if name in server.arrivals
+    ]
+
+
+def median(values):
+    return round(statistics.median(values), 1) if values else None
+
+
+def settle(link, quiet_s):
+    """Wait until the link has been idle for so long."""
+    before = None
+    while before != link.billed():
+        before = link.billed()
+        time.sleep(quiet_s)
+
+
+def start_online(link, server, device):
+    device.start()
+    device.put([payload("hello", 65)], priority=1)
+    if not wait_for(lambda: "hello" in server.arrivals, 300):
+        raise TimeoutError("no connection")
+    settle(link, 1 + 2 * link.shape.rtt_s)
+
+
+def drain(link, server, device, size=2000, seconds=120, probes=1):
+    """A backlog that needs about so long.  With probes, also alarms and
+    commands, which take up to a tenth of the link."""
+    count = max(2, int(seconds * link.up.rate / (size + 350)))
+    limit_s = 300 + 3 * count * (size + 350) / link.up.rate
+    gap_s = max(7, 10000 / link.up.rate)
+    begin = now()
+    bulk = {f"b{i}": begin for i in range(count)}
+    alarms, commands = {}, {}
+    device.start()
+    device.put([payload(name, size) for name in bulk])
+    if not wait_for(lambda: " as gw-7 " in server.log.read_text(), 300):
+        return {"count": count, "delivered": 0}
+    connected, billed = now(), link.billed()
+    while (
+        not wait_for(
+            lambda: all(name in server.arrivals for name in bulk), gap_s
+        )
+        and now() < connected + limit_s
+    ):
+        if probes:
+            name = str(len(alarms))
+            alarms["a" + name] = commands["c" + name] = now()
+            device.put([payload("a" + name, 65)], priority=1)
+            server.command("c" + name)
+    times, billed = delays(server, bulk), link.billed() - billed
+    meanwhile = len(delays(server, commands))
+    wait_for(lambda: all(name in server.arrivals for name in alarms), 60)
+    return {
+        "count": count,
+        "delivered": len(times),
+        "dead": device.dead(),
+        "repeats": sum(len(server.arrivals.get(n, [0])) - 1 for n in bulk),
+        "connect_s": round(connected - begin, 1),
+        "goodput": round(
+            len(times) * size / (max(times, default=0) + begin - connected)
+        ),
+        "cost": round(billed / max(1, len(times)) / size, 2),
+        "alarm_s": median(delays(server, alarms)),
+        "commands": len(commands),
+        "answered": meanwhile,
+        "reply_s": median(delays(server, commands)),
+    }
+
+
+def windows(
+    link,
+    server,
+    device,
+    outage="route",
+    count=4,
+    up_s=20,
+    down_s=160,
+    first_s=600,
+    size=0,
+):
+    """Short coverage after a long outage, in which the route is gone or the
+    link is silent.  A window is used if the alarm that waited for it arrives.
+    size: of one bulk message that also waits."""
+
+    def cover(is_up):
+        link.is_silent = not is_up
+        if outage == "route":
+            (link.attach if is_up else link.detach)()
+
+    start_online(link, server, device)
+    waits = []
+    for i in range(count):
+        cover(False)
+        if size and i == 0:
+            device.put([payload("large", size)])
+        down = (down_s if i else first_s) * link.random.uniform(0.9, 1.1)
+        before = link.random.uniform(0, min(down, 60))  # as with one a minute
+        time.sleep(before)
+        device.put([payload(f"a{i}", 65)], priority=1)
+        time.sleep(down - before)
+        begin = now()
+        cover(True)
+        time.sleep(up_s)
+        waits += delays(server, {f"a{i}": begin})
+    if size:
+        wait_for(lambda: "large" in server.arrivals, 400)
+    return {
+        "windows": count,
+        "used": len(waits),
+        "wait_s": median(waits),
+        "dead": device.dead(),
+        "large": "large" in server.arrivals,
+    }
+
+
+def bill(link, server, device, every_s=60, minutes=60, speed=1):
+    """MB in 30 days for a 65-byte reading every so often (0: none), without
+    loss or reconnects.  Afterwards a command must get through the NAT."""
+    link.shape = link.shape._replace(loss=0)
+    link.nat_s /= speed
+    start_online(link, server, device)
+    time.sleep(35)  # a second connection has its own start jitter
+    begin, billed, readings = now(), link.billed(), {}
+    for i in range(minutes * 60 // every_s if every_s else 0):
+        time.sleep(max(0, begin + i * every_s / speed - now()))
+        readings[f"r{i:04}"] = now()
+        device.put(
+            [
+                f'{{"n":"r{i:04}","celsius":{random.uniform(10, 30):.2f},'
+                f'"volts":{random.uniform(220, 240):.2f},'
+                f'"watt_hours":{random.randrange(10**7, 10**8)}}}'
+            ]
+        )
+    time.sleep(begin + minutes * 60 / speed + 2 - now())
+    billed = link.billed() - billed
+    times = delays(server, readings)
+    server.command("c")
+    return {
+        "mb": round(billed * 30 * 24 * 60 / minutes / 1e6, 2),
+        "count": len(readings),
+        "delivered": len(times),
+        "late_s": round(max(times, default=0) * speed),
+        "answered": wait_for(lambda: "c" in server.arrivals, 10),
+    }
+
+
+def reconnect(link, server, device):
+    """Bytes of the first connect and of a later one, each with an alarm."""
+    link.shape = link.shape._replace(loss=0)
+    start_online(link, server, device)
+    first = link.billed()
+    link.detach()
+    link.attach()
+    begin = now()
+    device.put([payload("a", 65)], priority=1)
+    wait_for(lambda: "a" in server.arrivals, 200)
+    settle(link, 5 + 2 * link.shape.rtt_s)
+    return {
+        "first": first,
+        "again": link.billed() - first,
+        "alarm_s": median(delays(server, {"a": begin})),
+    }
