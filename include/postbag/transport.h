@@ -129,6 +129,15 @@ struct postbag_subscription {
     unsigned is_bridge;
 };
 
+/** Bits that help to tell a replayed retained message from a new one. */
+enum postbag_hint {
+    POSTBAG_HINT_REPLAY = 1,   /**< it is marked as a replay */
+    POSTBAG_HINT_HAS_ID = 2,   /**< it has a Subscription Identifier */
+    POSTBAG_HINT_OLD_ID = 4,   /**< which is from before the last request */
+    POSTBAG_HINT_ANSWERED = 8, /**< that request has had its first SUBACK */
+    POSTBAG_HINT_NEW_ONLY = 16 /**< only a new subscription gets replays */
+};
+
 struct postbag_profile;
 
 /**
@@ -219,6 +228,10 @@ struct postbag_transport_ops {
         starts, and with 0 after it has ended.  A thread that is created here
         does not inherit the engine's low priority. */
     void (*engine_runs)(struct postbag_transport *t, unsigned is_on);
+    /** For forwarding.  Return the #postbag_hint bits for the POSTBAG_TWO_WAY
+        filters.  Called in arrived with is_message 1, and after up with 0 for
+        POSTBAG_HINT_NEW_ONLY alone. */
+    unsigned (*replay_hints)(struct postbag_transport *t, unsigned is_message);
 };
 
 /** The first member of every implementation's own struct. */

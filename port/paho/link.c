@@ -105,6 +105,7 @@ static unsigned mark_up(struct paho *t)
     unsigned is_wanted = t->state == LINK_CONNECTING;
     if (is_wanted)
         t->state = LINK_UP;
+    t->round_state = ROUND_NONE;
     pthread_mutex_unlock(&t->lock);
     return is_wanted;
 }
@@ -123,6 +124,11 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
+    /* A connection that we drop here has made the session that the next finds. */
+    if (t->sessionless_server == link->server + 1)
+        link->session_present = 0;
+    if (!link->session_present)
+        t->sessionless_server = link->server + 1;
     if (is_qos0_only) {
         postbag__paho_link_drop(t, POSTBAG_EREFUSED, QOS_NOT_SUPPORTED,
             "the broker supports only QoS 0, but QoS 1 is required");
@@ -138,10 +144,13 @@ static void connected(
             t, POSTBAG_ELINK, 0, "cannot hold back PUBACKs on this socket");
         return;
     }
-    if (mark_up(t))
-        t->up->up(t->up->ctx, t->generation, link);
-    else
+    if (!mark_up(t)) {
         postbag__paho_socket_shut(t); /* disconnect has begun */
+        return;
+    }
+    if (!link->session_present)
+        t->sessionless_server = 0;
+    t->up->up(t->up->ctx, t->generation, link);
 }
 
 static void on_connected(void *ctx, MQTTAsync_successData *d)

@@ -281,6 +281,7 @@ static const struct postbag_transport_ops ops = {
     .session_expiry = postbag__paho_session_expiry,
     .withhold_puback = postbag__paho_withhold_puback,
     .is_other_device = postbag__paho_is_other_device,
+    .replay_hints = postbag__paho_replay_hints,
     .arrived_filter = postbag__paho_arrived_filter,
     .defer_pubacks = postbag__paho_defer_pubacks,
     .acknowledge = postbag__paho_acknowledge,

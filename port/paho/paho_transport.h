@@ -135,6 +135,10 @@ struct paho {
     uint32_t generation;
     uint32_t max_packet; /* the broker's limit; 0: none */
     unsigned is_retain_refused;
+    unsigned round; /* of two-way requests, see subscribe.c; under the lock */
+    enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state; /* likewise */
+    /* 1 + the server whose CONNACK without a session was not reported */
+    unsigned sessionless_server;
     unsigned has_filter_ids; /* the broker has Subscription Identifiers */
     struct deferred_pubacks deferred;
     uint32_t session_expiry_s;  /* as granted; MQTT 5 */
@@ -323,6 +327,8 @@ int postbag__paho_subscribe(
     struct postbag_transport *base, const char *const *filters, size_t count);
 int postbag__paho_update_subscriptions(struct postbag_transport *base,
     struct postbag_subscription *list, size_t count);
+unsigned postbag__paho_replay_hints(
+    struct postbag_transport *base, unsigned is_message);
 unsigned postbag__paho_arrived_filter(
     struct postbag_transport *base, unsigned *is_replay);
 

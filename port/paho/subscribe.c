@@ -5,18 +5,30 @@
  * With RETAIN as published, a replay of a retained message looks like a new
  * one.  So a two-way filter is subscribed twice: first with the replay and an
  * odd Subscription Identifier, then without it and with the next even one.
+ * Their upper bits number the round of requests, which tells the session's
+ * backlog from what that round has caused.
  *
  * A request may be made while others are pending, also from the event `up`.
  * `subscribed` is then reported when all are answered.
  */
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "paho_transport.h"
 
 #define SUBACK_REFUSED 0x80
 
 enum { SEND_RETAINED = 0, SEND_RETAINED_IF_NEW = 1, SEND_NO_RETAINED = 2 };
+
+enum { IDS_PER_ROUND = 1 << 14, ROUNDS = 127 }; /* three bytes in all */
+
+static void note_answer(struct paho *t)
+{
+    pthread_mutex_lock(&t->lock);
+    t->round_state = ROUND_ANSWERED;
+    pthread_mutex_unlock(&t->lock);
+}
 
 static void refused(struct paho *t, int reason)
 {
@@ -43,6 +55,8 @@ static void answered(struct postbag_subscription *request, int reason)
         return;
     }
     request->reason = reason;
+    if (request->is_bridge == POSTBAG_TWO_WAY)
+        note_answer(t);
     pthread_mutex_lock(&t->lock);
     unsigned is_last = --t->ungranted == 0;
     pthread_mutex_unlock(&t->lock);
@@ -87,8 +101,7 @@ static int expect_answers(struct paho *t, size_t count)
     return state == LINK_LOST ? POSTBAG_ELINK : POSTBAG_ESTATE;
 }
 
-/* From the text, since messages in the session outlive a change of the list.
-   It takes two bytes of each message. */
+/* From the text, since messages in the session outlive a change of the list. */
 static unsigned even_id(const char *filter)
 {
     uint32_t hash = 2166136261u; /* FNV-1a */
@@ -103,29 +116,69 @@ unsigned postbag__paho_arrived_filter(
     const struct paho *t = postbag__paho_of(base);
     *is_replay = t->arrived_retain &&
                  (!postbag__paho_is_v5(t) || t->arrived_filter_id % 2 == 1);
-    return (t->arrived_filter_id + 1) / 2;
+    return (t->arrived_filter_id % IDS_PER_ROUND + 1) / 2;
+}
+
+unsigned postbag__paho_replay_hints(
+    struct postbag_transport *base, unsigned is_message)
+{
+    struct paho *t = postbag__paho_of(base);
+    unsigned hints = postbag__paho_is_v5(t) && !t->has_filter_ids
+                         ? POSTBAG_HINT_NEW_ONLY
+                         : 0;
+    unsigned is_replay;
+    if (!is_message)
+        return hints;
+    if (postbag__paho_arrived_filter(base, &is_replay) != 0)
+        hints |= POSTBAG_HINT_HAS_ID;
+    pthread_mutex_lock(&t->lock);
+    if (t->round_state == ROUND_ANSWERED)
+        hints |= POSTBAG_HINT_ANSWERED;
+    /* An identifier without a round is an older release's, or the broker's. */
+    unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
+    if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
+        hints |= POSTBAG_HINT_OLD_ID;
+    pthread_mutex_unlock(&t->lock);
+    return is_replay ? hints | POSTBAG_HINT_REPLAY : hints;
+}
+
+/* The first is arbitrary, so that it seldom equals an earlier process's last. */
+static void begin_round(struct paho *t)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    pthread_mutex_lock(&t->lock);
+    t->round = (t->round != 0 ? t->round : (unsigned)now.tv_nsec) % ROUNDS + 1;
+    t->round_state = ROUND_SENT;
+    pthread_mutex_unlock(&t->lock);
+}
+
+static void on_first_granted(void *ctx, MQTTAsync_successData5 *d)
+{
+    (void)d;
+    note_answer(ctx);
 }
 
 /* Only the second answer is reported. */
-static int subscribe_twice(
-    struct paho *t, const char *filter, MQTTAsync_responseOptions *second)
+static int subscribe_twice(struct paho *t, const char *filter, int qos,
+    MQTTAsync_responseOptions *second)
 {
     MQTTAsync_responseOptions first = MQTTAsync_responseOptions_initializer;
     MQTTProperty id = {.identifier = MQTTPROPERTY_CODE_SUBSCRIPTION_IDENTIFIER};
-    id.value.integer4 = even_id(filter) - 1;
-    first.properties = (MQTTProperties){.count = 1,
-        .max_count = 1,
-        .length = id.value.integer4 < 128 ? 2 : 3,
-        .array = &id};
+    id.value.integer4 = t->round * IDS_PER_ROUND + even_id(filter) - 1;
+    first.context = t;
+    first.onSuccess5 = on_first_granted;
+    first.properties =
+        (MQTTProperties){.count = 1, .max_count = 1, .length = 4, .array = &id};
     first.subscribeOptions = second->subscribeOptions;
     first.subscribeOptions.retainHandling = SEND_RETAINED;
-    int rc = MQTTAsync_subscribe(t->handle, filter, 1, &first);
+    int rc = MQTTAsync_subscribe(t->handle, filter, qos, &first);
     if (rc != MQTTASYNC_SUCCESS)
         return rc;
     id.value.integer4++;
     second->properties = first.properties;
     second->subscribeOptions.retainHandling = SEND_NO_RETAINED;
-    return MQTTAsync_subscribe(t->handle, filter, 1, second);
+    return MQTTAsync_subscribe(t->handle, filter, qos, second);
 }
 
 /* One packet per filter: Paho reports a refusal within a longer one as success,
@@ -155,7 +208,7 @@ static int send_request(
     if (request->unsubscribe)
         rc = MQTTAsync_unsubscribe(t->handle, filter, &r);
     else if (is_two_way && t->has_filter_ids)
-        rc = subscribe_twice(t, filter, &r);
+        rc = subscribe_twice(t, filter, !request->qos0, &r);
     else
         rc = MQTTAsync_subscribe(t->handle, filter, !request->qos0, &r);
     pthread_rwlock_unlock(&t->handle_in_use);
@@ -180,6 +233,12 @@ int postbag__paho_update_subscriptions(struct postbag_transport *base,
 {
     struct paho *t = postbag__paho_of(base);
     int err = expect_answers(t, count);
+    for (size_t i = 0; i < count; i++) {
+        if (list[i].is_bridge == POSTBAG_TWO_WAY) {
+            begin_round(t);
+            break;
+        }
+    }
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
         list[i].transport_data = t;
         err = send_request(t, list[i].filter, &list[i]);

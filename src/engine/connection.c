@@ -9,7 +9,9 @@ enum {
     NO_MATCHING_SUBSCRIBERS = 0x10,
     FIRST_ERROR = 0x80,
     UNANSWERED_MAX = 3,
-    RECEIVE_MAX = 16, /* bounds the burst of a redelivery */
+    /* FlashMQ queues no more than this for us.  Messages are stored one by one,
+       so the rest waits in TCP's buffers and not in our memory. */
+    RECEIVE_MAX = 512,
     PACKET_HEADROOM = 4 << 20
 };
 
@@ -58,6 +60,10 @@ static void on_settled(
 
     if (c->results == NULL)
         return;
+    if (c->subscriber != NULL && token < SUBSCRIBER_TOKENS) {
+        c->subscriber->settled(c->link.observer, token, err, reason);
+        return;
+    }
     if (err == POSTBAG_OK && reason == NO_MATCHING_SUBSCRIBERS &&
         postbag__meter_count(&m->no_subscribers, mono_us(c)))
         postbag__log(c->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
@@ -97,15 +103,21 @@ static int on_arrived(
 {
     struct connection *c = arg;
     const struct listener *l = &c->listener;
+    int is_claimed = 0;
     int err = POSTBAG_OK;
 
     if (l->deliver != NULL &&
         postbag__filter_matches(l->request.filter, f->topic))
         l->deliver(l->arg, f);
+    else if (c->subscriber != NULL &&
+             c->subscriber->claims(c->link.observer, f))
+        is_claimed = 1;
     else if (c->receive != NULL)
         err = c->receive(c->receive_arg, generation, f);
     else
         err = postbag__connection_drop(c, f, "");
+    if (err == POSTBAG_OK && c->subscriber != NULL)
+        err = c->subscriber->receive(c->link.observer, f, is_claimed);
     if (err != POSTBAG_OK)
         c->refused_generation = generation;
     else
@@ -213,6 +225,8 @@ void postbag__connection_subscribe(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;
 
+    if (c->subscriber != NULL)
+        c->subscriber_us = c->subscriber->step(c->link.observer, now_us);
     if (l->deliver == NULL || !postbag__link_may_send(&c->link))
         return;
     if (l->generation != c->link.generation)

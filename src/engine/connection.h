@@ -28,6 +28,20 @@ struct listener {
     int is_pending;
 };
 
+/* A part outside the engine that shares the outbound connection: the bridge.  It
+ * subscribes through the link, and observes that. */
+struct subscriber {
+    /* On the transport's thread.  The engine leaves claimed messages alone.
+       receive also sees all others, since PUBACKs keep their order. */
+    int (*claims)(void *arg, const struct postbag_frame *f);
+    int (*receive)(void *arg, const struct postbag_frame *f, int is_claimed);
+    /* For its own sends, whose tokens are below SUBSCRIBER_TOKENS. */
+    void (*settled)(void *arg, uint32_t token, int err, int reason);
+    /* After each step of the link.  Returns when to call again. */
+    int64_t (*step)(void *arg, int64_t now_us);
+};
+enum { SUBSCRIBER_TOKENS = 1 << 16 };
+
 struct connection {
     const struct engine_context *ctx;
     struct link link;
@@ -36,6 +50,9 @@ struct connection {
     connection_receiver *receive; /* NULL: no command is accepted here */
     void *receive_arg;
     struct listener listener;
+    /* Set before the link starts, or NULL.  Its arg is link.observer. */
+    const struct subscriber *subscriber;
+    int64_t subscriber_us;   /* its deadline */
     enum link_change change; /* what this step did to the link */
     /* the last connection that was dropped to refuse a command */
     atomic_uint refused_generation;
@@ -55,7 +72,8 @@ void postbag__connection_attach_inbound(
  * messages to `deliver`.  Call before the link starts. */
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg);
-/* Send that SUBSCRIBE if it is due.  Call after both directions were polled. */
+/* Step the subscriber, and send that SUBSCRIBE if it is due.  Call after both
+ * directions were polled. */
 void postbag__connection_subscribe(struct connection *c, int64_t now_us);
 /* The link is up, and the broker has granted the listener's filter. */
 int postbag__connection_is_listening(const struct connection *c);

@@ -183,6 +183,8 @@ int64_t postbag__outbound_deadline(
     at = earlier(at, postbag__sender_cork_deadline(o->sender));
     if (is_draining)
         return at; /* postbag_stop has its own timeout */
+    if (o->connection->subscriber != NULL)
+        at = earlier(at, o->connection->subscriber_us);
     at = earlier(at, postbag__health_deadline(&o->health));
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }

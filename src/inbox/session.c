@@ -5,68 +5,12 @@
 #include <string.h>
 
 #include "base/abi.h"
-#include "base/backoff.h"
 #include "base/mem.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "inbox/consumer_store.h"
 
-/* Some brokers refuse a filter by closing the connection.  One that was the
- * first without an answer so many times in a row counts as refused. */
-enum { STRIKES = 3 };
-enum { GRANTED_QOS_1 = 1, FIRST_ERROR = 0x80 };
 enum { SAVE_AGAIN_US = 1000 * 1000, REDELIVERY_US = 60 * 1000 * 1000 };
-
-struct session_filter {
-    char *text;
-    int is_stale; /* no consumer wants it */
-    int reason;   /* the broker's last answer */
-    unsigned strikes;
-};
-
-static struct session_filter *find(const struct session *s, const char *text)
-{
-    for (size_t i = 0; i < s->count; i++)
-        if (strcmp(s->filters[i].text, text) == 0)
-            return &s->filters[i];
-    return NULL;
-}
-
-/* No request may be pending, since their array can move. */
-static int add(struct session *s, const char *text, int is_stale)
-{
-    size_t count = s->count + 1;
-    void *grown;
-    char *copy;
-
-    if (find(s, text) != NULL)
-        return POSTBAG_OK;
-    grown = postbag__resize(s->filters, count * sizeof(*s->filters));
-    if (grown == NULL)
-        return POSTBAG_ENOMEM;
-    s->filters = grown;
-    grown = postbag__resize(s->requests, count * sizeof(*s->requests));
-    if (grown == NULL)
-        return POSTBAG_ENOMEM;
-    s->requests = grown;
-    copy = postbag__copy(text);
-    if (copy == NULL)
-        return POSTBAG_ENOMEM;
-    s->filters[s->count++] = (struct session_filter){
-        .text = copy, .is_stale = is_stale, .reason = GRANTED_QOS_1};
-    return POSTBAG_OK;
-}
-
-static void forget(struct session *s, struct session_filter *f)
-{
-    postbag__free(f->text);
-    *f = s->filters[--s->count];
-}
-
-static int is_refused(const struct session_filter *f)
-{
-    return !f->is_stale && (f->reason >= FIRST_ERROR || f->strikes >= STRIKES);
-}
 
 static void log_filter(const struct session *s, int level,
     const struct session_filter *f, const char *what, const char *detail)
@@ -90,7 +34,7 @@ static int load(struct session *s)
         const char *text = s->stored.bytes + at;
 
         if (postbag__filter_is_valid(text))
-            err = add(s, text, 1);
+            err = postbag__filters_add(&s->filters, text, 1);
         at += strlen(text) + 1;
     }
     s->is_loaded = err == POSTBAG_OK;
@@ -101,14 +45,14 @@ static int make_list(const struct session *s, struct filter_list *out)
 {
     size_t size = 1;
 
-    for (size_t i = 0; i < s->count; i++)
-        size += strlen(s->filters[i].text) + 1;
+    for (size_t i = 0; i < s->filters.count; i++)
+        size += strlen(s->filters.list[i].text) + 1;
     *out = (struct filter_list){.bytes = postbag__alloc(size)};
     if (out->bytes == NULL)
         return POSTBAG_ENOMEM;
-    for (size_t i = 0; i < s->count; i++) {
-        size = strlen(s->filters[i].text) + 1;
-        memcpy(out->bytes + out->len, s->filters[i].text, size);
+    for (size_t i = 0; i < s->filters.count; i++) {
+        size = strlen(s->filters.list[i].text) + 1;
+        memcpy(out->bytes + out->len, s->filters.list[i].text, size);
         out->len += size;
     }
     return POSTBAG_OK;
@@ -148,37 +92,6 @@ static void save_names(struct session *s, int64_t now_us)
 
 /* ---- requests ---- */
 
-static void add_request(struct session *s, const struct session_filter *f)
-{
-    s->requests[s->pending++] = (struct postbag_subscription){
-        .filter = f->text,
-        .unsubscribe = f->is_stale != 0,
-        .reason = POSTBAG_UNANSWERED,
-    };
-}
-
-/* Stale filters come last, so that no command falls between an old filter and
- * the new one that replaces it. */
-static void request_all(struct session *s, int64_t now_us)
-{
-    for (size_t i = 0; i < s->count; i++)
-        if (s->filters[i].strikes < STRIKES)
-            add_request(s, &s->filters[i]);
-    postbag__link_update(s->link, now_us, s->requests, s->pending);
-}
-
-/* One at a time, in turn, in case it ends the connection. */
-static void request_refused(struct session *s, int64_t now_us)
-{
-    s->retry_us = 0;
-    for (size_t i = 0; i < s->count && s->pending == 0; i++) {
-        s->next_retry = (s->next_retry + 1) % s->count;
-        if (is_refused(&s->filters[s->next_retry]))
-            add_request(s, &s->filters[s->next_retry]);
-    }
-    postbag__link_update(s->link, now_us, s->requests, s->pending);
-}
-
 /* For a transport without update_subscriptions: all or nothing. */
 static void subscribe_plainly(struct session *s, int64_t now_us)
 {
@@ -196,15 +109,15 @@ static void subscribe_plainly(struct session *s, int64_t now_us)
 static void take_unsuback(
     struct session *s, struct session_filter *f, int reason)
 {
-    if (reason < FIRST_ERROR) {
+    if (reason < FILTER_FIRST_ERROR) {
         log_filter(s, POSTBAG_LOG_NOTICE, f,
             "unsubscribed, since no consumer wants it", "");
-        forget(s, f);
+        postbag__filters_forget(&s->filters, f);
         return;
     }
     log_filter(s, POSTBAG_LOG_WARNING, f,
         "the broker refuses to unsubscribe: ", postbag_reason_text(reason, 0));
-    f->strikes = STRIKES; /* until the next start */
+    f->strikes = FILTER_STRIKES; /* until the next start */
 }
 
 /* Logs changes only. */
@@ -212,85 +125,54 @@ static void take_suback(struct session *s, struct session_filter *f, int reason)
 {
     const struct request_rule *rule =
         postbag__subscription_rule(s->consumers->profile, f->text);
-    int was_refused = is_refused(f);
+    int was_refused = filter_is_refused(f);
 
     if (reason == 0 && rule != NULL && rule->is_sent_once)
-        reason = GRANTED_QOS_1; /* the service has nothing better */
-    if (reason >= FIRST_ERROR && reason != f->reason)
+        reason = FILTER_GRANTED; /* the service has nothing better */
+    if (reason >= FILTER_FIRST_ERROR && reason != f->reason)
         log_filter(s, POSTBAG_LOG_ERROR, f,
             "the broker refused the subscription: ",
             postbag_reason_text(reason, 0));
     else if (reason == 0 && f->reason != 0)
         log_filter(s, POSTBAG_LOG_WARNING, f,
             "granted at QoS 0 only: its commands can be lost", "");
-    else if (reason < FIRST_ERROR && was_refused)
+    else if (reason < FILTER_FIRST_ERROR && was_refused)
         log_filter(s, POSTBAG_LOG_NOTICE, f, "granted now", "");
-    if (reason < FIRST_ERROR && was_refused)
-        s->retries = 0;
+    if (reason < FILTER_FIRST_ERROR && was_refused)
+        s->filters.retries = 0;
     f->reason = reason;
     f->strikes = 0;
 }
 
-static void strike(struct session *s, struct session_filter *f)
-{
-    if (f->strikes < STRIKES && ++f->strikes == STRIKES)
-        log_filter(s, POSTBAG_LOG_ERROR, f,
-            "going on without it: the broker repeatedly did not answer our ",
-            f->is_stale ? "UNSUBSCRIBE" : "SUBSCRIBE");
-}
-
-static void plan_retry(struct session *s, int64_t now_us)
-{
-    const struct link *l = s->link;
-    uint32_t bits = 0x80000000U; /* half of the range, should random fail */
-
-    (void)l->port->random(l->port->ctx, &bits, sizeof(bits));
-    if (s->retries < 1000)
-        s->retries++;
-    s->retry_us =
-        now_us + INT64_C(1000) * postbag__backoff_ms(s->retries,
-                                     l->options.reconnect_base_ms,
-                                     l->options.reconnect_cap_ms, bits);
-}
-
 static void count_problems(struct session *s, int64_t now_us)
 {
-    unsigned refused = 0;
+    const struct link_options *o = &s->link->options;
     unsigned qos0 = 0;
 
-    for (size_t i = 0; i < s->count; i++) {
-        if (is_refused(&s->filters[i]))
-            refused++;
-        else if (s->filters[i].reason == 0)
-            qos0++;
-    }
-    s->meter->filters_refused.count = refused;
+    for (size_t i = 0; i < s->filters.count; i++)
+        qos0 += s->filters.list[i].reason == 0 &&
+                !filter_is_refused(&s->filters.list[i]);
     s->meter->filters_qos0.count = qos0;
-    s->retry_us = 0;
-    if (refused > 0)
-        plan_retry(s, now_us);
+    s->meter->filters_refused.count = postbag__filters_plan_retry(
+        &s->filters, now_us, o->reconnect_base_ms, o->reconnect_cap_ms);
+}
+
+static void take_answer(void *arg, struct session_filter *f, int reason)
+{
+    if (reason == POSTBAG_UNANSWERED)
+        log_filter(arg, POSTBAG_LOG_ERROR, f,
+            "going on without it: the broker repeatedly did not answer our ",
+            f->is_stale ? "UNSUBSCRIBE" : "SUBSCRIBE");
+    else if (f->is_stale)
+        take_unsuback(arg, f, reason);
+    else
+        take_suback(arg, f, reason);
 }
 
 /* All are answered, or the connection has ended. */
 static void take_answers(struct session *s, int64_t now_us)
 {
-    int has_struck = 0;
-
-    for (size_t i = 0; i < s->pending; i++) {
-        const struct postbag_subscription *r = &s->requests[i];
-        struct session_filter *f = find(s, r->filter);
-
-        if (r->reason == POSTBAG_UNANSWERED) {
-            if (!has_struck)
-                strike(s, f);
-            has_struck = 1;
-        } else if (r->unsubscribe) {
-            take_unsuback(s, f, r->reason);
-        } else {
-            take_suback(s, f, r->reason);
-        }
-    }
-    s->pending = 0;
+    postbag__filters_take_answers(&s->filters, take_answer, s);
     count_problems(s, now_us);
     save(s, now_us);
 }
@@ -325,8 +207,7 @@ static void start_new_session(struct session *s, int had_one, int64_t now_us)
         postbag__log(s->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "inbound link: the broker reports no session: unless it kept one"
             " anyway, commands that were sent while we were away are lost");
-    while (s->count > 0 && s->filters[s->count - 1].is_stale)
-        forget(s, &s->filters[s->count - 1]);
+    postbag__filters_forget_stale(&s->filters);
 }
 
 /* The wanted filters are added first, and so stay in front of stale ones. */
@@ -335,7 +216,8 @@ static int gather_filters(struct session *s)
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < s->consumers->count && err == POSTBAG_OK; i++)
-        err = add(s, postbag__consumers_subscription(s->consumers, i), 0);
+        err = postbag__filters_add(
+            &s->filters, postbag__consumers_subscription(s->consumers, i), 0);
     if (err != POSTBAG_OK)
         return err;
     err = load(s);
@@ -351,6 +233,7 @@ static void begin_connection(struct session *s, int64_t now_us)
     struct link *l = s->link;
     int had_one = s->has_connected && s->server == l->info.server;
 
+    s->filters.link = l;
     s->has_connected = 1;
     s->server = l->info.server;
     if (gather_filters(s) != POSTBAG_OK) {
@@ -366,7 +249,7 @@ static void begin_connection(struct session *s, int64_t now_us)
         return;
     }
     count_problems(s, now_us);
-    request_all(s, now_us);
+    postbag__filters_request_all(&s->filters, now_us);
 }
 
 /* ---- refused commands ---- */
@@ -402,13 +285,13 @@ void postbag__session_step(
             &s->refused_generation, &refused, 0);
     if (now_us >= s->names_us)
         save_names(s, now_us);
-    if (s->pending > 0 && (!is_up || l->suback_us == 0))
+    if (s->filters.pending > 0 && (!is_up || l->suback_us == 0))
         take_answers(s, now_us);
     if (change == LINK_CAME_UP)
         begin_connection(s, now_us);
-    else if (is_up && l->suback_us == 0 && s->retry_us != 0 &&
-             now_us >= s->retry_us)
-        request_refused(s, now_us);
+    else if (is_up && l->suback_us == 0 && s->filters.retry_us != 0 &&
+             now_us >= s->filters.retry_us)
+        postbag__filters_request_refused(&s->filters, now_us);
     if (s->save_us != 0 && now_us >= s->save_us)
         save(s, now_us);
     if (l->state == LINK_OFF || (l->state == LINK_UP && l->is_subscribed))
@@ -426,16 +309,13 @@ int64_t postbag__session_deadline(const struct session *s)
     if (s->save_us != 0 && s->save_us < at_us)
         at_us = s->save_us;
     if (s->link->state == LINK_UP && s->link->suback_us == 0 &&
-        s->retry_us != 0 && s->retry_us < at_us)
-        return s->retry_us;
+        s->filters.retry_us != 0 && s->filters.retry_us < at_us)
+        return s->filters.retry_us;
     return at_us;
 }
 
 void postbag__session_close(struct session *s)
 {
-    while (s->count > 0)
-        forget(s, &s->filters[s->count - 1]);
-    postbag__free(s->filters);
-    postbag__free(s->requests);
+    postbag__filters_clear(&s->filters);
     postbag__free(s->stored.bytes);
 }

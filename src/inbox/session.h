@@ -11,10 +11,8 @@
 #define POSTBAG_SRC_SESSION_H
 
 #include "inbox/consumers.h"
+#include "inbox/session_filters.h"
 #include "inbox/session_store.h"
-#include "mqtt/link.h"
-
-struct session_filter;
 
 /* Set the first four, all borrowed, and zero the rest. */
 struct session {
@@ -23,13 +21,7 @@ struct session {
     struct meter *meter;
     const struct consumers *consumers;
 
-    struct session_filter *filters; /* wanted and stale */
-    size_t count;
-    struct postbag_subscription *requests; /* room for count */
-    size_t pending;                        /* of them, at the transport */
-    size_t next_retry;                     /* index of filters */
-    uint32_t retries;                      /* in a row without a grant */
-    int64_t retry_us;                      /* 0: nothing is refused */
+    struct session_filters filters;
 
     /* the connection whose last command could not be stored; 0: none */
     atomic_uint refused_generation;

@@ -218,9 +218,17 @@ static void set_error(struct link *l, int code, const char *text)
     (void)snprintf(l->error, sizeof(l->error), "%s", text);
 }
 
-static void abort_connection(struct link *l)
+static void notify(const struct link *l, enum link_phase phase)
 {
-    l->transport->ops->disconnect(l->transport, 1);
+    if (l->observe != NULL)
+        l->observe(l->observer, phase);
+}
+
+static void disconnect(struct link *l, unsigned abort)
+{
+    notify(l, LINK_CLOSING);
+    l->transport->ops->disconnect(l->transport, abort);
+    notify(l, LINK_CLOSED);
 }
 
 /* ---- connecting ---- */
@@ -285,7 +293,7 @@ static enum link_change take_lost(struct link *l, int64_t now_us)
     int was_up = atomic_load(&l->up_generation) == l->generation;
 
     classify_loss(l, was_up);
-    abort_connection(l);
+    disconnect(l, 1);
     if (l->lost.err == POSTBAG_EAGAIN && !was_up && !l->has_learned) {
         log_notice(l, l->error);
         wait_until(l, now_us, now_us);
@@ -345,6 +353,7 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->owes_will = l->options.will_topic != NULL;
     l->connects++;
     log_connected(l);
+    notify(l, LINK_OPENED);
     return LINK_CAME_UP;
 }
 
@@ -454,7 +463,7 @@ static void take_renewal(struct link *l, int64_t now_us)
 
 void postbag__link_leave(struct link *l, int64_t now_us)
 {
-    l->transport->ops->disconnect(l->transport, l->owes_will);
+    disconnect(l, l->owes_will);
     if (is_stable(l, now_us))
         l->failures = 0;
     if (!l->is_renewing) {
@@ -492,8 +501,10 @@ enum link_change postbag__link_step(struct link *l, int64_t now_us)
     if (l->state != LINK_WAITING)
         return LINK_SAME;
     follow_clock(l, now_us);
-    if (now_us >= next_try(l))
+    if (now_us >= next_try(l)) {
+        notify(l, LINK_OPENING);
         connect_now(l, now_us);
+    }
     return LINK_SAME;
 }
 
@@ -525,7 +536,7 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why)
         return;
     l->timeouts++;
     set_error(l, POSTBAG_ELINK, why);
-    abort_connection(l);
+    disconnect(l, 1);
     back_off(l, now_us);
 }
 
@@ -544,7 +555,7 @@ void postbag__link_ease(
 void postbag__link_stop(struct link *l)
 {
     if (l->state == LINK_UP || l->state == LINK_CONNECTING)
-        l->transport->ops->disconnect(l->transport, l->owes_will);
+        disconnect(l, l->owes_will);
     l->state = LINK_OFF;
 }
 

@@ -24,6 +24,9 @@ enum link_state { LINK_OFF, LINK_WAITING, LINK_CONNECTING, LINK_UP };
 enum link_hint { HINT_NONE, HINT_GONE, HINT_BACK };
 enum link_change { LINK_SAME, LINK_CAME_UP, LINK_WENT_DOWN };
 
+/* Directly before connect, after CONNACK, and before and after disconnect. */
+enum link_phase { LINK_OPENING, LINK_OPENED, LINK_CLOSING, LINK_CLOSED };
+
 struct link_options {
     const char *name; /* "outbound", "inbound": for the log */
     uint32_t connect_timeout_ms, reconnect_base_ms, reconnect_cap_ms;
@@ -38,6 +41,10 @@ struct link {
     struct postbag_transport *transport;
     const struct postbag_transport_events *events;
     struct link_options options;
+    /* Optional.  It may set the options when opening, and lower the limits in
+       info when opened. */
+    void (*observe)(void *arg, enum link_phase phase);
+    void *observer;
 
     enum link_state state;
     uint32_t generation;
