@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: MIT
+"""The syntax and help of the command line."""
+import os
+import re
+from argparse import ArgumentParser, Namespace
+
+UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+DEFAULT = " (default: %(default)s)"
+
+
+def duration(text: str) -> float:
+    parts = re.fullmatch(r"(\d{1,6}(?:\.\d+)?)([smhd]?)", text)
+    if not parts or float(parts[1]) == 0:
+        raise ValueError(text)
+    return float(parts[1]) * UNITS[parts[2]]
+
+
+def count(text: str) -> int:
+    if not 0 < int(text) < 2**62:
+        raise ValueError(text)
+    return int(text)
+
+
+def address(text: str) -> tuple[str, int]:
+    host, _, port = text.rpartition(":")
+    if not 0 < int(port) < 65536:
+        raise ValueError(text)
+    return host or "127.0.0.1", int(port)
+
+
+def parse() -> Namespace:
+    parser = ArgumentParser(
+        prog="postbag-backend", description="Receive each message of Postbag"
+        " gateways once, and send them commands.")
+    verbs = parser.add_subparsers(dest="verb", required=True)
+
+    def verb(name: str, summary: str) -> ArgumentParser:
+        added = verbs.add_parser(name, help=summary, description=summary)
+        added.add_argument(
+            "--db", help="an SQLite file or a postgresql:// URL"
+            " (default: $POSTBAG_BACKEND_DB, or backend.db)",
+            default=os.environ.get("POSTBAG_BACKEND_DB") or "backend.db")
+        return added
+
+    verb("init", "Create the tables; run does this too.")
+    _run(verb("run", "Run a worker until SIGTERM or SIGINT."))
+    _send(verb("send", "Queue a command for a gateway."))
+    status = verb("status", "List the gateways, the worst first.")
+    metrics = verb("metrics", "Print or serve Prometheus metrics.")
+    metrics.add_argument("--listen", type=address, metavar="[HOST:]PORT",
+                         help="serve HTTP, by default on 127.0.0.1")
+    dead = verb("dead", "List, retry or discard dead letters.")
+    dead.add_argument("action", choices=("list", "retry", "discard"))
+    dead.add_argument("numbers", type=count, nargs="*", metavar="NUMBER",
+                      default=[], help="as in the list")
+    dead.add_argument("--all", action="store_true", help="every dead letter")
+    verb("forget", "Remove a retired gateway. If it returns, its old messages"
+         " can be applied again.").add_argument("gateway")
+    for each in (status, metrics, dead):
+        each.add_argument("--limit", type=count, default=2**62, metavar="N",
+                          help="show only the first N")
+    for each in (status, dead):
+        each.add_argument("-o", "--output", choices=("text", "json"))
+    return parser.parse_args()
+
+
+def _run(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("broker", metavar="URL", help="mqtt://HOST[:PORT], or mqtts:// (TLS)")
+    add("--handler", metavar="MODULE:FUNCTION",
+        help="call FUNCTION(db, message) instead of storing the message")
+    add("--resend-for", type=duration, default="3d", metavar="TIME",
+        help="resend a command this long after its first send; keep it below"
+        " the gateways' inbox_keep_s" + DEFAULT)
+    add("--keep-days", type=count, default=90, metavar="N",
+        help="remember an id for N days with new messages from its gateway"
+        + DEFAULT)
+    add("-v", "--verbose", action="store_true", help="log handler tracebacks")
+
+    add = parser.add_argument_group("connection").add_argument
+    add("--mqtt-version", choices=("5", "3.1.1"), default="5",
+        help="3.1.1 only if the gateways use it too" + DEFAULT)
+    add("--username", metavar="NAME")
+    add("--password-file", metavar="FILE")
+    add("--ca-file", metavar="FILE", help="instead of the system's CAs")
+    add("--cert-file", metavar="FILE", help="the client certificate")
+    add("--key-file", metavar="FILE", help="its unencrypted key")
+    add("--name", default="postbag-backend",
+        help="the client id; for shared workers, its prefix and the"
+        " subscription's group" + DEFAULT)
+    add("--alone", action="store_true", help="be the only worker, with a"
+        " persistent session; always so with SQLite")
+
+    add = parser.add_argument_group("topics").add_argument
+    add("--topics", default="gw/{gateway}/#", metavar="PATTERN",
+        help="the subtopics below take the place of #" + DEFAULT)
+    add("--commands", default="cmd", metavar="SUBTOPIC",
+        help="followed by a command's name" + DEFAULT)
+    add("--replies", default="res/backend", metavar="SUBTOPIC",
+        help="within the gateways' reply_topics" + DEFAULT)
+    add("--health", default="health", metavar="SUBTOPIC",
+        help="the gateways' health_topic" + DEFAULT)
+
+
+def _send(parser: ArgumentParser) -> None:
+    parser.epilog = ("Exit codes with --wait: 0 answered, 3 rejected,"
+                     " 4 expired, 5 unknown, 6 still waiting.")
+    payload = parser.add_mutually_exclusive_group()
+    payload.add_argument("-m", "--message", default="", help="the payload")
+    payload.add_argument("-f", "--file", help="the payload's file, or -")
+    add = parser.add_argument
+    add("gateway")
+    add("name", help="the end of the topic, as in gw/GATEWAY/cmd/NAME")
+    add("--content-type", metavar="TYPE")
+    add("--key", help="commands of one key run in order (default: the name)")
+    add("--structured", action="store_true", help="wrap it in JSON, for an"
+        " MQTT 3.1.1 gateway that has not sent a message yet")
+    add("--id", help="a repeat with this id queues nothing new")
+    add("--ttl", type=duration, metavar="TIME",
+        help="expire after this time, such as 30s, 5m, 2h or 1d")
+    add("--wait", action="store_true", help="print the reply, not the id")
+    add("--timeout", type=duration, metavar="TIME",
+        help="wait at most this long; the command stays queued")

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: MIT
+"""Decides when a command is sent, and records its outcome."""
+import random
+import re
+from collections.abc import Callable, Iterable
+from datetime import UTC, datetime, timedelta
+
+from . import structured
+from .database import Database
+from .model import Message, Publish
+from .topics import Topics
+
+SOURCE = "postbag-backend"
+FIRST_RESEND_MS = 5000
+IN_FLIGHT = 16  # per gateway
+# A gateway can report that it is online before it has subscribed.
+SENDS_WITHOUT_CONTACT = 4
+STEP_COMMANDS = 200
+STEP_BYTES = 4 * 1024 * 1024
+DEAD_REPLIES = {"rejected": "rejected", "failed": "rejected",
+                "expired": "expired"}
+# Brokers may disconnect for these characters, and paho refuses U+FEFF.
+NOT_MQTT = re.compile("[\0-\x1f\x7f-\x9f\ufdd0-\ufdef\ufeff%s]" % "".join(
+    chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
+
+GIVE_UP = """
+UPDATE postbag_command SET settled_ms = {now},
+  state = CASE WHEN sends = 0 THEN 'expired' ELSE 'unknown' END,
+  detail = CASE WHEN sends = 0 THEN 'never sent' ELSE 'no reply in time' END
+WHERE number IN (SELECT number FROM postbag_command WHERE state = 'waiting'
+  AND (expires_ms <= ? OR first_sent_ms <= ?) {skip_locked})"""
+
+# A sent command stays first, even if one with a lower number commits later.
+DUE = f"""
+WITH queued AS (
+  SELECT c.number, gateway, sends, structured, mqtt5,
+    sends = 0 OR resend_ms <= {{now}} AND (contact_ms > last_sent_ms
+      OR health IS NOT NULL AND sends < {SENDS_WITHOUT_CONTACT}) AS due,
+    row_number() OVER (PARTITION BY gateway, coalesce(key, c.name)
+      ORDER BY sends = 0, c.number) AS place
+  FROM postbag_command AS c JOIN postbag_presence AS g ON g.name = gateway
+  WHERE state = 'waiting' AND online),
+heads AS (
+  SELECT *, row_number() OVER (PARTITION BY gateway
+    ORDER BY sends = 0, number) AS slot
+  FROM queued WHERE place = 1)
+SELECT number, sends, structured OR mqtt5 IS false FROM heads
+WHERE due AND slot <= {IN_FLIGHT} ORDER BY number LIMIT {STEP_COMMANDS}"""
+
+
+def give_up(db: Database, resend_for_s: float) -> None:
+    """Settles the commands whose time is over. This needs no broker."""
+    with db.transaction():
+        db.run(GIVE_UP, *_limits(db, resend_for_s))
+
+
+def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
+             fits: Callable[[Publish], bool]) -> list[Publish]:
+    """Commits the sends before they happen, so `sends = 0` is certain."""
+    due: list[Publish] = []
+    with db.transaction():
+        if not db.try_lock("commands"):
+            return due
+        limits = _limits(db, resend_for_s)
+        db.run(GIVE_UP, *limits)
+        for number, sends, is_structured in db.run(DUE):
+            # Once structured, always: other content would be a conflict.
+            binary = mqtt5 and not is_structured
+            for row in db.run(
+                    "SELECT id, gateway, name, CAST(payload AS {bytes}),"
+                    " content_type, key, expires_ms FROM postbag_command"
+                    " WHERE number = ? AND state = 'waiting' AND"
+                    " (expires_ms <= ? OR first_sent_ms <= ?) IS NOT true"
+                    " {skip_locked}", number, *limits):
+                try:
+                    publish = _encode(topics, binary, *row)
+                    if not fits(publish):
+                        raise ValueError("it is too large for the broker")
+                except (TypeError, ValueError) as error:
+                    _note_unsendable(db, number, sends, error)
+                else:
+                    _note_send(db, number, sends, binary)
+                    due.append(publish)
+            if sum(len(each.payload) for each in due) > STEP_BYTES:
+                break
+    return due
+
+
+def note_replies(db: Database, topics: Topics,
+                 messages: Iterable[Message]) -> None:
+    """A late reply corrects every state except `answered`."""
+    replies = [m for m in messages if "causationid" in m.attributes
+               and m.topic == topics.join(m.gateway, topics.replies)]
+    for reply in sorted(replies, key=lambda m: m.attributes["causationid"]):
+        status = "" if reply.payload else reply.attributes.get("status", "")
+        db.run("UPDATE postbag_command SET state = ?, detail = ?, reply = ?,"
+               " settled_ms = {now}"
+               " WHERE id = ? AND gateway = ? AND state <> 'answered'",
+               DEAD_REPLIES.get(status, "answered"),
+               f"the gateway reports: {status}" if status else None,
+               reply.payload, reply.attributes["causationid"], reply.gateway)
+
+
+def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:
+    now = db.now_ms()
+    return now, now - int(resend_for_s * 1000)
+
+
+def _note_send(db: Database, number: int, sends: int, binary: bool) -> None:
+    delay = int(FIRST_RESEND_MS * 2**min(sends, 20) * random.uniform(1, 1.2))
+    db.run("UPDATE postbag_command SET sends = sends + 1, structured = ?,"
+           " first_sent_ms = coalesce(first_sent_ms, {now}),"
+           " last_sent_ms = {now}, resend_ms = {now} + ? WHERE number = ?",
+           not binary, delay, number)
+
+
+def _note_unsendable(db: Database, number: int, sends: int,
+                     error: Exception) -> None:
+    db.run("UPDATE postbag_command SET state = ?, detail = ?,"
+           " settled_ms = {now} WHERE number = ?",
+           "unknown" if sends else "rejected", f"cannot be sent: {error}",
+           number)
+
+
+def _encode(topics: Topics, binary: bool, command_id: str, gateway: str,
+            name: str, payload: bytes, content_type: str | None,
+            key: str | None, expires_ms: int | None) -> Publish:
+    attributes = {"specversion": "1.0", "id": command_id, "source": SOURCE,
+                  "type": "postbag.command", "partitionkey": key or name,
+                  "responsetopic": topics.join(gateway, topics.replies)}
+    if content_type is not None:
+        attributes["datacontenttype"] = content_type
+    if expires_ms is not None:
+        end = datetime(1970, 1, 1, tzinfo=UTC) + timedelta(
+            milliseconds=expires_ms)
+        attributes["expirytime"] = end.isoformat(timespec="milliseconds")
+    if "+" in name or "#" in name:
+        raise ValueError("its name has a wildcard")
+    if bad := NOT_MQTT.search("".join((name, *attributes.values()))):
+        raise ValueError(f"MQTT forbids the character {bad[0]!a}")
+    topic = topics.join(gateway, topics.commands + name)
+    if binary:
+        return Publish(topic, payload, attributes)
+    return Publish(topic, structured.encode(attributes, payload))

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: MIT
+"""The broker's address and the credentials for it."""
+import ssl
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from .model import Error
+
+TLS_SCHEMES = ("mqtts", "ssl", "tls")
+
+
+@dataclass
+class Endpoint:
+    """The files are read for each connection, so they can be renewed."""
+    url: str
+    username: str | None = None
+    password_file: str | None = None
+    ca_file: str | None = None
+    cert_file: str | None = None
+    key_file: str | None = None
+
+    def __post_init__(self) -> None:
+        if "@" in self.url:
+            raise Error("the broker's URL must not have credentials;"
+                        " use --username and --password-file")
+        try:
+            parts = urlsplit(self.url)
+            self.has_tls = parts.scheme in TLS_SCHEMES
+            self.host = parts.hostname or ""
+            self.port = parts.port or (8883 if self.has_tls else 1883)
+        except ValueError as error:
+            raise Error(f"{self.url}: {error}") from error
+        if not self.host or parts.scheme not in ("mqtt", "tcp", *TLS_SCHEMES):
+            raise Error(f"{self.url} is not like mqtt://HOST[:PORT] or"
+                        " mqtts://HOST[:PORT]")
+        if (self.ca_file or self.cert_file) and not self.has_tls:
+            raise Error("certificates need a URL with mqtts://")
+        if self.key_file and not self.cert_file:
+            raise Error("--key-file needs --cert-file")
+        if self.password_file and not self.username:
+            raise Error("--password-file needs --username")
+        self.password()
+        self.tls()
+
+    def password(self) -> bytes | None:
+        if self.password_file is None:
+            return None
+        return Path(self.password_file).read_bytes().rstrip(b"\r\n")
+
+    def tls(self) -> ssl.SSLContext | None:
+        if not self.has_tls:
+            return None
+        files = self.ca_file
+        try:
+            context = ssl.create_default_context(cafile=self.ca_file)
+            if self.cert_file:
+                files = f"{self.cert_file} with {self.key_file or 'its key'}"
+                context.load_cert_chain(self.cert_file, self.key_file, "")
+        except OSError as error:
+            raise Error(f"cannot load {files}: {error}") from error
+        return context

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: MIT
+"""Records what is known about each gateway."""
+import json
+from collections.abc import Iterable
+
+from .database import Database
+from .model import Arrival, Health
+
+# Each gateway's number and day, by its name.
+Known = dict[str, tuple[int, int]]
+
+HEARD, MESSAGE, ASKED, UNPROTECTED, MQTT5, MQTT3 = (1 << n for n in range(6))
+MISSED_REPORTS = 3
+# Another worker may still be committing what was sent before a last will.
+WILL_HOLDS_MS = 5000
+
+# This is an upsert because an UPDATE cannot choose the order of its locks.
+CONTACT = f"""
+INSERT INTO postbag_gateway AS g(number, name, contact_ms, message_ms,
+  asked_ms, unprotected_ms, mqtt5, shared)
+SELECT number, '',
+  CASE WHEN signs & {HEARD} > 0 THEN now END,
+  CASE WHEN signs & {MESSAGE} > 0 THEN now END,
+  CASE WHEN signs & {ASKED} > 0 THEN now END,
+  CASE WHEN signs & {UNPROTECTED} > 0 THEN now END,
+  CASE WHEN signs & {MQTT5 | MQTT3} > 0 THEN signs & {MQTT5} > 0 END, ?
+FROM (SELECT CAST(value->0 AS integer) AS number, (SELECT {{now}}) AS now,
+  CAST(value->1 AS integer) AS signs FROM {{rows}} ORDER BY 1) AS given
+WHERE true ON CONFLICT (number) DO UPDATE SET
+  day = g.day + CASE WHEN excluded.message_ms / 86400000
+    > g.message_ms / 86400000 THEN 1 ELSE 0 END,
+  offline_ms = CASE WHEN excluded.contact_ms > g.offline_ms + {WILL_HOLDS_MS}
+    THEN NULL ELSE g.offline_ms END,
+  contact_ms = coalesce(excluded.contact_ms, g.contact_ms),
+  message_ms = coalesce(excluded.message_ms, g.message_ms),
+  asked_ms = coalesce(excluded.asked_ms, g.asked_ms),
+  unprotected_ms = coalesce(excluded.unprotected_ms, g.unprotected_ms),
+  mqtt5 = coalesce(excluded.mqtt5, g.mqtt5), shared = excluded.shared"""
+
+
+def register(db: Database, names: set[str]) -> Known:
+    """Locks no existing row, so that the workers' handlers run in parallel."""
+    known = {name: (number, day) for name, number, day in db.run(
+        "SELECT name, number, day FROM postbag_gateway WHERE name {among}",
+        json.dumps(list(names)))}
+    if new := names - known.keys():
+        known |= {name: (number, day) for name, number, day in db.run(
+            "INSERT INTO postbag_gateway(name) SELECT value->>0 FROM {rows}"
+            " WHERE true ON CONFLICT DO NOTHING RETURNING name, number, day",
+            json.dumps([[name] for name in sorted(new)]))}
+    if raced := names - known.keys():
+        known |= register(db, raced)
+    return known
+
+
+def note_contact(db: Database, known: Known, arrivals: Iterable[Arrival],
+                 new: Iterable[Arrival], shared: bool) -> None:
+    """Locks the gateways' rows until the commit."""
+    signs = dict.fromkeys(known, 0)
+    reports = []
+    for arrival in arrivals:
+        sign = HEARD if arrival.live else 0
+        if arrival.mqtt5 is not None:
+            sign |= MQTT5 if arrival.mqtt5 else MQTT3
+        if isinstance(arrival.control, Health):
+            reports.append((arrival.message, arrival.control))
+        elif arrival.control:
+            sign |= ASKED
+        signs[arrival.message.gateway] |= sign
+    for arrival in new:
+        signs[arrival.message.gateway] |= (
+            MESSAGE if arrival.message.id else MESSAGE | UNPROTECTED)
+    db.run(CONTACT, shared, json.dumps(
+        [(known[name][0], sign) for name, sign in signs.items()]))
+    for message, health in reports:
+        _note_health(db, message.gateway, health, message.payload.decode())
+
+
+def _note_health(db: Database, name: str, health: Health, text: str) -> None:
+    if not health.online:
+        db.run("UPDATE postbag_gateway SET offline_ms = {now} WHERE name = ?",
+               name)
+        return
+    db.run("UPDATE postbag_gateway SET offline_ms = NULL, health = ?,"
+           " away_after_ms = ?, backlog = ?, problems = ?, critical = ?"
+           " WHERE name = ?",
+           text, MISSED_REPORTS * 1000 * health.interval_s or None,
+           health.backlog, " ".join(health.problems),
+           "CRITICAL" in health.problems.values(), name)

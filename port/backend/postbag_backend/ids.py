@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: MIT
+"""Detects duplicates by gateway, source and id."""
+import hashlib
+import json
+
+from .database import Database
+from .gateways import Known
+from .model import Arrival, Message
+
+
+def digest(message: Message) -> str | None:
+    """128 bits, so that every id takes the same space. No part has a NUL."""
+    if message.id is None:
+        return None
+    name = f"{message.gateway}\0{message.source}\0{message.id}"
+    return hashlib.sha256(name.encode()).hexdigest()[:32]
+
+
+def claim(db: Database, known: Known,
+          arrivals: list[Arrival]) -> list[Arrival]:
+    """Stores the ids, and returns the arrivals that are not duplicates.
+
+    A worker with the same id waits until this transaction ends. The ids are
+    sorted, so that two workers cannot wait for each other."""
+    if not arrivals:
+        return []
+    keyed = [(digest(arrival.message), arrival) for arrival in arrivals]
+    rows = sorted((key, *known[arrival.message.gateway])
+                  for key, arrival in keyed if key)
+    claimed = {key.replace("-", "") for key, in db.run(
+        "INSERT INTO postbag_id(digest, gateway, day)"
+        " SELECT (value->>0){as_digest}, CAST(value->1 AS integer),"
+        " CAST(value->2 AS integer) FROM {rows} WHERE true"
+        " ON CONFLICT DO NOTHING RETURNING CAST(digest AS text)",
+        json.dumps(rows))}
+    new = []
+    for key, arrival in keyed:
+        if key is None or key in claimed:
+            claimed.discard(key)
+            new.append(arrival)
+    return new

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: MIT
+"""Forgets old ids and sequence numbers, in small steps.
+
+Age counts only the days on which the gateway delivered a new message. So a
+gateway that was away, paused or stalled finds its ids as it left them.
+"""
+from .database import Database
+from .model import Error
+
+STEP_ROWS = 2000
+STEP_GATEWAYS = 20
+SEQUENCE_DAYS = 1  # forgetting these can only cause a resend
+
+
+def step(db: Database, keep_days: int) -> None:
+    left = STEP_ROWS
+    with db.transaction():
+        for gateway, day in db.run(
+                "SELECT number, day FROM postbag_gateway"
+                " WHERE pruned_day < day ORDER BY number LIMIT ?"
+                " {skip_locked}", STEP_GATEWAYS):
+            # A day's first rows still carry the number of the day before.
+            day -= 1
+            left -= len(db.run(
+                "DELETE FROM postbag_id WHERE digest IN (SELECT digest"
+                " FROM postbag_id WHERE gateway = ? AND day < ? ORDER BY day"
+                " LIMIT ?) RETURNING 1", gateway, day - keep_days, left))
+            left -= len(db.run(
+                "DELETE FROM postbag_sequence WHERE {row_id} IN ("
+                "SELECT {row_id} FROM postbag_sequence WHERE gateway = ?"
+                " AND day < ? ORDER BY stream LIMIT ?) RETURNING 1",
+                gateway, day - SEQUENCE_DAYS, left))
+            if left == 0:
+                break
+            db.run("UPDATE postbag_gateway SET pruned_day = day"
+                   " WHERE number = ?", gateway)
+
+
+def forget(db: Database, name: str) -> None:
+    with db.transaction():
+        found = db.run("DELETE FROM postbag_gateway WHERE name = ?"
+                       " RETURNING number", name)
+        if not found:
+            raise Error(f"there is no gateway {name}")
+        for table in ("postbag_id", "postbag_sequence"):
+            db.run(f"DELETE FROM {table} WHERE gateway = ?", *found[0])

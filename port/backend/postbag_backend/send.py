@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: MIT
+"""The verb `send`: queues a command, and waits for its outcome."""
+import contextlib
+import logging
+import math
+import os
+import sys
+import time
+import uuid
+from argparse import Namespace
+from pathlib import Path
+
+from .database import Database, Unavailable
+from .model import Error
+
+EXIT_CODES = {"answered": 0, "rejected": 3, "expired": 4, "unknown": 5,
+              "waiting": 6}
+POLL_S = 0.1
+log = logging.getLogger(__name__)
+
+
+def send(db: Database, args: Namespace) -> int:
+    if set(args.gateway) & set("/+#") or set(args.name) & set("+#"):
+        raise Error("a gateway is one topic level, and no name has + or #")
+    command_id = str(uuid.uuid4()) if args.id is None else args.id
+    _queue(db, command_id, args)
+    if args.wait or args.timeout:
+        return _wait(db, command_id, args.timeout or math.inf)
+    print(command_id)
+    return 0
+
+
+def _payload(args: Namespace) -> bytes:
+    if args.file is None:
+        return os.fsencode(args.message)
+    if args.file == "-":
+        return sys.stdin.buffer.read()
+    return Path(args.file).read_bytes()
+
+
+def _queue(db: Database, command_id: str, args: Namespace) -> None:
+    columns = "gateway, name, payload, content_type, key"
+    values = (args.gateway, args.name, _payload(args), args.content_type,
+              args.key)
+    with db.transaction():
+        db.run(f"INSERT INTO postbag_command(id, {columns}, structured,"
+               " expires_ms) VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
+               " ON CONFLICT (id) DO NOTHING",
+               command_id, *values, args.structured,
+               args.ttl and db.now_ms() + int(args.ttl * 1000))
+        if db.run(f"SELECT {columns} FROM postbag_command WHERE id = ?",
+                  command_id) != [values]:
+            raise Error(f"a different command has the id {command_id}")
+        online = db.run("SELECT mqtt5 FROM postbag_presence"
+                        " WHERE name = ? AND online", args.gateway)
+    if not online:
+        log.warning("%s is away or unknown; commands wait until a worker"
+                    " hears from it", args.gateway)
+    elif online == [(None,)] and not args.structured:
+        log.warning("%s has sent no message yet; if it uses MQTT 3.1.1,"
+                    " commands need --structured", args.gateway)
+
+
+def _wait(db: Database, command_id: str, timeout_s: float) -> int:
+    end = time.monotonic() + timeout_s
+    state, detail, reply = "waiting", None, b""
+    while state == "waiting" and time.monotonic() < end:
+        time.sleep(POLL_S)
+        with contextlib.suppress(Unavailable), db.transaction(write=False):
+            rows = db.run("SELECT state, detail, reply FROM postbag_command"
+                          " WHERE id = ?", command_id)
+            if not rows:
+                raise Error(f"command {command_id} has been deleted")
+            state, detail, reply = rows[0]
+    if state == "answered":
+        sys.stdout.buffer.write(reply)
+    else:
+        log.error("command %s is %s (%s)", command_id, state,
+                  detail or "it stays queued")
+    return EXIT_CODES[state]

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: MIT
+"""The database in an SQLite file, for one worker."""
+import sqlite3
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from .database import Database, Row, Unavailable
+from .model import Error, Handler, Message
+
+MACROS = {
+    "now": "CAST((julianday('now') - 2440587.5) * 86400000 AS integer)",
+    "rows": "json_each(?)", "as_digest": "", "skip_locked": "",
+    "row_id": "rowid", "serial": "integer PRIMARY KEY AUTOINCREMENT",
+    "among": "IN (SELECT value FROM json_each(?))",
+    "bytes": "blob", "json": "text", "digest": "text",
+    "random_id": "lower(hex(randomblob(16)))",
+    "key_only": "WITHOUT ROWID", "often_updated": ""}
+TEMPORARY = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR,
+             sqlite3.SQLITE_PROTOCOL)
+
+
+class Sqlite(Database):
+    def __init__(self, path: str) -> None:
+        if sqlite3.sqlite_version_info < (3, 38):
+            raise Error(f"SQLite {sqlite3.sqlite_version} is older than 3.38")
+        self._path = path
+        self._open: sqlite3.Connection | None = None
+
+    @property
+    def _db(self) -> sqlite3.Connection:
+        if self._open is None:
+            db = sqlite3.connect(self._path, isolation_level=None)
+            db.execute("PRAGMA journal_mode = WAL")
+            db.execute("PRAGMA synchronous = FULL")
+            db.execute("PRAGMA foreign_keys = ON")
+            # The last commit of a killed worker may not be on the disk yet.
+            db.execute("PRAGMA wal_checkpoint(PASSIVE)")
+            self._open = db
+        return self._open
+
+    @contextmanager
+    def transaction(self, write: bool = True) -> Iterator[None]:
+        try:
+            self._db.execute("BEGIN IMMEDIATE" if write else "BEGIN")
+            with self._db:
+                yield
+        except sqlite3.Error as error:
+            temporary = getattr(error, "sqlite_errorcode", 0) & 0xff \
+                in TEMPORARY
+            self.close()
+            raise (Unavailable if temporary else Error)(
+                f"{self._path}: {error}") from error
+
+    def run(self, sql: str, *values: object) -> list[Row]:
+        cursor = self._db.cursor()
+        cursor.row_factory = None  # a handler may have set the connection's
+        return cursor.execute(sql.format_map(MACROS), values).fetchall()
+
+    def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
+        marks = "?" + ", ?" * columns.count(",")
+        self._db.executemany(
+            f"INSERT INTO {table}({columns}) VALUES ({marks})", rows)
+
+    def call(self, handler: Handler, messages: Sequence[Message]) -> None:
+        db = self._db
+        db.set_authorizer(
+            lambda action, *_: sqlite3.SQLITE_DENY
+            if action == sqlite3.SQLITE_TRANSACTION else sqlite3.SQLITE_OK)
+        try:
+            for message in messages:
+                handler(db, message)
+                if not db.in_transaction:
+                    raise Error("the handler has ended the transaction")
+        except sqlite3.Error as error:
+            if getattr(error, "sqlite_errorcode", 0) == sqlite3.SQLITE_AUTH:
+                raise Error("a handler must not commit or roll back") \
+                    from error
+            raise
+        finally:
+            db.set_authorizer(None)
+
+    def try_lock(self, name: str) -> bool:
+        return True  # the transaction has the only write lock
+
+    def has_table(self, name: str) -> bool:
+        return bool(self.run("SELECT 1 FROM pragma_table_info(?)", name))
+
+    def close(self) -> None:
+        if self._open is not None:
+            self._open.close()
+            self._open = None
