@@ -45,7 +45,8 @@ include(compat/layout.cmake)
 # Each test also has the last part of its folder's path as a label.
 set(POSTBAG_TEST_FOLDERS
   unit contract/port contract/process contract/transport contract/app
-  integration integration/cli integration/clients integration/consumers checker
+  integration integration/cli integration/clients integration/consumers
+  integration/backend checker
   fault/crash fault/kernel fault/sim fault/stress fault/torture
   fuzz compat package package/cross bench lint lint/docs
   CACHE STRING "Folders of tests/ that are built")

@@ -6,7 +6,7 @@
 #   install.sh [--no-install] JOB...
 #
 #   demo   build the libraries, the command and the demo, and run them
-#   fleet  what the example back end needs on top of demo
+#   fleet  what the example fleet needs on top of demo
 #   test   what tests/run needs
 #   full   what tests/run --full needs on top
 #   debs   what port/dist/debs needs
@@ -32,10 +32,11 @@ full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
     swtpm tpm2-tools tpm2-openssl tpm2-abrmd dbus-daemon
     libtss2-tcti-swtpm0 libtss2-tcti-tabrmd0
     python3-django python3-sqlalchemy python3-alembic python3-aiosqlite)
-fleet=(postgresql python3-psycopg2 python3-paho-mqtt)
+fleet=(postgresql python3-psycopg python3-paho-mqtt)
+full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
-prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server postgresql
-    python3-psycopg2 golang-go golang-github-mattn-go-sqlite3-dev prometheus
+prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server
+    golang-go golang-github-mattn-go-sqlite3-dev prometheus
     prometheus-node-exporter lintian debootstrap systemd-container
     nats-server nginx haproxy qemu-system-x86 f2fs-tools libinih-dev)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)

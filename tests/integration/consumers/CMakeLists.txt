@@ -4,11 +4,11 @@
 if(NOT POSTBAG_WITH_PAHO OR POSTBAG_SANITIZE OR NOT TARGET postbag_cli)
   return()
 endif()
-foreach(name sqlite postgresql node receipts fleet)
+foreach(name sqlite node receipts)
   postbag_add_process_test(consumers_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
-postbag_label(prove consumers_postgresql consumers_node consumers_fleet)
+postbag_label(prove consumers_node)
 if(POSTBAG_WITH_TLS)
   foreach(server Nats Nginx)
     string(TOLOWER consumers_${server} name)

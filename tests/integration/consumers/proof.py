@@ -18,8 +18,6 @@ import rig
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 BACKEND = os.path.join(HERE, "../../../boards/host/examples/backend")
-sys.path.append(BACKEND)
-import fleet  # noqa: E402
 
 ROUNDS = 6 if rig.FULL else 3
 RELAY_KILLS = 3  # more in a row at one message, and the relay suspects it
@@ -42,13 +40,6 @@ def python_with(module, package):
                               stderr=subprocess.DEVNULL).returncode == 0:
                 return python
     return skip(f"not installed: {package}")
-
-
-def need_postgresql():
-    try:
-        fleet.find("initdb")
-    except fleet.Failure:
-        skip("not installed: postgresql")
 
 
 def spoil(folder, changes):

@@ -25,10 +25,12 @@ class Guide(harness.CliTest):
 
 class Short(Guide):
     def test_receipts(self):
-        if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt"],
+        if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt, pip"],
                           check=False).returncode != 0:
-            self.skipTest("not installed: python3-paho-mqtt")
-        self.follow("receipts")
+            self.skipTest("not installed: python3-paho-mqtt python3-pip")
+        # The system's pip saves the seconds of installing another.
+        self.follow("receipts", {"-m venv": "-m venv --without-pip",
+                                 "pip install": "pip install --no-index"})
 
     def test_monitoring_without_prometheus(self):
         self.follow("monitoring", end="## With Prometheus")

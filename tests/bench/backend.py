@@ -1,0 +1,246 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Compare postbag-backend with a bare subscriber and with the PostgreSQL
+example of release 0.3.0, which is read from the git history.
+
+Run this with a Python that has paho-mqtt 2, psycopg and psycopg2. Each
+subscriber drains the same synthetic backlog from a real mosquitto. The figures
+are CPU time, and medians over the rounds. Exit code 1: a target is missed.
+"""
+import argparse
+import contextlib
+import json
+import os
+import random
+import socket
+import statistics
+import subprocess
+import sys
+import time
+import uuid
+from pathlib import Path
+
+import psycopg
+
+sys.dont_write_bytecode = True
+ROOT = Path(__file__).resolve().parents[2]
+EXAMPLES = "boards/host/examples/backend"
+sys.path += [str(ROOT / "tests/support"), str(ROOT / EXAMPLES)]
+import rig  # noqa: E402
+import services  # noqa: E402
+from mqttwire import packet, text, varint  # noqa: E402
+
+RELEASE = "507d227c"
+SOURCES = 50_000
+BARE = """
+import sys
+import paho.mqtt.client as mqtt
+def on_message(client, data, message):
+    if message.topic.endswith("/last"):
+        print("last", flush=True)
+client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, protocol=mqtt.MQTTv5)
+client.on_connect = lambda *_: client.subscribe("gw/#", qos=1)
+client.on_message = on_message
+client.connect("127.0.0.1", int(sys.argv[1]))
+client.loop_forever()
+"""
+
+
+def cpu_s(pid):
+    """Includes the children, whether they run or have ended."""
+    try:
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2]
+    except OSError:
+        return 0
+    children = subprocess.run(["pgrep", "-P", str(pid)], text=True,
+                              capture_output=True).stdout.split()
+    return (sum(map(int, fields.split()[11:15])) / os.sysconf("SC_CLK_TCK")
+            + sum(map(cpu_s, children)))
+
+
+class Traffic:
+    """The sources take turns, so no commit has two messages of one source."""
+
+    def __init__(self):
+        self.random = random.Random(rig.SEED)
+        self.names = [self.random.randbytes(16).hex() for _ in range(SOURCES)]
+        self.count = 0
+
+    def make(self, count, has_reports=False):
+        """Returns (topic, user properties, payload) for each PUBLISH."""
+        made = []
+        for left in reversed(range(count)):
+            seq, source = divmod(self.count + SOURCES, SOURCES)
+            name = self.names[source]
+            self.count += 1
+            if has_reports and left % 5 == 0:
+                made.append((f"gw/{name}/health", {}, json.dumps(
+                    {"state": "online", "interval_s": 300, "pending": 0})))
+            if has_reports and left % 10 == 0:
+                made.append((f"gw/{name}/receipts/ask", {}, json.dumps(
+                    {"source": f"/gateways/{name}", "stream": name,
+                     "nonce": "n", "floor": 1, "ask": [[2, seq + 1]]})))
+            made.append((f"gw/{name}/data/{'level' if left else 'last'}", {
+                "specversion": "1.0", "source": f"/gateways/{name}",
+                "id": str(uuid.UUID(bytes=self.random.randbytes(16))),
+                "type": "postbag.message", "time": "2026-11-29T21:46:30.125Z",
+                "sequence": f"{name}-{seq:020}"}, "x" * 256))
+        return made
+
+
+def publish(port, messages):
+    with socket.create_connection(("127.0.0.1", port)) as link, \
+            link.makefile("rb") as replies:
+        def exchange(packets):
+            link.sendall(b"".join(packets))
+            for _ in packets:
+                replies.read(replies.read(2)[1])
+
+        def encode(number, topic, properties, payload):
+            user = b"".join(b"\x26" + text(name) + text(value)
+                            for name, value in properties.items())
+            return packet(3, 2, text(topic) + number.to_bytes(2, "big")
+                          + varint(len(user)) + user + payload.encode())
+
+        exchange([packet(1, 0, text("MQTT") + b"\5\2\0\0\0" + text("feed"))])
+        for at in range(0, len(messages), 20):
+            exchange([encode(number, *message) for number, message
+                      in enumerate(messages[at:at + 20], 1)])
+
+
+class Broker(rig.Broker):
+    def _settings(self, lines):
+        return ["allow_anonymous true", "max_queued_messages 1000000",
+                "set_tcp_nodelay true", "log_type subscribe"]
+
+
+class Subscriber:
+    """Has its own broker and PostgreSQL."""
+
+    def __init__(self, stack):
+        self.folder = services.temporary_folder(stack)
+        self.broker = Broker(self.folder)
+        stack.callback(self.broker.clean_up)
+        self.server = services.Postgresql(stack)
+        self.db = stack.enter_context(
+            psycopg.connect(self.server.url(), autocommit=True))
+        self.process = rig.Process(
+            self.folder, "subscriber", [sys.executable, "-B", *self.prepare()],
+            env={"PYTHONPATH": str(ROOT / "port/backend")}, cwd=self.folder)
+        stack.callback(self.process.clean_up)
+        self.broker.wait_err("gw/")
+        self.messages = self.drains = 0
+
+    def value(self, sql):
+        return self.db.execute(sql).fetchone()[0]
+
+    def drain(self, messages):
+        """Microseconds per message of subscriber, PostgreSQL and broker."""
+        pids = self.process.pid, self.server.process.pid, self.broker.pid
+        count = sum("id" in properties for _, properties, _ in messages)
+        self.messages += count
+        self.drains += 1
+        self.process.pause()
+        before = list(map(cpu_s, pids))
+        publish(self.broker.port, messages)
+        self.process.resume()
+        rig.wait_for(self.is_done, "the backlog drains", 600, interval=0.5)
+        return [(cpu_s(pid) - old) * 1e6 / count
+                for pid, old in zip(pids, before)]
+
+
+class Bare(Subscriber):
+    def prepare(self):
+        return "-c", BARE, str(self.broker.port)
+
+    def is_done(self):
+        return self.process.out().count("last") == self.drains
+
+
+class Example(Subscriber):
+    def prepare(self):
+        for name in ("consumer_postgresql.py", "consumer_postgresql.sql"):
+            (self.folder / name).write_bytes(subprocess.check_output(
+                ["git", "show", f"{RELEASE}:{EXAMPLES}/{name}"], cwd=ROOT))
+        # Today's copies of these also work with paho-mqtt 2.
+        for name in ("postbag_events.py", "postbag_wire.py"):
+            (self.folder / name).symlink_to(ROOT / EXAMPLES / name)
+        self.db.execute((self.folder / "consumer_postgresql.sql").read_text())
+        return ("consumer_postgresql.py", "127.0.0.1", str(self.broker.port),
+                "old", "$share/backend/gw/#", self.server.url())
+
+    def is_done(self):
+        return self.process.out().count("\n") == self.messages
+
+
+class Package(Subscriber):
+    def prepare(self):
+        return ("-m", "postbag_backend", "run", self.broker.uri(), "--db",
+                self.server.url())
+
+    def is_done(self):
+        return self.messages == self.value(
+            "SELECT max(number) FROM postbag_message")
+
+    def peak_mib(self):
+        status = Path(f"/proc/{self.process.pid}/status").read_text()
+        return int(status.partition("VmHWM:")[2].split()[0]) / 1024
+
+    def bytes_each(self, table):
+        return self.value(f"SELECT pg_total_relation_size('{table}')"
+                          f" / count(*) FROM {table}")
+
+
+def show(name, *rounds):
+    print(f"{name:36}", *(f"{statistics.median(column):10.0f}"
+                          for column in zip(*rounds)), flush=True)
+
+
+def measure(stack, rounds, size):
+    """Returns (name, value, upper bound) for each target."""
+    traffic = Traffic()
+    bare, example, package = Bare(stack), Example(stack), Package(stack)
+    print(f"{'CPU microseconds per message':36} subscriber PostgreSQL"
+          "     broker")
+    show("postbag-backend, first contacts",
+         package.drain(traffic.make(SOURCES)))
+    costs = []
+    for _ in range(rounds):
+        messages = traffic.make(size)
+        costs.append([each.drain(messages)
+                      for each in (bare, package, example)])
+    for name, column in zip(("bare subscriber", "postbag-backend",
+                             "example of 0.3.0"), zip(*costs)):
+        show(name, *column)
+    for table in ("postbag_message", "postbag_sequence"):
+        print(f"{table}: {package.bytes_each(table)} bytes per row")
+    show("with health reports and questions",
+         package.drain(traffic.make(size, has_reports=True)))
+    began = time.monotonic()
+    package.value("SELECT gateway FROM postbag_fleet LIMIT 1")
+    print(f"postbag_fleet: {time.monotonic() - began:.2f} s")
+    return [
+        ("worker and PostgreSQL / the example's", statistics.median(
+            sum(new[:2]) / sum(old[:2]) for _, new, old in costs), 1 / 3),
+        ("worker / bare subscriber", statistics.median(
+            new[0] / least[0] for least, new, _ in costs), 1.2),
+        ("worker's peak MiB", package.peak_mib(), 150),
+        ("bytes per id", package.bytes_each("postbag_id"), 130)]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--messages", type=int, default=10_000,
+                        help="per round")
+    args = parser.parse_args()
+    with contextlib.ExitStack() as stack:
+        targets = measure(stack, args.rounds, args.messages)
+    for name, value, most in targets:
+        print(f"{name}: {value:.3g}, at most {most:.3g}:",
+              "met" if value <= most else "MISSED")
+    return int(any(value > most for _, value, most in targets))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

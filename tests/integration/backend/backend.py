@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: MIT
+"""Import this first. It finds the package and the fleet's modules, and
+switches to Debian's Python if only that has paho-mqtt and psycopg."""
+import contextlib
+import functools
+import importlib.util
+import os
+import sys
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+PACKAGE = ROOT / "port/backend"
+sys.path += [str(PACKAGE), str(ROOT / "boards/host/examples/backend")]
+import services  # noqa: E402
+
+try:
+    services.find("initdb")
+    services.find("mosquitto")
+    if not all(map(importlib.util.find_spec, ("paho", "psycopg"))):
+        python = services.find_python()
+        os.execv(python, [python, *sys.argv])
+except services.Failure as error:
+    print(f"skipped: {error}")
+    sys.exit(77)
+
+
+@functools.cache
+def postgresql():
+    """Only processes crash here, so syncs would only cost time."""
+    return services.Postgresql(
+        unittest.enterModuleContext(contextlib.ExitStack()), "--fsync=off")
+
+
+def empty_postgresql():
+    postgresql().sql("SET client_min_messages = warning;"
+                     "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+    return postgresql()

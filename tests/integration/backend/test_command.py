@@ -1,0 +1,251 @@
+# SPDX-License-Identifier: MIT
+"""The command postbag-backend, with mosquitto and real gateways."""
+import contextlib
+import http.client
+import json
+import shutil
+import sqlite3
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import backend
+import rig
+
+PROGRAM = (sys.executable, "-m", "postbag_backend")
+GATEWAY = """\
+[postbag]
+db = {name}.db
+run_dir = .
+source = /gateways/{name}
+health_topic = gw/{name}/health
+reply_topics = gw/{name}/res/#
+reply_dead = 1
+reconnect_base_ms = 100
+{options}
+[mqtt]
+uri = {uri}
+client_id = {name}
+{mqtt}
+[consumer echo]
+filter = gw/{name}/cmd/echo
+identity = id
+exec = cat
+[consumer refuse]
+filter = gw/{name}/cmd/refuse
+exec = sh -c "exit 65"
+"""
+HANDLER = """
+import os, signal
+def handle(db, message):
+    db.execute("CREATE TABLE IF NOT EXISTS effect(payload)")
+    db.execute("INSERT INTO effect VALUES (?)", (message.payload,))
+    if os.path.exists(message.payload):
+        if message.payload == b"crash":
+            os.kill(os.getpid(), signal.SIGKILL)
+        raise KeyError("no such sensor")
+async def later(db, message):
+    pass
+"""
+
+
+class Case(rig.Case):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(contextlib.chdir(self.folder))
+        shutil.copytree(backend.PACKAGE / "postbag_backend", "postbag_backend")
+        Path("app.py").write_text(HANDLER)
+        self.starts = 0
+
+    def call(self, *words, code=0, program=PROGRAM):
+        done = subprocess.run([*program, *words], capture_output=True,
+                              text=True, timeout=2 * rig.WAIT_S)
+        self.assertEqual(done.returncode, code, done.stderr)
+        self.assertNotIn("Traceback", done.stderr)
+        return done.stderr if code else done.stdout
+
+    def start(self, *words, until="subscribed"):
+        self.starts += 1
+        process = self.keep(rig.Process(self.folder, f"backend{self.starts}",
+                                        [*PROGRAM, *words]))
+        process.wait_err(until)
+        return process
+
+    def relay(self, name, uri, payloads, options="", mqtt=""):
+        Path(f"{name}.ini").write_text(GATEWAY.format(**locals()))
+        self.call("init", f"{name}.db", program=[rig.COMMAND])
+        with contextlib.closing(sqlite3.connect(f"{name}.db")) as db, db:
+            db.executemany("INSERT INTO outbox(topic, payload) VALUES (?, ?)",
+                           ((f"gw/{name}/data", each) for each in payloads))
+        return self.keep(rig.Process(self.folder, name, [
+            rig.COMMAND, "relay", "--config", f"{name}.ini"]))
+
+    def rows(self, count, sql):
+        def enough():
+            with contextlib.closing(sqlite3.connect("backend.db")) as db, \
+                    contextlib.suppress(sqlite3.OperationalError):
+                rows = db.execute(sql).fetchall()
+                return len(rows) >= count and rows
+        return rig.wait_for(enough, f"{count} rows of {sql}", interval=0.05)
+
+    def put(self, broker, payload, *options):
+        self.publish(broker, "gw/a/data", payload, "-D", "publish",
+                     "user-property", "id", payload, *options)
+
+
+class Short(Case):
+    def test_every_envelope_and_batch_arrives_intact(self):
+        broker = self.broker()
+        self.start("run", broker.uri())
+        payloads = [b'{"t":1.10}', b"[1]", b"x" * 300, b"\xff\0", b""]
+        forms = [(version, envelope, batch) for version in (4, 5)
+                 for envelope in ("cloudevents", "raw", "minimal")
+                 for batch in ("", "batch_max = 9",
+                               "batch_max = 9\ncompress = deflate")
+                 if envelope != "minimal" or not batch]
+        for name, (version, envelope, batch) in enumerate(forms):
+            relay = self.relay(f"g{name}", broker.uri(), payloads,
+                               f"envelope = {envelope}\n{batch}",
+                               f"mqtt_version = {version}")
+            has_id = envelope == "cloudevents" or (
+                envelope == "minimal" and version == 5)
+            self.assertEqual(
+                self.rows(5, "SELECT payload, unprotected FROM postbag_message"
+                          f" WHERE gateway = 'g{name}'"),
+                [(each, not has_id) for each in payloads], forms[name])
+            relay.kill()
+
+    def test_receipts_commands_and_status_over_tls(self):
+        self.call(program=["sh", f"{rig.HERE}/certificates.sh"])
+        self.call("-c", "-b", "users", "u", "secret",
+                  program=["mosquitto_passwd"])
+        broker = self.broker(lines=(
+            "cafile ca.pem", "certfile server-address.pem",
+            "keyfile server.key", "require_certificate true",
+            "allow_anonymous false", "password_file users"))
+        Path("password").touch(0o600)
+        Path("client.key").chmod(0o600)
+        Path("password").write_text("wrong\n")
+        shutil.copy("other-ca.pem", "trusted.pem")
+        worker = self.start(
+            "run", broker.uri("mqtts"), "--ca-file=trusted.pem",
+            "--cert-file=client.pem", "--key-file=client.key", "--username=u",
+            "--password-file=password", until="certificate verify failed")
+        shutil.copy("ca.pem", "trusted.pem")
+        worker.wait_err("Not authorized")
+        Path("password").write_text("secret\n")
+        worker.wait_err("subscribed")
+        self.assertIn("never sent", self.call(
+            "send", "a", "echo", "--ttl=0.1", "--wait", code=4))
+
+        settings = ("receipt_topic = gw/a/receipts\nreceipt_s = 1",
+                    "ca_file = ca.pem\ncert_file = client.pem\nusername = u\n"
+                    "key_file = client.key\npassword_file = password")
+        relay = self.relay("a", broker.uri("ssl"), [b"x" * 50000], *settings)
+        self.assertEqual(self.call("send", "a", "echo", "-mhi", "--wait"),
+                         "hi")
+        self.call("send", "a", "refuse", "--wait", code=3)
+        rig.wait_for(lambda: json.loads(self.call(
+            "status", "a.db", "--run-dir=.", "-o", "json",
+            program=[rig.COMMAND]))["destinations"][0]["unconfirmed"] == 0,
+            "all is confirmed", interval=0.3)
+        self.assertEqual(len(self.rows(3, "SELECT 1 FROM postbag_message")), 3)
+        relay.end()
+        self.rows(1, "SELECT 1 FROM postbag_fleet WHERE NOT online")
+        self.relay("a", broker.uri("ssl"), [], *settings)
+        self.rows(1, "SELECT 1 FROM postbag_fleet WHERE online AND severity")
+        self.assertRegex(self.call("status"), r"\na +WARNING +yes .*inbox")
+
+        port = rig.free_port()
+        self.start("metrics", f"--listen={port}", until="")
+        rig.wait_for(lambda: rig.listens(port), "it listens", interval=0.05)
+        with contextlib.closing(
+                http.client.HTTPConnection("127.0.0.1", port)) as scraper:
+            scraper.request("GET", "/metrics")
+            self.assertIn(b'postbag_backend_online{gateway="a"} 1\n',
+                          scraper.getresponse().read())
+        self.assertEqual(worker.end(), 0)
+
+    def test_a_crash_acknowledges_nothing_and_a_dead_letter_is_retried(self):
+        broker = self.broker()
+        run = "run", broker.uri(), "--handler=app:handle"
+        worker = self.start(*run)
+        self.assertIn("already has a worker", self.call(*run, code=1))
+        for payload in ("crash", "raise"):
+            Path(payload).touch()
+            self.put(broker, payload)
+        self.put(broker, "good")
+        worker.popen.wait(rig.WAIT_S)
+        Path("crash").unlink()
+        self.start(*run)
+        self.rows(2, "SELECT 1 FROM effect")
+        self.assertRegex(self.call("dead", "list"),
+                         r"\n1 .* gw/a/data +KeyError: 'no such sensor'\n$")
+        Path("raise").unlink()
+        self.call("dead", "retry", "1")
+        self.assertEqual(self.rows(3, "SELECT payload FROM effect"),
+                         [(b"crash",), (b"good",), (b"raise",)])
+        self.call("forget", "a")
+        self.assertEqual(self.rows(1, "SELECT count(*) FROM postbag_id UNION"
+                                   " SELECT count(*) FROM postbag_fleet"),
+                         [(0,)])
+
+
+class Long(Case):
+    def test_mqtt_311_and_a_broker_restart(self):
+        broker = self.broker()
+        worker = self.start("run", broker.uri(), "--mqtt-version=3.1.1")
+        broker.restart()
+        worker.wait_err("subscribed", 2)
+        self.relay("a", broker.uri(), [], mqtt="mqtt_version = 4")
+        self.assertEqual(json.loads(self.call(
+            "send", "a", "echo", "-mhi", "--wait"))["data"], "hi")
+        self.call("send", "a", "refuse", "--wait", code=3)
+
+    def test_a_command_outlives_the_session_that_held_it(self):
+        broker = self.broker()
+        self.start("run", broker.uri())
+        relay = self.relay("a", broker.uri(), [b"x"], "session_expiry_s = 1")
+        relay.wait_err("subscribed")
+        self.rows(1, "SELECT 1 FROM postbag_message")
+        relay.pause()
+        send = "send", "a", "echo", "-mhi", "--id=7"
+        self.call(*send, "--timeout=0.1", code=6)
+        broker.wait_err("'gw/a/cmd/echo'")
+        relay.kill()
+        time.sleep(3)  # mosquitto 2.0.11 does not log the expiry
+        self.relay("a", broker.uri(), [])
+        self.assertEqual(self.call(*send, "--wait"), "hi")
+        (sends,), = self.rows(1, "SELECT sends FROM postbag_command")
+        self.assertGreater(sends, 1)
+
+    def test_a_property_that_paho_refuses_stops_no_other_message(self):
+        broker = self.broker()
+        worker = self.start("run", broker.uri())
+        worker.pause()
+        self.put(broker, "before")
+        self.put(broker, "bom", "-D", "publish", "user-property",
+                 "partitionkey", "\ufeffkey", "--retain")
+        after = [f"after{number}" for number in range(30)]
+        for payload in after:
+            self.put(broker, payload)
+        worker.resume()
+        self.assertEqual(self.rows(31, "SELECT id FROM postbag_message"),
+                         [(each,) for each in ("before", *after)])
+        self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
+                         [(b"bom",)])
+
+    def test_mistakes_are_named(self):
+        url = self.broker().uri()
+        for cause, *words in (
+                ("backend.db does not exist", "status"),
+                ("not a database", "run", url, "--db=app.py"),
+                ("need a URL with mqtts", "run", url, "--ca-file=ca.pem"),
+                ("one level {gateway}", "run", url, "--topics=gw/#"),
+                ("must not be async", "run", url, "--handler=app:later")):
+            self.assertIn(cause, self.call(*words, code=1))
+
+
+if __name__ == "__main__":
+    rig.main()

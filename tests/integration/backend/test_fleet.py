@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: MIT
+"""Each message and command has one effect, through kills of every part.
+
+With POSTBAG_PROVE=1 and paho-mqtt 2, as in test_recent.py, 100 gateways
+exchange 200,000 messages and 2,000 commands.
+"""
+import contextlib
+import os
+import random
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+import backend
+import fleet
+import rig
+from postbag_backend.broker import CAN_DELAY_ACKS
+
+# Messages and commands are per gateway, and kills per server or worker.
+GATEWAYS, MESSAGES, COMMANDS, KILLS = (
+    (3, 60, 3, 1) if not rig.PROVE else
+    (100, 2000, 20, 3) if CAN_DELAY_ACKS else (10, 600, 20, 3))
+WORKERS = 3
+SESSION_S = 1
+WINDOW = 100 if rig.PROVE else 16
+
+
+class Kills(unittest.TestCase):
+    def setUp(self):
+        self.random = random.Random(rig.SEED)
+        self.fleet = fleet.Fleet(self.enterContext(contextlib.ExitStack()),
+                                 rig.COMMAND, backend.postgresql())
+
+    def plan(self):
+        """(number of effects, event): events follow progress, not time."""
+        victims = KILLS * [self.fleet.broker, self.fleet.database,
+                           *self.fleet.workers]
+        events = [(self.kill, each) for each in victims + self.fleet.gateways]
+        # Only the gateways on MQTT 5 choose their session's lifetime.
+        events += [(self.expire_session, each) for each
+                   in self.random.sample(self.fleet.gateways[::2], KILLS)]
+        events += [(self.fleet.command_each_gateway,)] * (COMMANDS - KILLS)
+        self.random.shuffle(events)
+        return zip(sorted(self.random.sample(
+            range(self.fleet.queued * 9 // 10), len(events))), events)
+
+    def kill(self, victim):
+        victim.check()
+        victim.stop()
+        victim.start()
+
+    def expire_session(self, gateway):
+        """Commands are due while the gateway is away."""
+        self.fleet.command_each_gateway()
+        gateway.stop()
+        time.sleep(3 * SESSION_S)
+        gateway.start()
+
+    def test_each_has_one_effect(self):
+        self.fleet.start_broker(queue=2 * GATEWAYS * WINDOW)
+        for _ in range(WORKERS):
+            self.fleet.start_worker()
+        for number in range(GATEWAYS):
+            self.fleet.start_gateway(
+                MESSAGES, "3.1.1" if number % 2 else "5", WINDOW,
+                f"session_expiry_s = {SESSION_S}\n" + "\n".join(rig.LAST_LIFE))
+        effects = 0
+        for moment, (event, *arguments) in self.plan():
+            if effects <= moment:
+                effects = self.wait_for_effects(moment)
+            event(*arguments)
+        self.fleet.wait_until_confirmed()
+        self.assertEqual(self.fleet.lost_and_doubled(), (0, 0))
+        self.assertEqual(self.fleet.progress(),
+                         (GATEWAYS * MESSAGES, GATEWAYS * COMMANDS))
+        self.fleet.check_commands()
+        self.assertEqual(self.fleet.sql("SELECT error FROM postbag_dead"), "")
+        if rig.PROVE:  # each stream's last question leaves its numbers behind
+            self.assertLessEqual(
+                int(self.fleet.sql("SELECT count(*) FROM postbag_sequence")),
+                2 * GATEWAYS * WINDOW)
+        for gateway in self.fleet.gateways:
+            subprocess.run([rig.COMMAND, "verify", f"{gateway.name}.db"],
+                           cwd=self.fleet.folder, check=True,
+                           stdout=subprocess.DEVNULL)
+        print("resent commands:", self.fleet.sql(
+            "SELECT count(*) FROM postbag_command WHERE sends > 1"))
+
+    def wait_for_effects(self, least):
+        def enough():
+            self.fleet.step()
+            effects = self.fleet.progress()[0]
+            return effects > least and effects
+        return rig.wait_long(enough, f"{least} effects", self.fleet.progress,
+                             fleet.PATIENCE_S)
+
+
+class Command(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+        os.chmod(self.folder, 0o755)
+        self.command = [sys.executable, "-B", fleet.__file__, "--postbag",
+                        rig.COMMAND, "--gateways=2", "--messages=50"]
+
+    def start(self, *words):
+        process = rig.Process(self.folder, "fleet", [*self.command, *words],
+                              env={"TMPDIR": self.folder})
+        self.addCleanup(process.clean_up)
+        process.wait_out("all confirmed: 0 lost, 0 doubled", seconds=300)
+        self.assertIn("100 of 100 committed", process.out())
+        return process
+
+    def assert_nothing_is_left(self, process):
+        self.assertEqual(sorted(os.listdir(self.folder)),
+                         ["fleet.err", "fleet.out"])
+        port = process.out().splitlines()[0].rpartition(":")[2]
+        self.assertFalse(rig.listens(int(port)))
+
+    def test_ends_by_itself(self):
+        process = self.start()
+        self.assertEqual(process.popen.wait(rig.WAIT_S), 0)
+        self.assert_nothing_is_left(process)
+
+    def test_stays_until_it_is_stopped(self):
+        process = self.start("--stay")
+        self.assertEqual(process.end(), 128 + signal.SIGTERM)
+        self.assert_nothing_is_left(process)
+
+
+if __name__ == "__main__":
+    rig.main()

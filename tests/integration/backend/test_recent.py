@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: MIT
+"""The tests and the benchmark on paho-mqtt 2, which Debian 12 lacks.
+
+POSTBAG_RECENT_BACKEND names a prefix that has PACKAGES; without it, micromamba
+installs them from conda-forge.
+"""
+import os
+import subprocess
+from pathlib import Path
+
+import rig
+
+HERE = Path(__file__).resolve().parent
+PACKAGES = ("python>=3.12", "paho-mqtt>=2", "psycopg", "psycopg-c", "psycopg2")
+SCRIPTS = ("test_wire.py", "test_tables.py", "test_command.py",
+           "test_fleet.py", "../../bench/backend.py")
+
+if __name__ == "__main__":
+    prefix = Path(os.environ.get("POSTBAG_RECENT_BACKEND")
+                  or Path(os.environ["POSTBAG_BUILD"], "recent"))
+    if not prefix.exists():
+        rig.need("micromamba")
+        subprocess.run(["micromamba", "create", "-y", "-p", prefix, "-c",
+                        "conda-forge", *PACKAGES], check=True)
+    for script in SCRIPTS:
+        subprocess.run([prefix / "bin/python", HERE / script], check=True)

@@ -1,0 +1,323 @@
+# SPDX-License-Identifier: MIT
+"""The rules, on a real SQLite and PostgreSQL, with hand-written traffic.
+Time passes by changing the stored timestamps."""
+import contextlib
+import json
+import logging
+import random
+import sys
+import tempfile
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import backend
+import pages
+import rig
+from postbag_backend import commands, dead, prune, report, schema, wire
+from postbag_backend.cli import open_database
+from postbag_backend.intake import Intake
+from postbag_backend.model import Error
+from postbag_backend.topics import Topics
+from samples import bare, event, health, message, question, reply
+
+DAY_S = 86400
+TIMES = {"gateway": "contact message asked unprotected offline",
+         "command": "expires first_sent last_sent resend"}
+
+
+def effect(db, given):
+    db.execute(f"INSERT INTO effect(n) VALUES ({int(given.id[2:])})")
+
+
+class Rules:
+    def setUp(self):
+        self.place = self.new_database()
+        self.db = self.connect()
+        schema.create(self.db)
+        self.sql("CREATE TABLE effect(n integer, gateway bigint REFERENCES"
+                 " postbag_gateway DEFERRABLE INITIALLY DEFERRED)")
+
+    def connect(self):
+        return self.enterContext(
+            contextlib.closing(open_database(self.place, True)))
+
+    def sql(self, text, *values):
+        with self.db.transaction():
+            return [row[0] if len(row) == 1 else row
+                    for row in self.db.run(text, *values)]
+
+    def count(self, table):
+        return self.sql(f"SELECT count(*) FROM postbag_{table}")[0]
+
+    def intake(self, handler=None, db=None, wait=None):
+        return Intake(db or self.db, Topics(), handler, True,
+                      wait or self.fail)
+
+    def receive(self, *publishes, **options):
+        """Returns `have` of each answer."""
+        answers = self.intake(**options).commit(
+            [arrival for publish in publishes
+             for arrival in wire.decode(Topics(), publish)])
+        return [json.loads(answer.payload)["have"] for answer in answers]
+
+    def later(self, seconds):
+        for table, times in TIMES.items():
+            self.sql(f"UPDATE postbag_{table} SET " + ", ".join(
+                f"{time}_ms = {time}_ms - {seconds * 1000}"
+                for time in times.split()))
+
+    def command(self, name, key="k", gateway="a", ttl_ms=None):
+        self.sql("INSERT INTO postbag_command(id, name, gateway, key,"
+                 " expires_ms) VALUES (?, ?, ?, ?, {now} + ?)",
+                 name, name, gateway, key, ttl_ms)
+
+    def due(self):
+        return commands.take_due(self.db, Topics(), 3 * DAY_S, True,
+                                 lambda publish: "large" not in publish.topic)
+
+    def sent(self):
+        return [publish.topic.split("/")[-1] for publish in self.due()]
+
+    def states(self):
+        return self.sql("SELECT state FROM postbag_command ORDER BY number")
+
+    def test_duplicates_need_the_same_gateway_source_and_id(self):
+        for _ in range(2):
+            self.receive(message(1), message(2, id="id1"), bare(event(1)),
+                         message(1, gateway="b'\\"), message(1, source="t"),
+                         bare(b"no id"))
+        self.assertEqual(
+            self.sql("SELECT gateway, source, unprotected FROM postbag_message"
+                     " ORDER BY number"),
+            [("a", "s", 0), ("b'\\", "s", 0), ("a", "t", 0), ("a", "", 1),
+             ("a", "", 1)])
+        self.assertEqual(self.receive(question([1, 9])), [[[1, 2]]])
+
+    def test_receipts_cover_exactly_what_this_stream_committed(self):
+        numbers = random.Random(rig.SEED).choices(range(1, 60), k=50)
+        self.receive(*map(message, numbers[:25]))
+        self.receive(*map(message, numbers[25:]))
+        *others, have = self.receive(
+            question([1, 60], gateway="b", floor=60),
+            question([1, 60], source="t"), question([1, 60], stream="0" * 32),
+            question([5, 20], [30, 50]))
+        self.assertEqual(others, [[], [], []])
+        self.assertEqual(
+            {n for low, high in have for n in range(low, high + 1)},
+            {n for n in numbers if 5 <= n <= 20 or 30 <= n <= 50})
+        self.receive(question(floor=60))
+        self.assertEqual(self.count("sequence"), 0)
+
+    def test_a_failing_handler_costs_only_its_message(self):
+        faults = [
+            lambda db: int("\0"), lambda db: sys.exit("\0\udc80"),
+            lambda db: db.execute("no SQL"), lambda db: db.commit(),
+            lambda db: db.rollback(), lambda db: db.close(),
+            lambda db: db.execute("COMMIT"),
+            lambda db: db.execute("INSERT INTO effect VALUES (0, -1)")]
+
+        def handler(db, given):
+            effect(db, given)
+            if given.payload:
+                faults[int(given.payload)](db)
+
+        good = list(range(10, 15))
+        traffic = [*(message(n + 1, b"%d" % n) for n in range(len(faults))),
+                   *map(message, good)]
+        random.Random(rig.SEED).shuffle(traffic)
+        for _ in range(2):
+            self.assertEqual(
+                self.receive(*traffic, question([1, 20]), handler=handler),
+                [[[1, 8], [10, 14]]])
+        self.sql("UPDATE postbag_dead SET retry = true")
+        self.intake(handler).commit(dead.to_retry(self.db))
+        self.assertEqual(self.count("dead WHERE NOT retry"), len(faults))
+        self.assertCountEqual(self.sql("SELECT n FROM effect"), good)
+
+        self.sql("UPDATE postbag_dead SET retry = true")
+        letters = dead.to_retry(self.db)
+        for _worker in range(2):
+            self.intake(effect).commit(letters)
+        self.assertEqual(self.count("dead"), 0)
+        self.assertCountEqual(self.sql("SELECT n FROM effect"),
+                              [*range(1, 9), *good])
+
+    def test_malformed_is_kept_and_confirmed_until_it_is_repaired(self):
+        self.assertEqual(self.receive(
+            bare(event(1, '"data_base64":"!"')), question(source="\udc80"),
+            question([1, 1])), [[[1, 1]]])
+        for left in (2, 1):
+            self.sql("UPDATE postbag_dead SET retry = true")
+            self.intake().commit(dead.to_retry(self.db))
+            self.assertEqual(self.count("dead WHERE NOT retry"), left)
+            self.sql("UPDATE postbag_dead SET payload = ?"
+                     " WHERE topic = 'gw/a/data'", event(1))
+        self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id1"])
+
+    def test_ids_outlast_an_absence_and_then_go_in_steps(self):
+        self.enterContext(mock.patch.object(prune, "STEP_ROWS", 4))
+        self.receive(*map(message, range(1, 11)))
+        for _ in range(5):  # back, but paused
+            self.later(100 * DAY_S)
+            self.receive(health())
+            prune.step(self.db, 2)
+        for seq in range(11, 15):
+            self.assertEqual(self.count("id"), seq - 1)
+            self.receive(message(seq), message(1))
+            prune.step(self.db, 2)
+            self.later(DAY_S)
+        self.assertEqual(self.count("message"), 14)
+        for left in (10, 6, 3, 3):
+            self.assertEqual(self.count("id"), left)
+            prune.step(self.db, 2)
+        self.assertEqual(self.count("sequence WHERE day < 3"), 0)
+        self.assertEqual(self.count("gateway WHERE pruned_day < day"), 0)
+
+    def test_a_command_waits_unsent_while_its_gateway_is_away(self):
+        self.command("one")
+        self.assertEqual(self.sent(), [])
+        self.receive(health(), health("offline"))
+        self.receive(message(1))  # overtaken by the will
+        self.assertEqual(self.sent(), [])
+        self.receive(health())
+        self.later(100 * DAY_S)
+        self.assertEqual((self.sent(), self.states()), ([], ["waiting"]))
+        self.receive(message(2))
+        self.assertEqual(self.sent(), ["one"])
+
+    def test_only_the_own_reply_releases_the_next_of_a_key(self):
+        self.receive(health())
+        for name, key in ("1k", "2k", "3j"):
+            self.command(name, key)
+        self.assertEqual(self.sent(), ["1", "3"])
+        self.receive(reply("1", gateway="b"), message(5, causationid="1"))
+        self.sql("UPDATE postbag_command SET number = 0 WHERE id = '2'")
+        self.assertEqual(self.sent(), [])
+        self.receive(reply("1", b"done"), handler=lambda *_: 1 / 0)
+        self.assertEqual(self.sent(), ["2"])
+
+    def test_commands_do_not_pile_up(self):
+        self.receive(health(), message(1, gateway="b"))
+        self.command("b", gateway="b")
+        for number in range(20):
+            self.command(str(number), key=None)
+        counts = []
+        for _ in range(6):
+            counts.append(len(self.sent()))
+            self.later(100)
+        self.assertEqual(counts, [17, 16, 16, 16, 0, 0])
+
+    def test_resends_are_equal_and_end_in_time(self):
+        self.receive(bare(event(1)))
+        self.command("one")
+        first = self.due()
+        self.assertEqual(json.loads(first[0].payload)["id"], "one")
+        for expected in (first, []):
+            self.later(2 * DAY_S)
+            self.receive(message(2))  # now on MQTT 5
+            self.assertEqual(self.due(), expected)
+        self.assertEqual(self.states(), ["unknown"])
+        self.receive(reply("one"))
+        self.assertEqual(self.states(), ["answered"])
+
+    def test_states(self):
+        self.receive(health())
+        for name in ("sent", "behind"):
+            self.command(name, ttl_ms=60_000)
+        for name in ("a/#", "a\n", "large", "rejected", "failed", "expired"):
+            self.command(name, key=None)
+        self.receive(*(reply(name, status=name) for name in self.sent()[1:]))
+        self.later(60)
+        self.assertEqual(self.sent(), [])
+        self.assertEqual(self.states(),
+                         ["unknown", "expired", *["rejected"] * 5, "expired"])
+
+    def test_the_fleet_is_listed_worst_first(self):
+        self.command("one", gateway='never"')
+        self.receive(
+            message(1), question(), message(1, gateway="b"),
+            health(gateway="c", pending=7, paused=True),
+            health(gateway="d", problems={"forward_lost": "CRITICAL"}))
+        self.assertEqual(
+            [(row["gateway"], row["severity"], *row["problems"])
+             for row in report.fleet(self.db, 9)],
+            [("d", 2, "forward_lost"), ('never"', 1, "away"),
+             ("c", 1, "paused"), ("b", 1, "no_receipts"), ("a", 0)])
+        for line in ('backlog{gateway="c"} 7',
+                     r'waiting_commands{gateway="never\""} 1',
+                     'problem{gateway="b",problem="no_receipts"} 1'):
+            self.assertIn(f"\npostbag_backend_{line}\n",
+                          report.metrics(self.db, 9))
+
+    def test_newer_tables_are_refused(self):
+        self.sql("UPDATE postbag_version SET version = 2")
+        with self.assertRaisesRegex(Error, "have version 2"):
+            schema.create(self.db)
+
+
+class Sqlite(Rules, unittest.TestCase):
+    def new_database(self):
+        return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
+
+    def test_a_full_database_makes_no_dead_letter(self):
+        self.sql("PRAGMA max_page_count = 1")  # until it connects again
+        waits = []
+        self.receive(message(1, bytes(99999)), wait=waits.append)
+        self.assertIn("full", str(*waits))
+        self.assertEqual((self.count("message"), self.count("dead")), (1, 0))
+
+    def test_an_id_takes_at_most_130_bytes(self):
+        self.receive(*(message(n, source="s" * 200) for n in range(3000)))
+        self.assertLessEqual(self.sql(
+            "SELECT sum(pgsize) / 3000 FROM dbstat"
+            " WHERE name GLOB 'postbag_id*'")[0], 130)
+
+
+class Postgresql(Rules, unittest.TestCase):
+    def new_database(self):
+        return backend.empty_postgresql().url()
+
+    def test_a_lost_connection_makes_no_dead_letter(self):
+        waits = []
+
+        def handler(db, given):
+            effect(db, given)
+            if not waits:
+                db.execute("SELECT pg_terminate_backend(pg_backend_pid())")
+        self.receive(message(1), handler=handler, wait=waits.append)
+        self.assertEqual((self.sql("SELECT n FROM effect"), len(waits),
+                          self.count("dead")), ([1], 1, 0))
+
+    def test_two_workers_with_one_message_have_one_effect(self):
+        self.receive(health())
+        inside, release = threading.Event(), threading.Event()
+
+        def slow(db, given):
+            effect(db, given)
+            inside.set()
+            release.wait(rig.WAIT_S)
+
+        with ThreadPoolExecutor() as pool:
+            workers = [pool.submit(self.receive, message(1), handler=slow,
+                                   db=self.connect()) for _ in range(2)]
+            rig.wait_for(lambda: inside.is_set() and self.sql(
+                "SELECT 1 FROM pg_locks WHERE NOT granted"), "one waits")
+            self.assertEqual(self.receive(question([1, 1])), [[]])
+            release.set()
+        self.assertEqual([worker.result() for worker in workers], [[], []])
+        self.assertEqual(self.sql("SELECT n FROM effect"), [1])
+
+    def test_the_ids_of_the_old_example_can_be_kept(self):
+        self.sql("CREATE TABLE seen AS"
+                 " SELECT '/gateways/a' AS source, 'id1' AS id")
+        script, = pages.blocks(pages.read("port/backend/README.md"), "pgsql")
+        backend.postgresql().sql(script)
+        self.receive(*(message(n, source="/gateways/a") for n in (1, 2)))
+        self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id2"])
+
+
+if __name__ == "__main__":
+    logging.disable()
+    rig.main()
