@@ -51,8 +51,9 @@ def parse() -> Namespace:
                          help="serve HTTP, by default on 127.0.0.1")
     dead = verb("dead", "List, retry or discard dead letters.")
     dead.add_argument("action", choices=("list", "retry", "discard"))
-    dead.add_argument("numbers", type=count, nargs="*", metavar="NUMBER",
-                      default=[], help="as in the list")
+    # With "*", Python 3.11 accepts no numbers after an option.
+    dead.add_argument("numbers", type=count, nargs="+", metavar="NUMBER",
+                      default=[], help="as in the list").required = False
     dead.add_argument("--all", action="store_true", help="every dead letter")
     verb("forget", "Remove a retired gateway. If it returns, its old messages"
          " can be applied again.").add_argument("gateway")

@@ -183,7 +183,7 @@ class Short(Case):
         self.assertRegex(self.call("dead", "list"),
                          r"\n1 .* gw/a/data +KeyError: 'no such sensor'\n$")
         Path("raise").unlink()
-        self.call("dead", "retry", "1")
+        self.call("dead", "retry", "--db=backend.db", "1")
         self.assertEqual(self.rows(3, "SELECT payload FROM effect"),
                          [(b"crash",), (b"good",), (b"raise",)])
         self.call("forget", "a")
