@@ -724,7 +724,7 @@ CREATE TRIGGER postbag_skip_urgent AFTER INSERT ON outbox
 -- While free space is short
 
 CREATE TRIGGER outbox_limit_room BEFORE INSERT ON outbox
-   WHEN NEW.boot IS NULL
+   WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1)
    BEGIN UPDATE outbox_meta SET value = value - iif(key = 'room_small', 2, 1) *
    length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '') ||
    ifnull(NEW.type, '') || ifnull(NEW.content_type, '') || ifnull(NEW.coalesce,
@@ -734,21 +734,22 @@ CREATE TRIGGER outbox_limit_room BEFORE INSERT ON outbox
    'room_large');
    SELECT RAISE(ABORT,
    'postbag: outbox is full: the file system has no room for this much at once')
-   WHERE length(CAST(NEW.payload AS BLOB)) BETWEEN 1 + (SELECT max(value -
-   iif(key = 'room_small', small, large)) FROM (SELECT 2 * b + 128 * n AS
-   small, b + 2176 * n AS large FROM (SELECT ((SELECT bytes FROM outbox_sum
-   ORDER BY seq DESC LIMIT 1) + (SELECT ifnull(sum(length(CAST(topic AS BLOB))
-    + iif(typeof(payload) = 'blob', length(payload),        length(CAST(payload
-   AS BLOB)))), 0) FROM outbox  WHERE seq > (SELECT max(seq) FROM outbox_sum)))
-   AS b, (SELECT ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1)) CROSS JOIN
-   outbox_meta WHERE key IN ('room_small', 'room_large')) AND (SELECT value
-   FROM outbox_meta WHERE key = 'max_payload');
+   WHERE length(CAST(NEW.payload AS BLOB)) BETWEEN iif(NEW.priority > 0, 8192,
+   1) + (SELECT max(value - iif(key = 'room_small', small, large)) FROM (SELECT
+   2 * b + 128 * n AS small, b + 2176 * n AS large FROM (SELECT ((SELECT bytes
+   FROM outbox_sum ORDER BY seq DESC LIMIT 1) + (SELECT
+   ifnull(sum(length(CAST(topic AS BLOB))  + iif(typeof(payload) = 'blob',
+   length(payload),        length(CAST(payload AS BLOB)))), 0) FROM outbox
+    WHERE seq > (SELECT max(seq) FROM outbox_sum))) AS b, (SELECT
+   ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1)) CROSS JOIN outbox_meta WHERE
+   key IN ('room_small', 'room_large')) AND (SELECT value FROM outbox_meta
+   WHERE key = 'max_payload');
    END;
 
 -- While free space is below min_free_bytes
 
 CREATE TRIGGER outbox_limit_room BEFORE INSERT ON outbox
-   WHEN NEW.boot IS NULL
+   WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1)
    BEGIN SELECT RAISE(ABORT,
    'postbag: outbox is full: no more than min_free_bytes are free on the file system');
    END;

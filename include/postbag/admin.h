@@ -49,6 +49,10 @@ struct postbag_admin_config {
     /** For postbag_admin_init(): told about dropped tables.  May be NULL. */
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx; /**< passed to log */
+    /** For postbag_admin_init(): 1 chooses incremental auto-vacuum, so that the
+        file shrinks after a drain.  A database with tables but without
+        auto-vacuum gives EINVAL. */
+    size_t auto_vacuum;
 };
 
 /**

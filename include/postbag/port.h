@@ -161,6 +161,10 @@ struct postbag_port {
         it, on its thread.  In between, a POSTBAG_WORKER_THREAD should block
         only the signals that the application blocks. */
     void (*in_handler)(void *ctx, int is_inside);
+    /** OPTIONAL.  Resize the spare file beside the database at `path`, which
+        only occupies disk space.  0 deletes it; a negative size changes
+        nothing.  Returns its size afterwards, also after a failure. */
+    int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
 };
 
 #ifdef __cplusplus

@@ -51,6 +51,9 @@ void postbag__linux_thread_join(void *ctx, struct postbag_thread *t);
 /* signals.c */
 void postbag__linux_in_handler(void *ctx, int is_inside);
 
+/* spare.c */
+int64_t postbag__linux_resize_spare(void *ctx, const char *path, int64_t bytes);
+
 /* lock.c */
 int postbag__linux_lock_file(
     void *ctx, const char *path, struct postbag_lock **out);

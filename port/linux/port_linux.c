@@ -67,6 +67,7 @@ static const struct postbag_port v4 = {
     .guard_check = postbag__linux_guard_check,
     .guard_free = postbag__linux_guard_free,
     .in_handler = postbag__linux_in_handler,
+    .resize_spare = postbag__linux_resize_spare,
 };
 
 const struct postbag_port *postbag_linux_port_v4(void)

@@ -15,7 +15,7 @@
 #include "db/write_turn.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
-#include "outbox/room.h"
+#include "outbox/spare.h"
 #include "outbox/writer.h"
 #include "query/finding_store.h"
 #include "query/inspect_store.h"
@@ -456,6 +456,8 @@ static int purge_all(
 
     p.takes_newest = is_short;
     if (err == POSTBAG_OK && is_short)
+        err = postbag__spare_adjust(&a->db, a->port, 1);
+    if (err == POSTBAG_OK && is_short)
         err = bound_wal(a, second, 1);
     while (err == POSTBAG_OK && p.more && left > 0) {
         p.max_rows = (uint32_t)(left < rows ? left : rows);
@@ -466,7 +468,10 @@ static int purge_all(
         left -= p.deleted;
         err = bound_wal(a, second, is_short ? SHORT_PURGE_ROWS : WAL_FRAMES);
     }
-    return err == POSTBAG_OK && is_short ? empty_wal(a, second) : err;
+    if (err != POSTBAG_OK || !is_short)
+        return err;
+    err = empty_wal(a, second);
+    return err == POSTBAG_OK ? postbag__spare_adjust(&a->db, a->port, 0) : err;
 }
 
 int postbag_admin_purge(

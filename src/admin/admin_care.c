@@ -8,6 +8,7 @@
 #include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"
+#include "outbox/spare.h"
 #include "postbag/admin.h"
 #include "query/status_store.h"
 #include "recovery/vacuum.h"
@@ -225,12 +226,17 @@ static int file_bytes(struct db *db, int64_t *out)
 }
 
 /* The WAL then has the whole database once more, so it is cut, too. */
-static int vacuum(struct db *db, int64_t *before, int64_t *after)
+static int vacuum(struct db *db, const struct postbag_port *port,
+    int64_t *before, int64_t *after)
 {
     int err = postbag__schema_check(db);
 
     if (err == POSTBAG_OK)
         err = file_bytes(db, before);
+    if (err == POSTBAG_OK && postbag__resize_spare(port, db, -1) > 0) {
+        (void)postbag__resize_spare(port, db, 0);
+        err = postbag__wal_truncate(db);
+    }
     if (err == POSTBAG_OK)
         err = postbag__vacuum(db);
     if (err == POSTBAG_ENOSPC) { /* its WAL has taken all that was free */
@@ -241,6 +247,8 @@ static int vacuum(struct db *db, int64_t *before, int64_t *after)
     }
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA main.wal_checkpoint(TRUNCATE)");
+    if (err == POSTBAG_OK)
+        err = postbag__spare_adjust(db, port, 0);
     return err == POSTBAG_OK ? file_bytes(db, after) : err;
 }
 
@@ -264,7 +272,7 @@ int postbag_admin_vacuum(const struct postbag_admin_config *config,
         err = postbag__db_open(
             &db, c.db_path, DB_ALONE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
     if (err == POSTBAG_OK)
-        err = vacuum(&db, &before, &after);
+        err = vacuum(&db, c.port, &before, &after);
     if (err == POSTBAG_EBUSY)
         (void)postbag__fail(&db.fault, err,
             "the database is in use: stop the relay and the application first");

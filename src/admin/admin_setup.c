@@ -15,6 +15,7 @@
 #include "base/error.h"
 #include "base/side_file.h"
 #include "db/query.h"
+#include "outbox/spare.h"
 #include "postbag/admin.h"
 #include "recovery/recovery.h"
 #include "recovery/recreate.h"
@@ -27,16 +28,16 @@ static int is_page_size(size_t bytes)
     return bytes >= 512 && bytes <= 65536 && (bytes & (bytes - 1)) == 0;
 }
 
-/* The page size takes effect with the first write to an empty file. */
-static int request_page_size(
-    struct db *db, const struct postbag_admin_config *c)
+/* These take effect with the first write to an empty file. */
+static int request_layout(struct db *db, const struct postbag_admin_config *c)
 {
-    char sql[80];
+    char sql[100];
     int err = postbag__db_open_backed(db, c->port, c->db_path,
         DB_SCRATCH | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 
     (void)snprintf(sql, sizeof(sql),
-        "PRAGMA page_size=%zu; BEGIN IMMEDIATE; COMMIT", c->page_bytes);
+        "PRAGMA page_size=%zu;%s BEGIN IMMEDIATE; COMMIT", c->page_bytes,
+        c->auto_vacuum ? "PRAGMA auto_vacuum=2;" : "");
     return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
 }
 
@@ -45,7 +46,8 @@ static int request_page_size(
 static int open_new(struct db *db, const struct postbag_admin_config *c)
 {
     struct db first = {0};
-    int err = c->page_bytes == 0 ? POSTBAG_OK : request_page_size(&first, c);
+    int err = c->page_bytes == 0 && !c->auto_vacuum ? POSTBAG_OK
+                                                    : request_layout(&first, c);
 
     *db = (struct db){.fault = first.fault};
     if (err == POSTBAG_OK)
@@ -67,6 +69,18 @@ static int check_page_size(struct db *db, size_t wanted)
         (long long)bytes);
 }
 
+static int check_auto_vacuum(struct db *db)
+{
+    int64_t mode = 0;
+    int err = postbag__db_pragma(db, "main.auto_vacuum", &mode);
+
+    if (err != POSTBAG_OK || mode != 0)
+        return err;
+    return postbag__fail(&db->fault, POSTBAG_EINVAL,
+        "the database exists without auto-vacuum: first run"
+        " PRAGMA auto_vacuum = INCREMENTAL; VACUUM");
+}
+
 int postbag_admin_init(const struct postbag_admin_config *config,
     uint32_t max_payload, struct postbag_fault *why)
 {
@@ -85,11 +99,15 @@ int postbag_admin_init(const struct postbag_admin_config *config,
     err = open_new(&db, &c);
     if (err == POSTBAG_OK && c.page_bytes != 0)
         err = check_page_size(&db, c.page_bytes);
+    if (err == POSTBAG_OK && c.auto_vacuum)
+        err = check_auto_vacuum(&db);
     if (err == POSTBAG_OK)
         err = postbag__recreate(
             &db, c.port, &(struct log){c.log, c.log_ctx}, NULL);
     if (err == POSTBAG_OK)
         err = postbag__schema_ensure(&db, max_payload);
+    if (err == POSTBAG_OK)
+        err = postbag__spare_adjust(&db, c.port, 0);
     postbag__db_close(&db);
     return err == POSTBAG_OK ? err : postbag__pass(why, &db.fault);
 }
@@ -283,8 +301,10 @@ static int lay_out_alone(const struct postbag_admin_config *c, int64_t db_bytes,
 
     if (err == POSTBAG_OK)
         err = postbag__damage_count(&l.db, &l.repairs);
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK) {
+        (void)postbag__resize_spare(c->port, &l.db, 0);
         err = lay_out(&l, c, db_bytes, wal_bytes);
+    }
     if (err == POSTBAG_EBUSY)
         (void)postbag__fail(&l.db.fault, err,
             "the database is in use: stop the relay and the application first");
@@ -314,6 +334,8 @@ int postbag_prepare(const struct postbag_admin_config *config, int64_t db_bytes,
         return err;
     err = postbag__db_open_backed(&shm, c.port, c.db_path,
         DB_WRITE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
+    if (err == POSTBAG_OK)
+        err = postbag__spare_adjust(&shm, c.port, 0);
     postbag__db_close(&shm);
     return err == POSTBAG_OK ? err : postbag__pass(why, &shm.fault);
 }

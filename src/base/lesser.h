@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The minimum of two numbers. */
+/* The minimum and the maximum of two numbers. */
 #ifndef POSTBAG_SRC_BASE_LESSER_H
 #define POSTBAG_SRC_BASE_LESSER_H
 
@@ -8,6 +8,11 @@
 static inline int64_t lesser(int64_t a, int64_t b)
 {
     return a < b ? a : b;
+}
+
+static inline int64_t greater(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
 }
 
 #endif

@@ -32,7 +32,8 @@ static int cli_version(const struct args *args)
 }
 
 const struct command command_table[] = {
-    {"init", "DB", 1, 1, " max-payload page-size prepare profile dest sql" OPEN,
+    {"init", "DB", 1, 1,
+        " max-payload page-size auto-vacuum prepare profile dest sql" OPEN,
         "347", "postbag init gw.db --profile aws",
         "Create the Postbag tables in a database.\n"
         "The database may be new or hold the application's tables.\n"

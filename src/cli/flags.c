@@ -38,6 +38,8 @@ const struct flag flags[] = {
     {"page-size", 0, SIZE(page_size), 512, 65536,
         {"BYTES", NULL,
             "page size of a new database, a power of two (default 4096)"}},
+    {"auto-vacuum", 0, SWITCH(auto_vacuum),
+        {"", NULL, "let a new database shrink after a drain"}},
     {"size", 0, SIZE(size), 1, BENCH_MAX_PAYLOAD,
         {"BYTES", NULL, "payload size (default 256)"}},
     {"per-day", 0, NUMBER(per_day), 1, 10000000,

@@ -236,6 +236,17 @@ int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     return postbag__db_file_bytes(checkpoints) > size;
 }
 
+void postbag__db_grow_to(struct db *db, int64_t bytes)
+{
+    sqlite3_file *file = postbag__db_file(db);
+
+    if (checkpoint_lock(db, SQLITE_SHM_LOCK) != SQLITE_OK)
+        return;
+    allocate_file(file, 1, 0, bytes);
+    set_chunk(file, 0);
+    (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
+}
+
 /* A complete checkpoint truncates the file to its pages, rounded up to a chunk.
  * So the chunk becomes the size to keep; above 2 GiB it is halved to fit an
  * int. */

@@ -51,6 +51,8 @@ int postbag__db_is_too_large(
  * Returns 1 if the file has grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
+/* Allocates at least so much, if there is space and no checkpoint runs. */
+void postbag__db_grow_to(struct db *db, int64_t bytes);
 /* Between these two calls, checkpoints on `checkpoints` do not cut the file
  * below *keep_out.  db must hold the write lock: if the database grew
  * meanwhile, a checkpoint could double the file.  Pass that size to the second

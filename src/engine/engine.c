@@ -33,6 +33,29 @@ static int open_shared(struct engine *e)
     return POSTBAG_OK;
 }
 
+static int set_up_tables(struct engine *e)
+{
+    const struct postbag_config *c = e->ctx.config;
+    int err = postbag__recreate(&e->db, c->port, &e->log, c->dest);
+
+    if (err == POSTBAG_OK)
+        err = postbag__schema_ensure(&e->db, c->max_payload);
+    if (err == POSTBAG_OK)
+        err = postbag__settings_store(&e->settings);
+    return err;
+}
+
+/* The WAL may have filled the disk while no relay ran. */
+static int set_up_after_checkpoint(struct engine *e)
+{
+    const struct postbag_fault first = e->db.fault;
+
+    if (postbag__spare_adjust(&e->db, e->ctx.port, 0) != POSTBAG_OK ||
+        postbag__exec(&e->db, "PRAGMA main.wal_checkpoint(FULL)") != POSTBAG_OK)
+        return postbag__pass(&e->db.fault, &first);
+    return set_up_tables(e);
+}
+
 static int open_database(struct engine *e)
 {
     const struct postbag_config *c = e->ctx.config;
@@ -44,12 +67,11 @@ static int open_database(struct engine *e)
         DB_CREATE | e->shared.traits, DB_NORMAL, OPEN_BUSY_MS);
     if (err == POSTBAG_OK)
         err = postbag__db_check_writable(&e->db);
-    if (err == POSTBAG_OK)
-        err = postbag__recreate(&e->db, c->port, &e->log, c->dest);
-    if (err == POSTBAG_OK)
-        err = postbag__schema_ensure(&e->db, c->max_payload);
-    if (err == POSTBAG_OK)
-        err = postbag__settings_store(&e->settings);
+    if (err != POSTBAG_OK)
+        return err;
+    err = set_up_tables(e);
+    if (err == POSTBAG_ENOSPC)
+        err = set_up_after_checkpoint(e);
     if (err == POSTBAG_OK)
         err = postbag__witness_open(&e->witness, &e->db, c->port, &e->log);
     /* from here on a step reports a deadline instead of waiting */
@@ -277,6 +299,8 @@ static int start_serving(struct engine *e, int64_t now_us)
     }
     e->losses.read_s = 0; /* the previous owner may have just saved some */
     postbag__losses_step(&e->losses, now_us, 1, 0);
+    e->reclaim =
+        (struct reclaim){.sender = &e->sender, .housekeeper = &e->housekeeper};
     postbag__detach_begin(&e->detach, now_us);
     postbag__outbound_start(&e->outbound, now_us);
     postbag__inbound_start(&e->inbound, now_us);
@@ -405,6 +429,18 @@ static void queue_replies(struct engine *e, int64_t now_us, int changed)
         handle_error(e, now_us, "queue kept replies", count);
 }
 
+static void reclaim(
+    struct engine *e, int64_t now_us, const struct housekeeper_news *news)
+{
+    int err = postbag__reclaim_step(&e->reclaim, now_us,
+        e->out.link.state != LINK_OFF && !news->is_damaged);
+
+    if (err == POSTBAG_ENOSPC)
+        postbag__housekeeper_note_full(&e->housekeeper, now_us);
+    if (err != POSTBAG_EFENCED) /* the lease's own step notices that */
+        handle_error(e, now_us, "make room", err);
+}
+
 /* The jobs that need no lease.  Returns the housekeeper's error. */
 static int maintain(
     struct engine *e, int64_t now_us, int changed, unsigned reasons)
@@ -433,6 +469,7 @@ static int maintain(
             postbag__redelivery_needs_wal(&e->inbound.redelivery, now_us)};
     err = postbag__housekeeper_step(&e->housekeeper, now_us, &news);
     handle_error(e, now_us, "housekeeping", err);
+    reclaim(e, now_us, &news);
     handle_error(e, now_us, "read the outbox's fill level",
         postbag__alarm_step(&e->alarm, now_us, changed));
     return err;
@@ -455,6 +492,7 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     at = earlier(at, postbag__inbound_deadline(&e->inbound));
     if (!e->lease.is_owner)
         return at;
+    at = earlier(at, reclaim_deadline(&e->reclaim));
     at = earlier(at, postbag__detach_deadline(&e->detach));
     return earlier(
         at, postbag__outbound_deadline(&e->outbound, now_us, e->is_draining));

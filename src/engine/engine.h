@@ -18,6 +18,7 @@
 #include "db/watch.h"
 #include "engine/inbound.h"
 #include "engine/outbound.h"
+#include "engine/reclaim.h"
 #include "engine/repair.h"
 #include "maintenance/alarm.h"
 #include "maintenance/detach.h"
@@ -41,6 +42,7 @@ struct engine {
     struct losses losses;
 
     struct housekeeper housekeeper;
+    struct reclaim reclaim;
     struct detach detach;
     struct file_witness witness;
     struct alarm alarm;

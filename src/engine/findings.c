@@ -56,11 +56,6 @@ void postbag__findings_take_stats(
 
 /* ---- from the database ---- */
 
-static int64_t greater(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Bulk is due from when its window opens, and stays due if that left it behind.
  * The wait for a fuller batch is no delay either. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,

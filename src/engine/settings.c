@@ -6,6 +6,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/lesser.h"
 #include "inbox/identity_options.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/dest_store.h"
@@ -261,17 +262,46 @@ static int store_inbox_limits(const struct engine_context *ctx)
     return POSTBAG_OK;
 }
 
-/* Only a warning: a database in RAM spares the flash and survives a crash. */
-static void warn_if_in_ram(const struct engine_context *ctx)
+/* A row takes up to twice its bytes in the file, and seldom less than 128. */
+static void warn_if_too_large(const struct engine_context *ctx, int64_t space,
+    const char *prefix, uint32_t rows, uint32_t bytes)
 {
+    int has_bytes = bytes != 0 && bytes != POSTBAG__NO_LIMIT;
+    int has_rows = rows != 0 && rows != POSTBAG__NO_LIMIT;
+
+    if (has_bytes ? 2 * (int64_t)bytes > space
+                  : has_rows && 128 * (int64_t)rows > space)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "%smax_%s (%lu) may not fit: the disk has %lld bytes for the "
+            "database, so it can be full first",
+            prefix, has_bytes ? "bytes" : "rows",
+            (unsigned long)(has_bytes ? bytes : rows), (long long)space);
+}
+
+/* Only warnings: a database in RAM spares the flash and survives a crash. */
+static void warn_of_disk(
+    const struct engine_context *ctx, const struct limits *l)
+{
+    const struct postbag_config *c = ctx->config;
     const struct postbag_port *port = ctx->port;
     struct postbag_room room = {0};
+    int64_t space = 0;
 
-    if (port->room != NULL &&
-        port->room(port->ctx, postbag__db_path(ctx->db), &room) == POSTBAG_OK &&
-        room.is_in_ram)
+    if (port->room == NULL ||
+        port->room(port->ctx, postbag__db_path(ctx->db), &room) != POSTBAG_OK)
+        return;
+    if (room.is_in_ram)
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_ESTORAGE,
             "the database is in RAM (tmpfs): a reboot loses queued messages");
+    if (postbag__wal_bytes(ctx->db, &space) != POSTBAG_OK)
+        return;
+    space += room.free_bytes + postbag__db_file_bytes(ctx->db) +
+             postbag__resize_spare(port, ctx->db, -1);
+    space = greater(space - c->min_free_bytes, 0);
+    warn_if_too_large(ctx, space, "", l->max_rows, l->max_bytes);
+    warn_if_too_large(ctx, space, "held_", c->held_max_rows, c->held_max_bytes);
+    warn_if_too_large(
+        ctx, space, "inbox_", c->inbox_max_rows, c->inbox_max_bytes);
 }
 
 static void warn_if_inherited(const struct engine_context *ctx,
@@ -294,7 +324,7 @@ static int store_limits(const struct engine_context *ctx)
 
     if (err != POSTBAG_OK)
         return err;
-    warn_if_in_ram(ctx);
+    warn_of_disk(ctx, &now);
     warn_if_inherited(ctx, "max_rows", ctx->config->max_rows, now.max_rows);
     warn_if_inherited(ctx, "max_bytes", ctx->config->max_bytes, now.max_bytes);
     log_limit_change(ctx, "max_rows", was.max_rows, now.max_rows);

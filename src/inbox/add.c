@@ -9,7 +9,8 @@
 #include "base/error.h"
 #include "db/query.h"
 #include "db/wal.h"
-#include "inbox/inbox_limit.h"
+#include "inbox/inbox_room.h"
+#include "outbox/pressure_store.h"
 #include "outbox/writer.h"
 
 /* The id starts with the time, so that new rows share a page of its index. */
@@ -53,6 +54,11 @@ static int check_limits(
             &db->fault, POSTBAG_ETOOBIG, "payload is larger than max_payload");
     if (err == POSTBAG_OK)
         err = postbag__inbox_fill(db, &fill);
+    /* forwarded messages are bulk: they must not shut out commands */
+    if (strncmp(c->consumer, "forward/", strlen("forward/")) == 0) {
+        fill.max_rows = postbag__bulk_part(fill.max_rows);
+        fill.max_bytes = postbag__bulk_part(fill.max_bytes);
+    }
     if (fill.max_rows > 0 && fill.rows >= fill.max_rows)
         return postbag__fail(&db->fault, POSTBAG_EFULL,
             "inbox is full: inbox_max_rows (%lld) are unfinished",
@@ -61,10 +67,9 @@ static int check_limits(
         return postbag__fail(&db->fault, POSTBAG_EFULL,
             "inbox is full: inbox_max_bytes (%lld) are unfinished",
             (long long)fill.max_bytes);
-    return err == POSTBAG_OK
-               ? postbag__room_check_inbox(&w->gauge.room, (int64_t)bytes,
-                     postbag__inbox_has_backlog(&fill))
-               : err;
+    return err == POSTBAG_OK ? postbag__inbox_check_room(
+                                   &w->gauge.room, &fill, (int64_t)bytes)
+                             : err;
 }
 
 static int insert(

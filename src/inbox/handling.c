@@ -22,6 +22,7 @@
 #include "base/utf8.h"
 #include "db/wal.h"
 #include "db/write_turn.h"
+#include "inbox/inbox_room.h"
 #include "inbox/reply.h"
 #include "outbox/writer.h"
 
@@ -576,6 +577,9 @@ static int handle_next(struct handling *h, const struct consumer *consumer,
         *did_out = 1;
         return record_failure(h, &row, &refusal);
     }
+    err = postbag__inbox_check_reply_room(&h->writer->gauge.room);
+    if (err != POSTBAG_OK)
+        return abandon(h, postbag__pass(&h->db.fault, &h->writer->db.fault));
     err = count_attempt_first(h, &row, *is_proven, &found);
     if (err != POSTBAG_OK || !found)
         return abandon(h, err);

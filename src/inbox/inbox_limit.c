@@ -13,17 +13,20 @@ int postbag__has_kept_table(struct db *db)
 
 /* From the first and the last row, without a scan.  Urgent replies that have
  * overtaken the first still count. */
-static int add_kept_replies(struct db *db, struct inbox_fill *to)
+int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {
     struct stmt s;
-    int err = postbag__select(db, &s,
+    int err;
+
+    if (!postbag__has_kept_table(db))
+        return POSTBAG_OK;
+    err = postbag__select(db, &s,
         "SELECT z.n - a.n + 1, z.total - a.total + length(CAST(a.payload AS"
         " BLOB)) + ifnull(length(CAST(a.headers AS BLOB)), 0)"
         " FROM main.inbox_reply a, main.inbox_reply z"
         " WHERE a.n = (SELECT min(n) FROM main.inbox_reply)"
         " AND z.n = (SELECT max(n) FROM main.inbox_reply)",
         NULL);
-
     if (err == 1) {
         to->rows += postbag__col_i64(&s, 0);
         to->bytes += postbag__col_i64(&s, 1);
@@ -35,7 +38,8 @@ static int add_kept_replies(struct db *db, struct inbox_fill *to)
 int postbag__inbox_fill_prepare(struct db *db, struct stmt *s)
 {
     return postbag__prepare(db, s,
-        "SELECT open_rows, open_bytes, max_rows, max_bytes, forgotten"
+        "SELECT open_rows, open_bytes, max_rows, max_bytes, forgotten, "
+        "done_rows"
         " FROM main.inbox_sum");
 }
 
@@ -53,9 +57,9 @@ int postbag__inbox_fill_read(struct stmt *s, struct inbox_fill *out)
     out->max_rows = postbag__col_i64(s, 2);
     out->max_bytes = postbag__col_i64(s, 3);
     out->forgotten = postbag__col_i64(s, 4);
+    out->done_rows = postbag__col_i64(s, 5);
     postbag__reset(s);
-    return postbag__has_kept_table(s->db) ? add_kept_replies(s->db, out)
-                                          : POSTBAG_OK;
+    return postbag__add_kept_replies(s->db, out);
 }
 
 int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
@@ -68,13 +72,6 @@ int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
     err = postbag__inbox_fill_read(&s, out);
     postbag__finalize(&s);
     return err;
-}
-
-int postbag__inbox_has_backlog(const struct inbox_fill *f)
-{
-    enum { BACKLOG_ROWS = 256, BACKLOG_BYTES = 64 * 1024 };
-
-    return f->rows > BACKLOG_ROWS || f->bytes > BACKLOG_BYTES;
 }
 
 static int store(struct db *db, const struct inbox_fill *f)

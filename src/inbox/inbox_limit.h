@@ -14,11 +14,15 @@ struct inbox_fill {
     int64_t bytes;     /* of their payloads and headers */
     int64_t max_rows;  /* 0: any number */
     int64_t max_bytes; /* 0: any number */
+    int64_t done_rows;
     int64_t forgotten; /* done rows that went before their time */
 };
 
 /* By the schema as the last statement saw it. */
 int postbag__has_kept_table(struct db *db);
+/* Adds the rows and bytes of the kept replies. */
+POSTBAG_CHECK int postbag__add_kept_replies(
+    struct db *db, struct inbox_fill *to);
 
 /* The query for postbag__inbox_fill_read; finalize it. */
 POSTBAG_CHECK int postbag__inbox_fill_prepare(struct db *db, struct stmt *s);
@@ -34,7 +38,5 @@ POSTBAG_CHECK int postbag__inbox_fill(struct db *db, struct inbox_fill *out);
  * succeeds. */
 POSTBAG_CHECK int postbag__inbox_limits_take(struct db *db, uint32_t max_rows,
     uint32_t max_bytes, struct inbox_fill *was, struct inbox_fill *now);
-/* Is so much unfinished that more should not take the last of a small disk? */
-int postbag__inbox_has_backlog(const struct inbox_fill *f);
 
 #endif

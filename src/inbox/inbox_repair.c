@@ -96,7 +96,7 @@ int postbag__inbox_discard(struct db *db,
 {
     struct stmt s;
     int err = postbag__prepare(db, &s,
-        "UPDATE main.inbox SET" POSTBAG__INBOX_SHRINK
+        "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
         ", error = 'discarded', processed_ms = ?5, boot = ?6,"
         " mono_ms = ?7" CHOSEN("state IN ('due', 'deferred')"));
 

@@ -171,7 +171,35 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     return POSTBAG_OK;
 }
 
+/* Stored replies only answer repeats, but the result of a claim is the
+ * application's data until its id may go. */
+#define YIELDS "length(result) > 256 AND (reply NOT NULL OR {age} > ?6)"
+
+int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
+    int64_t after, int64_t *arrival_out)
+{
+    const struct range r = {after, after + p->rows};
+
+    return POSTBAG__FIND(db, arrival_out,
+        SQL_WITH(parts, "SELECT arrival FROM {done_in_range} AND " YIELDS
+                        " ORDER BY arrival"),
+        RANGE_ARGS(&r, p->now, p->keep_ms));
+}
+
 /* ---- dead commands ----------------------------------------------------- */
+
+int postbag__inbox_discard_dead(
+    struct db *db, const struct moment *now, int64_t upto, int64_t rows)
+{
+    return POSTBAG__RUN(db,
+        "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
+        ", processed_ms = ?3, boot = ?4, mono_ms = ?5,"
+        " error = 'dropped: ' || ifnull(error, 'dead')"
+        " WHERE arrival IN (SELECT arrival FROM main.inbox WHERE state = 'dead'"
+        "  AND arrival <= ?1 ORDER BY arrival LIMIT ?2)",
+        SQL_INT(upto), SQL_INT(rows), SQL_INT(now->wall_ms),
+        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms));
+}
 
 int postbag__inbox_cap_dead(
     struct db *db, const struct inbox_purge *p, int64_t *discarded_out)
@@ -189,14 +217,7 @@ int postbag__inbox_cap_dead(
     err = postbag__begin(db, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__RUN(db,
-        "UPDATE main.inbox SET" POSTBAG__INBOX_SHRINK
-        ", processed_ms = ?3, boot = ?4, mono_ms = ?5,"
-        " error = 'dropped: ' || ifnull(error, 'dead')"
-        " WHERE arrival IN (SELECT arrival FROM main.inbox WHERE state = 'dead'"
-        "  AND arrival <= ?1 ORDER BY arrival LIMIT ?2)",
-        SQL_INT(newest_excess), SQL_INT(p->rows), SQL_INT(p->now.wall_ms),
-        SQL_BLOB(p->now.boot, sizeof(p->now.boot)), SQL_INT(p->now.mono_ms));
+    err = postbag__inbox_discard_dead(db, &p->now, newest_excess, p->rows);
     count = postbag__changes(db);
     err = postbag__db_end(db, err);
     if (err == POSTBAG_OK)

@@ -86,4 +86,15 @@ POSTBAG_CHECK int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
 POSTBAG_CHECK int postbag__inbox_cap_dead(
     struct db *db, const struct inbox_purge *p, int64_t *discarded_out);
 
+/* ---- for inbox_yield.c ---- */
+
+/* Discards so many of the oldest dead commands up to that arrival, in the
+ * caller's transaction. */
+POSTBAG_CHECK int postbag__inbox_discard_dead(
+    struct db *db, const struct moment *now, int64_t upto, int64_t rows);
+/* Finds a large result that may yield, in the next p->rows arrivals.  1, 0 or an
+ * error. */
+POSTBAG_CHECK int postbag__inbox_find_result(struct db *db,
+    const struct inbox_purge *p, int64_t after, int64_t *arrival_out);
+
 #endif

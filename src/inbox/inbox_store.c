@@ -37,6 +37,12 @@
     ", key_version, previous_version, expires_ms, boot, " \
     "mono_ms," SENT "," POSTBAG__INBOX_DAMAGE "," EXPIRY
 
+#define DONE(repack) \
+    "UPDATE main.inbox SET" repack POSTBAG__INBOX_SHRINK \
+    ", processed_ms = ?2, boot = ?4, mono_ms = ?5," \
+    " attempts = attempts + ?3, error = NULL" \
+    " WHERE arrival = ?1 AND state = 'due'"
+
 static const char *const texts[INBOX_STATEMENTS] = {
     [INBOX_NEXT] =
         "SELECT " COLUMNS
@@ -51,10 +57,11 @@ static const char *const texts[INBOX_STATEMENTS] = {
     [INBOX_EARLIEST] = "SELECT min(due_ms) FROM main.inbox WHERE consumer = ?1"
                        " AND " UNFINISHED " AND due_boot = ?2 AND due_ms > ?3"
                        " AND due_ms <= ?4",
-    [INBOX_DONE] = "UPDATE main.inbox SET" POSTBAG__INBOX_SHRINK
-                   ", processed_ms = ?2, boot = ?4, mono_ms = ?5,"
-                   " attempts = attempts + ?3, error = NULL"
-                   " WHERE arrival = ?1 AND state = 'due'",
+    /* the next arrival fills the page of the newest row */
+    [INBOX_DONE] =
+        DONE("") " AND (?1 = (SELECT max(arrival) FROM main.inbox)"
+                 " OR length(payload) + ifnull(length(headers), 0) <= 512)",
+    [INBOX_DONE_REPACKED] = DONE(POSTBAG__INBOX_REPACK),
     [INBOX_RETRY] =
         "UPDATE main.inbox SET attempts = max(attempts + ?5, 0), due_boot = ?2,"
         " due_ms = ?3, error = ?4 WHERE arrival = ?1 AND state = 'due'",
@@ -359,14 +366,19 @@ static int change_one(struct inbox_store *s, struct stmt *change)
 int postbag__inbox_done(struct inbox_store *s, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {
-    struct stmt *done;
-    int err = use(s, INBOX_DONE, &done);
+    int err = POSTBAG_ENOTFOUND;
 
-    if (err != POSTBAG_OK)
-        return err;
-    return change_one(s, POSTBAG__BIND(done, SQL_INT(arrival),
-                             SQL_INT(now->wall_ms), SQL_INT(add_attempts),
-                             SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms)));
+    for (int i = 0; i < 2 && err == POSTBAG_ENOTFOUND; i++) {
+        struct stmt *done;
+
+        err = use(s, i == 0 ? INBOX_DONE : INBOX_DONE_REPACKED, &done);
+        if (err == POSTBAG_OK)
+            err = change_one(
+                s, POSTBAG__BIND(done, SQL_INT(arrival), SQL_INT(now->wall_ms),
+                       SQL_INT(add_attempts), SQL_BLOB(now->boot, 16),
+                       SQL_INT(now->mono_ms)));
+    }
+    return err;
 }
 
 int postbag__inbox_retry(struct inbox_store *s, int64_t arrival,

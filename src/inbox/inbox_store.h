@@ -29,6 +29,13 @@
     " response_topic = NULL, correlation_data = NULL, headers = NULL," \
     " expires_ms = NULL, due_boot = NULL, due_ms = NULL"
 
+/* SQLite merges pages only after a DELETE, which setting the key implies.
+ * Otherwise a row that shrinks keeps its page.  It costs a write to the index. */
+#define POSTBAG__INBOX_REPACK " arrival = arrival,"
+
+/* The error of a done command whose stored reply has yielded to a full disk. */
+#define POSTBAG__REPLY_DELETED "'reply deleted'"
+
 /*
  * Damaged rows.  The table is STRICT, but SQLite checks types only on writes,
  * so a value of the wrong type means corruption.  Such a row is dead-lettered
@@ -85,6 +92,7 @@ enum inbox_statement {
     INBOX_RELOAD,
     INBOX_EARLIEST,
     INBOX_DONE,
+    INBOX_DONE_REPACKED,
     INBOX_RETRY,
     INBOX_DEAD,
     INBOX_STATEMENTS

@@ -19,6 +19,7 @@
 #include "db/query.h"
 #include "db/wal.h"
 #include "inbox/consumer_store.h"
+#include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"
 #include "outbox/writer.h"
 
@@ -93,9 +94,10 @@ static int find(struct postbag_writer *w, struct inbox_store *s,
             !postbag__inbox_is_expired(&row, &at)) {
             *out = row.command;
             err = postbag__command_copy(&w->pulled, out);
-            return err == POSTBAG_OK ? err
-                                     : postbag__fail(&w->db.fault, err,
-                                           "no memory for a command");
+            return err == POSTBAG_OK
+                       ? postbag__inbox_check_reply_room(&w->gauge.room)
+                       : postbag__fail(
+                             &w->db.fault, err, "no memory for a command");
         }
         postbag__inbox_release(s);
         err = bury(w, s, &row, &echo);

@@ -26,7 +26,7 @@
 #include "inbox/deferral.h"
 #include "inbox/duplicates.h"
 #include "inbox/headers.h"
-#include "inbox/inbox_limit.h"
+#include "inbox/inbox_room.h"
 #include "inbox/job_store.h"
 #include "inbox/refusal.h"
 #include "inbox/reply.h"
@@ -44,7 +44,7 @@ struct tally {
     char
         forbidden[128]; /* the reply topic of an accepted one, if not allowed */
     uint32_t withdrawn; /* jobs that the service no longer lists */
-    int has_backlog;    /* before this frame */
+    struct inbox_fill before; /* the inbox without this frame */
 };
 
 struct receiver {
@@ -350,8 +350,8 @@ static int store_row(struct receiver *r, const struct consumer *who,
     size_t bytes =
         a->payload_len + (a->headers == NULL ? 0 : strlen(a->headers));
     /* also for a duplicate: counting it rewrites the row */
-    int err = postbag__room_check_inbox(
-        &r->writer->gauge.room, (int64_t)bytes, t->has_backlog);
+    int err = postbag__inbox_check_room(
+        &r->writer->gauge.room, &t->before, (int64_t)bytes);
 
     if (err != POSTBAG_OK)
         return postbag__pass(&r->db.fault, &r->writer->db.fault);
@@ -468,10 +468,8 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
     struct view *v, struct tally *t)
 {
     const struct consumers *c = r->config.consumers;
-    struct inbox_fill before;
-    int err = postbag__inbox_fill_read(&r->fill, &before);
+    int err = postbag__inbox_fill_read(&r->fill, &t->before);
 
-    t->has_backlog = err == POSTBAG_OK && postbag__inbox_has_backlog(&before);
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         if (!is_for(r, &c->list[i], f->topic))
             continue;
@@ -479,7 +477,7 @@ static int store_all(struct receiver *r, const struct postbag_frame *f,
         if (err == POSTBAG_OK)
             err = store_for(r, &c->list[i], v->arrival, &v->identity, t);
     }
-    return err == POSTBAG_OK ? check_room(r, &before, t) : err;
+    return err == POSTBAG_OK ? check_room(r, &t->before, t) : err;
 }
 
 static int end(struct receiver *r, int err)

@@ -184,12 +184,15 @@ int postbag__reply_find(
     err = postbag__prepare(db, &out->row,
         "SELECT result" FIELDS
         " FROM main.inbox WHERE consumer = ?1 AND source = ?2 AND id = ?3"
-        " AND state = 'done' AND result IS NOT NULL AND typeof(reply) = 'text'"
-        " AND json_valid(reply)");
+        " AND state = 'done' AND (result IS NOT NULL AND typeof(reply) = 'text'"
+        " AND json_valid(reply) OR error = " POSTBAG__REPLY_DELETED ")");
     if (err != POSTBAG_OK)
         return err;
     postbag__inbox_bind_name(&out->row, a);
     err = postbag__row(&out->row);
+    if (err == 1 && postbag__col_is_null(&out->row, 0))
+        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+            "the stored reply was deleted when the disk was full");
     if (err == 1)
         read_message(out);
     return err;

@@ -3,6 +3,7 @@
 #include "maintenance/disk_space.h"
 
 #include "base/lesser.h"
+#include "outbox/spare.h"
 
 enum {
     KIB = 1024,
@@ -14,23 +15,22 @@ enum {
     LOW_US = 2 * 1000 * 1000
 };
 
-static int64_t greater(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 int postbag__disk_space_open(
     struct disk_space *s, struct db *db, struct shared *shared)
 {
+    int64_t auto_vacuum = 0;
     int err;
 
     *s = (struct disk_space){.db = db,
         .shared = shared,
         .wal_bytes = INT64_MAX,
         .wal_frames = INT64_MAX,
-        .spare_bytes = -1,
+        .sure_bytes = -1,
         .measured_us = -IDLE_US};
     err = postbag__wal_prepared(db, &s->prepared_wal_bytes);
+    if (err == POSTBAG_OK)
+        err = postbag__db_pragma(db, "main.auto_vacuum", &auto_vacuum);
+    s->may_shrink = auto_vacuum == 2 && s->prepared_wal_bytes == 0;
     return err == POSTBAG_OK ? postbag__room_open(&s->room, db, shared->port)
                              : err;
 }
@@ -64,20 +64,22 @@ static int64_t least_wal_bytes(const struct disk_space *s)
 }
 
 /* How much larger than its pages the file should be.  Above a floor, that must
- * not bring min_free_bytes nearer. */
+ * not bring a refusal nearer. */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
 {
     const struct room *r = &s->room;
     int64_t half =
         (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2;
-    int64_t unused = ahead + r->bytes - r->min_free_bytes -
-                     r->min_free_bytes / 8 - SLACK_BYTES;
+    int64_t unused = ahead + r->bytes - r->bulk_floor - r->min_free_bytes / 8 -
+                     DB_AHEAD_BYTES - SLACK_BYTES;
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
+    int64_t least =
+        lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
     return greater(
         lesser(lesser(half, r->growth_bytes), greater(unused, floor)),
-        greater(DB_AHEAD_BYTES - r->free_page_bytes, 0));
+        greater(least, 0));
 }
 
 /* capacity: the WAL file and the free space that the database file leaves. */
@@ -87,48 +89,48 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     int64_t bytes = least_wal_bytes(s);
 
     if (s->level < SPACE_LOW)
-        bytes = greater(bytes, (capacity - r->min_free_bytes) / 2);
+        bytes = greater(bytes, (capacity - r->bulk_floor) / 2);
     s->wal_frames = greater(lesser(bytes, capacity) / 2 / r->page_size, 1);
     if (s->prepared_wal_bytes == 0)
         bytes = lesser(bytes, greater(capacity, LEAST_WAL_BYTES / 2));
     s->wal_bytes = bytes;
 }
 
-static int divide_space(struct disk_space *s, int64_t now_us)
+static void divide_space(struct disk_space *s, int64_t now_us)
 {
     const struct room *r = &s->room;
     int64_t few_puts = 2 * (r->max_payload + SLACK_BYTES);
-    int64_t pages = 0;
-    int64_t wal_bytes = 0;
-    int64_t ahead;
+    int64_t ahead = r->ahead_bytes + r->spare_share;
     int64_t share;
-    int err = postbag__db_pragma(s->db, "main.page_count", &pages);
 
-    if (err == POSTBAG_OK)
-        err = postbag__wal_bytes(s->db, &wal_bytes);
-    if (err != POSTBAG_OK)
-        return err;
-    ahead = postbag__db_file_bytes(s->db) - pages * r->page_size;
     /* without its share, the disk would not be short */
     if (r->disk_free_bytes + ahead - DB_AHEAD_BYTES >=
         r->min_free_bytes + ROOM_AMPLE_BYTES)
-        return POSTBAG_OK;
+        return;
+    s->bulk_bytes =
+        r->bytes - r->bulk_floor + greater(ahead - 2 * DB_AHEAD_BYTES, 0);
+    s->must_yield = s->bulk_bytes < lesser(few_puts, r->disk_size_bytes / 2);
     s->level = postbag__room_is_below(r, few_puts) || now_us < s->low_until_us
                    ? SPACE_LOW
                    : SPACE_SHORT;
     /* free pages are room, but the WAL cannot use them */
-    s->is_tight = r->disk_free_bytes < r->min_free_bytes + few_puts;
+    s->is_tight = r->disk_free_bytes < r->bulk_floor + few_puts;
     share = ahead;
-    s->spare_bytes = r->disk_free_bytes / 3; /* if the file cannot grow ahead */
+    s->sure_bytes = r->disk_free_bytes / 3; /* if the file cannot grow ahead */
     /* blocks that are allocated ahead are no use to a copy-on-write system */
     if (!r->is_copy_on_write) {
-        share = file_share(s, ahead, wal_bytes);
-        s->file_bytes = pages * r->page_size + share;
-        s->spare_bytes = greater(s->spare_bytes, ahead + r->free_page_bytes);
+        share = file_share(s, ahead, r->wal_bytes);
+        share = greater(
+            share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
+        s->file_bytes =
+            r->page_bytes +
+            lesser(share - r->spare_share,
+                r->ahead_bytes + greater(r->disk_free_bytes - SLACK_BYTES / 2,
+                                     0)); /* it grows wholly or not at all */
+        s->sure_bytes = greater(s->sure_bytes, ahead + r->free_page_bytes);
     }
-    s->spare_bytes = lesser(s->spare_bytes, r->put_bytes);
-    limit_wal(s, r->disk_free_bytes + wal_bytes + ahead - share);
-    return POSTBAG_OK;
+    s->sure_bytes = lesser(s->sure_bytes, r->put_bytes);
+    limit_wal(s, r->disk_free_bytes + r->wal_bytes + ahead - share);
 }
 
 int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
@@ -140,12 +142,12 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     if (err != POSTBAG_OK)
         return err;
     s->level = SPACE_AMPLE;
-    s->is_tight = 0;
+    s->is_tight = s->must_yield = 0;
     s->file_bytes = 0;
-    s->spare_bytes = -1;
+    s->sure_bytes = -1;
     s->wal_bytes = s->wal_frames = INT64_MAX;
     if (postbag__room_is_short(&s->room))
-        err = divide_space(s, now_us);
+        divide_space(s, now_us);
     /* a quota, or a port that cannot measure */
     if (s->level == SPACE_AMPLE && now_us < s->low_until_us) {
         s->level = SPACE_LOW;
@@ -153,8 +155,6 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     }
     if (postbag__room_is_below(&s->room, stay))
         s->level = SPACE_FULL;
-    if (err != POSTBAG_OK)
-        return err;
     s->measured_us = now_us;
     s->is_stale = 0;
     return POSTBAG_OK;

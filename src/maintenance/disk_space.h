@@ -5,8 +5,8 @@
  *
  * A commit needs room twice: in the WAL, and at the checkpoint in the file.  If
  * the WAL takes the last byte first, no checkpoint succeeds again.  So on a
- * small disk the file is grown ahead by half of the space that is left.  A
- * commit that fits into the WAL then also fits into the file.
+ * small disk half of the space that is left is kept from the WAL: in the spare
+ * file (spare.h), and by growing the database file ahead.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_DISK_SPACE_H
 #define POSTBAG_SRC_MAINTENANCE_DISK_SPACE_H
@@ -18,21 +18,24 @@ enum space_level {
     SPACE_AMPLE,
     SPACE_SHORT, /* see postbag__room_is_short */
     SPACE_LOW,   /* a few more puts will be refused, or a write has failed */
-    SPACE_FULL   /* puts are refused */
+    SPACE_FULL   /* bulk puts are refused */
 };
 
 struct disk_space {
     struct db *db;
     struct shared *shared;
     int64_t prepared_wal_bytes; /* by postbag_prepare; 0: none */
+    int may_shrink;             /* see shrinker.h */
 
     /* The results of the last measurement. */
     enum space_level level;
-    int64_t file_bytes;  /* for the database file; 0: the default */
-    int64_t wal_bytes;   /* the most for the WAL file; INT64_MAX: the default */
-    int64_t wal_frames;  /* checkpoint by this length at the latest */
-    int64_t spare_bytes; /* that the file can surely take; -1: space is ample */
-    int is_tight;        /* a file that is too large must shrink at once */
+    int64_t file_bytes; /* for the database file; 0: the default */
+    int64_t wal_bytes;  /* the most for the WAL file; INT64_MAX: the default */
+    int64_t wal_frames; /* checkpoint by this length at the latest */
+    int64_t sure_bytes; /* that the file can surely take; -1: space is ample */
+    int64_t bulk_bytes; /* that bulk puts may still add, roughly */
+    int must_yield;     /* room runs out: delete what may be deleted */
+    int is_tight;       /* a file that is too large must shrink at once */
 
     int64_t measured_us;
     int is_stale;         /* something was written since */

@@ -135,6 +135,29 @@ static int checkpoint(struct housekeeper *h)
     return POSTBAG_OK;
 }
 
+static int resize_spare(struct housekeeper *h, int64_t now_us)
+{
+    int err =
+        h->space.measured_us == now_us
+            ? postbag__spare_step(&h->spare, &h->space.room, h->shared, now_us)
+            : 0;
+
+    return err == 1 ? postbag__disk_space_measure_now(&h->space, now_us) : err;
+}
+
+static int shrink(struct housekeeper *h, int64_t now_us)
+{
+    int err = h->purger.purge.more && !h->shrinker.is_running
+                  ? 0
+                  : postbag__shrinker_step(&h->shrinker, &h->space, now_us);
+
+    if (err == 1) {
+        postbag__checkpointer_request(&h->checkpointer);
+        h->retry_us[JOB_CHECKPOINT] = now_us;
+    }
+    return note_resize(h, err);
+}
+
 /* is_due: the database or its room has changed, or the job is being retried. */
 static int run_job(
     struct housekeeper *h, enum housekeeper_job job, int64_t now_us, int is_due)
@@ -142,6 +165,8 @@ static int run_job(
     switch (job) {
     case JOB_MEASURE:
         return postbag__disk_space_measure(&h->space, now_us);
+    case JOB_SPARE:
+        return resize_spare(h, now_us);
     case JOB_CHECKPOINT:
         return is_due ? checkpoint(h) : POSTBAG_OK;
     case JOB_CUT:
@@ -155,6 +180,8 @@ static int run_job(
         return postbag__sql_guard_step(&h->guard, now_us, is_due);
     case JOB_PURGE:
         return postbag__purger_step(&h->purger, now_us, is_due);
+    case JOB_SHRINK:
+        return shrink(h, now_us);
     case JOB_INBOX:
     case JOB_COUNT:
         break;
@@ -172,6 +199,8 @@ static int64_t deadline_of(const struct housekeeper *h, int job)
         return postbag__wal_file_deadline(&h->wal);
     if (job == JOB_PURGE)
         return h->purger.due_us;
+    if (job == JOB_SHRINK && h->shrinker.is_running)
+        return h->shrinker.next_us;
     return job == JOB_INBOX ? postbag__inbox_retention_deadline(&h->inbox)
                             : INT64_MAX;
 }
@@ -180,7 +209,7 @@ static int64_t deadline_of(const struct housekeeper *h, int job)
 
 static int must_wait(int job, const struct housekeeper_news *news)
 {
-    return (job == JOB_CUT || job == JOB_PURGE) &&
+    return (job == JOB_CUT || job == JOB_PURGE || job == JOB_SHRINK) &&
            (news->is_damaged || news->needs_wal);
 }
 
@@ -259,6 +288,8 @@ int postbag__housekeeper_step(
         postbag__disk_space_note_write(&h->space);
     if (h->lock != NULL)
         err = run_jobs(h, now_us, news, err == 1 || news->has_changed);
+    else if (err == POSTBAG_OK) /* every engine needs to know the room */
+        err = (int)lesser(postbag__disk_space_measure(&h->space, now_us), 0);
     if (err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(h, now_us);
     if (err != POSTBAG_OK)

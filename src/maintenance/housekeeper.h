@@ -13,8 +13,10 @@
 
 #include "inbox/inbox_retention.h"
 #include "maintenance/purger.h"
+#include "maintenance/shrinker.h"
 #include "maintenance/sql_guard.h"
 #include "maintenance/wal_file.h"
+#include "outbox/spare.h"
 
 struct housekeeper_options {
     uint32_t checkpoint_frames, keep_s, keep_rows;
@@ -24,11 +26,13 @@ struct housekeeper_options {
 /* In the order of a step. */
 enum housekeeper_job {
     JOB_MEASURE,
+    JOB_SPARE,
     JOB_CHECKPOINT,
     JOB_CUT,
     JOB_GROW,
     JOB_GUARD,
     JOB_PURGE,
+    JOB_SHRINK,
     JOB_INBOX,
     JOB_COUNT
 };
@@ -55,6 +59,8 @@ struct housekeeper {
     int64_t full_pause_us[JOB_COUNT]; /* after its last ENOSPC, or 0 */
 
     struct disk_space space;
+    struct spare spare;
+    struct shrinker shrinker;
     struct wal_file wal;
     struct sql_guard guard;
     struct purger purger;

@@ -14,7 +14,6 @@ enum {
     LONGEST_PAUSE_US = 60 * 1000 * 1000,
     LOG_US = 600 * 1000 * 1000,
     ROW_OVERHEAD_BYTES = 64,
-    PUT_SLACK_BYTES = 64 * 1024,
     ROOM_PARTS = 8, /* settled rows may take one such part of the room */
     FAR_BEHIND_ROWS = 4 * PURGE_ROWS
 };
@@ -85,9 +84,11 @@ static int has_enough_settled(const struct purger *p)
         return 1;
     if (p->space->level == SPACE_SHORT && p->purge.awaits_receipts)
         return 1;
+    if (p->space->may_shrink && p->bytes > DB_AHEAD_BYTES)
+        return 1;
     return room->bytes >= 0 &&
            p->bytes + p->rows * ROW_OVERHEAD_BYTES >
-               (room->bytes - room->min_free_bytes) / ROOM_PARTS;
+               (room->bytes - room->bulk_floor) / ROOM_PARTS;
 }
 
 static void plan_next(struct purger *p, int64_t now_us)
@@ -126,18 +127,7 @@ static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
         p->db, p->shared, postbag__purge(p->db, next, &now));
 }
 
-/* A large message is refused before a small min_free_bytes is reached. */
-static int refuses_puts(const struct disk_space *space)
-{
-    const struct room *room = &space->room;
-
-    return space->level == SPACE_FULL ||
-           (space->level == SPACE_LOW && room->bytes >= 0 &&
-               room->bytes < 2 * (room->max_payload + PUT_SLACK_BYTES) &&
-               room->bytes < room->disk_size_bytes / 2);
-}
-
-/* Kept rows go only while puts are refused, and only when no others can. */
+/* Kept rows go only while room runs out, and only when no others can. */
 static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
 {
     struct purge next = p->purge;
@@ -148,7 +138,7 @@ static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
     next.keep_ms = (int64_t)p->keep_s * 1000;
     next.keep_rows = p->keep_rows;
     err = commit_step(p, now_us, &next);
-    if (err == POSTBAG_OK && next.deleted == 0 && refuses_puts(p->space) &&
+    if (err == POSTBAG_OK && next.deleted == 0 && p->space->must_yield &&
         (p->keep_s || p->keep_rows)) {
         next.keep_ms = next.keep_rows = 0;
         err = commit_step(p, now_us, &next);

@@ -2,6 +2,7 @@
 /* See sql_guard.h. */
 #include "maintenance/sql_guard.h"
 
+#include "base/lesser.h"
 #include "db/query.h"
 #include "db/write_turn.h"
 #include "schema/fragments.h"
@@ -15,6 +16,22 @@ enum { SLACK_BYTES = 16 * 1024 };
  * and payloads, so {extra} is taken from the allowance.  That costs a write, and
  * the fixed part of a row's bound covers the first 64 bytes. */
 static const struct sql_part parts[] = {
+    /* the Python and Node clients mark their rows in the ninth byte */
+    {"{create}",
+        "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox"
+        " WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1) BEGIN"},
+    {"{refuse}", " SELECT RAISE(ABORT, 'postbag: outbox is full: no more than "
+                 "min_free_bytes"},
+    /* urgent rows get half of the slack, so bulk cannot shut them out */
+    {"{meter}",
+        " UPDATE outbox_meta"
+        " SET value = value - iif(key = 'room_small', 2, 1) * {extra}"
+        " WHERE {extra} > 64 AND key IN ('room_small', 'room_large');"
+        " SELECT RAISE(ABORT, 'postbag: outbox is full: the file system"
+        " has no room for this much at once')"
+        " WHERE length(CAST(NEW.payload AS BLOB))"
+        " BETWEEN iif(NEW.priority > 0, 8192, 1) + ({left})"
+        " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload');"},
     {"{left}", "SELECT max(value - iif(key = 'room_small', small, large))"
                " FROM {pages} CROSS JOIN outbox_meta"
                " WHERE key IN ('room_small', 'room_large')"},
@@ -27,17 +44,11 @@ static const struct sql_part parts[] = {
 
 static const char *const triggers[] = {
     [GUARD_OFF] = "",
-    [GUARD_METERED] =
-        "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox"
-        " WHEN NEW.boot IS NULL BEGIN UPDATE outbox_meta"
-        " SET value = value - iif(key = 'room_small', 2, 1) * {extra}"
-        " WHERE {extra} > 64 AND key IN ('room_small', 'room_large');"
-        " SELECT RAISE(ABORT, 'postbag: outbox is full: the file system"
-        " has no room for this much at once')"
-        " WHERE length(CAST(NEW.payload AS BLOB))"
-        " BETWEEN 1 + ({left})"
-        " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload'); END",
-    [GUARD_CLOSED] = POSTBAG__CREATE_ROOM_GUARD,
+    [GUARD_METERED] = "{create}{meter} END",
+    [GUARD_URGENT] =
+        "{create}{refuse} and the reserve for priority 1 to 3"
+        " are free on the file system') WHERE NEW.priority = 0;{meter} END",
+    [GUARD_CLOSED] = "{create}{refuse} are free on the file system'); END",
 };
 
 void postbag__sql_guard_init(struct sql_guard *g, struct disk_space *space)
@@ -55,16 +66,28 @@ void postbag__sql_guard_forget(struct sql_guard *g)
     g->state = GUARD_UNKNOWN;
 }
 
-static enum guard_state wanted_state(const struct disk_space *space)
+/* Each change is a write, so it stays closed for an eighth longer. */
+static enum guard_state wanted_state(const struct sql_guard *g)
 {
-    if (space->level == SPACE_FULL)
-        return GUARD_CLOSED;
-    return space->spare_bytes >= 0 ? GUARD_METERED : GUARD_OFF;
+    const struct room *r = &g->space->room;
+    int64_t stay = g->state == GUARD_CLOSED ? r->min_free_bytes / 8 : 0;
+
+    if (g->space->level != SPACE_FULL)
+        return g->space->sure_bytes >= 0 ? GUARD_METERED : GUARD_OFF;
+    return postbag__room_is_below(r, stay - room_reserve(r)) ? GUARD_CLOSED
+                                                             : GUARD_URGENT;
 }
 
+static int is_metered(enum guard_state state)
+{
+    return state == GUARD_METERED || state == GUARD_URGENT;
+}
+
+/* As with postbag_put, only the last bulk row may reach into the reserve. */
 static int64_t allowance(const struct disk_space *space)
 {
-    return space->spare_bytes - SLACK_BYTES;
+    return lesser(space->sure_bytes - SLACK_BYTES,
+        greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
 /* Each renewal is a write, so it waits until half is used, or until a large
@@ -102,7 +125,7 @@ static int write_state(struct sql_guard *g, enum guard_state state)
                               "('room_small', 'room_large')");
     if (err == POSTBAG_OK && state != g->state)
         err = postbag__exec(db, SQL_WITH(parts, triggers[state]));
-    if (err != POSTBAG_OK || state != GUARD_METERED)
+    if (err != POSTBAG_OK || !is_metered(state))
         return err;
     return POSTBAG__RUN(db,
         SQL_WITH(parts,
@@ -117,10 +140,10 @@ int postbag__sql_guard_step(
     struct sql_guard *g, int64_t now_us, int has_changed)
 {
     struct disk_space *space = g->space;
-    enum guard_state state = wanted_state(space);
+    enum guard_state state = wanted_state(g);
     int err = state != g->state;
 
-    if (err == 0 && state == GUARD_METERED && has_changed)
+    if (err == 0 && is_metered(state) && has_changed)
         err = needs_renewal(g);
     if (err != 1)
         return err;
@@ -128,9 +151,9 @@ int postbag__sql_guard_step(
         state == GUARD_OFF ? 0 : TURN_POLL_MS);
     if (err != POSTBAG_OK)
         return err;
-    if (state == GUARD_METERED)
+    if (is_metered(state))
         err = postbag__disk_space_measure_now(space, now_us);
-    state = wanted_state(space);
+    state = wanted_state(g);
     if (err == POSTBAG_OK)
         err = write_state(g, state);
     err = postbag__turn_end(space->db, space->shared, err);

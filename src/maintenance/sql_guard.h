@@ -5,14 +5,21 @@
  *
  * So while space is short, a trigger admits only as much as the database file
  * can take without growing.  The relay renews this allowance, which is kept in
- * outbox_meta.  At min_free_bytes, the trigger admits nothing.
+ * outbox_meta.  In the reserve, the trigger admits only urgent rows, and at
+ * min_free_bytes none.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_SQL_GUARD_H
 #define POSTBAG_SRC_MAINTENANCE_SQL_GUARD_H
 
 #include "maintenance/disk_space.h"
 
-enum guard_state { GUARD_UNKNOWN, GUARD_OFF, GUARD_METERED, GUARD_CLOSED };
+enum guard_state {
+    GUARD_UNKNOWN,
+    GUARD_OFF,
+    GUARD_METERED,
+    GUARD_URGENT,
+    GUARD_CLOSED
+};
 
 struct sql_guard {
     struct disk_space *space;

@@ -12,6 +12,7 @@
 enum {
     MARGIN_BYTES = 128 * 1024,
     DRAIN_BYTES = 32 * 1024,
+    MIB = 1024 * 1024,
     ROUNDING_BYTES = 128 * 1024 /* of the database file's size */
 };
 
@@ -70,28 +71,57 @@ void postbag__room_close(struct room *r)
     postbag__finalize_all(r, plan, STATEMENTS);
 }
 
-/* The file never shrinks below its pages, so they must leave the WAL enough for
- * the largest message.  Puts must also leave the relay enough to copy it to
- * outbox_held.  Both reserves are limited to a share of Postbag's space. */
-static int measure_reserves(struct room *r)
+int64_t postbag__resize_spare(
+    const struct postbag_port *port, struct db *db, int64_t bytes)
 {
-    int64_t hold = r->max_payload + r->max_payload / 32 + DRAIN_BYTES;
-    int64_t wal = hold + ROUNDING_BYTES;
+    return POSTBAG__PORT_HAS(port, resize_spare)
+               ? port->resize_spare(port->ctx, postbag__db_path(db), bytes)
+               : 0;
+}
+
+int64_t postbag__room_last_spare(const struct room *r)
+{
+    return lesser(r->disk_size_bytes / 16, (int64_t)2 * MIB);
+}
+
+/* The reserve follows what is stored, so it never shuts out an empty outbox. */
+static int measure_files(struct room *r)
+{
     int64_t pages = 0;
-    int64_t all = 0;
     int err;
 
-    r->growth_bytes = r->put_bytes = INT64_MAX / 2;
-    if (r->is_copy_on_write || r->disk_free_bytes >= 3 * wal)
+    r->page_bytes = r->ahead_bytes = r->wal_bytes = 0;
+    r->spare_bytes = r->spare_share = 0;
+    if (r->disk_free_bytes >= r->min_free_bytes + ROOM_VAST_BYTES)
         return POSTBAG_OK;
     err = postbag__db_pragma(r->db, "main.page_count", &pages);
     if (err == POSTBAG_OK)
-        err = postbag__wal_bytes(r->db, &all);
-    all += r->disk_free_bytes + postbag__db_file_bytes(r->db);
-    r->growth_bytes = less(all, pages * r->page_size + lesser(wal, all / 3));
+        err = postbag__wal_bytes(r->db, &r->wal_bytes);
+    r->page_bytes = pages * r->page_size;
+    r->ahead_bytes = postbag__db_file_bytes(r->db) - r->page_bytes;
+    r->spare_bytes = postbag__resize_spare(r->port, r->db, -1);
+    r->spare_share = less(r->spare_bytes, postbag__room_last_spare(r));
+    r->bulk_floor += lesser(
+        MIB, less(r->page_bytes + r->wal_bytes, r->free_page_bytes + MIB) / 16);
+    return err;
+}
+
+/* The file never shrinks below its pages, so they must leave the WAL enough for
+ * the largest message.  Puts must also leave the relay enough to copy it to
+ * outbox_held.  Both are limited to a share of Postbag's space. */
+static void leave_working_space(struct room *r)
+{
+    int64_t hold = r->max_payload + r->max_payload / 32 + DRAIN_BYTES;
+    int64_t wal = hold + ROUNDING_BYTES;
+    int64_t all =
+        r->disk_free_bytes + r->page_bytes + r->ahead_bytes + r->wal_bytes;
+
+    r->growth_bytes = r->put_bytes = INT64_MAX / 2;
+    if (r->is_copy_on_write || r->disk_free_bytes >= 3 * wal)
+        return;
+    r->growth_bytes = less(all, r->page_bytes + lesser(wal, all / 3));
     r->put_bytes =
         less(r->free_page_bytes + r->growth_bytes, lesser(hold, all / 5));
-    return err;
 }
 
 /* A purge frees pages, but the file does not shrink.  So that puts are accepted
@@ -118,6 +148,7 @@ int postbag__room_measure(struct room *r)
     /* any program can store it, and sums with it must not overflow */
     r->min_free_bytes =
         lesser(less(postbag__col_i64(&r->limits, 0), 0), INT64_C(1) << 52);
+    r->bulk_floor = r->min_free_bytes;
     r->max_payload = (uint32_t)postbag__col_i64(&r->limits, 1);
     postbag__reset(&r->limits);
     if (postbag__db_path(r->db)[0] == '\0' ||
@@ -127,6 +158,7 @@ int postbag__room_measure(struct room *r)
         disk = (struct postbag_room){.free_bytes = -1};
     r->disk_free_bytes = r->bytes = disk.free_bytes;
     r->disk_size_bytes = disk.size_bytes;
+    r->is_in_ram = disk.is_in_ram != 0;
     if (disk.free_bytes < 0)
         return POSTBAG_OK;
     err = postbag__only_row(&r->free_pages);
@@ -134,7 +166,8 @@ int postbag__room_measure(struct room *r)
         return err;
     r->free_page_bytes = postbag__col_i64(&r->free_pages, 0) * r->page_size;
     postbag__reset(&r->free_pages);
-    err = measure_reserves(r);
+    err = measure_files(r);
+    leave_working_space(r);
     r->bytes = room_of(r);
     return err;
 }
@@ -142,7 +175,7 @@ int postbag__room_measure(struct room *r)
 int postbag__room_is_below(const struct room *r, int64_t extra)
 {
     return r->min_free_bytes != 0 && r->bytes >= 0 &&
-           r->bytes <= r->min_free_bytes + extra;
+           r->bytes <= r->bulk_floor + extra;
 }
 
 int postbag__room_is_short(const struct room *r)
@@ -173,7 +206,8 @@ static int check_message(struct room *r, int64_t bytes)
                : err;
 }
 
-int postbag__room_check(struct room *r, int64_t now_us, int64_t bytes)
+int postbag__room_check(
+    struct room *r, int64_t now_us, int64_t bytes, int is_urgent)
 {
     int is_near =
         r->disk_free_bytes >= 0 &&
@@ -186,13 +220,16 @@ int postbag__room_check(struct room *r, int64_t now_us, int64_t bytes)
     }
     if (err != POSTBAG_OK || r->bytes < 0)
         return err;
-    if (postbag__room_is_below(r, 0))
+    if (postbag__room_is_below(r, is_urgent ? -room_reserve(r) : 0))
         return postbag__fail(&r->db->fault, POSTBAG_EFULL,
             "outbox is full: %lld bytes are free on the file system%s,"
-            " min_free_bytes is %lld",
+            " min_free_bytes is %lld%s",
             (long long)r->bytes,
             r->is_copy_on_write ? " for new pages" : " and in the database",
-            (long long)r->min_free_bytes);
+            (long long)r->min_free_bytes,
+            r->bytes > r->min_free_bytes
+                ? ", and the rest is kept for priority 1 to 3"
+                : "");
     if (r->disk_free_bytes < 3 * bytes + ROOM_AMPLE_BYTES)
         err = check_message(r, bytes);
     if (err != POSTBAG_ENOSPC)
@@ -203,30 +240,21 @@ int postbag__room_check(struct room *r, int64_t now_us, int64_t bytes)
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* Finishing a row needs the WAL, which gets only what the file's share leaves. */
-int postbag__room_check_inbox(struct room *r, int64_t bytes, int has_backlog)
+/* What the next checkpoint needs stays. */
+int postbag__room_shrink_spare(struct room *r)
 {
-    int err = postbag__db_check_room(r->db, r->port, bytes);
-    int64_t margin;
+    int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);
 
-    if (err != POSTBAG_OK || !has_backlog)
-        return err;
-    err = postbag__room_measure(r);
-    if (err != POSTBAG_OK || r->bytes < 0)
-        return err;
-    margin = lesser(DB_AHEAD_BYTES + MARGIN_BYTES, r->disk_size_bytes / 8);
-    if (r->is_copy_on_write
-            ? 3 * bytes + margin <= r->disk_free_bytes
-            : bytes + margin <= r->free_page_bytes + r->growth_bytes)
-        return POSTBAG_OK;
-    return postbag__fail(&r->db->fault, POSTBAG_ENOSPC,
-        "the disk is full: what is left is needed to empty the inbox");
+    if (unused > MARGIN_BYTES)
+        unused /= 2;
+    return unused > 0 && postbag__resize_spare(r->port, r->db,
+                             r->spare_bytes - unused) < r->spare_bytes;
 }
 
-/* Rounded down: 1000 if and only if puts are refused. */
+/* Rounded down: 1000 if and only if bulk puts are refused. */
 static int64_t fill(int64_t min_free, int64_t free_bytes)
 {
-    if (min_free <= 0 || free_bytes < 0)
+    if (free_bytes < 0)
         return 0;
     return free_bytes <= min_free ? 1000 : min_free * 1000 / free_bytes;
 }
@@ -238,6 +266,6 @@ int postbag__room_fill(struct room *r, struct postbag_pressure *out)
     out->min_free_bytes = r->min_free_bytes;
     out->free_bytes = r->bytes;
     out->size_bytes = r->disk_size_bytes;
-    out->free_fill = fill(r->min_free_bytes, r->bytes);
+    out->free_fill = r->min_free_bytes == 0 ? 0 : fill(r->bulk_floor, r->bytes);
     return err;
 }

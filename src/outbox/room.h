@@ -5,6 +5,9 @@
  * Room is the file system's free space plus the database's free pages.  A
  * copy-on-write file system needs new space to reuse a page, so there the free
  * pages do not count.
+ *
+ * Bulk stops a reserve above min_free_bytes, which leaves room for alarms and
+ * commands.  docs/housekeeping.md has the whole budget.
  */
 #ifndef POSTBAG_SRC_ROOM_H
 #define POSTBAG_SRC_ROOM_H
@@ -16,7 +19,9 @@
 enum {
     ROOM_REFRESH_US = 10 * 1000,
     /* With this much beyond min_free_bytes, no commit is likely to matter. */
-    ROOM_AMPLE_BYTES = 16 * 1024 * 1024
+    ROOM_AMPLE_BYTES = 16 * 1024 * 1024,
+    /* With this much, there is no reserve and no spare file. */
+    ROOM_VAST_BYTES = 512 * 1024 * 1024
 };
 
 /* Stores the limit in a transaction of its own, unless it is unchanged. */
@@ -27,12 +32,19 @@ struct room {
     const struct postbag_port *port;
     struct stmt limits, free_pages;
     int64_t page_size;
-    int is_copy_on_write;
+    int is_copy_on_write, is_in_ram;
     int64_t refresh_us; /* when the figures below are too old for a put */
     int64_t min_free_bytes, max_payload;
     int64_t disk_free_bytes; /* -1: unknown, and so is `bytes` */
     int64_t disk_size_bytes;
     int64_t free_page_bytes;
+    int64_t bulk_floor; /* min_free_bytes and the reserve */
+    /* These five are 0 on a vast disk. */
+    int64_t page_bytes;  /* all pages, also the free ones */
+    int64_t ahead_bytes; /* the file beyond them; negative: it is too short */
+    int64_t wal_bytes;
+    int64_t spare_bytes;  /* the spare file; see outbox/spare.h */
+    int64_t spare_share;  /* the part of it that shrinks as the disk fills */
     int64_t growth_bytes; /* by which the pages may still grow */
     int64_t put_bytes;    /* that puts may still add */
     int64_t bytes;        /* the room */
@@ -44,20 +56,28 @@ POSTBAG_CHECK int postbag__room_open(
 void postbag__room_close(struct room *r);
 
 POSTBAG_CHECK int postbag__room_measure(struct room *r);
-/* Is at most min_free_bytes + extra left?  Never if either is unknown. */
+/* Is at most bulk_floor + extra left?  Never if either is unknown. */
 int postbag__room_is_below(const struct room *r, int64_t extra);
+/* The room for alarms and commands, between bulk_floor and min_free_bytes. */
+static inline int64_t room_reserve(const struct room *r)
+{
+    return r->bulk_floor - r->min_free_bytes;
+}
+/* The part of the spare file that messages never get. */
+int64_t postbag__room_last_spare(const struct room *r);
+/* As the port's resize_spare; 0 if it has none. */
+int64_t postbag__resize_spare(
+    const struct postbag_port *port, struct db *db, int64_t bytes);
 /* Is less than ROOM_AMPLE_BYTES of the disk free, beyond min_free_bytes? */
 int postbag__room_is_short(const struct room *r);
 
 /* EFULL if the open transaction should not put a message of this size.  With
  * ample room it measures at most every ROOM_REFRESH_US. */
 POSTBAG_CHECK int postbag__room_check(
-    struct room *r, int64_t now_us, int64_t bytes);
-/* ENOSPC if the open transaction should not add a row of this size to the inbox.
- * It may use min_free_bytes.  But a backlog must leave what is needed to
- * finish it. */
-POSTBAG_CHECK int postbag__room_check_inbox(
-    struct room *r, int64_t bytes, int has_backlog);
+    struct room *r, int64_t now_us, int64_t bytes, int is_urgent);
+/* After that refusal, frees a part of the spare file, as a relay would have.
+ * Returns 1 if it did. */
+int postbag__room_shrink_spare(struct room *r);
 /* Measures, and fills in the fields about the file system. */
 POSTBAG_CHECK int postbag__room_fill(
     struct room *r, struct postbag_pressure *out);

@@ -308,12 +308,18 @@ static int64_t message_bytes(const struct postbag_message *m)
                      (m->headers == NULL ? 0 : strlen(m->headers)));
 }
 
-static int check_room(struct postbag_writer *w, int64_t bytes)
+static int check_room(struct postbag_writer *w, const struct postbag_message *m)
 {
+    int64_t bytes = message_bytes(m);
+    int err;
+
     if (w->is_draining)
         return postbag__db_check_room_to_drain(&w->db, w->port, bytes);
-    return postbag__room_check(
-        &w->gauge.room, w->port->mono_us(w->port->ctx), bytes);
+    do
+        err = postbag__room_check(&w->gauge.room,
+            w->port->mono_us(w->port->ctx), bytes, m->priority > 0);
+    while (err == POSTBAG_EFULL && postbag__room_shrink_spare(&w->gauge.room));
+    return err;
 }
 
 int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
@@ -333,7 +339,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     if (err == POSTBAG_OK)
         err = check_headers(w, mine.headers);
     if (err == POSTBAG_OK)
-        err = check_room(w, message_bytes(&mine));
+        err = check_room(w, &mine);
     if (err != POSTBAG_OK)
         return err;
     err = take_id(w, &mine, &id);

@@ -18,12 +18,12 @@ enum { RESERVE_BYTES = 192 * 1024 };
 /* The share of Postbag's space that the pages in use and min_free_bytes take. */
 static int64_t disk_fill(const struct room *r, int64_t pages, int64_t wal_bytes)
 {
-    int64_t used =
-        pages * r->page_size - r->free_page_bytes + r->min_free_bytes;
-    int64_t all = r->disk_free_bytes + postbag__db_file_bytes(r->db) +
+    int64_t used = pages * r->page_size - r->free_page_bytes + r->bulk_floor;
+    int64_t all = r->disk_free_bytes + r->spare_share +
+                  postbag__db_file_bytes(r->db) +
                   lesser(wal_bytes, USUAL_WAL_BYTES);
 
-    if (r->bytes <= r->min_free_bytes)
+    if (r->bytes <= r->bulk_floor)
         return r->bytes < 0 ? 0 : 1000;
     all -= lesser(2 * r->max_payload + RESERVE_BYTES, all / 2);
     return lesser(used * 1000 / (all + 1), 999);
@@ -44,7 +44,7 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
         err = postbag__wal_bytes(db, &out->wal_bytes);
     if (err == POSTBAG_OK) {
         out->disk_fill = disk_fill(&r, pages, out->wal_bytes);
-        err = postbag__room_check(&r, 0, r.max_payload);
+        err = postbag__room_check(&r, 0, r.max_payload, 0);
     }
     postbag__room_close(&r);
     out->page_bytes = r.page_size;

@@ -104,10 +104,5 @@ enum { POSTBAG__LOST_MOST = 1000 };
 
 /* The trigger that refuses plain SQL while the file system is nearly full. */
 #define POSTBAG__ROOM_GUARD "outbox_limit_room"
-#define POSTBAG__CREATE_ROOM_GUARD \
-    "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox" \
-    " WHEN NEW.boot IS NULL BEGIN" \
-    " SELECT RAISE(ABORT, 'postbag: outbox is full: no more than" \
-    " min_free_bytes are free on the file system'); END"
 
 #endif

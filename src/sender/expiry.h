@@ -2,7 +2,8 @@
 /*
  * Drops messages whose ttl_ms is over, also while the link is down, so that
  * they make room for new ones.  The cursor is a prefix, so only the head of each
- * lane and the held rows are checked; other rows expire when their turn comes.
+ * lane and the held rows are checked; other rows expire when their turn comes,
+ * or when room runs out (eviction.h).
  */
 #ifndef POSTBAG_SRC_SENDER_EXPIRY_H
 #define POSTBAG_SRC_SENDER_EXPIRY_H

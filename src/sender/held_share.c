@@ -5,11 +5,6 @@
 #include "outbox/parked_store.h"
 #include "sender/bound.h"
 
-static int64_t greater(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static int64_t beyond(int64_t amount, int64_t limit, int64_t least)
 {
     return limit == 0 ? 0 : amount - greater(limit, least);
@@ -22,7 +17,6 @@ int postbag__held_excess(struct sender_context *ctx,
     int64_t rows = held->live + held->dead;
     int64_t bytes = held->live_bytes + held->dead_bytes;
     int64_t overhead = 0;
-    int64_t pages = 0;
     int64_t taken;
     int64_t unused;
     int64_t share;
@@ -31,8 +25,6 @@ int postbag__held_excess(struct sender_context *ctx,
     if (err == POSTBAG_OK)
         err =
             postbag__held_row_overhead(&ctx->held, room->page_size, &overhead);
-    if (err == POSTBAG_OK)
-        err = postbag__db_pragma(ctx->db, "main.page_count", &pages);
     if (err != POSTBAG_OK)
         return err;
     *rows_out = room->bytes < 0 ? -1 : 0;
@@ -40,9 +32,9 @@ int postbag__held_excess(struct sender_context *ctx,
         return POSTBAG_OK;
     taken = bytes + rows * overhead;
     /* free pages count on any file system, or dropping rows would never end */
-    unused = greater(0,
-        room->disk_free_bytes - room->min_free_bytes + room->free_page_bytes +
-            postbag__db_file_bytes(ctx->db) - pages * room->page_size);
+    unused = greater(0, room->disk_free_bytes - room->bulk_floor +
+                            room->free_page_bytes + room->ahead_bytes +
+                            room->spare_share);
     share = greater((taken + unused) / 4 * 3,
         lesser(room->disk_size_bytes / 8, BOUND_BYTES));
     *rows_out = greater(greater(0, (taken - share) / (taken / rows + 1)),

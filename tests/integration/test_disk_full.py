@@ -445,6 +445,7 @@ class DiskFull(rig.Case):
         own = self.database()
         own.run("CREATE TABLE big AS SELECT zeroblob(3000000)")
         own.connection.close()
+        os.remove(self.db_path + "-reserved-space")  # it would be enough
         self.volume.fill(1000 * KIB)
         free = self.volume.free()
         with self.assertRaises(subprocess.CalledProcessError):

@@ -18,7 +18,8 @@ execute_process(COMMAND stat -f -c %a /dev/shm
 # Every test_NAME.c is the test unit_test_NAME, in the quick tier unless it is
 # listed here.
 set(full_tier attempt_coalesce quarantine_mixed puback
-  quarantine_silence puback_throttle poison_crash_counts refused_backlog)
+  quarantine_silence puback_throttle poison_crash_counts refused_backlog
+  disk_budget small_disk year)
 set(prove_tier engine_outages no_statement no_statement_repair
   no_statement_salvage)
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS test_*.c)
@@ -45,6 +46,17 @@ foreach(source ${unit_tests})
     postbag_label(threads unit_${name})
   endif()
 endforeach()
+if(TARGET unit_test_year)
+  foreach(life 2:8 3:8 4:8 5:8 6:16 8:16 7:32 11:64)
+    string(REPLACE ":" ";" seed_and_mib ${life})
+    string(REPLACE ":" "_" name sim_year_${life})
+    add_test(NAME ${name} COMMAND unit_test_year ${seed_and_mib})
+    postbag_label(prove ${name})
+    if(shm_free_pages GREATER 262144)
+      set_tests_properties(${name} PROPERTIES ENVIRONMENT TMPDIR=/dev/shm)
+    endif()
+  endforeach()
+endif()
 # They are of the version after this one.
 foreach(program admin_upgrade backfill migrations)
   if(TARGET unit_test_${program})

@@ -32,11 +32,11 @@ static int print_sql(const struct args *args)
         return cli_complain(CLI_USAGE,
             "--sql takes no --profile or --dest: set the relay's option"
             " profile, or run postbag init DB --profile afterwards");
-    if (args->page_size != 0 || args->prepare != 0 || args->wait_ms != 0 ||
-        args->single_process || args->sector_padding)
+    if (args->page_size != 0 || args->prepare != 0 || args->auto_vacuum ||
+        args->wait_ms != 0 || args->single_process || args->sector_padding)
         return cli_complain(CLI_USAGE,
             "--sql opens no database, so it takes no --page-size, --prepare,"
-            " --wait, --single-process or --sector-padding");
+            " --auto-vacuum, --wait, --single-process or --sector-padding");
     if (postbag_admin_init_sql((uint32_t)args->max_payload, print_statement,
             NULL, &why) != POSTBAG_OK)
         return cli_fail("--sql", &why);

@@ -24,6 +24,7 @@ struct postbag_admin_config cli_config(
         .writable = writable,
         .busy_ms = (uint32_t)args->wait_ms,
         .page_bytes = (size_t)args->page_size,
+        .auto_vacuum = (size_t)args->auto_vacuum,
         .single_process = (uint32_t)args->single_process,
         .sector_padding = (uint32_t)args->sector_padding,
         .log = warn,

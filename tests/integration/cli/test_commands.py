@@ -170,6 +170,14 @@ class InitAndPut(CliTest):
                      "4096")
         self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
 
+    def test_init_chooses_auto_vacuum_for_a_new_database(self):
+        for _ in range(2):
+            self.init("--auto-vacuum")
+        self.assertEqual(self.sql("PRAGMA auto_vacuum"), [(2,)])
+        self.ok("init", self.path("old.db"))
+        self.refused(USAGE, "VACUUM", "init", self.path("old.db"),
+                     "--auto-vacuum")
+
     def test_init_limit_is_checked_for_every_writer(self):
         self.init("--max-payload", "10")
         self.put("t", "0123456789")

@@ -258,6 +258,8 @@ class FailingStorage(Case):
     def finish_on_a_full_disk(self):
         self.use_disk(32 << 20)
         self.start_waiting()
+        os.rename(self.db + "-reserved-space", self.path("disk/taken"))
+        os.mkdir(self.db + "-reserved-space")  # the relay gets no new one
         stat = os.statvfs(self.path("disk"))
         self.write("disk/filler", "x" * stat.f_bavail * stat.f_frsize)
         self.write("go", "")

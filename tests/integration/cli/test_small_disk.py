@@ -4,6 +4,7 @@ messages never fill a small disk for good, with the default limits."""
 import json
 import os
 import pathlib
+import sqlite3
 import sys
 import unittest
 
@@ -104,6 +105,36 @@ class Restart(Unconfirmed):
         self.relay(self.port, more=self.RECEIPTS + "gw/event\n")
         self.wait_for_status(delivered=self.COUNT + 401,
                              unconfirmed=self.COUNT)
+
+
+class SpareFile(OnSmallDisk, RelayCase):
+    def fill_with_wal(self):
+        db = sqlite3.connect(self.db, isolation_level=None)
+        self.addCleanup(db.close)
+        db.execute("PRAGMA wal_autocheckpoint = 0")
+        with self.assertRaisesRegex(sqlite3.OperationalError, "full"):
+            while True:
+                db.execute("INSERT INTO outbox(topic, payload)"
+                           " VALUES ('gw/event', zeroblob(10000))")
+        return db.execute("SELECT count(*) FROM outbox").fetchone()[0]
+
+    def test_a_relay_drains_a_wal_that_has_filled_the_disk(self):
+        count = self.fill_with_wal()
+        self.relay(self.broker().port)
+        self.wait_for_status(delivered=count)
+
+    def test_purge_frees_such_a_disk(self):
+        self.fill_with_wal()
+        self.ok("purge", self.db, "--yes")
+        self.put("gw/event", "x")
+
+    def test_a_linked_file_is_left_alone(self):
+        self.write("disk/other", "data")
+        for link in (os.link, os.symlink):
+            os.remove(self.db + "-reserved-space")
+            link(self.path("disk/other"), self.db + "-reserved-space")
+            self.ok("init", self.db)
+            self.assertEqual(os.path.getsize(self.path("disk/other")), 4)
 
 
 class SmallDisk(OnSmallDisk, TwoWayCase):

@@ -202,7 +202,7 @@ static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
 
     (void)start_delivering(b);
     put_rows(b, 600, 4000);
-    set_free_bytes(b, 300 * KIB);
+    set_free_bytes(b, 900 * KIB); /* just above the reserve and a few puts */
     assert_int_equal(log_rows(b), 600);
     assert_null(strstr(b->r.log, EARLY_PURGE_WARNING));
     set_free_bytes(b, 0);

@@ -1,98 +1,28 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The housekeeper's parts together, on a disk of a few MiB that refuses writes
- * when it is full.  Only the database, its WAL and its -shm file are on it.
+ * when it is full.
  */
-#include <unistd.h>
-
-#include "hooked_vfs.h"
+#include "limited_disk.h"
 #include "upkeep.h"
 
 enum { LARGE_BYTES = 500000 };
 
-/* ---- the disk ---- */
-
-static struct bench *on_disk; /* NULL: there is no limit */
-static int refused_database_writes, refused_wal_writes;
-static int64_t reserved_bytes; /* free for root, and not reported as free */
-
-static int64_t free_bytes(void)
-{
-    return on_disk->w.sim.room.size_bytes - file_bytes(on_disk) -
-           wal_bytes(on_disk) - size_of(on_disk, "-shm");
-}
-
-static int update_free_bytes(void *ctx, enum sim_call call)
-{
-    struct sim_port *sim = ctx;
-
-    if (call == SIM_ROOM)
-        sim->room.free_bytes =
-            free_bytes() > reserved_bytes ? free_bytes() - reserved_bytes : 0;
-    return 0;
-}
-
-static int fits(const char *suffix, int64_t end)
-{
-    return on_disk == NULL || end <= size_of(on_disk, suffix) ||
-           end - size_of(on_disk, suffix) <= free_bytes();
-}
-
-static int write_database(
-    sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
-{
-    if (fits("", at + len))
-        return hooked_db.real.xWrite(file, buf, len, at);
-    refused_database_writes++;
-    return SQLITE_FULL;
-}
-
-static int write_wal(
-    sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
-{
-    if (fits("-wal", at + len))
-        return hooked_wal.real.xWrite(file, buf, len, at);
-    refused_wal_writes++;
-    return SQLITE_FULL;
-}
-
-/* A size hint allocates space, unless there is too little. */
-static int control_database(sqlite3_file *file, int op, void *arg)
-{
-    int64_t before;
-    int rc;
-
-    if (on_disk == NULL || op != SQLITE_FCNTL_SIZE_HINT)
-        return hooked_db.real.xFileControl(file, op, arg);
-    before = file_bytes(on_disk);
-    rc = hooked_db.real.xFileControl(file, op, arg);
-    if (free_bytes() >= 0)
-        return rc;
-    assert_int_equal(truncate(on_disk->w.t.path, before), 0);
-    return SQLITE_FULL;
-}
-
 static int set_up(void **state)
 {
-    on_disk = NULL;
-    refused_database_writes = refused_wal_writes = 0;
-    reserved_bytes = 0;
+    disk = (struct limited_disk){0};
     return bench_set_up(state);
 }
 
 static int tear_down(void **state)
 {
-    on_disk = NULL;
-    ((struct bench *)*state)->w.sim.decide = NULL;
+    disk.path = NULL;
     return bench_tear_down(state);
 }
 
 static struct relay *start_on_disk(struct bench *b, int64_t bytes)
 {
-    on_disk = b;
-    b->w.sim.room.size_bytes = bytes;
-    b->w.sim.decide = update_free_bytes;
-    b->w.sim.decide_ctx = &b->w.sim;
+    limit_disk(&b->w.sim, b->w.t.path, bytes);
     return start(b);
 }
 
@@ -115,7 +45,7 @@ static void test_checkpoint_finishes_after_the_wal_filled_the_disk(void **state)
     assert_int_equal(rc, SQLITE_FULL);
     assert_true(sql_get(b->w.t.app, "SELECT count(*) FROM big") >= 30);
     relay_run_ms(r, 5000);
-    assert_int_equal(refused_database_writes, 0);
+    assert_int_equal(disk.refused_database_writes, 0);
     sql_run(b->w.t.app, "INSERT INTO big VALUES (zeroblob(100000))");
     assert_intact(b);
 }
@@ -162,7 +92,7 @@ static void assert_bursts_leave_room(
     struct relay *r;
     int64_t total = 0;
 
-    reserved_bytes = 8 * MIB / 20;
+    disk.reserved_bytes = 8 * MIB / 20;
     b->r.options.max_payload = LARGE_BYTES;
     r = start_on_disk(b, 8 * MIB);
     for (int i = 0; i < 30; i++) {
@@ -170,7 +100,7 @@ static void assert_bursts_leave_room(
         total += put_burst(b, columns, bytes);
     }
     relay_run_ms(r, 2000);
-    assert_int_equal(refused_database_writes, 0);
+    assert_int_equal(disk.refused_database_writes, 0);
     assert_in_range(total, least_mib * MIB, 8 * MIB);
     assert_intact(b);
 }
@@ -206,8 +136,7 @@ static void test_clean_stop_lifts_the_allowance(void **state)
     struct bench *b = *state;
 
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
-    on_disk = NULL;
-    b->w.sim.decide = NULL;
+    disk.path = NULL;
     assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
     assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
     relay_close(&b->r);
@@ -272,7 +201,7 @@ static void assert_outages_end(struct bench *b, size_t bytes)
         assert_false(refuses_all_sql(b));
     }
     assert_ok(put(b, bytes));
-    assert_int_equal(refused_database_writes, 0);
+    assert_int_equal(disk.refused_database_writes, 0);
     assert_intact(b);
 }
 
@@ -414,7 +343,7 @@ static void test_copy_without_room_is_not_written(void **state)
     fill_the_rest(b);
     (void)fake_settle_all(r->out, 0x87);
     relay_run_ms(r, 100);
-    assert_int_equal(refused_wal_writes, 0);
+    assert_int_equal(disk.refused_wal_writes, 0);
 }
 
 /* There, a DELETE moves as many pages as it frees. */
@@ -449,7 +378,7 @@ static void test_purge_without_room_is_tried_less_and_less(void **state)
     r->out->auto_settle = 1;
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 600000);
-    assert_in_range(refused_wal_writes, 1, 30);
+    assert_in_range(disk.refused_wal_writes, 1, 30);
 }
 
 /* ---- a WAL that was full for a moment ---- */
@@ -462,7 +391,9 @@ static void fail_purge_for_ms(struct bench *b, int64_t ms)
     sqlite3 *reader;
 
     b->r.options.keep_s = 60;
-    r = start_on_disk(b, 3 * MIB);
+    limit_disk(&b->w.sim, b->w.t.path, 3 * MIB);
+    b->w.sim.port.resize_spare = NULL; /* it would give the WAL room */
+    r = start(b);
     r->out->auto_settle = 1;
     relay_put(r, "t", 1000);
     relay_run_ms(r, 5000);
@@ -471,7 +402,8 @@ static void fail_purge_for_ms(struct bench *b, int64_t ms)
         1000);
     reader = open_reader(b);
     sql_run(b->w.t.app, "CREATE TABLE big(a)");
-    for (int i = 0; i < 3 * MIB / PAGE_BYTES && refused_wal_writes == 0; i++)
+    for (int i = 0; i < 3 * MIB / PAGE_BYTES && disk.refused_wal_writes == 0;
+         i++)
         (void)sqlite3_exec(
             b->w.t.app, "INSERT INTO big VALUES (1)", NULL, NULL, NULL);
     b->w.sim.mono_us += 70 * 1000 * 1000; /* beyond keep_s */
@@ -534,9 +466,6 @@ int main(void)
         TEST_IN(test_purge_regains_its_size_after_a_full_wal),
     };
 
-    hooked_db.hooks.xWrite = write_database;
-    hooked_db.hooks.xFileControl = control_database;
-    hooked_wal.hooks.xWrite = write_wal;
-    install_hooked_vfs();
+    install_limited_disk();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

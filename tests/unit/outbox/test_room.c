@@ -4,8 +4,8 @@
 
 #include <sqlite3.h>
 
+#include "maintenance/sql_guard.h"
 #include "outbox/writer.h"
-#include "schema/fragments.h"
 #include "store_world.h"
 
 static struct room room;
@@ -29,7 +29,7 @@ static int tear_down(void **state)
 
 static int check(struct world *d)
 {
-    return postbag__room_check(&room, d->sim.mono_us, 0);
+    return postbag__room_check(&room, d->sim.mono_us, 0, 0);
 }
 
 static void test_room_limit_is_stored_once(void **state)
@@ -109,9 +109,9 @@ static void test_room_must_hold_the_message_twice(void **state)
 
     assert_ok(postbag__room_set(&d->db, 0));
     d->sim.room.free_bytes = 1500000;
-    assert_ok(postbag__room_check(&room, d->sim.mono_us, 400000));
+    assert_ok(postbag__room_check(&room, d->sim.mono_us, 400000, 0));
     assert_int_equal(
-        postbag__room_check(&room, d->sim.mono_us, 1000000), POSTBAG_EFULL);
+        postbag__room_check(&room, d->sim.mono_us, 1000000, 0), POSTBAG_EFULL);
     assert_has(d->db.fault.text, "a message of 1000000 bytes needs room");
 }
 
@@ -251,6 +251,20 @@ static void test_room_put_is_refused_and_the_rest_commits(void **state)
     postbag_writer_close(w);
 }
 
+static void leave_guard_behind(struct world *d)
+{
+    struct shared engine = {.port = &d->sim.port};
+    struct disk_space space;
+    struct sql_guard guard;
+
+    assert_ok(postbag__disk_space_open(&space, &d->db, &engine));
+    assert_ok(postbag__disk_space_measure_now(&space, d->sim.mono_us));
+    postbag__sql_guard_init(&guard, &space);
+    assert_ok(postbag__sql_guard_step(&guard, d->sim.mono_us, 1));
+    postbag__sql_guard_close(&guard);
+    postbag__disk_space_close(&space);
+}
+
 /* A killed relay has left the trigger, and space has come back. */
 static void test_room_trigger_refuses_no_postbag_put(void **state)
 {
@@ -261,7 +275,7 @@ static void test_room_trigger_refuses_no_postbag_put(void **state)
     struct postbag_writer *w;
 
     d->sim.room.free_bytes = 0;
-    sql_run(d->t.app, "%s", POSTBAG__CREATE_ROOM_GUARD);
+    leave_guard_behind(d);
     assert_ok(postbag_writer_open(&w, &c, NULL));
     assert_ok(postbag_begin(w));
     assert_int_equal(postbag_put(w, &m, NULL), POSTBAG_EFULL);

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT */
+#include "engine/reclaim.h"
+
+#include "base/lesser.h"
+#include "db/query.h"
+#include "outbox/pressure_store.h"
+
+enum {
+    BETWEEN_US = 2 * 1000, /* lets other writers in */
+    PAUSE_US = 1000 * 1000,
+    NEAR_LIMIT = 500, /* per mille */
+    LEAST_SHARE_BYTES = 256 * 1024,
+    ENOUGH_BYTES = 512 * 1024
+};
+
+static int check_limits(struct reclaim *r, int64_t now_us)
+{
+    struct db *db = r->housekeeper->db;
+    struct postbag_pressure p = {0};
+    struct stmt s = {0};
+    int err = 0;
+
+    if (now_us < r->limit_us)
+        return POSTBAG_OK;
+    r->limit_us = now_us + PAUSE_US;
+    if (postbag__sender_has_work(r->sender))
+        err = postbag__find_once(db, NULL,
+            "SELECT 1 FROM outbox_meta WHERE key IN ('max_rows', 'max_bytes') "
+            "AND value",
+            NULL);
+    if (err == 1) {
+        err = postbag__pressure_prepare(db, &s);
+        if (err == POSTBAG_OK)
+            err = postbag__pressure_read(&s, &p);
+        postbag__finalize(&s);
+    }
+    r->is_near_limit = greater(p.rows_fill, p.bytes_fill) >= NEAR_LIMIT;
+    return err;
+}
+
+/* Far below min_free_bytes, or with many free pages that make no room, other files
+ * have filled the disk.  Losses would not help then. */
+static int would_help(const struct room *room)
+{
+    return room->bytes + ENOUGH_BYTES > room->min_free_bytes &&
+           room->free_page_bytes <
+               room_reserve(room) + 2 * room->max_payload + ENOUGH_BYTES;
+}
+
+/* Returns 1 if another step should follow, 0 or an error. */
+static int free_some(struct reclaim *r)
+{
+    const struct housekeeper *h = r->housekeeper;
+    const struct room *room = &h->space.room;
+    int64_t share = greater(room->page_bytes / 8, LEAST_SHARE_BYTES);
+    int most = r->has_failed ? 1 : EVICTION_ROWS;
+    int result = postbag__evict_expired(&r->outbox, r->sender, most);
+
+    /* a WAL that has filled the disk gives that space back */
+    if (result != 0 || !h->space.must_yield || !would_help(room) ||
+        room->wal_bytes / 2 > h->space.wal_bytes)
+        return result;
+    result = postbag__yield_result(&r->inbox, &h->inbox);
+    if (result == 0)
+        result = postbag__evict_dead(r->sender, share, most);
+    if (result == 0)
+        result = postbag__yield_dead_commands(
+            &r->inbox, &h->inbox, share, (most + 3) / 4);
+    return result == 0 ? postbag__evict_oldest(&r->outbox, r->sender, most)
+                       : result;
+}
+
+int postbag__reclaim_step(struct reclaim *r, int64_t now_us, int may_delete)
+{
+    const struct housekeeper *h = r->housekeeper;
+    int result;
+
+    r->is_needed &= may_delete;
+    if (!may_delete || (r->is_needed && now_us < r->next_us))
+        return POSTBAG_OK;
+    result = check_limits(r, now_us);
+    if (result == POSTBAG_OK && h->space.must_yield &&
+        h->purger.tried_us == now_us && h->purger.purge.deleted > 0)
+        result = 1; /* measure again first */
+    else if (result == POSTBAG_OK && (h->space.must_yield || r->is_near_limit))
+        result = free_some(r);
+    r->has_failed = result == POSTBAG_ENOSPC || (r->has_failed && result != 0);
+    r->is_needed = result != 0;
+    r->next_us = now_us + (result == 1 ? BETWEEN_US : PAUSE_US);
+    return result < 0 ? result : POSTBAG_OK;
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Makes room when the disk runs out.  What is worth least goes first:
+ *
+ *   1. delivered messages (maintenance/purger.h)
+ *   2. expired messages, also before max_rows or max_bytes is reached
+ *   3. the replies that done commands keep for a repeat
+ *   4. dead messages and dead commands beyond their shares
+ *   5. with drop_oldest, the oldest bulk messages
+ *
+ * Nothing else is deleted.  Runs in each engine that has its lease.
+ */
+#ifndef POSTBAG_SRC_ENGINE_RECLAIM_H
+#define POSTBAG_SRC_ENGINE_RECLAIM_H
+
+#include "inbox/inbox_yield.h"
+#include "maintenance/housekeeper.h"
+#include "sender/eviction.h"
+
+/* The owner sets the first two members, and zeroes the rest. */
+struct reclaim {
+    struct sender *sender;
+    const struct housekeeper *housekeeper;
+
+    int64_t next_us;  /* no step before */
+    int is_needed;    /* then wake for it */
+    int has_failed;   /* for lack of space: take one row at a time */
+    int64_t limit_us; /* when is_near_limit is too old */
+    int is_near_limit;
+    struct eviction outbox;
+    struct inbox_yield inbox;
+};
+
+/* Call it after the housekeeper's step.  may_delete: the engine has the lease, and
+ * the database is not damaged. */
+POSTBAG_CHECK int postbag__reclaim_step(
+    struct reclaim *r, int64_t now_us, int may_delete);
+
+static inline int64_t reclaim_deadline(const struct reclaim *r)
+{
+    return r->is_needed ? r->next_us : INT64_MAX;
+}
+
+#endif

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT */
+#include "inbox/inbox_room.h"
+
+#include "base/error.h"
+#include "base/lesser.h"
+
+enum {
+    FEW_ROWS = 256,
+    FEW_BYTES = 64 * 1024,
+    FEW_IDS = 1000,
+    FINISH_BYTES = 384 * 1024,
+    OUTBOX_BYTES = 4 * 1024 * 1024
+};
+
+static int is_backlog(const struct inbox_fill *f)
+{
+    return f->rows > FEW_ROWS || f->bytes > FEW_BYTES;
+}
+
+/* Is less left than half of the reserve and `extra`?  If the reserve cannot hold a
+ * message, it is not the database that has filled the disk. */
+static int takes_reserve(const struct room *r, int64_t extra)
+{
+    int64_t reserve = room_reserve(r);
+
+    return reserve >= lesser(r->max_payload, DB_AHEAD_BYTES) &&
+           postbag__room_is_below(r, extra - reserve / 2 - r->spare_share);
+}
+
+/* Finishing a row needs the WAL, which gets only what the file's share leaves. */
+static int can_finish(const struct room *r, int64_t bytes)
+{
+    int64_t margin = lesser(FINISH_BYTES, r->disk_size_bytes / 8);
+
+    return r->is_copy_on_write
+               ? 3 * bytes + margin <= r->disk_free_bytes
+               : bytes + margin <= r->free_page_bytes + r->growth_bytes;
+}
+
+/* Ids never yield, so many of them count as a backlog. */
+int postbag__inbox_check_room(
+    struct room *r, const struct inbox_fill *fill, int64_t bytes)
+{
+    int has_backlog = is_backlog(fill);
+    int64_t ids = fill->done_rows * INBOX_ROW_BYTES;
+    int64_t taken = fill->bytes + fill->rows * INBOX_ROW_BYTES;
+    int err = postbag__db_check_room(r->db, r->port, bytes);
+
+    if (err != POSTBAG_OK || (!has_backlog && fill->done_rows <= FEW_IDS))
+        return err;
+    err = postbag__room_measure(r);
+    if (err != POSTBAG_OK || r->bytes < 0 ||
+        (!has_backlog && ids < r->page_bytes / 8))
+        return err;
+    taken += greater(ids - r->page_bytes / 2, 0);
+    if (can_finish(r, bytes) &&
+        !takes_reserve(r, lesser(taken / 2, OUTBOX_BYTES)))
+        return POSTBAG_OK;
+    return postbag__fail(&r->db->fault, POSTBAG_ENOSPC,
+        "the disk is full: what is left is needed to empty the inbox, and for "
+        "the outbox");
+}
+
+int postbag__inbox_check_reply_room(struct room *r)
+{
+    struct inbox_fill kept = {0};
+    int err = postbag__add_kept_replies(r->db, &kept);
+
+    if (err != POSTBAG_OK || !is_backlog(&kept))
+        return err;
+    err = postbag__room_measure(r);
+    if (err != POSTBAG_OK || !takes_reserve(r, 0))
+        return err;
+    return postbag__fail(&r->db->fault, POSTBAG_ENOSPC,
+        "the disk is full: commands wait until the kept replies are sent");
+}

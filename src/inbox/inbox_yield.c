@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT */
+#include "inbox/inbox_yield.h"
+
+#include "db/query.h"
+#include "db/write_turn.h"
+#include "inbox/inbox_room.h"
+#include "inbox/inbox_store.h"
+
+enum { LOG_US = 600 * 1000 * 1000 };
+
+/* A claim without its result would give a wrong answer, so it goes whole. */
+static int delete_result(const struct inbox_retention *with, int64_t arrival)
+{
+    struct db *db = with->db;
+    int err = postbag__turn_begin(db, with->shared, DB_NORMAL, TURN_POLL_MS);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = POSTBAG__RUN(db,
+        "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK
+        " result = NULL, reply = NULL, error = " POSTBAG__REPLY_DELETED
+        " WHERE arrival = ?1 AND reply NOT NULL",
+        SQL_INT(arrival));
+    if (err == POSTBAG_OK)
+        err = POSTBAG__RUN(db,
+            "DELETE FROM main.inbox WHERE arrival = ?1 AND reply IS NULL AND "
+            "topic IS NULL"
+            " AND ?1 < (SELECT max(arrival) FROM main.inbox)",
+            SQL_INT(arrival));
+    return postbag__turn_end(db, with->shared, err);
+}
+
+int postbag__yield_result(
+    struct inbox_yield *y, const struct inbox_retention *with)
+{
+    const struct inbox_purge p = {
+        .now = postbag__moment_now(with->shared->port, with->boot),
+        .keep_ms = (int64_t)with->options.keep_s * 1000,
+        .rows = SWEEP_ROWS};
+    struct sweep *s = &y->results;
+    int64_t first = 0;
+    int64_t last = 0;
+    int err;
+
+    if (p.now.mono_ms * 1000 < s->next_us)
+        return 0;
+    err = POSTBAG__FIND(with->db, &first,
+        "SELECT arrival FROM main.inbox WHERE arrival > ?1 ORDER BY 1",
+        SQL_INT(s->after));
+    if (err == 0)
+        sweep_restart(s, 0, p.now.mono_ms * 1000);
+    if (err != 1)
+        return err;
+    last = first - 1 + p.rows;
+    err = postbag__inbox_find_result(with->db, &p, first - 1, &last);
+    if (err == 1)
+        err = delete_result(with, last);
+    if (err != POSTBAG_OK)
+        return err;
+    s->after = last;
+    s->skipped += last - first;
+    return 1;
+}
+
+/* This reads the newest dead commands, so it waits until they have changed. */
+static int find_excess(struct inbox_yield *y, struct db *db, int64_t share)
+{
+    int64_t mark = 0;
+    int err = postbag__query_i64(db,
+        "SELECT total(arrival) FROM main.inbox WHERE state = 'dead'", &mark);
+
+    if (err != POSTBAG_OK || mark == y->dead_mark)
+        return err;
+    err = POSTBAG__FIND(db, &y->dead_upto,
+        "SELECT arrival FROM (SELECT arrival, sum(?2 + ifnull(length(payload), "
+        "0)"
+        " + ifnull(length(headers), 0)) OVER (ORDER BY arrival DESC ROWS "
+        "UNBOUNDED PRECEDING) AS bytes"
+        " FROM main.inbox WHERE state = 'dead') WHERE bytes > ?1",
+        SQL_INT(share), SQL_INT(INBOX_ROW_BYTES));
+    if (err < 0)
+        return err;
+    y->dead_mark = mark;
+    return POSTBAG_OK;
+}
+
+int postbag__yield_dead_commands(struct inbox_yield *y,
+    const struct inbox_retention *with, int64_t share, int most)
+{
+    const struct moment now =
+        postbag__moment_now(with->shared->port, with->boot);
+    struct db *db = with->db;
+    int err = y->dead_upto == 0 ? find_excess(y, db, share) : POSTBAG_OK;
+
+    if (err == POSTBAG_OK && y->dead_upto != 0)
+        err = postbag__turn_begin(db, with->shared, DB_NORMAL, TURN_POLL_MS);
+    if (err != POSTBAG_OK || y->dead_upto == 0)
+        return err;
+    err = postbag__inbox_discard_dead(db, &now, y->dead_upto, most);
+    if (err == POSTBAG_OK && postbag__changes(db) == 0)
+        y->dead_upto = 0;
+    err = postbag__turn_end(db, with->shared, err);
+    if (err != POSTBAG_OK)
+        return err;
+    if (postbag__log_allow(&y->log_limit, now.mono_ms * 1000, LOG_US))
+        postbag__log(with->log, POSTBAG_LOG_WARNING, POSTBAG_ENOSPC,
+            "the disk is full: the oldest dead commands are discarded");
+    return 1;
+}

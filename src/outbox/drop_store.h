@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+/* Deletes rows from the middle of the log, and records them as lost for every
+ * destination. */
+#ifndef POSTBAG_SRC_OUTBOX_DROP_STORE_H
+#define POSTBAG_SRC_OUTBOX_DROP_STORE_H
+
+#include "db/db.h"
+
+/* No relay has reserved row o, and it does not mark the end of the log. */
+#define POSTBAG__MAY_DROP \
+    "o.seq < {put} AND o.seq > (SELECT max(c.sent_hi) FROM outbox_cursor c" \
+    " WHERE c.lane = o.priority)"
+
+/* In the caller's transaction.  Skips rows that may not be dropped.  reason: a
+ * word of POSTBAG__LOST_REASONS. */
+POSTBAG_CHECK int postbag__drop_rows(
+    struct db *db, const int64_t seqs[], int count, const char *reason);
+
+#endif

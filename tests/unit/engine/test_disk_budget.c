@@ -1,0 +1,425 @@
+/* SPDX-License-Identifier: MIT */
+/* What yields when a small disk runs out, and what keeps its room. */
+#include "device.h"
+
+#define BULK_SQL(bytes) \
+    "INSERT INTO outbox(topic, payload) VALUES ('data', zeroblob(" #bytes "))"
+#define TEST_DEVICE(name) cmocka_unit_test_teardown(name, remove_device)
+
+static void start_on(int mib)
+{
+    make_device(mib, 0);
+    start_relay();
+}
+
+static int repeat(const char *sql)
+{
+    int count = 0;
+
+    while (try_sql(sql))
+        count++;
+    return count;
+}
+
+/* Puts bulk until it stays refused.  Returns the bytes. */
+static int64_t fill(size_t bytes)
+{
+    int64_t total = 0;
+
+    for (int refusals = 0; refusals < 3;) {
+        refusals = put_bulk(bytes) == POSTBAG_OK ? 0 : refusals + 1;
+        total += refusals == 0 ? (int64_t)bytes : 0;
+        run_ms(refusals == 0 ? 10 : 2000);
+    }
+    return total;
+}
+
+static void assert_reserve(void)
+{
+    for (int i = 0; i < 50; i++) {
+        assert_ok(put_alarm());
+        sql_run(dev.t.app, "INSERT INTO outbox(topic, payload, priority) "
+                           "VALUES ('alarm', zeroblob(200), 1)");
+        assert_ok(send_command("cmd", 200));
+        work();
+        run_ms(1000);
+    }
+    assert_int_equal(query("SELECT n FROM effects"), dev.commands);
+}
+
+/* Every hundredth message has no TTL, and must arrive. */
+static void assert_expired_rows_yield(size_t bytes)
+{
+    go_offline();
+    start_relay();
+    for (int i = 0; i < 1500; i++) {
+        assert_ok(put((struct postbag_message){.topic = "data",
+            .payload_len = bytes,
+            .ttl_ms = i % 100 == 0 ? 0 : 1000}));
+        run_ms(100);
+    }
+    assert_recovers();
+    assert_int_equal(lost("ttl"), 1485);
+}
+
+/* The relay comes back with a changed option, so it must write at its start. */
+static void assert_full_wal_recovers(
+    int mib, int autocheckpoint, const char *sql)
+{
+    start_on(mib);
+    sql_run(dev.t.app, "PRAGMA wal_autocheckpoint = %d", autocheckpoint);
+    stop_relay();
+    assert_true(repeat(sql) > 30);
+    assert_int_equal(sqlite3_errcode(dev.t.app), SQLITE_FULL);
+    dev.options.max_rows = 10000;
+    start_relay();
+    assert_recovers();
+    assert_int_equal(lost("*"), 0);
+}
+
+static void fill_own_table(int seconds)
+{
+    sql_run(
+        dev.t.app, "PRAGMA wal_autocheckpoint = 0; PRAGMA secure_delete = 1");
+    for (int i = 0; i < 10 * seconds; i++) {
+        (void)repeat("INSERT INTO own VALUES (randomblob(10000))");
+        run_ms(100);
+    }
+    assert_int_equal(put_bulk(100), POSTBAG_EFULL);
+}
+
+static void empty_own_table(void)
+{
+    for (int i = 0; i < 800; i++) {
+        (void)try_sql(
+            "DELETE FROM own WHERE rowid IN (SELECT rowid FROM own LIMIT 4)");
+        run_ms(200);
+    }
+    assert_int_equal(query("SELECT count(*) FROM own"), 0);
+    assert_recovers();
+}
+
+static void purge(void)
+{
+    const struct postbag_admin_config config = admin_config();
+    struct postbag_admin *admin;
+
+    assert_ok(postbag_admin_open(&admin, &config, NULL));
+    assert_ok(postbag_admin_purge(admin, 0, NULL));
+    postbag_admin_close(admin);
+}
+
+static int64_t file_after_a_drain(void)
+{
+    go_offline();
+    start_relay();
+    for (int i = 0; i < 200; i++) {
+        assert_ok(put_bulk(50000));
+        run_ms(10);
+    }
+    assert_recovers();
+    return disk_file_bytes("");
+}
+
+static void test_alarms_and_commands_pass_a_full_backlog(void **state)
+{
+    (void)state;
+    start_on(8);
+    sql_run(dev.t.app, "UPDATE outbox_dest SET paused = 1");
+    fill(8000);
+    assert_false(try_sql(BULK_SQL(0)));
+    assert_reserve();
+    sql_run(dev.t.app, "UPDATE outbox_dest SET paused = 0");
+    assert_recovers();
+    assert_int_equal(lost("*"), 0);
+}
+
+static void test_plain_sql_leaves_the_reserve(void **state)
+{
+    (void)state;
+    start_on(8);
+    sql_run(dev.t.app, "UPDATE outbox_dest SET paused = 1");
+    for (int i = 0; i < 40; i++) {
+        (void)repeat(BULK_SQL(8000));
+        run_ms(100);
+    }
+    assert_reserve();
+}
+
+static void test_rows_of_the_clients_are_limited_too(void **state)
+{
+    (void)state;
+    start_on(8);
+    go_offline();
+    fill(30000);
+    sql_fails(dev.t.app, "outbox is full",
+        "INSERT INTO outbox(topic, payload, boot, mono_ms) VALUES ('data', '', "
+        "x'010203040506070800', 1)");
+}
+
+static void test_dead_commands_yield(void **state)
+{
+    (void)state;
+    start_on(8);
+    for (int i = 0; i < 600; i++) {
+        assert_ok(deliver("cmd", 0, 30000));
+        run_ms(20);
+    }
+    assert_reserve();
+    go_offline();
+    assert_in_range(fill(30000), 4 * MIB, 8 * MIB);
+    assert_in_range(
+        query("SELECT count(*) FROM inbox WHERE state = 'dead'"), 20, 40);
+    assert_int_equal(query("SELECT count(*) FROM inbox WHERE state = 'dead' OR "
+                           "error GLOB 'dropped:*'"),
+        600);
+}
+
+static void test_dead_messages_yield_after_delivered_ones(void **state)
+{
+    (void)state;
+    make_device(8, 0);
+    dev.options.keep_s = DAY_S;
+    start_relay();
+    dev.out->refuse_topic = "bad";
+    dev.out->refuse_reason = 0x99;
+    for (int i = 0; i < 600; i++) {
+        assert_ok(put((struct postbag_message){
+            .topic = i < 100 ? "bad" : "data", .payload_len = 30000}));
+        run_ms(100);
+    }
+    assert_int_equal(lost("*"), 0);
+    go_offline();
+    assert_in_range(fill(30000), 4 * MIB, 8 * MIB);
+    assert_in_range(lost("dead_overflow"), 60, 85);
+}
+
+static void test_stored_replies_yield_but_ids_stay(void **state)
+{
+    (void)state;
+    start_on(8);
+    dev.reply_bytes = 50000;
+    for (int i = 0; i < 400; i++) {
+        assert_ok(send_command("cmd", 100));
+        work();
+        run_ms(1000);
+    }
+    assert_ok(deliver("cmd", 1, 100));
+    assert_non_null(strstr(dev.log, "the stored reply was deleted"));
+    assert_recovers();
+    assert_int_equal(dev.replies, dev.commands);
+}
+
+static void test_unsent_replies_leave_the_reserve(void **state)
+{
+    (void)state;
+    start_on(8);
+    dev.reply_bytes = 50000;
+    for (int i = 0; i < 400; i++) {
+        assert_ok(send_command(i % 2 ? "cmd" : "pull", 100));
+        run_ms(10);
+    }
+    go_offline();
+    for (int i = 0; i < 20; i++) {
+        work();
+        pull_commands();
+        run_ms(5000);
+    }
+    assert_ok(put_alarm());
+    drain();
+    assert_recovers();
+    assert_int_equal(dev.replies, dev.commands);
+}
+
+static void test_absent_consumer_leaves_room_for_the_outbox(void **state)
+{
+    (void)state;
+    start_on(8);
+    while (send_command("pull", 20000) == POSTBAG_OK)
+        run_ms(10);
+    assert_in_range(dev.commands * 20000, 3 * MIB, 6 * MIB);
+    go_offline();
+    assert_in_range(fill(8000), MIB, 4 * MIB);
+    assert_recovers();
+}
+
+static void test_done_backlog_frees_its_pages(void **state)
+{
+    (void)state;
+    start_on(64);
+    for (int i = 0; i < 300; i++)
+        assert_ok(send_command("cmd", 2100));
+    work();
+    assert_in_range(
+        query("SELECT sum(pgsize) FROM dbstat WHERE name = 'inbox'"), 1,
+        300 * 600);
+}
+
+static void test_forwarded_messages_leave_room_for_commands(void **state)
+{
+    (void)state;
+    make_device(64, 0);
+    dev.options.inbox_max_rows = 80;
+    start_relay();
+    assert_ok(postbag_begin(dev.writer));
+    for (int i = 0; i < 80; i++) {
+        const struct postbag_command c = {
+            .struct_size = sizeof(c), .consumer = "forward/a", .topic = "t"};
+
+        assert_int_equal(postbag_inbox_add(dev.writer, &c, 0),
+            i < 70 ? POSTBAG_OK : POSTBAG_EFULL);
+    }
+    assert_ok(postbag_commit(dev.writer));
+    assert_ok(send_command("cmd", 100));
+}
+
+static void test_expired_rows_yield_to_a_limit(void **state)
+{
+    (void)state;
+    make_device(1000, 0);
+    dev.options.max_bytes = 100 * KIB;
+    assert_expired_rows_yield(200);
+}
+
+static void test_expired_rows_yield_to_the_disk(void **state)
+{
+    (void)state;
+    make_device(8, 0);
+    assert_expired_rows_yield(12000);
+}
+
+static void test_drop_oldest_follows_the_disk(void **state)
+{
+    (void)state;
+    make_device(8, 0);
+    dev.options.max_bytes = 7 * MIB;
+    dev.options.overflow = "drop_oldest";
+    go_offline();
+    start_relay();
+    assert_non_null(strstr(dev.log, "max_bytes (7340032) may not fit"));
+    assert_ok(put_alarm());
+    for (int i = 0; i < 2500; i++) {
+        assert_ok(put_bulk(2100));
+        run_ms(10);
+    }
+    assert_in_range(lost("limit"), 700, 1200);
+    assert_recovers();
+    assert_true(dev.has[1] && !dev.has[2] && dev.has[2501]);
+}
+
+static void test_other_files_do_not_cost_the_backlog(void **state)
+{
+    (void)state;
+    make_device(64, 0);
+    dev.options.overflow = "drop_oldest";
+    dev.options.min_free_bytes = 20 * MIB;
+    go_offline();
+    start_relay();
+    for (int i = 0; i < 200; i++) {
+        assert_ok(put_bulk(50000));
+        run_ms(10);
+    }
+    dev.sim.room.size_bytes -= free_bytes() - MIB;
+    run_ms(60000);
+    assert_int_equal(lost("*"), 0);
+}
+
+/* Earlier releases asked every writer to switch its checkpoints off. */
+static void test_wal_of_small_puts_recovers(void **state)
+{
+    (void)state;
+    assert_full_wal_recovers(32, 0, BULK_SQL(65));
+}
+
+static void test_wal_of_large_puts_recovers(void **state)
+{
+    (void)state;
+    assert_full_wal_recovers(8, 0, BULK_SQL(60000));
+}
+
+static void test_wal_of_default_length_recovers(void **state)
+{
+    (void)state;
+    assert_full_wal_recovers(24, 1000, BULK_SQL(60000));
+}
+
+static void test_put_without_a_relay_can_use_the_disk(void **state)
+{
+    (void)state;
+    make_device(8, 0);
+    sql_run(dev.t.app, "PRAGMA wal_autocheckpoint = 100");
+    assert_in_range(fill(30000), 5 * MIB, 8 * MIB);
+    assert_ok(put_alarm());
+    start_relay();
+    assert_recovers();
+}
+
+static void test_own_table_can_be_emptied_again(void **state)
+{
+    (void)state;
+    start_on(16);
+    fill_own_table(10);
+    empty_own_table();
+}
+
+/* The application has gone on inserting for hours. */
+static void test_purge_ends_the_last_jam(void **state)
+{
+    (void)state;
+    start_on(8);
+    for (int i = 0; i < 12; i++) {
+        fill_own_table(3);
+        sim_pass_ms(&dev.sim, 3600 * 1000);
+    }
+    purge();
+    empty_own_table();
+}
+
+static void test_file_shrinks_after_a_drain(void **state)
+{
+    (void)state;
+    make_device(64, 1);
+    assert_in_range(file_after_a_drain(), 1, MIB);
+}
+
+static void test_prepared_file_keeps_its_size(void **state)
+{
+    (void)state;
+    make_device(64, 1);
+    sql_run(dev.t.app,
+        "INSERT INTO outbox_meta VALUES ('wal_prepared_bytes', 4194304)");
+    assert_in_range(file_after_a_drain(), 9 * MIB, 64 * MIB);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_DEVICE(test_alarms_and_commands_pass_a_full_backlog),
+        TEST_DEVICE(test_plain_sql_leaves_the_reserve),
+        TEST_DEVICE(test_rows_of_the_clients_are_limited_too),
+        TEST_DEVICE(test_dead_commands_yield),
+        TEST_DEVICE(test_dead_messages_yield_after_delivered_ones),
+        TEST_DEVICE(test_stored_replies_yield_but_ids_stay),
+        TEST_DEVICE(test_unsent_replies_leave_the_reserve),
+        TEST_DEVICE(test_absent_consumer_leaves_room_for_the_outbox),
+        TEST_DEVICE(test_done_backlog_frees_its_pages),
+        TEST_DEVICE(test_forwarded_messages_leave_room_for_commands),
+        TEST_DEVICE(test_expired_rows_yield_to_a_limit),
+        TEST_DEVICE(test_expired_rows_yield_to_the_disk),
+        TEST_DEVICE(test_drop_oldest_follows_the_disk),
+        TEST_DEVICE(test_other_files_do_not_cost_the_backlog),
+        TEST_DEVICE(test_wal_of_small_puts_recovers),
+        TEST_DEVICE(test_wal_of_large_puts_recovers),
+        TEST_DEVICE(test_wal_of_default_length_recovers),
+        TEST_DEVICE(test_put_without_a_relay_can_use_the_disk),
+        TEST_DEVICE(test_own_table_can_be_emptied_again),
+        TEST_DEVICE(test_purge_ends_the_last_jam),
+        TEST_DEVICE(test_file_shrinks_after_a_drain),
+        TEST_DEVICE(test_prepared_file_keeps_its_size),
+    };
+
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    install_limited_disk();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
