@@ -173,6 +173,8 @@ class DiskFull(rig.Case):
         self.volume = Volume(self.folder, kind, *options)
         self.addCleanup(self.volume.remove)
         self.db_path = os.path.join(self.volume.at, "gw.db")
+        # No spare file, whose space would keep the disk from being full.
+        os.mkdir(self.db_path + "-reserved-space")
         self.broker = rig.Case.broker(self)
         self.sub = self.subscriber(self.broker, topic="gw/data")
         self.lives = []
@@ -445,7 +447,6 @@ class DiskFull(rig.Case):
         own = self.database()
         own.run("CREATE TABLE big AS SELECT zeroblob(3000000)")
         own.connection.close()
-        os.remove(self.db_path + "-reserved-space")  # it would be enough
         self.volume.fill(1000 * KIB)
         free = self.volume.free()
         with self.assertRaises(subprocess.CalledProcessError):
