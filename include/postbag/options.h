@@ -41,8 +41,9 @@
     X(U32, ack_delay_ms, 1000, 1, 60000, "ms", \
         "save the cursor at most this long after a PUBACK; with ack_batch, " \
         "this bounds duplicates after a crash") \
-    X(U32, connect_timeout_ms, 10000, 100, 300000, "ms", \
-        "timeout of a connection attempt") \
+    X(U32, connect_timeout_ms, 0, 100, 300000, "ms", \
+        "timeout of a whole connection attempt; unset: 13 s without " \
+        "progress, and longer on a slow link") \
     X(U32, ack_timeout_ms, 30000, 2000, 600000, "ms", \
         "reconnect if messages are in flight and no PUBACK arrives for this " \
         "long") \

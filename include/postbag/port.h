@@ -34,8 +34,12 @@ struct postbag_guard;
 
 /** Bits that say why a wait ended. */
 enum postbag_wake_reason {
-    POSTBAG_WOKEN = 1,       /**< wake() was called */
-    POSTBAG_FILE_CHANGED = 2 /**< the watched file may have been written */
+    POSTBAG_WOKEN = 1,        /**< wake() was called */
+    POSTBAG_FILE_CHANGED = 2, /**< the watched file may have been written */
+    /* OPTIONAL, and only after wake_watch: */
+    POSTBAG_ROUTE_ADDED = 4,     /**< more hosts may be reachable now */
+    POSTBAG_ADDRESS_REMOVED = 8, /**< a local IP address may be gone */
+    POSTBAG_RESUMED = 16         /**< the system was suspended for a while */
 };
 
 /** Free space on a file system. */

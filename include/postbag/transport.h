@@ -138,6 +138,19 @@ enum postbag_hint {
     POSTBAG_HINT_NEW_ONLY = 16 /**< only a new subscription gets replays */
 };
 
+/** What a transport knows of the network path to its server.  0: unknown. */
+struct postbag_path {
+    /** Of all its connections, with TCP/IP headers and retransmissions. */
+    uint64_t bytes_sent, bytes_received;
+    /* The rest describes the current attempt or connection. */
+    uint32_t quiet_ms;      /**< since its start, or the peer's last packet */
+    uint32_t round_trip_ms; /**< 0 until the peer has answered */
+    uint32_t round;         /**< how often in a row all addresses have failed */
+    /** 1, after lost: it was not the peer that ended the connection. */
+    unsigned is_outage;
+    char peer[128]; /**< name and address, for the log */
+};
+
 struct postbag_profile;
 
 /**
@@ -232,6 +245,12 @@ struct postbag_transport_ops {
         filters.  Called in arrived with is_message 1, and after up with 0 for
         POSTBAG_HINT_NEW_ONLY alone. */
     unsigned (*replay_hints)(struct postbag_transport *t, unsigned is_message);
+    /** Fill out, which is zeroed.  Called in any state, and every few seconds
+        while connected.  Without it, timeouts do not follow the link. */
+    void (*inspect)(struct postbag_transport *t, struct postbag_path *out);
+    /** Called after the network has changed.  Return 1 if a new connection is
+        better than this one, as when its local address is gone. */
+    int (*is_stranded)(struct postbag_transport *t);
 };
 
 /** The first member of every implementation's own struct. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The alarm clock of one waiting thread: an eventfd that wake() rings, an
- * inotify queue (watch.c), and the time.
+ * inotify queue (watch.c), the network (network.c), and the time.
  *
  * The eventfd keeps a ring that comes between two waits.  wake(): any thread;
  * wait() and wake_watch(): the one thread that waits.
@@ -13,11 +13,13 @@
 #include <unistd.h>
 
 #include "linux_port.h"
+#include "network.h"
 #include "watch.h"
 
 struct postbag_wake {
     int bell; /* eventfd */
     struct watch watch;
+    struct network network;
 };
 
 int postbag__linux_wake_new(void *ctx, struct postbag_wake **out)
@@ -28,6 +30,7 @@ int postbag__linux_wake_new(void *ctx, struct postbag_wake **out)
     if (w == NULL)
         return POSTBAG_ENOMEM;
     postbag__linux_watch_init(&w->watch);
+    w->network = (struct network){.routes = -1, .resumes = -1};
     w->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (w->bell < 0) {
         free(w);
@@ -43,6 +46,7 @@ void postbag__linux_wake_free(void *ctx, struct postbag_wake *w)
     if (w == NULL)
         return;
     postbag__linux_watch_free(&w->watch);
+    postbag__linux_network_close(&w->network);
     (void)close(w->bell);
     free(w);
 }
@@ -51,6 +55,7 @@ int postbag__linux_wake_watch(
     void *ctx, struct postbag_wake *w, const char *path)
 {
     (void)ctx;
+    postbag__linux_network_open(&w->network);
     return postbag__linux_watch_set(&w->watch, path);
 }
 
@@ -81,19 +86,24 @@ static unsigned sleep_once(struct postbag_wake *w, int64_t left_us)
         .tv_nsec = (long)(left_us % 1000000) * 1000,
     };
     /* ppoll skips a negative descriptor: nothing is watched */
-    struct pollfd fds[2] = {
+    struct pollfd fds[] = {
         {.fd = w->bell, .events = POLLIN},
         {.fd = w->watch.fd, .events = POLLIN},
+        {.fd = w->network.routes, .events = POLLIN},
+        {.fd = w->network.resumes, .events = POLLIN},
     };
-    unsigned why = 0;
+    unsigned why;
 
     /* of its errors only EINTR can happen here: look at the clock again */
-    if (ppoll(fds, 2, &left, NULL) <= 0)
+    if (ppoll(fds, sizeof(fds) / sizeof(fds[0]), &left, NULL) < 0)
         return 0;
+    why = postbag__linux_network_resumed(&w->network, fds[3].revents != 0);
     if (fds[0].revents != 0 && silence(w))
         why |= POSTBAG_WOKEN;
     if (fds[1].revents != 0 && postbag__linux_watch_drain(&w->watch))
         why |= POSTBAG_FILE_CHANGED;
+    if (fds[2].revents != 0)
+        why |= postbag__linux_network_read(&w->network);
     return why;
 }
 

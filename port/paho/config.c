@@ -265,6 +265,7 @@ static void set_keepalives(struct paho *t, unsigned is_default)
 {
     for (size_t i = 0; i < t->servers.count; i++) {
         struct server *s = &t->servers.list[i];
+        s->is_keepalive_fixed = !is_default;
         s->keepalive_s = is_default && s->path != NULL ? WEBSOCKET_KEEPALIVE_S
                                                        : t->config.keepalive_s;
     }

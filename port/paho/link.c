@@ -235,6 +235,10 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
+    /* a lengthened keep alive may be the cause, and 3.1.1 cannot say so */
+    if (!is_v5)
+        (void)postbag__paho_adopt_keepalive(
+            t, t->servers.list[t->server].keepalive_s);
     (void)snprintf(text, sizeof(text),
         "the broker refused the connection: 0x%02x (%s), at %s%s",
         (unsigned)code, postbag_reason_text(code, 1), where,
@@ -249,6 +253,13 @@ static void failed(struct paho *t, int code, const char *message)
     char why[TLS_TEXT_BYTES];
     char where[HOST_BYTES + 64];
     postbag__paho_target_text(t, where, sizeof(where));
+    if ((code <= 0 || advice_for(code, 0)[0] != '\0') &&
+        postbag__paho_session_failed(t)) {
+        t->hop->tries--; /* the same address again */
+        report_lost(t, POSTBAG_EAGAIN, 0,
+            "TLS: the attempt to resume a session failed");
+        return;
+    }
     if (code > 0) {
         refused_by(t, code, where);
         return;
@@ -395,7 +406,7 @@ static void fill_v5(
 static void fill_common(MQTTAsync_connectOptions *o, struct paho *t,
     const struct postbag_connect *c)
 {
-    o->keepAliveInterval = (int)t->servers.list[t->server].keepalive_s;
+    o->keepAliveInterval = (int)t->keepalive_s;
     o->connectTimeout =
         c->timeout_ms > 0 ? (int)(c->timeout_ms / 1000) + 1 : 30;
     o->maxInflight = 65535;

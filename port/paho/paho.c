@@ -56,7 +56,12 @@ static int start_attempt(struct paho *t)
 {
     struct sigpipe sigpipe;
     int err = POSTBAG_OK;
-    if (t->servers.list[t->server].is_tunneled)
+    const struct server *s = &t->servers.list[t->server];
+    t->keepalive_s = s->keepalive_s << s->keepalive_shift;
+    t->answered_ms = postbag__paho_now_ms();
+    (void)snprintf(t->connect_line, sizeof(t->connect_line), " %s -> CONNECT",
+        client_id(t));
+    if (s->is_tunneled)
         err = postbag__paho_tunnel_start(t);
     else
         postbag__paho_tls_expect(t);
@@ -115,6 +120,10 @@ static void prepare(struct paho *t, const struct postbag_connect *c,
     t->is_retain_refused = 0;
     t->is_shut = 0;
     t->ungranted = 0;
+    t->needs_keepalive = 0;
+    t->user_timeout_ms = USER_TIMEOUT_MS;
+    t->first_trip_ms = 0;
+    t->answered_ms = postbag__paho_now_ms();
     set_state(t, LINK_CONNECTING);
 }
 
@@ -170,6 +179,7 @@ static void end_connection(struct paho *t)
     postbag__paho_resolver_forget(t->resolver);
     destroy_handle(t);
     postbag__paho_deferral_end(t);
+    postbag__paho_path_end(t);
     if (t->tunnel != NULL)
         postbag__paho_tunnel_free(t->tunnel);
     t->tunnel = NULL;
@@ -253,6 +263,8 @@ static void destroy_transport(struct postbag_transport *base)
     postbag__paho_handles_lock(&sigpipe);
     postbag__paho_idle_handle_release(t);
     postbag__paho_handles_unlock(&sigpipe);
+    for (size_t i = 0; i < t->servers.count; i++)
+        postbag__paho_session_free(t->servers.list[i].session);
     (void)pthread_rwlock_destroy(&t->handle_in_use);
     (void)pthread_mutex_destroy(&t->lock);
     free_transport(t);
@@ -287,6 +299,8 @@ static const struct postbag_transport_ops ops = {
     .acknowledge = postbag__paho_acknowledge,
     .check_receiving = postbag__paho_check_receiving,
     .engine_runs = postbag__paho_engine_runs,
+    .inspect = postbag__paho_inspect,
+    .is_stranded = postbag__paho_is_stranded,
 };
 
 int postbag_paho_new(struct postbag_transport **out,
@@ -316,7 +330,7 @@ int postbag_paho_new(struct postbag_transport **out,
         return postbag__paho_no_memory(why);
     }
     t->base.ops = &ops;
-    t->fd = -1;
+    t->tls_fd = t->fd = -1;
     /* with default attributes these do not fail on Linux */
     (void)pthread_mutex_init(&t->lock, NULL);
     (void)pthread_rwlock_init(&t->handle_in_use, NULL);

@@ -26,6 +26,8 @@
 /* Limit of unacknowledged messages, far below the 65535 packet IDs at which
    Paho's sends fail (issue 53). */
 #define SLOT_COUNT 1024
+/* Give up on a peer that acknowledges no data for at least this long. */
+#define USER_TIMEOUT_MS 30000u
 #define TEXT_BYTES 160 /* of an error message */
 #define TLS_TEXT_BYTES 256
 #define HOST_BYTES 256 /* a DNS name has at most 253 */
@@ -46,12 +48,15 @@ struct server {
     unsigned is_numeric;   /* host is an IP address */
     unsigned port;
     char good[HOST_BYTES]; /* the address that worked last, see target.c */
-    size_t tries;
+    uint32_t tries;        /* since then */
+    struct tls_session *session; /* tls_session.c; NULL: none */
     char *assigned_id; /* client ID from this broker; it names our session */
     const char *path;  /* of a WebSocket, not terminated; else NULL */
     size_t path_len;
-    uint32_t keepalive_s; /* for the next CONNECT */
-    unsigned is_tunneled; /* see tunnel.c */
+    uint32_t keepalive_s;
+    unsigned is_keepalive_fixed; /* by the user or the broker */
+    unsigned keepalive_shift;    /* workarounds/keepalive.c */
+    unsigned is_tunneled;        /* see tunnel.c */
     unsigned is_proxied;
 };
 
@@ -117,6 +122,7 @@ struct paho {
     unsigned has_idle_handle; /* workarounds/idle_handle.c */
     unsigned defers_pubacks;
     struct at_exit at_exit;
+    uint64_t bytes_sent, bytes_received; /* of earlier connections */
     /* At exit another thread destroys the handle.  Its users only try for the
        read lock, since they may be in a callback. */
     pthread_rwlock_t handle_in_use;
@@ -133,7 +139,17 @@ struct paho {
     struct postbag_connect request;
     const struct postbag_transport_events *up;
     uint32_t generation;
-    uint32_t max_packet; /* the broker's limit; 0: none */
+    uint32_t round;                 /* see struct postbag_path */
+    uint32_t keepalive_s;           /* in its CONNECT */
+    unsigned needs_keepalive;       /* we ended it to get a longer one */
+    _Atomic uint32_t first_trip_ms; /* round trip at CONNECT, then at CONNACK */
+    _Atomic uint32_t answered_ms;   /* when that was, or DNS or TCP began */
+    _Atomic int
+        tls_fd; /* a duplicate of Paho's socket during TLS's handshake */
+    uint32_t user_timeout_ms;
+    char connect_line[272];   /* how Paho traces its CONNECT */
+    struct paho *next_traced; /* workarounds/socket_trace.c */
+    uint32_t max_packet;      /* the broker's limit; 0: none */
     unsigned is_retain_refused;
     unsigned round; /* of two-way requests, see subscribe.c; under the lock */
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state; /* likewise */
@@ -288,6 +304,11 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t);
 /* Describe why it failed; 0 if nothing is known. */
 unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size);
 
+/* tls_session.c, or tls_none.c.  The server has ended the attempt: returns 1 if
+   it was offered a session, which may be the cause. */
+unsigned postbag__paho_session_failed(const struct paho *t);
+void postbag__paho_session_free(struct tls_session *kept);
+
 /* link.c.  Start connecting a new handle. */
 int postbag__paho_link_begin(
     struct paho *t, MQTTAsync_messageArrived *on_message);
@@ -307,6 +328,14 @@ int postbag__paho_socket_ready(struct paho *t);
 /* Afterwards nothing is sent on this connection, in particular no PUBACK. */
 void postbag__paho_socket_shut(struct paho *t);
 void postbag__paho_socket_close(struct paho *t);
+
+/* path.c.  Call end after destroying the handle, and before closing sockets. */
+uint32_t postbag__paho_now_ms(void); /* wraps */
+void postbag__paho_path_note_answer(struct paho *t, int fd);
+void postbag__paho_path_end(struct paho *t);
+void postbag__paho_inspect(
+    struct postbag_transport *base, struct postbag_path *out);
+int postbag__paho_is_stranded(struct postbag_transport *base);
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);
 
 /* tcp.c */

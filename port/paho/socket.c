@@ -7,19 +7,13 @@
  * only the first of two on the way to the broker.
  */
 #include <fcntl.h>
-#include <linux/sockios.h>
-#include <linux/tcp.h> /* libc's tcp_info lacks the byte counters */
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
-#include <stddef.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "workarounds/workarounds.h"
-
-/* Give up on a peer that acknowledges no data for this long. */
-#define USER_TIMEOUT_MS 30000
 
 /* The socket that leads to the broker, given our duplicate of Paho's. */
 static int remote_of(const struct paho *t, int fd)
@@ -38,6 +32,17 @@ static void set_options(int fd)
         fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
 }
 
+/* Call with the lock held. */
+static void set_socket(struct paho *t, int fd)
+{
+    if (t->fd >= 0)
+        (void)close(t->fd);
+    if (t->tls_fd >= 0)
+        (void)close(t->tls_fd);
+    t->tls_fd = -1;
+    t->fd = fd;
+}
+
 int postbag__paho_socket_adopt(struct paho *t, int fd)
 {
     struct sockaddr_storage peer;
@@ -53,9 +58,10 @@ int postbag__paho_socket_adopt(struct paho *t, int fd)
         return POSTBAG_EPROTO;
     postbag__paho_socket_no_delay(fd);
     set_options(remote_of(t, fd));
+    postbag__paho_path_note_answer(t, remote_of(t, fd));
     postbag__paho_write_guard_mark(fd);
     pthread_mutex_lock(&t->lock);
-    t->fd = fd;
+    set_socket(t, fd);
     pthread_mutex_unlock(&t->lock);
     return POSTBAG_OK;
 }
@@ -102,28 +108,6 @@ int postbag__paho_socket_ready(struct paho *t)
 void postbag__paho_socket_close(struct paho *t)
 {
     pthread_mutex_lock(&t->lock);
-    if (t->fd >= 0)
-        (void)close(t->fd);
-    t->fd = -1;
+    set_socket(t, -1);
     pthread_mutex_unlock(&t->lock);
-}
-
-/* SIOCOUTQ gives the bytes that the peer has not acknowledged yet, and TCP_INFO
-   those that it has (since Linux 4.1). */
-int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
-{
-    struct paho *t = postbag__paho_of(base);
-    struct tcp_info info = {0};
-    socklen_t len = sizeof(info);
-    int waiting = 0;
-    pthread_mutex_lock(&t->lock);
-    int fd = t->fd >= 0 ? remote_of(t, t->fd) : -1;
-    int is_known = fd >= 0 && ioctl(fd, SIOCOUTQ, &waiting) == 0 &&
-                   getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0;
-    pthread_mutex_unlock(&t->lock);
-    /* an older kernel fills in less */
-    if (!is_known || len < offsetof(struct tcp_info, tcpi_bytes_received))
-        return 0;
-    *taken = info.tcpi_bytes_acked;
-    return waiting > 0;
 }

@@ -3,11 +3,9 @@
  * Where an attempt goes: which of the transport's servers, and which of its
  * addresses.
  *
- * Each attempt on a server takes the next of its addresses, in the order that
- * the resolver gives (RFC 6724), until one has let us in.  That one is taken
- * again the next time: it is noted when the broker answers and struck out when
- * it is taken, so that an address that fails, in whatever way, loses its
- * place by itself.  (Paho would try one address per name, IPv4 first.)
+ * The first attempt takes the address that worked last, or else the resolver's
+ * first (RFC 6724).  Further ones alternate between IPv6 and IPv4, because a
+ * whole family is often broken.  (Paho would try one address per name.)
  *
  * Called with the lock of resolve.c held, but for worked and text, which are
  * for the callbacks of the connection too.
@@ -31,6 +29,7 @@ const struct server *postbag__paho_target_server(struct paho *t, uint32_t n)
     t->host_name = s->host;
     t->hop = s->is_proxied ? &t->servers.proxy : s;
     set_host(t, t->hop->host);
+    t->round = t->hop->is_numeric ? t->hop->tries++ : 0;
     return t->hop;
 }
 
@@ -43,32 +42,14 @@ static unsigned is_usable(const struct addrinfo *a)
     return in6->sin6_scope_id == 0;
 }
 
-static size_t count(const struct addrinfo *list)
-{
-    size_t usable = 0;
-    for (const struct addrinfo *a = list; a != NULL; a = a->ai_next)
-        usable += is_usable(a);
-    return usable;
-}
-
-/* The usable address number n, from 0; 0 if there are not so many. */
+/* The usable address number n of a family, from 0; 0 if there are fewer. */
 static unsigned find(
-    const struct addrinfo *list, size_t n, char *out, size_t size)
+    const struct addrinfo *list, unsigned is_v6, uint32_t n, char *out)
 {
     for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
-        if (is_usable(a) && n-- == 0)
-            return getnameinfo(a->ai_addr, a->ai_addrlen, out, (socklen_t)size,
-                       NULL, 0, NI_NUMERICHOST) == 0;
-    }
-    return 0;
-}
-
-static unsigned contains(const struct addrinfo *list, const char *address)
-{
-    char found[HOST_BYTES];
-    for (size_t n = 0; find(list, n, found, sizeof(found)); n++) {
-        if (strcmp(found, address) == 0)
-            return 1;
+        if (is_usable(a) && (a->ai_family == AF_INET6) == is_v6 && n-- == 0)
+            return getnameinfo(a->ai_addr, a->ai_addrlen, out, HOST_BYTES, NULL,
+                       0, NI_NUMERICHOST) == 0;
     }
     return 0;
 }
@@ -76,22 +57,35 @@ static unsigned contains(const struct addrinfo *list, const char *address)
 int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list)
 {
     struct server *s = t->hop;
-    size_t usable = count(list);
-    if (usable == 0)
+    char address[HOST_BYTES];
+    uint32_t count[2] = {0};
+    uint32_t first[2] = {0};
+    for (unsigned v6 = 0; v6 < 2; v6++) {
+        for (; find(list, v6, count[v6], address); count[v6]++) {
+            if (strcmp(address, s->good) == 0)
+                first[v6] = count[v6];
+        }
+    }
+    uint32_t n = s->tries++;
+    unsigned is_v6 = count[0] == 0;
+    if (count[is_v6] == 0)
         return POSTBAG_ELINK;
-    unsigned is_picked = contains(list, s->good);
-    if (is_picked)
-        set_host(t, s->good);
-    else
-        is_picked = find(
-            list, s->tries++ % usable, t->target_host, sizeof(t->target_host));
-    s->good[0] = '\0';
-    return is_picked ? POSTBAG_OK : POSTBAG_ELINK;
+    if (count[0] > 0 && count[1] > 0) {
+        is_v6 = s->good[0] != '\0' ? strchr(s->good, ':') != NULL
+                                   : list->ai_family == AF_INET6;
+        is_v6 ^= n % 2;
+        n /= 2;
+    }
+    t->round = n / count[count[1] > count[0]];
+    return find(list, is_v6, (first[is_v6] + n) % count[is_v6], t->target_host)
+               ? POSTBAG_OK
+               : POSTBAG_ELINK;
 }
 
 void postbag__paho_target_worked(struct paho *t)
 {
     struct server *s = t->hop;
+    s->tries = 0;
     (void)snprintf(s->good, sizeof(s->good), "%s", t->target_host);
 }
 

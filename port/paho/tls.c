@@ -130,7 +130,10 @@ static void on_start(SSL *ssl, struct tls *s)
         !set_psk(ssl, s) || SSL_set1_verify_cert_store(ssl, s->store) != 1) {
         const char *why = ERR_reason_error_string(ERR_peek_last_error());
         record_error(s, why != NULL ? why : "out of memory");
+    } else if (s->session != NULL) {
+        postbag__paho_session_offer(ssl, s->session);
     }
+    postbag__paho_socket_no_delay(SSL_get_fd(ssl)); /* for the CONNECT */
     pthread_mutex_lock(&tls_lock);
     s->is_begun = 1;
     pthread_mutex_unlock(&tls_lock);
@@ -172,8 +175,11 @@ int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)
     if (t->tls == NULL)
         return postbag__paho_no_memory(why);
     t->tls->owners = 1;
-    return postbag__paho_tls_load(
+    int err = postbag__paho_tls_load(
         t->tls, name != NULL ? name : t->host_name, &t->config, why);
+    if (err == POSTBAG_OK)
+        postbag__paho_session_prepare(t);
+    return err;
 }
 
 void postbag__paho_tls_end(struct paho *t)
@@ -188,6 +194,8 @@ void postbag__paho_tls_report(const struct paho *t, struct postbag_link *link)
 {
     if (t->tls == NULL)
         return;
+    if (t->tls->session != NULL)
+        postbag__paho_session_worked(t->tls->session);
     pthread_mutex_lock(&tls_lock);
     link->own_certificate_end_s = t->tls->own_end_s;
     link->server_certificate_end_s = t->tls->server_end_s;

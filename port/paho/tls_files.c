@@ -104,6 +104,7 @@ static int load_ca_file(
     int err = read_pem(&file, "ca_file", path, why);
     if (err != POSTBAG_OK)
         return err;
+    postbag__paho_session_bind(s, file.data, file.len);
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
     err = bio != NULL ? parse_authorities(s, bio, path, why)
                       : postbag__paho_no_memory(why);
@@ -231,6 +232,7 @@ static int load_chain(
     int err = read_pem(&file, "cert_file", path, why);
     if (err != POSTBAG_OK)
         return err;
+    postbag__paho_session_bind(s, file.data, file.len);
     BIO *bio = BIO_new_mem_buf(file.data, (int)file.len);
     err = bio != NULL ? parse_chain(s, bio, path, why)
                       : postbag__paho_no_memory(why);

@@ -50,6 +50,17 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t)
     return 0;
 }
 
+unsigned postbag__paho_session_failed(const struct paho *t)
+{
+    (void)t;
+    return 0;
+}
+
+void postbag__paho_session_free(struct tls_session *kept)
+{
+    (void)kept;
+}
+
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len)
 {

@@ -3,6 +3,7 @@
 #ifndef POSTBAG_PAHO_TLS_STATE_H
 #define POSTBAG_PAHO_TLS_STATE_H
 
+#include <openssl/sha.h>
 #include <openssl/ssl.h>
 
 #include "paho_transport.h"
@@ -30,6 +31,9 @@ struct tls {
     char psk_identity[PSK_IDENTITY_BYTES]; /* "": no PSK */
     unsigned char psk[PSK_BYTES];
     size_t psk_len;
+    unsigned char identity[SHA256_DIGEST_LENGTH]; /* hash of all credentials */
+    unsigned lacks_identity;                      /* hashing failed */
+    struct tls_session *session; /* the server's; NULL: do not resume */
 
     /* noticed in the handshake; these and owners are guarded by tls.c */
     SSL *ssl; /* Paho's, for use in its callbacks */
@@ -59,6 +63,13 @@ struct tls *postbag__paho_tls_of(const SSL *ssl);
 SSL *postbag__paho_tls_client(struct paho *t, int fd);
 /* Record the errors in this thread's OpenSSL queue. */
 void postbag__paho_tls_record_errors(struct paho *t);
+
+/* tls_session.c, in the order of their calls.  bind adds to s->identity. */
+void postbag__paho_session_bind(struct tls *s, const void *data, size_t len);
+void postbag__paho_session_prepare(struct paho *t);
+void postbag__paho_session_offer(SSL *ssl, struct tls_session *kept);
+/* The broker has accepted the CONNECT. */
+void postbag__paho_session_worked(struct tls_session *kept);
 
 /* One attempt to load a private key. */
 struct key_attempt {

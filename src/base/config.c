@@ -49,7 +49,7 @@ static int take_u32(
 {
     if (*value == 0)
         *value = o->def;
-    if (*value >= o->min && *value <= o->max)
+    if (*value == o->def || (*value >= o->min && *value <= o->max))
         return POSTBAG_OK;
     return postbag__fail(why, POSTBAG_EINVAL,
         "option %s is %lu; it must be %lu..%lu %s", o->words,

@@ -96,6 +96,8 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
         &e->out, &e->ctx, "outbound", c->transport, max_payload);
     postbag__connection_init(
         &e->in, &e->ctx, "inbound", is_single ? NULL : c->inbound, max_payload);
+    e->out.link.sibling = &e->in.link;
+    e->in.link.sibling = &e->out.link;
     err = postbag__sender_open(&e->sender, &setup);
     if (err == POSTBAG_OK)
         err =
@@ -246,6 +248,15 @@ static void handle_error(
         postbag__repair_schedule(&e->repair, now_us);
 }
 
+static void report_traffic(
+    struct link *l, int64_t now_us, struct live_facts *facts)
+{
+    if (l->inspected_us != now_us)
+        postbag__link_inspect(l, now_us);
+    facts->bytes_sent += l->path.bytes_sent;
+    facts->bytes_received += l->path.bytes_received;
+}
+
 /* Update the metrics and, as the lease owner, the live state. */
 static void report(struct engine *e, int64_t now_us)
 {
@@ -265,6 +276,10 @@ static void report(struct engine *e, int64_t now_us)
     if (!e->lease.is_owner)
         return;
     postbag__losses_stats(&e->losses, &facts.stats);
+    if (!e->live.is_off && now_us >= e->live.next_us) {
+        report_traffic(&e->out.link, now_us, &facts);
+        report_traffic(&e->in.link, now_us, &facts);
+    }
     postbag__live_step(&e->live, &e->log, now_us, &facts);
 }
 
@@ -525,6 +540,8 @@ int postbag__engine_step(
     int maintain_err;
     int err;
 
+    postbag__link_note_network(&e->out.link, now_us, reasons);
+    postbag__link_note_network(&e->in.link, now_us, reasons);
     if (postbag__storage_check_file(&e->storage, now_us))
         stop_links(e, now_us, 1);
     if (e->storage.has_moved) {

@@ -60,8 +60,8 @@ POSTBAG_CHECK int postbag__engine_open(struct engine *e,
     const struct postbag_config *config, const struct consumers *consumers,
     struct postbag_fault *why);
 void postbag__engine_close(struct engine *e);
-/* reasons: what ended the last wait; all bits if unknown.  Errors are
- * logged. */
+/* reasons: what ended the last wait; see enum postbag_wake_reason.  Errors
+ * are logged. */
 int postbag__engine_step(
     struct engine *e, unsigned reasons, int64_t *next_us_out);
 /* Nothing is in flight and nothing is unsaved. */

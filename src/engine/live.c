@@ -235,8 +235,11 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
         (!l->has_heartbeat || now_us < l->heartbeat_us))
         return;
     l->heartbeat_us = now_us + HEARTBEAT_US;
-    (void)snprintf(l->file, sizeof(l->file), "mono_ms=%lld\n%s",
-        (long long)(now_us / 1000), l->text);
+    (void)snprintf(l->file, sizeof(l->file),
+        "mono_ms=%lld\n%sbytes_sent=%llu\nbytes_received=%llu\n",
+        (long long)(now_us / 1000), l->text,
+        (unsigned long long)facts->bytes_sent,
+        (unsigned long long)facts->bytes_received);
     memcpy(l->last, l->text, sizeof(l->last));
     l->next_us = now_us + EVERY_US;
     if (l->writer != NULL) {

@@ -37,6 +37,7 @@ struct live_facts {
     const char *refusal;
     int needs_receipts;
     int64_t refusal_ms, unanswered_ms, unsaved, save_ms;
+    uint64_t bytes_sent, bytes_received; /* a ping alone causes no write */
     struct postbag_stats stats;
 };
 
@@ -60,7 +61,7 @@ struct live {
     int64_t heartbeat_us; /* the next one */
 
     /* One write.  The writer thread owns these while is_writing is set. */
-    char file[LIVE_BYTES + 64];
+    char file[LIVE_BYTES + 160];
     int has_file, has_heartbeat;
     struct postbag_fault fault; /* code 0: none to report */
     atomic_int is_writing, must_end;

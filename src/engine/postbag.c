@@ -278,6 +278,7 @@ int postbag_step(struct postbag *p, int64_t *next_us_out)
     if (err != POSTBAG_OK)
         return err;
     /* nobody waits on the wake here, so ask it what has happened */
+    reasons &= ALL_REASONS;
     reasons |= port->wait(port->ctx, p->engine.shared.wake, 0);
     return postbag__engine_step(&p->engine, reasons, next_us_out);
 }

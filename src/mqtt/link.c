@@ -5,13 +5,21 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/abi.h"
 #include "base/backoff.h"
+#include "base/lesser.h"
 #include "base/utf8.h"
 
 enum {
     SLOW_MS = 60000,    /* least backoff base if a quick retry cannot help */
     STEP_MS = 60000,    /* a larger change of the wall clock means it was set */
     LEAVE_US = 5000000, /* wait for PUBACKs before a planned disconnect */
+    BLIND_ATTEMPT_MS = 10000, /* if the transport reports no progress */
+    LONGEST_ATTEMPT_MS = 600000,
+    SUBACK_MS = 30000,
+    PING_MS_PER_BYTE = 16, /* pings alone bring in bytes more slowly */
+    INSPECT_US = 2000000,
+    SETTLE_US = 250000, /* changes of the network come in groups */
     DAY_S = 86400,
     WARN_DAYS = 30 /* before a certificate expires */
 };
@@ -55,6 +63,30 @@ static void log_notice(const struct link *l, const char *what)
         l->options.name, what);
 }
 
+static int can_inspect(const struct link *l)
+{
+    return l->transport != NULL &&
+           POSTBAG__TRANSPORT_HAS(l->transport->ops, inspect);
+}
+
+void postbag__link_inspect(struct link *l, int64_t now_us)
+{
+    memset(&l->path, 0, sizeof(l->path));
+    l->inspected_us = now_us;
+    if (can_inspect(l))
+        l->transport->ops->inspect(l->transport, &l->path);
+}
+
+static uint32_t quiet_limit_ms(const struct link *l)
+{
+    const struct link *other = l->sibling;
+
+    return postbag__quiet_limit_ms(
+        &l->path, other != NULL && other->state >= LINK_CONNECTING
+                      ? other->path.round_trip_ms
+                      : 0);
+}
+
 /* ---- waiting ---- */
 
 /* Changes only when the wall clock is set. */
@@ -91,7 +123,11 @@ void postbag__link_start(struct link *l, int64_t now_us)
 /* When a waiting link may try. */
 static int64_t next_try(const struct link *l)
 {
-    return l->next_us > l->hold_us ? l->next_us : l->hold_us;
+    int64_t at_us = l->next_us;
+
+    if (!l->is_first && !l->is_rejected)
+        at_us = lesser(at_us, postbag__early_tries_deadline(&l->early));
+    return at_us > l->hold_us ? at_us : l->hold_us;
 }
 
 /* The start jitter is never shortened: devices that regain power together also
@@ -194,6 +230,7 @@ static void back_off(struct link *l, int64_t now_us)
     int was_stale = l->state == LINK_CONNECTING && l->is_renewing;
 
     l->ends++;
+    l->is_rejected |= is_slow(l->verdict);
     l->refusals += l->error_code == POSTBAG_EREFUSED;
     /* otherwise two devices with one client id disconnect each other forever */
     if (was_stable && !is_taken)
@@ -233,13 +270,25 @@ static void disconnect(struct link *l, unsigned abort)
 
 /* ---- connecting ---- */
 
+static int follows_progress(const struct link *l)
+{
+    return l->options.connect_timeout_ms == 0 && can_inspect(l);
+}
+
+static uint32_t attempt_limit_ms(const struct link *l)
+{
+    if (l->options.connect_timeout_ms != 0)
+        return l->options.connect_timeout_ms;
+    return can_inspect(l) ? LONGEST_ATTEMPT_MS : BLIND_ATTEMPT_MS;
+}
+
 static void connect_now(struct link *l, int64_t now_us)
 {
     struct postbag_connect c = {
         .session_expiry_s = l->options.session_expiry_s,
         .receive_max = l->options.receive_max,
         .max_packet = l->options.max_packet,
-        .timeout_ms = l->options.connect_timeout_ms,
+        .timeout_ms = attempt_limit_ms(l),
         .server = l->server,
         .will_topic = l->options.will_topic,
         .will_payload = l->options.will_payload,
@@ -247,6 +296,12 @@ static void connect_now(struct link *l, int64_t now_us)
     int err;
 
     l->is_first = 0;
+    l->is_outage = 0;
+    l->is_rejected = 0;
+    l->news = 0;
+    l->attempt_us = now_us;
+    l->path.round_trip_ms = l->path.round = 0;
+    postbag__early_tries_take(&l->early, now_us);
     l->verdict = LINK_AGAIN;
     l->generation++;
     if ((l->generation & 0xffffu) == 0)
@@ -255,7 +310,9 @@ static void connect_now(struct link *l, int64_t now_us)
     err = l->transport->ops->connect(l->transport, &c, l->events);
     if (err == POSTBAG_OK) {
         l->state = LINK_CONNECTING;
-        l->next_us = now_us + ms(l->options.connect_timeout_ms);
+        l->next_us = now_us + ms(follows_progress(l)
+                                      ? postbag__quiet_limit_ms(&l->path, 0)
+                                      : c.timeout_ms);
         return;
     }
     set_error(l, err, postbag_error_text(err));
@@ -293,6 +350,9 @@ static enum link_change take_lost(struct link *l, int64_t now_us)
     int was_up = atomic_load(&l->up_generation) == l->generation;
 
     classify_loss(l, was_up);
+    postbag__link_inspect(l, now_us);
+    l->is_outage = l->path.is_outage && l->lost.err != POSTBAG_EREFUSED;
+    l->is_rejected = !was_up && !l->is_outage && l->path.round_trip_ms != 0;
     disconnect(l, 1);
     if (l->lost.err == POSTBAG_EAGAIN && !was_up && !l->has_learned) {
         log_notice(l, l->error);
@@ -343,6 +403,8 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->state = LINK_UP;
     l->server = l->info.server;
     l->up_us = now_us;
+    l->handshake_us = now_us - l->attempt_us;
+    l->early.left = 0;
     l->hold_us = 0; /* there is a network */
     l->is_renewing = 0;
     l->suback_us = 0;
@@ -362,17 +424,46 @@ static enum link_change take_up(struct link *l, int64_t now_us)
 static enum link_change time_out(struct link *l, int64_t now_us,
     const char *what, uint32_t limit_ms, const char *option)
 {
-    char why[80];
+    char why[80 + sizeof(l->path.peer)];
 
-    (void)snprintf(why, sizeof(why), "no %s within %lu ms (%s)", what,
-        (unsigned long)limit_ms, option);
+    (void)snprintf(why, sizeof(why), "no %s within %lu ms (%s)%s%s", what,
+        (unsigned long)limit_ms, option, l->path.peer[0] != '\0' ? ", at " : "",
+        l->path.peer);
     postbag__link_fail(l, now_us, why);
     return LINK_WENT_DOWN;
 }
 
+/* Call once next_us has passed. */
+static enum link_change await_connack(struct link *l, int64_t now_us)
+{
+    uint32_t limit_ms = attempt_limit_ms(l);
+    int64_t end_us = l->attempt_us + ms(limit_ms);
+
+    postbag__link_inspect(l, now_us);
+    if (now_us < end_us) {
+        l->next_us = lesser(
+            end_us, now_us + ms(quiet_limit_ms(l)) - ms(l->path.quiet_ms));
+        if (now_us < l->next_us)
+            return LINK_SAME;
+        limit_ms = (uint32_t)(now_us - l->attempt_us) / 1000;
+    }
+    return time_out(l, now_us, "connection", limit_ms, "connect_timeout_ms");
+}
+
+static uint32_t suback_limit_ms(const struct link *l)
+{
+    uint32_t slow_ms = quiet_limit_ms(l);
+
+    if (l->options.ack_timeout_ms != 0)
+        return l->options.ack_timeout_ms;
+    return slow_ms > SUBACK_MS ? slow_ms : SUBACK_MS;
+}
+
 static void expect_suback(struct link *l, int64_t now_us)
 {
-    l->suback_us = now_us + ms(l->options.ack_timeout_ms);
+    postbag__link_inspect(l, now_us);
+    l->suback_us = now_us + ms(suback_limit_ms(l));
+    l->seen_bytes = l->path.bytes_received;
     l->seen_arrivals = atomic_load(&l->arrivals);
 }
 
@@ -416,13 +507,62 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
     }
     if (now_us < l->suback_us)
         return LINK_SAME;
-    /* the broker may deliver thousands of queued commands before the SUBACK */
-    if (atomic_load(&l->arrivals) != l->seen_arrivals) {
+    /* thousands of queued commands, or a large one, may precede the SUBACK */
+    if (atomic_load(&l->arrivals) != l->seen_arrivals ||
+        l->path.bytes_received - l->seen_bytes >
+            suback_limit_ms(l) / PING_MS_PER_BYTE) {
         expect_suback(l, now_us);
         return LINK_SAME;
     }
-    return time_out(
-        l, now_us, "SUBACK", l->options.ack_timeout_ms, "ack_timeout_ms");
+    return time_out(l, now_us, "SUBACK", suback_limit_ms(l), "ack_timeout_ms");
+}
+
+/* ---- changes of the network ---- */
+
+void postbag__link_note_network(
+    struct link *l, int64_t now_us, unsigned reasons)
+{
+    reasons &= POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED | POSTBAG_RESUMED;
+    if (reasons == 0)
+        return;
+    if (l->news == 0 || l->state < LINK_CONNECTING) /* plus up to a second */
+        l->news_us = now_us + SETTLE_US + (random_bits(l) >> 12);
+    l->news |= reasons;
+    if (reasons != POSTBAG_ADDRESS_REMOVED)
+        postbag__early_tries_grant(&l->early, l->news_us);
+}
+
+/* Why the attempt or connection cannot go on after the news, or NULL. */
+static const char *take_news(struct link *l, int64_t now_us)
+{
+    const struct postbag_transport_ops *ops = l->transport->ops;
+    unsigned news = l->news;
+
+    l->news = 0;
+    if (news & POSTBAG_RESUMED)
+        return "the system was suspended";
+    if (POSTBAG__TRANSPORT_HAS(ops, is_stranded) &&
+        ops->is_stranded(l->transport))
+        return "the network has changed";
+    postbag__link_inspect(l, now_us);
+    /* an unanswered attempt may have left by the old route */
+    if (l->state == LINK_CONNECTING && l->path.round_trip_ms == 0 &&
+        l->path.quiet_ms != 0 &&
+        now_us >= postbag__early_tries_deadline(&l->early))
+        return "the network has changed";
+    return NULL;
+}
+
+static enum link_change abandon(struct link *l, int64_t now_us, const char *why)
+{
+    uint32_t server = l->server;
+
+    set_error(l, POSTBAG_ELINK, why);
+    l->is_outage = 1;
+    disconnect(l, 1);
+    back_off(l, now_us);
+    l->server = server; /* it is not at fault */
+    return LINK_WENT_DOWN;
 }
 
 /* ---- up ---- */
@@ -476,30 +616,37 @@ void postbag__link_leave(struct link *l, int64_t now_us)
 
 /* ---- the step ---- */
 
+static enum link_change step_connection(struct link *l, int64_t now_us)
+{
+    const char *why;
+
+    if (atomic_load(&l->lost_generation) == l->generation)
+        return take_lost(l, now_us);
+    if (l->state == LINK_CONNECTING &&
+        atomic_load(&l->up_generation) == l->generation)
+        return take_up(l, now_us);
+    why = l->news != 0 && now_us >= l->news_us ? take_news(l, now_us) : NULL;
+    if (why != NULL)
+        return abandon(l, now_us, why);
+    if (now_us - l->inspected_us >= INSPECT_US)
+        postbag__link_inspect(l, now_us);
+    if (l->state == LINK_CONNECTING)
+        return now_us >= l->next_us ? await_connack(l, now_us) : LINK_SAME;
+    if (!l->is_leaving && now_us >= leave_us(l))
+        begin_to_leave(l, now_us);
+    return l->suback_us != 0 ? await_suback(l, now_us) : LINK_SAME;
+}
+
 enum link_change postbag__link_step(struct link *l, int64_t now_us)
 {
-    int busy = l->state == LINK_CONNECTING || l->state == LINK_UP;
-
     if (l->transport == NULL)
         return LINK_SAME; /* there is no such link */
     take_hint(l, now_us);
     take_renewal(l, now_us);
     if (l->state == LINK_OFF)
         return LINK_SAME;
-    if (busy && atomic_load(&l->lost_generation) == l->generation)
-        return take_lost(l, now_us);
-    if (l->state == LINK_CONNECTING &&
-        atomic_load(&l->up_generation) == l->generation)
-        return take_up(l, now_us);
-    if (l->state == LINK_CONNECTING && now_us >= l->next_us)
-        return time_out(l, now_us, "connection", l->options.connect_timeout_ms,
-            "connect_timeout_ms");
-    if (l->state == LINK_UP && !l->is_leaving && now_us >= leave_us(l))
-        begin_to_leave(l, now_us);
-    if (l->state == LINK_UP && l->suback_us != 0)
-        return await_suback(l, now_us);
     if (l->state != LINK_WAITING)
-        return LINK_SAME;
+        return step_connection(l, now_us);
     follow_clock(l, now_us);
     if (now_us >= next_try(l)) {
         notify(l, LINK_OPENING);
@@ -517,13 +664,15 @@ static int64_t up_deadline(const struct link *l)
 
 int64_t postbag__link_deadline(const struct link *l)
 {
+    int64_t news_us = l->news != 0 ? l->news_us : INT64_MAX;
+
     switch (l->state) {
     case LINK_WAITING:
         return next_try(l);
     case LINK_CONNECTING:
-        return l->next_us;
+        return lesser(news_us, l->next_us);
     case LINK_UP:
-        return up_deadline(l);
+        return lesser(news_us, up_deadline(l));
     case LINK_OFF:
         break;
     }

@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 
 #include "base/log.h"
+#include "mqtt/timing.h"
 #include "mqtt/verdict.h"
 #include "postbag/port.h"
 #include "postbag/transport.h"
@@ -73,6 +74,18 @@ struct link {
     char error[280];           /* of the last failure */
     int error_code;            /* and its code, for the log */
 
+    const struct link *sibling; /* the engine's other link, or NULL */
+    struct postbag_path path;
+    int64_t inspected_us; /* when path was read */
+    int64_t attempt_us;   /* when the last attempt began */
+    int64_t handshake_us; /* from then until its CONNACK */
+    int is_outage; /* the network ended the last connection, not the broker */
+    uint64_t seen_bytes; /* received when suback_us was set */
+    unsigned news; /* wake reasons about the network, to act on at news_us */
+    int64_t news_us;
+    struct early_tries early;
+    int is_rejected; /* the server answered, so a new route would not help */
+
     /* written by events, read by the engine thread */
     struct postbag_link up_info;
     struct {
@@ -93,6 +106,11 @@ void postbag__link_init(struct link *l, const struct postbag_port *port,
 void postbag__link_start(struct link *l, int64_t now_us);
 /* Do what is due.  After LINK_WENT_DOWN every send has settled. */
 enum link_change postbag__link_step(struct link *l, int64_t now_us);
+/* Note what a wait has reported about the network. */
+void postbag__link_note_network(
+    struct link *l, int64_t now_us, unsigned reasons);
+/* Renew l->path. */
+void postbag__link_inspect(struct link *l, int64_t now_us);
 /* When to step again. */
 int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */

@@ -24,6 +24,38 @@ static unsigned tracing; /* transports that need the trace */
 static _Thread_local int traced_fd = -1;
 static _Thread_local void (*listener)(void);
 
+/* Innermost lock. */
+static pthread_mutex_t list_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct paho *traced; /* linked by next_traced */
+
+/* Over plain TCP, only the line of the CONNECT shows that the peer has answered.
+   Two transports may share a client ID, so this is good only for timeouts. */
+static void note_connect(const char *text)
+{
+    pthread_mutex_lock(&list_lock);
+    for (struct paho *t = traced; t != NULL; t = t->next_traced) {
+        if (t->first_trip_ms == 0 &&
+            strncmp(text, t->connect_line, strlen(t->connect_line)) == 0)
+            postbag__paho_path_note_answer(t, traced_fd);
+    }
+    pthread_mutex_unlock(&list_lock);
+}
+
+static void set_listed(struct paho *t, unsigned is_listed)
+{
+    pthread_mutex_lock(&list_lock);
+    struct paho **at = &traced;
+    while (*at != NULL && *at != t)
+        at = &(*at)->next_traced;
+    if (*at != NULL)
+        *at = t->next_traced;
+    if (is_listed) {
+        t->next_traced = traced;
+        traced = t;
+    }
+    pthread_mutex_unlock(&list_lock);
+}
+
 /* Runs on any thread, with Paho's log mutex held; calls nothing of Paho. */
 static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
 {
@@ -34,8 +66,10 @@ static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
     text = text != NULL ? strchr(text + 1, ' ') : NULL;
     if (text == NULL || text[1] < '0' || text[1] > '9')
         return;
-    long fd = strtol(text + 1, NULL, 10);
+    char *rest = NULL;
+    long fd = strtol(text + 1, &rest, 10);
     traced_fd = fd <= INT32_MAX ? (int)fd : -1;
+    note_connect(rest);
 }
 
 void postbag__paho_trace_listen(void (*on_line)(void))
@@ -45,6 +79,7 @@ void postbag__paho_trace_listen(void (*on_line)(void))
 
 void postbag__paho_trace_begin(struct paho *t)
 {
+    set_listed(t, t->tunnel == NULL && !t->servers.is_tls);
     pthread_mutex_lock(&t->lock);
     unsigned was_traced = t->is_traced;
     t->is_traced = 1;
@@ -60,6 +95,7 @@ void postbag__paho_trace_begin(struct paho *t)
 
 void postbag__paho_trace_end(struct paho *t)
 {
+    set_listed(t, 0);
     pthread_mutex_lock(&t->lock);
     unsigned was_traced = t->is_traced;
     t->is_traced = 0;

@@ -14,6 +14,7 @@
  * The hook does not run if Paho uses a second copy of OpenSSL; see tls.c.
  */
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -82,8 +83,11 @@ static struct tls *find_attempt(const SSL *ssl)
     name += name[0] == '['; /* Paho sends "[::1%1", with one bracket */
     pthread_mutex_lock(&hook_lock);
     for (struct paho *t = connecting; t != NULL; t = t->next_tls) {
-        if (strcmp(t->tls_alias, name) == 0)
-            found = t->tls;
+        if (strcmp(t->tls_alias, name) != 0)
+            continue;
+        found = t->tls;
+        if (t->tls_fd < 0)
+            t->tls_fd = fcntl(SSL_get_fd(ssl), F_DUPFD_CLOEXEC, 0);
     }
     if (found != NULL)
         hook->retain(found);

@@ -57,6 +57,12 @@ void postbag__paho_handles_unlock(const struct sigpipe *s);
 int postbag__paho_idle_handle_acquire(struct paho *t);
 void postbag__paho_idle_handle_release(struct paho *t);
 
+/* keepalive.c.  is_short: should we reconnect before sending so many bytes?
+   adopt returns 1 if we must reconnect to comply with the broker's limit. */
+unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes);
+void postbag__paho_keepalive_lengthen(struct paho *t);
+unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
+
 /* proxy.c.  EINVAL if Paho would connect to a proxy instead of the broker. */
 int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
 /* Must a tunnel be named as httpProxy, for Paho to connect to it? */
@@ -134,18 +140,6 @@ static inline uint32_t postbag__paho_all_ones(void)
 static inline int postbag__paho_connack_code(const MQTTAsync_failureData5 *d)
 {
     return d->reasonCode > 0 ? (int)d->reasonCode : d->code;
-}
-
-/* Up to 1.3.13 Paho ignores Server Keep Alive, so the broker would drop an idle
-   connection (issue 1421).  Returns 1 if we must reconnect to comply. */
-static inline unsigned postbag__paho_adopt_keepalive(
-    struct paho *t, uint32_t server_keepalive_s)
-{
-    struct server *s = &t->servers.list[t->server];
-    if (server_keepalive_s == 0 || server_keepalive_s >= s->keepalive_s)
-        return 0;
-    s->keepalive_s = server_keepalive_s;
-    return 1;
 }
 
 #endif

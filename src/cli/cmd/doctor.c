@@ -136,24 +136,40 @@ static int arrived(
     return POSTBAG_ESTATE;
 }
 
+enum { QUIET_MS = 13000, SLOW_QUIET_MS = 60000, SLOW_TRIP_MS = 400 };
+enum { LONGEST_MS = 600000 }; /* without connect_timeout_ms */
+
+/* How much longer to wait for a handshake that may still be moving. */
+static int64_t patience_ms(struct postbag_transport *t)
+{
+    struct postbag_path path = {0};
+
+    t->ops->inspect(t, &path);
+    return (path.round_trip_ms < SLOW_TRIP_MS ? QUIET_MS : SLOW_QUIET_MS) -
+           (int64_t)path.quiet_ms;
+}
+
 static void try_once(struct postbag_transport *t, struct call *c,
     const struct postbag_connect *wish)
 {
     const struct postbag_port *port = postbag_linux_port();
     const struct postbag_transport_events events = {
         .ctx = c, .up = up, .lost = lost, .arrived = arrived};
+    int is_fixed = wish->timeout_ms != LONGEST_MS;
+    int64_t wait_ms = is_fixed ? wish->timeout_ms : QUIET_MS;
     int err;
 
     c->err = POSTBAG_OK;
     (void)snprintf(c->out->error, sizeof(c->out->error),
-        "no connection within %lu ms", (unsigned long)wish->timeout_ms);
+        "no connection within %lu ms", (unsigned long)wait_ms);
     err = t->ops->connect(t, wish, &events);
     if (err != POSTBAG_OK) {
         lost(c, 0, err, 0, postbag_error_text(err));
         return;
     }
-    (void)port->wait(
-        port->ctx, c->answer, now_us() + (int64_t)wish->timeout_ms * 1000);
+    while (wait_ms > 0 &&
+           port->wait(port->ctx, c->answer, now_us() + wait_ms * 1000) == 0)
+        wait_ms = is_fixed ? 0 : patience_ms(t);
     t->ops->disconnect(t, 0);
 }
 
@@ -162,9 +178,9 @@ static void try_some(
     struct postbag_transport *t, struct call *c, const struct config *config)
 {
     const struct postbag_config *of = &config->engine;
-    enum { TRIES = 3, TIMEOUT_MS = 10000 };
+    enum { TRIES = 3 };
     struct postbag_connect wish = {
-        .timeout_ms = TIMEOUT_MS, .will_payload = "{\"state\":\"offline\"}"};
+        .timeout_ms = LONGEST_MS, .will_payload = "{\"state\":\"offline\"}"};
 
     /* A clean session would delete what the broker keeps for the relay. */
     if (forwards_have_way_in(config) ||

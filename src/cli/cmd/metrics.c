@@ -193,6 +193,11 @@ static const struct series {
         REASON(network), STATS(lost_network)},
     {ALSO, REASON(refused), STATS(lost_refused)},
     {ALSO, REASON(timeout), STATS(lost_timeout)},
+    {"sent_bytes_total", "Bytes sent to the broker, with TCP/IP headers", NULL,
+        LIVE(bytes_sent, 1)},
+    {"received_bytes_total",
+        "Bytes received from the broker, with TCP/IP headers", NULL,
+        LIVE(bytes_received, 1)},
     {"last_puback_timestamp_seconds", "Time of the last successful PUBACK",
         NULL, LIVE(last_puback_ms, 1000)},
     {"certificate_end_timestamp_seconds", "Expiry time of the certificate",
@@ -218,7 +223,7 @@ static const struct report *turn_to(struct metrics *m, int i)
     return &m->survey.dests[i];
 }
 
-/* OF_LIVE values are timestamps, where 0 means unknown. */
+/* For OF_LIVE values, 0 means unknown. */
 static void put_series(
     struct metrics *m, const struct series *s, const struct report *r)
 {

@@ -342,6 +342,17 @@ static void next_try_plain(const struct live *l)
         stdout);
 }
 
+static void traffic_plain(const struct live *l)
+{
+    struct words w;
+
+    if (l->bytes_sent == 0)
+        return;
+    label("traffic");
+    (void)printf("%s sent, ", words_bytes(&w, l->bytes_sent));
+    (void)printf("%s received\n", words_bytes(&w, l->bytes_received));
+}
+
 static void link_plain(const struct report *r)
 {
     const struct live *l = &r->live;
@@ -381,6 +392,7 @@ static void link_plain(const struct report *r)
         session_plain(l);
     }
     if (report_link_is_known(r)) {
+        traffic_plain(l);
         certificate_plain("ours", l->own_certificate_end_s);
         certificate_plain("the broker's", l->server_certificate_end_s);
     }
@@ -585,6 +597,8 @@ static void relay_json(struct json *j, const struct report *r)
     json_text(
         j, "link_error", is_known && l->error[0] != '\0' ? l->error : NULL);
     json_maybe(j, "link_attempts", l->link_attempts, is_known);
+    json_maybe(j, "bytes_sent", l->bytes_sent, is_known);
+    json_maybe(j, "bytes_received", l->bytes_received, is_known);
     json_maybe(j, "server", l->server, is_known && l->server != 0);
     json_time(j, "own_certificate_end",
         is_known ? l->own_certificate_end_s * 1000 : 0);

@@ -39,6 +39,8 @@ static const struct {
     NUMBER("inbound_down_ms", inbound_down_ms),
     NUMBER("session_expiry_s", session_expiry_s),
     NUMBER("link_attempts", link_attempts),
+    NUMBER("bytes_sent", bytes_sent),
+    NUMBER("bytes_received", bytes_received),
     NUMBER("put_seq", put_seq),
     NUMBER("next_try_ms", next_try_ms),
     NUMBER("last_puback_ms", last_puback_ms),

@@ -37,6 +37,7 @@ struct live {
     int64_t needs_receipts;   /* a lane's receipt window is full */
     int64_t unanswered_ms;    /* no receipt came since; 0: none is overdue */
     int64_t unsaved, save_ms; /* delivered, but pending until then */
+    int64_t bytes_sent, bytes_received; /* IP bytes; 0: none, or unknown */
     struct postbag_stats stats;
 };
 

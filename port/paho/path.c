@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * What the kernel knows about the socket that leads to the broker: progress,
+ * round trip and bytes.  An older kernel leaves some fields of tcp_info zero.
+ */
+#include <errno.h>
+#include <linux/sockios.h>
+#include <linux/tcp.h> /* libc's tcp_info lacks the byte counters */
+#include <linux/version.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "workarounds/workarounds.h"
+
+enum {
+    TIMEOUT_TRIPS = 30,
+    TIMEOUT_MAX_MS = 300000,
+    OUTAGE_MS = 10000,    /* of unanswered retransmissions */
+    LONG_BACKOFF = 4,     /* TCP then waits 16 times its usual timeout */
+    BACKLOG_BYTES = 1024, /* more than a few PUBACKs and a DISCONNECT */
+    SLOW_TRIP_US = 1000000
+};
+
+struct sample {
+    struct tcp_info tcp;
+    int waiting;    /* bytes that the peer has not acknowledged */
+    int fd;         /* -1: unknown; stays open only if is_up */
+    unsigned is_up; /* the CONNACK has come */
+    union {
+        struct sockaddr any;
+        struct sockaddr_in6 in6;
+    } local;
+};
+
+uint32_t postbag__paho_now_ms(void)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint32_t)now.tv_sec * 1000u + (uint32_t)now.tv_nsec / 1000000u;
+}
+
+static void read_socket(int fd, struct sample *s)
+{
+    socklen_t len = sizeof(s->tcp);
+    memset(s, 0, sizeof(*s));
+    s->fd = fd;
+    if (fd < 0)
+        return;
+    (void)ioctl(fd, SIOCOUTQ, &s->waiting);
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &s->tcp, &len);
+    len = sizeof(s->local);
+    (void)getsockname(fd, &s->local.any, &len);
+}
+
+/* Needs the resolver's lock. */
+static void take_sample(struct paho *t, struct sample *s)
+{
+    pthread_mutex_lock(&t->lock);
+    int fd = t->fd >= 0 ? t->fd : t->tls_fd;
+    read_socket(
+        t->tunnel != NULL ? postbag__paho_tunnel_socket(t->tunnel) : fd, s);
+    s->is_up = t->fd >= 0;
+    pthread_mutex_unlock(&t->lock);
+}
+
+static uint32_t round_trip_ms(const struct sample *s)
+{
+    return s->tcp.tcpi_rtt / 1000 + 1;
+}
+
+void postbag__paho_path_note_answer(struct paho *t, int fd)
+{
+    struct sample s;
+    read_socket(fd, &s);
+    t->answered_ms = postbag__paho_now_ms();
+    t->first_trip_ms = round_trip_ms(&s);
+}
+
+static void add_bytes(
+    const struct sample *s, uint64_t *sent, uint64_t *received)
+{
+    const struct tcp_info *i = &s->tcp;
+    uint64_t headers = (s->local.any.sa_family == AF_INET6 ? 60u : 40u) +
+                       (i->tcpi_options & TCPI_OPT_TIMESTAMPS ? 12u : 0u);
+    uint64_t data = i->tcpi_bytes_acked;
+#if LINUX_VERSION_CODE >= KERNEL_VERSION(4, 19, 0)
+    if (i->tcpi_bytes_sent != 0)
+        data = i->tcpi_bytes_sent;
+#endif
+    *sent += data + headers * i->tcpi_segs_out;
+    *received += i->tcpi_bytes_received + headers * i->tcpi_segs_in;
+}
+
+/* A retransmission waits in the modem's queue like any other packet. */
+static void adapt_user_timeout(struct paho *t, const struct sample *s)
+{
+    uint32_t ms = round_trip_ms(s) * TIMEOUT_TRIPS;
+    ms = ms < USER_TIMEOUT_MS ? USER_TIMEOUT_MS : ms;
+    ms = ms > TIMEOUT_MAX_MS ? TIMEOUT_MAX_MS : ms;
+    if (ms != t->user_timeout_ms)
+        (void)setsockopt(s->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof(ms));
+    t->user_timeout_ms = ms;
+}
+
+static unsigned is_retrying(const struct sample *s)
+{
+    return s->tcp.tcpi_retransmits > 0 || s->tcp.tcpi_probes > 0;
+}
+
+/* Paho and the broker both give up after 1.5 times the keep alive. */
+static unsigned missed_ping(const struct paho *t, const struct sample *s)
+{
+    return s->is_up && s->tcp.tcpi_last_data_recv >= t->keepalive_s * 1400;
+}
+
+static void describe(struct paho *t, struct postbag_path *out)
+{
+    struct sample s;
+    take_sample(t, &s);
+    add_bytes(&s, &out->bytes_sent, &out->bytes_received);
+    postbag__paho_target_text(t, out->peer, sizeof(out->peer));
+    out->round = t->round;
+    if (s.tcp.tcpi_bytes_acked == 0 && s.tcp.tcpi_rtt == 0) {
+        out->round_trip_ms = t->first_trip_ms;
+        uint32_t since_ms = t->answered_ms;
+        out->quiet_ms = postbag__paho_now_ms() - since_ms;
+        return;
+    }
+    out->round_trip_ms = round_trip_ms(&s);
+    out->quiet_ms = s.tcp.tcpi_last_ack_recv < s.tcp.tcpi_last_data_recv
+                        ? s.tcp.tcpi_last_ack_recv
+                        : s.tcp.tcpi_last_data_recv;
+    out->is_outage = t->needs_keepalive || missed_ping(t, &s) ||
+                     (is_retrying(&s) && out->quiet_ms >= OUTAGE_MS);
+    if (s.is_up)
+        adapt_user_timeout(t, &s);
+}
+
+void postbag__paho_inspect(
+    struct postbag_transport *base, struct postbag_path *out)
+{
+    struct paho *t = postbag__paho_of(base);
+    postbag__paho_resolver_lock(t->resolver);
+    out->bytes_sent = t->bytes_sent;
+    out->bytes_received = t->bytes_received;
+    if (t->up != NULL)
+        describe(t, out);
+    postbag__paho_resolver_unlock(t->resolver);
+}
+
+int postbag__paho_is_stranded(struct postbag_transport *base)
+{
+    struct paho *t = postbag__paho_of(base);
+    struct sample s;
+    postbag__paho_resolver_lock(t->resolver);
+    take_sample(t, &s);
+    postbag__paho_resolver_unlock(t->resolver);
+    int fd = s.fd < 0
+                 ? -1
+                 : socket(s.local.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return 0;
+    s.local.in6.sin6_port = 0; /* IPv4 has it in the same place */
+    int is_gone =
+        bind(fd, &s.local.any, sizeof(s.local)) != 0 && errno == EADDRNOTAVAIL;
+    (void)close(fd);
+    return is_gone || (is_retrying(&s) && s.tcp.tcpi_backoff >= LONG_BACKOFF);
+}
+
+/* Segments that arrive behind a lost one are progress too. */
+int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
+{
+    struct paho *t = postbag__paho_of(base);
+    struct sample s;
+    postbag__paho_resolver_lock(t->resolver);
+    take_sample(t, &s);
+    postbag__paho_resolver_unlock(t->resolver);
+    if (!s.is_up || s.tcp.tcpi_bytes_acked == 0)
+        return 0;
+    *taken = s.tcp.tcpi_bytes_acked + s.tcp.tcpi_sacked;
+    return s.waiting > 0;
+}
+
+/* After an ordinary close, the kernel would go on sending the backlog beside the
+   next connection, which repeats it.  A reset discards it. */
+void postbag__paho_path_end(struct paho *t)
+{
+    static const struct linger reset = {.l_onoff = 1};
+    struct sample s;
+    take_sample(t, &s);
+    add_bytes(&s, &t->bytes_sent, &t->bytes_received);
+    unsigned has_backlog = s.waiting > BACKLOG_BYTES;
+    if (is_retrying(&s) ||
+        (has_backlog && (t->is_shut || s.tcp.tcpi_rtt >= SLOW_TRIP_US)))
+        (void)setsockopt(s.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+    if (t->needs_keepalive ||
+        (has_backlog && missed_ping(t, &s) &&
+            s.tcp.tcpi_last_ack_recv < t->keepalive_s * 1000))
+        postbag__paho_keepalive_lengthen(t);
+    else if (s.is_up && !has_backlog)
+        t->servers.list[t->server].keepalive_shift = 0;
+}

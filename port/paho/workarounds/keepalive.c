@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Workarounds for Paho's keep alive, which is fixed for a connection.
+ *
+ * A PINGREQ waits behind a large PUBLISH, and Paho 1.3.12 to 1.3.16 ends the
+ * connection although the bytes move.  So may the broker.  Unless the user or
+ * the broker has chosen the keep alive, the next connection gets a longer one.
+ */
+#include "workarounds.h"
+
+enum {
+    SHIFT_STEP = 2,
+    SHIFT_MAX = 4, /* 960 s, which every profile allows */
+    SLOW_TRIP_MS = 3000,
+    BYTES_PER_SECOND = 375 /* 2 kbit/s, for 1.5 times the keep alive */
+};
+
+static unsigned can_lengthen(const struct server *s)
+{
+    return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
+}
+
+void postbag__paho_keepalive_lengthen(struct paho *t)
+{
+    struct server *s = &t->servers.list[t->server];
+    if (can_lengthen(s))
+        s->keepalive_shift += SHIFT_STEP;
+}
+
+unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes)
+{
+    return bytes > (size_t)t->keepalive_s * BYTES_PER_SECOND &&
+           t->first_trip_ms >= SLOW_TRIP_MS &&
+           can_lengthen(&t->servers.list[t->server]);
+}
+
+/* Up to 1.3.13 Paho ignores Server Keep Alive, so the broker would drop an idle
+   connection (issue 1421). */
+unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds)
+{
+    struct server *s = &t->servers.list[t->server];
+    if (seconds == 0 || seconds >= t->keepalive_s)
+        return 0;
+    s->keepalive_s = seconds;
+    s->keepalive_shift = 0;
+    s->is_keepalive_fixed = 1;
+    return 1;
+}
