@@ -245,6 +245,9 @@
         "receipt options, raw_topics and source of the last relay") \
     X(U32, batch_wait_ms, 0, 0, 86400000, "ms", \
         "let bulk (priority 0) wait up to this long for a fuller batch; " \
-        "needs batch_max")
+        "needs batch_max") \
+    X(U32, outage_retry_ms, 0, 0, 86400000, "ms", \
+        "a lower reconnect_cap_ms for the time that no server answers, when " \
+        "attempts cost almost nothing; 0: none")
 
 #endif

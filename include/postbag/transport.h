@@ -146,7 +146,7 @@ struct postbag_path {
     uint32_t quiet_ms;      /**< since its start, or the peer's last packet */
     uint32_t round_trip_ms; /**< 0 until the peer has answered */
     uint32_t round;         /**< how often in a row all addresses have failed */
-    /** 1, after lost: it was not the peer that ended the connection. */
+    /** 1: the network, not the peer, has stalled or ended the connection. */
     unsigned is_outage;
     char peer[128]; /**< name and address, for the log */
 };

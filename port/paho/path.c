@@ -134,8 +134,10 @@ static void describe(struct paho *t, struct postbag_path *out)
     out->quiet_ms = s.tcp.tcpi_last_ack_recv < s.tcp.tcpi_last_data_recv
                         ? s.tcp.tcpi_last_ack_recv
                         : s.tcp.tcpi_last_data_recv;
-    out->is_outage = t->needs_keepalive || missed_ping(t, &s) ||
-                     (is_retrying(&s) && out->quiet_ms >= OUTAGE_MS);
+    out->is_outage =
+        t->needs_keepalive ||
+        (missed_ping(t, &s) && postbag__paho_link_state(t) == LINK_LOST) ||
+        (is_retrying(&s) && out->quiet_ms >= OUTAGE_MS);
     if (s.is_up)
         adapt_user_timeout(t, &s);
 }

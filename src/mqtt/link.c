@@ -202,11 +202,17 @@ static int is_slow(enum link_verdict verdict)
 static uint32_t draw_delay(struct link *l)
 {
     uint32_t base = l->options.reconnect_base_ms;
+    uint32_t cap = l->options.reconnect_cap_ms;
+    uint32_t outage_cap = l->options.outage_retry_ms;
+    int is_unanswered = l->state == LINK_CONNECTING &&
+                        l->path.round_trip_ms == 0 &&
+                        l->error_code != POSTBAG_EREFUSED;
 
     if (is_slow(l->verdict) && base < SLOW_MS)
         base = SLOW_MS;
-    return postbag__backoff_ms(
-        l->failures, base, l->options.reconnect_cap_ms, random_bits(l));
+    if ((l->is_outage || is_unanswered) && outage_cap != 0 && outage_cap < cap)
+        cap = outage_cap;
+    return postbag__backoff_ms(l->failures, base, cap, random_bits(l));
 }
 
 static void log_failure(const struct link *l, int64_t now_us)
@@ -684,6 +690,8 @@ void postbag__link_fail(struct link *l, int64_t now_us, const char *why)
     if (l->state != LINK_CONNECTING && l->state != LINK_UP)
         return;
     l->timeouts++;
+    postbag__link_inspect(l, now_us);
+    l->is_outage = l->path.is_outage != 0;
     set_error(l, POSTBAG_ELINK, why);
     disconnect(l, 1);
     back_off(l, now_us);

@@ -32,7 +32,7 @@ struct link_options {
     const char *name; /* "outbound", "inbound": for the log */
     uint32_t connect_timeout_ms, reconnect_base_ms, reconnect_cap_ms;
     uint32_t stable_ms, start_jitter_ms, session_expiry_s, receive_max;
-    uint32_t max_packet, first_server_s, ack_timeout_ms;
+    uint32_t max_packet, first_server_s, ack_timeout_ms, outage_retry_ms;
     const char *will_topic, *will_payload; /* NULL: none */
 };
 

@@ -171,7 +171,13 @@ class Production(Case):
             self.assertNotIn("token", result.advice)
 
     def test_the_shipped_file_has_none(self):
-        text = PRODUCTION.read_text().replace("= machine-id", "= hostname")
+        self.assert_no_warning(PRODUCTION)
+
+    def test_the_cellular_file_has_none(self):
+        self.assert_no_warning(PRODUCTION.with_name("cellular.ini"))
+
+    def assert_no_warning(self, file):
+        text = file.read_text().replace("= machine-id", "= hostname")
         text = text.replace("/var/lib/postbag/gateway.db", self.db)
         self.write("ca.pem", "")
         self.write("password", "secret", 0o600)

@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: MIT */
+/* Slow handshakes and changes of the network, on simulated time. */
+#include "link_wire.h"
+
+enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
+
+/* What the mock transport reports. */
+static struct network {
+    struct wire *wire;
+    struct postbag_transport_ops ops;
+    struct postbag_path path;
+    int64_t packet_us; /* the peer's last packet */
+    int is_stranded;
+} net;
+
+static void inspect(struct postbag_transport *t, struct postbag_path *out)
+{
+    const struct wire *w = net.wire;
+    int64_t since_us =
+        net.packet_us > w->l.attempt_us ? net.packet_us : w->l.attempt_us;
+
+    (void)t;
+    *out = net.path;
+    out->quiet_ms = (uint32_t)((w->sim.mono_us - since_us) / 1000);
+}
+
+static int is_stranded(struct postbag_transport *t)
+{
+    (void)t;
+    return net.is_stranded;
+}
+
+static int set_up_network(void **state)
+{
+    (void)set_up(state);
+    struct wire *w = *state;
+
+    net = (struct network){.wire = w,
+        .ops = *w->t->base.ops,
+        .path.peer = "broker (192.0.2.1:8883)"};
+    net.ops.inspect = inspect;
+    net.ops.is_stranded = is_stranded;
+    w->t->base.ops = &net.ops;
+    w->t->auto_up = 0;
+    w->sim.random_byte = 0xff;
+    w->l.options.connect_timeout_ms = 0;
+    return 0;
+}
+
+/* Step only when the link asks for it. */
+static void pass(struct wire *w, int64_t ms)
+{
+    int64_t end_us = w->sim.mono_us + ms * 1000;
+
+    postbag__link_start(&w->l, w->sim.mono_us);
+    (void)step(w);
+    for (int64_t at_us; (at_us = postbag__link_deadline(&w->l)) <= end_us;) {
+        if (at_us > w->sim.mono_us)
+            sim_pass_ms(&w->sim, (at_us - w->sim.mono_us + 999) / 1000);
+        (void)step(w);
+    }
+    sim_pass_ms(&w->sim, (end_us - w->sim.mono_us) / 1000);
+}
+
+static void answer_after(struct wire *w, uint32_t ms, uint32_t round_trip_ms)
+{
+    pass(w, ms);
+    net.packet_us = w->sim.mono_us;
+    net.path.round_trip_ms = round_trip_ms;
+}
+
+static void connect_up(struct wire *w)
+{
+    answer_after(w, 100, 100);
+    fake_come_up(w->t);
+    assert_int_equal(step(w), LINK_CAME_UP);
+}
+
+static void tell(struct wire *w, unsigned reasons)
+{
+    postbag__link_note_network(&w->l, w->sim.mono_us, reasons);
+}
+
+/* No route, and an attempt has just failed with the longest backoff. */
+static void be_offline(struct wire *w)
+{
+    w->t->connect_err = POSTBAG_ELINK;
+    pass(w, HOUR_MS);
+    (void)next_try(w);
+    w->t->connects = 0;
+}
+
+static void test_silent_address_is_left_and_named(void **state)
+{
+    struct wire *w = *state;
+
+    pass(w, 15 * SECOND_MS);
+    assert_int_equal(w->t->connects, 2);
+    assert_has(w->l.error, "(connect_timeout_ms), at broker (192.0.2.1:8883)");
+    net.path.round = 1;
+    pass(w, 25 * SECOND_MS);
+    assert_int_equal(w->l.ends, 1);
+}
+
+static void test_server_that_only_accepts_is_left(void **state)
+{
+    struct wire *w = *state;
+
+    answer_after(w, 200, 200);
+    pass(w, 14 * SECOND_MS);
+    assert_int_equal(w->l.timeouts, 1);
+}
+
+/* Each packet is lost once, and waits behind 4 kB. */
+static void test_moving_handshake_is_never_given_up(void **state)
+{
+    struct wire *w = *state;
+
+    for (uint32_t kbit = 2; kbit < 1000; kbit *= 2) {
+        for (uint32_t delay_ms = 0; delay_ms <= 10000; delay_ms += 500) {
+            uint32_t trip_ms = delay_ms + 120 * 8 / kbit;
+
+            net.path.round_trip_ms = 0;
+            answer_after(w, trip_ms, trip_ms);
+            for (int i = 0; i < 8; i++)
+                answer_after(w, 4 * trip_ms + 5400 * 8 / kbit, trip_ms);
+            assert_int_equal(w->l.ends, 0);
+            postbag__link_stop(&w->l);
+        }
+    }
+}
+
+static void test_endless_handshake_ends(void **state)
+{
+    struct wire *w = *state;
+
+    for (int i = 0; i < 601; i++)
+        answer_after(w, SECOND_MS, 1);
+    assert_int_equal(w->l.timeouts, 1);
+}
+
+static void test_timeout_of_the_user_ignores_progress(void **state)
+{
+    struct wire *w = *state;
+
+    w->l.options.connect_timeout_ms = 10000;
+    answer_after(w, 9999, 5000);
+    assert_int_equal(w->l.timeouts, 0);
+    pass(w, 1);
+    assert_has(w->l.error, "no connection within 10000 ms");
+}
+
+static void test_attempt_waits_behind_the_other_connection(void **state)
+{
+    static const struct link other = {
+        .state = LINK_UP, .path.round_trip_ms = 25000};
+    struct wire *w = *state;
+
+    w->l.sibling = &other;
+    pass(w, 50 * SECOND_MS);
+    assert_int_equal(w->l.ends, 0);
+}
+
+static void test_suback_waits_behind_a_command_but_not_pings(void **state)
+{
+    static const char *const filter = "cmd/#";
+    struct wire *w = *state;
+
+    connect_up(w);
+    w->t->is_suback_kept_back = 1;
+    postbag__link_subscribe(&w->l, w->sim.mono_us, &filter, 1);
+    for (int i = 0; i < 240; i++) {
+        net.path.bytes_received += 250;
+        pass(w, SECOND_MS);
+    }
+    assert_int_equal(w->l.ends, 0);
+    for (int i = 0; i < 12 && w->l.ends == 0; i++) {
+        net.path.bytes_received += 170;
+        pass(w, 5 * SECOND_MS);
+    }
+    assert_has(w->l.error, "no SUBACK");
+}
+
+static void test_new_route_is_tried_three_times(void **state)
+{
+    struct wire *w = *state;
+
+    be_offline(w);
+    tell(w, POSTBAG_ADDRESS_REMOVED);
+    pass(w, 10 * SECOND_MS);
+    assert_int_equal(w->t->connects, 0);
+    tell(w, POSTBAG_ROUTE_ADDED);
+    pass(w, 1500);
+    assert_int_equal(w->t->connects, 1);
+    pass(w, CAP_MS);
+    assert_int_equal(w->t->connects, 3);
+}
+
+static void test_flapping_route_bounds_the_attempts(void **state)
+{
+    struct wire *w = *state;
+
+    be_offline(w);
+    for (int64_t gap_ms = 100; gap_ms <= 10000; gap_ms *= 10) {
+        for (int is_silent = 0; is_silent < 2; is_silent++) {
+            w->t->connect_err = is_silent ? 0 : POSTBAG_ELINK;
+            w->t->connects = 0;
+            for (int i = 0; i < HOUR_MS / gap_ms; i++) {
+                tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
+                pass(w, gap_ms);
+            }
+            assert_in_range(w->t->connects, 170, 186);
+        }
+    }
+}
+
+static void test_new_route_keeps_the_start_jitter(void **state)
+{
+    struct wire *w = *state;
+
+    w->l.options.start_jitter_ms = 30000;
+    pass(w, 0);
+    tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_RESUMED);
+    pass(w, 29 * SECOND_MS);
+    assert_int_equal(w->t->connects, 0);
+}
+
+static void test_new_route_restarts_only_an_unanswered_attempt(void **state)
+{
+    struct wire *w = *state;
+
+    pass(w, SECOND_MS);
+    tell(w, POSTBAG_ROUTE_ADDED);
+    answer_after(w, 1500, 2000);
+    assert_int_equal(w->t->connects, 2);
+    assert_int_equal(w->t->connect.server, 0);
+    tell(w, POSTBAG_ROUTE_ADDED);
+    pass(w, 10 * SECOND_MS);
+    assert_int_equal(w->l.ends, 1);
+}
+
+static void test_only_a_stranded_connection_ends(void **state)
+{
+    struct wire *w = *state;
+
+    connect_up(w);
+    tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
+    pass(w, HOUR_MS);
+    assert_int_equal(w->l.ends, 0);
+    net.is_stranded = 1;
+    tell(w, POSTBAG_ADDRESS_REMOVED);
+    sim_pass_ms(&w->sim, 1500);
+    assert_int_equal(step(w), LINK_WENT_DOWN);
+    assert_true(w->l.is_outage);
+}
+
+static void test_suspend_ends_the_connection(void **state)
+{
+    struct wire *w = *state;
+
+    connect_up(w);
+    tell(w, POSTBAG_RESUMED);
+    pass(w, 1500);
+    assert_has(w->l.error, "suspended");
+    assert_int_equal(w->t->connects, 2);
+}
+
+/* A rejected certificate costs a whole handshake each time. */
+static void test_only_unanswered_attempts_are_repeated_early(void **state)
+{
+    struct wire *w = *state;
+
+    w->l.options.outage_retry_ms = 10000;
+    pass(w, HOUR_MS);
+    assert_in_range(w->t->connects, 150, 165);
+    while (w->l.state != LINK_CONNECTING)
+        pass(w, SECOND_MS);
+    answer_after(w, 0, 200);
+    fake_lose(w->t, POSTBAG_ELINK, 0);
+    tell(w, POSTBAG_ROUTE_ADDED);
+    w->t->connects = 0;
+    pass(w, CAP_MS - 1);
+    assert_int_equal(w->t->connects, 0);
+}
+
+#define CASE(name) \
+    cmocka_unit_test_setup_teardown(name, set_up_network, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CASE(test_silent_address_is_left_and_named),
+        CASE(test_server_that_only_accepts_is_left),
+        CASE(test_moving_handshake_is_never_given_up),
+        CASE(test_endless_handshake_ends),
+        CASE(test_timeout_of_the_user_ignores_progress),
+        CASE(test_attempt_waits_behind_the_other_connection),
+        CASE(test_suback_waits_behind_a_command_but_not_pings),
+        CASE(test_new_route_is_tried_three_times),
+        CASE(test_flapping_route_bounds_the_attempts),
+        CASE(test_new_route_keeps_the_start_jitter),
+        CASE(test_new_route_restarts_only_an_unanswered_attempt),
+        CASE(test_only_a_stranded_connection_ends),
+        CASE(test_suspend_ends_the_connection),
+        CASE(test_only_unanswered_attempts_are_repeated_early),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
