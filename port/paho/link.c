@@ -43,6 +43,16 @@ void postbag__paho_link_drop(
     report_lost(t, err, reason, text);
 }
 
+int postbag__paho_link_admit(struct paho *t, size_t bytes)
+{
+    if (!postbag__paho_keepalive_is_short(t, bytes))
+        return POSTBAG_OK;
+    t->needs_keepalive = 1;
+    report_lost(t, POSTBAG_ELINK, 0,
+        "a large message on this slow link needs a longer keep alive");
+    return POSTBAG_ELINK;
+}
+
 int postbag__paho_link_result(struct paho *t, const char *action, int rc)
 {
     char text[TEXT_BYTES];

@@ -139,7 +139,7 @@ struct paho {
     struct postbag_connect request;
     const struct postbag_transport_events *up;
     uint32_t generation;
-    uint32_t round;                 /* see struct postbag_path */
+    uint32_t address_round;         /* see struct postbag_path */
     uint32_t keepalive_s;           /* in its CONNECT */
     unsigned needs_keepalive;       /* we ended it to get a longer one */
     _Atomic uint32_t first_trip_ms; /* round trip at CONNECT, then at CONNACK */
@@ -315,6 +315,8 @@ int postbag__paho_link_begin(
 /* Shut the socket down and report the loss, once per connection. */
 void postbag__paho_link_drop(
     struct paho *t, int err, int reason, const char *text);
+/* Before a send.  ELINK: it needs a new connection; the loss is reported. */
+int postbag__paho_link_admit(struct paho *t, size_t bytes);
 /* Like postbag__paho_error.  A code without a translation drops the connection
    with Paho's text, and gives ELINK. */
 int postbag__paho_link_result(struct paho *t, const char *action, int rc);

@@ -30,6 +30,7 @@ struct sample {
     int waiting;    /* bytes that the peer has not acknowledged */
     int fd;         /* -1: unknown; stays open only if is_up */
     unsigned is_up; /* the CONNACK has come */
+    unsigned is_lost;
     union {
         struct sockaddr any;
         struct sockaddr_in6 in6;
@@ -64,6 +65,7 @@ static void take_sample(struct paho *t, struct sample *s)
     read_socket(
         t->tunnel != NULL ? postbag__paho_tunnel_socket(t->tunnel) : fd, s);
     s->is_up = t->fd >= 0;
+    s->is_lost = t->state == LINK_LOST;
     pthread_mutex_unlock(&t->lock);
 }
 
@@ -123,7 +125,7 @@ static void describe(struct paho *t, struct postbag_path *out)
     take_sample(t, &s);
     add_bytes(&s, &out->bytes_sent, &out->bytes_received);
     postbag__paho_target_text(t, out->peer, sizeof(out->peer));
-    out->round = t->round;
+    out->address_round = t->round;
     if (s.tcp.tcpi_bytes_acked == 0 && s.tcp.tcpi_rtt == 0) {
         out->round_trip_ms = t->first_trip_ms;
         uint32_t since_ms = t->answered_ms;
@@ -134,10 +136,8 @@ static void describe(struct paho *t, struct postbag_path *out)
     out->quiet_ms = s.tcp.tcpi_last_ack_recv < s.tcp.tcpi_last_data_recv
                         ? s.tcp.tcpi_last_ack_recv
                         : s.tcp.tcpi_last_data_recv;
-    out->is_outage =
-        t->needs_keepalive ||
-        (missed_ping(t, &s) && postbag__paho_link_state(t) == LINK_LOST) ||
-        (is_retrying(&s) && out->quiet_ms >= OUTAGE_MS);
+    out->is_outage = t->needs_keepalive || (missed_ping(t, &s) && s.is_lost) ||
+                     (is_retrying(&s) && out->quiet_ms >= OUTAGE_MS);
     if (s.is_up)
         adapt_user_timeout(t, &s);
 }
@@ -199,10 +199,8 @@ void postbag__paho_path_end(struct paho *t)
     if (is_retrying(&s) ||
         (has_backlog && (t->is_shut || s.tcp.tcpi_rtt >= SLOW_TRIP_US)))
         (void)setsockopt(s.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
-    if (t->needs_keepalive ||
-        (has_backlog && missed_ping(t, &s) &&
-            s.tcp.tcpi_last_ack_recv < t->keepalive_s * 1000))
-        postbag__paho_keepalive_lengthen(t);
-    else if (s.is_up && !has_backlog)
-        t->servers.list[t->server].keepalive_shift = 0;
+    if (s.is_up)
+        postbag__paho_keepalive_plan(t, has_backlog,
+            has_backlog && missed_ping(t, &s) &&
+                s.tcp.tcpi_last_ack_recv < t->keepalive_s * 1000);
 }

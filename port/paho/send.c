@@ -408,16 +408,6 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
  * messages: at most window_bytes.  At full speed on loopback 17 were queued on
  * average (without the cork 0.5 on two CPUs, and 17 on one).
  */
-static int check_keepalive(struct paho *t, size_t bytes)
-{
-    if (!postbag__paho_keepalive_is_short(t, bytes))
-        return POSTBAG_OK;
-    t->needs_keepalive = 1;
-    postbag__paho_link_drop(t, POSTBAG_ELINK, 0,
-        "a large message on this slow link needs a longer keep alive");
-    return POSTBAG_ELINK;
-}
-
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)
 {
@@ -436,7 +426,7 @@ int postbag__paho_send(struct postbag_transport *base,
     if (err == POSTBAG_OK)
         err = postbag__paho_socket_ready(t);
     if (err == POSTBAG_OK)
-        err = check_keepalive(t, f->payload_len);
+        err = postbag__paho_link_admit(t, f->payload_len);
     if (err == POSTBAG_OK)
         err = acquire_slot(t, token, &s);
     if (err != POSTBAG_OK)

@@ -29,7 +29,7 @@ const struct server *postbag__paho_target_server(struct paho *t, uint32_t n)
     t->host_name = s->host;
     t->hop = s->is_proxied ? &t->servers.proxy : s;
     set_host(t, t->hop->host);
-    t->round = t->hop->is_numeric ? t->hop->tries++ : 0;
+    t->address_round = t->hop->is_numeric ? t->hop->tries++ : 0;
     return t->hop;
 }
 
@@ -76,7 +76,7 @@ int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list)
         is_v6 ^= n % 2;
         n /= 2;
     }
-    t->round = n / count[count[1] > count[0]];
+    t->address_round = n / count[count[1] > count[0]];
     return find(list, is_v6, (first[is_v6] + n) % count[is_v6], t->target_host)
                ? POSTBAG_OK
                : POSTBAG_ELINK;

@@ -35,6 +35,7 @@ OPTIONS = (
     Option("bulk_hours", .08, ("never",)),
     Option("bulk_rate", .1, (400, 2000)),
     Option("checkpoint_frames", .1, (16, 1000)),
+    Option("outage_retry_ms", .2, (20, 100)),
 )
 # Short timers, so that a seed takes seconds.
 TIMERS = {"retry_base_ms": 50, "retry_cap_ms": 400, "reconnect_base_ms": 50,

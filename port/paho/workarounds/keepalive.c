@@ -20,10 +20,16 @@ static unsigned can_lengthen(const struct server *s)
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
-void postbag__paho_keepalive_lengthen(struct paho *t)
+/* On a slow link, a ping also waits behind the other connection's bytes. */
+void postbag__paho_keepalive_plan(
+    struct paho *t, unsigned has_backlog, unsigned was_short)
 {
     struct server *s = &t->servers.list[t->server];
-    if (can_lengthen(s))
+    if (!has_backlog && !t->needs_keepalive)
+        s->keepalive_shift = 0;
+    if (can_lengthen(s) &&
+        (was_short || t->needs_keepalive ||
+            (s->keepalive_shift == 0 && t->first_trip_ms >= SLOW_TRIP_MS)))
         s->keepalive_shift += SHIFT_STEP;
 }
 

@@ -60,8 +60,11 @@ void postbag__paho_idle_handle_release(struct paho *t);
 /* keepalive.c.  is_short: should we reconnect before sending so many bytes?
    adopt returns 1 if we must reconnect to comply with the broker's limit. */
 unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes);
-void postbag__paho_keepalive_lengthen(struct paho *t);
+
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
+/* At the end of a connection.  was_short: it cut off a moving transfer. */
+void postbag__paho_keepalive_plan(
+    struct paho *t, unsigned has_backlog, unsigned was_short);
 
 /* proxy.c.  EINVAL if Paho would connect to a proxy instead of the broker. */
 int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);

@@ -151,6 +151,9 @@ static void test_config_defaults_are_within_their_ranges(void **state)
     for (size_t i = 0; i < COUNT(options); i++) {
         const struct option *o = &options[i];
 
+        /* an unset timeout follows the link */
+        if (strstr(o->name, "_timeout_ms") != NULL && o->number == 0)
+            continue;
         assert_in_range(
             o->kind == U32 ? o->number : strlen(o->text), o->min, o->max);
     }
