@@ -125,7 +125,7 @@ static void describe(struct paho *t, struct postbag_path *out)
     take_sample(t, &s);
     add_bytes(&s, &out->bytes_sent, &out->bytes_received);
     postbag__paho_target_text(t, out->peer, sizeof(out->peer));
-    out->address_round = t->round;
+    out->round = t->address_round;
     if (s.tcp.tcpi_bytes_acked == 0 && s.tcp.tcpi_rtt == 0) {
         out->round_trip_ms = t->first_trip_ms;
         uint32_t since_ms = t->answered_ms;
