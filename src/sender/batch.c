@@ -3,12 +3,14 @@
 #include "sender/batch.h"
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/mem.h"
 #include "outbox/oversize.h"
 #include "sender/key_order.h"
 
 enum {
     SPLITS_MAX = 3, /* each leaves a quarter; after the last, rows go alone */
+    MIN_KIB = 4,    /* smaller packets waste bytes */
     BACKOFF_MIN = 16,
     BACKOFF_MAX = 65536
 };
@@ -26,6 +28,7 @@ int postbag__batch_open(struct batch *b)
     if (ctx->config->batch_max == 1)
         return POSTBAG_OK;
     b->max_bytes = full_bytes(b);
+    b->bytes_per_kib = 512;
     b->backoff = BACKOFF_MIN;
     b->members =
         postbag__alloc(sizeof(struct entry *) * ctx->config->batch_max);
@@ -60,6 +63,20 @@ uint32_t postbag__batch_bytes(
         rows = max_rows(b, e->splits);
     bytes = rows * e->bytes < b->max_bytes ? rows * e->bytes : b->max_bytes;
     return lane == 0 && bytes > e->bytes ? (uint32_t)bytes : e->bytes;
+}
+
+/* On a slow link, several batches must fit into the bulk limit.  But a strict
+ * key sends one batch per round trip, so small ones would leave the link idle. */
+static uint32_t room_for(const struct batch *b, int lane, const struct entry *e)
+{
+    const struct bulk_limit *limit = &b->flow->bulk;
+    uint32_t kib = limit->bytes / 4 / 1024;
+
+    if (lane != 0 ||
+        (e->key != 0 && !b->ctx->is_pipelined && limit->in_flight == 0))
+        return b->max_bytes;
+    return (uint32_t)lesser(b->max_bytes,
+        (int64_t)(kib > MIN_KIB ? kib : MIN_KIB) * b->bytes_per_kib);
 }
 
 static int fetch(struct batch *b, struct entry *e, struct row *row)
@@ -99,7 +116,10 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
 
     grown.bytes += e->bytes;
     grown.more++;
-    if (grown.bytes > b->max_bytes ||
+    /* only a batch can show how well large rows compress */
+    if (grown.bytes > (grown.more == 1 && b->transmit->pack.deflates
+                              ? b->max_bytes
+                              : b->room) ||
         !postbag__flow_has_bytes(b->flow, t, grown.bytes) ||
         !postbag__receipts_admit_batch(b->receipts, t->lane, &b->message))
         return 0;
@@ -133,6 +153,7 @@ int postbag__batch_gather(struct batch *b, const struct turn *t,
         !postbag__poison_allows_batch(b->poison, t->lane, first->seq))
         return 0;
     b->message = postbag__transmit_slot(b->transmit, row, &now);
+    b->room = room_for(b, t->lane, first);
     b->members[0] = first;
     first->batch = ENTRY_NEXT_BATCH;
     pack->count = 0;
@@ -173,6 +194,9 @@ int postbag__batch_send(struct batch *b, const struct turn *t)
     if (err == POSTBAG_OK)
         err = postbag__transmit_frame(
             b->transmit, t, &pack->frame, &b->message, 0, &token);
+    if (err == POSTBAG_OK && t->lane == 0)
+        b->bytes_per_kib =
+            (uint32_t)((int64_t)b->message.bytes * 1024 / b->message.packet);
     for (uint32_t i = 0; i <= b->message.more; i++) {
         struct entry *e = b->members[i];
 

@@ -27,6 +27,9 @@ struct batch {
     struct entry **members; /* of the next batch; NULL: batches are off */
     struct slot message;    /* what it is to the window */
     struct arena arena;     /* the row that was fetched last */
+    uint32_t room;          /* for the rows of the next batch, in bytes */
+    /* The last bulk batch's rows per KiB of its packet, in bytes. */
+    uint32_t bytes_per_kib;
 
     /* A broker may refuse large packets without announcing its limit. */
     uint32_t accepted_bytes; /* the largest batch that it took */

@@ -56,6 +56,7 @@ void postbag__flow_link_up(struct flow *f, int64_t now_us)
 {
     f->allowed = full_window(f);
     f->throttled_us = 0;
+    postbag__bulk_limit_restart(&f->bulk, f->ctx->link->handshake_us);
     postbag__ack_timeout_restart(&f->ack_timeout, now_us);
     postbag__overtaking_restart(
         &f->overtaking, now_us, postbag__flow_ack_timeout_us(f));
@@ -135,6 +136,10 @@ int postbag__flow_admit(
         f->paced_us = earlier(f->paced_us, ready_us);
         return f->ctx->config->pace_all ? ATTEMPT_END_STEP : ATTEMPT_END_LANE;
     }
+    if (leaves_room(t) && !bulk_limit_allows(&f->bulk, w)) {
+        note_no_room(f);
+        return ATTEMPT_END_LANE;
+    }
     if (is_alone)
         f->is_alone = 1; /* let the window drain first */
     if (leaves_room(t) && slots > 1)
@@ -177,13 +182,20 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     f->window.more += slot->more;
     f->window.bytes += slot->bytes;
     f->window.packets += slot->packet;
+    slot->flight = (uint32_t)f->window.packets;
+    if (slot->lane == 0)
+        bulk_limit_take(
+            &f->bulk, slot->packet, f->ctx->link->path.round_trip_ms);
     return POSTBAG_OK;
 }
 
 void postbag__flow_release(struct flow *f, uint32_t token)
 {
-    postbag__window_give_back(
-        &f->window, postbag__window_of(&f->window, token));
+    struct slot *slot = postbag__window_of(&f->window, token);
+
+    if (slot->lane == 0)
+        bulk_limit_release(&f->bulk, slot->packet);
+    postbag__window_give_back(&f->window, slot);
 }
 
 void postbag__flow_sent(
@@ -230,8 +242,11 @@ struct slot *postbag__flow_answer(
 
     if (token == WINDOW_NO_SLOT)
         f->aside = 0;
-    if (slot != NULL)
-        postbag__ack_timeout_restart(&f->ack_timeout, now_us);
+    if (slot == NULL)
+        return NULL;
+    postbag__ack_timeout_restart(&f->ack_timeout, now_us);
+    if (slot->lane == 0 && !slot->is_answered)
+        postbag__bulk_limit_update(&f->bulk, slot, now_us);
     return slot;
 }
 

@@ -9,6 +9,7 @@
 #include "base/burst.h"
 #include "sender/ack_timeout.h"
 #include "sender/bucket.h"
+#include "sender/bulk_limit.h"
 #include "sender/poison.h"
 #include "sender/window.h"
 
@@ -34,6 +35,7 @@ struct flow {
     const struct poison *poison;
 
     struct window window;
+    struct bulk_limit bulk;
     uint32_t allowed;   /* usable slots now; throttling halves them */
     uint32_t aside;     /* frames in flight that are not rows */
     int is_alone;       /* a suspect is in flight or next: send nothing else */

@@ -21,6 +21,7 @@ struct slot {
     int64_t waited_ms; /* from its put until then */
     uint32_t bytes;    /* of the row */
     uint32_t packet;   /* bytes of the whole PUBLISH */
+    uint32_t flight;   /* bytes of packets in flight, up to and with this one */
     uint32_t generation;
     uint32_t topic; /* its hash */
     uint16_t more;  /* of a batch: its rows after the first, which is seq */

@@ -21,3 +21,6 @@ endforeach()
 
 postbag_label(prove sim_faults sim_controls sim_receipts sim_batches)
 set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 3)
+
+postbag_add_test(sim_links test_links.c postbag_unit_support)
+target_sources(sim_links PRIVATE radio.c)

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT */
+/* See bulk_limit.h. */
+#include "sender/bulk_limit.h"
+
+#include "base/lesser.h"
+
+enum {
+    QUEUE_MS = 1000,
+    MIN_BYTES = 6144, /* TCP needs a few segments to repair a loss quickly */
+    START_BYTES = 8192,
+    MAX_BYTES = 1 << 28,
+    TRIPS_PER_DRAIN = 32 /* a drain idles the link for one round trip */
+};
+
+/* Only a fast link has a quick handshake. */
+void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us)
+{
+    uint32_t ms = (uint32_t)(handshake_us / 1000) + 1;
+
+    *b =
+        (struct bulk_limit){.bytes = START_BYTES + START_BYTES * QUEUE_MS / ms};
+}
+
+static void measure(
+    struct bulk_limit *b, uint32_t packet, uint32_t delay_ms, int64_t now_us)
+{
+    if (b->trip_packet != 0 && delay_ms >= b->trip_ms)
+        return;
+    if (b->trip_packet == 0) {
+        b->trip_packet = packet;
+        if (b->trip_ms != 0 && delay_ms > 2 * b->trip_ms) { /* another path */
+            b->path_ms = 0;
+            b->has_queued = 0;
+        }
+    }
+    b->trip_ms = delay_ms;
+    b->measured_us = now_us;
+}
+
+/* A PUBACK can take four round trips without any queue: one more if the broker
+ * uses Nagle's algorithm, as mosquitto does, and two to repair a loss.  The
+ * transport's round trip excludes the time on the wire, but may be a proxy's. */
+static uint32_t target_ms(const struct bulk_limit *b)
+{
+    uint32_t trip_ms = b->trip_ms;
+    uint32_t path_ms = b->path_ms < trip_ms ? b->path_ms : trip_ms;
+
+    if (path_ms <= trip_ms / 16)
+        path_ms = trip_ms * 3 / 4;
+    trip_ms += path_ms > QUEUE_MS ? path_ms : QUEUE_MS;
+    return trip_ms > 4 * path_ms ? trip_ms : 4 * path_ms;
+}
+
+/* A longer round trip looks like a queue, and a large packet hides one, until
+ * the queue is drained. */
+static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
+{
+    b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||
+                      now_us - b->measured_us >
+                          (int64_t)target_ms(b) * (TRIPS_PER_DRAIN * 1000);
+}
+
+void postbag__bulk_limit_update(
+    struct bulk_limit *b, const struct slot *slot, int64_t now_us)
+{
+    uint32_t delay_ms = (uint32_t)((now_us - slot->sent_us) / 1000) + 1;
+    int64_t bytes = b->bytes;
+    int64_t fits;
+
+    measure(b, slot->packet, delay_ms, now_us);
+    fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
+    if (slot->more != 0) /* the last batch overshoots by this much on average */
+        fits -= slot->packet / 2;
+    if (delay_ms > QUEUE_MS)
+        plan_drain(b, slot->packet, now_us);
+    if (b->is_draining && b->in_flight == 1) {
+        b->is_draining = 0;
+        b->trip_packet = 0;
+    }
+    if (fits < slot->flight) {
+        /* gradually, because one lost segment delays a whole flight */
+        b->has_queued = 1;
+        bytes = lesser(bytes, 2 * (int64_t)slot->flight);
+        bytes -= (bytes - fits) * slot->packet / slot->flight / 4;
+    } else if (!b->has_queued) {
+        fits += slot->flight - slot->packet;
+    }
+    if (fits > bytes)
+        bytes = lesser(fits, MAX_BYTES);
+    b->bytes = bytes > MIN_BYTES ? (uint32_t)bytes : MIN_BYTES;
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A mock of a narrow link and its broker, on the virtual clock of relay.h: one
+ * queue with a rate and a round trip, and coverage that comes and goes.  It has
+ * no packet loss and no TCP congestion control.
+ *
+ * The broker hangs up on two topics: on "oversize" at the packet's first byte,
+ * and on "poison" at its last.
+ */
+#ifndef POSTBAG_SIM_RADIO_H
+#define POSTBAG_SIM_RADIO_H
+
+#include "luck.h"
+#include "relay.h"
+
+/* What an outage does to the connection. */
+enum outage {
+    OUTAGE_SILENT,
+    OUTAGE_BEHIND_PROXY, /* silent, and a proxy has taken all bytes */
+    OUTAGE_RESET_AT_START,
+    OUTAGE_RESET_AT_END, /* a NAT has forgotten the connection */
+    OUTAGES
+};
+
+struct radio {
+    struct bench bench;
+    struct luck luck;
+
+    /* Set these before radio_start. */
+    int64_t rate; /* bytes per second */
+    int64_t rtt_ms;
+    int64_t up_ms, down_ms; /* each varies by a quarter; 0: no outages */
+    enum outage outage;
+    int has_nagle; /* the broker sends PUBACKs once per round trip */
+
+    int64_t acked_bytes;
+
+    struct postbag_transport_ops ops;
+    int is_down, is_cut;
+    unsigned connects;
+    int64_t change_ms, connack_ms, free_us;
+    size_t next; /* the oldest send without a result */
+    struct {
+        int64_t first_ms, last_ms; /* when the answer to that byte arrives */
+        int64_t bytes;
+    } packets[FAKE_SENDS];
+};
+
+struct radio *radio_new(uint64_t seed);
+/* Returns when the relay is connected. */
+void radio_start(struct radio *r);
+void radio_run(struct radio *r, int64_t ms);
+int64_t radio_now_ms(const struct radio *r);
+void radio_free(struct radio *r);
+
+#endif
