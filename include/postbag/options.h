@@ -44,9 +44,9 @@
     X(U32, connect_timeout_ms, 0, 100, 300000, "ms", \
         "timeout of a whole connection attempt; unset: 13 s without " \
         "progress, and longer on a slow link") \
-    X(U32, ack_timeout_ms, 30000, 2000, 600000, "ms", \
-        "reconnect if messages are in flight and no PUBACK arrives for this " \
-        "long") \
+    X(U32, ack_timeout_ms, 0, 2000, 600000, "ms", \
+        "reconnect if messages are in flight and make no progress for this " \
+        "long; unset: 30 s, and up to 5 min on a slow link") \
     X(U32, reconnect_base_ms, 1000, 10, 300000, "ms", \
         "initial maximum of the reconnect backoff (full jitter)") \
     X(U32, reconnect_cap_ms, 300000, 10, 86400000, "ms", \

@@ -20,10 +20,8 @@ int postbag__ack_timeout_is_over(struct ack_timeout *p, int64_t now_us,
     int64_t wait_us, const uint64_t *taken)
 {
     if (now_us >= p->since_us + wait_us) {
-        int moves = p->is_half_seen && p->was_moving && taken != NULL &&
-                    *taken != p->taken;
-
-        if (!moves)
+        if (!p->is_half_seen || !p->was_moving ||
+            (taken != NULL && *taken == p->taken))
             return 1;
         postbag__ack_timeout_restart(p, now_us);
     } else if (!p->is_half_seen) {

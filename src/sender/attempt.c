@@ -258,7 +258,7 @@ static int send_held(struct attempt *a, const struct turn *t, struct row *row)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK) {
         if (against.is_suspect)
-            postbag__suspicion_tried(&a->poison->disconnects);
+            suspicion_tried(&a->poison->disconnects);
         return ATTEMPT_SENT;
     }
     if (postbag__flow_defers(a->flow, t, err))

@@ -10,6 +10,10 @@ enum {
     STORAGE_RETRY_US = 500 * 1000,
     TRANSPORT_RETRY_US = 10 * 1000,
     RECENT_US = 1000 * 1000,
+    TIMEOUT_US = 30 * 1000 * 1000,
+    TIMEOUT_MAX_US = 300 * 1000 * 1000,
+    TIMEOUT_TRIPS = 24,
+    HANDSHAKE_BYTES = 2048,
     CORK_US = 1000,
     CORK_PUBACKS_PER_MS = 4 /* a window of 64 with a round trip of 16 ms */
 };
@@ -67,6 +71,7 @@ void postbag__flow_link_down(struct flow *f)
 {
     f->has_id_conflict = 0;
     f->is_alone = 0;
+    f->transfer = (struct transfer){0};
     f->rejected_us = 0;
     postbag__window_restart(&f->window, f->ctx->link->generation);
 }
@@ -165,6 +170,9 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
         return POSTBAG_EAGAIN;
     if (f->window.used == 1)
         postbag__ack_timeout_restart(&f->ack_timeout, t->now_us);
+    if (f->is_alone)
+        postbag__transfer_start(
+            &f->transfer, f->ctx->link, message->packet, t->now_us);
     f->is_blocking = 0;
     slot->seq = message->seq;
     slot->sent_us = t->now_us;
@@ -253,6 +261,8 @@ struct slot *postbag__flow_answer(
 void postbag__flow_note_puback(struct flow *f)
 {
     f->delivered++;
+    f->transfer.packet = 0;
+    f->transfer.state = TRANSFER_JUST_DONE;
     f->last_puback_ms = sender_wall_ms(f->ctx);
     f->ctx->link->proved = 1;
     if (postbag__flow_is_throttled(f))
@@ -297,25 +307,40 @@ void postbag__flow_cork(struct flow *f, int64_t now_us)
 
 /* ---- timeouts ---- */
 
+/* By default it covers TCP's retransmissions, which wait in the modem's queue.
+ * It also covers the whole flight at the handshake's speed, because a proxy
+ * hides the progress. */
 int64_t postbag__flow_ack_timeout_us(const struct flow *f)
 {
-    return (int64_t)f->ctx->config->ack_timeout_ms * 1000;
+    const struct link *l = f->ctx->link;
+    int64_t slow_us = l->path.round_trip_ms * INT64_C(1000) * TIMEOUT_TRIPS;
+
+    if (f->ctx->config->ack_timeout_ms != 0)
+        return f->ctx->config->ack_timeout_ms * INT64_C(1000);
+    slow_us = later(slow_us,
+        l->handshake_us * (int64_t)(1 + f->window.packets / HANDSHAKE_BYTES));
+    return later(TIMEOUT_US, earlier(slow_us, TIMEOUT_MAX_US));
 }
 
-static const uint64_t *bytes_taken(const struct flow *f, uint64_t *taken)
+static int has_timed_out(struct flow *f, int64_t now_us, int64_t wait_us)
 {
-    struct postbag_transport *transport = f->ctx->link->transport;
+    uint64_t taken = 0;
+    int is_pending = postbag__transfer_is_pending(f->ctx->link, &taken);
 
-    if (!POSTBAG__TRANSPORT_HAS(transport->ops, transfers))
-        return NULL;
-    return transport->ops->transfers(transport, taken) ? taken : NULL;
+    if (!postbag__ack_timeout_is_over(
+            &f->ack_timeout, now_us, wait_us, is_pending ? &taken : NULL))
+        return 0;
+    if (is_pending && f->ack_timeout.was_moving)
+        f->transfer.state = TRANSFER_CUT;
+    return 1;
 }
 
 const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
 {
     int64_t wait_us = postbag__flow_ack_timeout_us(f);
-    uint64_t taken;
 
+    if (f->transfer.packet != 0 && f->ctx->link->state == LINK_UP)
+        postbag__transfer_update(&f->transfer, f->ctx->link, now_us);
     if (f->has_id_conflict)
         return "the broker reports our packet id in use (0x91)";
     /* only recent rejections count: without a waiting row no send is tried */
@@ -330,8 +355,7 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
         return "no PUBACK in time for one message, although others got theirs";
     if (f->window.used > 0 &&
         now_us >= postbag__ack_timeout_deadline(&f->ack_timeout, wait_us) &&
-        postbag__ack_timeout_is_over(
-            &f->ack_timeout, now_us, wait_us, bytes_taken(f, &taken)))
+        has_timed_out(f, now_us, wait_us))
         return "no PUBACK in time";
     return NULL;
 }
@@ -347,6 +371,8 @@ int64_t postbag__flow_deadline(
     if (f->window.used > 0)
         at = postbag__ack_timeout_deadline(
             &f->ack_timeout, postbag__flow_ack_timeout_us(f));
+    if (f->window.used > 0 && f->transfer.packet != 0)
+        at = earlier(at, now_us + RECENT_US);
     if (is_paused)
         return at;
     if (not_before > now_us)

@@ -50,6 +50,7 @@ struct flow {
     struct bucket pace_rows, pace_bytes;
 
     struct ack_timeout ack_timeout;
+    struct transfer transfer;
     struct overtaking overtaking;
     int64_t rejected_us; /* the idle transport rejects sends since; 0: no */
     int has_id_conflict; /* a PUBACK said that our packet id is in use */

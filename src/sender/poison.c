@@ -32,7 +32,7 @@ int postbag__poison_load(
 
 int postbag__poison_isolates(const struct poison *p)
 {
-    return postbag__suspicion_isolates(&p->disconnects) ||
+    return suspicion_isolates(&p->disconnects) ||
            postbag__trial_isolates(&p->crashes);
 }
 
@@ -47,8 +47,7 @@ int postbag__poison_allows_batch(const struct poison *p, int lane, int64_t seq)
 int postbag__poison_mark(
     struct poison *p, int which, int64_t seq, int deaths, int is_alone)
 {
-    int counts = !postbag__trial_is_suspect(deaths) ||
-                 postbag__suspicion_was_acked(&p->disconnects);
+    int counts = !postbag__trial_is_suspect(deaths) || p->disconnects.was_acked;
 
     if (is_alone)
         postbag__trial_sends_alone(&p->crashes, which, seq);

@@ -57,7 +57,7 @@ static int is_the_cause(const struct flow *f, struct entry *e)
     if (e->turned_down == 0 || e->taken_then != f->delivered)
         e->turned_down++;
     e->taken_then = f->delivered;
-    return e->turned_down >= SUSPICION_ENDS;
+    return e->turned_down >= SUSPICION_FAILURES;
 }
 
 /* ---- a row of the log ---- */

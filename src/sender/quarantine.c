@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "db/query.h"
+
 /* For this long, a new connection may still get messages that prove it. */
 enum { YOUNG_US = 5 * 1000000 };
 
@@ -25,6 +27,9 @@ static const struct errors {
         "no PUBACK came for it: 3 times, and again while it alone was in"
         " flight, after the broker had taken another message"},
 };
+
+static const char outage_error[] =
+    HELD_SUSPECT " the link had outages while it was in flight";
 
 static const struct errors *errors_of(enum suspicion_end end)
 {
@@ -57,7 +62,7 @@ static struct entry *find_entry(struct cursor *c, int64_t seq, int *lane_out)
  * that is set aside without a PUBACK between, as the link may be at fault. */
 static void ease_link(const struct quarantine *q)
 {
-    uint32_t aside = q->poison->disconnects.aside;
+    uint32_t aside = q->poison->disconnects.set_aside;
 
     postbag__link_ease(q->ctx->link, sender_now_us(q->ctx),
         aside > 0 ? aside : 1, "the suspected message was set aside");
@@ -94,7 +99,8 @@ static int count_attempt(const struct quarantine *q, int64_t seq,
         return err; /* 0: an operator removed it */
     if (attempts < allowed)
         return postbag__held_queue_postpone(q->held, seq, DB_FULL,
-            errors_of(end)->suspect, postbag__held_again);
+            end == SUSPICION_QUOTA ? errors_of(end)->suspect : outage_error,
+            postbag__held_again);
     err =
         postbag__held_queue_dead_letter(q->held, seq, errors_of(end)->dead, 0);
     if (err == POSTBAG_OK)
@@ -114,27 +120,61 @@ static int blocks_others(const struct quarantine *q, int64_t seq)
     return e != NULL && postbag__lane_has_follower(&q->cursor->lanes[lane], e);
 }
 
+static int restart_attempts(
+    struct held_store *h, int64_t seq, const struct due *due, const char *error)
+{
+    int err = POSTBAG__RUN(h->db,
+        "UPDATE outbox_held SET attempts = 0"
+        " WHERE dest = ? AND seq = ? AND state = 'retry'",
+        SQL_TEXT(h->dest), SQL_INT(seq));
+
+    if (err != POSTBAG_OK || postbag__changes(h->db) == 0)
+        return err;
+    return postbag__held_postpone(h, seq, due, error);
+}
+
+static int read_suspect(struct held_store *h, int64_t seq, struct disconnect *d)
+{
+    d->is_suspect = postbag__held_is_suspect(h, seq);
+    if (d->is_suspect != 1)
+        return d->is_suspect;
+    d->has_met_outage = POSTBAG__FIND(h->db, NULL,
+        "SELECT 1 FROM outbox_held WHERE dest = ? AND seq = ? AND error = ?",
+        SQL_TEXT(h->dest), SQL_INT(seq), SQL_TEXT(outage_error));
+    return d->has_met_outage;
+}
+
 int postbag__quarantine_disconnect(
     const struct quarantine *q, enum suspicion_end end)
 {
-    struct suspicion *disconnects = &q->poison->disconnects;
-    int64_t seq = disconnects->oldest;
-    struct suspicion_row oldest = {.is_in_the_way = blocks_others(q, seq)};
+    struct suspicion *s = &q->poison->disconnects;
+    int64_t seq = s->oldest;
+    struct disconnect d = {.now_us = sender_now_us(q->ctx),
+        .is_outage = q->ctx->link->is_outage,
+        .transfer = q->flow->transfer.state,
+        .blocks_others = blocks_others(q, seq)};
+    int err = s->lost == 1 ? read_suspect(&q->ctx->held, seq, &d) : POSTBAG_OK;
 
     postbag__trial_lost(&q->poison->crashes);
-    if (disconnects->lost == 1)
-        oldest.is_suspect = postbag__held_is_suspect(&q->ctx->held, seq);
-    if (oldest.is_suspect < 0)
-        return oldest.is_suspect;
-    switch (postbag__suspicion_death(disconnects, end, &oldest)) {
+    if (err < 0)
+        return err;
+    switch (postbag__suspicion_disconnect(s, end, &d)) {
     case SUSPICION_SET_ASIDE:
-        return set_aside(q, seq, errors_of(end)->suspect);
-    case SUSPICION_AGAIN:
+        return set_aside(q, seq,
+            d.now_us < s->unreliable_until_us ? outage_error
+                                              : errors_of(end)->suspect);
+    case SUSPICION_RETRY:
         return postbag__held_queue_postpone(
             q->held, seq, DB_FULL, NULL, postbag__held_postpone);
-    case SUSPICION_CHARGE:
-        return count_attempt(q, seq, end, SUSPICION_ENDS - 1);
-    case SUSPICION_GUILTY:
+    case SUSPICION_OUTAGE:
+        return postbag__held_queue_postpone(
+            q->held, seq, DB_FULL, outage_error, restart_attempts);
+    case SUSPICION_COUNT:
+        if (s->is_provisional) /* before an outage would be over */
+            ease_link(q);
+        return count_attempt(
+            q, seq, end, SUSPICION_FAILURES - (end == SUSPICION_QUOTA));
+    case SUSPICION_DEAD:
         return count_attempt(q, seq, end, 0);
     case SUSPICION_NONE:
         break;
@@ -168,11 +208,11 @@ static int may_try_suspect(const struct quarantine *q, int64_t age_us)
 {
     const struct suspicion *disconnects = &q->poison->disconnects;
 
-    if (postbag__suspicion_was_acked(disconnects) || q->held->bound.is_reached)
+    if (disconnects->was_acked || q->held->bound.is_reached)
         return 1;
     if (postbag__cursor_has_backlog(q->cursor))
         return age_us >= YOUNG_US && q->flow->window.used == 0;
-    return age_us >= YOUNG_US || postbag__suspicion_owes(disconnects);
+    return age_us >= YOUNG_US || suspicion_is_overdue(disconnects);
 }
 
 static int dead_letter_crasher(
@@ -205,7 +245,7 @@ int postbag__quarantine_check_held(const struct quarantine *q, int64_t seq,
     if (postbag__trial_is_guilty(out->deaths, config->max_attempts))
         return dead_letter_crasher(q, seq, out->deaths);
     if (out->is_suspect && !may_try_suspect(q, age_us)) {
-        postbag__suspicion_deny(&q->poison->disconnects);
+        suspicion_defer(&q->poison->disconnects);
         return ATTEMPT_SKIPPED;
     }
     /* A crash loop or a failing power supply strikes soon after the start, so a

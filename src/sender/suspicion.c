@@ -1,22 +1,25 @@
 /* SPDX-License-Identifier: MIT */
-/* See suspicion.h.  A row that was set aside needs no count: what it did
- * before stands in its error, and one more death decides. */
+/* See suspicion.h. */
 #include "sender/suspicion.h"
 
 #include <string.h>
 
+enum { UNRELIABLE_US = 15 * 60 * 1000000 };
+
 void postbag__suspicion_link_up(struct suspicion *s)
 {
+    s->is_up = 1;
+    s->is_provisional = 0;
     s->answered = 0;
     s->was_acked = 0;
-    s->has_denied = 0;
+    s->has_deferred = 0;
     s->lost = 0;
 }
 
 static void settle_one(struct suspicion *s)
 {
-    if (s->left > 0)
-        s->left--;
+    if (s->to_isolate > 0)
+        s->to_isolate--;
 }
 
 void postbag__suspicion_answered(
@@ -26,8 +29,8 @@ void postbag__suspicion_answered(
         s->answered = nth;
     if (is_success) {
         s->was_acked = 1;
-        s->deaths = 0;
-        s->aside = 0;
+        s->disconnects = 0;
+        s->set_aside = 0;
     }
     settle_one(s);
 }
@@ -41,9 +44,9 @@ void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth)
     s->lost++;
 }
 
-/* ---- what is known of a row ---- */
+/* ---- the records ---- */
 
-/* Where the record of this row is, or else the oldest. */
+/* The index of this row's record, or else of the oldest record. */
 static int find(const struct suspicion *s, int64_t seq)
 {
     int at = 0;
@@ -61,7 +64,7 @@ static void move_to_front(struct suspicion *s, int at)
     s->records[0] = found;
 }
 
-/* Of a row of which nothing is known: a new one, in place of the oldest. */
+/* A new record replaces the oldest. */
 static struct suspicion_record *record_of(struct suspicion *s, int64_t seq)
 {
     int at = find(s, seq);
@@ -83,108 +86,103 @@ void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
     s->records[SUSPICION_ROWS - 1].seq = 0;
 }
 
-/* ---- the end of a connection ---- */
+/* ---- isolating and setting aside ---- */
 
-/* Where others are answered on each connection, one that never is may be in
- * company each time. */
-static void count_death(
+/* Shared failures catch a bad message that always follows an accepted one. */
+static void count_disconnect(
     struct suspicion *s, uint32_t lost, enum suspicion_end end)
 {
-    if (!postbag__suspicion_was_acked(s))
-        s->deaths++;
-    if (end != SUSPICION_HANG_UP)
-        s->deaths = SUSPICION_DEATHS;
-    if (lost > 1 && ++record_of(s, s->oldest)->firsts >= SUSPICION_ENDS)
-        s->deaths = SUSPICION_DEATHS;
-    if (s->deaths >= SUSPICION_DEATHS && s->left < lost)
-        s->left = lost;
+    if (!s->was_acked)
+        s->disconnects++;
+    if ((lost > 1 &&
+            ++record_of(s, s->oldest)->shared_failures >= SUSPICION_FAILURES) ||
+        end != SUSPICION_HANG_UP)
+        s->disconnects = SUSPICION_DISCONNECTS;
+    if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
+        s->to_isolate = lost;
 }
 
-/* Not begun anew when set aside: if that cannot be written, the next end sets
- * it aside.  Nor when another row is at fault: the two would take turns. */
-static enum suspicion_verdict count_end(
-    struct suspicion *s, struct suspicion_record *r)
+/* The count stays, in case the verdict cannot be written. */
+static enum suspicion_verdict count_failure(struct suspicion *s)
 {
-    r->ends++;
-    if (r->ends < SUSPICION_ENDS)
+    if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
         return SUSPICION_NONE;
     settle_one(s);
-    s->aside++;
+    s->set_aside++;
     return SUSPICION_SET_ASIDE;
 }
 
-/* A broker that answered what was sent later passed this one over.  So its next
- * silence speaks against it, too, for nothing may be left to be sent beside it;
- * nor is there anything while it is one at a time, or the one is in the way of
- * all others.  Several in the way are told apart one at a time. */
-static enum suspicion_verdict count_silence(
-    struct suspicion *s, uint32_t lost, int is_in_the_way)
+/* A timeout counts against a message that the broker has skipped, or that alone
+ * keeps others waiting.  If several do, isolation tells them apart. */
+static enum suspicion_verdict count_timeout(
+    struct suspicion *s, uint32_t lost, int blocks_others)
 {
     struct suspicion_record *r = record_of(s, s->oldest);
-    int has_no_other =
-        lost == 1 && (postbag__suspicion_isolates(s) || is_in_the_way);
 
-    if (s->nth < s->answered)
-        r->is_passed = 1;
-    if (r->is_passed || has_no_other)
-        return count_end(s, r);
-    if (is_in_the_way)
-        count_death(s, lost, SUSPICION_HANG_UP);
+    r->was_skipped |= s->nth < s->answered;
+    if (r->was_skipped ||
+        (lost == 1 && (suspicion_isolates(s) || blocks_others)))
+        return count_failure(s);
+    if (blocks_others)
+        count_disconnect(s, lost, SUSPICION_HANG_UP);
     return SUSPICION_NONE;
 }
 
-/* A quota is of all messages, so a suspect may only have been the next. */
-static enum suspicion_verdict judge_suspect(
-    const struct suspicion *s, enum suspicion_end end)
+/* ---- dead-lettering ---- */
+
+/* A broker that objects to a packet hangs up after its header or its last byte.
+ * A long silence proves something only on a reliable link. */
+static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
+    const struct disconnect *d)
 {
-    if (!postbag__suspicion_was_acked(s))
-        return SUSPICION_AGAIN;
-    return end == SUSPICION_QUOTA ? SUSPICION_CHARGE : SUSPICION_GUILTY;
+    if (end == SUSPICION_BLAME || end == SUSPICION_QUOTA)
+        return 0;
+    if (d->is_outage || d->transfer == TRANSFER_CUT)
+        return 1;
+    return (end == SUSPICION_SILENCE || d->transfer == TRANSFER_IDLE) &&
+           d->now_us < s->unreliable_until_us;
 }
 
-enum suspicion_verdict postbag__suspicion_death(struct suspicion *s,
-    enum suspicion_end end, const struct suspicion_row *lone)
+/* A quota concerns all messages, so the suspect may only have been the next. */
+static enum suspicion_verdict judge_suspect(
+    struct suspicion *s, enum suspicion_end end, const struct disconnect *d)
+{
+    postbag__suspicion_forget(s, s->oldest);
+    if (may_be_outage(s, end, d))
+        return SUSPICION_OUTAGE;
+    if (!s->was_acked)
+        return SUSPICION_RETRY;
+    if (end == SUSPICION_QUOTA)
+        return SUSPICION_COUNT;
+    if (end == SUSPICION_BLAME || !d->has_met_outage)
+        return SUSPICION_DEAD;
+    /* after the last byte, the message may have crashed the broker */
+    s->is_provisional = d->transfer != TRANSFER_JUST_DONE;
+    return SUSPICION_COUNT;
+}
+
+enum suspicion_verdict postbag__suspicion_disconnect(
+    struct suspicion *s, enum suspicion_end end, const struct disconnect *d)
 {
     uint32_t lost = s->lost;
+    int was_provisional = s->is_provisional;
 
-    s->lost = 0; /* an attempt that comes to nothing takes nothing along */
-    s->denied += (uint32_t)s->has_denied;
-    s->has_denied = 0;
+    if (end != SUSPICION_NO_ROWS &&
+        (!s->is_up || d->is_outage || d->transfer == TRANSFER_CUT))
+        s->unreliable_until_us = d->now_us + UNRELIABLE_US;
+    s->deferrals += (uint32_t)s->has_deferred;
+    s->is_up = s->is_provisional = s->has_deferred = 0;
+    s->lost = 0;
+    if (was_provisional)
+        return SUSPICION_OUTAGE;
     if (lost == 0 || end == SUSPICION_NO_ROWS)
         return SUSPICION_NONE;
-    if (lost == 1 && lone->is_suspect) {
-        postbag__suspicion_forget(s, s->oldest);
-        return judge_suspect(s, end);
-    }
+    if (lost == 1 && d->is_suspect)
+        return judge_suspect(s, end, d);
     if (end == SUSPICION_SILENCE)
-        return count_silence(s, lost, lone->is_in_the_way);
-    count_death(s, lost, end);
-    if (end == SUSPICION_QUOTA && postbag__suspicion_was_acked(s))
-        return SUSPICION_NONE; /* it is the quota that was used up */
-    return lost == 1 ? count_end(s, record_of(s, s->oldest)) : SUSPICION_NONE;
-}
-
-int postbag__suspicion_isolates(const struct suspicion *s)
-{
-    return s->left > 0;
-}
-
-int postbag__suspicion_was_acked(const struct suspicion *s)
-{
-    return s->was_acked;
-}
-
-void postbag__suspicion_deny(struct suspicion *s)
-{
-    s->has_denied = 1;
-}
-
-void postbag__suspicion_tried(struct suspicion *s)
-{
-    s->denied = 0;
-}
-
-int postbag__suspicion_owes(const struct suspicion *s)
-{
-    return s->denied >= SUSPICION_ENDS;
+        return count_timeout(s, lost, d->blocks_others);
+    count_disconnect(s, lost, end);
+    if (end == SUSPICION_QUOTA && s->was_acked)
+        return SUSPICION_NONE; /* other messages have used it up */
+    return lost == 1 ? count_failure(s) : SUSPICION_NONE;
 }

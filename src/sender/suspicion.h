@@ -1,95 +1,115 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Is it a message that ends the connection, or is it the link?
- * Pure: what happened goes in, what follows comes out.
+ * Tells a message that ends connections from a bad link.  Pure.
  *
- *   two deaths with rows in flight and no success, or three with the same row
- *   the oldest of several --> one row at a time, until as many rows as were in
- *   flight are settled; a row alone at three deaths, or three times the one
- *   without a PUBACK while the broker answered others, or while others waited
- *   for room beside it or for its key --> set aside as suspect; a suspect that,
- *   alone, ends a connection that acknowledged another row --> dead.  Anything
- *   else is the link's fault.
+ * The rule: an outage never kills a message.
+ *
+ * 1. Isolate.  After repeated disconnects, send one message at a time.
+ * 2. Set aside.  A message that fails alone three times becomes a suspect, so
+ *    that others can pass.  Outages count here, because nothing is lost.
+ * 3. Dead-letter.  A suspect's failure counts only if the broker has accepted
+ *    another message on that connection, and no outage can explain it.  If the
+ *    suspect has ever met an outage, it must fail that way several times in a
+ *    row.
  */
 #ifndef POSTBAG_SRC_SUSPICION_H
 #define POSTBAG_SRC_SUSPICION_H
 
-#include <stdint.h>
+#include "sender/transfer.h"
 
-enum { SUSPICION_DEATHS = 2, SUSPICION_ENDS = 3 };
-/* Of so many rows is known what they did.  More do not take turns at ending
- * connections: of each of four lanes the first of the log, and the first of
- * what is held. */
-enum { SUSPICION_ROWS = 8 };
+enum {
+    SUSPICION_DISCONNECTS = 2, /* in a row, before isolating */
+    SUSPICION_FAILURES = 3,    /* of one message, before it is set aside */
+    /* The first log row and the first held row of each lane. */
+    SUSPICION_ROWS = 8
+};
 
 /* How a connection ended. */
 enum suspicion_end {
-    SUSPICION_HANG_UP, /* theirs, without a word of the messages */
-    SUSPICION_BLAME,   /* theirs: a message was the reason */
-    SUSPICION_QUOTA,   /* theirs: it was too much */
-    SUSPICION_SILENCE, /* ours: no PUBACK in time */
-    SUSPICION_NO_ROWS  /* anything else: it has to do with the link alone */
+    SUSPICION_HANG_UP, /* it broke, with no reason that concerns messages */
+    SUSPICION_BLAME,   /* the broker named a message as the reason */
+    SUSPICION_QUOTA,   /* the broker named a quota */
+    SUSPICION_SILENCE, /* the ack timeout */
+    SUSPICION_NO_ROWS  /* a known cause other than messages */
 };
 
+/* What to do with the message `oldest`. */
 enum suspicion_verdict {
-    SUSPICION_NONE,      /* nobody is charged */
-    SUSPICION_SET_ASIDE, /* the oldest row is suspect from now on */
-    SUSPICION_AGAIN,     /* the suspect stays one: the link may be to blame */
-    SUSPICION_CHARGE,    /* the same, but after a few times it is dead */
-    SUSPICION_GUILTY     /* the suspect is dead */
+    SUSPICION_NONE,
+    SUSPICION_SET_ASIDE,
+    SUSPICION_RETRY,  /* later, without counting an attempt */
+    SUSPICION_OUTAGE, /* likewise, and its attempts start again at zero */
+    SUSPICION_COUNT,  /* an attempt; it is dead after a few */
+    SUSPICION_DEAD
+};
+
+/* What else is known about a disconnect, and the oldest message in flight. */
+struct disconnect {
+    int64_t now_us;
+    int is_outage; /* according to the transport */
+    enum transfer_state transfer;
+    int is_suspect;
+    int has_met_outage; /* as a suspect */
+    int blocks_others;  /* they waited for its room or for its key */
 };
 
 struct suspicion_record {
-    int64_t seq;     /* 0: none */
-    uint32_t ends;   /* that speak against it */
-    uint32_t firsts; /* ends at which it was the oldest of several */
-    int is_passed;   /* the broker passed it over, some time */
+    int64_t seq;              /* 0: unused */
+    uint32_t failures;        /* alone, or skipped */
+    uint32_t shared_failures; /* as the oldest of several */
+    int was_skipped;          /* the broker has answered a later message */
 };
 
 struct suspicion {
-    uint32_t deaths; /* in a row, with rows in flight and no PUBACK */
-    uint32_t left;   /* rows still to settle one at a time; 0: no isolation */
+    uint32_t disconnects; /* in a row, with messages in flight and no success */
+    uint32_t to_isolate;  /* messages still to be sent one at a time */
+    uint32_t set_aside;   /* since the last success */
+    uint32_t deferrals;   /* connections that ended while a suspect waited */
+    int64_t unreliable_until_us; /* an outage is recent until then */
+    int is_provisional; /* the last COUNT is void if the reconnect fails */
     struct suspicion_record records[SUSPICION_ROWS]; /* the latest first */
-    uint32_t aside;  /* rows set aside since the last PUBACK */
-    uint32_t denied; /* connections since a suspect was tried, if one waited */
-    /* of this connection */
-    uint64_t answered; /* the last send that the broker answered; 0: none */
-    int was_acked;     /* one of them with success */
-    int has_denied;    /* a suspect waits, and may not be tried */
-    uint32_t lost;     /* rows in flight that it took along ... */
-    int64_t oldest;    /* ... the one of them that was sent first ... */
-    uint64_t nth;      /* ... and which send that was, from 1 */
+
+    /* This connection.  Its sends are numbered from 1. */
+    int is_up;
+    uint64_t answered; /* the highest answered send; 0: none */
+    int was_acked;     /* an answer was a success */
+    int has_deferred;  /* a suspect is due, but may not be sent yet */
+    uint32_t lost;     /* messages in flight at its end */
+    int64_t oldest;    /* seq of the first of them */
+    uint64_t nth;      /* and the number of its send */
 };
 
-/* A new connection. */
 void postbag__suspicion_link_up(struct suspicion *s);
-/* The broker answered the nth send (from 1): with success, or a refusal.  A
- * refusal clears nobody: there are brokers that hang up after it. */
+/* A refusal proves no connection, since some brokers hang up after one. */
 void postbag__suspicion_answered(
     struct suspicion *s, uint64_t nth, int is_success);
-/* It answered this row, with success or a refusal: the row ends nothing. */
+/* The broker has answered this message, so it ends no connection. */
 void postbag__suspicion_forget(struct suspicion *s, int64_t seq);
-/* The connection ended with this row in flight, its nth send. */
+/* For each message in flight at a disconnect. */
 void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth);
-/* What is known besides of a lone row, or the oldest. */
-struct suspicion_row {
-    int is_suspect;    /* it was set aside before */
-    int is_in_the_way; /* others waited: for room beside it, or for its key */
-};
-/* All that were lost are told.  They count once: what follows may be an
- * attempt that never comes up. */
-enum suspicion_verdict postbag__suspicion_death(struct suspicion *s,
-    enum suspicion_end end, const struct suspicion_row *lone);
-/* One row at a time? */
-int postbag__suspicion_isolates(const struct suspicion *s);
-/* This connection brought a PUBACK that was no refusal. */
-int postbag__suspicion_was_acked(const struct suspicion *s);
+/* Then once for the disconnect.  Also after a failed attempt to connect. */
+enum suspicion_verdict postbag__suspicion_disconnect(
+    struct suspicion *s, enum suspicion_end end, const struct disconnect *d);
 
-/* A suspect that is due may not be tried yet. */
-void postbag__suspicion_deny(struct suspicion *s);
-/* One was sent. */
-void postbag__suspicion_tried(struct suspicion *s);
-/* Three connections ended while one waited. */
-int postbag__suspicion_owes(const struct suspicion *s);
+static inline int suspicion_isolates(const struct suspicion *s)
+{
+    return s->to_isolate > 0;
+}
+
+static inline void suspicion_defer(struct suspicion *s)
+{
+    s->has_deferred = 1;
+}
+
+static inline void suspicion_tried(struct suspicion *s)
+{
+    s->deferrals = 0;
+}
+
+/* Must a deferred suspect be tried now? */
+static inline int suspicion_is_overdue(const struct suspicion *s)
+{
+    return s->deferrals >= SUSPICION_FAILURES;
+}
 
 #endif

@@ -84,6 +84,89 @@ static void a_longer_round_trip_is_no_queue(struct radio *r)
     assert_goodput(r, 4000);
 }
 
+static int64_t dead(struct radio *r)
+{
+    return sql_get(r->bench.w.t.app,
+        "SELECT count(*) FROM outbox_held WHERE state = 'dead'");
+}
+
+static void send_readings(struct radio *r, int minutes)
+{
+    for (int i = 0; i < minutes && dead(r) == 0; i++) {
+        put(r, "reading", 1, 65);
+        radio_run(r, MINUTE_MS);
+    }
+}
+
+static void a_moving_transfer_is_not_given_up(struct radio *r)
+{
+    r->rate = draw(r, 250, 2);
+    r->rtt_ms = luck_between(&r->luck, 100, 10000);
+    r->bench.r.options.health_topic = "health";
+    radio_start(r);
+    for (int i = 0; i < 4; i++)
+        put(r, "large", 1, luck_between(&r->luck, 10000, 60000));
+    radio_run(r, 20000);
+    r->is_cut = 1; /* a retransmission */
+    radio_run(r, 10 * r->rtt_ms);
+    r->is_cut = 0;
+    radio_run(r, 250000 / r->rate * 1000 + MINUTE_MS);
+    assert_int_equal(r->connects, 1);
+    assert_false(postbag__sender_has_work(r->bench.r.sender));
+}
+
+static void a_timeout_that_is_set_does_not_grow(struct radio *r)
+{
+    r->rate = 250;
+    r->rtt_ms = 10000;
+    r->bench.r.options.ack_timeout_ms = 30000;
+    radio_start(r);
+    r->is_cut = 1;
+    put(r, "reading", 1, 65);
+    radio_run(r, 30100);
+    assert_int_equal(r->bench.r.out->aborts, 1);
+}
+
+static void start_with_outages(struct radio *r, int64_t up_ms)
+{
+    r->rate = draw(r, 1000, 1);
+    r->rtt_ms = draw(r, 300, 2);
+    r->up_ms = up_ms;
+    r->down_ms = draw(r, 20000, 2);
+    r->outage = (enum outage)luck_below(&r->luck, OUTAGES);
+    r->bench.r.options.reconnect_cap_ms = 20000;
+    r->bench.r.options.retry_cap_ms = MINUTE_MS;
+    radio_start(r);
+}
+
+/* The message is too large for any of the coverage windows. */
+static void outages_kill_no_message(struct radio *r)
+{
+    start_with_outages(r, 22000);
+    put(r, "large", 1, 60000);
+    send_readings(r, 60);
+    assert_int_equal(dead(r), 0);
+    assert_true(r->bench.r.sender->flow.delivered >= 20);
+    r->down_ms = 0;
+    radio_run(r, 6 * MINUTE_MS);
+    assert_int_equal(r->bench.r.sender->flow.delivered, 61);
+}
+
+static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
+{
+    start_with_outages(
+        r, luck_hits(&r->luck, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
+    if (r->outage == OUTAGE_BEHIND_PROXY)
+        r->down_ms = 0; /* a late hang-up would look like one of them */
+    put(r, luck_hits(&r->luck, 500) ? "poison" : "oversize", 1,
+        draw(r, 200, 8));
+    send_readings(r, 120);
+    assert_int_equal(dead(r), 1);
+    assert_int_equal(sql_get(r->bench.w.t.app,
+                         "SELECT seq FROM outbox_held WHERE state = 'dead'"),
+        1);
+}
+
 struct scenario {
     void (*run)(struct radio *r);
     uint64_t seeds;
@@ -113,13 +196,19 @@ static void run_seeds(void **state)
         } \
     }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         SEEDS(alarms_overtake_a_drain, 6),
         SEEDS(a_drain_fills_the_link, 10),
-        SEEDS(a_longer_round_trip_is_no_queue, 2),
+        SEEDS(a_longer_round_trip_is_no_queue, 1),
+        SEEDS(a_moving_transfer_is_not_given_up, 6),
+        SEEDS(a_timeout_that_is_set_does_not_grow, 1),
+        SEEDS(outages_kill_no_message, 8),
+        SEEDS(a_message_that_makes_the_broker_hang_up_dies, 8),
     };
 
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,11 +68,13 @@ static void test_ack_timeout_bytes_at_the_end_alone_are_no_progress(
     assert_true(is_over_at(1100, 5000));
 }
 
-static void test_ack_timeout_bytes_at_half_alone_are_no_progress(void **state)
+static void test_ack_timeout_the_last_bytes_are_progress_too(void **state)
 {
     (void)state;
     assert_false(is_over_at(600, 5000));
-    assert_true(is_over_idle(1100));
+    assert_false(is_over_idle(1100));
+    assert_false(is_over_idle(1600));
+    assert_true(is_over_idle(2100));
 }
 
 /* Nobody looked at half of it: nothing is known, and the wait was long. */
@@ -139,7 +141,7 @@ static const struct CMUnitTest tests[] = {
     TEST(test_ack_timeout_bytes_that_stand_still_are_over_at_the_end),
     TEST(test_ack_timeout_bytes_that_move_begin_anew),
     TEST(test_ack_timeout_bytes_at_the_end_alone_are_no_progress),
-    TEST(test_ack_timeout_bytes_at_half_alone_are_no_progress),
+    TEST(test_ack_timeout_the_last_bytes_are_progress_too),
     TEST(test_ack_timeout_looked_at_late_is_over),
     TEST(test_ack_timeout_progress_forgets_what_was_seen),
     TEST(test_overtaking_is_over_a_wait_after_it_was_seen),

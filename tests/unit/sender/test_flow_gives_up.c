@@ -64,7 +64,7 @@ static void test_leave_link_that_takes_nothing_and_does_not_end_is_left(
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
-    int wait_s = (int)r->config.ack_timeout_ms / 1000;
+    int wait_s = 30;
 
     r->out->auto_settle = 1;
     for (int turn = 1; turn <= 2; turn++) {

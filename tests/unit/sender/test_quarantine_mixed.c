@@ -153,8 +153,7 @@ static void test_mixed_with_urgent_ones_keeps_no_bulk_waiting(void **state)
         serve_tenth(r);
     }
     assert_string_equal(held_now(b), "close dead 1");
-    assert_int_equal(
-        postbag__suspicion_isolates(&r->sender->poison.disconnects), 0);
+    assert_int_equal(suspicion_isolates(&r->sender->poison.disconnects), 0);
     assert_int_equal(fake_count(r->out, "close"), 3 + 3 + 1);
 }
 

@@ -13,9 +13,9 @@ static void test_suspicion_two_deaths_without_an_answer_isolate(void **state)
 
     (void)state;
     assert_int_equal(die(&s, 0, "abc", 0), SUSPICION_NONE);
-    assert_int_equal(postbag__suspicion_isolates(&s), 0);
+    assert_int_equal(suspicion_isolates(&s), 0);
     assert_int_equal(die(&s, 0, "abc", 0), SUSPICION_NONE);
-    assert_int_equal(postbag__suspicion_isolates(&s), 1);
+    assert_int_equal(suspicion_isolates(&s), 1);
 }
 
 static void test_suspicion_answer_begins_the_count_of_deaths_anew(void **state)
@@ -26,7 +26,7 @@ static void test_suspicion_answer_begins_the_count_of_deaths_anew(void **state)
     for (int i = 0; i < 10; i++) {
         (void)die(&s, 0, "abc", 0);
         (void)die(&s, 1, "abc", 0);
-        assert_int_equal(postbag__suspicion_isolates(&s), 0);
+        assert_int_equal(suspicion_isolates(&s), 0);
         postbag__suspicion_forget(&s, 'a');
     }
 }
@@ -38,8 +38,8 @@ static void test_suspicion_idle_connection_counts_for_nothing(void **state)
     (void)state;
     for (int i = 0; i < 10; i++)
         assert_int_equal(die(&s, 0, "", 0), SUSPICION_NONE);
-    assert_int_equal(s.deaths, 0);
-    assert_int_equal(postbag__suspicion_isolates(&s), 0);
+    assert_int_equal(s.disconnects, 0);
+    assert_int_equal(suspicion_isolates(&s), 0);
 }
 
 /* A broker that is down after it took a row along: refused, again and again. */
@@ -50,13 +50,14 @@ static void test_suspicion_attempts_that_fail_count_nothing(void **state)
     (void)state;
     assert_int_equal(die(&s, 1, "a", 0), SUSPICION_NONE);
     for (int i = 0; i < 10; i++) {
-        const struct suspicion_row lone = {.is_suspect = i % 2};
+        const struct disconnect lone = {.is_suspect = i % 2};
 
-        assert_int_equal(postbag__suspicion_death(&s, SUSPICION_HANG_UP, &lone),
+        assert_int_equal(
+            postbag__suspicion_disconnect(&s, SUSPICION_HANG_UP, &lone),
             SUSPICION_NONE);
     }
-    assert_int_equal(s.records[0].ends, 1);
-    assert_int_equal(s.deaths, 0);
+    assert_int_equal(s.records[0].failures, 1);
+    assert_int_equal(s.disconnects, 0);
 }
 
 static void test_suspicion_blame_isolates_at_once(void **state)
@@ -65,7 +66,7 @@ static void test_suspicion_blame_isolates_at_once(void **state)
 
     (void)state;
     assert_int_equal(end_with(&s, 0, "ab", SUSPICION_BLAME, 0), SUSPICION_NONE);
-    assert_int_equal(postbag__suspicion_isolates(&s), 1);
+    assert_int_equal(suspicion_isolates(&s), 1);
 }
 
 static void test_suspicion_isolation_ends_when_all_lost_rows_settled(
@@ -77,10 +78,10 @@ static void test_suspicion_isolation_ends_when_all_lost_rows_settled(
     (void)die(&s, 0, "abc", 0);
     (void)die(&s, 0, "abc", 0);
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(postbag__suspicion_isolates(&s), 1);
+        assert_int_equal(suspicion_isolates(&s), 1);
         postbag__suspicion_answered(&s, 1, 1);
     }
-    assert_int_equal(postbag__suspicion_isolates(&s), 0);
+    assert_int_equal(suspicion_isolates(&s), 0);
 }
 
 static void test_suspicion_third_death_alone_sets_aside(void **state)
@@ -118,9 +119,9 @@ static void test_suspicion_setting_aside_counts_as_settled(void **state)
     (void)die(&s, 0, "ab", 0);
     (void)die(&s, 0, "a", 0);
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
-    assert_int_equal(postbag__suspicion_isolates(&s), 1);
+    assert_int_equal(suspicion_isolates(&s), 1);
     postbag__suspicion_answered(&s, 1, 1);
-    assert_int_equal(postbag__suspicion_isolates(&s), 0);
+    assert_int_equal(suspicion_isolates(&s), 0);
 }
 
 static void test_suspicion_suspect_is_guilty_only_where_others_were_answered(
@@ -130,8 +131,8 @@ static void test_suspicion_suspect_is_guilty_only_where_others_were_answered(
 
     (void)state;
     for (int i = 0; i < 100; i++)
-        assert_int_equal(die(&s, 0, "a", 1), SUSPICION_AGAIN);
-    assert_int_equal(die(&s, 1, "a", 1), SUSPICION_GUILTY);
+        assert_int_equal(die(&s, 0, "a", 1), SUSPICION_RETRY);
+    assert_int_equal(die(&s, 1, "a", 1), SUSPICION_DEAD);
 }
 
 /* ---- a broker that hangs up after a refusal ---- */
@@ -143,8 +144,8 @@ static enum suspicion_verdict hang_up_after(
     postbag__suspicion_link_up(s);
     postbag__suspicion_answered(s, 1, is_success);
     postbag__suspicion_lost(s, row, 2);
-    return postbag__suspicion_death(s, SUSPICION_HANG_UP,
-        &(struct suspicion_row){.is_suspect = is_suspect});
+    return postbag__suspicion_disconnect(
+        s, SUSPICION_HANG_UP, &(struct disconnect){.is_suspect = is_suspect});
 }
 
 static void test_suspicion_refusal_clears_no_connection(void **state)
@@ -154,15 +155,15 @@ static void test_suspicion_refusal_clears_no_connection(void **state)
     (void)state;
     assert_int_equal(hang_up_after(&s, 0, 'a', 0), SUSPICION_NONE);
     assert_int_equal(hang_up_after(&s, 0, 'b', 0), SUSPICION_NONE);
-    assert_int_equal(postbag__suspicion_isolates(&s), 1);
-    assert_int_equal(hang_up_after(&s, 0, 'c', 1), SUSPICION_AGAIN);
-    assert_int_equal(hang_up_after(&s, 1, 'c', 1), SUSPICION_GUILTY);
+    assert_int_equal(suspicion_isolates(&s), 1);
+    assert_int_equal(hang_up_after(&s, 0, 'c', 1), SUSPICION_RETRY);
+    assert_int_equal(hang_up_after(&s, 1, 'c', 1), SUSPICION_DEAD);
 }
 
 static enum suspicion_verdict die_again(struct suspicion *s)
 {
-    return postbag__suspicion_death(
-        s, SUSPICION_HANG_UP, &(struct suspicion_row){0});
+    return postbag__suspicion_disconnect(
+        s, SUSPICION_HANG_UP, &(struct disconnect){0});
 }
 
 static void test_suspicion_is_owed_a_try_when_denied_three_times(void **state)
@@ -171,17 +172,17 @@ static void test_suspicion_is_owed_a_try_when_denied_three_times(void **state)
 
     (void)state;
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(postbag__suspicion_owes(&s), 0);
+        assert_int_equal(suspicion_is_overdue(&s), 0);
         postbag__suspicion_link_up(&s);
-        postbag__suspicion_deny(&s);
-        postbag__suspicion_deny(&s);
+        suspicion_defer(&s);
+        suspicion_defer(&s);
         assert_int_equal(die_again(&s), SUSPICION_NONE);
         /* nor do attempts that come to nothing deny */
         assert_int_equal(die_again(&s), SUSPICION_NONE);
     }
-    assert_int_equal(postbag__suspicion_owes(&s), 1);
-    postbag__suspicion_tried(&s);
-    assert_int_equal(postbag__suspicion_owes(&s), 0);
+    assert_int_equal(suspicion_is_overdue(&s), 1);
+    suspicion_tried(&s);
+    assert_int_equal(suspicion_is_overdue(&s), 0);
 }
 
 /* ---- no PUBACK in time ---- */
@@ -195,8 +196,8 @@ static enum suspicion_verdict pass_over(struct suspicion *s, int64_t row)
     postbag__suspicion_lost(s, row + 1, 4);
     postbag__suspicion_lost(s, row, 2);
     postbag__suspicion_lost(s, row + 2, 5);
-    return postbag__suspicion_death(
-        s, SUSPICION_SILENCE, &(struct suspicion_row){0});
+    return postbag__suspicion_disconnect(
+        s, SUSPICION_SILENCE, &(struct disconnect){0});
 }
 
 static enum suspicion_verdict fall_silent(
@@ -214,7 +215,7 @@ static void test_suspicion_third_time_passed_over_sets_aside(void **state)
     assert_int_equal(pass_over(&s, 'a'), SUSPICION_NONE);
     assert_int_equal(pass_over(&s, 'a'), SUSPICION_SET_ASIDE);
     assert_int_equal(s.oldest, 'a');
-    assert_int_equal(postbag__suspicion_isolates(&s), 0);
+    assert_int_equal(suspicion_isolates(&s), 0);
 }
 
 /* All others are settled by then. */
@@ -252,8 +253,8 @@ static void test_suspicion_silence_after_answers_counts_for_nothing(
         assert_int_equal(fall_silent(&s, 2, "ab"), SUSPICION_NONE);
         assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_NONE);
     }
-    assert_int_equal(s.records[0].ends, 0);
-    assert_int_equal(s.deaths, 0);
+    assert_int_equal(s.records[0].failures, 0);
+    assert_int_equal(s.disconnects, 0);
 }
 
 /* A window of one, or a row as large as the window: nothing can pass it. */
@@ -261,7 +262,7 @@ static void test_suspicion_silence_in_the_way_of_others_sets_aside(void **state)
 {
     static const enum suspicion_verdict expected[] = {
         SUSPICION_NONE, SUSPICION_NONE, SUSPICION_SET_ASIDE, SUSPICION_NONE};
-    const struct suspicion_row in_the_way = {.is_in_the_way = 1};
+    const struct disconnect in_the_way = {.blocks_others = 1};
     struct suspicion s = {0};
 
     (void)state;
@@ -269,10 +270,10 @@ static void test_suspicion_silence_in_the_way_of_others_sets_aside(void **state)
         postbag__suspicion_link_up(&s);
         postbag__suspicion_lost(&s, i < 3 ? 'a' : 'b', 1);
         assert_int_equal(
-            postbag__suspicion_death(&s, SUSPICION_SILENCE, &in_the_way),
+            postbag__suspicion_disconnect(&s, SUSPICION_SILENCE, &in_the_way),
             expected[i]);
     }
-    assert_int_equal(postbag__suspicion_isolates(&s), 0);
+    assert_int_equal(suspicion_isolates(&s), 0);
 }
 
 static void test_suspicion_silence_in_isolation_sets_aside(void **state)
@@ -294,9 +295,9 @@ static void test_suspicion_silent_suspect_is_guilty_where_others_were_answered(
 
     (void)state;
     assert_int_equal(
-        end_with(&s, 0, "a", SUSPICION_SILENCE, 1), SUSPICION_AGAIN);
+        end_with(&s, 0, "a", SUSPICION_SILENCE, 1), SUSPICION_RETRY);
     assert_int_equal(
-        end_with(&s, 1, "a", SUSPICION_SILENCE, 1), SUSPICION_GUILTY);
+        end_with(&s, 1, "a", SUSPICION_SILENCE, 1), SUSPICION_DEAD);
 }
 
 /* ---- too much ---- */
@@ -307,7 +308,7 @@ static void test_suspicion_quota_sets_aside_who_alone_exceeds_it(void **state)
 
     (void)state;
     assert_int_equal(end_with(&s, 0, "ab", SUSPICION_QUOTA, 0), SUSPICION_NONE);
-    assert_int_equal(postbag__suspicion_isolates(&s), 1);
+    assert_int_equal(suspicion_isolates(&s), 1);
     assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
     assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
     assert_int_equal(
@@ -323,10 +324,9 @@ static void test_suspicion_quota_that_others_used_up_counts_for_nothing(
     for (int i = 0; i < 10; i++)
         assert_int_equal(
             end_with(&s, 1, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
-    assert_int_equal(s.records[0].ends, 0);
-    assert_int_equal(
-        end_with(&s, 1, "a", SUSPICION_QUOTA, 1), SUSPICION_CHARGE);
-    assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 1), SUSPICION_AGAIN);
+    assert_int_equal(s.records[0].failures, 0);
+    assert_int_equal(end_with(&s, 1, "a", SUSPICION_QUOTA, 1), SUSPICION_COUNT);
+    assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 1), SUSPICION_RETRY);
 }
 
 /* ---- the rest ---- */
@@ -342,8 +342,8 @@ static void test_suspicion_ends_of_the_link_count_for_nothing(void **state)
         assert_int_equal(
             end_with(&s, 1, "a", SUSPICION_NO_ROWS, 1), SUSPICION_NONE);
     }
-    assert_int_equal(s.records[0].ends, 0);
-    assert_int_equal(postbag__suspicion_isolates(&s), 0);
+    assert_int_equal(s.records[0].failures, 0);
+    assert_int_equal(suspicion_isolates(&s), 0);
 }
 
 static void test_suspicion_rows_set_aside_are_counted_until_an_answer(
@@ -354,11 +354,11 @@ static void test_suspicion_rows_set_aside_are_counted_until_an_answer(
     (void)state;
     for (int i = 0; i < 9; i++)
         (void)die(&s, 0, i < 3 ? "a" : i < 6 ? "b" : "c", 0);
-    assert_int_equal(s.aside, 3);
+    assert_int_equal(s.set_aside, 3);
     postbag__suspicion_link_up(&s);
-    assert_int_equal(s.aside, 3);
+    assert_int_equal(s.set_aside, 3);
     postbag__suspicion_answered(&s, 1, 1);
-    assert_int_equal(s.aside, 0);
+    assert_int_equal(s.set_aside, 0);
 }
 
 /* All short histories of a connection that never answers: nobody is guilty,
@@ -376,7 +376,7 @@ static void test_suspicion_silent_connection_never_finds_guilt(void **state)
             const char *rows = flights[history >> (2 * i) & 3];
             enum suspicion_verdict v = die(&s, 0, rows, 0);
 
-            assert_int_not_equal(v, SUSPICION_GUILTY);
+            assert_int_not_equal(v, SUSPICION_DEAD);
             if (strlen(rows) == 1)
                 alone[*rows - 'a']++;
             if (v == SUSPICION_SET_ASIDE)

@@ -12,12 +12,12 @@ static void test_suspicion_third_time_lost_first_isolates(void **state)
 
     (void)state;
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(postbag__suspicion_isolates(&s), 0);
+        assert_int_equal(suspicion_isolates(&s), 0);
         assert_int_equal(die(&s, 1, "xz", 0), SUSPICION_NONE);
         postbag__suspicion_forget(&s, 'x');
         assert_int_equal(die(&s, 1, "abc", 0), SUSPICION_NONE);
     }
-    assert_int_equal(postbag__suspicion_isolates(&s), 1);
+    assert_int_equal(suspicion_isolates(&s), 1);
 }
 
 /* One hangs up, the next is never answered, and so on: who was first last time
@@ -61,7 +61,7 @@ static void test_suspicion_row_that_was_judged_begins_anew(void **state)
     (void)state;
     for (int i = 0; i < 3; i++)
         (void)die(&s, 0, "a", 0);
-    assert_int_equal(die(&s, 1, "a", 1), SUSPICION_GUILTY);
+    assert_int_equal(die(&s, 1, "a", 1), SUSPICION_DEAD);
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
