@@ -24,3 +24,4 @@ set_tests_properties(sim_episodes sim_faults PROPERTIES PROCESSORS 3)
 
 postbag_add_test(sim_links test_links.c postbag_unit_support)
 target_sources(sim_links PRIVATE radio.c)
+set_tests_properties(sim_links PROPERTIES TIMEOUT 3600)

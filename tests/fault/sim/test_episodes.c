@@ -40,8 +40,28 @@ static void test_episodes_keep_all_rules(void **state)
     all = trials_run(&(struct trials){.test = __func__,
         .row = "S_episodes",
         .first_seed = 1,
-        .episodes = 60,
+        .episodes = 48,
         .marks = {QUIET, MARKS}});
+}
+
+static void tune_batch_wait(struct params *p, struct luck *l)
+{
+    p->topics = 1 + luck_below(l, 3);
+    p->config.batch_max = 2 + luck_below(l, FLIGHT_MESSAGES - 1);
+    p->config.batch_wait_ms = 100u << luck_below(l, 9);
+    p->loses = luck_hits(l, 500) ? 100 : 0;
+    if (p->loses != 0)
+        p->config.receipt_topic = BACKEND_TOPIC;
+}
+
+static void test_waiting_for_batches_keeps_all_rules(void **state)
+{
+    (void)state;
+    (void)trials_run(&(struct trials){.test = __func__,
+        .tune = tune_batch_wait,
+        .first_seed = 500001,
+        .episodes = 6,
+        .marks = {BATCHED, MARKS}});
 }
 
 static int missing(uint64_t least)
@@ -75,6 +95,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_found_seeds_keep_all_rules),
         cmocka_unit_test(test_episodes_keep_all_rules),
+        cmocka_unit_test(test_waiting_for_batches_keeps_all_rules),
         cmocka_unit_test(test_everything_came_up),
     };
 

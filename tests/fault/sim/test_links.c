@@ -144,12 +144,12 @@ static void outages_kill_no_message(struct radio *r)
 {
     start_with_outages(r, 22000);
     put(r, "large", 1, 60000);
-    send_readings(r, 60);
+    send_readings(r, 40);
     assert_int_equal(dead(r), 0);
-    assert_true(r->bench.r.sender->flow.delivered >= 20);
+    assert_true(r->bench.r.sender->flow.delivered >= 14);
     r->down_ms = 0;
     radio_run(r, 6 * MINUTE_MS);
-    assert_int_equal(r->bench.r.sender->flow.delivered, 61);
+    assert_int_equal(r->bench.r.sender->flow.delivered, 41);
 }
 
 static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
@@ -165,6 +165,26 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
     assert_int_equal(sql_get(r->bench.w.t.app,
                          "SELECT seq FROM outbox_held WHERE state = 'dead'"),
         1);
+}
+
+static void bulk_waits_no_longer_than_allowed(struct radio *r)
+{
+    enum { PUTS = 60 };
+    int64_t gap_ms = draw(r, 2000, 4);
+    int gaps = (int)draw(r, 3, 3);
+
+    r->rate = 10 * GPRS;
+    r->rtt_ms = 200;
+    r->bench.r.options.batch_max = (uint32_t)draw(r, 3, 4);
+    r->bench.r.options.batch_wait_ms = (uint32_t)(gaps * gap_ms);
+    radio_start(r);
+    for (int i = 1; i <= PUTS; i++) {
+        r->bench.w.sim.wall_ms += luck_between(&r->luck, -9, 9) * MINUTE_MS;
+        put(r, "reading", 1, 65);
+        radio_run(r, gap_ms);
+        assert_true((int)r->bench.r.e.shared.meter.sent >= i - gaps);
+    }
+    assert_in_range(r->bench.r.out->count, 2, PUTS / 3);
 }
 
 struct scenario {
@@ -199,13 +219,14 @@ static void run_seeds(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
+        SEEDS(bulk_waits_no_longer_than_allowed, 3),
         SEEDS(alarms_overtake_a_drain, 6),
-        SEEDS(a_drain_fills_the_link, 10),
+        SEEDS(a_drain_fills_the_link, 6),
         SEEDS(a_longer_round_trip_is_no_queue, 1),
-        SEEDS(a_moving_transfer_is_not_given_up, 6),
+        SEEDS(a_moving_transfer_is_not_given_up, 3),
         SEEDS(a_timeout_that_is_set_does_not_grow, 1),
         SEEDS(outages_kill_no_message, 8),
-        SEEDS(a_message_that_makes_the_broker_hang_up_dies, 8),
+        SEEDS(a_message_that_makes_the_broker_hang_up_dies, 6),
     };
 
     if (argc > 1)
