@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-# The core, which needs SQLite alone: every folder but cli/.
+# The core, which needs SQLite alone: every folder but bridge/ and cli/.
 file(GLOB postbag_core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*.c)
-list(FILTER postbag_core_sources EXCLUDE REGEX "^cli/")
+list(FILTER postbag_core_sources EXCLUDE REGEX "^(bridge|cli)/")
 if(POSTBAG_PACK_SQL)
   foreach(source IN LISTS postbag_core_sources)
     add_custom_command(OUTPUT packed/${source}
@@ -20,5 +20,6 @@ target_include_directories(postbag PUBLIC
 target_link_libraries(postbag PUBLIC postbag::sqlite PRIVATE $<BUILD_INTERFACE:postbag_build>)
 
 if(POSTBAG_TOOLS AND POSTBAG_WITH_PAHO AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/cli/CMakeLists.txt)
+  add_subdirectory(bridge)
   add_subdirectory(cli)
 endif()

@@ -9,15 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* FNV-1a, 64 bits: a name, not a secret. */
-static uint64_t hash(const char *text)
-{
-    uint64_t h = UINT64_C(0xcbf29ce484222325);
-
-    for (; *text != '\0'; text++)
-        h = (h ^ (unsigned char)*text) * UINT64_C(0x100000001b3);
-    return h;
-}
+#include "base/hash.h"
 
 static int is_plain(char c)
 {
@@ -29,7 +21,8 @@ int postbag__live_path(const char *run_dir, const char *db_path,
     const char *dest, char *out, size_t size)
 {
     int len = snprintf(out, size, "%s/%016llx-%s.state", run_dir,
-        (unsigned long long)hash(db_path), dest);
+        (unsigned long long)hash_bytes(HASH_START, db_path, strlen(db_path)),
+        dest);
 
     if (len < 0 || (size_t)len >= size)
         return POSTBAG_ETOOBIG;

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-# The postbag command.  It uses the library's public headers, and the inline
-# helpers of port/paho/text.h.  Tests link postbag_cli_parts; it is an archive
+# The postbag command.  It uses the library's public headers, base/, bridge/
+# and port/paho/text.h.  Tests link postbag_cli_parts; it is an archive
 # so that they get only the objects they use, and can replace common/error.c.
 file(GLOB_RECURSE postbag_cli_sources CONFIGURE_DEPENDS
   RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
@@ -9,7 +9,7 @@ add_library(postbag_cli_parts STATIC ${postbag_cli_sources})
 target_include_directories(postbag_cli_parts PUBLIC .
   PRIVATE ${PROJECT_SOURCE_DIR}/port/paho)
 target_link_libraries(postbag_cli_parts
-  PUBLIC postbag::paho postbag::linux postbag::postbag Threads::Threads
+  PUBLIC postbag::paho postbag::linux postbag_bridge Threads::Threads
   PRIVATE postbag_build)
 
 add_executable(postbag_cli main.c paho_hooks.c)

@@ -9,9 +9,6 @@ enum {
     NO_MATCHING_SUBSCRIBERS = 0x10,
     FIRST_ERROR = 0x80,
     UNANSWERED_MAX = 3,
-    /* FlashMQ queues no more than this for us.  Messages are stored one by one,
-       so the rest waits in TCP's buffers and not in our memory. */
-    RECEIVE_MAX = 512,
     PACKET_HEADROOM = 4 << 20
 };
 

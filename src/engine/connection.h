@@ -40,7 +40,13 @@ struct subscriber {
     /* After each step of the link.  Returns when to call again. */
     int64_t (*step)(void *arg, int64_t now_us);
 };
-enum { SUBSCRIBER_TOKENS = 1 << 16 };
+
+enum {
+    /* FlashMQ queues no more than this for us.  What we cannot store
+       yet waits in TCP's buffers and not in our memory. */
+    RECEIVE_MAX = 512,
+    SUBSCRIBER_TOKENS = 1 << 16
+};
 
 struct connection {
     const struct engine_context *ctx;

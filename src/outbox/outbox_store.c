@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hash.h"
 #include "db/query.h"
 
 #define SCAN_COLUMNS \
@@ -90,13 +91,10 @@ void postbag__outbox_scan(
         postbag__bind_i64(s, 4, lane);
 }
 
-/* FNV-1a. */
 uint32_t postbag__outbox_hash(const char *key)
 {
-    uint32_t hash = 2166136261u;
+    uint32_t hash = hash_short(key);
 
-    for (const unsigned char *p = (const unsigned char *)key; *p != 0; p++)
-        hash = (hash ^ *p) * 16777619u;
     return hash == 0 ? 1 : hash;
 }
 
@@ -156,16 +154,6 @@ int postbag__outbox_fetch(
     return err;
 }
 
-/* FNV-1a with 64 bits, over the topic and its NUL. */
-static int64_t hash_of_topic(const struct row *row)
-{
-    uint64_t hash = UINT64_C(14695981039346656037);
-
-    for (size_t i = 0; i <= row->topic_len; i++)
-        hash = (hash ^ (unsigned char)row->topic[i]) * UINT64_C(1099511628211);
-    return (int64_t)hash;
-}
-
 int postbag__outbox_clear_stale_retain(
     struct outbox_store *o, struct row *row, int is_retry)
 {
@@ -173,9 +161,10 @@ int postbag__outbox_clear_stale_retain(
 
     if (!row->retain)
         return POSTBAG_OK;
-    found = postbag__has_row(
-        POSTBAG__BIND(&o->newer_retained, SQL_INT(hash_of_topic(row)),
-            SQL_INT(row->seq), SQL_INT(is_retry ? -1 : row->priority)));
+    found = postbag__has_row(POSTBAG__BIND(&o->newer_retained,
+        SQL_INT(
+            (int64_t)hash_bytes(HASH_START, row->topic, row->topic_len + 1)),
+        SQL_INT(row->seq), SQL_INT(is_retry ? -1 : row->priority)));
     if (found == 1)
         row->retain = 0;
     return found < 0 ? found : POSTBAG_OK;

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/rfc3339.h"
 #include "base/utf8.h"
@@ -88,10 +89,8 @@ static int is_ours(const char *name)
 static int take(struct names *n, size_t offset)
 {
     const char *name = n->text.bytes + offset;
-    size_t i = 0;
+    size_t i = hash_short(name);
 
-    for (const char *c = name; *c != '\0'; c++)
-        i = (i ^ (unsigned char)*c) * 16777619u;
     for (i %= n->size; n->slots[i] != 0; i = (i + 1) % n->size)
         if (strcmp(n->text.bytes + n->slots[i] - 1, name) == 0)
             return 0;

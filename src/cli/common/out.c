@@ -7,6 +7,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/base64.h"
+#include "base/hex.h"
+#include "base/utf8.h"
+
 /* ---- escaping ---- */
 
 /* Decode the UTF-8 character at s.  Returns its length, or 0 if it is invalid,
@@ -16,16 +20,11 @@ static size_t decode(const unsigned char *s, size_t left, unsigned *code)
     size_t len = s[0] < 0x80 ? 1 : s[0] < 0xe0 ? 2 : s[0] < 0xf0 ? 3 : 4;
     unsigned c = len == 1 ? s[0] : s[0] & (0xffu >> (len + 1));
 
-    if (len > left || (s[0] >= 0x80 && s[0] < 0xc2) || s[0] > 0xf4)
+    if (len > left ||
+        (len > 1 && !postbag__utf8_is_valid((const char *)s, len)))
         return 0;
-    for (size_t i = 1; i < len; i++) {
-        if ((s[i] & 0xc0) != 0x80)
-            return 0;
+    for (size_t i = 1; i < len; i++)
         c = c << 6 | (s[i] & 0x3fu);
-    }
-    if ((len == 3 && c < 0x800) || (len == 4 && c < 0x10000) || c > 0x10ffff ||
-        (c >= 0xd800 && c < 0xe000))
-        return 0;
     *code = c;
     return len;
 }
@@ -279,19 +278,10 @@ const char *words_rate(struct words *buf, int64_t per_1000_s)
 
 /* ---- hexadecimal and base64 (RFC 4648, section 4) ---- */
 
-static const char digits[] = "0123456789abcdef";
-
 const char *hex_of(char *out, size_t size, const void *bytes, size_t len)
 {
-    const unsigned char *b = bytes;
-    size_t n = 0;
-
-    for (size_t i = 0; i < len && n + 2 < size; i++) {
-        out[n++] = digits[b[i] >> 4];
-        out[n++] = digits[b[i] & 15];
-    }
-    out[n] = '\0';
-    return out;
+    return postbag__hex_encode(
+        out, bytes, 2 * len < size ? len : (size - 1) / 2);
 }
 
 void hex_print(FILE *to, const void *bytes, size_t len)
@@ -304,19 +294,12 @@ void hex_print(FILE *to, const void *bytes, size_t len)
 
 void base64_print(FILE *to, const void *bytes, size_t len)
 {
-    static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                                  "abcdefghijklmnopqrstuvwxyz0123456789+/";
-    const unsigned char *b = bytes;
+    enum { PART = 48 };
+    char text[PART / 3 * 4 + 1];
 
-    for (size_t i = 0; i < len; i += 3) {
-        size_t n = len - i < 3 ? len - i : 3;
-        unsigned group = (unsigned)b[i] << 16;
-
-        group |= n > 1 ? (unsigned)b[i + 1] << 8 : 0;
-        group |= n > 2 ? (unsigned)b[i + 2] : 0;
-        (void)fputc(letters[group >> 18], to);
-        (void)fputc(letters[group >> 12 & 63], to);
-        (void)fputc(n > 1 ? letters[group >> 6 & 63] : '=', to);
-        (void)fputc(n > 2 ? letters[group & 63] : '=', to);
+    for (size_t at = 0; at < len; at += PART) {
+        postbag__base64(
+            text, (const char *)bytes + at, len - at < PART ? len - at : PART);
+        (void)fputs(text, to);
     }
 }

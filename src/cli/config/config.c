@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "common/error.h"
-#include "common/hash.h"
 
 static const void *value_of(const struct config *c, const struct option_row *o)
 {

@@ -10,11 +10,11 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "base/topicfilter.h"
 #include "common/error.h"
 #include "common/text_file.h"
 #include "config/command_line.h"
 #include "config/config_value.h"
-#include "config/filters.h"
 #include "config/rules.h"
 #include "config/variables.h"
 
@@ -174,7 +174,7 @@ static void check_text(
         objection = command_line_objection(text);
     if (strcmp(o->name, "exclude") == 0)
         objection = rules_exclude_objection(text);
-    if (option_is_filter(o) && !filter_is_valid(text))
+    if (option_is_filter(o) && !postbag__filter_is_valid(text))
         objection = "must be one topic filter: + and # stand for a whole "
                     "level, and # only for the last";
     if (objection != NULL)

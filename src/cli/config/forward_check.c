@@ -7,8 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bridge/filters.h"
 #include "common/error.h"
-#include "config/filters.h"
 #include "config/no_proxy.h"
 #include "config/rules.h"
 
@@ -166,6 +166,106 @@ static int check_rules(const struct config *c, struct placed a, struct placed b)
     return refuse(c, a.in->section, text);
 }
 
+/* ---- advice ------------------------------------------------------------ */
+
+static void describe(struct placed p, char *out, size_t size)
+{
+    const struct rule *r = p.rule;
+
+    (void)snprintf(out, size, "%.200s %s %.200s", r->filter[LOCAL],
+        !r->is_source[REMOTE] ? "out to"
+        : r->is_source[LOCAL] ? "both with"
+                              : "in from",
+        r->filter[REMOTE]);
+}
+
+static void warn(const struct config *c, struct placed p, const char *text)
+{
+    char rule[420];
+
+    describe(p, rule, sizeof(rule));
+    (void)cli_complain(CLI_OK, "%s:%d: warning: [forward %s]: the rule %s %s",
+        c->path, p.in->section->line, p.in->section->name, rule, text);
+}
+
+/* Do b's prefixes only extend a's, both by the same text? */
+static int extends(const struct rule *a, const struct rule *b)
+{
+    size_t local = strlen(a->prefix[LOCAL]);
+    size_t remote = strlen(a->prefix[REMOTE]);
+
+    return strncmp(a->prefix[LOCAL], b->prefix[LOCAL], local) == 0 &&
+           strncmp(a->prefix[REMOTE], b->prefix[REMOTE], remote) == 0 &&
+           strcmp(b->prefix[LOCAL] + local, b->prefix[REMOTE] + remote) == 0;
+}
+
+/* Would `taker` carry on what `sender` publishes at that side, to another place
+ * than where it came from?  The guard against echoes stops that too. */
+static int is_chained(struct placed sender, enum side at, struct placed taker)
+{
+    int is_one_site = is_among(sender.in->mqtt->uri, taker.in->mqtt->uri);
+
+    if (!sender.rule->is_source[other_side(at)] || !taker.rule->is_source[at] ||
+        !overlap(sender, at, taker, at))
+        return 0;
+    if (at == LOCAL ? !is_one_site || rules_exclude(&taker.in->rules,
+                                          sender.rule->filter[LOCAL])
+                    : spares_remote(sender, taker.rule->filter[REMOTE]))
+        return 0;
+    return !is_one_site || !(extends(sender.rule, taker.rule) ||
+                               extends(taker.rule, sender.rule));
+}
+
+static void advise_on_chains(
+    const struct config *c, struct placed taker, const struct checked *other)
+{
+    char rule[420];
+    char text[640];
+
+    for (size_t i = 0; i < 2 * other->rules.count; i++) {
+        const struct placed sender = {other, &other->rules.list[i / 2]};
+
+        if (!is_chained(sender, (enum side)(i % 2), taker))
+            continue;
+        describe(sender, rule, sizeof(rule));
+        (void)snprintf(text, sizeof(text),
+            "does not get the messages of the rule %s of [forward %s]: the "
+            "relay takes none of its own back from the %s broker",
+            rule, other->section->name, i % 2 == LOCAL ? "local" : "remote");
+        warn(c, taker, text);
+    }
+}
+
+static int names(const struct rule *r, enum side side, const char *topic)
+{
+    return topic != NULL && r->is_source[side] &&
+           strcmp(r->filter[side], topic) == 0;
+}
+
+static int advise(
+    const struct config *c, const struct checked *a, const struct checked *b)
+{
+    const struct forward_keys *keys = &b->section->keys.forward;
+
+    for (size_t i = 0; i < a->rules.count; i++) {
+        const struct placed p = {a, &a->rules.list[i]};
+
+        if (a == b && p.rule->is_qos0 && !keys->drop_qos0)
+            warn(c, p,
+                "has QoS 0, but its messages are stored and can arrive late; "
+                "set drop_qos0 = yes to drop them as a bridge does, or write "
+                "QoS 1");
+        if (names(p.rule, LOCAL, keys->state_topic) ||
+            names(p.rule, REMOTE, keys->remote_state_topic) ||
+            (a == b && names(p.rule, REMOTE, c->engine.health_topic)))
+            warn(c, p,
+                "takes the relay's own state, which never crosses; use "
+                "state_topic and remote_state_topic");
+        advise_on_chains(c, p, b);
+    }
+    return CLI_OK;
+}
+
 /* ---- sections ---------------------------------------------------------- */
 
 static int is_same_client(
@@ -183,6 +283,10 @@ static int check_pair(
 
     if (a != b && is_same_client(a->mqtt, b->mqtt))
         return refuse(c, a->section, "another forward has the same client_id");
+    if (a != b && a->section->keys.forward.remote_state_topic != NULL &&
+        b->section->keys.forward.remote_state_topic != NULL)
+        return refuse(
+            c, a->section, "only one forward can have remote_state_topic");
     for (size_t i = 0; i < a->rules.count && code == CLI_OK; i++) {
         for (size_t j = 0; j < b->rules.count && code == CLI_OK; j++) {
             const struct placed first = {a, &a->rules.list[i]};
@@ -252,6 +356,13 @@ static const char *objection_to(const struct config *c, const struct checked *f)
         return "prefix belongs to filter; a topic line has its own prefixes";
     if (!is_topic(keys->state_topic))
         return "state_topic must be UTF-8 without +, # or control characters";
+    if (!is_topic(keys->remote_state_topic))
+        return "remote_state_topic must be UTF-8 without +, # or control "
+               "characters";
+    if (keys->remote_state_topic != NULL &&
+        (c->engine.health_topic != NULL || c->mqtt.will_topic != NULL))
+        return "remote_state_topic needs the connection's only last will: "
+               "remove health_topic and will_topic";
     if (is_same_client(&keys->mqtt, &c->mqtt))
         return "client_id must differ from that of [mqtt]";
     if (rules_have_source(&f->rules, REMOTE) && c->mqtt.client_id == NULL)
@@ -276,7 +387,7 @@ static int check_one(const struct config *c, const struct checked *f)
     return objection != NULL ? refuse(c, f->section, objection) : CLI_OK;
 }
 
-int forwards_check(const struct config *c)
+static int check_all(const struct config *c, int advises)
 {
     struct checked all[SECTIONS_MOST];
     int count = 0;
@@ -294,10 +405,21 @@ int forwards_check(const struct config *c)
                    : refuse(c, s, "cannot read the topic lines");
     }
     for (int i = 0; i < count * count && code == CLI_OK; i++)
-        code = check_pair(c, &all[i / count], &all[i % count]);
+        code = (advises ? advise : check_pair)(
+            c, &all[i / count], &all[i % count]);
     for (int i = 0; i < count; i++)
         rules_free(&all[i].rules);
     return code;
+}
+
+int forwards_check(const struct config *c)
+{
+    return check_all(c, 0);
+}
+
+void forwards_advise(const struct config *c)
+{
+    (void)check_all(c, 1);
 }
 
 int forwards_have_way_in(const struct config *c)

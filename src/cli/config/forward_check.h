@@ -8,6 +8,8 @@
 
 /* All of them, without connecting. */
 int forwards_check(const struct config *c);
+/* After that: warn of rules that work differently in a mosquitto bridge. */
+void forwards_advise(const struct config *c);
 
 /* 1 if a rule takes messages from the remote broker, else 0. */
 int forwards_have_way_in(const struct config *c);

@@ -2,10 +2,11 @@
 /* See rules.h. */
 #include "config/rules.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-#include "config/filters.h"
+#include "base/mem.h"
+#include "base/topicfilter.h"
+#include "bridge/filters.h"
 #include "text.h"
 
 #define FORM "PATTERN [out|in|both] [QOS] [LOCAL_PREFIX REMOTE_PREFIX]"
@@ -15,6 +16,7 @@ enum { WORDS_MAX = 5 };
 struct parsed {
     struct span pattern, prefix[2];
     int is_source[2];
+    int is_qos0;
 };
 
 /* ---- one line ---------------------------------------------------------- */
@@ -115,6 +117,7 @@ static const char *parse(struct span line, struct parsed *out)
     if (has_qos &&
         (words[at].len > 1 || strchr("012", *words[at].text) == NULL))
         return "has a QoS other than 0, 1 or 2";
+    out->is_qos0 = !has_qos || *words[at].text == '0';
     at += has_qos;
     /* Without a QoS, a mistyped direction would pass for a prefix. */
     if (count - at > 2 ||
@@ -128,7 +131,7 @@ static const char *parse(struct span line, struct parsed *out)
 
 static char *join(struct span a, struct span b)
 {
-    char *text = malloc(a.len + b.len + 1);
+    char *text = postbag__alloc(a.len + b.len + 1);
 
     if (text != NULL) {
         memcpy(text, a.text, a.len);
@@ -159,9 +162,9 @@ static const char *side_objection(struct span prefix, struct span pattern)
         objection = "must be UTF-8 without control characters";
     else if (strcspn(filter, "+#") < prefix.len)
         objection = "has + or # in a prefix";
-    else if (!filter_is_valid(filter))
+    else if (!postbag__filter_is_valid(filter))
         objection = "has a prefix that does not end with / before a wildcard";
-    free(filter);
+    postbag__free(filter);
     return objection;
 }
 
@@ -171,10 +174,11 @@ const char *rules_topic_objection(struct span line)
     const char *objection = parse(line, &p);
     char *pattern = objection == NULL ? join(span_of(""), p.pattern) : NULL;
 
-    if (pattern != NULL && pattern[0] != '\0' && !filter_is_valid(pattern))
+    if (pattern != NULL && pattern[0] != '\0' &&
+        !postbag__filter_is_valid(pattern))
         objection = "has an invalid pattern: + and # stand for a whole level, "
                     "and # only for the last";
-    free(pattern);
+    postbag__free(pattern);
     for (int side = LOCAL; side <= REMOTE && objection == NULL; side++)
         objection = side_objection(p.prefix[side], p.pattern);
     return objection;
@@ -201,8 +205,8 @@ const char *rules_exclude_objection(const char *text)
     while (text != NULL && is_valid) {
         char *filter = join(span_of(""), take_item(&text, ","));
 
-        is_valid = filter != NULL && filter_is_valid(filter);
-        free(filter);
+        is_valid = filter != NULL && postbag__filter_is_valid(filter);
+        postbag__free(filter);
     }
     return is_valid ? NULL
                     : "must be topic filters, separated by commas: + and # "
@@ -223,6 +227,7 @@ static int add_rule(struct rules *r, const struct parsed *p)
     struct rule *rule = &r->list[r->count++];
     int err = 0;
 
+    rule->is_qos0 = p->is_qos0;
     for (int side = LOCAL; side <= REMOTE; side++) {
         struct span pattern = p->pattern;
         char *whole = join(span_of(""), pattern);
@@ -236,7 +241,7 @@ static int add_rule(struct rules *r, const struct parsed *p)
         if (whole == NULL || rule->prefix[side] == NULL ||
             rule->filter[side] == NULL)
             err = -1;
-        free(whole);
+        postbag__free(whole);
     }
     return err;
 }
@@ -249,9 +254,10 @@ int rules_read(struct rules *out, const struct forward_keys *keys)
     int err = 0;
 
     *out = (struct rules){
-        .list = calloc(count_items(keys->topics, '\n') + 1, sizeof(*out->list)),
-        .excluded =
-            calloc(count_items(keys->exclude, ',') + 1, sizeof(char *))};
+        .list = postbag__alloc(
+            (count_items(keys->topics, '\n') + 1) * sizeof(*out->list)),
+        .excluded = postbag__alloc(
+            (count_items(keys->exclude, ',') + 1) * sizeof(char *))};
     if (out->list == NULL || out->excluded == NULL)
         return -1;
     if (keys->filter != NULL)
@@ -265,93 +271,4 @@ int rules_read(struct rules *out, const struct forward_keys *keys)
         err = filter != NULL ? 0 : -1;
     }
     return err;
-}
-
-void rules_free(struct rules *r)
-{
-    for (size_t i = 0; i < r->count; i++) {
-        for (int side = LOCAL; side <= REMOTE; side++) {
-            free(r->list[i].prefix[side]);
-            free(r->list[i].filter[side]);
-        }
-    }
-    for (size_t i = 0; i < r->excluded_count; i++)
-        free(r->excluded[i]);
-    free(r->list);
-    free((void *)r->excluded);
-    *r = (struct rules){0};
-}
-
-/* ---- topics ------------------------------------------------------------ */
-
-int rules_have_source(const struct rules *r, enum side from)
-{
-    for (size_t i = 0; i < r->count; i++)
-        if (r->list[i].is_source[from])
-            return 1;
-    return 0;
-}
-
-int rules_exclude(const struct rules *r, const char *filter)
-{
-    for (size_t i = 0; i < r->excluded_count; i++)
-        if (filter_covers(r->excluded[i], filter))
-            return 1;
-    return 0;
-}
-
-static int has_prefix(const struct rule *rule)
-{
-    return rule->prefix[LOCAL][0] != '\0' || rule->prefix[REMOTE][0] != '\0';
-}
-
-/* The first that matches, but one with a prefix before any without. */
-static const struct rule *find(
-    const struct rules *r, enum side from, const char *topic)
-{
-    const struct rule *plain = NULL;
-
-    for (const struct rule *rule = r->list; rule < r->list + r->count; rule++) {
-        if (!rule->is_source[from] ||
-            !filter_covers(filter_topics(rule->filter[from]), topic))
-            continue;
-        if (has_prefix(rule))
-            return rule;
-        plain = plain != NULL ? plain : rule;
-    }
-    return plain;
-}
-
-/* An `in` rule that `exclude` would cancel entirely is exempt.  That is how to
- * keep commands out of a wide `out` rule. */
-static int is_excluded_on_way_in(const struct rules *r, const struct rule *rule,
-    const char *topic, const struct mapping *to)
-{
-    if (!rule->is_source[LOCAL] && rules_exclude(r, rule->filter[LOCAL]))
-        return 0;
-    char *local = join(span_of(to->prefix), span_of(to->rest));
-    int is_excluded =
-        rules_exclude(r, topic) || (local != NULL && rules_exclude(r, local));
-
-    free(local);
-    return is_excluded;
-}
-
-enum match rules_map(const struct rules *r, enum side from, const char *topic,
-    struct mapping *out)
-{
-    const struct rule *rule = find(r, from, topic);
-
-    if (rule == NULL)
-        return MATCH_NONE;
-    size_t len = strlen(rule->prefix[from]);
-    /* "a/#" also matches "a", which does not have the prefix "a/" */
-    *out = (struct mapping){rule->prefix[other_side(from)],
-        strncmp(topic, rule->prefix[from], len) == 0 ? topic + len : topic};
-    if (r->excluded_count == 0)
-        return MATCH_CROSSES;
-    return (from == LOCAL ? rules_exclude(r, topic)
-                          : is_excluded_on_way_in(r, rule, topic, out))
-               ? MATCH_EXCLUDED
-               : MATCH_CROSSES;
 }

@@ -76,6 +76,12 @@ static const struct option_row forward_rows[] = {
     KEY(forward, "state_topic", state_topic, 1, FORWARD_TOPIC_MAX, "", "",
         "local topic for a retained 1 while the remote broker is connected, "
         "else 0"),
+    KEY(forward, "remote_state_topic", remote_state_topic, 1, FORWARD_TOPIC_MAX,
+        "", "",
+        "the same at the remote broker; it uses that connection's last will"),
+    KEY(forward, "drop_qos0", drop_qos0, 0, 1, "0", "",
+        "1: rules with QoS 0 store nothing, and drop messages during an "
+        "outage"),
     KEY(forward, "priority", priority, 0, 3, "0", "",
         "priority on the way out; 0 is bulk"),
     KEY(forward, "ttl_ms", ttl_ms, 0, 4000000000, "0", "ms",

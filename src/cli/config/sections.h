@@ -35,9 +35,10 @@ struct forward_keys {
     const char *filter;
     const char *prefix;
     const char *exclude;
-    const char *state_topic;
+    const char *state_topic, *remote_state_topic;
     uint32_t retain; /* 1 unless given */
     uint32_t coalesce;
+    uint32_t drop_qos0;
     uint32_t priority;
     uint32_t ttl_ms;
     uint32_t topic_as_key;

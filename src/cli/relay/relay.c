@@ -19,6 +19,7 @@
 #include "config/config_check.h"
 #include "config/config_read.h"
 #include "config/databases.h"
+#include "config/forward_check.h"
 #include "config/options.h"
 #include "config/production.h"
 #include "postbag/stats.h"
@@ -402,6 +403,8 @@ static int check(struct config *c, const struct args *args)
         code = config_check(c);
     if (code == CLI_OK && args->config != NULL)
         production_warn(c);
+    if (code == CLI_OK)
+        forwards_advise(c);
     if (code == CLI_OK)
         (void)puts("the configuration is valid");
     config_wipe(c);

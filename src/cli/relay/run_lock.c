@@ -11,6 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "common/journal.h"
 #include "common/when.h"
 #include "postbag/linux.h"
@@ -19,14 +20,10 @@ enum { KILL_AFTER_MS = 1000 };
 
 /* ---- the file ---------------------------------------------------------- */
 
-/* FNV-1a.  A name may contain slashes. */
+/* A name may contain slashes. */
 static unsigned long long hash_of(const char *name)
 {
-    uint64_t hash = UINT64_C(14695981039346656037);
-
-    for (; *name != '\0'; name++)
-        hash = (hash ^ (unsigned char)*name) * UINT64_C(1099511628211);
-    return hash;
+    return hash_bytes(HASH_START, name, strlen(name));
 }
 
 static int set_lock(int fd, short type)

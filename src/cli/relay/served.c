@@ -290,11 +290,15 @@ static void close_engine(struct served *d)
 static int start_forwarding(struct served *d)
 {
     if (d->bridge == NULL)
-        d->bridge = bridge_new(d->name, d->args->once);
+        d->bridge = bridge_new(postbag_linux_port(), (struct log){log_line, d});
     if (d->bridge == NULL)
         return cli_complain(CLI_ERROR, "out of memory");
-    int code = bridge_attach(d->bridge, &d->config, d->postbag);
-    return code == CLI_OK ? bridge_configure(d->bridge, &d->config, 0) : code;
+    struct postbag_fault why;
+    int err = bridge_attach(d->bridge, d->postbag, d->config.mqtt.uri, &why);
+    if (err != POSTBAG_OK)
+        return err == POSTBAG_EBUSY ? CLI_LOCKED
+                                    : cli_fail(d->config.engine.db_path, &why);
+    return forwarding_configure(d->bridge, &d->config, d->args->once);
 }
 
 int served_retry(struct served *d)
@@ -360,7 +364,8 @@ static int change_in_place(struct served *d, const struct config *c)
     }
     int keeps_engine =
         config_engine_digest(c) == config_engine_digest(&d->config);
-    if (bridge_configure(d->bridge, c, keeps_engine) == CLI_OK && keeps_engine)
+    if (forwarding_configure(d->bridge, c, d->args->once) == CLI_OK &&
+        keeps_engine)
         return 1;
     bridge_expect_restart(d->bridge);
     stop_engine(d);

@@ -9,8 +9,8 @@
 #include "common/cli.h"
 #include "config/config.h"
 #include "config/databases.h"
-#include "forward/bridge.h"
 #include "relay/consumers.h"
+#include "relay/forwarding.h"
 
 /* Fill the first two. */
 struct served {

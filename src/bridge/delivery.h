@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Publishes a section's inbox rows at the local broker, in order, and removes
+ * each after its PUBACK.  Runs on the section's thread.
+ *
+ * A lost connection counts no attempt.  A refusal that may pass is retried, and
+ * later rows wait for it.  Any other makes the row a dead letter at once.
+ */
+#ifndef POSTBAG_SRC_BRIDGE_DELIVERY_H
+#define POSTBAG_SRC_BRIDGE_DELIVERY_H
+
+#include "bridge/context.h"
+#include "postbag/transport.h"
+
+/* Tokens of its sends are below this. */
+enum { DELIVERY_SLOTS = 128 };
+
+struct delivery_slot {
+    int64_t arrival;
+    size_t bytes;
+    atomic_int result; /* 1 while in flight */
+    int reason;        /* of a refusal */
+};
+
+/* Set the first three and zero the rest. */
+struct delivery {
+    struct bridge_context *ctx;
+    struct route *route;
+    const char *who; /* for the log */
+
+    struct postbag_transport *transport; /* NULL: disconnected */
+    size_t window;
+
+    struct delivery_slot slots[DELIVERY_SLOTS]; /* a ring */
+    size_t first, count, bytes;
+    atomic_int must_empty; /* send nothing more until the ring is empty */
+    int64_t look_ms;       /* when to look for rows again */
+    int64_t kept;          /* for incoming_finish */
+    size_t record_max;     /* rows per commit, once a WAL was full; else 0 */
+    int64_t full_retries;  /* since the last commit */
+    int64_t suspect;       /* the first row in flight when the link broke ... */
+    int breaks;            /* ... so many times in a row */
+    struct throttle failures;
+};
+
+void delivery_connected(struct delivery *d, struct postbag_transport *t,
+    const struct postbag_link *link);
+/* The transport's event.  Wake the thread afterwards. */
+void delivery_settled(struct delivery *d, uint32_t token, int err, int reason);
+/* Returns when to call again, in ms since boot. */
+int64_t delivery_step(struct delivery *d, int has_new_rows);
+/* After disconnect.  is_broken: we did not end the connection ourselves. */
+void delivery_disconnected(struct delivery *d, int is_broken);
+
+#endif

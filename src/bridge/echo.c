@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT */
+#include "bridge/echo.h"
+
+#include <string.h>
+
+#include "bridge/frame.h"
+
+static uint64_t now_s(const struct bridge_context *ctx)
+{
+    return (uint64_t)host_ms(&ctx->host) / 1000;
+}
+
+int echo_needs_mark(
+    struct bridge_context *ctx, struct route *r, const struct postbag_frame *f)
+{
+    for (const struct route *any = ctx->routes.first; any != NULL;
+         any = any->next) {
+        if (!routes_take(&ctx->routes, any, LOCAL, f->topic))
+            continue;
+        if (any != r || r->local.may_echo)
+            return 1;
+        uint64_t hash = frame_hash(f);
+        r->local.recent[hash % RECENT_SENDS] = hash + now_s(ctx);
+    }
+    return 0;
+}
+
+void echo_watch(struct bridge_context *ctx, struct route *r, uint64_t hash)
+{
+    r->local.may_echo |=
+        hash + now_s(ctx) - r->local.recent[hash % RECENT_SENDS] <= 1;
+}
+
+static int starts_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+int echo_has_looped(
+    const struct store *s, const struct route *r, const struct postbag_frame *f)
+{
+    const char *prefix =
+        r->options.has_prefix ? r->options.rules.list[0].prefix[REMOTE] : NULL;
+
+    if (frame_own_property(f, s->stream) != NULL ||
+        store_is_relay_topic(s, f->topic))
+        return 1;
+    /* Once can be a coincidence. */
+    return prefix != NULL && starts_with(f->topic, prefix) &&
+           starts_with(f->topic + strlen(prefix), prefix);
+}
+
+/* A reply may copy our properties.  1 if the row that they name is this message,
+ * 0 if it is another, -1 if it is gone. */
+static int equals_row(
+    struct store *s, const struct postbag_frame *f, const char *sequence)
+{
+    struct stmt *row = STORE_BIND(s,
+        "SELECT topic = ?2 AND CAST(payload AS BLOB) = ?3 FROM outbox"
+        " WHERE seq = CAST(substr(?1, 34) AS INTEGER)",
+        SQL_TEXT(sequence), SQL_TEXT(f->topic),
+        SQL_BLOB(f->payload, f->payload_len));
+    int result = postbag__row(row) == 1 ? postbag__col_i64(row, 0) != 0 : -1;
+
+    postbag__reset(row);
+    return result;
+}
+
+int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
+    const char *local)
+{
+    const char *sequence = frame_own_property(f, ctx->store.stream);
+    int is_same = sequence != NULL ? equals_row(&ctx->store, f, sequence) : 0;
+    struct mapping to;
+
+    for (const struct route *r = ctx->routes.first; is_same != 0 && r != NULL;
+         r = r->next)
+        if (routes_map(&ctx->routes, r, LOCAL, local, &to) == MATCH_CROSSES &&
+            mapping_equals(&to, f->topic))
+            return 1;
+    /* The rule that sent it may have been removed. */
+    return is_same == 1 &&
+           routes_count(&ctx->routes, NULL, LOCAL, RULE_REACHES, f->topic) == 0;
+}

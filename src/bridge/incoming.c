@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: MIT */
+/* See incoming.h.  docs/database-format.md describes the rows. */
+#include "bridge/incoming.h"
+
+#include <string.h>
+
+#include "base/arena.h"
+#include "bridge/echo.h"
+#include "bridge/records.h"
+#include "bridge/transient.h"
+
+enum { RETRY_MAX_MS = 86400000 };
+
+/* ---- storing ----------------------------------------------------------- */
+
+static char *make_headers(const struct postbag_frame *f, const char *but_stream)
+{
+    struct jsonobject json = {0};
+
+    postbag__jsonobject_add(&json, "postbag.retain", f->retain ? "1" : "0");
+    postbag__jsonobject_add(&json, "postbag.text", f->is_text ? "1" : "0");
+    frame_append_properties(&json, f, but_stream);
+    return postbag__jsonobject_end(&json);
+}
+
+/* A replayed value of our own must be able to leave again, so it loses the
+ * property by which a loop is known. */
+static int add_row(struct store *s, const struct crossing *c, int is_replay)
+{
+    const struct postbag_frame *f = c->frame;
+    char *headers = make_headers(f, is_replay ? s->stream : NULL);
+    const struct postbag_command row = {.struct_size = sizeof(row),
+        .consumer = c->route->consumer,
+        .topic = c->topic[LOCAL],
+        .payload = f->payload,
+        .payload_len = f->payload_len,
+        .content_type = f->content_type,
+        .response_topic = f->response_topic,
+        .correlation = f->correlation,
+        .correlation_len = f->correlation_len,
+        .headers = headers};
+    int err = headers != NULL
+                  ? store_explain(s, postbag_inbox_add(s->writer, &row,
+                                         (int64_t)f->expiry_s * 1000))
+                  : store_no_memory(s);
+
+    postbag__free(headers);
+    return err;
+}
+
+/* Sets a bit in *actions for the enum retained_action that it has taken. */
+static int cross(struct bridge_context *ctx, const struct crossing *c,
+    const struct arrival *a, unsigned *actions)
+{
+    const struct postbag_frame *f = &a->frame;
+    struct retained_facts facts = {.origin = a->origin,
+        .is_own = frame_own_property(f, ctx->store.stream) != NULL};
+    int err = records_compare(ctx, c, &facts);
+    int is_replay = retained_is_replay(&facts);
+    enum retained_action action = retained_decide(&facts);
+
+    if (err != POSTBAG_OK ||
+        (!is_replay && echo_returns(ctx, f, c->topic[LOCAL])))
+        return err;
+    if (action == RETAINED_CROSS && transient_skips(ctx, c->route, REMOTE, a))
+        action = f->retain ? RETAINED_WAIT : RETAINED_SKIP;
+    if (action == RETAINED_CROSS)
+        err = add_row(&ctx->store, c, is_replay);
+    if (err == POSTBAG_OK)
+        *actions |= 1u << action;
+    if (err != POSTBAG_OK || action != RETAINED_CROSS)
+        return err;
+    /* Its thread gets the store's lock only after the commit. */
+    c->route->local.has_new_rows = 1;
+    wake_link(ctx, c->route);
+    return f->retain ? records_note_stored(ctx, c) : POSTBAG_OK;
+}
+
+/* Its other values may be old too, so all sections send theirs again. */
+static int resend(struct bridge_context *ctx)
+{
+    int result = 0;
+
+    for (struct route *r = ctx->routes.first; r != NULL && result >= 0;
+         r = r->next) {
+        result = records_forget_crossings(ctx, r);
+        if (result == 1)
+            host_log(&ctx->host, POSTBAG_LOG_WARNING, r->consumer,
+                "the remote broker has gone back to an older retained value: "
+                "sending ours again");
+        if (ctx->remote.is_read)
+            ask_for_replay(ctx, r);
+    }
+    return result < 0 ? result : POSTBAG_OK;
+}
+
+/* While one section waits, the record stays as it is. */
+static int record(
+    struct bridge_context *ctx, const struct postbag_frame *f, unsigned actions)
+{
+    int err = (actions & 1u << RETAINED_RESEND) != 0 ? resend(ctx) : POSTBAG_OK;
+
+    if ((actions & 1u << RETAINED_WAIT) != 0)
+        ctx->remote.awaits_target = 1;
+    else if (err == POSTBAG_OK && f->retain && actions > 1u << RETAINED_SKIP)
+        err = records_note_seen(ctx, NULL, f, actions == 1u << RETAINED_RECORD);
+    return err;
+}
+
+int incoming_store(struct bridge_context *ctx, const struct arrival *a)
+{
+    const struct postbag_frame *f = &a->frame;
+    unsigned actions = 0;
+    int loss = POSTBAG_OK;
+    int err = POSTBAG_OK;
+    struct mapping to;
+
+    if (store_is_relay_topic(&ctx->store, f->topic))
+        return STORED_NOTHING;
+    for (struct route *r = ctx->routes.first; r != NULL && err == POSTBAG_OK;
+         r = r->next) {
+        if (routes_map(&ctx->routes, r, REMOTE, f->topic, &to) != MATCH_CROSSES)
+            continue;
+        char *topic = mapping_topic(&to);
+        const struct crossing c = {r, REMOTE, {topic, f->topic}, f};
+
+        err = topic != NULL ? cross(ctx, &c, a, &actions)
+                            : store_no_memory(&ctx->store);
+        postbag__free(topic);
+        if (intake_is_permanent(err)) { /* the other sections still get it */
+            loss = err;
+            err = POSTBAG_OK;
+        }
+    }
+    if (err == POSTBAG_OK && loss != POSTBAG_OK)
+        return loss;
+    if (err == POSTBAG_OK)
+        err = record(ctx, f, actions);
+    if ((actions & 1u << RETAINED_CROSS) == 0)
+        return err;
+    return err == POSTBAG_OK ? STORED_NEW : store_end(&ctx->store, err);
+}
+
+/* ---- loading ----------------------------------------------------------- */
+
+enum column {
+    ARRIVAL,
+    TOPIC,
+    PAYLOAD,
+    CONTENT_TYPE,
+    RESPONSE_TOPIC,
+    CORRELATION,
+    HEADERS,
+    ATTEMPTS,
+    WAIT_MS,
+    REMAINING_MS
+};
+
+/* ?3 is the boot id, ?4 the time since boot, ?5 the wall clock, and ?6 the time
+ * from which that counts as set.  An unknown age is 0. */
+static const char next_sql[] =
+    "SELECT arrival, topic, payload, content_type, response_topic,"
+    " correlation_data, iif(json_valid(headers), headers, '{}'), attempts,"
+    " iif(due_boot = ?3, due_ms - ?4, 0),"
+    " expires_ms - max(0, iif(boot = ?3, ?4 - mono_ms,"
+    "  iif(received_ms >= ?6, ?5 - received_ms, 0)))"
+    " FROM inbox WHERE consumer = ?1 AND state IN ('due', 'deferred')"
+    " AND state = 'due' AND arrival > ?2 ORDER BY arrival LIMIT 1";
+
+/* Sets the frame's flags, and appends names and values, each with its NUL. */
+static int read_headers(struct store *s, const char *headers,
+    struct postbag_frame *f, struct arena *texts)
+{
+    struct stmt *row = STORE_BIND(
+        s, "SELECT key, value FROM json_each(?1)", SQL_TEXT(headers));
+    int found;
+
+    while ((found = postbag__row(row)) == 1) {
+        const char *key = postbag__col_string(row, 0);
+        const char *value = postbag__col_string(row, 1);
+        const char *colon = strchr(key, ':');
+
+        if (colon != NULL) {
+            postbag__arena_append(texts, colon + 1, strlen(colon));
+            postbag__arena_append(texts, value, strlen(value) + 1);
+            f->property_count++;
+        }
+        f->retain |= strcmp(key, "postbag.retain") == 0 && value[0] == '1';
+        f->is_text |= strcmp(key, "postbag.text") == 0 && value[0] == '1';
+    }
+    return texts->err != POSTBAG_OK ? store_no_memory(s) : found;
+}
+
+static struct incoming *copy_with_properties(struct bridge_context *ctx,
+    struct route *r, struct postbag_frame f, const char *texts)
+{
+    struct postbag_property *list =
+        postbag__alloc((f.property_count + 1) * sizeof(*list));
+
+    if (list == NULL)
+        return NULL;
+    for (size_t i = 0; i < f.property_count; i++) {
+        list[i].name = texts;
+        list[i].value = texts + strlen(texts) + 1;
+        texts = list[i].value + strlen(list[i].value) + 1;
+    }
+    f.properties = list;
+    struct incoming *m = postbag__alloc(sizeof(*m) + frame_bytes(&f));
+    if (m != NULL)
+        *frame_copy(&m->frame, m + 1, &f) =
+            (struct postbag_property){MARK, m->mark};
+    if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, r, &f)) {
+        frame_mark(&f, postbag__db_path(&ctx->store.db), m->mark);
+        m->frame.property_count++;
+    }
+    postbag__free(list);
+    return m;
+}
+
+static void read_times(struct stmt *row, struct incoming *m)
+{
+    int64_t remaining_ms = postbag__col_i64(row, REMAINING_MS);
+    int64_t wait_ms = postbag__col_i64(row, WAIT_MS);
+
+    m->arrival = postbag__col_i64(row, ARRIVAL);
+    m->is_retry = postbag__col_i64(row, ATTEMPTS) > 0;
+    m->wait_ms = wait_ms <= RETRY_MAX_MS ? wait_ms : 0;
+    if (postbag__col_is_null(row, REMAINING_MS))
+        return;
+    m->is_expired = remaining_ms <= 0;
+    m->frame.expiry_s = (uint32_t)((remaining_ms + 999) / 1000);
+}
+
+static int read_row(struct bridge_context *ctx, struct route *r,
+    struct stmt *row, struct incoming **out)
+{
+    struct postbag_frame f = {.topic = postbag__col_text(row, TOPIC),
+        .content_type = postbag__col_text(row, CONTENT_TYPE),
+        .response_topic = postbag__col_text(row, RESPONSE_TOPIC)};
+    struct arena texts = {0};
+    ptrdiff_t at = postbag__arena_add(&texts, "", 0);
+
+    f.payload = postbag__col_bytes(row, PAYLOAD, &f.payload_len);
+    f.correlation = postbag__col_bytes(row, CORRELATION, &f.correlation_len);
+    int result =
+        read_headers(&ctx->store, postbag__col_text(row, HEADERS), &f, &texts);
+    if (result == POSTBAG_OK && f.retain) {
+        /* An old value must not replace a newer one at the local broker. */
+        result = records_is_overtaken(&ctx->store, r, f.topic,
+            postbag__col_i64(row, ARRIVAL),
+            postbag__col_i64(row, ATTEMPTS) > 0);
+        f.retain = result == 0;
+    }
+    if (result >= 0 && row->err == POSTBAG_OK)
+        *out = copy_with_properties(ctx, r, f, postbag__arena_at(&texts, at));
+    postbag__arena_free(&texts);
+    if (*out == NULL)
+        return result < 0 ? result : store_no_memory(&ctx->store);
+    read_times(row, *out);
+    return POSTBAG_OK;
+}
+
+int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
+    struct incoming **out)
+{
+    const struct postbag_port *port = ctx->host.port;
+    uint8_t boot[16] = {0};
+
+    *out = NULL;
+    (void)port->boot_id(port->ctx, boot);
+    struct stmt *row = STORE_BIND(&ctx->store, next_sql, SQL_TEXT(r->consumer),
+        SQL_INT(after), SQL_BLOB(boot, sizeof(boot)),
+        SQL_INT(host_ms(&ctx->host)), SQL_INT(port->wall_ms(port->ctx)),
+        SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
+    int result = postbag__row(row);
+
+    if (result == 1)
+        result = read_row(ctx, r, row, out);
+    postbag__reset(row);
+    return result;
+}
+
+/* ---- finishing --------------------------------------------------------- */
+
+/* A row has no id to remember, so it is deleted.  The inbox's newest row is only
+ * marked as done, or its arrival number would be used again. */
+int incoming_finish(struct bridge_context *ctx, const struct route *r,
+    int64_t arrival, int64_t *kept)
+{
+    struct store *s = &ctx->store;
+    int err = STORE_RUN(s,
+        "UPDATE inbox SET state = 'done', payload = NULL, content_type = NULL,"
+        " response_topic = NULL, correlation_data = NULL, headers = NULL,"
+        " expires_ms = NULL, due_boot = NULL, due_ms = NULL, error = NULL,"
+        " attempts = attempts + 1, processed_ms = ?3"
+        " WHERE arrival = ?2 AND consumer = ?1 AND state = 'due'"
+        " AND ?2 = (SELECT max(arrival) FROM inbox)",
+        SQL_TEXT(r->consumer), SQL_INT(arrival),
+        SQL_INT(ctx->host.port->wall_ms(ctx->host.port->ctx)));
+    int is_newest = err == POSTBAG_OK && postbag__changes(&s->db) > 0;
+
+    if (err == POSTBAG_OK)
+        err = STORE_RUN(s,
+            "DELETE FROM inbox WHERE arrival IN (?2, ?3) AND +consumer = ?1"
+            " AND arrival < (SELECT max(arrival) FROM inbox)",
+            SQL_TEXT(r->consumer), SQL_INT(arrival), SQL_INT(*kept));
+    if (is_newest)
+        *kept = arrival;
+    return err;
+}

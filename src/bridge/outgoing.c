@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: MIT */
+/* See outgoing.h. */
+#include "bridge/outgoing.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/hex.h"
+#include "bridge/echo.h"
+#include "bridge/frame.h"
+#include "bridge/records.h"
+#include "bridge/transient.h"
+
+enum { PAYLOAD_MAX = 16777216 };
+
+struct converted {
+    struct postbag_message message; /* also points into the frame */
+    struct postbag_id id;
+    const char *topic;
+    char *headers, *coalesce;
+};
+
+/* ---- the message's own id ---------------------------------------------- */
+
+/* An id that is a UUID also becomes the row's, so that postbag show finds it. */
+static void adopt_id(struct converted *out, const char *id)
+{
+    if (id != NULL && postbag_id_parse(&out->id, id) == POSTBAG_OK)
+        out->message.id = &out->id;
+}
+
+/* A CloudEvent in JSON.  MQTT 3.1.1 has no content type that would say so. */
+static int has_id_in_payload(
+    struct store *s, const struct postbag_frame *f, struct converted *out)
+{
+    static const char member[] = "\"specversion\"";
+
+    if (f->payload_len == 0 || f->payload_len > PAYLOAD_MAX ||
+        memmem(f->payload, f->payload_len, member, strlen(member)) == NULL)
+        return 0;
+    /* Anything but JSON makes the step fail. */
+    struct stmt *row = store_statement(s,
+        "SELECT json_extract(?1, '$.id') WHERE json_type(?1, '$.id') = 'text'"
+        " AND json_type(?1, '$.specversion') = 'text'");
+    postbag__bind_text_n(row, 1, f->payload, f->payload_len);
+    int is_found = postbag__row(row) == 1;
+    if (is_found)
+        adopt_id(out, postbag__col_text(row, 0));
+    postbag__reset(row);
+    return is_found;
+}
+
+static int has_own_id(
+    struct store *s, const struct postbag_frame *f, struct converted *out)
+{
+    static const char event[] = "application/cloudevents";
+
+    for (size_t i = 0; i < f->property_count; i++) {
+        if (strcmp(f->properties[i].name, "id") == 0) {
+            adopt_id(out, f->properties[i].value);
+            return 1;
+        }
+    }
+    return has_id_in_payload(s, f, out) ||
+           (f->content_type != NULL &&
+               strncasecmp(f->content_type, event, strlen(event)) == 0);
+}
+
+/* ---- headers ----------------------------------------------------------- */
+
+static char *make_headers(
+    const struct store *s, const struct postbag_frame *f, int has_id)
+{
+    struct jsonobject json = {0};
+    char via[VIA_DIGITS + 1] = "";
+
+    postbag__jsonobject_add(
+        &json, "postbag.forwarded", has_id ? "own id" : "no id");
+    frame_append_properties(&json, f, NULL);
+    if (f->response_topic != NULL)
+        postbag__jsonobject_add(&json, "response_topic", f->response_topic);
+    if (f->correlation_len > 0) {
+        char *hex = postbag__alloc(2 * f->correlation_len + 1);
+
+        if (hex != NULL)
+            postbag__jsonobject_add(&json, "correlation_data_hex",
+                postbag__hex_encode(hex, f->correlation, f->correlation_len));
+        json.failed |= hex == NULL;
+        postbag__free(hex);
+    }
+    if (has_id && !s->options.is_raw)
+        postbag__jsonobject_add(
+            &json, "0:" VIA, memcpy(via, s->stream, VIA_DIGITS));
+    return postbag__jsonobject_end(&json);
+}
+
+/* ---- the message ------------------------------------------------------- */
+
+/* The shorter one; 0 is unlimited. */
+static int64_t ttl_ms(uint32_t limit_ms, uint32_t expiry_s)
+{
+    int64_t own_ms = (int64_t)expiry_s * 1000;
+
+    return own_ms == 0 || (limit_ms != 0 && limit_ms < own_ms) ? limit_ms
+                                                               : own_ms;
+}
+
+/* out->topic is set. */
+static int convert(struct store *s, const struct route_options *r,
+    const struct postbag_frame *f, struct converted *out)
+{
+    struct postbag_message *m = &out->message;
+
+    *m = (struct postbag_message){
+        .struct_size = sizeof(*m),
+        .topic = out->topic,
+        .payload = f->payload,
+        .payload_len = f->payload_len,
+        .key = r->topic_as_key ? out->topic : NULL,
+        .content_type = f->content_type,
+        .ttl_ms = ttl_ms(r->ttl_ms, f->expiry_s),
+        .priority = r->priority,
+        .retain = f->retain && r->retain,
+        .is_text = f->is_text,
+    };
+    m->headers = out->headers = make_headers(s, f, has_own_id(s, f, out));
+    /* Only a retained value replaces a retained value.  No topic has a '#'. */
+    if (r->coalesce)
+        m->coalesce = out->coalesce =
+            mapping_topic(&(struct mapping){m->retain ? "#" : "", out->topic});
+    return out->headers != NULL && (out->coalesce != NULL || !r->coalesce)
+               ? POSTBAG_OK
+               : store_no_memory(s);
+}
+
+/* ---- storing ----------------------------------------------------------- */
+
+/* The DUP flag alone says little: mosquitto sets it on its whole backlog. */
+static int is_stored(struct store *s, const struct postbag_message *m)
+{
+    return STORE_HAS(s,
+               "SELECT 1 FROM (SELECT topic, payload, headers FROM outbox"
+               " ORDER BY seq DESC LIMIT 1000)"
+               " WHERE topic = ?1 AND headers = ?2 AND CAST(payload AS BLOB) = "
+               "?3",
+               SQL_TEXT(m->topic), SQL_TEXT(m->headers),
+               SQL_BLOB(m->payload, m->payload_len)) == 1;
+}
+
+/* A duplicate is queued too: it cannot be told for certain from a reading that
+ * did not change. */
+static int put(
+    struct store *s, const struct arrival *a, struct postbag_message *m)
+{
+    int is_duplicate = a->may_repeat && is_stored(s, m);
+
+    if (a->is_trial) /* a large one would spill into the WAL */
+        m->payload_len = 0;
+    int err = postbag_put(s->writer, m, NULL);
+    if (err == POSTBAG_EINVAL && m->is_text) {
+        /* Brokers need not check that claim.  Keep the payload without it. */
+        m->is_text = 0;
+        err = postbag_put(s->writer, m, NULL);
+    }
+    if (err != POSTBAG_OK)
+        return store_explain(s, err);
+    return is_duplicate ? STORED_AGAIN : STORED_NEW;
+}
+
+static int queue(struct bridge_context *ctx, const struct crossing *c,
+    const struct arrival *a)
+{
+    struct converted m = {.topic = c->topic[REMOTE]};
+    int result = convert(&ctx->store, &c->route->options, &a->frame, &m);
+
+    if (result == POSTBAG_OK)
+        result = put(&ctx->store, a, &m.message);
+    postbag__free(m.headers);
+    postbag__free(m.coalesce);
+    int err = result >= 0 && a->frame.retain ? records_note_stored(ctx, c)
+                                             : POSTBAG_OK;
+    return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
+}
+
+/* A value that came in leaves again only to restore its own remote topic. */
+static int may_restore(struct bridge_context *ctx, const struct crossing *c,
+    const struct retained_facts *facts)
+{
+    struct mapping back;
+
+    return retained_is_replay(facts) && facts->value == VALUE_SAME &&
+           routes_map(&ctx->routes, c->route, REMOTE, c->topic[REMOTE],
+               &back) == MATCH_CROSSES &&
+           mapping_equals(&back, c->topic[LOCAL]);
+}
+
+static int cross(struct bridge_context *ctx, const struct crossing *c,
+    const struct arrival *a)
+{
+    const struct postbag_frame *f = &a->frame;
+    struct retained_facts facts = {.origin = a->origin,
+        .is_own = frame_has_mark(f, postbag__db_path(&ctx->store.db))};
+    int err = records_compare(ctx, c, &facts);
+
+    if (err != POSTBAG_OK)
+        return err;
+    /* If another section has brought it, ours has no record of it yet. */
+    if (facts.is_own && !may_restore(ctx, c, &facts))
+        return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
+                                RULE_REACHES, f->topic) == 0
+                   ? records_note_seen(ctx, c->route, f, 0)
+                   : STORED_NOTHING;
+    enum retained_action action = retained_decide(&facts);
+    if (action == RETAINED_RECORD)
+        return records_note_seen(ctx, c->route, f, 1);
+    if (action != RETAINED_CROSS || transient_skips(ctx, c->route, LOCAL, a))
+        return STORED_NOTHING;
+    return echo_has_looped(&ctx->store, c->route, f) ? DROPPED_OWN_OUTPUT
+                                                     : queue(ctx, c, a);
+}
+
+int outgoing_store(
+    struct bridge_context *ctx, struct route *r, const struct arrival *a)
+{
+    struct mapping to;
+    enum match match = routes_map(&ctx->routes, r, LOCAL, a->frame.topic, &to);
+
+    if (match != MATCH_CROSSES)
+        return match == MATCH_NONE ? DROPPED_UNMATCHED : STORED_NOTHING;
+    char *topic = mapping_topic(&to);
+    const struct crossing c = {r, LOCAL, {a->frame.topic, topic}, &a->frame};
+    int result =
+        topic != NULL ? cross(ctx, &c, a) : store_no_memory(&ctx->store);
+
+    postbag__free(topic);
+    return result;
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/* What the rest of the bridge knows about one broker, and may ask of the
+ * endpoint that connects to it. */
+#ifndef POSTBAG_SRC_BRIDGE_PEER_H
+#define POSTBAG_SRC_BRIDGE_PEER_H
+
+#include "bridge/direct.h"
+#include "bridge/replay.h"
+
+enum { LANES = 4, RECENT_SENDS = 64 };
+
+struct peer {
+    struct postbag_wake *wake; /* of the thread that stores its messages */
+    struct direct direct;
+    atomic_int is_up;
+    atomic_int must_subscribe; /* again, for a replay */
+    atomic_int has_new_rows;   /* in the inbox */
+
+    /* Guarded by the store's lock. */
+    struct replay replay;
+    int64_t delivered[LANES]; /* the outbox's cursors before that replay */
+    int is_read;              /* its backlog and replay are stored */
+    int awaits_target;        /* see RETAINED_WAIT */
+    int64_t sweep_us;         /* when to look for records that have ended */
+    int may_echo;             /* it may send our own messages back */
+    uint64_t recent[RECENT_SENDS]; /* hashes of those that it should not */
+};
+
+#endif

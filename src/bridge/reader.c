@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT */
+#include "bridge/reader.h"
+
+#include "bridge/echo.h"
+#include "bridge/incoming.h"
+#include "bridge/outgoing.h"
+#include "bridge/records.h"
+#include "bridge/transient.h"
+
+enum { SECOND_US = 1000000, SWEEP_US = 5000000, SWEEP_MAX_US = 600000000 };
+
+static int screen(void *arg, struct arrival *a)
+{
+    const struct reader *r = arg;
+    struct bridge_context *ctx = r->intake.setup.ctx;
+    struct route *broker = r->intake.setup.broker;
+    unsigned filters = a->may_be_copy || a->frame.retain
+                           ? routes_count(&ctx->routes, broker, side_of(broker),
+                                 RULE_MATCHES, a->frame.topic)
+                           : 1;
+
+    a->origin = replay_classify(
+        &peer_of(ctx, broker)->replay, &a->frame, a->hints, filters, a->at_us);
+    if (a->may_be_copy &&
+        (filters > 1 ||
+            subscriptions_overlapped(r->subscriptions, a->frame.topic)))
+        return 0;
+    if (broker != NULL && a->origin < ORIGIN_REPLAY)
+        echo_watch(ctx, broker, a->hash);
+    return transient_pass(ctx, broker, a);
+}
+
+static int store_arrival(void *arg, const struct arrival *a)
+{
+    const struct intake_setup *s = &((const struct reader *)arg)->intake.setup;
+
+    return s->broker != NULL ? outgoing_store(s->ctx, s->broker, a)
+                             : incoming_store(s->ctx, a);
+}
+
+int reader_open(
+    struct reader *r, const struct subscriptions *s, int stays_connected)
+{
+    const struct intake_setup setup = {.ctx = s->ctx,
+        .who = s->who,
+        .broker = s->broker,
+        .screen = screen,
+        .sink = store_arrival,
+        .sink_arg = r,
+        .stays_connected = stays_connected};
+
+    r->subscriptions = s;
+    return intake_init(&r->intake, &setup);
+}
+
+/* A remote reconnect costs bytes, so those slow down further while they bring no
+ * progress. */
+static int64_t step_refusal(struct reader *r, int64_t now_us)
+{
+    static const int64_t least_us[] = {[LOCAL] = 20000, [REMOTE] = 200000};
+    static const int64_t most_us[] = {[LOCAL] = 1000000, [REMOTE] = 30000000};
+    const struct intake_setup *s = &r->intake.setup;
+    enum side side = side_of(s->broker);
+
+    if (!r->intake.is_refusing || r->has_room)
+        return INT64_MAX;
+    if (!atomic_exchange(&r->is_waiting, 1)) {
+        const struct postbag_fault why = intake_refusal(&r->intake);
+
+        if (throttle_allows(&s->ctx->host, &r->refusals, why.text))
+            host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+                "leaving messages at the %s broker: %s",
+                side == LOCAL ? "local" : "remote", why.text);
+        r->pause_us = lesser(
+            least_us[side] + (r->intake.has_stored ? 0 : 2 * r->pause_us),
+            most_us[side]);
+        r->room_check_us = now_us + r->pause_us;
+        wake_link(s->ctx, s->broker);
+    } else if (now_us >= r->room_check_us) {
+        if (r->pause_us < SECOND_US)
+            r->pause_us = lesser(2 * r->pause_us, SECOND_US);
+        r->room_check_us = now_us + lesser(r->pause_us, SECOND_US);
+        r->has_room = intake_has_room(&r->intake);
+        if (r->has_room)
+            wake_link(s->ctx, s->broker);
+    }
+    return r->room_check_us;
+}
+
+/* The other side's values may have waited for this.  After a remote connect the
+ * local ones are always compared, since the outbox may have dropped some. */
+static void mark_read(struct bridge_context *ctx, struct route *broker)
+{
+    peer_of(ctx, broker)->is_read = 1;
+    for (struct route *r = ctx->routes.first; broker == NULL && r != NULL;
+         r = r->next)
+        ask_for_replay(ctx, r);
+    if (broker != NULL && ctx->remote.awaits_target) {
+        ctx->remote.awaits_target = 0;
+        ask_for_replay(ctx, NULL);
+    }
+}
+
+static void sweep(struct reader *r, struct peer *peer, int64_t now_us)
+{
+    const struct intake_setup *s = &r->intake.setup;
+    int has_more = 0;
+
+    if (records_sweep(s->ctx, s->broker, &has_more) == POSTBAG_OK)
+        replay_drop_list(&peer->replay);
+    else
+        has_more = 1;
+    r->sweep_pause_us =
+        has_more ? lesser(2 * r->sweep_pause_us + SWEEP_US, SWEEP_MAX_US) : 0;
+    peer->sweep_us = has_more ? now_us + r->sweep_pause_us : INT64_MAX;
+}
+
+/* Needs the store's lock. */
+static int64_t step_replay(struct reader *r, int64_t now_us)
+{
+    const struct intake_setup *s = &r->intake.setup;
+    struct peer *peer = peer_of(s->ctx, s->broker);
+    int64_t end_us = replay_end_us(&peer->replay);
+    int64_t stored_us = intake_stored_until_us(&r->intake);
+
+    peer->is_read &= !r->intake.is_refusing;
+    if (r->intake.is_refusing || end_us == INT64_MAX)
+        return INT64_MAX;
+    if (stored_us < end_us) /* or else the intake has the deadline */
+        return end_us > now_us ? end_us : INT64_MAX;
+    if (!atomic_exchange(&r->is_replay_over, 1)) {
+        peer->sweep_us = 0;
+        wake_link(s->ctx, s->broker);
+    }
+    if (!peer->is_read)
+        mark_read(s->ctx, s->broker);
+    /* later, in case the replay has only paused */
+    if (peer->sweep_us < end_us + SWEEP_US)
+        peer->sweep_us = end_us + SWEEP_US;
+    if (stored_us >= peer->sweep_us)
+        sweep(r, peer, now_us);
+    return peer->sweep_us > now_us ? peer->sweep_us : INT64_MAX;
+}
+
+int64_t reader_step(struct reader *r)
+{
+    struct bridge_context *ctx = r->intake.setup.ctx;
+    int64_t at_us = intake_step(&r->intake);
+    int64_t now_us = host_us(&ctx->host);
+
+    store_lock(&ctx->store);
+    at_us = lesser(at_us, step_replay(r, now_us));
+    store_unlock(&ctx->store);
+    return lesser(at_us, step_refusal(r, now_us));
+}

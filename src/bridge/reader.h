@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Reads one broker, local or remote: stores its messages, waits for room for a
+ * refused one, and acts on the end of its replay.  One thread steps it.
+ */
+#ifndef POSTBAG_SRC_BRIDGE_READER_H
+#define POSTBAG_SRC_BRIDGE_READER_H
+
+#include "bridge/intake.h"
+#include "bridge/subscriptions.h"
+
+struct reader {
+    struct intake intake;
+    const struct subscriptions *subscriptions;
+    /* For the link's thread, which clears the first two for each connection. */
+    atomic_int is_waiting; /* for room */
+    atomic_int has_room;   /* again: only a new connection brings the message */
+    atomic_int is_replay_over;
+
+    int64_t room_check_us, pause_us, sweep_pause_us;
+    struct throttle refusals;
+};
+
+int reader_open(
+    struct reader *r, const struct subscriptions *s, int stays_connected);
+/* Returns when to call again. */
+int64_t reader_step(struct reader *r);
+
+#endif

@@ -1,0 +1,568 @@
+/* SPDX-License-Identifier: MIT */
+#include "bridge/records.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/arena.h"
+#include "base/hash.h"
+
+#define PREFIX "forward-retained/"
+#define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || 'g'"
+#define CARRIER "CAST(substr(value, 18) AS INTEGER)"
+#define IS_IN_INBOX \
+    "EXISTS (SELECT 1 FROM inbox WHERE arrival = -" CARRIER \
+    " AND state IN ('due', 'dead'))"
+#define OUT_KEY "printf('retain/%016x', ?1)"
+#define IN_KEY "printf('retain-in/%016x%016x', ?1, ?2)"
+#define UPSERT(key, value) \
+    "INSERT INTO outbox_meta VALUES (" key ", " value \
+    ") ON CONFLICT DO UPDATE SET value = excluded.value"
+#define DELETE_SQL "DELETE FROM outbox_meta"
+#define HASH(text) SQL_INT((int64_t)hash_text(HASH_START, text))
+
+enum {
+    HASH_DIGITS = 16,
+    TOPIC_AT = sizeof(PREFIX) - 1 + HASH_DIGITS,
+    RECORDS_MAX = 100000,
+    SWEEP_GROUP = 500,
+    SWEEP_AFTER_US = 5000000
+};
+
+struct key {
+    char text[TOPIC_AT + HASH_DIGITS + 1];
+};
+
+struct record {
+    int exists;
+    uint32_t payload; /* a hash; 0 where release 0.3.0 has forgotten it */
+    uint32_t way;     /* of payload and destinations; 0: it must cross again */
+    int64_t carrier;  /* 4 * seq + lane, or minus the arrival, or 0 */
+    uint32_t replaced[2]; /* the last payload that arrived, and the previous */
+};
+
+enum fate { ARRIVED, UNDER_WAY, LOST };
+
+/* ---- one record ---- */
+
+/* Without a topic: the start of the broker's keys. */
+static struct key key_of(const struct bridge_context *ctx,
+    const struct route *broker, const char *topic)
+{
+    uint64_t hash = hash_text(hash_text(HASH_START, ctx->store.options.dest),
+        broker != NULL ? broker->consumer : NULL);
+    struct key key;
+
+    (void)snprintf(key.text, sizeof(key.text), PREFIX "%016llx%016llx",
+        (unsigned long long)hash,
+        (unsigned long long)hash_text(HASH_START, topic));
+    if (topic == NULL)
+        key.text[TOPIC_AT] = '\0';
+    return key;
+}
+
+/* It exists only if a rule takes the topic from that broker. */
+static struct record record_of(const struct bridge_context *ctx,
+    const struct route *broker, const char *topic,
+    const struct postbag_frame *f)
+{
+    uint64_t payload = hash_bytes(HASH_START, f->payload, f->payload_len);
+    struct record out = {.payload = (uint32_t)(payload >> 32)};
+
+    for (const struct route *r = ctx->routes.first; r != NULL; r = r->next) {
+        struct mapping to;
+
+        if ((broker != NULL && r != broker) ||
+            routes_map(&ctx->routes, r, side_of(broker), topic, &to) !=
+                MATCH_CROSSES)
+            continue;
+        uint64_t hash = hash_text(payload, r->options.name);
+        if (broker != NULL)
+            hash ^= ctx->store.remote_broker + r->options.retain;
+        out.way += (uint32_t)hash_text(
+            hash_bytes(hash, to.prefix, strlen(to.prefix)), to.rest);
+        out.exists = 1;
+    }
+    return out;
+}
+
+static struct record parse(const char *text)
+{
+    char *at;
+    uint64_t hash = strtoull(text, &at, 16);
+    struct record r = {
+        .exists = 1, .payload = (uint32_t)(hash >> 32), .way = (uint32_t)hash};
+
+    r.carrier = strtoll(at, &at, 10);
+    for (int i = 0; i < 2; i++)
+        r.replaced[i] = (uint32_t)strtoul(at, &at, 16);
+    return r;
+}
+
+static int load(struct bridge_context *ctx, const struct route *broker,
+    const char *topic, struct record *out)
+{
+    const struct key key = key_of(ctx, broker, topic);
+    struct stmt *row = STORE_BIND(&ctx->store,
+        "SELECT value FROM outbox_meta WHERE key = ?1", SQL_TEXT(key.text));
+    int found = postbag__row(row);
+
+    *out = found == 1 ? parse(postbag__col_string(row, 0)) : (struct record){0};
+    postbag__reset(row);
+    return found < 0 ? found : POSTBAG_OK;
+}
+
+static int erase(struct store *s, const char *key)
+{
+    return STORE_RUN(s, DELETE_SQL " WHERE key = ?1", SQL_TEXT(key));
+}
+
+static int is_clear(const struct record *r)
+{
+    return r->payload == HASH_START >> 32;
+}
+
+/* Does the row go to this broker, rather than come from it? */
+static int goes_to(const struct route *broker, int64_t carrier)
+{
+    return broker != NULL ? carrier < 0 : carrier > 0;
+}
+
+static int save(struct bridge_context *ctx, struct route *broker,
+    const char *topic, const struct record *r)
+{
+    const struct key key = key_of(ctx, broker, topic);
+    struct peer *peer = peer_of(ctx, broker);
+
+    if (!r->exists || (is_clear(r) && !goes_to(broker, r->carrier)))
+        return erase(&ctx->store, key.text);
+    if (is_clear(r)) {
+        peer->sweep_us =
+            lesser(peer->sweep_us, host_us(&ctx->host) + SWEEP_AFTER_US);
+        wake_storage(ctx, broker);
+    }
+    replay_list(&peer->replay, hash_text(HASH_START, topic));
+    return STORE_RUN(&ctx->store,
+        UPSERT("?1", "printf('%08x%08x %d' || iif(?6, ' %08x %08x', ''), ?2, "
+                     "?3, ?4, ?5, ?6)"),
+        SQL_TEXT(key.text), SQL_INT(r->payload), SQL_INT(r->way),
+        SQL_INT(r->carrier), SQL_INT(r->replaced[0]), SQL_INT(r->replaced[1]));
+}
+
+/* An enum fate, or an error.  delivered: the cursors to go by; NULL: today's. */
+static int fate_of(struct store *s, int64_t carrier, const int64_t *delivered)
+{
+    int64_t seq = carrier / LANES;
+
+    if (carrier <= 0)
+        return STORE_HAS(s,
+            "SELECT 1 FROM inbox WHERE arrival = -?1 AND state IN ('due', "
+            "'dead')",
+            SQL_INT(carrier));
+    int found = STORE_HAS(s,
+        "SELECT 1 FROM outbox_lost WHERE dest = ?1 AND hi >= ?2 AND lo <= ?2"
+        " AND reason <> 'coalesced'",
+        SQL_TEXT(s->options.dest), SQL_INT(seq));
+    if (found != 0)
+        return found < 0 ? found : LOST;
+    if (delivered != NULL && seq > delivered[carrier % LANES])
+        return UNDER_WAY;
+    return STORE_HAS(s,
+        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2 UNION ALL"
+        " SELECT 1 FROM outbox_cursor WHERE dest = ?1 AND lane = ?3 AND acked "
+        "< ?2",
+        SQL_TEXT(s->options.dest), SQL_INT(seq), SQL_INT(carrier % LANES));
+}
+
+/* ---- comparing ---- */
+
+static struct route *broker_at(const struct crossing *c, enum side side)
+{
+    return side == LOCAL ? c->route : NULL;
+}
+
+/* Without a record, as after a new rule, a row may still be on its way here. */
+static int has_unrecorded_row(
+    struct bridge_context *ctx, const struct crossing *c, int target_fate)
+{
+    if (c->from == REMOTE)
+        return target_fate == UNDER_WAY;
+    return STORE_HAS(&ctx->store,
+        "SELECT 1 FROM outbox_meta m, inbox i WHERE m.key = " IN_KEY
+        " AND arrival = m.value AND state = 'due' AND topic = ?3",
+        HASH(c->route->consumer), HASH(c->topic[LOCAL]),
+        SQL_TEXT(c->topic[LOCAL]));
+}
+
+static int compare_target(struct bridge_context *ctx, const struct crossing *c,
+    uint32_t payload, struct retained_facts *f)
+{
+    enum side to = other_side(c->from);
+    const struct peer *peer = peer_of(ctx, broker_at(c, to));
+    /* Such a local value has not replaced the remote one. */
+    int stays_local = to == LOCAL && !c->route->options.retain;
+    struct record r;
+    int fate = load(ctx, broker_at(c, to), c->topic[to], &r);
+
+    if (fate == POSTBAG_OK && r.carrier > 0)
+        fate = fate_of(&ctx->store, r.carrier, ctx->remote.delivered);
+    if (fate >= 0 && f->value == VALUE_UNKNOWN)
+        f->is_awaited = has_unrecorded_row(ctx, c, fate);
+    if (fate < 0 || f->is_awaited < 0)
+        return fate < 0 ? fate : f->is_awaited;
+    if (!routes_take(&ctx->routes, c->route, to, c->topic[to]) ||
+        (f->value != VALUE_SAME && !r.exists && !stays_local))
+        return POSTBAG_OK;
+    if (!peer->is_read)
+        f->target = TARGET_UNREAD;
+    else if (!r.exists ||
+             replay_lacks(&peer->replay, hash_text(HASH_START, c->topic[to])))
+        f->target = TARGET_OPEN;
+    else if (to == REMOTE
+                 ? r.payload == payload && fate != LOST
+                 : r.payload == payload ||
+                       (r.carrier > 0 && (stays_local || fate == LOST ||
+                                             f->value == VALUE_SAME)))
+        f->target = TARGET_KEEPS;
+    return POSTBAG_OK;
+}
+
+int records_compare(struct bridge_context *ctx, const struct crossing *c,
+    struct retained_facts *facts)
+{
+    const struct route *broker = broker_at(c, c->from);
+    struct record r;
+
+    if (facts->origin == ORIGIN_NEW)
+        return POSTBAG_OK;
+    const struct record now =
+        record_of(ctx, broker, c->topic[c->from], c->frame);
+    int fate = load(ctx, broker, c->topic[c->from], &r);
+    if (fate == POSTBAG_OK && r.carrier > 0)
+        fate = fate_of(&ctx->store, r.carrier, ctx->remote.delivered);
+    if (fate < 0)
+        return fate;
+    /* Our value was dropped, and its own broker may have lost it too. */
+    int is_void = broker == NULL && fate == LOST && r.way == 0;
+    if (r.exists)
+        facts->value = r.payload == now.payload || r.payload == 0 || is_void
+                           ? VALUE_SAME
+                           : VALUE_CHANGED;
+    facts->expects_ours = r.exists && (broker != NULL) == (r.carrier <= 0);
+    facts->is_awaited =
+        broker != NULL ? r.carrier < 0 : fate != ARRIVED && !is_void;
+    facts->is_replaced =
+        now.payload == r.replaced[0] || now.payload == r.replaced[1];
+    facts->has_crossed =
+        fate != LOST &&
+        (facts->value == VALUE_SAME ? r.way == now.way : r.way != 0);
+    return compare_target(ctx, c, now.payload, facts);
+}
+
+/* ---- noting ---- */
+
+static int note_sent(
+    struct bridge_context *ctx, const struct crossing *c, int64_t carrier)
+{
+    enum side to = other_side(c->from);
+    struct route *broker = broker_at(c, to);
+    struct record r = record_of(ctx, broker, c->topic[to], c->frame);
+    struct record old = {0};
+    int fate = r.exists ? load(ctx, broker, c->topic[to], &old) : POSTBAG_OK;
+
+    if (fate == POSTBAG_OK && goes_to(broker, old.carrier))
+        fate = fate_of(&ctx->store, old.carrier, NULL);
+    r.carrier = carrier;
+    r.replaced[0] =
+        fate == ARRIVED || old.replaced[0] == 0 ? old.payload : old.replaced[0];
+    r.replaced[1] = old.payload;
+    return fate < 0 ? fate : save(ctx, broker, c->topic[to], &r);
+}
+
+/* Such a record is useless once no row that old is left. */
+#define OUT_ENDED \
+    " AND value / 4 < (SELECT min(seq) FROM outbox) AND NOT EXISTS (SELECT 1 " \
+    "FROM outbox_dest d" \
+    " CROSS JOIN outbox_held h WHERE h.dest = d.name AND h.seq <= value / 4)"
+#define IN_ENDED \
+    " AND NOT EXISTS (SELECT 1 FROM inbox WHERE consumer = ?3" \
+    " AND state IN ('due', 'deferred') AND arrival <= value) AND NOT EXISTS " \
+    "(SELECT 1 FROM inbox WHERE consumer = ?3" \
+    " AND state = 'dead' AND arrival <= value)"
+/* Each write checks its neighbours, which the hash picks at random. */
+#define DELETE_AFTER(key, end) \
+    DELETE_SQL " WHERE key IN (SELECT key FROM outbox_meta WHERE key > " key \
+               " AND key < " end " ORDER BY key LIMIT 4)"
+
+/* Each also outdates the rows that are retried the other way. */
+static int note_newest_out(
+    struct store *s, const struct crossing *c, int64_t carrier)
+{
+    int err = STORE_RUN(
+        s, UPSERT(OUT_KEY, "?2"), HASH(c->topic[REMOTE]), SQL_INT(carrier));
+
+    if (err == POSTBAG_OK)
+        err = STORE_RUN(s, DELETE_AFTER(OUT_KEY, "'retain/g'") OUT_ENDED,
+            HASH(c->topic[REMOTE]));
+    if (err != POSTBAG_OK)
+        return err;
+    return STORE_RUN(s,
+        "UPDATE outbox_meta SET value ="
+        " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
+        " WHERE key = " IN_KEY " AND NOT EXISTS (SELECT 1 FROM inbox"
+        " WHERE arrival = value AND state = 'due' AND attempts = 0)",
+        HASH(c->route->consumer), HASH(c->topic[LOCAL]));
+}
+
+static int note_newest_in(
+    struct store *s, const struct crossing *c, int64_t arrival)
+{
+    static const char delete_sql[] =
+        DELETE_AFTER(IN_KEY, "printf('retain-in/%016xg', ?1)") IN_ENDED;
+    const char *consumer = c->route->consumer;
+    int err = STORE_RUN(s, UPSERT(IN_KEY, "?3"), HASH(consumer),
+        HASH(c->topic[LOCAL]), SQL_INT(arrival));
+
+    if (err == POSTBAG_OK)
+        err = STORE_RUN(s, delete_sql, HASH(consumer), HASH(c->topic[LOCAL]),
+            SQL_TEXT(consumer));
+    if (err != POSTBAG_OK)
+        return err;
+    return STORE_RUN(s,
+        "UPDATE outbox_meta SET value = value % 4"
+        " + 4 * (SELECT ifnull(max(seq), 0) + 1 FROM outbox)"
+        " WHERE key = " OUT_KEY,
+        HASH(c->topic[REMOTE]));
+}
+
+int records_note_stored(struct bridge_context *ctx, const struct crossing *c)
+{
+    struct store *s = &ctx->store;
+    int64_t row = 0;
+    int err = store_integer(s,
+        c->from == LOCAL ? "SELECT max(seq) FROM outbox"
+                         : "SELECT max(arrival) FROM inbox",
+        &row);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (c->from == REMOTE) {
+        err = note_sent(ctx, c, -row);
+        return err == POSTBAG_OK ? note_newest_in(s, c, row) : err;
+    }
+    struct record r = record_of(ctx, c->route, c->topic[LOCAL], c->frame);
+    r.carrier = LANES * row + c->route->options.priority;
+    err = save(ctx, c->route, c->topic[LOCAL], &r);
+    if (err != POSTBAG_OK || !c->route->options.retain)
+        return err;
+    err = note_sent(ctx, c, r.carrier);
+    return err == POSTBAG_OK ? note_newest_out(s, c, r.carrier) : err;
+}
+
+int records_note_seen(struct bridge_context *ctx, struct route *broker,
+    const struct postbag_frame *f, int keeps_row)
+{
+    struct record r = record_of(ctx, broker, f->topic, f);
+    struct record old = {0};
+    int err = keeps_row ? load(ctx, broker, f->topic, &old) : POSTBAG_OK;
+
+    r.carrier = old.payload == r.payload ? old.carrier : 0;
+    return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
+}
+
+/* A first attempt is in order, unless the row was requeued after the newest. */
+int records_is_overtaken(struct store *s, const struct route *r,
+    const char *topic, int64_t arrival, int is_retry)
+{
+    return STORE_HAS(s,
+        "SELECT 1 FROM outbox_meta AS m WHERE m.key = " IN_KEY
+        " AND m.value > ?3 AND (?4 OR NOT EXISTS"
+        " (SELECT 1 FROM inbox WHERE arrival = m.value AND state = 'due'"
+        " AND topic = ?5))",
+        HASH(r->consumer), HASH(topic), SQL_INT(arrival), SQL_INT(is_retry),
+        SQL_TEXT(topic));
+}
+
+/* ---- many records ---- */
+
+/* Takes the write lock only if there are such rows, and then returns 1. */
+#define CHANGE(s, change, rows, text) \
+    change_if(s, "SELECT 1 FROM outbox_meta" rows, change rows, text)
+
+static int change_if(
+    struct store *s, const char *test, const char *change, const char *text)
+{
+    int is_inside = postbag__in_transaction(&s->db);
+    int err = POSTBAG__FIND(&s->db, NULL, test, SQL_TEXT(text));
+
+    if (err != 1)
+        return err;
+    err = is_inside ? POSTBAG_OK : store_begin(s);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__RUN(&s->db, change, SQL_TEXT(text));
+    if (!is_inside)
+        err = store_end(s, err);
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+/* For a broker's records, dropping all only costs a resend. */
+static int enforce_limit(struct store *s, const char *prefix)
+{
+    int found = POSTBAG__FIND(&s->db, NULL,
+        "SELECT 1 FROM outbox_meta" WITH_PREFIX " LIMIT 1 OFFSET ?2",
+        SQL_TEXT(prefix), SQL_INT(RECORDS_MAX));
+
+    return found == 1 ? CHANGE(s, DELETE_SQL, WITH_PREFIX, prefix) : found;
+}
+
+int records_forget_crossings(
+    struct bridge_context *ctx, const struct route *broker)
+{
+    const struct key all = key_of(ctx, broker, NULL);
+
+    return CHANGE(&ctx->store,
+        "UPDATE outbox_meta SET value = substr(value, 1, 8) || '00000000' || "
+        "substr(value, 17)",
+        WITH_PREFIX " AND substr(value, 9, 8) <> '00000000'", all.text);
+}
+
+int records_prepare(struct bridge_context *ctx, struct route *broker)
+{
+    const struct key all = key_of(ctx, broker, NULL);
+    struct store *s = &ctx->store;
+    int result = POSTBAG_OK;
+
+    if (broker != NULL)
+        result = CHANGE(s,
+            "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
+            WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
+    for (int lane = 0; broker == NULL && lane < LANES && result >= 0; lane++)
+        result = POSTBAG__FIND(&s->db, &ctx->remote.delivered[lane],
+            "SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = ?2",
+            SQL_TEXT(s->options.dest), SQL_INT(lane));
+    return result < 0 ? result : enforce_limit(s, all.text);
+}
+
+/* 1, 0 or an error.  A value that was on its way is missing from the replay, so
+ * it counts as there. */
+static int has_ended(struct bridge_context *ctx, struct route *broker,
+    struct stmt *row, int *has_more)
+{
+    const struct record r = parse(postbag__col_string(row, 0));
+    int is_lacking = replay_lacks(&peer_of(ctx, broker)->replay,
+        strtoull(postbag__col_string(row, 1), NULL, 16));
+
+    if (!goes_to(broker, r.carrier))
+        return is_lacking || is_clear(&r);
+    if (!is_clear(&r) && (!is_lacking || broker != NULL))
+        return 0;
+    int fate = fate_of(
+        &ctx->store, r.carrier, is_clear(&r) ? NULL : ctx->remote.delivered);
+    *has_more |= fate == UNDER_WAY && is_clear(&r);
+    return fate < 0 ? fate : fate == ARRIVED || (fate == LOST && is_lacking);
+}
+
+/* Goes on after *last.  Returns 1 if there are more, 0 or an error. */
+static int sweep_group(struct bridge_context *ctx, struct route *broker,
+    struct key *last, int *has_more)
+{
+    const struct key first = *last;
+    struct store *s = &ctx->store;
+    struct key *ended = postbag__alloc(SWEEP_GROUP * sizeof(*ended));
+    size_t count = 0;
+    struct stmt row;
+
+    if (ended == NULL)
+        return store_no_memory(s);
+    int found = POSTBAG__SELECT(&s->db, &row,
+        "SELECT value, substr(key, ?2 + 1), key FROM outbox_meta"
+        " WHERE key > ?1 AND key < substr(?1, 1, ?2) || 'g' ORDER BY key",
+        SQL_TEXT(first.text), SQL_INT(TOPIC_AT));
+    for (; found == 1 && count < SWEEP_GROUP; found = postbag__row(&row)) {
+        int len = snprintf(
+            last->text, sizeof(last->text), "%s", postbag__col_string(&row, 2));
+
+        if (len == TOPIC_AT + HASH_DIGITS &&
+            has_ended(ctx, broker, &row, has_more) == 1)
+            ended[count++] = *last;
+    }
+    postbag__finalize(&row);
+    int err = count > 0 ? store_begin(s) : POSTBAG_OK;
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
+        err = erase(s, ended[i].text);
+    if (count > 0)
+        err = store_end(s, err);
+    postbag__free(ended);
+    return err == POSTBAG_OK ? found : err;
+}
+
+int records_sweep(
+    struct bridge_context *ctx, struct route *broker, int *has_more)
+{
+    struct key last = key_of(ctx, broker, NULL);
+    int result = enforce_limit(&ctx->store, last.text) < 0 ? 0 : 1;
+
+    while (result == 1)
+        result = sweep_group(ctx, broker, &last, has_more);
+    return result;
+}
+
+/* Another destination's relay may have sections too, so each lists its own. */
+static int list_brokers(struct bridge_context *ctx)
+{
+    struct store *s = &ctx->store;
+    struct arena list = {0};
+    ptrdiff_t at = postbag__arena_add(&list, "", 0);
+    const struct key remote = key_of(ctx, NULL, NULL);
+
+    if (routes_count(&ctx->routes, NULL, REMOTE, RULE_ANY, NULL) > 0)
+        postbag__arena_append(&list, remote.text + strlen(PREFIX), HASH_DIGITS);
+    for (const struct route *r = ctx->routes.first; r != NULL; r = r->next) {
+        const struct key local = key_of(ctx, r, NULL);
+
+        postbag__arena_append(&list, local.text + strlen(PREFIX), HASH_DIGITS);
+    }
+    int err = list.err != POSTBAG_OK ? store_no_memory(s) : store_begin(s);
+    if (err == POSTBAG_OK) /* an equal value writes no page */
+        err = POSTBAG__RUN(&s->db,
+            ctx->routes.first != NULL
+                ? UPSERT("'forward-brokers/' || ?1", "?2") " WHERE value <> ?2"
+                : DELETE_SQL " WHERE key = 'forward-brokers/' || ?1 || ?2",
+            SQL_TEXT(s->options.dest), SQL_TEXT(postbag__arena_at(&list, at)));
+    postbag__arena_free(&list);
+    return store_end(s, err);
+}
+
+int records_sweep_orphans(struct bridge_context *ctx)
+{
+    struct store *s = &ctx->store;
+    int result = list_brokers(ctx);
+
+    if (result >= 0)
+        result = CHANGE(s, DELETE_SQL,
+            WITH_PREFIX
+            " AND NOT instr((SELECT ifnull(group_concat(m.value), '')"
+            " FROM outbox_dest d, outbox_meta m"
+            " WHERE m.key = 'forward-brokers/' || d.name), substr(key, 18, 16))"
+            " AND NOT " IS_IN_INBOX,
+            PREFIX);
+    if (result >= 0)
+        result = CHANGE(s, DELETE_SQL, WITH_PREFIX OUT_ENDED, "retain/");
+    if (result >= 0)
+        result = CHANGE(s, DELETE_SQL,
+            WITH_PREFIX
+            " AND value < (SELECT ifnull(min(+arrival), 1e18) FROM inbox"
+            " WHERE consumer GLOB 'forward/*' AND state <> 'done')",
+            "retain-in/");
+    if (result >= 0)
+        result = enforce_limit(s, "retain/");
+    return result < 0 ? result : enforce_limit(s, "retain-in/");
+}
+
+int records_exist(struct db *db)
+{
+    return POSTBAG__FIND(db, NULL,
+        "SELECT 1 FROM outbox_meta" WITH_PREFIX
+        " OR key GLOB 'retain/*' OR key GLOB 'retain-in/*'",
+        SQL_TEXT(PREFIX));
+}

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: MIT */
+#include "bridge/replay.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+
+enum {
+    COUNT_MASK = 7,
+    SLOTS_MAX = 1 << 18,
+    MARKED_QUIET_US = 200000,
+    UNMARKED_QUIET_US = 2000000
+};
+
+static uint32_t tag_of(uint64_t topic)
+{
+    return (uint32_t)(topic ^ topic >> 32) << 3 | 0x80000000u;
+}
+
+static uint32_t *slot_of(const struct replay *r, uint32_t tag)
+{
+    size_t i = (tag >> 3) % r->size;
+
+    while (r->topics[i] != 0 && r->topics[i] >> 3 != tag >> 3)
+        i = (i + 1) % r->size;
+    return &r->topics[i];
+}
+
+static int grow(struct replay *r)
+{
+    struct replay larger = {.size = r->size == 0 ? 64 : 2 * r->size};
+
+    if (larger.size <= SLOTS_MAX)
+        larger.topics = postbag__alloc(larger.size * sizeof(uint32_t));
+    if (larger.topics == NULL)
+        return 0;
+    for (size_t i = 0; i < r->size; i++)
+        if (r->topics[i] != 0)
+            *slot_of(&larger, r->topics[i]) = r->topics[i];
+    postbag__free(r->topics);
+    r->topics = larger.topics;
+    r->size = larger.size;
+    return 1;
+}
+
+/* Lists the topic, and returns its count before the addition. */
+static unsigned count(struct replay *r, uint64_t topic, unsigned more)
+{
+    if (2 * r->used >= r->size && !grow(r)) {
+        r->is_complete = 0;
+        return 0;
+    }
+    uint32_t *slot = slot_of(r, tag_of(topic));
+    unsigned before = *slot & COUNT_MASK;
+
+    r->used += *slot == 0;
+    *slot = tag_of(topic) | (before < COUNT_MASK ? before + more : before);
+    return before;
+}
+
+void replay_list(struct replay *r, uint64_t topic)
+{
+    if (r->is_complete)
+        (void)count(r, topic, 0);
+}
+
+int replay_lacks(const struct replay *r, uint64_t topic)
+{
+    return r->is_complete && (r->size == 0 || *slot_of(r, tag_of(topic)) == 0);
+}
+
+void replay_drop_list(struct replay *r)
+{
+    postbag__free(r->topics);
+    r->topics = NULL;
+    r->size = r->used = 0;
+    r->is_complete = 0;
+}
+
+void replay_reset(struct replay *r)
+{
+    replay_drop_list(r);
+    *r = (struct replay){.was_marked = r->was_marked, .active_us = INT64_MAX};
+}
+
+void replay_asked(struct replay *r, int64_t now_us)
+{
+    for (size_t i = 0; i < r->size; i++)
+        r->topics[i] &= ~(uint32_t)COUNT_MASK;
+    r->asked_us = now_us;
+    r->active_us = INT64_MAX;
+}
+
+void replay_answered(struct replay *r, int64_t now_us, int has_filters)
+{
+    r->round_trip_us = now_us - r->asked_us;
+    r->active_us = has_filters ? now_us : r->asked_us - UNMARKED_QUIET_US;
+}
+
+/* The broker may be waiting for our PUBACKs, hence the round trip. */
+int64_t replay_end_us(const struct replay *r)
+{
+    if (r->active_us == INT64_MAX)
+        return INT64_MAX;
+    return r->active_us + r->round_trip_us +
+           (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
+}
+
+/* Of a message with a value that comes while a replay may. */
+static enum origin by_habit(struct replay *r, unsigned hints)
+{
+    if ((hints & POSTBAG_HINT_ANSWERED) == 0)
+        return r->has_ids && (hints & POSTBAG_HINT_HAS_ID) == 0 ? ORIGIN_LIKELY
+                                                                : ORIGIN_UNSURE;
+    if ((hints & POSTBAG_HINT_HAS_ID) == 0 && !r->was_marked) {
+        r->omits_ids = 1;
+        return ORIGIN_REPLAY;
+    }
+    if (r->omits_ids)
+        return ORIGIN_NEW;
+    return r->was_marked ? ORIGIN_UNSURE : ORIGIN_LIKELY;
+}
+
+static enum origin classify(struct replay *r, const struct postbag_frame *f,
+    unsigned hints, unsigned filters, int is_open)
+{
+    int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
+    int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
+    unsigned counts =
+        !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
+
+    if (!f->retain || f->payload_len == 0)
+        return ORIGIN_NEW;
+    if ((is_open || r->is_complete) &&
+        count(r, hash_text(HASH_START, f->topic), counts) >= filters && counts)
+        return ORIGIN_NEW;
+    r->was_marked |= is_marked;
+    if (is_marked)
+        return is_old || f->dup ? ORIGIN_OLD_REPLAY : ORIGIN_REPLAY;
+    if (r->omits_ids && r->has_ids && (hints & POSTBAG_HINT_HAS_ID) == 0)
+        return ORIGIN_REPLAY;
+    if (is_old || !is_open ||
+        ((hints & POSTBAG_HINT_NEW_ONLY) != 0 && !r->is_expected))
+        return ORIGIN_NEW;
+    enum origin origin = by_habit(r, hints);
+    return origin == ORIGIN_LIKELY && !r->has_session ? ORIGIN_UNSURE : origin;
+}
+
+enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
+    unsigned hints, unsigned filters, int64_t at_us)
+{
+    int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
+    enum origin origin = classify(r, f, hints, filters, is_open);
+
+    r->has_ids |= (hints & POSTBAG_HINT_HAS_ID) != 0;
+    /* The session's backlog goes first.  New topics must not prolong it for
+       ever, so an unmarked value does so only in the first minute. */
+    if (at_us > r->active_us &&
+        ((hints & (POSTBAG_HINT_OLD_ID | POSTBAG_HINT_REPLAY)) != 0 ||
+            (origin >= ORIGIN_LIKELY && at_us - r->asked_us < 60000000)))
+        r->active_us = at_us;
+    return origin;
+}

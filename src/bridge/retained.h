@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The rule for retained values, the same in both directions.  Pure.
+ *
+ * A new message always crosses.  A replayed value never crosses while one of ours
+ * is on its way to replace it.  Otherwise it crosses if it has changed since we
+ * last saw it.  If not, it only fills a gap: it crosses if the other broker may
+ * lack it, once we have read that broker and found nothing newer.
+ */
+#ifndef POSTBAG_SRC_BRIDGE_RETAINED_H
+#define POSTBAG_SRC_BRIDGE_RETAINED_H
+
+/* Why a broker sent a message; see replay.h. */
+enum origin {
+    ORIGIN_NEW,
+    ORIGIN_UNSURE, /* a replay if it is ours, or one that ours is to replace */
+    ORIGIN_LIKELY, /* also if it is unchanged */
+    ORIGIN_REPLAY,
+    ORIGIN_OLD_REPLAY /* for an earlier subscription; another follows */
+};
+
+/* What the other broker has on that topic. */
+enum target {
+    TARGET_OPEN,   /* nothing that must stay */
+    TARGET_UNREAD, /* we cannot tell yet */
+    TARGET_KEEPS   /* this value, or a newer one */
+};
+
+/* A message, compared with the record of its broker and topic. */
+struct retained_facts {
+    enum origin origin;
+    enum { VALUE_UNKNOWN, VALUE_SAME, VALUE_CHANGED } value;
+    int is_own;       /* it has our envelope */
+    int expects_ours; /* the record is of a value that we sent there ... */
+    int is_awaited;   /* ... which had not arrived when we subscribed */
+    int is_replaced;  /* ... and replaces this one */
+    int has_crossed;  /* the recorded value has reached today's destination */
+    enum target target;
+};
+
+enum retained_action {
+    RETAINED_SKIP,
+    RETAINED_CROSS,
+    RETAINED_RECORD, /* without crossing */
+    RETAINED_WAIT,   /* ask for another replay once the target is read */
+    RETAINED_RESEND  /* the broker has gone back to an older value of ours */
+};
+
+int retained_is_replay(const struct retained_facts *f);
+enum retained_action retained_decide(const struct retained_facts *f);
+
+#endif

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT */
+#include "bridge/store.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "engine/postbag.h"
+
+/* For the write lock.  Paho may serve no other connection meanwhile, but giving
+ * up costs a reconnect, or a QoS 0 message. */
+enum { WAIT_MS = 2000 };
+
+static int open_database(struct store *s, const struct postbag_config *c)
+{
+    int err =
+        s->nap == NULL ? c->port->wake_new(c->port->ctx, &s->nap) : POSTBAG_OK;
+
+    if (err != POSTBAG_OK)
+        return store_no_memory(s);
+    err = postbag__db_open_backed(&s->db, c->port, c->db_path,
+        DB_WRITE | POSTBAG__TRAITS(c), DB_FULL, WAIT_MS);
+    /* Checking a message's headers takes small temporary tables.  Each would
+     * allocate and free a page cache of 85 KiB. */
+    return err == POSTBAG_OK
+               ? postbag__exec(&s->db, "PRAGMA temp_store = MEMORY")
+               : err;
+}
+
+static int open_writer(struct store *s, struct postbag *engine)
+{
+    const struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .db = s->db.handle,
+        .port = s->lock.port,
+        .engine = engine,
+        .begin_timeout_ms = WAIT_MS,
+        .allow_no_busy_timeout = 1};
+
+    postbag_writer_close(s->writer);
+    s->writer = NULL;
+    return postbag_writer_open(&s->writer, &config, &s->db.fault);
+}
+
+int store_attach(struct store *s, struct postbag *engine)
+{
+    const struct postbag_config *c = &engine->config;
+    struct store_options *o = &s->options;
+    int err = s->db.handle == NULL ? open_database(s, c) : POSTBAG_OK;
+
+    o->is_raw = strcmp(c->envelope, "raw") == 0;
+    o->retries = (struct postbag_put_off){.struct_size = sizeof(o->retries),
+        .retry_base_ms = c->retry_base_ms,
+        .retry_cap_ms = c->retry_cap_ms,
+        .max_attempts = c->max_attempts};
+    (void)snprintf(o->dest, sizeof(o->dest), "%s", c->dest);
+    (void)snprintf(
+        o->health_topic, sizeof(o->health_topic), "%s", c->health_topic);
+    (void)snprintf(
+        o->receipt_topic, sizeof(o->receipt_topic), "%s", c->receipt_topic);
+    if (err == POSTBAG_OK)
+        err = open_writer(s, engine);
+    return err == POSTBAG_OK ? store_read_stream(s) : err;
+}
+
+void store_close(struct store *s)
+{
+    postbag_writer_close(s->writer);
+    for (int i = 0; i < STORE_STATEMENTS; i++)
+        postbag__finalize(&s->statements[i]);
+    postbag__db_close(&s->db);
+    if (s->nap != NULL)
+        s->lock.port->wake_free(s->lock.port->ctx, s->nap);
+}
+
+int store_read_stream(struct store *s)
+{
+    struct stmt row;
+    int found = POSTBAG__SELECT(&s->db, &row,
+        "SELECT lower(hex(value)) FROM outbox_meta WHERE key = ?1",
+        SQL_TEXT("stream"));
+
+    if (found == 1 && strlen(postbag__col_string(&row, 0)) == STREAM_DIGITS)
+        memcpy(s->stream, postbag__col_string(&row, 0), STREAM_DIGITS);
+    postbag__finalize(&row);
+    return found < 0 ? found : POSTBAG_OK;
+}
+
+/* If that fails, store_begin tries again. */
+void store_detach(struct store *s)
+{
+    if (s->db.handle != NULL)
+        (void)open_writer(s, NULL);
+}
+
+int store_is_relay_topic(const struct store *s, const char *topic)
+{
+    size_t len = strlen(s->options.receipt_topic);
+
+    if (strcmp(topic, s->options.health_topic) == 0)
+        return 1;
+    return len > 0 && strncmp(topic, s->options.receipt_topic, len) == 0 &&
+           (strcmp(topic + len, "/ask") == 0 ||
+               strcmp(topic + len, "/answer") == 0);
+}
+
+int store_explain(struct store *s, int err)
+{
+    if (err != POSTBAG_OK)
+        s->db.fault = *postbag_writer_fault(s->writer);
+    return err;
+}
+
+int store_begin(struct store *s)
+{
+    int err = s->writer == NULL ? open_writer(s, NULL) : POSTBAG_OK;
+
+    return err == POSTBAG_OK ? store_explain(s, postbag_begin(s->writer)) : err;
+}
+
+int store_end(struct store *s, int err)
+{
+    if (err == POSTBAG_OK)
+        err = store_explain(s, postbag_commit(s->writer));
+    if (err != POSTBAG_OK && s->writer != NULL)
+        postbag_rollback(s->writer);
+    return err;
+}
+
+int store_no_memory(struct store *s)
+{
+    return postbag__fail(&s->db.fault, POSTBAG_ENOMEM, "out of memory");
+}
+
+struct stmt *store_statement(struct store *s, const char *sql)
+{
+    int i = 0;
+
+    while (i < STORE_STATEMENTS - 1 && s->sql[i] != NULL && s->sql[i] != sql)
+        i++;
+    if (s->sql[i] != sql) {
+        postbag__finalize(&s->statements[i]);
+        s->sql[i] = sql;
+        s->statements[i] = (struct stmt){.db = &s->db, .shelved = sql};
+    }
+    return &s->statements[i];
+}
+
+int store_integer(struct store *s, const char *sql, int64_t *out)
+{
+    struct stmt *row = store_statement(s, sql);
+    int err = postbag__only_row(row);
+
+    if (err == POSTBAG_OK)
+        *out = postbag__col_i64(row, 0);
+    postbag__reset(row);
+    return err;
+}

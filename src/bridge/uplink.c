@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: MIT */
+#include "bridge/uplink.h"
+
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "engine/postbag.h"
+
+/* state_topic has the size of that in the uplink, or is NULL. */
+static struct uplink_needs read_needs(const struct uplink *u, char *state_topic)
+{
+    struct uplink_needs n = {0};
+
+    lock_take(&u->ctx->routes.lock);
+    for (const struct route *r = u->ctx->routes.first; r != NULL; r = r->next) {
+        const struct route_options *o = &r->options;
+
+        for (const struct rule *rule = o->rules.list;
+             rule < o->rules.list + o->rules.count; rule++) {
+            int is_transient = o->drop_qos0 && rule->is_qos0;
+
+            n.has_transient |= is_transient && rule->is_source[LOCAL];
+            n.has_way_in |= rule->is_source[REMOTE];
+            if (rule->is_source[REMOTE])
+                n.digest += hash_text(
+                    HASH_START + (unsigned)is_transient, rule->filter[REMOTE]);
+        }
+        if (o->state_topic[REMOTE] != NULL)
+            n.digest += hash_text(0, o->state_topic[REMOTE]);
+        if (o->state_topic[REMOTE] != NULL && state_topic != NULL)
+            (void)snprintf(state_topic, sizeof(u->state_topic), "%s",
+                o->state_topic[REMOTE]);
+    }
+    lock_give(&u->ctx->routes.lock);
+    n.is_active = u->has_store;
+    n.digest += (unsigned)n.has_transient;
+    return n;
+}
+
+static void set_options(struct uplink *u, struct link_options *o)
+{
+    uint64_t digest = u->current.digest;
+
+    if (o->will_topic == u->state_topic)
+        o->will_topic = NULL;
+    u->state_topic[0] = '\0';
+    u->current = read_needs(u, u->state_topic);
+    u->endpoint.subscriptions.is_announced &= digest == u->current.digest;
+    u->endpoint.window =
+        u->current.has_transient ? DIRECT_WINDOW : u->state_topic[0] != '\0';
+    if (u->state_topic[0] != '\0') {
+        o->will_topic = u->state_topic;
+        o->will_payload = "0";
+    }
+    if (u->engine->out.receive != NULL) /* the commands have their session */
+        return;
+    o->session_expiry_s =
+        u->current.has_way_in ? u->engine->ctx.config->session_expiry_s : 0;
+    o->receive_max = u->current.has_way_in ? RECEIVE_MAX : 0;
+}
+
+static void observe(void *arg, enum link_phase phase)
+{
+    struct uplink *u = arg;
+    struct bridge_context *ctx = u->ctx;
+    struct connection *c = &u->engine->out;
+
+    if (phase == LINK_OPENING)
+        set_options(u, &c->link.options);
+    /* A connection from before a reload may lack the session: record nothing. */
+    else if (!u->current.has_way_in && read_needs(u, NULL).has_way_in)
+        u->endpoint.prepared = c->link.generation;
+    /* Commands are acknowledged at once, which deferred PUBACKs would delay. */
+    if (u->current.is_active)
+        endpoint_observe(
+            &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
+    if (phase == LINK_OPENED && u->state_topic[0] != '\0')
+        (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
+    ctx->remote.is_up = phase == LINK_OPENED;
+    lock_take(&ctx->routes.lock);
+    for (struct route *r = ctx->routes.first; r != NULL; r = r->next)
+        wake_link(ctx, r);
+    lock_give(&ctx->routes.lock);
+}
+
+static int claims(void *arg, const struct postbag_frame *f)
+{
+    const struct uplink *u = arg;
+
+    lock_take(&u->ctx->routes.lock);
+    unsigned count =
+        routes_count(&u->ctx->routes, NULL, REMOTE, RULE_MATCHES, f->topic);
+    lock_give(&u->ctx->routes.lock);
+    return u->current.has_way_in && count > 0;
+}
+
+static int receive(void *arg, const struct postbag_frame *f, int is_claimed)
+{
+    struct intake *in = &((struct uplink *)arg)->endpoint.reader.intake;
+
+    return is_claimed || (in->defers_pubacks && in->transport->ops->arrived_qos(
+                                                    in->transport) == 1)
+               ? intake_accept(in, f)
+               : POSTBAG_OK;
+}
+
+static void settled(void *arg, uint32_t token, int err, int reason)
+{
+    endpoint_settled(&((struct uplink *)arg)->endpoint, token, err, reason);
+}
+
+static int64_t step(void *arg, int64_t now_us)
+{
+    struct uplink *u = arg;
+    struct link *l = &u->engine->out.link;
+    const struct reader *r = &u->endpoint.reader;
+    int is_up = l->state == LINK_UP && !l->is_leaving;
+
+    if ((atomic_exchange(&u->may_differ, 0) ||
+            u->engine->out.change == LINK_CAME_UP) &&
+        l->state != LINK_WAITING &&
+        read_needs(u, NULL).digest != u->current.digest) {
+        postbag__link_note_renewal(l);
+        return now_us;
+    }
+    if (is_up && r->has_room && r->intake.is_refusing) {
+        postbag__link_note_renewal(l);
+        return now_us;
+    }
+    return u->current.is_active ? endpoint_step(&u->endpoint, now_us, 0)
+                                : INT64_MAX;
+}
+
+void uplink_attach(struct uplink *u, struct postbag *engine)
+{
+    static const struct subscriber subscriber = {
+        claims, receive, settled, step};
+    struct connection *c = &engine->engine.out;
+
+    u->engine = &engine->engine;
+    u->endpoint.subscriptions.filters.link = &c->link;
+    (void)snprintf(u->endpoint.session, sizeof(u->endpoint.session), "%s",
+        engine->config.dest);
+    c->subscriber = &subscriber;
+    c->link.observe = observe;
+    c->link.observer = u;
+}
+
+void uplink_follow_routes(struct uplink *u)
+{
+    u->may_differ = 1;
+    host_wake(&u->ctx->host);
+}
