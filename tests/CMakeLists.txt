@@ -47,7 +47,7 @@ set(POSTBAG_TEST_FOLDERS
   unit contract/port contract/process contract/transport contract/app
   integration integration/cli integration/clients integration/consumers
   integration/backend checker
-  fault/crash fault/kernel fault/sim fault/stress fault/torture
+  fault/bridge fault/crash fault/kernel fault/sim fault/stress fault/torture
   fuzz compat package package/cross bench lint lint/docs
   CACHE STRING "Folders of tests/ that are built")
 foreach(dir ${POSTBAG_TEST_FOLDERS})

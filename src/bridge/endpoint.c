@@ -96,7 +96,7 @@ static void closed(struct endpoint *e, struct link *l, struct peer *peer)
     if (l->up_generation == l->generation)
         (void)prepare_session(e, &l->up_info);
     store_lock(&s->ctx->store);
-    replay_reset(&peer->replay);
+    replay_reset(&peer->replay, e->reader.is_replay_over);
     peer->is_read = 0;
     store_unlock(&s->ctx->store);
 }

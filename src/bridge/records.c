@@ -507,6 +507,24 @@ int records_sweep(
     return result;
 }
 
+#define LIST_KEY "'forward-brokers/' || ?1"
+
+static int save_list(struct store *s, const char *list)
+{
+    int err = POSTBAG__FIND(&s->db, NULL,
+        "SELECT 1 WHERE ?2 IS NOT"
+        " (SELECT value FROM outbox_meta WHERE key = " LIST_KEY ")",
+        SQL_TEXT(s->options.dest), SQL_TEXT(list));
+
+    if (err != 1)
+        return err;
+    err = store_begin(s);
+    if (err == POSTBAG_OK)
+        err = POSTBAG__RUN(&s->db, UPSERT(LIST_KEY, "?2"),
+            SQL_TEXT(s->options.dest), SQL_TEXT(list));
+    return store_end(s, err);
+}
+
 /* Another destination's relay may have sections too, so each lists its own. */
 static int list_brokers(struct bridge_context *ctx)
 {
@@ -522,15 +540,11 @@ static int list_brokers(struct bridge_context *ctx)
 
         postbag__arena_append(&list, local.text + strlen(PREFIX), HASH_DIGITS);
     }
-    int err = list.err != POSTBAG_OK ? store_no_memory(s) : store_begin(s);
-    if (err == POSTBAG_OK) /* an equal value writes no page */
-        err = POSTBAG__RUN(&s->db,
-            ctx->routes.first != NULL
-                ? UPSERT("'forward-brokers/' || ?1", "?2") " WHERE value <> ?2"
-                : DELETE_SQL " WHERE key = 'forward-brokers/' || ?1 || ?2",
-            SQL_TEXT(s->options.dest), SQL_TEXT(postbag__arena_at(&list, at)));
+    int err = list.err != POSTBAG_OK
+                  ? store_no_memory(s)
+                  : save_list(s, postbag__arena_at(&list, at));
     postbag__arena_free(&list);
-    return store_end(s, err);
+    return err;
 }
 
 int records_sweep_orphans(struct bridge_context *ctx)

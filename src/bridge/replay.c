@@ -76,10 +76,12 @@ void replay_drop_list(struct replay *r)
     r->is_complete = 0;
 }
 
-void replay_reset(struct replay *r)
+void replay_reset(struct replay *r, int is_over)
 {
     replay_drop_list(r);
-    *r = (struct replay){.was_marked = r->was_marked, .active_us = INT64_MAX};
+    *r = (struct replay){.was_marked = r->was_marked,
+        .was_cut = r->asked_us != 0 ? !is_over : r->was_cut,
+        .active_us = INT64_MAX};
 }
 
 void replay_asked(struct replay *r, int64_t now_us)
@@ -138,6 +140,8 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
         return is_old || f->dup ? ORIGIN_OLD_REPLAY : ORIGIN_REPLAY;
     if (r->omits_ids && r->has_ids && (hints & POSTBAG_HINT_HAS_ID) == 0)
         return ORIGIN_REPLAY;
+    if (f->dup && r->was_cut && !r->was_marked)
+        return ORIGIN_UNSURE;
     if (is_old || !is_open ||
         ((hints & POSTBAG_HINT_NEW_ONLY) != 0 && !r->is_expected))
         return ORIGIN_NEW;

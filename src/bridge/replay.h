@@ -16,6 +16,7 @@
 /* Start with zeros. */
 struct replay {
     int was_marked;         /* ever, by this broker */
+    int was_cut;            /* the last one, so parts of it may come again */
     int has_ids, omits_ids; /* on some messages; on replays */
     int is_expected;        /* a subscription may bring one */
     int has_session;        /* so the broker should still have its values */
@@ -26,8 +27,8 @@ struct replay {
     size_t size, used;
 };
 
-/* Before each connection. */
-void replay_reset(struct replay *r);
+/* Before each connection.  is_over: the last replay was read to its end. */
+void replay_reset(struct replay *r, int is_over);
 /* Around each SUBSCRIBE. */
 void replay_asked(struct replay *r, int64_t now_us);
 void replay_answered(struct replay *r, int64_t now_us, int has_filters);

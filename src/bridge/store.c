@@ -5,11 +5,12 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/write_turn.h"
 #include "engine/postbag.h"
 
 /* For the write lock.  Paho may serve no other connection meanwhile, but giving
  * up costs a reconnect, or a QoS 0 message. */
-enum { WAIT_MS = 2000 };
+enum { WAIT_MS = 2000, TRY_MS = 150 };
 
 static int open_database(struct store *s, const struct postbag_config *c)
 {
@@ -20,6 +21,7 @@ static int open_database(struct store *s, const struct postbag_config *c)
         return store_no_memory(s);
     err = postbag__db_open_backed(&s->db, c->port, c->db_path,
         DB_WRITE | POSTBAG__TRAITS(c), DB_FULL, WAIT_MS);
+    postbag__set_lock_wait(&s->db, TRY_MS);
     /* Checking a message's headers takes small temporary tables.  Each would
      * allocate and free a page cache of 85 KiB. */
     return err == POSTBAG_OK
@@ -110,11 +112,21 @@ int store_explain(struct store *s, int err)
     return err;
 }
 
+/* By the clock, since the connection's own wait stretches on a busy machine. */
 int store_begin(struct store *s)
 {
+    const struct postbag_port *port = s->lock.port;
+    int64_t until_us = port->mono_us(port->ctx) + WAIT_MS * INT64_C(1000);
     int err = s->writer == NULL ? open_writer(s, NULL) : POSTBAG_OK;
+    int tries = WAIT_MS / TRY_MS;
 
-    return err == POSTBAG_OK ? store_explain(s, postbag_begin(s->writer)) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    do
+        err = postbag_begin(s->writer);
+    while (err == POSTBAG_EBUSY && tries-- > 0 &&
+           port->mono_us(port->ctx) < until_us);
+    return store_explain(s, err);
 }
 
 int store_end(struct store *s, int err)

@@ -3,7 +3,6 @@
 records what the relay publishes at the local one."""
 import contextlib
 import os
-import pathlib
 import random
 import signal
 import socket
@@ -110,6 +109,7 @@ class ForwardWorld(SuiteWorld):
                     "client_id": section.name,
                     "mqtt_version": self.plan.versions[LOCAL],
                     "topic": list(section.rules),
+                    "drop_qos0": self.plan.seed % 2,  # spares QoS 1 rules
                     "retain": "yes" if section.retain else "no",
                     "coalesce": "yes" if section.coalesce else "no"}
             if section.exclude:
@@ -198,9 +198,6 @@ class ForwardWorld(SuiteWorld):
                                   for proxy in self.proxies]
         history.no_session_at = [proxy.no_session_at for proxy in self.proxies]
         history.consumed = set(self.consumer.commits())
-        history.was_full = any(
-            b"leaving messages at the local broker" in log.read_bytes()
-            for log in pathlib.Path(self.folder).glob("*.err"))
         history.breaks[REMOTE][:] = self.relay.proxy.closed_at
         return model.View(history)
 

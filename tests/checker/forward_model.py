@@ -52,7 +52,6 @@ class History:
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
     local_closings: list = field(default_factory=list)  # for any reason
-    was_full: bool = False  # the relay left messages at the local broker
 
 
 class View:
@@ -103,9 +102,8 @@ class View:
 
     def may_return(self, one, side, topic):
         """From there.  A broker's value also wins if the relay expects another
-        one, as after a change on both sides, or if its replay had to wait for
-        room.  And a message has no mark against a rule that was absent when it
-        arrived."""
+        one, as after a change on both sides.  And a message has no mark
+        against a rule that was absent when it arrived."""
         takers = {tuple(crossing.section.name
                         for crossing in crossings(sections, side, topic))
                   for sections in self.configs_from(one)}
@@ -113,7 +111,6 @@ class View:
             return True
         return self.is_forgotten(one) or one.retain and (
             (side, topic) in self.written
-            or side == LOCAL and self.history.was_full
             or side == REMOTE and topic in self.stale)
 
     def allowed(self, one):
@@ -253,27 +250,14 @@ def repeated(view):
             yield f"{one} was sent {len(sends)} times to {topic}"
 
 
-def waits_in_vain(view, remote_topic, local_topic):
-    """A dropped local value has precedence over the remote one, even after a
-    reload that keeps it from being sent again."""
-    history = view.history
-    is_retained = [any(crossing.section.retain for crossing
-                       in crossings(sections, LOCAL, local_topic))
-                   for _, sections in history.configs]
-    return any(is_retained) and not is_retained[-1] and any(
-        loss.lo <= row.seq <= loss.hi for loss in history.outbox.losses
-        for row in history.outbox.rows if row.topic == remote_topic)
-
-
-def was_replaced_locally(view, payload, local_topic, local_payload):
-    """A remote value crossed, and a local program replaced it.  With
-    `retain = no` the remote broker keeps it, unchanged."""
-    newer = view.by_payload.get(local_payload)
-    return (newer and newer.side == LOCAL
-            and view.has_arrived(LOCAL, local_topic, payload)
-            and any(not crossing.section.retain
-                    for sections in view.configs_from(newer)
-                    for crossing in crossings(sections, LOCAL, local_topic)))
+def stays_local(view, local_topic, local_payload):
+    """A local program's value that no rule retains remotely, as with
+    `retain = no`.  A replay has no time, so it must not replace that."""
+    one = view.by_payload.get(local_payload)
+    _, sections = view.history.configs[-1]
+    return one and one.side == LOCAL and not any(
+        crossing.section.retain and crossings(sections, REMOTE, crossing.topic)
+        for crossing in crossings(sections, LOCAL, local_topic))
 
 
 @rule("F4", "a retained value differs between the brokers")
@@ -300,16 +284,13 @@ def diverged(view, values):
                         not section.retain or other in exempt
                         or history.wipes[REMOTE] and not always_has_way_in):
                     continue
-                if side == REMOTE and (topic in exempt
-                                       or waits_in_vain(view, topic, other)):
-                    continue
-                # A new rule finds only the copy that the way in has put back.
+                # The copy that the way in has put back would be an echo.
                 if side == LOCAL and other not in view.owed(one) \
                         and view.has_arrived(LOCAL, topic, payload):
                     continue
                 there = values[1 - side].get(other)
-                if side == REMOTE and was_replaced_locally(view, payload,
-                                                           other, there):
+                if side == REMOTE and (topic in exempt
+                                       or stays_local(view, other, there)):
                     continue
                 if there != payload:
                     yield (f"{one}, but {SIDES[1 - side]} {other} has"

@@ -23,6 +23,8 @@ if(TARGET postbag_cli)
     $<TARGET_OBJECTS:postbag_cli> $<TARGET_OBJECTS:postbag_cli_parts>
     $<TARGET_OBJECTS:postbag_linux>
     $<TARGET_OBJECTS:postbag_paho>)
+  lint_test(lint_bridge_calls ${here}/calls ${CMAKE_NM} core
+    $<TARGET_OBJECTS:postbag_bridge> $<TARGET_OBJECTS:postbag>)
   lint_test(board_conf ${here}/board_conf $<TARGET_FILE:postbag_cli>)
 endif()
 postbag_label(quick lint_structure lint_licence lint_core_calls lint_other_calls

@@ -1,0 +1,349 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The real bridge, engine and SQLite between two mock brokers, on a simulated
+ * clock.  Each life of the relay is a child process, and a crash ends it.
+ *
+ * An episode alternates storms and calms.  A topic has one writer during a storm,
+ * so its newest value is always known.  POSTBAG_TRACE=1 prints the events.
+ */
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/lesser.h"
+#include "base/mem.h"
+#include "bridge/bridge.h"
+#include "engine/postbag.h"
+#include "mock_broker.h"
+#include "seed.h"
+#include "sim_port.h"
+#include "tempdb.h"
+#include "unit.h"
+
+enum {
+    STORMS = 3,
+    STORM_EVENTS = 50,
+    SERIALS = 2048,
+    FIRST_TWO_WAY = 2,
+    CRASHED = 99
+};
+
+/* What survives a crash. */
+static struct world {
+    uint64_t random;
+    struct sim_port sim;
+    struct tempdb db;
+    struct mock_broker brokers[2];
+    int event, is_stormy, is_small;
+    uint32_t reloads;
+    int serial, sends;
+    int restored_upto; /* these may return, to a broker that has lost them */
+    struct {
+        int side, is_owed;
+    } published[SERIALS];
+    int writer[TOPICS], newest[TOPICS];
+} * w;
+
+static struct postbag *engine;
+static struct bridge *bridge;
+static int is_traced;
+
+#define TRACE(format, ...) \
+    (void)(is_traced && fprintf(stderr, "%lld " format "\n", \
+                            (long long)w->sim.mono_us / 1000, __VA_ARGS__))
+
+static void require(int is_true, const char *rule, int number)
+{
+    if (is_true)
+        return;
+    (void)fprintf(stderr, "event %d: %s %d\n", w->event, rule, number);
+    _exit(1);
+}
+
+static unsigned below(unsigned limit)
+{
+    w->random = w->random * UINT64_C(6364136223846793005) + 1;
+    return (unsigned)(w->random >> 33) % limit;
+}
+
+static void maybe_crash(void)
+{
+    if (w->is_stormy && below(40) == 0)
+        _exit(CRASHED);
+}
+
+static int judge(struct mock_broker *b, const struct message *m)
+{
+    int side = (int)(b - w->brokers);
+    int reason = w->is_stormy && below(6) == 0 ? 0x80 : 0;
+
+    TRACE("relay to %d: #%d %s retain %u, answer %d", side, m->serial,
+        topic_names[m->topic], m->retain, reason);
+    require(
+        w->published[m->serial].side != side || m->serial <= w->restored_upto,
+        "returned to its own broker: message", m->serial);
+    require(!m->retain || w->writer[m->topic] != side ||
+                m->value == w->newest[m->topic],
+        "a newer value was undone by message", m->serial);
+    w->published[m->serial].is_owed &= reason != 0;
+    w->sends++;
+    return reason;
+}
+
+/* ---- the relay ---- */
+
+static void log_line(void *ctx, const struct postbag_log_line *line)
+{
+    (void)ctx;
+    TRACE("%s", line->text);
+}
+
+static void open_engine(void)
+{
+    const struct postbag_config c = {.struct_size = sizeof(c),
+        .db_path = w->db.path,
+        .run_dir = w->db.folder,
+        .port = &w->sim.port,
+        .transport = mock_transport(&w->brokers[REMOTE]),
+        .log = log_line,
+        .start_jitter_ms = 1,
+        .reconnect_base_ms = 100,
+        .reconnect_cap_ms = 1000,
+        .retry_base_ms = 200,
+        .retry_cap_ms = 1000,
+        .max_attempts = 1000,
+        .max_rows = w->is_small ? 8 : 0,
+        .inbox_max_rows = w->is_small ? 4 : 0};
+    struct postbag_fault why = {0};
+    int err = postbag_open(&engine, &c, &why);
+
+    if (err == POSTBAG_OK)
+        err = bridge_attach(bridge, engine, "remote", &why);
+    require(err == POSTBAG_OK, why.text, err);
+}
+
+static void close_engine(void)
+{
+    require(postbag_stop(engine, 0) != POSTBAG_ESTATE, "stop", 0);
+    bridge_detach(bridge);
+    postbag_close(engine);
+}
+
+static void configure(void)
+{
+    static const char *const filters[] = {"up/#", "down/#", "set/#"};
+    struct route_options o = {.name = "site",
+        .digest = ++w->reloads,
+        .retain = 1,
+        .priority = below(2),
+        .topic_as_key = below(2),
+        .rules = {.list = postbag__alloc(3 * sizeof(struct rule)), .count = 3}};
+    struct postbag_fault why;
+
+    for (int i = 0; i < 3; i++)
+        o.rules.list[i] = (struct rule){.is_source = {i != 1, i != 0},
+            .prefix = {postbag__copy(""), postbag__copy("")},
+            .filter = {postbag__copy(filters[i]), postbag__copy(filters[i])}};
+    TRACE("configured with priority %u", o.priority);
+    assert_ok(bridge_configure(bridge, &o, 1, &why));
+    assert_ok(bridge_start_section(
+        bridge, "site", mock_transport(&w->brokers[LOCAL]), "site"));
+}
+
+static void run_ms(int64_t ms)
+{
+    int64_t end_us = w->sim.mono_us + ms * 1000;
+
+    while (w->sim.mono_us < end_us) {
+        int64_t next_us;
+
+        w->sim.is_woken = 0;
+        int is_busy = mock_step(&w->brokers[LOCAL], 1 + below(4));
+        is_busy |= mock_step(&w->brokers[REMOTE], 1 + below(4));
+        assert_ok(postbag_step(engine, &next_us));
+        engine->is_owner = engine->engine.lease.is_owner;
+        next_us = lesser(lesser(next_us, end_us), bridge_step(bridge));
+        for (int side = LOCAL; side <= REMOTE; side++)
+            is_busy |= mock_step(&w->brokers[side], 0);
+        sim_pass_ms(
+            &w->sim, is_busy || w->sim.is_woken || next_us < w->sim.mono_us
+                         ? 10
+                         : (next_us - w->sim.mono_us) / 1000 + 1);
+    }
+}
+
+/* ---- events ---- */
+
+enum { NEW_VALUE = -1 };
+
+static void publish(int topic, int value, unsigned retain, int is_kept)
+{
+    int side = w->writer[topic];
+    int serial = ++w->serial;
+    const struct message m = {.serial = serial,
+        .topic = topic,
+        .value = value == NEW_VALUE ? serial : value,
+        .retain = retain};
+
+    TRACE("program at %d: #%d %s = %d, retain %u, kept %d", side, serial,
+        topic_names[topic], m.value, retain, is_kept);
+    w->published[serial].side = side;
+    w->published[serial].is_owed = is_kept;
+    if (retain)
+        w->newest[topic] = m.value;
+    mock_publish(&w->brokers[side], m, is_kept);
+}
+
+static void storm_event(void)
+{
+    int topic = (int)below(TOPICS);
+    struct mock_broker *b = &w->brokers[w->writer[topic]];
+    unsigned kind = below(40);
+
+    if (kind < 24) {
+        for (unsigned n = below(3); n < 3; n++)
+            publish(topic, below(5) == 0 ? 0 : NEW_VALUE, below(5) != 0, 1);
+    } else if (kind < 29) {
+        if (b->is_unreachable && b->habit != HAS_NO_IDS)
+            publish(topic, NEW_VALUE, 1, 0);
+    } else if (kind < 37) {
+        mock_cut(b);
+        b->is_unreachable = below(2) == 0;
+    } else if (kind < 39) {
+        configure();
+    } else {
+        bridge_expect_restart(bridge);
+        close_engine();
+        open_engine();
+    }
+    run_ms(below(4) == 0 ? below(3000) : below(60));
+    maybe_crash();
+}
+
+static void settle(void)
+{
+    w->brokers[LOCAL].is_unreachable = w->brokers[REMOTE].is_unreachable = 0;
+    for (int sends = -1, n = 0; sends != w->sends; n++) {
+        require(n < 20, "no rest; sends:", sends);
+        sends = w->sends;
+        run_ms(20000);
+    }
+    for (int serial = 1; serial <= w->serial; serial++)
+        require(!w->published[serial].is_owed, "lost: message", serial);
+    for (int i = 0; i < 2 * TOPICS; i++)
+        require(w->brokers[i % 2].retained[i / 2].value == w->newest[i / 2],
+            "a broker lacks the newest value of topic", i / 2);
+}
+
+/* Meanwhile a value changes at one of the brokers. */
+static void lose_session(int side)
+{
+    struct mock_broker *b = &w->brokers[side];
+    int topic = FIRST_TWO_WAY + (int)below(TOPICS - FIRST_TWO_WAY);
+
+    TRACE("broker %d loses the session", side);
+    mock_lose_session(b);
+    if (w->brokers[1 - side].habit != HAS_NO_IDS && below(2) == 0) {
+        memset(b->retained, 0, sizeof(b->retained));
+        w->restored_upto = w->serial;
+        publish(side, NEW_VALUE, 1, 0); /* its one-way topic */
+    }
+    publish(topic, NEW_VALUE, 1, w->writer[topic] != side);
+}
+
+static void calm(void)
+{
+    settle();
+    for (int topic = 0; topic < TOPICS; topic++) {
+        w->writer[topic] = topic < FIRST_TWO_WAY ? topic : (int)below(2);
+        if (below(3) == 0) /* equal, but new */
+            publish(topic, w->newest[topic], 1, 1);
+    }
+    settle();
+    int sends = w->sends;
+    mock_cut(&w->brokers[below(2)]);
+    settle();
+    require(w->sends == sends,
+        "unchanged values that a reconnect sent:", w->sends - sends);
+    if (below(2) == 0)
+        lose_session((int)below(2));
+    settle();
+}
+
+static void live(void)
+{
+    bridge = bridge_new(&w->sim.port, (struct log){log_line, NULL});
+    TRACE("start with habits %d and %d", w->brokers[0].habit,
+        w->brokers[1].habit);
+    open_engine();
+    configure();
+    while (w->event <= STORMS * STORM_EVENTS) {
+        w->is_stormy = w->event++ % STORM_EVENTS != 0;
+        (w->is_stormy ? storm_event : calm)();
+    }
+    for (int topic = 0; topic < TOPICS; topic++)
+        publish(topic, 0, 1, 1);
+    settle();
+    int left = (int)sql_get(engine->engine.db.handle,
+        "SELECT count(*) FROM outbox_meta WHERE key GLOB 'forward-retained/*'");
+    require(left == 0, "records that outlive their values:", left);
+    bridge_stop(bridge);
+    close_engine();
+    bridge_free(bridge);
+}
+
+static int passes(uint64_t seed)
+{
+    int status;
+
+    memset(w, 0, sizeof(*w));
+    w->random = seed * UINT64_C(0x9e3779b97f4a7c15);
+    w->is_small = below(4) == 0;
+    sim_port_init(&w->sim);
+    tempdb_make(&w->db);
+    for (int side = LOCAL; side <= REMOTE; side++) {
+        w->brokers[side].habit = (enum habit)((seed >> 2 * side) % HABITS);
+        w->brokers[side].judge = judge;
+        w->brokers[side].before_puback = maybe_crash;
+    }
+    w->brokers[REMOTE].ignores_no_local = below(2) == 0;
+    do {
+        (void)fflush(NULL);
+        if (fork() == 0) {
+            (void)setenv("CMOCKA_TEST_ABORT", "1", 1);
+            live();
+            exit(0);
+        }
+        assert_true(wait(&status) > 0);
+    } while (WIFEXITED(status) && WEXITSTATUS(status) == CRASHED);
+    tempdb_remove(&w->db);
+    if (status != 0)
+        (void)fprintf(stderr, "repeat with POSTBAG_SEED=%" PRIu64 "\n", seed);
+    return status == 0;
+}
+
+/* Any 16 seeds in a row have each pair of habits. */
+static void test_episodes(void **state)
+{
+    uint64_t first = test_seed();
+    unsigned count = is_traced                         ? 1
+                     : getenv("POSTBAG_PROVE") != NULL ? 1000
+                                                       : 16;
+    int failed = 0;
+
+    (void)state;
+    w = mmap(NULL, sizeof(*w), PROT_READ | PROT_WRITE,
+        MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    assert_true(w != MAP_FAILED);
+    for (unsigned i = 0; i < count; i++)
+        failed += !passes(first + i);
+    assert_int_equal(failed, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_episodes)};
+
+    is_traced = getenv("POSTBAG_TRACE") != NULL;
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
