@@ -12,7 +12,7 @@
 #include "postbag/transport.h"
 
 /* Each token is the first of a window.  Only a state is retained. */
-enum { DIRECT_WINDOW = 32, DIRECT_TOKEN = 1024, DIRECT_STATE_TOKEN = 2048 };
+enum { DIRECT_WINDOW = 32, DIRECT_TOKEN = 0x1000, DIRECT_STATE_TOKEN = 0x1800 };
 
 struct direct {
     struct lock lock; /* guards these */

@@ -210,8 +210,9 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
         f->is_awaited = has_unrecorded_row(ctx, c, fate);
     if (fate < 0 || f->is_awaited < 0)
         return fate < 0 ? fate : f->is_awaited;
+    int has_its_own = r.exists && (to == LOCAL) == (r.carrier > 0);
     if (!routes_take(&ctx->routes, c->route, to, c->topic[to]) ||
-        (f->value != VALUE_SAME && !r.exists && !stays_local))
+        (f->value != VALUE_SAME && !has_its_own && !stays_local))
         return POSTBAG_OK;
     if (!peer->is_read)
         f->target = TARGET_UNREAD;

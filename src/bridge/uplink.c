@@ -6,6 +6,8 @@
 #include "base/hash.h"
 #include "engine/postbag.h"
 
+_Static_assert((int)DIRECT_TOKEN == (int)SUBSCRIBER_TOKEN, "tokens");
+
 /* state_topic has the size of that in the uplink, or is NULL. */
 static struct uplink_needs read_needs(const struct uplink *u, char *state_topic)
 {

@@ -57,7 +57,7 @@ static void on_settled(
 
     if (c->results == NULL)
         return;
-    if (c->subscriber != NULL && token < SUBSCRIBER_TOKENS) {
+    if (c->subscriber != NULL && token / SUBSCRIBER_TOKEN == 1) {
         c->subscriber->settled(c->link.observer, token, err, reason);
         return;
     }

@@ -35,7 +35,7 @@ struct subscriber {
        receive also sees all others, since PUBACKs keep their order. */
     int (*claims)(void *arg, const struct postbag_frame *f);
     int (*receive)(void *arg, const struct postbag_frame *f, int is_claimed);
-    /* For its own sends, whose tokens are below SUBSCRIBER_TOKENS. */
+    /* For its own sends, with tokens from SUBSCRIBER_TOKEN to below twice that. */
     void (*settled)(void *arg, uint32_t token, int err, int reason);
     /* After each step of the link.  Returns when to call again. */
     int64_t (*step)(void *arg, int64_t now_us);
@@ -45,7 +45,7 @@ enum {
     /* FlashMQ queues no more than this for us.  What we cannot store
        yet waits in TCP's buffers and not in our memory. */
     RECEIVE_MAX = 512,
-    SUBSCRIBER_TOKENS = 1 << 16
+    SUBSCRIBER_TOKEN = 0x1000
 };
 
 struct connection {

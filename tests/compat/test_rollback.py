@@ -272,6 +272,33 @@ class Forwarding(Case):
         finish(relay)
 
 
+class RetainedValues(Case):
+    def test_each_release_reads_the_records_of_the_other(self):
+        self.begin()
+        local = self.broker(name="local")
+        self.options = {"sections": "[forward site]\n"
+                        f"uri = {local.uri()}\ntopic = t/# both"}
+        brokers = (local, self.mosquitto)
+        seen = [self.subscriber(broker, name=f"reader{side}", topic="t/#")
+                for side, broker in enumerate(brokers)]
+        self.publish(local, "t/same", "same", "-r")
+        self.publish(self.mosquitto, "t/also", "also", "-r")
+        for turn, command in enumerate((self.old, rig.COMMAND) * 2):
+            # Only the comparison finds a value with QoS 0.
+            self.publish(brokers[turn // 2], "t/set", f"missed{turn}", "-r",
+                         "-q", "0")
+            relay = self.start(command)
+            relay.wait_err("subscribed to", 2)
+            seen[1 - turn // 2].wait_payload(f"missed{turn}")
+            for side, broker in enumerate(brokers):
+                self.publish(broker, "t/set", f"live{turn}{side}", "-r")
+                seen[1 - side].wait_payload(f"live{turn}{side}")
+            self.db.wait_drained()
+            self.assertEqual(relay.end(), 0, relay.err())
+        for reader in seen:
+            self.assertCountEqual(reader.payloads(), set(seen[0].payloads()))
+
+
 class Forwarding020(Forwarding):
     """It has only the way out."""
     version = "0.2.0"

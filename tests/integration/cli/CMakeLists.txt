@@ -26,6 +26,7 @@ endforeach()
 set_tests_properties(cli_forward_kill cli_forward_rules PROPERTIES TIMEOUT 1800)
 postbag_label(quick cli_commands cli_config cli_status cli_relay_once cli_check)
 postbag_label(slow_asan cli_commands cli_relay_once cli_check)
+postbag_label(threads cli_forward_reload cli_forward_settings)
 postbag_label(prove cli_relay_several cli_relay_locked)
 
 # The configuration reader by itself.

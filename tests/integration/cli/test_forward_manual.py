@@ -82,6 +82,11 @@ class Manual(TwoWayCase):
         self.assertEqual(self.site.take_news()[-3:], [
             ("gateway/uplink", "1", 1), ("commands/a", "down", 0),
             ("settings/a", "down", 0)])
+        large = "x" * (1 << 20)
+        self.site.send("sensors/large", large)
+        self.cloud.until(large)
+        self.cloud.send("gw/7/commands/large", large)
+        self.site.until(large)
         self.assert_check(0)
 
     def test_the_dashboard_sees_current_values_while_a_backlog_drains(self):

@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: MIT
+"""A proxy gives mosquitto the habits of other brokers."""
+import unittest
+
+from forwarding import LONG, Link, TwoWayCase, user
+from harness import need, wait_for
+
+from mqttwire import PUBLISH, SUBSCRIBE, Reader, packet, varint
+
+IDENTIFIER, RECEIVE_MAXIMUM, NO_LOCAL = 0x0b, 0x21, 4
+RULES = ('heat both 1 "" gw/', 'mode in 1 "" gw/')
+
+
+class Habits(Link):
+    rename = None  # the Subscription Identifier; to 0: omit it
+    ignores_no_local = False
+
+    def from_client(self, link, first, body):
+        if first >> 4 == SUBSCRIBE and self.ignores_no_local:
+            link.up.put(packet(SUBSCRIBE, 2,
+                               body[:-1] + bytes([body[-1] & ~NO_LOCAL])))
+            return True
+        return super().from_client(link, first, body)
+
+    def from_broker(self, link, first, body):
+        if first >> 4 == PUBLISH and self.rename:
+            old = dict(Reader(body).publish(first)[2]).get(IDENTIFIER, 0)
+            new = self.rename(old)
+            reader = Reader(body)
+            reader.bytes()
+            reader.take(2 if first & 6 else 0)
+            head = body[:reader.at]
+            properties = reader.take(reader.varint()).replace(
+                b"\x0b" + varint(old), b"\x0b" + varint(new) if new else b"")
+            body = head + varint(len(properties)) + properties + reader.rest()
+        link.down.put(packet(first >> 4, first & 15, bytes(body)))
+        return True
+
+
+class Case(TwoWayCase):
+    def habits(self, broker, **habits):
+        link = Habits(broker)
+        vars(link).update(habits)
+        self.addCleanup(link.close)
+        return link
+
+    def store_offline(self, link, values, retain):
+        self.wait_idle()
+        link.down()
+        stored = self.stored()
+        for value in values:
+            self.site.send("heat", value, retain=retain)
+        wait_for(lambda: self.stored() == stored + len(values), "the backlog")
+
+
+class Replays(Case):
+    def assert_setting_survives(self, rename):
+        self.begin()
+        far = self.habits(self.upstream, rename=rename)
+        self.cloud.send("gw/heat", "18", retain=1)
+        self.cloud.send("gw/mode", "auto", retain=1)
+        self.bridge(*RULES, upstream=far.uri())
+        self.assert_crossed(back=[("heat", "18", 1), ("mode", "auto", 1)])
+        self.store_offline(far, ["22"], 1)
+        far.up()
+        self.assert_crossed(out=[("gw/heat", "22", 1)])
+        self.cloud.send("gw/mode", "auto", retain=1)
+        self.cloud.send("gw/heat", "18", retain=1)
+        self.assert_crossed(back=[("mode", "auto", 1), ("heat", "18", 1)])
+
+    def test_without_an_identifier_as_from_rabbitmq(self):
+        self.assert_setting_survives(lambda n: 0 if n % 2 else n)
+
+    def test_with_the_later_identifier_as_from_emqx(self):
+        self.assert_setting_survives(lambda n: n + n % 2)
+
+    @LONG
+    def test_without_an_identifier_on_any_message(self):
+        self.assert_setting_survives(lambda n: 0)
+
+
+class Echoes(Case):
+    def test_a_remote_broker_that_ignores_no_local(self):
+        self.begin()
+        far = self.habits(self.upstream, ignores_no_local=True)
+        self.bridge(*RULES, '"" out 1 ping test', '"" in 1 pong test',
+                    upstream=far.uri())
+        self.store_offline(far, "112", 0)
+        self.site.send("ping", "?")
+        far.up()
+        self.cloud.until("?")
+        envelope = user(self.cloud.messages[0].user)
+        self.cloud.send("gw/heat", "2")
+        self.cloud.send("gw/mode", "reply", envelope)
+        self.assert_crossed(
+            [*(("gw/heat", value, 0) for value in "112"), ("test", "?", 0)],
+            [("pong", "?", 0), ("heat", "2", 0), ("mode", "reply", 0)])
+
+    @LONG
+    def test_a_local_one_echoes_only_until_we_notice(self):
+        self.begin()
+        near = self.habits(self.local, ignores_no_local=True)
+        relay = self.bridge(*RULES, local=near.uri())
+        self.cloud.send("gw/heat", "1")
+        self.assert_crossed([("gw/heat", "1", 0)], [("heat", "1", 0)])
+        for _ in range(2):
+            self.cloud.send("gw/heat", "2")
+            self.assert_crossed(back=[("heat", "2", 0)])
+            self.stop(relay)
+            relay = self.bridge(*RULES, local=near.uri())
+
+
+class Sessions(Case):
+    @LONG
+    def test_a_shorter_keep_alive_hides_no_lost_session(self):
+        self.begin(upstream=["max_keepalive 120"])
+        self.site.send("heat", "18", retain=1)
+        relay = self.bridge(*RULES, mqtt="keepalive_s = 300")
+        self.cloud.until("18")
+        self.stop(relay)
+        self.upstream.restart()
+        self.bridge(*RULES, mqtt="keepalive_s = 300")
+        self.wait_counters(forward_sessions_lost=1)
+        wait_for(lambda: self.retained(self.upstream) == {"gw/heat": "18"},
+                 "the value")
+
+    @LONG
+    def test_receive_maximum_is_a_fair_size_for_flashmqs_queue(self):
+        self.begin()
+        far = self.link(self.upstream)
+        self.bridge(upstream=far.uri(), forward="[consumer c]\nfilter = c")
+        wait_for(lambda: far.connects[1:], "both connections")
+        self.assertEqual({one[RECEIVE_MAXIMUM] for one in far.connects}, {512})
+
+
+class Records(Case):
+    def wait_records(self, count):
+        wait_for(lambda: self.sql("SELECT count(*) FROM outbox_meta WHERE key"
+                                  " GLOB 'forward-retained/*'") == [(count,)],
+                 f"{count} records")
+
+    @LONG
+    def test_they_end_with_their_value_rule_or_section(self):
+        self.begin()
+        for topic in ("set/kept", "set/cleared", "up/missed", "rule", "b"):
+            self.site.send(topic, topic, retain=1)
+        relay = self.bridge(
+            "set/# both", "up/# out", "rule both",
+            forward=f"[forward b]\nuri = {self.local.uri()}\ntopic = b")
+        self.wait_records(8)
+        self.site.send("set/cleared", "", retain=1)
+        self.wait_records(6)
+        self.stop(relay)
+        self.publish("up/missed", "", "-r", "-q", "0")
+        self.bridge("set/# both", "up/# out")
+        self.wait_records(2)
+
+
+if __name__ == "__main__":
+    need("mosquitto_pub")
+    unittest.main()
