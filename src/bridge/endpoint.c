@@ -174,7 +174,7 @@ static int64_t step_subscriptions(
     struct session_filters *filters = &e->subscriptions.filters;
     int64_t at_us = e->subscribe_us;
 
-    if (!postbag__link_may_send(filters->link))
+    if (!postbag__link_may_send(filters->link) || filters->link->suback_us != 0)
         return INT64_MAX;
     if (filters->pending > 0)
         take_answers(e, peer, now_us);

@@ -54,6 +54,9 @@ static void set_options(struct uplink *u, struct link_options *o)
         o->will_topic = u->state_topic;
         o->will_payload = "0";
     }
+    /* Our SUBACKs follow a backlog and a replay, which must not delay an alarm. */
+    u->engine->out.link.sends_early = u->engine->out.receive == NULL &&
+                                      u->engine->out.listener.deliver == NULL;
     if (u->engine->out.receive != NULL) /* the commands have their session */
         return;
     o->session_expiry_s =

@@ -46,6 +46,7 @@ struct link {
        info when opened. */
     void (*observe)(void *arg, enum link_phase phase);
     void *observer;
+    int sends_early; /* messages need not wait for a SUBACK */
 
     enum link_state state;
     uint32_t generation;
@@ -136,7 +137,8 @@ void postbag__link_stop(struct link *l);
  * over a message, and this way it is clear which. */
 static inline int postbag__link_may_send(const struct link *l)
 {
-    return l->state == LINK_UP && !l->is_leaving && l->suback_us == 0;
+    return l->state == LINK_UP && !l->is_leaving &&
+           (l->suback_us == 0 || l->sends_early);
 }
 
 /* Events, any thread. */

@@ -132,8 +132,9 @@ class View:
 
     def may_lose_retain(self, one, side, send):
         """A second attempt, after a newer value for that topic or a second
-        row for this one."""
-        if self.copies[side, send.topic, send.payload][0] is send:
+        row for this one.  A stop also holds overtaken rows for a retry."""
+        if self.copies[side, send.topic, send.payload][0] is send and not (
+                side == REMOTE and self.had_break([side], one.at, send.at)):
             return False
         published = self.history.published
         return side == REMOTE and self.rows[send.topic, send.payload][1:] \
