@@ -178,7 +178,8 @@ static int storage_check(void *ctx, const char *path)
 /* ---- The table ---- */
 
 /* FILL: optional members left out here are NULL:
-   wake_watch    without it the engine polls (option poll_ms)
+   wake_watch    without it the engine polls (option poll_ms); it may also
+                 start the reports of POSTBAG_ROUTE_ADDED and the like
    thread_start  without both postbag_start answers POSTBAG_ESTATE and the
    thread_join   firmware calls postbag_step and postbag_work itself
    read_file     without one of these three a database that was copied, or an

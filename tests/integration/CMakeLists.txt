@@ -43,7 +43,7 @@ if(NOT TARGET postbag_cli)
   list(REMOVE_ITEM tests application_data)
 endif()
 if(NOT POSTBAG_WITH_TLS OR NOT TARGET postbag_cli)
-  list(REMOVE_ITEM tests routes routes_long)
+  list(REMOVE_ITEM tests radio routes routes_long)
 endif()
 # A sanitizer would report the engine's memory, which is never freed.
 if(NOT (POSTBAG_WITH_TLS AND POSTBAG_WITH_PKCS11 AND POSTBAG_HAVE_ENGINE

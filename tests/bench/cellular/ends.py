@@ -128,8 +128,7 @@ class End:
 
     def run_mosquitto(self, host, name, settings):
         Path(f"{name}.conf").write_text(
-            "user root\nallow_anonymous true\nlistener 1883 127.0.0.1\n"
-            + settings
+            "user root\nallow_anonymous true\nlistener 1883\n" + settings
         )
         self.run(host, f"{name}.log", "mosquitto", "-c", f"{name}.conf")
 
@@ -247,7 +246,9 @@ class Postbag(End):
                 ini["mqtt"]["username"],
                 ini["mqtt"]["password_file"],
             )
-        ini["postbag"].update(db="gateway.db", run_dir=os.getcwd())
+        ini["postbag"].update(
+            db="gateway.db", run_dir=os.getcwd(), niceness="1"
+        )
         ini["mqtt"].update(
             uri=f"ssl://{SERVER}:8883",
             ca_file="../root.pem",
@@ -258,6 +259,8 @@ class Postbag(End):
         for name, value in options.items():
             section, _, key = name.rpartition(".")
             ini[section or "postbag"][key] = str(value)
+        if ini["mqtt"]["uri"].startswith("tcp:"):
+            ini["mqtt"].update(ca_file="", cert_file="", key_file="")
         for section, key, default in self.PERIODS if speed > 1 else ():
             if value := ini[section].get(key, default):
                 seconds = int(value[:-1]) * 60 ** "smh".index(value[-1])
@@ -292,7 +295,13 @@ class Postbag(End):
     def status(self):
         return json.loads(
             subprocess.check_output(
-                [self.command, "status", "--config", "gateway.ini", "--json"]
+                [
+                    self.command,
+                    "status",
+                    "--config",
+                    "gateway.ini",
+                    "--output=json",
+                ]
             )
         )
 

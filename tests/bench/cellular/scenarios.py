@@ -35,14 +35,14 @@ def start_online(link, server, device):
     device.put([payload("hello", 65)], priority=1)
     if not wait_for(lambda: "hello" in server.arrivals, 300):
         raise TimeoutError("no connection")
-    settle(link, 1 + 2 * link.shape.rtt_s)
+    settle(link, 3 + 2 * link.shape.rtt_s)
 
 
 def drain(link, server, device, size=2000, seconds=120, probes=1):
     """A backlog that needs about so long.  With probes, also alarms and
     commands, which take up to a tenth of the link."""
     count = max(2, int(seconds * link.up.rate / (size + 350)))
-    limit_s = 300 + 3 * count * (size + 350) / link.up.rate
+    limit_s = 300 + 2 * count * (size + 350) / link.up.rate
     gap_s = max(7, 10000 / link.up.rate)
     begin = now()
     bulk = {f"b{i}": begin for i in range(count)}
@@ -161,10 +161,13 @@ def bill(link, server, device, every_s=60, minutes=60, speed=1):
 
 
 def reconnect(link, server, device):
-    """Bytes of the first connect and of a later one, each with an alarm."""
+    """Bytes of the first connect and of one from a new address."""
     link.shape = link.shape._replace(loss=0)
     start_online(link, server, device)
     first = link.billed()
+    device.put([payload("b", 65)], priority=1)
+    settle(link, 3 + 2 * link.shape.rtt_s)
+    alarm = link.billed() - first
     link.detach()
     link.attach()
     begin = now()
@@ -172,7 +175,7 @@ def reconnect(link, server, device):
     wait_for(lambda: "a" in server.arrivals, 200)
     settle(link, 5 + 2 * link.shape.rtt_s)
     return {
-        "first": first,
-        "again": link.billed() - first,
+        "first": first - alarm,
+        "again": link.billed() - first - 2 * alarm,
         "alarm_s": median(delays(server, {"a": begin})),
     }

@@ -16,6 +16,9 @@ postbag_add_test(port_linux_storage test_linux_storage.c)
 target_sources(port_linux_storage PRIVATE contract_support.c)
 target_include_directories(port_linux_storage PRIVATE ${PROJECT_SOURCE_DIR}/port/linux)
 
+postbag_add_test(port_linux_resume test_linux_resume.c postbag::uuid)
+target_include_directories(port_linux_resume PRIVATE ${PROJECT_SOURCE_DIR}/port/linux)
+
 postbag_add_test(port_template test_template_port.c postbag_template)
 if(NOT POSTBAG_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   find_package(Python3 COMPONENTS Interpreter REQUIRED)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Who port/paho says that we are: client certificates, keys, and how they are
    replaced without a restart. */
+#include <openssl/ssl.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -186,7 +187,78 @@ static void test_identity_is_replaced_without_a_restart(void **state)
     tls_up_again(rig);
 }
 
+/* ---- resumed sessions ---------------------------------------------------- */
+
+static int reused; /* by the last handshake */
+
+static void on_ssl_free(void *ssl, void *value, CRYPTO_EX_DATA *data, int index,
+    long number, void *pointer)
+{
+    (void)value, (void)data, (void)index, (void)number, (void)pointer;
+    reused = SSL_session_reused(ssl);
+}
+
+static int resumes(struct rig *rig)
+{
+    int index = SSL_get_ex_new_index(0, NULL, NULL, NULL, on_ssl_free);
+    reused = -1;
+    tls_up_again(rig);
+    (void)CRYPTO_free_ex_index(CRYPTO_EX_INDEX_SSL, index);
+    return reused;
+}
+
+static void expect_new_session(struct rig *rig)
+{
+    assert_int_equal(resumes(rig), 0);
+    assert_int_equal(resumes(rig), 1);
+}
+
+static void test_session_ends_with_any_change_of_credentials(void **state)
+{
+    struct rig *rig = begin(state, "own.pem", "client.key");
+    rig->config.username = "gw";
+    rig->config.password_file = tls_file(rig, "secret");
+    broker_write(rig->broker, "secret", "old");
+    broker_replace(rig->broker, "own.pem", "client.pem");
+    expect_new_session(rig);
+    broker_write(rig->broker, "secret", "new");
+    expect_new_session(rig);
+    broker_replace(rig->broker, "own.pem", "client-other.pem");
+    tls_refused(rig, "TLS", NULL);
+}
+
+static void test_session_ends_when_its_ca_is_not_trusted(void **state)
+{
+    struct rig *rig = begin(state, "client.pem", "client.key");
+    rig->config.ca_file = NULL;
+    rig->config.ca_path = tls_file(rig, "cas");
+    expect_new_session(rig);
+    assert_int_equal(unlink(tls_file(rig, "cas/ca.pem")), 0);
+    tls_refused(rig, "TLS", NULL);
+}
+
+static void test_session_belongs_to_one_server(void **state)
+{
+    static char uris[128];
+    struct rig *rig =
+        tls_mosquitto(state, &(struct broker_options){.tls = 1, .is_tls12 = 1});
+    (void)snprintf(uris, sizeof(uris), "%s,ssl://127.0.0.1:%d",
+        broker_uri(rig->broker), broker_port(rig->broker));
+    rig->config.uri = uris;
+    expect_new_session(rig);
+    rig->connect.server = 1;
+    tls_refused(rig, "not for 127.0.0.1", NULL);
+    rig->connect.server = 0;
+    assert_int_equal(resumes(rig), 1);
+    broker_kill(rig->broker);
+    broker_restart(rig->broker);
+    expect_new_session(rig);
+}
+
 static const struct CMUnitTest tests[] = {
+    TEST(test_session_ends_with_any_change_of_credentials),
+    TEST(test_session_ends_when_its_ca_is_not_trusted),
+    TEST(test_session_belongs_to_one_server),
     TEST(test_identity_certificate_is_shown),
     TEST(test_identity_certificate_and_key_may_be_one_file),
     TEST(test_identity_that_is_missing_is_asked_for),

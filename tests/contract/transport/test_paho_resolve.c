@@ -269,6 +269,17 @@ static void test_paho_good_address_is_kept_until_it_fails(void **state)
     rig_up(rig);
 }
 
+static void test_paho_families_alternate(void **state)
+{
+    static const char *const many[] = {"::ffff:127.0.0.7", "::ffff:127.0.0.8",
+        "::ffff:127.0.0.9", "127.0.0.1", NULL};
+    struct rig *rig = *state;
+    resolver_answer_with(many);
+    rig_lost(rig);
+    rig_disconnect(rig, 0);
+    rig_up(rig);
+}
+
 static void test_paho_ipv6_is_reached_by_address_and_name(void **state)
 {
     static const char *const six[] = {"::1", NULL};
@@ -340,6 +351,7 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_answer_and_disconnect_may_meet),
     TEST(test_paho_next_address_after_one_that_refuses),
     TEST(test_paho_good_address_is_kept_until_it_fails),
+    TEST(test_paho_families_alternate),
     TEST(test_paho_ipv6_is_reached_by_address_and_name),
     TEST(test_paho_servers_are_taken_modulo_their_number),
 };

@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: MIT
+"""The standard cases, the targets that they must meet, and the chart."""
+from emulator import PROFILES
+
+SIZES = (200, 2000, 16000, 60000)
+ROW = 22  # pixels
+
+
+def drain(who, profile, size):
+    seconds = {"broadband": 40, "edge": 400}.get(profile, 180)
+    return f"drain,{who},{profile},size={size},seconds={seconds}"
+
+
+def goodput(who, profile, size):
+    """Without that option, release 0.3.0 cannot connect on every profile."""
+    more = ",connect_timeout_ms=2m" if who == "baseline" else ""
+    return drain(who, profile, size) + ",probes=0" + more
+
+
+def windows(who, outage):
+    return [f"windows,{who},lte-m,outage={outage},seed={n}" for n in range(12)]
+
+
+def bill(who, every_s):
+    return f"bill,{who},lte-m,every_s={every_s},speed=3"
+
+
+def reconnect(who):
+    return f"reconnect,{who},lte-m"
+
+
+GOODPUTS = [
+    (p, s) for p in PROFILES for s in (200, 2000, 60000) if p != "edge"
+]
+
+
+def cases(has_baseline):
+    """The longest come first."""
+    for who in ("bridge", "default", "production", "cellular"):
+        yield from (bill(who, 0), bill(who, 60))
+    for who, outage in (("default", "route"), ("cellular", "silent")):
+        yield from windows(who, outage) + windows("bridge", outage)
+    for profile in reversed(PROFILES):
+        for who in ("default", "bridge"):
+            yield from (drain(who, profile, size) for size in SIZES)
+    for who in ("default", "baseline") if has_baseline else ():
+        yield from (goodput(who, *pair) for pair in GOODPUTS)
+    yield from map(reconnect, ("bridge", "default", "cellular"))
+
+
+def used_percent(results, who, outage):
+    runs = [results[case] for case in windows(who, outage)]
+    return round(
+        100 * sum(r["used"] for r in runs) / sum(r["windows"] for r in runs), 1
+    )
+
+
+def bounds(results):
+    """(what, smaller, larger) for each target."""
+    for profile in PROFILES:
+        for size in SIZES:
+            case = drain("default", profile, size)
+            r = results[case]
+            yield f"{case}: missing", r["count"] - r["delivered"], 0
+            if not r["delivered"]:
+                continue
+            yield f"{case}: dead", r["dead"], 0
+            yield f"{case}: commands answered", 1, r["answered"]
+            if size >= 16000:
+                yield f"{case}: cost", r["cost"], 1.5
+            if profile == "gprs" and size <= 2000:
+                yield f"{case}: alarm", r["alarm_s"], 4
+    for pair in GOODPUTS:
+        if before := results.get(goodput("baseline", *pair)):
+            now = results[goodput("default", *pair)]["goodput"]
+            yield f"goodput {pair}", 0.9 * before.get("goodput", 0), now
+    yield "windows, route", 95, used_percent(results, "default", "route")
+    yield (
+        "windows, silent",
+        used_percent(results, "bridge", "silent"),
+        used_percent(results, "cellular", "silent"),
+    )
+    for who, every_s, share in (("cellular", 60, 3), ("production", 0, 1)):
+        r, bridge = (results[bill(one, every_s)] for one in (who, "bridge"))
+        yield f"{who}: MB", r["mb"], bridge["mb"] / share
+        yield f"{who}: missing", r["count"] - r["delivered"], 0
+        yield f"{who}: delay", r["late_s"], 900
+        yield f"{who}: command", 1, r["answered"]
+    yield "reconnect", results[reconnect("default")]["again"], 9000
+
+
+def misses(results):
+    return [
+        f"MISSED {what}: {low:g} > {high:g}"
+        for what, low, high in bounds(results)
+        if low > high
+    ]
+
+
+def panels(results):
+    pair = ("default", "bridge")
+    yield "MB a month, for a reading each minute", {
+        who: results[bill(who, 60)]["mb"]
+        for who in ("cellular", "production", "bridge")
+    }
+    yield "kB for a reconnect", {
+        who: results[reconnect(who)]["again"] / 1000
+        for who in ("cellular", *pair)
+    }
+    yield "Seconds for an alarm behind a backlog, on GPRS", {
+        who: results[drain(who, "gprs", 2000)]["alarm_s"] for who in pair
+    }
+    yield "% of 20 s coverage windows missed", {
+        who: 100 - used_percent(results, who, "route") for who in pair
+    }
+
+
+def chart(results):
+    """As SVG."""
+    names = {"bridge": "mosquitto bridge", "default": "Postbag's defaults"}
+    parts = []
+    for n, (title, bars) in enumerate(panels(results)):
+        x, y = 16 + n % 2 * 370, 26 + n // 2 * 5 * ROW
+        parts.append(
+            f'<text x="{x}" y="{y}" font-weight="bold">{title}</text>'
+        )
+        for who, value in bars.items():
+            y += ROW
+            width = 1 + round(170 * value / (max(bars.values()) or 1))
+            colour = "#9aa4af" if who == "bridge" else "#0969da"
+            name = names.get(who, f"{who}.ini")
+            parts.append(
+                f'<text x="{x}" y="{y}">{name}</text>'
+                f'<rect x="{x + 120}" y="{y - 12}" width="{width}" '
+                f'height="15" fill="{colour}"/>'
+                f'<text x="{x + 126 + width}" y="{y}">{value:.1f}</text>'
+            )
+    return "\n".join(
+        [
+            "<!-- SPDX-License-Identifier: MIT -->",
+            '<svg xmlns="http://www.w3.org/2000/svg" width="750" height="200" '
+            'font-family="sans-serif" font-size="12" fill="#1f2328">',
+            '<rect width="750" height="200" fill="#fff"/>',
+            *parts,
+            "</svg>\n",
+        ]
+    )

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+/* Noticing a suspend.  The clock is a mock: only CLOCK_BOOTTIME jumps. */
+#include <time.h>
+
+#include "postbag/linux.h"
+#include "unit.h"
+
+static time_t suspended_s;
+
+static int mock_clock(clockid_t clock, struct timespec *out)
+{
+    int result = clock_gettime(clock, out);
+    out->tv_sec += clock == CLOCK_BOOTTIME ? suspended_s : 0;
+    return result;
+}
+
+#define clock_gettime mock_clock
+#include "clock.c"   /* NOLINT(bugprone-suspicious-include) */
+#include "network.c" /* NOLINT(bugprone-suspicious-include) */
+
+static void test_only_a_long_suspend_is_reported_and_only_once(void **state)
+{
+    struct network n = {.routes = -1, .resumes = -1};
+
+    (void)state;
+    suspended_s = 1000;
+    postbag__linux_network_open(&n);
+    for (int i = 0; i < 10; i++) {
+        suspended_s++;
+        assert_int_equal(postbag__linux_network_resumed(&n, 1), 0);
+    }
+    suspended_s += 60;
+    assert_int_equal(postbag__linux_network_resumed(&n, 1), POSTBAG_RESUMED);
+    assert_int_equal(postbag__linux_network_resumed(&n, 0), 0);
+    postbag__linux_network_close(&n);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_only_a_long_suspend_is_reported_and_only_once)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: MIT
+"""A relay and mosquitto on the benchmark's emulated radio link."""
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import rig
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "bench/cellular"))
+import emulator  # noqa: E402
+import ends  # noqa: E402
+import scenarios  # noqa: E402
+
+
+class Radio(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = tempfile.TemporaryDirectory()
+        cls.addClassCleanup(folder.cleanup)
+        cls.root = Path(folder.name)
+        ends.make_certificates(cls.root)
+
+    def start(self, profile, **options):
+        os.chdir(tempfile.mkdtemp(dir=self.root))
+        self.link = emulator.Link(emulator.profile(profile))
+        self.server = ends.Server(self.link)
+        self.addCleanup(self.server.stop)
+        self.relay = ends.Postbag(
+            self.link,
+            1,
+            os.environ["POSTBAG_COMMAND"],
+            "default",
+            options,
+        )
+        self.addCleanup(self.relay.stop)
+        self.relay.start()
+
+    def wait_log(self, text, count=1):
+        rig.wait_for(
+            lambda: self.relay.log.read_text().count(text) >= count, text
+        )
+
+    def deliver(self, name):
+        self.relay.put([ends.payload(name, 65)])
+        rig.wait_for(lambda: name in self.server.arrivals, f"{name} arrives")
+
+    def test_connections_follow_the_address_and_count_their_bytes(self):
+        self.start("1000/1000/0.02/0/64000", reconnect_base_ms="5m")
+        self.wait_log("subscribed")
+        self.link.device.ip(
+            "address add 10.3.0.1/32 dev lo", "address del 10.3.0.1/32 dev lo"
+        )
+        scenarios.settle(self.link, 2)
+        self.deliver("first")
+        self.assertEqual(len(self.link.flows), 2)
+        first = self.link.billed()
+        self.link.detach()
+        self.wait_log("the network has changed", 2)
+        self.link.attach()
+        self.wait_log("subscribed", 2)
+        self.deliver("second")
+        self.assertLess(self.link.billed() - first, 0.6 * first)
+
+        def is_counted():
+            (status,) = self.relay.status()["destinations"]
+            return all(
+                0.95 < status[key] / way.billed < 1.05
+                for key, way in (
+                    ("bytes_sent", self.link.up),
+                    ("bytes_received", self.link.down),
+                )
+            )
+
+        rig.wait_for(is_counted, "status shows the bill", interval=1)
+
+    def test_abandoned_connection_stops_sending(self):
+        self.start(
+            "1000/1000/0.02/0/64000", ack_timeout_ms="2s", single_connection=1
+        )
+        self.deliver("first")
+        scenarios.settle(self.link, 0.5)
+        self.link.is_silent = True
+        self.relay.put([ends.payload("large", 20000)])
+        self.wait_log("no PUBACK in time")
+        with self.link.device.entered():
+            closing = subprocess.check_output(
+                "ss -Htn state fin-wait-1".split()
+            )
+        self.assertEqual(closing, b"")
+
+    def assert_first_attempt_connects(self):
+        self.wait_log("outbound link: ")
+        self.assertIn("outbound link: connected", self.relay.log.read_text())
+
+    def test_slow_handshake_with_tls(self):
+        self.start("100/100/4.5/0/64000")
+        self.assert_first_attempt_connects()
+
+    def test_slow_handshake_without_tls(self):
+        self.start(
+            "100/100/7/0/64000", **{"mqtt.uri": f"tcp://{emulator.SERVER}"}
+        )
+        self.assert_first_attempt_connects()
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "openssl", "ss")
+    rig.in_own_network()
+    try:
+        emulator.Host().configure(emulator.SERVER)
+    except (OSError, subprocess.CalledProcessError):
+        print("skipped: not permitted: a TUN device with CUBIC")
+        sys.exit(77)
+    rig.main()
