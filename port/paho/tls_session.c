@@ -25,6 +25,13 @@ struct tls_session {
     _Atomic unsigned is_offered; /* in this attempt */
 };
 
+static time_t wall_s(void)
+{
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return now.tv_sec;
+}
+
 static void forget(struct tls_session *kept)
 {
     SSL_SESSION_free(kept->last);
@@ -68,7 +75,7 @@ static unsigned is_trusted(const struct tls *s, STACK_OF(X509) * chain)
 
 static unsigned may_resume(const struct tls *s, const struct tls_session *kept)
 {
-    time_t now_s = time(NULL);
+    time_t now_s = wall_s();
     return kept->has_worked && kept->chain != NULL &&
            (uint64_t)(now_s - kept->verified_s) < LIFETIME_S &&
            (s->certificate == NULL || now_s < s->own_end_s) &&
@@ -102,7 +109,7 @@ static int on_session(SSL *ssl, SSL_SESSION *session)
     if (!SSL_session_reused(ssl)) {
         forget(kept);
         kept->chain = X509_chain_up_ref(SSL_get0_verified_chain(ssl));
-        kept->verified_s = time(NULL);
+        kept->verified_s = wall_s();
     }
     SSL_SESSION_free(kept->last);
     kept->last = SSL_SESSION_dup(session);
