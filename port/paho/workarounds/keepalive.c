@@ -12,6 +12,7 @@ enum {
     SHIFT_STEP = 2,
     SHIFT_MAX = 4, /* 960 s, which every profile allows */
     SLOW_TRIP_MS = 3000,
+    AHEAD_BYTES = 12000,   /* in the queue, and retransmissions */
     BYTES_PER_SECOND = 375 /* 2 kbit/s, for 1.5 times the keep alive */
 };
 
@@ -35,7 +36,7 @@ void postbag__paho_keepalive_plan(
 
 unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes)
 {
-    return bytes > (size_t)t->keepalive_s * BYTES_PER_SECOND &&
+    return bytes + AHEAD_BYTES > (size_t)t->keepalive_s * BYTES_PER_SECOND &&
            t->first_trip_ms >= SLOW_TRIP_MS &&
            can_lengthen(&t->servers.list[t->server]);
 }
