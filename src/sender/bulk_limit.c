@@ -57,7 +57,7 @@ static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
 {
     b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||
                       now_us - b->measured_us >
-                          (int64_t)target_ms(b) * (TRIPS_PER_DRAIN * 1000);
+                          (int64_t)target_ms(b) * TRIPS_PER_DRAIN * 1000;
 }
 
 void postbag__bulk_limit_update(

@@ -6,6 +6,7 @@
 #include "mqtt/link.h"
 
 enum {
+    SLACK = 64,              /* a packet's size is only an upper bound */
     REACTION_MS = 1500,      /* of a broker, beyond two round trips */
     HEADER_BYTES = 24 * 1024 /* it reads whole TLS records of 16 KiB */
 };
@@ -19,7 +20,10 @@ int postbag__transfer_is_pending(const struct link *l, uint64_t *taken)
 void postbag__transfer_start(
     struct transfer *t, const struct link *l, uint32_t packet, int64_t now_us)
 {
-    *t = (struct transfer){.packet = packet, .moved_us = now_us};
+    *t = (struct transfer){
+        .packet = packet > 2 * SLACK ? packet - SLACK : packet / 2,
+        .sent_us = now_us,
+        .moved_us = now_us};
     (void)postbag__transfer_is_pending(l, &t->start);
 }
 
@@ -29,17 +33,18 @@ void postbag__transfer_update(
 {
     uint64_t count = t->start + t->taken;
     int is_pending = postbag__transfer_is_pending(l, &count);
-    int is_recent;
+    int64_t recent_us =
+        now_us - (REACTION_MS + 2 * l->path.round_trip_ms) * INT64_C(1000);
 
     if (t->taken < t->packet && count > t->start + t->taken) {
         t->taken = (uint32_t)(count - t->start);
         t->moved_us = now_us;
     }
-    is_recent = now_us - t->moved_us <=
-                (REACTION_MS + 2 * l->path.round_trip_ms) * INT64_C(1000);
-    if (t->taken < t->packet && (is_pending || t->taken > 0))
-        t->state = is_recent && t->taken < HEADER_BYTES ? TRANSFER_BEGUN
-                                                        : TRANSFER_CUT;
+    if (!is_pending || t->taken >= t->packet)
+        t->state =
+            t->moved_us >= recent_us ? TRANSFER_JUST_DONE : TRANSFER_IDLE;
+    else if ((t->taken < HEADER_BYTES ? t->moved_us : t->sent_us) >= recent_us)
+        t->state = TRANSFER_BEGUN;
     else
-        t->state = is_recent ? TRANSFER_JUST_DONE : TRANSFER_IDLE;
+        t->state = TRANSFER_CUT;
 }

@@ -16,9 +16,10 @@ enum transfer_state {
 };
 
 struct transfer {
-    uint64_t start;   /* the transport's byte count at the send */
-    uint32_t taken;   /* since then */
-    uint32_t packet;  /* its size; 0: nothing is followed any more */
+    uint64_t start;  /* the transport's byte count at the send */
+    uint32_t taken;  /* since then */
+    uint32_t packet; /* its size; 0: nothing is followed any more */
+    int64_t sent_us;
     int64_t moved_us; /* the last progress */
     enum transfer_state state;
 };

@@ -73,6 +73,7 @@ static int64_t handshake(struct radio *r, struct fake_transport *t)
         r->is_cut = r->is_down;
         r->next = t->count;
         r->free_us = 0;
+        t->taken = (uint64_t)r->acked_bytes;
         t->is_transferring = 0;
     }
     if (radio_now_ms(r) < r->connack_ms)
@@ -99,6 +100,7 @@ static int64_t transfer(struct radio *r, struct fake_transport *t)
     if (now_ms < r->packets[i].last_ms)
         return r->packets[i].last_ms;
     if (strcmp(t->sent[i].topic, "oversize") == 0) {
+        t->taken += r->buffer_bytes;
         fake_lose(t, POSTBAG_ELINK, 0);
         return 0;
     }

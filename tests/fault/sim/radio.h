@@ -31,7 +31,8 @@ struct radio {
     int64_t rtt_ms;
     int64_t up_ms, down_ms; /* each varies by a quarter; 0: no outages */
     enum outage outage;
-    int has_nagle; /* the broker sends PUBACKs once per round trip */
+    uint64_t buffer_bytes; /* taken before the hang-up on "oversize" */
+    int has_nagle;         /* the broker sends PUBACKs once per round trip */
 
     int64_t acked_bytes;
 

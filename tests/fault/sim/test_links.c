@@ -167,6 +167,18 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
         1);
 }
 
+/* The broker's kernel takes much of it before the broker reads the header. */
+static void an_oversized_message_dies_on_a_fast_link(struct radio *r)
+{
+    r->rate = 1000000;
+    r->rtt_ms = 50;
+    radio_start(r);
+    r->buffer_bytes = 40000;
+    put(r, "oversize", 1, 65000);
+    send_readings(r, 10);
+    assert_int_equal(dead(r), 1);
+}
+
 static void bulk_waits_no_longer_than_allowed(struct radio *r)
 {
     enum { PUTS = 60 };
@@ -225,6 +237,7 @@ int main(int argc, char **argv)
         SEEDS(a_longer_round_trip_is_no_queue, 1),
         SEEDS(a_moving_transfer_is_not_given_up, 3),
         SEEDS(a_timeout_that_is_set_does_not_grow, 1),
+        SEEDS(an_oversized_message_dies_on_a_fast_link, 1),
         SEEDS(outages_kill_no_message, 8),
         SEEDS(a_message_that_makes_the_broker_hang_up_dies, 6),
     };
