@@ -71,6 +71,8 @@ class Connection:
         self._client.on_subscribe = self._on_subscribe
         self._client.on_message = self._on_message
         self._client.on_publish = self._on_publish
+        if CAN_DELAY_ACKS:  # packets wait for _flush, and share TCP segments
+            self._client.on_socket_register_write = lambda *_: None
 
     def open(self, endpoint: Endpoint) -> None:
         options = {}
@@ -89,11 +91,12 @@ class Connection:
             self._client.connect(endpoint.host, endpoint.port, **options)
         except (OSError, Error) as error:
             raise Lost(str(error)) from error
-        self._set_no_delay(True)
+        self._set_tcp_option("TCP_NODELAY", True)
 
     def close(self) -> None:
         with contextlib.suppress(OSError):
             self._client.disconnect()
+            self._client.loop_write()
         if link := self._client.socket():
             link.close()
 
@@ -112,11 +115,9 @@ class Connection:
 
     def acknowledge(self) -> None:
         """Acknowledges everything that was received."""
-        self._set_no_delay(False)  # so that PUBACKs share TCP segments
         for mid, qos in self._unacknowledged:
-            self._call(self._client.ack, mid, qos)
+            self._client.ack(mid, qos)
         self._unacknowledged.clear()
-        self._set_no_delay(True)
         self._flush()
 
     def fits(self, publish: Publish) -> bool:
@@ -142,19 +143,22 @@ class Connection:
         except OSError as error:
             raise Lost(str(error)) from error
 
-    def _set_no_delay(self, on: bool) -> None:
-        if link := self._client.socket():
-            link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, on)
+    def _set_tcp_option(self, name: str, on: bool) -> None:
+        if hasattr(socket, name) and (link := self._client.socket()):
+            link.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), on)
 
     def _flush(self) -> None:
-        self._call(self._client.loop_write)
+        if self._client.want_write():
+            self._set_tcp_option("TCP_CORK", True)
+            self._call(self._client.loop_write)
+            self._set_tcp_option("TCP_CORK", False)
         self._call(self._client.loop_misc)
         if not self.subscribed and time.monotonic() > self._deadline:
             raise Lost("no answer to the connect or the subscription")
 
-    def _call(self, function: Callable[..., int], *arguments: int) -> None:
+    def _call(self, function: Callable[[], int]) -> None:
         try:
-            code = function(*arguments)
+            code = function()
         except Lost:
             raise
         except (properties.MQTTException, UnicodeDecodeError) as error:

@@ -2,6 +2,7 @@
 """The command postbag-backend."""
 import contextlib
 import fcntl
+import gc
 import inspect
 import json
 import logging
@@ -95,6 +96,7 @@ def _run(db: Database, args: Namespace) -> int:
                  " that ask for none")
     if not broker.CAN_DELAY_ACKS:
         log.info("paho-mqtt 1.6 needs a commit per message; 2 is faster")
+    gc.set_threshold(20_000)  # do not scan each group while it is gathered
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: worker.stop())
     with contextlib.ExitStack() as stack:

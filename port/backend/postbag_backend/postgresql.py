@@ -22,6 +22,7 @@ MACROS = {
     "bytes": "bytea", "json": "json", "digest": "uuid",
     "random_id": "gen_random_uuid()",
     "key_only": "", "often_updated": "WITH (fillfactor = 50)"}
+TEXT, JSON = 25, 114  # type OIDs
 # SQLSTATE prefixes: connection, standby, deadlock, resources, lock timeout,
 # shutdown and I/O.
 TEMPORARY = ("08", "25006", "40", "53", "55P03", "57P", "58")
@@ -50,6 +51,7 @@ class Postgresql(Database):
         except psycopg.Error:  # its text may quote the password
             raise Error("the PostgreSQL URL is not valid") from None
         self._connected = False
+        self._types: dict[str, list[int]] = {}
 
     @contextmanager
     def transaction(self, write: bool = True) -> Iterator[None]:
@@ -81,8 +83,15 @@ class Postgresql(Database):
     def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
         if not rows:
             return
-        with self._db.cursor().copy(
-                f"COPY {table}({columns}) FROM STDIN") as copy:
+        cursor, target = self._db.cursor(), f"{table}({columns})"
+        if target not in self._types:
+            cursor.execute(f"SELECT {columns} FROM {table} LIMIT 0")
+            # JSON is already encoded.
+            self._types[target] = [
+                TEXT if column.type_code == JSON else column.type_code
+                for column in cursor.description or ()]
+        with cursor.copy(f"COPY {target} FROM STDIN (FORMAT binary)") as copy:
+            copy.set_types(self._types[target])
             for row in rows:
                 copy.write_row(row)
 

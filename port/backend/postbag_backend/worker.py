@@ -15,7 +15,7 @@ from .topics import Topics
 # A group is committed at the first of these limits.
 GROUP_MESSAGES = 500
 GROUP_BYTES = 4 * 1024 * 1024
-GROUP_S = 0.25
+GROUP_S = 0.5
 GROUP_PAUSE_S = 0.01
 
 PERIOD_S = 0.25
