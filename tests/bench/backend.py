@@ -179,6 +179,8 @@ class Package(Subscriber):
                 self.server.url())
 
     def is_done(self):
+        # A pause beyond the keepalive loses the backlog: it has no receipts.
+        assert "trying again" not in self.process.err(), self.process.err()
         return self.messages == self.value(
             "SELECT max(number) FROM postbag_message")
 
@@ -203,7 +205,7 @@ def measure(stack, rounds, size):
     print(f"{'CPU microseconds per message':36} subscriber PostgreSQL"
           "     broker")
     show("postbag-backend, first contacts",
-         package.drain(traffic.make(SOURCES)))
+         *(package.drain(traffic.make(SOURCES // 10)) for _ in range(10)))
     costs = []
     for _ in range(rounds):
         messages = traffic.make(size)
