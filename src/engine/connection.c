@@ -204,6 +204,8 @@ static void request(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;
 
+    if (l->generation != 0 && l->generation == c->refused_generation)
+        l->unanswered = 0; /* we ended that connection ourselves */
     l->generation = c->link.generation;
     l->is_pending = ++l->unanswered <= UNANSWERED_MAX;
     if (!l->is_pending) {

@@ -172,6 +172,7 @@ static void take_answer(void *arg, struct session_filter *f, int reason)
 /* All are answered, or the connection has ended. */
 static void take_answers(struct session *s, int64_t now_us)
 {
+    s->filters.is_refusing = s->refused_generation != 0;
     postbag__filters_take_answers(&s->filters, take_answer, s);
     count_problems(s, now_us);
     save(s, now_us);

@@ -81,7 +81,7 @@ void postbag__filters_request_refused(struct session_filters *s, int64_t now_us)
 void postbag__filters_take_answers(
     struct session_filters *s, filter_answer_fn *take, void *arg)
 {
-    int has_struck = 0;
+    int has_struck = s->is_refusing;
 
     for (size_t i = 0; i < s->pending; i++) {
         int reason = s->requests[i].reason;

@@ -23,6 +23,7 @@ struct session_filter {
 
 /* Set the first two and zero the rest. */
 struct session_filters {
+    int is_refusing; /* our refusal of a message ends connections: no strikes */
     struct link *link;
     unsigned is_bridge; /* for each request */
 

@@ -109,6 +109,7 @@ static struct {
     int unsuback; /* POSTBAG_UNANSWERED: it disconnects instead */
     unsigned unsubscribes;
     uint32_t expiry_s;
+    struct desk *redelivers_to; /* a command comes before the SUBACK */
 } broker;
 
 static int answer_requests(struct postbag_transport *base,
@@ -116,6 +117,11 @@ static int answer_requests(struct postbag_transport *base,
 {
     struct fake_transport *t = (struct fake_transport *)base;
 
+    if (broker.redelivers_to != NULL) {
+        fake_lose(
+            t, deliver(broker.redelivers_to, "cmd/a", "{\"id\":\"2\"}"), 0);
+        return POSTBAG_OK;
+    }
     for (size_t i = 0; i < count; i++) {
         broker.unsubscribes += list[i].unsubscribe;
         list[i].reason = list[i].unsubscribe ? broker.unsuback : broker.granted;
@@ -152,6 +158,21 @@ static void reconnect(struct desk *d)
 {
     fake_lose(d->out, POSTBAG_ELINK, 0);
     step_ms(d, 3000);
+}
+
+static void test_session_does_not_blame_the_broker_for_our_refusal(void **state)
+{
+    struct desk *d = attach_broker(state);
+
+    d->c.inbox_max_rows = 1;
+    open_for(d, "cmd/#", NULL);
+    assert_ok(deliver(d, "cmd/a", "{\"id\":\"1\"}"));
+    broker.redelivers_to = d;
+    reconnect(d);
+    step_ms(d, 20000);
+    assert_true(d->out->connects > 5);
+    assert_int_equal(times_logged("did not answer"), 0);
+    assert_int_equal(stats(d).filters_refused.count, 0);
 }
 
 static void test_session_reports_a_filter_at_qos_0_while_it_lasts(void **state)
@@ -315,6 +336,7 @@ int main(void)
         TEST_IN(test_session_forgets_a_refusal_that_is_not_redelivered),
         TEST_IN(test_session_backs_off_from_a_lock_that_stays),
         TEST_IN(test_session_returns_soon_while_commands_get_through),
+        TEST_IN(test_session_does_not_blame_the_broker_for_our_refusal),
         TEST_IN(test_session_reports_a_filter_at_qos_0_while_it_lasts),
         TEST_IN(test_session_reports_each_shorter_expiry_once),
         TEST_IN(test_session_remembers_a_filter_that_it_cannot_end),
