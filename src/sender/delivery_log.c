@@ -133,7 +133,7 @@ static void log_dead(struct delivery_log *d)
             dead, d->last_dead);
     d->unlogged[LOSS_DEAD] = 0;
     log_dropped(d, LOSS_TRIMMED, POSTBAG_LOG_WARNING,
-        "dead messages dropped to make room");
+        "refused or dead messages dropped to make room");
 }
 
 void postbag__delivery_log_flush(

@@ -72,6 +72,7 @@ int postbag__probe_note_refusal(
 
     check_episode(p);
     p->end_ms = now_ms(p) + EPISODE_MS;
+    p->is_draining = 0;
     was_few = p->refusals.messages <= REFUSALS_FEW;
     parks =
         postbag__refusals_note(&p->refusals, slot->topic, slot->lane, is_new) &&
@@ -95,6 +96,7 @@ void postbag__probe_note_puback(struct probe *p, const struct slot *slot)
     is_success = postbag__refusals_note_accepted(&p->refusals, slot->topic) ||
                  (slot->is_held && slot->seq == p->rounds[slot->lane].sent &&
                      p->rounds[slot->lane].state == ROUND_PROBING);
+    p->is_draining |= slot->is_held != 0;
     if (is_success)
         p->end_ms = 0;
     for (int i = 0; i < POSTBAG__LANES && is_success; i++) {
@@ -110,7 +112,7 @@ void postbag__probe_note_puback(struct probe *p, const struct slot *slot)
 
 int postbag__probe_is_refused(const struct probe *p)
 {
-    return p->refusals.messages != 0 && p->end_ms != 0;
+    return p->refusals.messages > 1 && p->end_ms != 0 && !p->is_draining;
 }
 
 /* ---- rounds ---- */

@@ -34,7 +34,8 @@ struct probe {
 
     struct refusals refusals;
     struct probe_round rounds[POSTBAG__LANES];
-    int64_t end_ms; /* of the episode, if nothing is held by then */
+    int64_t end_ms;  /* of the episode, if nothing is held by then */
+    int is_draining; /* a held row was accepted since the last refusal */
 };
 
 /* After the held queue's refresh: continue the last relay's episode. */
@@ -44,7 +45,7 @@ POSTBAG_CHECK int postbag__probe_load(struct probe *p);
 int postbag__probe_note_refusal(
     struct probe *p, const struct slot *slot, int is_new);
 void postbag__probe_note_puback(struct probe *p, const struct slot *slot);
-/* Has the broker refused a message since the last success? */
+/* Does the broker keep refusing messages?  A single one dies by itself. */
 int postbag__probe_is_refused(const struct probe *p);
 
 /* The row to try: 1, 0 or an error.  It comes again until _note_tried. */

@@ -194,6 +194,24 @@ static void test_dead_messages_yield_after_delivered_ones(void **state)
     assert_in_range(lost("dead_overflow"), 60, 85);
 }
 
+static void test_one_refusal_does_not_cost_the_backlog_of_its_key(void **state)
+{
+    struct postbag_message m = {
+        .topic = "bad", .key = "k", .payload_len = 3000};
+
+    (void)state;
+    start_on(8);
+    go_offline();
+    for (; put(m) == POSTBAG_OK; m.topic = "data")
+        run_ms(10);
+    dev.is_offline = 0;
+    dev.denied = "bad";
+    run_ms(300 * 1000);
+    assert_true(query("SELECT count(*) FROM outbox_held") > 1000);
+    assert_recovers();
+    assert_int_equal(lost("*"), 0);
+}
+
 static void test_stored_replies_yield_but_ids_stay(void **state)
 {
     (void)state;
@@ -399,6 +417,7 @@ int main(int argc, char **argv)
         TEST_DEVICE(test_rows_of_the_clients_are_limited_too),
         TEST_DEVICE(test_dead_commands_yield),
         TEST_DEVICE(test_dead_messages_yield_after_delivered_ones),
+        TEST_DEVICE(test_one_refusal_does_not_cost_the_backlog_of_its_key),
         TEST_DEVICE(test_stored_replies_yield_but_ids_stay),
         TEST_DEVICE(test_unsent_replies_leave_the_reserve),
         TEST_DEVICE(test_absent_consumer_leaves_room_for_the_outbox),
