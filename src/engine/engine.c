@@ -46,12 +46,30 @@ static int set_up_tables(struct engine *e)
 }
 
 /* The WAL may have filled the disk while no relay ran. */
+static int make_room(struct engine *e)
+{
+    int err = postbag__spare_adjust(&e->db, e->ctx.port, 0);
+
+    return err == POSTBAG_OK
+               ? postbag__exec(&e->db, "PRAGMA main.wal_checkpoint(FULL)")
+               : err;
+}
+
+/* Even if the tables need no write, the rest of the start may. */
+static void make_room_if_full(struct engine *e)
+{
+    if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
+        return;
+    postbag__set_lock_wait(&e->db, 0);
+    (void)make_room(e);
+    postbag__set_lock_wait(&e->db, OPEN_BUSY_MS);
+}
+
 static int set_up_after_checkpoint(struct engine *e)
 {
     const struct postbag_fault first = e->db.fault;
 
-    if (postbag__spare_adjust(&e->db, e->ctx.port, 0) != POSTBAG_OK ||
-        postbag__exec(&e->db, "PRAGMA main.wal_checkpoint(FULL)") != POSTBAG_OK)
+    if (make_room(e) != POSTBAG_OK)
         return postbag__pass(&e->db.fault, &first);
     return set_up_tables(e);
 }
@@ -72,6 +90,8 @@ static int open_database(struct engine *e)
     err = set_up_tables(e);
     if (err == POSTBAG_ENOSPC)
         err = set_up_after_checkpoint(e);
+    else if (err == POSTBAG_OK)
+        make_room_if_full(e);
     if (err == POSTBAG_OK)
         err = postbag__witness_open(&e->witness, &e->db, c->port, &e->log);
     /* from here on a step reports a deadline instead of waiting */
