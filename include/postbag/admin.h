@@ -168,6 +168,8 @@ struct postbag_database {
     /** Per mille of what fits on the disk; puts are refused from 1000. */
     int64_t disk_fill;
     int64_t lacks_room; /**< 1: the disk has no room for a put of max_payload */
+    int64_t oldest_due_age_ms; /**< of the due commands; 0 if there is none */
+    char oldest_due_consumer[72]; /**< its consumer, or "" */
 };
 
 /**

@@ -143,6 +143,8 @@ int postbag_admin_database(
     if (err == POSTBAG_OK)
         err = postbag__kept_replies_read(&a->db, &now, &full);
     if (err == POSTBAG_OK)
+        err = postbag__oldest_due_read(&a->db, &now, &full);
+    if (err == POSTBAG_OK)
         err = postbag__dropped_tables_read(&a->db, &now, &full);
     postbag__rollback(&a->db);
     return err == POSTBAG_OK

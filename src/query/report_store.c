@@ -66,6 +66,36 @@ int postbag__kept_replies_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
+/* Reads the first due command of each consumer. */
+int postbag__oldest_due_read(
+    struct db *db, const struct moment *now, struct postbag_database *out)
+{
+    struct stmt s;
+    int err;
+
+    if (out->inbox_due == 0)
+        return POSTBAG_OK;
+    err = postbag__select(db, &s,
+        "WITH c(name) AS (SELECT min(consumer) FROM inbox UNION ALL SELECT"
+        " (SELECT min(consumer) FROM inbox WHERE consumer > name) FROM c"
+        " WHERE name NOT NULL LIMIT 10000)"
+        " SELECT name, received_ms, boot, mono_ms"
+        " FROM c CROSS JOIN inbox ON arrival = (SELECT min(arrival)" UNFINISHED
+        " AND +state = 'due' AND consumer = name)",
+        NULL);
+    for (; err == 1; err = postbag__row(&s)) {
+        int64_t age_ms = postbag__row_age_ms(&s, 1, now);
+
+        if (age_ms < out->oldest_due_age_ms)
+            continue;
+        out->oldest_due_age_ms = age_ms;
+        (void)snprintf(out->oldest_due_consumer,
+            sizeof(out->oldest_due_consumer), "%s", postbag__col_string(&s, 0));
+    }
+    postbag__finalize(&s);
+    return err;
+}
+
 static int read_meta(struct db *db, const char *key, int64_t *out)
 {
     int err = POSTBAG__FIND(

@@ -15,6 +15,8 @@ POSTBAG_CHECK int postbag__database_read(
 /* Fills kept_replies and kept_reply_age_ms. */
 POSTBAG_CHECK int postbag__kept_replies_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
+POSTBAG_CHECK int postbag__oldest_due_read(
+    struct db *db, const struct moment *now, struct postbag_database *out);
 
 /* Splits the backlog in `status` by lane.  Scans the pending urgent rows. */
 POSTBAG_CHECK int postbag__backlog_read(struct db *db, const char *dest,

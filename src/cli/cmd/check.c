@@ -216,9 +216,9 @@ static void check_all(struct check *c)
         words_bytes(&w, d->max_payload));
     GRADE(c, inbox, d->inbox_dead, "dead commands: %lld",
         (long long)d->inbox_dead);
-    GRADE(c, command_age, s->due_age_ms / 1000,
+    GRADE(c, command_age, d->oldest_due_age_ms / 1000,
         "the oldest due command (consumer %s) has waited for %s",
-        s->due_consumer, words_span(&w, s->due_age_ms));
+        d->oldest_due_consumer, words_span(&w, d->oldest_due_age_ms));
     GRADE(c, replies, d->kept_reply_age_ms / 1000,
         "replies that wait to enter the outbox: %lld, the oldest for %s",
         (long long)d->kept_replies, words_span(&w, d->kept_reply_age_ms));
@@ -290,8 +290,8 @@ static void tell_plain(const struct check *c)
         put_figure("unconfirmed_age", c->unconfirmed_s, "s", &c->bounds.age);
     }
     if (c->survey.has_database && has_commands(&c->survey.database))
-        put_figure(
-            "command_age", c->survey.due_age_ms / 1000, "s", &c->bounds.age);
+        put_figure("command_age", c->survey.database.oldest_due_age_ms / 1000,
+            "s", &c->bounds.age);
 }
 
 static void tell_json(const struct check *c, struct json *j, const char *name)
@@ -339,8 +339,7 @@ int cli_check(const struct args *args)
     static struct check c;
 
     set_bounds(&c, args);
-    if (survey_take(&c.survey, args) == CLI_OK &&
-        survey_take_due(&c.survey) == CLI_OK) {
+    if (survey_take(&c.survey, args) == CLI_OK) {
         check_all(&c);
     } else {
         c.survey.has_database = 0;

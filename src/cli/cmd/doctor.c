@@ -267,8 +267,6 @@ static int examine(struct doctor *d, const struct args *args)
 {
     int code = survey_take(&d->survey, args);
 
-    if (code == CLI_OK)
-        code = survey_take_due(&d->survey);
     survey_end(&d->survey);
     if (code != CLI_OK)
         return code;

@@ -545,7 +545,7 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     sum->claimed += c->claimed;
     if (c->oldest_due_age_ms > sum->oldest_due_age_ms)
         sum->oldest_due_age_ms = c->oldest_due_age_ms;
-    return survey_note_due(&m->survey, c);
+    return 0;
 }
 
 static int gather(struct metrics *m, const struct args *args)

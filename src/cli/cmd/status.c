@@ -75,14 +75,15 @@ static void due_plain(const struct survey *s)
     enum { UNHANDLED_MS = 10000 };
     struct words age;
 
-    if (!s->has_due)
+    if (s->database.inbox_due == 0)
         return;
     label("");
     (void)printf("the oldest due command has waited for %s (consumer ",
-        words_span(&age, s->due_age_ms));
-    out_plain(stdout, s->due_consumer, strlen(s->due_consumer));
+        words_span(&age, s->database.oldest_due_age_ms));
+    out_plain(stdout, s->database.oldest_due_consumer,
+        strlen(s->database.oldest_due_consumer));
     (void)puts(")");
-    if (s->due_age_ms < UNHANDLED_MS)
+    if (s->database.oldest_due_age_ms < UNHANDLED_MS)
         return;
     label("");
     (void)puts("no handler has taken it to its end; check that this "
@@ -541,8 +542,10 @@ static void database_json(struct json *j, const struct survey *s)
     json_number(j, "bytes", d->inbox_bytes);
     json_number(j, "max_bytes", d->inbox_max_bytes);
     json_number(j, "forgotten", d->inbox_forgotten);
-    json_maybe(j, "oldest_due_age_ms", s->due_age_ms, s->has_due);
-    json_text(j, "oldest_due_consumer", s->has_due ? s->due_consumer : NULL);
+    json_maybe(j, "oldest_due_age_ms", s->database.oldest_due_age_ms,
+        d->inbox_due > 0);
+    json_text(j, "oldest_due_consumer",
+        d->inbox_due > 0 ? s->database.oldest_due_consumer : NULL);
     json_number(j, "kept_replies", d->kept_replies);
     json_number(j, "kept_reply_age_ms", d->kept_reply_age_ms);
     j->is_unknown = 0;
@@ -674,8 +677,6 @@ int cli_status(const struct args *args)
     struct survey s;
     int code = survey_take(&s, args);
 
-    if (code == CLI_OK)
-        code = survey_take_due(&s);
     if (code == CLI_OK && args->format == FORMAT_TABLE)
         code = survey_take_failed(&s);
     survey_end(&s);

@@ -325,26 +325,6 @@ int survey_take(struct survey *s, const struct args *args)
     return code;
 }
 
-int survey_note_due(void *ctx, const struct postbag_consumer *c)
-{
-    struct survey *s = ctx;
-
-    if (c->due == 0 || c->oldest_due_age_ms < s->due_age_ms)
-        return 0;
-    s->has_due = 1;
-    s->due_age_ms = c->oldest_due_age_ms;
-    (void)snprintf(s->due_consumer, sizeof(s->due_consumer), "%s", c->name);
-    return 0;
-}
-
-int survey_take_due(struct survey *s)
-{
-    if (!s->has_database || s->database.inbox_due == 0)
-        return CLI_OK;
-    return survey_note(
-        s, postbag_admin_consumers(s->admin, survey_note_due, s));
-}
-
 static int note_failed(void *ctx, const struct postbag_inbox_row *row)
 {
     struct survey *s = ctx;

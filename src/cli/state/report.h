@@ -34,10 +34,6 @@ struct survey {
     char damage[280]; /* what was said of it; "": all could be read */
     struct report dests[SURVEY_DESTS];
     int count, has_more;
-    /* The oldest due command, after survey_take_due. */
-    int has_due;
-    int64_t due_age_ms;
-    char due_consumer[65];
     /* The newest command with an error, after survey_take_failed; 0: none. */
     int64_t failed_arrival;
     char failed_consumer[65], failed_error[256];
@@ -46,11 +42,7 @@ struct survey {
 /* Of args->words[0], and of args->dest or all.  What damage hides is unknown,
  * and no failure.  An exit code; survey_end whatever it is. */
 int survey_take(struct survey *s, const struct args *args);
-/* Add the oldest due command, which costs a scan of the inbox.  An exit code. */
-int survey_take_due(struct survey *s);
-/* The same for a caller that lists the consumers itself.  Returns 0. */
-int survey_note_due(void *ctx, const struct postbag_consumer *c);
-/* Likewise, the newest command that has failed and is not done. */
+/* Add the newest command that has failed and is not done.  An exit code. */
 int survey_take_failed(struct survey *s);
 /* What a further call of its admin has answered, in the same way. */
 int survey_note(struct survey *s, int err);
