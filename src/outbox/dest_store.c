@@ -93,6 +93,7 @@ static const char *const removal[] = {
     "DELETE FROM outbox_lost WHERE dest = ?1",
     "DELETE FROM outbox_seen WHERE dest = ?1",
     "DELETE FROM outbox_meta WHERE key = 'losses/' || ?1",
+    "DELETE FROM outbox_meta WHERE key = 'sources/' || ?1",
     (RECEIPT_FORGET_META),
     "DELETE FROM outbox_dest WHERE name = ?1",
 };

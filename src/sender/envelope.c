@@ -216,6 +216,12 @@ static int add_headers(struct envelope *e, const char *headers)
     return err;
 }
 
+const char *postbag__envelope_source(const struct envelope *e, int64_t seq)
+{
+    return e->sources.len == 0 ? e->source
+                               : postbag__sources_find(&e->sources, seq);
+}
+
 /* Runs after the headers, which may set the event's time. */
 static int add_attributes(
     struct envelope *e, const struct row *row, const struct moment *now)
@@ -232,7 +238,7 @@ static int add_attributes(
     if (err == POSTBAG_OK)
         err = add(e, "id", a.id);
     if (err == POSTBAG_OK)
-        err = add(e, "source", e->source);
+        err = add(e, "source", postbag__envelope_source(e, row->seq));
     if (err == POSTBAG_OK)
         err = add(e, "type", a.type);
     if (err == POSTBAG_OK)
@@ -505,7 +511,7 @@ static void bind_attributes(
     struct stmt *s = &e->structured;
 
     postbag__bind_text(s, P_ID, a->id);
-    postbag__bind_text(s, P_SOURCE, e->source);
+    postbag__bind_text(s, P_SOURCE, postbag__envelope_source(e, row->seq));
     postbag__bind_text(s, P_TYPE, a->type);
     postbag__bind_text(s, P_TIME, a->time);
     postbag__bind_text(s, P_TIME_QUALITY, a->time_quality);

@@ -10,6 +10,7 @@
 #include "base/rfc3339.h"
 #include "mqtt/profile.h"
 #include "outbox/row.h"
+#include "outbox/sources.h"
 #include "outbox/streams.h"
 #include "postbag/transport.h"
 
@@ -38,6 +39,7 @@ struct envelope {
         ptrdiff_t name, value;
     } pending[ENVELOPE_PROPERTIES_MAX];
     struct postbag_property properties[ENVELOPE_PROPERTIES_MAX];
+    struct sources sources; /* once loaded, these replace `source` */
 };
 
 /* EINVAL: unknown name. */
@@ -56,6 +58,8 @@ void postbag__envelope_close(struct envelope *e);
 POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
     struct postbag_frame *out);
+
+const char *postbag__envelope_source(const struct envelope *e, int64_t seq);
 
 /* May this topic carry batches, and this row be part of one? */
 int postbag__envelope_has_batches(const struct envelope *e, const char *topic);

@@ -71,13 +71,16 @@ int postbag__question_open(struct question *q, int64_t now_us)
         return postbag__fail(&q->ctx->db->fault, err, "no random nonce");
     atomic_store(&q->nonce[0], bits[0]);
     atomic_store(&q->nonce[1], bits[1]);
+    q->source = postbag__envelope_source(&q->transmit->envelope, first);
     for (; i < u->count; i++) {
         struct receipt *row = &u->rows[i];
 
         if (!may_ask(q, row, now_us))
             continue;
         if (++numbers > MAX_NUMBERS ||
-            postbag__streams_find(q->streams, row->seq) != stream)
+            postbag__streams_find(q->streams, row->seq) != stream ||
+            postbag__envelope_source(&q->transmit->envelope, row->seq) !=
+                q->source)
             break;
         row->is_asked = 1;
     }
@@ -169,7 +172,7 @@ static int format_question(struct question *q, int64_t floor)
     int ranges;
 
     format_nonce(q, text);
-    postbag__jsonobject_add(&texts, "source", config->source);
+    postbag__jsonobject_add(&texts, "source", q->source);
     postbag__jsonobject_add(&texts, "stream", q->stream);
     postbag__jsonobject_add(&texts, "nonce", text);
     head = postbag__jsonobject_end(&texts);

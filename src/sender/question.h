@@ -27,6 +27,7 @@ struct question {
     int is_open;
     int was_truncated;     /* the last one could not name every row */
     char stream[33];       /* all its rows have the same one */
+    const char *source;    /* likewise */
     int64_t upto;          /* every copy has named its rows up to here */
     size_t cost;           /* of the last copy; see number_cost */
     size_t max_cost;       /* learnt from unanswered copies; 0: no limit */

@@ -263,6 +263,9 @@ int postbag__sender_load(struct sender *s)
     if (err == POSTBAG_OK)
         err = postbag__cursor_load(&s->cursor);
     if (err == POSTBAG_OK)
+        err = postbag__sources_load(
+            &envelope->sources, s->ctx.lease, envelope->source);
+    if (err == POSTBAG_OK)
         err = postbag__receipts_load(&s->receipts);
     if (err == POSTBAG_OK)
         err = postbag__expiry_load(&s->expiry);

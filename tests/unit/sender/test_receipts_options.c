@@ -200,6 +200,84 @@ static void test_inherit_refuses_receipts_with_unknown_options(void **state)
     assert_has(why.text, "give it the option receipt_topic");
 }
 
+/* ---- a changed source ---- */
+
+/* Runs a relay that has one new message. */
+static void send_as(struct bench *b, const char *source, const char *topic)
+{
+    next_relay(b)->options.source = source;
+    relay_put(&b->r, topic, 1);
+    serve_s(bench_up(b), 60);
+}
+
+static const char *sources_on_wire(void)
+{
+    return sql_text(consumer.db,
+        "SELECT group_concat(x, ' ') FROM"
+        " (SELECT DISTINCT topic || source AS x FROM wire ORDER BY 1)");
+}
+
+static void test_unconfirmed_messages_keep_their_source(void **state)
+{
+    struct bench *b = *state;
+
+    consumer.is_away = 1;
+    consumer.loses = "b1";
+    send_as(b, "/A", "a");
+    send_as(b, "/B", "b");
+    send_as(b, "/B", "c");
+    consumer.is_away = 0;
+    consumer.loses = NULL;
+    send_as(b, "/C", "d");
+    assert_string_equal(sources_on_wire(), "a1/A b1/B c1/B d1/C");
+    assert_int_equal(count_of("got"), 4);
+    assert_int_equal(status(&b->r).unconfirmed, 0);
+}
+
+/* The resent message shares its stream with the new one. */
+static void test_a_message_in_flight_keeps_its_source(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.source = "/A";
+    b->r.options.receipt_topic = NULL;
+    b->r.out->auto_settle = 0;
+    relay_put(&b->r, "a", 1);
+    relay_run_ms(bench_up(b), 100);
+    send_as(b, "/B", "b");
+    assert_string_equal(sources_on_wire(), "a1/A b1/B");
+    assert_int_equal(count_of("got"), 3);
+    assert_int_equal(status(&b->r).unconfirmed, 0);
+}
+
+static void test_a_message_that_never_left_gets_the_new_source(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.out->auto_up = 0;
+    relay_put(&b->r, "a", 1);
+    relay_open(&b->r);
+    relay_run_ms(&b->r, 2000);
+    send_as(b, "/B", "b");
+    assert_string_equal(sources_on_wire(), "a1/B b1/B");
+}
+
+static void test_the_record_of_sources_is_bounded(void **state)
+{
+    struct bench *b = *state;
+    char source[256];
+
+    for (int i = 0; i < 10; i++) {
+        (void)snprintf(source, sizeof(source), "/%0254d", i);
+        send_as(b, source, "a");
+    }
+    assert_int_equal(count_of("(SELECT DISTINCT source FROM wire)"), 10);
+    assert_in_range(
+        sql_get(b->w.t.app, "SELECT max(length(value))"
+                            " FROM outbox_meta WHERE key = 'sources/main'"),
+        512, 1024);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -216,6 +294,10 @@ int main(void)
         TEST_IN(test_a_standby_without_the_option_keeps_receipts),
         TEST_IN(test_a_standby_with_another_envelope_keeps_receipts),
         TEST_IN(test_inherit_refuses_receipts_with_unknown_options),
+        TEST_IN(test_unconfirmed_messages_keep_their_source),
+        TEST_IN(test_a_message_in_flight_keeps_its_source),
+        TEST_IN(test_a_message_that_never_left_gets_the_new_source),
+        TEST_IN(test_the_record_of_sources_is_bounded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT */
+#include "outbox/sources.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "db/query.h"
+#include "schema/sql_parts.h"
+
+/* The list, the highest seq that may have been sent, and the end of the log.
+ * Release 0.3.0 stored its source only with receipts.  After a crash (?2),
+ * sent_hi may be too low, because it is not synced. */
+static const char read_sql[] =
+    "SELECT ifnull((SELECT value FROM outbox_meta WHERE key = 'sources/' || "
+    "?1),"
+    " (SELECT '0 ' || json_extract(value, '$.source') || char(0)"
+    " FROM outbox_meta WHERE key = 'receipts/' || ?1 AND json_valid(value))),"
+    " iif(?2 AND max(sent_hi), {put}, max(sent_hi)), {put},"
+    " 'sources/' || ?1 IN (SELECT key FROM outbox_meta)"
+    " FROM outbox_cursor WHERE dest = ?1";
+
+static const char *parse(const char *entry, int64_t *seq_out)
+{
+    char *end;
+
+    *seq_out = strtoll(entry, &end, 10);
+    return end + (*end == ' ');
+}
+
+static int append(struct sources *s, int64_t seq, const char *source)
+{
+    size_t room = sizeof(s->list) - s->len;
+    size_t len = (size_t)snprintf(
+        s->list + s->len, room, "%lld %s", (long long)seq, source);
+
+    if (len < room)
+        s->len += len + 1;
+    return len < room;
+}
+
+/* Returns 1 if the list differs from the stored one. */
+static int compose(struct sources *out, struct stmt *row, const char *source)
+{
+    size_t len = 0;
+    const char *old = postbag__col_bytes(row, 0, &len);
+    int64_t sent = postbag__col_i64(row, 1);
+    int64_t put = postbag__col_i64(row, 2);
+    int64_t upto = 0;
+
+    if (old == NULL || len == 0 || old[len - 1] != '\0')
+        return append(out, 0, source);
+    if (strcmp(parse(old, &upto), source) != 0 && upto < sent)
+        upto = sent;
+    if (upto > put)
+        upto = put;
+    (void)append(out, upto, source);
+    for (size_t at = 0; at < len; at += strlen(old + at) + 1) {
+        int64_t seq;
+        const char *earlier = parse(old + at, &seq);
+
+        if (seq < upto && !append(out, seq, earlier))
+            break;
+    }
+    return !postbag__col_i64(row, 3) || out->len != len ||
+           memcmp(out->list, old, len) != 0;
+}
+
+int postbag__sources_load(
+    struct sources *out, struct lease *lease, const char *source)
+{
+    struct stmt s;
+    int result = POSTBAG__SELECT(lease->db, &s, SQL_WITH(NULL, read_sql),
+        SQL_TEXT(lease->dest), SQL_INT(lease->follows_crash));
+
+    out->len = 0;
+    if (result == 1)
+        result = compose(out, &s, source);
+    postbag__finalize(&s);
+    if (result != 1)
+        return result;
+    /* a change must be on disk before a message leaves with it */
+    result =
+        postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
+    if (result != POSTBAG_OK)
+        return result;
+    return postbag__lease_end(
+        lease, POSTBAG__RUN(lease->db,
+                   "REPLACE INTO outbox_meta VALUES ('sources/' || ?1, ?2)",
+                   SQL_TEXT(lease->dest), SQL_BLOB(out->list, out->len)));
+}
+
+const char *postbag__sources_find(const struct sources *s, int64_t seq)
+{
+    const char *source = NULL;
+    int64_t above = seq;
+
+    for (size_t at = 0; at < s->len && seq <= above;
+         at += strlen(s->list + at) + 1)
+        source = parse(s->list + at, &above);
+    return source;
+}
