@@ -79,6 +79,11 @@ function(postbag_library target export_name)
     EXPORT_NAME ${export_name})
   # For --gc-sections; see docs/porting.md, "What a program links".
   target_compile_options(${target} PRIVATE -ffunction-sections -fdata-sections)
+  if(for_size AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR MATCHES "^arm")
+    # -Os leaves these on, although they make Thumb code larger.
+    target_compile_options(${target} PRIVATE
+      -fno-thread-jumps -fno-caller-saves -fno-reorder-blocks)
+  endif()
   get_target_property(type ${target} TYPE)
   if(type STREQUAL SHARED_LIBRARY)
     set(map ${postbag_SOURCE_DIR}/src/postbag.map)

@@ -14,6 +14,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/side_file.h"
+#include "db/padding.h"
 #include "db/query.h"
 #include "outbox/spare.h"
 #include "postbag/admin.h"
@@ -108,6 +109,8 @@ int postbag_admin_init(const struct postbag_admin_config *config,
         err = postbag__schema_ensure(&db, max_payload);
     if (err == POSTBAG_OK)
         err = postbag__spare_adjust(&db, c.port, 0);
+    if (err == POSTBAG_OK)
+        err = postbag__padding_store(&db);
     postbag__db_close(&db);
     return err == POSTBAG_OK ? err : postbag__pass(why, &db.fault);
 }

@@ -12,6 +12,7 @@
 #include "db/fault.h"
 #include "db/guard.h"
 #include "db/last_close.h"
+#include "db/padding.h"
 #include "db/statement.h"
 #include "db/wal.h"
 #include "postbag/port.h"
@@ -365,7 +366,7 @@ static int fail_open(
     return err;
 }
 
-int postbag__db_open_backed(struct db *db, const struct postbag_port *port,
+static int open_as(struct db *db, const struct postbag_port *port,
     const char *path, unsigned how, enum db_sync sync, uint32_t busy_ms)
 {
     enum db_open_mode mode = (enum db_open_mode)(how & ~(unsigned)DB_TRAITS);
@@ -383,6 +384,21 @@ int postbag__db_open_backed(struct db *db, const struct postbag_port *port,
     if (err == POSTBAG_OK)
         err = configure(db, port, mode, sync);
     return err == POSTBAG_OK ? err : fail_open(db, port, path, err);
+}
+
+int postbag__db_open_backed(struct db *db, const struct postbag_port *port,
+    const char *path, unsigned how, enum db_sync sync, uint32_t busy_ms)
+{
+    unsigned mode = how & ~(unsigned)DB_TRAITS;
+    int result = open_as(db, port, path, how, sync, busy_ms);
+
+    if (result != POSTBAG_OK || mode == DB_READ || mode == DB_SCRATCH)
+        return result;
+    result = postbag__padding_is_missing(db);
+    if (result != 0)
+        postbag__db_close(db);
+    return result == 1 ? open_as(db, port, path, how | DB_PADDED, sync, busy_ms)
+                       : result;
 }
 
 int postbag__db_open(struct db *db, const char *path, unsigned how,
@@ -469,13 +485,18 @@ int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
     return err == POSTBAG_OK ? err : fail_open(db, NULL, path, err);
 }
 
+void postbag__db_give_back(struct db *db)
+{
+    postbag__guard_close(db);
+    (void)sqlite3_finalize(db->rollback);
+    db->rollback = NULL;
+}
+
 void postbag__db_close(struct db *db)
 {
     if (postbag__is_forked(db))
         return;
-    postbag__guard_close(db);
-    (void)sqlite3_finalize(db->rollback);
-    db->rollback = NULL;
+    postbag__db_give_back(db);
     if (db->owned && db->handle != NULL) {
         /* SQLite opens the WAL at the first read, which may not have come */
         postbag__shm_forget(db);

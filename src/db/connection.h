@@ -56,6 +56,8 @@ POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
 /* Wraps the application's connection.  It must belong to this SQLite library
  * and use UTF-8, and WAL unless it is in memory. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
+/* Ends that, without linking the code that closes a file.  Not after a fork. */
+void postbag__db_give_back(struct db *db);
 
 /* Checks that SQLite is new enough and was built with threads and JSON. */
 POSTBAG_CHECK int postbag__db_library_check(struct postbag_fault *why);

@@ -63,3 +63,12 @@ const volatile uint32_t *postbag__db_wal_index(struct db *db)
         return NULL;
     return index;
 }
+
+unsigned postbag__db_data_version(struct db *db)
+{
+    unsigned version = 0;
+
+    (void)sqlite3_file_control(
+        db->handle, "main", SQLITE_FCNTL_DATA_VERSION, &version);
+    return version;
+}

@@ -52,6 +52,8 @@ struct db {
     struct postbag_fault fault; /* the last error */
 };
 
+/* Changes with each commit that this connection has made or seen. */
+unsigned postbag__db_data_version(struct db *db);
 /* SQLite's handle of the database file, or NULL. */
 struct sqlite3_file *postbag__db_file(struct db *db);
 /* The same for the WAL; NULL before the connection's first read. */

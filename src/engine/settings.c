@@ -7,6 +7,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/lesser.h"
+#include "db/padding.h"
 #include "inbox/identity_options.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/dest_store.h"
@@ -383,6 +384,8 @@ int postbag__settings_store(struct settings *s)
         err = store_dest(s->ctx);
     if (err == POSTBAG_OK)
         err = store_profile(s);
+    if (err == POSTBAG_OK)
+        err = postbag__padding_store(s->ctx->db);
     return err == POSTBAG_OK ? store_limits(s->ctx) : err;
 }
 
@@ -393,5 +396,7 @@ int postbag__settings_restore(const struct settings *s)
 
     if (ctx->config->profile[0] != '\0')
         err = postbag__profile_set(ctx->db, ctx->config->dest, s->profile);
+    if (err == POSTBAG_OK)
+        err = postbag__padding_store(ctx->db);
     return err == POSTBAG_OK ? store_limits(ctx) : err;
 }

@@ -21,6 +21,7 @@
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"
+#include "inbox/pull_bookmark.h"
 #include "outbox/writer.h"
 
 static struct inbox_now now_of(const struct postbag_writer *w)
@@ -85,7 +86,7 @@ static int find(struct postbag_writer *w, struct inbox_store *s,
     while (err == POSTBAG_OK) {
         struct inbox_now at = now_of(w);
 
-        err = postbag__inbox_next(s, consumer, &at, &row, &found);
+        err = postbag__pull_next(w, s, consumer, &at, &row, &found);
         if (err == POSTBAG_OK && found)
             err = postbag__feedback_trace(&s->feedback, row.arrival, &echo);
         if (err != POSTBAG_OK || !found)
@@ -162,6 +163,7 @@ int postbag_inbox_done(struct postbag_writer *w, int64_t arrival)
     if (err == POSTBAG_OK)
         err = postbag__feedback_note(&store.feedback, &echo, w->first_put);
     w->first_put = 0;
+    postbag__pull_note_change(w, arrival);
     postbag__inbox_close(&store);
     return err;
 }
@@ -207,6 +209,7 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
     if (err != POSTBAG_OK)
         return err;
     attempts++;
+    postbag__pull_note_change(w, arrival);
     *is_dead = how->for_good || attempts >= how->max_attempts;
     postbag__printable(why, sizeof(why),
         how->why != NULL ? how->why : "the application put the command off");

@@ -416,8 +416,8 @@ static int store_for(struct receiver *r, const struct consumer *who,
             return found < 0 ? found : POSTBAG_OK;
     }
     if (a.is_retained && a.dead == NULL)
-        err = postbag__retained_note(
-            &r->db, who->name, &r->identifier.event.frame, identity, &is_known);
+        err = postbag__retained_note(&r->db, r->config.port, who->name,
+            &r->identifier.event.frame, identity, &is_known);
     if (err != POSTBAG_OK || is_known) {
         t->duplicates++;
         return err;

@@ -3,6 +3,7 @@
 #include "inbox/retained.h"
 
 #include "db/query.h"
+#include "db/wal.h"
 
 #include <string.h>
 
@@ -139,12 +140,38 @@ static int was_purged(struct db *db, const char *consumer,
     return err;
 }
 
+/* The index costs a page per command, so only a long search creates it, and
+ * only if the disk has ample room. */
+static int index_contents(
+    struct db *db, const struct postbag_port *port, int64_t since)
+{
+    enum { LONG_SEARCH_ROWS = 1500, AMPLE_BYTES_PER_ROW = 64 };
+    int64_t rows = 0;
+    int found = POSTBAG__FIND(db, &rows,
+        "SELECT open_rows + done_rows + (SELECT count(*) FROM main.inbox"
+        " WHERE state = 'dead') FROM main.inbox_sum WHERE NOT EXISTS"
+        " (SELECT 1 FROM main.sqlite_schema WHERE name = 'inbox_content')"
+        " AND (SELECT max(arrival) FROM main.inbox) > ?1",
+        SQL_INT(since + LONG_SEARCH_ROWS));
+    int err;
+
+    if (found != 1 || rows < LONG_SEARCH_ROWS)
+        return found < 0 ? found : POSTBAG_OK;
+    err = postbag__db_check_room(db, port, rows * AMPLE_BYTES_PER_ROW);
+    if (err != POSTBAG_OK)
+        return err == POSTBAG_ENOSPC ? POSTBAG_OK : err;
+    err = postbag__exec(
+        db, "CREATE INDEX inbox_content ON inbox(substr(content_hash, 1, 4))");
+    return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;
+}
+
 /* A command with a random id is found by its content.  1, 0 or an error. */
 static int is_in_inbox(struct db *db, const char *consumer,
     const struct identity *identity, int64_t since)
 {
     return POSTBAG__FIND(db, NULL,
-        "SELECT 1 FROM main.inbox WHERE arrival > ?1 AND content_hash = ?2"
+        "SELECT 1 FROM main.inbox WHERE arrival > ?1 AND +content_hash = ?2"
+        " AND substr(content_hash, 1, 4) = substr(?2, 1, 4)"
         " AND +consumer = ?3 ORDER BY arrival DESC",
         SQL_INT(since), SQL_BLOB(identity->content, SHA256_BYTES),
         SQL_TEXT(consumer));
@@ -230,9 +257,9 @@ int postbag__retained_has_topic(
     return err == POSTBAG_OK ? t.exists : err;
 }
 
-int postbag__retained_note(struct db *db, const char *consumer,
-    const struct postbag_frame *f, const struct identity *identity,
-    int *is_known)
+int postbag__retained_note(struct db *db, const struct postbag_port *port,
+    const char *consumer, const struct postbag_frame *f,
+    const struct identity *identity, int *is_known)
 {
     struct topic t = {0};
     int found;
@@ -246,6 +273,8 @@ int postbag__retained_note(struct db *db, const char *consumer,
     /* A new retained message was published after the last one was sent: an
      * older command with the same content is not this one. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
+    if (found == 0 && identity->is_random)
+        found = index_contents(db, port, t.arrival);
     if (found == 0 && identity->is_random)
         found = is_in_inbox(db, consumer, identity, t.arrival);
     if (found < 0)

@@ -23,7 +23,8 @@ enum { RETAINED_TOPICS_MAX = 4096, RETAINED_PURGED_MAX = 32768 };
 
 /* Record a message with the flag.  *is_known: the consumer has had it; if not,
  * the inbox may still know its id. */
-POSTBAG_CHECK int postbag__retained_note(struct db *db, const char *consumer,
+POSTBAG_CHECK int postbag__retained_note(struct db *db,
+    const struct postbag_port *port, const char *consumer,
     const struct postbag_frame *f, const struct identity *identity,
     int *is_known);
 

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/moment.h"
+#include "db/padding.h"
 #include "db/query.h"
 #include "db/wal.h"
 #include "outbox/message.h"
@@ -37,6 +38,9 @@ static int prepare_all(struct postbag_writer *w)
 
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err, "the port has no boot id");
+    w->lacks_padding = postbag__padding_is_missing(&w->db);
+    if (w->lacks_padding < 0)
+        return w->lacks_padding;
     err = postbag__rollback_prepare(&w->db);
     if (err == POSTBAG_OK)
         err = postbag__prepare(&w->db, &w->insert, insert_sql);
@@ -96,8 +100,9 @@ void postbag_writer_close(struct postbag_writer *w)
     postbag__finalize(&w->check_headers);
     postbag__gauge_close(&w->gauge);
     postbag__free(w->result);
+    postbag__free(w->bookmarks);
     postbag__arena_free(&w->pulled);
-    postbag__db_close(&w->db);
+    postbag__db_give_back(&w->db);
     postbag__free(w);
 }
 
@@ -202,6 +207,8 @@ int postbag_commit(struct postbag_writer *w)
     }
     is_full = commits_full(w);
     err = postbag__commit(&w->db);
+    if (err == POSTBAG_OK && w->lacks_padding)
+        postbag__padding_commit(&w->db);
     leave_gate(w);
     if (err == POSTBAG_OK)
         postbag__writer_committed(w, is_full);

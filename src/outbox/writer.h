@@ -19,12 +19,14 @@ struct postbag_writer {
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
+    int lacks_padding; /* see db/padding.h */
     int is_draining;   /* a put moves stored data, and may use all free space */
     int64_t newest;    /* seq of the last put of this transaction */
     int64_t first_put; /* least seq caused by the pulled command; 0: none */
     const char *reply_topics; /* where replies may go; NULL: none are given */
     void *result;             /* of the last claim; NULL: none */
     struct arena pulled;      /* the last command's texts */
+    struct pull_bookmarks *bookmarks; /* NULL before the first pull */
 };
 
 /* Where a connection of ours is used (the worker's).  Takes no gate and

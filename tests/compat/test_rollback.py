@@ -358,6 +358,26 @@ class Receipts(Case):
         self.assertEqual(self.status()["dead"], 0)
 
 
+class SourceAndPadding(Case):
+    def test_they_change_with_an_upgrade_and_survive_a_rollback(self):
+        self.options = RECEIPTS
+        self.begin()
+        self.put()
+        relay = self.start(self.old)
+        self.db.wait_settled()
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.options = {**RECEIPTS, "source": "/new", "sector_padding": 1}
+        self.start_consumer(self.mosquitto)
+        for command in (rig.COMMAND, self.old, rig.COMMAND):
+            self.take_over(command, self.put)
+            self.db.run("REPLACE INTO outbox_meta"
+                        " VALUES ('padding', randomblob(4096))")
+        self.assertIn("sector_padding", self.meta())
+        self.assertEqual(self.db.value(
+            "SELECT value FROM outbox_meta WHERE key = 'sources/main'"),
+            b"1 /new\x000 /gw\x00")
+
+
 class Receipts020(Receipts):
     version = "0.2.0"
 

@@ -7,9 +7,10 @@
 #include "inbox_world.h"
 #include "meter.h"
 #include "postbag/admin.h"
+#include "postbag/pull.h"
 #include "postbag/stats.h"
 
-enum { COMMANDS = 32 };
+enum { COMMANDS = 32, FEW = 8 };
 
 struct mix {
     const char *name;
@@ -31,6 +32,9 @@ static const struct mix mixes[] = {
     {"due, absent consumer", "'pull', 'due', 'k', NULL", 0},
     {"waiting for a retry", "'a', 'due', NULL, " LATER, 0},
     {"behind a retry", "'a', 'due', 'stuck', iif(i = 1, " LATER ", NULL)", 0},
+    {"pulled, waiting for a retry", "'pull', 'due', NULL, " LATER, 0},
+    {"pulled, behind a retry",
+        "'pull', 'due', 'stuck', iif(i = 1, " LATER ", NULL)", 0},
 };
 
 static int handled;
@@ -85,6 +89,48 @@ static void measure_commands(struct inbox_world *w, const struct mix *mix)
     assert_true(handled > COMMANDS);
 }
 
+static void measure_pulls(struct inbox_world *w, struct sqlite3 *app)
+{
+    const struct postbag_writer_config config = {
+        .struct_size = sizeof(config), .db = app, .port = &w->port};
+    struct postbag_command command = {.struct_size = sizeof(command)};
+    struct postbag_writer *writer;
+
+    assert_ok(postbag_writer_open(&writer, &config, NULL));
+    for (int i = -2; i < FEW; i++) {
+        char id[16];
+
+        if (i == 0) /* the first two place the bookmark */
+            meter_start();
+        meter_cool();
+        (void)snprintf(id, sizeof(id), "%d", i);
+        assert_ok(world_deliver_on(w, "cmd/pull", id, NULL, "go"));
+        assert_ok(postbag_begin(writer));
+        assert_ok(postbag_inbox_next(writer, "pull", &command));
+        assert_ok(postbag_inbox_done(writer, command.arrival));
+        assert_ok(postbag_commit(writer));
+    }
+    meter_flat("pulled command", FEW);
+    postbag_writer_close(writer);
+}
+
+/* Each is the first on its topic, and has no id. */
+static void measure_retained(struct inbox_world *w)
+{
+    char topic[32];
+    const struct postbag_frame frame = {
+        .topic = topic, .payload = "go", .payload_len = 2, .retain = 1};
+
+    for (int i = -1; i < FEW; i++) {
+        if (i == 0) /* the first one creates an index */
+            meter_start();
+        meter_cool();
+        (void)snprintf(topic, sizeof(topic), "cmd/pull/%d", i);
+        assert_ok(postbag__receiver_accept(w->receiver, w->generation, &frame));
+    }
+    meter_flat("retained command", FEW);
+}
+
 static void measure_checks(
     struct inbox_world *w, const struct mix *mix, struct sqlite3 *app)
 {
@@ -124,10 +170,13 @@ static void run(const void *one, int rows)
         " FROM s",
         2 * rows, (long long)w->wall_ms, mix->values);
     world_add(w, "a", "cmd/a", handle, NULL);
-    world_add(w, "pull", "cmd/pull", NULL, NULL);
+    world_add(w, "pull", "cmd/pull/#", NULL, NULL);
+    w->no_identity = "unprotected";
     world_restart(w);
     measure_commands(w, mix);
     measure_checks(w, mix, app);
+    measure_pulls(w, app);
+    measure_retained(w);
     sqlite3_close(app);
     world_free(w);
 }

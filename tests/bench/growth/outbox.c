@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include "meter.h"
+#include "outbox/dest_store.h"
 #include "outbox/gauge.h"
 #include "outbox/limit_store.h"
 #include "postbag/admin.h"
@@ -22,6 +23,8 @@ struct mix {
     enum limit limit;
     int is_large;   /* a measured put is as large as 20 stored messages */
     int is_refused; /* nothing can be dropped for it */
+    int has_receipts;
+    int has_second_dest; /* whose relay is stopped */
 };
 
 #define PRIORITY(sql) .values = sql ", NULL, NULL, NULL"
@@ -49,6 +52,12 @@ static const struct mix mixes[] = {
         .limit = DROP_BY_BYTES},
     {"max_bytes, large puts", PRIORITY("0"), .limit = DROP_BY_BYTES,
         .is_large = 1},
+    {"receipts, everything", EVERYTHING, .has_receipts = 1},
+    {"receipts, kept", PRIORITY("0"), .stored = KEPT, .has_receipts = 1},
+    {"two destinations, one behind", EVERYTHING, .stored = KEPT,
+        .has_second_dest = 1},
+    {"two destinations, max_rows", PRIORITY("i % 4"), .limit = DROP_BY_ROWS,
+        .has_second_dest = 1},
 };
 
 static const struct mix *mix;
@@ -57,6 +66,9 @@ static struct relay relay;
 static struct db db;
 static sqlite3_stmt *insert;
 static int stored_rows, put_rows;
+static const struct postbag_transport_ops *fake_ops;
+static struct postbag_transport_ops ops;
+static char answer[8192];
 
 static int put(int count, int bytes)
 {
@@ -80,6 +92,31 @@ static void prepare_put(void)
     sqlite3_free(sql);
 }
 
+/* A mock consumer that has every message. */
+static int answer_questions(
+    struct postbag_transport *t, const struct postbag_frame *f, uint32_t token)
+{
+    if (strcmp(f->topic, "r/ask") == 0) {
+        const char *question = f->payload;
+        const char *ask = strstr(question, "\"ask\"");
+
+        (void)snprintf(answer, sizeof(answer), "%.*s\"have%s",
+            (int)(ask - question), question, ask + 4);
+    }
+    return fake_ops->send(t, f, token);
+}
+
+static void deliver_answer(void)
+{
+    const struct postbag_frame f = {
+        .topic = "r/answer", .payload = answer, .payload_len = strlen(answer)};
+
+    if (f.payload_len > 0)
+        assert_ok(relay.out->up->arrived(
+            relay.out->up->ctx, relay.out->connect.generation, &f));
+    answer[0] = '\0';
+}
+
 /* Returns how many were acknowledged. */
 static int send_some(int wanted)
 {
@@ -91,6 +128,7 @@ static int send_some(int wanted)
         relay_run_ms(&relay, 5);
         sent += (int)fake_settle_all(relay.out, 0);
         relay.out->count = 0;
+        deliver_answer();
     }
     return sent;
 }
@@ -98,10 +136,16 @@ static int send_some(int wanted)
 static void start_relay(int is_online)
 {
     relay_init(&relay, &world);
-    relay.options.keep_s = mix->stored == KEPT ? 86400 : 0;
+    relay.options.keep_s =
+        mix->stored == KEPT && !mix->has_second_dest ? 86400 : 0;
     relay.options.held_max_rows = relay.options.dead_max_rows = 100000000;
     relay.options.held_max_bytes = relay.options.dead_max_bytes = 1 << 30;
     relay.options.retry_cap_ms = 3600000;
+    relay.options.receipt_topic = mix->has_receipts ? "r" : NULL;
+    fake_ops = relay.out->base.ops;
+    ops = *fake_ops;
+    ops.send = answer_questions;
+    relay.out->base.ops = &ops;
     relay.out->auto_up = is_online;
     relay_open(&relay);
     relay_run_ms(&relay, 2000);
@@ -132,6 +176,8 @@ static void fill(void)
 {
     struct limits limits = {.drop_oldest = 1};
 
+    if (mix->has_second_dest)
+        assert_ok(postbag__dest_add(&db, "cloud", POSTBAG_FROM_OLDEST));
     /* Filling under a byte limit would take most of the run's time. */
     if (mix->limit != NO_LIMIT)
         limits.max_rows = (uint32_t)stored_rows / 7 * 8;
@@ -147,6 +193,12 @@ static void fill(void)
     if (mix->stored == KEPT) {
         start_relay(1);
         send_some(stored_rows);
+        /* status reads unconfirmed rows, up to a window of them */
+        for (int s = 0; mix->has_receipts && s < 120; s++) {
+            relay_run_ms(&relay, 1000);
+            fake_settle_all(relay.out, 0);
+            deliver_answer();
+        }
         relay_run_ms(&relay, 2000);
         relay_close(&relay);
         /* as if each had been sent by itself */
@@ -209,7 +261,9 @@ static void measure_checks(void)
 static void run(const void *one, int rows)
 {
     mix = one;
-    stored_rows = rows;
+    /* Without a purge, a send is mostly look-ahead, which must not run out. */
+    stored_rows =
+        mix->has_second_dest && mix->stored == PENDING ? 2 * rows : rows;
     put_rows = 0;
     world_make(&world);
     assert_ok(postbag__db_open(&db, world.t.path, DB_WRITE, DB_NORMAL, 0));

@@ -308,6 +308,49 @@ static void test_connect_usual_commit_shares_its_last_sector(void **state)
     assert_true(size_of(d->t.path, "-shm") > 0);
 }
 
+static void store_padding(struct desk *d)
+{
+    struct postbag_admin_config c = tool(d, 1);
+
+    c.sector_padding = 1;
+    assert_ok(postbag_admin_init(&c, 0, NULL));
+}
+
+static void test_connect_follows_the_stored_padding(void **state)
+{
+    struct desk *d = *state;
+    struct db db;
+
+    store_padding(d);
+    assert_ok(postbag__db_open(&db, d->t.path, DB_WRITE, DB_FULL, 0));
+    assert_ok(postbag__exec(
+        &db, "PRAGMA wal_checkpoint(TRUNCATE); CREATE TABLE state(n)"));
+    assert_false(is_last_commit_exposed(d));
+    postbag__db_close(&db);
+}
+
+static void test_connect_unpadded_writer_commits_again(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_writer_config c = {.struct_size = sizeof(c),
+        .port = d->c.port,
+        .allow_no_busy_timeout = 1};
+    struct postbag_writer *w;
+
+    store_padding(d);
+    assert_ok(own_connection(&d->c, &c.db));
+    assert_ok(postbag_writer_open(&w, &c, NULL));
+    for (int i = 0; i < 2; i++) {
+        sql_run(c.db, "PRAGMA wal_checkpoint(TRUNCATE)");
+        assert_ok(postbag_begin(w));
+        sql_run(c.db, "PRAGMA user_version = 1"); /* one frame */
+        assert_ok(postbag_commit(w));
+        assert_true(size_of(d->t.path, "-wal") > FRAME + SECTOR);
+    }
+    postbag_writer_close(w);
+    assert_ok(sqlite3_close(c.db));
+}
+
 #define EMPTY(name) \
     cmocka_unit_test_setup_teardown(name, set_up_empty, tear_down)
 
@@ -324,6 +367,8 @@ int main(void)
         EMPTY(test_connect_without_the_vfs_says_so),
         EMPTY(test_connect_padded_path_is_no_uri),
         EMPTY(test_connect_padded_commit_has_its_sectors_alone),
+        EMPTY(test_connect_follows_the_stored_padding),
+        EMPTY(test_connect_unpadded_writer_commits_again),
         EMPTY(test_connect_usual_commit_shares_its_last_sector),
     };
 

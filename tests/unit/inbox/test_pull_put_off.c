@@ -235,6 +235,72 @@ static void test_pull_expired_is_dead_after_a_look(void **state)
     assert_int_equal(sql_get(p->db[1], DEAD_ROWS), 2);
 }
 
+/* ---- a long queue behind a retry ---- */
+
+static void block_a_key(struct pullers *p)
+{
+    char id[16];
+
+    for (int i = 1; i <= 70; i++) {
+        (void)snprintf(id, sizeof(id), "%d", i);
+        world_deliver(p->world, id, "k");
+    }
+    assert_ok(postbag_inbox_put_off(p->w[1], 1, NULL, NULL));
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(next(p), POSTBAG_ENOTFOUND);
+}
+
+static void finish_first(struct postbag_writer *w)
+{
+    assert_ok(postbag_begin(w));
+    assert_ok(postbag_inbox_done(w, 1));
+    assert_ok(postbag_commit(w));
+}
+
+static void test_pull_returns_to_a_retry_that_is_due(void **state)
+{
+    struct pullers *p = *state;
+
+    block_a_key(p);
+    world_pass_ms(p->world, 1000);
+    serve(p, "1");
+    serve(p, "2");
+}
+
+static void test_pull_follows_a_retry_by_another_writer(void **state)
+{
+    struct pullers *p = *state;
+
+    block_a_key(p);
+    world_pass_ms(p->world, 1000);
+    finish_first(p->w[1]);
+    serve(p, "2");
+}
+
+static void test_pull_follows_a_command_that_is_done_early(void **state)
+{
+    struct pullers *p = *state;
+
+    block_a_key(p);
+    finish_first(p->w[0]);
+    serve(p, "2");
+}
+
+static void test_pull_returns_to_what_was_rolled_back(void **state)
+{
+    struct pullers *p = *state;
+
+    block_a_key(p);
+    world_deliver(p->world, "a", NULL);
+    expect_next(p, "a");
+    world_deliver(p->world, "b", NULL);
+    assert_ok(postbag_begin(p->w[0]));
+    act_and_mark(p);
+    expect_next(p, "b");
+    sql_run(p->db[0], "ROLLBACK");
+    serve(p, "a");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -248,6 +314,10 @@ int main(void)
         TEST_IN(test_pull_crash_loop_ends_among_the_dead),
         TEST_IN(test_pull_expired_is_dead_in_the_open_transaction),
         TEST_IN(test_pull_expired_is_dead_after_a_look),
+        TEST_IN(test_pull_returns_to_a_retry_that_is_due),
+        TEST_IN(test_pull_follows_a_retry_by_another_writer),
+        TEST_IN(test_pull_follows_a_command_that_is_done_early),
+        TEST_IN(test_pull_returns_to_what_was_rolled_back),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
