@@ -29,6 +29,7 @@ COMMON_KINDS = ("ok",) * 6 + ("slow", "reject")
 KINDS = {"relay": (*COMMON_KINDS, "flaky", "fail"),
          "script": (*COMMON_KINDS, "flaky"),
          "client": (*COMMON_KINDS, "flaky", "fail", "put", "put")}
+KEYS = (None, "a", "a", "a", "b")
 
 
 class CommandPlan(SuitePlan):
@@ -123,12 +124,15 @@ class CommandWorld(SuiteWorld):
     def _publish(self, commands):
         backend.publish(self.broker.port, [
             Publication(f"command/{one.consumer.name}",
-                        f"{one.id} {one.kind}\n".encode(), {"id": one.id})
+                        f"{one.id} {one.kind}\n".encode(),
+                        {"id": one.id, "partitionkey": one.key} if one.key
+                        else {"id": one.id})
             for one in commands], model.REPLY_TOPIC)
 
     def _send(self, pairs):
         """pairs: Consumer and kind."""
-        new = [Command(f"c{number}", *pair, time.time())
+        rng = random.Random(f"{self.plan.seed}/{len(self.sent)}")
+        new = [Command(f"c{number}", *pair, time.time(), key=rng.choice(KEYS))
                for number, pair in enumerate(pairs, len(self.sent))]
         self.sent += new
         self._publish(new)
@@ -165,12 +169,16 @@ class CommandWorld(SuiteWorld):
         effects = collections.Counter(
             id_ for id_, in self.db.execute("SELECT id FROM effect"))
         runs = collections.defaultdict(list)
-        for line in self.runs_path.read_text("utf-8").splitlines():
+        places = collections.defaultdict(list)
+        lines = self.runs_path.read_text("utf-8").splitlines()
+        for place, line in enumerate(lines):
             id_, attempt, company = line.split()
             runs[id_].append((int(attempt), company))
+            places[id_].append(place)
         for one in self.sent:
             one.state, one.effects = states.get(one.id), effects[one.id]
             one.attempts = [attempt for attempt, _ in runs[one.id]]
+            one.places = places[one.id]
             one.overlaps = any(each != "alone" for _, each in runs[one.id])
         return self.sent
 

@@ -7,6 +7,7 @@ C2. It runs as often as its outcomes and max_attempts say.  Only a kill of its
 C3. Runs of a program are numbered in rising order, and never overlap.
 C4. A handler's effect commits once if the command is done, and else never.
 C5. A done command has one reply, which arrives unless its loss is reported.
+C6. A command runs only after the last run of the one before it in its key.
 """
 import collections
 from dataclasses import dataclass, field
@@ -35,6 +36,8 @@ class Command:
     attempts: list = field(default_factory=list)  # as each run was told
     overlaps: bool = False  # a run began beside another of the consumer
     effects: int = 0
+    key: str | None = None
+    places: list = field(default_factory=list)  # of its runs, among all runs
 
     def __str__(self):
         return (f"{self.id} ({self.kind}, {self.consumer.name}, max_attempts"
@@ -130,8 +133,19 @@ def lost_replies(commands, outbox):
         if rows and rows[0].topic not in arrived}))
 
 
+@rule("C6", "a command overtook an earlier one of its key")
+def out_of_order(commands):
+    last = {}
+    for one in commands:
+        if one.key and one.places:
+            before = last.get((one.consumer, one.key))
+            if before and before.places[-1] > one.places[0]:
+                yield f"{one}; before the last run of {before.id}"
+            last[one.consumer, one.key] = one
+
+
 def judge(commands, outbox, kills):
     return (unfinished(commands) or wrong_runs(commands, kills)
             + too_many_runs(commands) + confused_runs(commands)
             + wrong_effects(commands, outbox) + wrong_replies(commands, outbox)
-            + lost_replies(commands, outbox))
+            + lost_replies(commands, outbox) + out_of_order(commands))

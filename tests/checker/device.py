@@ -114,10 +114,11 @@ class Device:
     def note_overflow(self):
         """Call it after puts: they may have dropped older messages."""
         limits = self.limits()
-        if limits["overflow"] == "drop_oldest" and (
-                limits["max_rows"] or limits["max_bytes"]):
+        if limits["overflow"] == "drop_oldest":
+            has_limit = bool(limits["max_rows"] or limits["max_bytes"])
             for message in self.messages.values():
-                message.may_overflow = True
+                message.may_overflow |= has_limit
+                message.may_yield = True
 
     def _add(self, message, seq):
         message.seq, message.put_by = seq, time.time()

@@ -39,6 +39,7 @@ class Message:
     put_at: float = 0  # not after the put
     put_by: float = 0  # not before the commit
     may_overflow: bool = False  # drop_oldest applied to a later put
+    may_yield: bool = False  # to a full disk, by drop_oldest
     # What the operator did to it:
     replays: int = 0
     handed_back: int = 0  # it stopped needing a receipt while unconfirmed
@@ -116,6 +117,7 @@ class Trail:
     name: str
     dest: str
     packet_limit: int | None = None
+    disk_bytes: int | None = None  # of a small disk
     # The database's messages by seq, without those that a restore erased.
     messages: dict = field(default_factory=dict)
     sends: dict = field(default_factory=dict)  # Message: [Send]

@@ -26,6 +26,8 @@ CLOCK_SLACK_S = .02
 ENVELOPE_BYTES = 450
 # The relay purges after every 256 rows, and only up to a multiple of 256.
 PURGE_SLACK_ROWS = 600
+# A held row and its index entries add less than this to the payload.
+HELD_ROW_BYTES = 400
 RESTORE_NOTICE_S = 3
 JSON_BLANKS = " \t\r\n"
 
@@ -112,6 +114,24 @@ class View:
         return (message.coalesce is not None
                 and self.newest[alike(message)] is not message)
 
+    def may_have_failed(self, message):
+        return (self.had(message, "refused") or self.had(message, "lost")
+                or self.is_too_large(message) or self.trail.kills >= 5)
+
+    @functools.cached_property
+    def beyond_share(self):
+        """The messages that may have been held or dead, if together they can
+        exceed their least share of a small disk."""
+        held, keys = set(), set()
+        for m in self.known if self.trail.disk_bytes else ():
+            if (self.may_have_failed(m) or m.replays or m.handed_back
+                    or m.key and (m.key, m.lane) in keys):
+                held.add(m)
+                keys.add((m.key, m.lane))
+        # A row can leave almost half of its page unused.
+        most = sum(2 * (len(m.payload) + HELD_ROW_BYTES) for m in held)
+        return held if held and most > self.trail.disk_bytes // 8 else set()
+
     def applies(self, loss, message):
         if message.topic is None:
             return True
@@ -122,13 +142,15 @@ class View:
         if loss.reason == "coalesced":
             return self.is_replaced(message)
         if loss.reason == "limit":
-            return message.lane == 0 and message.may_overflow and (
+            may_go = (message.may_overflow
+                      or message.may_yield and self.trail.disk_bytes)
+            return message.lane == 0 and may_go and (
                 message.rewound or all(send.doubted for send
                                        in self.trail.sent(message)))
         if loss.reason == "dead_overflow":
-            return bool(self.trail.ever("dead_max_rows")) and (
-                self.had(message, "refused") or self.had(message, "lost")
-                or self.is_too_large(message) or self.trail.kills >= 5)
+            return message in self.beyond_share or (
+                bool(self.trail.ever("dead_max_rows"))
+                and self.may_have_failed(message))
         return loss.reason == "discarded" and message.discarded
 
     def within(self, loss):

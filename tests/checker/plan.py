@@ -50,10 +50,7 @@ class Plan:
         self.excluded = set()
         self.packet_limit = self.disk_bytes = None
         if "small_disk" in self.features:
-            # Kept and oversized messages would fill the disk for good.
             self.disk_bytes = rng.choice((3, 4, 8)) << 20
-            self.excluded |= {"keep_s", "keep_rows"}
-            self.features.discard("packet_limit")
         if "packet_limit" in self.features:
             # MQTT 3.1.1 does not announce the limit.
             self.packet_limit = rng.choice((600, 1024, 4096))

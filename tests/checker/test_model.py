@@ -58,6 +58,17 @@ class Controls(unittest.TestCase):
         message.ttl_ms = 60000
         self.expect("unaccounted", "overcounted")
 
+    def test_held_messages_are_dropped_only_beyond_their_share(self):
+        self.send(self.put("act", bytes(70000), key="k"), "refused")
+        behind = self.put(key="k")
+        self.record(1, 2, 2, "dead_overflow")
+        for self.trail.disk_bytes in (None, 8 << 20):
+            self.expect("unaccounted", "overcounted")
+        self.trail.disk_bytes = 1 << 20
+        self.expect()
+        behind.key = "other"
+        self.expect("unaccounted", "overcounted")
+
     def test_a_summary_must_have_the_right_count(self):
         for _ in range(3):
             newest = self.put(coalesce="v")

@@ -231,6 +231,14 @@ class Commands(Case):
         self.assertEqual([violation.rule for violation in commands_model.judge(
             self.commands, self.outbox, self.kills)], list(rules))
 
+    def test_a_retry_holds_up_only_its_key(self):
+        first, second = self.command("flaky", attempts=(1, 2)), self.command()
+        first.places, second.places = [0, 2], [1]
+        first.key, second.key = "a", "b"
+        self.expect()
+        second.key = "a"
+        self.expect("C6")
+
     def test_a_command_must_end(self):
         self.command(state="due")
         self.expect("C1")

@@ -72,6 +72,7 @@ class World:
         relay = Relay(self.folder, gateway, dest, self.broker.port,
                       self.plan.seed + len(self.relays))
         relay.trail.packet_limit = self.plan.packet_limit
+        relay.trail.disk_bytes = self.plan.disk_bytes
         self.relays.append(relay)
         return relay
 
