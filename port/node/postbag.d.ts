@@ -13,6 +13,16 @@ export type Consumer = {
     isProven?: boolean | undefined;
     knownNames?: string[] | undefined;
     hasExec?: boolean | undefined;
+    /**
+     * The commands before `start` wait for a retry,
+     * or behind one.
+     */
+    bookmark?: {
+        repairs: unknown;
+        sinceMs: number;
+        untilMs: number;
+        start: bigint;
+    } | undefined;
 };
 export type Attempt = {
     consumer: Consumer;

@@ -22,6 +22,8 @@ const SCHEMA = 2;
 const MAX_STORED_REPLY = 65536;
 const MAX_REPLY_FIELDS = 32768; // the relay adds headers, and allows 65535
 const POLL_MS = 100;
+const BOOKMARK_MS = 60000;
+const REPACK_BYTES = 512;
 const INT64 = 2n ** 63n;
 const CRASHED = "the process ended while the handler ran";
 const EXPIRED = "expired: it was valid for a shorter time than it waited";
@@ -94,6 +96,21 @@ const DEAD = `
 UPDATE inbox SET state = 'dead', processed_ms = :now_ms,
  attempts = :attempts, due_boot = NULL, due_ms = NULL, error = :error
 WHERE arrival = :arrival`;
+const NEXT_FROM = NEXT.replace("ORDER BY", "AND arrival >= :start ORDER BY");
+// No row if the queue is short, or has commands that may become due unnoticed.
+const QUEUE = `
+SELECT (SELECT value FROM outbox_meta WHERE key = 'inbox_repairs') AS repairs,
+ (SELECT ifnull(max(arrival), 0) FROM inbox WHERE consumer = :consumer
+  AND state IN ('due', 'deferred')) AS newest,
+ (SELECT min(due_ms) FROM inbox WHERE consumer = :consumer AND due_boot = :boot
+  AND due_ms > :since_ms AND state IN ('due', 'deferred')) AS retry_ms
+FROM inbox_sum WHERE open_rows > 64 AND NOT EXISTS
+ (SELECT 1 FROM inbox WHERE consumer = :consumer AND state = 'deferred')`;
+// A row that shrinks keeps its page, unless its key is assigned.
+const REPACK = `
+UPDATE inbox SET arrival = arrival
+WHERE arrival = :arrival AND arrival < (SELECT max(arrival) FROM inbox)`;
+const PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))";
 const AGE = `
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored`;
@@ -183,9 +200,11 @@ const bootId = () => knownBootId ??= uuid(
 const monoMs = () => Math.max(Number(process.hrtime.bigint() / 1000000n),
   Math.round(parseFloat(fs.readFileSync("/proc/uptime", "utf8")) * 1000));
 
+/** The two zeros ask the triggers to check the disk's room. */
 function bootColumns() {
   try {
-    return { boot: bootId().subarray(0, 8), mono_ms: monoMs() };
+    return { boot: Buffer.concat([bootId().subarray(0, 8), Buffer.alloc(2)]),
+      mono_ms: monoMs() };
   } catch { // without /proc, the row is like one from plain SQL
     return { boot: null, mono_ms: null };
   }
@@ -291,6 +310,31 @@ function checkDatabase(db) {
 }
 
 /**
+ * While no relay checkpoints, the WAL takes up to an eighth of the free space,
+ * and at most SQLite's default.  Before Node 18.15, assume 8 MiB.
+ * @type {(db: Connection, path: string) => number}
+ */
+function checkpointPages(db, path) {
+  const { bavail = 2048, bsize = 4096 } = fs.statfsSync?.(path) ?? {};
+  const pages = bavail * bsize / 8 / Number(pragma(db, "page_size"));
+  return Math.max(16, Math.min(Math.floor(pages), 1000));
+}
+
+/**
+ * better-sqlite3 cannot open a URI with psow=0, so a second commit fills the
+ * last sector of the first.
+ * @param {Connection} db
+ */
+function pad(db) {
+  try {
+    if (meta(db, "sector_padding"))
+      query(db, PAD);
+  } catch {
+    // The first commit has succeeded.
+  }
+}
+
+/**
  * Opens an existing database with better-sqlite3.
  * @param {string} path
  * @param {{timeoutMs?: number}} [options] How long to wait for other writers.
@@ -310,7 +354,7 @@ function connect(path, options = {}) {
   try {
     checkDatabase(db);
     db.pragma("synchronous = FULL");
-    db.pragma("wal_autocheckpoint = 0"); // the relay checkpoints
+    db.pragma(`wal_autocheckpoint = ${checkpointPages(db, path)}`);
   } catch (error) {
     db.close();
     throw error;
@@ -342,6 +386,8 @@ function transaction(db, body) {
       throw new TypeError(
         "the transaction's body returned a promise; it must not be async");
     query(db, isNested ? "RELEASE postbag" : "COMMIT");
+    if (!isNested)
+      pad(db);
     return result;
   } catch (error) {
     if (inTransaction(db)) // a storage error may have ended it
@@ -574,6 +620,9 @@ function checkSettings(db) {
  * @property {boolean} [isProven] A first attempt has ended without a crash.
  * @property {string[]} [knownNames]
  * @property {boolean} [hasExec]
+ * @property {{repairs: unknown, sinceMs: number, untilMs: number,
+ *   start: bigint}} [bookmark] The commands before `start` wait for a retry,
+ *   or behind one.
  */
 
 /**
@@ -724,19 +773,41 @@ class Inbox {
     return consumer.hasExec;
   }
 
+  /**
+   * Continues the last search, until a retry is due or an operator has changed
+   * a command.
+   * @param {Consumer} consumer
+   */
+  #next(consumer) {
+    const { name, bookmark: mark } = consumer, nowMs = monoMs();
+    const [queue] = this.#sql(QUEUE,
+      { consumer: name, since_ms: mark?.sinceMs ?? 0 });
+    if (mark && queue?.retry_ms)
+      mark.untilMs = Math.min(mark.untilMs, Number(queue.retry_ms));
+    if (!mark || !queue || nowMs >= mark.untilMs
+        || queue.repairs !== mark.repairs) {
+      consumer.bookmark = { repairs: queue?.repairs, sinceMs: nowMs,
+        untilMs: nowMs + BOOKMARK_MS, start: 0n };
+      return this.#sql(NEXT, { consumer: name })[0];
+    }
+    const [row] = this.#sql(NEXT_FROM, { consumer: name,
+      start: mark.start < queue.newest ? mark.start : queue.newest });
+    mark.start = row?.arrival ?? queue.newest;
+    return row;
+  }
+
   /** @param {Consumer} consumer */
   #take(consumer) {
     if (this.#hasExec(consumer))
       return false;
-    const next = () => this.#sql(NEXT, { consumer: consumer.name })[0];
-    if (next() === undefined) { // takes no lock
+    if (this.#next(consumer) === undefined) { // takes no lock
       this.#warnIfUnknown(consumer);
       return false;
     }
     checkSettings(this.#db);
     query(this.#db, GUARD);
     const { row, attempt } = transaction(this.#db, () => {
-      const row = next();
+      const row = this.#next(consumer);
       return { row, attempt: row ? this.#prepare(consumer, row) : undefined };
     });
     if (attempt === undefined)
@@ -843,6 +914,8 @@ class Inbox {
     }
     this.#sql(DONE,
       { arrival: attempt.arrival, attempts: attempt.count, answer, reply });
+    if (payload.length + (row.headers?.length ?? 0) > REPACK_BYTES)
+      this.#sql(REPACK, { arrival: attempt.arrival });
   }
 
   /**

@@ -37,6 +37,8 @@ _SCHEMA = 2
 _MAX_STORED_REPLY = 65536
 _MAX_REPLY_FIELDS = 32768  # the relay adds headers, and allows 65535 bytes
 _POLL_S = 0.1
+_BOOKMARK_MS = 60000
+_REPACK_BYTES = 512
 _CRASHED = "the process ended while the handler ran"
 _EXPIRED = "expired: it was valid for a shorter time than it waited"
 _FULL = "postbag: outbox is full"
@@ -102,6 +104,21 @@ _DEAD = """
 UPDATE inbox SET state = 'dead', processed_ms = :now_ms,
  attempts = :attempts, due_boot = NULL, due_ms = NULL, error = :error
 WHERE arrival = :arrival"""
+_NEXT_FROM = _NEXT.replace("ORDER BY", "AND arrival >= :start ORDER BY")
+# No row if the queue is short, or has commands that may become due unnoticed.
+_QUEUE = """
+SELECT (SELECT value FROM outbox_meta WHERE key = 'inbox_repairs') AS repairs,
+ (SELECT ifnull(max(arrival), 0) FROM inbox WHERE consumer = :consumer
+  AND state IN ('due', 'deferred')) AS newest,
+ (SELECT min(due_ms) FROM inbox WHERE consumer = :consumer AND due_boot = :boot
+  AND due_ms > :since_ms AND state IN ('due', 'deferred')) AS retry_ms
+FROM inbox_sum WHERE open_rows > 64 AND NOT EXISTS
+ (SELECT 1 FROM inbox WHERE consumer = :consumer AND state = 'deferred')"""
+# A row that shrinks keeps its page, unless its key is assigned.
+_REPACK = """
+UPDATE inbox SET arrival = arrival
+WHERE arrival = :arrival AND arrival < (SELECT max(arrival) FROM inbox)"""
+_PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))"
 _AGE = """
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored"""
@@ -212,12 +229,14 @@ def _clock_probe() -> Callable[[], bool]:
 
 
 def _boot_columns() -> dict[str, Any]:
-    """A ninth byte of the boot id marks an unsynchronized clock."""
+    """A ninth byte of 0 asks the triggers to check the disk's room.  A tenth
+    says that the clock is synchronized."""
     try:
         boot = _boot_id()
     except OSError:  # without /proc, the row is like one from plain SQL
         return dict(boot=None, mono_ms=None)
-    return dict(boot=boot[:9 if _clock_probe()() else 8], mono_ms=_mono_ms())
+    return dict(boot=boot[:8] + bytes(1 if _clock_probe()() else 2),
+                mono_ms=_mono_ms())
 
 
 def _unwrap(db: Any) -> Any:
@@ -333,17 +352,42 @@ def _check_database(db: sqlite3.Connection) -> None:
         raise Error("the database is not in WAL mode: run `postbag init`")
 
 
+class _Padded(sqlite3.Connection):
+    """SQLite pads the commits of this connection."""
+
+
+def _pad(db: sqlite3.Connection) -> None:
+    """A second commit fills the last sector of the first, which has succeeded
+    whatever happens here."""
+    with contextlib.suppress(Exception):  # each driver has its own classes
+        if not isinstance(db, _Padded) and _meta(db, "sector_padding"):
+            db.executescript(_PAD)
+
+
+def _checkpoint_pages(db: sqlite3.Connection, path: Path) -> int:
+    """While no relay checkpoints, the WAL takes up to an eighth of the free
+    space, and at most SQLite's default."""
+    disk = os.statvfs(path)
+    page_bytes: int = _rows(db, "PRAGMA page_size")[0][0]
+    return max(16, min(disk.f_bavail * disk.f_frsize // 8 // page_bytes, 1000))
+
+
 def connect(path: str | os.PathLike[str], *,
             timeout: float = 5.0) -> sqlite3.Connection:
     """Open an existing database.  Wait `timeout` seconds for other writers."""
     if not os.path.exists(path):
         raise Error(f"{path} does not exist: run `postbag init`")
-    db = sqlite3.connect(Path(path).absolute().as_uri() + "?mode=rw", uri=True,
-                         timeout=timeout, isolation_level=None)
+    uri = Path(path).absolute().as_uri() + "?mode=rw"
+    db = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None)
     try:
         _check_database(db)
+        if _meta(db, "sector_padding"):
+            db.close()
+            db = _Padded(uri + "&psow=0", timeout=timeout, uri=True,
+                         isolation_level=None)
         db.execute("PRAGMA synchronous = FULL")
-        db.execute("PRAGMA wal_autocheckpoint = 0")  # the relay checkpoints
+        pages = _checkpoint_pages(db, Path(path))
+        db.execute(f"PRAGMA wal_autocheckpoint = {pages}")
         _save_rowid(db)
     except BaseException:
         db.close()
@@ -385,6 +429,7 @@ def _transaction(db: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
                         " by commit() or executescript()")
         if not nested:
             db.execute("COMMIT")
+            _pad(db)
     except BaseException:
         if nested and _succeeds(db, "ROLLBACK TO postbag",
                                 "no such savepoint"):
@@ -573,6 +618,16 @@ def _call(db: sqlite3.Connection, handler: Callable[[Command], object],
 
 
 @dataclasses.dataclass
+class _Bookmark:
+    """The commands before `start` wait for a retry, or behind one."""
+
+    repairs: int | None = None
+    since_ms: int = 0
+    until_ms: int = 0
+    start: int = 0
+
+
+@dataclasses.dataclass
 class _Consumer:
     name: str
     handler: Callable[[Command], object]
@@ -582,6 +637,7 @@ class _Consumer:
     is_proven: bool = False  # a first attempt has ended without a crash
     known_names: list[str] | None = None
     has_exec: bool = False
+    bookmark: _Bookmark = dataclasses.field(default_factory=_Bookmark)
 
     def backoff_ms(self, attempts: int) -> int:
         most = min(self.retry_base_ms << min(attempts - 1, 32),
@@ -683,14 +739,30 @@ class Inbox:
         consumer.has_exec = has_exec
         return has_exec
 
+    def _next(self, consumer: _Consumer) -> list[sqlite3.Row]:
+        """Continues the last search, until a retry is due or an operator has
+        changed a command."""
+        mark, now_ms = consumer.bookmark, _mono_ms()
+        repairs = None
+        for repairs, newest, retry_ms in self._sql(
+                _QUEUE, consumer=consumer.name, since_ms=mark.since_ms):
+            mark.until_ms = min(mark.until_ms, retry_ms or mark.until_ms)
+            if now_ms < mark.until_ms and repairs == mark.repairs:
+                rows = self._sql(_NEXT_FROM, consumer=consumer.name,
+                                 start=min(mark.start, newest))
+                mark.start = rows[0]["arrival"] if rows else newest
+                return rows
+        consumer.bookmark = _Bookmark(repairs, now_ms, now_ms + _BOOKMARK_MS)
+        return self._sql(_NEXT, consumer=consumer.name)
+
     def _take(self, consumer: _Consumer) -> bool:
         if self._has_exec(consumer):
             return False
-        if not self._sql(_NEXT, consumer=consumer.name):  # takes no lock
+        if not self._next(consumer):  # takes no lock
             self._warn_if_unknown(consumer)
             return False
         with transaction(self._db):
-            rows = self._sql(_NEXT, consumer=consumer.name)
+            rows = self._next(consumer)
             if not rows:
                 return False
             attempt = self._prepare(consumer, rows[0])
@@ -761,6 +833,9 @@ class Inbox:
                 reply = self._keep_reply(attempt, answer, fields)
         self._sql(_DONE, arrival=attempt.arrival, attempts=attempt.count,
                   answer=answer, reply=reply)
+        if (len(row["payload"] or "") + len(row["headers"] or "")
+                > _REPACK_BYTES):
+            self._sql(_REPACK, arrival=attempt.arrival)
 
     def _keep_reply(self, attempt: _Attempt, answer: str | bytes,
                     fields: dict[str, Any]) -> str | None:

@@ -27,7 +27,7 @@ celsius=$(text "$3")
 # With it the shell ends, and what it began is rolled back.
 sqlite3 -batch -bail -cmd '.timeout 5000' "$1" >/dev/null <<SQL
 PRAGMA synchronous = FULL; -- on disk when COMMIT returns
-PRAGMA wal_autocheckpoint = 0; -- the relay does it
+PRAGMA wal_autocheckpoint = 250; -- in case the relay stops
 CREATE TABLE IF NOT EXISTS reading(
   sensor TEXT NOT NULL,
   celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60));

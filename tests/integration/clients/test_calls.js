@@ -32,7 +32,7 @@ function inMemory() {
 
 test("connection settings", { skip: isBuiltIn }, () => {
   assert.deepEqual(["synchronous", "busy_timeout", "wal_autocheckpoint"].map(
-    (name) => db.pragma(name, { simple: true })), [2, 5000, 0]);
+    (name) => db.pragma(name, { simple: true })), [2, 5000, 1000]);
 });
 
 test("wrong databases are refused", { skip: isBuiltIn }, () => {

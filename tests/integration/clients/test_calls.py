@@ -27,7 +27,7 @@ class Python(languages.Case):
         self.assertEqual(
             [self.own.execute(f"PRAGMA {name}").fetchone()[0] for name in
              ("synchronous", "busy_timeout", "wal_autocheckpoint")],
-            [2, 5000, 0])
+            [2, 5000, 1000])
 
     def test_wrong_databases_are_refused(self):
         path = os.path.join(self.folder, "other?#%41.db")

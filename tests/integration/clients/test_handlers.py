@@ -266,6 +266,44 @@ class Handlers:
         self.db.run(save, '{"valve":"pull"}')
         self.wait_done(1)
 
+    def block_a_key(self, count, wait_ms):
+        self.db.run("BEGIN")
+        self.store("silent", id="head", key="k", attempts=1, due_boot=BOOT,
+                   due_ms=mono_ms() + wait_ms)
+        for n in range(count):
+            self.store("silent", id=str(n), key="k")
+        self.db.run("COMMIT")
+
+    def test_commands_behind_a_retry_are_not_read_again(self):
+        def read_bytes(done):
+            self.store("ok", id=f"free{done}")
+            self.wait_done(done)
+            return int(Path(f"/proc/{app.popen.pid}/io").read_text().split()[1])
+
+        self.block_a_key(5000, HOUR_MS)
+        app = self.app()
+        *_, before, after = map(read_bytes, (1, 2, 3))
+        self.assertLess(after - before, 300000)
+
+    def test_skipped_commands_follow_their_retry(self):
+        self.block_a_key(70, 1000)
+        self.finish()
+        self.assertEqual(self.effects(), ["head", *map(str, range(70))])
+
+    def test_skipped_commands_follow_a_discard(self):
+        self.block_a_key(70, HOUR_MS)
+        self.store("ok")
+        self.app()
+        self.wait_done(1)
+        self.postbag("inbox", "discard", self.db_path, "--arrival=1", "--yes")
+        self.wait_done(72)
+
+    def test_done_backlog_frees_its_pages(self):
+        for n in range(60):
+            self.store("null".ljust(2100), id=str(n))
+        self.once()
+        self.assertGreater(self.db.value("PRAGMA freelist_count"), 40)
+
     def test_commands_need_synced_commits(self):
         app = self.once(code=1, pragma="synchronous = NORMAL")
         self.assertIn("synchronous = FULL", app.err())

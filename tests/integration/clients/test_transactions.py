@@ -157,7 +157,8 @@ class Sqlite3(Case):
                     preexec_fn=action and boot.filter_clock_calls(action))
             boots, times = zip(*self.db.rows(
                 "SELECT boot, mono_ms FROM outbox ORDER BY seq")[-3:])
-            self.assertEqual(len(set(boots)), 1, boots)
+            marks = {(one[:8], len(one) == 9) for one in boots}
+            self.assertEqual(len(marks), 1, boots)
             self.assertEqual(list(times), sorted(times))
 
 
