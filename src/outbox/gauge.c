@@ -11,18 +11,18 @@
  * of these the oldest.  At most 1000 rows are examined for a lane.  SQLite uses
  * the index of urgent rows only with both terms on the priority.
  */
-#define FIRST(where) \
-    "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox" \
-    "  WHERE seq > c.acked" where " ORDER BY seq LIMIT 1000)" \
-    " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
-
-#define URGENT FIRST(" AND priority > 0 AND priority = c.lane")
-#define OLDER_BULK FIRST(" AND seq < urgent")
-
 static const char oldest_sql[] =
     "SELECT created_ms, boot, mono_ms FROM main.outbox WHERE seq ="
-    " (SELECT min(ifnull(" OLDER_BULK ", urgent)) FROM"
-    " (SELECT ifnull(min(" URGENT "), 1 << 62) AS urgent"
+    " (SELECT min(ifnull("
+    "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox"
+    " WHERE seq > c.acked AND seq < urgent ORDER BY seq LIMIT 1000)"
+    " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
+    ", urgent)) FROM (SELECT ifnull(min("
+    "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox"
+    " WHERE seq > c.acked AND priority > 0 AND priority = c.lane"
+    " ORDER BY seq LIMIT 1000)"
+    " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
+    "), 1 << 62) AS urgent"
     " FROM main.outbox_cursor c WHERE lane > 0), main.outbox_cursor c"
     " WHERE lane = 0)";
 
