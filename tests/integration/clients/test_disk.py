@@ -43,7 +43,7 @@ class SmallDisk:
         relay = self.relay(self.broker())
         rig.wait_for(lambda: self.count(
             "sqlite_schema WHERE name = 'outbox_limit_room'"), "the guard")
-        self.assertEqual(relay.end(), 0)
+        relay.kill()  # a clean stop would remove the guard
         self.db.run("UPDATE outbox_meta SET value = 0"
                     " WHERE key IN ('room_small', 'room_large')")
         self.assertIn("OutboxFull", self.put(10, "x" * 20000, 1).err())
