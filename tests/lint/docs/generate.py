@@ -81,6 +81,18 @@ def read_help(postbag, command):
                 re.MULTILINE) if "--help" not in flag[0]])
 
 
+def takers(helps, flag):
+    """The commands with this flag, or those without it if they are fewer."""
+    have, lack = [], []
+    for usage, _, flags in helps:
+        if flags:
+            name = re.match(r"postbag ([a-z ]*[a-z])", usage)[1]
+            (have if flag in dict(flags) else lack).append(f"`{name}`")
+    if len(have) <= len(lack):
+        return ", ".join(have)
+    return "all except " + ", ".join(lack) if lack else "all"
+
+
 def commands(postbag):
     helps = [read_help(postbag, command) for command in re.findall(
         r"^postbag-(.*)\.1$", output(postbag, "manual"), re.MULTILINE)]
@@ -89,19 +101,18 @@ def commands(postbag):
     for (name, meaning), count in uses.most_common():
         if count >= SHARED_FROM:
             shared.setdefault(name, meaning)
-    text = "\n## Shared flags\n\n" + table(
-        ("Flag", "Meaning"),
-        *((f"`{name}`", meaning) for name, meaning in shared.items()))
+    text = ("\n## Shared flags\n\nA command lists one of these again only if"
+            " its meaning differs. Commands that only print\nhelp or the"
+            " version take none.\n\n")
+    text += table(("Flag", "Meaning", "Commands"),
+                  *((f"`{name}`", meaning, takers(helps, name))
+                    for name, meaning in shared.items()))
     text += "\n## Commands\n"
     for usage, description, flags in helps:
         description = description.replace("*", r"\*")
         text += f"\n### `{usage}`\n\n{description}\n"
         lines = [f"- `{name}`: {meaning}\n" for name, meaning in flags
                  if shared.get(name) != meaning]
-        others = [f"`{re.search(r'--[a-z-]+', name)[0]}`"
-                  for name, meaning in flags if shared.get(name) == meaning]
-        if others:
-            lines.append(f"- Shared: {', '.join(others)}\n")
         if lines:
             text += "\n" + "".join(lines)
     return text + "\n"
