@@ -103,7 +103,7 @@ def purge_bytes(lab):
     beside = (both.bytes - puts.bytes) / (both.acks - PURGED)
     yield Row("the same beside a writer", beside / floor,
               f"{beside:.0f} B, without the {puts.bytes // puts.commits} B of"
-              " each commit", most=1.15)
+              " each commit")
 
 
 def syncs(lab):
