@@ -42,6 +42,7 @@ def drain(link, server, device, size=2000, seconds=120, probes=1):
     """A backlog that needs about so long.  With probes, also alarms and
     commands, which take up to a tenth of the link."""
     count = max(2, int(seconds * link.up.rate / (size + 350)))
+    count = min(count, 2500)  # mosquitto allows only 20 in flight
     limit_s = 300 + 2 * count * (size + 350) / link.up.rate
     gap_s = max(7, 10000 / link.up.rate)
     begin = now()
