@@ -551,8 +551,19 @@ static int list_brokers(struct bridge_context *ctx)
 int records_sweep_orphans(struct bridge_context *ctx)
 {
     struct store *s = &ctx->store;
-    int result = list_brokers(ctx);
+    /* Without a list of ours, they may be those of a relay that has none yet. */
+    int result =
+        ctx->routes.first != NULL
+            ? 1
+            : POSTBAG__FIND(&s->db, NULL,
+                  "SELECT 1 WHERE (SELECT count(*) FROM outbox_dest) = 1 OR"
+                  " EXISTS (SELECT 1 FROM outbox_meta WHERE key = " LIST_KEY
+                  ")",
+                  SQL_TEXT(s->options.dest));
 
+    if (result != 1)
+        return result;
+    result = list_brokers(ctx);
     if (result >= 0)
         result = CHANGE(s, DELETE_SQL,
             WITH_PREFIX

@@ -8,7 +8,9 @@ enum {
     COUNT_MASK = 7,
     SLOTS_MAX = 1 << 18,
     MARKED_QUIET_US = 200000,
-    UNMARKED_QUIET_US = 2000000
+    UNMARKED_QUIET_US = 2000000,
+    MARKED_MAX_US = 900000000,
+    UNMARKED_MAX_US = 60000000
 };
 
 static uint32_t tag_of(uint64_t topic)
@@ -88,6 +90,7 @@ void replay_asked(struct replay *r, int64_t now_us)
 {
     for (size_t i = 0; i < r->size; i++)
         r->topics[i] &= ~(uint32_t)COUNT_MASK;
+    r->is_first = r->asked_us == 0;
     r->asked_us = now_us;
     r->active_us = INT64_MAX;
 }
@@ -149,6 +152,17 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return origin == ORIGIN_LIKELY && !r->has_session ? ORIGIN_UNSURE : origin;
 }
 
+/* For how long such messages show that the replay goes on.  The first one
+ * follows the session's backlog.  Ordinary traffic must not prolong it for ever. */
+static int64_t prolongs_us(
+    const struct replay *r, unsigned hints, enum origin origin)
+{
+    if ((r->is_first && (hints & POSTBAG_HINT_OLD_ID) != 0) ||
+        (origin == ORIGIN_REPLAY && r->was_marked))
+        return MARKED_MAX_US;
+    return origin >= ORIGIN_LIKELY ? UNMARKED_MAX_US : 0;
+}
+
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us)
 {
@@ -156,11 +170,8 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     enum origin origin = classify(r, f, hints, filters, is_open);
 
     r->has_ids |= (hints & POSTBAG_HINT_HAS_ID) != 0;
-    /* The session's backlog goes first.  New topics must not prolong it for
-       ever, so an unmarked value does so only in the first minute. */
     if (at_us > r->active_us &&
-        ((hints & (POSTBAG_HINT_OLD_ID | POSTBAG_HINT_REPLAY)) != 0 ||
-            (origin >= ORIGIN_LIKELY && at_us - r->asked_us < 60000000)))
+        at_us - r->asked_us < prolongs_us(r, hints, origin))
         r->active_us = at_us;
     return origin;
 }

@@ -18,6 +18,7 @@ struct replay {
     int was_marked;         /* ever, by this broker */
     int was_cut;            /* the last one, so parts of it may come again */
     int has_ids, omits_ids; /* on some messages; on replays */
+    int is_first;           /* of this connection */
     int is_expected;        /* a subscription may bring one */
     int has_session;        /* so the broker should still have its values */
     int is_complete;        /* a topic that is not listed has no value */

@@ -81,6 +81,8 @@ static void observe(void *arg, enum link_phase phase)
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
+    /* or the link would log our SUBACKs as those of commands */
+    c->link.is_subscribed |= u->current.has_way_in && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     lock_take(&ctx->routes.lock);
     for (struct route *r = ctx->routes.first; r != NULL; r = r->next)
