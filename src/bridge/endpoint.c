@@ -134,7 +134,7 @@ static void take_answers(struct endpoint *e, struct peer *peer, int64_t now_us)
 
     e->lacks_filters = subscriptions_judge(s, now_us) > 0;
     store_lock(&s->ctx->store);
-    replay_answered(&peer->replay, now_us, s->wanted > 0);
+    replay_answered(&peer->replay, host_us(&s->ctx->host), s->wanted > 0);
     peer->replay.is_complete &= !e->lacks_filters && s->wanted > 0;
     store_unlock(&s->ctx->store);
     wake_storage(s->ctx, s->broker);
@@ -151,7 +151,7 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
 
     store_lock(&s->ctx->store);
     (void)records_prepare(s->ctx, s->broker);
-    replay_asked(&peer->replay, now_us);
+    replay_asked(&peer->replay, host_us(&s->ctx->host));
     peer->replay.has_session = !is_fresh;
     peer->replay.is_complete |= wants_all && replays;
     peer->replay.is_expected = replays || e->lacks_filters ||

@@ -206,10 +206,12 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
 
     if (fate == POSTBAG_OK && r.carrier > 0)
         fate = fate_of(&ctx->store, r.carrier, ctx->remote.delivered);
-    if (fate >= 0 && f->value == VALUE_UNKNOWN)
+    if (fate < 0)
+        return fate;
+    if (f->value == VALUE_UNKNOWN)
         f->is_awaited = has_unrecorded_row(ctx, c, fate);
-    if (fate < 0 || f->is_awaited < 0)
-        return fate < 0 ? fate : f->is_awaited;
+    if (f->is_awaited < 0)
+        return f->is_awaited;
     int has_its_own = r.exists && (to == LOCAL) == (r.carrier > 0);
     if (!routes_take(&ctx->routes, c->route, to, c->topic[to]) ||
         (f->value != VALUE_SAME && !has_its_own && !stays_local))

@@ -136,7 +136,8 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (!f->retain || f->payload_len == 0)
         return ORIGIN_NEW;
     if ((is_open || r->is_complete) &&
-        count(r, hash_text(HASH_START, f->topic), counts) >= filters && counts)
+        count(r, hash_text(HASH_START, f->topic), counts) >= filters &&
+        counts && !is_marked)
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
     if (is_marked)
@@ -167,6 +168,9 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us)
 {
     int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
+    /* It waited in our queue, so its hints are about the previous request. */
+    if (at_us < r->asked_us)
+        hints |= POSTBAG_HINT_OLD_ID;
     enum origin origin = classify(r, f, hints, filters, is_open);
 
     r->has_ids |= (hints & POSTBAG_HINT_HAS_ID) != 0;
