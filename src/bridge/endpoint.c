@@ -32,9 +32,9 @@ void endpoint_close(struct endpoint *e)
 static void restore_values(
     struct bridge_context *ctx, const struct route *broker)
 {
-    for (const struct route *r = ctx->routes.first; broker == NULL && r != NULL;
+    for (struct route *r = ctx->routes.first; broker == NULL && r != NULL;
          r = r->next)
-        (void)records_forget_crossings(ctx, r);
+        r->local.awaits_target |= records_forget_crossings(ctx, r) != 0;
     if (broker != NULL && rules_have_source(&broker->options.rules, REMOTE) &&
         records_forget_crossings(ctx, NULL) == 1)
         ask_for_replay(ctx, NULL);

@@ -88,6 +88,7 @@ static int resend(struct bridge_context *ctx)
             host_log(&ctx->host, POSTBAG_LOG_WARNING, r->consumer,
                 "the remote broker has gone back to an older retained value: "
                 "sending ours again");
+        r->local.awaits_target = !ctx->remote.is_read;
         if (ctx->remote.is_read)
             ask_for_replay(ctx, r);
     }

@@ -213,7 +213,10 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     enum retained_action action = retained_decide(&facts);
     if (action == RETAINED_RECORD)
         return records_note_seen(ctx, c->route, f, 1);
-    if (action != RETAINED_CROSS || transient_skips(ctx, c->route, LOCAL, a))
+    if (action == RETAINED_CROSS && transient_skips(ctx, c->route, LOCAL, a))
+        action = RETAINED_WAIT;
+    c->route->local.awaits_target |= action == RETAINED_WAIT;
+    if (action != RETAINED_CROSS)
         return STORED_NOTHING;
     return echo_has_looped(&ctx->store, c->route, f) ? DROPPED_OWN_OUTPUT
                                                      : queue(ctx, c, a);

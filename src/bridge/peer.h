@@ -20,6 +20,7 @@ struct peer {
     struct replay replay;
     int64_t delivered[LANES]; /* the outbox's cursors before that replay */
     int is_read;              /* its backlog and replay are stored */
+    int was_read;             /* on any connection */
     int awaits_target;        /* see RETAINED_WAIT */
     int64_t sweep_us;         /* when to look for records that have ended */
     int may_echo;             /* it may send our own messages back */

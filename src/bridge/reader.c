@@ -87,14 +87,24 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
     return r->room_check_us;
 }
 
-/* The other side's values may have waited for this.  After a remote connect the
- * local ones are always compared, since the outbox may have dropped some. */
+/* The other side's values may have waited for this.  The local ones are also
+ * compared after a remote outage, and if the outbox has dropped messages. */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {
-    peer_of(ctx, broker)->is_read = 1;
+    struct peer *peer = peer_of(ctx, broker);
+    int asks_all =
+        broker == NULL &&
+        (peer->was_read ||
+            STORE_HAS(&ctx->store, "SELECT 1 FROM outbox_lost WHERE dest = ?1",
+                SQL_TEXT(ctx->store.options.dest)) != 0);
+
+    peer->is_read = peer->was_read = 1;
     for (struct route *r = ctx->routes.first; broker == NULL && r != NULL;
-         r = r->next)
-        ask_for_replay(ctx, r);
+         r = r->next) {
+        if (asks_all || r->local.awaits_target)
+            ask_for_replay(ctx, r);
+        r->local.awaits_target = 0;
+    }
     if (broker != NULL && ctx->remote.awaits_target) {
         ctx->remote.awaits_target = 0;
         ask_for_replay(ctx, NULL);

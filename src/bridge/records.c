@@ -141,7 +141,6 @@ static int save(struct bridge_context *ctx, struct route *broker,
             lesser(peer->sweep_us, host_us(&ctx->host) + SWEEP_AFTER_US);
         wake_storage(ctx, broker);
     }
-    replay_list(&peer->replay, hash_text(HASH_START, topic));
     return STORE_RUN(&ctx->store,
         UPSERT("?1", "printf('%08x%08x %d' || iif(?6, ' %08x %08x', ''), ?2, "
                      "?3, ?4, ?5, ?6)"),
@@ -219,7 +218,8 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     if (!peer->is_read)
         f->target = TARGET_UNREAD;
     else if (!r.exists ||
-             replay_lacks(&peer->replay, hash_text(HASH_START, c->topic[to])))
+             (r.carrier >= 0 && replay_lacks(&peer->replay,
+                                    hash_text(HASH_START, c->topic[to]))))
         f->target = TARGET_OPEN;
     else if (to == REMOTE
                  ? r.payload == payload && fate != LOST
@@ -275,6 +275,9 @@ static int note_sent(
 
     if (fate == POSTBAG_OK && goes_to(broker, old.carrier))
         fate = fate_of(&ctx->store, old.carrier, NULL);
+    if (r.exists && !old.exists)
+        replay_rule_out(
+            &peer_of(ctx, broker)->replay, hash_text(HASH_START, c->topic[to]));
     r.carrier = carrier;
     r.replaced[0] =
         fate == ARRIVED || old.replaced[0] == 0 ? old.payload : old.replaced[0];

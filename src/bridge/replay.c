@@ -5,7 +5,7 @@
 #include "base/mem.h"
 
 enum {
-    COUNT_MASK = 7,
+    COUNT_MASK = 7, /* as a count: ruled out */
     SLOTS_MAX = 1 << 18,
     MARKED_QUIET_US = 200000,
     UNMARKED_QUIET_US = 2000000,
@@ -55,14 +55,17 @@ static unsigned count(struct replay *r, uint64_t topic, unsigned more)
     unsigned before = *slot & COUNT_MASK;
 
     r->used += *slot == 0;
-    *slot = tag_of(topic) | (before < COUNT_MASK ? before + more : before);
+    *slot =
+        tag_of(topic) |
+        (more == COUNT_MASK ? more
+                            : before + (before < COUNT_MASK - 1 ? more : 0));
     return before;
 }
 
-void replay_list(struct replay *r, uint64_t topic)
+void replay_rule_out(struct replay *r, uint64_t topic)
 {
     if (r->is_complete)
-        (void)count(r, topic, 0);
+        (void)count(r, topic, COUNT_MASK);
 }
 
 int replay_lacks(const struct replay *r, uint64_t topic)
@@ -120,7 +123,8 @@ static enum origin by_habit(struct replay *r, unsigned hints)
         r->omits_ids = 1;
         return ORIGIN_REPLAY;
     }
-    if (r->omits_ids)
+    /* EMQX marks only some, which matters after an outage. */
+    if (r->omits_ids || (r->was_marked && !(r->is_first && r->has_session)))
         return ORIGIN_NEW;
     return r->was_marked ? ORIGIN_UNSURE : ORIGIN_LIKELY;
 }
@@ -135,9 +139,11 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
 
     if (!f->retain || f->payload_len == 0)
         return ORIGIN_NEW;
-    if ((is_open || r->is_complete) &&
-        count(r, hash_text(HASH_START, f->topic), counts) >= filters &&
-        counts && !is_marked)
+    unsigned before = is_open || r->is_complete
+                          ? count(r, hash_text(HASH_START, f->topic), counts)
+                          : 0;
+    if (!is_marked && (before == COUNT_MASK ? (hints & POSTBAG_HINT_HAS_ID) != 0
+                                            : counts && before >= filters))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
     if (is_marked)
@@ -150,7 +156,7 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
         ((hints & POSTBAG_HINT_NEW_ONLY) != 0 && !r->is_expected))
         return ORIGIN_NEW;
     enum origin origin = by_habit(r, hints);
-    return origin == ORIGIN_LIKELY && !r->has_session ? ORIGIN_UNSURE : origin;
+    return origin == ORIGIN_LIKELY && !r->has_session ? ORIGIN_FRESH : origin;
 }
 
 /* For how long such messages show that the replay goes on.  The first one
@@ -161,7 +167,7 @@ static int64_t prolongs_us(
     if ((r->is_first && (hints & POSTBAG_HINT_OLD_ID) != 0) ||
         (origin == ORIGIN_REPLAY && r->was_marked))
         return MARKED_MAX_US;
-    return origin >= ORIGIN_LIKELY ? UNMARKED_MAX_US : 0;
+    return origin >= ORIGIN_FRESH ? UNMARKED_MAX_US : 0;
 }
 
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,

@@ -41,7 +41,7 @@ enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us);
 
 /* By the hash_text of a topic. */
-void replay_list(struct replay *r, uint64_t topic);
+void replay_rule_out(struct replay *r, uint64_t topic); /* we knew no value */
 int replay_lacks(const struct replay *r, uint64_t topic);
 /* Frees the list.  Afterwards no topic is lacking. */
 void replay_drop_list(struct replay *r);

@@ -5,10 +5,13 @@ int retained_is_replay(const struct retained_facts *f)
 {
     if (f->origin == ORIGIN_NEW || f->origin >= ORIGIN_REPLAY)
         return f->origin != ORIGIN_NEW;
-    if (f->is_own)
+    if (f->is_own ||
+        (f->is_awaited && (f->is_replaced || f->origin == ORIGIN_LIKELY)))
         return 1;
-    return f->is_awaited ? f->is_replaced
-                         : f->origin == ORIGIN_LIKELY && f->value == VALUE_SAME;
+    if (f->value != VALUE_SAME || f->origin == ORIGIN_UNSURE)
+        return 0;
+    return f->origin == ORIGIN_LIKELY ||
+           (!f->is_awaited && (f->expects_ours || f->target == TARGET_UNREAD));
 }
 
 enum retained_action retained_decide(const struct retained_facts *f)

@@ -14,7 +14,8 @@
 enum origin {
     ORIGIN_NEW,
     ORIGIN_UNSURE, /* a replay if it is ours, or one that ours is to replace */
-    ORIGIN_LIKELY, /* also if it is unchanged */
+    ORIGIN_FRESH, /* in a new session: also if it is unchanged and could harm */
+    ORIGIN_LIKELY, /* also if it is unchanged, or ours is on its way */
     ORIGIN_REPLAY,
     ORIGIN_OLD_REPLAY /* for an earlier subscription; another follows */
 };
