@@ -150,6 +150,7 @@ def bill(link, server, device, every_s=60, minutes=60, speed=1):
         )
     time.sleep(begin + minutes * 60 / speed + 2 - now())
     billed = link.billed() - billed
+    wait_for(lambda: all(n in server.arrivals for n in readings), 900 / speed)
     times = delays(server, readings)
     server.command("c")
     return {
