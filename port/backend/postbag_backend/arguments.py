@@ -73,6 +73,9 @@ def _run(parser: ArgumentParser) -> None:
     add("--resend-for", type=duration, default="3d", metavar="TIME",
         help="resend a command this long after its first send; keep it below"
         " the gateways' inbox_keep_s" + DEFAULT)
+    add("--max-command", type=count, default=65536, metavar="BYTES",
+        help="reject larger commands; at most the gateways' max_payload"
+        + DEFAULT)
     add("--keep-days", type=count, default=90, metavar="N",
         help="remember an id for N days with new messages from its gateway"
         + DEFAULT)

@@ -87,7 +87,7 @@ def _run(db: Database, args: Namespace) -> int:
         args.mqtt_version == "5", args.name if shared else None)
     handler = None if args.handler is None else _load_handler(args.handler)
     worker = Worker(db, endpoint, subscription, topics, handler,
-                    args.resend_for, args.keep_days)
+                    args.resend_for, args.keep_days, args.max_command)
     if args.resend_for >= GATEWAY_KEEPS_IDS_S:
         log.warning("a command can run twice unless the gateways'"
                     " inbox_keep_s (default 7d) exceeds --resend-for")

@@ -15,6 +15,7 @@ FIRST_RESEND_MS = 5000
 IN_FLIGHT = 16  # per gateway
 # A gateway can report that it is online before it has subscribed.
 SENDS_WITHOUT_CONTACT = 4
+MAX_LEVELS = 200  # mosquitto disconnects a client for a deeper topic
 STEP_COMMANDS = 200
 STEP_BYTES = 4 * 1024 * 1024
 DEAD_REPLIES = {"rejected": "rejected", "failed": "rejected",
@@ -55,8 +56,10 @@ def give_up(db: Database, resend_for_s: float) -> None:
 
 
 def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
-             fits: Callable[[Publish], bool]) -> list[Publish]:
-    """Commits the sends before they happen, so `sends = 0` is certain."""
+             check: Callable[[Publish], None]) -> list[Publish]:
+    """Commits the sends before they happen, so `sends = 0` is certain.
+
+    `check` raises ValueError for a command that cannot arrive."""
     due: list[Publish] = []
     with db.transaction():
         if not db.try_lock("commands"):
@@ -74,8 +77,7 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
                     " {skip_locked}", number, *limits):
                 try:
                     publish = _encode(topics, binary, *row)
-                    if not fits(publish):
-                        raise ValueError("it is too large for the broker")
+                    check(publish)
                 except (TypeError, ValueError) as error:
                     _note_unsendable(db, number, sends, error)
                 else:
@@ -134,11 +136,15 @@ def _encode(topics: Topics, binary: bool, command_id: str, gateway: str,
         end = datetime(1970, 1, 1, tzinfo=UTC) + timedelta(
             milliseconds=expires_ms)
         attributes["expirytime"] = end.isoformat(timespec="milliseconds")
+    if not all(isinstance(text, str) for text in (name, *attributes.values())):
+        raise ValueError("id, name, key and content_type must be UTF-8 text")
     if "+" in name or "#" in name:
         raise ValueError("its name has a wildcard")
     if bad := NOT_MQTT.search("".join((name, *attributes.values()))):
         raise ValueError(f"MQTT forbids the character {bad[0]!a}")
     topic = topics.join(gateway, topics.commands + name)
+    if topic.count("/") >= MAX_LEVELS:
+        raise ValueError(f"its topic has more than {MAX_LEVELS} levels")
     if binary:
         return Publish(topic, payload, attributes)
     return Publish(topic, structured.encode(attributes, payload))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The broker's address and the credentials for it."""
+import codecs
 import ssl
 from dataclasses import dataclass
 from pathlib import Path
@@ -46,7 +47,12 @@ class Endpoint:
     def password(self) -> bytes | None:
         if self.password_file is None:
             return None
-        return Path(self.password_file).read_bytes().rstrip(b"\r\n")
+        text = Path(self.password_file).read_bytes().rstrip(b"\r\n")
+        if text.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            raise Error(f"{self.password_file} is UTF-16; save it as UTF-8")
+        if len(text) > 65535:
+            raise Error(f"{self.password_file} has more than 65535 bytes")
+        return text.removeprefix(codecs.BOM_UTF8)
 
     def tls(self) -> ssl.SSLContext | None:
         if not self.has_tls:

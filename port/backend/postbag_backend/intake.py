@@ -34,7 +34,7 @@ class Intake:
             except Unavailable as error:
                 self.wait(error)
                 continue
-            except (Exception, SystemExit) as error:
+            except BaseException as error:  # a handler can raise anything
                 if len(group) == 1:
                     group = [self._failed(group[0], error)]
                     continue

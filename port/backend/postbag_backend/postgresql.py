@@ -40,6 +40,8 @@ SETTINGS = """
 # A commit evaluates this cursor, and so fails while it is open.
 FORBID_COMMIT = """DECLARE postbag_guard CURSOR WITH HOLD FOR
     SELECT CAST((SELECT text 'a handler must not commit') AS integer)"""
+# A handler may have switched to a schema or role without the worker's tables.
+AFTER_HANDLER = "CLOSE postbag_guard; RESET ROLE; RESET search_path"
 
 
 class Postgresql(Database):
@@ -104,7 +106,7 @@ class Postgresql(Database):
                 raise Error("the handler has rolled back") from error
             if self._db.info.transaction_status != TransactionStatus.INTRANS:
                 raise Error("the handler has ended or aborted the transaction")
-        self.run("CLOSE postbag_guard")
+        self.run(AFTER_HANDLER)
 
     def try_lock(self, name: str) -> bool:
         return bool(self.run("SELECT pg_try_advisory_xact_lock(?)",

@@ -25,7 +25,8 @@ GAUGES = {
 
 
 def fleet(db: Database, limit: int) -> list[Record]:
-    return [record | {"online": bool(record["online"]),
+    return [record | {"gateway": str(record["gateway"]),  # bytes in SQLite
+                      "online": bool(record["online"]),
                       "problems": record["problems"].split()}
             for record in _select(db, FLEET, "postbag_fleet", limit)]
 

@@ -19,6 +19,14 @@ TEMPORARY = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR,
              sqlite3.SQLITE_PROTOCOL)
 
 
+def _text_or_bytes(stored: bytes) -> str | bytes:
+    """SQLite lets an application store text that is not UTF-8."""
+    try:
+        return stored.decode()
+    except UnicodeDecodeError:
+        return stored
+
+
 class Sqlite(Database):
     def __init__(self, path: str) -> None:
         if sqlite3.sqlite_version_info < (3, 38):
@@ -54,7 +62,11 @@ class Sqlite(Database):
     def run(self, sql: str, *values: object) -> list[Row]:
         cursor = self._db.cursor()
         cursor.row_factory = None  # a handler may have set the connection's
-        return cursor.execute(sql.format_map(MACROS), values).fetchall()
+        before, self._db.text_factory = self._db.text_factory, _text_or_bytes
+        try:
+            return cursor.execute(sql.format_map(MACROS), values).fetchall()
+        finally:
+            self._db.text_factory = before
 
     def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
         marks = "?" + ", ?" * columns.count(",")

@@ -38,6 +38,7 @@ class Worker:
     handler: Handler | None
     resend_for_s: float
     keep_days: int
+    max_command: int
 
     def __post_init__(self) -> None:
         self._intake = Intake(self.db, self.topics, self.handler,
@@ -129,12 +130,20 @@ class Worker:
         try:
             for command in commands.take_due(
                     self.db, self.topics, self.resend_for_s,
-                    self.subscription.mqtt5, self._link.fits):
+                    self.subscription.mqtt5, self._check_size):
                 self._link.publish(command, qos=1)
             self._intake.commit(dead.to_retry(self.db))
             prune.step(self.db, self.keep_days)
         except Error as error:
             self._warn(error)
+
+    def _check_size(self, command: Publish) -> None:
+        if not self._link.fits(command):
+            raise ValueError("it is too large for the broker")
+        # A gateway does not reply to a command above its max_payload.
+        if len(command.payload) > self.max_command:
+            raise ValueError(f"it has {len(command.payload)} bytes, and"
+                             f" --max-command is {self.max_command}")
 
     def _wait(self, reason: object) -> None:
         self._warn(reason)

@@ -134,8 +134,9 @@ class Short(Case):
             "--password-file=password", until="certificate verify failed")
         shutil.copy("ca.pem", "trusted.pem")
         worker.wait_err("Not authorized")
-        Path("password").write_text("secret\n")
+        Path("password").write_text("secret\r\n", encoding="utf-8-sig")
         worker.wait_err("subscribed")
+        Path("password").write_text("secret\n")
         self.assertIn("never sent", self.call(
             "send", "a", "echo", "--ttl=0.1", "--wait", code=4))
 
@@ -166,6 +167,18 @@ class Short(Case):
             self.assertIn(b'postbag_backend_online{gateway="a"} 1\n',
                           scraper.getresponse().read())
         self.assertEqual(worker.end(), 0)
+
+    def test_a_command_that_cannot_arrive_does_not_block_its_key(self):
+        broker = self.broker()
+        self.start("run", broker.uri())
+        self.relay("a", broker.uri(), []).wait_err("subscribed")
+        send, most = ("send", "--key=k", "--timeout=15", "a"), "x" * 65536
+        for cause, *words in (
+                ("levels", "/" * 198),
+                ("--max-command", "echo", "-m", most + "x"),
+                ("--max-command", "echo", "-m", most, "--structured")):
+            self.assertIn(cause, self.call(*send, *words, code=3))
+        self.assertEqual(self.call(*send, "echo", "-m", most), most)
 
     def test_a_crash_acknowledges_nothing_and_a_dead_letter_is_retried(self):
         broker = self.broker()
@@ -238,7 +251,11 @@ class Long(Case):
 
     def test_mistakes_are_named(self):
         url = self.broker().uri()
+        Path("wide").write_text("secret", encoding="utf-16")
+        Path("long").write_text("x" * 65536)
+        login = "run", url, "--username=u", "--password-file"
         for cause, *words in (
+                ("UTF-16", *login, "wide"), ("65535 bytes", *login, "long"),
                 ("backend.db does not exist", "status"),
                 ("not a database", "run", url, "--db=app.py"),
                 ("need a URL with mqtts", "run", url, "--ca-file=ca.pem"),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The rules, on a real SQLite and PostgreSQL, with hand-written traffic.
 Time passes by changing the stored timestamps."""
+import asyncio
 import contextlib
 import json
 import logging
@@ -74,8 +75,10 @@ class Rules:
                  name, name, gateway, key, ttl_ms)
 
     def due(self):
-        return commands.take_due(self.db, Topics(), 3 * DAY_S, True,
-                                 lambda publish: "large" not in publish.topic)
+        def check(publish):
+            if "large" in publish.topic:
+                raise ValueError("too large")
+        return commands.take_due(self.db, Topics(), 3 * DAY_S, True, check)
 
     def sent(self):
         return [publish.topic.split("/")[-1] for publish in self.due()]
@@ -143,6 +146,23 @@ class Rules:
         self.assertEqual(self.count("dead"), 0)
         self.assertCountEqual(self.sql("SELECT n FROM effect"),
                               [*range(1, 9), *good])
+
+    def test_any_exception_of_a_handler_makes_a_dead_letter(self):
+        faults = asyncio.CancelledError, GeneratorExit, BaseException
+        for seq, fault in enumerate(faults, 1):
+            self.receive(message(seq), handler=mock.Mock(side_effect=fault))
+        self.assertEqual(self.count("dead"), len(faults))
+
+    def test_the_settings_of_a_handler_do_not_affect_the_worker(self):
+        def handler(db, given):
+            effect(db, given)
+            self.change_settings(db)
+
+        self.receive(message(1), handler=lambda *_: 1 / 0)
+        self.sql("UPDATE postbag_dead SET retry = true")
+        self.intake(handler).commit(dead.to_retry(self.db))
+        self.receive(message(2), handler=handler)
+        self.assertCountEqual(self.sql("SELECT n FROM effect"), [1, 2])
 
     def test_malformed_is_kept_and_confirmed_until_it_is_repaired(self):
         self.assertEqual(self.receive(
@@ -258,6 +278,21 @@ class Rules:
 
 
 class Sqlite(Rules, unittest.TestCase):
+    def change_settings(self, db):
+        db.text_factory = bytes
+
+    def test_a_command_with_bad_text_stops_no_other(self):
+        self.receive(health())
+        for value in ("CAST(x'e9' AS text)", "x'e9'"):
+            for column in ("id", "name", "key", "content_type", "gateway"):
+                self.command(column + value, key=None)
+                self.sql(f"UPDATE postbag_command SET {column} = {value}"
+                         " WHERE id = ?", column + value)
+        self.command("good")
+        self.assertEqual([self.sent(), self.sent()], [["good"], []])
+        self.assertEqual(self.count("command WHERE detail LIKE '%UTF-8%'"), 8)
+        self.assertIn(b"xe9", report.metrics(self.db, 9).encode())
+
     def new_database(self):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
 
@@ -276,6 +311,9 @@ class Sqlite(Rules, unittest.TestCase):
 
 
 class Postgresql(Rules, unittest.TestCase):
+    def change_settings(self, db):
+        db.execute("SET search_path = tenant; SET ROLE pg_monitor")
+
     def new_database(self):
         return backend.empty_postgresql().url()
 
