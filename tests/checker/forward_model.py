@@ -199,7 +199,8 @@ def stray(view):
         for send in sends:
             one = view.by_payload.get(send.payload)
             flags = {send.retain, send.retain or send.replay}
-            if one and one.retain and view.may_lose_retain(one, side, send):
+            if one and one.retain and True not in flags \
+                    and view.may_lose_retain(one, side, send):
                 flags.add(True)
             if not one or view.allowed(one).isdisjoint(
                     (side, send.topic, flag) for flag in flags):
