@@ -145,7 +145,7 @@ class WayIn(TwoWayCase):
         self.wait_log(relay, "leaving messages at the remote broker")
         self.site.burst("up", NUMBERS)
         self.assertEqual(self.cloud.until(NUMBERS[-1]), NUMBERS)
-        self.assertEqual(self.waiting(), 8)
+        self.assertEqual(self.waiting(), 7)  # an eighth is for commands
         self.assert_check(1, "waiting for room")
         near.up()
         self.site.until(NUMBERS[-1])
