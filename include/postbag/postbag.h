@@ -326,9 +326,11 @@ struct postbag_config {
 #define POSTBAG_FIELD(kind, name, def, min, max, unit, help) \
     POSTBAG_FIELD_##kind(name)
 /* Release 0.3.0 ended before this option, with padding that must stay unused. */
+/** @cond */
 #define batch_wait_ms \
     reserved_1; \
     uint32_t batch_wait_ms
+    /** @endcond */
     POSTBAG_OPTION_MAP(POSTBAG_FIELD)
 #undef batch_wait_ms
 };

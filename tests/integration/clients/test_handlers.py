@@ -278,7 +278,8 @@ class Handlers:
         def read_bytes(done):
             self.store("ok", id=f"free{done}")
             self.wait_done(done)
-            return int(Path(f"/proc/{app.popen.pid}/io").read_text().split()[1])
+            counters = Path(f"/proc/{app.popen.pid}/io").read_text()
+            return int(counters.split()[1])
 
         self.block_a_key(5000, HOUR_MS)
         app = self.app()
