@@ -222,7 +222,7 @@
         "comma-separated topic filters of messages and replies to send as " \
         "with envelope raw") \
     X(STR, receipt_topic, "", 0, 255, "", \
-        "keep delivered messages until the consumer confirms them, in an " \
+        "keep delivered messages until the back end confirms them, in an " \
         "exchange below this topic; one per device and destination; unset: " \
         "no receipts") \
     X(STR, receipt_topics, "#", 1, 1000, "", \
@@ -237,7 +237,7 @@
         "messages can overtake one that the broker refuses)") \
     X(U32, batch_max, 1, 1, 1000, "messages", \
         "send up to this many waiting messages of a topic in one packet, " \
-        "which consumers must unpack") \
+        "which back ends must unpack") \
     X(STR, compress, "none", 1, 16, "", \
         "compression of batches: none or deflate") \
     X(U32, receipt_inherit, 0, 0, 1, "", \

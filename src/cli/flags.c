@@ -60,7 +60,7 @@ const struct flag flags[] = {
     {"key", 0, TEXT(key),
         {"KEY", NULL, "messages with the same key are sent in order"}},
     {"key-version", 0, NUMBER(key_version), 1, INT64_MAX,
-        {"N", NULL, "version within the key, so consumers detect gaps"}},
+        {"N", NULL, "version within the key, so back ends detect gaps"}},
     {"priority", 0, NUMBER(priority), 0, 3,
         {"N", NULL, "0 is bulk (default), 1 to 3 are urgent"}},
     {"type", 0, TEXT(type), {"TYPE", NULL, "event type"}},

@@ -79,9 +79,12 @@ int64_t postbag__resize_spare(
                : 0;
 }
 
+/* A disk that barely holds the largest message has nothing to spare. */
 int64_t postbag__room_last_spare(const struct room *r)
 {
-    return lesser(r->disk_size_bytes / 16, (int64_t)2 * MIB);
+    return r->disk_size_bytes < 8 * r->max_payload
+               ? 0
+               : lesser(r->disk_size_bytes / 16, (int64_t)2 * MIB);
 }
 
 /* The reserve follows what is stored, so it never shuts out an empty outbox. */

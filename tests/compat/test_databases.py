@@ -50,6 +50,10 @@ MIGRATE = "changed DDL needs a new schema version and a migration"
 ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # Each relay writes its own text of these for drop_oldest when it starts.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
+# Likewise this one, which now also applies to the clients' rows.
+GUARD_WHEN = ("WHEN NEW.boot IS NULL",
+              "WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1)")
+GUARD_SLACK = ("BETWEEN 1 +", "BETWEEN iif(NEW.priority > 0, 8192, 1) +")
 
 
 def destinations(name):
@@ -162,6 +166,9 @@ class Databases(release.Case):
                             if "AFTER INSERT" in old.get(key, "")}
                 added = ADDED | {"postbag_skip_urgent"} if dropping else ADDED
                 self.assertCountEqual(new, {*old, *added}, MIGRATE)
+                if guard := old.get("outbox_limit_room"):
+                    old["outbox_limit_room"] = guard.replace(
+                        *GUARD_WHEN).replace(*GUARD_SLACK)
                 for key in old.keys() - dropping:
                     self.assertEqual(new[key], old[key], f"{key}: {MIGRATE}")
 

@@ -13,7 +13,7 @@ import sys
 # Every engine checks the inbox's options, stores its limits and purges its old
 # rows, since another process may be the one that receives or pulls commands.
 FOR_ANY_ENGINE = ("identity_options|template|order|inbox_limit"
-                  "|inbox_retention|retained")
+                  "|inbox_retention|inbox_yield|retained")
 INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"
          "|engine/(reception|redelivery|registration)")
 ENGINE = ("engine/(?!writer_open$)|sender/|inbox/|maintenance/|recovery/"
