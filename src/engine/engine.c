@@ -145,6 +145,8 @@ static int open_background_jobs(struct engine *e)
     int err = postbag__lease_open(
         &e->lease, &e->db, &e->shared, &e->log, c->dest, c->lease_ms);
 
+    e->lease.on_acquire = postbag__sender_store_source;
+    e->lease.arg = &e->sender;
     postbag__detach_init(&e->detach, &e->db, &e->lease, &e->log, &detach);
     if (err == POSTBAG_OK)
         err = postbag__housekeeper_open(

@@ -200,14 +200,16 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
         err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
             "another relay took or renewed the lease first");
+    if (!row->is_ours) /* else our own start has failed, which is no crash */
+        l->follows_crash = row->has_owner;
+    if (err == POSTBAG_OK && l->on_acquire != NULL)
+        err = l->on_acquire(l->arg);
     err = postbag__lease_end(l, err);
     if (err != POSTBAG_OK)
         return err;
     l->is_owner = 1;
     l->is_unused = 0;
     l->is_standby = 0;
-    if (!row->is_ours) /* else our own start has failed, which is no crash */
-        l->follows_crash = row->has_owner;
     l->epoch = row->epoch + 1;
     l->until_ms = until_ms;
     postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,

@@ -37,6 +37,10 @@ struct lease {
     const char *dest; /* borrowed */
     uint8_t owner[16], boot[16];
     uint32_t lease_ms;
+    /* May be NULL.  Writes in the transaction that acquires the lease, since a
+       busy writer may leave no gap for a second one. */
+    int (*on_acquire)(void *arg);
+    void *arg;
 
     int is_owner;
     int is_standby;    /* another relay was found to be the owner */

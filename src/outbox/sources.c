@@ -66,6 +66,13 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
            memcmp(out->list, old, len) != 0;
 }
 
+static int store(const struct sources *s, struct lease *lease)
+{
+    return POSTBAG__RUN(lease->db,
+        "REPLACE INTO outbox_meta VALUES ('sources/' || ?1, ?2)",
+        SQL_TEXT(lease->dest), SQL_BLOB(s->list, s->len));
+}
+
 int postbag__sources_load(
     struct sources *out, struct lease *lease, const char *source)
 {
@@ -79,15 +86,14 @@ int postbag__sources_load(
     postbag__finalize(&s);
     if (result != 1)
         return result;
+    if (postbag__in_transaction(lease->db))
+        return store(out, lease);
     /* a change must be on disk before a message leaves with it */
     result =
         postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
     if (result != POSTBAG_OK)
         return result;
-    return postbag__lease_end(
-        lease, POSTBAG__RUN(lease->db,
-                   "REPLACE INTO outbox_meta VALUES ('sources/' || ?1, ?2)",
-                   SQL_TEXT(lease->dest), SQL_BLOB(out->list, out->len)));
+    return postbag__lease_end(lease, store(out, lease));
 }
 
 const char *postbag__sources_find(const struct sources *s, int64_t seq)

@@ -15,7 +15,8 @@ struct sources {
     char list[1024];
 };
 
-/* Reads the list, and commits an entry for `source` if that is a new one. */
+/* Reads the list, and stores an entry for `source` if that is a new one.  It
+ * commits unless a transaction is open. */
 POSTBAG_CHECK int postbag__sources_load(
     struct sources *out, struct lease *lease, const char *source);
 

@@ -255,6 +255,18 @@ void postbag__sender_close(struct sender *s)
 
 /* ---- the lease and the database ---- */
 
+/* postbag__sender_load does this again, and reports what stays wrong. */
+int postbag__sender_store_source(void *sender)
+{
+    struct sender *s = sender;
+    struct envelope *e = &s->transmit.envelope;
+    int err = choose_config(s);
+
+    if (err == POSTBAG_OK)
+        err = postbag__sources_load(&e->sources, s->ctx.lease, e->source);
+    return postbag__in_transaction(s->ctx.db) ? POSTBAG_OK : err;
+}
+
 int postbag__sender_load(struct sender *s)
 {
     struct envelope *envelope = &s->transmit.envelope;

@@ -91,6 +91,8 @@ POSTBAG_CHECK int postbag__sender_open(
 /* Also after a failed configure or open. */
 void postbag__sender_close(struct sender *s);
 
+/* For the lease's on_acquire; `sender` is the struct. */
+int postbag__sender_store_source(void *sender);
 /* The lease is acquired: continue at the saved cursors. */
 POSTBAG_CHECK int postbag__sender_load(struct sender *s);
 /* The lease is lost: forget what is known of the log. */
