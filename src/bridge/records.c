@@ -256,6 +256,10 @@ int records_compare(struct bridge_context *ctx, const struct crossing *c,
         broker != NULL ? r.carrier < 0 : fate != ARRIVED && !is_void;
     facts->is_replaced =
         now.payload == r.replaced[0] || now.payload == r.replaced[1];
+    /* The record names only two earlier values; the envelope shows all. */
+    facts->may_be_ours =
+        !r.exists || (r.replaced[0] != r.replaced[1] &&
+                         (broker != NULL || ctx->store.options.is_raw));
     facts->has_crossed =
         fate != LOST &&
         (facts->value == VALUE_SAME ? r.way == now.way : r.way != 0);

@@ -5,8 +5,9 @@ int retained_is_replay(const struct retained_facts *f)
 {
     if (f->origin == ORIGIN_NEW || f->origin >= ORIGIN_REPLAY)
         return f->origin != ORIGIN_NEW;
-    if (f->is_own ||
-        (f->is_awaited && (f->is_replaced || f->origin == ORIGIN_LIKELY)))
+    if (f->is_own || (f->is_awaited && f->is_replaced))
+        return 1;
+    if (f->is_awaited && f->may_be_ours && f->origin == ORIGIN_LIKELY)
         return 1;
     if (f->value != VALUE_SAME || f->origin == ORIGIN_UNSURE)
         return 0;

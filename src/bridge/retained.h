@@ -15,7 +15,7 @@ enum origin {
     ORIGIN_NEW,
     ORIGIN_UNSURE, /* a replay if it is ours, or one that ours is to replace */
     ORIGIN_FRESH, /* in a new session: also if it is unchanged and could harm */
-    ORIGIN_LIKELY, /* also if it is unchanged, or ours is on its way */
+    ORIGIN_LIKELY, /* also if it is unchanged, or may be an older one of ours */
     ORIGIN_REPLAY,
     ORIGIN_OLD_REPLAY /* for an earlier subscription; another follows */
 };
@@ -35,6 +35,7 @@ struct retained_facts {
     int expects_ours; /* the record is of a value that we sent there ... */
     int is_awaited;   /* ... which had not arrived when we subscribed */
     int is_replaced;  /* ... and replaces this one */
+    int may_be_ours;  /* we have sent values that we could not recognize */
     int has_crossed;  /* the recorded value has reached today's destination */
     enum target target;
 };

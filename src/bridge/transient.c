@@ -110,6 +110,8 @@ int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
         return 0;
     if (!a->frame.retain)
         return 1;
+    if (from == REMOTE && !ctx->remote.replay.was_marked)
+        return 0;
     return !peer_of(ctx, from == LOCAL ? NULL : r)->is_up &&
            a->frame.payload_len > 0 && (a->hints & POSTBAG_HINT_NEW_ONLY) == 0;
 }

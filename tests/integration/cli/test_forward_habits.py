@@ -7,15 +7,19 @@ from harness import need, wait_for
 
 from mqttwire import PUBLISH, SUBSCRIBE, Reader, packet, varint
 
-IDENTIFIER, RECEIVE_MAXIMUM, NO_LOCAL = 0x0b, 0x21, 4
+IDENTIFIER, RECEIVE_MAXIMUM, NO_LOCAL, NO_REPLAY = 0x0b, 0x21, 4, 0x20
 RULES = ('heat both 1 "" gw/', 'mode in 1 "" gw/')
 
 
 class Habits(Link):
     rename = None  # the Subscription Identifier; to 0: omit it
-    ignores_no_local = False
+    ignores_no_local = replays_nothing = False
 
     def from_client(self, link, first, body):
+        if first >> 4 == SUBSCRIBE and self.replays_nothing:
+            link.up.put(packet(SUBSCRIBE, 2,
+                               body[:-1] + bytes([body[-1] & 15 | NO_REPLAY])))
+            return True
         if first >> 4 == SUBSCRIBE and self.ignores_no_local:
             link.up.put(packet(SUBSCRIBE, 2,
                                body[:-1] + bytes([body[-1] & ~NO_LOCAL])))
@@ -77,6 +81,41 @@ class Replays(Case):
     @LONG
     def test_without_an_identifier_on_any_message(self):
         self.assert_setting_survives(lambda n: 0)
+
+
+class NoReplay(Case):
+    """Of a broker without values, or as from RabbitMQ to a wildcard."""
+    MARKS = ("mark/out out 1", "mark/in in 1")
+
+    def assert_answer_crosses(self, values, **parts):
+        self.begin()
+        far = self.link(self.upstream)
+        self.bridge(*RULES, upstream=far.uri(), **parts)
+        self.store_offline(far, values, 1)
+        far.up()
+        self.assert_crossed(out=[("gw/heat", value, 1) for value in values])
+        self.cloud.send("gw/heat", "answer", retain=1)
+        self.assert_crossed(back=[("heat", "answer", 1)])
+
+    def test_an_answer_to_our_backlog_is_new(self):
+        self.assert_answer_crosses("123")
+
+    def test_an_answer_to_one_raw_value_is_new(self):
+        self.assert_answer_crosses("1", postbag="envelope = raw")
+
+    def test_drop_qos0_keeps_a_value_that_would_not_come_again(self):
+        self.begin()
+        near = self.link(self.local)
+        far = self.habits(self.upstream, replays_nothing=True)
+        relay = self.bridge("set/# in 0", local=near.uri(), upstream=far.uri(),
+                            forward="drop_qos0 = yes")
+        near.down()
+        self.wait_log(relay, "the connection was lost")
+        self.cloud.send("set/a", "1", retain=1)
+        self.cloud.send("mark/in", "mark read")
+        wait_for(self.waiting, "the relay has read it")
+        near.up()
+        self.assert_crossed(back=[("set/a", "1", 1)])
 
 
 class Echoes(Case):
