@@ -106,7 +106,11 @@ void postbag__health_settle(
     if (result->token != SENDER_ASIDE_TOKEN || h->answer_us == 0)
         return;
     h->answer_us = 0;
-    if (result->err == POSTBAG_ELINK)
+    if (result->err == POSTBAG_OK)
+        h->accepted = h->link->generation;
+    /* if this connection has accepted one, the rows ahead are the likelier cause */
+    if (result->err == POSTBAG_ELINK &&
+        (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;
     h->rest_us = now_us + REST_US;
     if (result->err == POSTBAG_OK)

@@ -4,7 +4,7 @@
  * cannot be scraped.  See "Health message" in docs/wire-format.md.
  *
  * It bypasses the outbox, so it costs no flash and waits behind no backlog.  If
- * a connection ends with it in flight, no queued message is suspected, and it
+ * a connection ends with its first one in flight, no queued message is suspected, and it
  * is retried with backoff so that those are sent in between.  Engine thread.
  */
 #ifndef POSTBAG_SRC_HEALTH_H
@@ -42,6 +42,7 @@ struct health {
     uint64_t behind;   /* sends ahead of it; 0: all are acknowledged */
     uint32_t failures; /* in a row */
     uint32_t cut; /* generation of the last connection that ended with one */
+    uint32_t accepted; /* and of the last that accepted one */
     char text[HEALTH_BASE_BYTES + FINDINGS_BYTES];
 };
 

@@ -221,7 +221,7 @@ static void log_failure(const struct link *l, int64_t now_us)
 
     postbag__log(l->log, POSTBAG_LOG_WARNING, l->error_code,
         "%s link: %s; next try in %lu ms%s", l->options.name, l->error,
-        (unsigned long)((next_try(l) - now_us) / 1000),
+        (unsigned long)(greater(next_try(l) - now_us, 0) / 1000),
         is_held ? ", since the network is gone" : "");
 }
 
@@ -706,7 +706,7 @@ void postbag__link_ease(
     l->next_us = now_us + ms(draw_delay(l));
     postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
         "%s link: %s; next try in %lu ms", l->options.name, why,
-        (unsigned long)((next_try(l) - now_us) / 1000));
+        (unsigned long)(greater(next_try(l) - now_us, 0) / 1000));
 }
 
 void postbag__link_stop(struct link *l)

@@ -9,6 +9,7 @@
 
 enum {
     FULL_PER_MILLE = 500, /* leaves room for puts while the rows are sent */
+    DELIVERY_MS = 5 * 60 * 1000,
     CLOSING_MS = 60 * 1000
 };
 
@@ -22,17 +23,18 @@ void postbag__batch_wait_end(struct batch_wait *w)
     w->rows = w->bytes = 0;
 }
 
-/* Half of a TTL is left for the delivery.  Likewise, another destination's
+/* Half of a TTL is left for the delivery, and at least DELIVERY_MS.  Likewise, another destination's
  * relay must not detach this one for lagging. */
 static int64_t longest_wait_ms(
     const struct batch_wait *w, const struct row *row, int64_t now_us)
 {
     const struct postbag_config *c = w->expiry->ctx->config;
     int64_t left_ms = postbag__expiry_left_ms(w->expiry, row, now_us);
+    int64_t most_ms = lesser(c->batch_wait_ms, left_ms - DELIVERY_MS);
 
     if (c->detach_after_s != 0)
         left_ms = lesser(left_ms, c->detach_after_s * INT64_C(1000));
-    return lesser(c->batch_wait_ms, left_ms / 2);
+    return lesser(most_ms, left_ms / 2);
 }
 
 /* Counts a row of read_new_rows().  Returns 0 if it ends the wait. */
@@ -48,8 +50,8 @@ static int add_row(struct batch_wait *w, struct stmt *s, int64_t now_us)
     w->due_us = lesser(w->due_us, now_us + wait_ms * 1000);
     w->bytes += (uint32_t)postbag__col_i64(s, 4);
     wait_ms += CLOSING_MS;
-    return !postbag__col_i64(s, 5) && ++w->rows < c->batch_max &&
-           w->bytes < c->window_bytes / 4 &&
+    return w->due_us > now_us && !postbag__col_i64(s, 5) &&
+           ++w->rows < c->batch_max && w->bytes < c->window_bytes / 4 &&
            (c->detach_after_bytes == 0 ||
                w->bytes < c->detach_after_bytes / 2) &&
            postbag__schedule_allows(&w->expiry->cursor->pauses->schedule,

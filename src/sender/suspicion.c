@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { UNRELIABLE_US = 15 * 60 * 1000000 };
+enum { UNRELIABLE_US = 15 * 60 * 1000000, OTHER_LANES_ROWS = 32 };
 
 void postbag__suspicion_link_up(struct suspicion *s)
 {
@@ -100,6 +100,9 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
+    /* other lanes have used up the last isolation before it had its turn */
+    if (lost > 1 && s->records[0].shared_failures > SUSPICION_FAILURES)
+        s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
 /* The count stays, in case the verdict cannot be written. */

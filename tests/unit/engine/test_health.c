@@ -105,6 +105,20 @@ static void test_health_that_ends_a_connection_blames_no_row(void **state)
     assert_has(r->log, "the reason may be one of");
 }
 
+static void test_health_that_was_accepted_shields_no_row(void **state)
+{
+    struct relay *r = up(state, 1);
+
+    relay_run_ms(r, 55000);
+    r->out->auto_settle = 0;
+    relay_put(r, "t", 1);
+    relay_run_ms(r, 10000);
+    assert_int_equal(r->out->in_flight, 2);
+    fake_lose(r->out, POSTBAG_EREFUSED, 0x95);
+    relay_step(r);
+    assert_has(r->log, "the reason may be one of");
+}
+
 static void test_health_that_is_refused_is_tried_less_often(void **state)
 {
     struct bench *b = *state;
@@ -195,6 +209,7 @@ int main(void)
         BENCH(test_health_takes_the_next_slot_and_no_more),
         BENCH(test_health_waits_behind_a_large_row_on_a_slow_link),
         BENCH(test_health_that_ends_a_connection_blames_no_row),
+        BENCH(test_health_that_was_accepted_shields_no_row),
         BENCH(test_health_that_is_refused_is_tried_less_often),
         BENCH(test_health_that_is_never_answered_lets_rows_pass),
         BENCH(test_health_that_is_too_large_lets_rows_pass),

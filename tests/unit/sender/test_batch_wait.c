@@ -108,8 +108,10 @@ static void test_urgent_messages_do_not_wait(void **state)
 
 static void test_a_ttl_shortens_it(void **state)
 {
-    put(start(*state), "ttl_ms", "60000");
-    assert_leaves_in(*state, 30000, 2);
+    put(start(*state), "ttl_ms", "720000");
+    assert_leaves_in(*state, 6 * MINUTE_MS, 2);
+    put(*state, "ttl_ms", "60000");
+    assert_int_equal(sent(*state), 3);
 }
 
 static void test_it_ends_before_a_detach(void **state)

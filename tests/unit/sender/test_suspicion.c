@@ -18,6 +18,27 @@ static void test_suspicion_two_deaths_without_an_answer_isolate(void **state)
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
+static void test_alarms_do_not_shield_a_bad_message(void **state)
+{
+    struct suspicion s = {0};
+    const struct disconnect d = {0};
+    enum suspicion_verdict verdict = SUSPICION_NONE;
+
+    (void)state;
+    for (int i = 0; i < 7; i++) {
+        assert_int_equal(verdict, SUSPICION_NONE);
+        postbag__suspicion_link_up(&s);
+        postbag__suspicion_answered(&s, 1, 1);
+        postbag__suspicion_answered(&s, 2, 1);
+        postbag__suspicion_lost(&s, 7, 3);
+        if (!suspicion_isolates(&s))
+            postbag__suspicion_lost(&s, 100 + i, 4);
+        verdict = postbag__suspicion_disconnect(&s, SUSPICION_HANG_UP, &d);
+    }
+    assert_int_equal(verdict, SUSPICION_SET_ASIDE);
+    assert_int_equal(s.oldest, 7);
+}
+
 static void test_suspicion_answer_begins_the_count_of_deaths_anew(void **state)
 {
     struct suspicion s = {0};
@@ -391,6 +412,7 @@ int main(void)
         cmocka_unit_test(test_suspicion_refusal_clears_no_connection),
         cmocka_unit_test(test_suspicion_is_owed_a_try_when_denied_three_times),
         cmocka_unit_test(test_suspicion_two_deaths_without_an_answer_isolate),
+        cmocka_unit_test(test_alarms_do_not_shield_a_bad_message),
         cmocka_unit_test(test_suspicion_answer_begins_the_count_of_deaths_anew),
         cmocka_unit_test(test_suspicion_idle_connection_counts_for_nothing),
         cmocka_unit_test(test_suspicion_attempts_that_fail_count_nothing),
