@@ -47,6 +47,13 @@ class Radio(unittest.TestCase):
         self.relay.put([ends.payload(name, 65)])
         rig.wait_for(lambda: name in self.server.arrivals, f"{name} arrives")
 
+    def wait_counted(self, key, way):
+        def is_counted():
+            (status,) = self.relay.status()["destinations"]
+            return 0.95 < status[key] / way.billed < 1.05
+
+        rig.wait_for(is_counted, f"status shows {key}", interval=1)
+
     def test_connections_follow_the_address_and_count_their_bytes(self):
         self.start("1000/1000/0.02/0/64000", reconnect_base_ms="5m")
         self.wait_log("subscribed")
@@ -56,6 +63,7 @@ class Radio(unittest.TestCase):
         scenarios.settle(self.link, 2)
         self.deliver("first")
         self.assertEqual(len(self.link.flows), 2)
+        self.wait_counted("bytes_received", self.link.down)
         first = self.link.billed()
         self.link.detach()
         self.wait_log("the network has changed", 2)
@@ -63,18 +71,8 @@ class Radio(unittest.TestCase):
         self.wait_log("subscribed", 2)
         self.deliver("second")
         self.assertLess(self.link.billed() - first, 0.6 * first)
-
-        def is_counted():
-            (status,) = self.relay.status()["destinations"]
-            return all(
-                0.95 < status[key] / way.billed < 1.05
-                for key, way in (
-                    ("bytes_sent", self.link.up),
-                    ("bytes_received", self.link.down),
-                )
-            )
-
-        rig.wait_for(is_counted, "status shows the bill", interval=1)
+        # The broker's packets to the old address are billed, but never arrive.
+        self.wait_counted("bytes_sent", self.link.up)
 
     def test_abandoned_connection_stops_sending(self):
         self.start(
