@@ -186,7 +186,9 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(limit_drops, COUNTER, WARNING, \
         "Messages or dead letters dropped by a limit (see lost ls)") \
     X(receipts_exempt, COUNTER, OK, \
-        "Messages delivered without a receipt although receipts are on")
+        "Messages delivered without a receipt although receipts are on") \
+    X(forward_guesses, COUNTER, WARNING, \
+        "Retained values skipped as old, which may have been new messages")
 
 #define POSTBAG_PROBLEM_RECENT_S 900
 

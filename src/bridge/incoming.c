@@ -62,6 +62,8 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     if (err != POSTBAG_OK ||
         (!is_replay && echo_returns(ctx, f, c->topic[LOCAL])))
         return err;
+    if (retained_is_guess(&facts))
+        host_count(&ctx->host, POSTBAG_PROBLEM_forward_guesses, 1);
     if (action == RETAINED_CROSS && transient_skips(ctx, c->route, REMOTE, a))
         action = f->retain ? RETAINED_WAIT : RETAINED_SKIP;
     if (action == RETAINED_CROSS)

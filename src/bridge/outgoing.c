@@ -211,6 +211,8 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
                    ? records_note_seen(ctx, c->route, f, 0)
                    : STORED_NOTHING;
     enum retained_action action = retained_decide(&facts);
+    if (retained_is_guess(&facts))
+        host_count(&ctx->host, POSTBAG_PROBLEM_forward_guesses, 1);
     if (action == RETAINED_RECORD)
         return records_note_seen(ctx, c->route, f, 1);
     if (action == RETAINED_CROSS && transient_skips(ctx, c->route, LOCAL, a))

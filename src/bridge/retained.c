@@ -34,3 +34,9 @@ enum retained_action retained_decide(const struct retained_facts *f)
         return RETAINED_WAIT;
     return f->target == TARGET_KEEPS ? RETAINED_RECORD : RETAINED_CROSS;
 }
+
+int retained_is_guess(const struct retained_facts *f)
+{
+    return f->origin < ORIGIN_REPLAY && !f->is_own &&
+           retained_decide(f) != RETAINED_CROSS;
+}

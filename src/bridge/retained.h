@@ -49,6 +49,8 @@ enum retained_action {
 };
 
 int retained_is_replay(const struct retained_facts *f);
+/* Is it dropped as a replay, although the broker did not mark it as one? */
+int retained_is_guess(const struct retained_facts *f);
 enum retained_action retained_decide(const struct retained_facts *f);
 
 #endif

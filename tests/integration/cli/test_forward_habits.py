@@ -77,6 +77,7 @@ class Replays(Case):
 
     def test_with_the_later_identifier_as_from_emqx(self):
         self.assert_setting_survives(lambda n: n + n % 2)
+        self.assert_check(1, "may have been new")
 
     @LONG
     def test_without_an_identifier_on_any_message(self):
@@ -102,6 +103,19 @@ class NoReplay(Case):
 
     def test_an_answer_to_one_raw_value_is_new(self):
         self.assert_answer_crosses("1", postbag="envelope = raw")
+
+    @LONG
+    def test_a_value_that_passes_for_the_snapshot_is_reported(self):
+        self.begin()
+        far = self.habits(self.upstream, replays_nothing=True)
+        self.bridge(*RULES, upstream=far.uri())
+        self.cloud.send("gw/heat", "18", retain=1)
+        self.assert_crossed(back=[("heat", "18", 1)])
+        self.store_offline(far, ["99"], 1)
+        far.up()
+        self.assert_crossed(out=[("gw/heat", "99", 1)])
+        self.cloud.send("gw/heat", "18", retain=1)
+        self.wait_counters(forward_guesses=1)
 
     def test_drop_qos0_keeps_a_value_that_would_not_come_again(self):
         self.begin()
