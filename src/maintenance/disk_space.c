@@ -107,8 +107,8 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     if (r->disk_free_bytes + ahead - DB_AHEAD_BYTES >=
         r->min_free_bytes + ROOM_AMPLE_BYTES)
         return;
-    s->bulk_bytes =
-        r->bytes - r->bulk_floor + greater(ahead - 2 * DB_AHEAD_BYTES, 0);
+    s->bulk_bytes = r->bytes - r->bulk_floor +
+                    greater(ahead - (int64_t)2 * DB_AHEAD_BYTES, 0);
     s->must_yield = s->bulk_bytes < lesser(few_puts, r->disk_size_bytes / 2);
     s->level = postbag__room_is_below(r, few_puts) || now_us < s->low_until_us
                    ? SPACE_LOW

@@ -22,6 +22,9 @@ static const struct sql_part parts[] = {
         " WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1) BEGIN"},
     {"{refuse}", " SELECT RAISE(ABORT, 'postbag: outbox is full: no more than "
                  "min_free_bytes"},
+    {"{if_bulk}",
+        " and the reserve for priority 1 to 3 are free on the file system')"
+        " WHERE NEW.priority = 0;"},
     /* urgent rows get half of the slack, so bulk cannot shut them out */
     {"{meter}",
         " UPDATE outbox_meta"
@@ -45,9 +48,7 @@ static const struct sql_part parts[] = {
 static const char *const triggers[] = {
     [GUARD_OFF] = "",
     [GUARD_METERED] = "{create}{meter} END",
-    [GUARD_URGENT] =
-        "{create}{refuse} and the reserve for priority 1 to 3"
-        " are free on the file system') WHERE NEW.priority = 0;{meter} END",
+    [GUARD_URGENT] = "{create}{refuse}{if_bulk}{meter} END",
     [GUARD_CLOSED] = "{create}{refuse} are free on the file system'); END",
 };
 

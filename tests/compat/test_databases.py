@@ -60,6 +60,16 @@ def destinations(name):
     return frozen(name, "SELECT name, ifnull(profile, 'any') FROM outbox_dest")
 
 
+def with_first_source(name, message):
+    """0.3.0 resent a message under a changed source, so it counted twice."""
+    for source, in frozen(name, "SELECT json_extract(value, '$.source') FROM"
+                          " outbox_meta WHERE key = 'receipts/main'"):
+        message = {**message, "properties": [
+            f"source:{source}" if one.startswith("source:") else one
+            for one in message["properties"]]}
+    return message
+
+
 class Databases(release.Case):
     def test_all_frozen_databases_are_covered(self):
         self.assertCountEqual([*WIRE, *WITHOUT_WIRE], NAMES)
@@ -97,7 +107,8 @@ class Databases(release.Case):
                 for dest in expected:
                     self.assertCountEqual(
                         wire.without_additions(sent[dest]),
-                        map(wire.decoded, expected[dest]), dest)
+                        [with_first_source(name, wire.decoded(message))
+                         for message in expected[dest]], dest)
                 self.assertEqual(query(
                     self.db_path, "SELECT seq, dest, state FROM outbox_status"
                     " WHERE state NOT IN ('published', 'dropped', 'passed')"),
