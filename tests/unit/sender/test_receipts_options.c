@@ -205,7 +205,9 @@ static void test_inherit_refuses_receipts_with_unknown_options(void **state)
 /* Runs a relay that has one new message. */
 static void send_as(struct bench *b, const char *source, const char *topic)
 {
-    next_relay(b)->options.source = source;
+    if (b->r.is_open)
+        (void)next_relay(b);
+    b->r.options.source = source;
     relay_put(&b->r, topic, 1);
     serve_s(bench_up(b), 60);
 }
