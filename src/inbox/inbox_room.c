@@ -22,9 +22,13 @@ static int is_backlog(const struct inbox_fill *f)
 static int takes_reserve(const struct room *r, int64_t extra)
 {
     int64_t reserve = room_reserve(r);
+    /* the files give this back as the disk fills */
+    int64_t held_back =
+        r->spare_share +
+        greater(r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES, 0);
 
     return reserve >= lesser(r->max_payload, DB_AHEAD_BYTES) &&
-           postbag__room_is_below(r, extra - reserve / 2 - r->spare_share);
+           postbag__room_is_below(r, extra - reserve / 2 - held_back);
 }
 
 /* Finishing a row needs the WAL, which gets only what the file's share leaves. */

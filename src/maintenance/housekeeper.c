@@ -10,6 +10,7 @@
 #include "base/lesser.h"
 #include "base/mem.h"
 #include "base/side_file.h"
+#include "db/write_turn.h"
 
 enum {
     LOCK_US = 5 * 1000 * 1000,
@@ -57,10 +58,29 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     return err == POSTBAG_OK ? postbag__purger_open(&h->purger) : err;
 }
 
+/* Without a relay, the next checkpoint would give the space ahead to the WAL. */
+static int move_share_to_spare(struct housekeeper *h)
+{
+    int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__checkpointer_run(&h->checkpointer, 0);
+    postbag__turn_release(h->db, h->shared);
+    return err == 1 ? postbag__spare_adjust(h->db, h->shared->port, 0) : err;
+}
+
 int postbag__housekeeper_shut(struct housekeeper *h)
 {
+    const struct room *r = &h->space.room;
+    int err;
+
     postbag__inbox_retention_end(&h->inbox);
-    return postbag__sql_guard_remove(&h->guard);
+    err = postbag__sql_guard_remove(&h->guard);
+    if (err == POSTBAG_OK && h->spare.has_no_share && r->spare_bytes > 0 &&
+        r->ahead_bytes > 2 * SPARE_AHEAD_BYTES(r))
+        (void)move_share_to_spare(h);
+    return err;
 }
 
 void postbag__housekeeper_close(struct housekeeper *h)
@@ -137,11 +157,11 @@ static int checkpoint(struct housekeeper *h)
 
 static int resize_spare(struct housekeeper *h, int64_t now_us)
 {
-    int err =
-        h->space.measured_us == now_us
-            ? postbag__spare_step(&h->spare, &h->space.room, h->shared, now_us)
-            : 0;
+    int err = POSTBAG_OK;
 
+    h->spare.has_no_share = h->space.file_bytes != 0;
+    if (h->space.measured_us == now_us)
+        err = postbag__spare_step(&h->spare, &h->space.room, h->shared, now_us);
     return err == 1 ? postbag__disk_space_measure_now(&h->space, now_us) : err;
 }
 

@@ -16,7 +16,7 @@ enum {
 };
 
 /* Half of what is left, unless that brings a refusal nearer. */
-static int64_t usual_size(const struct room *r)
+static int64_t usual_size(const struct spare *s, const struct room *r)
 {
     int64_t last = postbag__room_last_spare(r);
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
@@ -24,7 +24,9 @@ static int64_t usual_size(const struct room *r)
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
-    int64_t size = last + lesser(greater(lesser(half, most), 0), unused);
+    int64_t size =
+        last +
+        lesser(greater(lesser(half, s->has_no_share ? 0 : most), 0), unused);
 
     size = greater(size, lesser(last, r->spare_bytes));
     /* each change is a write to the file system's journal */
@@ -80,7 +82,7 @@ static int64_t wanted_size(
         (r->ahead_bytes < 0 ||
             r->wal_bytes > r->disk_free_bytes + r->spare_bytes + SHARE_BYTES))
         return r->spare_bytes;
-    return usual_size(r);
+    return usual_size(s, r);
 }
 
 /* Moves space to the database file, so that it can take all pages.  The write

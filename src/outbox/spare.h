@@ -18,6 +18,9 @@
 
 /* Start with all zeros. */
 struct spare {
+    /* The database file holds the share instead.  Plain SQL relies on that space,
+       and after a crash and a rollback nobody would free it here. */
+    int has_no_share;
     int gives_all; /* for an operator: all of the rest at once, if it is needed */
     int64_t release_us; /* the earliest time for the next part of the rest */
     int64_t pause_us;
