@@ -129,13 +129,19 @@ static enum origin by_habit(struct replay *r, unsigned hints)
     return r->was_marked ? ORIGIN_UNSURE : ORIGIN_LIKELY;
 }
 
+/* Was it first sent after the SUBACK, for today's subscription? */
+static unsigned follows_request(const struct postbag_frame *f, unsigned hints)
+{
+    return (hints & POSTBAG_HINT_OLD_ID) == 0 && !f->dup &&
+           (hints & POSTBAG_HINT_ANSWERED) != 0;
+}
+
 static enum origin classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int is_open)
 {
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
-    unsigned counts =
-        !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
+    unsigned counts = follows_request(f, hints);
 
     if (!f->retain || f->payload_len == 0)
         return ORIGIN_NEW;

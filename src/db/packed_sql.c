@@ -46,7 +46,8 @@ static size_t unpack(const char *first_mark, const char *last_mark, char *end)
     for (const char *at = last_mark - 1; at > first_mark; at--) {
         int word = (unsigned char)*at - FIRST_CODE;
         const char *text = word < 0 ? at : words + starts[word];
-        size_t len = word < 0 ? 1 : strlen(text);
+        size_t len =
+            word < 0 ? 1 : (size_t)(starts[word + 1] - starts[word] - 1);
 
         total += len;
         if (end != NULL)
@@ -76,7 +77,7 @@ void postbag__sql_unpack(char *sql, size_t size)
     if (last == NULL || postbag__sql_unpacked_size(sql) > size)
         return;
     rest = sql + 1 + unpack(sql, last, NULL);
-    memmove(rest, last + 1, strlen(last));
+    memmove(rest, last + 1, strlen(last + 1) + 1);
     (void)unpack(sql, last, rest);
-    memmove(sql, sql + 1, strlen(sql));
+    memmove(sql, sql + 1, strlen(sql + 1) + 1);
 }
