@@ -8,8 +8,7 @@ enum {
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
     FEW_IDS = 1000,
-    FINISH_BYTES = 384 * 1024,
-    OUTBOX_BYTES = 4 * 1024 * 1024
+    FINISH_BYTES = 384 * 1024
 };
 
 static int is_backlog(const struct inbox_fill *f)
@@ -57,8 +56,7 @@ int postbag__inbox_check_room(
         (!has_backlog && ids < r->page_bytes / 8))
         return err;
     taken += greater(ids - r->page_bytes / 2, 0);
-    if (can_finish(r, bytes) &&
-        !takes_reserve(r, lesser(taken / 2, OUTBOX_BYTES)))
+    if (can_finish(r, bytes) && !takes_reserve(r, taken / 2))
         return POSTBAG_OK;
     return postbag__fail(&r->db->fault, POSTBAG_ENOSPC,
         "the disk is full: what is left is needed to empty the inbox, and for "
