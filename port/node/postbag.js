@@ -843,16 +843,21 @@ class Inbox {
 
   /** @type {(attempt: Attempt, row: any) => void} */
   #try(attempt, row) {
+    let ageMs;
     try {
       transaction(this.#db, () => {
-        if (this.#ageMs(attempt) !== undefined)
+        ageMs = this.#ageMs(attempt);
+        if (ageMs !== undefined)
           this.#handle(attempt, row);
       });
     } catch (/** @type {any} */ error) {
       attempt.error = String(error?.message || error);
+      // A handler that uses a second connection waits for its own lock.
+      const isStuck = (ageMs ?? 0) > attempt.consumer.retryCapMs
+        && /BUSY/.test(`${codeOf(error)}${codeOf(error?.cause)}`);
       if (error instanceof Reject)
         attempt.status = "rejected";
-      else if (isTemporary(error))
+      else if (isTemporary(error) && !isStuck)
         attempt.isTemporary = true;
       else if (attempt.count >= attempt.consumer.maxAttempts)
         attempt.status = "failed";

@@ -792,18 +792,23 @@ class Inbox:
         return _Attempt(consumer, arrival, before + 1, before + 1)
 
     def _try(self, attempt: _Attempt, row: sqlite3.Row) -> None:
+        age_ms = None
         try:
             with transaction(self._db):
-                if self._age_ms(attempt) is not None:
+                age_ms = self._age_ms(attempt)
+                if age_ms is not None:
                     self._handle(attempt, row)
         except Exception as error:
             _log.debug("postbag: the attempt failed", exc_info=True)
             attempt.error = str(error) or type(error).__name__
             if not isinstance(error, (Reject, Error, sqlite3.Error)):
                 attempt.error = f"{type(error).__name__}: {error}"
+            # A handler that uses a second connection waits for its own lock.
+            is_stuck = ((age_ms or 0) > attempt.consumer.retry_cap_ms
+                        and "is locked" in f"{error}{error.__cause__}")
             if isinstance(error, Reject):
                 attempt.status = "rejected"
-            elif _is_temporary(error):
+            elif _is_temporary(error) and not is_stuck:
                 attempt.is_temporary = True
             elif attempt.count >= attempt.consumer.max_attempts:
                 attempt.status = "failed"

@@ -64,6 +64,7 @@ const ACTIONS = {
   },
   "async": () => Promise.reject(new Error("late")),
   "put": (c) => postbag.put(db, "evt", c.id),
+  "own lock": () => connect(process.argv[2], 1).exec("BEGIN IMMEDIATE"),
   "grow": () => db.exec("INSERT INTO effect VALUES (zeroblob(1e6))"),
 };
 

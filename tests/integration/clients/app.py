@@ -72,6 +72,8 @@ ACTIONS = {
     "nested": nested,
     "async": lambda c: later(),
     "put": lambda c: postbag.put(db, "evt", c.id),
+    "own lock": lambda c: postbag.connect(sys.argv[1], timeout=0).execute(
+        "BEGIN IMMEDIATE"),
     "grow": lambda c: db.execute("INSERT INTO effect VALUES (zeroblob(1e6))"),
 }
 

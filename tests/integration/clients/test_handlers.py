@@ -233,6 +233,14 @@ class Handlers:
                          [("due", 0, "database or disk is full")])
         self.assertEqual(self.effects(), [])
 
+    def test_lock_in_the_handler_counts_once_the_command_is_old(self):
+        self.store("own lock", id="new")
+        self.store("own lock", id="old", mono_ms=mono_ms() - HOUR_MS)
+        self.once(maxAttempts=1)
+        self.assertEqual(self.inbox("state, attempts, error"),
+                         [("due", 0, "database is locked"),
+                          ("dead", 1, "database is locked")])
+
     def test_run_outlasts_a_locked_database(self):
         self.store("ok")
         self.db.run("BEGIN IMMEDIATE")
