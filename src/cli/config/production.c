@@ -71,10 +71,24 @@ static int shows_token(const struct config *c)
            (info.st_mode & S_IROTH) != 0;
 }
 
+static int has_bulk_replies(const struct config *c)
+{
+    for (int i = 0; i < c->section_count; i++)
+        if (c->sections[i].type == SECTION_CONSUMER &&
+            c->sections[i].keys.consumer.reply_priority == 0)
+            return !is_default("reply_topics", c->engine.reply_topics);
+    return 0;
+}
+
 void production_warn_of_replies(const struct config *c)
 {
     const struct postbag_config *e = &c->engine;
+    int drops = e->overflow != NULL && strcmp(e->overflow, "drop_oldest") == 0;
 
+    warn_if(c,
+        has_bulk_replies(c) &&
+            (drops || !is_default("bulk_hours", e->bulk_hours)),
+        "reply_priority is 0, so drop_oldest and bulk_hours apply to replies");
     warn_if(c,
         !is_default("receipt_topic", e->receipt_topic) &&
             is_default("receipt_topics", e->receipt_topics) &&

@@ -144,6 +144,19 @@ class Production(Case):
         self.assertNotIn(
             "token", self.check(mqtt="username = A1b2", mode=0o640).advice)
 
+    def test_bulk_replies_that_can_be_dropped_or_held_back(self):
+        consumer = "client_id = gw\n[consumer a]\nfilter = c\n"
+        for option, key, warns in (
+                ("overflow = drop_oldest", "", True),
+                ("bulk_hours = 01:00-02:00", "", True),
+                ("overflow = drop_oldest", "reply_priority = 1", False),
+                ("overflow = reject", "", False)):
+            with self.subTest(option=option, key=key):
+                result = self.check(postbag=f"reply_topics = r/#\n{option}",
+                                    mqtt=consumer + key)
+                self.assertEqual(result.returncode, 0, result.err)
+                self.assertEqual("reply_priority" in result.advice, warns)
+
     def test_no_tls_is_fine_only_if_no_broker_is_elsewhere(self):
         for uri, warns in (
                 ("mqtt://broker.example", True), ("tcp://[::1]:1", False),
