@@ -6,6 +6,7 @@
  */
 #include "query/list_store.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +14,7 @@
 #include "db/query.h"
 #include "outbox/receipt_store.h"
 #include "schema/schema.h"
+#include "schema/sql_parts.h"
 
 enum { LANES = 4, HELD = LANES, OWED, SOURCES };
 
@@ -63,34 +65,41 @@ static int state_of(const char *name)
 
 /* ---- columns, the same from either table ---- */
 
-#define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW)
-#define COLUMNS(t) \
-    "SELECT " t ".seq, " t ".id, " t ".topic, " t ".key, " t ".priority, " t \
-    ".created_ms, length(CAST(" t ".payload AS BLOB)), "
-#define OF_LOG \
-    POSTBAG__ROW_PUBLISHED_AT(STATE) \
-    ", " STATE ", " POSTBAG__ROW_ATTEMPTS ", NULL, NULL"
-#define OF_HELD "NULL, h.state, h.attempts, h.error, h.dead_ms"
-#define DETAILS(t) \
-    ", " t ".payload, " t ".type, " t ".content_type, " t ".headers, " t \
-    ".key_version, " t ".ttl_ms, " t ".retain, "
-#define WHY_DROPPED \
-    "CASE " STATE " WHEN 'dropped' THEN (SELECT l.reason FROM outbox_lost l" \
-    "  WHERE l.dest = d.name AND " POSTBAG__LOST_NAMES_ROW " LIMIT 1) END"
+/* o is the message: a row of the log, a held row or an owed row. */
+static const struct sql_part parts[] = {
+    {"{columns}", "o.seq, o.id, o.topic, o.key, o.priority, o.created_ms,"
+                  " length(CAST(o.payload AS BLOB))"},
+    {"{details}", "o.payload, o.type, o.content_type, o.headers,"
+                  " o.key_version, o.ttl_ms, o.retain"},
+    {"{of_log}",
+        POSTBAG__ROW_PUBLISHED_AT("{state}") ", {state}, " POSTBAG__ROW_ATTEMPTS
+                                             ", NULL, NULL"},
+    {"{of_held}", "NULL, o.state, o.attempts, o.error, o.dead_ms"},
+    {"{of_owed}", "NULL, 'published', max(o.attempts, 1), NULL, NULL"},
+    {"{log}", "outbox_dest d CROSS JOIN outbox o CROSS JOIN outbox_cursor c"
+              " ON c.dest = d.name AND c.lane = o.priority"
+              " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq"
+              " WHERE d.name = ?1 AND h.seq IS NULL"},
+    /* owed rows that are stored nowhere else */
+    {"{owed}",
+        "outbox_owed o WHERE o.dest = ?1"
+        " AND NOT EXISTS (SELECT 1 FROM outbox WHERE seq = o.seq UNION ALL"
+        " SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq)"},
+    {"{topic}", "(?4 IS NULL OR substr(o.topic, 1, length(?4)) = ?4)"},
+    {"{state}", POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW)},
+    {0},
+};
 
-/* The log with what a row's state takes; each lane is walked by seq. */
-#define FROM_LOG \
-    " FROM outbox_dest d CROSS JOIN outbox o CROSS JOIN outbox_cursor c" \
-    "  ON c.dest = d.name AND c.lane = o.priority" \
-    " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq" \
-    " WHERE d.name = ?1 AND h.seq IS NULL"
+/* Like SQL_WITH, for statements that exceed its buffer. */
+#define EXPAND(text) expand((char[SQL_BYTES]){0}, text)
+enum { SQL_BYTES = 2560 };
 
-/* Owed rows that are stored nowhere else. */
-#define OF_OWED "NULL, 'published', max(w.attempts, 1), NULL, NULL"
-#define FROM_OWED \
-    " FROM outbox_owed w WHERE w.dest = ?1" \
-    " AND NOT EXISTS (SELECT 1 FROM outbox WHERE seq = w.seq UNION ALL" \
-    "  SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = w.seq)"
+static const char *expand(char sql[SQL_BYTES], const char *text)
+{
+    (void)snprintf(sql, SQL_BYTES, "%s", text);
+    postbag__sql_expand(sql, SQL_BYTES, parts);
+    return sql;
+}
 
 /* ---- unconfirmed rows ---- */
 
@@ -230,12 +239,11 @@ static void bounds(const struct list *l, int lane, int64_t *lo, int64_t *hi)
 
 /* "priority > 0" must stand there literally, or the index of urgent rows is
  * not used. */
-#define TOPIC(t) " AND (?4 IS NULL OR substr(" t ".topic, 1, length(?4)) = ?4)"
 #define LANE(condition) \
-    COLUMNS("o") \
-    OF_LOG FROM_LOG " AND " condition " AND o.seq > ?2 AND o.seq <= ?3" TOPIC( \
-        "o") " AND CASE WHEN ?6 IS NULL THEN NOT " POSTBAG__ROW_IS_PASSED \
-             "  ELSE " STATE " = ?6 END ORDER BY o.seq"
+    "SELECT {columns}, {of_log} FROM {log} AND " condition \
+    " AND o.seq > ?2 AND o.seq <= ?3 AND {topic}" \
+    " AND CASE WHEN ?6 IS NULL THEN NOT " POSTBAG__ROW_IS_PASSED \
+    " ELSE {state} = ?6 END ORDER BY o.seq"
 
 /* NULL: any. */
 static const char *wanted(const struct list *l)
@@ -250,7 +258,7 @@ static int prepare_lane(struct list *l, int lane)
     struct stmt *s = &l->sources[lane];
     int64_t lo;
     int64_t hi;
-    int err = postbag__prepare(l->db, s, lane == 0 ? bulk : urgent);
+    int err = postbag__prepare(l->db, s, EXPAND(lane == 0 ? bulk : urgent));
 
     if (err != POSTBAG_OK)
         return err;
@@ -266,17 +274,15 @@ static int prepare_lane(struct list *l, int lane)
 
 static int prepare_copies(struct list *l, int source)
 {
-    /* clang-format off */
     static const char held[] =
-        COLUMNS("h") OF_HELD " FROM outbox_held h WHERE h.dest = ?1"
-        " AND h.seq > ?2" TOPIC("h") " AND (?3 IS NULL OR h.state = ?3)"
-        " ORDER BY h.seq";
+        "SELECT {columns}, {of_held} FROM outbox_held o WHERE o.dest = ?1"
+        " AND o.seq > ?2 AND {topic} AND (?3 IS NULL OR o.state = ?3)"
+        " ORDER BY o.seq";
     static const char owed[] =
-        COLUMNS("w") OF_OWED FROM_OWED " AND w.seq > ?2" TOPIC("w")
-        " AND ifnull(?3 = 'published', 1) ORDER BY w.seq";
-    /* clang-format on */
+        "SELECT {columns}, {of_owed} FROM {owed} AND o.seq > ?2 AND {topic}"
+        " AND ifnull(?3 = 'published', 1) ORDER BY o.seq";
     struct stmt *s = &l->sources[source];
-    int err = postbag__prepare(l->db, s, source == HELD ? held : owed);
+    int err = postbag__prepare(l->db, s, EXPAND(source == HELD ? held : owed));
 
     if (err != POSTBAG_OK)
         return err;
@@ -416,7 +422,7 @@ static int show_from(struct list *l, const char *sql, int64_t seq,
     struct stmt s;
     int result = POSTBAG_OK;
     int err = POSTBAG__SELECT(
-        l->db, &s, sql, SQL_TEXT(l->filter->dest), SQL_INT(seq));
+        l->db, &s, EXPAND(sql), SQL_TEXT(l->filter->dest), SQL_INT(seq));
 
     if (err == 1) {
         read_row(&s, &row);
@@ -445,19 +451,20 @@ int postbag__show_row(struct db *db, const char *dest, int64_t seq,
         err = read_unconfirmed(&l, seq - 1, seq);
     if (err == POSTBAG_OK && found)
         err = show_from(&l,
-            COLUMNS("h")
-                OF_HELD DETAILS("h") "NULL FROM outbox_held h"
-                                     " WHERE h.dest = ?1 AND h.seq = ?2",
+            "SELECT {columns}, {of_held}, {details}, NULL FROM outbox_held o"
+            " WHERE o.dest = ?1 AND o.seq = ?2",
             seq, each, ctx);
     if (err == POSTBAG_OK && found)
         err = show_from(&l,
-            COLUMNS("o") OF_LOG DETAILS("o") WHY_DROPPED FROM_LOG
-            " AND o.seq = ?2",
+            "SELECT {columns}, {of_log}, {details}, CASE {state} WHEN 'dropped'"
+            " THEN (SELECT l.reason FROM outbox_lost l WHERE l.dest = d.name"
+            " AND " POSTBAG__LOST_NAMES_ROW
+            " LIMIT 1) END FROM {log} AND o.seq = ?2",
             seq, each, ctx);
     if (err == POSTBAG_OK && l.unconfirmed_count > 0)
         err = show_from(&l,
-            COLUMNS("w") OF_OWED DETAILS("w") "NULL" FROM_OWED
-                                              " AND w.seq = ?2",
+            "SELECT {columns}, {of_owed}, {details}, NULL FROM {owed}"
+            " AND o.seq = ?2",
             seq, each, ctx);
     postbag__arena_free(&l.unconfirmed);
     if (err == POSTBAG_OK)

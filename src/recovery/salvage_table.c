@@ -15,6 +15,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "db/query.h"
+#include "schema/sql_parts.h"
 
 /* ---- the statements ---- */
 
@@ -40,56 +41,67 @@ struct salvage_sql {
  * numbers.  k: its primary key.  names, marks: column and parameter lists.  id:
  * a usable name for the rowid, possibly the INTEGER PRIMARY KEY (which has no
  * index).  up, down: the key order.  same: key equality. */
-#define COLUMNS \
-    "WITH x AS (SELECT *, sum(hidden = 0) OVER (ORDER BY cid) AS place" \
-    "  FROM pragma_table_xinfo(?2))," \
-    " k AS (SELECT printf('\"%w\" COLLATE \"%w\"', i.name, i.coll) AS name," \
-    "  i.desc AS is_down, printf('\"%w\" IS ?%d', i.name, x.place) AS same" \
-    "  FROM pragma_index_list(?2) l, pragma_index_xinfo(l.name) i" \
-    "  JOIN x ON x.cid = i.cid WHERE l.origin = 'pk' AND i.key" \
-    "  ORDER BY i.seqno)," \
-    " c AS (SELECT group_concat(printf('\"%w\"', name)) AS names," \
-    "  group_concat('?') AS marks, count(*) AS n," \
-    "  ifnull((SELECT column1 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))" \
-    "    WHERE column1 COLLATE NOCASE NOT IN (SELECT name FROM x))," \
-    "   (SELECT printf('\"%w\"', name) FROM x WHERE pk = 1" \
-    "    AND NOT EXISTS (SELECT 1 FROM k))) AS id," \
-    "  (SELECT group_concat(name || iif(is_down, ' DESC', '')) FROM k) AS up," \
-    "  (SELECT group_concat(name || iif(is_down, '', ' DESC')) FROM k)" \
-    "   AS down, (SELECT group_concat(same, ' AND ') FROM k) AS same" \
-    "  FROM x WHERE hidden = 0) "
+static const struct sql_part parts[] = {
+    {"{with}",
+        "WITH x AS (SELECT *, sum(hidden = 0) OVER (ORDER BY cid) AS place"
+        "  FROM pragma_table_xinfo(?2)),"
+        " k AS (SELECT printf('\"%w\" COLLATE \"%w\"', i.name, i.coll) AS name,"
+        "  i.desc AS is_down, printf('\"%w\" IS ?%d', i.name, x.place) AS same"
+        "  FROM pragma_index_list(?2) l, pragma_index_xinfo(l.name) i"
+        "  JOIN x ON x.cid = i.cid WHERE l.origin = 'pk' AND i.key"
+        "  ORDER BY i.seqno),"
+        " c AS (SELECT group_concat(printf('\"%w\"', name)) AS names,"
+        "  group_concat('?') AS marks, count(*) AS n,"
+        "  ifnull((SELECT column1 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))"
+        "    WHERE column1 COLLATE NOCASE NOT IN (SELECT name FROM x)),"
+        "   (SELECT printf('\"%w\"', name) FROM x WHERE pk = 1"
+        "    AND NOT EXISTS (SELECT 1 FROM k))) AS id,"
+        "  (SELECT group_concat(name || iif(is_down, ' DESC', '')) FROM k)"
+        "   AS up,"
+        "  (SELECT group_concat(name || iif(is_down, '', ' DESC')) FROM k)"
+        "   AS down, (SELECT group_concat(same, ' AND ') FROM k) AS same"
+        "  FROM x WHERE hidden = 0) "},
+    {0}};
 
 /* Each selects: columns, up, down, one, write, take_back, is_there, is_last. */
 static const char *const plans[] = {
-    [SALVAGE_BY_ROWID] = COLUMNS
-    "SELECT n + 1,"
-    " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s >= ?1 ORDER BY %s',"
-    "  id, names, ?1, id, id),"
-    " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s <= ?1 ORDER BY %s DESC',"
-    "  id, names, ?1, id, id),"
-    " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s = ?1', id, names, ?1,"
-    "  id),"
-    " printf('INSERT OR IGNORE INTO main.\"%w\"(%s, %s) VALUES (?, %s)', ?2,"
-    "  id, names, marks),"
-    " printf('DELETE FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
-    " printf('SELECT 1 FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
-    " 'SELECT 1' FROM c WHERE id NOT NULL",
+    [SALVAGE_BY_ROWID] =
+        "{with}"
+        "SELECT n + 1,"
+        " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s >= ?1 ORDER BY %s',"
+        "  id, names, ?1, id, id),"
+        " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s <= ?1 ORDER BY"
+        " %s DESC',"
+        "  id, names, ?1, id, id),"
+        " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s = ?1', id, names, ?1,"
+        "  id),"
+        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s, %s) VALUES (?, %s)', "
+        "?2,"
+        "  id, names, marks),"
+        " printf('DELETE FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
+        " printf('SELECT 1 FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
+        " 'SELECT 1' FROM c WHERE id NOT NULL",
 
-    [SALVAGE_BY_KEY] = COLUMNS
-    "SELECT n, printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, up),"
-    " printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, down),"
-    " 'SELECT 1',"
-    " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, names,"
-    "  marks), 'SELECT 1', 'SELECT 1',"
-    " printf('SELECT 1 FROM (SELECT * FROM main.\"%w\" ORDER BY %s LIMIT 1)"
-    "  WHERE iif(?%d IS NULL, 1, 1) AND %s', ?2, down, n, same) FROM c",
+    [SALVAGE_BY_KEY] =
+        "{with}"
+        "SELECT n, printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, "
+        "up),"
+        " printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, down),"
+        " 'SELECT 1',"
+        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, "
+        "names,"
+        "  marks), 'SELECT 1', 'SELECT 1',"
+        " printf('SELECT 1 FROM (SELECT * FROM main.\"%w\" ORDER BY %s LIMIT 1)"
+        "  WHERE iif(?%d IS NULL, 1, 1) AND %s', ?2, down, n, same) FROM c",
 
     /* NOT INDEXED: an index would return the rows in another order */
-    [SALVAGE_BY_NOTHING] = COLUMNS
-    "SELECT n, printf('SELECT %s FROM main.\"%w\" NOT INDEXED', names, ?1),"
-    " printf('SELECT %s FROM main.\"%w\" LIMIT 0', names, ?1), 'SELECT 1',"
-    " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, names,"
-    "  marks), 'SELECT 1', 'SELECT 1', 'SELECT 1' FROM c",
+    [SALVAGE_BY_NOTHING] =
+        "{with}"
+        "SELECT n, printf('SELECT %s FROM main.\"%w\" NOT INDEXED', names, ?1),"
+        " printf('SELECT %s FROM main.\"%w\" LIMIT 0', names, ?1), 'SELECT 1',"
+        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, "
+        "names,"
+        "  marks), 'SELECT 1', 'SELECT 1', 'SELECT 1' FROM c",
 };
 
 /* The damaged table is read with the column list of the new one. */
@@ -122,7 +134,7 @@ static int prepare_to(struct salvage_sql *q, struct stmt *plan)
 static int prepare_by(struct salvage_sql *q, enum salvage_by by)
 {
     struct stmt plan;
-    int err = postbag__prepare(q->to, &plan, plans[by]);
+    int err = postbag__prepare(q->to, &plan, SQL_WITH(parts, plans[by]));
 
     if (err != POSTBAG_OK)
         return err;
