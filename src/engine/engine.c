@@ -295,13 +295,11 @@ static void report(struct engine *e, int64_t now_us)
     postbag__outbound_report(&e->outbound, now_us, &facts);
     postbag__inbound_report(&e->inbound, &facts);
     e->outbound.health.inbound_down_ms = facts.inbound_down_ms;
-    if (!e->lease.is_owner)
+    if (!e->lease.is_owner || e->live.is_off || now_us < e->live.next_us)
         return;
     postbag__losses_stats(&e->losses, &facts.stats);
-    if (!e->live.is_off && now_us >= e->live.next_us) {
-        report_traffic(&e->out.link, now_us, &facts);
-        report_traffic(&e->in.link, now_us, &facts);
-    }
+    report_traffic(&e->out.link, now_us, &facts);
+    report_traffic(&e->in.link, now_us, &facts);
     postbag__live_step(&e->live, &e->log, now_us, &facts);
 }
 

@@ -7,13 +7,17 @@
 
 enum { READ_S = 5, MAX_PAUSE_S = 64, MIN_AGE_S = 60, MAX_AGE_S = 3600 };
 
+static const struct meter_problem *meter_of(const struct losses *l, int kind)
+{
+    return postbag__meter_problem(&l->ctx->shared->meter,
+        (enum postbag_problem_id)postbag__loss_ids[kind]);
+}
+
 /* Adds what is not saved yet to *total.  Returns the meter's count. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
-    const struct meter_problem *p =
-        postbag__meter_problem(&l->ctx->shared->meter,
-            (enum postbag_problem_id)postbag__loss_ids[kind]);
+    const struct meter_problem *p = meter_of(l, kind);
     uint32_t count = p->count;
 
     *total = l->stored[kind];
@@ -91,14 +95,11 @@ static int must_save(const struct losses *l, uint32_t now_s, int is_last)
     int is_age_due = l->ctx->lease->is_owner &&
                      (is_last || (now_s >= l->age_s && now_s >= MIN_AGE_S));
 
-    for (int i = 0; i < LOSS_TOTALS; i++) {
-        struct postbag_problem total;
-
-        if (add_unsaved(l, i, &total) != l->saved[i] ||
-            (is_age_due && is_recent(&total, now_s,
+    for (int i = 0; i < LOSS_TOTALS; i++)
+        if (meter_of(l, i)->count != l->saved[i] ||
+            (is_age_due && is_recent(&l->stored[i], now_s,
                                POSTBAG_LOSS_RECENT_S + 2 * MAX_AGE_S)))
             return is_last || now_s >= l->save_s;
-    }
     return 0;
 }
 

@@ -13,7 +13,7 @@ enum { TOPIC_US = 1000000, REFUSAL_US = 60 * 1000000 };
 
 static atomic_uint *counter_of(struct meter *m, const struct settled *result)
 {
-    enum verdict verdict = postbag__verdict(result->reason);
+    enum verdict verdict;
 
     if (result->err == POSTBAG_OK)
         return &m->delivered;
@@ -21,6 +21,7 @@ static atomic_uint *counter_of(struct meter *m, const struct settled *result)
         return &m->unanswered;
     if (result->reason == NOT_AUTHORIZED)
         return &m->refused_denied;
+    verdict = postbag__verdict(result->reason);
     if (verdict == VERDICT_DEAD)
         return &m->refused_invalid;
     return verdict == VERDICT_THROTTLE ? &m->refused_throttled

@@ -53,7 +53,7 @@ static uint32_t full_window(const struct flow *f)
 
 int postbag__flow_is_throttled(const struct flow *f)
 {
-    return f->allowed < full_window(f);
+    return f->allowed < f->ctx->config->window && f->allowed < full_window(f);
 }
 
 void postbag__flow_link_up(struct flow *f, int64_t now_us)
@@ -258,12 +258,15 @@ struct slot *postbag__flow_answer(
     return slot;
 }
 
-void postbag__flow_note_puback(struct flow *f)
+void postbag__flow_note_puback(struct flow *f, int64_t now_us)
 {
     f->delivered++;
     f->transfer.packet = 0;
     f->transfer.state = TRANSFER_JUST_DONE;
-    f->last_puback_ms = sender_wall_ms(f->ctx);
+    if (now_us >= f->next_stamp_us) {
+        f->last_puback_ms = sender_wall_ms(f->ctx);
+        f->next_stamp_us = now_us + 1000;
+    }
     f->ctx->link->proved = 1;
     if (postbag__flow_is_throttled(f))
         f->allowed++;

@@ -42,6 +42,7 @@ struct flow {
     int is_blocking;    /* a message found no room beside those in flight */
     uint32_t delivered; /* PUBACKs since the start */
     int64_t last_puback_ms; /* wall clock */
+    int64_t next_stamp_us;  /* a burst reads that clock once a millisecond */
 
     int has_more;         /* a pass ended early: step again at once */
     int64_t throttled_us; /* by the broker: send nothing before */
@@ -94,7 +95,7 @@ void postbag__flow_sent_aside(struct flow *f);
  * connection. */
 struct slot *postbag__flow_answer(
     struct flow *f, uint32_t token, int64_t now_us);
-void postbag__flow_note_puback(struct flow *f);
+void postbag__flow_note_puback(struct flow *f, int64_t now_us);
 /* The broker turned a message down without judging it. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us);
 /* A result could not be recorded: do not resend its row in a loop. */

@@ -177,8 +177,6 @@ static int64_t hold_deadline(const struct grouping *g, int lane)
     uint32_t refused = 0;
     uint32_t settled = 0;
 
-    if (since_us == 0)
-        return INT64_MAX;
     for (uint32_t k = 0; k < l->count; k++) {
         refused += postbag__lane_at(l, k)->state == ENTRY_REFUSED;
         settled += postbag__lane_at(l, k)->state == ENTRY_SETTLED;
@@ -205,7 +203,8 @@ int64_t postbag__grouping_deadline(const struct grouping *g)
     int64_t at = remove_deadline(g);
 
     for (int i = 0; i < POSTBAG__LANES; i++)
-        at = lesser(at, hold_deadline(g, i));
+        if (g->lanes[i].since_us != 0)
+            at = lesser(at, hold_deadline(g, i));
     return at;
 }
 
@@ -219,7 +218,7 @@ int postbag__grouping_commit(struct grouping *g, int64_t now_us, int force)
         postbag__flow_note_more(g->flow);
     }
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        if (hold_deadline(g, i) <= until_us)
+        if (g->lanes[i].since_us != 0 && hold_deadline(g, i) <= until_us)
             err = hold_group(g, i);
     return err;
 }

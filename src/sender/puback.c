@@ -185,7 +185,7 @@ static void note_result(const struct puback *p, struct slot *slot,
         postbag__poison_note_result(
             p->poison, slot, result->err, is_judged(result));
     if (result->err == POSTBAG_OK) {
-        postbag__flow_note_puback(p->flow);
+        postbag__flow_note_puback(p->flow, now_us);
         postbag__probe_note_puback(p->probe, slot);
     } else if (is_turned_down(result)) {
         postbag__flow_note_turned_down(p->flow, result->reason, now_us);

@@ -51,7 +51,8 @@ static int find(const struct suspicion *s, int64_t seq)
 {
     int at = 0;
 
-    while (at < SUSPICION_ROWS - 1 && s->records[at].seq != seq)
+    while (at < SUSPICION_ROWS - 1 && s->records[at].seq != seq &&
+           s->records[at].seq != 0)
         at++;
     return at;
 }
