@@ -8,7 +8,8 @@ work that it finds, and leaves:
 - a backlog with keys and priorities, partly in flight if the relay is killed;
 - refused messages with others held behind them, and a dead message;
 - with receipts, unconfirmed messages that the broker has discarded;
-- commands in the inbox, and new and repeated ones in the broker's session.
+- commands in the inbox, and new and repeated ones in the broker's session;
+- forwarded messages in the database, and in the sessions of both brokers.
 
 The application is the first release's example commands.py.
 """
@@ -158,7 +159,7 @@ class Case(released.Case):
         self.wait_equal(
             lambda: {row["id"]: row["state"] for row in json.loads(
                 self.ok_with(build, "inbox ls", "--limit", "999", "-o",
-                             "json"))},
+                             "json")) if row["consumer"] != "forward/site"},
             {name: "done" if turn <= self.turn else "due"
              for name, turn in self.commands.items()})
 
@@ -302,8 +303,30 @@ class From010(Case):
 
 
 class From020(Case):
-    """With receipts, and a second consumer that runs a program."""
+    """With receipts, forwarding and a second consumer that runs a program."""
     version = rollback_to = "0.2.0"
+    rules = "filter = gw/#"
+
+    def setUp(self):
+        super().setUp()
+        self.local = self.broker(name="local", lines=[
+            "persistence true", "persistence_file local.db",
+            f"persistence_location {self.folder}/"])
+
+    def forward(self, topic):
+        payload = f"forwarded {self.turn}.{len(self.messages)}"
+        self.publish(self.local, topic, payload)
+        self.messages[payload.encode()] = self.turn + 1
+        return payload.encode()
+
+    def leave_refused(self, build):
+        payload = self.forward(f"gw/until/{self.turn + 1}")
+        self.ordered[payload] = [payload]
+        super().leave_refused(build)
+
+    def leave_session(self):
+        self.forward("gw/t")
+        super().leave_session()
 
     def leave_commands(self, build):
         for until in (self.turn + 1, LAST_TURN):
@@ -335,7 +358,8 @@ class From020(Case):
         self.configure(
             source="/gw1", receipt_topic="gw/r", receipt_s=1,
             sections=f"{VALVE}[consumer note]\nfilter = cmd/note\n"
-            f"exec = sh {note}")
+            f"exec = sh {note}\n"
+            f"[forward site]\nuri = {self.local.uri()}\n{self.rules}")
         for build in (self.first, rig.COMMAND):
             self.begin_turn()
             self.work(build)
@@ -343,8 +367,41 @@ class From020(Case):
 
 
 class From030(From020):
+    """It also forwards inwards."""
     version = rollback_to = "0.3.0"
     separators = (",", ":")
+    rules = "topic = gw/# out 1\ntopic = down/# in 1"
+
+    def setUp(self):
+        super().setUp()
+        self.incoming = []
+        self.read_site("-E")
+
+    def read_site(self, *options):
+        """Through a persistent session at the local broker."""
+        return subprocess.check_output(
+            ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.local.port),
+             "-c", "-i", "site", "-q", "1", "-t", "down/#", *options],
+            text=True, timeout=rig.WAIT_S).split()
+
+    def send_inwards(self):
+        self.incoming.append(f"down/{len(self.incoming)}")
+        self.publish(self.mosquitto, self.incoming[-1], self.incoming[-1])
+
+    def leave_backlog(self, build, relay):
+        self.local.end()
+        self.send_inwards()
+        rig.wait_for(lambda: self.db.rows(
+            "SELECT 1 FROM inbox WHERE topic = ?", self.incoming[-1]),
+            "it is stored")
+        super().leave_backlog(build, relay)
+        self.local.restart()
+        self.send_inwards()
+
+    def roll_back_and_finish(self):
+        super().roll_back_and_finish()
+        self.assertEqual(self.read_site("-C", str(len(self.incoming))),
+                         self.incoming)
 
 
 class KilledFrom010(From010):
@@ -353,6 +410,10 @@ class KilledFrom010(From010):
 
 class KilledFrom020(From020):
     is_killed = True
+
+
+class KilledFrom020To030(KilledFrom020):
+    rollback_to = "0.3.0"
 
 
 class KilledFrom030(From030):
