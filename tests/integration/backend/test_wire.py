@@ -41,7 +41,7 @@ class Wire(unittest.TestCase):
 
     def test_a_bad_event_spoils_no_other(self):
         for bad in ('"data_base64":"!"', '"data":nul', '"x":"\\u0000"',
-                    '"data":' + "[" * 20000 + "]" * 20000):
+                    '"data":' + "[" * 400000 + "]" * 400000):
             arrivals = decode(bare(batch(event(1), event(2, bad), event(3))))
             self.assertEqual([each.malformed for each in arrivals],
                              [False, True, False])
