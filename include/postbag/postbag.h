@@ -234,7 +234,7 @@ struct postbag_message {
     size_t payload_len;
     const struct postbag_id *id; /**< from postbag_id_new(); NULL: a new ID */
     const char *key;     /**< messages with one key are sent in commit order */
-    int64_t key_version; /**< lets consumers detect gaps; 0: none */
+    int64_t key_version; /**< lets subscribers detect gaps; 0: none */
     const char *type;    /**< stable event type, such as com.example.reading */
     const char *content_type; /**< MIME type of the payload */
     /** JSON object of strings: further CloudEvents attributes and user
@@ -504,7 +504,7 @@ POSTBAG_API struct sqlite3 *postbag_writer_db(struct postbag_writer *w);
 
 /* ---- Message IDs ------------------------------------------------------- */
 
-/** A random (version 4) UUID, by which consumers remove duplicates. */
+/** A random (version 4) UUID, by which a back end removes duplicates. */
 struct postbag_id {
     uint8_t b[16];
 };
@@ -640,14 +640,14 @@ POSTBAG_API void postbag_allow_bulk(
 /* ---- Versions ---------------------------------------------------------- */
 
 #define POSTBAG_VERSION_MAJOR 0
-#define POSTBAG_VERSION_MINOR 3
-#define POSTBAG_VERSION_PATCH 1
-#define POSTBAG_VERSION "0.3.1"
+#define POSTBAG_VERSION_MINOR 4
+#define POSTBAG_VERSION_PATCH 0
+#define POSTBAG_VERSION "0.4.0"
 
 /** Version of the tables described in docs/database-format.md. */
 #define POSTBAG_SCHEMA_VERSION 1
 
-/** Return the version of the running library, such as "0.3.1". */
+/** Return the version of the running library, such as "0.4.0". */
 POSTBAG_API const char *postbag_version(void);
 
 #ifdef __cplusplus
