@@ -51,8 +51,7 @@ static int find(const struct suspicion *s, int64_t seq)
 {
     int at = 0;
 
-    while (at < SUSPICION_ROWS - 1 && s->records[at].seq != seq &&
-           s->records[at].seq != 0)
+    while (at < SUSPICION_ROWS - 1 && s->records[at].seq != seq)
         at++;
     return at;
 }
@@ -78,8 +77,11 @@ static struct suspicion_record *record_of(struct suspicion *s, int64_t seq)
 
 void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
 {
-    int at = find(s, seq);
+    int at;
 
+    if (s->records[0].seq == 0) /* no records, as for nearly every PUBACK */
+        return;
+    at = find(s, seq);
     if (s->records[at].seq != seq)
         return;
     memmove(&s->records[at], &s->records[at + 1],
