@@ -297,6 +297,67 @@ int postbag_admin_set_profile(
     return err;
 }
 
+/*
+ * Without a relay nobody else would keep the WAL from growing.
+ * With the write lock in our hand no commit can reset the WAL, so this is
+ * sound on every version of SQLite (see checkpointer.h); it takes a second
+ * connection, because one that writes does not checkpoint.  A relay that
+ * checkpoints just now is as good.
+ */
+static int bound_wal(
+    struct postbag_admin *a, struct db *second, int64_t most_frames)
+{
+    int64_t in_wal = 0;
+    int frames;
+    int done;
+    int err = postbag__wal_frames(&a->db, &in_wal);
+
+    if (err != POSTBAG_OK || in_wal < most_frames)
+        return err;
+    err = postbag__begin(&a->db, DB_NORMAL);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__checkpoint(second, &frames, &done);
+    postbag__rollback(&a->db);
+    if (err == POSTBAG_EBUSY)
+        return POSTBAG_OK;
+    return err == POSTBAG_OK ? err
+                             : postbag__pass(&a->db.fault, &second->fault);
+}
+
+static int open_second(struct postbag_admin *a, struct db *second)
+{
+    int err = postbag__db_open(second, postbag__db_path(&a->db),
+        DB_WRITE | a->db.traits, DB_NORMAL, a->db.busy_ms);
+
+    return err == POSTBAG_OK ? err
+                             : postbag__pass(&a->db.fault, &second->fault);
+}
+
+/* As in the clients, the WAL takes up to an eighth of the free space, and at most
+ * SQLite's default.  If the checkpoint fails, the put may still fit. */
+static int bound_wal_for_put(struct postbag_admin *a)
+{
+    enum { MIN_FRAMES = 16, MAX_FRAMES = 1000 };
+    struct postbag_database d = {0};
+    struct db second;
+    int64_t frames = 0;
+    int err = postbag__wal_frames(&a->db, &frames);
+
+    if (err == POSTBAG_OK && frames >= MIN_FRAMES)
+        err = postbag__disk_read(&a->db, a->port, &d);
+    if (err != POSTBAG_OK || frames < MIN_FRAMES)
+        return err;
+    if (frames < MAX_FRAMES &&
+        (d.disk_free_bytes < 0 ||
+            frames * d.page_bytes < d.disk_free_bytes / 8))
+        return POSTBAG_OK;
+    if (open_second(a, &second) == POSTBAG_OK)
+        err = bound_wal(a, &second, frames);
+    postbag__db_close(&second);
+    return err == POSTBAG_EBUSY ? err : POSTBAG_OK;
+}
+
 /* Under an id of the caller's: what is there already is put.  It may be there
  * by a COMMIT whose sync failed, so that is made good. */
 static int put_once(struct postbag_writer *w, const struct postbag_message *m,
@@ -344,7 +405,9 @@ int postbag_admin_put(struct postbag_admin *a, const struct postbag_message *m,
     err = postbag__writer_open(&w, a->db.handle, a->port, NULL, &a->db.fault);
     if (err != POSTBAG_OK)
         return err;
-    err = put_through(a, w, m, id_out);
+    err = bound_wal_for_put(a);
+    if (err == POSTBAG_OK)
+        err = put_through(a, w, m, id_out);
     postbag_writer_close(w);
     return err;
 }
@@ -398,34 +461,6 @@ static int purge_step(struct postbag_admin *a, struct purge *p)
     now = postbag__moment_now(a->port, a->boot);
     err = postbag__purge(&a->db, p, &now);
     return postbag__db_end(&a->db, err);
-}
-
-/*
- * Without a relay nobody else would keep a long purge from growing the WAL.
- * With the write lock in our hand no commit can reset the WAL, so this is
- * sound on every version of SQLite (see checkpointer.h); it takes a second
- * connection, because one that writes does not checkpoint.  A relay that
- * checkpoints just now is as good.
- */
-static int bound_wal(
-    struct postbag_admin *a, struct db *second, int64_t most_frames)
-{
-    int64_t in_wal = 0;
-    int frames;
-    int done;
-    int err = postbag__wal_frames(&a->db, &in_wal);
-
-    if (err != POSTBAG_OK || in_wal < most_frames)
-        return err;
-    err = postbag__begin(&a->db, DB_NORMAL);
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__checkpoint(second, &frames, &done);
-    postbag__rollback(&a->db);
-    if (err == POSTBAG_EBUSY)
-        return POSTBAG_OK;
-    return err == POSTBAG_OK ? err
-                             : postbag__pass(&a->db.fault, &second->fault);
 }
 
 /* A TRUNCATE checkpoint takes the write lock first, so it is sound too.  Beside
@@ -485,13 +520,10 @@ int postbag_admin_purge(
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__db_open(&second, postbag__db_path(&a->db),
-        DB_WRITE | a->db.traits, DB_NORMAL, a->db.busy_ms);
+    err = open_second(a, &second);
     if (err == POSTBAG_OK)
         err =
             purge_all(a, &second, max_rows > 0 ? max_rows : INT64_MAX, &count);
-    else
-        (void)postbag__pass(&a->db.fault, &second.fault);
     postbag__db_close(&second);
     if (count_out != NULL)
         *count_out = count;

@@ -128,6 +128,12 @@ class SpareFile(OnSmallDisk, RelayCase):
         self.ok("purge", self.db, "--yes")
         self.put("gw/event", "x")
 
+    def test_put_without_a_relay_reuses_the_wal(self):
+        count = DISK_BYTES // 4096  # each commit adds a page to the WAL
+        ids = self.ok("put", self.db, "gw/event", "--lines",
+                      stdin=b"x\n" * count)
+        self.assertEqual(len(ids.split()), count)
+
     def test_a_linked_file_is_left_alone(self):
         self.write("disk/other", "data")
         for link in (os.link, os.symlink):
