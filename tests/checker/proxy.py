@@ -5,17 +5,15 @@ import collections
 import contextlib
 import json
 import random
-import select
-import socket
-import threading
 import time
 import zlib
 
+import faultproxy
 import options
 from history import Send
 from messages import FOREIGN_TOPIC
 from mqttwire import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK,
-                      SUBSCRIBE, UNSUBSCRIBE, Reader, packet, packets)
+                      SUBSCRIBE, UNSUBSCRIBE, Reader, packet)
 
 CLEAN_START, SESSION_PRESENT = 0x02, 0x01
 MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
@@ -53,12 +51,11 @@ def without_expiry(whole, properties, payload):
     return whole
 
 
-class Link:
+class Link(faultproxy.Link):
     """One connection of the relay."""
 
-    def __init__(self, relay, broker):
-        self.relay, self.broker = relay, broker
-        self.data = {relay: bytearray(), broker: bytearray()}
+    def __init__(self, proxy, number):
+        super().__init__(proxy, number)
         self.version = 5
         self.is_for_commands = False
         self.client_id = None
@@ -67,8 +64,6 @@ class Link:
         self.sends = []
         # packet id: [Sends, PUBACK or None].  PUBACKs keep this order.
         self.unanswered = {}
-        for end in self.data:
-            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def after_properties(self, body, at):
         reader = Reader(body, at)
@@ -76,10 +71,36 @@ class Link:
             reader.properties()
         return reader
 
+    def _from_client(self, *one):
+        passed = self.proxy.to_broker(self, *one)
+        self.down.put(self._due_pubacks())
+        return passed
 
-class Proxy:
+    def _from_broker(self, *one):
+        return self.proxy.to_relay(self, *one) + self._due_pubacks()
+
+    def _due_pubacks(self):
+        answers = b""
+        while self.unanswered:
+            mid, (sends, answer) = next(iter(self.unanswered.items()))
+            if answer is None:
+                break
+            del self.unanswered[mid]
+            answers += answer
+            for send in sends:
+                send.acked = len(answer) == 4 or answer[4] < 0x80
+        return answers
+
+    def close(self, reset=False):
+        if self.up.to and not self.gone:
+            self.proxy.note_close(self)
+        super().close(reset)
+
+
+class Proxy(faultproxy.Proxy):
+    LINK = Link
+
     def __init__(self, broker_port, seed):
-        self.broker_port = broker_port
         self.rng = random.Random(seed)
         self.lose = self.refuse = Trouble()
         self.options = {}  # the relay's; None during a reload
@@ -93,23 +114,15 @@ class Proxy:
         self.no_session_at = 0  # when a CONNACK last said so
         self.is_up = True
         self._is_held = False
-        self._links = []
-        self._failure = None
-        self._lock = threading.Lock()
-        self._listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self._listener.getsockname()[1]
-        threading.Thread(target=self._run, daemon=True).start()
+        super().__init__(broker_port)
 
-    def cut(self):
-        with self._lock:
-            for link in self._links[:]:
-                self._close(link)
+    def cut(self, reset=False):
+        super().cut(reset)
 
     @contextlib.contextmanager
     def held(self):
         """Accepts no connection meanwhile, and then ends the old ones."""
-        with self._lock:
-            self._is_held = True
+        self._is_held = True
         try:
             yield
         finally:
@@ -117,66 +130,24 @@ class Proxy:
             self._is_held = False
 
     def raise_failure(self):
-        if self._failure:
-            raise self._failure
+        if self.errors:  # such as a packet that cannot be decoded
+            raise self.errors[0].get("exception", RuntimeError(self.errors))
 
-    def _run(self):
-        try:
-            self._serve()
-        except Exception as error:  # such as a packet that cannot be decoded
-            self._failure = error
-
-    def _serve(self):
-        while True:
-            ends = {end: link for link in self._links[:] for end in link.data}
-            try:
-                ready = select.select([self._listener, *ends], [], [], 1)[0]
-            except (OSError, ValueError):  # cut meanwhile
-                continue
-            with self._lock:
-                for end in ready:
-                    if end is self._listener:
-                        self._accept()
-                    elif ends[end] in self._links:
-                        self._read(ends[end], end)
-
-    def _accept(self):
-        relay, _ = self._listener.accept()
+    async def _connect(self, link):
         if self.is_up and not self._is_held:
-            with contextlib.suppress(OSError):
-                self._links.append(Link(relay, socket.create_connection(
-                    ("127.0.0.1", self.broker_port))))
-                return
-        relay.close()
+            await super()._connect(link)
+        else:
+            link.close()
 
-    def _close(self, link):
-        self._links.remove(link)
+    def note_close(self, link):
         self.closed_at.append(time.time())
         self.failed_first_connect |= link.may_miss_connack
-        for end in link.data:
-            with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
-            end.close()
         for send in link.sends:
             if (not send.acked or not self._is_held
                     and send.at > time.time() - UNREAD_S):
                 send.doubted = True
 
-    def _read(self, link, end):
-        handle = self._from_relay if end is link.relay else self._from_broker
-        try:
-            more = end.recv(1 << 16)
-            link.data[end] += more
-            other = link.broker if end is link.relay else link.relay
-            other.sendall(b"".join([handle(link, *one)
-                                    for one in packets(link.data[end])]))
-            self._acknowledge(link)
-        except OSError:
-            more = b""
-        if not more:
-            self._close(link)
-
-    def _from_relay(self, link, first, body, whole):
+    def to_broker(self, link, first, body, whole):
         """Returns the bytes for the broker."""
         if first >> 4 == CONNECT:
             link.version = body[6]
@@ -235,7 +206,7 @@ class Proxy:
         return (options.matches(trouble.topic, topic)
                 and self.rng.random() < trouble.share)
 
-    def _from_broker(self, link, first, body, whole):
+    def to_relay(self, link, first, body, whole):
         """Returns the bytes for the relay."""
         if first >> 4 == PUBACK:
             link.unanswered[int.from_bytes(body[:2], "big")][1] = whole
@@ -248,17 +219,3 @@ class Proxy:
             self.is_subscribed |= link.is_for_commands
             self.filters |= link.requested.pop(body[:2])
         return whole
-
-    @staticmethod
-    def _acknowledge(link):
-        answers = b""
-        while link.unanswered:
-            mid, (sends, answer) = next(iter(link.unanswered.items()))
-            if answer is None:
-                break
-            del link.unanswered[mid]
-            answers += answer
-            for send in sends:
-                send.acked = len(answer) == 4 or answer[4] < 0x80
-        if answers:
-            link.relay.sendall(answers)

@@ -168,7 +168,9 @@ class End(asyncio.Protocol):
             socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def _wait_for_other_end(self):
-        if self.line.to is None:
+        if self.link.gone:
+            self.transport.close()
+        elif self.line.to is None:
             self.transport.pause_reading()
 
     def data_received(self, data):
@@ -391,6 +393,8 @@ class Proxy:
     """accepts: when connections came, by the monotonic clock.  count: how
     often each fault was."""
 
+    LINK = Link
+
     def __init__(self, to_port, faults=Faults(), seed=1, framed=True):
         self.to_port, self.faults, self.seed = to_port, faults, seed
         self.framed = framed
@@ -458,7 +462,7 @@ class Proxy:
 
     def _accept(self):
         self.accepts.append(time.monotonic())
-        link = Link(self, len(self.accepts))
+        link = self.LINK(self, len(self.accepts))
         self.links.add(link)
         self.loop.create_task(self._connect(link))
         return link.client
