@@ -201,19 +201,16 @@ class Broker(rig.Broker):
         self.end()
 
 
-class Relay:
-    """postbag relay in the background, its log in a file."""
+class Relay(rig.Process):
+    """postbag relay in the background, with an empty log in LOG.err."""
+
+    log_text = rig.Process.err
 
     def __init__(self, config, log, *args, env=None):
-        self.log = log
-        with open(log, "wb") as file:
-            self.process = subprocess.Popen(
-                [POSTBAG, "relay", "--config", config, *args], stderr=file,
-                env={**os.environ, **(env or {})})
-
-    def log_text(self):
-        with open(self.log, encoding="utf-8") as file:
-            return file.read()
+        open(log + ".err", "wb").close()
+        super().__init__(*os.path.split(log),
+                         [POSTBAG, "relay", "--config", config, *args], env)
+        self.process = self.popen
 
     def stop(self):
         """The exit code after SIGTERM."""
@@ -222,11 +219,6 @@ class Relay:
 
     def close(self):
         end(self.process)
-
-    def kill(self):
-        if self.process.poll() is None:
-            self.process.kill()
-            self.process.wait()
 
 
 CONFIG = """[postbag]
