@@ -204,7 +204,8 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(database_changes) \
     X(commands_unmatched) \
     X(forward_lost) \
-    X(forward_sessions_lost) X(receipts_expired) X(replies_dropped)
+    X(forward_sessions_lost) \
+    X(receipts_expired) X(replies_dropped) X(forward_guesses)
 
 #define POSTBAG_LOSS_RECENT_S 86400
 

@@ -34,7 +34,7 @@ static int peer_open(struct peer *p, const struct postbag_port *port)
 {
     int err = lock_open(&p->direct.lock, port);
 
-    replay_reset(&p->replay, 1);
+    replay_reset(&p->replay, 1, 0);
     return err == POSTBAG_OK ? port->wake_new(port->ctx, &p->wake) : err;
 }
 

@@ -5,30 +5,12 @@
 
 #include "bridge/frame.h"
 
-static uint64_t now_s(const struct bridge_context *ctx)
+int echo_needs_mark(const struct bridge_context *ctx, const char *topic)
 {
-    return (uint64_t)host_ms(&ctx->host) / 1000;
-}
-
-int echo_needs_mark(
-    struct bridge_context *ctx, struct route *r, const struct postbag_frame *f)
-{
-    for (const struct route *any = ctx->routes.first; any != NULL;
-         any = any->next) {
-        if (!routes_take(&ctx->routes, any, LOCAL, f->topic))
-            continue;
-        if (any != r || r->local.may_echo)
+    for (const struct route *r = ctx->routes.first; r != NULL; r = r->next)
+        if (routes_take(&ctx->routes, r, LOCAL, topic))
             return 1;
-        uint64_t hash = frame_hash(f);
-        r->local.recent[hash % RECENT_SENDS] = hash + now_s(ctx);
-    }
     return 0;
-}
-
-void echo_watch(struct bridge_context *ctx, struct route *r, uint64_t hash)
-{
-    r->local.may_echo |=
-        hash + now_s(ctx) - r->local.recent[hash % RECENT_SENDS] <= 1;
 }
 
 static int starts_with(const char *text, const char *start)

@@ -5,7 +5,12 @@
 
 #include "bridge/records.h"
 
-enum { STABLE_US = 5000000, RETRY_US = 1000000, BUFFER_FULL_US = 10000 };
+enum {
+    STABLE_US = 5000000,
+    RETRY_US = 1000000,
+    BUFFER_FULL_US = 10000,
+    POLL_US = 100000
+};
 
 int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
     struct route *broker, const char *who)
@@ -55,7 +60,7 @@ static int prepare_session(struct endpoint *e, const struct postbag_link *info)
     if (result == POSTBAG_OK)
         result = subscriptions_prepare(
             s, s->broker != NULL ? e->session : name, info->session_present);
-    if (result == 1 && (s->broker != NULL || s->wanted > 0))
+    if (result == 1)
         restore_values(s->ctx, s->broker);
     if (result >= 0)
         e->prepared = s->filters.link->generation;
@@ -79,6 +84,7 @@ static void opened(struct endpoint *e, struct link *l)
     if (!l->info.session_present)
         e->subscribe_us = 0;
     e->has_asked = 0;
+    e->opened_us = host_us(&e->subscriptions.ctx->host);
     (void)prepare_session(e, &l->info);
     subscriptions_check_expiry(&e->subscriptions);
 }
@@ -96,9 +102,8 @@ static void closed(struct endpoint *e, struct link *l, struct peer *peer)
     if (l->up_generation == l->generation)
         (void)prepare_session(e, &l->up_info);
     store_lock(&s->ctx->store);
-    if (s->broker != NULL && peer->may_echo && e->prepared == l->generation)
-        (void)subscriptions_save(s, e->session);
-    replay_reset(&peer->replay, e->reader.is_replay_over);
+    replay_reset(
+        &peer->replay, e->reader.is_replay_over, e->reader.intake.is_refusing);
     peer->is_read = 0;
     store_unlock(&s->ctx->store);
 }
@@ -167,6 +172,23 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
         take_answers(e, peer, now_us);
 }
 
+/* An unmarked replay of a value that ours replaces looks like a change back.  So
+ * ours go first, while the session's subscriptions bring the new messages.  But
+ * drop_qos0 needs the request to tell those from the backlog. */
+static int sends_first(struct endpoint *e, const struct peer *peer)
+{
+    const struct subscriptions *s = &e->subscriptions;
+
+    store_lock(&s->ctx->store);
+    int waits = s->filters.link->info.session_present &&
+                !peer->replay.was_marked && !subscriptions_have_grown(s);
+    for (struct route *r = s->ctx->routes.first; r != NULL; r = r->next)
+        waits &= !r->options.drop_qos0;
+    waits = waits && records_are_awaited(s->ctx, s->broker) == 1;
+    store_unlock(&s->ctx->store);
+    return waits;
+}
+
 /* One replay at a time, since its messages are counted. */
 static int64_t step_subscriptions(
     struct endpoint *e, struct peer *peer, int64_t now_us)
@@ -186,6 +208,9 @@ static int64_t step_subscriptions(
     if (now_us < at_us)
         return at_us;
     if (prepare_session(e, &filters->link->info) == POSTBAG_OK) {
+        if (!e->has_asked && now_us < e->opened_us + STABLE_US &&
+            sends_first(e, peer))
+            return e->subscribe_us = now_us + POLL_US;
         subscribe(e, peer, now_us);
         return INT64_MAX;
     }

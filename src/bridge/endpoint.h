@@ -11,9 +11,10 @@
 struct endpoint {
     struct subscriptions subscriptions; /* has the context, broker and link */
     struct reader reader;
-    char session[256];    /* its name, or the start of that if it is remote */
-    unsigned window;      /* for direct sends; the owner sets what it wants */
-    uint32_t prepared;    /* the generation whose session was recorded */
+    char session[256]; /* its name, or the start of that if it is remote */
+    unsigned window;   /* for direct sends; the owner sets what it wants */
+    uint32_t prepared; /* the generation whose session was recorded */
+    int64_t opened_us;
     int64_t subscribe_us; /* the earliest time */
     int has_asked;        /* on this connection */
     int lacks_filters;

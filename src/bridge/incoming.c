@@ -13,11 +13,12 @@ enum { RETRY_MAX_MS = 86400000 };
 
 /* ---- storing ----------------------------------------------------------- */
 
-static char *make_headers(const struct postbag_frame *f, const char *but_stream)
+static char *make_headers(
+    const struct postbag_frame *f, const char *but_stream, int retain)
 {
     struct jsonobject json = {0};
 
-    postbag__jsonobject_add(&json, "postbag.retain", f->retain ? "1" : "0");
+    postbag__jsonobject_add(&json, "postbag.retain", retain ? "1" : "0");
     postbag__jsonobject_add(&json, "postbag.text", f->is_text ? "1" : "0");
     frame_append_properties(&json, f, but_stream);
     return postbag__jsonobject_end(&json);
@@ -25,10 +26,11 @@ static char *make_headers(const struct postbag_frame *f, const char *but_stream)
 
 /* A replayed value of our own must be able to leave again, so it loses the
  * property by which a loop is known. */
-static int add_row(struct store *s, const struct crossing *c, int is_replay)
+static int add_row(
+    struct store *s, const struct crossing *c, int is_replay, int retain)
 {
     const struct postbag_frame *f = c->frame;
-    char *headers = make_headers(f, is_replay ? s->stream : NULL);
+    char *headers = make_headers(f, is_replay ? s->stream : NULL, retain);
     const struct postbag_command row = {.struct_size = sizeof(row),
         .consumer = c->route->consumer,
         .topic = c->topic[LOCAL],
@@ -55,19 +57,21 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     const struct postbag_frame *f = &a->frame;
     struct retained_facts facts = {.origin = a->origin,
         .is_own = frame_own_property(f, ctx->store.stream) != NULL};
-    int err = records_compare(ctx, c, &facts);
+    int action = records_decide(ctx, c, &facts);
     int is_replay = retained_is_replay(&facts);
-    enum retained_action action = retained_decide(&facts);
+    int retain = f->retain && action != RETAINED_REPEAT;
+    int err = POSTBAG_OK;
 
-    if (err != POSTBAG_OK ||
-        (!is_replay && echo_returns(ctx, f, c->topic[LOCAL])))
-        return err;
-    if (retained_is_guess(&facts))
-        host_count(&ctx->host, POSTBAG_PROBLEM_forward_guesses, 1);
+    if (action < 0)
+        return action;
+    if (!is_replay && echo_returns(ctx, f, c->topic[LOCAL]))
+        return POSTBAG_OK;
+    if (action == RETAINED_REPEAT)
+        action = RETAINED_CROSS;
     if (action == RETAINED_CROSS && transient_skips(ctx, c->route, REMOTE, a))
         action = f->retain ? RETAINED_WAIT : RETAINED_SKIP;
     if (action == RETAINED_CROSS)
-        err = add_row(&ctx->store, c, is_replay);
+        err = add_row(&ctx->store, c, is_replay, retain);
     if (err == POSTBAG_OK)
         *actions |= 1u << action;
     if (err != POSTBAG_OK || action != RETAINED_CROSS)
@@ -75,7 +79,7 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     /* Its thread gets the store's lock only after the commit. */
     c->route->local.has_new_rows = 1;
     wake_link(ctx, c->route);
-    return f->retain ? records_note_stored(ctx, c) : POSTBAG_OK;
+    return retain ? records_note_stored(ctx, c) : POSTBAG_OK;
 }
 
 /* Its other values may be old too, so all sections send theirs again. */
@@ -194,8 +198,8 @@ static int read_headers(struct store *s, const char *headers,
     return texts->err != POSTBAG_OK ? store_no_memory(s) : found;
 }
 
-static struct incoming *copy_with_properties(struct bridge_context *ctx,
-    struct route *r, struct postbag_frame f, const char *texts)
+static struct incoming *copy_with_properties(
+    struct bridge_context *ctx, struct postbag_frame f, const char *texts)
 {
     struct postbag_property *list =
         postbag__alloc((f.property_count + 1) * sizeof(*list));
@@ -212,7 +216,7 @@ static struct incoming *copy_with_properties(struct bridge_context *ctx,
     if (m != NULL)
         *frame_copy(&m->frame, m + 1, &f) =
             (struct postbag_property){MARK, m->mark};
-    if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, r, &f)) {
+    if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, f.topic)) {
         frame_mark(&f, postbag__db_path(&ctx->store.db), m->mark);
         m->frame.property_count++;
     }
@@ -255,7 +259,7 @@ static int read_row(struct bridge_context *ctx, struct route *r,
         f.retain = result == 0;
     }
     if (result >= 0 && row->err == POSTBAG_OK)
-        *out = copy_with_properties(ctx, r, f, postbag__arena_at(&texts, at));
+        *out = copy_with_properties(ctx, f, postbag__arena_at(&texts, at));
     postbag__arena_free(&texts);
     if (*out == NULL)
         return result < 0 ? result : store_no_memory(&ctx->store);

@@ -200,19 +200,21 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     const struct postbag_frame *f = &a->frame;
     struct retained_facts facts = {.origin = a->origin,
         .is_own = frame_has_mark(f, postbag__db_path(&ctx->store.db))};
-    int err = records_compare(ctx, c, &facts);
+    int action = records_decide(ctx, c, &facts);
+    struct arrival sent = *a;
 
-    if (err != POSTBAG_OK)
-        return err;
+    if (action < 0)
+        return action;
     /* If another section has brought it, ours has no record of it yet. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0
                    ? records_note_seen(ctx, c->route, f, 0)
                    : STORED_NOTHING;
-    enum retained_action action = retained_decide(&facts);
-    if (retained_is_guess(&facts))
-        host_count(&ctx->host, POSTBAG_PROBLEM_forward_guesses, 1);
+    if (action == RETAINED_REPEAT) {
+        sent.frame.retain = 0;
+        action = RETAINED_CROSS;
+    }
     if (action == RETAINED_RECORD)
         return records_note_seen(ctx, c->route, f, 1);
     if (action == RETAINED_CROSS && transient_skips(ctx, c->route, LOCAL, a))
@@ -221,7 +223,7 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
     if (action != RETAINED_CROSS)
         return STORED_NOTHING;
     return echo_has_looped(&ctx->store, c->route, f) ? DROPPED_OWN_OUTPUT
-                                                     : queue(ctx, c, a);
+                                                     : queue(ctx, c, &sent);
 }
 
 int outgoing_store(

@@ -7,7 +7,7 @@
 #include "bridge/direct.h"
 #include "bridge/replay.h"
 
-enum { LANES = 4, RECENT_SENDS = 64 };
+enum { LANES = 4 };
 
 struct peer {
     struct postbag_wake *wake; /* of the thread that stores its messages */
@@ -19,12 +19,11 @@ struct peer {
     /* Guarded by the store's lock. */
     struct replay replay;
     int64_t delivered[LANES]; /* the outbox's cursors before that replay */
+    int64_t first_held;       /* the oldest seq that was held then */
     int is_read;              /* its backlog and replay are stored */
     int was_read;             /* on any connection */
     int awaits_target;        /* see RETAINED_WAIT */
     int64_t sweep_us;         /* when to look for records that have ended */
-    int may_echo;             /* it may send our own messages back */
-    uint64_t recent[RECENT_SENDS]; /* hashes of those that it should not */
 };
 
 #endif

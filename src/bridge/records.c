@@ -220,24 +220,47 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     else if (!r.exists ||
              (r.carrier >= 0 && replay_lacks(&peer->replay,
                                     hash_text(HASH_START, c->topic[to]))))
-        f->target = TARGET_OPEN;
-    else if (to == REMOTE
-                 ? r.payload == payload && fate != LOST
-                 : r.payload == payload ||
-                       (r.carrier > 0 && (stays_local || fate == LOST ||
-                                             f->value == VALUE_SAME)))
-        f->target = TARGET_KEEPS;
+        f->target = TARGET_LACKS;
+    else if (r.payload == payload && (to == LOCAL || fate != LOST))
+        f->target = TARGET_SAME;
+    else if (to == LOCAL && r.carrier > 0 &&
+             (stays_local || fate == LOST || f->value == VALUE_SAME))
+        f->target = TARGET_NEWER;
     return POSTBAG_OK;
 }
 
-int records_compare(struct bridge_context *ctx, const struct crossing *c,
+/* Could it be an earlier value than the recorded one, or one of ours? */
+static void compare_earlier(struct bridge_context *ctx,
+    const struct crossing *c, const struct record *r, uint32_t payload,
     struct retained_facts *facts)
 {
-    const struct route *broker = broker_at(c, c->from);
+    struct route *broker = broker_at(c, c->from);
+    const struct replay *replay = &peer_of(ctx, broker)->replay;
+
+    facts->is_redelivered = c->frame->dup != 0;
+    facts->is_replaced = payload == r->replaced[0] ||
+                         payload == r->replaced[1] ||
+                         (r->replaced[0] == 0 && !replay->has_ids);
+    facts->has_overflowed = replay->has_overflowed && !c->frame->dup;
+    /* The cursors do not show when a held row has arrived. */
+    facts->is_awaited |= broker == NULL && facts->value == VALUE_CHANGED &&
+                         r->carrier > 0 &&
+                         r->carrier / LANES >= ctx->remote.first_held &&
+                         (facts->is_own || facts->is_replaced);
+    /* The record names only two earlier values. */
+    facts->may_be_ours = broker == NULL && ctx->store.options.is_raw &&
+                         !replay->was_marked && facts->expects_ours &&
+                         (facts->value == VALUE_SAME ||
+                             (facts->is_awaited && replay->has_session &&
+                                 r->replaced[0] != r->replaced[1]));
+}
+
+static int compare(struct bridge_context *ctx, const struct crossing *c,
+    struct retained_facts *facts)
+{
+    struct route *broker = broker_at(c, c->from);
     struct record r;
 
-    if (facts->origin == ORIGIN_NEW)
-        return POSTBAG_OK;
     const struct record now =
         record_of(ctx, broker, c->topic[c->from], c->frame);
     int fate = load(ctx, broker, c->topic[c->from], &r);
@@ -254,16 +277,38 @@ int records_compare(struct bridge_context *ctx, const struct crossing *c,
     facts->expects_ours = r.exists && (broker != NULL) == (r.carrier <= 0);
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : fate != ARRIVED && !is_void;
-    facts->is_replaced =
-        now.payload == r.replaced[0] || now.payload == r.replaced[1];
-    /* The record names only two earlier values; the envelope shows all. */
-    facts->may_be_ours =
-        !r.exists || (r.replaced[0] != r.replaced[1] &&
-                         (broker != NULL || ctx->store.options.is_raw));
+    compare_earlier(ctx, c, &r, now.payload, facts);
     facts->has_crossed =
         fate != LOST &&
         (facts->value == VALUE_SAME ? r.way == now.way : r.way != 0);
     return compare_target(ctx, c, now.payload, facts);
+}
+
+int records_decide(struct bridge_context *ctx, const struct crossing *c,
+    struct retained_facts *facts)
+{
+    int err = facts->origin != ORIGIN_NEW ? compare(ctx, c, facts) : POSTBAG_OK;
+    enum retained_action action = retained_decide(facts);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (facts->origin == ORIGIN_UNSURE && !facts->is_own &&
+        action != RETAINED_CROSS && action != RETAINED_REPEAT)
+        host_count(&ctx->host, POSTBAG_PROBLEM_forward_guesses, 1);
+    return (int)action;
+}
+
+int records_are_awaited(struct bridge_context *ctx, const struct route *broker)
+{
+    const struct key all = key_of(ctx, broker, NULL);
+
+    return POSTBAG__FIND(&ctx->store.db, NULL,
+        "SELECT 1 FROM outbox_meta" WITH_PREFIX " AND iif(?3, EXISTS (SELECT 1"
+        " FROM inbox WHERE arrival = -" CARRIER " AND state = 'due'), " CARRIER
+        " / 4 > (SELECT acked FROM outbox_cursor"
+        " WHERE dest = ?2 AND lane = " CARRIER " % 4))",
+        SQL_TEXT(all.text), SQL_TEXT(ctx->store.options.dest),
+        SQL_INT(broker != NULL));
 }
 
 /* ---- noting ---- */
@@ -446,6 +491,11 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
         result = CHANGE(s,
             "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
+    else
+        result = POSTBAG__FIND(&s->db, &ctx->remote.first_held,
+            "SELECT ifnull(min(seq), 1 << 62) FROM outbox_held"
+            " WHERE dest = ?1 AND state <> 'dead'",
+            SQL_TEXT(s->options.dest));
     for (int lane = 0; broker == NULL && lane < LANES && result >= 0; lane++)
         result = POSTBAG__FIND(&s->db, &ctx->remote.delivered[lane],
             "SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = ?2",

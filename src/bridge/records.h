@@ -17,9 +17,12 @@ struct crossing {
     const struct postbag_frame *frame;
 };
 
-/* Completes `facts`, whose origin and is_own are set. */
-int records_compare(struct bridge_context *ctx, const struct crossing *c,
+/* Completes `facts`, whose origin and is_own are set, and counts a possible loss.
+ * Returns an enum retained_action, or an error. */
+int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts);
+/* 1 if a value that this broker would replay is about to be replaced by ours. */
+int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
 /* In the transaction, directly after its row was stored.  For the way in, call
  * the next function too, once all sections have compared. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);

@@ -81,11 +81,13 @@ void replay_drop_list(struct replay *r)
     r->is_complete = 0;
 }
 
-void replay_reset(struct replay *r, int is_over)
+void replay_reset(struct replay *r, int is_over, int is_full)
 {
     replay_drop_list(r);
     *r = (struct replay){.was_marked = r->was_marked,
         .was_cut = r->asked_us != 0 ? !is_over : r->was_cut,
+        .has_overflowed =
+            r->asked_us != 0 ? !is_over && is_full : r->has_overflowed,
         .active_us = INT64_MAX};
 }
 
@@ -94,6 +96,7 @@ void replay_asked(struct replay *r, int64_t now_us)
     for (size_t i = 0; i < r->size; i++)
         r->topics[i] &= ~(uint32_t)COUNT_MASK;
     r->is_first = r->asked_us == 0;
+    r->has_overflowed &= r->is_first;
     r->asked_us = now_us;
     r->active_us = INT64_MAX;
 }
@@ -113,20 +116,27 @@ int64_t replay_end_us(const struct replay *r)
            (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
 }
 
-/* Of a message with a value that comes while a replay may. */
-static enum origin by_habit(struct replay *r, unsigned hints)
+/* Of an unmarked message with a value. */
+static enum origin by_habit(struct replay *r, const struct postbag_frame *f,
+    unsigned hints, int is_open)
 {
-    if ((hints & POSTBAG_HINT_ANSWERED) == 0)
-        return r->has_ids && (hints & POSTBAG_HINT_HAS_ID) == 0 ? ORIGIN_LIKELY
-                                                                : ORIGIN_UNSURE;
-    if ((hints & POSTBAG_HINT_HAS_ID) == 0 && !r->was_marked) {
-        r->omits_ids = 1;
+    int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
+
+    if (r->omits_ids && r->has_ids && !has_id)
         return ORIGIN_REPLAY;
-    }
-    /* EMQX marks only some, which matters after an outage. */
-    if (r->omits_ids || (r->was_marked && !(r->is_first && r->has_session)))
+    if (f->dup && r->was_cut && !r->was_marked)
+        return ORIGIN_UNSURE;
+    if (!is_open || !r->is_expected)
         return ORIGIN_NEW;
-    return r->was_marked ? ORIGIN_UNSURE : ORIGIN_LIKELY;
+    if ((hints & (POSTBAG_HINT_ANSWERED | POSTBAG_HINT_NEW_ONLY)) !=
+        POSTBAG_HINT_ANSWERED)
+        return ORIGIN_UNSURE;
+    r->omits_ids |= !has_id && !r->was_marked;
+    if (r->omits_ids)
+        return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
+    /* EMQX marks only some, which matters after an outage. */
+    return r->was_marked && !(r->is_first && r->has_session) ? ORIGIN_NEW
+                                                             : ORIGIN_UNSURE;
 }
 
 /* Was it first sent after the SUBACK, for today's subscription? */
@@ -141,6 +151,7 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
 {
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
+    int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
     unsigned counts = follows_request(f, hints);
 
     if (!f->retain || f->payload_len == 0)
@@ -148,21 +159,16 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     unsigned before = is_open || r->is_complete
                           ? count(r, hash_text(HASH_START, f->topic), counts)
                           : 0;
-    if (!is_marked && (before == COUNT_MASK ? (hints & POSTBAG_HINT_HAS_ID) != 0
-                                            : counts && before >= filters))
+    if (!is_marked &&
+        (before == COUNT_MASK ? has_id : counts && before >= filters))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
+    /* A new message has the mark too, between the two SUBSCRIBE packets. */
+    if (has_id && counts && before != COUNT_MASK && before >= filters)
+        return ORIGIN_UNSURE;
     if (is_marked)
         return is_old || f->dup ? ORIGIN_OLD_REPLAY : ORIGIN_REPLAY;
-    if (r->omits_ids && r->has_ids && (hints & POSTBAG_HINT_HAS_ID) == 0)
-        return ORIGIN_REPLAY;
-    if (f->dup && r->was_cut && !r->was_marked)
-        return ORIGIN_UNSURE;
-    if (is_old || !is_open ||
-        ((hints & POSTBAG_HINT_NEW_ONLY) != 0 && !r->is_expected))
-        return ORIGIN_NEW;
-    enum origin origin = by_habit(r, hints);
-    return origin == ORIGIN_LIKELY && !r->has_session ? ORIGIN_FRESH : origin;
+    return by_habit(r, f, hints, is_open && !is_old);
 }
 
 /* For how long such messages show that the replay goes on.  The first one
@@ -173,7 +179,9 @@ static int64_t prolongs_us(
     if ((r->is_first && (hints & POSTBAG_HINT_OLD_ID) != 0) ||
         (origin == ORIGIN_REPLAY && r->was_marked))
         return MARKED_MAX_US;
-    return origin >= ORIGIN_FRESH ? UNMARKED_MAX_US : 0;
+    return origin >= (r->was_marked ? ORIGIN_REPLAY : ORIGIN_UNSURE)
+               ? UNMARKED_MAX_US
+               : 0;
 }
 
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,

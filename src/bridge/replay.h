@@ -17,6 +17,7 @@
 struct replay {
     int was_marked;         /* ever, by this broker */
     int was_cut;            /* the last one, so parts of it may come again */
+    int has_overflowed;     /* cut by a full store: repeats would never end */
     int has_ids, omits_ids; /* on some messages; on replays */
     int is_first;           /* of this connection */
     int is_expected;        /* a subscription may bring one */
@@ -29,7 +30,7 @@ struct replay {
 };
 
 /* Before each connection.  is_over: the last replay was read to its end. */
-void replay_reset(struct replay *r, int is_over);
+void replay_reset(struct replay *r, int is_over, int is_full);
 /* Around each SUBSCRIBE. */
 void replay_asked(struct replay *r, int64_t now_us);
 void replay_answered(struct replay *r, int64_t now_us, int has_filters);

@@ -3,25 +3,27 @@
 
 int retained_is_replay(const struct retained_facts *f)
 {
-    if (f->origin == ORIGIN_NEW || f->origin >= ORIGIN_REPLAY)
+    if (f->origin != ORIGIN_UNSURE)
         return f->origin != ORIGIN_NEW;
-    if (f->is_own || (f->is_awaited && f->is_replaced))
+    if (f->is_own || f->may_be_ours)
         return 1;
-    if (f->is_awaited && f->may_be_ours && f->origin == ORIGIN_LIKELY)
-        return 1;
-    if (f->value != VALUE_SAME || f->origin == ORIGIN_UNSURE)
-        return 0;
-    return f->origin == ORIGIN_LIKELY ||
-           (!f->is_awaited && (f->expects_ours || f->target == TARGET_UNREAD));
+    return f->is_awaited ? f->is_replaced
+                         : f->value == VALUE_SAME &&
+                               (f->target >= TARGET_NEWER || f->has_overflowed);
 }
 
 enum retained_action retained_decide(const struct retained_facts *f)
 {
     if (!retained_is_replay(f))
-        return RETAINED_CROSS;
+        return f->value == VALUE_SAME &&
+                       (f->target == TARGET_SAME ||
+                           (f->target == TARGET_LACKS && f->has_crossed))
+                   ? RETAINED_REPEAT
+                   : RETAINED_CROSS;
     if (f->is_awaited)
         return RETAINED_SKIP;
-    if (f->origin == ORIGIN_OLD_REPLAY && (f->expects_ours || f->is_own))
+    if ((f->origin == ORIGIN_OLD_REPLAY || f->is_redelivered) &&
+        (f->expects_ours || f->is_own))
         return RETAINED_SKIP;
     if (f->value == VALUE_CHANGED && !f->is_own)
         return RETAINED_CROSS;
@@ -32,11 +34,5 @@ enum retained_action retained_decide(const struct retained_facts *f)
         return RETAINED_SKIP;
     if (f->target == TARGET_UNREAD)
         return RETAINED_WAIT;
-    return f->target == TARGET_KEEPS ? RETAINED_RECORD : RETAINED_CROSS;
-}
-
-int retained_is_guess(const struct retained_facts *f)
-{
-    return f->origin < ORIGIN_REPLAY && !f->is_own &&
-           retained_decide(f) != RETAINED_CROSS;
+    return f->target < TARGET_SAME ? RETAINED_CROSS : RETAINED_RECORD;
 }

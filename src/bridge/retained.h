@@ -6,6 +6,9 @@
  * is on its way to replace it.  Otherwise it crosses if it has changed since we
  * last saw it.  If not, it only fills a gap: it crosses if the other broker may
  * lack it, once we have read that broker and found nothing newer.
+ *
+ * A message that may be either counts as new, unless it could then undo a newer
+ * value, return one of ours, or overflow the store again.
  */
 #ifndef POSTBAG_SRC_BRIDGE_RETAINED_H
 #define POSTBAG_SRC_BRIDGE_RETAINED_H
@@ -13,44 +16,45 @@
 /* Why a broker sent a message; see replay.h. */
 enum origin {
     ORIGIN_NEW,
-    ORIGIN_UNSURE, /* a replay if it is ours, or one that ours is to replace */
-    ORIGIN_FRESH, /* in a new session: also if it is unchanged and could harm */
-    ORIGIN_LIKELY, /* also if it is unchanged, or may be an older one of ours */
+    ORIGIN_UNSURE,
     ORIGIN_REPLAY,
     ORIGIN_OLD_REPLAY /* for an earlier subscription; another follows */
 };
 
 /* What the other broker has on that topic. */
 enum target {
-    TARGET_OPEN,   /* nothing that must stay */
-    TARGET_UNREAD, /* we cannot tell yet */
-    TARGET_KEEPS   /* this value, or a newer one */
+    TARGET_OPEN,  /* nothing that must stay */
+    TARGET_LACKS, /* not in its replay, if it sends one */
+    TARGET_SAME,
+    TARGET_NEWER,
+    TARGET_UNREAD /* we cannot tell yet */
 };
 
 /* A message, compared with the record of its broker and topic. */
 struct retained_facts {
     enum origin origin;
     enum { VALUE_UNKNOWN, VALUE_SAME, VALUE_CHANGED } value;
-    int is_own;       /* it has our envelope */
-    int expects_ours; /* the record is of a value that we sent there ... */
-    int is_awaited;   /* ... which had not arrived when we subscribed */
-    int is_replaced;  /* ... and replaces this one */
-    int may_be_ours;  /* we have sent values that we could not recognize */
-    int has_crossed;  /* the recorded value has reached today's destination */
+    int is_redelivered;
+    int has_overflowed; /* see replay.h */
+    int is_own;         /* it has our envelope or mark */
+    int expects_ours;   /* the record is of a value that we sent there ... */
+    int is_awaited;     /* ... which had not arrived when we subscribed */
+    int is_replaced;    /* ... and replaces this one */
+    int may_be_ours;    /* sent without an envelope */
+    int has_crossed;    /* the recorded value has reached today's destination */
     enum target target;
 };
 
 enum retained_action {
     RETAINED_SKIP,
     RETAINED_CROSS,
+    RETAINED_REPEAT, /* cross without RETAIN, in case a newer value is near */
     RETAINED_RECORD, /* without crossing */
     RETAINED_WAIT,   /* ask for another replay once the target is read */
     RETAINED_RESEND  /* the broker has gone back to an older value of ours */
 };
 
 int retained_is_replay(const struct retained_facts *f);
-/* Is it dropped as a replay, although the broker did not mark it as one? */
-int retained_is_guess(const struct retained_facts *f);
 enum retained_action retained_decide(const struct retained_facts *f);
 
 #endif

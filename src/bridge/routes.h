@@ -16,7 +16,8 @@ struct route_options {
     uint64_t digest; /* differs if anything of the section does */
     struct rules rules;
     char *state_topic[2]; /* by side; NULL: none */
-    int has_prefix; /* the first rule is from the keys filter and prefix */
+    int has_prefix;    /* the first rule is from the keys filter and prefix */
+    int keeps_session; /* at the remote broker, even without a way in */
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce, drop_qos0;
 };
 

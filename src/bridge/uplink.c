@@ -23,6 +23,7 @@ static struct uplink_needs read_needs(const struct uplink *u, char *state_topic)
 
             n.has_transient |= is_transient && rule->is_source[LOCAL];
             n.has_way_in |= rule->is_source[REMOTE];
+            n.has_session |= n.has_way_in || o->keeps_session;
             if (rule->is_source[REMOTE])
                 n.digest += hash_text(
                     HASH_START + (unsigned)is_transient, rule->filter[REMOTE]);
@@ -35,7 +36,7 @@ static struct uplink_needs read_needs(const struct uplink *u, char *state_topic)
     }
     lock_give(&u->ctx->routes.lock);
     n.is_active = u->has_store;
-    n.digest += (unsigned)n.has_transient;
+    n.digest += (unsigned)(n.has_transient + 2 * n.has_session);
     return n;
 }
 
@@ -60,8 +61,8 @@ static void set_options(struct uplink *u, struct link_options *o)
     if (u->engine->out.receive != NULL) /* the commands have their session */
         return;
     o->session_expiry_s =
-        u->current.has_way_in ? u->engine->ctx.config->session_expiry_s : 0;
-    o->receive_max = u->current.has_way_in ? RECEIVE_MAX : 0;
+        u->current.has_session ? u->engine->ctx.config->session_expiry_s : 0;
+    o->receive_max = u->current.has_session ? RECEIVE_MAX : 0;
 }
 
 static void observe(void *arg, enum link_phase phase)
@@ -73,7 +74,7 @@ static void observe(void *arg, enum link_phase phase)
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
     /* A connection from before a reload may lack the session: record nothing. */
-    else if (!u->current.has_way_in && read_needs(u, NULL).has_way_in)
+    else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
     /* Commands are acknowledged at once, which deferred PUBACKs would delay. */
     if (u->current.is_active)
@@ -82,7 +83,7 @@ static void observe(void *arg, enum link_phase phase)
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
     /* or the link would log our SUBACKs as those of commands */
-    c->link.is_subscribed |= u->current.has_way_in && c->receive == NULL;
+    c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     lock_take(&ctx->routes.lock);
     for (struct route *r = ctx->routes.first; r != NULL; r = r->next)

@@ -11,7 +11,7 @@
 
 /* What the sections need of a connection. */
 struct uplink_needs {
-    int is_active, has_way_in, has_transient;
+    int is_active, has_way_in, has_session, has_transient;
     uint64_t digest;
 };
 

@@ -15,7 +15,7 @@ import forward_rules as rules
 import mqtt5
 import rig
 from episode import PATIENCE_S, STALL_S, lasting
-from forward_rules import LOCAL, REMOTE, STATE_TOPIC
+from forward_rules import LOCAL, REMOTE, STATE_TOPICS
 from history import Violation
 from messages import Publication
 from proxy import Proxy
@@ -40,6 +40,11 @@ class ForwardPlan(SuitePlan):
             self._pools["current"] = rules.CURRENT_RULES
         self.sections = tuple(map(self._section, self._pools))
         self._retained_share = rng.choice((0, .3, .3, 1))
+        self.state_keys = {}  # by side
+        if "state_topic" in self.features:
+            self.state_keys[LOCAL] = "state_topic"
+        if self.seed % 5 in (1, 2):
+            self.state_keys[REMOTE] = "remote_state_topic"
 
     def _section(self, name):
         return rules.draw_section(self.rng, name, self._pools[name],
@@ -99,6 +104,7 @@ class ForwardWorld(SuiteWorld):
         self.proxies = (self.local_proxy, self.relay.proxy)
         for side in (LOCAL, REMOTE):  # values that only a replay can bring
             self.publish_to(side, [(rules.OLD_TOPICS[side], True)])
+            self.proxies[side].ignored_topic = STATE_TOPICS[side]
         self.relay.environment["NOTIFY_SOCKET"] = self.notifications.path
         return {**super()._sections(), **self._settings()}
 
@@ -116,8 +122,9 @@ class ForwardWorld(SuiteWorld):
                 keys["exclude"] = ", ".join(section.exclude)
             if section.name == "current":
                 keys["priority"] = 1
-            elif "state_topic" in self.plan.features:
-                keys["state_topic"] = STATE_TOPIC
+            else:
+                for side, key in self.plan.state_keys.items():
+                    keys[key] = STATE_TOPICS[side]
             settings.update({f"forward {section.name}.{key}": value
                              for key, value in keys.items()})
         return settings
@@ -166,6 +173,7 @@ class ForwardWorld(SuiteWorld):
 
     def wipe(self, relay, side):
         self.history.wipes[side].append(time.time())
+        self.proxies[side].failed_first_connect = False
         (self.restart_local, self.restart_broker)[side](relay, wipes=True)
 
     def change_rules(self, relay, section):
@@ -173,7 +181,7 @@ class ForwardWorld(SuiteWorld):
         self.history.configs.append((time.time(), tuple(
             section if one.name == section.name else one for one in old)))
         relay.sections = self._settings()
-        relay.proxy.may_end_session |= not rules.has_way_in(
+        relay.proxy.may_end_session |= not rules.keeps_session(
             self.history.configs[-1][1])
         if not relay.is_running() or relay.was_standby:
             self.reload(relay, "restart", {})
@@ -189,8 +197,7 @@ class ForwardWorld(SuiteWorld):
     def view(self):
         history = self.history
         history.outbox = self.outbox()
-        history.local_sends = [send for send in self.local_proxy.sends[:]
-                               if send.topic != STATE_TOPIC]
+        history.local_sends = self.local_proxy.sends[:]
         history.breaks[LOCAL].extend(
             set(self.kills) - set(history.breaks[LOCAL]))
         history.local_closings = self.local_proxy.closed_at[:]
@@ -232,12 +239,14 @@ class ForwardEpisode(SuiteEpisode):
 
     def _audit(self):
         world = self.world
-        if "state_topic" in self.plan.features and world.local_proxy.is_up \
-                and not self.has_waited_in_vain:
+        for side in self.plan.state_keys:
+            if self.has_waited_in_vain \
+                    or side == LOCAL and not world.local_proxy.is_up:
+                continue
             is_up = world.relay.is_running() and world.relay.proxy.is_up
             self.has_waited_in_vain = not self._record(lasting(
                 lambda: model.wrong_state(
-                    world.retained(LOCAL).get(STATE_TOPIC), is_up),
+                    world.retained(side).get(STATE_TOPICS[side]), is_up),
                 PATIENCE_S))
 
     def _progress(self):
@@ -269,7 +278,8 @@ class ForwardEpisode(SuiteEpisode):
 
     def _judge_end(self):
         world = self.world
-        self._note("a message on each topic")
+        self._note("a requeue, and a message on each topic")
+        world.requeue(world.relay, seed=0)
         for side in (LOCAL, REMOTE):
             world.publish_to(side, [(topic, False)
                                     for topic in rules.TOPICS[side]])

@@ -5,12 +5,12 @@ F1. A message that a broker kept crosses, or Postbag reports its loss.
 F2. Nothing else crosses: no echo, and nothing that no rule takes.
 F3. The way in keeps the order, and only a fault repeats a message.
 F4. Retained values converge, and unchanged ones stay where they are.
-F5. state_topic and `check` tell the truth.
+F5. The state topics and `check` tell the truth.
 """
 import collections
 from dataclasses import dataclass, field
 
-from forward_rules import LOCAL, REMOTE, WAYS, crossings, has_way_in, matches
+from forward_rules import LOCAL, REMOTE, WAYS, crossings, matches
 from history import Outbox
 from model import rule
 from suite_model import has_arrived, unreported
@@ -269,9 +269,9 @@ def diverged(view, values):
     """
     history = view.history
     _, sections = history.configs[-1]
-    exempt = view.stale | {row.topic for row in history.outbox.rows
-                           if row.seq in history.outbox.dead}
-    always_has_way_in = all(has_way_in(each) for _, each in history.configs)
+    fates = {send.topic: send.fate for send in history.outbox.sends
+             if send.retain and send.fate != "refused"}
+    exempt = {topic for topic, fate in fates.items() if fate == "lost"}
     for side in (LOCAL, REMOTE):
         for topic, payload in values[side].items():
             one = view.by_payload.get(payload)
@@ -282,9 +282,7 @@ def diverged(view, values):
             if history.wipes[1 - side] and history.missed_connack[1 - side]:
                 continue
             for section, _, other in crossings(sections, side, topic):
-                if side == LOCAL and (
-                        not section.retain or other in exempt
-                        or history.wipes[REMOTE] and not always_has_way_in):
+                if side == LOCAL and (not section.retain or other in exempt):
                     continue
                 # The copy that the way in has put back would be an echo.
                 if side == LOCAL and other not in view.owed(one) \
@@ -308,7 +306,7 @@ def resent(view, since):
                 yield f"{send.payload} to {SIDES[side]} {send.topic}"
 
 
-@rule("F5", "state_topic is wrong")
+@rule("F5", "a state topic is wrong")
 def wrong_state(value, is_up):
     """A wiped broker may have no value while the relay is away."""
     if (value == b"1") != is_up:

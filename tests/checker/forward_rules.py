@@ -52,8 +52,8 @@ def crossings(sections, side, topic):
             if (crossing := section.cross(side, topic))]
 
 
-def has_way_in(sections):
-    return any(WAYS[rule.way][REMOTE]
+def keeps_session(sections):
+    return any(section.retain or WAYS[rule.way][REMOTE]
                for section in sections for rule in section.rules)
 
 
@@ -79,7 +79,8 @@ CURRENT_RULES = {
     Rule("set/#", "out", ("", OUT + "now/")): (LOCAL,),
 }
 EXCLUDES = ("+/secret", "site/down/secret", "cloud/+/secret")
-STATE_TOPIC = "up/link"  # a rule matches it, but it must not leave
+# Rules match them, but they must not cross.
+STATE_TOPICS = ("up/link", "cloud/down/link")
 # Both sides publish to the topics of `both`.  No rule matches `private`.
 TOPICS = [[f"{start}/{end}" for start in (*starts, OUT + "same", "private")
            for end in ("a", "b", "secret")] for starts in (

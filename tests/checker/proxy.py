@@ -112,6 +112,7 @@ class Proxy(faultproxy.Proxy):
         self.failed_first_connect = False  # to a broker without sessions
         self.may_end_session = False  # by a clean start
         self.no_session_at = 0  # when a CONNACK last said so
+        self.ignored_topic = None
         self.is_up = True
         self._is_held = False
         super().__init__(broker_port)
@@ -157,7 +158,7 @@ class Proxy(faultproxy.Proxy):
                 self.filters = {one for one in self.filters
                                 if one[0] != link.client_id}
             link.may_miss_connack = link.client_id not in dict(self.filters)
-        if first >> 4 in (SUBSCRIBE, DISCONNECT):
+        if first >> 4 in (SUBSCRIBE, PUBLISH, DISCONNECT):
             link.may_miss_connack = False
         if first >> 4 in (SUBSCRIBE, UNSUBSCRIBE):
             self._note_request(link, first >> 4, body)
@@ -165,7 +166,8 @@ class Proxy(faultproxy.Proxy):
             return whole
         topic, mid, properties, payload = Reader(body).publish(
             first, link.version)
-        sends = [] if topic.endswith("/ask") else decode(
+        is_ignored = topic.endswith("/ask") or topic == self.ignored_topic
+        sends = [] if is_ignored else decode(
             topic, dict(value for code, value in properties
                         if code == USER_PROPERTY), payload)
         fate = self._fate(link, topic, sends) if sends else "passed"
@@ -215,6 +217,8 @@ class Proxy(faultproxy.Proxy):
             self.answered_at = time.time()
         if first >> 4 == CONNACK and not body[0] & SESSION_PRESENT:
             self.no_session_at = time.time()
+        elif first >> 4 == CONNACK:
+            link.may_miss_connack = False
         if first >> 4 == SUBACK:
             self.is_subscribed |= link.is_for_commands
             self.filters |= link.requested.pop(body[:2])

@@ -183,7 +183,7 @@ static void try_some(
         .timeout_ms = LONGEST_MS, .will_payload = "{\"state\":\"offline\"}"};
 
     /* A clean session would delete what the broker keeps for the relay. */
-    if (forwards_have_way_in(config) ||
+    if (forwards_keep_session(config) ||
         (config_has_single_connection(config) &&
             config_count(config, SECTION_CONSUMER) > 0))
         wish.session_expiry_s = config_session_expiry_s(of);

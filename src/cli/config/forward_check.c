@@ -422,7 +422,7 @@ void forwards_advise(const struct config *c)
     (void)check_all(c, 1);
 }
 
-int forwards_have_way_in(const struct config *c)
+int forwards_keep_session(const struct config *c)
 {
     int is_found = 0;
 
@@ -431,8 +431,10 @@ int forwards_have_way_in(const struct config *c)
 
         if (c->sections[i].type != SECTION_FORWARD)
             continue;
-        is_found = rules_read(&rules, &c->sections[i].keys.forward) != 0 ||
-                   rules_have_source(&rules, REMOTE);
+        is_found =
+            rules_read(&rules, &c->sections[i].keys.forward) != 0 ||
+            rules_have_source(&rules, REMOTE) ||
+            (c->sections[i].keys.forward.retain && c->mqtt.client_id != NULL);
         rules_free(&rules);
     }
     return is_found;

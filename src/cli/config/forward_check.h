@@ -11,8 +11,9 @@ int forwards_check(const struct config *c);
 /* After that: warn of rules that work differently in a mosquitto bridge. */
 void forwards_advise(const struct config *c);
 
-/* 1 if a rule takes messages from the remote broker, else 0. */
-int forwards_have_way_in(const struct config *c);
+/* At the remote broker: for the way in, or to learn that retained values may be
+ * lost.  1 or 0. */
+int forwards_keep_session(const struct config *c);
 
 /* Create the transport of one. */
 int forward_transport(const struct config *c, const struct section *s,

@@ -63,6 +63,8 @@ int forwarding_configure(struct bridge *b, const struct config *c, int is_once)
             route_options_free(&list[--count]);
         return cli_complain(CLI_ERROR, "out of memory");
     }
+    for (size_t i = 0; i < count; i++)
+        list[i].keeps_session = list[i].retain && c->mqtt.client_id != NULL;
     if (is_once && count == 0) /* the service's sections are not removed */
         return CLI_OK;
     int err = bridge_configure(b, list, count, &why);

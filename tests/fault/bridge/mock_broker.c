@@ -56,7 +56,7 @@ static void answer_requests(struct mock_broker *b)
         for (int t = 0; t < TOPICS; t++) {
             if (!postbag__filter_matches(l->requests[i].filter, topic_names[t]))
                 continue;
-            if (b->retained[t].serial != 0 &&
+            if (b->retained[t].serial != 0 && b->habit != SENDS_NONE &&
                 (b->habit != HAS_NO_IDS || !b->is_subscribed[t]))
                 enqueue(b, b->retained[t], 1);
             b->is_subscribed[t] = 1;
@@ -72,17 +72,21 @@ static void hand_over(struct mock_broker *b)
     struct mock_connection *l = &b->link;
     const struct message *m = &l->current;
     char serial[16];
-    const struct postbag_property list[] = {
-        {"serial", serial}, {"sequence", m->sequence}};
+    struct postbag_property list[3] = {{"serial", serial}};
+    size_t count = 1;
 
     l->current = b->queue[l->handed];
     b->queue[l->handed++].dup = 1;
     (void)snprintf(serial, sizeof(serial), "%d", m->serial);
+    if (m->sequence[0] != '\0')
+        list[count++] = (struct postbag_property){"sequence", m->sequence};
+    if (m->mark[0] != '\0')
+        list[count++] = (struct postbag_property){"postbagin", m->mark};
     const struct postbag_frame f = {.topic = topic_names[m->topic],
         .payload = &m->value,
         .payload_len = m->value != 0 ? sizeof(m->value) : 0,
         .properties = list,
-        .property_count = m->sequence[0] != '\0' ? 2 : 1,
+        .property_count = count,
         .retain = m->retain,
         .dup = m->dup};
     assert_ok(l->events->arrived(l->events->ctx, l->generation, &f));
@@ -130,7 +134,8 @@ int mock_step(struct mock_broker *b, unsigned budget)
 
 /* ---- the transport ---- */
 
-/* An unmarked replay that came again could not be told from a new message. */
+/* An unmarked replay that came again could not be told from a new message.
+ * It is kept only where no other replay follows. */
 static int open_link(struct postbag_transport *t,
     const struct postbag_connect *c,
     const struct postbag_transport_events *events)
@@ -143,7 +148,8 @@ static int open_link(struct postbag_transport *t,
         .state = CONNECTING, .events = events, .generation = c->generation};
     b->queued = 0;
     for (size_t i = 0; i < count; i++)
-        if (!b->queue[i].is_replay || b->habit == KEEPS_ID)
+        if (!b->queue[i].is_replay || b->habit == KEEPS_ID ||
+            b->habit == HAS_NO_IDS)
             b->queue[b->queued++] = b->queue[i];
     return POSTBAG_OK;
 }
@@ -161,6 +167,9 @@ static int send_frame(
     for (size_t i = 0; i < f->property_count; i++) {
         if (strcmp(f->properties[i].name, "serial") == 0)
             m.serial = (int)strtol(f->properties[i].value, NULL, 10);
+        if (strcmp(f->properties[i].name, "postbagin") == 0)
+            (void)snprintf(
+                m.mark, sizeof(m.mark), "%s", f->properties[i].value);
         if (strcmp(f->properties[i].name, "sequence") == 0)
             (void)snprintf(
                 m.sequence, sizeof(m.sequence), "%s", f->properties[i].value);

@@ -10,14 +10,15 @@ enum { TOPICS = 6, QUEUE_MAX = 1024 };
 extern const char *const topic_names[TOPICS];
 
 /* What it does with the Subscription Identifier of a replay. */
-enum habit { KEEPS_ID, OMITS_ID, REPLACES_ID, HAS_NO_IDS, HABITS };
+enum habit { KEEPS_ID, OMITS_ID, REPLACES_ID, HAS_NO_IDS, SENDS_NONE, HABITS };
 
 struct message {
     int serial; /* a user property; 0: no message */
     int topic;
     int value; /* the payload; 0: empty */
     unsigned retain;
-    char sequence[64];              /* of the envelope */
+    char sequence[64]; /* of the envelope */
+    char mark[32];
     unsigned round, is_replay, dup; /* in the session */
     uint32_t token;                 /* from the relay */
 };

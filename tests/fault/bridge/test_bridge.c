@@ -36,7 +36,7 @@ static struct world {
     struct mock_broker brokers[2];
     int event, is_stormy, is_small;
     uint32_t reloads;
-    int serial, sends;
+    int serial, sends, sends_to[2];
     int restored_upto; /* these may return, to a broker that has lost them */
     struct {
         int side, is_owed;
@@ -87,6 +87,7 @@ static int judge(struct mock_broker *b, const struct message *m)
         "a newer value was undone by message", m->serial);
     w->published[m->serial].is_owed &= reason != 0;
     w->sends++;
+    w->sends_to[side]++;
     return reason;
 }
 
@@ -204,7 +205,7 @@ static void storm_event(void)
         for (unsigned n = below(3); n < 3; n++)
             publish(topic, below(5) == 0 ? 0 : NEW_VALUE, below(5) != 0, 1);
     } else if (kind < 29) {
-        if (b->is_unreachable && b->habit != HAS_NO_IDS)
+        if (b->is_unreachable && b->habit < HAS_NO_IDS)
             publish(topic, NEW_VALUE, 1, 0);
     } else if (kind < 37) {
         mock_cut(b);
@@ -241,14 +242,61 @@ static void lose_session(int side)
     struct mock_broker *b = &w->brokers[side];
     int topic = FIRST_TWO_WAY + (int)below(TOPICS - FIRST_TWO_WAY);
 
+    if (b->habit == SENDS_NONE)
+        return;
     TRACE("broker %d loses the session", side);
     mock_lose_session(b);
-    if (w->brokers[1 - side].habit != HAS_NO_IDS && below(2) == 0) {
+    if (w->brokers[1 - side].habit < HAS_NO_IDS && below(2) == 0) {
         memset(b->retained, 0, sizeof(b->retained));
         w->restored_upto = w->serial;
         publish(side, NEW_VALUE, 1, 0); /* its one-way topic */
     }
     publish(topic, NEW_VALUE, 1, w->writer[topic] != side);
+}
+
+/* Only a replay that looks like a new message may cross again, once. */
+static void reconnect(void)
+{
+    memset(w->sends_to, 0, sizeof(w->sends_to));
+    mock_cut(&w->brokers[below(2)]);
+    settle();
+    for (int side = LOCAL; side <= REMOTE; side++) {
+        const struct mock_broker *b = &w->brokers[side];
+        int extra = w->sends_to[1 - side];
+
+        for (int t = 0; t < TOPICS && b->habit == REPLACES_ID; t++)
+            extra -= b->retained[t].serial != 0 && b->is_subscribed[t];
+        require(extra <= 0, "unchanged values that a reconnect sent:", extra);
+    }
+}
+
+/* Just after an outage, programs repeat two values and restore a third. */
+static void change_back(int side)
+{
+    enum { REPEATED = FIRST_TWO_WAY, RESTORED };
+    struct mock_broker *b = &w->brokers[side];
+
+    w->writer[REPEATED] = w->writer[RESTORED] = side;
+    publish(side, NEW_VALUE, 1, 1);
+    publish(REPEATED, NEW_VALUE, 1, 1);
+    publish(RESTORED, NEW_VALUE, 1, 1);
+    run_ms(2000);
+    int old = w->newest[RESTORED];
+    b->is_unreachable = 1;
+    w->writer[RESTORED] = 1 - side;
+    publish(RESTORED, NEW_VALUE, 1, 1);
+    run_ms(500);
+    b->is_unreachable = 0;
+    for (int n = 0; b->retained[RESTORED].value == old; n++) {
+        require(n < 1000, "still retained: value", old);
+        run_ms(50);
+    }
+    run_ms(below(2500));
+    w->writer[RESTORED] = side;
+    publish(side, w->newest[side], 1, 1);
+    publish(REPEATED, w->newest[REPEATED], 1, 1);
+    publish(RESTORED, old, 1, 1);
+    settle();
 }
 
 static void calm(void)
@@ -260,11 +308,8 @@ static void calm(void)
             publish(topic, w->newest[topic], 1, 1);
     }
     settle();
-    int sends = w->sends;
-    mock_cut(&w->brokers[below(2)]);
-    settle();
-    require(w->sends == sends,
-        "unchanged values that a reconnect sent:", w->sends - sends);
+    reconnect();
+    change_back((int)below(2));
     if (below(2) == 0)
         lose_session((int)below(2));
     settle();
@@ -302,11 +347,12 @@ static int passes(uint64_t seed)
     sim_port_init(&w->sim);
     tempdb_make(&w->db);
     for (int side = LOCAL; side <= REMOTE; side++) {
-        w->brokers[side].habit = (enum habit)((seed >> 2 * side) % HABITS);
+        w->brokers[side].habit = (enum habit)(
+            (side == LOCAL ? seed + seed / HABITS : seed) % HABITS);
         w->brokers[side].judge = judge;
         w->brokers[side].before_puback = maybe_crash;
+        w->brokers[side].ignores_no_local = below(2) == 0;
     }
-    w->brokers[REMOTE].ignores_no_local = below(2) == 0;
     do {
         (void)fflush(NULL);
         if (fork() == 0) {
@@ -322,7 +368,7 @@ static int passes(uint64_t seed)
     return status == 0;
 }
 
-/* Any 16 seeds in a row have each pair of habits. */
+/* Any 25 seeds in a row have each pair of habits. */
 static void test_episodes(void **state)
 {
     uint64_t first = test_seed();

@@ -23,7 +23,7 @@ db = {db}
 run_dir = {run_dir}
 reconnect_base_ms = 20
 reconnect_cap_ms = 100
-{postbag}
+{pace}{postbag}
 [mqtt]
 uri = {upstream}
 client_id = gw
@@ -139,6 +139,7 @@ class Broker(rig.Broker):
 
 class ForwardCase(RelayCase):
     TOPIC_KEY = "topic ="
+    PACE = ""
     clients = 0
 
     def client(self, broker, name=None, topic="#", kind=Client):
@@ -162,7 +163,7 @@ class ForwardCase(RelayCase):
                  or ["filter = " + parts.get("filter", "#")])
         return self.write("gw.ini", CONFIG.format(**{
             "db": self.db, "run_dir": self.run_dir, "rules": "\n".join(rules),
-            "postbag": "", "mqtt": "", "forward": "",
+            "postbag": "", "mqtt": "", "forward": "", "pace": self.PACE,
             "local": parts.get("local") or self.local.uri(),
             "upstream": parts.get("upstream") or self.upstream.uri(),
             **parts}), 0o600)
@@ -219,6 +220,8 @@ class TwoWayCase(ForwardCase):
     """`site` and `cloud` are peers at the two brokers.  Each relay also has
     the rules MARKS, through which `settle` sends its marks."""
     MARKS = ("mark/out out", "mark/in in")
+    # Tests often wait for the saved cursor.  A full run keeps the default.
+    PACE = "" if rig.FULL or rig.PROVE else "ack_delay_ms = 20\n"
     marks = 0
 
     def setUp(self):

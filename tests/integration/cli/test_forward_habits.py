@@ -48,6 +48,12 @@ class Case(TwoWayCase):
         self.addCleanup(link.close)
         return link
 
+    def mend(self, link):
+        """Until the relay has subscribed again."""
+        before = self.upstream.err().count("mark/in (QoS")
+        link.up()
+        self.upstream.wait_err("mark/in (QoS", before + 2)
+
     def store_offline(self, link, values, retain):
         self.wait_idle()
         link.down()
@@ -58,7 +64,7 @@ class Case(TwoWayCase):
 
 
 class Replays(Case):
-    def assert_setting_survives(self, rename):
+    def assert_setting_survives(self, rename, repeated=()):
         self.begin()
         far = self.habits(self.upstream, rename=rename)
         self.cloud.send("gw/heat", "18", retain=1)
@@ -66,8 +72,8 @@ class Replays(Case):
         self.bridge(*RULES, upstream=far.uri())
         self.assert_crossed(back=[("heat", "18", 1), ("mode", "auto", 1)])
         self.store_offline(far, ["22"], 1)
-        far.up()
-        self.assert_crossed(out=[("gw/heat", "22", 1)])
+        self.mend(far)
+        self.assert_crossed([("gw/heat", "22", 1)], repeated)
         self.cloud.send("gw/mode", "auto", retain=1)
         self.cloud.send("gw/heat", "18", retain=1)
         self.assert_crossed(back=[("mode", "auto", 1), ("heat", "18", 1)])
@@ -76,8 +82,17 @@ class Replays(Case):
         self.assert_setting_survives(lambda n: 0 if n % 2 else n)
 
     def test_with_the_later_identifier_as_from_emqx(self):
-        self.assert_setting_survives(lambda n: n + n % 2)
-        self.assert_check(1, "may have been new")
+        self.assert_setting_survives(lambda n: n + n % 2,
+                                     repeated=[("mode", "auto", 1)])
+        self.assert_check(0)
+
+    def test_a_new_message_with_the_identifier_of_the_replay(self):
+        self.begin()
+        far = self.habits(self.upstream, rename=lambda n: n - 1 + n % 2)
+        self.cloud.send("gw/mode", "auto", retain=1)
+        self.bridge(*RULES, upstream=far.uri())
+        self.cloud.send("gw/mode", "auto", retain=1)
+        self.assert_crossed(back=[("mode", "auto", 1)] * 2)
 
     @LONG
     def test_without_an_identifier_on_any_message(self):
@@ -104,18 +119,43 @@ class NoReplay(Case):
     def test_an_answer_to_one_raw_value_is_new(self):
         self.assert_answer_crosses("1", postbag="envelope = raw")
 
-    @LONG
-    def test_a_value_that_passes_for_the_snapshot_is_reported(self):
+    def test_an_answer_to_a_raw_backlog_is_new(self):
+        self.assert_answer_crosses("123", postbag="envelope = raw")
+
+    def begin_with_values(self):
         self.begin()
         far = self.habits(self.upstream, replays_nothing=True)
         self.bridge(*RULES, upstream=far.uri())
+        self.send_values()
+        return far
+
+    def send_values(self):
         self.cloud.send("gw/heat", "18", retain=1)
-        self.assert_crossed(back=[("heat", "18", 1)])
+        self.cloud.send("gw/mode", "auto", retain=1)
+        self.assert_crossed(back=[("heat", "18", 1), ("mode", "auto", 1)])
+
+    def test_earlier_values_cross_just_after_a_reconnect(self):
+        far = self.begin_with_values()
         self.store_offline(far, ["99"], 1)
-        far.up()
+        self.mend(far)
         self.assert_crossed(out=[("gw/heat", "99", 1)])
+        self.send_values()
+        self.assert_check(0)
+
+    @LONG
+    def test_one_that_could_undo_a_newer_value_is_a_stored_loss(self):
+        far = self.begin_with_values()
+        self.ok("pause", self.db)
+        self.wait_log(self.relays[0], "paused")
+        self.store_offline(far, ["99"], 1)
+        self.mend(far)
         self.cloud.send("gw/heat", "18", retain=1)
         self.wait_counters(forward_guesses=1)
+        self.ok("resume", self.db)
+        self.assert_crossed(out=[("gw/heat", "99", 1)])
+        self.stop(self.relays[0])
+        self.bridge(*RULES, upstream=far.uri())
+        self.assert_check(1, "may have been new")
 
     def test_drop_qos0_keeps_a_value_that_would_not_come_again(self):
         self.begin()
@@ -149,21 +189,28 @@ class Echoes(Case):
             [*(("gw/heat", value, 0) for value in "112"), ("test", "?", 0)],
             [("pong", "?", 0), ("heat", "2", 0), ("mode", "reply", 0)])
 
-    @LONG
-    def test_a_local_one_echoes_only_until_we_notice(self):
+    def test_a_local_broker_that_ignores_no_local(self):
         self.begin()
         near = self.habits(self.local, ignores_no_local=True)
-        relay = self.bridge(*RULES, local=near.uri())
+        self.bridge(*RULES, local=near.uri())
         self.cloud.send("gw/heat", "1")
-        self.assert_crossed([("gw/heat", "1", 0)], [("heat", "1", 0)])
-        for _ in range(2):
-            self.cloud.send("gw/heat", "2")
-            self.assert_crossed(back=[("heat", "2", 0)])
-            self.stop(relay)
-            relay = self.bridge(*RULES, local=near.uri())
+        self.assert_crossed(back=[("heat", "1", 0)])
+        self.site.send("heat", "1")
+        self.assert_crossed(out=[("gw/heat", "1", 0)])
 
 
 class Sessions(Case):
+    def test_values_are_restored_without_a_way_in(self):
+        self.begin()
+        self.site.send("heat", "18", retain=1)
+        relay = self.forward(filter="heat")
+        self.cloud.until("18")
+        self.wait_idle()
+        self.upstream.restart()
+        wait_for(lambda: self.retained(self.upstream) == {"heat": "18"},
+                 "the value")
+        self.assertNotIn("may be lost", relay.log_text())
+
     @LONG
     def test_a_shorter_keep_alive_hides_no_lost_session(self):
         self.begin(upstream=["max_keepalive 120"])

@@ -98,6 +98,7 @@ class Kills(ForwardCase):
 
 
 class BothWays(TwoWayCase):
+    PACE = ""
     RULE = 't/# both 1 "" gw/'
 
     def subscribe(self, broker, *options):

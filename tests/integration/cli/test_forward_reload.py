@@ -88,6 +88,7 @@ class Reload(TwoWayCase):
         relay.process.send_signal(signal.SIGHUP)
         self.wait_log(relay, "subscribed to t at", 2)
         self.upstream.wait_err(" as gw ", 3)
+        self.upstream.wait_err("Sending UNSUBACK to gw")
         self.cloud.send("mark/in", "removed")
         self.cross(self.site, "t", self.cloud)
         self.assertEqual(self.site.take_news(), [])

@@ -47,6 +47,8 @@ def name_of(number):
 
 
 class Sync(TwoWayCase):
+    PACE = ""
+
     def trace(self, way, send):
         """Only one way has messages, so all PUBACKs belong to it."""
         self.begin()

@@ -144,6 +144,8 @@ class SpareFile(OnSmallDisk, RelayCase):
 
 
 class SmallDisk(OnSmallDisk, TwoWayCase):
+    PACE = ""
+
     def setUp(self):
         super().setUp()
         self.begin()
