@@ -52,7 +52,7 @@ foreach(name abi cli databases firmware headers receipts state wire)
   postbag_label(quick compat_${name})
 endforeach()
 postbag_label(slow_asan compat_cli compat_databases compat_receipts compat_state
-  compat_wire)
+  compat_wire compat_abi compat_headers)
 
 if(NOT POSTBAG_SANITIZE)
   compat_test(layout)

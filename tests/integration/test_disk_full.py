@@ -18,7 +18,7 @@ import proof
 import rig
 
 KIB = 1024
-STEPS = range(0, 100, 4 if rig.FULL else 12)
+STEPS = range(0, 100, 4 if rig.FULL else 32)
 SIZE = 10 * KIB * KIB
 PREPARED = 20000 if rig.FULL else 4000
 # puts may take all of the disk

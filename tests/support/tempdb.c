@@ -3,18 +3,12 @@
 #include "tempdb.h"
 
 #include <dirent.h>
-#include <setjmp.h>
 #include <sqlite3.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "db/db.h"
 #include "schema/schema.h"
+#include "unit.h"
 
 void tempdb_make(struct tempdb *t)
 {
@@ -27,15 +21,50 @@ void tempdb_make(struct tempdb *t)
     (void)snprintf(t->path, sizeof(t->path), "%s/gw.db", t->folder);
 }
 
-void tempdb_make_outbox(struct tempdb *t)
+struct image {
+    size_t size;
+    char bytes[1 << 20];
+};
+
+static void copy_file(
+    const struct tempdb *t, const char *suffix, struct image *image, int saves)
 {
+    char path[200];
+    FILE *file;
+
+    (void)snprintf(path, sizeof(path), "%s%s", t->path, suffix);
+    file = fopen(path, saves ? "rb" : "wb");
+    assert_non_null(file);
+    if (saves)
+        image->size = fread(image->bytes, 1, sizeof(image->bytes), file);
+    else
+        assert_int_equal(
+            fwrite(image->bytes, 1, image->size, file), image->size);
+    assert_true(image->size < sizeof(image->bytes));
+    assert_int_equal(fclose(file), 0);
+}
+
+/* Only a program's first database is created.  Copying it is much faster. */
+void tempdb_make_tables(struct tempdb *t)
+{
+    static struct image database, wal, shm;
+    int is_first = database.size == 0;
     struct db db;
 
     tempdb_make(t);
-    assert_int_equal(
-        postbag__db_open(&db, t->path, DB_CREATE, DB_NORMAL, 0), POSTBAG_OK);
-    assert_int_equal(postbag__schema_ensure(&db, 0), POSTBAG_OK);
-    postbag__db_close(&db);
+    if (is_first) {
+        assert_ok(postbag__db_open(&db, t->path, DB_CREATE, DB_NORMAL, 0));
+        assert_ok(postbag__schema_ensure(&db, 0));
+        postbag__db_close(&db);
+    }
+    copy_file(t, "", &database, is_first);
+    copy_file(t, "-wal", &wal, is_first);
+    copy_file(t, "-shm", &shm, is_first);
+}
+
+void tempdb_make_outbox(struct tempdb *t)
+{
+    tempdb_make_tables(t);
     t->app = tempdb_connect(t);
 }
 
@@ -88,6 +117,19 @@ void sql_run(struct sqlite3 *db, const char *format, ...)
     if (sqlite3_exec(db, sql, NULL, NULL, NULL) != SQLITE_OK)
         fail_msg("%s: %s", sql, sqlite3_errmsg(db));
     sqlite3_free(sql);
+}
+
+int sql_repeat(struct sqlite3 *db, int count, const char *sql)
+{
+    sqlite3_stmt *statement;
+    int done = 0;
+
+    assert_int_equal(
+        sqlite3_prepare_v2(db, sql, -1, &statement, NULL), SQLITE_OK);
+    while (done < count && sqlite3_step(statement) == SQLITE_DONE)
+        done++;
+    sqlite3_finalize(statement);
+    return done;
 }
 
 struct text {

@@ -19,7 +19,9 @@ struct tempdb {
 
 /* An empty folder; no file yet. */
 void tempdb_make(struct tempdb *t);
-/* ... with our tables in it, and app connected. */
+/* ... with a database that has our tables. */
+void tempdb_make_tables(struct tempdb *t);
+/* ... and with app connected. */
 void tempdb_make_outbox(struct tempdb *t);
 /* Closes app, removes the folder and all in it. */
 void tempdb_remove(struct tempdb *t);
@@ -32,6 +34,9 @@ struct sqlite3 *tempdb_connect(const struct tempdb *t);
 
 /* Run statements that must succeed. */
 void sql_run(struct sqlite3 *db, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Runs a statement count times, or until it fails.  Returns the successes.  It is
+ * compiled once, which saves milliseconds per run with the outbox's triggers. */
+int sql_repeat(struct sqlite3 *db, int count, const char *sql);
 /* The one number of a query that must have one row. */
 int64_t sql_get(struct sqlite3 *db, const char *format, ...) PRINTF_LIKE(2, 3);
 /* All columns of all rows, joined: "1|a 2|b".  Valid until the next call. */

@@ -24,6 +24,9 @@
 #define RUN_LONG_TESTS(tests) \
     (getenv("POSTBAG_FULL") ? cmocka_run_group_tests(tests, NULL, NULL) : 0)
 
+/* A number of rounds or rows; tests/run --prove takes the large one. */
+#define SIZED(small, large) (getenv("POSTBAG_FULL") ? (large) : (small))
+
 #define assert_ok(call) assert_int_equal(call, POSTBAG_OK)
 #define assert_has(text, part) assert_non_null(strstr(text, part))
 

@@ -17,7 +17,7 @@ while read -r line; do
     COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
     COMPREPLY=()
     _postbag postbag "${COMP_WORDS[COMP_CWORD]}" "${COMP_WORDS[COMP_CWORD-1]}"
-    (IFS=,; echo "${COMPREPLY[*]}")
+    IFS=, eval 'echo "${COMPREPLY[*]}"'
 done
 """
 
@@ -136,6 +136,8 @@ class Completion(CliTest):
             self.assertEqual(self.offers(*line), [], line)
 
     def test_completion_that_lacks_something_is_noticed(self):
+        self.check_commands(self.script)
+        self.check_options(self.script)
         for check, had, has in (
                 (self.check_commands, " purge ", " "),
                 (self.check_commands, "'ls show requeue discard'",
@@ -145,7 +147,6 @@ class Completion(CliTest):
                 (self.check_options, "    --reason) ", "    --raison) "),
                 (self.check_options, " behind ", " ")):
             self.assertIn(had, self.script)
-            check(self.script)
             with self.assertRaises(AssertionError):
                 check(self.script.replace(had, has))
 

@@ -14,11 +14,7 @@ static void start_on(int mib)
 
 static int repeat(const char *sql)
 {
-    int count = 0;
-
-    while (try_sql(sql))
-        count++;
-    return count;
+    return sql_repeat(dev.t.app, INT32_MAX, sql);
 }
 
 /* Puts bulk until it stays refused.  Returns the bytes. */

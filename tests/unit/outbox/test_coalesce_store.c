@@ -86,8 +86,9 @@ static void expect_balance(void)
 static void test_coalesce_newest_of_a_thousand_stays(void **state)
 {
     (void)state;
-    for (int i = 0; i < 1000; i++)
-        put("'temp', NULL, 0, NULL");
+    (void)sql_repeat(t.app, 1000,
+        "INSERT INTO outbox(topic, payload, coalesce) VALUES ('t', 'xyz', "
+        "'temp')");
     assert_string_equal(rows(), "1000");
     assert_int_equal(sql_get(t.app, "SELECT count(*) FROM outbox_lost"), 2);
     /* of 256 rows at a time the bytes were never put, but for the newest */

@@ -315,7 +315,7 @@ static void test_lane_does_what_a_plain_array_does(void **state)
     struct lane *l = *state;
 
     random_state = test_seed();
-    for (int round = 0; round < 100; round++) {
+    for (int round = 0; round < SIZED(10, 100); round++) {
         int64_t acked = below(1000);
 
         model_restart(&m, acked);

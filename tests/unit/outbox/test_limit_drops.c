@@ -55,8 +55,10 @@ static void put(int bytes, const char *columns, const char *values)
 
 static void put_bulk(int count)
 {
-    for (int i = 0; i < count; i++)
-        put(10, "", "");
+    assert_int_equal(
+        sql_repeat(t.app, count,
+            "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(9))"),
+        count);
 }
 
 static void put_urgent(int count)

@@ -68,8 +68,10 @@ static void test_coalesce_offline_values_are_one_send(void **state)
     r->out->auto_up = 0;
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_run_ms(r, 1000);
-    for (int i = 0; i < 1000; i++)
-        put(b, i == 999 ? "last" : "older", "c", "");
+    (void)sql_repeat(b->w.t.app, 999,
+        "INSERT INTO outbox(topic, payload, coalesce) VALUES ('older', 'xy', "
+        "'c')");
+    put(b, "last", "c", "");
     assert_int_equal(sql_get(b->w.t.app, "SELECT count(*) FROM outbox"), 2);
     r->out->auto_up = 1;
     relay_run_ms(r, 400000);

@@ -19,6 +19,7 @@ static struct relay *all_dead(struct bench *b, int reason)
 {
     struct relay *r;
 
+    b->r.options.poll_ms = SIZED(60000, 0); /* fewer idle steps */
     b->r.options.dead_requeue_s = DAY_S;
     b->r.options.max_attempts = 2;
     b->r.out->auto_settle = 1;

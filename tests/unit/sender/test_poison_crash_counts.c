@@ -291,7 +291,7 @@ static void test_deaths_at_random_kill_no_message(void **state)
     struct scene *sc = *state;
     unsigned random = 5;
 
-    for (int life = 0; life < 150; life++) {
+    for (int life = 0; life < SIZED(50, 150); life++) {
         for (unsigned i = draw(&random, 8); i > 0; i--)
             put(sc, "t", draw(&random, 2) ? "k" : "");
         sc->sends_left = (int)draw(&random, 12);

@@ -116,7 +116,7 @@ static void test_settle_weeks_offline_charge_nothing(void **state)
     r->out->auto_up = 0;
     r->out->connect_err = POSTBAG_ELINK;
     fake_lose(r->out, POSTBAG_ELINK, 0);
-    relay_run_ms(r, INT64_C(14) * 86400 * 1000);
+    relay_run_ms(r, SIZED(1, 14) * INT64_C(86400) * 1000);
     assert_true(r->link->failures > 100);
     assert_string_equal(held(b), "");
     r->out->auto_up = 1;

@@ -164,7 +164,7 @@ static void test_throttle_of_all_for_a_day_charges_nobody(void **state)
     relay_put(r, "t", 5);
     answer(r, 5, DENIED);
     relay_put(r, "u", 10);
-    turn_down(r, 86400, SLOW);
+    turn_down(r, SIZED(7200, 86400), SLOW);
     assert_string_equal(held_now(b), "bad1 retry 1");
     answer(r, 10 * 10, 0);
     assert_int_equal(delivered(b), 15);
