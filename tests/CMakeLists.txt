@@ -20,6 +20,7 @@ function(postbag_add_test name source)
     postbag_build ${CMOCKA_LIBRARY} Threads::Threads)
   # Optimising the test itself costs more time than it saves.
   target_compile_options(${name} PRIVATE $<$<CONFIG:Debug>:-O0>)
+  target_link_options(${name} PRIVATE ${POSTBAG_TEST_LINK_OPTIONS})
   add_test(NAME ${name} COMMAND ${name})
 endfunction()
 

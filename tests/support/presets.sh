@@ -13,9 +13,12 @@ PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 # build PRESET: warnings are errors.
 build() {
     local defines=(-DPOSTBAG_WERROR=ON)
-    # gold links the hundreds of sanitized programs three times as fast.
-    if [[ $1 == ?san ]] && command -v ld.gold >/dev/null; then
-        defines+=(-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=gold)
+    # gold links the hundreds of test programs two to three times as fast.
+    if command -v ld.gold >/dev/null; then
+        case $1 in
+        ?san) defines+=(-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=gold) ;;
+        debug) defines+=(-DPOSTBAG_TEST_LINK_OPTIONS=-fuse-ld=gold) ;;
+        esac
     fi
     cmake --preset "$1" "${defines[@]}" && cmake --build --preset "$1"
 }

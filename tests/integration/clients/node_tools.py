@@ -31,7 +31,8 @@ def compile_driver(version):
         shutil.rmtree(MODULES / "better-sqlite3")
         (MODULES / "better-sqlite3-node18").rename(MODULES / "better-sqlite3")
     prefix = Path(shutil.which("node")).resolve().parents[1]
-    settings = ["CFLAGS=-g0", "CXXFLAGS=-g0"]
+    # That warning takes most of GCC's time on a file as long as sqlite3.c.
+    settings = ["CFLAGS=-g0 -Wno-misleading-indentation", "CXXFLAGS=-g0"]
     if (prefix / "include/node/node.h").exists():
         settings.append(f"npm_config_nodedir={prefix}")
     run("env", *settings, "npm", "explore", "better-sqlite3", "--",
