@@ -259,7 +259,9 @@ static int64_t fill(int64_t min_free, int64_t free_bytes)
 {
     if (free_bytes < 0)
         return 0;
-    return free_bytes <= min_free ? 1000 : min_free * 1000 / free_bytes;
+    return free_bytes == 0 || free_bytes <= min_free
+               ? 1000
+               : min_free * 1000 / free_bytes;
 }
 
 int postbag__room_fill(struct room *r, struct postbag_pressure *out)
