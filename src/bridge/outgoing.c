@@ -188,7 +188,7 @@ static int may_restore(struct bridge_context *ctx, const struct crossing *c,
 {
     struct mapping back;
 
-    return retained_is_replay(facts) && facts->value == VALUE_SAME &&
+    return retained_is_replay(facts) && facts->value != VALUE_UNKNOWN &&
            routes_map(&ctx->routes, c->route, REMOTE, c->topic[REMOTE],
                &back) == MATCH_CROSSES &&
            mapping_equals(&back, c->topic[LOCAL]);
@@ -211,6 +211,9 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
                                 RULE_REACHES, f->topic) == 0
                    ? records_note_seen(ctx, c->route, f, 0)
                    : STORED_NOTHING;
+    /* An older local value passes for a change, so that both sides agree. */
+    if (action == RETAINED_RESEND && a->origin == ORIGIN_REPLAY)
+        action = RETAINED_CROSS;
     if (action == RETAINED_REPEAT) {
         sent.frame.retain = 0;
         action = RETAINED_CROSS;

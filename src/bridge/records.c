@@ -240,8 +240,9 @@ static void compare_earlier(struct bridge_context *ctx,
     facts->is_redelivered = c->frame->dup != 0;
     facts->is_replaced = payload == r->replaced[0] ||
                          payload == r->replaced[1] ||
-                         (r->replaced[0] == 0 && !replay->has_ids);
-    facts->has_overflowed = replay->has_overflowed && !c->frame->dup;
+                         (r->replaced[0] == 0 && !replay->has_ids &&
+                             !replay->was_marked && !c->frame->dup);
+    facts->has_overflowed = replay->has_overflowed;
     /* The cursors do not show when a held row has arrived. */
     facts->is_awaited |= broker == NULL && facts->value == VALUE_CHANGED &&
                          r->carrier > 0 &&

@@ -8,7 +8,7 @@ int retained_is_replay(const struct retained_facts *f)
     if (f->is_own || f->may_be_ours)
         return 1;
     return f->is_awaited ? f->is_replaced
-                         : f->value == VALUE_SAME &&
+                         : f->value == VALUE_SAME && !f->is_redelivered &&
                                (f->target >= TARGET_NEWER || f->has_overflowed);
 }
 

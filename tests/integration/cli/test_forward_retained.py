@@ -3,7 +3,7 @@
 import signal
 import unittest
 
-from forwarding import LONG, TwoWayCase
+from forwarding import LONG, TwoWayCase, user
 from harness import need, wait_for
 
 import faultproxy
@@ -121,6 +121,19 @@ class Retained(TwoWayCase):
         wait_for(
             lambda: self.retained(self.upstream).get("gw/set/l") == "ours",
             "the value that had come back")
+
+    def test_also_if_the_value_that_came_in_was_the_last(self):
+        self.begin_with_values()
+        self.cloud.send("gw/set/l", "theirs", retain=1)
+        self.site.until("theirs")
+        mark = user(self.site.messages[-1].user)
+        self.site.send("set/l", "ours", retain=1)
+        self.assert_crossed([("gw/set/l", "ours", 1)],
+                            [("set/l", "theirs", 1)])
+        self.stop(self.relay)
+        self.site.send("set/l", "theirs", mark, retain=1)  # as if it came late
+        self.bridge(*RULES, **self.parts)
+        self.assert_crossed(out=[("gw/set/l", "theirs", 1)])
 
     def test_a_live_message_crosses_although_it_changes_nothing(self):
         self.begin_with_values()
