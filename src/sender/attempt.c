@@ -88,21 +88,6 @@ static int keep_key_order(struct attempt *a, int lane, struct entry *e)
     return restart_lane(a, postbag__held_queue_add_behind(a->held, lane, e));
 }
 
-/* Without this, a power cut could undo the transaction of a published row. */
-static int make_durable(struct attempt *a, int64_t seq)
-{
-    struct sender_context *ctx = a->ctx;
-    int err;
-
-    if (ctx->config->skip_sync_before_send ||
-        postbag__is_durable(ctx->shared, seq))
-        return POSTBAG_OK;
-    err = postbag__sync_wal(ctx->db);
-    if (err == POSTBAG_OK)
-        postbag__note_durable(ctx->shared, a->cursor->newest);
-    return err;
-}
-
 static int drop(struct attempt *a, int lane, struct entry *e, enum outcome why)
 {
     int err = postbag__cursor_drop(a->cursor, lane, e, why);
@@ -127,7 +112,8 @@ static int must_wait(struct attempt *a, int lane, const struct entry *e)
 
 static int send_batch(struct attempt *a, const struct turn *t, int more)
 {
-    int err = make_durable(a, a->batch->members[more]->seq);
+    int err =
+        postbag__cursor_sync(a->cursor, t->lane, a->batch->members[more]->seq);
 
     if (err == POSTBAG_OK)
         err = postbag__batch_send(a->batch, t);
@@ -172,7 +158,7 @@ static int fetch_and_send(
             return send_batch(a, t, err);
     }
     if (err == POSTBAG_OK)
-        err = make_durable(a, e->seq);
+        err = postbag__cursor_sync(a->cursor, t->lane, e->seq);
     row.retain = row.retain && !e->is_outdated;
     if (err == POSTBAG_OK)
         err = postbag__outbox_clear_stale_retain(

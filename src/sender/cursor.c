@@ -41,7 +41,7 @@ int postbag__cursor_load(struct cursor *c)
     int64_t acked = 0;
     int err = postbag__outbox_load(&c->ctx->outbox, c->lanes);
 
-    c->unsaved_us = 0;
+    c->unsaved_us = c->synced_hi = 0;
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < POSTBAG__LANES; i++)
@@ -224,6 +224,24 @@ int postbag__cursor_reserve(struct cursor *c, int lane, int64_t seq)
     return err;
 }
 
+int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq)
+{
+    struct sender_context *ctx = c->ctx;
+    int needs_reservation = ctx->config->receipt_topic[0] != '\0' &&
+                            lane == 0 && seq > c->synced_hi;
+    int err;
+
+    if (ctx->config->skip_sync_before_send ||
+        (!needs_reservation && postbag__is_durable(ctx->shared, seq)))
+        return POSTBAG_OK;
+    err = postbag__sync_wal(ctx->db);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__note_durable(ctx->shared, c->newest);
+    c->synced_hi = c->lanes[0].sent_hi;
+    return POSTBAG_OK;
+}
+
 static int has_spare(const struct cursor *c, int lane)
 {
     return c->lanes[lane].sent_hi > c->lanes[lane].begun && is_idle(c, lane);
@@ -240,6 +258,7 @@ static int unreserve(struct cursor *c)
         is_needed |= has_spare(c, i);
     if (!is_needed)
         return POSTBAG_OK;
+    c->synced_hi = 0;
     err = postbag__lease_begin(c->ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;

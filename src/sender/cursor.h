@@ -27,6 +27,7 @@ struct cursor {
 
     int64_t newest;     /* highest seq of the log at the last refresh */
     int64_t unsaved_us; /* time of the first unsaved move; 0: none */
+    int64_t synced_hi;  /* the bulk reservation that is known to be on disk */
     uint32_t saves;     /* lets other parts notice a save */
     int is_offline;
     int is_stalled[POSTBAG__LANES]; /* for want of receipts */
@@ -47,6 +48,10 @@ int postbag__cursor_has_backlog(const struct cursor *c);
 /* Fill a lane's look-ahead.  newest_held: the highest seq in outbox_held. */
 POSTBAG_CHECK int postbag__cursor_scan(
     struct cursor *c, int lane, int64_t newest_held);
+/* Before a reserved row is sent.  A power cut must not undo its transaction.  With
+ * receipts it must not undo the reservation either, which keeps drop_oldest from
+ * unconfirmed rows. */
+POSTBAG_CHECK int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq);
 /* Allow sending up to seq; commits only if the reservation is used up. */
 POSTBAG_CHECK int postbag__cursor_reserve(
     struct cursor *c, int lane, int64_t seq);

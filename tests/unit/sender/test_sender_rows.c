@@ -214,9 +214,47 @@ static void test_fill_does_not_sync_when_told_to_skip_it(void **state)
     assert_int_equal(postbag__is_durable(&r->e.shared, 3), 0);
 }
 
+/* Sends one row that its writer has synced.  Did the relay sync as well?  Then
+ * the row behind it is durable too. */
+static int send_syncs(struct relay *r)
+{
+    int64_t seq = (int64_t)r->out->count + 1;
+
+    relay_put(r, "t", seq == 1 ? 2 : 1);
+    postbag__note_durable(&r->e.shared, seq);
+    if (seq > 1)
+        fake_settle(r->out, r->out->count - 1, 0);
+    relay_step(r);
+    assert_int_equal(r->out->count, seq);
+    return postbag__is_durable(&r->e.shared, seq + 1);
+}
+
+/* Or after a power cut, drop_oldest could take unconfirmed rows for unsent. */
+static void test_receipts_sync_each_reservation_once(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.out->link.receive_max = 1;
+    b->r.options.window = 16; /* so a reservation covers 33 rows */
+    b->r.options.receipt_topic = "r";
+    bench_up(b);
+    for (int i = 0; i < 40; i++)
+        assert_int_equal(send_syncs(&b->r), i % 33 == 0);
+}
+
+static void test_a_reservation_needs_no_sync_without_receipts(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.out->link.receive_max = 1;
+    assert_false(send_syncs(bench_up(b)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        BENCH(test_receipts_sync_each_reservation_once),
+        BENCH(test_a_reservation_needs_no_sync_without_receipts),
         BENCH(test_fill_malformed_rows_die_and_the_rest_leaves),
         BENCH(test_fill_malformed_rows_die_on_mqtt_311_too),
         BENCH(test_fill_rows_behind_a_dead_one_leave_at_once),
