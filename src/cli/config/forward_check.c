@@ -380,7 +380,7 @@ static int check_one(const struct config *c, const struct checked *f)
     int code = forward_transport(c, f->section,
         f->mqtt->client_id != NULL ? f->mqtt->client_id : "default", &t);
 
-    if (code != CLI_OK)
+    if (code != CLI_OK || t == NULL)
         return code;
     t->ops->destroy(t);
     const char *objection = objection_to(c, f);
