@@ -338,15 +338,19 @@ static int open_second(struct postbag_admin *a, struct db *second)
  * SQLite's default.  If the checkpoint fails, the put may still fit. */
 static int bound_wal_for_put(struct postbag_admin *a)
 {
-    enum { MIN_FRAMES = 16, MAX_FRAMES = 1000 };
+    enum { STEP_FRAMES = 16, MAX_FRAMES = 1000 };
     struct postbag_database d = {0};
     struct db second;
     int64_t frames = 0;
     int err = postbag__wal_frames(&a->db, &frames);
 
-    if (err == POSTBAG_OK && frames >= MIN_FRAMES)
-        err = postbag__disk_read(&a->db, a->port, &d);
-    if (err != POSTBAG_OK || frames < MIN_FRAMES)
+    if (frames < a->checked_frames)
+        a->checked_frames = 0;
+    if (err != POSTBAG_OK || frames < a->checked_frames + STEP_FRAMES)
+        return err;
+    a->checked_frames = frames;
+    err = postbag__disk_read(&a->db, a->port, &d);
+    if (err != POSTBAG_OK)
         return err;
     if (frames < MAX_FRAMES &&
         (d.disk_free_bytes < 0 ||

@@ -17,6 +17,7 @@ struct postbag_admin {
     const struct postbag_port *port;
     uint8_t boot[16];
     int is_writable;
+    int64_t checked_frames; /* in the WAL, when a put last checked its size */
 };
 
 /* EVERSION, EINVAL: why says so. */
