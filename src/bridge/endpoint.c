@@ -181,10 +181,10 @@ static int sends_first(struct endpoint *e, const struct peer *peer)
 
     store_lock(&s->ctx->store);
     int waits = s->filters.link->info.session_present &&
-                !peer->replay.was_marked && !subscriptions_have_grown(s);
-    for (struct route *r = s->ctx->routes.first; r != NULL; r = r->next)
-        waits &= !r->options.drop_qos0;
-    waits = waits && records_are_awaited(s->ctx, s->broker) == 1;
+                !peer->replay.was_marked && !subscriptions_have_grown(s) &&
+                routes_count(&s->ctx->routes, s->broker, side_of(s->broker),
+                    RULE_DROPS, NULL) == 0 &&
+                records_are_awaited(s->ctx, s->broker) == 1;
     store_unlock(&s->ctx->store);
     return waits;
 }

@@ -294,8 +294,13 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     if (err != POSTBAG_OK)
         return err;
     if (facts->origin == ORIGIN_UNSURE && !facts->is_own &&
-        action != RETAINED_CROSS && action != RETAINED_REPEAT)
+        action != RETAINED_CROSS && action != RETAINED_REPEAT) {
         host_count(&ctx->host, POSTBAG_PROBLEM_forward_guesses, 1);
+        if (throttle_allows(&ctx->host, &c->route->guesses, ""))
+            host_log(&ctx->host, POSTBAG_LOG_WARNING, c->route->consumer,
+                "dropped a retained message on %.200s: it may be an old value",
+                c->frame->topic);
+    }
     return (int)action;
 }
 

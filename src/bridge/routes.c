@@ -37,6 +37,8 @@ static int passes(const struct route *r, const struct rule *rule,
     const char *filter = filter_topics(rule->filter[from]);
 
     switch (test) {
+    case RULE_DROPS:
+        return r->options.drop_qos0 && rule->is_qos0;
     case RULE_MATCHES:
         return filter_covers(filter, text);
     case RULE_EQUALS:

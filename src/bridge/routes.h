@@ -26,7 +26,7 @@ struct route {
     struct route_options options;
     char consumer[ROUTE_NAME_MAX + 9]; /* of its inbox rows: forward/NAME */
     struct peer local;
-    struct throttle overflows; /* guarded by the store's lock */
+    struct throttle overflows, guesses; /* guarded by the store's lock */
 };
 
 struct routes {
@@ -45,6 +45,7 @@ int routes_take(const struct routes *all, const struct route *r, enum side from,
 /* These count rules whose source is `from`: those of r, or all if it is NULL. */
 enum rule_test {
     RULE_ANY,
+    RULE_DROPS,   /* by drop_qos0 */
     RULE_MATCHES, /* the topic; equal filters count once */
     RULE_EQUALS,  /* the filter */
     RULE_STORES,  /* some topic of the filter, since drop_qos0 does not apply */

@@ -125,7 +125,8 @@ class NoReplay(Case):
     def begin_with_values(self):
         self.begin()
         far = self.habits(self.upstream, replays_nothing=True)
-        self.bridge(*RULES, upstream=far.uri())
+        # No rule has QoS 0, so this key must change nothing.
+        self.bridge(*RULES, upstream=far.uri(), forward="drop_qos0 = yes")
         self.send_values()
         return far
 
@@ -151,6 +152,7 @@ class NoReplay(Case):
         self.mend(far)
         self.cloud.send("gw/heat", "18", retain=1)
         self.wait_counters(forward_guesses=1)
+        self.wait_log(self.relays[0], "retained message on gw/heat")
         self.ok("resume", self.db)
         self.assert_crossed(out=[("gw/heat", "99", 1)])
         self.stop(self.relays[0])
