@@ -102,7 +102,7 @@ class Client:
         answer = packet(PUBACK, 0, mid.to_bytes(2, "big")) if mid else None
         pairs = dict(value for code, value in properties if code == 0x26)
         message = Message(topic, pairs,
-                              payload.decode(errors="surrogateescape"))
+                          payload.decode(errors="surrogateescape"))
         if message.topic == self.marker_topic:
             self.marker_seen = int(message.payload)
         else:
