@@ -60,6 +60,9 @@ class Endpoint:
         files = self.ca_file
         try:
             context = ssl.create_default_context(cafile=self.ca_file)
+            # Python 3.13 would refuse a CA without keyUsage, as `openssl req`
+            # makes it.  The gateways accept that CA.
+            context.verify_flags &= ~ssl.VERIFY_X509_STRICT
             if self.cert_file:
                 files = f"{self.cert_file} with {self.key_file or 'its key'}"
                 context.load_cert_chain(self.cert_file, self.key_file, "")
