@@ -152,6 +152,7 @@ int postbag__quarantine_disconnect(
     struct disconnect d = {.now_us = sender_now_us(q->ctx),
         .is_outage = q->ctx->link->is_outage,
         .transfer = q->flow->transfer.state,
+        .is_slow = q->flow->transfer.packet > q->flow->bulk.bytes,
         .blocks_others = blocks_others(q, seq)};
     int err = s->lost == 1 ? read_suspect(&q->ctx->held, seq, &d) : POSTBAG_OK;
 

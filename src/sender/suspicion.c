@@ -153,6 +153,10 @@ static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
 static enum suspicion_verdict judge_suspect(
     struct suspicion *s, enum suspicion_end end, const struct disconnect *d)
 {
+    /* a proxy takes all bytes, and so hides an outage during a slow transfer */
+    int is_doubtful =
+        d->has_met_outage || (end == SUSPICION_SILENCE && d->is_slow);
+
     postbag__suspicion_forget(s, s->oldest);
     if (may_be_outage(s, end, d))
         return SUSPICION_OUTAGE;
@@ -160,7 +164,7 @@ static enum suspicion_verdict judge_suspect(
         return SUSPICION_RETRY;
     if (end == SUSPICION_QUOTA)
         return SUSPICION_COUNT;
-    if (end == SUSPICION_BLAME || !d->has_met_outage)
+    if (end == SUSPICION_BLAME || !is_doubtful)
         return SUSPICION_DEAD;
     /* after the last byte, the message may have crashed the broker */
     s->is_provisional = d->transfer != TRANSFER_JUST_DONE;

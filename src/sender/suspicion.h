@@ -9,8 +9,8 @@
  *    that others can pass.  Outages count here, because nothing is lost.
  * 3. Dead-letter.  A suspect's failure counts only if the broker has accepted
  *    another message on that connection, and no outage can explain it.  If the
- *    suspect has ever met an outage, it must fail that way several times in a
- *    row.
+ *    suspect may ever have met an outage, it must fail that way several times
+ *    in a row.
  */
 #ifndef POSTBAG_SRC_SUSPICION_H
 #define POSTBAG_SRC_SUSPICION_H
@@ -50,6 +50,7 @@ struct disconnect {
     enum transfer_state transfer;
     int is_suspect;
     int has_met_outage; /* as a suspect */
+    int is_slow;        /* the link needs several round trips for it */
     int blocks_others;  /* they waited for its room or for its key */
 };
 

@@ -152,6 +152,13 @@ static void outages_kill_no_message(struct radio *r)
     assert_int_equal(r->bench.r.sender->flow.delivered, 41);
 }
 
+/* With this seed a proxy hides four outages, and each ends before the reconnect. */
+static void hidden_outages_kill_no_message(struct radio *r)
+{
+    r->luck.state = 43;
+    outages_kill_no_message(r);
+}
+
 static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
 {
     start_with_outages(
@@ -239,6 +246,7 @@ int main(int argc, char **argv)
         SEEDS(a_timeout_that_is_set_does_not_grow, 1),
         SEEDS(an_oversized_message_dies_on_a_fast_link, 1),
         SEEDS(outages_kill_no_message, 8),
+        SEEDS(hidden_outages_kill_no_message, 1),
         SEEDS(a_message_that_makes_the_broker_hang_up_dies, 6),
     };
 
