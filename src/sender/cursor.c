@@ -231,8 +231,8 @@ int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq)
                             lane == 0 && seq > c->synced_hi;
     int err;
 
-    if (ctx->config->skip_sync_before_send ||
-        (!needs_reservation && postbag__is_durable(ctx->shared, seq)))
+    if (!needs_reservation && (ctx->config->skip_sync_before_send ||
+                                  postbag__is_durable(ctx->shared, seq)))
         return POSTBAG_OK;
     err = postbag__sync_wal(ctx->db);
     if (err != POSTBAG_OK)

@@ -242,6 +242,15 @@ static void test_receipts_sync_each_reservation_once(void **state)
         assert_int_equal(send_syncs(&b->r), i % 33 == 0);
 }
 
+/* That option vouches for the writers' commits, not for the relay's. */
+static void test_receipts_sync_despite_skip_sync_before_send(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.skip_sync_before_send = 1;
+    test_receipts_sync_each_reservation_once(state);
+}
+
 static void test_a_reservation_needs_no_sync_without_receipts(void **state)
 {
     struct bench *b = *state;
@@ -254,6 +263,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_receipts_sync_each_reservation_once),
+        BENCH(test_receipts_sync_despite_skip_sync_before_send),
         BENCH(test_a_reservation_needs_no_sync_without_receipts),
         BENCH(test_fill_malformed_rows_die_and_the_rest_leaves),
         BENCH(test_fill_malformed_rows_die_on_mqtt_311_too),
