@@ -114,6 +114,8 @@ const PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))";
 const AGE = `
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored`;
+const WAS_LOCKED = `
+SELECT 1 FROM inbox WHERE arrival = :arrival AND instr(error, 'is locked')`;
 const CONSUMERS = `
 SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
  json_each(iif(json_valid(m.value), m.value, NULL)) AS j
@@ -632,6 +634,7 @@ function checkSettings(db) {
  * @property {number} stored The row's attempts; another value means that
  *   another process has taken the command.
  * @property {number} count What attempts becomes if this one counts.
+ * @property {boolean} wasLocked The previous attempt met a lock.
  * @property {string} [error]
  * @property {"rejected" | "failed" | "expired"} [status] If it is dead.
  * @property {boolean} [isTemporary]
@@ -825,7 +828,8 @@ class Inbox {
   /** @type {(consumer: Consumer, row: any) => Attempt} */
   #prepare(consumer, { arrival, attempts, expired }) {
     const before = Number(attempts);
-    const attempt = { consumer, arrival, stored: before, count: before };
+    const attempt = { consumer, arrival, stored: before, count: before,
+      wasLocked: this.#sql(WAS_LOCKED, { arrival }).length > 0 };
     if (before >= consumer.maxAttempts)
       return { ...attempt, status: "failed",
         error: `${CRASHED}, and it was the last attempt` };
@@ -853,7 +857,8 @@ class Inbox {
     } catch (/** @type {any} */ error) {
       attempt.error = String(error?.message || error);
       // A handler that uses a second connection waits for its own lock.
-      const isStuck = (ageMs ?? 0) > attempt.consumer.retryCapMs
+      const isStuck = attempt.wasLocked
+        && (ageMs ?? 0) > attempt.consumer.retryCapMs
         && /BUSY/.test(`${codeOf(error)}${codeOf(error?.cause)}`);
       if (error instanceof Reject)
         attempt.status = "rejected";

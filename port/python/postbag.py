@@ -122,6 +122,8 @@ _PAD = "REPLACE INTO outbox_meta VALUES ('padding', randomblob(4096))"
 _AGE = """
 SELECT ifnull(iif(boot IS :boot, :mono_ms - mono_ms, NULL), :mono_ms) AS ms
 FROM inbox WHERE arrival = :arrival AND state = 'due' AND attempts = :stored"""
+_WAS_LOCKED = """
+SELECT 1 FROM inbox WHERE arrival = :arrival AND instr(error, 'is locked')"""
 _CONSUMERS = """
 SELECT DISTINCT j.key AS name FROM outbox_meta AS m,
  json_each(iif(json_valid(m.value), m.value, NULL)) AS j
@@ -654,6 +656,7 @@ class _Attempt:
     error: str = ""
     status: str = ""  # rejected, failed or expired, if the command is dead
     is_temporary: bool = False
+    was_locked: bool = False  # the previous attempt met a lock
 
 
 class Inbox:
@@ -765,7 +768,9 @@ class Inbox:
             rows = self._next(consumer)
             if not rows:
                 return False
+            locked = self._sql(_WAS_LOCKED, arrival=rows[0]["arrival"])
             attempt = self._prepare(consumer, rows[0])
+            attempt.was_locked = bool(locked)
         if attempt.error:
             self._failed = attempt
         else:
@@ -804,7 +809,8 @@ class Inbox:
             if not isinstance(error, (Reject, Error, sqlite3.Error)):
                 attempt.error = f"{type(error).__name__}: {error}"
             # A handler that uses a second connection waits for its own lock.
-            is_stuck = ((age_ms or 0) > attempt.consumer.retry_cap_ms
+            is_stuck = (attempt.was_locked
+                        and (age_ms or 0) > attempt.consumer.retry_cap_ms
                         and "is locked" in f"{error}{error.__cause__}")
             if isinstance(error, Reject):
                 attempt.status = "rejected"

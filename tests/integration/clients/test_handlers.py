@@ -233,13 +233,15 @@ class Handlers:
                          [("due", 0, "database or disk is full")])
         self.assertEqual(self.effects(), [])
 
-    def test_lock_in_the_handler_counts_once_the_command_is_old(self):
-        self.store("own lock", id="new")
-        self.store("own lock", id="old", mono_ms=mono_ms() - HOUR_MS)
+    def test_lock_in_the_handler_counts_once_it_has_lasted(self):
+        old_ms, locked = mono_ms() - HOUR_MS, "database is locked"
+        self.store("own lock", id="new", error=locked)
+        self.store("own lock", id="old", mono_ms=old_ms)
+        self.store("own lock", id="stuck", mono_ms=old_ms, error=locked)
         self.once(maxAttempts=1)
-        self.assertEqual(self.inbox("state, attempts, error"),
-                         [("due", 0, "database is locked"),
-                          ("dead", 1, "database is locked")])
+        self.assertEqual(
+            self.inbox("state, attempts, error"),
+            [("due", 0, locked), ("due", 0, locked), ("dead", 1, locked)])
 
     def test_run_outlasts_a_locked_database(self):
         self.store("ok")
