@@ -198,8 +198,8 @@ static int read_headers(struct store *s, const char *headers,
     return texts->err != POSTBAG_OK ? store_no_memory(s) : found;
 }
 
-static struct incoming *copy_with_properties(
-    struct bridge_context *ctx, struct postbag_frame f, const char *texts)
+static struct incoming *copy_with_properties(struct bridge_context *ctx,
+    struct route *r, struct postbag_frame f, const char *texts)
 {
     struct postbag_property *list =
         postbag__alloc((f.property_count + 1) * sizeof(*list));
@@ -216,7 +216,7 @@ static struct incoming *copy_with_properties(
     if (m != NULL)
         *frame_copy(&m->frame, m + 1, &f) =
             (struct postbag_property){MARK, m->mark};
-    if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, f.topic)) {
+    if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, r, &f)) {
         frame_mark(&f, postbag__db_path(&ctx->store.db), m->mark);
         m->frame.property_count++;
     }
@@ -259,7 +259,7 @@ static int read_row(struct bridge_context *ctx, struct route *r,
         f.retain = result == 0;
     }
     if (result >= 0 && row->err == POSTBAG_OK)
-        *out = copy_with_properties(ctx, f, postbag__arena_at(&texts, at));
+        *out = copy_with_properties(ctx, r, f, postbag__arena_at(&texts, at));
     postbag__arena_free(&texts);
     if (*out == NULL)
         return result < 0 ? result : store_no_memory(&ctx->store);

@@ -236,6 +236,8 @@ static void compare_earlier(struct bridge_context *ctx,
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
+    int is_unmarked = broker != NULL ? !broker->options.mark_incoming
+                                     : ctx->store.options.is_raw;
 
     facts->is_redelivered = c->frame->dup != 0;
     facts->is_replaced = payload == r->replaced[0] ||
@@ -249,8 +251,8 @@ static void compare_earlier(struct bridge_context *ctx,
                          r->carrier / LANES >= ctx->remote.first_held &&
                          (facts->is_own || facts->is_replaced);
     /* The record names only two earlier values. */
-    facts->may_be_ours = broker == NULL && ctx->store.options.is_raw &&
-                         !replay->was_marked && facts->expects_ours &&
+    facts->may_be_ours = is_unmarked && !replay->was_marked &&
+                         facts->expects_ours &&
                          (facts->value == VALUE_SAME ||
                              (facts->is_awaited && replay->has_session &&
                                  r->replaced[0] != r->replaced[1]));

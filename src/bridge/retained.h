@@ -40,7 +40,7 @@ struct retained_facts {
     int expects_ours;   /* the record is of a value that we sent there ... */
     int is_awaited;     /* ... which had not arrived when we subscribed */
     int is_replaced;    /* ... and replaces this one */
-    int may_be_ours;    /* sent without an envelope */
+    int may_be_ours;    /* sent without an envelope or mark */
     int has_crossed;    /* the recorded value has reached today's destination */
     enum target target;
 };

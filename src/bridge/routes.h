@@ -19,6 +19,7 @@ struct route_options {
     int has_prefix;    /* the first rule is from the keys filter and prefix */
     int keeps_session; /* at the remote broker, even without a way in */
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce, drop_qos0;
+    uint32_t mark_incoming;
 };
 
 struct route {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See subscriptions.h.  The record is a text in outbox_meta: a line for release
- * 0.3.0, then the filters, newest first.  Release 0.2.0 has its own record of
+ * See subscriptions.h.  The record is a text in outbox_meta: a line with
+ * may_echo, then the filters, newest first.  Release 0.2.0 has its own record of
  * one filter.  It is kept up to date, for a rollback.
  */
 #include "bridge/subscriptions.h"
@@ -57,6 +57,8 @@ static int add_wanted(struct subscriptions *s)
         if (f.is_stale)
             continue;
         f.qos0 = routes_count(all, s->broker, side, RULE_STORES, f.text) == 0;
+        /* a shared subscription cannot have No Local */
+        peer_of(s->ctx, s->broker)->may_echo |= filter_topics(f.text) != f.text;
         set->list[i] = set->list[s->wanted];
         set->list[s->wanted++] = f;
     }
@@ -80,6 +82,9 @@ static int add_recorded(struct subscriptions *s, const char *text,
         postbag__filters_forget_stale(&s->filters);
         return POSTBAG_OK;
     }
+    /* 0.2.0 subscribed without No Local, and mosquitto 2.0 keeps that. */
+    peer_of(s->ctx, s->broker)->may_echo |=
+        text[0] == '1' || (legacy != NULL && strcmp(legacy, s->earlier) != 0);
     if (legacy != NULL && legacy[0] != '\0')
         err = postbag__filters_add(&s->filters, legacy, 1);
     for (const char *f = s->earlier; *f != '\0' && err == POSTBAG_OK;
@@ -142,11 +147,11 @@ static int keeps_session(const struct subscriptions *s)
            s->ctx->routes.first != NULL;
 }
 
-static int save(const struct subscriptions *s, const char *session)
+int subscriptions_save(const struct subscriptions *s, const char *session)
 {
     struct arena text = {0};
-    ptrdiff_t at =
-        postbag__arena_add(&text, s->broker != NULL ? "1\n" : "0\n", 2);
+    ptrdiff_t at = postbag__arena_add(
+        &text, peer_of(s->ctx, s->broker)->may_echo ? "1\n" : "0\n", 2);
 
     for (size_t i = 0; i < s->filters.count && i < s->wanted + OLD_FILTERS_MAX;
          i++) {
@@ -200,7 +205,7 @@ int subscriptions_prepare(
         return found;
     report_moved_filter(s, session);
     /* Without the record, a stale filter costs traffic but leaks nothing. */
-    if (save(s, session) != POSTBAG_OK)
+    if (subscriptions_save(s, session) != POSTBAG_OK)
         host_log(&ctx->host, POSTBAG_LOG_WARNING, s->who,
             "cannot record the subscriptions: %s", ctx->store.db.fault.text);
     if (found && !is_present && s->wanted > 0 &&

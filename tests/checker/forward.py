@@ -116,6 +116,7 @@ class ForwardWorld(SuiteWorld):
                     "mqtt_version": self.plan.versions[LOCAL],
                     "topic": list(section.rules),
                     "drop_qos0": self.plan.seed % 2,  # spares QoS 1 rules
+                    "mark_incoming": int(self.plan.seed % 4 == 3),
                     "retain": "yes" if section.retain else "no",
                     "coalesce": "yes" if section.coalesce else "no"}
             if section.exclude:

@@ -39,6 +39,7 @@ struct forward_keys {
     uint32_t retain; /* 1 unless given */
     uint32_t coalesce;
     uint32_t drop_qos0;
+    uint32_t mark_incoming;
     uint32_t priority;
     uint32_t ttl_ms;
     uint32_t topic_as_key;

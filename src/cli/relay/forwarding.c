@@ -26,7 +26,8 @@ static int read_options(const struct section *s, struct route_options *o)
         .topic_as_key = k->topic_as_key,
         .retain = k->retain,
         .coalesce = k->coalesce,
-        .drop_qos0 = k->drop_qos0};
+        .drop_qos0 = k->drop_qos0,
+        .mark_incoming = k->mark_incoming};
     memcpy(o->name, s->name, sizeof(o->name));
     return rules_read(&o->rules, k) == 0 &&
            (o->state_topic[LOCAL] != NULL || k->state_topic == NULL) &&

@@ -138,6 +138,7 @@ static void configure(void)
         .retain = 1,
         .priority = below(2),
         .topic_as_key = below(2),
+        .mark_incoming = w->brokers[LOCAL].ignores_no_local != 0,
         .rules = {.list = postbag__alloc(3 * sizeof(struct rule)), .count = 3}};
     struct postbag_fault why;
 
