@@ -5,36 +5,15 @@
 
 #include "bridge/frame.h"
 
-/* The hash plus the time, so that one subtraction compares both. */
-static uint64_t stamp(const struct bridge_context *ctx, uint64_t hash)
-{
-    return hash + (uint64_t)host_ms(&ctx->host) / 1000;
-}
-
 int echo_needs_mark(
-    struct bridge_context *ctx, struct route *r, const struct postbag_frame *f)
+    const struct bridge_context *ctx, const struct route *r, const char *topic)
 {
     for (const struct route *any = ctx->routes.first; any != NULL;
-         any = any->next) {
-        if (!routes_take(&ctx->routes, any, LOCAL, f->topic))
-            continue;
-        if (any != r || r->options.mark_incoming || r->local.may_echo)
+         any = any->next)
+        if ((any != r || r->options.mark_incoming || r->local.may_echo) &&
+            routes_take(&ctx->routes, any, LOCAL, topic))
             return 1;
-        uint64_t hash = frame_hash(f);
-        r->local.recent[hash % RECENT_SENDS] = stamp(ctx, hash);
-    }
     return 0;
-}
-
-void echo_watch(struct bridge_context *ctx, struct route *r, uint64_t hash)
-{
-    if (r->local.may_echo ||
-        stamp(ctx, hash) - r->local.recent[hash % RECENT_SENDS] > 1)
-        return;
-    r->local.may_echo = 1;
-    host_log(&ctx->host, POSTBAG_LOG_NOTICE, r->consumer,
-        "an incoming message seems to have returned, so later ones get " MARK
-        "; set mark_incoming if the local broker ignores No Local");
 }
 
 static int starts_with(const char *text, const char *start)

@@ -6,13 +6,10 @@
 
 #include "bridge/context.h"
 
-/* Before r publishes it at its local broker: does it need frame_mark?  Local
- * programs see the mark, so it is left out where No Local should suffice. */
+/* Does r's message on this local topic need frame_mark?  Local programs see the
+ * mark, so it is left out where No Local should suffice. */
 int echo_needs_mark(
-    struct bridge_context *ctx, struct route *r, const struct postbag_frame *f);
-/* For a new message from that broker.  If it equals an unmarked one that we have
- * just sent, it still crosses, but ours get the mark from now on. */
-void echo_watch(struct bridge_context *ctx, struct route *r, uint64_t hash);
+    const struct bridge_context *ctx, const struct route *r, const char *topic);
 /* Is this message from the local broker one that we sent to the remote one? */
 int echo_has_looped(const struct store *s, const struct route *r,
     const struct postbag_frame *f);

@@ -102,8 +102,6 @@ static void closed(struct endpoint *e, struct link *l, struct peer *peer)
     if (l->up_generation == l->generation)
         (void)prepare_session(e, &l->up_info);
     store_lock(&s->ctx->store);
-    if (s->broker != NULL && peer->may_echo && e->prepared == l->generation)
-        (void)subscriptions_save(s, e->session);
     replay_reset(
         &peer->replay, e->reader.is_replay_over, e->reader.intake.is_refusing);
     peer->is_read = 0;

@@ -216,7 +216,7 @@ static struct incoming *copy_with_properties(struct bridge_context *ctx,
     if (m != NULL)
         *frame_copy(&m->frame, m + 1, &f) =
             (struct postbag_property){MARK, m->mark};
-    if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, r, &f)) {
+    if (m != NULL && f.topic != NULL && echo_needs_mark(ctx, r, f.topic)) {
         frame_mark(&f, postbag__db_path(&ctx->store.db), m->mark);
         m->frame.property_count++;
     }

@@ -194,6 +194,22 @@ static int may_restore(struct bridge_context *ctx, const struct crossing *c,
            mapping_equals(&back, c->topic[LOCAL]);
 }
 
+/* Its other values may be old too, so all remote ones are compared again. */
+static int resend(struct bridge_context *ctx, const struct crossing *c)
+{
+    int result = records_forget_crossings(ctx, NULL);
+
+    if (result == 1)
+        host_log(&ctx->host, POSTBAG_LOG_WARNING, c->route->consumer,
+            "the local broker has gone back to an older retained value: "
+            "fetching the remote ones again");
+    if (c->route->local.is_read)
+        ask_for_replay(ctx, NULL);
+    else
+        ctx->remote.awaits_target = 1;
+    return result < 0 ? result : records_note_seen(ctx, c->route, c->frame, 0);
+}
+
 static int cross(struct bridge_context *ctx, const struct crossing *c,
     const struct arrival *a)
 {
@@ -211,9 +227,8 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
                                 RULE_REACHES, f->topic) == 0
                    ? records_note_seen(ctx, c->route, f, 0)
                    : STORED_NOTHING;
-    /* An older local value passes for a change, so that both sides agree. */
-    if (action == RETAINED_RESEND && a->origin == ORIGIN_REPLAY)
-        action = RETAINED_CROSS;
+    if (action == RETAINED_RESEND)
+        return resend(ctx, c);
     if (action == RETAINED_REPEAT) {
         sent.frame.retain = 0;
         action = RETAINED_CROSS;

@@ -7,7 +7,7 @@
 #include "bridge/direct.h"
 #include "bridge/replay.h"
 
-enum { LANES = 4, RECENT_SENDS = 64 };
+enum { LANES = 4 };
 
 struct peer {
     struct postbag_wake *wake; /* of the thread that stores its messages */
@@ -24,8 +24,7 @@ struct peer {
     int was_read;             /* on any connection */
     int awaits_target;        /* see RETAINED_WAIT */
     int64_t sweep_us;         /* when to look for records that have ended */
-    int may_echo;             /* it may send our own messages back */
-    uint64_t recent[RECENT_SENDS]; /* see echo_watch */
+    int may_echo;             /* a subscription may lack No Local */
 };
 
 #endif

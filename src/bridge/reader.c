@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "bridge/reader.h"
 
-#include "bridge/echo.h"
 #include "bridge/incoming.h"
 #include "bridge/outgoing.h"
 #include "bridge/records.h"
@@ -25,8 +24,6 @@ static int screen(void *arg, struct arrival *a)
         (filters > 1 ||
             subscriptions_overlapped(r->subscriptions, a->frame.topic)))
         return 0;
-    if (broker != NULL && a->origin < ORIGIN_REPLAY)
-        echo_watch(ctx, broker, a->hash);
     return transient_pass(ctx, broker, a);
 }
 

@@ -147,7 +147,7 @@ static int keeps_session(const struct subscriptions *s)
            s->ctx->routes.first != NULL;
 }
 
-int subscriptions_save(const struct subscriptions *s, const char *session)
+static int save(const struct subscriptions *s, const char *session)
 {
     struct arena text = {0};
     ptrdiff_t at = postbag__arena_add(
@@ -205,7 +205,7 @@ int subscriptions_prepare(
         return found;
     report_moved_filter(s, session);
     /* Without the record, a stale filter costs traffic but leaks nothing. */
-    if (subscriptions_save(s, session) != POSTBAG_OK)
+    if (save(s, session) != POSTBAG_OK)
         host_log(&ctx->host, POSTBAG_LOG_WARNING, s->who,
             "cannot record the subscriptions: %s", ctx->store.db.fault.text);
     if (found && !is_present && s->wanted > 0 &&

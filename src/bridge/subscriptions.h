@@ -30,8 +30,6 @@ struct subscriptions {
  * counted; else 0 or an error. */
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present);
-/* Again, if may_echo has changed.  Needs the store's lock. */
-int subscriptions_save(const struct subscriptions *s, const char *session);
 /* Could two filters have matched this topic when the session's backlog was
  * queued?  Any thread, with the store's lock. */
 int subscriptions_overlapped(const struct subscriptions *s, const char *topic);

@@ -48,7 +48,7 @@ static int pass_in(struct bridge_context *ctx, struct route *r,
         return 0;
     frame_mark(renamed, postbag__db_path(&ctx->store.db), value);
     int err = direct_add(&r->local.direct, renamed,
-        echo_needs_mark(ctx, r, renamed) ? &mark : NULL);
+        echo_needs_mark(ctx, r, renamed->topic) ? &mark : NULL);
     return err == POSTBAG_OK ? 1 : err;
 }
 

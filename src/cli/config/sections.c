@@ -83,8 +83,8 @@ static const struct option_row forward_rows[] = {
         "1: rules with QoS 0 store nothing, and drop messages during an "
         "outage"),
     KEY(forward, "mark_incoming", mark_incoming, 0, 1, "0", "",
-        "1: add a property to incoming messages that a rule would send back; "
-        "for a local broker that ignores No Local"),
+        "1: add a property to incoming messages that a rule would send back, "
+        "to recognize echoes and outdated values"),
     KEY(forward, "priority", priority, 0, 3, "0", "",
         "priority on the way out; 0 is bulk"),
     KEY(forward, "ttl_ms", ttl_ms, 0, 4000000000, "0", "ms",

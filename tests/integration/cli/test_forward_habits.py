@@ -195,25 +195,19 @@ class Echoes(Case):
         self.begin()
         near = self.habits(self.local, ignores_no_local=True)
         self.bridge(*RULES, local=near.uri(), forward="mark_incoming = yes")
-        self.assert_no_echo()
-
-    def test_without_the_key_it_echoes_only_until_we_notice(self):
-        self.begin()
-        near = self.habits(self.local, ignores_no_local=True)
-        relay = self.bridge(*RULES, local=near.uri())
-        self.cloud.send("gw/heat", "0")
-        self.wait_log(relay, "set mark_incoming")
-        self.assert_crossed([("gw/heat", "0", 0)], [("heat", "0", 0)])
-        self.assert_no_echo()
-        self.stop(relay)
-        self.bridge(*RULES, local=near.uri())
-        self.assert_no_echo()
-
-    def assert_no_echo(self):
         self.cloud.send("gw/heat", "1")
         self.assert_crossed(back=[("heat", "1", 0)])
         self.site.send("heat", "1")
         self.assert_crossed(out=[("gw/heat", "1", 0)])
+
+    def test_a_confirmation_that_copies_the_command_is_no_echo(self):
+        self.begin()
+        self.bridge(*RULES)
+        for value in "12":
+            self.cloud.send("gw/heat", value)
+            self.site.until(value)
+            self.site.send("heat", value, user(self.site.messages[-1].user))
+            self.assert_crossed([("gw/heat", value, 0)], [("heat", value, 0)])
 
 
 class Sessions(Case):

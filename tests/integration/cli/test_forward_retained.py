@@ -74,6 +74,22 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
+    def test_so_is_a_local_one_if_its_value_has_our_mark(self):
+        self.begin_with_values(local=self.persistence("local"))
+        self.restart_with(*RULES, forward="mark_incoming = yes")
+        self.cloud.send("gw/set/r", "old", retain=1)
+        self.assert_crossed(back=[("set/r", "old", 1)])
+        self.local.popen.send_signal(signal.SIGUSR1)
+        self.local.wait_err("Saving in-memory database")
+        self.cloud.send("gw/set/r", "new", retain=1)
+        self.assert_crossed(back=[("set/r", "new", 1)])
+        self.wait_idle()
+        self.local.popen.kill()
+        self.local.restart()
+        wait_for(lambda: self.retained(self.local)["set/r"] == "new",
+                 "the newer value")
+        self.assertEqual(self.retained(self.upstream)["gw/set/r"], "new")
+
     def restart_with(self, *rules, **more):
         self.stop(self.relay)
         self.relay = self.bridge(*rules, **self.parts, **more)
@@ -124,6 +140,8 @@ class Retained(TwoWayCase):
 
     def test_also_if_the_value_that_came_in_was_the_last(self):
         self.begin_with_values()
+        self.parts["forward"] = "mark_incoming = yes"
+        self.restart_with(*RULES)
         self.cloud.send("gw/set/l", "theirs", retain=1)
         self.site.until("theirs")
         mark = user(self.site.messages[-1].user)
