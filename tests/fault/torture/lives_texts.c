@@ -23,9 +23,9 @@ static int count_statement(void *count, const char *sql)
 
 static int act_init_sql(struct torture *t)
 {
-    struct postbag_fault why;
     int count = 0;
-    int err = CALL(t, postbag_admin_init_sql, 0, count_statement, &count, &why);
+    int err =
+        CALL(t, postbag_admin_init_sql, 0, count_statement, &count, &t->why);
 
     EXPECT(t, err != POSTBAG_OK || count > 13, "only %d statements", count);
     return err;
