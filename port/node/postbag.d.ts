@@ -36,6 +36,10 @@ export type Attempt = {
      * What attempts becomes if this one counts.
      */
     count: number;
+    /**
+     * The previous attempt met a lock.
+     */
+    wasLocked: boolean;
     error?: string | undefined;
     /**
      * If it is dead.
