@@ -161,6 +161,8 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
     peer->replay.is_complete |= wants_all && replays;
     peer->replay.is_expected = replays || e->lacks_filters ||
                                (!e->has_asked && subscriptions_have_grown(s));
+    if (is_fresh)
+        records_rule_out_awaited(s->ctx, s->broker);
     e->reader.is_replay_over = 0;
     store_unlock(&s->ctx->store);
     e->has_asked = 1;

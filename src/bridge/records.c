@@ -250,6 +250,9 @@ static void compare_earlier(struct bridge_context *ctx,
                          r->carrier > 0 &&
                          r->carrier / LANES >= ctx->remote.first_held &&
                          (facts->is_own || facts->is_replaced);
+    /* A new local session subscribes before it publishes. */
+    if (broker != NULL && facts->is_awaited && !replay->has_session)
+        return;
     /* The record names only two earlier values. */
     facts->may_be_ours = is_unmarked && !replay->was_marked &&
                          facts->expects_ours &&
@@ -306,17 +309,34 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     return (int)action;
 }
 
+#define AWAITED \
+    " FROM outbox_meta" WITH_PREFIX " AND iif(?3, EXISTS (SELECT 1 FROM inbox" \
+    " WHERE arrival = -" CARRIER " AND state = 'due'), " CARRIER \
+    " / 4 > (SELECT acked FROM outbox_cursor" \
+    " WHERE dest = ?2 AND lane = " CARRIER " % 4))"
+
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker)
 {
     const struct key all = key_of(ctx, broker, NULL);
 
-    return POSTBAG__FIND(&ctx->store.db, NULL,
-        "SELECT 1 FROM outbox_meta" WITH_PREFIX " AND iif(?3, EXISTS (SELECT 1"
-        " FROM inbox WHERE arrival = -" CARRIER " AND state = 'due'), " CARRIER
-        " / 4 > (SELECT acked FROM outbox_cursor"
-        " WHERE dest = ?2 AND lane = " CARRIER " % 4))",
+    return POSTBAG__FIND(&ctx->store.db, NULL, "SELECT 1" AWAITED,
         SQL_TEXT(all.text), SQL_TEXT(ctx->store.options.dest),
         SQL_INT(broker != NULL));
+}
+
+void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
+{
+    const struct key all = key_of(ctx, broker, NULL);
+    struct stmt row;
+    int found = POSTBAG__SELECT(&ctx->store.db, &row,
+        "SELECT value, substr(key, length(?1) + 1)" AWAITED, SQL_TEXT(all.text),
+        SQL_TEXT(ctx->store.options.dest), SQL_INT(broker != NULL));
+
+    for (; found == 1; found = postbag__row(&row))
+        if (parse(postbag__col_string(&row, 0)).replaced[0] == 0)
+            replay_rule_out(&peer_of(ctx, broker)->replay,
+                strtoull(postbag__col_string(&row, 1), NULL, 16));
+    postbag__finalize(&row);
 }
 
 /* ---- noting ---- */

@@ -23,6 +23,8 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts);
 /* 1 if a value that this broker would replay is about to be replaced by ours. */
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
+/* After a new session's request: a topic that awaits its first value has none. */
+void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
 /* In the transaction, directly after its row was stored.  For the way in, call
  * the next function too, once all sections have compared. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);

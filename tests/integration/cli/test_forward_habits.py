@@ -122,6 +122,31 @@ class NoReplay(Case):
     def test_an_answer_to_a_raw_backlog_is_new(self):
         self.assert_answer_crosses("123", postbag="envelope = raw")
 
+    def confirm(self, waiting, later=()):
+        """Values wait for the first local session, and a device repeats 18."""
+        self.begin()
+        near = self.link(self.local)
+        near.down()
+        relay = self.launch(*RULES, local=near.uri())
+        self.wait_log(relay, " at the remote broker")
+        for value in waiting:
+            self.cloud.send("gw/heat", value, retain=1)
+        wait_for(lambda: self.waiting() == len(waiting), "the values wait")
+        near.up()
+        self.site.until("18")
+        for value in later:
+            self.cloud.send("gw/heat", value, retain=1)
+            self.site.until(value)
+        self.site.send("heat", "18", retain=1)
+        self.settle()
+        return [one[1] for one in self.cloud.take_news()]
+
+    def test_a_local_confirmation_of_a_value_that_waited_is_new(self):
+        self.assertEqual(self.confirm(["17", "18"]), ["18"])
+
+    def test_also_after_the_next_value(self):
+        self.assertEqual(self.confirm(["18"], later=["19"]), ["18"])
+
     def begin_with_values(self):
         self.begin()
         far = self.habits(self.upstream, replays_nothing=True)
