@@ -92,23 +92,30 @@ static int64_t allowance(const struct disk_space *space)
 }
 
 /* Each renewal is a write, so it waits until half is used, or until a large
- * message would be refused.  Returns 1, 0 or an error. */
+ * message would be refused.  Large rows use up the bound for small ones first,
+ * and a refused batch of those would never cause a renewal.
+ * Returns 1, 0 or an error. */
 static int needs_renewal(struct sql_guard *g)
 {
     const struct disk_space *space = g->space;
     int64_t wanted = allowance(space);
     int64_t left;
-    int err = g->left.handle != NULL ? POSTBAG_OK
-                                     : postbag__prepare(space->db, &g->left,
-                                           SQL_WITH(parts, "{left}"));
+    int64_t small;
+    int err = POSTBAG_OK;
 
+    if (g->left.handle == NULL)
+        err = postbag__prepare(space->db, &g->left,
+            SQL_WITH(parts, "SELECT ({left}), value - small FROM {pages}"
+                            " LEFT JOIN outbox_meta ON key = 'room_small'"));
     if (err == POSTBAG_OK)
         err = postbag__only_row(&g->left);
     if (err != POSTBAG_OK)
         return err;
     left = postbag__col_i64(&g->left, 0);
+    small = postbag__col_i64(&g->left, 1);
     postbag__reset(&g->left);
-    if (left > wanted + SLACK_BYTES)
+    if (left > wanted + SLACK_BYTES ||
+        small < lesser(wanted / 4, wanted - SLACK_BYTES))
         return 1;
     return left < wanted - SLACK_BYTES &&
            (left < wanted / 2 || left < space->room.max_payload);

@@ -144,6 +144,21 @@ static void test_clean_stop_lifts_the_allowance(void **state)
         "INSERT INTO outbox(topic, payload) SELECT topic, payload FROM outbox");
 }
 
+static void test_large_rows_leave_an_allowance_for_small_ones(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = start_on_disk(b, 4 * MIB);
+
+    for (int i = 0; i < 30; i++) {
+        relay_run_ms(r, 100);
+        sql_run(b->w.t.app,
+            "BEGIN; WITH RECURSIVE n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n"
+            " WHERE i < 600) INSERT INTO outbox(topic, payload)"
+            " SELECT 't', 'x' FROM n; ROLLBACK;"
+            "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(50000))");
+    }
+}
+
 /* ---- room comes back ---- */
 
 /* One message in its own transaction, then 100 ms of the relay. */
@@ -448,6 +463,7 @@ int main(void)
         TEST_IN(test_bursts_of_small_headers_leave_room),
         TEST_IN(test_bursts_of_large_headers_leave_room),
         TEST_IN(test_clean_stop_lifts_the_allowance),
+        TEST_IN(test_large_rows_leave_an_allowance_for_small_ones),
         TEST_IN(test_no_put_is_refused_while_the_broker_answers),
         TEST_IN(test_room_comes_back_after_outages),
         TEST_IN(test_room_comes_back_with_copy_on_write),
