@@ -119,6 +119,7 @@ class Subscriptions(Case):
         self.wait_live("sessions_lost", 1)
         broker.restart()
         self.wait_live("sessions_lost", 2)
+        rig.wait_for(lambda: "inbound" not in self.findings(), "the SUBACK")
         self.assertEqual(self.findings(), {"sessions_lost": "WARNING"})
 
     def test_qos0_commands_wait_for_a_busy_database(self):
