@@ -341,6 +341,19 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 
 /* ---- noting ---- */
 
+/* A replay that is under way shows the values from the time of its request. */
+static int fate_for_replay(
+    struct bridge_context *ctx, struct route *broker, int64_t carrier)
+{
+    const struct replay *replay = &peer_of(ctx, broker)->replay;
+
+    if (replay->asked_us == 0 || replay_end_us(replay) <= host_us(&ctx->host))
+        return fate_of(&ctx->store, carrier, NULL);
+    return broker != NULL
+               ? UNDER_WAY
+               : fate_of(&ctx->store, carrier, ctx->remote.delivered);
+}
+
 static int note_sent(
     struct bridge_context *ctx, const struct crossing *c, int64_t carrier)
 {
@@ -351,7 +364,7 @@ static int note_sent(
     int fate = r.exists ? load(ctx, broker, c->topic[to], &old) : POSTBAG_OK;
 
     if (fate == POSTBAG_OK && goes_to(broker, old.carrier))
-        fate = fate_of(&ctx->store, old.carrier, NULL);
+        fate = fate_for_replay(ctx, broker, old.carrier);
     if (r.exists && !old.exists)
         replay_rule_out(
             &peer_of(ctx, broker)->replay, hash_text(HASH_START, c->topic[to]));

@@ -384,6 +384,8 @@ static void test_episodes(void **state)
     assert_true(w != MAP_FAILED);
     for (unsigned i = 0; i < count; i++)
         failed += !passes(first + i);
+    /* several values of ours arrive before the replay of an earlier one */
+    failed += !is_traced && !passes(552);
     assert_int_equal(failed, 0);
 }
 
