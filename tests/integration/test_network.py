@@ -62,7 +62,7 @@ class Road:
             "ack_timeout_ms=2000", f"connect_timeout_ms={CONNECT_MS}",
             f"reconnect_cap_ms={CAP_MS}", "ack_delay_ms=50",
             # a suspect is tried once the link has lived for so long
-            "stable_ms=1000", name=name)
+            "stable_ms=1000", f"retry_cap_ms={CAP_MS}", name=name)
         self.path = case.db_path
         self.own = case.database()
         self.committed = []
