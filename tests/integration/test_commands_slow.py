@@ -21,7 +21,7 @@ class Slow(rig.Case):
             f"slow_ms={SLOW_S * 1000}", f"keepalive_s={KEEPALIVE_S}",
             "work=100000", "gap_us=20000",
             "inbox_accept_ms=1000")  # a loaded machine is not the matter here
-        self.link.wait_err("Sending SUBACK to gateway-in\n")
+        self.firmware.wait_err("inbound link: subscribed")
         self.own = self.database()
 
     def send(self, name, topic):
