@@ -75,7 +75,8 @@ int postbag__receipt_options_write(struct db *db, const char *dest,
         "INSERT INTO outbox_meta SELECT 'receipts/' || ?1, json_object("
         " 'receipt_topic', ?2, 'receipt_topics', ?3, 'raw_topics', ?4,"
         " 'source', ?5, 'profile', ?6, 'mqtt_version', ?7, 'receipt_s', ?8,"
-        " 'receipt_window', ?9, 'epoch', iif(?10, epoch, NULL))"
+        " 'receipt_window', ?9, 'epoch', iif(?10, epoch, NULL),"
+        " 'has_sources', 1)"
         " FROM outbox_dest WHERE name = ?1 ON CONFLICT DO UPDATE"
         " SET value = excluded.value WHERE value IS NOT excluded.value",
         SQL_TEXT(dest), SQL_TEXT(o->topic), SQL_TEXT(o->rules.receipt_topics),

@@ -6,18 +6,18 @@
 #include <string.h>
 
 #include "db/query.h"
+#include "outbox/receipt_store.h"
 #include "schema/sql_parts.h"
 
-/* The list, the highest seq that may have been sent, and the end of the log.
- * Release 0.3.0 stored its source only with receipts.  After a crash (?2),
- * sent_hi may be too low, because it is not synced. */
+/* The list, the highest seq that may have been sent, the end of the log, and
+ * the source of release 0.3.0 if that ran last with receipts (?3).  After a
+ * crash (?2), sent_hi may be too low, because it is not synced. */
 static const char read_sql[] =
-    "SELECT ifnull((SELECT value FROM outbox_meta WHERE key = 'sources/' || "
-    "?1),"
-    " (SELECT '0 ' || json_extract(value, '$.source') || char(0)"
-    " FROM outbox_meta WHERE key = 'receipts/' || ?1 AND json_valid(value))),"
+    "SELECT (SELECT value FROM outbox_meta WHERE key = 'sources/' || ?1),"
     " iif(?2 AND max(sent_hi), {put}, max(sent_hi)), {put},"
-    " 'sources/' || ?1 IN (SELECT key FROM outbox_meta)"
+    " (SELECT json_extract(value, '$.source') FROM outbox_meta"
+    " WHERE ?3 AND key = 'receipts/' || ?1 AND json_valid(value)"
+    " AND json_extract(value, '$.has_sources') IS NULL)"
     " FROM outbox_cursor WHERE dest = ?1";
 
 static const char *parse(const char *entry, int64_t *seq_out)
@@ -46,24 +46,32 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
     const char *old = postbag__col_bytes(row, 0, &len);
     int64_t sent = postbag__col_i64(row, 1);
     int64_t put = postbag__col_i64(row, 2);
-    int64_t upto = 0;
+    const char *unlisted = postbag__col_string(row, 3);
+    const char *last = source;
+    int64_t since = 0;
 
-    if (old == NULL || len == 0 || old[len - 1] != '\0')
-        return append(out, 0, source);
-    if (strcmp(parse(old, &upto), source) != 0 && upto < sent)
-        upto = sent;
+    if (old != NULL && len > 0 && old[len - 1] == '\0')
+        last = parse(old, &since);
+    else
+        len = 0;
+    /* 0.3.0 ignores the list, and has resent the newest entry's rows too */
+    if (unlisted[0] != '\0')
+        last = unlisted;
+    int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
+
     if (upto > put)
         upto = put;
     (void)append(out, upto, source);
+    if (since < upto)
+        (void)append(out, since, last);
     for (size_t at = 0; at < len; at += strlen(old + at) + 1) {
         int64_t seq;
         const char *earlier = parse(old + at, &seq);
 
-        if (seq < upto && !append(out, seq, earlier))
+        if (at > 0 && seq < upto && !append(out, seq, earlier))
             break;
     }
-    return !postbag__col_i64(row, 3) || out->len != len ||
-           memcmp(out->list, old, len) != 0;
+    return len == 0 || out->len != len || memcmp(out->list, old, len) != 0;
 }
 
 static int store(const struct sources *s, struct lease *lease)
@@ -77,10 +85,15 @@ int postbag__sources_load(
     struct sources *out, struct lease *lease, const char *source)
 {
     struct stmt s;
-    int result = POSTBAG__SELECT(lease->db, &s, SQL_WITH(NULL, read_sql),
-        SQL_TEXT(lease->dest), SQL_INT(lease->follows_crash));
+    int has_receipts = postbag__receipt_is_used(lease->db, lease->dest);
 
     out->len = 0;
+    if (has_receipts < 0)
+        return has_receipts;
+    int result = POSTBAG__SELECT(lease->db, &s, SQL_WITH(NULL, read_sql),
+        SQL_TEXT(lease->dest), SQL_INT(lease->follows_crash),
+        SQL_INT(has_receipts));
+
     if (result == 1)
         result = compose(out, &s, source);
     postbag__finalize(&s);

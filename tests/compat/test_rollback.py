@@ -377,6 +377,20 @@ class SourceAndPadding(Case):
             "SELECT value FROM outbox_meta WHERE key = 'sources/main'"),
             b"1 /new\x000 /gw\x00")
 
+    def test_the_old_configuration_has_another_source(self):
+        self.begin()
+        for command, source in ((rig.COMMAND, "/new"), (self.old, "/gw")):
+            self.options = {**RECEIPTS, "source": source}
+            self.put()
+            relay = self.start(command)
+            self.db.wait_settled()
+            self.assertEqual(relay.end(), 0, relay.err())
+        self.start_consumer(self.mosquitto)
+        self.take_over(rig.COMMAND, self.put)
+        self.assertEqual(self.db.value(
+            "SELECT value FROM outbox_meta WHERE key = 'sources/main'"),
+            b"0 /gw\x00")
+
 
 class Receipts020(Receipts):
     version = "0.2.0"

@@ -264,6 +264,48 @@ static void test_a_message_that_never_left_gets_the_new_source(void **state)
     assert_string_equal(sources_on_wire(), "a1/B b1/B");
 }
 
+/* Leaves outbox_meta as release 0.3.0 would, which knows no list of sources. */
+static void send_after_rollback(
+    struct bench *b, const char *source, const char *topic)
+{
+    sql_run(b->w.t.app, "CREATE TEMP TABLE saved AS SELECT * FROM outbox_meta"
+                        " WHERE key = 'sources/main'");
+    send_as(b, source, topic);
+    sql_run(b->w.t.app,
+        "REPLACE INTO outbox_meta SELECT * FROM saved; DROP TABLE saved;"
+        "UPDATE outbox_meta SET value = json_remove(value, '$.has_sources')"
+        " WHERE key = 'receipts/main'");
+}
+
+static void test_a_message_of_an_older_release_keeps_its_source(void **state)
+{
+    struct bench *b = *state;
+
+    send_as(b, "/new", "a");
+    consumer.is_away = 1;
+    send_after_rollback(b, "/old", "b");
+    consumer.is_away = 0;
+    send_as(b, "/new", "c");
+    consumer.is_away = 1;
+    send_after_rollback(b, "/old", "d");
+    consumer.is_away = 0;
+    send_as(b, "/old", "e");
+    assert_string_equal(
+        sources_on_wire(), "a1/new b1/old c1/new d1/old e1/old");
+    assert_int_equal(status(&b->r).unconfirmed, 0);
+}
+
+/* Release 0.2.0 switches receipts off, but leaves the options of 0.3.0. */
+static void test_unused_receipt_options_name_no_source(void **state)
+{
+    struct bench *b = *state;
+
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox_meta"
+        " VALUES ('receipts/main', json_object('source', '/old'))");
+    test_a_message_in_flight_keeps_its_source(state);
+}
+
 static void test_the_record_of_sources_is_bounded(void **state)
 {
     struct bench *b = *state;
@@ -299,6 +341,8 @@ int main(void)
         TEST_IN(test_unconfirmed_messages_keep_their_source),
         TEST_IN(test_a_message_in_flight_keeps_its_source),
         TEST_IN(test_a_message_that_never_left_gets_the_new_source),
+        TEST_IN(test_a_message_of_an_older_release_keeps_its_source),
+        TEST_IN(test_unused_receipt_options_name_no_source),
         TEST_IN(test_the_record_of_sources_is_bounded),
     };
 
