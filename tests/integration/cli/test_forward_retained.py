@@ -434,6 +434,10 @@ class Retained(TwoWayCase):
         self.hold("set/l")
         self.cloud.send("gw/set/l", "3", retain=1)
         self.site.until("3")
+        # An attempt that is already in flight still has RETAIN.
+        attempts = "SELECT attempts FROM outbox_held"
+        before = self.sql(attempts)
+        wait_for(lambda: self.sql(attempts) != before, "its refusal")
         self.far.refusals = {}
         self.cloud.until("2")
         self.assertEqual(self.retained(self.upstream)["gw/set/l"], "3")
