@@ -73,7 +73,8 @@ class Overtaking(Lanes):
     def test_flood_of_urgent_messages_leaves_bulk_its_share(self):
         self.prepare(("bulk", 600, 0), ("urgent", 4000, 2))
         count = SHARE * 400
-        rig.wait_for(lambda: len(self.sent()) > WINDOW + count, "the flood")
+        rig.wait_long(lambda: len(self.sent()) > WINDOW + count, "the flood",
+                      lambda: len(self.sent()), interval=.1)
         # the first window may have left before the flood was there
         topics = [topic for topic, _ in self.sent()][WINDOW:WINDOW + count]
         self.assertAlmostEqual(topics.count("bulk"), count / SHARE, delta=2)
