@@ -186,8 +186,9 @@ static int add_header(struct envelope *e, const char *name, const char *value)
         return set_correlation(e, value);
     if (e->is_forwarded) { /* "N:name", so that any name may occur twice */
         name = strchr(name, ':');
-        if (name++ == NULL)
+        if (name == NULL)
             return POSTBAG_OK;
+        name++;
     }
     if (strcmp(name, "time") == 0)
         e->has_time = 1;
