@@ -629,7 +629,7 @@ void postbag__engine_shut(struct engine *e)
         postbag__witness_step(
             &e->witness, now_us, postbag__sender_status(&e->sender).newest, 1);
     handle_error(e, now_us, "save the cursor at shutdown", err);
-    handle_error(e, now_us, "remove the free-space guard at shutdown",
+    handle_error(e, now_us, "update the free-space guard at shutdown",
         postbag__housekeeper_shut(&e->housekeeper));
     postbag__set_lock_wait(&e->db, 0);
 }

@@ -73,14 +73,12 @@ static int move_share_to_spare(struct housekeeper *h)
 int postbag__housekeeper_shut(struct housekeeper *h)
 {
     const struct room *r = &h->space.room;
-    int err;
 
     postbag__inbox_retention_end(&h->inbox);
-    err = postbag__sql_guard_remove(&h->guard);
-    if (err == POSTBAG_OK && h->spare.has_no_share && r->spare_bytes > 0 &&
+    if (h->spare.has_no_share && r->spare_bytes > 0 &&
         r->ahead_bytes > 2 * SPARE_AHEAD_BYTES(r))
         (void)move_share_to_spare(h);
-    return err;
+    return postbag__sql_guard_stop(&h->guard);
 }
 
 void postbag__housekeeper_close(struct housekeeper *h)

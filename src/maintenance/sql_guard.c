@@ -5,6 +5,7 @@
 #include "base/lesser.h"
 #include "db/query.h"
 #include "db/write_turn.h"
+#include "outbox/spare.h"
 #include "schema/fragments.h"
 #include "schema/sql_parts.h"
 
@@ -121,7 +122,8 @@ static int needs_renewal(struct sql_guard *g)
            (left < wanted / 2 || left < space->room.max_payload);
 }
 
-static int write_state(struct sql_guard *g, enum guard_state state)
+static int write_state(
+    struct sql_guard *g, enum guard_state state, int64_t allowed_bytes)
 {
     struct db *db = g->space->db;
     int err = POSTBAG_OK;
@@ -140,7 +142,7 @@ static int write_state(struct sql_guard *g, enum guard_state state)
             "REPLACE INTO outbox_meta SELECT column1,"
             " ?1 + iif(column1 = 'room_small', small, large)"
             " FROM {pages}, (VALUES ('room_small'), ('room_large'))"),
-        SQL_INT(allowance(g->space)));
+        SQL_INT(allowed_bytes));
 }
 
 /* The allowance is right only if it is measured under the write lock. */
@@ -163,25 +165,35 @@ int postbag__sql_guard_step(
         err = postbag__disk_space_measure_now(space, now_us);
     state = wanted_state(g);
     if (err == POSTBAG_OK)
-        err = write_state(g, state);
+        err = write_state(g, state, allowance(space));
     err = postbag__turn_end(space->db, space->shared, err);
     if (err == POSTBAG_OK)
         g->state = state;
     return err;
 }
 
-int postbag__sql_guard_remove(struct sql_guard *g)
+int postbag__sql_guard_stop(struct sql_guard *g)
 {
     struct disk_space *space = g->space;
+    struct room *r = &space->room;
+    enum guard_state state = GUARD_OFF;
     int err;
 
     if (g->state <= GUARD_OFF)
         return POSTBAG_OK;
     err = postbag__turn_begin(space->db, space->shared, DB_NORMAL, 0);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__room_measure(r);
+    if (postbag__room_is_short(r) && r->spare_bytes > 0 &&
+        !postbag__spare_covers_wal(r))
+        state = GUARD_METERED;
     if (err == POSTBAG_OK)
-        err = postbag__turn_end(
-            space->db, space->shared, write_state(g, GUARD_OFF));
+        err = write_state(g, state,
+            r->spare_bytes + r->free_page_bytes + lesser(r->ahead_bytes, 0) -
+                SLACK_BYTES);
+    err = postbag__turn_end(space->db, space->shared, err);
     if (err == POSTBAG_OK)
-        g->state = GUARD_OFF;
+        g->state = state;
     return err;
 }

@@ -35,7 +35,9 @@ POSTBAG_CHECK int postbag__sql_guard_step(
     struct sql_guard *g, int64_t now_us, int has_changed);
 /* The database was restored, perhaps with the trigger. */
 void postbag__sql_guard_forget(struct sql_guard *g);
-/* At a clean stop, since nobody would see the space come back. */
-POSTBAG_CHECK int postbag__sql_guard_remove(struct sql_guard *g);
+/* A clean stop removes the trigger, since nobody would see the space come back.
+ * But if the spare file is too small for a full WAL, the trigger stays and admits
+ * what that file covers. */
+POSTBAG_CHECK int postbag__sql_guard_stop(struct sql_guard *g);
 
 #endif

@@ -122,6 +122,14 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
+/* Another program's checkpoint gives the space ahead to the WAL. */
+int postbag__spare_covers_wal(const struct room *r)
+{
+    return r->spare_bytes >=
+           lesser(
+               r->disk_free_bytes + r->wal_bytes + r->ahead_bytes, SHARE_BYTES);
+}
+
 int postbag__spare_adjust(
     struct db *db, const struct postbag_port *port, int gives_all)
 {

@@ -12,6 +12,18 @@ static void start_on(int mib)
     start_relay();
 }
 
+static void stop_cleanly(void)
+{
+    assert_ok(postbag_stop(dev.engine, 0));
+    stop_relay();
+}
+
+static int64_t has_guard(void)
+{
+    return query(
+        "SELECT count(*) FROM sqlite_schema WHERE name = 'outbox_limit_room'");
+}
+
 static int repeat(const char *sql)
 {
     return sql_repeat(dev.t.app, INT32_MAX, sql);
@@ -357,6 +369,41 @@ static void test_wal_of_default_length_recovers(void **state)
     assert_full_wal_recovers(24, 1000, BULK_SQL(60000));
 }
 
+/* The WAL can take more than the spare file could give to the checkpoint. */
+static void test_stop_on_a_nearly_full_disk_recovers(void **state)
+{
+    static const struct {
+        int mib, backlog_kib;
+    } cases[] = {{3, 0}, {3, 900}, {3, 1500}, {8, 5500}};
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        if (i > 0)
+            remove_device(state);
+        start_on(cases[i].mib);
+        go_offline();
+        for (int kib = 0; kib < cases[i].backlog_kib; kib += 50) {
+            assert_ok(put_bulk((size_t)50 * KIB));
+            run_ms(100);
+        }
+        stop_cleanly();
+        /* this gives the file's space ahead to the WAL */
+        sql_run(dev.t.app, "INSERT INTO own VALUES (1); PRAGMA wal_checkpoint");
+        assert_true(repeat(BULK_SQL(60000)) >= 2);
+        start_relay();
+        assert_recovers();
+        assert_int_equal(lost("*"), 0);
+    }
+}
+
+static void test_stop_with_enough_spare_leaves_no_trigger(void **state)
+{
+    (void)state;
+    start_on(16);
+    assert_true(has_guard());
+    stop_cleanly();
+    assert_false(has_guard());
+}
+
 static void test_put_without_a_relay_can_use_the_disk(void **state)
 {
     (void)state;
@@ -426,6 +473,8 @@ int main(int argc, char **argv)
         TEST_DEVICE(test_wal_of_small_puts_recovers),
         TEST_DEVICE(test_wal_of_large_puts_recovers),
         TEST_DEVICE(test_wal_of_default_length_recovers),
+        TEST_DEVICE(test_stop_on_a_nearly_full_disk_recovers),
+        TEST_DEVICE(test_stop_with_enough_spare_leaves_no_trigger),
         TEST_DEVICE(test_put_without_a_relay_can_use_the_disk),
         TEST_DEVICE(test_own_table_can_be_emptied_again),
         TEST_DEVICE(test_purge_ends_the_last_jam),

@@ -139,6 +139,7 @@ static void test_clean_stop_lifts_the_allowance(void **state)
     disk.path = NULL;
     assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
     assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
+    b->w.sim.room.free_bytes = 32 * MIB; /* which the relay has not yet seen */
     relay_close(&b->r);
     sql_run(b->w.t.app,
         "INSERT INTO outbox(topic, payload) SELECT topic, payload FROM outbox");
