@@ -111,10 +111,21 @@ class SmallDisk(Case):
         for _ in range(5):
             rig.wait_for(lambda: self.put(20000), "a put is accepted")
 
-    def test_metered_guard_of_a_killed_relay(self):
+    def start_guarding(self):
         relay = self.start(rig.COMMAND, rig.nowhere())
         rig.wait_for(lambda: "room_small" in self.guard(), "the guard")
-        relay.kill()
+        return relay
+
+    def test_metered_guard_of_a_killed_relay(self):
+        self.start_guarding().kill()
+        self.fill_and_roll_back()
+
+    def test_metered_guard_of_a_stopped_relay(self):
+        relay = self.start_guarding()
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.fill_and_roll_back()
+
+    def fill_and_roll_back(self):
         # Without a relay, nothing renews the allowance.
         self.assertFalse(all(self.put(20000)
                              for _ in range(DISK_BYTES // 20000)))
