@@ -6,7 +6,6 @@ before it is on disk.
 The firmware dies at points of its own choice (see trouble.h) or of ours.  What
 kills while it is at a point kills before it has passed it."""
 import collections
-import subprocess
 import time
 
 import ackproxy
@@ -20,7 +19,7 @@ HANDLING = ("handle.begun", "handler", "handle.marked", "handle.sync",
 ACCEPTING = ("accept.stored", "accept.sync", "accept.committed")
 
 
-class Cloud:
+class Cloud(rig.CommandSender):
     """Sends commands, each one to COPIES times; the copies come anywhere."""
 
     def __init__(self, case):
@@ -29,29 +28,16 @@ class Cloud:
         case.random.shuffle(names)
         self.copies = collections.Counter(names)
         self.waiting = names
-        self.process = case.keep(rig.Process(
-            case.folder, "cloud",
-            case.link.client("mosquitto_pub", "-t", "gw/cmd", "-l"),
-            stdin=subprocess.PIPE, text=True))
-        case.addCleanup(self.process.popen.stdin.close)
+        super().__init__(case.folder, case.link.client("mosquitto_pub"))
+        case.keep(self)
 
     def send(self, count):
         now, self.waiting = self.waiting[:count], self.waiting[count:]
-        self.process.popen.stdin.write("".join(
-            f'{{"id":"{name}","source":"cloud"}}\n' for name in now))
-        self.process.popen.stdin.flush()
+        self.send_ids(now)
 
     def finish(self):
         self.send(len(self.waiting))
-        self.process.popen.stdin.close()
-        if self.process.popen.wait(rig.WAIT_S) != 0:
-            raise AssertionError(self.process.err())
-
-
-class Mosquitto(rig.Broker):
-    def client(self, program, *words):
-        return [program, "-h", "127.0.0.1", "-p", str(self.port), "-q", "1",
-                *words]
+        super().finish()
 
 
 class Commands(rig.Case):
@@ -63,8 +49,8 @@ class Commands(rig.Case):
     POINTS = (*ACCEPTING, *HANDLING)
 
     def start_broker(self):
-        return self.keep(Mosquitto(self.folder,
-                                   lines=["max_inflight_messages 20"]))
+        return self.keep(rig.Broker(self.folder,
+                                    lines=["max_inflight_messages 20"]))
 
     def setUp(self):
         super().setUp()

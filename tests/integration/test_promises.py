@@ -127,19 +127,14 @@ class Duplicates(Promises):
 
     def send(self, link):
         """Each on a connection of its own, each twice in a row."""
-        lines = "".join(f'{{"id":"c{n}","source":"cloud"}}\n' * 2
-                        for n in range(self.COMMANDS))
-        senders = [self.keep(rig.Process(
-            self.folder, f"sender{n}",
-            ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(link.port), "-q",
-             "1", "-t", "gw/cmd", "-l"], stdin=subprocess.PIPE, text=True))
+        ids = [f"c{n}" for n in range(self.COMMANDS) for _ in range(2)]
+        senders = [self.keep(rig.CommandSender(
+            self.folder, link.client("mosquitto_pub"), f"sender{n}"))
             for n in range(self.SENDERS)]
         for sender in senders:
-            sender.popen.stdin.write(lines)
+            sender.send_ids(ids)
         for sender in senders:
-            sender.popen.stdin.close()
-        for sender in senders:
-            self.assertEqual(sender.popen.wait(rig.WAIT_S), 0)
+            sender.finish()
 
     def check(self, takes):
         link = self.broker()

@@ -258,6 +258,11 @@ class Broker(Process):
         if not self._accepts():
             raise AssertionError(f"no mosquitto: {self.err()[-2000:]}")
 
+    def client(self, program, *words):
+        """The command line of mosquitto_pub or mosquitto_sub, with QoS 1."""
+        return [program, "-h", "127.0.0.1", "-p", str(self.port), "-q", "1",
+                *words]
+
     def uri(self, scheme="tcp", host="127.0.0.1"):
         return f"{scheme}://{host}:{self.port}"
 
@@ -332,6 +337,28 @@ class Message:
     def seq(self):
         """Its number in the log."""
         return int(self.property("sequence").split("-")[-1])
+
+
+class CommandSender(Process):
+    """Publishes commands on gw/cmd.  `client` starts a mosquitto_pub."""
+
+    def __init__(self, folder, client, name="cloud"):
+        super().__init__(folder, name, [*client, "-t", "gw/cmd", "-l"],
+                         stdin=subprocess.PIPE, text=True)
+
+    def send_ids(self, ids):
+        self.popen.stdin.write("".join(
+            f'{{"id":"{id_}","source":"cloud"}}\n' for id_ in ids))
+        self.popen.stdin.flush()
+
+    def finish(self):
+        self.popen.stdin.close()
+        if self.popen.wait(WAIT_S) != 0:
+            raise AssertionError(self.err())
+
+    def clean_up(self):
+        super().clean_up()
+        self.popen.stdin.close()
 
 
 class Subscriber(Process):

@@ -2,7 +2,6 @@
 """kill -9 the firmware at random points while messages leave and commands
 come in; then compare what its database, the broker's subscriber and the
 effects of the commands say."""
-import subprocess
 import time
 
 import rig
@@ -11,34 +10,24 @@ KILLS = 200 if rig.FULL else 30
 LONGEST_LIFE_S = 0.4
 
 
-class Commands:
+class Commands(rig.CommandSender):
     """A cloud that sends commands, some of them twice, under its own ids."""
 
     def __init__(self, case, broker):
+        super().__init__(case.folder, broker.client(
+            "mosquitto_pub", "-V", "mqttv5", "-D", "publish",
+            "response-topic", "gw/reply"))
+        case.keep(self)
         self.random = case.random
         self.sent = 0
         self.twice = 0
-        self.process = case.keep(rig.Process(
-            case.folder, "cloud",
-            ["mosquitto_pub", "-V", "mqttv5", "-h", "127.0.0.1", "-p",
-             str(broker.port), "-q", "1", "-t", "gw/cmd", "-l", "-D",
-             "publish", "response-topic", "gw/reply"],
-            stdin=subprocess.PIPE, text=True))
-        case.addCleanup(self.process.popen.stdin.close)
 
     def send(self, count):
         for _ in range(count):
             self.sent += 1
-            line = f'{{"id":"c{self.sent}","source":"cloud"}}\n'
             again = self.random.random() < 0.2
             self.twice += again
-            self.process.popen.stdin.write(line * (2 if again else 1))
-        self.process.popen.stdin.flush()
-
-    def finish(self):
-        self.process.popen.stdin.close()
-        if self.process.popen.wait(rig.WAIT_S) != 0:
-            raise AssertionError(self.process.err())
+            self.send_ids([f"c{self.sent}"] * (2 if again else 1))
 
 
 class Kill(rig.Case):
