@@ -177,6 +177,7 @@ int postbag__sql_guard_stop(struct sql_guard *g)
     struct disk_space *space = g->space;
     struct room *r = &space->room;
     enum guard_state state = GUARD_OFF;
+    int64_t growth;
     int err;
 
     if (g->state <= GUARD_OFF)
@@ -185,12 +186,12 @@ int postbag__sql_guard_stop(struct sql_guard *g)
     if (err != POSTBAG_OK)
         return err;
     err = postbag__room_measure(r);
-    if (postbag__room_is_short(r) && r->spare_bytes > 0 &&
-        !postbag__spare_covers_wal(r))
+    growth = postbag__spare_growth_limit(r);
+    if (postbag__room_is_short(r) && growth > 0)
         state = GUARD_METERED;
     if (err == POSTBAG_OK)
         err = write_state(g, state,
-            r->spare_bytes + r->free_page_bytes + lesser(r->ahead_bytes, 0) -
+            growth + r->free_page_bytes + lesser(r->ahead_bytes, 0) -
                 SLACK_BYTES);
     err = postbag__turn_end(space->db, space->shared, err);
     if (err == POSTBAG_OK)

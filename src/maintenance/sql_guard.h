@@ -37,7 +37,7 @@ POSTBAG_CHECK int postbag__sql_guard_step(
 void postbag__sql_guard_forget(struct sql_guard *g);
 /* A clean stop removes the trigger, since nobody would see the space come back.
  * But if the spare file is too small for a full WAL, the trigger stays and admits
- * what that file covers. */
+ * what a checkpoint can still store. */
 POSTBAG_CHECK int postbag__sql_guard_stop(struct sql_guard *g);
 
 #endif

@@ -123,11 +123,12 @@ int postbag__spare_step(struct spare *s, const struct room *r,
 }
 
 /* Another program's checkpoint gives the space ahead to the WAL. */
-int postbag__spare_covers_wal(const struct room *r)
+int64_t postbag__spare_growth_limit(const struct room *r)
 {
-    return r->spare_bytes >=
-           lesser(
-               r->disk_free_bytes + r->wal_bytes + r->ahead_bytes, SHARE_BYTES);
+    int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;
+    int64_t wal = lesser(open, SHARE_BYTES);
+
+    return r->spare_bytes < wal ? r->spare_bytes + open - wal : 0;
 }
 
 int postbag__spare_adjust(

@@ -30,8 +30,9 @@ struct spare {
 /* Follows a measurement.  Returns 1 if the size has changed, 0 or an error. */
 POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
     struct shared *shared, int64_t now_us);
-/* Can a checkpoint finish, whatever a WAL of SQLite's default length holds? */
-int postbag__spare_covers_wal(const struct room *r);
+/* How far the file may grow so that a checkpoint can finish beside a WAL of
+ * SQLite's default length.  0 if no limit is needed, or none would help. */
+int64_t postbag__spare_growth_limit(const struct room *r);
 /* One such step without a housekeeper, outside a transaction. */
 POSTBAG_CHECK int postbag__spare_adjust(
     struct db *db, const struct postbag_port *port, int gives_all);

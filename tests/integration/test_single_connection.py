@@ -41,6 +41,8 @@ class Case(rig.Case):
         words = (f"max_payload={2 * size}", "reconnect_cap_ms=300000", *words)
         self.start(*words)
         self.assertEqual(self.firmware.end(), 0)
+        # As after a stop of 0.3.0: the allowance is less than this backlog.
+        self.own.run("DROP TRIGGER IF EXISTS outbox_limit_room")
         # the WAL will have room for the command, but not the database file
         for first in range(1, messages, 600):
             self.own.put_many(first, 600, 1000)

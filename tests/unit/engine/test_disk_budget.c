@@ -395,6 +395,20 @@ static void test_stop_on_a_nearly_full_disk_recovers(void **state)
     }
 }
 
+/* A large max_payload keeps the spare file small, although space is free. */
+static void test_stop_admits_what_the_wal_leaves(void **state)
+{
+    (void)state;
+    make_device(14, 0);
+    dev.options.max_payload = 2 * MIB;
+    start_relay();
+    stop_cleanly();
+    assert_true(repeat(BULK_SQL(60000)) * 60000 > 7 * MIB);
+    start_relay();
+    assert_recovers();
+    assert_int_equal(lost("*"), 0);
+}
+
 static void test_stop_with_enough_spare_leaves_no_trigger(void **state)
 {
     (void)state;
@@ -474,6 +488,7 @@ int main(int argc, char **argv)
         TEST_DEVICE(test_wal_of_large_puts_recovers),
         TEST_DEVICE(test_wal_of_default_length_recovers),
         TEST_DEVICE(test_stop_on_a_nearly_full_disk_recovers),
+        TEST_DEVICE(test_stop_admits_what_the_wal_leaves),
         TEST_DEVICE(test_stop_with_enough_spare_leaves_no_trigger),
         TEST_DEVICE(test_put_without_a_relay_can_use_the_disk),
         TEST_DEVICE(test_own_table_can_be_emptied_again),
