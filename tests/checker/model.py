@@ -254,7 +254,10 @@ def falsely_dead(view):
         if error.startswith("refused"):
             applies = view.had(message, "refused")
         elif error.startswith("no receipt"):
-            applies = view.had(message, "lost")
+            # A backup does not know of later receipts, and the consumer has
+            # deleted those numbers.  Refused resends then use up the attempts.
+            applies = view.had(message, "lost") or (
+                message.rewound and view.had(message, "refused"))
         else:
             applies = error.startswith("suspect") and view.trail.kills >= 5
         if not applies:

@@ -92,6 +92,8 @@ class Controls(unittest.TestCase):
         self.expect()
         self.state.held = {1: Held("dead", "no receipt")}
         self.expect("falsely_dead")
+        message.rewound = True
+        self.expect()
 
     def test_payloads(self):
         for payload, arrives in ((b'\n{"a b": 1}', b'{"a b":1}'),
