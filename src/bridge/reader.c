@@ -50,8 +50,8 @@ int reader_open(
     return intake_init(&r->intake, &setup);
 }
 
-/* A remote reconnect costs bytes, so those slow down further while they bring no
- * progress. */
+/* A remote reconnect costs bytes, so ours slow down further while they bring no
+ * progress.  Outages and reloads do not count. */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
     static const int64_t least_us[] = {[LOCAL] = 20000, [REMOTE] = 200000};
@@ -68,9 +68,8 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
             host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
                 "leaving messages at the %s broker: %s",
                 side == LOCAL ? "local" : "remote", why.text);
-        r->pause_us = lesser(
-            least_us[side] + (r->intake.has_stored ? 0 : 2 * r->pause_us),
-            most_us[side]);
+        if (r->intake.has_stored || r->pause_us == 0)
+            r->pause_us = least_us[side];
         r->room_check_us = now_us + r->pause_us;
         wake_link(s->ctx, s->broker);
     } else if (now_us >= r->room_check_us) {
@@ -78,8 +77,11 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
             r->pause_us = lesser(2 * r->pause_us, SECOND_US);
         r->room_check_us = now_us + lesser(r->pause_us, SECOND_US);
         r->has_room = intake_has_room(&r->intake);
-        if (r->has_room)
+        if (r->has_room) {
+            r->pause_us =
+                lesser(least_us[side] + 2 * r->pause_us, most_us[side]);
             wake_link(s->ctx, s->broker);
+        }
     }
     return r->room_check_us;
 }

@@ -219,6 +219,25 @@ class Sessions(Case):
         self.cross(self.cloud, "cmd", self.site)
 
     @LONG
+    def test_outages_with_a_full_inbox_do_not_delay_its_messages(self):
+        self.begin()
+        near, far = self.link(self.local), self.link(self.upstream)
+        relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
+                            postbag="inbox_max_rows = 8")
+        near.down()
+        self.cloud.burst("cmd", NUMBERS)
+        self.wait_log(relay, "leaving messages at the remote broker")
+        for count in range(2, 10):
+            far.cut()
+            wait_for(lambda n=count: self.upstream.err().count(
+                "Sending CONNACK to gw ") >= n, "a reconnect")
+            self.ok("put", self.db, "t", "-m", f"up {count}")
+            self.cloud.until(f"up {count}")
+        near.up()
+        wait_for(lambda: self.site.pump(.02)
+                 or "7" in self.site.payloads(), "the refused one", 15)
+
+    @LONG
     def test_one_that_is_lost_while_the_outbox_is_full_is_renewed(self):
         self.begin()
         self.ok("pause", self.db)
