@@ -12,7 +12,6 @@
 enum { ROUTE_NAME_MAX = 64 };
 
 struct route_options {
-    char name[ROUTE_NAME_MAX + 1];
     uint64_t digest; /* differs if anything of the section does */
     struct rules rules;
     char *state_topic[2]; /* by side; NULL: none */
@@ -20,6 +19,7 @@ struct route_options {
     int keeps_session; /* at the remote broker, even without a way in */
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce, drop_qos0;
     uint32_t mark_incoming;
+    char name[ROUTE_NAME_MAX + 1];
 };
 
 struct route {
