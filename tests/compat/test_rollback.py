@@ -118,17 +118,27 @@ class SmallDisk(Case):
 
     def test_metered_guard_of_a_killed_relay(self):
         self.start_guarding().kill()
-        self.fill_and_roll_back()
+        self.fill()
+        self.roll_back()
 
     def test_metered_guard_of_a_stopped_relay(self):
-        relay = self.start_guarding()
-        self.assertEqual(relay.end(), 0, relay.err())
-        self.fill_and_roll_back()
+        self.assertEqual(self.start_guarding().end(), 0)
+        self.assertTrue(all(self.put(20000) for _ in range(20)))
+        self.roll_back()
 
-    def fill_and_roll_back(self):
-        # Without a relay, nothing renews the allowance.
+    def test_disk_filled_after_a_stop_needs_the_spare_file(self):
+        """The release does not know that file, so it cannot free it."""
+        self.assertEqual(self.start_guarding().end(), 0)
+        self.fill()
+        os.unlink(self.db_path + "-reserved-space")
+        self.roll_back()
+
+    def fill(self):
+        """Without a relay, nothing renews the allowance."""
         self.assertFalse(all(self.put(20000)
                              for _ in range(DISK_BYTES // 20000)))
+
+    def roll_back(self):
         self.assertIn("room_small", self.guard())
         self.assertLessEqual({"room_small", "room_large"}, self.meta())
         self.start_consumer(self.mosquitto)
