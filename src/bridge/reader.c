@@ -50,8 +50,8 @@ int reader_open(
     return intake_init(&r->intake, &setup);
 }
 
-/* A remote reconnect costs bytes, so ours slow down further while they bring no
- * progress.  Outages and reloads do not count. */
+/* A remote reconnect costs bytes, so the pause grows with each one that is made
+ * for room and stores nothing.  Outages and reloads do not lengthen it. */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
     static const int64_t least_us[] = {[LOCAL] = 20000, [REMOTE] = 200000};
