@@ -41,7 +41,7 @@ class Case(rig.Case):
         words = (f"max_payload={2 * size}", "reconnect_cap_ms=300000", *words)
         self.start(*words)
         self.assertEqual(self.firmware.end(), 0)
-        # The stop's allowance is too small for this backlog; 0.3.0 leaves none.
+        # This backlog exceeds the stop's allowance; 0.3.0 leaves none.
         self.own.run("DROP TRIGGER IF EXISTS outbox_limit_room")
         # the WAL will have room for the command, but not the database file
         for first in range(1, messages, 600):
