@@ -6,4 +6,9 @@ endif()
 postbag_add_test(sim_bridge test_bridge.c postbag_bridge)
 target_sources(sim_bridge PRIVATE mock_broker.c ${support}/sim_port.c
   ${support}/tempdb.c)
-set_tests_properties(sim_bridge PROPERTIES TIMEOUT 3600)
+postbag_wrap_sql(sim_bridge)
+target_link_options(sim_bridge PRIVATE LINKER:--wrap=postbag__alloc
+  LINKER:--wrap=postbag__resize)
+add_test(NAME sim_bridge_failures COMMAND sim_bridge test_failing_*)
+postbag_label(prove sim_bridge_failures)
+set_tests_properties(sim_bridge sim_bridge_failures PROPERTIES TIMEOUT 3600)

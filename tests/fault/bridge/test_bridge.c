@@ -4,12 +4,14 @@
  * clock.  Each life of the relay is a child process, and a crash ends it.
  *
  * An episode alternates storms and calms.  A topic has one writer during a storm,
- * so its newest value is always known.  POSTBAG_TRACE=1 prints the events.
+ * so its newest value is always known.  A storm has either crashes, or statements
+ * or allocations that fail.  POSTBAG_TRACE=1 prints the events.
  */
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/error.h"
 #include "base/lesser.h"
 #include "base/mem.h"
 #include "bridge/bridge.h"
@@ -17,6 +19,7 @@
 #include "mock_broker.h"
 #include "seed.h"
 #include "sim_port.h"
+#include "sql_calls.h"
 #include "tempdb.h"
 #include "unit.h"
 
@@ -28,13 +31,16 @@ enum {
     CRASHED = 99
 };
 
+enum fault { CRASHES, STATEMENTS, ALLOCATIONS };
+
 /* What survives a crash. */
 static struct world {
     uint64_t random;
     struct sim_port sim;
     struct tempdb db;
     struct mock_broker brokers[2];
-    int event, is_stormy, is_small;
+    enum fault fault;
+    int event, is_stormy, is_small, failures;
     uint32_t reloads;
     int serial, sends, sends_to[2];
     int restored_upto; /* these may return, to a broker that has lost them */
@@ -46,7 +52,7 @@ static struct world {
 
 static struct postbag *engine;
 static struct bridge *bridge;
-static int is_traced;
+static int is_traced, is_running;
 
 #define TRACE(format, ...) \
     (void)(is_traced && fprintf(stderr, "%lld " format "\n", \
@@ -68,8 +74,44 @@ static unsigned below(unsigned limit)
 
 static void maybe_crash(void)
 {
-    if (w->is_stormy && below(40) == 0)
+    if (w->fault == CRASHES && w->is_stormy && below(40) == 0)
         _exit(CRASHED);
+}
+
+static int strikes(enum fault fault, unsigned one_in)
+{
+    if (w->fault != fault || !w->is_stormy || !is_running || below(one_in) != 0)
+        return 0;
+    w->failures++;
+    return 1;
+}
+
+static int sql_call(struct db *db, const char *sql, const void *caller)
+{
+    static const int errors[] = {
+        POSTBAG_EIO, POSTBAG_EBUSY, POSTBAG_ENOSPC, POSTBAG_ENOMEM};
+
+    (void)caller;
+    if (!strikes(STATEMENTS, 40))
+        return POSTBAG_OK;
+    int err = errors[below(COUNT(errors))];
+    TRACE("%s in %.100s", postbag_error_name(err), sql);
+    return postbag__fail(&db->fault, err, "it fails on purpose");
+}
+
+void *__real_postbag__alloc(size_t size);
+void *__wrap_postbag__alloc(size_t size);
+void *__real_postbag__resize(void *ptr, size_t size);
+void *__wrap_postbag__resize(void *ptr, size_t size);
+
+void *__wrap_postbag__alloc(size_t size)
+{
+    return strikes(ALLOCATIONS, 10) ? NULL : __real_postbag__alloc(size);
+}
+
+void *__wrap_postbag__resize(void *ptr, size_t size)
+{
+    return strikes(ALLOCATIONS, 10) ? NULL : __real_postbag__resize(ptr, size);
 }
 
 static int judge(struct mock_broker *b, const struct message *m)
@@ -156,13 +198,15 @@ static void run_ms(int64_t ms)
 {
     int64_t end_us = w->sim.mono_us + ms * 1000;
 
+    is_running = 1;
     while (w->sim.mono_us < end_us) {
-        int64_t next_us;
+        int64_t next_us = end_us;
 
         w->sim.is_woken = 0;
         int is_busy = mock_step(&w->brokers[LOCAL], 1 + below(4));
         is_busy |= mock_step(&w->brokers[REMOTE], 1 + below(4));
-        assert_ok(postbag_step(engine, &next_us));
+        int err = postbag_step(engine, &next_us);
+        require(err == POSTBAG_OK || w->failures > 0, "a step failed:", err);
         engine->is_owner = engine->engine.lease.is_owner;
         next_us = lesser(lesser(next_us, end_us), bridge_step(bridge));
         for (int side = LOCAL; side <= REMOTE; side++)
@@ -172,6 +216,7 @@ static void run_ms(int64_t ms)
                          ? 10
                          : (next_us - w->sim.mono_us) / 1000 + 1);
     }
+    is_running = 0;
 }
 
 /* ---- events ---- */
@@ -333,17 +378,19 @@ static void live(void)
     int left = (int)sql_get(engine->engine.db.handle,
         "SELECT count(*) FROM outbox_meta WHERE key GLOB 'forward-retained/*'");
     require(left == 0, "records that outlive their values:", left);
+    require(w->fault == CRASHES || w->failures > 0, "failed calls:", 0);
     bridge_stop(bridge);
     close_engine();
     bridge_free(bridge);
 }
 
-static int passes(uint64_t seed)
+static int passes(enum fault fault, uint64_t seed)
 {
     int status;
 
     memset(w, 0, sizeof(*w));
     w->random = seed * UINT64_C(0x9e3779b97f4a7c15);
+    w->fault = fault;
     w->is_small = below(4) == 0;
     sim_port_init(&w->sim);
     tempdb_make(&w->db);
@@ -370,29 +417,46 @@ static int passes(uint64_t seed)
 }
 
 /* Any 25 seeds in a row have each pair of habits. */
-static void test_episodes(void **state)
+static void run_episodes(enum fault fault, unsigned few, unsigned many)
 {
     uint64_t first = test_seed();
-    unsigned count = is_traced                         ? 1
-                     : getenv("POSTBAG_PROVE") != NULL ? 1000
-                                                       : 16;
+    unsigned count = getenv("POSTBAG_PROVE") != NULL ? many : few;
     int failed = 0;
 
-    (void)state;
-    w = mmap(NULL, sizeof(*w), PROT_READ | PROT_WRITE,
-        MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    assert_true(w != MAP_FAILED);
-    for (unsigned i = 0; i < count; i++)
-        failed += !passes(first + i);
-    /* several values of ours arrive before the replay of an earlier one */
-    failed += !is_traced && !passes(552);
+    for (unsigned i = 0; i < (is_traced ? 1 : count); i++)
+        failed += !passes(fault, first + i);
     assert_int_equal(failed, 0);
 }
 
-int main(void)
+static void test_episodes(void **state)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_episodes)};
+    (void)state;
+    run_episodes(CRASHES, 16, 1000);
+    /* several values of ours arrive before the replay of an earlier one */
+    assert_true(is_traced || passes(CRASHES, 552));
+}
 
+static void test_failing_statements(void **state)
+{
+    (void)state;
+    run_episodes(STATEMENTS, 25, 200);
+}
+
+static void test_failing_allocations(void **state)
+{
+    (void)state;
+    run_episodes(ALLOCATIONS, 10, 100);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_episodes),
+        cmocka_unit_test(test_failing_statements),
+        cmocka_unit_test(test_failing_allocations)};
+
+    cmocka_set_test_filter(argc > 1 ? argv[1] : "test_episodes");
     is_traced = getenv("POSTBAG_TRACE") != NULL;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    w = mmap(NULL, sizeof(*w), PROT_READ | PROT_WRITE,
+        MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    return w == MAP_FAILED ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }
