@@ -22,4 +22,5 @@ const struct life *const torture_lives[] = {&life_texts, &life_ids,
     &life_consumers, &life_resume, &life_schema, &life_contract, &life_receipts,
     &life_receipts_batched, &life_batches, &life_receipts_off,
     &life_receipts_narrowed, &life_command_forms, &life_kept_replies,
-    &life_feedback_loop, &life_jobs, &life_purge_short, NULL};
+    &life_feedback_loop, &life_jobs, &life_purge_short, &life_init_dropped,
+    NULL};

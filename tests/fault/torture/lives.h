@@ -27,7 +27,8 @@ extern const struct life life_command_forms, life_kept_replies,
 extern const struct life life_init, life_init_bare, life_admin_open,
     life_admin_open_writable, life_destinations, life_database, life_status,
     life_list, life_show, life_inbox_list, life_inbox_show, life_lost_list,
-    life_backlog, life_consumers, life_live_path, life_verify;
+    life_backlog, life_consumers, life_live_path, life_verify,
+    life_init_dropped;
 /* lives_repair.c */
 extern const struct life life_set_profile, life_resume, life_dest_add,
     life_dest_remove, life_admin_put, life_requeue, life_discard, life_replay,

@@ -48,6 +48,35 @@ const struct life life_init = {.name = "init",
     .act = act_init,
     .check = check_init};
 
+/* Another program has dropped tables.  They return with the record of it. */
+static void set_up_dropped(struct torture *t)
+{
+    scene_admin(t);
+    EXPECT(t, postbag_admin_set_profile(t->a, NULL, "aws") == POSTBAG_OK,
+        "no profile");
+    scene_app(t);
+    stage_run(t->app, "DROP TABLE inbox; DROP TABLE inbox_sum");
+    scene_close(t);
+}
+
+static void check_dropped(struct torture *t, int err)
+{
+    int64_t parts = scene_get(t,
+        "SELECT count(*) + (SELECT count(*) FROM outbox_meta"
+        " WHERE key = 'recreated')"
+        " FROM sqlite_schema WHERE name IN ('inbox', 'inbox_sum')");
+
+    EXPECT(t, parts == 3 || (parts == 0 && err != POSTBAG_OK),
+        "%s, and %lld of 3 parts", postbag_error_name(err), (long long)parts);
+}
+
+const struct life life_init_dropped = {.name = "init_dropped",
+    .base = STAGE_FURNISHED,
+    .set_up = set_up_dropped,
+    .act = act_init,
+    .check = check_dropped,
+    .flags = LIFE_LONG};
+
 const struct life life_init_bare = {.name = "init_bare",
     .base = STAGE_BARE,
     .set_up = set_up_nothing,

@@ -9,6 +9,7 @@
 #include "failing_sql.h"
 #include "postbag/care.h"
 #include "relay.h"
+#include "sound.h"
 
 /* ---- messages ---------------------------------------------------------- */
 
@@ -235,10 +236,71 @@ static void test_no_statement_relay_delivers_once_sqlite_works(void **state)
     run_lives("F16_statements", 15, live_once);
 }
 
+/* ---- a refused backlog, which is held and delivered in groups ---------- */
+
+enum { BACKLOG = 300 };
+
+static char is_accepted[BACKLOG + 1];
+
+static void note_accepted(void *transport, const struct fake_sent *s)
+{
+    struct fake_transport *t = transport;
+
+    is_accepted[s->seq] |= t->reason == 0;
+}
+
+static void run_backlog(struct relay *r, int reason, int seconds)
+{
+    r->out->reason = reason;
+    for (int i = 0; i < seconds; i++) {
+        r->out->count = 0; /* or the mock's record overflows */
+        relay_run_ms(r, 1000);
+    }
+}
+
+static void live_refused(uint64_t seed)
+{
+    struct bench *b;
+
+    begin_life(seed);
+    memset(is_accepted, 0, sizeof(is_accepted));
+    assert_int_equal(bench_set_up((void **)&b), 0);
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, payload, key)"
+        " WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL"
+        "  SELECT i + 1 FROM n WHERE i < %d)"
+        " SELECT 't', 'payload', iif(i %% 3, 'k' || (i %% 50), NULL) FROM n",
+        BACKLOG);
+    relay_open(&b->r);
+    b->r.out->auto_settle = 1;
+    b->r.out->on_send = note_accepted;
+    b->r.out->on_send_ctx = b->r.out;
+    one_in = 20 + draw(200);
+    run_backlog(&b->r, 0x87, 120);
+    run_backlog(&b->r, 0, 300);
+    one_in = 0;
+    run_backlog(&b->r, 0, 1800);
+    for (int seq = 1; seq <= BACKLOG; seq++)
+        if (!is_accepted[seq])
+            fail_msg("message %d was not delivered", seq);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
+    relay_close(&b->r);
+    assert_sound(&b->w.t);
+    assert_int_equal(bench_tear_down((void **)&b), 0);
+}
+
+static void test_no_statement_refused_backlog_arrives(void **state)
+{
+    (void)state;
+    run_lives("F16_statements", 15, live_refused);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_statement_relay_delivers_once_sqlite_works),
+        cmocka_unit_test(test_no_statement_refused_backlog_arrives),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,41 @@
 /* The three cases share the calls out: each fails in one of them. */
 enum { ROWS = 6, MOST_CALLS = 5000, CASES = 3 };
 
+static int reversed(
+    void *ctx, int a_len, const void *a, int b_len, const void *b)
+{
+    (void)ctx;
+    return a_len != b_len ? b_len - a_len : memcmp(b, a, (size_t)a_len);
+}
+
+static void add_collation(sqlite3 *db)
+{
+    assert_int_equal(
+        sqlite3_create_collation(db, "app", SQLITE_UTF8, NULL, reversed),
+        SQLITE_OK);
+}
+
+/* The salvage lacks the collation, so it copies these in their stored form. */
+static void furnish_opaque(struct world *w)
+{
+    add_collation(w->t.app);
+    sql_run(w->t.app,
+        "CREATE TABLE o(v TEXT COLLATE app UNIQUE, n UNIQUE);"
+        "CREATE TABLE p(v TEXT COLLATE app PRIMARY KEY) WITHOUT ROWID;"
+        "INSERT INTO o SELECT v, n FROM x; INSERT INTO p SELECT v FROM x;"
+        "CREATE INDEX x_app ON x(v COLLATE app)");
+}
+
+static int has_opaque(struct world *w)
+{
+    add_collation(w->out);
+    return sql_get(w->out, "SELECT count(*) FROM sqlite_schema WHERE name IN"
+                           " ('o', 'p', 'x_app')") == 3 &&
+           sql_get(w->out, "SELECT (SELECT count(*) FROM o) + (SELECT count(*)"
+                           " FROM p)") == 2 * ROWS &&
+           strcmp(sql_text(w->out, "PRAGMA integrity_check(o)"), "ok") == 0;
+}
+
 static void furnish(struct world *w)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY, v TEXT)");
@@ -18,6 +53,7 @@ static void furnish(struct world *w)
         "INSERT INTO x VALUES (1, 'a'), (2, 'b'), (3, 'c'), (4, 'd'),"
         " (5, 'e'), (6, 'f'); INSERT INTO y SELECT v, n FROM x;"
         "CREATE INDEX x_v ON x(v); CREATE VIEW z AS SELECT * FROM x");
+    furnish_opaque(w);
     sql_run(w->t.app,
         "CREATE TABLE n(a INTEGER PRIMARY KEY AUTOINCREMENT);"
         "INSERT INTO n VALUES (7); CREATE TABLE h(oid, rowid, _rowid_);"
@@ -43,7 +79,7 @@ static void check_saved(struct world *w)
 {
     int64_t count = sql_get(w->out, "SELECT count(*) FROM sqlite_schema"
                                     " WHERE name IN ('x', 'y', 'n', 'h', 'm')");
-    int is_all = count == 5;
+    int is_all = count == 5 && has_opaque(w);
 
     if (is_all)
         is_all =
@@ -114,13 +150,54 @@ static void test_no_statement_salvage_disk_is_told(void **state)
     fail_and_then_salvage(*state, POSTBAG_EIO, 3, "F16_salvage_disk");
 }
 
-int main(void)
+static int is_on_spoilt(const char *sql, const void *caller)
+{
+    (void)caller;
+    return sql != NULL && strstr(sql, "spoilt_rows") != NULL;
+}
+
+/* Lack of memory must not pass for more damage. */
+static void test_no_statement_salvage_search_without_memory(void **state)
+{
+    struct world *w = *state;
+    unsigned before;
+    unsigned n = 0;
+
+    sql_run(w->t.app, "CREATE TABLE spoilt_rows(n INTEGER PRIMARY KEY, v);"
+                      "INSERT INTO spoilt_rows SELECT column1, zeroblob(3000)"
+                      " FROM (VALUES (1), (2), (4), (8), (16))");
+    const uint32_t leaves[] = {
+        leaf_of(w, "spoilt_rows", 2), leaf_of(w, "spoilt_rows", 4)};
+    settle_file(w);
+    for (size_t i = 0; i < COUNT(leaves); i++)
+        overwrite_page(w, leaves[i], 0);
+    fail_with = POSTBAG_ENOMEM;
+    counts = is_on_spoilt;
+    do {
+        before = failures;
+        fail_at = ++n;
+        if (salvage(w) == POSTBAG_OK)
+            assert_int_equal(
+                sql_get(w->out, "SELECT sum(n) FROM spoilt_rows"), 1 + 4 + 16);
+        else
+            assert_int_equal(w->why.code, POSTBAG_ENOMEM);
+        forget(w);
+    } while (failures != before);
+    fail_at = 0;
+    counts = NULL;
+    assert_true(n > 10);
+}
+
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_no_statement_salvage_without_memory_ends),
         TEST_IN(test_no_statement_salvage_damage_is_told),
         TEST_IN(test_no_statement_salvage_disk_is_told),
+        TEST_IN(test_no_statement_salvage_search_without_memory),
     };
 
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
