@@ -79,6 +79,8 @@ int __wrap_postbag__run(struct stmt *s)
     if (err == POSTBAG_OK)
         return __real_postbag__run(s);
     postbag__reset(s);
+    if (s->handle != NULL)
+        (void)sqlite3_clear_bindings(s->handle);
     return err;
 }
 
