@@ -240,7 +240,7 @@ static void test_no_statement_relay_delivers_once_sqlite_works(void **state)
 
 enum { BACKLOG = 300 };
 
-static char is_accepted[BACKLOG + 1];
+static int is_accepted[BACKLOG + 1];
 
 static void note_accepted(void *transport, const struct fake_sent *s)
 {

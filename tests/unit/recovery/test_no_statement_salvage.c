@@ -41,7 +41,7 @@ static int has_opaque(struct world *w)
     return sql_get(w->out, "SELECT count(*) FROM sqlite_schema WHERE name IN"
                            " ('o', 'p', 'x_app')") == 3 &&
            sql_get(w->out, "SELECT (SELECT count(*) FROM o) + (SELECT count(*)"
-                           " FROM p)") == 2 * ROWS &&
+                           " FROM p)") == ROWS + ROWS &&
            strcmp(sql_text(w->out, "PRAGMA integrity_check(o)"), "ok") == 0;
 }
 
