@@ -303,18 +303,27 @@ class DiskFull(rig.Case):
         reserve = own.value(
             "SELECT value FROM outbox_meta WHERE key = 'min_free_bytes'")
         page = own.value("PRAGMA page_size")
+        guard = ("SELECT count(*) FROM sqlite_schema"
+                 " WHERE name = 'outbox_limit_room'"
+                 " AND sql LIKE '%min_free_bytes%'")
 
         def is_guarded():
             if self.volume.free() + page * own.value(
                     "PRAGMA freelist_count") > reserve:
                 with contextlib.suppress(sqlite3.IntegrityError):
                     own.run(put)
-            return own.value("SELECT count(*) FROM sqlite_schema"
-                             " WHERE name = 'outbox_limit_room'"
-                             " AND sql LIKE '%min_free_bytes%'")
+            if not own.value(guard):
+                return False
+            # The relay lifts the guard if it finds room; the lock stops that.
+            own.run("BEGIN IMMEDIATE")
+            if own.value(guard):
+                return True
+            own.run("ROLLBACK")
+            return False
         rig.wait_long(is_guarded, "the guard is set", self.volume.free)
         with self.assertRaisesRegex(sqlite3.IntegrityError, "min_free_bytes"):
             own.run(put)
+        own.run("ROLLBACK")
 
     def drain_in_the_room_that_is_left(self, kind):
         """Puts leave some to the relay; nor does it need that, once it is
