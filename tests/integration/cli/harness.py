@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Runs the command, and a broker for it, in a folder that is removed."""
+import contextlib
 import glob
 import json
 import os
@@ -204,13 +205,24 @@ class Broker(rig.Broker):
 class Relay(rig.Process):
     """postbag relay in the background, with an empty log in LOG.err."""
 
-    log_text = rig.Process.err
-
     def __init__(self, config, log, *args, env=None):
         open(log + ".err", "wb").close()
         super().__init__(*os.path.split(log),
                          [POSTBAG, "relay", "--config", config, *args], env)
         self.process = self.popen
+
+    def is_logging(self):
+        """Whether the thread that writes the log has work."""
+        for path in glob.glob(f"/proc/{self.process.pid}/task/*/stat"):
+            with contextlib.suppress(OSError), open(path, "rb") as file:
+                if re.search(rb"\(postbag-log\) [RD]", file.read()):
+                    return True
+        return False
+
+    def log_text(self):
+        """With the queued lines: the relay does not wait for a slow log."""
+        wait_for(lambda: not self.is_logging(), "the log is written")
+        return self.err()
 
     def stop(self):
         """The exit code after SIGTERM."""

@@ -61,11 +61,12 @@ class Diagnosis(RelayCase):
     def test_start_jitter(self):
         relay = self.relay(self.nowhere(),
                            more="[postbag]\nstart_jitter_ms = 3600000\n")
-        # one start in 3600 draws less than a second
+        # one start in 3600 draws less than a second, which is not logged
         text = self.shows("waiting for the start jitter|failed")
         if "failed" not in text:
             self.assertNotIn("SIGUSR1", text)
-            self.assertIn("(start_jitter_ms)", relay.log_text())
+            wait_for(lambda: "(start_jitter_ms)" in relay.log_text()
+                     or "failed" in self.text(), "the wait is logged")
 
     def test_start_jitter_of_the_inbound_link(self):
         self.relay(self.nowhere(), more="[postbag]\nstart_jitter_ms = 24h\n"
