@@ -93,6 +93,15 @@ class Bulk(RelayCase):
         self.wait_for_status(delivered=2, held=1)
         self.assertIn("has waited for 2 h", self.said("check"))
 
+    def test_a_paused_destination_does_not_wait_for_a_batch(self):
+        self.relay(self.broker().port,
+                   more="[postbag]\nbatch_max = 9\nbatch_wait_ms = 3h\n")
+        self.wait_for_status(link="up")
+        self.put_old(0)
+        self.wait_for_status(waiting_for="a fuller batch")
+        self.ok("pause", self.db)
+        self.assertNotEqual(self.status()["waiting_for"], "a fuller batch")
+
     def test_hours_that_are_none_are_refused(self):
         result = self.once(self.config(1, more="[postbag]\nbulk_hours = 2-3\n"))
         self.assertNotEqual(result.returncode, OK)

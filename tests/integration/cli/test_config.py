@@ -45,7 +45,7 @@ class Config(CliTest):
 
     def test_config_bad_values_are_named_with_their_range(self):
         for value in ("0", "15", "1001", "-1", "many", "5 x", "0x10", "1K",
-                      "99999999999999999999"):
+                      "99999999999999999999", "0" * 61 + "32x"):
             self.refuses(":2: window must be a number, 16..1000 messages",
                          f"[postbag]\nwindow = {value}\n")
         self.refuses(":2: dest must have 1..64 bytes",
@@ -63,6 +63,14 @@ class Config(CliTest):
                      "[postbag]\ndb = /" + "x" * 200000 + "\n")
         self.refuses(":2: expected [section] or key = value",
                      "[postbag]\nwindow\n")
+        self.refuses(":9002: not a text file: the line contains a zero byte",
+                     "#\n" * 9000 + "[postbag]\nwindow = 32\0 0\n")
+
+    def test_config_topic_lines_beyond_the_limit_are_refused(self):
+        path = self.write("relay.ini", "[forward a]\n" + "".join(
+            f"topic = {number:0200} out 1\n" for number in range(3000)))
+        self.refused(USAGE, "the values are longer than",
+                     "relay", "--config", path)
 
     def test_config_missing_keys_are_named(self):
         self.refuses(": db is missing in [postbag]", "")

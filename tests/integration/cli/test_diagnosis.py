@@ -68,6 +68,13 @@ class Diagnosis(RelayCase):
             wait_for(lambda: "(start_jitter_ms)" in relay.log_text()
                      or "failed" in self.text(), "the wait is logged")
 
+    def test_a_backlog_names_the_start_jitter(self):
+        self.put_many(3)
+        relay = self.relay(self.nowhere())
+        self.wait_for_status(waiting_for="a connection")
+        self.rewrite_state(relay, jitter=1)
+        self.assertEqual(self.status()["waiting_for"], "the start jitter")
+
     def test_start_jitter_of_the_inbound_link(self):
         self.relay(self.nowhere(), more="[postbag]\nstart_jitter_ms = 24h\n"
                    "[consumer a]\nfilter = cmd/a\n")

@@ -60,6 +60,14 @@ client_id = gw-${{id}}
         self.assertEqual(result.returncode, 0)
         self.assertIn("client_id contains ${, which stays", result.err)
 
+    def test_without_the_section_a_program_keeps_its_shell_variables(self):
+        result = self.check(mqtt="client_id = gw\n[consumer a]\nfilter = a\n"
+                                 "exec = /bin/sh -c 'echo ${A}'\n"
+                                 "[consumer b]\nfilter = ${b}")
+        self.assertEqual(result.returncode, 0, result.err)
+        self.assertEqual(re.findall(r"(\w+) contains \${", result.err),
+                         ["filter"])
+
     def test_a_missing_or_empty_value_is_an_error(self):
         self.write("lines", "a\nb\n")
         self.write("long", "x" * 5000)

@@ -118,6 +118,36 @@ class Mistakes(ConsumerCase):
                     f"uri = tcp://127.0.0.1:{port}")
                 self.assertEqual(text.count("forwarded twice"), warns, text)
 
+    def test_sections_that_do_not_interfere_cause_no_warning(self):
+        for first, port, second in (
+                ("filter = #\nexclude = a/#", 2, "filter = a/#"),
+                ("filter = $SYS/#", 2, "filter = $SYS/#"),
+                ("topic = a in 1", 3, 'topic = a out 1 "" other/'),
+                ("topic = a in 1", 2,
+                 'topic = # out 1 "" other/\nexclude = a'),
+                ("topic = a/# in 1", 1, 'topic = b/# out 1 "" other/'),
+                ("filter = a\nclient_id = x", 2, "filter = b")):
+            with self.subTest(first=first, second=second):
+                self.assertEqual(self.warnings(
+                    f"[forward a]\nuri = tcp://127.0.0.1:2\n{first}\n"
+                    f"[forward b]\nuri = tcp://127.0.0.1:{port}\n{second}"), "")
+
+    def test_a_rule_for_the_relays_own_state_causes_a_warning(self):
+        for rule, key, words in (
+                ("up both 1", "remote_state_topic = up", "up both with up"),
+                ("up in 1", "[postbag]\nhealth_topic = up", "up in from up")):
+            with self.subTest(key):
+                self.assertIn(
+                    f"the rule {words} takes the relay's own state",
+                    self.warnings("[forward a]\nuri = tcp://127.0.0.1:2\n"
+                                  f"topic = {rule}\n{key}"))
+
+    def test_topic_lines_count_with_other_keys_between_them(self):
+        text = self.warnings("[forward a]\ntopic = one out 0\n"
+                             "uri = tcp://127.0.0.1:2\ntopic = two out 0")
+        for topic in ("one", "two"):
+            self.assertIn(f"the rule {topic} out to {topic} has QoS 0", text)
+
     def test_next_does_not_create_a_file_named_dash(self):
         self.init()
         self.refused(USAGE, "--out needs a file",
