@@ -130,7 +130,8 @@ class Mistakes(ConsumerCase):
             with self.subTest(first=first, second=second):
                 self.assertEqual(self.warnings(
                     f"[forward a]\nuri = tcp://127.0.0.1:2\n{first}\n"
-                    f"[forward b]\nuri = tcp://127.0.0.1:{port}\n{second}"), "")
+                    f"[forward b]\nuri = tcp://127.0.0.1:{port}\n{second}"),
+                    "")
 
     def test_a_rule_for_the_relays_own_state_causes_a_warning(self):
         for rule, key, words in (
