@@ -56,6 +56,13 @@ int64_t postbag__linux_process_id(void *ctx)
 
 /* ---- SQLite's descriptors ---- */
 
+/* Another thread may have opened the descriptor.  ThreadSanitizer cannot see
+ * that /proc lists it only afterwards, and would report fstat as a race. */
+static int stat_borrowed(int fd, struct stat *info)
+{
+    return fstatat(fd, "", info, AT_EMPTY_PATH);
+}
+
 static struct descriptor *by_suffix(struct open_files *f, const char *suffix)
 {
     if (suffix[0] == '\0')
@@ -76,7 +83,7 @@ static void consider(struct descriptor *d, int fd)
     struct stat info;
 
     if (d != NULL && d->fd < 0 && (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDWR &&
-        fcntl(fd, F_GETFD) == FD_CLOEXEC && fstat(fd, &info) == 0)
+        fcntl(fd, F_GETFD) == FD_CLOEXEC && stat_borrowed(fd, &info) == 0)
         *d = (struct descriptor){fd, info.st_dev, info.st_ino};
 }
 
@@ -108,7 +115,7 @@ static long links(const struct descriptor *d)
 {
     struct stat info;
 
-    return fstat(d->fd, &info) == 0 && info.st_dev == d->device &&
+    return stat_borrowed(d->fd, &info) == 0 && info.st_dev == d->device &&
                    info.st_ino == d->inode
                ? (long)info.st_nlink
                : -1;

@@ -21,7 +21,8 @@ PATIENCE_S = 300
 # Of glibc, with 32 bits of seconds where a long has 32.
 SHORT_TIME = {"time", "clock_gettime", "gettimeofday", "gmtime_r", "timegm",
               "localtime_r", "mktime", "nanosleep", "ppoll", "stat", "stat64",
-              "fstat", "fstat64", "pthread_cond_timedwait"}
+              "fstat", "fstat64", "fstatat", "fstatat64",
+              "pthread_cond_timedwait"}
 
 
 def same(got, wanted):

@@ -2,7 +2,10 @@
 /* The writer in a process with a daemon's habits: a commit lasts or fails.
  * Real files, the Linux port and a mock transport. */
 #include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
 #include <sqlite3.h>
+#include <stdatomic.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -362,6 +365,35 @@ static void test_database_in_memory_takes_puts(void **state)
     assert_has(why.text, "memory");
 }
 
+/* As another connection does.  A relaxed store orders nothing for TSan. */
+static void *open_database(void *fd)
+{
+    atomic_store_explicit((atomic_int *)fd, open(t.path, O_RDWR | O_CLOEXEC),
+        memory_order_relaxed);
+    return NULL;
+}
+
+static void test_descriptor_of_another_thread_is_no_data_race(void **state)
+{
+    int lowest;
+    atomic_int fd = 0;
+    pthread_t thread;
+
+    (void)state;
+    assert_ok(sqlite3_close(t.app));
+    lowest = open("/dev/null", O_RDONLY);
+    t.app = tempdb_connect(&t);
+    assert_ok(close(lowest));
+    assert_ok(pthread_create(&thread, NULL, open_database, &fd));
+    while (atomic_load_explicit(&fd, memory_order_relaxed) == 0)
+        (void)sched_yield();
+    assert_ok(open_writer(&w));
+    assert_ok(commit_one());
+    assert_ok(pthread_join(thread, NULL));
+    assert_int_equal(fd, lowest); /* so the writer has found it first */
+    assert_ok(close(fd));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -380,6 +412,7 @@ int main(void)
         TEST_IN(test_forked_child_is_refused_and_harms_nothing),
         TEST_IN(test_last_insert_rowid_stays),
         TEST_IN(test_database_in_memory_takes_puts),
+        TEST_IN(test_descriptor_of_another_thread_is_no_data_race),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
