@@ -8,8 +8,9 @@
 
 #include <pthread.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
+
+#include "racers.h"
 
 enum { PROCESSES = 4, THREADS = 2, RACERS = PROCESSES * THREADS, ROUNDS = 50 };
 
@@ -139,12 +140,7 @@ static void race(const struct desk *home, serve_fn serve, int rounds)
         if (pids[p] == 0)
             run_process(all);
     }
-    for (int p = 0; p < PROCESSES; p++) {
-        int status;
-
-        assert_int_equal(waitpid(pids[p], &status, 0), pids[p]);
-        assert_int_equal(status, 0);
-    }
+    assert_racers_succeed(pids, PROCESSES);
 }
 
 /* Rounds in which one racer had the effect and all others a duplicate. */

@@ -6,7 +6,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
+
+#include "racers.h"
 
 enum { PROCESSES = 4, THREADS = 2, IDS = 40, WAIT_MS = 20000 };
 
@@ -170,12 +171,7 @@ static void race(struct inbox_world *w, struct track *track, acceptor run)
         if (children[i] == 0)
             run_threads(&lane);
     }
-    for (int i = 0; i < PROCESSES; i++) {
-        int status = -1;
-
-        assert_int_equal(waitpid(children[i], &status, 0), children[i]);
-        assert_int_equal(status, 0);
-    }
+    assert_racers_succeed(children, PROCESSES);
     assert_ok(postbag__db_open(&w->t.db, w->t.path, DB_WRITE, DB_NORMAL, 1000));
     assert_int_equal(track->failed, 0);
 }
