@@ -26,6 +26,10 @@ import rig
 from killcheck import Checks, View
 
 STUCK_S = 60
+# Under TSan the firmware's threads fill the CPUs, and starve a relay at the
+# default priority.
+PRIORITY = (["niceness=1"] if os.environ.get("POSTBAG_SANITIZE") == "thread"
+            else [])
 TRANSACTION = """BEGIN IMMEDIATE;
 INSERT INTO state(n, id) SELECT ifnull(max(n), 0) + 1, randomblob(16)
  FROM state;
@@ -62,7 +66,7 @@ class Site(Checks):
 
     def words(self):
         return [f"uri={self.farm.broker.uri()}", f"client_id=s{self.number}",
-                f"source={self.name}", "run_dir=none",
+                f"source={self.name}", "run_dir=none", *PRIORITY,
                 "reconnect_base_ms=10", "reconnect_cap_ms=100", *self.life,
                 f"ack_delay_ms={self.random.choice((1, 50, 1000))}",
                 f"keep_s={3600 if self.keeps else 0}", "lease_ms=1000"]
