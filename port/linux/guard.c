@@ -56,8 +56,8 @@ int64_t postbag__linux_process_id(void *ctx)
 
 /* ---- SQLite's descriptors ---- */
 
-/* Another thread may have opened the descriptor.  ThreadSanitizer cannot see
- * that /proc lists it only afterwards, and would report fstat as a race. */
+/* Like fstat, which ThreadSanitizer reports as a race if another thread has
+ * just opened the descriptor.  It is none: /proc lists only open ones. */
 static int stat_borrowed(int fd, struct stat *info)
 {
     return fstatat(fd, "", info, AT_EMPTY_PATH);
