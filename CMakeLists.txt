@@ -32,7 +32,7 @@ if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES AND POSTBAG_TOP_LEVEL)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Build type" FORCE)
 endif()
 string(COMPARE EQUAL "${CMAKE_BUILD_TYPE}" MinSizeRel for_size)
-option(POSTBAG_PACK_SQL "Shorten the SQL texts in the library" ${for_size})
+option(POSTBAG_PACK_SQL "Ignored; accepted because release 0.4.0 had it" OFF)
 
 include(GNUInstallDirs)
 if(POSTBAG_TOP_LEVEL)

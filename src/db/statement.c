@@ -10,39 +10,17 @@
 #include "db/failed_commit.h"
 #include "db/fault.h"
 #include "db/guard.h"
-#include "db/packed_sql.h"
 
 /* ---- statements ---- */
-
-/* Prepares `sql`, or runs it if `out` is NULL. */
-static int submit(struct db *db, const char *sql, sqlite3_stmt **out)
-{
-    char *unpacked = NULL;
-    int err;
-
-    if (sql != NULL && *sql == SQL_PACK_MARK) {
-        size_t size = postbag__sql_unpacked_size(sql);
-
-        unpacked = sqlite3_malloc64(size);
-        if (unpacked == NULL)
-            return postbag__fail(&db->fault, POSTBAG_ENOMEM, "out of memory");
-        sql = memcpy(unpacked, sql, strlen(sql) + 1);
-        postbag__sql_unpack(unpacked, size);
-    }
-    err = postbag__db_fault(
-        db, out == NULL ? sqlite3_exec(db->handle, sql, NULL, NULL, NULL)
-                        : sqlite3_prepare_v3(db->handle, sql, -1,
-                              SQLITE_PREPARE_PERSISTENT, out, NULL));
-    sqlite3_free(unpacked);
-    return err;
-}
 
 int postbag__prepare(struct db *db, struct stmt *out, const char *sql)
 {
     out->db = db;
     out->handle = NULL;
     out->shelved = NULL;
-    out->err = submit(db, sql, &out->handle);
+    out->err = postbag__db_fault(
+        db, sqlite3_prepare_v3(db->handle, sql, -1, SQLITE_PREPARE_PERSISTENT,
+                &out->handle, NULL));
     return out->err;
 }
 
@@ -301,7 +279,8 @@ int postbag__query_i64(struct db *db, const char *sql, int64_t *out)
 
 int postbag__exec(struct db *db, const char *sql)
 {
-    return submit(db, sql, NULL);
+    return postbag__db_fault(
+        db, sqlite3_exec(db->handle, sql, NULL, NULL, NULL));
 }
 
 int postbag__exec_all(struct db *db, const char *const *sql, size_t count)

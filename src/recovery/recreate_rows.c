@@ -146,13 +146,13 @@ int postbag__recreate_rows(struct db *db, const char *tables, const char *dest)
 
     postbag__db_run_triggers(db, 0);
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
-        const struct sql_text text = postbag__sql_text(parts, steps[i].sql);
+        const char *sql = steps[i].sql;
 
         if (strstr(tables, steps[i].table) == NULL)
             continue;
-        err = strstr(text.sql, "?1") != NULL
-                  ? POSTBAG__RUN(db, text.sql, SQL_TEXT(dest))
-                  : postbag__exec(db, text.sql);
+        err = strstr(sql, "?1") != NULL
+                  ? POSTBAG__RUN(db, SQL_WITH(parts, sql), SQL_TEXT(dest))
+                  : postbag__exec(db, SQL_WITH(parts, sql));
     }
     postbag__db_run_triggers(db, 1);
     return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "db/packed_sql.h"
 #include "schema/fragments.h"
 
 /* Stored triggers contain some of these, so the texts must not change. */
@@ -35,13 +34,11 @@ static void expand(char *sql, size_t size, const struct sql_part *part)
          at = strstr(at + text_len, part->name)) {
         memmove(at + text_len, at + name_len, strlen(at + name_len) + 1);
         memcpy(at, part->text, text_len);
-        postbag__sql_unpack(at, size - (size_t)(at - sql));
     }
 }
 
 void postbag__sql_expand(char *sql, size_t size, const struct sql_part *parts)
 {
-    postbag__sql_unpack(sql, size);
     for (; parts != NULL && parts->name != NULL; parts++)
         expand(sql, size, parts);
 }
