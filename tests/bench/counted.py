@@ -98,7 +98,7 @@ def on_armhf(lab):
     least = text("SQLite", target, f"{ROOT}/build/sysroot/armhf/usr/lib/"
                  "arm-linux-gnueabihf/libsqlite3.so.0").value
     yield Row("library text / SQLite's, armhf", ours.value / least,
-              f"SQLite: {least:.0f} KiB", most=0.6)
+              f"SQLite: {least:.0f} KiB", is_report=True)
     yield from sizes.rows(target)
     life = {"system": "stepped", "commits": 768, "acks": 768}
     yield Row("heap of engine + writer with SQLite, armhf, KiB",

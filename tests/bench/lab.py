@@ -26,7 +26,8 @@ PATTERN = 20000
 class Row:
     """A figure; None: it could not be had here.  held_by: what is known to keep
     it from its bound.  own: what the budget holds instead, of a ratio to a peer
-    whose count changes with the machine's load."""
+    whose count changes with the machine's load.  is_report: it has no budget,
+    and a missed bound fails nothing."""
     name: str
     value: float
     beside: str = ""
@@ -34,6 +35,7 @@ class Row:
     least: float = None
     held_by: str = ""
     own: float = None
+    is_report: bool = False
 
     @property
     def cost(self):

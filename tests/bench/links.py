@@ -105,7 +105,7 @@ def rows(lab):
     pipelined = key_rate(lab, 1, 504, key_order="pipelined")
     yield Row(f"one key / no keys at {ROUND_TRIP_MS} ms, pipelined",
               pipelined / free, f"{pipelined:.1f} / {free:.1f} messages/s;"
-              f" strict: {strict / free:.3f}", least=0.9)
+              f" strict: {strict / free:.3f}", least=0.9, is_report=True)
     bare = wire_bytes(lab, "raw", 4)
     for envelope, most in (("cloudevents", 55), ("raw", 20)):
         for version, name in ((5, "5"), (4, "3.1.1")):

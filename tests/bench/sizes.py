@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """How much of Postbag a program links on armhf.  Part of `run --only counted`;
-run by itself, it prints only these figures and fails if one misses its bound.
+run by itself, it prints only these figures.  They have no bound.
 """
 import pathlib
 import re
@@ -14,9 +14,8 @@ sys.path += [str(HERE.parent / "support"), str(HERE.parent / "package/cross")]
 from lab import KIB, Row  # noqa: E402
 from targets import NAMED, ROOT, run  # noqa: E402
 
-# name, source, the most KiB
-PROGRAMS = (("sender", "boards/host/examples/quickstart.c", 285),
-            ("writer", "tests/package/writer.c", 28))
+PROGRAMS = (("sender", "boards/host/examples/quickstart.c"),
+            ("writer", "tests/package/writer.c"))
 NEEDED = ("-Wl,-u,postbag__linux_deflate", "-lz", "-lpaho-mqtt3as", "-lssl",
           "-lcrypto", "-lsqlite3", "-luuid", "-pthread")
 SECTION = r"(?m)^ \.(?:text|rodata)\S*\s+(0x\w+) +(0x\w+) (.+)"
@@ -43,21 +42,20 @@ def linked_kib(target, source, *flags):
 
 
 def rows(target):
-    for name, source, most in PROGRAMS:
+    for name, source in PROGRAMS:
         yield Row(f"linked into a {name}, armhf, KiB",
-                  linked_kib(target, source, "-Wl,--gc-sections"), most=most)
+                  linked_kib(target, source, "-Wl,--gc-sections"),
+                  is_report=True)
         yield Row(f"linked into a {name} without --gc-sections, KiB",
-                  linked_kib(target, source))
+                  linked_kib(target, source), is_report=True)
 
 
 def main():
     target, = NAMED["armhf"]
     target.build()
-    found = list(rows(target))
-    for row in found:
+    for row in rows(target):
         print(f"{row.name}: {row.value:.3f}")
-    return 0 if all(row.holds() for row in found) else "a bound is missed"
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

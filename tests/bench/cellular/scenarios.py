@@ -38,9 +38,9 @@ def start_online(link, server, device):
     settle(link, 3 + 2 * link.shape.rtt_s)
 
 
-def drain(link, server, device, size=2000, seconds=120, probes=1):
-    """A backlog that needs about so long.  With probes, also alarms and
-    commands, which take up to a tenth of the link."""
+def drain(link, server, device, size=2000, seconds=120):
+    """A backlog that needs about so long.  Also alarms and commands, which
+    take up to a tenth of the link."""
     count = max(2, int(seconds * link.up.rate / (size + 350)))
     count = min(count, 2500)  # mosquitto allows only 20 in flight
     limit_s = 300 + 2 * count * (size + 350) / link.up.rate
@@ -59,11 +59,10 @@ def drain(link, server, device, size=2000, seconds=120, probes=1):
         )
         and now() < connected + limit_s
     ):
-        if probes:
-            name = str(len(alarms))
-            alarms["a" + name] = commands["c" + name] = now()
-            device.put([payload("a" + name, 65)], priority=1)
-            server.command("c" + name)
+        name = str(len(alarms))
+        alarms["a" + name] = commands["c" + name] = now()
+        device.put([payload("a" + name, 65)], priority=1)
+        server.command("c" + name)
     times, billed = delays(server, bulk), link.billed() - billed
     meanwhile = len(delays(server, commands))
     wait_for(lambda: all(name in server.arrivals for name in alarms), 60)

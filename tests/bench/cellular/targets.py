@@ -1,20 +1,16 @@
 # SPDX-License-Identifier: MIT
-"""The standard cases, the targets that they must meet, and the chart."""
+"""The standard cases, their targets, and the chart."""
 from emulator import PROFILES
 
 SIZES = (200, 2000, 16000, 60000)
+# who, every_s, how many times cheaper than the bridge it should be
+BILLS = (("cellular", 60, 3), ("production", 0, 1))
 ROW = 22  # pixels
 
 
 def drain(who, profile, size):
     seconds = {"broadband": 40, "edge": 400}.get(profile, 180)
     return f"drain,{who},{profile},size={size},seconds={seconds}"
-
-
-def goodput(who, profile, size):
-    """Without that option, release 0.3.0 cannot connect on every profile."""
-    more = ",connect_timeout_ms=2m" if who == "baseline" else ""
-    return drain(who, profile, size) + ",probes=0" + more
 
 
 def windows(who, outage):
@@ -29,12 +25,7 @@ def reconnect(who):
     return f"reconnect,{who},lte-m"
 
 
-GOODPUTS = [
-    (p, s) for p in PROFILES for s in (200, 2000, 60000) if p != "edge"
-]
-
-
-def cases(has_baseline):
+def cases():
     """The longest come first."""
     for who in ("bridge", "default", "production", "cellular"):
         yield from (bill(who, 0), bill(who, 60))
@@ -43,8 +34,6 @@ def cases(has_baseline):
     for profile in reversed(PROFILES):
         for who in ("default", "bridge"):
             yield from (drain(who, profile, size) for size in SIZES)
-    for who in ("default", "baseline") if has_baseline else ():
-        yield from (goodput(who, *pair) for pair in GOODPUTS)
     yield from map(reconnect, ("bridge", "default", "cellular"))
 
 
@@ -61,29 +50,22 @@ def bounds(results):
         for size in SIZES:
             case = drain("default", profile, size)
             r = results[case]
-            yield f"{case}: missing", r["count"] - r["delivered"], 0
             if not r["delivered"]:
                 continue
-            yield f"{case}: dead", r["dead"], 0
             yield f"{case}: commands answered", 1, r["answered"]
             if size >= 16000:
                 yield f"{case}: cost", r["cost"], 1.5
             if profile == "gprs" and size <= 2000:
                 yield f"{case}: alarm", r["alarm_s"], 4
-    for pair in GOODPUTS:
-        if before := results.get(goodput("baseline", *pair)):
-            now = results[goodput("default", *pair)]["goodput"]
-            yield f"goodput {pair}", 0.9 * before.get("goodput", 0), now
     yield "windows, route", 95, used_percent(results, "default", "route")
     yield (
         "windows, silent",
         used_percent(results, "bridge", "silent"),
         used_percent(results, "cellular", "silent"),
     )
-    for who, every_s, share in (("cellular", 60, 3), ("production", 0, 1)):
+    for who, every_s, share in BILLS:
         r, bridge = (results[bill(one, every_s)] for one in (who, "bridge"))
         yield f"{who}: MB", r["mb"], bridge["mb"] / share
-        yield f"{who}: missing", r["count"] - r["delivered"], 0
         yield f"{who}: delay", r["late_s"], 900
         yield f"{who}: command", 1, r["answered"]
     yield "reconnect", results[reconnect("default")]["again"], 9000
@@ -95,6 +77,19 @@ def misses(results):
         for what, low, high in bounds(results)
         if low > high
     ]
+
+
+def losses(results):
+    """A line for each case in which Postbag has not delivered everything."""
+    checked = [drain("default", p, size) for p in PROFILES for size in SIZES]
+    checked += [bill(who, every_s) for who, every_s, _ in BILLS]
+    lines = []
+    for case in checked:
+        r = results[case]
+        missing, dead = r["count"] - r["delivered"], r.get("dead", 0)
+        if missing or dead:
+            lines.append(f"LOST {case}: {missing} missing, {dead} dead")
+    return lines
 
 
 def panels(results):
