@@ -5,7 +5,7 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-set(releases 0.1.0 0.2.0 0.3.0)
+set(releases 0.1.0 0.2.0 0.3.0 0.4.0)
 set(first ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
 
 # The firmware of a release, built with the headers of a release or "current".
@@ -17,6 +17,9 @@ function(compat_firmware release headers)
   if(NOT headers STREQUAL current)
     target_include_directories(${name} BEFORE PRIVATE
       ${CMAKE_CURRENT_BINARY_DIR}/${headers}/include)
+  endif()
+  if(release VERSION_GREATER_EQUAL 0.4.0)
+    target_link_libraries(${name} PRIVATE postbag_paho) # for app.h
   endif()
   target_link_libraries(${name} PRIVATE postbag_linux postbag postbag_build)
   set_target_properties(${name} PROPERTIES OUTPUT_NAME firmware_${headers}
@@ -49,12 +52,11 @@ endfunction()
 
 foreach(name abi cli databases firmware headers receipts state wire)
   compat_test(${name})
-  postbag_label(quick compat_${name})
 endforeach()
-postbag_label(slow_asan compat_cli compat_databases compat_receipts compat_state
-  compat_wire compat_abi compat_headers)
+postbag_label(asan compat_firmware)
 
 if(NOT POSTBAG_SANITIZE)
+  compat_test(backend)
   compat_test(layout)
   # It shares the Node driver that the clients' own tests compile.
   compat_test(clients)

@@ -7,9 +7,11 @@ To freeze a release:
    abi.xml (abi.describe) and a firmware.c that uses its new functions.  Lists,
    databases and wire samples hold only what the release added; the tests join
    those of all releases.  Names of databases and samples must be unique.
-   The folder client has its clients, and a program for each.
+   The folder client has its clients, and a program for each.  The folder
+   backend is described in test_backend.py.
 2. Add it to CMakeLists.txt, test_firmware.py and test_headers.py.  Add its
-   commit to released.py, and cases to test_state.py and test_upgrade.py.
+   commit to released.py, and cases to test_state.py and test_upgrade.py.  In
+   test_rollback.py, add classes for the release that is no longer the last.
 3. Raise the version in the top CMakeLists.txt, postbag.h and port/, so
    that no later build reports the released one.
 """

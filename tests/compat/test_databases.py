@@ -29,6 +29,25 @@
   metered.db      the allowance that a crash leaves on a small disk, and a put
                   with an unsynchronized clock
   rebuilt.db      after the rebuild of a damaged outbox suspended auto_vacuum
+0.4.0:
+  parked.db       150 refused messages of two topics, some of them parked; the
+                  index outbox_held_retained
+  sources.db      schema 2; unconfirmed messages of two sources, and a pending
+                  one
+  migration.db    made by init --sql; the clients' rows, with and without a
+                  synchronized clock; no relay has run
+  padded.db       with auto_vacuum, sector_padding and its filler, and the mark
+                  of a standby's drain
+  urgent.db       full by max_rows 80 with drop_oldest; no_bulk spans 32 of
+                  its 40 urgent messages
+  retained.db     a `both` rule; its brokers, records of retained values, a
+                  value that waits to replace another, and a count of losses
+  recreated.db    after init recreated a dropped outbox_cursor
+  commands.db     a stored reply_priority, a requeued command, and a retained
+                  one without an id; the index inbox_content, whose 1500 other
+                  commands were deleted with SQL
+  yielded.db      a stored reply and expired messages have yielded to a full
+                  disk; the allowance that a clean stop leaves there
 
 wire.json has what the released relay sent from each, without receipts.
 """
@@ -43,12 +62,15 @@ NAMES = [path.name for path in release.files("*.db")]
 WIRE = release.samples("wire.json")
 # 0.2.0 skipped the rows in the false range, so what it sent is no reference.
 # Kept replies get their ids when they are queued; test_state.py checks them.
-WITHOUT_WIRE = ["false-range.db", "replies.db"]
+# It also checks the two long backlogs.
+WITHOUT_WIRE = ["false-range.db", "replies.db", "parked.db", "urgent.db"]
 DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
 MIGRATE = "changed DDL needs a new schema version and a migration"
 # These only save time, and a release works beside them.
 ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
-# Each relay writes its own text of these for drop_oldest when it starts.
+# A relay adds these when it first needs them.
+ON_DEMAND = {"outbox_held_retained", "inbox_content"}
+# For drop_oldest, a relay replaces the text that these had before 0.4.0.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
 # Likewise this one, which now also applies to the clients' rows.
 GUARD_WHEN = ("WHEN NEW.boot IS NULL",
@@ -63,7 +85,8 @@ def destinations(name):
 def with_first_source(name, message):
     """0.3.0 resent a message under a changed source, so it counted twice."""
     for source, in frozen(name, "SELECT json_extract(value, '$.source') FROM"
-                          " outbox_meta WHERE key = 'receipts/main'"):
+                          " outbox_meta WHERE key = 'receipts/main' AND"
+                          " json_extract(value, '$.has_sources') IS NULL"):
         message = {**message, "properties": [
             f"source:{source}" if one.startswith("source:") else one
             for one in message["properties"]]}
@@ -159,7 +182,7 @@ class Databases(release.Case):
             gateway.end()
         if name == "disk-full.db":
             self.run_firmware("0.1.0", "full")
-        if name == "metered.db":
+        if name in ("metered.db", "yielded.db"):
             self.run_firmware("0.3.0", "short")
 
     def run_firmware(self, version, *words):
@@ -171,10 +194,12 @@ class Databases(release.Case):
         for name in NAMES:
             with self.subTest(name):
                 self.create_like(name)
-                old = dict(frozen(name, DDL))
+                old = {key: sql for key, sql in frozen(name, DDL)
+                       if key not in ON_DEMAND}
                 new = dict(query(self.db_path, DDL))
                 dropping = {key for key in DROPPING
-                            if "AFTER INSERT" in old.get(key, "")}
+                            if "AFTER INSERT" in old.get(key, "")
+                            and "postbag_skip_urgent" not in old}
                 added = ADDED | {"postbag_skip_urgent"} if dropping else ADDED
                 self.assertCountEqual(new, {*old, *added}, MIGRATE)
                 if guard := old.get("outbox_limit_room"):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Firmware, port and transport of each release run with today's library."""
+import os
 import subprocess
 
 import release
@@ -26,6 +27,17 @@ sent readings 21.5 - -
 sent replies/1 ping - -
 replies_dropped 1
 kept_replies 0 repairs 0
+""", "0.4.0": """\
+in_memory 20.5
+auto_vacuum 2
+subscribed cmd/#
+in_handler 1
+reply_priority 2
+sent replies/1 ping - -
+sent readings 21.5 - -
+missing 0 recreated 1 lacks_room 0 oldest_due app
+held_refused 0 forward_guesses 1
+doors 0
 """}
 
 
@@ -37,6 +49,7 @@ class Firmware(release.Case):
                     self.new_path()
                     self.assertEqual(subprocess.check_output(
                         [release.firmware(version, headers), self.db_path],
+                        env={**os.environ, "BROKER": rig.nowhere()},
                         text=True, timeout=rig.WAIT_S), EXPECTED[version])
                     self.verify()
 

@@ -129,6 +129,24 @@ class Streams(Case):
         self.complete("copies.db", receipt_topics="gw/#")
 
 
+class Sources(Case):
+    def test_messages_keep_the_source_of_their_first_send(self):
+        self.copy("sources.db")
+        self.pass_for_original()
+        broker = self.broker()
+        listener = self.subscriber(broker, topic="gw/t")
+        self.start_consumer(broker)
+        self.finish(broker, messages("sources.db", MESSAGES + "outbox"),
+                    source="/today")
+        self.publish(broker, "gw/t", "end")
+        listener.wait_payload("end")
+        self.assertEqual(
+            {(one.payload, one.property("source"))
+             for one in listener.messages()[:-1]},
+            {("first", "/first"), ("second", "/second"),
+             ("pending", "/today")})
+
+
 class FalseRange(Case):
     """Its range for `limit` is marked exact, but spans 29 stored rows."""
 

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Today's relay completes the work in the databases of 0.3.0.
+"""Today's relay completes the work in the databases of 0.3.0 and 0.4.0.
 
 test_databases.py describes them, and test_receipts.py has those with receipts.
 """
 import json
 import sqlite3
 import subprocess
+import time
 from pathlib import Path
 
 import release
@@ -23,6 +24,11 @@ max_attempts = 1
 [consumer valve]
 filter = cmd/valve
 """
+PULLED = """
+[consumer valve]
+filter = cmd/valve
+no_identity = unprotected
+"""
 FORWARD = """
 [forward site]
 uri = {}
@@ -31,7 +37,7 @@ topic = cfg/# both 1 "" gw/
 """
 
 
-class State(release.Case):
+class Case(release.Case):
     def open(self, name):
         self.copy(name)
         self.pass_for_original()
@@ -42,6 +48,16 @@ class State(release.Case):
         subscriber.wait_payload("end")
         return subscriber.messages()[:-1]
 
+    def broker_with_session(self, client_id, topic):
+        broker = self.broker(name=client_id)
+        subprocess.run(
+            ["mosquitto_sub", "-V", "5", "-h", "127.0.0.1", "-p",
+             str(broker.port), "-c", "-i", client_id, "-t", topic, "-E"],
+            check=True, timeout=rig.WAIT_S)
+        return broker
+
+
+class State030(Case):
     def test_kept_replies_are_sent_and_no_program_runs_again(self):
         db = self.open("replies.db")
         broker = self.broker()
@@ -65,14 +81,6 @@ class State(release.Case):
         self.assertFalse(ran.exists())
         self.assertEqual(db.rows("SELECT * FROM inbox_reply"), [])
         self.assertEqual(db.counts()["delivered"], 8 + 6)
-
-    def broker_with_session(self, client_id, topic):
-        broker = self.broker(name=client_id)
-        subprocess.run(
-            ["mosquitto_sub", "-V", "5", "-h", "127.0.0.1", "-p",
-             str(broker.port), "-c", "-i", client_id, "-t", topic, "-E"],
-            check=True, timeout=rig.WAIT_S)
-        return broker
 
     def test_forwarding_continues_without_the_second_rule(self):
         db = self.open("forward.db")
@@ -132,6 +140,156 @@ class State(release.Case):
         lost, = json.loads(self.ok("lost ls", "-o", "json"))
         self.assertEqual((lost["reason"], lost["messages"]), ("damaged", 4))
         self.assert_sound(db)
+
+
+class State040(Case):
+    def status(self):
+        dest, = json.loads(self.ok("status", "--run-dir", "run", "-o",
+                                   "json"))["destinations"]
+        return dest
+
+    def command(self, broker, name, topic):
+        self.publish(broker, topic, name, "-D", "publish", "user-property",
+                     "id", name, "-D", "publish", "response-topic",
+                     f"res/{name}")
+
+    def test_parked_messages_leave_in_the_order_of_their_keys(self):
+        db = self.open("parked.db")
+        self.assertTrue(db.rows(
+            "SELECT 1 FROM outbox_held WHERE due_boot = zeroblob(16)"))
+        held = db.rows("SELECT payload, key FROM outbox_held ORDER BY seq")
+        self.assertEqual(len(held), 150)
+        broker = self.broker()
+        listener = self.subscriber(broker)
+        self.relay(broker.uri(), retry_base_ms=10, retry_cap_ms=10)
+        db.wait_drained()
+        sent = [one.payload for one in self.all_messages(listener, "end")]
+        self.assertCountEqual(sent, [payload for payload, _ in held])
+        keyed = [payload for payload, key in held if key]
+        self.assertEqual([one for one in sent if one in keyed], keyed)
+
+    def test_parked_messages_use_no_attempt_while_they_are_refused(self):
+        db = self.open("parked.db")
+        acl = Path(self.folder, "acl")
+        acl.write_text("topic read #\n", "utf-8")
+        broker = self.broker(lines=[f"acl_file {acl}"])
+        parked = ("SELECT seq, attempts FROM outbox_held WHERE state = 'retry'"
+                  " AND due_boot = zeroblob(16)")
+        before = set(db.rows(parked))
+        relay = self.relay(broker.uri(), retry_base_ms=10, retry_cap_ms=10,
+                           max_attempts=2)
+        broker.wait_err("Denied PUBLISH", 200)
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.assertTrue(before)
+        self.assertLessEqual(before, set(db.rows(
+            "SELECT seq, attempts FROM outbox_held WHERE state = 'retry'")))
+
+    def test_drop_oldest_continues_behind_the_urgent_messages(self):
+        db = self.open("urgent.db")
+        stored = [payload for payload, in db.rows(
+            "SELECT payload FROM outbox ORDER BY seq")]
+        db.put("released trigger")
+        self.gateway(rig.nowhere()).end()
+        db.put("today's trigger")
+        broker = self.broker()
+        listener = self.subscriber(broker)
+        self.relay_once(broker.uri())
+        self.assertCountEqual(
+            [one.payload for one in self.all_messages(listener, "end")],
+            [*stored[:40], *stored[42:], "released trigger",
+             "today's trigger"])
+
+    def test_commits_stay_padded(self):
+        db = self.open("padded.db")
+        filler = "SELECT value FROM outbox_meta WHERE key = 'padding'"
+        before = db.value(filler)
+        gateway = self.gateway(self.broker().uri(), "work=1")
+        gateway.wait_out("worked")
+        self.assertNotEqual(db.value(filler), before)
+        counts = db.wait_settled()
+        self.assertEqual(counts["delivered"], counts["put"])
+        self.assertEqual(db.value("PRAGMA auto_vacuum"), 2)
+
+    def test_retained_values_and_the_count_of_losses_continue(self):
+        db = self.open("retained.db")
+        self.assertEqual(self.status()["forward_lost"], 1)
+        remote = self.broker_with_session("gw", "none")
+        local = self.broker_with_session("site-gw", "none")
+        for name, value in (("same", 1), ("replaced", 1), ("changed", 2)):
+            self.publish(remote, f"gw/cfg/{name}", f"{name} {value}", "-r")
+        cloud = self.subscriber(remote, name="cloud", login=["-R"])
+        health = self.subscriber(remote, name="health", topic="health")
+        site = self.subscriber(local, name="site")
+        relay = self.relay(remote.uri(), health_topic="health",
+                           sections=FORWARD.format(local.uri()))
+        site.wait_payload("changed 2")
+        db.wait_drained()
+        self.publish(remote, "gw/cfg/live", "live")
+        for subscriber in (site, cloud):
+            subscriber.wait_payload("live")
+        self.assertEqual(site.payloads(), ["changed 2", "live"])
+        self.assertEqual(
+            [one.payload for one in cloud.messages() if one.topic != "health"],
+            ["replaced 2", "live"])
+        report = json.loads(rig.wait_for(health.payloads, "a report")[0])
+        self.assertEqual(report["losses"], {"forward_lost": 1})
+
+        self.publish(local, "cfg/large", "x" * 70000)
+        relay.wait_err("cfg/large")
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.assertEqual(self.status()["forward_lost"], 2)
+
+    def test_recreated_tables_are_reported_for_a_day(self):
+        self.copy("recreated.db")
+        db = self.database()
+        for hours, is_reported in ((23, True), (25, False)):
+            db.run("UPDATE outbox_meta SET value = json_replace(value,"
+                   " '$.boot', '', '$.at_ms', ?) WHERE key = 'recreated'",
+                   int(time.time() - hours * 3600) * 1000)
+            report = self.postbag("check", self.db_path).stdout
+            self.assertEqual("dropped 1 of Postbag's tables" in report,
+                             is_reported, report)
+
+    def test_requeued_command_is_answered_with_the_stored_priority(self):
+        db = self.open("commands.db")
+        command = json.loads(self.ok("inbox next", "valve", "-o", "json"))
+        self.assertEqual(command["id"], "requeued")
+        self.ok("inbox done", str(command["arrival"]), "-m", "open",
+                "--reply-topics", "res/#")
+        self.assertEqual(db.rows(
+            "SELECT topic, priority FROM outbox WHERE payload IN"
+            " ('open', CAST('open' AS BLOB))"), [("res/requeued", 2)])
+
+    def test_retained_command_without_an_id_is_not_stored_again(self):
+        db = self.open("commands.db")
+        broker = self.broker()
+        self.publish(broker, "cmd/valve", "desired", "-r")
+        self.relay(broker.uri(), sections=PULLED).wait_err("subscribed")
+        self.command(broker, "new", "cmd/valve")
+        rig.wait_for(lambda: db.rows(
+            "SELECT 1 FROM inbox WHERE CAST(id AS TEXT) = 'new'"), "a command")
+        self.assertEqual(db.rows(
+            "SELECT CAST(payload AS TEXT) FROM inbox ORDER BY arrival"),
+            [("requeued",), ("desired",), ("new",)])
+
+    def test_command_whose_reply_has_yielded_does_not_run_again(self):
+        db = self.open("yielded.db")
+        with self.assertRaisesRegex(sqlite3.DatabaseError, "is full"):
+            db.put_many(0, 100, 60000)
+        broker = self.broker()
+        ran = Path(self.folder, "ran")
+        relay = self.relay(broker.uri(), reply_topics="res/#",
+                           sections=CONSUMERS.format(ran))
+        relay.wait_err("subscribed")
+        self.command(broker, "large", "cmd/echo")
+        relay.wait_err("the stored reply was deleted")
+        rig.wait_for(lambda: not db.rows(
+            "SELECT 1 FROM sqlite_schema WHERE name = 'outbox_limit_room'"),
+            "the guard is removed")
+        db.wait_drained()
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.assertFalse(ran.exists())
+        self.assertEqual(self.status()["replies_dropped"], 1)
 
 
 if __name__ == "__main__":

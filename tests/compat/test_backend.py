@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: MIT
+"""Today's postbag-backend continues on the databases of a release.
+
+A release's folder `backend` has, for each of sqlite and postgresql:
+
+  NAME.db or NAME.sql  the back end's database, with rows in every table: a
+                       command in each state, a malformed dead letter, and one
+                       whose handler failed
+  NAME-gateway.db      the database of its gateway gw1.  The message
+                       "committed" awaits its receipt, "lost" never reached the
+                       back end, and "pending" is unsent.  The command "sent"
+                       is due.
+"""
+import contextlib
+import io
+import json
+import os
+import shutil
+import sqlite3
+import subprocess
+import sys
+import unittest.mock
+from pathlib import Path
+
+import release
+import rig
+import test_cli
+
+sys.path.insert(1, str(release.HERE.parent / "integration/backend"))
+import backend  # noqa: E402
+import psycopg  # noqa: E402
+from postbag_backend import arguments  # noqa: E402
+
+FOLDER = release.HERE / "0.4.0/backend"
+PROGRAM = [sys.executable, "-B", "-m", "postbag_backend"]
+GATEWAY = {
+    "client_id": "gw1", "source": "/gateways/gw1", "receipt_s": 1,
+    "receipt_topic": "gw/gw1/receipts", "health_topic": "gw/gw1/health",
+    "reply_topics": "gw/gw1/res/#",
+    "sections": "[consumer valve]\nfilter = gw/gw1/cmd/valve\nexec = cat"}
+MESSAGES = ("SELECT topic, CAST(attributes AS text), payload"
+            " FROM postbag_message ORDER BY number")
+COMMANDS = "SELECT id, state, reply FROM postbag_command ORDER BY number"
+
+
+class Flags(unittest.TestCase):
+    POSITIONAL = {"run": "URL", "send": "gw1 echo", "dead": "list",
+                  "forget": "gw1"}
+
+    def accepts(self, verb, flag):
+        words = ["", verb, *self.POSITIONAL.get(verb, "").split(), flag]
+        with unittest.mock.patch("sys.argv", words), \
+                contextlib.redirect_stderr(io.StringIO()), \
+                contextlib.suppress(SystemExit):
+            return bool(arguments.parse())
+        return False
+
+    def test_verbs_and_flags(self):
+        self.assertFalse(self.accepts("init", "--no-such-flag"))
+        self.assertEqual([
+            (verb, flag)
+            for verb, flags in test_cli.groups("backend/flags.txt").items()
+            for flag in flags if not self.accepts(verb, flag)], [])
+
+
+class Tests:
+    """A subclass has `name`, `DEFINITIONS`, `empty` and `load`."""
+
+    def setUp(self):
+        super().setUp()
+        self.load()
+        self.env = {"POSTBAG_BACKEND_DB": self.place,
+                    "PYTHONPATH": f"{backend.PACKAGE}:{FOLDER}"}
+
+    def rows(self, sql):
+        with contextlib.closing(self.connect()) as db:
+            return db.execute(sql).fetchall()
+
+    def call(self, line):
+        return subprocess.run(
+            [*PROGRAM, *line.split()], env={**os.environ, **self.env},
+            capture_output=True, text=True, timeout=rig.WAIT_S, check=False)
+
+    def output(self, line):
+        done = self.call(line)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def start_worker(self, *words):
+        """However old the frozen commands get, it still resends them."""
+        self.mosquitto = self.broker()
+        worker = self.keep(rig.Process(self.folder, "worker", [
+            *PROGRAM, "run", self.mosquitto.uri("mqtt"), "--resend-for",
+            "36500d", *words], self.env))
+        self.mosquitto.wait_err("Sending SUBACK to postbag-backend")
+        return worker
+
+    def repeat(self, topic, attributes, payload):
+        self.publish(self.mosquitto, topic, payload.decode(), *(
+            word for pair in json.loads(attributes).items()
+            for word in ("-D", "publish", "user-property", *pair)))
+
+    def test_gateway_and_worker_finish_their_work(self):
+        before = self.rows(MESSAGES)
+        commands = self.rows(COMMANDS)
+        worker = self.start_worker()
+        sent = self.subscriber(self.mosquitto, topic="gw/gw1/t")
+        shutil.copyfile(FOLDER / f"{self.name}-gateway.db", self.db_path)
+        self.pass_for_original()
+        relay = self.relay(self.mosquitto.uri(), **GATEWAY)
+        rig.wait_for(lambda: len(self.rows(MESSAGES)) >= len(before) + 4,
+                     "two messages and two replies", interval=.05)
+        rig.wait_for(lambda: not json.loads(self.ok("status", "-o", "json"))[
+            "destinations"][0]["unconfirmed"], "receipts", interval=.05)
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.publish(self.mosquitto, "gw/gw1/t", "end")
+        sent.wait_payload("end")
+        self.assertEqual(set(sent.payloads()), {"lost", "pending", "end"})
+
+        for row in before:
+            if row[0].startswith("gw/gw1/"):
+                self.repeat(*row)
+        self.publish(self.mosquitto, "gw/gw1/t", "last")
+        rig.wait_for(lambda: self.rows(MESSAGES)[-1][-1] == b"last",
+                     "the repeats are processed", interval=.05)
+        self.assertEqual(worker.end(), 0, worker.err())
+        after = self.rows(MESSAGES)
+        self.assertEqual(after[:len(before)], before)
+        self.assertCountEqual(
+            [payload for *_, payload in after[len(before):]],
+            [b"lost", b"pending", b"first", b"second", b"end", b"last"])
+        self.assertEqual(self.rows(COMMANDS), [
+            *commands[:-2], ("sent", "answered", b"first"),
+            ("unsent", "answered", b"second")])
+
+    def test_dead_letters_are_retried_with_the_released_handler(self):
+        (attributes,), = self.rows("SELECT CAST(attributes AS text)"
+                                   " FROM postbag_dead WHERE NOT malformed")
+        self.output("dead retry --all")
+        worker = self.start_worker("--handler", "handler:record")
+        rig.wait_for(
+            lambda: not self.rows("SELECT 1 FROM postbag_dead WHERE retry"),
+            "the retries", interval=.05)
+        self.assertEqual(worker.end(), 0)
+        self.assertEqual(
+            [json.loads(row) for row, in self.rows("SELECT * FROM handled")],
+            [["gw1", "gw/gw1/t", "/gateways/gw1", json.loads(attributes)["id"],
+              "postbag.message", "refused"]])
+        self.assertEqual(self.rows("SELECT topic FROM postbag_dead"),
+                         [("gw/gw2/malformed",)])
+
+    def test_tables_created_today_are_the_released_tables(self):
+        released = self.rows(self.DEFINITIONS)
+        self.assertTrue(released)
+        self.empty()
+        self.output("init")
+        self.assertCountEqual(
+            self.rows(self.DEFINITIONS), released,
+            "changed tables need a new version and a migration")
+
+    def test_json_keys_and_metrics(self):
+        for line, keys in test_cli.groups("backend/json-keys.txt").items():
+            self.assert_kept(keys,
+                             test_cli.json_keys(json.loads(self.output(line))))
+        self.assert_kept(release.lines("backend/metrics.txt"),
+                         test_cli.metrics(self.output("metrics")))
+
+
+class Sqlite(Tests, test_cli.Case):
+    name = "sqlite"
+    DEFINITIONS = "SELECT sql FROM sqlite_schema WHERE name GLOB 'postbag_*'"
+
+    def empty(self):
+        self.env["POSTBAG_BACKEND_DB"] = self.place = self.place + ".new"
+
+    def load(self):
+        self.place = str(shutil.copyfile(FOLDER / "sqlite.db",
+                                         Path(self.folder, "backend.db")))
+
+    def connect(self):
+        return sqlite3.connect(self.place)
+
+    def test_exit_codes(self):
+        for item in release.lines("backend/exit-codes.txt"):
+            code, line = item.split(" ", 1)
+            done = self.call(line)
+            self.assertEqual(done.returncode, int(code), line + done.stderr)
+
+
+class Postgresql(Tests, test_cli.Case):
+    name = "postgresql"
+    DEFINITIONS = """
+    SELECT concat_ws(' ', table_name, column_name, data_type, is_nullable,
+      is_identity, column_default) FROM information_schema.columns
+    WHERE table_name LIKE 'postbag%' UNION ALL
+    SELECT indexdef FROM pg_indexes WHERE tablename LIKE 'postbag%'"""
+
+    def empty(self):
+        self.place = backend.empty_postgresql().url()
+
+    def load(self):
+        self.empty()
+        backend.postgresql().sql(
+            (FOLDER / "postgresql.sql").read_text("utf-8"))
+
+    def connect(self):
+        return psycopg.connect(self.place)
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
+    rig.main()
