@@ -15,7 +15,8 @@ import release
 import rig
 import test_receipts
 
-COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c"}
+COMMITS = {"0.1.0": "c164cf4", "0.2.0": "7412daf", "0.3.0": "507d227c",
+           "0.4.0": "8f005116"}
 LAST = list(COMMITS)[-1]
 
 
@@ -59,6 +60,15 @@ def command(version):
     """A release's `postbag`."""
     given = version == LAST and os.environ.get("POSTBAG_RELEASE_COMMAND")
     return given or program(version, "postbag_cli", "postbag")
+
+
+def only_in_proof(*classes):
+    """A module's load_tests.  Without POSTBAG_PROVE=1 it leaves these classes
+    out, but not their subclasses."""
+    def load_tests(loader, suites, _pattern):
+        return loader.suiteClass(test for suite in suites for test in suite
+                                 if rig.PROVE or type(test) not in classes)
+    return load_tests
 
 
 class Case(test_receipts.Case):

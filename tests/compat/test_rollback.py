@@ -4,6 +4,7 @@ import os
 import sqlite3
 import subprocess
 import sys
+from pathlib import Path
 
 import release
 import released
@@ -92,6 +93,8 @@ class DroppedTables(Case):
 
 
 class SmallDisk(Case):
+    frees_spare_file = True
+
     def setUp(self):
         if not CAN_MOUNT:
             self.skipTest("not permitted: mount")
@@ -126,11 +129,11 @@ class SmallDisk(Case):
         self.assertTrue(all(self.put(20000) for _ in range(20)))
         self.roll_back()
 
-    def test_disk_filled_after_a_stop_needs_the_spare_file(self):
-        """The release does not know that file, so it cannot free it."""
+    def test_disk_filled_after_a_stop(self):
         self.assertEqual(self.start_guarding().end(), 0)
         self.fill()
-        os.unlink(self.db_path + "-reserved-space")
+        if not self.frees_spare_file:
+            os.unlink(self.db_path + "-reserved-space")
         self.roll_back()
 
     def fill(self):
@@ -149,7 +152,12 @@ class SmallDisk(Case):
         self.put_some()
 
 
-class SmallDisk020(SmallDisk):
+class SmallDisk030(SmallDisk):
+    version = "0.3.0"
+    frees_spare_file = False
+
+
+class SmallDisk020(SmallDisk030):
     version = "0.2.0"
 
     def put_after_rollback(self):
@@ -380,6 +388,8 @@ class Receipts(Case):
 
 
 class SourceAndPadding(Case):
+    sources = b"1 /gw\x000 /new\x00"  # after a rollback to another source
+
     def test_they_change_with_an_upgrade_and_survive_a_rollback(self):
         self.options = RECEIPTS
         self.begin()
@@ -410,17 +420,101 @@ class SourceAndPadding(Case):
         self.take_over(rig.COMMAND, self.put)
         self.assertEqual(self.db.value(
             "SELECT value FROM outbox_meta WHERE key = 'sources/main'"),
-            b"0 /gw\x00")
+            self.sources)
+
+
+class SourceAndPadding030(SourceAndPadding):
+    """It resends all messages with its own source."""
+    version = "0.3.0"
+    sources = b"0 /gw\x00"
+
+
+class Parked(Case):
+    options = {"retry_base_ms": 10, "retry_cap_ms": 20, "max_attempts": 10000}
+
+    def test_each_build_sends_what_the_other_has_parked(self):
+        self.begin()
+        self.start_consumer(self.mosquitto)
+        acl = Path(self.folder, "acl")
+        acl.write_text("topic read #\n", "utf-8")
+        refusing = self.broker(name="refusing", lines=[f"acl_file {acl}"])
+        for first, second in ((rig.COMMAND, self.old),
+                              (self.old, rig.COMMAND)):
+            for _ in range(150):
+                self.put()
+            relay = self.start(first, refusing.uri())
+            rig.wait_for(lambda: self.db.rows(
+                "SELECT 1 FROM outbox_held WHERE due_boot = zeroblob(16)"),
+                "messages are parked")
+            self.assertEqual(relay.end(), 0, relay.err())
+            self.take_over(second, self.put)
+
+
+class BackEnd(Case):
+    options = {**RECEIPTS, "receipt_topic": "gw/t/receipts"}
+
+    def received(self):
+        return [payload for payload, in release.query(
+            self.backend, "SELECT payload FROM postbag_message")]
+
+    def test_workers_take_turns_and_apply_each_message_once(self):
+        """Each meets the other build's relay, and a replay of all messages."""
+        self.begin()
+        self.options = {**self.options, "keep_rows": 10}
+        self.backend = os.path.join(self.folder, "backend.db")
+        turns = ((release.HERE.parents[1], self.old),
+                 (released.source(self.version), rig.COMMAND))
+        for turn, (source, build) in enumerate(turns * 2, 1):
+            worker = self.keep(rig.Process(self.folder, f"worker{turn}", [
+                test_receipts.PYTHON, "-B", "-m", "postbag_backend", "run",
+                self.mosquitto.uri("mqtt"), "--db", self.backend],
+                {"PYTHONPATH": str(source / "port/backend")}))
+            self.mosquitto.wait_err("Sending SUBACK to postbag-backend", turn)
+            self.take_over(build, self.put)
+            self.assertEqual(worker.end(), 0, worker.err())
+            self.assertCountEqual(self.received(), self.expected)
+            self.ok("replay", "--from", "1")
+
+
+class DroppedTables030(DroppedTables):
+    version = "0.3.0"
+
+
+class DropOldest030(DropOldest):
+    version = "0.3.0"
+
+
+class KeptReplies030(KeptReplies):
+    version = "0.3.0"
+
+
+class Forwarding030(Forwarding):
+    version = "0.3.0"
+
+
+class RetainedValues030(RetainedValues):
+    version = "0.3.0"
+
+
+class Losses030(Losses):
+    version = "0.3.0"
+
+
+class Receipts030(Receipts):
+    version = "0.3.0"
 
 
 class Receipts020(Receipts):
     version = "0.2.0"
 
 
+load_tests = released.only_in_proof(
+    DroppedTables030, Losses030, Receipts030, Receipts020, Forwarding020)
+
 if __name__ == "__main__":
     rig.need("mosquitto")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
-    for one in ("0.2.0", released.LAST):
+    for one in ("0.2.0", "0.3.0", released.LAST):
         released.source(one)  # skips the file if there is no history
     rig.main()

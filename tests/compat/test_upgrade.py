@@ -404,8 +404,16 @@ class From030(From020):
                          self.incoming)
 
 
+class From040(From030):
+    version = rollback_to = "0.4.0"
+
+
 class KilledFrom010(From010):
     is_killed = True
+
+
+class KilledFrom010To030(KilledFrom010):
+    rollback_to = "0.3.0"
 
 
 class KilledFrom020(From020):
@@ -419,6 +427,18 @@ class KilledFrom020To030(KilledFrom020):
 class KilledFrom030(From030):
     is_killed = True
 
+
+class KilledFrom030To040(KilledFrom030):
+    rollback_to = "0.4.0"
+
+
+class KilledFrom040(From040):
+    is_killed = True
+
+
+load_tests = released.only_in_proof(
+    From010, From020, From030, KilledFrom010To030, KilledFrom020To030,
+    KilledFrom030To040)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
