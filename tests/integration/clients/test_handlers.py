@@ -242,6 +242,8 @@ class Handlers:
         self.assertEqual(
             self.inbox("state, attempts, error"),
             [("due", 0, locked), ("due", 0, locked), ("dead", 1, locked)])
+        # Within an hour of a boot old_ms is negative, which verify refuses.
+        self.db.run("UPDATE inbox SET mono_ms = max(mono_ms, 0)")
 
     def test_run_outlasts_a_locked_database(self):
         self.store("ok")
