@@ -36,9 +36,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 FULL = os.environ.get("POSTBAG_FULL") == "1"
 PROVE = os.environ.get("POSTBAG_PROVE") == "1"
 SEED = int(os.environ.get("POSTBAG_SEED")
-           or (random.SystemRandom().randrange(1 << 32) if PROVE else 1000003))
+           or os.environ.get("POSTBAG_FIRST_SEED") or 1000003)
 WAIT_S = 30
-POLL_S = 0.005
+POLL_S, SLOWEST_POLL_S = 0.005, 0.1
 GATEWAY = os.environ.get("POSTBAG_GATEWAY")
 COMMAND = os.environ.get("POSTBAG_COMMAND")
 MOSQUITTO = os.environ.get("MOSQUITTO", "mosquitto")
@@ -78,8 +78,15 @@ def in_own_network(*commands):
 
 
 def wait_for(condition, what, seconds=WAIT_S, interval=POLL_S):
-    """The condition's first true value; AssertionError at the deadline."""
-    return wait_long(condition, what, lambda: None, seconds, interval)
+    """The condition's first true value; AssertionError at the deadline.  It
+    looks less often as the wait grows, which leaves the CPU to other tests."""
+    begun = time.monotonic()
+    while not (value := condition()):
+        waited = time.monotonic() - begun
+        if waited > seconds:
+            raise AssertionError(f"not within {seconds} s: {what}")
+        time.sleep(max(interval, min(waited / 8, SLOWEST_POLL_S)))
+    return value
 
 
 def wait_long(condition, what, progress, seconds=WAIT_S, interval=POLL_S):

@@ -6,20 +6,25 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
-/* POSTBAG_SEED if it is set.  Otherwise a fixed seed, so that every run gives
- * the same result; only tests/run --prove explores new ones.  Prints it. */
+/* Where a test's series of seeds begins.  It is fixed, so that every run gives
+ * the same result; only tests/run --search moves it. */
+static inline uint64_t test_first_seed(uint64_t fixed)
+{
+    const char *fresh = getenv("POSTBAG_FIRST_SEED");
+
+    return fresh != NULL ? strtoull(fresh, NULL, 10) : fixed;
+}
+
+/* POSTBAG_SEED if it is set, or else the first seed.  Prints it. */
 static inline uint64_t test_seed(void)
 {
     const char *given = getenv("POSTBAG_SEED");
-    uint64_t seed = 1000003;
+    uint64_t seed =
+        given != NULL ? strtoull(given, NULL, 10) : test_first_seed(1000003);
 
-    if (given != NULL)
-        seed = strtoull(given, NULL, 10);
-    else if (getenv("POSTBAG_PROVE") != NULL)
-        seed = (uint64_t)time(NULL) * 1000;
     (void)printf("POSTBAG_SEED=%" PRIu64 "\n", seed);
+    (void)fflush(stdout);
     return seed;
 }
 

@@ -423,7 +423,9 @@ static void run_episodes(enum fault fault, unsigned few, unsigned many)
     unsigned count = getenv("POSTBAG_PROVE") != NULL ? many : few;
     int failed = 0;
 
-    for (unsigned i = 0; i < (is_traced ? 1 : count); i++)
+    if (is_traced || getenv("POSTBAG_SEED") != NULL)
+        count = 1;
+    for (unsigned i = 0; i < count; i++)
         failed += !passes(fault, first + i);
     assert_int_equal(failed, 0);
 }

@@ -234,7 +234,10 @@ int power_cut_is_verified(const char *path)
 /* Images in all programs together, by hundreds. */
 static uint64_t images_of(unsigned share)
 {
-    uint64_t hundreds = getenv("POSTBAG_PROVE") != NULL  ? 11000
+    /* A seed that is repeated fails in its first scene. */
+    int is_largest =
+        getenv("POSTBAG_PROVE") != NULL && getenv("POSTBAG_SEED") == NULL;
+    uint64_t hundreds = is_largest                       ? 11000
                         : getenv("POSTBAG_FULL") != NULL ? 350
                                                          : 80;
 

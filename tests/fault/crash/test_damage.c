@@ -19,6 +19,7 @@
 #include "damage_case.h"
 #include "postbag/care.h"
 #include "proof.h"
+#include "seed.h"
 
 enum { ORIGINALS = 8, FEW = 200, FULL = 400, MANY = 6000 };
 
@@ -211,7 +212,8 @@ static void test_damaged_database_crashes_nothing_and_sends_no_garbage(
     void **state)
 {
     const char *given = getenv("POSTBAG_SEED");
-    uint64_t first = given == NULL ? 1 : strtoull(given, NULL, 10);
+    uint64_t first =
+        given == NULL ? test_first_seed(1) : strtoull(given, NULL, 10);
     unsigned trials = given == NULL ? trials_wanted() : 1;
     struct case_of t;
 

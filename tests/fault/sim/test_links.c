@@ -6,6 +6,7 @@
 
 #include "base/lesser.h"
 #include "radio.h"
+#include "seed.h"
 
 enum { MINUTE_MS = 60 * 1000, GPRS = 2500 };
 
@@ -215,16 +216,17 @@ static void run_seeds(void **state)
 {
     const struct scenario *s = *state;
     const char *only = getenv("POSTBAG_SEED");
-    uint64_t seed = only != NULL ? strtoull(only, NULL, 10) : 1;
-    uint64_t last = s->seeds * (getenv("POSTBAG_PROVE") != NULL ? 10 : 1);
+    uint64_t seed =
+        only != NULL ? strtoull(only, NULL, 10) : test_first_seed(1);
+    uint64_t end = seed + s->seeds * (getenv("POSTBAG_PROVE") != NULL ? 10 : 1);
 
     do {
         struct radio *r = radio_new(seed);
 
-        (void)fprintf(stderr, "%lu ", (unsigned long)seed);
+        (void)fprintf(stderr, "POSTBAG_SEED=%" PRIu64 "\n", seed);
         s->run(r);
         radio_free(r);
-    } while (only == NULL && ++seed <= last);
+    } while (only == NULL && ++seed < end);
 }
 
 #define SEEDS(run, count) \

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "proof.h"
+#include "seed.h"
 
 static const char *program = "sim";
 
@@ -49,7 +50,8 @@ static void run_one(const struct trials *t, uint64_t seed, struct tally *all)
 struct tally trials_run(const struct trials *t)
 {
     const char *only = getenv("POSTBAG_SEED");
-    uint64_t first = only == NULL ? t->first_seed : strtoull(only, NULL, 10);
+    uint64_t first = only == NULL ? test_first_seed(0) + t->first_seed
+                                  : strtoull(only, NULL, 10);
     uint64_t count = only == NULL ? t->episodes * times() : 1;
     struct tally all = {0};
     uint64_t trials = 0;
