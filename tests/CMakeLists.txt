@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: MIT
 # Labels put a test into a tier (see CMakePresets.json and docs/testing.md):
 #
-#   quick      tests/run, and again under ASan and UBSan in tests/run --full
+#   quick      tests/run
 #   (none)     tests/run --full
-#   prove      tests/run --prove only
-#   quick_unit quick, and tests/run --full runs it with sanitizers only
-#   slow_asan  quick, but under ASan only in tests/run --prove
-#   threads    also under TSan in tests/run --full
+#   prove      tests/run --prove
+#   search     tests/run --search
+#
+# tests/run --full repeats the tests with these labels:
+#
+#   asan       under ASan and UBSan; with asan_only, not in the plain build too
+#   threads    under TSan
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
 
@@ -24,14 +27,35 @@ function(postbag_add_test name source)
   add_test(NAME ${name} COMMAND ${name})
 endfunction()
 
+# The target LABEL_tests builds only what the tests with that label need.
+set(built_labels quick asan threads)
+foreach(label ${built_labels})
+  add_custom_target(${label}_tests)
+endforeach()
+
 # postbag_label(LABEL TEST ...), in the folder that added the tests.  A test that
 # this configuration does not have is ignored.
 function(postbag_label label)
   foreach(name ${ARGN})
     if(TEST ${name})
       set_property(TEST ${name} APPEND PROPERTY LABELS ${label})
+      if(TARGET ${name} AND TARGET ${label}_tests)
+        add_dependencies(${label}_tests ${name})
+      endif()
     endif()
   endforeach()
+endfunction()
+
+# postbag_add_job(NAME LABEL LOCK COMMAND ...): a script that makes a build of its
+# own, in the root of the repository.  Jobs with the same LOCK share a folder
+# below build/.  Each keeps one core busy, which is three slots.
+function(postbag_add_job name label lock)
+  if(POSTBAG_SANITIZE OR CMAKE_CROSSCOMPILING)
+    return()
+  endif()
+  add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+  set_tests_properties(${name} PROPERTIES LABELS ${label} RESOURCE_LOCK ${lock}
+    PROCESSORS 3 TIMEOUT 7200 SKIP_RETURN_CODE 77)
 endfunction()
 
 # Routes the core's SQL calls through support/sql_calls.h, so that they can fail.
@@ -48,10 +72,19 @@ set(POSTBAG_TEST_FOLDERS
   unit contract/port contract/process contract/transport contract/app
   integration integration/cli integration/clients integration/consumers
   integration/backend checker
-  fault/bridge fault/crash fault/kernel fault/sim fault/stress fault/torture
-  fuzz compat package package/cross bench lint lint/docs
+  fault/bridge fault/crash fault/kernel fault/mutants fault/sim fault/stress
+  fault/torture fuzz compat package package/cross bench lint lint/docs
   CACHE STRING "Folders of tests/ that are built")
 foreach(dir ${POSTBAG_TEST_FOLDERS})
   get_filename_component(CMAKE_DIRECTORY_LABELS ${dir} NAME)
   add_subdirectory(${dir})
+endforeach()
+
+# What the tests in Python start.
+foreach(program postbag_cli test_gateway test_ids test_killpoint test_putter)
+  foreach(label ${built_labels})
+    if(TARGET ${program})
+      add_dependencies(${label}_tests ${program})
+    endif()
+  endforeach()
 endforeach()

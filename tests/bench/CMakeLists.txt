@@ -23,3 +23,11 @@ if(TARGET postbag_unit_support)
     target_sources(bench_growth_${store} PRIVATE growth/meter.c)
   endforeach()
 endif()
+
+# The counted figures against budget.json.  Other tests would disturb the counts
+# of wake-ups and writes.
+postbag_add_job(bench_budget prove armhf ${CMAKE_CURRENT_SOURCE_DIR}/run
+  --only counted receipts)
+if(TEST bench_budget)
+  set_tests_properties(bench_budget PROPERTIES RUN_SERIAL ON)
+endif()

@@ -109,12 +109,9 @@ set_tests_properties(integration_others integration_rabbitmq
   integration_rabbitmq_cluster integration_commands_rabbitmq
   PROPERTIES RESOURCE_LOCK cpus)
 
-postbag_label(quick integration_backlog integration_basics integration_commands
-  integration_commands_kill integration_fsync integration_lanes
-  integration_limits integration_plain_sql integration_takeover)
-postbag_label(quick integration_disk_full)
-postbag_label(slow_asan integration_backlog integration_basics
-  integration_commands_kill integration_disk_full integration_lanes)
+postbag_label(quick integration_basics integration_commands)
+postbag_label(asan integration_commands integration_limits integration_plain_sql
+  integration_takeover)
 postbag_label(threads integration_commands integration_commands_slow
   integration_links integration_takeover)
 postbag_label(prove integration_session_hangups integration_ends

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Very many messages: several firmwares at once, each through a proxy that
-draws another fault for each connection, to mosquitto and (--prove) to RabbitMQ.
+draws another fault for each connection, to mosquitto and (--search) to RabbitMQ.
 The subscribers' side counts: none is lost, none has two ids, the order of each
 key holds, what comes again is counted.
 

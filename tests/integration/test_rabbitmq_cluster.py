@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Three nodes of RabbitMQ, all three in the relay's list of uris.  One is
 killed: the relay goes on with the next.  A second one ends: the third, alone,
-serves nobody, and the relay backs off.  With --prove they come back, which
+serves nobody, and the relay backs off.  With --search they come back, which
 takes RabbitMQ 3.10 minutes (each waits for the others before it registers
 client ids), and all that was committed is in the queue, which the nodes keep
 copies of."""

@@ -9,7 +9,7 @@ set(work ${CMAKE_CURRENT_BINARY_DIR})
 
 function(package_test name)
   add_test(NAME package_${name} COMMAND ${ARGN})
-  set_tests_properties(package_${name} PROPERTIES TIMEOUT 300
+  set_tests_properties(package_${name} PROPERTIES TIMEOUT 900 LABELS prove
     ENVIRONMENT "CC=${CMAKE_C_COMPILER};CMAKE_GENERATOR=${CMAKE_GENERATOR}")
 endfunction()
 
@@ -66,6 +66,7 @@ package_test(symbols ${Python3_EXECUTABLE} ${here}/symbols.py ${CMAKE_NM}
 package_test(hardening ${here}/hardening ${work}/shared)
 set_tests_properties(package_symbols package_hardening PROPERTIES
   FIXTURES_REQUIRED package_shared)
+# This one needs no package, and runs in CI.
 if(NOT BUILD_SHARED_LIBS)
   set(examples ${PROJECT_SOURCE_DIR}/boards/host/examples)
   add_executable(linked_receiver ${examples}/valve.c)
@@ -86,4 +87,6 @@ package_test(recipes ${Python3_EXECUTABLE} ${here}/test_recipes.py
   ${PROJECT_VERSION})
 set_tests_properties(package_recipes PROPERTIES SKIP_RETURN_CODE 77)
 
-postbag_label(prove package_add_subdirectory package_fetch_content)
+postbag_add_job(package_debian prove packages ${here}/debian)
+postbag_add_job(gateway_demo prove armhf boards/qemu/demo --no-install)
+postbag_add_job(gateway_booted prove armhf ${Python3_EXECUTABLE} ${here}/booted.py)

@@ -1,144 +1,183 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Does the table of proofs notice what is missing in it?"""
-import contextlib
-import io
+"""The gate and the search, with the real ctest on a small mock project.
+
+The mock project has a copy of this folder, and its own sections and rows.
+"""
+import json
 import os
+import shutil
+import signal
+import subprocess
 import sys
 import tempfile
 import unittest
-import unittest.mock
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.dont_write_bytecode = True
-sys.path.insert(0, HERE)
-import proof  # noqa: E402
+HERE = Path(__file__).resolve().parent
+PRESETS = {"version": 3,
+           "configurePresets": [{"name": "prove", "binaryDir": "build/prove"}],
+           "buildPresets": [{"name": "prove", "configurePreset": "prove"}],
+           "testPresets": [{"name": "prove", "configurePreset": "prove"}]}
+# Each mock test notes its name and its environment in build/ran.
+NOTE = """import os, sys
+with open(os.path.dirname(__file__) + "/../../build/ran", "a") as f:
+    print(os.path.basename(sys.argv[0])[5:-3], *sorted(
+        f"{k[8:]}={v}" for k, v in os.environ.items() if k[8:] in (
+            "FULL", "PROVE", "SEED", "FIRST_SEED")), file=f)
+"""
+FILES = {
+    ".gitignore": "build\n",
+    "CMakePresets.json": json.dumps(PRESETS),
+    "CMakeLists.txt": "cmake_minimum_required(VERSION 3.16)\n"
+    "project(mock NONE)\nenable_testing()\nadd_subdirectory(tests)\n",
+    "README.md": "", "src/a.c": "",
+    "tests/CMakeLists.txt": f"""
+function(mock name)
+  add_test(NAME ${{name}} COMMAND {sys.executable} -B
+    ${{CMAKE_CURRENT_SOURCE_DIR}}/test_${{name}}.py)
+  set_tests_properties(${{name}} PROPERTIES SKIP_RETURN_CODE 77
+    ENVIRONMENT PYTHONPATH=${{PROJECT_SOURCE_DIR}}/tests/support)
+endfunction()
+add_subdirectory(one)
+add_subdirectory(two)
+""",
+    "tests/support/note.py": NOTE,
+    "tests/one/CMakeLists.txt": "mock(a1)\nmock(a2)\nmock(a3)\n",
+    "tests/one/test_a1.py": "import note\nprint('proof: F1 trials=100"
+    " seeds=1..50\\ncontrol: F1 lie hits=3 trials=20')\n",
+    "tests/one/test_a2.py": "import note\n",
+    "tests/one/test_a3.py": "import test_a2\n",
+    "tests/two/CMakeLists.txt": "mock(b1)\nmock(b2)\n"
+    "set_tests_properties(b2 PROPERTIES LABELS search)\n",
+    "tests/two/model.txt": "",
+    "tests/two/test_b1.py":
+    "import note\nprint('proof: F1 trials=50 seeds=51..60')\n",
+    "tests/two/test_b2.py": "import note\n",
+    "tests/prove/rows": "F1 the first\n", "tests/prove/seeds": "",
+}
+SECTIONS = """
+ROUNDS = ((Section("a", "a", "first"),), (Section("b", "b", "second"),))
+SECTIONS = {section.name: section for group in ROUNDS for section in group}
+"""
+GATE = ["a1", "a2", "a3", "b1"]
 
-proof.wanted = lambda is_long=True: {"F1_one": "the first",
-                                     "F2_two": "the second"}
-GOOD = ["proof: F1_one trials=100 seeds=1..50",
-        "proof: F1_one trials=50 seeds=51..60",
-        "control: F1_one lie hits=3 trials=20",
-        "proof: F2_two trials=7 seeds=0..0"]
 
-
-class Table(unittest.TestCase):
+class Project(unittest.TestCase):
     def setUp(self):
-        self.folder = tempfile.TemporaryDirectory()
-        self.addCleanup(self.folder.cleanup)
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(HERE, self.root / "tests/prove")
+        for name, text in FILES.items():
+            (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.root / name).write_text(text, "utf-8")
+        shutil.copy(HERE.parent / "support/presets.sh",
+                    self.root / "tests/support")
+        self.append("tests/prove/sections.py", SECTIONS)
+        subprocess.run(["git", "init", "-q"], cwd=self.root, check=True)
 
-    def file(self, name, text):
-        path = os.path.join(self.folder.name, name)
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text)
-        return path
+    def append(self, name, text):
+        with open(self.root / name, "a", encoding="utf-8") as file:
+            file.write(text + "\n")
 
-    def call(self, function, *arguments):
-        """(exit code, what was printed)"""
-        out = io.StringIO()
-        with contextlib.redirect_stdout(out):
-            code = function(*arguments)
-        return code, out.getvalue()
+    def start(self, script, *words):
+        (self.root / "build/ran").unlink(missing_ok=True)
+        return subprocess.Popen(
+            [sys.executable, self.root / "tests/prove" / script, *words],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            env={**os.environ, "POSTBAG_SEED": "5"})
 
-    def table(self, lines):
-        return self.call(proof.table,
-                         [self.file("tests.log", "\n".join(lines))])
+    def call(self, script, *words, code=0):
+        with self.start(script, *words) as process:
+            output = process.stdout.read()
+        self.assertEqual(process.returncode, code, output)
+        return output
 
-    def test_all_rows_pass_and_are_summed_up(self):
-        code, text = self.table(GOOD)
-        self.assertEqual(code, 0)
-        self.assertIn("150 trials", text)
-        self.assertIn("2.0e-02", text)
-        self.assertIn("lie 3/20", text)
+    def notes(self):
+        path = self.root / "build/ran"
+        return sorted(path.read_text().splitlines()) if path.exists() else []
 
-    def test_control_without_a_hit_fails(self):
-        code, text = self.table(GOOD[:2] + GOOD[3:] + [
-            "control: F1_one lie hits=0 trials=20"])
-        self.assertEqual(code, 1)
-        self.assertIn("noticed nothing", text)
-
-    def test_row_that_nobody_spoke_of_fails(self):
-        code, text = self.table(GOOD[:3])
-        self.assertEqual(code, 1)
-        self.assertIn("F2_two: nothing was shown", text)
-
-    def test_row_without_a_trial_fails(self):
-        code, _ = self.table(GOOD[:3] + ["proof: F2_two trials=0 seeds=0..0"])
-        self.assertEqual(code, 1)
-
-    def test_row_that_no_line_names_fails(self):
-        code, text = self.table(GOOD + ["proof: F3_x trials=1 seeds=0..0"])
-        self.assertEqual(code, 1)
-        self.assertIn("F3_x", text)
-
-    def keep(self, code, xml=""):
-        result = os.path.join(self.folder.name, "a.json")
-        log = self.file("a.log", "\n".join(GOOD))
-        files = [log] + ([self.file("tests.xml", xml)] if xml else [])
-        kept = self.call(proof.keep, result, "a", code, "5", *files)
-        return kept, proof.load(result)
-
-    def test_result_that_is_kept_has_passed(self):
-        (code, _), result = self.keep("0")
-        self.assertEqual(code, 0)
-        self.assertTrue(result["passed"])
-        self.assertEqual(result["lines"], GOOD)
-
-    def test_result_of_a_command_that_failed_has_not(self):
-        _, result = self.keep("1")
-        self.assertFalse(result["passed"])
-
-    def test_result_with_a_test_that_failed_has_not(self):
-        (code, text), result = self.keep(
-            "0", '<s><testcase name="x" status="fail"/></s>')
-        self.assertEqual(code, 1)
-        self.assertIn("failed: x", text)
-        self.assertFalse(result["passed"])
+    def ran(self, code=0):
+        self.call("gate.py", code=code)
+        return [note.split()[0] for note in self.notes()]
 
 
-class Resume(unittest.TestCase):
-    """In a repository of its own."""
+class Gate(Project):
+    def test_it_runs_at_medium_size_without_the_callers_seed(self):
+        self.assertIn("the gate has passed: 4 of 4", self.call("gate.py"))
+        self.assertEqual(self.notes(), [f"{name} FULL=1" for name in GATE])
+        self.assertRegex(self.call("gate.py", "table"),
+                         r"F1 \| the first \| 150 .* 2.0e-02 \| lie 3/20")
 
-    def setUp(self):
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        root = unittest.mock.patch.object(proof, "ROOT", folder.name)
-        root.start()
-        self.addCleanup(root.stop)
-        proof.git("init", "-q")
-        self.commit("a.c", "int a;")
-        self.result = os.path.join(folder.name, ".git", "a.json")
-        with contextlib.redirect_stdout(io.StringIO()):
-            proof.keep(self.result, "a", "0", "5")
+    def test_a_change_reruns_only_what_depends_on_it(self):
+        self.ran()
+        for name, expected in (("README.md", []),
+                               ("tests/one/test_a1.py", ["a1"]),
+                               ("tests/one/test_a2.py", ["a2", "a3"]),
+                               ("tests/two/model.txt", ["b1"]),
+                               ("tests/support/new.py", GATE),
+                               ("src/a.c", GATE)):
+            with self.subTest(name):
+                self.append(name, "#")
+                self.assertEqual(self.ran(), expected)
 
-    def write(self, name, text):
-        with open(os.path.join(proof.ROOT, name), "w",
-                  encoding="utf-8") as file:
-            file.write(text)
+    def test_only_what_failed_runs_again(self):
+        self.append("tests/one/test_a1.py", "assert False, 'the cause'")
+        self.assertRegex(self.call("gate.py", code=1),
+                         "(?s)the cause.*failed: a-a1.*has NOT passed")
+        self.assertEqual(self.ran(code=1), ["a1"])
 
-    def commit(self, name, text):
-        self.write(name, text)
-        proof.git("add", ".")
-        proof.git("-c", "user.name=a", "-c", "user.email=a@b", "commit", "-qm",
-                  name)
+    def test_it_resumes_after_an_interruption(self):
+        self.append("tests/two/test_b1.py", "import os, signal\n"
+                    "if not os.path.exists('../../go'): signal.pause()")
+        with self.start("gate.py") as process:
+            passed = 0
+            while passed < 3:
+                passed += next(process.stdout).startswith("passed")
+            process.send_signal(signal.SIGINT)
+        self.append("build/prove/go", "")
+        self.assertEqual(self.ran(), ["b1"])
 
-    def stands(self):
-        return proof.stands(self.result) == 0
+    def test_missing_or_false_evidence_fails(self):
+        path = self.root / "tests/one/test_a3.py"
+        for text, expected in (
+                ("print('control: F1 x hits=0 trials=9')", "noticed nothing"),
+                ("print('proof: F3 trials=1 seeds=0..0')", "F3: stands in no"),
+                ("raise SystemExit(77)", "skipped: a-a3"),
+                ("import os\nos.abort()", "failed: a-a3")):
+            with self.subTest(expected):
+                path.write_text(text, "utf-8")
+                self.assertIn(expected, self.call("gate.py", code=1))
+        self.append("tests/prove/rows", "F2 the second")
+        for text in "", "print('proof: F2 trials=0 seeds=0..0')":
+            path.write_text(text, "utf-8")
+            self.assertIn("F2: nothing was", self.call("gate.py", code=1))
 
-    def test_result_stands_on_its_sources(self):
-        self.assertTrue(self.stands())
+    def test_unknown_names_are_refused(self):
+        self.assertIn("no section 'c'", self.call("gate.py", "c", code=1))
+        self.append("tests/prove/seeds", "a b1 7")
+        self.assertIn("has no test b1", self.call("gate.py", code=1))
 
-    def test_result_stands_when_only_a_document_changed(self):
-        self.commit("a.md", "words")
-        self.assertTrue(self.stands())
 
-    def test_result_does_not_stand_on_other_sources(self):
-        self.commit("a.c", "int b;")
-        self.assertFalse(self.stands())
-
-    def test_result_does_not_stand_on_sources_of_no_commit(self):
-        self.write("a.c", "int b;")
-        self.assertFalse(self.stands())
+class Search(Project):
+    def test_a_seed_that_fails_joins_the_gate(self):
+        self.append("tests/two/test_b2.py", """
+import os, signal
+first = os.environ.get("POSTBAG_FIRST_SEED")
+if first and os.path.exists("failed"):
+    signal.pause()
+open("failed", "w")
+seed = os.environ.get("POSTBAG_SEED") or int(first) + 3
+print(f"POSTBAG_SEED=1 POSTBAG_SEED={seed} [  FAILED  ] x POSTBAG_SEED=2")
+raise SystemExit(1)""")
+        self.call("gate.py")
+        output = self.call("search.py", "0.1", "b", code=1)
+        self.assertIn("1 failed b2", output)
+        notes = [note for note in self.notes() if note.startswith("b2")]
+        self.assertEqual(len(set(notes)), 2, "each batch has a fresh seed")
+        _, _, seed = (self.root / "tests/prove/seeds").read_text().split()
+        self.assertIn(f"b2 FIRST_SEED={int(seed) - 3} FULL=1 PROVE=1", notes)
+        self.call("gate.py", code=1)
+        self.assertEqual(self.notes(), [f"b2 FULL=1 PROVE=1 SEED={seed}"])
 
 
 if __name__ == "__main__":

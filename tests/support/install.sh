@@ -10,7 +10,7 @@
 #   test   what tests/run needs
 #   full   what tests/run --full needs on top
 #   debs   what port/dist/debs needs
-#   prove  what tests/run --prove needs on top of all these
+#   prove  what tests/run --prove and --search need on top of all these
 #   bench  what tests/bench/run needs on top of demo
 #   qemu   what boards/qemu needs on top of demo
 #   CPU    a name in boards/cpus: its cross compiler, and qemu

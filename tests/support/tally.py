@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Count what the stages ran; name each test that failed or was skipped.
+"""Count what the stages ran; name the slowest tests, and each test that failed
+or was skipped.
 
-    tally.py BUILD/tests.xml ...
+    tally.py BUILD/STAGE.xml ...
 
 Reads ctest's JUnit files.  Fails if a file is missing or a test failed; with
 CI=true in the environment also if anything was skipped, because there every
@@ -41,9 +42,16 @@ def told(case, lines=12):
     return [line for line in output if line.strip()][-lines:]
 
 
+def slowest(cases, count=5):
+    times = sorted(((float(case.get("time", 0)), case.get("name"))
+                    for case in cases), reverse=True)
+    return ", ".join(f"{name} {seconds:.0f} s"
+                     for seconds, name in times[:count])
+
+
 def tally(path):
     """Print one file's counts; return (run, failed, skipped without need)."""
-    stage = os.path.basename(os.path.dirname(os.path.abspath(path)))
+    stage = os.path.basename(path).removesuffix(".xml")
     try:
         cases = ElementTree.parse(path).getroot().findall("testcase")
     except (OSError, ElementTree.ParseError) as error:
@@ -53,6 +61,7 @@ def tally(path):
     skipped = [skip for case in cases for skip in skips(case)]
     print(f"{stage}: {len(cases)} tests, {len(failed)} failed, "
           f"{len(skipped)} skipped")
+    print(f"  slowest: {slowest(cases)}")
     for name, why in skipped:
         print(f"  skipped {name}: {why}")
     for case in failed:

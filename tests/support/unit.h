@@ -20,11 +20,11 @@
 /* A test between the file's own set_up and tear_down. */
 #define TEST_IN(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-/* Cases that take seconds each; tests/run --prove runs them. */
+/* Cases that take seconds each; the gate and the search run them. */
 #define RUN_LONG_TESTS(tests) \
     (getenv("POSTBAG_FULL") ? cmocka_run_group_tests(tests, NULL, NULL) : 0)
 
-/* A number of rounds or rows; tests/run --prove takes the large one. */
+/* A number of rounds or rows; the gate and the search take the large one. */
 #define SIZED(small, large) (getenv("POSTBAG_FULL") ? (large) : (small))
 
 #define assert_ok(call) assert_int_equal(call, POSTBAG_OK)

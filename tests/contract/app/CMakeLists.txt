@@ -6,6 +6,7 @@ postbag_add_test(test_app test_app.c postbag_paho postbag_test_broker
   postbag_unit_support)
 set_tests_properties(test_app PROPERTIES TIMEOUT 300)
 postbag_label(quick test_app)
+postbag_label(asan test_app)
 
 if(TARGET postbag_example_door AND TARGET postbag_cli AND NOT POSTBAG_SANITIZE)
   find_program(POSTBAG_CXX NAMES c++ g++ clang++)

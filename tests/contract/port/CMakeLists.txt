@@ -26,6 +26,6 @@ if(NOT POSTBAG_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
     ${CMAKE_CURRENT_SOURCE_DIR}/test_template_recipe.py ${CMAKE_C_COMPILER})
 endif()
 
-postbag_label(quick port_linux port_linux_storage port_linux_watch
+postbag_label(asan port_linux port_linux_storage port_linux_watch
   port_template)
 postbag_label(threads port_linux)

@@ -85,6 +85,9 @@ endforeach()
 set_tests_properties(test_paho_cuts test_paho_mosquitto PROPERTIES ENVIRONMENT
   "LSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/paho_leaks.supp:print_suppressions=0")
 
-postbag_label(quick test_paho_contract test_paho_mosquitto test_paho_config)
+postbag_label(quick test_paho_contract)
+postbag_label(asan test_paho_contract test_paho_mosquitto test_paho_config)
 postbag_label(threads test_paho_contract test_paho_cork)
 postbag_label(prove test_paho_long test_paho_sessions test_paho_resolve)
+postbag_add_job(paho_builds search paho ${CMAKE_CURRENT_SOURCE_DIR}/paho_builds
+  ${PROJECT_BINARY_DIR})

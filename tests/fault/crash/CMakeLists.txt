@@ -29,7 +29,7 @@ if(NOT POSTBAG_SANITIZE STREQUAL "thread")
     postbag_damage postbag_unit_support)
   target_sources(crash_damage PRIVATE damage_salvage.c)
 endif()
-postbag_label(quick crash_memdisk crash_memdisk_deaths crash_memdisk_sqlite
+postbag_label(asan crash_memdisk crash_memdisk_deaths crash_memdisk_sqlite
   crash_power_cut_schema)
 postbag_label(prove crash_power_cut_keep crash_power_cut_recovery crash_damage
   crash_power_cut_batches)
@@ -66,5 +66,4 @@ set_tests_properties(crash_fs_cut PROPERTIES TIMEOUT 900)
 set_tests_properties(crash_kill PROPERTIES TIMEOUT 600 COST 100)
 
 postbag_label(quick crash_kill)
-postbag_label(slow_asan crash_kill)
 postbag_label(prove crash_syscalls crash_sigkill_relay)

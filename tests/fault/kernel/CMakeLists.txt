@@ -14,6 +14,8 @@ endif()
 foreach(name full cuts wear)
   postbag_add_process_test(kernel_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
-  set_tests_properties(kernel_${name} PROPERTIES TIMEOUT 3600 RUN_SERIAL ON)
-  postbag_label(prove kernel_${name})
+  set_tests_properties(kernel_${name} PROPERTIES TIMEOUT 3600 PROCESSORS 3
+    RESOURCE_LOCK guest_image COST 1000)
 endforeach()
+postbag_label(prove kernel_full kernel_cuts)
+postbag_label(search kernel_wear)

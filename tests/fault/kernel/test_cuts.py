@@ -13,7 +13,8 @@ import media
 import proof
 import rig
 
-CUTS, DROPPING_CUTS = (15, 10) if rig.PROVE else (2, 1)
+CUTS, DROPPING_CUTS = (
+    (15, 10) if rig.PROVE else (5, 2) if rig.FULL else (2, 1))
 MOST_CUTS = 60
 FULL_DISK_AT = (4, 9, 14)
 CONTROL_CUTS = 20

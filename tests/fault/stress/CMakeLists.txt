@@ -19,7 +19,6 @@ foreach(company alone foreign hostile)
   add_stress_test(wal_reset_${company} test_wal_reset ${company})
 endforeach()
 
-postbag_label(quick stress_wal_reset_alone)
 postbag_label(prove stress_wal_reset_foreign stress_wal_reset_hostile)
 
 # Controls: the same with a checkpointer that lacks the guard, linked before

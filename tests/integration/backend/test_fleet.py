@@ -21,11 +21,11 @@ from postbag_backend.broker import CAN_DELAY_ACKS
 
 # Messages and commands are per gateway, and kills per server or worker.
 GATEWAYS, MESSAGES, COMMANDS, KILLS = (
-    (3, 60, 3, 1) if not rig.PROVE else
-    (100, 2000, 20, 3) if CAN_DELAY_ACKS else (10, 600, 20, 3))
+    (100, 2000, 20, 3) if rig.PROVE and CAN_DELAY_ACKS else
+    (10, 600, 20, 3) if rig.PROVE or rig.FULL else (3, 60, 3, 1))
 WORKERS = 3
 SESSION_S = 1
-WINDOW = 100 if rig.PROVE else 16
+WINDOW = 100 if rig.PROVE or rig.FULL else 16
 
 
 class Kills(unittest.TestCase):

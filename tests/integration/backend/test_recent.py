@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The tests and the benchmark on paho-mqtt 2, which Debian 12 lacks.
+"""The tests on paho-mqtt 2, which Debian 12 lacks.
+
+With POSTBAG_PROVE=1 the benchmark runs too.
 
 POSTBAG_RECENT_BACKEND names a prefix that has PACKAGES; without it, micromamba
 installs them from conda-forge.
@@ -13,7 +15,7 @@ import rig
 HERE = Path(__file__).resolve().parent
 PACKAGES = ("python>=3.12", "paho-mqtt>=2", "psycopg", "psycopg-c", "psycopg2")
 SCRIPTS = ("test_wire.py", "test_tables.py", "test_command.py",
-           "test_fleet.py", "../../bench/backend.py")
+           "test_fleet.py", *["../../bench/backend.py"] * rig.PROVE)
 
 if __name__ == "__main__":
     prefix = Path(os.environ.get("POSTBAG_RECENT_BACKEND")

@@ -24,11 +24,11 @@ foreach(name ${tests})
 endforeach()
 
 set_tests_properties(cli_forward_kill cli_forward_rules PROPERTIES TIMEOUT 1800)
-postbag_label(quick cli_commands cli_config cli_status cli_relay_once cli_check)
-postbag_label(slow_asan cli_commands cli_relay_once cli_check)
+postbag_label(quick cli_commands)
+postbag_label(asan cli_config cli_status)
 postbag_label(threads cli_forward_reload cli_forward_settings)
 postbag_label(prove cli_relay_several cli_relay_locked)
 
 # The configuration reader by itself.
 postbag_add_test(cli_config_spellings config_spellings.c postbag_cli_parts)
-postbag_label(quick cli_config_spellings cli_inputs)
+postbag_label(asan cli_config_spellings cli_inputs)

@@ -11,3 +11,13 @@ foreach(program cross_firmware cross_ids)
 endforeach()
 # As in a firmware, Paho is linked and comes before libuuid.
 target_link_options(cross_ids PRIVATE LINKER:--undefined=postbag_paho_new)
+
+# The gate has a 32-bit CPU and a big-endian one, each with a share of the unit
+# tests.  The search has every target, with all of them.
+set(run ${CMAKE_CURRENT_SOURCE_DIR}/run)
+postbag_add_job(cross_share prove armhf ${run} --share 12 armhf,s390x)
+file(STRINGS ${PROJECT_SOURCE_DIR}/boards/cpus cpus REGEX "^[a-z]")
+list(TRANSFORM cpus REPLACE " .*" "")
+foreach(target ${cpus} boards static amalgamation)
+  postbag_add_job(cross_all_${target} search cross ${run} --unit all ${target})
+endforeach()

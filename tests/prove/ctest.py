@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: MIT
+"""Builds a preset, lists its tests, and runs some of them."""
+import collections
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+import threading
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+SLOTS = 3 * len(os.sched_getaffinity(0))  # as in tests/support/presets.sh
+# The caller's own values of these would change sizes and seeds.
+CONTROLS = ("POSTBAG_FULL", "POSTBAG_PROVE", "POSTBAG_SEED",
+            "POSTBAG_FIRST_SEED")
+OUTPUT = re.compile(r"(\d+): (.*)", re.DOTALL)
+END = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) [. ]*(.*?) +([\d.]+) sec$")
+
+# folder: of its CMakeLists.txt; words: its command and environment.
+Test = collections.namedtuple("Test", "name folder labels slots words")
+# state: passed, skipped or failed.
+Result = collections.namedtuple("Result", "name state seconds output")
+
+
+def build(preset):
+    subprocess.run(
+        ["bash", "-c", '. tests/support/presets.sh && build "$0"', preset],
+        cwd=ROOT, check=True)
+
+
+def parse_test(entry, graph):
+    properties = {item["name"]: item["value"]
+                  for item in entry.get("properties", ())}
+    node = graph["nodes"][entry["backtrace"]]
+    while "parent" in node:
+        node = graph["nodes"][node["parent"]]
+    is_alone = "RUN_SERIAL" in properties or "RESOURCE_LOCK" in properties
+    return Test(entry["name"],
+                Path(graph["files"][node["file"]]).resolve().parent,
+                properties.get("LABELS", []),
+                SLOTS if is_alone else properties.get("PROCESSORS", 1),
+                entry.get("command", []) + properties.get("ENVIRONMENT", []))
+
+
+def list_tests(preset):
+    listed = json.loads(subprocess.check_output(
+        ["ctest", "--preset", preset, "--show-only=json-v1"], cwd=ROOT))
+    return [parse_test(entry, listed["backtraceGraph"])
+            for entry in listed["tests"]]
+
+
+def parse_results(lines):
+    """Yields each result of `ctest --verbose` as soon as its test ends."""
+    outputs = collections.defaultdict(list)
+    for line in lines:
+        if match := OUTPUT.match(line):
+            outputs[match[1]].append(match[2])
+        elif match := END.match(line):
+            number, name, verdict, seconds = match.groups()
+            state = {"Passed": "passed",
+                     "***Skipped": "skipped"}.get(verdict, "failed")
+            ending = [f"ctest: {verdict}\n"] if state == "failed" else []
+            yield Result(name, state, float(seconds),
+                         "".join(outputs.pop(number, []) + ending))
+
+
+def run(preset, names, environment, limit_s=None):
+    """Yields the results.  A test that runs beyond limit_s has none."""
+    inherited = {name: value for name, value in os.environ.items()
+                 if name not in CONTROLS}
+    process = subprocess.Popen(
+        ["ctest", "--preset", preset, "--verbose", "-j", str(SLOTS),
+         "-R", f"^({'|'.join(map(re.escape, names))})$"],
+        cwd=ROOT, env={**inherited, **environment}, stdout=subprocess.PIPE,
+        text=True, errors="replace", start_new_session=True)
+
+    def end_all():
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+
+    timer = threading.Timer(limit_s, end_all)
+    if limit_s is not None:
+        timer.start()
+    with process:
+        try:
+            yield from parse_results(process.stdout)
+        finally:
+            timer.cancel()
+            end_all()
+
+
+def exit_on_signals():
+    """Lets `run` end its tests, which do not get the terminal's signals."""
+    def leave(number, _):
+        raise SystemExit(128 + number)
+    for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+        signal.signal(number, leave)
+
+
+def show(result, log):
+    """Prints a line, or the end of a failure; the whole output goes to log."""
+    log.write_text(result.output, "utf-8")
+    print(f"{result.state:<7} {result.seconds:6.0f} s  {log.stem}")
+    if result.state == "failed":
+        for line in result.output.splitlines()[-40:]:
+            print(f"    {line}")
+        print(f"    all output: {log}")

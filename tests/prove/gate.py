@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""The release gate (tests/run --prove):  gate.py [SECTION | list | table]
+
+Each test's result is kept in build/proof as soon as the test ends.  A test
+that has passed runs again only when its inputs have changed (inputs.py).
+"""
+import collections
+import json
+import subprocess
+import sys
+import time
+
+sys.dont_write_bytecode = True
+import ctest  # noqa: E402
+import inputs  # noqa: E402
+import proof  # noqa: E402
+import sections  # noqa: E402
+
+RESULTS = ctest.ROOT / "build/proof"
+SEEDS = ctest.ROOT / "tests/prove/seeds"
+
+# name: unique in the gate; seed: None, or one from the file `seeds`.
+Job = collections.namedtuple("Job", "name section test seed fingerprint")
+
+
+def found_seeds():
+    """(section, test, seed) of each line."""
+    return [line.split()[:3] for line in SEEDS.read_text("utf-8").splitlines()
+            if line.strip() and not line.startswith("#")]
+
+
+def environment(section, seed):
+    """A seed is repeated at the size at which the search found it."""
+    if seed is None:
+        return section.build.size
+    return {**sections.LARGEST, "POSTBAG_SEED": seed}
+
+
+def plan(section, tests, tree):
+    chosen = [(test, None) for test in sections.gate_share(section, tests)]
+    if not chosen:
+        sys.exit(f"section {section.name} has no test in this build")
+    members = {test.name: test for test in sections.members(section, tests)}
+    for owner, name, seed in found_seeds():
+        if name not in members and (owner == section.name
+                                    or owner not in sections.SECTIONS):
+            sys.exit(f"{SEEDS}: section {owner} has no test {name}")
+        if owner == section.name:
+            chosen.append((members[name], seed))
+    return [Job("-".join(filter(None, (section.name, test.name, seed))),
+                section, test, seed,
+                tree.fingerprint(test, environment(section, seed)))
+            for test, seed in chosen]
+
+
+def load(job):
+    """Its result, if it has one on today's inputs."""
+    try:
+        record = json.loads((RESULTS / f"{job.name}.json").read_text("utf-8"))
+    except (FileNotFoundError, json.JSONDecodeError):
+        return None
+    return record if record["fingerprint"] == job.fingerprint else None
+
+
+def keep(job, result):
+    lines = proof.said(result.output.splitlines())
+    blind = proof.blind(proof.rows_of(lines))
+    if blind:
+        result = result._replace(state="failed",
+                                 output="\n".join([result.output, *blind]))
+    (RESULTS / f"{job.name}.json").write_text(json.dumps({
+        "fingerprint": job.fingerprint, "state": result.state,
+        "seconds": result.seconds, "lines": lines}), "utf-8")
+    ctest.show(result, RESULTS / f"{job.name}.log")
+
+
+def state(job):
+    return (load(job) or {}).get("state", "not run")
+
+
+def run_round(jobs):
+    """Returns how many had not passed before."""
+    due = [job for job in jobs if state(job) != "passed"]
+    for seed in dict.fromkeys(job.seed for job in due):
+        batch = {job.test.name: job for job in due if job.seed == seed}
+        section = next(iter(batch.values())).section
+        for result in ctest.run(section.build.preset, batch,
+                                environment(section, seed)):
+            if result.name in batch:  # ctest adds the fixtures of a test
+                keep(batch[result.name], result)
+    return len(due)
+
+
+def evidence(jobs):
+    return proof.rows_of(line for job in jobs if state(job) == "passed"
+                         for line in load(job)["lines"])
+
+
+def summarize(jobs, is_whole):
+    """Returns the reasons why the gate has not passed."""
+    seconds = {job.name: (load(job) or {}).get("seconds", 0) for job in jobs}
+    print("\nsection      tests  passed  seconds, summed")
+    for name in dict.fromkeys(job.section.name for job in jobs):
+        own = [job for job in jobs if job.section.name == name]
+        passed = sum(state(job) == "passed" for job in own)
+        print(f"{name:<12} {len(own):5} {passed:7}"
+              f" {sum(seconds[job.name] for job in own):8.0f}")
+    slowest = sorted(seconds, key=seconds.get, reverse=True)[:5]
+    print("slowest: " + ", ".join(f"{name} {seconds[name]:.0f} s"
+                                  for name in slowest))
+    rows = evidence(jobs)
+    problems = [f"{state(job)}: {job.name}, see {RESULTS / job.name}.log"
+                for job in jobs if state(job) != "passed"]
+    problems += proof.unknown(rows)
+    return problems + proof.missing(rows) if is_whole else problems
+
+
+def main(what="all"):
+    if what == "list":
+        return sections.describe()
+    is_whole = what in ("all", "table")
+    rounds = [[section for section in group if section.share != sections.NONE
+               and (is_whole or section.name == what)]
+              for group in sections.ROUNDS]
+    if not any(rounds):
+        sys.exit(f"the gate has no section '{what}'; see --prove list")
+    begun = time.monotonic()
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    tree = inputs.Tree(ctest.ROOT)
+    jobs, ran = [], 0
+    for group in filter(None, rounds):
+        ctest.build(group[0].build.build)
+        tests = ctest.list_tests(group[0].build.preset)
+        planned = [job for section in group
+                   for job in plan(section, tests, tree)]
+        jobs += planned
+        if what != "table":
+            ran += run_round(planned)
+    if what == "table":
+        proof.print_markdown(evidence(jobs))
+    problems = summarize(jobs, is_whole)
+    for problem in problems:
+        print(problem)
+    print(f"{'the gate' if is_whole else what}"
+          f" {'has NOT passed' if problems else 'has passed'}: {ran} of"
+          f" {len(jobs)} tests ran now, in"
+          f" {(time.monotonic() - begun) / 60:.0f} minutes")
+    return 1 if problems else 0
+
+
+if __name__ == "__main__":
+    sys.stdout.reconfigure(line_buffering=True)
+    ctest.exit_on_signals()
+    try:
+        sys.exit(main(*sys.argv[1:2]))
+    except subprocess.CalledProcessError as error:
+        sys.exit(str(error))

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: MIT
+"""The files that a test's result depends on, and their fingerprint.
+
+A test depends on:
+
+- every file outside tests/, except the documents;
+- the helper files of its folder and of the folders above it, which includes
+  tests/support.  A folder is one with a CMakeLists.txt, and a helper is any
+  file that is not named test_*;
+- the programs and scripts that its command and environment name, and the
+  Python files of tests/ that those import or name.
+"""
+import functools
+import hashlib
+import re
+import subprocess
+from pathlib import Path
+
+# They decide what runs, but no test's result.
+RUNNER = ("tests/prove/", "tests/run", ".ci/")
+# Tests that read more than the rules above say: name and paths, as patterns.
+ALSO = {"docs_": r".*\.md$",
+        "package_debian": r".*\.md$|tests/package/test_debs",
+        "cross_": "tests/(unit|contract/port|fault/sim)/",
+        "bench_budget": "tests/package/(cross/|writer)"}
+PYTHON_NAME = re.compile(
+    r"^\s*(?:from|import) (\w+)|\b(\w+)\.py\b", re.MULTILINE)
+
+
+class Tree:
+    """The files of a checkout as they are now, committed or not."""
+
+    def __init__(self, root):
+        self.root = root
+        listed = subprocess.check_output(
+            ["git", "ls-files", "-z", "--cached", "--others",
+             "--exclude-standard"], cwd=root, text=True).split("\0")
+        self.files = sorted(name for name in listed if (root / name).is_file())
+        self.folders = {Path(name).parent for name in self.files
+                        if name.endswith("/CMakeLists.txt")}
+        self.digest = functools.cache(self.digest)
+        self.shared = functools.cache(self.shared)
+        self.named_by = functools.cache(self.named_by)
+
+    def digest(self, name):
+        return hashlib.sha256((self.root / name).read_bytes()).hexdigest()
+
+    def shared(self, folder):
+        """The product, and the helpers of that folder."""
+        def counts(path):
+            if path.parts[0] != "tests":
+                return True
+            owner = next(up for up in path.parents if up in self.folders)
+            return (folder.is_relative_to(owner)
+                    and not path.name.startswith("test_"))
+        return {name for name in self.files if not name.endswith(".md")
+                and not name.startswith(RUNNER) and counts(Path(name))}
+
+    def named_by(self, script):
+        """A module beside the script hides others of the same name."""
+        data = (self.root / script).read_bytes()
+        if not script.endswith(".py") and not data.startswith(b"#!"):
+            return set()
+        found = set()
+        for match in PYTHON_NAME.finditer(data.decode(errors="replace")):
+            file = f"/{match[1] or match[2]}.py"
+            paths = {name for name in self.files if name.endswith(file)
+                     and name.startswith("tests/")
+                     and not name.startswith(RUNNER)}
+            found |= paths & {f"{Path(script).parent}{file}"} or paths
+        return found
+
+    def own(self, test):
+        paths = (self.root / word.split("=")[-1] for word in test.words)
+        found = set()
+        waiting = {str(path.relative_to(self.root)) for path in paths
+                   if path.is_relative_to(self.root) and path.is_file()}
+        if test.name == "mutants":
+            waiting |= self.mutant_killers()
+        while waiting:
+            name = waiting.pop()
+            found.add(name)
+            waiting |= self.named_by(name) - found
+        return found
+
+    def mutant_killers(self):
+        """The tests that the list of mutants names, with their helpers."""
+        text = (self.root / "tests/fault/mutants/list").read_text("utf-8")
+        patterns = " ".join(re.findall(r"(?m)^mutant \S+ (.*)", text))
+        return {name for name in self.files
+                if re.match("tests/(unit|contract|integration|fault)/", name)
+                and Path(name).stem.removeprefix("test_") in patterns
+                or re.match("tests/(unit/fixtures|fault/torture)/", name)}
+
+    def inputs(self, test):
+        names = self.own(test)
+        names |= self.shared(test.folder.relative_to(self.root))
+        for start, pattern in ALSO.items():
+            if test.name.startswith(start):
+                names |= {name for name in self.files
+                          if re.match(pattern, name)}
+        return names
+
+    def fingerprint(self, test, environment):
+        lines = [repr((test.words, sorted(environment.items()))),
+                 *(f"{name} {self.digest(name)}"
+                   for name in sorted(self.inputs(test)))]
+        return hashlib.sha256("\n".join(lines).encode()).hexdigest()

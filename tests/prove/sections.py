@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: MIT
+"""The sections of the release gate and of the search."""
+import collections
+import re
+
+# preset: the test preset of CMakePresets.json; build: its configure preset;
+# size: the environment that sets the tests' size in the gate.
+Build = collections.namedtuple("Build", "preset build size")
+PLAIN = Build("prove", "prove", {"POSTBAG_FULL": "1"})
+ASAN = Build("asan-all", "asan", {})
+TSAN = Build("tsan-all", "tsan", {})
+LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
+
+# A test belongs to the first section of its build whose pattern `tests`
+# matches the start of its name.  The gate runs those that `share` matches too,
+# except for tests with the label `search`.
+Section = collections.namedtuple(
+    "Section", "name tests about build share is_searched",
+    defaults=(PLAIN, "", True))
+NONE = "$"
+
+# One ctest runs the sections of a round together, so that tests that wait
+# share the cores with tests that compute.  Compilers get a round of their own,
+# because they would starve the low-priority relays.
+ROUNDS = (
+    (Section("simulation", "sim_", "simulated device lifetimes with faults"),
+     Section("power_cuts", "crash_power_cut_",
+             "power cuts on an in-memory disk"),
+     Section("kills", "crash_(sigkill_|syscalls|fs_cut|kill|single_process)",
+             "kills at random moments and at system calls; ext4 and xfs shut"
+             " down"),
+     Section("failures", "torture_|unit_test_no_statement|crash_damage",
+             "calls and SQL statements fail in turn; damaged databases"),
+     Section("stress", "stress_", "checkpoint races, with controls"),
+     Section("processes", "integration_|consumers_",
+             "firmware, brokers and consumers through network, disk and clock"
+             " faults"),
+     Section("backend", "backend_",
+             "the back end and its fleet, on paho-mqtt 1.6 and 2"),
+     Section("checker", "checker_",
+             "random runs against strict models; flow through small disks"),
+     Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
+             "|bench_growth|docs_follow)_",
+             "the other tests, with forwarding, upgrade and rollback")),
+    (Section("kernel", "kernel_",
+             "power cuts and full disks on real file systems, in qemu"),
+     Section("gateway", "gateway_",
+             "a booted armhf gateway: its demo, and the unit under systemd",
+             is_searched=False),
+     Section("packages", "package_",
+             "installing and linking; Debian packages on a clean system",
+             is_searched=False),
+     Section("cpus", "cross_", "other CPUs under qemu"),
+     Section("mutants", "mutants",
+             "code with one guarantee broken must fail a test",
+             is_searched=False),
+     Section("tidy", "clang_analyzer", "clang-tidy with the static analyzer",
+             is_searched=False),
+     Section("budget", "bench_budget",
+             "the benchmark's counted figures against their budget",
+             is_searched=False),
+     Section("fuzz", "fuzzers", "libFuzzer on each target", share=NONE),
+     Section("paho", "paho_builds",
+             "the transport contract on the builds in POSTBAG_PAHO_BUILDS",
+             share=NONE)),
+    (Section("asan", "", "tests under ASan and UBSan", ASAN,
+             "sim_(episodes|bridge)$|torture_own_memory|test_paho_(cuts|tls)"
+             "|crash_(kill|power_cut_outbox)$|compat_(databases|state)"
+             "|integration_(basics|commands_kill|lanes|refusals)$"
+             "|cli_(commands|check|relay_once|forward_kill)$"),),
+    (Section("tsan", "", "tests with threads under TSan", TSAN,
+             "test_paho_(cuts|mosquitto)|crash_(kill|sigkill_firmware)$"
+             "|integration_(basics|commands_kill|commands_pull|lanes"
+             "|writers)$"),),
+)
+SECTIONS = {section.name: section for group in ROUNDS for section in group}
+
+
+def members(section, tests):
+    """Those of a build's tests that belong to the section."""
+    def owner(test):
+        return next((other for other in SECTIONS.values()
+                     if other.build == section.build
+                     and re.match(other.tests, test.name)), None)
+    return [test for test in tests if owner(test) == section]
+
+
+def gate_share(section, tests):
+    return [test for test in members(section, tests)
+            if re.match(section.share, test.name)
+            and "search" not in test.labels]
+
+
+def describe():
+    for section in SECTIONS.values():
+        where = ("search" if section.share == NONE
+                 else "both" if section.is_searched else "gate")
+        print(f"{section.name:<11} {where:<7} {section.about}")
