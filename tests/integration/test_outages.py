@@ -93,7 +93,8 @@ class Poison(ScriptedBroker):
         self.put("after2", "k")
         self.own.put_many(21, 20)
         seen = rig.wait_for(
-            lambda: [row[:3] for row in self.held() if "suspect" in row[3]],
+            lambda: [row[:3] for row in self.held()
+                     if "suspect" in (row[3] or "")],
             "it is suspect")
         # who looks late finds it dead already
         self.assertIn(seen[0], [("bad", "retry", 0), ("bad", "dead", 1)])
