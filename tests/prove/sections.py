@@ -12,8 +12,10 @@ TSAN = Build("tsan-all", "tsan", {})
 LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 
 # A test belongs to the first section of its build whose pattern `tests`
-# matches the start of its name.  The gate runs those that `share` matches too,
-# except for tests with the label `search`.
+# matches the start of its name.  The search runs all of them.  The gate runs
+# those that `share` matches too, and in the plain build also those labelled
+# `prove`, but none that is labelled `search`.  A share leaves out the tests
+# that CI runs at the same size.
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
     defaults=(PLAIN, "", True))
@@ -34,14 +36,22 @@ ROUNDS = (
      Section("stress", "stress_", "checkpoint races, with controls"),
      Section("processes", "integration_|consumers_",
              "firmware, brokers and consumers through network, disk and clock"
-             " faults"),
+             " faults",
+             share="consumers_|integration_(backlog|basics|broker|claims"
+             "|commands_(handlers|kill|pull|slow|storage)|damage$|disk_full"
+             "|fleet|ids|limits|links|messages|promises|slow_link|takeover"
+             "|tls|writers)"),
      Section("backend", "backend_",
-             "the back end and its fleet, on paho-mqtt 1.6 and 2"),
+             "the back end and its fleet, on paho-mqtt 1.6 and 2",
+             share="backend_fleet"),
      Section("checker", "checker_",
              "random runs against strict models; flow through small disks"),
      Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
              "|bench_growth|docs_follow)_",
-             "the other tests, with forwarding, upgrade and rollback")),
+             "the other tests, with forwarding, upgrade and rollback",
+             share="unit_test_(lane|held_queue_requeue|poison_crash_counts"
+             "|puback|quarantine)|test_paho_.*(resets|attempts)|fuzz_"
+             "|cli_(forward|kept_replies|runs|small_disk)|clients_relay")),
     (Section("kernel", "kernel_",
              "power cuts and full disks on real file systems, in qemu"),
      Section("gateway", "gateway_",
@@ -87,8 +97,9 @@ def members(section, tests):
 
 def gate_share(section, tests):
     return [test for test in members(section, tests)
-            if re.match(section.share, test.name)
-            and "search" not in test.labels]
+            if "search" not in test.labels
+            and (re.match(section.share, test.name)
+                 or section.build == PLAIN and "prove" in test.labels)]
 
 
 def describe():

@@ -32,9 +32,12 @@ target_link_options(torture_own_memory PRIVATE LINKER:--wrap=malloc
 postbag_add_torture(disk)
 postbag_add_torture(statements)
 postbag_wrap_sql(torture_statements)
-# It takes longest, so it starts first.
-set_tests_properties(torture_statements PROPERTIES COST 1000)
+# All lives take a quarter of an hour, so the gate has those of the main paths.
+add_test(NAME torture_statements_share COMMAND torture_statements
+  put own_transaction claim pull inbox_add open relay commands)
+set_tests_properties(torture_statements_share PROPERTIES PROCESSORS 3 COST 1000)
 postbag_add_torture(selftest)
 
 postbag_label(prove torture_busy torture_ports torture_sqlite_memory
-  torture_statements)
+  torture_statements_share)
+postbag_label(search torture_statements)
