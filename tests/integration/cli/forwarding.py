@@ -10,10 +10,11 @@ from harness import DEADLINE_S, Relay, RelayCase, rig, wait_for
 
 import faultproxy
 import mqtt5
-from mqttwire import (CONNECT, PUBACK, PUBLISH, SUBACK, SUBSCRIBE, Reader,
-                      content, packet, packet_id, text, varint)
+from mqttwire import (CONNECT, PINGRESP, PUBACK, PUBLISH, SUBACK, SUBSCRIBE,
+                      Reader, content, packet, packet_id, text, varint)
 
-LONG = unittest.skipUnless(rig.FULL or rig.PROVE, "runs with POSTBAG_FULL=1")
+IS_FULL = rig.FULL or rig.PROVE
+LONG = unittest.skipUnless(IS_FULL, "runs with POSTBAG_FULL=1")
 
 IS_TEXT, EXPIRY, CONTENT_TYPE, RESPONSE_TOPIC, CORRELATION = 1, 2, 3, 8, 9
 USER = 0x26
@@ -100,9 +101,18 @@ class Peer(Client):
         return news
 
 
+class Connection(faultproxy.Link):
+    packets = 0  # from the relay, whose second one follows the CONNACK
+
+    def _from_client(self, first, body, whole):
+        self.packets += 1
+        return super()._from_client(first, body, whole)
+
+
 class Link(faultproxy.Proxy):
     """A connection of the relay that a test can cut.  In the broker's place,
     it refuses the payloads in `refusals` with their MQTT 5 reason codes."""
+    LINK = Connection
 
     def __init__(self, broker):
         self.is_down = self.loses_pubacks = False
@@ -129,6 +139,23 @@ class Link(faultproxy.Proxy):
 
     def up(self):
         self.is_down = False
+
+    def awaits_connect(self):
+        return not self.is_down and any(
+            not one.packets and not one.gone for one in list(self.links))
+
+    def wake_paho(self, is_needed):
+        """Paho before 1.3.16 takes up to two seconds to notice a new socket
+        while its others are silent.  A PINGRESP ends that wait, and Postbag
+        never sees it.  A full run sends none."""
+        def wake():
+            if is_needed():
+                for one in list(self.links):
+                    if one.packets > 1:
+                        one.down.put(packet(PINGRESP, 0, b""))
+            self.loop.call_later(0.03, wake)
+        if not IS_FULL:
+            self.call(wake)
 
 
 class Broker(rig.Broker):
@@ -221,13 +248,13 @@ class TwoWayCase(ForwardCase):
     the rules MARKS, through which `settle` sends its marks."""
     MARKS = ("mark/out out", "mark/in in")
     # Tests often wait for the saved cursor.  A full run keeps the default.
-    PACE = "" if rig.FULL or rig.PROVE else "ack_delay_ms = 20\n"
+    PACE = "" if IS_FULL else "ack_delay_ms = 20\n"
     marks = 0
 
     def setUp(self):
         super().setUp()
         self.addCleanup(self.ok, "verify", self.db)
-        self.relays = []
+        self.relays, self.links = [], []
 
     def tearDown(self):
         """A sanitizer's report changes the exit code."""
@@ -245,10 +272,23 @@ class TwoWayCase(ForwardCase):
         self.site = self.peer(self.local)
         self.cloud = self.peer(self.upstream)
 
-    def link(self, broker):
+    def link(self, broker, kind=Link):
+        """Each wakes Paho while another connects."""
+        link = kind(broker)
+        self.addCleanup(link.close)
+        self.links.append(link)
+        link.wake_paho(lambda: any(map(Link.awaits_connect, self.links)))
+        return link
+
+    def waking(self, broker):
+        """The URI of a broker whose connection keeps Paho awake, so that the
+        relay's other connections come up at once."""
+        if IS_FULL:
+            return broker.uri()
         link = Link(broker)
         self.addCleanup(link.close)
-        return link
+        link.wake_paho(lambda: True)
+        return link.uri()
 
     def waiting(self, state="due"):
         """Messages in the inbox."""

@@ -43,9 +43,8 @@ class Habits(Link):
 
 class Case(TwoWayCase):
     def habits(self, broker, **habits):
-        link = Habits(broker)
+        link = self.link(broker, Habits)
         vars(link).update(habits)
-        self.addCleanup(link.close)
         return link
 
     def mend(self, link):
@@ -69,7 +68,7 @@ class Replays(Case):
         far = self.habits(self.upstream, rename=rename)
         self.cloud.send("gw/heat", "18", retain=1)
         self.cloud.send("gw/mode", "auto", retain=1)
-        self.bridge(*RULES, upstream=far.uri())
+        self.bridge(*RULES, local=self.waking(self.local), upstream=far.uri())
         self.assert_crossed(back=[("heat", "18", 1), ("mode", "auto", 1)])
         self.store_offline(far, ["22"], 1)
         self.mend(far)
@@ -106,7 +105,8 @@ class NoReplay(Case):
     def assert_answer_crosses(self, values, **parts):
         self.begin()
         far = self.link(self.upstream)
-        self.bridge(*RULES, upstream=far.uri(), **parts)
+        self.bridge(*RULES, local=self.waking(self.local), upstream=far.uri(),
+                    **parts)
         self.store_offline(far, values, 1)
         far.up()
         self.assert_crossed(out=[("gw/heat", value, 1) for value in values])
@@ -127,7 +127,8 @@ class NoReplay(Case):
         self.begin()
         near = self.link(self.local)
         near.down()
-        relay = self.launch(*RULES, local=near.uri())
+        relay = self.launch(*RULES, local=near.uri(),
+                            upstream=self.waking(self.upstream))
         self.wait_log(relay, " at the remote broker")
         for value in waiting:
             self.cloud.send("gw/heat", value, retain=1)
@@ -151,7 +152,8 @@ class NoReplay(Case):
         self.begin()
         far = self.habits(self.upstream, replays_nothing=True)
         # No rule has QoS 0, so this key must change nothing.
-        self.bridge(*RULES, upstream=far.uri(), forward="drop_qos0 = yes")
+        self.bridge(*RULES, local=self.waking(self.local), upstream=far.uri(),
+                    forward="drop_qos0 = yes")
         self.send_values()
         return far
 
@@ -204,7 +206,7 @@ class Echoes(Case):
         self.begin()
         far = self.habits(self.upstream, ignores_no_local=True)
         self.bridge(*RULES, '"" out 1 ping test', '"" in 1 pong test',
-                    upstream=far.uri())
+                    local=self.waking(self.local), upstream=far.uri())
         self.store_offline(far, "112", 0)
         self.site.send("ping", "?")
         far.up()
@@ -239,7 +241,7 @@ class Sessions(Case):
     def test_values_are_restored_without_a_way_in(self):
         self.begin()
         self.site.send("heat", "18", retain=1)
-        relay = self.forward(filter="heat")
+        relay = self.forward(filter="heat", local=self.waking(self.local))
         self.cloud.until("18")
         self.wait_idle()
         self.upstream.restart()

@@ -45,23 +45,27 @@ class Reload(TwoWayCase):
               for topic in ("up/a", "down/a")))
 
     def test_a_rule_that_moves_to_another_session_is_reported(self):
-        relay = self.bridge("a out", "b out")
-        self.reload(relay, "a out", "b out", forward=self.other("a"))
+        far = self.waking(self.upstream)
+        relay = self.bridge("a out", "b out", upstream=far)
+        self.reload(relay, "a out", "b out", upstream=far,
+                    forward=self.other("a"))
         self.wait_log(relay, "forward b: subscribed to a at")
         self.assertNotIn("another session", relay.log_text())
-        self.reload(relay, "a out", forward=self.other("b"))
+        self.reload(relay, "a out", upstream=far, forward=self.other("b"))
         self.wait_log(relay, "forward b: subscribed to b at")
         self.assertIn("b was taken by another session", relay.log_text())
         self.wait_for_status(forward_sessions_lost=1)
 
     def test_a_changed_section_leaves_the_other_connections_alone(self):
-        relay = self.bridge("t both")
+        far = self.waking(self.upstream)
+        relay = self.bridge("t both", upstream=far)
         for topic in ("a", "b"):
-            self.reload(relay, "t both", forward=self.other(topic))
+            self.reload(relay, "t both", upstream=far,
+                        forward=self.other(topic))
             self.wait_log(relay, f"subscribed to {topic} at")
         self.site.send("a", "old")
         self.cross(self.site, "b", self.cloud)
-        self.reload(relay, "t both")
+        self.reload(relay, "t both", upstream=far)
         self.local.wait_err("-b disconnected", 2)
         self.site.send("b", "removed")
         self.assert_crossed()
@@ -98,9 +102,10 @@ class Reload(TwoWayCase):
     def test_a_way_in_that_is_added_during_a_connect_gets_its_session(self):
         far = SlowLink(self.upstream)
         self.addCleanup(far.close)
-        relay = self.forward(filter="t", upstream=far.uri())
+        parts = {"local": self.waking(self.local), "upstream": far.uri()}
+        relay = self.forward(filter="t", **parts)
         wait_for(lambda: far.release, "the CONNACK is held")
-        self.reload(relay, "t", upstream=far.uri())
+        self.reload(relay, "t", **parts)
         self.wait_log(relay, "reconnect requested")
         far.call(far.release)
         self.wait_log(relay, "subscribed to mark/in at the remote broker")
@@ -156,16 +161,17 @@ class Reload(TwoWayCase):
         near = self.link(self.local)
         near.down()
         other = f"[forward b]\nuri = {near.uri()}\ntopic = cmd in"
-        relay = self.bridge(forward=other)
+        far = self.waking(self.upstream)
+        relay = self.bridge(upstream=far, forward=other)
         self.cloud.send("cmd", "kept")
         wait_for(self.waiting, "it is stored")
         self.wait_counters(forwards_blocked=1)
-        self.reload(relay)
+        self.reload(relay, upstream=far)
         self.wait_log(relay, "forward/b: the section was removed")
         self.wait_counters(forwards_blocked=0)
         self.assertIn("forward/b", self.ok("inbox", "ls", self.db))
         near.up()
-        self.reload(relay, forward=other)
+        self.reload(relay, upstream=far, forward=other)
         self.site.until("kept")
 
     def test_a_blocked_link_is_still_counted_by_the_next_engine(self):
@@ -237,9 +243,11 @@ class Reload(TwoWayCase):
         self.assertEqual(self.connects(), (1, 1))
 
     def test_a_new_database_leaves_the_others_alone(self):
+        far = self.waking(self.upstream)
+
         def configure(topic):
             path = self.configure(f'{topic} both 1 %n/ gw/%n/',
-                                  db=self.path("app-*.db"))
+                                  db=self.path("app-*.db"), upstream=far)
             with open(path, encoding="utf-8") as file:
                 text = file.read().replace("= gw\n", "= gw-%n\n")
             return self.write("gw.ini", text, 0o600)

@@ -66,6 +66,7 @@ class WayIn(TwoWayCase):
         self.begin()
         near = self.link(self.local)
         self.bridge("cmd in", local=near.uri(),
+                    upstream=self.waking(self.upstream),
                     postbag="max_attempts = 1\nretry_base_ms = 10")
         near.down()
         self.cloud.burst("cmd", NUMBERS)
@@ -124,7 +125,8 @@ class WayIn(TwoWayCase):
     def test_it_goes_on_with_a_full_outbox(self):
         self.begin()
         self.ok("pause", self.db)
-        relay = self.bridge("t both", postbag="max_rows = 8")
+        relay = self.bridge("t both", postbag="max_rows = 8",
+                            upstream=self.waking(self.upstream))
         self.site.burst("t", NUMBERS)
         self.wait_log(relay, "leaving messages at the local broker")
         self.cloud.burst("t", NUMBERS)
@@ -154,7 +156,7 @@ class WayIn(TwoWayCase):
 
     def test_the_way_out_goes_on_with_a_full_inbox(self):
         self.begin()
-        self.fill_the_inbox()
+        self.fill_the_inbox(local=self.waking(self.local))
 
     @LONG
     def test_a_full_inbox_with_tls(self):
@@ -323,7 +325,8 @@ class Keys(TwoWayCase):
         self.begin()
         far = self.link(self.upstream)
         far.down()
-        parts = {"upstream": far.uri(), "forward": "state_topic = link"}
+        parts = {"local": self.waking(self.local), "upstream": far.uri(),
+                 "forward": "state_topic = link"}
         relay = self.launch("link out", **parts)
         for change, value in ((far.down, "0"), (far.up, "1"), (far.down, "0"),
                               (far.up, "1")):
