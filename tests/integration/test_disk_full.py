@@ -320,7 +320,8 @@ class DiskFull(rig.Case):
                 return True
             own.run("ROLLBACK")
             return False
-        rig.wait_long(is_guarded, "the guard is set", self.volume.free)
+        rig.wait_long(is_guarded, "the guard is set", self.volume.free,
+                      interval=rig.POLL_S if rig.FULL else 0.001)
         with self.assertRaisesRegex(sqlite3.IntegrityError, "min_free_bytes"):
             own.run(put)
         own.run("ROLLBACK")
@@ -329,7 +330,8 @@ class DiskFull(rig.Case):
         """Puts leave some to the relay; nor does it need that, once it is
         lost to others."""
         self.set_up(kind)
-        firmware = self.firmware()
+        # Plain SQL fills the disk, so the firmware's backlog can be short.
+        firmware = self.firmware(*([] if rig.FULL else ["gap_us=12000"]))
         self.assertTrue(firmware.starts())
         firmware.wait_for("committed", 20)
         own = self.database()
