@@ -283,8 +283,18 @@ class RelayCase(CliTest):
         self.addCleanup(relay.close)
         return relay
 
+    def is_any_link_up(self):
+        """By the live states, which is cheaper than `postbag status`."""
+        for path in glob.glob(self.run_dir + "/*.state"):
+            with contextlib.suppress(OSError), open(path, "rb") as file:
+                if b"\nlink=up\n" in file.read():
+                    return True
+        return False
+
     def wait_for_status(self, **wanted):
         def fits():
+            if wanted.get("link") == "up" and not self.is_any_link_up():
+                return 0
             status = self.status()
             return status if all(
                 status[name] == value for name, value in wanted.items()) else 0
