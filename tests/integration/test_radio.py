@@ -89,19 +89,25 @@ class Radio(unittest.TestCase):
             )
         self.assertEqual(closing, b"")
 
-    def assert_first_attempt_connects(self):
-        self.wait_log("outbound link: ")
-        self.assertIn("outbound link: connected", self.relay.log.read_text())
-
-    def test_slow_handshake_with_tls(self):
+    def test_slow_handshakes_succeed_at_the_first_attempt(self):
+        """Both run at once, each on its own link."""
         self.start("100/100/4.5/0/64000")
-        self.assert_first_attempt_connects()
-
-    def test_slow_handshake_without_tls(self):
+        logs = {"with TLS": self.relay.log.resolve()}
         self.start(
             "100/100/7/0/64000", **{"mqtt.uri": f"tcp://{emulator.SERVER}"}
         )
-        self.assert_first_attempt_connects()
+        logs["without TLS"] = self.relay.log.resolve()
+
+        def texts():
+            return {name: log.read_text() for name, log in logs.items()}
+
+        rig.wait_for(
+            lambda: all("outbound link: " in one for one in texts().values()),
+            "both attempts end",
+        )
+        for name, text in texts().items():
+            first = text.partition("outbound link: ")[2]
+            self.assertRegex(first, r"\Aconnected", name)
 
 
 if __name__ == "__main__":

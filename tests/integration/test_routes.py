@@ -12,6 +12,8 @@ from routes import BINARY, CLOSE, FINAL, UPGRADE, frame
 CONNACK = frame(FINAL | BINARY, b"\x20\x03\x00\x00\x00")
 INTERIM = (b"HTTP/1.1 100 Continue\r\n\r\n"
            b"HTTP/1.1 103 Early Hints\r\nUpgrade: websocket\r\n\r\n")
+# Tests wait for the saved cursor.  A full run keeps the default.
+PACE = [] if rig.FULL else ["ack_delay_ms = 20"]
 
 
 def status(code):
@@ -27,6 +29,9 @@ def close(code, reason=b""):
 
 
 class Routes(routes.Case):
+    def config(self, *mqtt, options=()):
+        return super().config(*mqtt, options=[*PACE, *options])
+
     def proxy(self, *lines):
         return self.keep(routes.Tinyproxy(self.folder, *lines))
 

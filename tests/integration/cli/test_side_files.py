@@ -10,9 +10,12 @@ import subprocess
 import sys
 import unittest
 
-from harness import DEADLINE_S, ERROR, OK, POSTBAG, RelayCase, end, wait_for
+from harness import (DEADLINE_S, ERROR, OK, POSTBAG, RelayCase, end, rig,
+                     wait_for)
 
 USER, GROUP = 61001, 61002
+# Tests wait for the saved cursor.  A full run keeps the default.
+PACE = "" if rig.FULL else "[postbag]\nack_delay_ms = 20\n"
 
 
 def access(path):
@@ -29,7 +32,7 @@ class ServiceUserCase(RelayCase):
         self.port = self.broker().port
         # the build directory may be closed to other users
         self.program = shutil.copy(POSTBAG, self.folder)
-        self.ini = self.config(self.port)
+        self.ini = self.config(self.port, more=PACE)
         for path in (self.folder, self.ini):
             os.chown(path, USER, GROUP)
         for path in glob.glob(self.db + "*"):
@@ -227,7 +230,7 @@ class WriteAccess(ServiceUserCase):
         relay = self.start_relay()
         self.assert_delivers(relay)
         self.set_writable(False, self.wal)
-        self.config(self.port, base_ms=60)
+        self.config(self.port, more=PACE, base_ms=60)
         relay.send_signal(signal.SIGHUP)
         self.wait_for_denial(self.wal)
         self.set_writable(True, self.wal)
