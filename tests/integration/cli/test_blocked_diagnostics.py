@@ -15,7 +15,8 @@ import unittest
 from harness import DEADLINE_S, POSTBAG, RelayCase, end, wait_for
 
 QUICK = "[postbag]\nack_delay_ms = 10\n"
-DEBUG = "[postbag]\nlog_attempts = 1\n"
+# At its default priority, a busy machine starves the relay of a long backlog.
+DEBUG = "[postbag]\nlog_attempts = 1\nniceness = 1\n"
 
 
 def fill(fd):
