@@ -25,33 +25,6 @@ NONE = "$"
 # share the cores with tests that compute.  Compilers get a round of their own,
 # because they would starve the low-priority relays.
 ROUNDS = (
-    (Section("simulation", "sim_", "simulated device lifetimes with faults"),
-     Section("power_cuts", "crash_power_cut_",
-             "power cuts on an in-memory disk"),
-     Section("kills", "crash_(sigkill_|syscalls|fs_cut|kill|single_process)",
-             "kills at random moments and at system calls; ext4 and xfs shut"
-             " down"),
-     Section("failures", "torture_|unit_test_no_statement|crash_damage",
-             "calls and SQL statements fail in turn; damaged databases"),
-     Section("stress", "stress_", "checkpoint races, with controls"),
-     Section("processes", "integration_|consumers_",
-             "firmware, brokers and consumers through network, disk and clock"
-             " faults",
-             share="consumers_|integration_(backlog|basics|broker|claims"
-             "|commands_(handlers|kill|pull|slow|storage)|damage$|disk_full"
-             "|fleet|ids|limits|links|messages|promises|slow_link|takeover"
-             "|tls|writers)"),
-     Section("backend", "backend_",
-             "the back end and its fleet, on paho-mqtt 1.6 and 2",
-             share="backend_fleet"),
-     Section("checker", "checker_",
-             "random runs against strict models; flow through small disks"),
-     Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
-             "|bench_growth|docs_follow)_",
-             "the other tests, with forwarding, upgrade and rollback",
-             share="unit_test_(lane|held_queue_requeue|poison_crash_counts"
-             "|puback|quarantine)|test_paho_.*(resets|attempts)|fuzz_"
-             "|cli_(forward|kept_replies|runs|small_disk)|clients_relay")),
     (Section("kernel", "kernel_",
              "power cuts and full disks on real file systems, in qemu"),
      Section("gateway", "gateway_",
@@ -82,6 +55,33 @@ ROUNDS = (
              "test_paho_(cuts|mosquitto)|crash_(kill|sigkill_firmware)$"
              "|integration_(basics|commands_kill|commands_pull|lanes"
              "|writers)$"),),
+    (Section("simulation", "sim_", "simulated device lifetimes with faults"),
+     Section("power_cuts", "crash_power_cut_",
+             "power cuts on an in-memory disk"),
+     Section("kills", "crash_(sigkill_|syscalls|fs_cut|kill|single_process)",
+             "kills at random moments and at system calls; ext4 and xfs shut"
+             " down"),
+     Section("failures", "torture_|unit_test_no_statement|crash_damage",
+             "calls and SQL statements fail in turn; damaged databases"),
+     Section("stress", "stress_", "checkpoint races, with controls"),
+     Section("processes", "integration_|consumers_",
+             "firmware, brokers and consumers through network, disk and clock"
+             " faults",
+             share="consumers_|integration_(backlog|basics|broker|claims"
+             "|commands_(handlers|kill|pull|slow|storage)|damage$|disk_full"
+             "|fleet|ids|limits|links|messages|promises|slow_link|takeover"
+             "|tls|writers)"),
+     Section("backend", "backend_",
+             "the back end and its fleet, on paho-mqtt 1.6 and 2",
+             share="backend_fleet"),
+     Section("checker", "checker_",
+             "random runs against strict models; flow through small disks"),
+     Section("long", "(unit|port|process|test|cli|clients|crash|compat|fuzz"
+             "|bench_growth|docs_follow)_",
+             "the other tests, with forwarding, upgrade and rollback",
+             share="unit_test_(lane|held_queue_requeue|poison_crash_counts"
+             "|puback|quarantine)|test_paho_.*(resets|attempts)|fuzz_"
+             "|cli_(forward|kept_replies|runs|small_disk)|clients_relay")),
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 
