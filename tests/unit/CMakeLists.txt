@@ -19,9 +19,9 @@ execute_process(COMMAND stat -f -c %a /dev/shm
 # listed here.
 set(full_tier attempt_coalesce quarantine_mixed puback
   quarantine_silence puback_throttle poison_crash_counts refused_backlog
-  disk_budget small_disk year)
+  small_disk)
 set(prove_tier engine_outages no_statement no_statement_repair
-  no_statement_salvage)
+  no_statement_salvage disk_budget year)
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${unit_tests})
   # A race needs two threads: of the others this sanitizer has nothing to say.
