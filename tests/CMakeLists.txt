@@ -10,6 +10,8 @@
 #
 #   asan       under ASan and UBSan; with asan_only, not in the plain build too
 #   threads    under TSan
+#
+# The gate runs the tests labelled slow_asan under ASan and UBSan.
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 set(support ${CMAKE_CURRENT_SOURCE_DIR}/support)
 

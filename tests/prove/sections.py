@@ -4,18 +4,19 @@ import collections
 import re
 
 # preset: the test preset of CMakePresets.json; build: its configure preset;
-# size: the environment that sets the tests' size in the gate.
-Build = collections.namedtuple("Build", "preset build size")
-PLAIN = Build("prove", "prove", {"POSTBAG_FULL": "1"})
-ASAN = Build("asan-all", "asan", {})
-TSAN = Build("tsan-all", "tsan", {})
+# size: the environment that sets the tests' size in the gate; label: the gate
+# runs every test that has it.
+Build = collections.namedtuple("Build", "preset build size label")
+PLAIN = Build("prove", "prove", {"POSTBAG_FULL": "1"}, "prove")
+ASAN = Build("asan-all", "asan", {}, "slow_asan")
+TSAN = Build("tsan-all", "tsan", {}, None)
 LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 
 # A test belongs to the first section of its build whose pattern `tests`
 # matches the start of its name.  The search runs all of them.  The gate runs
-# those that `share` matches too, and in the plain build also those labelled
-# `prove`, but none that is labelled `search`.  A share leaves out the tests
-# that CI runs at the same size.
+# those that `share` matches too or that have the build's label, but none
+# that is labelled `search`.  A share leaves out the tests that CI runs at the
+# same size.
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
     defaults=(PLAIN, "", True))
@@ -99,7 +100,7 @@ def gate_share(section, tests):
     return [test for test in members(section, tests)
             if "search" not in test.labels
             and (re.match(section.share, test.name)
-                 or section.build == PLAIN and "prove" in test.labels)]
+                 or section.build.label in test.labels)]
 
 
 def describe():

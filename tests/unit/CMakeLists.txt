@@ -22,6 +22,11 @@ set(full_tier attempt_coalesce quarantine_mixed puback
   small_disk)
 set(prove_tier engine_outages no_statement no_statement_repair
   no_statement_salvage disk_budget year)
+# These take a quarter of the unit tests' time under ASan, so only the gate runs
+# them there.
+set(slow_asan detach expiry expiry_first_seen held_queue_bound held_queue_requeue
+  poison_crash purger receipts_copies recovery single_connection verify
+  verify_values wal_file)
 file(GLOB_RECURSE unit_tests CONFIGURE_DEPENDS test_*.c)
 foreach(source ${unit_tests})
   # A race needs two threads: of the others this sanitizer has nothing to say.
@@ -38,6 +43,9 @@ foreach(source ${unit_tests})
   string(REGEX REPLACE "^test_" "" module ${name})
   if(module IN_LIST prove_tier)
     postbag_label(prove unit_${name})
+  elseif(module IN_LIST slow_asan)
+    postbag_label(quick unit_${name})
+    postbag_label(slow_asan unit_${name})
   elseif(NOT module IN_LIST full_tier)
     foreach(label quick asan asan_only)
       postbag_label(${label} unit_${name})

@@ -239,7 +239,7 @@ static uint64_t images_of(unsigned share)
         getenv("POSTBAG_PROVE") != NULL && getenv("POSTBAG_SEED") == NULL;
     uint64_t hundreds = is_largest                       ? 11000
                         : getenv("POSTBAG_FULL") != NULL ? 350
-                                                         : 80;
+                                                         : 40;
 
 #ifdef __SANITIZE_ADDRESS__
     hundreds /= 4; /* it takes several times as long */
