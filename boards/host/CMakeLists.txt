@@ -44,7 +44,7 @@ add_test(NAME board_host_selftest
 add_test(NAME board_host_quickstart
   COMMAND ${Python3_EXECUTABLE} ${trial}/quickstart.py ${PROJECT_BINARY_DIR}/bin)
 set_tests_properties(board_host_selftest board_host_quickstart
-  PROPERTIES TIMEOUT 60 LABELS quick)
+  PROPERTIES TIMEOUT 60 LABELS asan)
 # A sanitizer wants to be loaded first, as count_io does; the demo asks the
 # command for the age of the oldest message.
 if(TARGET postbag_cli AND NOT POSTBAG_SANITIZE)

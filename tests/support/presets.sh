@@ -40,10 +40,11 @@ test_label() { build "$1" "$3_tests" && run_tests "$1" "$2"; }
 # priority.  If one of those builds fails, its own stage reports the error.
 test_debug_and_build_ahead() {
     local status=0
-    build debug || return
     (renice -n 19 -p "$BASHPID" && build asan asan_tests &&
         build tsan threads_tests) >/dev/null 2>&1 &
-    run_tests debug ci || status=$?
+    # First as tests/run does, so that a program missing from its build shows.
+    { build debug quick_tests && run_tests debug quick -LE asan_only; } || status=$?
+    { build debug && run_tests debug ci; } || status=$?
     wait
     return "$status"
 }
