@@ -12,15 +12,17 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SLOTS = 3 * len(os.sched_getaffinity(0))  # as in tests/support/presets.sh
+TIMEOUT_S = 1800  # for a test of the gate that has no TIMEOUT of its own
 # The caller's own values of these would change sizes and seeds.
 CONTROLS = ("POSTBAG_FULL", "POSTBAG_PROVE", "POSTBAG_SEED",
             "POSTBAG_FIRST_SEED")
 OUTPUT = re.compile(r"(\d+): (.*)", re.DOTALL)
+START = re.compile(r" +Start +(\d+): (\S+)$")
 END = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) [. ]*(.*?) +([\d.]+) sec$")
 
 # folder: of its CMakeLists.txt; words: its command and environment.
 Test = collections.namedtuple("Test", "name folder labels slots words")
-# state: passed, skipped or failed.
+# state: passed, skipped, failed, or stopped before its end.
 Result = collections.namedtuple("Result", "name state seconds output")
 
 
@@ -53,25 +55,31 @@ def list_tests(preset):
 
 def parse_results(lines):
     """Yields each result of `ctest --verbose` as soon as its test ends."""
-    outputs = collections.defaultdict(list)
+    outputs, running = collections.defaultdict(list), {}
     for line in lines:
         if match := OUTPUT.match(line):
             outputs[match[1]].append(match[2])
+        elif match := START.match(line):
+            running[match[1]] = match[2]
         elif match := END.match(line):
             number, name, verdict, seconds = match.groups()
+            running.pop(number, None)
             state = {"Passed": "passed",
                      "***Skipped": "skipped"}.get(verdict, "failed")
             ending = [f"ctest: {verdict}\n"] if state == "failed" else []
             yield Result(name, state, float(seconds),
                          "".join(outputs.pop(number, []) + ending))
+    for number, name in running.items():
+        yield Result(name, "stopped", 0, "".join(outputs[number]))
 
 
 def run(preset, names, environment, limit_s=None):
-    """Yields the results.  A test that runs beyond limit_s has none."""
+    """Yields the results.  It stops all tests after limit_s."""
     inherited = {name: value for name, value in os.environ.items()
                  if name not in CONTROLS}
     process = subprocess.Popen(
         ["ctest", "--preset", preset, "--verbose", "-j", str(SLOTS),
+         "--timeout", str(TIMEOUT_S if limit_s is None else 2 * limit_s + 60),
          "-R", f"^({'|'.join(map(re.escape, names))})$"],
         cwd=ROOT, env={**inherited, **environment}, stdout=subprocess.PIPE,
         text=True, errors="replace", start_new_session=True)

@@ -124,7 +124,8 @@ def main(what="all"):
                and (is_whole or section.name == what)]
               for group in sections.ROUNDS]
     if not any(rounds):
-        sys.exit(f"the gate has no section '{what}'; see --prove list")
+        sys.exit(f"the gate has no section '{what}'; --prove list shows which"
+                 " belong to the gate and which to the search")
     begun = time.monotonic()
     RESULTS.mkdir(parents=True, exist_ok=True)
     tree = inputs.Tree(ctest.ROOT)

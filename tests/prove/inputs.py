@@ -8,10 +8,12 @@ A test depends on:
   tests/support.  A folder is one with a CMakeLists.txt, and a helper is any
   file that is not named test_*;
 - the programs and scripts that its command and environment name, and the
-  Python files of tests/ that those import or name.
+  documents and the Python files of tests/ that those import or name;
+- the caller's variables that name other software to test with.
 """
 import functools
 import hashlib
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -23,8 +25,9 @@ ALSO = {"docs_": r".*\.md$",
         "package_debian": r".*\.md$|tests/package/test_debs",
         "cross_": "tests/(unit|contract/port|fault/sim)/",
         "bench_budget": "tests/package/(cross/|writer)"}
-PYTHON_NAME = re.compile(
-    r"^\s*(?:from|import) (\w+)|\b(\w+)\.py\b", re.MULTILINE)
+FILE_NAME = re.compile(
+    r"^\s*(?:from|import) (\w+)|([\w-]+\.(?:py|md))\b", re.MULTILINE)
+SOFTWARE = re.compile("POSTBAG_(RECENT|PKCS11|RELEASE)")
 
 
 class Tree:
@@ -62,16 +65,17 @@ class Tree:
         if not script.endswith(".py") and not data.startswith(b"#!"):
             return set()
         found = set()
-        for match in PYTHON_NAME.finditer(data.decode(errors="replace")):
-            file = f"/{match[1] or match[2]}.py"
-            paths = {name for name in self.files if name.endswith(file)
-                     and name.startswith("tests/")
+        for match in FILE_NAME.finditer(data.decode(errors="replace")):
+            file = "/" + (match[2] or f"{match[1]}.py")
+            paths = {name for name in self.files if f"/{name}".endswith(file)
+                     and (name.startswith("tests/") or file.endswith(".md"))
                      and not name.startswith(RUNNER)}
             found |= paths & {f"{Path(script).parent}{file}"} or paths
         return found
 
     def own(self, test):
-        paths = (self.root / word.split("=")[-1] for word in test.words)
+        paths = (self.root / part for word in test.words
+                 for part in re.split("[=:]", word))
         found = set()
         waiting = {str(path.relative_to(self.root)) for path in paths
                    if path.is_relative_to(self.root) and path.is_file()}
@@ -89,8 +93,8 @@ class Tree:
         patterns = " ".join(re.findall(r"(?m)^mutant \S+ (.*)", text))
         return {name for name in self.files
                 if re.match("tests/(unit|contract|integration|fault)/", name)
-                and Path(name).stem.removeprefix("test_") in patterns
-                or re.match("tests/(unit/fixtures|fault/torture)/", name)}
+                and (not Path(name).name.startswith("test_")
+                     or Path(name).stem.removeprefix("test_") in patterns)}
 
     def inputs(self, test):
         names = self.own(test)
@@ -102,7 +106,9 @@ class Tree:
         return names
 
     def fingerprint(self, test, environment):
-        lines = [repr((test.words, sorted(environment.items()))),
+        software = [item for item in os.environ.items()
+                    if SOFTWARE.match(item[0])]
+        lines = [repr((test.words, sorted([*environment.items(), *software]))),
                  *(f"{name} {self.digest(name)}"
                    for name in sorted(self.inputs(test)))]
         return hashlib.sha256("\n".join(lines).encode()).hexdigest()

@@ -31,7 +31,7 @@ FILES = {
     "CMakePresets.json": json.dumps(PRESETS),
     "CMakeLists.txt": "cmake_minimum_required(VERSION 3.16)\n"
     "project(mock NONE)\nenable_testing()\nadd_subdirectory(tests)\n",
-    "README.md": "", "src/a.c": "",
+    "README.md": "", "guide.md": "", "src/a.c": "",
     "tests/CMakeLists.txt": f"""
 function(mock name)
   add_test(NAME ${{name}} COMMAND {sys.executable} -B
@@ -46,7 +46,7 @@ add_subdirectory(two)
     "tests/one/CMakeLists.txt": "mock(a1)\nmock(a2)\nmock(a3)\n",
     "tests/one/test_a1.py": "import note\nprint('proof: F1 trials=100"
     " seeds=1..50\\ncontrol: F1 lie hits=3 trials=20')\n",
-    "tests/one/test_a2.py": "import note\n",
+    "tests/one/test_a2.py": "import note\nPAGE = 'guide.md'\n",
     "tests/one/test_a3.py": "import test_a2\n",
     "tests/two/CMakeLists.txt": "mock(b1)\nmock(b2)\n"
     "set_tests_properties(b2 PROPERTIES LABELS search)\n",
@@ -111,6 +111,7 @@ class Gate(Project):
     def test_a_change_reruns_only_what_depends_on_it(self):
         self.ran()
         for name, expected in (("README.md", []),
+                               ("guide.md", ["a2", "a3"]),
                                ("tests/one/test_a1.py", ["a1"]),
                                ("tests/one/test_a2.py", ["a2", "a3"]),
                                ("tests/two/model.txt", ["b1"]),
@@ -178,6 +179,15 @@ raise SystemExit(1)""")
         self.assertIn(f"b2 FIRST_SEED={int(seed) - 3} FULL=1 PROVE=1", notes)
         self.call("gate.py", code=1)
         self.assertEqual(self.notes(), [f"b2 FULL=1 PROVE=1 SEED={seed}"])
+
+    def test_a_failure_counts_although_its_test_is_stopped(self):
+        self.call("gate.py")
+        self.append("tests/two/test_b2.py", "import signal\n"
+                    "print('seed 9: FAILED, POSTBAG_SEED=9', flush=True)\n"
+                    "signal.pause()")
+        self.call("search.py", "0.1", "b", code=1)
+        self.assertEqual((self.root / "tests/prove/seeds").read_text(),
+                         "b b2 9\n")
 
 
 if __name__ == "__main__":

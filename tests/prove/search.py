@@ -29,6 +29,9 @@ CORPUS = ctest.ROOT / "tests/fuzz/corpus"
 DEFAULT_MINUTES = 60
 # A new search begins with these, which the gate has least of.
 FIRST = ("fuzz", "checker", "cpus", "simulation")
+# Some tests go on after a failure, and may be stopped before they exit.
+FAILURE = re.compile(r"\[  FAILED  \]|^seed \d+: FAILED|^repeat with "
+                     r"|: broken \(exit", re.MULTILINE)
 
 
 def failing_seed(output):
@@ -76,6 +79,8 @@ def run_batch(section, batch, limit_s):
     for result in ctest.run(section.build.preset, batch,
                             {**sections.LARGEST, "POSTBAG_FIRST_SEED": seed},
                             limit_s):
+        if result.state == "stopped" and FAILURE.search(result.output):
+            result = result._replace(state="failed")
         ctest.show(result, WORK / f"{section.name}-{result.name}-{seed}.log")
         if result.state == "failed":
             add_to_gate(section, result)
@@ -91,7 +96,7 @@ def load_history():
 
 
 def search(chosen, limit_s):
-    """Returns the results of the tests that ended in time."""
+    """Returns the results."""
     WORK.mkdir(parents=True, exist_ok=True)
     history = load_history()
     seconds, started = history["seconds"], history["started"]
@@ -136,6 +141,7 @@ def main(*words):
     states = [result.state for result in results]
     print(f"the search has ended: {states.count('passed')} passed,"
           f" {states.count('skipped')} skipped,"
+          f" {states.count('stopped')} stopped at the time limit,"
           f" {states.count('failed')} failed",
           *(result.name for result in results if result.state == "failed"))
     return 1 if "failed" in states else 0

@@ -104,6 +104,7 @@ def gate_share(section, tests):
 
 
 def describe():
+    print("section     run by  contents")
     for section in SECTIONS.values():
         where = ("search" if section.share == NONE
                  else "both" if section.is_searched else "gate")
