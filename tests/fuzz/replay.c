@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fuzz.h"
 #include "proof.h"
@@ -60,6 +61,7 @@ int main(int argc, char **argv)
 {
     static const uint8_t nothing[1];
     const char *name = strrchr(argv[0], '/');
+    int out = dup(STDOUT_FILENO); /* a target may discard its own output */
     char row[64];
 
     if (argc < 2) {
@@ -70,6 +72,8 @@ int main(int argc, char **argv)
     for (int i = 1; i < argc; i++)
         replay_folder(argv[i]);
     MUST(trials > 0);
+    (void)fflush(stdout);
+    MUST(dup2(out, STDOUT_FILENO) == STDOUT_FILENO);
     name = name == NULL ? argv[0] : name + 1;
     (void)snprintf(row, sizeof(row), "F29_%s",
         strncmp(name, "fuzz_", 5) == 0 ? name + 5 : name);
