@@ -149,7 +149,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
 
 /**
  * Enter the gate and run BEGIN IMMEDIATE.  End the transaction with
- * postbag_commit() or postbag_rollback(), which leave the gate.
+ * postbag_end(), postbag_commit() or postbag_rollback(), which leave the gate.
  * You may run your own BEGIN IMMEDIATE and COMMIT instead.  A plain BEGIN that
  * reads first can fail with SQLITE_BUSY_SNAPSHOT despite any busy timeout.
  * @return POSTBAG_OK, ESTATE (a transaction is open), EBUSY (nothing was
@@ -181,6 +181,24 @@ POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
  */
 POSTBAG_API POSTBAG_CHECK int postbag_put_text(
     struct postbag_writer *w, const char *topic, const char *text);
+
+/**
+ * End the transaction of postbag_begin(): commit it if `failed` is 0, or else
+ * roll it back.  Call it even if the begin failed.  Afterwards no transaction is
+ * open on the connection, so transactions do not nest.
+ * @code
+ * if (postbag_end(w, postbag_begin(w) ||
+ *                    sqlite3_exec(db, sql, NULL, NULL, NULL) ||
+ *                    postbag_put_text(w, topic, text)))
+ *     fprintf(stderr, "%s\n", postbag_writer_fault(w)->text);
+ * @endcode
+ * @return POSTBAG_OK: committed.  Otherwise the cause, which is also in
+ *         postbag_writer_fault(): the error of the commit, or of the last Postbag
+ *         call that failed since the begin, or else of your last SQLite call
+ *         (EINVAL for a mistake in SQL), or else EINVAL.  In a handler it ends
+ *         nothing and returns ESTATE: return an outcome there instead.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_end(struct postbag_writer *w, int failed);
 
 /**
  * COMMIT, leave the gate and wake the engine.

@@ -49,6 +49,7 @@ int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
         return code;
     why->code = code;
     why->cause = 0;
+    why->text[sizeof(why->text) - 1] = '\0'; /* see postbag__fault_set_old */
     va_start(args, format);
     (void)vsnprintf(why->text, sizeof(why->text), format, args);
     va_end(args);
@@ -89,6 +90,20 @@ int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from)
     if (why != NULL)
         *why = *from;
     return from->code;
+}
+
+/* The public struct has no field for this, so the mark is the last byte of its
+ * text, after the terminator. */
+void postbag__fault_set_old(struct postbag_fault *fault)
+{
+    fault->text[sizeof(fault->text) - 2] = '\0';
+    fault->text[sizeof(fault->text) - 1] = 1;
+}
+
+int postbag__fault_is_new(const struct postbag_fault *fault)
+{
+    return fault->code != POSTBAG_OK &&
+           fault->text[sizeof(fault->text) - 1] == '\0';
 }
 
 void postbag__worst_note(struct worst *w, int err)

@@ -20,6 +20,11 @@ int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
 /* Copy a fault to *why (may be NULL) and return its code. */
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
 
+/* After set_old, is_new returns 0 until the next failure fills the fault.  The
+ * fault stays readable. */
+void postbag__fault_set_old(struct postbag_fault *fault);
+int postbag__fault_is_new(const struct postbag_fault *fault);
+
 /*
  * Of several duties, where the error of one does not keep the next from trying
  * and from overwriting its fault: the error that matters, with its words.  That

@@ -128,6 +128,7 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
             &h->writer, h->db.handle, c->port, c->shared, &h->db.fault);
     if (err != POSTBAG_OK)
         return err;
+    h->writer->is_for_handlers = 1;
     h->writer->reply_topics = c->reply_topics == NULL ? "" : c->reply_topics;
     postbag__deny_transactions(&h->db, &h->in_handler);
     return postbag__rollback_prepare(&h->db);

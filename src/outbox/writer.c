@@ -134,6 +134,7 @@ int postbag_begin(struct postbag_writer *w)
     if (postbag__in_transaction(&w->db))
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
+    postbag__fault_set_old(&w->db.fault);
     leave_gate(w); /* of a transaction that ended without us */
     err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
     if (err != POSTBAG_OK)
@@ -224,6 +225,46 @@ void postbag_rollback(struct postbag_writer *w)
     postbag__rollback(&w->db);
     w->newest = 0;
     leave_gate(w);
+}
+
+/* Why this transaction failed.  Call it before the rollback, which clears
+ * SQLite's error. */
+static int find_cause(struct postbag_writer *w, int failed)
+{
+    struct postbag_fault *fault = &w->db.fault;
+    int is_new = postbag__fault_is_new(fault);
+
+    /* Callers often ignore ENOTFOUND, as for a command that wants no reply. */
+    if (is_new && fault->code != POSTBAG_ENOTFOUND)
+        return fault->code;
+    if (postbag__db_last(&w->db) == POSTBAG_ESCHEMA) /* any mistake in SQL */
+        fault->code = POSTBAG_EINVAL;
+    if (postbag__fault_is_new(fault))
+        return fault->code;
+    if (failed)
+        return postbag__fail(fault, POSTBAG_EINVAL,
+            "the application reported a failure, so nothing was stored");
+    return postbag__fail(
+        fault, POSTBAG_ENOTXN, "no transaction is open on this connection");
+}
+
+int postbag_end(struct postbag_writer *w, int failed)
+{
+    int err = postbag__guard_check_process(&w->db);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (w->is_for_handlers)
+        return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
+            "a handler cannot end its transaction: it returns an outcome");
+    if (!failed && postbag__in_transaction(&w->db)) {
+        err = postbag_commit(w);
+    } else {
+        err = find_cause(w, failed);
+        postbag_rollback(w);
+    }
+    postbag__fault_set_old(&w->db.fault); /* the next BEGIN may be plain SQL */
+    return err;
 }
 
 /* ---- put ---- */

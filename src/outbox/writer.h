@@ -19,7 +19,8 @@ struct postbag_writer {
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
-    int lacks_padding; /* see db/padding.h */
+    int is_for_handlers; /* the worker ends its transactions */
+    int lacks_padding;   /* see db/padding.h */
     int is_draining;   /* a put moves stored data, and may use all free space */
     int64_t newest;    /* seq of the last put of this transaction */
     int64_t first_put; /* least seq caused by the pulled command; 0: none */

@@ -152,6 +152,31 @@ static void test_handling_handler_cannot_end_the_transaction(void **state)
     assert_int_equal(in_state(w, "done"), 6);
 }
 
+static enum postbag_outcome write_then_end(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    sqlite3 *db = postbag_writer_db(w);
+
+    (void)ctx;
+    (void)cmd;
+    assert_int_equal(sqlite3_exec(db, effect, NULL, NULL, NULL), SQLITE_OK);
+    assert_int_equal(postbag_end(w, 0), POSTBAG_ESTATE);
+    assert_int_equal(postbag_end(w, postbag_begin(w)), POSTBAG_ESTATE);
+    assert_false(sqlite3_get_autocommit(db));
+    return POSTBAG_RETRY;
+}
+
+static void test_handling_postbag_end_is_refused(void **state)
+{
+    struct inbox_world *w = *state;
+
+    w->consumers.list[0].handler = write_then_end;
+    world_deliver(w, "1", NULL);
+    assert_int_equal(world_run_one(w), 1);
+    assert_int_equal(effects(w), 0);
+    expect_error(w, "a handler cannot end its transaction");
+}
+
 /* The statement ends the transaction by its conflict clause, which nothing
  * denies; what the handler writes after it would commit on its own. */
 static void test_handling_lost_transaction_leaves_no_effect(void **state)
@@ -376,6 +401,7 @@ int main(void)
         TEST(test_handling_retry_is_dead_after_max_attempts),
         TEST(test_handling_reject_undoes_and_is_dead),
         TEST(test_handling_handler_cannot_end_the_transaction),
+        TEST(test_handling_postbag_end_is_refused),
         TEST(test_handling_lost_transaction_leaves_no_effect),
         TEST(test_handling_write_after_lost_transaction_is_refused),
         TEST(test_handling_effect_that_cannot_commit_is_a_retry),

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "outbox/profile_store.h"
+#include "postbag/inbox.h"
 #include "sim_port.h"
 #include "tempdb.h"
 #include "unit.h"
@@ -471,6 +472,106 @@ static void test_writer_on_a_full_file_says_so_and_recovers(void **state)
     assert_int_equal(rows(d), 1);
 }
 
+/* ---- postbag_end ---- */
+
+static int store(struct desk *d, const char *sql, const char *topic)
+{
+    return postbag_end(d->w,
+        postbag_begin(d->w) || sqlite3_exec(d->t.app, sql, NULL, NULL, NULL) ||
+            postbag_put_text(d->w, topic, "text"));
+}
+
+static void assert_ended(struct desk *d, int err, int code, const char *text)
+{
+    const struct postbag_fault *why = postbag_writer_fault(d->w);
+
+    assert_int_equal(err, code);
+    assert_int_equal(why->code, code);
+    if (strstr(why->text, text) == NULL)
+        fail_msg("'%s' lacks '%s'", why->text, text);
+    assert_true(sqlite3_get_autocommit(d->t.app));
+}
+
+static void test_writer_end_names_each_cause_and_goes_on(void **state)
+{
+    static const char add[] = "UPDATE app SET v = v + 1";
+    struct desk *d = *state;
+
+    for (int i = 1; i <= 2; i++) {
+        assert_ended(d, store(d, add, "a/#"), POSTBAG_EINVAL, "topic");
+        assert_ended(d, store(d, add, "a/#"), POSTBAG_EINVAL, "topic");
+        assert_ended(d, store(d, "UPDATE app SET v = 9; DELETE FROM no", "a"),
+            POSTBAG_EINVAL, "no such table: no");
+        assert_ended(d, postbag_end(d->w, postbag_begin(d->w) || rows(d) < 9),
+            POSTBAG_EINVAL, "the application reported");
+        sql_run(d->t.app, "BEGIN IMMEDIATE");
+        assert_ended(d,
+            postbag_end(d->w, sqlite3_exec(d->t.app, "no", NULL, NULL, NULL)),
+            POSTBAG_EINVAL, "syntax error");
+        assert_int_equal(put(d, "a"), POSTBAG_ENOTXN);
+        assert_ended(d, store(d, "no", "a"), POSTBAG_EINVAL, "syntax error");
+        assert_ok(store(d, add, "a"));
+        assert_int_equal(app_value(d), i);
+        assert_int_equal(rows(d), i);
+    }
+}
+
+static void test_writer_end_follows_a_failed_begin(void **state)
+{
+    struct desk *d = *state;
+    sqlite3 *other = tempdb_connect(&d->t);
+
+    sqlite3_busy_timeout(d->t.app, 1);
+    sql_run(other, "BEGIN IMMEDIATE");
+    assert_ended(d, store(d, "", "a"), POSTBAG_EBUSY, "locked");
+    assert_int_equal(postbag_begin(d->w), POSTBAG_EBUSY);
+    assert_ended(d, postbag_end(d->w, 0), POSTBAG_EBUSY, "locked");
+    assert_int_equal(sqlite3_close(other), SQLITE_OK);
+
+    sql_run(d->t.app, "BEGIN; UPDATE app SET v = 1");
+    assert_ended(d, store(d, "", "a"), POSTBAG_ESTATE, "already");
+    assert_int_equal(app_value(d), 0);
+    assert_ok(store(d, "", "a"));
+    assert_ended(d, postbag_end(d->w, 0), POSTBAG_ENOTXN, "no transaction");
+    assert_int_equal(rows(d), 1);
+}
+
+static void test_writer_end_reports_a_failed_commit(void **state)
+{
+    struct desk *d = *state;
+
+    sql_run(d->t.app, "PRAGMA foreign_keys = ON; CREATE TABLE a(k PRIMARY KEY);"
+                      "CREATE TABLE b(k REFERENCES a DEFERRABLE INITIALLY"
+                      " DEFERRED)");
+    assert_ended(d, store(d, "INSERT INTO b VALUES (1)", "a"), POSTBAG_EINVAL,
+        "FOREIGN KEY");
+    assert_int_equal(rows(d), 0);
+}
+
+static void test_writer_end_prefers_an_sql_error_to_not_found(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+
+    assert_ok(postbag_begin(d->w));
+    assert_int_equal(postbag_inbox_next(d->w, "c", &cmd), POSTBAG_ENOTFOUND);
+    assert_ended(d,
+        postbag_end(d->w, sqlite3_exec(d->t.app, "no", NULL, NULL, NULL)),
+        POSTBAG_EINVAL, "syntax error");
+    assert_ok(postbag_begin(d->w));
+    assert_ended(d, postbag_end(d->w, postbag_inbox_next(d->w, "c", &cmd)),
+        POSTBAG_ENOTFOUND, "unknown consumer");
+}
+
+static void test_writer_fault_outlasts_the_next_transaction(void **state)
+{
+    struct desk *d = *state;
+
+    assert_int_equal(store(d, "", "#"), POSTBAG_EINVAL);
+    assert_ok(store(d, "", "a"));
+    assert_ended(d, POSTBAG_EINVAL, POSTBAG_EINVAL, "topic");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -492,6 +593,11 @@ int main(void)
         TEST_IN(test_writer_messages_of_other_versions_are_told_apart),
         TEST_IN(test_writer_without_ids_queues_nothing),
         TEST_IN(test_writer_on_a_full_file_says_so_and_recovers),
+        TEST_IN(test_writer_end_names_each_cause_and_goes_on),
+        TEST_IN(test_writer_end_follows_a_failed_begin),
+        TEST_IN(test_writer_end_reports_a_failed_commit),
+        TEST_IN(test_writer_end_prefers_an_sql_error_to_not_found),
+        TEST_IN(test_writer_fault_outlasts_the_next_transaction),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
