@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
-#include "common/quantity.h"
+#include "ini/quantity.h"
 #include "postbag/transport.h"
 
 #define ROW_STATES \

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "common/cli.h"
-#include "config/sections.h"
 #include "flags.h"
+#include "ini/sections.h"
 
 enum { NAME_SIZE = 48, SUMMARY_SIZE = 96 };
 

@@ -12,9 +12,9 @@
 
 #include "../../src/base/config.h"
 #include "common/cli.h"
-#include "config/ini_line.h"
-#include "config/options.h"
 #include "fuzz.h"
+#include "ini/ini_line.h"
+#include "ini/options.h"
 #include "postbag/linux.h"
 
 /* ---- replaces common/error.c -------------------------------------------- */

@@ -41,6 +41,12 @@ FORBIDDEN = [
     (r"(?!port/paho/)", r"#include .MQTT\w+", "only port/paho uses Paho"),
     (CORE, r"#include .postbag/(linux|paho)\.h",
      "the core does not depend on a port"),
+    (r"port/",
+     rf"#include .(?!base/topicfilter\.h)({'|'.join(USES)})/",
+     "a port uses only the core's public headers and its topic filters"),
+    (r"port/app/ini/",
+     r"\b(v?f?printf|f?puts|putchar|perror|(set|unset|put)env)\b(?=\s*\()",
+     "the configuration reader neither prints nor changes the environment"),
     (r"", r"#include .\.\./", "include by the path from the include root"),
     (r"port/paho/",
      r"\bpacket_type\b|\bMQTTClient_\w+|\bMQTTAsync_(reconnect|subscribeMany"
@@ -120,7 +126,7 @@ def violations(root):
     for source in sources:
         yield from forbidden_uses(source)
     yield from several_senders(sources)
-    for part in (CORE, "src/cli/", "port/linux/", "port/paho/"):
+    for part in (CORE, "src/cli/", "port/app/", "port/linux/", "port/paho/"):
         yield from wrong_dependencies(dependencies(
             [source for source in sources if re.match(part, source.path)]))
 

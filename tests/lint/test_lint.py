@@ -31,6 +31,8 @@ class Checks(unittest.TestCase):
             "only port/paho": {"src/base/a.c": "#include <MQTTAsync.h>\n"},
             "on a port": {"src/base/a.c": '#include "postbag/linux.h"\n'},
             "include root": {"port/x/a.c": '#include "../../src/a.h"\n'},
+            "public headers": {"port/x/a.c": '#include "db/db.h"\n'},
+            "neither prints": {"port/app/ini/a.c": "int a = puts(b);\n"},
             "unsafe": {"port/paho/a.c": "int a = MQTTAsync_reconnect;\n"},
             "only one file": {"src/db/a.c": send, "src/db/b.c": send},
             "known folder": {"src/a.c": ""},

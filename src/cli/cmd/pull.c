@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
-#include "common/quantity.h"
 #include "common/when.h"
+#include "ini/quantity.h"
 #include "postbag/inbox.h"
 #include "postbag/linux.h"
 #include "postbag/transport.h"

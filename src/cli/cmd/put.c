@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
-#include "common/text_file.h"
+#include "ini/text_file.h"
 #include "postbag/transport.h"
 
 /* The upper limit of max_payload, plus one byte to detect longer input.

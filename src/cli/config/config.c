@@ -8,43 +8,16 @@
 #include "base/hash.h"
 #include "common/error.h"
 
-static const void *value_of(const struct config *c, const struct option_row *o)
+uint32_t config_session_expiry_s(const struct postbag_config *engine)
 {
-    const char *base = strcmp(o->section, "mqtt") == 0
-                           ? (const char *)&c->mqtt
-                           : (const char *)&c->engine;
+    const char *standard = option_find("postbag", "session_expiry_s")->standard;
 
-    return base + o->offset;
-}
-
-void *config_field(struct config *c, const struct option_row *o)
-{
-    return (void *)(uintptr_t)value_of(c, o);
-}
-
-void *config_section_field(const struct section *s, const struct option_row *o)
-{
-    return (void *)(uintptr_t)((const char *)&s->keys + o->offset);
-}
-
-int config_append(struct config *c, const char *text, size_t len)
-{
-    if (len > sizeof(c->texts) - c->used)
-        return 0;
-    memcpy(c->texts + c->used, text, len);
-    c->used += len;
-    return 1;
+    return engine->session_expiry_s != 0
+               ? engine->session_expiry_s
+               : (uint32_t)strtoul(standard, NULL, 10);
 }
 
 /* ---- copies ------------------------------------------------------------ */
-
-void config_drop_will(struct postbag_paho_config *mqtt)
-{
-    mqtt->will_topic = NULL;
-    mqtt->will_payload = NULL;
-    mqtt->will_retain = 0;
-    mqtt->will_delay_s = 0;
-}
 
 static int fill_in(struct config *c, const struct option_row *o,
     const char **field, const char *name)
@@ -93,42 +66,6 @@ int config_for(const struct config *c, const char *name, struct config *out)
     return CLI_OK;
 }
 
-/* ---- questions --------------------------------------------------------- */
-
-int config_count(const struct config *c, enum section_type type)
-{
-    int count = 0;
-
-    for (int i = 0; i < c->section_count; i++)
-        count += c->sections[i].type == type;
-    return count;
-}
-
-int config_uses_variable(const struct config *c, const char *key)
-{
-    return c->uses_variable[option_among(option_rows, OPTION_COUNT, key) -
-                            option_rows];
-}
-
-int config_has_single_connection(const struct config *c)
-{
-    const struct postbag_profile *profile =
-        c->engine.profile != NULL ? postbag_profile_find(c->engine.profile)
-                                  : NULL;
-
-    return c->engine.single_connection ||
-           (profile != NULL && profile->one_connection);
-}
-
-uint32_t config_session_expiry_s(const struct postbag_config *engine)
-{
-    const char *standard = option_find("postbag", "session_expiry_s")->standard;
-
-    return engine->session_expiry_s != 0
-               ? engine->session_expiry_s
-               : (uint32_t)strtoul(standard, NULL, 10);
-}
-
 /* ---- digests ----------------------------------------------------------- */
 
 static uint64_t hash_value(
@@ -167,16 +104,11 @@ uint64_t config_engine_digest(const struct config *c)
 
     for (const struct option_row *o = option_rows;
          o < option_rows + OPTION_COUNT; o++)
-        hash = hash_value(hash, o, value_of(c, o));
+        hash = hash_value(hash, o, config_field(c, o));
     return add_sections(hash, c, SECTION_CONSUMER);
 }
 
 uint64_t config_digest(const struct config *c)
 {
     return add_sections(config_engine_digest(c), c, SECTION_FORWARD);
-}
-
-void config_wipe(struct config *c)
-{
-    explicit_bzero(c->texts, c->used);
 }

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * See config_check.h.  The library is the judge of its options, so the engine
- * is really opened, on a port that has no storage: postbag_open checks the
- * options first, and stops when it asks whether the database can live there.
- */
+/* See config_check.h. */
 #include "config/config_check.h"
 
 #include <limits.h>
@@ -13,80 +9,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/cli.h"
-#include "config/command_line.h"
+#include "common/error.h"
 #include "config/config_read.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
-#include "config/transports.h"
-#include "postbag/linux.h"
-#include "text.h"
-
-static int no_storage(void *ctx, const char *path)
-{
-    (void)ctx;
-    (void)path;
-    return POSTBAG_ESTORAGE;
-}
-
-static int try_engine(const struct config *c, struct postbag_config engine,
-    struct postbag_fault *why)
-{
-    struct postbag_port port = *postbag_linux_port();
-    struct postbag *p = NULL;
-    int err;
-
-    port.storage_check = no_storage;
-    engine.port = &port;
-    err = transports_new(&engine, c, why);
-    if (err == POSTBAG_OK)
-        err = postbag_open(&p, &engine, why);
-    postbag_close(p);
-    return err == POSTBAG_ESTORAGE;
-}
-
-/* A consumer's own values are tried as the engine's options. */
-static struct postbag_config with_overrides(
-    struct postbag_config engine, const struct consumer_keys *keys)
-{
-    engine.version_gap = keys->versions.gap;
-    engine.version_repeat = keys->versions.repeat;
-    engine.version_back = keys->versions.back;
-    return engine;
-}
-
-static int try_consumer(const struct config *c,
-    const struct consumer_keys *keys, struct postbag_fault *why)
-{
-    struct postbag_consumer_options options = keys->options;
-
-    options.struct_size = sizeof(options);
-    if (options.max_attempts != 0 && keys->exec == NULL) {
-        (void)snprintf(why->text, sizeof(why->text),
-            "max_attempts needs exec: pullers count their own attempts");
-        why->code = POSTBAG_EINVAL;
-        return 0;
-    }
-    return postbag_consumer_options_check(&options, why) == POSTBAG_OK &&
-           try_engine(c, with_overrides(c->engine, keys), why);
-}
-
-static int check_options(const struct config *c)
-{
-    struct postbag_fault why = {0};
-
-    if (!try_engine(c, c->engine, &why))
-        return config_fail(c, c->path, &why);
-    for (int i = 0; i < c->section_count; i++) {
-        const struct section *s = &c->sections[i];
-
-        if (s->type == SECTION_CONSUMER &&
-            !try_consumer(c, &s->keys.consumer, &why))
-            return cli_complain(CLI_USAGE, "%s:%d: [consumer %s]: %s", c->path,
-                s->line, s->name, why.text);
-    }
-    return forwards_check(c);
-}
+#include "config/no_proxy.h"
+#include "ini/check.h"
+#include "ini/command_line.h"
 
 static int is_executable(const char *path)
 {
@@ -133,43 +62,11 @@ void config_warn_of_programs(const struct config *c, const char *name)
     }
 }
 
-/* The PIN file of a pkcs11: URI; NULL if none, or if it is percent-encoded. */
-static const char *pin_file(const char *key_file, char path[PATH_MAX])
+static int check_options(const struct config *c)
 {
-    static const char attribute[] = "pin-source=";
-    const char *at =
-        text_is_pkcs11(key_file) ? strstr(key_file, attribute) : NULL;
-
-    if (at == NULL)
-        return NULL;
-    at += strlen(attribute);
-    at += text_prefix(at, strlen(at), "file:");
-    (void)snprintf(path, PATH_MAX, "%.*s", (int)strcspn(at, ";?&"), at);
-    return strchr(path, '%') == NULL ? path : NULL;
-}
-
-/* The relay waits for such a file, so it is no error. */
-static void warn_of_files(
-    const struct config *c, const struct postbag_paho_config *mqtt)
-{
-    char pin_path[PATH_MAX];
-    const char *const files[][2] = {
-        {"password_file", mqtt->password_file},
-        {"ca_file", mqtt->ca_file},
-        {"ca_path", mqtt->ca_path},
-        {"cert_file", mqtt->cert_file},
-        /* a URI names no file, and may hold the PIN */
-        {"key_file", text_is_pkcs11(mqtt->key_file) ? NULL : mqtt->key_file},
-        {"key_file: pin-source", pin_file(mqtt->key_file, pin_path)},
-        {"psk_file", mqtt->psk_file},
-    };
-
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
-        if (files[i][1] != NULL && strstr(files[i][1], "%n") == NULL &&
-            access(files[i][1], R_OK) != 0)
-            (void)cli_complain(CLI_OK,
-                "%s: warning: %s: %s is missing or cannot be read", c->path,
-                files[i][0], files[i][1]);
+    no_proxy_apply(c->mqtt.uri);
+    int err = ini_check_options(c);
+    return err == POSTBAG_OK ? forwards_check(c) : config_exit_code(err);
 }
 
 int config_check(const struct config *c)
@@ -185,14 +82,7 @@ int config_check(const struct config *c)
     config_wipe(&one);
     if (code != CLI_OK)
         return code;
-    if (!is_pattern && access(c->engine.db_path, F_OK) != 0)
-        (void)cli_complain(CLI_OK,
-            "%s: warning: db: %s is missing; the relay would create it",
-            c->path, c->engine.db_path);
-    warn_of_files(c, &c->mqtt);
-    for (int i = 0; i < c->section_count; i++)
-        if (c->sections[i].type == SECTION_FORWARD)
-            warn_of_files(c, &c->sections[i].keys.forward.mqtt);
+    ini_warn_of_files(c);
     config_warn_of_programs(c, "");
     return CLI_OK;
 }

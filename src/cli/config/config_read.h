@@ -5,13 +5,10 @@
 
 #include "config/config.h"
 
-/* [postbag] and [mqtt] with the keys of options.h, and the sections of sections.h.  Unknown keys, bad values
- * and a file that shows a password to others are errors: a line on stderr
- * that names file, line and key, and an exit code.  Warnings go there, too. */
+/* As ini_read, with errors and warnings on stderr.  An exit code. */
 int config_read(struct config *out, const char *path);
 
-/* Only db and the options that say how to open and watch it.  The others are
- * skipped, so their secrets and variables need not be at hand. */
+/* Likewise, with is_location of struct ini_reader. */
 int config_read_location(struct config *out, const char *path);
 
 /* Of relay: from --config, or from DB and --uri.  An exit code. */
@@ -21,5 +18,8 @@ int config_of_args(struct config *out, const struct args *args);
  * names the file and the line in the place of `what`. */
 int config_fail(
     const struct config *c, const char *what, const struct postbag_fault *why);
+
+/* The exit code for a result of a function in ini/. */
+int config_exit_code(int err);
 
 #endif

@@ -4,7 +4,7 @@
 #define POSTBAG_CLI_RULES_H
 
 #include "bridge/rules.h"
-#include "config/sections.h"
+#include "ini/sections.h"
 
 /* What is wrong with the value of one `topic` line, or of `exclude`; NULL if
  * nothing is. */

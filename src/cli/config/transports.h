@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* The MQTT connections that a configuration asks for. */
+/* The MQTT connections of the command. */
 #ifndef POSTBAG_CLI_TRANSPORTS_H
 #define POSTBAG_CLI_TRANSPORTS_H
 
 #include "config/config.h"
 
-/* Set engine->transport, and engine->inbound if consumers need a connection of
- * their own.  Returns as postbag_paho_new. */
+/* Apply no_proxy.h, then as ini_transports_new for the file's consumers. */
 int transports_new(struct postbag_config *engine, const struct config *c,
     struct postbag_fault *why);
 

@@ -13,7 +13,7 @@
 
 #include "common/error.h"
 #include "common/journal.h"
-#include "config/command_line.h"
+#include "ini/command_line.h"
 #include "postbag/transport.h"
 #include "relay/environment.h"
 #include "relay/program.h"

@@ -21,7 +21,7 @@
 #include "config/databases.h"
 #include "config/forward_check.h"
 #include "config/options.h"
-#include "config/production.h"
+#include "ini/production.h"
 #include "postbag/stats.h"
 #include "relay/notify.h"
 #include "relay/orphans.h"

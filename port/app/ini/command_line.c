@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See command_line.h. */
-#include "config/command_line.h"
+#include "ini/command_line.h"
 
 #include <limits.h>
 #include <stdio.h>

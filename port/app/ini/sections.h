@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Sections with a name, such as [consumer valve].  A file may have many of each
  * kind, and each kind has its own table of keys. */
-#ifndef POSTBAG_CLI_SECTIONS_H
-#define POSTBAG_CLI_SECTIONS_H
+#ifndef POSTBAG_INI_SECTIONS_H
+#define POSTBAG_INI_SECTIONS_H
 
-#include "config/ini_line.h"
-#include "config/options.h"
+#include "ini/ini_line.h"
+#include "ini/options.h"
 #include "postbag/inbox.h"
 
 enum {
@@ -72,8 +72,5 @@ struct section {
 /* Read the text between the brackets as "KIND NAME".  Returns an enum
  * section_type, or -1 for any other section.  The name may be empty. */
 int section_header_read(struct span header, struct span *name_out);
-
-/* The tables in Markdown, as options_print. */
-void sections_print(void);
 
 #endif

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Reads a text file or a pipe line by line, in the caller's buffer.  A line
  * ends with LF, CR LF or CR.  Byte order marks and blank lines are skipped. */
-#ifndef POSTBAG_CLI_TEXT_FILE_H
-#define POSTBAG_CLI_TEXT_FILE_H
+#ifndef POSTBAG_INI_TEXT_FILE_H
+#define POSTBAG_INI_TEXT_FILE_H
 
 #include <stdint.h>
 #include <stdio.h>
+
+#include "ini/names.h"
 
 /* The caller sets the first four members and zeroes the rest. */
 struct text_file {

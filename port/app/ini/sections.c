@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* See sections.h.  A new key is a field in its struct and a row here. */
-#include "config/sections.h"
+#include "ini/sections.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "text.h"
@@ -134,13 +133,4 @@ int section_header_read(struct span header, struct span *name_out)
         if (span_is((struct span){header.text, len}, section_kinds[type].name))
             return type;
     return -1;
-}
-
-void sections_print(void)
-{
-    for (int type = 0; type < SECTION_TYPES; type++) {
-        (void)putchar('\n');
-        options_print_rows(
-            section_kinds[type].rows, section_kinds[type].row_count);
-    }
 }

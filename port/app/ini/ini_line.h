@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* The syntax of one line of an INI file. */
-#ifndef POSTBAG_CLI_INI_LINE_H
-#define POSTBAG_CLI_INI_LINE_H
+#ifndef POSTBAG_INI_LINE_H
+#define POSTBAG_INI_LINE_H
 
 #include <stddef.h>
+
+#include "ini/names.h"
 
 /* A part of the line. */
 struct span {

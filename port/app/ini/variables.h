@@ -2,10 +2,10 @@
 /* The section [variables]: names for what differs between devices, and their use
  * as ${NAME} in other values.  Functions return 0, or -1 with `objection` set;
  * it never shows a value, which may be a secret. */
-#ifndef POSTBAG_CLI_VARIABLES_H
-#define POSTBAG_CLI_VARIABLES_H
+#ifndef POSTBAG_INI_VARIABLES_H
+#define POSTBAG_INI_VARIABLES_H
 
-#include "config/ini_line.h"
+#include "ini/ini_line.h"
 
 enum { VARIABLES_MOST = 32, VARIABLE_NAME_MAX = 32, VARIABLE_VALUE_MAX = 1023 };
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Numbers as people write them, in the configuration and on the command line.
  * A bare number is in the option's own unit. */
-#ifndef POSTBAG_CLI_QUANTITY_H
-#define POSTBAG_CLI_QUANTITY_H
+#ifndef POSTBAG_INI_QUANTITY_H
+#define POSTBAG_INI_QUANTITY_H
 
 #include <stdint.h>
+
+#include "ini/names.h"
 
 enum quantity {
     QUANTITY_COUNT,

@@ -4,10 +4,10 @@
  * or double quotes keep blanks, # and ; in a word.  A backslash is an ordinary
  * character, and nothing is expanded.
  */
-#ifndef POSTBAG_CLI_COMMAND_LINE_H
-#define POSTBAG_CLI_COMMAND_LINE_H
+#ifndef POSTBAG_INI_COMMAND_LINE_H
+#define POSTBAG_INI_COMMAND_LINE_H
 
-#include "config/ini_line.h"
+#include "ini/ini_line.h"
 
 /* The command line in rest (as in struct ini_line), without its comment. */
 struct span command_line_of(const char *rest);

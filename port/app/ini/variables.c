@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See variables.h. */
-#include "config/variables.h"
+#include "ini/variables.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -121,7 +121,7 @@ static int read_source(struct variables *v, struct variable *to, char *source)
         return object(v,
             "variable %s must be hostname, machine-id, env:NAME or file:PATH",
             to->name);
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread sets any */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): Paho reads the environment too */
     const char *text = getenv(source + strlen("env:"));
     if (text == NULL)
         return object(v, "variable %s: %.64s is not set in the environment",

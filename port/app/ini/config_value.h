@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Which part of a configuration line is an option's value: where comments,
  * quotes and "none" are understood, and where the text stays as written. */
-#ifndef POSTBAG_CLI_CONFIG_VALUE_H
-#define POSTBAG_CLI_CONFIG_VALUE_H
+#ifndef POSTBAG_INI_CONFIG_VALUE_H
+#define POSTBAG_INI_CONFIG_VALUE_H
 
-#include "config/ini_line.h"
-#include "config/options.h"
+#include "ini/ini_line.h"
+#include "ini/options.h"
 
 struct config_value {
     struct span span; /* empty: not given */

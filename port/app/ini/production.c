@@ -1,18 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /* See production.h. */
-#include "config/production.h"
+#include "ini/production.h"
 
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "common/error.h"
-
 static void warn_if(const struct config *c, int is_so, const char *text)
 {
     if (is_so)
-        (void)cli_complain(
-            CLI_OK, "%s: warning: for production: %s", c->path, text);
+        (void)config_report(
+            c, POSTBAG_OK, "%s: warning: for production: %s", c->path, text);
 }
 
 static int is_default(const char *name, const char *value)

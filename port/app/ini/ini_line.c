@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See ini_line.h. */
-#include "config/ini_line.h"
+#include "ini/ini_line.h"
 
 #include <ctype.h>
 #include <string.h>

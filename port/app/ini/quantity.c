@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See quantity.h. */
-#include "common/quantity.h"
+#include "ini/quantity.h"
 
 #include <ctype.h>
 #include <string.h>

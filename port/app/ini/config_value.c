@@ -4,14 +4,14 @@
  * value.  A device that was set up so has its login, its session and its data
  * under that text, so identities, secrets and existing paths keep it.
  */
-#include "config/config_value.h"
+#include "ini/config_value.h"
 
 #include <glob.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "config/command_line.h"
+#include "ini/command_line.h"
 #include "text.h"
 
 static int ends_with(const char *name, const char *end)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See text_file.h. */
-#include "common/text_file.h"
+#include "ini/text_file.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+/* The checks of a file that has been read.  They open no database and no
+ * connection. */
+#ifndef POSTBAG_INI_CHECK_H
+#define POSTBAG_INI_CHECK_H
+
+#include "ini/config.h"
+
+/* Would an engine accept the options and the consumers?  Returns POSTBAG_OK, or
+ * an error that it has logged. */
+int ini_check_options(const struct config *c);
+
+/* Warn of each file that an option names and that is missing. */
+void ini_warn_of_files(const struct config *c);
+
+#endif
