@@ -8,6 +8,7 @@
 #include "completion.h"
 #include "manual.h"
 #include "relay/relay.h"
+#include "setup/setup.h"
 
 #define OPEN " config wait single-process sector-padding "
 #define PRINT " output no-color" OPEN
@@ -32,6 +33,16 @@ static int cli_version(const struct args *args)
 }
 
 const struct command command_table[] = {
+    {"setup", "URL", 1, 1,
+        " name db config ca-file cert-file key-file username password-file"
+        " owner metered receipts offline ",
+        "45", "postbag setup mqtt://127.0.0.1 --offline --db gw.db -c new.ini",
+        "Test the broker, and write a safe configuration.\n"
+        "It also creates a private database, and overwrites nothing. The "
+        "device's\n"
+        "topics are gw/NAME/#. Receipts are on if a back end answers.\n"
+        "For a fleet's image, give --offline and --name '${device}'.",
+        cli_setup},
     {"init", "DB", 1, 1,
         " max-payload page-size auto-vacuum prepare profile dest sql" OPEN,
         "347", "postbag init gw.db --profile aws",
@@ -210,7 +221,7 @@ const struct command command_table[] = {
         "It only reads, and works beside a running relay or on a copy.\n"
         "It prints one line per problem and exits with 6 if there are any.",
         cli_verify},
-    {"doctor", "DB", 1, 1, PRINT "salvage run-dir ", "3456",
+    {"doctor", "DB", 1, 1, PRINT "salvage run-dir end-to-end ", "3456",
         "postbag doctor gw.db --salvage new.db",
         "Diagnose the setup, or salvage a damaged database.\n"
         "Runs verify and reports on SQLite, pragmas, disk space, fsync, the "
@@ -225,7 +236,7 @@ const struct command command_table[] = {
         "exist.\n"
         "Exits with 6 if the database has problems or data was lost, and with "
         "5 if\n"
-        "it cannot connect to the broker of --config.",
+        "it cannot connect to the broker of --config, or --end-to-end fails.",
         cli_doctor},
     {"bench", "DIR", 1, 1,
         " output count size per-day page-size ack-delay single-process "

@@ -144,6 +144,27 @@ const struct flag flags[] = {
         {"BYTES", NULL, "critical at this WAL usage (default 64 MiB)"}},
     {"offline", 0, SPAN(offline_s),
         {"SPAN", NULL, "tolerated time without a connection (default 0)"}},
+    {"end-to-end", 0, SWITCH(end_to_end),
+        {"", NULL, "test each step to the back end; needs --config"}},
+    {"name", 0, TEXT(name),
+        {"NAME", NULL, "the device's name (default: the certificate's)"}},
+    {"db", 0, TEXT(db),
+        {"FILE", NULL, "database (default /var/lib/postbag/gateway.db)"}},
+    {"ca-file", 0, TEXT(ca_file),
+        {"FILE", NULL, "trusted CAs (default: the system's)"}},
+    {"cert-file", 0, TEXT(cert_file), {"FILE", NULL, "client certificate"}},
+    {"key-file", 0, TEXT(key_file), {"FILE", NULL, "its private key"}},
+    {"username", 0, TEXT(username),
+        {"NAME", NULL, "login (default with a password: the name)"}},
+    {"password-file", 0, TEXT(password_file),
+        {"FILE", NULL, "file with the login's password"}},
+    {"owner", 0, TEXT(owner),
+        {"USER", NULL, "who gets the database and runs the relay"}},
+    {"metered", 0, SWITCH(metered),
+        {"", NULL, "save bytes: readings wait up to 14 min in batches"}},
+    {"receipts", 0, SWITCH(receipts),
+        {"", NULL, "fail without a back end; --offline: assume one"}},
+    {"offline", 0, SWITCH(offline), {"", NULL, "test nothing"}},
     {"help", 'h', SWITCH(help), {"", NULL, "show this help"}},
 };
 enum { FLAG_COUNT = sizeof(flags) / sizeof(flags[0]) };
@@ -169,6 +190,11 @@ static const struct meaning {
     {"bench", "count",
         {"N", NULL, "number of commits to measure (default 1024)"}},
     {"put", "config", {"FILE", NULL, "take DB from this file"}},
+    {"setup", "config",
+        {"FILE", NULL, "new file (default /etc/postbag/gateway.ini)"}},
+    {"setup", "offline", {"", NULL, "test nothing"}},
+    {"check", "offline",
+        {"SPAN", NULL, "tolerated time without a connection (default 0)"}},
     {"relay", "config", {"FILE", NULL, "configuration file"}},
     {"doctor", "config",
         {"FILE", NULL,
@@ -208,10 +234,15 @@ static int has_word(const char *list, const char *word)
     return 0;
 }
 
+/* A switch may share its name with a flag that takes a value.  The command's row
+ * in `meanings` then selects one. */
 int flag_is_of(const struct flag *flag, const struct command *command)
 {
+    int takes_value = flag_use(flag, command).value[0] != '\0';
+
     return strcmp(flag->name, "help") == 0 ||
-           has_word(command->flags, flag->name);
+           (has_word(command->flags, flag->name) &&
+               takes_value == (flag->kind != FLAG_SWITCH));
 }
 
 struct flag_use flag_use(const struct flag *flag, const struct command *command)

@@ -12,7 +12,8 @@ enum { BENCH_MAX_PAYLOAD = 65536 };
 enum delivery {
     DELIVERY_FINE,     /* or no relay is running */
     DELIVERY_DOUBTFUL, /* a stall cannot be ruled out */
-    DELIVERY_STALLED
+    DELIVERY_STALLED,
+    DELIVERY_REFUSED /* a step of --end-to-end has failed */
 };
 
 /* What verify finds, in the form that args ask for; as JSON it is a member of

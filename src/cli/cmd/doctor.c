@@ -16,23 +16,17 @@
 #include "common/when.h"
 #include "config/config_read.h"
 #include "config/databases.h"
-#include "config/forward_check.h"
-#include "config/no_proxy.h"
+#include "doctor/probe.h"
+#include "doctor/relay_steps.h"
 #include "postbag/admin.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
-#include "postbag/transport.h"
 #include "state/report.h"
 
 struct storage_probe {
     int is_in_ram;   /* tmpfs: a power cut loses everything */
     int64_t sync_us; /* median time to write and sync one page */
     int cause;       /* errno; 0: it was measured */
-};
-
-struct broker_probe {
-    struct postbag_link link; /* mqtt_version 0: there was no connection */
-    char error[280];
 };
 
 static int64_t now_us(void)
@@ -91,156 +85,29 @@ static void probe_storage(const char *db_path, struct storage_probe *out)
     (void)close(fd);
 }
 
-/* ---- the broker -------------------------------------------------------- */
-
-/* Written by transport events; read after disconnect has returned. */
-struct call {
-    struct broker_probe *out;
-    struct postbag_wake *answer;
-    int err;
-};
-
-static void ring(struct call *c)
-{
-    postbag_linux_port()->wake(postbag_linux_port()->ctx, c->answer);
-}
-
-static void up(void *ctx, uint32_t generation, const struct postbag_link *link)
-{
-    struct call *c = ctx;
-
-    (void)generation;
-    c->out->link = *link;
-    ring(c);
-}
-
-static void lost(
-    void *ctx, uint32_t generation, int err, int reason, const char *text)
-{
-    struct call *c = ctx;
-
-    (void)generation;
-    (void)reason;
-    c->err = err;
-    (void)snprintf(c->out->error, sizeof(c->out->error), "%s", text);
-    ring(c);
-}
-
-/* Refuse incoming messages, so that the broker keeps them. */
-static int arrived(
-    void *ctx, uint32_t generation, const struct postbag_frame *f)
-{
-    (void)ctx;
-    (void)generation;
-    (void)f;
-    return POSTBAG_ESTATE;
-}
-
-enum { QUIET_MS = 13000, SLOW_QUIET_MS = 60000, SLOW_TRIP_MS = 400 };
-enum { LONGEST_MS = 600000 }; /* without connect_timeout_ms */
-
-/* How much longer to wait for a handshake that may still be moving. */
-static int64_t patience_ms(struct postbag_transport *t)
-{
-    struct postbag_path path = {0};
-
-    t->ops->inspect(t, &path);
-    return (path.round_trip_ms < SLOW_TRIP_MS ? QUIET_MS : SLOW_QUIET_MS) -
-           (int64_t)path.quiet_ms;
-}
-
-static void try_once(struct postbag_transport *t, struct call *c,
-    const struct postbag_connect *wish)
-{
-    const struct postbag_port *port = postbag_linux_port();
-    const struct postbag_transport_events events = {
-        .ctx = c, .up = up, .lost = lost, .arrived = arrived};
-    int is_fixed = wish->timeout_ms != LONGEST_MS;
-    int64_t wait_ms = is_fixed ? wish->timeout_ms : QUIET_MS;
-    int err;
-
-    c->err = POSTBAG_OK;
-    (void)snprintf(c->out->error, sizeof(c->out->error),
-        "no connection within %lu ms", (unsigned long)wait_ms);
-    err = t->ops->connect(t, wish, &events);
-    if (err != POSTBAG_OK) {
-        lost(c, 0, err, 0, postbag_error_text(err));
-        return;
-    }
-    while (wait_ms > 0 &&
-           port->wait(port->ctx, c->answer, now_us() + wait_ms * 1000) == 0)
-        wait_ms = is_fixed ? 0 : patience_ms(t);
-    t->ops->disconnect(t, 0);
-}
-
-/* A name may have several addresses, and each attempt takes the next. */
-static void try_some(
-    struct postbag_transport *t, struct call *c, const struct config *config)
-{
-    const struct postbag_config *of = &config->engine;
-    enum { TRIES = 3 };
-    struct postbag_connect wish = {
-        .timeout_ms = LONGEST_MS, .will_payload = "{\"state\":\"offline\"}"};
-
-    /* A clean session would delete what the broker keeps for the relay. */
-    if (forwards_keep_session(config) ||
-        (config_has_single_connection(config) &&
-            config_count(config, SECTION_CONSUMER) > 0))
-        wish.session_expiry_s = config_session_expiry_s(of);
-
-    if (of->connect_timeout_ms != 0)
-        wish.timeout_ms = of->connect_timeout_ms;
-    if (of->health_topic != NULL && of->health_topic[0] != '\0')
-        wish.will_topic = of->health_topic;
-    do {
-        wish.generation++;
-        try_once(t, c, &wish);
-    } while (c->out->link.mqtt_version == 0 && wish.generation < TRIES &&
-             c->err != POSTBAG_EREFUSED && c->err != POSTBAG_OK);
-}
-
-/* Connect to the first server as the relay would, then disconnect cleanly.  The
- * broker disconnects any other client with this client id. */
-static void probe_broker(const struct config *config, struct broker_probe *out)
-{
-    const struct postbag_port *port = postbag_linux_port();
-    struct postbag_fault why = {0};
-    struct postbag_transport *t;
-    struct call c = {.out = out};
-
-    *out = (struct broker_probe){
-        .error = "cannot create a file descriptor to wait on"};
-    no_proxy_apply(config->mqtt.uri);
-    if (postbag_paho_new(&t, &config->mqtt, &why) != POSTBAG_OK) {
-        (void)snprintf(out->error, sizeof(out->error), "%s", why.text);
-        return;
-    }
-    if (port->wake_new(port->ctx, &c.answer) == POSTBAG_OK) {
-        try_some(t, &c, config);
-        port->wake_free(port->ctx, c.answer);
-    }
-    t->ops->destroy(t);
-}
-
 /* ---- finding out -------------------------------------------------------- */
+
+#define NOT_TESTED "not tested: "
 
 struct doctor {
     struct survey survey;
     struct storage_probe storage;
-    struct broker_probe brokers[SURVEY_DESTS];
+    struct login brokers[SURVEY_DESTS];
     enum delivery delivery;
-    int is_refused; /* the broker of --config could not be reached */
+    int is_refused;       /* the broker of --config could not be reached */
+    struct config config; /* of --config, for this database */
+    struct steps steps;   /* of --end-to-end */
 };
 
-static void ask_relay(const struct report *r, struct broker_probe *out)
+static void ask_relay(const struct report *r, struct login *out)
 {
     const struct postbag_stats *s = &r->live.stats;
     const char *why = r->live.error[0] == '\0' ? r->live.link : r->live.error;
 
     if (r->relay == RELAY_STOPPED)
-        why = "not tested: no relay is running (use --config)";
+        why = NOT_TESTED "no relay is running (use --config)";
     else if (!r->live.is_known)
-        why = "not tested: the relay's state was not found (see --run-dir)";
+        why = NOT_TESTED "the relay's state was not found (see --run-dir)";
     else if (s->connected)
         out->link = (struct postbag_link){.mqtt_version = s->mqtt_version,
             .receive_max = s->receive_max,
@@ -257,7 +124,7 @@ static void ask_broker(struct doctor *d, const struct config *c)
     const struct report *r = &d->survey.dests[0];
 
     if (r->relay == RELAY_STOPPED)
-        probe_broker(c, d->brokers);
+        probe_login(c, d->brokers);
     else if (!r->live.is_known)
         return;
     d->is_refused = d->brokers[0].link.mqtt_version == 0;
@@ -281,23 +148,41 @@ static int examine(struct doctor *d, const struct args *args)
 static int examine_configured(struct doctor *d, const struct args *args)
 {
     static struct config read;
-    static struct config c;
     static struct args its;
+    struct config *c = &d->config;
     int code = config_read(&read, args->config);
 
     if (code == CLI_OK)
-        code = databases_pick(&read, args->words[0], &c);
+        code = databases_pick(&read, args->words[0], c);
     its = *args;
-    its.dest = c.engine.dest == NULL ? "main" : c.engine.dest;
+    its.dest = c->engine.dest == NULL ? "main" : c->engine.dest;
     if (its.run_dir == NULL)
-        its.run_dir = c.engine.run_dir;
+        its.run_dir = c->engine.run_dir;
     if (code == CLI_OK)
         code = examine(d, &its);
     if (code == CLI_OK)
-        ask_broker(d, &c);
+        ask_broker(d, c);
     config_wipe(&read);
-    config_wipe(&c);
     return code;
+}
+
+/* With d->steps.prints, it prints each step's line. */
+static void test_end_to_end(struct doctor *d)
+{
+    const struct report *r = &d->survey.dests[0];
+
+    d->steps.config = &d->config;
+    if (r->relay == RELAY_STOPPED)
+        probe_steps(&d->steps, d->brokers, 1);
+    else
+        relay_steps(&d->steps, r);
+    d->is_refused = 0; /* the steps say so, and are newer */
+}
+
+static enum delivery delivery_of(const struct doctor *d)
+{
+    return steps_failed(&d->steps) == STEP_COUNT ? d->delivery
+                                                 : DELIVERY_REFUSED;
 }
 
 /* ---- for people -------------------------------------------------------- */
@@ -308,21 +193,25 @@ static void files_plain(const struct postbag_database *d)
     struct words room;
     struct words least;
 
+    mark_line(MARK_OK);
     (void)printf("schema %lld, %lld bytes (%lld free) in pages of %lld,"
                  " WAL %lld bytes\n",
         (long long)d->schema_version, (long long)d->db_bytes,
         (long long)d->free_bytes, (long long)d->page_bytes,
         (long long)d->wal_bytes);
+    mark_line(d->is_wal && d->auto_vacuum == 0 ? MARK_OK : MARK_WARN);
     (void)printf("pragmas: journal_mode %s; auto_vacuum %s\n",
         d->is_wal ? "wal" : "is NOT wal: a relay sets it",
         d->auto_vacuum == 0 ? "none" : "is on, and writes more to flash");
-    if (d->room_bytes >= 0)
-        (void)printf(
-            "disk: %s available; %s of room for puts, min_free_bytes %s%s\n",
-            words_bytes(&disk, d->disk_free_bytes),
-            words_bytes(&room, d->room_bytes),
-            words_bytes(&least, d->min_free_bytes),
-            d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
+    if (d->room_bytes < 0)
+        return;
+    mark_line(d->room_bytes <= d->min_free_bytes ? MARK_FAIL : MARK_OK);
+    (void)printf(
+        "disk: %s available; %s of room for puts, min_free_bytes %s%s\n",
+        words_bytes(&disk, d->disk_free_bytes),
+        words_bytes(&room, d->room_bytes),
+        words_bytes(&least, d->min_free_bytes),
+        d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
 }
 
 static const char *why_not(const struct storage_probe *s)
@@ -336,6 +225,7 @@ static void machine_plain(const struct storage_probe *s)
     static const char *const kept[] = {"not synchronized", "synchronized"};
     struct words w;
 
+    mark_line(s->is_in_ram || s->cause != 0 ? MARK_WARN : MARK_OK);
     if (s->is_in_ram)
         (void)puts("fsync: no effect: the database is in RAM (tmpfs), so a "
                    "power cut loses ALL data");
@@ -344,6 +234,7 @@ static void machine_plain(const struct storage_probe *s)
     else
         (void)printf("fsync: %.2f ms per commit with synchronous=FULL\n",
             (double)s->sync_us / 1000);
+    mark_line(when_is_set() && when_is_synchronized() ? MARK_OK : MARK_WARN);
     (void)printf("clock: %s, %s\n", words_time(&w, when_wall_ms()),
         when_is_set() ? kept[when_is_synchronized()]
                       : "NOT SET: certificates will be rejected");
@@ -355,8 +246,26 @@ static void limit_plain(const char *name, uint32_t value)
         (void)printf(", %s %lu", name, (unsigned long)value);
 }
 
-static void broker_plain(const char *dest, const struct broker_probe *b)
+static void certificate_marked(const char *whose, int64_t end_s)
 {
+    enum { SOON_S = 30 * 86400 }; /* as in the relay's log */
+    int64_t left_s = end_s - when_wall_ms() / 1000;
+
+    if (end_s == 0)
+        return;
+    if (left_s <= 0)
+        mark_line(MARK_FAIL);
+    else
+        mark_line(left_s < SOON_S ? MARK_WARN : MARK_OK);
+    certificate_plain(whose, end_s);
+}
+
+static void broker_plain(const char *dest, const struct login *b)
+{
+    if (b->link.mqtt_version != 0)
+        mark_line(MARK_OK);
+    else
+        mark_line(strstr(b->error, NOT_TESTED) ? MARK_NONE : MARK_FAIL);
     (void)fputs("broker of ", stdout);
     out_plain(stdout, dest, strlen(dest));
     (void)fputs(": ", stdout);
@@ -369,8 +278,8 @@ static void broker_plain(const char *dest, const struct broker_probe *b)
     limit_plain("Maximum Packet Size", b->link.max_packet);
     limit_plain("Server Keep Alive", b->link.keepalive_s);
     (void)fputc('\n', stdout);
-    certificate_plain("ours", b->link.own_certificate_end_s);
-    certificate_plain("the broker's", b->link.server_certificate_end_s);
+    certificate_marked("ours", b->link.own_certificate_end_s);
+    certificate_marked("the broker's", b->link.server_certificate_end_s);
 }
 
 static void paho_plain(void)
@@ -378,6 +287,7 @@ static void paho_plain(void)
     unsigned is_high_performance;
     const char *version = postbag_paho_version(&is_high_performance);
 
+    mark_line(strverscmp(version, "1.3.10") < 0 ? MARK_WARN : MARK_OK);
     (void)printf("Paho %s%s%s\n", version,
         strcmp(version, "1.3.11") == 0
             ? " (Debian's 1.3.12 reports this number too)"
@@ -392,24 +302,52 @@ static void paho_plain(void)
             : "");
 }
 
-static int tell_plain(const struct doctor *d, const struct args *args)
+static void sqlite_plain(void)
 {
-    struct json unused = {.to = stdout, .is_first = 1};
     unsigned has_bug;
     const char *version = postbag_sqlite_version(&has_bug);
 
+    mark_line(MARK_OK);
     (void)printf("SQLite %s%s\n", version,
         has_bug ? ": has the WAL-reset bug, which a running relay works around "
                   "for all writers"
                 : "");
-    paho_plain();
+}
+
+static void sending_plain(struct doctor *d, const struct args *args)
+{
+    if (args->end_to_end) {
+        d->steps.prints = 1;
+        d->steps.has_color = out_has_color(args);
+        test_end_to_end(d);
+    } else if (mark_is_shown()) {
+        mark_line(MARK_NONE);
+        (void)puts("sending: " NOT_TESTED "use --config FILE --end-to-end");
+    }
+}
+
+/* A person sees the database first, and the libraries' versions after it. */
+static int tell_plain(struct doctor *d, const struct args *args)
+{
+    struct json unused = {.to = stdout, .is_first = 1};
+
+    mark_lines(args);
+    if (!mark_is_shown()) {
+        sqlite_plain();
+        paho_plain();
+    }
     if (d->survey.has_database)
         files_plain(&d->survey.database);
     machine_plain(&d->storage);
+    if (mark_is_shown()) {
+        sqlite_plain();
+        paho_plain();
+    }
     for (int i = 0; i < d->survey.count; i++)
         broker_plain(d->survey.dests[i].dest, &d->brokers[i]);
+    sending_plain(d, args);
     check_repeat(NULL);
-    return cli_findings(args, &unused, NULL, d->delivery);
+    return cli_findings(args, &unused, NULL, delivery_of(d));
 }
 
 /* ---- for programs ------------------------------------------------------ */
@@ -431,8 +369,7 @@ static void files_json(struct json *j, const struct survey *s)
     j->is_unknown = 0;
 }
 
-static void broker_json(
-    struct json *j, const char *dest, const struct broker_probe *b)
+static void broker_json(struct json *j, const char *dest, const struct login *b)
 {
     const struct postbag_link *l = &b->link;
 
@@ -448,7 +385,7 @@ static void broker_json(
     json_close(j, '}');
 }
 
-static int tell_json(const struct doctor *d, const struct args *args)
+static int tell_json(struct doctor *d, const struct args *args)
 {
     struct json j = {.to = stdout, .is_first = 1};
     unsigned has_bug;
@@ -470,33 +407,80 @@ static int tell_json(const struct doctor *d, const struct args *args)
     for (int i = 0; i < d->survey.count; i++)
         broker_json(&j, d->survey.dests[i].dest, &d->brokers[i]);
     json_close(&j, ']');
+    if (args->end_to_end) {
+        test_end_to_end(d);
+        steps_json(&d->steps, &j);
+    }
     check_repeat(&j);
-    code = cli_findings(args, &j, "verify", d->delivery);
+    code = cli_findings(args, &j, "verify", delivery_of(d));
     json_close(&j, '}');
     (void)fputc('\n', stdout);
     return code;
 }
 
-int cli_doctor(const struct args *args)
+static int diagnose(struct doctor *d, const struct args *args)
 {
-    static struct doctor d;
-    int code = cli_find(args);
+    int code =
+        args->config == NULL ? examine(d, args) : examine_configured(d, args);
 
     if (code != CLI_OK)
         return code;
-    if (args->salvage != NULL)
-        return cli_salvage(args);
     code =
-        args->config == NULL ? examine(&d, args) : examine_configured(&d, args);
+        args->format == FORMAT_TABLE ? tell_plain(d, args) : tell_json(d, args);
+    (void)fflush(stdout);
+    if (code == CLI_OK)
+        code = steps_exit_code(&d->steps);
+    if (code == CLI_OK && !d->is_refused && d->delivery == DELIVERY_STALLED)
+        return CLI_UNSOUND;
+    if (code != CLI_OK || !d->is_refused)
+        return code;
+    if (args->format == FORMAT_TABLE) {
+        mark_line(MARK_FAIL);
+        (void)puts("the broker test FAILED");
+    }
+    return cli_complain(CLI_REFUSED, "%s", d->brokers[0].error);
+}
+
+/* A device from a fleet's image has no database before its first start. */
+static int test_without_database(struct doctor *d, const struct args *args)
+{
+    struct json j = {.to = stdout, .is_first = 1};
+    int code = config_read(&d->config, args->config);
+
     if (code != CLI_OK)
         return code;
-    code = args->format == FORMAT_TABLE ? tell_plain(&d, args)
-                                        : tell_json(&d, args);
-    if (code == CLI_OK && !d.is_refused && d.delivery == DELIVERY_STALLED)
-        return CLI_UNSOUND;
-    if (code != CLI_OK || !d.is_refused)
-        return code;
-    if (args->format == FORMAT_TABLE)
-        (void)puts("the broker test FAILED");
-    return cli_complain(CLI_REFUSED, "%s", d.brokers[0].error);
+    mark_lines(args);
+    d->steps = (struct steps){.config = &d->config,
+        .prints = args->format == FORMAT_TABLE,
+        .has_color = out_has_color(args)};
+    if (d->steps.prints) {
+        mark_print(MARK_NONE, 0);
+        (void)puts("database: there is none yet; the relay will create it");
+    }
+    probe_login(&d->config, d->brokers);
+    probe_steps(&d->steps, d->brokers, 1);
+    if (!d->steps.prints) {
+        json_open(&j, NULL, '{');
+        steps_json(&d->steps, &j);
+        json_close(&j, '}');
+        (void)fputc('\n', stdout);
+    }
+    return steps_exit_code(&d->steps);
+}
+
+int cli_doctor(const struct args *args)
+{
+    static struct doctor d;
+    int code;
+
+    if (args->end_to_end && (args->config == NULL || args->salvage != NULL))
+        return cli_complain(
+            CLI_USAGE, "--end-to-end needs --config FILE, and no --salvage");
+    if (args->end_to_end && args->is_db_in_config &&
+        access(args->words[0], F_OK) != 0 && errno == ENOENT)
+        code = test_without_database(&d, args);
+    else if ((code = cli_find(args)) == CLI_OK)
+        code = args->salvage != NULL ? cli_salvage(args) : diagnose(&d, args);
+    config_wipe(&d.config);
+    return code;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
+#include "common/mark.h"
 #include "common/progress.h"
 #include "postbag/admin.h"
 
@@ -30,6 +31,7 @@ static int finding_plain(
     struct check *c = ctx;
 
     count_finding(c, check);
+    mark_line(MARK_FAIL);
     out_plain(stdout, check, strlen(check));
     (void)fputs(dest == NULL ? "" : " ", stdout);
     if (dest != NULL)
@@ -47,6 +49,7 @@ static int ledger_plain(
 {
     (void)ctx;
     progress_end();
+    mark_line(s->ledger_gap == 0 ? MARK_OK : MARK_FAIL);
     out_plain(stdout, dest, strlen(dest));
     (void)printf(": %lld put", (long long)s->put);
     if (s->replayed != 0)
@@ -64,6 +67,7 @@ static int dropped_plain(void *ctx, const char *dest, const char *reason,
     (void)ctx;
     (void)dest;
     (void)bytes;
+    mark_line(MARK_NONE);
     (void)fputs("  dropped, ", stdout);
     out_plain(stdout, reason, strlen(reason));
     (void)printf(": %lld\n", (long long)messages);
@@ -160,11 +164,16 @@ static int verify_plain(struct subject *u, struct check *c)
     progress_begin("verify");
     err = find_all(u, &v);
     progress_end();
-    if (err == POSTBAG_OK && c->findings == 0)
-        (void)puts(
-            c->delivery == DELIVERY_FINE
-                ? "sound"
-                : "the database is consistent, but see the lines of check");
+    if (err != POSTBAG_OK || c->findings > 0)
+        return err;
+    mark_line(MARK_OK);
+    /* Beside a line that is marked as failed, "sound" would mislead. */
+    if (mark_is_shown() || c->delivery == DELIVERY_REFUSED)
+        (void)puts("the database is consistent");
+    else if (c->delivery == DELIVERY_FINE)
+        (void)puts("sound");
+    else
+        (void)puts("the database is consistent, but see the lines of check");
     return err;
 }
 
@@ -187,7 +196,7 @@ static int verify_json(struct subject *u, struct check *c, const char *name)
     end_part(c);
     json_close(&c->json, ']');
     json_bool(
-        &c->json, "sound", c->findings == 0 && c->delivery != DELIVERY_STALLED);
+        &c->json, "sound", c->findings == 0 && c->delivery < DELIVERY_STALLED);
     json_close(&c->json, '}');
     return POSTBAG_OK;
 }

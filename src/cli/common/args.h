@@ -31,6 +31,9 @@ struct args {
     int no_color, retain, all, yes, options, once, lines, follow, help;
     int contract, reject, check, sql, auto_vacuum;
     int single_process, sector_padding;
+    const char *name, *db, *owner, *username, *password_file;
+    const char *ca_file, *cert_file, *key_file;
+    int metered, receipts, offline, end_to_end;
 };
 
 #endif

@@ -24,7 +24,8 @@ DEADLINE_S = 20
 
 OK, ERROR, USAGE, NOT_FOUND, LOCKED, REFUSED, UNSOUND, UNKNOWN = range(8)
 
-COMMANDS = ["init", "put", "status", "check", "top", "metrics", "relay",
+COMMANDS = ["setup",
+            "init", "put", "status", "check", "top", "metrics", "relay",
             "pause", "resume", "ls", "tail", "show", "dead ls",
             "dead show", "dead requeue", "dead discard", "lost ls", "dest ls",
             "dest add", "dest remove", "inbox ls", "inbox show",

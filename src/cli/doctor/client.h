@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * A blocking MQTT client for testing a broker.  It acknowledges no message, so
+ * the broker keeps the session's commands for the relay.
+ */
+#ifndef POSTBAG_CLI_DOCTOR_CLIENT_H
+#define POSTBAG_CLI_DOCTOR_CLIENT_H
+
+#include <stdatomic.h>
+
+#include "postbag/paho.h"
+
+/* The result of a request that the broker did not answer. */
+enum { CLIENT_FAILED = -1 };
+/* MQTT 5 reason codes. */
+enum { REASON_NO_SUBSCRIBERS = 0x10, REASON_FIRST_ERROR = 0x80 };
+
+/* Start with zeros. */
+struct client {
+    /* Set before connecting: a text that identifies the awaited message. */
+    const char *awaited;
+    struct postbag_link link; /* valid once connected */
+    char error[280];          /* why the last call failed */
+
+    struct postbag_transport *transport;
+    struct postbag_transport_events events;
+    struct postbag_subscription request;
+    struct postbag_wake *wake;
+    int is_started;
+    /* Events write the fields below, and then set their bit here. */
+    atomic_uint seen;
+    int lost_err, puback_reason;
+    char lost_text[280];
+};
+
+/* Tries up to three addresses of the first server.  The broker disconnects any
+ * other client with this client id.  With a timeout_ms of 0, it waits as long as
+ * the handshake makes progress.  Returns 0 or CLIENT_FAILED; call client_close
+ * after either. */
+int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
+    struct postbag_connect options);
+/* Disconnects cleanly, so the broker publishes no will. */
+void client_close(struct client *c);
+
+/* These return the broker's reason code, or CLIENT_FAILED. */
+int client_publish(struct client *c, const struct postbag_frame *frame);
+int client_subscribe(struct client *c, struct postbag_subscription request);
+
+/* Returns 1 once the awaited message has arrived, 0 after the timeout, or
+ * CLIENT_FAILED. */
+int client_await(struct client *c, int64_t timeout_ms);
+
+#endif

@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: MIT */
+/* See probe.h. */
+#include "doctor/probe.h"
+
+#include <string.h>
+
+#include "config/forward_check.h"
+#include "config/no_proxy.h"
+#include "doctor/client.h"
+#include "postbag/linux.h"
+
+#define OFFLINE "{\"state\":\"offline\"}"
+
+/* A back end gets 10 s to answer.  If nobody subscribes, the test ends after the
+ * second question, which is for a back end that is just starting. */
+enum { QUESTIONS = 5, UNHEARD_QUESTIONS = 2, ANSWER_MS = 2000 };
+/* So that the broker does not keep a question for an absent back end. */
+enum { QUESTION_EXPIRY_S = 30 };
+enum { TOPIC_BYTES = 255 + sizeof("/answer") };
+
+struct probe {
+    struct steps *steps;
+    const struct config *config;
+    struct client client;
+    char nonce[33]; /* also the stream, so the question concerns no message */
+};
+
+static int is_set(const char *option)
+{
+    return option != NULL && option[0] != '\0';
+}
+
+/* ---- connections -------------------------------------------------------- */
+
+static struct postbag_connect outbound_options(const struct config *c)
+{
+    struct postbag_connect options = {
+        .timeout_ms = c->engine.connect_timeout_ms};
+
+    /* A clean session would delete what the broker keeps for the relay. */
+    if (forwards_keep_session(c) || (config_has_single_connection(c) &&
+                                        config_count(c, SECTION_CONSUMER) > 0))
+        options.session_expiry_s = config_session_expiry_s(&c->engine);
+    return options;
+}
+
+/* Only this connection has the will, which some brokers refuse.  The others may
+ * be closed by the broker, which would then publish it. */
+void probe_login(const struct config *c, struct login *out)
+{
+    struct postbag_connect options = outbound_options(c);
+    struct client client = {0};
+
+    if (is_set(c->engine.health_topic)) {
+        options.will_topic = c->engine.health_topic;
+        options.will_payload = OFFLINE;
+    }
+    *out = (struct login){0};
+    no_proxy_apply(c->mqtt.uri);
+    if (client_connect(&client, &c->mqtt, options) == 0)
+        out->link = client.link;
+    (void)snprintf(out->error, sizeof(out->error), "%s", client.error);
+    client_close(&client);
+}
+
+static int connect_outbound(struct probe *p)
+{
+    struct postbag_paho_config mqtt = p->config->mqtt;
+
+    config_drop_will(&mqtt);
+    p->client.awaited = p->nonce;
+    return client_connect(&p->client, &mqtt, outbound_options(p->config));
+}
+
+static int connect_inbound(const struct config *c, struct client *client)
+{
+    struct postbag_paho_config mqtt = c->mqtt;
+    char id[512];
+
+    (void)snprintf(id, sizeof(id), "%s-commands", mqtt.client_id);
+    mqtt.client_id = c->inbound_client_id != NULL ? c->inbound_client_id : id;
+    config_drop_will(&mqtt);
+    return client_connect(client, &mqtt,
+        (struct postbag_connect){.timeout_ms = c->engine.connect_timeout_ms,
+            .session_expiry_s = config_session_expiry_s(&c->engine)});
+}
+
+/* Returns whether the broker granted a request on this topic, and otherwise
+ * fails the step.  Many brokers refuse by closing the connection. */
+static int is_granted(struct probe *p, const struct client *client,
+    enum step step, const char *topic, int reason)
+{
+    char why[80];
+
+    if (reason != CLIENT_FAILED && reason < REASON_FIRST_ERROR)
+        return 1;
+    (void)snprintf(why, sizeof(why), "the broker refused it (%s)",
+        postbag_reason_text(reason, 0));
+    steps_refuse(
+        p->steps, step, topic, reason == CLIENT_FAILED ? client->error : why);
+    return 0;
+}
+
+static int publish_text(struct probe *p, const char *topic, const char *text)
+{
+    const struct postbag_frame frame = {.topic = topic,
+        .payload = text,
+        .payload_len = strlen(text),
+        .expiry_s = QUESTION_EXPIRY_S};
+
+    return client_publish(&p->client, &frame);
+}
+
+/* ---- receipts ----------------------------------------------------------- */
+
+static const char *receipt_topic(
+    const struct probe *p, const char *level, char out[TOPIC_BYTES])
+{
+    (void)snprintf(
+        out, TOPIC_BYTES, "%s/%s", p->config->engine.receipt_topic, level);
+    return out;
+}
+
+static int publish_question(struct probe *p, const char *topic)
+{
+    char text[256];
+
+    (void)snprintf(text, sizeof(text),
+        "{\"source\":\"/postbag/doctor\",\"stream\":\"%s\",\"nonce\":\"%s\","
+        "\"floor\":0,\"ask\":[[1,1]]}",
+        p->nonce, p->nonce);
+    return publish_text(p, topic, text);
+}
+
+/* mosquitto grants every subscription, and then withholds the messages that its
+ * ACL forbids.  An answer of our own shows that; back ends ignore answers. */
+static int is_reading_denied(struct probe *p, const char *topic)
+{
+    char text[128];
+
+    (void)snprintf(text, sizeof(text),
+        "{\"stream\":\"%s\",\"nonce\":\"%s\",\"have\":[]}", p->nonce, p->nonce);
+    int reason = publish_text(p, topic, text);
+    return p->client.link.mqtt_version == 5 && reason != CLIENT_FAILED &&
+           reason < REASON_FIRST_ERROR &&
+           client_await(&p->client, ANSWER_MS) == 0;
+}
+
+/* Returns whether the step has its result.  *reason is the last PUBACK's. */
+static int ask_back_end(struct probe *p, const char *ask, int *reason)
+{
+    for (int i = 1; i <= QUESTIONS; i++) {
+        *reason = publish_question(p, ask);
+        if (!is_granted(p, &p->client, STEP_RECEIPT, ask, *reason))
+            return 1;
+        if (*reason == REASON_NO_SUBSCRIBERS && i >= UNHEARD_QUESTIONS)
+            return 0;
+        if (client_await(&p->client, ANSWER_MS) == 1) {
+            steps_set(p->steps, STEP_RECEIPT, MARK_OK,
+                "the back end answers on %s", p->config->engine.receipt_topic);
+            return 1;
+        }
+    }
+    return 0;
+}
+
+static void test_receipt(struct probe *p, int needs_back_end)
+{
+    char ask[TOPIC_BYTES];
+    char answer[TOPIC_BYTES];
+    /* With QoS 0, no answer stays in the session. */
+    struct postbag_subscription request = {
+        .filter = receipt_topic(p, "answer", answer), .qos0 = 1};
+    int reason = client_subscribe(&p->client, request);
+
+    if (!is_granted(p, &p->client, STEP_RECEIPT, answer, reason))
+        return;
+    int is_decided = ask_back_end(p, receipt_topic(p, "ask", ask), &reason);
+    if (!is_decided && is_reading_denied(p, answer))
+        steps_refuse(p->steps, STEP_RECEIPT, answer,
+            "the broker lets this device write, but not read");
+    else if (!is_decided)
+        steps_set(p->steps, STEP_RECEIPT,
+            needs_back_end ? MARK_FAIL : MARK_WARN,
+            "no back end %s %s; " STEPS_BACK_END_REMEDY,
+            reason == REASON_NO_SUBSCRIBERS ? "subscribes to" : "answers on",
+            ask);
+    request.unsubscribe = 1;
+    (void)client_subscribe(&p->client, request);
+}
+
+/* ---- the other steps; each returns 0 after a failure --------------------- */
+
+static int test_publish(struct probe *p)
+{
+    const struct postbag_config *e = &p->config->engine;
+    const char *topic = e->health_topic;
+    char ask[TOPIC_BYTES];
+    int reason;
+
+    if (is_set(topic)) {
+        reason = publish_text(p, topic, OFFLINE);
+    } else if (is_set(e->receipt_topic)) {
+        topic = receipt_topic(p, "ask", ask);
+        reason = publish_question(p, topic);
+    } else {
+        steps_set(p->steps, STEP_PUBLISH, MARK_NONE,
+            "not tested: that needs health_topic or receipt_topic");
+        return 1;
+    }
+    if (!is_granted(p, &p->client, STEP_PUBLISH, topic, reason))
+        return 0;
+    if (p->client.link.mqtt_version == 5)
+        steps_set(
+            p->steps, STEP_PUBLISH, MARK_OK, "the broker accepts %s", topic);
+    else
+        steps_set(p->steps, STEP_PUBLISH, MARK_WARN,
+            "%s is acknowledged, but MQTT 3.1.1 cannot report a refusal",
+            topic);
+    return 1;
+}
+
+/* The subscriptions stay in the session, as the relay's own would. */
+static int subscribe_consumers(struct probe *p, struct client *client)
+{
+    const struct config *c = p->config;
+    const char *filter = NULL;
+    const char *qos0_filter = NULL;
+
+    for (int i = 0; i < c->section_count; i++) {
+        if (c->sections[i].type != SECTION_CONSUMER)
+            continue;
+        filter = c->sections[i].keys.consumer.filter;
+        int reason = client_subscribe(
+            client, (struct postbag_subscription){.filter = filter});
+        if (!is_granted(p, client, STEP_SUBSCRIBE, filter, reason))
+            return 0;
+        if (reason == 0)
+            qos0_filter = filter;
+    }
+    if (qos0_filter != NULL)
+        steps_set(p->steps, STEP_SUBSCRIBE, MARK_WARN,
+            "the broker grants %s only QoS 0, which can lose commands",
+            qos0_filter);
+    else
+        steps_set(p->steps, STEP_SUBSCRIBE, MARK_OK, "the broker grants %s%s",
+            filter,
+            config_count(c, SECTION_CONSUMER) > 1 ? " and the other filters"
+                                                  : "");
+    return 1;
+}
+
+static int test_subscription(struct probe *p)
+{
+    struct client inbound = {0};
+    int has_passed = 0;
+
+    if (config_count(p->config, SECTION_CONSUMER) == 0)
+        return 1;
+    if (config_has_single_connection(p->config))
+        return subscribe_consumers(p, &p->client);
+    if (connect_inbound(p->config, &inbound) == 0)
+        has_passed = subscribe_consumers(p, &inbound);
+    else
+        steps_set(p->steps, STEP_SUBSCRIBE, MARK_FAIL,
+            "the connection for commands: %s; allow its client id, or set "
+            "single_connection = 1",
+            inbound.error);
+    client_close(&inbound);
+    return has_passed;
+}
+
+void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
+{
+    struct probe p = {.steps = s, .config = s->config};
+    struct postbag_id id = {0};
+
+    if (login->link.mqtt_version == 0) {
+        steps_set_connection(s, login->error);
+        return;
+    }
+    /* The zero id would serve too, but could match an earlier test's answer. */
+    if (postbag_id_new(postbag_linux_port(), &id) != POSTBAG_OK)
+        id = (struct postbag_id){0};
+    (void)hex_of(p.nonce, sizeof(p.nonce), &id, sizeof(id));
+    int is_up = connect_outbound(&p) == 0;
+    steps_set_connection(s, is_up ? NULL : p.client.error);
+    if (is_up && test_publish(&p) && test_subscription(&p) &&
+        is_set(p.config->engine.receipt_topic))
+        test_receipt(&p, needs_back_end);
+    client_close(&p.client);
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT */
+/* See relay_steps.h. */
+#include "doctor/relay_steps.h"
+
+#include <poll.h>
+#include <string.h>
+
+#include "common/when.h"
+
+/* The wait is a little longer than the relay's for a silent broker. */
+enum { WAIT_MS = 15000, PAUSE_MS = 50 };
+
+static int has_consumers(const struct config *c)
+{
+    return config_count(c, SECTION_CONSUMER) > 0;
+}
+
+static int is_starting(const struct config *c, const struct live *l)
+{
+    if (!l->stats.connected)
+        return l->error[0] == '\0';
+    return has_consumers(c) && l->inbound_down_ms != 0 &&
+           l->inbound_error[0] == '\0' && l->stats.filters_refused.count == 0;
+}
+
+static void wait_for_start(
+    const struct config *c, const struct report *r, struct live *l)
+{
+    int64_t end_ms = when_boot_ms() + c->engine.start_jitter_ms + WAIT_MS;
+
+    while (l->is_known && is_starting(c, l) && when_boot_ms() < end_ms) {
+        (void)poll(NULL, 0, PAUSE_MS);
+        live_read(l, r->live_path);
+    }
+}
+
+static void set_publish(
+    struct steps *s, const struct report *r, const struct live *l)
+{
+    if (l->refusal[0] != '\0' &&
+        (r->status.held_refused > 0 || l->refusal_ms >= l->last_puback_ms))
+        steps_refuse(
+            s, STEP_PUBLISH, "the broker refused a message", l->refusal);
+    else if (l->stats.delivered > 0)
+        steps_set(s, STEP_PUBLISH, MARK_OK,
+            "the broker accepts the relay's messages");
+    else
+        steps_set(s, STEP_PUBLISH, MARK_NONE,
+            "not tested: the relay has sent no message yet");
+}
+
+static void set_subscription(struct steps *s, const struct live *l)
+{
+    if (l->stats.filters_refused.count > 0)
+        steps_refuse(s, STEP_SUBSCRIBE, "a consumer's filter",
+            "the broker refused it, and the relay's log names it");
+    else if (l->inbound_down_ms != 0 || strcmp(l->inbound, "off") == 0)
+        steps_set(s, STEP_SUBSCRIBE, MARK_FAIL,
+            "the relay is not subscribed (%s); see its log",
+            l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
+    else if (l->stats.filters_qos0.count > 0)
+        steps_set(s, STEP_SUBSCRIBE, MARK_WARN,
+            "the broker grants only QoS 0, which can lose commands");
+    else
+        steps_set(s, STEP_SUBSCRIBE, MARK_OK, "the relay is subscribed");
+}
+
+static void set_receipt(
+    struct steps *s, const struct report *r, const struct live *l)
+{
+    struct words w;
+
+    if (l->unanswered_ms != 0)
+        steps_set(s, STEP_RECEIPT, MARK_FAIL,
+            "no back end has answered on %s for %s; " STEPS_BACK_END_REMEDY,
+            s->config->engine.receipt_topic,
+            words_span(&w, when_boot_ms() - l->unanswered_ms));
+    else if (r->status.delivered > r->status.unconfirmed)
+        steps_set(s, STEP_RECEIPT, MARK_OK, "the back end confirms messages");
+    else
+        steps_set(s, STEP_RECEIPT, MARK_NONE,
+            "not tested: the relay has not asked for one yet");
+}
+
+void relay_steps(struct steps *s, const struct report *r)
+{
+    const struct config *c = s->config;
+    struct live l = r->live;
+
+    wait_for_start(c, r, &l);
+    if (!l.is_known) {
+        steps_set(s, STEP_CONNECT, MARK_FAIL,
+            "a relay is running, but its state is not in %s; give --run-dir, "
+            "or stop the relay",
+            report_run_dir(r));
+        return;
+    }
+    if (!l.stats.connected) {
+        steps_set_connection(
+            s, l.error[0] != '\0' ? l.error : "the relay is not connected");
+        return;
+    }
+    steps_set_connection(s, NULL);
+    set_publish(s, r, &l);
+    if (has_consumers(c))
+        set_subscription(s, &l);
+    if (c->engine.receipt_topic != NULL)
+        set_receipt(s, r, &l);
+}

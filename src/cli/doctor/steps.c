@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: MIT */
+/* See steps.h. */
+#include "doctor/steps.h"
+
+#include <netdb.h>
+#include <stdarg.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/error.h"
+#include "doctor/certificate.h"
+
+static const struct {
+    const char *key, *label;
+} names[STEP_COUNT] = {
+    [STEP_LOOKUP] = {"lookup", "name lookup"},
+    [STEP_CONNECT] = {"connect", "connection"},
+    [STEP_TLS] = {"tls", "TLS"},
+    [STEP_LOGIN] = {"login", "login"},
+    [STEP_PUBLISH] = {"publish", "publish"},
+    [STEP_SUBSCRIBE] = {"subscribe", "subscription"},
+    [STEP_RECEIPT] = {"receipt", "receipt"},
+};
+
+void steps_set(
+    struct steps *s, enum step step, enum mark mark, const char *format, ...)
+{
+    struct step_result *r = &s->results[step];
+    va_list args;
+
+    r->is_done = 1;
+    r->mark = mark;
+    va_start(args, format);
+    (void)vsnprintf(r->text, sizeof(r->text), format, args);
+    va_end(args);
+    if (!s->prints)
+        return;
+    mark_print(mark, s->has_color);
+    (void)printf("%s: ", names[step].label);
+    out_plain(stdout, r->text, strlen(r->text));
+    (void)fputc('\n', stdout);
+    (void)fflush(stdout);
+}
+
+/* Whom the broker's ACL sees, such as: user "gw1". */
+static const char *identity(const struct config *c, char *out, size_t size)
+{
+    char name[CERTIFICATE_NAME_BYTES];
+
+    /* A user name without a password may be a token. */
+    if (c->mqtt.username != NULL && c->mqtt.password == NULL &&
+        c->mqtt.password_file == NULL)
+        return "the user of option username";
+    if (c->mqtt.username != NULL)
+        (void)snprintf(out, size, "user \"%s\"", c->mqtt.username);
+    else if (c->mqtt.cert_file != NULL &&
+             certificate_name(c->mqtt.cert_file, name) == NULL)
+        (void)snprintf(out, size, "the certificate's name \"%s\"", name);
+    else
+        return "a client without a user name";
+    return out;
+}
+
+void steps_refuse(
+    struct steps *s, enum step step, const char *what, const char *why)
+{
+    char who[320];
+
+    steps_set(s, step, MARK_FAIL,
+        "%s: %s; allow this topic for %s in the broker's ACL, or correct the "
+        "device's name",
+        what, why, identity(s->config, who, sizeof(who)));
+}
+
+/* ---- the steps of a connection ------------------------------------------ */
+
+/* What a transport's error means. */
+struct cause {
+    const char *words; /* part of the error's text */
+    enum step step;
+    int proves_earlier; /* the steps before it have passed */
+    const char *remedy; /* "": the text has one */
+};
+
+static struct cause cause_of(const char *error)
+{
+    static const char dns[] = "; check the host name and this device's DNS";
+    static const char file[] = "; the relay's user must be able to read it";
+    static const char network[] =
+        "; check the host and port, that the broker runs, and the firewall";
+    const struct cause causes[] = {
+        {"refused the connection", STEP_LOGIN, 1, ""},
+        {"TLS: ", STEP_TLS, 1, ""},
+        {"during the TLS handshake", STEP_TLS, 1, ""},
+        {"closed after CONNECT", STEP_LOGIN, 1, ""},
+        {"the broker ", STEP_LOGIN, 1, ""},
+        {"password_file: ", STEP_LOGIN, 0, file},
+        {"_file: ", STEP_TLS, 0, file},
+        {"ca_path: ", STEP_TLS, 0, file},
+        {gai_strerror(EAI_NONAME), STEP_LOOKUP, 0, dns},
+        {gai_strerror(EAI_NODATA), STEP_LOOKUP, 0, dns},
+        {gai_strerror(EAI_AGAIN), STEP_LOOKUP, 0, dns},
+        {gai_strerror(EAI_FAIL), STEP_LOOKUP, 0, dns},
+        {"DNS lookup", STEP_LOOKUP, 0, dns},
+        {"not reachable", STEP_CONNECT, 1, network},
+    };
+
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
+        if (strstr(error, causes[i].words) != NULL)
+            return causes[i];
+    return (struct cause){"", STEP_CONNECT, 0, network};
+}
+
+/* All brokers of a list have TLS or none. */
+static int has_tls(const char *uri)
+{
+    uri += strspn(uri, " \t");
+    return strncasecmp(uri, "tcp:", 4) != 0 &&
+           strncasecmp(uri, "mqtt:", 5) != 0 && strncasecmp(uri, "ws:", 3) != 0;
+}
+
+static void pass_connection_steps(struct steps *s, enum step end)
+{
+    const struct postbag_paho_config *mqtt = &s->config->mqtt;
+    const char *scheme_end = strstr(mqtt->uri, "://");
+    const char *host = scheme_end == NULL ? mqtt->uri : scheme_end + 3;
+    int host_len = (int)strcspn(host, ":/?, ");
+    char who[320];
+
+    if (end > STEP_LOOKUP && host[0] != '[' &&
+        strspn(host, "0123456789.") != (size_t)host_len)
+        steps_set(s, STEP_LOOKUP, MARK_OK, "%.*s", host_len, host);
+    if (end > STEP_CONNECT)
+        steps_set(
+            s, STEP_CONNECT, MARK_OK, "%.*s", (int)strcspn(host, "/?, "), host);
+    if (end > STEP_TLS && has_tls(mqtt->uri))
+        steps_set(s, STEP_TLS, MARK_OK, "%s",
+            mqtt->psk_file != NULL ? "the broker has the same key"
+                                   : "the broker's certificate is trusted");
+    if (end > STEP_LOGIN)
+        steps_set(s, STEP_LOGIN, MARK_OK, "the broker accepts %s",
+            identity(s->config, who, sizeof(who)));
+}
+
+void steps_set_connection(struct steps *s, const char *error)
+{
+    if (error == NULL) {
+        pass_connection_steps(s, STEP_PUBLISH);
+        return;
+    }
+    const struct cause cause = cause_of(error);
+    if (cause.proves_earlier)
+        pass_connection_steps(s, cause.step);
+    steps_set(s, cause.step, MARK_FAIL, "%s%s", error, cause.remedy);
+}
+
+/* ---- the result --------------------------------------------------------- */
+
+enum step steps_failed(const struct steps *s)
+{
+    enum step step = STEP_LOOKUP;
+
+    while (step < STEP_COUNT && s->results[step].mark != MARK_FAIL)
+        step++;
+    return step;
+}
+
+int steps_exit_code(const struct steps *s)
+{
+    enum step step = steps_failed(s);
+
+    if (step == STEP_COUNT)
+        return CLI_OK;
+    /* A person has just seen the step's line, but a script may keep only this. */
+    if (s->prints && mark_is_shown())
+        return cli_complain(
+            CLI_REFUSED, "the step \"%s\" failed", names[step].label);
+    return cli_complain(
+        CLI_REFUSED, "%s: %s", names[step].label, s->results[step].text);
+}
+
+void steps_json(const struct steps *s, struct json *j)
+{
+    static const char *const states[] = {[MARK_NONE] = "untested",
+        [MARK_OK] = "ok",
+        [MARK_WARN] = "warning",
+        [MARK_FAIL] = "failed"};
+
+    json_open(j, "steps", '[');
+    for (int step = 0; step < STEP_COUNT; step++) {
+        const struct step_result *r = &s->results[step];
+
+        if (!r->is_done)
+            continue;
+        json_open(j, NULL, '{');
+        json_text(j, "step", names[step].key);
+        json_text(j, "state", states[r->mark]);
+        json_text(j, "text", r->text);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}

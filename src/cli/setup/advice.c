@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: MIT */
+/* See advice.h.  plan_make has refused control characters in all texts. */
+#include "setup/advice.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define UNIT_CHARACTERS \
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
+#define DROP_IN_FOLDER "/etc/systemd/system/postbag-relay@%.*s.service.d"
+
+static int is_plain(const char *text)
+{
+    return text[strspn(text, UNIT_CHARACTERS "/")] == '\0';
+}
+
+static int is_below(const char *path, const char *folder)
+{
+    return strncmp(path, folder, strlen(folder)) == 0 &&
+           path[strlen(folder)] == '/';
+}
+
+/* One word of a shell command. */
+static void put_word(const char *text)
+{
+    if (is_plain(text)) {
+        (void)fputs(text, stdout);
+        return;
+    }
+    (void)putchar('\'');
+    for (; *text != '\0'; text++)
+        (void)(*text == '\'' ? fputs("'\\''", stdout) : putchar(*text));
+    (void)putchar('\'');
+}
+
+void advice_acl(const struct plan *p)
+{
+    (void)puts(
+        "\nThe broker's ACL (mosquitto's acl_file) needs these lines:\n");
+    if (strcmp(p->acl_user, p->name) == 0)
+        (void)puts("    pattern readwrite gw/%u/#");
+    else if (p->acl_user[0] == '\0' || p->is_fleet)
+        (void)puts("    # Without a login of its own, a client can claim any "
+                   "device's id.\n"
+                   "    pattern readwrite gw/%c/#");
+    else
+        (void)printf(
+            "    user %s\n    topic readwrite gw/%s/#\n", p->acl_user, p->name);
+    (void)puts("    # The login of your back end.\n"
+               "    user backend\n"
+               "    topic readwrite gw/#");
+}
+
+static void advise_of_receipts(const struct plan *p)
+{
+    (void)printf("\nThe device's topics begin with gw/%s/.\n", p->name);
+    if (p->has_receipts) {
+        (void)puts("Receipts are on: each message on them stays in the "
+                   "database until the back end\nhas committed it.");
+        return;
+    }
+    (void)printf(
+        "Receipts are OFF: messages are safe only as far as the broker, which "
+        "can lose\nthem. To change that, start postbag-backend, remove the # "
+        "before the three\nreceipt options in %s, and restart the relay.\n",
+        p->config);
+}
+
+/* ---- the service -------------------------------------------------------- */
+
+/* The length of NAME if the file is /etc/postbag/NAME.ini, else 0. */
+static int instance_len(const char *config)
+{
+    if (!is_below(config, PLAN_CONFIG_FOLDER))
+        return 0;
+    const char *name = config + sizeof(PLAN_CONFIG_FOLDER);
+    int len = (int)strlen(name) - (int)strlen(".ini");
+    return len > 0 && strcmp(name + len, ".ini") == 0 &&
+                   name[strspn(name, UNIT_CHARACTERS)] == '\0'
+               ? len
+               : 0;
+}
+
+/* A file in a folder that the unit's ProtectHome or PrivateTmp hides, or NULL. */
+static const char *hidden_file(const struct plan *p)
+{
+    static const char *const folders[] = {
+        "/home", "/root", "/run/user", "/tmp", "/var/tmp"};
+    const char *const files[] = {
+        p->db, p->ca_file, p->cert_file, p->key_file, p->password_file};
+
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+        for (size_t j = 0; j < sizeof(folders) / sizeof(folders[0]); j++)
+            if (is_below(files[i], folders[j]))
+                return files[i];
+    return NULL;
+}
+
+static void put_drop_in(const struct plan *p, int len, const char *name)
+{
+    int is_elsewhere = !is_below(p->db, PLAN_DB_FOLDER);
+
+    if (p->owner.name[0] == '\0' && !is_elsewhere)
+        return;
+    (void)printf("    mkdir -p " DROP_IN_FOLDER "\n"
+                 "    printf '%%s\\n' '[Service]'",
+        len, name);
+    if (p->owner.name[0] != '\0')
+        (void)printf(" User=%s", p->owner.name);
+    if (is_elsewhere) /* with its last slash, as it may be the root */
+        (void)printf(" ReadWritePaths=%.*s",
+            (int)(strrchr(p->db, '/') + 1 - p->db), p->db);
+    (void)printf(" \\\n        >" DROP_IN_FOLDER "/setup.conf\n"
+                 "    systemctl daemon-reload\n",
+        len, name);
+}
+
+static void advise_of_systemd(const struct plan *p)
+{
+    int len = instance_len(p->config);
+    const char *name = p->config + (len == 0 ? 0 : sizeof(PLAN_CONFIG_FOLDER));
+
+    if (len == 0)
+        return;
+    if (hidden_file(p) != NULL) {
+        (void)printf("\nThe systemd service cannot see %s.\n"
+                     "To use it, run setup again with files outside /home, "
+                     "/root and /tmp.\n",
+            hidden_file(p));
+        return;
+    }
+    (void)puts("\nOr, as root, start it as a systemd service:\n");
+    if (is_plain(p->db) && is_plain(p->owner.name))
+        put_drop_in(p, len, name);
+    else
+        (void)printf("    systemctl edit postbag-relay@%.*s  # set User= and "
+                     "ReadWritePaths=\n",
+            len, name);
+    (void)printf("    systemctl enable --now postbag-relay@%.*s\n", len, name);
+}
+
+static void advise_of_start(const struct plan *p)
+{
+    (void)fputs("\nFirmware that calls postbag_app_open_file runs the relay "
+                "itself.\nOtherwise, start the relay:\n\n    ",
+        stdout);
+    if (p->owner.name[0] != '\0' &&
+        (p->is_fleet || p->owner.uid != geteuid())) {
+        (void)fputs("runuser -u ", stdout);
+        put_word(p->owner.name);
+        (void)fputs(" -- ", stdout);
+    }
+    (void)fputs("postbag relay --config ", stdout);
+    put_word(p->config);
+    (void)putchar('\n');
+    advise_of_systemd(p);
+}
+
+void advice_all(const struct plan *p)
+{
+    advise_of_receipts(p);
+    advice_acl(p);
+    advise_of_start(p);
+}

@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: MIT */
+/* See plan.h. */
+#include "setup/plan.h"
+
+#include <pwd.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/error.h"
+#include "common/out.h"
+#include "postbag/linux.h"
+#include "postbag/transport.h"
+#include "text.h"
+
+/* The longest topic that setup makes of it must fit into 255 bytes. */
+enum { NAME_MAX_BYTES = 200 };
+
+/* A line end in a value would begin another option. */
+static int check_text(const char *flag, const char *text, size_t size)
+{
+    if (text[0] == '\0')
+        return cli_complain(CLI_USAGE, "%s is empty", flag);
+    if (strlen(text) >= size)
+        return cli_complain(
+            CLI_USAGE, "%s is longer than %zu bytes", flag, size - 1);
+    if (!postbag_is_mqtt_text(text, strlen(text)))
+        return cli_complain(CLI_USAGE,
+            "%s must be one line of UTF-8 without control characters", flag);
+    return CLI_OK;
+}
+
+static int set_text(char *out, size_t size, const char *flag, const char *text)
+{
+    int code = check_text(flag, text, size);
+
+    if (code == CLI_OK)
+        memcpy(out, text, strlen(text) + 1);
+    return code;
+}
+
+/* ---- paths -------------------------------------------------------------- */
+
+/* Links stay unresolved, since they often lead to the newest certificate. */
+static int set_path(char out[PATH_MAX], const char *flag, const char *path)
+{
+    char folder[PATH_MAX];
+    char whole[2 * PATH_MAX];
+
+    if (path == NULL)
+        return CLI_OK;
+    if (path[0] == '/' || path[0] == '\0' || text_is_pkcs11(path))
+        return set_text(out, PATH_MAX, flag, path);
+    if (getcwd(folder, sizeof(folder)) == NULL)
+        return cli_errno(CLI_ERROR, "the current folder");
+    (void)snprintf(whole, sizeof(whole), "%s/%s",
+        strcmp(folder, "/") == 0 ? "" : folder,
+        path + text_prefix(path, strlen(path), "./"));
+    return set_text(out, PATH_MAX, flag, whole);
+}
+
+static int check_is_file_name(const char *flag, const char *path)
+{
+    struct stat info;
+
+    if (path[0] != '/' || path[strlen(path) - 1] == '/' ||
+        (stat(path, &info) == 0 && !S_ISREG(info.st_mode)))
+        return cli_complain(CLI_USAGE, "%s must name a file: %s", flag, path);
+    return CLI_OK;
+}
+
+static int set_paths(struct plan *p, const struct args *args)
+{
+    const struct {
+        char *out;
+        const char *flag, *path;
+    } paths[] = {
+        {p->config, "--config",
+            args->config ? args->config : PLAN_CONFIG_FOLDER "/gateway.ini"},
+        {p->db, "--db", args->db ? args->db : PLAN_DB_FOLDER "/gateway.db"},
+        {p->ca_file, "--ca-file", args->ca_file},
+        {p->cert_file, "--cert-file", args->cert_file},
+        {p->key_file, "--key-file", args->key_file},
+        {p->password_file, "--password-file", args->password_file},
+    };
+
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+        int code = set_path(paths[i].out, paths[i].flag, paths[i].path);
+
+        if (code != CLI_OK)
+            return code;
+    }
+    if (strchr(p->db, '*') != NULL)
+        return cli_complain(CLI_USAGE,
+            "--db must not contain *, which the relay reads as a pattern");
+    if (strcmp(p->db, p->config) == 0)
+        return cli_complain(CLI_USAGE, "--db and --config name the same file");
+    int code = check_is_file_name("--config", p->config);
+    return code == CLI_OK ? check_is_file_name("--db", p->db) : code;
+}
+
+/* ---- the name ----------------------------------------------------------- */
+
+static int set_name(struct plan *p, const char *origin, const char *name)
+{
+    int code = set_text(p->name, NAME_MAX_BYTES + 1, origin, name);
+    const char *bad = strpbrk(name, "/+#,");
+
+    if (code == CLI_OK && bad != NULL)
+        return cli_complain(CLI_USAGE,
+            "%s contains \"%c\", so it cannot be a level of the device's "
+            "topics; choose another name with --name",
+            origin, *bad);
+    return code;
+}
+
+static int set_machine_name(struct plan *p)
+{
+    const struct postbag_port *port = postbag_linux_port();
+    uint8_t id[16];
+
+    if (port->machine_id(port->ctx, id) != POSTBAG_OK)
+        return cli_complain(CLI_USAGE,
+            "the device has no certificate, user name or lasting machine id to "
+            "take its name from; give it a unique --name");
+    (void)hex_of(p->name, sizeof(p->name), id, sizeof(id));
+    return CLI_OK;
+}
+
+/* Never the host name, which all devices of one image share.  With --offline,
+ * this machine may only be building that image. */
+static int choose_name(struct plan *p, const struct args *args)
+{
+    const char *why = NULL;
+
+    if (p->cert_file[0] != '\0')
+        why = certificate_name(p->cert_file, p->acl_user);
+    if (args->name != NULL)
+        return set_name(p, "--name", args->name);
+    if (why != NULL)
+        return cli_complain(CLI_USAGE,
+            "cannot take the device's name from --cert-file %s: %s; correct "
+            "that, or give --name",
+            p->cert_file, why);
+    if (p->cert_file[0] != '\0')
+        return set_name(p, "the certificate's name", p->acl_user);
+    if (args->username != NULL)
+        return set_name(p, "--username", args->username);
+    return args->offline ? set_name(p, "", PLAN_FLEET_NAME)
+                         : set_machine_name(p);
+}
+
+static int set_identity(struct plan *p, const struct args *args)
+{
+    int code = choose_name(p, args);
+
+    if (code != CLI_OK)
+        return code;
+    p->is_fleet = strcmp(p->name, PLAN_FLEET_NAME) == 0;
+    if (p->is_fleet && !args->offline)
+        return cli_complain(CLI_USAGE,
+            "the name " PLAN_FLEET_NAME " is for a fleet's image, and needs "
+            "--offline");
+    if (args->username != NULL || args->password_file != NULL)
+        code = set_text(p->username, sizeof(p->username), "--username",
+            args->username != NULL ? args->username : p->name);
+    if (p->username[0] != '\0')
+        (void)snprintf(p->acl_user, sizeof(p->acl_user), "%s", p->username);
+    else if (p->cert_file[0] != '\0' && (p->is_fleet || p->acl_user[0] == '\0'))
+        (void)snprintf(p->acl_user, sizeof(p->acl_user), "%s", p->name);
+    return code;
+}
+
+/* ---- the owner ---------------------------------------------------------- */
+
+/* NOLINTBEGIN(concurrency-mt-unsafe): no other thread runs yet */
+static int set_owner(struct plan *p, const char *name)
+{
+    const struct passwd *user = NULL;
+    struct stat db;
+
+    p->owner.uid = geteuid();
+    p->owner.gid = getegid();
+    if (name != NULL && p->is_fleet) /* the user may exist only in the image */
+        return set_text(p->owner.name, sizeof(p->owner.name), "--owner", name);
+    if (name != NULL && (user = getpwnam(name)) == NULL)
+        return cli_complain(CLI_USAGE,
+            "--owner: there is no user \"%s\"; create it with useradd --system",
+            name);
+    if (name == NULL && !p->is_fleet)
+        user = getpwuid(
+            geteuid() == 0 && stat(p->db, &db) == 0 ? db.st_uid : geteuid());
+    if (user != NULL && geteuid() != 0 && user->pw_uid != geteuid())
+        return cli_complain(CLI_USAGE, "--owner %s needs root", user->pw_name);
+    if (user == NULL || user->pw_uid == 0)
+        return CLI_OK;
+    p->owner.uid = user->pw_uid;
+    p->owner.gid = user->pw_gid;
+    return set_text(
+        p->owner.name, sizeof(p->owner.name), "--owner", user->pw_name);
+}
+/* NOLINTEND(concurrency-mt-unsafe) */
+
+int plan_make(struct plan *p, const struct args *args)
+{
+    int code = check_text("URL", args->words[0], PATH_MAX);
+
+    p->url = args->words[0];
+    p->is_metered = args->metered;
+    p->has_receipts = args->receipts;
+    if (code == CLI_OK)
+        code = set_paths(p, args);
+    if (code == CLI_OK)
+        code = set_identity(p, args);
+    return code == CLI_OK ? set_owner(p, args->owner) : code;
+}

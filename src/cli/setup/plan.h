@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/* What setup is going to write: its flags, checked and with their defaults. */
+#ifndef POSTBAG_CLI_SETUP_PLAN_H
+#define POSTBAG_CLI_SETUP_PLAN_H
+
+#include <limits.h>
+#include <sys/types.h>
+
+#include "common/args.h"
+#include "doctor/certificate.h"
+
+/* The systemd unit has these two folders too. */
+#define PLAN_CONFIG_FOLDER "/etc/postbag"
+#define PLAN_DB_FOLDER "/var/lib/postbag"
+/* The name in a file for a whole fleet. */
+#define PLAN_FLEET_NAME "${device}"
+
+/* Texts that are not used are empty. */
+struct plan {
+    const char *url;
+    char name[CERTIFICATE_NAME_BYTES];
+    char username[1024];
+    /* Whom the broker's ACL sees: the user name, or the certificate's. */
+    char acl_user[1024];
+    /* Absolute, since a service starts in another folder. */
+    char config[PATH_MAX], db[PATH_MAX];
+    char ca_file[PATH_MAX], cert_file[PATH_MAX], key_file[PATH_MAX];
+    char password_file[PATH_MAX];
+    /* Who gets the database and runs the relay; without a name, we do. */
+    struct owner {
+        char name[256];
+        uid_t uid;
+        gid_t gid;
+    } owner;
+    int is_fleet, is_metered, has_receipts;
+    /* Not set by plan_make. */
+    int64_t max_bytes, inbox_max_bytes;
+};
+
+/* Changes nothing on disk.  Returns an exit code. */
+int plan_make(struct plan *p, const struct args *args);
+
+#endif

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: MIT */
+/* See setup.h.  The file comes last, so setup can run again after a failure. */
+#include "setup/setup.h"
+
+#include <grp.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/error.h"
+#include "config/transports.h"
+#include "doctor/probe.h"
+#include "ini/production.h"
+#include "setup/advice.h"
+#include "setup/file.h"
+#include "setup/storage.h"
+#include "state/live.h"
+
+/* A result of test_broker that is no exit code of the command. */
+enum { NO_BACK_END = 100 };
+
+struct setup {
+    struct plan plan;
+    struct config config; /* as the relay will read it, but with receipts */
+    int has_color;
+};
+
+/* ---- the owner's work --------------------------------------------------- */
+
+static int become(const struct owner *owner)
+{
+    if (initgroups(owner->name, owner->gid) != 0 || setgid(owner->gid) != 0 ||
+        setuid(owner->uid) != 0)
+        return cli_errno(CLI_ERROR, "cannot become the user of --owner");
+    return CLI_OK;
+}
+
+/* Runs the work with the relay's rights, so that it fails where the relay would.
+ * Only its result comes back. */
+static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
+{
+    int status = 0;
+
+    if (s->plan.owner.uid == geteuid())
+        return work(s);
+    (void)fflush(stdout);
+    pid_t child = fork();
+    if (child == 0) {
+        int code = become(&s->plan.owner);
+
+        code = code == CLI_OK ? work(s) : code;
+        (void)fflush(stdout);
+        _exit(code);
+    }
+    if (child < 0 || waitpid(child, &status, 0) < 0)
+        return cli_errno(CLI_ERROR, "cannot run as the user of --owner");
+    if (!WIFEXITED(status))
+        return cli_complain(CLI_ERROR, "ended by signal %d", WTERMSIG(status));
+    return WEXITSTATUS(status);
+}
+
+static int test_broker(const struct setup *s)
+{
+    static struct steps steps;
+    struct login login;
+
+    steps = (struct steps){
+        .config = &s->config, .prints = 1, .has_color = s->has_color};
+    probe_login(&s->config, &login);
+    probe_steps(&steps, &login, s->plan.has_receipts);
+    enum step failed = steps_failed(&steps);
+    if (failed == STEP_COUNT)
+        return steps.results[STEP_RECEIPT].mark == MARK_OK ? CLI_OK
+                                                           : NO_BACK_END;
+    if (failed >= STEP_PUBLISH) {
+        advice_acl(&s->plan);
+        (void)puts("");
+    }
+    (void)fflush(stdout);
+    return steps_exit_code(&steps);
+}
+
+static int make_database(const struct setup *s)
+{
+    return storage_make_database(&s->plan);
+}
+
+/* ---- the steps; each returns an exit code -------------------------------- */
+
+static int check_places(const struct plan *p, const struct args *args)
+{
+    struct stat info;
+
+    if (lstat(p->config, &info) == 0)
+        return cli_complain(CLI_ERROR,
+            "%s exists, and setup overwrites no file; remove it, or choose "
+            "another with --config",
+            p->config);
+    if (!args->offline && live_any_relay(p->db) == RELAY_RUNS)
+        return cli_complain(CLI_LOCKED,
+            "a relay is running on %s, and the test could disconnect it; stop "
+            "it, or add --offline",
+            p->db);
+    int code = storage_check(p->config, "--config");
+    return code == CLI_OK && !p->is_fleet ? storage_check(p->db, "--db") : code;
+}
+
+/* The transport checks the URL, and which files go with it. */
+static int check_transport(const struct config *c)
+{
+    struct postbag_config engine = c->engine;
+    struct postbag_fault why = {0};
+
+    if (transports_new(&engine, c, &why) != POSTBAG_OK)
+        return cli_complain(
+            why.code == POSTBAG_EINVAL ? CLI_USAGE : CLI_ERROR, "%s", why.text);
+    engine.transport->ops->destroy(engine.transport);
+    return CLI_OK;
+}
+
+static int prepare(struct setup *s, const struct args *args)
+{
+    int code = plan_make(&s->plan, args);
+
+    if (code == CLI_OK)
+        code = check_places(&s->plan, args);
+    if (code == CLI_OK)
+        code = storage_set_limits(&s->plan);
+    if (code == CLI_OK)
+        code = storage_make_folders(s->plan.config, NULL);
+    if (code == CLI_OK)
+        code = file_try(&s->plan, &s->config);
+    return code == CLI_OK ? check_transport(&s->config) : code;
+}
+
+static int test(struct setup *s)
+{
+    int code = as_owner(s, test_broker);
+
+    s->plan.has_receipts = code == CLI_OK;
+    return code == NO_BACK_END ? CLI_OK : code;
+}
+
+static int create_database(const struct setup *s)
+{
+    const struct plan *p = &s->plan;
+    int is_new = access(p->db, F_OK) != 0;
+    int code = storage_make_folders(p->db, &p->owner);
+    struct words w;
+
+    if (code == CLI_OK)
+        code = as_owner(s, make_database);
+    if (code != CLI_OK)
+        return code;
+    mark_print(MARK_OK, s->has_color);
+    (void)printf("database: %s %s, with room for a backlog of %s\n",
+        is_new ? "created" : "kept", p->db, words_bytes(&w, p->max_bytes));
+    return CLI_OK;
+}
+
+static int create_file(const struct setup *s)
+{
+    int code = file_create(&s->plan);
+
+    if (code != CLI_OK)
+        return code;
+    mark_print(MARK_OK, s->has_color);
+    (void)printf("configuration: wrote %s%s\n", s->plan.config,
+        s->plan.is_fleet ? "; each device takes its machine id as its name, "
+                           "and creates its own database"
+                         : "");
+    (void)fflush(stdout);
+    production_warn(&s->config);
+    advice_all(&s->plan);
+    return CLI_OK;
+}
+
+int cli_setup(const struct args *args)
+{
+    static struct setup s;
+
+    (void)umask(022); /* the relay's user must be able to enter new folders */
+    mark_lines(args);
+    s.has_color = out_has_color(args);
+    int code = prepare(&s, args);
+    if (code == CLI_OK && args->offline) {
+        mark_print(MARK_NONE, s.has_color);
+        (void)puts("broker: not tested; later, run postbag doctor --config "
+                   "FILE --end-to-end");
+    } else if (code == CLI_OK) {
+        code = test(&s);
+    }
+    if (code == CLI_OK && !s.plan.is_fleet)
+        code = create_database(&s);
+    if (code == CLI_OK)
+        code = create_file(&s);
+    config_wipe(&s.config);
+    return code;
+}

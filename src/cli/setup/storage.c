@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: MIT */
+/* See storage.h. */
+#include "setup/storage.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "common/cli.h"
+#include "postbag/linux.h"
+#include "postbag/port.h"
+
+enum { KIB = 1024, MIB = KIB * KIB };
+
+/* A backlog takes up to 2.2 times its bytes in the file, if messages have 50
+ * bytes or more, so a quarter of the free space leaves room for the rest. */
+enum { OUTBOX_SHARE = 4, OUTBOX_MIN = 256 * KIB, OUTBOX_MAX = 1024 * MIB };
+/* At most the option's default. */
+enum { INBOX_SHARE = 16, INBOX_MIN = 128 * KIB, INBOX_MAX = 64 * MIB };
+/* The disk of a fleet's devices is unknown; this is production.ini's value. */
+enum { FLEET_OUTBOX_BYTES = 100 * MIB };
+
+/* Cuts the last level off an absolute path. */
+static void go_up(char *path)
+{
+    char *slash = strrchr(path, '/');
+
+    slash[slash == path] = '\0';
+}
+
+/* The nearest folder above the file that exists, or whatever is in its way. */
+static void nearest_folder(const char *path, char out[PATH_MAX])
+{
+    struct stat info;
+
+    (void)snprintf(out, PATH_MAX, "%s", path);
+    do
+        go_up(out);
+    while (lstat(out, &info) != 0 && strcmp(out, "/") != 0);
+}
+
+int storage_check(const char *path, const char *flag)
+{
+    char folder[PATH_MAX];
+    struct stat info;
+
+    nearest_folder(path, folder);
+    if (stat(folder, &info) == 0 && !S_ISDIR(info.st_mode))
+        errno = ENOTDIR;
+    else if (access(folder, W_OK | X_OK) == 0)
+        return CLI_OK;
+    return cli_complain(CLI_ERROR,
+        "cannot write to the folder %s: %s; %schoose another with %s", folder,
+        strerror(errno), /* NOLINT(concurrency-mt-unsafe) */
+        errno == EACCES ? "give the relay's user the right, or " : "", flag);
+}
+
+/* ---- limits ------------------------------------------------------------- */
+
+static int64_t clamp(int64_t value, int64_t min, int64_t max)
+{
+    if (value < min)
+        return min;
+    return value > max ? max : value;
+}
+
+int storage_set_limits(struct plan *p)
+{
+    char folder[PATH_MAX];
+    struct statvfs disk;
+    struct stat db;
+
+    if (p->is_fleet) {
+        p->max_bytes = FLEET_OUTBOX_BYTES;
+        p->inbox_max_bytes = INBOX_MAX;
+        return CLI_OK;
+    }
+    nearest_folder(p->db, folder);
+    if (statvfs(folder, &disk) != 0)
+        return cli_errno(CLI_ERROR, folder);
+    int64_t room = (int64_t)disk.f_bavail * (int64_t)disk.f_frsize;
+    if (stat(p->db, &db) == 0) /* its backlog and its free pages */
+        room += db.st_size;
+    p->max_bytes = clamp(room / OUTBOX_SHARE, OUTBOX_MIN, OUTBOX_MAX);
+    p->inbox_max_bytes = clamp(room / INBOX_SHARE, INBOX_MIN, INBOX_MAX);
+    return CLI_OK;
+}
+
+/* ---- creating ----------------------------------------------------------- */
+
+/* As in the systemd unit, Postbag's own folder goes to its first user. */
+static int is_unclaimed(const char *folder)
+{
+    struct stat info;
+    int entries = 0;
+
+    if (strcmp(folder, PLAN_DB_FOLDER) != 0 || lstat(folder, &info) != 0 ||
+        !S_ISDIR(info.st_mode) || info.st_uid != 0)
+        return 0;
+    DIR *list = opendir(folder);
+    if (list == NULL)
+        return 0;
+    while (readdir(list) != NULL) /* NOLINT(concurrency-mt-unsafe) */
+        entries++;
+    (void)closedir(list);
+    return entries <= 2;
+}
+
+int storage_make_folders(const char *path, const struct owner *owner)
+{
+    char folder[PATH_MAX] = "/";
+    struct stat info;
+    int is_new = 0;
+
+    for (const char *end = path; (end = strchr(end + 1, '/')) != NULL;) {
+        (void)snprintf(folder, sizeof(folder), "%.*s", (int)(end - path), path);
+        if (end[-1] == '/')
+            continue;
+        is_new = stat(folder, &info) != 0;
+        if (is_new && mkdir(folder, 0755) != 0)
+            return cli_errno(CLI_ERROR, folder);
+    }
+    if (owner == NULL || owner->uid == geteuid() ||
+        !(is_new || is_unclaimed(folder)))
+        return CLI_OK;
+    return lchown(folder, owner->uid, is_new ? owner->gid : (gid_t)-1) == 0
+               ? CLI_OK
+               : cli_errno(CLI_ERROR, folder);
+}
+
+static void warn_of_database(const char *path)
+{
+    const struct postbag_port *port = postbag_linux_port();
+    struct postbag_room room = {0};
+    struct stat info;
+
+    if (stat(path, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
+        (void)cli_complain(CLI_OK,
+            "warning: all users can read the existing database; to change "
+            "that, run chmod o= on %s and its -wal and -shm files",
+            path);
+    if (port->room(port->ctx, path, &room) == POSTBAG_OK && room.is_in_ram)
+        (void)cli_complain(CLI_OK,
+            "warning: %s is in RAM, so a power cut loses all its data", path);
+}
+
+int storage_make_database(const struct plan *p)
+{
+    const struct args args = {.words = {p->db}};
+    const struct postbag_admin_config config = cli_config(&args, 1);
+    struct postbag_fault why = {0};
+    int code = storage_check(p->db, "--db");
+
+    if (code != CLI_OK)
+        return code;
+    if (access(p->db, R_OK | W_OK) != 0 && errno != ENOENT)
+        return cli_complain(CLI_ERROR,
+            "cannot write the existing database %s: %s; give it to the relay's "
+            "user with chown, or name its user with --owner",
+            p->db, strerror(errno)); /* NOLINT(concurrency-mt-unsafe) */
+    mode_t mask = umask(077);
+    int err = postbag_admin_init(&config, 0, &why);
+    (void)umask(mask);
+    if (err != POSTBAG_OK)
+        return cli_fail(p->db, &why);
+    warn_of_database(p->db);
+    return CLI_OK;
+}
