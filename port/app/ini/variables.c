@@ -40,6 +40,32 @@ static const struct variable *find(const struct variables *v, struct span name)
     return NULL;
 }
 
+/* A use takes the variable of its own spelling, or else the only one that
+ * differs in case.  NULL: `objection` is set. */
+static const struct variable *resolve(
+    struct variables *v, const char *key, struct span name)
+{
+    const struct variable *found = find(v, name);
+    int count = 0;
+
+    if (found != NULL)
+        return found;
+    for (int i = 0; i < v->count; i++)
+        if (span_is(name, v->list[i].name) && count++ == 0)
+            found = &v->list[i];
+    if (count == 0)
+        (void)object(v,
+            "%s uses a name that is not in [variables] above it; write $${ "
+            "for a plain ${",
+            key);
+    else if (count > 1)
+        (void)object(v,
+            "%s uses a name that fits several variables, such as %s: write it "
+            "in the case of one",
+            key, found->name);
+    return count == 1 ? found : NULL;
+}
+
 /* ---- definitions ------------------------------------------------------- */
 
 /* Without a byte order mark, blanks and line ends.  A device tree's property
@@ -178,13 +204,10 @@ static int take_piece(
         const char *end = memchr(rest->text, '}', rest->len);
         const struct span name = {
             rest->text + 2, end != NULL ? (size_t)(end - rest->text) - 2 : 0};
-        const struct variable *found = find(v, name);
+        const struct variable *found = resolve(v, key, name);
 
         if (found == NULL)
-            return object(v,
-                "%s uses a name that is not in [variables] above it; write $${ "
-                "for a plain ${",
-                key);
+            return -1;
         if (found->is_unread)
             return object(v, "%s", found->value);
         const char *bad = strpbrk(found->value, forbidden_in(key));

@@ -68,6 +68,18 @@ client_id = gw-${{id}}
         self.assertEqual(re.findall(r"(\w+) contains \${", result.err),
                          ["filter"])
 
+    def test_a_name_may_be_in_any_case_and_its_own_spelling_wins(self):
+        env = {"GOOD": "20", "BAD": "x"}
+        use = "window = ${device}"
+        for lines in ("DEVICE = env:GOOD",
+                      "DEVICE = env:BAD\ndevice = env:GOOD",
+                      "device = env:GOOD\nDEVICE = env:BAD"):
+            result = self.check(f"[variables]\n{lines}\n", env, postbag=use)
+            self.assertEqual(result.returncode, 0, result.err)
+        self.assert_refused(
+            "several variables", "[variables]\nDEVICE = env:GOOD\n"
+            "Device = env:GOOD\n", env, postbag=use)
+
     def test_a_missing_or_empty_value_is_an_error(self):
         self.write("lines", "a\nb\n")
         self.write("long", "x" * 5000)
