@@ -2,8 +2,8 @@
 /**
  * @file
  * The usual setup in one call: an engine with the Linux port and Paho, your
- * SQLite connection, and a writer on it.  It uses only the public API, and is
- * part of the library postbag_paho.
+ * SQLite connection, and a writer on it.  The settings come from your
+ * program or from a configuration file.  It is part of the library postbag_paho.
  */
 #ifndef POSTBAG_APP_H
 #define POSTBAG_APP_H
@@ -15,16 +15,19 @@
 extern "C" {
 #endif
 
-/** What postbag_app_open() has opened.  Use the parts, but do not close them. */
+/** What has been opened.  Use the parts, but do not close them. */
 struct postbag_app {
     size_t struct_size; /**< set by Postbag */
     struct postbag *engine;
     /** Has the settings of docs/connection.md, with a busy timeout of 5 s. */
     struct sqlite3 *db;
     struct postbag_writer *writer;
+    /** The device's name, for topics: the argument of postbag_app_open(), or the
+        file's client_id, or "" if the file has none.  Valid until the close. */
+    const char *device;
 };
 
-/** Optional settings for postbag_app_open(); each may be NULL. */
+/** Optional settings for opening; each may be NULL. */
 struct postbag_app_config {
     size_t struct_size;
     /** The engine's options and callbacks.  Leave db_path and the transports
@@ -33,7 +36,8 @@ struct postbag_app_config {
     /** TLS, credentials and the other MQTT options.  Leave uri unset. */
     const struct postbag_paho_config *mqtt;
     /** Called before the engine starts: create your tables and call postbag_on()
-        here.  Any result but POSTBAG_OK makes the open fail. */
+        or postbag_app_on() here.  Any result but POSTBAG_OK makes the open
+        fail. */
     int (*setup)(void *ctx, struct postbag_app *app);
     void *setup_ctx;
 };
@@ -53,6 +57,38 @@ struct postbag_app_config {
 POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
     const char *db_path, const char *uri, const char *device,
     const struct postbag_app_config *config);
+
+/**
+ * Like postbag_app_open(), with the settings of a configuration file of
+ * `postbag relay` (docs/configuration.md).  Errors and warnings are those of
+ * `postbag relay --check`, and are logged.  `[forward]`, `exec` and a `*` in
+ * `db` are refused.
+ *
+ * Commands of a `[consumer NAME]` section wait to be pulled, unless setup gives
+ * the section a handler with postbag_app_on().  If setup calls postbag_on() or
+ * postbag_on_slow(), only the sections that it passes to postbag_app_on() are
+ * used, so that no unhandled copies of commands collect in the others.
+ * @param out     release it with postbag_app_close(); NULL on failure
+ * @param config  optional; copied.  Its structs may set callbacks and the port.
+ *                Options come from the file alone; setting one is an error.
+ * @return as postbag_app_open(); ENOTFOUND or EIO (the file cannot be read)
+ * @note Any thread.  Blocks like postbag_open().
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_app_open_file(struct postbag_app **out,
+    const char *path, const struct postbag_app_config *config);
+
+/**
+ * Like postbag_on(), with the filter and options of the file's section
+ * `[consumer NAME]`.  The cause of a failure is logged.
+ * @param consumer  the section's NAME
+ * @param handler   NULL: its commands are pulled
+ * @param ctx       borrowed until postbag_app_close()
+ * @return as postbag_on(); ENOTFOUND (the file has no such section)
+ * @note Only in the setup function of postbag_app_open_file(), else ESTATE.
+ *       Does not block.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_app_on(struct postbag_app *app,
+    const char *consumer, postbag_handler handler, void *ctx);
 
 /**
  * Wait for the backlog, stop the engine and close everything.  Finalize your

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See postbag/app.h. */
-#include "postbag/app.h"
+/* See postbag/app.h and app.h. */
+#include "app.h"
 
 #include <sqlite3.h>
 #include <stdio.h>
@@ -12,23 +12,6 @@
 
 enum { BUSY_MS = 5000, GRACE_MS = 1000, NAME_BYTES = 300 };
 
-struct app {
-    struct postbag_app parts; /* first: the caller holds a pointer to it */
-    void (*log)(void *ctx, const struct postbag_log_line *line);
-    void *log_ctx;
-    int log_level;      /* of log_to_stderr */
-    char *reply_topics; /* borrowed by the writer */
-    pid_t process;
-};
-
-/* The caller's settings with the defaults filled in. */
-struct settings {
-    struct postbag_app_config app;
-    struct postbag_config engine;
-    struct postbag_paho_config mqtt;
-    char source[NAME_BYTES]; /* one that is cut here is too long anyway */
-};
-
 /* ---- errors ---- */
 
 static void log_to_stderr(void *ctx, const struct postbag_log_line *line)
@@ -39,8 +22,7 @@ static void log_to_stderr(void *ctx, const struct postbag_log_line *line)
         (void)fprintf(stderr, "postbag: %s\n", line->text);
 }
 
-/* Logs the text if code is an error.  Returns code. */
-static int report(const struct app *a, int code, const char *text)
+int postbag__app_report(const struct app *a, int code, const char *text)
 {
     const struct postbag_log_line line = {
         code == POSTBAG_EAGAIN ? POSTBAG_LOG_WARNING : POSTBAG_LOG_ERROR, code,
@@ -69,15 +51,28 @@ static int adopt(void *to, size_t size, const void *from)
     return is_known;
 }
 
-static int read_settings(struct app *a, struct settings *s,
-    const struct postbag_app_config *config, const char *device)
+struct app *postbag__app_new(void)
+{
+    struct app *a = malloc(sizeof(*a));
+
+    if (a != NULL)
+        *a = (struct app){.parts.struct_size = sizeof(a->parts),
+            .log = log_to_stderr,
+            .log_ctx = a,
+            .log_level = POSTBAG_LOG_NOTICE,
+            .process = getpid()};
+    return a;
+}
+
+int postbag__app_read_settings(struct app *a, struct app_settings *s,
+    const struct postbag_app_config *config)
 {
     struct postbag_config *c = &s->engine;
 
     if (!adopt(&s->app, sizeof(s->app), config) ||
         !adopt(c, sizeof(*c), s->app.options) ||
         !adopt(&s->mqtt, sizeof(s->mqtt), s->app.mqtt))
-        return report(a, POSTBAG_EVERSION,
+        return postbag__app_report(a, POSTBAG_EVERSION,
             "a struct_size is unset, or unknown fields are set");
     if (c->log != NULL) {
         a->log = c->log;
@@ -85,52 +80,24 @@ static int read_settings(struct app *a, struct settings *s,
     }
     c->log = a->log;
     c->log_ctx = a->log_ctx;
-    if (c->log_attempts)
-        a->log_level = POSTBAG_LOG_DEBUG;
-    if (c->db_path != NULL || c->transport != NULL || c->inbound != NULL ||
-        s->mqtt.uri != NULL)
-        return report(a, POSTBAG_EINVAL,
-            "leave db_path, transport, inbound and uri unset in the options");
-    if (device == NULL || device[0] == '\0')
-        return report(a, POSTBAG_EINVAL, "the device has no name");
-    (void)snprintf(s->source, sizeof(s->source), "/gateways/%s", device);
-    if (c->source == NULL)
-        c->source = s->source;
     if (c->port == NULL)
         c->port = postbag_linux_port();
-    if (s->mqtt.client_id == NULL)
-        s->mqtt.client_id = device;
+    if (c->db_path != NULL || c->transport != NULL || c->inbound != NULL ||
+        s->mqtt.uri != NULL)
+        return postbag__app_report(a, POSTBAG_EINVAL,
+            "leave db_path, transport, inbound and uri unset in the options");
     return POSTBAG_OK;
 }
 
-/* It connects only if there is a consumer.  The will belongs to the connection
- * that sends. */
-static int new_inbound(struct settings *s, struct postbag_fault *why)
+int postbag__app_prepare(
+    struct app *a, const struct postbag_config *c, const char *device)
 {
-    struct postbag_paho_config mqtt = s->mqtt;
-    char id[NAME_BYTES];
-
-    (void)snprintf(id, sizeof(id), "%s-commands", mqtt.client_id);
-    mqtt.client_id = id;
-    mqtt.will_topic = mqtt.will_payload = NULL;
-    mqtt.will_retain = mqtt.will_delay_s = 0;
-    return postbag_paho_new(&s->engine.inbound, &mqtt, why);
-}
-
-static int open_engine(struct app *a, struct settings *s)
-{
-    struct postbag_config *c = &s->engine;
-    struct postbag_fault why = {0};
-    int err = postbag_paho_new(&c->transport, &s->mqtt, &why);
-
-    if (err == POSTBAG_OK && s->app.setup != NULL && !c->single_connection) {
-        err = new_inbound(s, &why);
-        if (err != POSTBAG_OK)
-            c->transport->ops->destroy(c->transport);
-    }
-    if (err == POSTBAG_OK)
-        err = postbag_open(&a->parts.engine, c, &why);
-    return report(a, err, why.text);
+    if (c->log_attempts)
+        a->log_level = POSTBAG_LOG_DEBUG;
+    a->parts.device = a->device = strdup(device);
+    if (a->device == NULL)
+        return postbag__app_report(a, POSTBAG_ENOMEM, "out of memory");
+    return POSTBAG_OK;
 }
 
 /* Only a URI can carry psow. */
@@ -163,7 +130,8 @@ static int open_connection(struct app *a, const struct postbag_config *c)
             NULL);
     if (rc == SQLITE_OK)
         return POSTBAG_OK;
-    return report(a, rc == SQLITE_NOMEM ? POSTBAG_ENOMEM : POSTBAG_EIO,
+    return postbag__app_report(a,
+        rc == SQLITE_NOMEM ? POSTBAG_ENOMEM : POSTBAG_EIO,
         sqlite3_errmsg(a->parts.db));
 }
 
@@ -178,10 +146,22 @@ static int open_writer(struct app *a, const struct postbag_config *c)
     if (c->reply_topics != NULL && c->reply_topics[0] != '\0') {
         config.reply_topics = a->reply_topics = strdup(c->reply_topics);
         if (a->reply_topics == NULL)
-            return report(a, POSTBAG_ENOMEM, "out of memory");
+            return postbag__app_report(a, POSTBAG_ENOMEM, "out of memory");
     }
-    return report(
+    return postbag__app_report(
         a, postbag_writer_open(&a->parts.writer, &config, &why), why.text);
+}
+
+int postbag__app_set_up(struct app *a, const struct app_settings *s)
+{
+    int err = open_connection(a, &s->engine);
+
+    if (err == POSTBAG_OK)
+        err = open_writer(a, &s->engine);
+    if (err == POSTBAG_OK && s->app.setup != NULL)
+        err = postbag__app_report(a, s->app.setup(s->app.setup_ctx, &a->parts),
+            "the setup function failed");
+    return err;
 }
 
 /* The engine's connection closes last, so that the WAL keeps its blocks. */
@@ -191,48 +171,87 @@ static void release(struct app *a)
     (void)sqlite3_close_v2(a->parts.db);
     postbag_close(a->parts.engine);
     free(a->reply_topics);
+    free(a->device);
     free(a);
 }
 
-int postbag_app_open(struct postbag_app **out, const char *db_path,
-    const char *uri, const char *device,
-    const struct postbag_app_config *config)
+int postbag__app_finish(struct postbag_app **out, struct app *a, int err)
 {
-    struct settings s = {0};
-    struct app *a;
-    int err;
-
-    if (out == NULL)
-        return POSTBAG_EINVAL;
-    *out = NULL;
-    a = malloc(sizeof(*a));
-    if (a == NULL)
-        return POSTBAG_ENOMEM;
-    *a = (struct app){.parts.struct_size = sizeof(a->parts),
-        .log = log_to_stderr,
-        .log_ctx = a,
-        .log_level = POSTBAG_LOG_NOTICE,
-        .process = getpid()};
-    err = read_settings(a, &s, config, device);
-    s.engine.db_path = db_path;
-    s.mqtt.uri = uri;
     if (err == POSTBAG_OK)
-        err = open_engine(a, &s);
-    if (err == POSTBAG_OK)
-        err = open_connection(a, &s.engine);
-    if (err == POSTBAG_OK)
-        err = open_writer(a, &s.engine);
-    if (err == POSTBAG_OK && s.app.setup != NULL)
-        err = report(a, s.app.setup(s.app.setup_ctx, &a->parts),
-            "the setup function failed");
-    if (err == POSTBAG_OK)
-        err = report(
+        err = postbag__app_report(
             a, postbag_start(a->parts.engine), "the engine cannot start");
     if (err == POSTBAG_OK)
         *out = &a->parts;
     else
         release(a);
     return err;
+}
+
+/* ---- opening without a file ---- */
+
+/* It connects only if there is a consumer.  The will belongs to the connection
+ * that sends. */
+static int new_inbound(struct app_settings *s, struct postbag_fault *why)
+{
+    struct postbag_paho_config mqtt = s->mqtt;
+    char id[NAME_BYTES];
+
+    (void)snprintf(id, sizeof(id), "%s-commands", mqtt.client_id);
+    mqtt.client_id = id;
+    mqtt.will_topic = mqtt.will_payload = NULL;
+    mqtt.will_retain = mqtt.will_delay_s = 0;
+    return postbag_paho_new(&s->engine.inbound, &mqtt, why);
+}
+
+static int open_engine(struct app *a, struct app_settings *s)
+{
+    struct postbag_config *c = &s->engine;
+    struct postbag_fault why = {0};
+    int err = postbag_paho_new(&c->transport, &s->mqtt, &why);
+
+    if (err == POSTBAG_OK && s->app.setup != NULL && !c->single_connection) {
+        err = new_inbound(s, &why);
+        if (err != POSTBAG_OK)
+            c->transport->ops->destroy(c->transport);
+    }
+    if (err == POSTBAG_OK)
+        err = postbag_open(&a->parts.engine, c, &why);
+    return postbag__app_report(a, err, why.text);
+}
+
+int postbag_app_open(struct postbag_app **out, const char *db_path,
+    const char *uri, const char *device,
+    const struct postbag_app_config *config)
+{
+    struct app_settings s = {0};
+    char source[NAME_BYTES]; /* one that is cut here is too long anyway */
+    struct app *a;
+    int err;
+
+    if (out == NULL)
+        return POSTBAG_EINVAL;
+    *out = NULL;
+    a = postbag__app_new();
+    if (a == NULL)
+        return POSTBAG_ENOMEM;
+    err = postbag__app_read_settings(a, &s, config);
+    if (err == POSTBAG_OK && (device == NULL || device[0] == '\0'))
+        err = postbag__app_report(a, POSTBAG_EINVAL, "the device has no name");
+    if (err != POSTBAG_OK)
+        return postbag__app_finish(out, a, err);
+    (void)snprintf(source, sizeof(source), "/gateways/%s", device);
+    if (s.engine.source == NULL)
+        s.engine.source = source;
+    if (s.mqtt.client_id == NULL)
+        s.mqtt.client_id = device;
+    s.engine.db_path = db_path;
+    s.mqtt.uri = uri;
+    err = postbag__app_prepare(a, &s.engine, device);
+    if (err == POSTBAG_OK)
+        err = open_engine(a, &s);
+    if (err == POSTBAG_OK)
+        err = postbag__app_set_up(a, &s);
+    return postbag__app_finish(out, a, err);
 }
 
 /* ---- closing ---- */
@@ -255,17 +274,17 @@ int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms)
     if (a == NULL)
         return POSTBAG_OK;
     if (getpid() != a->process)
-        return report(
+        return postbag__app_report(
             a, POSTBAG_ESTATE, "this handle was opened before a fork");
     was_open = !sqlite3_get_autocommit(app->db) ||
                sqlite3_txn_state(app->db, NULL) == SQLITE_TXN_WRITE;
     postbag_rollback(app->writer);
     err = postbag_drain(app->engine, timeout_ms);
-    (void)report(a, err, drain_text(err));
-    (void)report(a, postbag_stop(app->engine, GRACE_MS),
+    (void)postbag__app_report(a, err, drain_text(err));
+    (void)postbag__app_report(a, postbag_stop(app->engine, GRACE_MS),
         "messages in flight will be sent again");
     if (was_open)
-        err = report(a, POSTBAG_ESTATE,
+        err = postbag__app_report(a, POSTBAG_ESTATE,
             "an open transaction or unfinished statement was not committed");
     release(a);
     return err;

@@ -72,13 +72,16 @@ if(NOT BUILD_SHARED_LIBS)
   add_executable(linked_receiver ${examples}/valve.c)
   add_executable(linked_sender ${examples}/quickstart.c)
   add_executable(linked_writer writer.c)
-  foreach(program linked_receiver linked_sender linked_writer)
+  add_executable(linked_app ${examples}/door.c)
+  add_executable(linked_file ${PROJECT_SOURCE_DIR}/tests/contract/app/open_file.c)
+  foreach(program linked_receiver linked_sender linked_writer linked_app linked_file)
     target_link_libraries(${program} PRIVATE
       postbag::paho postbag::linux postbag::postbag postbag_build)
   endforeach()
   add_test(NAME package_linked COMMAND ${Python3_EXECUTABLE} ${here}/linked.py
     ${CMAKE_NM} $<TARGET_FILE:linked_receiver> $<TARGET_FILE:linked_sender>
-    $<TARGET_FILE:linked_writer> $<TARGET_OBJECTS:postbag> COMMAND_EXPAND_LISTS)
+    $<TARGET_FILE:linked_writer> $<TARGET_FILE:linked_app> $<TARGET_FILE:linked_file>
+    $<TARGET_OBJECTS:postbag> $<TARGET_OBJECTS:postbag_paho> COMMAND_EXPAND_LISTS)
 endif()
 package_test(qemu_verdict ${Python3_EXECUTABLE} -B ${here}/test_qemu_verdict.py)
 package_test(install_script ${Python3_EXECUTABLE} ${here}/test_install_script.py)

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Check what a static link takes from the core, without --gc-sections.
+"""Check what a static link takes from the libraries, without --gc-sections.
 
-    linked.py NM RECEIVER SENDER WRITER OBJECT...
+    linked.py NM RECEIVER SENDER WRITER APP FILE OBJECT...
 
-The three programs register a consumer, only send, and only put.
+The programs register a consumer, only send, only put, send with
+postbag_app_open, and call postbag_app_open_file.
 """
 import re
 import subprocess
@@ -18,24 +19,32 @@ INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"
          "|engine/(reception|redelivery|registration)")
 ENGINE = ("engine/(?!writer_open$)|sender/|inbox/|maintenance/|recovery/"
           "|query/|schema/ddl")
+READER = "ini/|app/app_file"
 
 
-def main(nm, receiver, sender, writer, *objects):
+def main(nm, receiver, sender, writer, app, file, *objects):
     text = subprocess.check_output([nm, "-Ag", "--defined-only", *objects],
                                    text=True)
     module_of = {symbol: module for module, symbol in re.findall(
         r"(?m)/(\w+/\w+)\.c\.o:\w+ \w (postbag_\w+)$", text)}
+    # Any other name could collide with one of the firmware.
+    unprefixed = re.findall(
+        rf"(?m)/(?:{READER})\w*\.c\.o:\w+ [TDRB] (?!postbag_|_)(\w+)$", text)
 
     def linked(program, pattern):
         symbols = subprocess.check_output([nm, program], text=True).split()
         modules = {module_of[name] for name in symbols if name in module_of}
         return sorted(name for name in modules if re.match(pattern, name))
 
-    if not linked(receiver, INBOX) or not linked(sender, ENGINE):
+    if not (linked(receiver, INBOX) and linked(sender, ENGINE)
+            and linked(app, "app/app") and linked(file, READER)):
         return "the check finds nothing even where it should"
     return "\n".join(
         [f"the sender links {name}" for name in linked(sender, INBOX)]
-        + [f"the writer links {name}" for name in linked(writer, ENGINE)]) or 0
+        + [f"the writer links {name}" for name in linked(writer, ENGINE)]
+        + [f"postbag_app_open links {name}"
+           for name in linked(app, f"{READER}|{INBOX}")]
+        + [f"{name} lacks the prefix postbag__" for name in unprefixed]) or 0
 
 
 if __name__ == "__main__":

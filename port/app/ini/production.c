@@ -60,7 +60,8 @@ static int shows_token(const struct config *c)
     int is_user_a_token =
         user != NULL && c->mqtt.password == NULL &&
         c->mqtt.password_file == NULL && c->mqtt.cert_file == NULL &&
-        c->mqtt.psk_file == NULL && !config_uses_variable(c, "username");
+        c->mqtt.psk_file == NULL && c->mqtt.credentials == NULL &&
+        !config_uses_variable(c, "username");
     int has_query =
         strchr(c->mqtt.uri, '?') != NULL && !config_uses_variable(c, "uri");
     struct stat info;

@@ -14,6 +14,7 @@
 #include "base/topicfilter.h"
 #include "ini/command_line.h"
 #include "ini/config_value.h"
+#include "ini/consumer.h"
 #include "ini/text_file.h"
 #include "ini/variables.h"
 
@@ -506,8 +507,7 @@ static void check_inbound_id(struct reading *r)
     const char *inbound = r->out->inbound_client_id;
 
     if (outbound == NULL)
-        refuse(r, "a consumer needs client_id in [mqtt], so that the broker "
-                  "keeps its commands while the device is offline");
+        refuse(r, CONSUMER_NEEDS_CLIENT_ID);
     else if (inbound != NULL && strcmp(outbound, inbound) == 0)
         refuse(r, "inbound_client_id must differ from client_id");
 }

@@ -14,6 +14,7 @@
 #include "common/error.h"
 #include "common/journal.h"
 #include "ini/command_line.h"
+#include "ini/consumer.h"
 #include "postbag/transport.h"
 #include "relay/environment.h"
 #include "relay/program.h"
@@ -223,24 +224,18 @@ static int subscribe(
     struct postbag *p, const struct section *s, struct exec_handler *h)
 {
     const struct consumer_keys *keys = &s->keys.consumer;
-    struct postbag_version_rules versions = keys->versions;
     struct postbag_consumer_options options = keys->options;
     int err = h != NULL
                   ? postbag_on_slow(p, s->name, keys->filter, run, reply, h)
                   : postbag_on(p, s->name, keys->filter, NULL, NULL);
 
-    versions.struct_size = sizeof(versions);
-    options.struct_size = sizeof(options);
-    options.reply_priority = keys->reply_priority;
     if (h != NULL) {
         options.slow_error = last_error;
         options.has_outside_effect = 1;
         options.try_lock = try_lock;
         options.unlock = unlock;
     }
-    if (err == POSTBAG_OK)
-        err = postbag_on_options(p, s->name, &options);
-    return err == POSTBAG_OK ? postbag_on_versions(p, s->name, &versions) : err;
+    return err == POSTBAG_OK ? ini_consumer_configure(p, s, options) : err;
 }
 
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,

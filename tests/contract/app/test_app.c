@@ -86,6 +86,7 @@ static void test_sends_and_receives_over_tls(void **state)
     config.setup = subscribe;
     config.setup_ctx = filter;
     assert_ok(open_at(broker_uri(b)));
+    assert_string_equal(app->device, "gw7");
     /* the broker discards a command that precedes the subscription */
     for (int i = 0; i < 5000 && handled == 0; i++) {
         commit("cmd/a");

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: MIT */
+/* postbag_app_open_file and postbag_app_on.  They have their own file because
+ * calling one links the configuration reader and the inbox into a program. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "app.h"
+#include "ini/check.h"
+#include "ini/consumer.h"
+#include "ini/production.h"
+#include "ini/reader.h"
+#include "ini/transports.h"
+
+struct app_file {
+    unsigned char is_subscribed[SECTIONS_MOST];
+    struct config config; /* all its sections are consumers */
+};
+
+/* ---- reading ---- */
+
+static int is_set(const struct app_settings *s, const struct option_row *o)
+{
+    const char *base = strcmp(o->section, "mqtt") == 0
+                           ? (const char *)&s->mqtt
+                           : (const char *)&s->engine;
+    const void *field = base + o->offset;
+
+    if (strcmp(o->name, "inbound_client_id") == 0) /* only in a file */
+        return 0;
+    return o->is_text ? *(const char *const *)field != NULL
+                      : *(const uint32_t *)field != 0;
+}
+
+static int refuse_options(const struct config *c, const struct app_settings *s)
+{
+    for (const struct option_row *o = option_rows;
+         o < option_rows + OPTION_COUNT; o++)
+        if (is_set(s, o))
+            return config_report(c, POSTBAG_EINVAL,
+                "%s: options come from this file alone, but the program sets "
+                "%s: move it to [%s]",
+                c->path, o->name, o->section);
+    return POSTBAG_OK;
+}
+
+/* As relay --check. */
+static int read_and_check(
+    struct config *c, const char *path, const struct app_settings *s)
+{
+    const struct ini_reader reader = {
+        .log = s->engine.log, .log_ctx = s->engine.log_ctx, .is_firmware = 1};
+    int err = ini_read(c, path, &reader);
+
+    c->mqtt.credentials = s->mqtt.credentials;
+    c->mqtt.credentials_ctx = s->mqtt.credentials_ctx;
+    if (err == POSTBAG_OK)
+        err = refuse_options(c, s);
+    if (err == POSTBAG_OK)
+        err = ini_check_options(c);
+    if (err != POSTBAG_OK)
+        return err;
+    ini_warn_of_files(c);
+    production_warn(c);
+    return POSTBAG_OK;
+}
+
+static void take_options(struct postbag_config *engine, const struct config *c)
+{
+    const struct postbag_config given = *engine;
+
+    *engine = c->engine;
+    engine->port = given.port;
+    engine->log = given.log;
+    engine->log_ctx = given.log_ctx;
+    engine->on_pressure = given.on_pressure;
+    engine->pressure_ctx = given.pressure_ctx;
+}
+
+/* ---- consumers ---- */
+
+static int count_check(struct postbag_transport *t, struct postbag_fault *why)
+{
+    struct counting_ops *counting = (struct counting_ops *)(uintptr_t)t->ops;
+
+    counting->calls++;
+    return counting->original->check_receiving(t, why);
+}
+
+/* The engine does not list its consumers.  But postbag_on and postbag_on_slow
+ * call check_receiving, which shows whether setup subscribes any itself. */
+static void count_subscriptions(
+    struct counting_ops *counting, const struct postbag_config *engine)
+{
+    counting->original = engine->transport->ops;
+    counting->ops = *counting->original;
+    counting->ops.check_receiving = count_check;
+    engine->transport->ops = &counting->ops;
+    if (engine->inbound != NULL)
+        engine->inbound->ops = &counting->ops;
+}
+
+static int subscribe(
+    struct app *a, int index, postbag_handler handler, void *ctx)
+{
+    const struct config *c = &a->file->config;
+    const struct section *s = &c->sections[index];
+    const struct consumer_keys *keys = &s->keys.consumer;
+    int calls = a->counting.calls;
+    int err = postbag_on(a->parts.engine, s->name, keys->filter, handler, ctx);
+
+    a->counting.calls = calls;
+    if (err == POSTBAG_OK)
+        err = ini_consumer_configure(a->parts.engine, s, keys->options);
+    /* The engine has logged the cause. */
+    if (err != POSTBAG_OK)
+        return config_report(c, err, "%s:%d: cannot use [consumer %s]", c->path,
+            s->line, s->name);
+    a->file->is_subscribed[index] = 1;
+    return POSTBAG_OK;
+}
+
+static int refuse_name(const struct config *c, const char *consumer)
+{
+    char names[400] = "none";
+    size_t len = 0;
+
+    for (int i = 0; i < c->section_count && len < sizeof(names); i++)
+        len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s",
+            i > 0 ? ", " : "", c->sections[i].name);
+    return config_report(c, POSTBAG_ENOTFOUND,
+        "%s: there is no [consumer %s]; the file's consumers: %s", c->path,
+        consumer, names);
+}
+
+int postbag_app_on(struct postbag_app *app, const char *consumer,
+    postbag_handler handler, void *ctx)
+{
+    struct app *a = (struct app *)app;
+
+    if (a == NULL)
+        return POSTBAG_EINVAL;
+    if (a->file == NULL)
+        return postbag__app_report(a, POSTBAG_ESTATE,
+            "call postbag_app_on() in the setup function of "
+            "postbag_app_open_file()");
+    if (consumer == NULL)
+        return postbag__app_report(
+            a, POSTBAG_EINVAL, "the consumer has no name");
+    const struct config *c = &a->file->config;
+    for (int i = 0; i < c->section_count; i++)
+        if (strcmp(c->sections[i].name, consumer) == 0)
+            return subscribe(a, i, handler, ctx);
+    return refuse_name(c, consumer);
+}
+
+/* Each consumer gets its own copy of a command.  Beside the firmware's own
+ * consumers, a section could collect copies that nobody pulls. */
+static int subscribe_rest(struct app *a)
+{
+    const struct config *c = &a->file->config;
+    int err = POSTBAG_OK;
+
+    for (int i = 0; i < c->section_count && err == POSTBAG_OK; i++) {
+        if (a->file->is_subscribed[i])
+            continue;
+        if (a->counting.calls == 0)
+            err = subscribe(a, i, NULL, NULL);
+        else
+            (void)config_report(c, POSTBAG_OK,
+                "%s:%d: warning: [consumer %s] is not used, because the "
+                "program "
+                "calls postbag_on(): use postbag_app_on(), or remove the "
+                "section",
+                c->path, c->sections[i].line, c->sections[i].name);
+    }
+    return err;
+}
+
+/* ---- opening ---- */
+
+static int open_engine(
+    struct app *a, struct app_settings *s, const struct config *c)
+{
+    /* A connection for commands is made only if there is a consumer. */
+    int may_receive = c->section_count > 0 ||
+                      (s->app.setup != NULL && c->mqtt.client_id != NULL);
+    struct postbag_fault why = {0};
+
+    if (ini_transports_new(&s->engine, c, may_receive, &why) != POSTBAG_OK)
+        return config_report_fault(c, c->path, &why);
+    count_subscriptions(&a->counting, &s->engine);
+    if (postbag_open(&a->parts.engine, &s->engine, &why) != POSTBAG_OK)
+        return config_report_fault(c, c->engine.db_path, &why);
+    /* The replies of a removed section may still wait. */
+    return postbag_queue_kept_replies(a->parts.engine);
+}
+
+static int set_up(struct app *a, const struct app_settings *s)
+{
+    const struct config *c = &a->file->config;
+    int err = postbag__app_set_up(a, s);
+
+    /* postbag_on returns ESTATE if there is no connection for commands. */
+    if (c->mqtt.client_id == NULL &&
+        (a->counting.calls > 0 || err == POSTBAG_ESTATE))
+        return config_report(
+            c, POSTBAG_EINVAL, "%s: " CONSUMER_NEEDS_CLIENT_ID, c->path);
+    return err == POSTBAG_OK ? subscribe_rest(a) : err;
+}
+
+static int open_parts(struct app *a, struct app_settings *s, const char *path)
+{
+    struct config *c = &a->file->config;
+    int err = read_and_check(c, path, s);
+
+    if (err != POSTBAG_OK)
+        return err;
+    take_options(&s->engine, c);
+    err = postbag__app_prepare(
+        a, &s->engine, c->mqtt.client_id != NULL ? c->mqtt.client_id : "");
+    if (err == POSTBAG_OK)
+        err = open_engine(a, s, c);
+    return err == POSTBAG_OK ? set_up(a, s) : err;
+}
+
+/* The engine and the transports copy their options, so the file can go. */
+static int open_with_file(
+    struct app *a, struct app_settings *s, const char *path)
+{
+    int err;
+
+    if (path == NULL)
+        return postbag__app_report(
+            a, POSTBAG_EINVAL, "the configuration file has no path");
+    a->file = calloc(1, sizeof(*a->file));
+    if (a->file == NULL)
+        return postbag__app_report(a, POSTBAG_ENOMEM, "out of memory");
+    err = open_parts(a, s, path);
+    config_wipe(&a->file->config);
+    free(a->file);
+    a->file = NULL;
+    return err;
+}
+
+int postbag_app_open_file(struct postbag_app **out, const char *path,
+    const struct postbag_app_config *config)
+{
+    struct app_settings s = {0};
+    struct app *a;
+    int err;
+
+    if (out == NULL)
+        return POSTBAG_EINVAL;
+    *out = NULL;
+    a = postbag__app_new();
+    if (a == NULL)
+        return POSTBAG_ENOMEM;
+    err = postbag__app_read_settings(a, &s, config);
+    if (err == POSTBAG_OK)
+        err = open_with_file(a, &s, path);
+    return postbag__app_finish(out, a, err);
+}

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: MIT
+"""Firmware judges a file as relay --check does.
+
+    test_app_check.py FIRMWARE
+"""
+import os
+import subprocess
+import sys
+import unittest
+
+from harness import RelayCase
+
+# The jitter keeps the firmware from connecting.
+FILE = """[postbag]
+db = {db}
+run_dir = none
+start_jitter_ms = 1d
+{postbag}
+[mqtt]
+uri = {uri}
+{mqtt}
+"""
+CONSUMER = "client_id = gw\n[consumer a]\nfilter = a\n"
+
+
+class Check(RelayCase):
+    def both(self, **parts):
+        """The exit code and the lines of the command and of the firmware."""
+        path = self.write("gw.ini", FILE.format(**{
+            "db": self.path("new.db"), "uri": "tcp://127.0.0.1:1",
+            "postbag": "", "mqtt": "", **parts}), 0o644)
+        relay = self.run_cli("relay", "--check", "--config", path)
+        firmware = subprocess.run([FIRMWARE, path], capture_output=True,
+                                  text=True, timeout=60, env={})
+        self.assertEqual(firmware.stdout, "")
+        return [(code, sorted(line.split(": ", 1)[1]
+                              for line in text.splitlines() if path in line))
+                for code, text in (
+                    (relay.returncode, relay.err + relay.advice),
+                    (firmware.returncode, firmware.stderr))]
+
+    def test_errors_are_the_same_and_create_no_database(self):
+        for parts in (
+                {"postbag": "windw = 20"}, {"postbag": "window = 1"},
+                {"postbag": "overflow = never"}, {"postbag": "what"},
+                {"uri": "ftp://127.0.0.1"}, {"uri": ""},
+                {"mqtt": "username = u\npassword = p"},
+                {"mqtt": "[variables]\nv = env:UNSET_HERE"},
+                {"mqtt": "[consumer a]\nfilter = a"},
+                {"mqtt": "inbound_client_id = gw\n" + CONSUMER},
+                {"mqtt": CONSUMER + "version_gap = maybe"},
+                {"mqtt": CONSUMER + "max_attempts = 1"}):
+            with self.subTest(parts):
+                relay, firmware = self.both(**parts)
+                self.assertEqual((relay[0], len(relay[1])), (2, 1), relay)
+                self.assertEqual(firmware, (1, relay[1]))
+                self.assertFalse(os.path.exists(self.path("new.db")))
+
+    def test_warnings_are_the_same(self):
+        relay, firmware = self.both(
+            mqtt=f"username = 'u'\npassword_file = {self.path('absent')}\n"
+                 + CONSUMER)
+        for words in ("gw.ini:8: warning: username", "password_file: ",
+                      "db: ", "for production"):
+            self.assertIn(words, "\n".join(relay[1]))
+        self.assertEqual(firmware, (0, relay[1]))
+
+    def test_what_only_the_relay_does_is_refused(self):
+        for parts, words in (
+                ({"mqtt": CONSUMER + "exec = /bin/true"},
+                 r":11: exec works only .*because.*postbag_app_on"),
+                ({"mqtt": "[forward a]\nuri = tcp://127.0.0.1:2\nfilter = a"},
+                 r":8: \[forward\] works only .*because.*remove the section"),
+                ({"db": self.path("*.db")},
+                 r":2: db has a \*.*because.*whole path")):
+            with self.subTest(parts):
+                relay, firmware = self.both(**parts)
+                self.assertEqual((relay[0], firmware[0]), (0, 1))
+                self.assertRegex("\n".join(firmware[1]), words)
+
+
+if __name__ == "__main__":
+    FIRMWARE = sys.argv.pop(1)
+    unittest.main()

@@ -1,0 +1,369 @@
+/* SPDX-License-Identifier: MIT */
+/* postbag_app_open_file and postbag_app_on, with mosquitto.  test_app_check.py
+ * compares the messages with those of relay --check. */
+#include <fcntl.h>
+#include <malloc.h>
+#include <pthread.h>
+#include <sqlite3.h>
+#include <stdatomic.h>
+#include <unistd.h>
+
+#include "broker.h"
+#include "postbag/app.h"
+#include "postbag/inbox.h"
+#include "tempdb.h"
+#include "unit.h"
+
+#define SECRET "correct-horse-battery"
+#define COMMANDS \
+    "[consumer commands]\nfilter = gw/gw7/cmd/#\n" \
+    "[consumer updates]\nfilter = gw/gw7/update\n"
+
+enum { LONG_MS = 60000 };
+
+static struct tempdb t;
+static struct broker *broker;
+static char path[160];
+static struct postbag_app *app;
+static struct postbag_config options;
+static struct postbag_paho_config mqtt;
+static struct postbag_app_config config;
+static _Thread_local char lines[4096];
+static atomic_int handled, asked;
+static _Thread_local int watches_free, freed, freed_with_secret;
+
+void __real_free(void *block);
+void __wrap_free(void *block);
+
+void __wrap_free(void *block)
+{
+    if (watches_free && block != NULL) {
+        freed++;
+        freed_with_secret += memmem(block, malloc_usable_size(block), SECRET,
+                                 strlen(SECRET)) != NULL;
+    }
+    __real_free(block);
+}
+
+static void keep_line(void *ctx, const struct postbag_log_line *line)
+{
+    size_t len = strlen(lines);
+
+    (void)ctx;
+    (void)snprintf(lines + len, sizeof(lines) - len, "%s\n", line->text);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    tempdb_make(&t);
+    (void)snprintf(path, sizeof(path), "%s.ini", t.path);
+    broker = broker_start_mosquitto(NULL);
+    options = (struct postbag_config){
+        .struct_size = sizeof(options), .log = keep_line};
+    mqtt = (struct postbag_paho_config){.struct_size = sizeof(mqtt)};
+    config = (struct postbag_app_config){
+        .struct_size = sizeof(config), .options = &options, .mqtt = &mqtt};
+    handled = asked = 0;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    broker_stop(broker);
+    (void)unlink(path);
+    tempdb_remove(&t);
+    return 0;
+}
+
+/* `rest` begins in line 7 if `postbag` is one line. */
+static void write_file(const char *postbag, const char *rest)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+
+    assert_true(
+        dprintf(fd,
+            "[postbag]\ndb = %s\nrun_dir = none\n%s\n[mqtt]\nuri = %s\n%s\n",
+            t.path, postbag, broker_uri(broker), rest) > 0);
+    assert_ok(close(fd));
+}
+
+static int open_with(const char *postbag, const char *rest)
+{
+    lines[0] = '\0';
+    write_file(postbag, rest);
+    return postbag_app_open_file(&app, path, &config);
+}
+
+/* The device sends it to itself. */
+static void send_command(const char *topic)
+{
+    assert_ok(postbag_begin(app->writer));
+    assert_ok(postbag_put_text(app->writer, topic, "x"));
+    assert_ok(postbag_commit(app->writer));
+    assert_ok(postbag_drain(app->engine, LONG_MS));
+}
+
+static void wait_for(const char *condition)
+{
+    for (int i = 0; i < LONG_MS / 5 && !sql_get(app->db, "%s", condition); i++)
+        (void)usleep(5000);
+    assert_true(sql_get(app->db, "%s", condition));
+}
+
+static enum postbag_outcome handle(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    const struct postbag_message reply = {.struct_size = sizeof(reply)};
+
+    (void)ctx;
+    if (cmd->response_topic != NULL &&
+        postbag_reply(w, cmd, &reply, NULL) != POSTBAG_OK)
+        return POSTBAG_REJECT;
+    handled++;
+    return POSTBAG_DONE;
+}
+
+static int with_section(void *name, struct postbag_app *opened)
+{
+    return postbag_app_on(opened, name, handle, NULL);
+}
+
+static int with_own(void *name, struct postbag_app *opened)
+{
+    return postbag_on(opened->engine, name, "gw/gw7/cmd/valve", handle, NULL);
+}
+
+static int with_own_and_pulled(void *name, struct postbag_app *opened)
+{
+    int err = postbag_app_on(opened, "updates", NULL, NULL);
+
+    return err == POSTBAG_OK ? with_own(name, opened) : err;
+}
+
+static void use(int (*setup)(void *, struct postbag_app *), const char *name)
+{
+    config.setup = setup;
+    config.setup_ctx = (void *)(uintptr_t)name;
+}
+
+/* ---- consumers ---- */
+
+static void test_a_section_gets_a_handler_and_the_rest_is_pulled(void **state)
+{
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+
+    (void)state;
+    use(with_section, "valve");
+    assert_ok(open_with("reply_topics = res/#\nkeep_rows = 9",
+        "client_id = gw7\ninbound_client_id = gw7-in\n" COMMANDS
+        "[consumer valve]\nfilter = valve/+\nreply_topic = res/{topic:2}\n"
+        "reply_priority = 2"));
+    assert_string_equal(app->device, "gw7");
+    assert_true(broker_wait(broker, "SUBACK to gw7-in", 1));
+    send_command("gw/gw7/update");
+    send_command("valve/a");
+    wait_for("SELECT count(*) FROM outbox"
+             " WHERE topic = 'res/a' AND priority = 2");
+    assert_int_equal(handled, 1);
+    assert_ok(postbag_inbox_next(app->writer, "updates", &cmd));
+    assert_int_equal(
+        postbag_app_on(app, "commands", handle, NULL), POSTBAG_ESTATE);
+    assert_has(lines, "in the setup function");
+    assert_ok(postbag_app_close(app, LONG_MS));
+}
+
+static void assert_one_copy(const char *postbag, const char *name)
+{
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+
+    use(with_own_and_pulled, name);
+    assert_ok(open_with(postbag, "client_id = gw7\n" COMMANDS));
+    assert_has(lines, ".ini:8: warning: [consumer commands] is not used");
+    assert_true(broker_wait(broker, "SUBACK to gw7", 1));
+    send_command("gw/gw7/cmd/valve");
+    send_command("gw/gw7/update");
+    wait_for("SELECT count(*) FROM inbox WHERE consumer = 'updates'");
+    assert_int_equal(sql_get(app->db, "SELECT count(*) FROM inbox"), 2);
+    assert_ok(postbag_inbox_next(app->writer, "updates", &cmd));
+    for (int i = 0; i < LONG_MS / 5 && handled == 0; i++)
+        (void)usleep(5000);
+    assert_ok(postbag_app_close(app, LONG_MS));
+    assert_int_equal(handled, 1);
+}
+
+static void test_postbag_on_with_a_narrower_filter(void **state)
+{
+    (void)state;
+    assert_one_copy("single_connection = 1", "valve");
+}
+
+static void test_postbag_on_with_the_name_of_a_section(void **state)
+{
+    (void)state;
+    assert_one_copy("", "commands");
+}
+
+static void test_postbag_on_needs_no_section_but_a_client_id(void **state)
+{
+    (void)state;
+    use(with_own, "valve");
+    assert_ok(open_with("", "client_id = gw7"));
+    assert_true(broker_wait(broker, "SUBACK to gw7-commands", 1));
+    assert_ok(postbag_app_close(app, 0));
+    assert_int_equal(open_with("", ""), POSTBAG_EINVAL);
+    assert_has(lines, "needs client_id");
+    assert_int_equal(open_with("single_connection = 1", ""), POSTBAG_EINVAL);
+    assert_has(lines, "needs client_id");
+}
+
+static void test_an_unknown_name_lists_the_consumers(void **state)
+{
+    (void)state;
+    use(with_section, "valve");
+    assert_int_equal(
+        open_with("", "client_id = gw7\n" COMMANDS), POSTBAG_ENOTFOUND);
+    assert_has(lines,
+        "no [consumer valve]; the file's consumers: commands, updates\n");
+    assert_null(app);
+    assert_int_equal(open_with("", "client_id = gw7"), POSTBAG_ENOTFOUND);
+    assert_has(lines, "the file's consumers: none\n");
+}
+
+/* ---- options ---- */
+
+static int credentials(void *ctx, struct postbag_paho_credentials *out)
+{
+    (void)ctx;
+    out->username = "from-callback";
+    asked++;
+    return POSTBAG_OK;
+}
+
+static void test_callbacks_work_but_options_are_refused(void **state)
+{
+    (void)state;
+    mqtt.credentials = credentials;
+    assert_ok(open_with("", ""));
+    assert_string_equal(app->device, "");
+    send_command("t");
+    assert_true(asked > 0);
+    assert_ok(postbag_app_close(app, LONG_MS));
+    mqtt.username = "u";
+    assert_int_equal(open_with("", ""), POSTBAG_EINVAL);
+    assert_has(lines, "sets username: move it to [mqtt]");
+    options.window = 16;
+    assert_int_equal(open_with("", ""), POSTBAG_EINVAL);
+    assert_has(lines, "sets window: move it to [postbag]");
+}
+
+static void test_the_connection_follows_the_file(void **state)
+{
+    char shm[160];
+    int is_powersafe = -1;
+
+    (void)state;
+    assert_ok(open_with("single_process = yes\nsector_padding = yes", ""));
+    send_command("t");
+    (void)snprintf(shm, sizeof(shm), "%s-shm", t.path);
+    assert_int_equal(access(shm, F_OK), -1);
+    assert_ok(sqlite3_file_control(
+        app->db, "main", SQLITE_FCNTL_POWERSAFE_OVERWRITE, &is_powersafe));
+    assert_int_equal(is_powersafe, 0);
+    assert_ok(postbag_app_close(app, LONG_MS));
+}
+
+static void test_a_missing_file_is_reported(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        postbag_app_open_file(&app, path, &config), POSTBAG_ENOTFOUND);
+    assert_has(lines, ".ini: No such file");
+    assert_int_equal(
+        postbag_app_open_file(&app, NULL, &config), POSTBAG_EINVAL);
+    assert_null(app);
+}
+
+/* ---- the reader as library code ---- */
+
+static void test_the_environment_stays(void **state)
+{
+    (void)state;
+    assert_ok(setenv("http_proxy", "http://127.0.0.1:1", 1));
+    assert_ok(setenv("no_proxy", "127.0.0.1", 1));
+    assert_ok(setenv("PAHO_C_CLIENT_USE_HTTP_PROXY", "TRUE", 1));
+    int err = open_with("", "");
+    int is_set = getenv("http_proxy") != NULL;
+    assert_ok(unsetenv("http_proxy"));
+    assert_true(is_set);
+    assert_int_equal(err, POSTBAG_EINVAL);
+    assert_has(lines, ".ini:6: uri: the environment has http_proxy");
+}
+
+static void test_no_secret_stays_in_freed_memory(void **state)
+{
+    (void)state;
+    assert_ok(setenv("PASSWORD", SECRET, 1));
+    watches_free = 1;
+    assert_ok(open_with("", "username = u\npassword = " SECRET));
+    assert_ok(postbag_app_close(app, 0));
+    assert_int_equal(open_with("[variables]\np = env:PASSWORD",
+                         "username = u\npassword = ${p}\nmistake"),
+        POSTBAG_EINVAL);
+    watches_free = 0;
+    assert_true(freed > 0);
+    assert_int_equal(freed_with_secret, 0);
+}
+
+/* Returns NULL if each attempt got as far as the last line. */
+static void *read_often(void *failure)
+{
+    struct postbag_app *own;
+
+    for (int i = 0; i < 100; i++) {
+        lines[0] = '\0';
+        if (postbag_app_open_file(&own, path, &config) != POSTBAG_EINVAL ||
+            strstr(lines, ".ini:1009: [forward] works only") == NULL)
+            return failure;
+    }
+    return NULL;
+}
+
+static void test_threads_read_at_the_same_time(void **state)
+{
+    static char rest[20000] = "client_id = ${v}\n";
+    pthread_t other;
+    void *result;
+
+    (void)state;
+    for (int i = 0; i < 1000; i++)
+        strcat(rest, i % 2 ? "; a comment\n" : "[mqtt]\n");
+    write_file("[variables]\nv = hostname", strcat(rest, "[forward a]"));
+    assert_ok(pthread_create(&other, NULL, read_often, path));
+    const void *own = read_often(path);
+    assert_ok(pthread_join(other, &result));
+    assert_null(own);
+    assert_null(result);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_a_section_gets_a_handler_and_the_rest_is_pulled),
+        TEST_IN(test_postbag_on_with_a_narrower_filter),
+        TEST_IN(test_postbag_on_with_the_name_of_a_section),
+        TEST_IN(test_postbag_on_needs_no_section_but_a_client_id),
+        TEST_IN(test_an_unknown_name_lists_the_consumers),
+        TEST_IN(test_callbacks_work_but_options_are_refused),
+        TEST_IN(test_the_connection_follows_the_file),
+        TEST_IN(test_a_missing_file_is_reported),
+        TEST_IN(test_the_environment_stays),
+        TEST_IN(test_no_secret_stays_in_freed_memory),
+        TEST_IN(test_threads_read_at_the_same_time),
+    };
+
+    (void)unsetenv("http_proxy");
+    (void)unsetenv("https_proxy");
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
