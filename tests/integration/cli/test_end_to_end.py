@@ -1,0 +1,335 @@
+# SPDX-License-Identifier: MIT
+"""The steps that postbag setup and doctor --end-to-end test, with mosquitto
+and postbag-backend."""
+import contextlib
+import json
+import os
+import re
+import shutil
+import socket
+import sqlite3
+import subprocess
+import tempfile
+import unittest
+
+from harness import OK, POSTBAG, REFUSED, USAGE, Relay, RelayCase, need, rig
+
+import mqtt5
+import pages
+
+PYTHON = "/usr/bin/python3"  # it has Debian's paho-mqtt
+USUAL_ACL = "pattern readwrite gw/%u/#"
+ALL_STEPS = ["lookup", "connect", "tls", "login", "publish", "subscribe",
+             "receipt"]
+
+
+def setUpModule():
+    """The name in client.pem is "client"."""
+    global CERTIFICATES
+    CERTIFICATES = tempfile.mkdtemp(prefix="postbag-certificates-")
+    unittest.addModuleCleanup(shutil.rmtree, CERTIFICATES)
+    subprocess.run([os.path.join(rig.HERE, "certificates.sh")],
+                   cwd=CERTIFICATES, check=True, capture_output=True)
+
+
+def pem(name):
+    return os.path.join(CERTIFICATES, name)
+
+
+class EndToEnd(RelayCase):
+    """A broker with a TLS port for gateways, and a plain one for the back end
+    and the test, which may use all of gw/#."""
+
+    def setUp(self):
+        super().setUp()
+        self.db = self.path("new.db")
+        self.ini = self.path("new.ini")
+        self.tls_port = rig.free_port()
+
+    def start_broker(self, acl=USUAL_ACL):
+        acl = self.write("acl", f"topic readwrite gw/#\n{acl}\n")
+        self.mosquitto = self.broker(
+            "allow_anonymous true", "log_type all", f"acl_file {acl}",
+            f"listener {self.tls_port} 127.0.0.1", f"cafile {pem('ca.pem')}",
+            f"certfile {pem('server.pem')}", f"keyfile {pem('server.key')}",
+            "require_certificate true", "use_identity_as_username true")
+        rig.wait_for(lambda: rig.listens(self.tls_port), "the TLS port")
+
+    def start_back_end(self):
+        back_end = rig.Process(
+            self.folder, "backend",
+            [PYTHON, "-B", "-m", "postbag_backend", "run", "--db",
+             self.path("backend.db"), self.mosquitto.uri("mqtt")],
+            {"PYTHONPATH": os.path.join(pages.ROOT, "port/backend")})
+        self.addCleanup(back_end.clean_up)
+        self.mosquitto.wait_err("Sending SUBACK to postbag-backend")
+        return back_end
+
+    def setup(self, *flags, url=None):
+        return self.run_cli(
+            "setup", url or f"mqtts://localhost:{self.tls_port}",
+            "--db", self.db, "--config", self.ini, "--ca-file", pem("ca.pem"),
+            "--cert-file", pem("client.pem"), "--key-file", pem("client.key"),
+            *flags)
+
+    def assert_fails(self, result, step, words):
+        self.assertEqual(result.returncode, REFUSED, result.err)
+        self.assertRegex(result.out, rf"(?m)^\[FAIL\] {step}: .*{words}")
+        self.assertRegex(result.err, words)
+        self.assertEqual(result.out.count("[FAIL]"), 1)
+        self.assertFalse(os.path.exists(self.ini) or os.path.exists(self.db))
+
+    def configure(self, *flags, **changes):
+        """An untested file, in which these options are changed or added."""
+        self.assertEqual(self.setup("--offline", *flags).returncode, OK)
+        changes = {"run_dir": self.run_dir, "start_jitter_ms": 1, **changes}
+        with open(self.ini, encoding="utf-8") as file:
+            text = re.sub(rf"(?m)^({'|'.join(changes)}) =.*", "", file.read())
+        self.write("new.ini", text + "[postbag]\n" + "".join(
+            f"{key} = {value}\n" for key, value in changes.items()))
+
+    def steps(self, code=OK):
+        result = self.run_cli("doctor", "-c", self.ini, "--end-to-end",
+                              "-o", "json")
+        self.assertEqual(result.returncode, code, result.out)
+        self.report = json.loads(result.out)
+        self.said = result.err
+        return {step["step"]: step["state"] for step in self.report["steps"]}
+
+    def start_relay(self):
+        relay = Relay(self.ini, self.path("relay.log"))
+        self.addCleanup(relay.close)
+        relay.wait_err("relay owns")
+        rig.wait_for(lambda: os.path.isdir(self.run_dir)
+                     and any(name.endswith(".state")
+                             for name in os.listdir(self.run_dir)), "a state")
+        return relay
+
+
+class Setup(EndToEnd):
+    def test_the_certificate_names_the_device_and_receipts_go_on(self):
+        self.start_broker()
+        self.start_back_end()
+        result = self.setup()
+        self.assertEqual((result.returncode, result.stderr), (OK, b""))
+        self.assertEqual(
+            re.findall(r"(?m)^\[(.*)\] ([\w ]+):", result.out),
+            [(" ok ", step) for step in (
+                "name lookup", "connection", "TLS", "login", "publish",
+                "subscription", "receipt", "database", "configuration")])
+        self.assertIn(f"\n    {USUAL_ACL}\n", result.out)
+        with open(self.ini, encoding="utf-8") as file:
+            self.assertLessEqual(
+                {"client_id = client", "source = /gateways/client",
+                 "receipt_topics = gw/client/#"}, set(file.read().split("\n")))
+
+    def test_without_a_back_end_it_says_how_far_messages_are_safe(self):
+        self.start_broker()
+        self.assert_fails(self.setup("--receipts"), "receipt",
+                          "no back end subscribes.*start postbag-backend")
+        result = self.setup()
+        self.assertEqual(result.returncode, OK, result.err)
+        self.assertIn("[warn] receipt: no back end", result.out)
+        self.assertIn("safe only as far as the broker", result.out)
+        self.assertNotIn("receipt", self.steps())
+
+    def test_each_mistake_gets_its_cause(self):
+        self.start_broker()
+        for step, words, *flags in (
+                ("TLS", "unknown CA", "--ca-file", pem("other-ca.pem")),
+                ("TLS", "ca_file: .*No such file", "--ca-file", pem("none")),
+                ("TLS", "not the key", "--key-file", pem("server.key")),
+                ("TLS", "refused our certificate",
+                 "--cert-file", pem("client-other.pem")),
+                ("publish", 'gw/gw1/health.*name "client" in the broker.s ACL',
+                 "--name", "gw1")):
+            with self.subTest(words):
+                self.assert_fails(self.setup(*flags), step, words)
+        for step, words, url in (
+                ("TLS", "is for localhost, not for 127.0.0.1",
+                 f"ssl://127.0.0.1:{self.tls_port}"),
+                ("TLS", "speak TLS", self.mosquitto.uri("ssl")),
+                ("connection", "refused.*host and port",
+                 f"ssl://localhost:{self.nowhere()}")):
+            with self.subTest(words):
+                self.assert_fails(self.setup(url=url), step, words)
+
+    def test_the_printed_acl_lines_are_the_remedy(self):
+        self.start_broker("")
+        result = self.setup("--name", "gw1")
+        self.assert_fails(result, "publish", "not authorized")
+        self.mosquitto.end()
+        self.start_broker("\n".join(re.findall(r"(?m)^    (.*)", result.out)))
+        self.start_back_end()
+        result = self.setup("--name", "gw1", "--receipts")
+        self.assertEqual(result.returncode, OK, result.err)
+
+    def test_an_acl_without_reading_fails_although_mosquitto_grants_it(self):
+        self.start_broker("pattern write gw/%u/#")
+        self.assert_fails(self.setup(), "receipt", "write, but not read.*ACL")
+
+    def test_a_wrong_password_fails_the_login_and_is_not_shown(self):
+        passwords = self.write("passwords", "gw1:right\n", 0o600)
+        subprocess.run(["mosquitto_passwd", "-U", passwords], check=True)
+        broker = self.broker(f"password_file {passwords}")
+        result = self.run_cli(
+            "setup", broker.uri(), "--db", self.db, "-c", self.ini, "--name",
+            "gw1", "--password-file", self.write("pw", "wr0ng\n", 0o600))
+        self.assert_fails(result, "login", "not authorized.*password_file")
+        self.assertNotIn("wr0ng", result.out + result.err)
+
+    def test_a_host_name_that_does_not_resolve_is_named(self):
+        isolated = ["unshare", "--map-root-user", "--net"]
+        if subprocess.run([*isolated, "true"], capture_output=True,
+                          check=False).returncode != 0:
+            self.skipTest("not permitted: unshare --net")
+        done = subprocess.run(
+            [*isolated, POSTBAG, "setup", "ssl://broker.invalid", "--name=a",
+             "--db", self.db, "-c", self.ini], capture_output=True, text=True,
+            check=False)
+        self.assertEqual(done.returncode, REFUSED)
+        self.assertRegex(done.stdout,
+                         r"^\[FAIL\] name lookup: .*broker.invalid.*DNS\n$")
+
+    def test_the_name_is_never_the_host_name(self):
+        result = self.run_cli("setup", f"tcp://127.0.0.1:{self.nowhere()}",
+                              "--db", self.db, "-c", self.ini, "--offline")
+        self.assertEqual(result.returncode, OK, result.err)
+        with open(self.ini, encoding="utf-8") as file:
+            text = file.read()
+        self.assertIn("\ndevice = machine-id\n", text)
+        self.assertNotRegex(text, rf"= {re.escape(socket.gethostname())}\n")
+
+    @unittest.skipUnless(os.geteuid() == 0, "not permitted: setuid")
+    def test_it_tests_with_the_rights_of_the_owner(self):
+        self.start_broker()
+        self.assert_fails(self.setup("--owner", "nobody"), "TLS",
+                          "Permission denied")
+
+
+class Doctor(EndToEnd):
+    def test_it_fails_a_file_that_connects_but_cannot_send(self):
+        self.start_broker()
+        self.configure("--name", "gw1")
+        self.assertIn("sound", self.ok("doctor", "-c", self.ini))
+        self.assertEqual(self.steps(REFUSED)["publish"], "failed")
+        self.assertFalse(self.report["verify"]["sound"])
+        self.assertNotIn("sound", self.run_cli(
+            "doctor", "-c", self.ini, "--end-to-end").out)
+
+    def leaves_no_trace(self, **changes):
+        self.start_broker()
+        self.configure("--receipts", **changes)
+        self.start_back_end()
+        self.assertEqual(self.steps(), dict.fromkeys(ALL_STEPS, "ok"))
+        for i in range(3):
+            subprocess.run(self.mosquitto.client(
+                "mosquitto_pub", "-V", "5", "-t", "gw/client/cmd/c", "-m", "x",
+                "-D", "publish", "user-property", "id", str(i)), check=True)
+        for _ in range(2):
+            self.assertEqual(self.steps(), dict.fromkeys(ALL_STEPS, "ok"))
+        self.assertIn("q1, r0, m1, 'gw/client/cmd/c'", self.mosquitto.err())
+        self.assertNotIn("PUBACK from client", self.mosquitto.err())
+        retained = []
+        watcher = mqtt5.Client(self.mosquitto.port, "w", "gw/+/#",
+                               retained.append)
+        self.addCleanup(watcher.close)
+        watcher.publish("gw/w/cmd/last", "x")
+        rig.wait_for(lambda: watcher.read() or retained, "a message")
+        self.assertEqual([each.topic for each in retained], ["gw/w/cmd/last"])
+        with contextlib.closing(sqlite3.connect(self.path("backend.db"))) as db:
+            self.assertEqual(db.execute(
+                "SELECT topic FROM postbag_message UNION"
+                " SELECT topic FROM postbag_dead").fetchall(), [])
+        self.assertEqual(self.sql("SELECT count(*) FROM outbox UNION"
+                                  " SELECT count(*) FROM inbox"), [(0,)])
+        self.start_relay()
+        rig.wait_for(lambda: len(self.json("inbox", "ls", self.db)) == 3,
+                     "the commands that the broker has kept")
+
+    def test_it_leaves_no_trace_on_one_connection(self):
+        self.leaves_no_trace()
+
+    def test_it_leaves_no_trace_on_two_connections(self):
+        self.leaves_no_trace(single_connection=0)
+
+    def test_it_works_before_there_is_a_database(self):
+        self.start_broker()
+        self.configure(db=self.path("later.db"))
+        self.assertEqual(self.steps(), dict.fromkeys(ALL_STEPS[:-1], "ok"))
+        self.assertFalse(os.path.exists(self.path("later.db")))
+
+    def test_it_tests_only_what_the_file_uses(self):
+        self.db = self.path("gw.db")
+        self.ini = self.config(self.broker().port)
+        self.assertEqual(self.steps(), {
+            "connect": "ok", "login": "ok", "publish": "untested"})
+        self.refused(USAGE, "--config", "doctor", self.db, "--end-to-end")
+
+    def test_a_broker_that_refuses_in_other_ways(self):
+        """With a mock broker."""
+        for step, setting in (("subscribe", "subrefuse=135"),
+                              ("subscribe", "subcut=c"),
+                              ("publish", "cuttopic=h")):
+            broker = rig.FakeBroker(self.folder, setting)
+            self.addCleanup(broker.clean_up)
+            self.db = self.path("gw.db")
+            self.ini = self.config(broker.port, more="[postbag]\n"
+                                   "health_topic = h\n[consumer c]\nfilter = c")
+            self.assertEqual(self.steps(REFUSED)[step], "failed")
+            self.assertIn("ACL", self.said)
+
+    def test_on_a_terminal_each_line_has_a_mark(self):
+        self.start_broker()
+        self.configure()
+        terminal = self.at_terminal("doctor", "-c", self.ini, "--no-color")
+        self.assertEqual(terminal.end(), OK)
+        for line in terminal.text.splitlines():
+            self.assertRegex(line, r"^\[( ok |warn|FAIL| -- )\] \S")
+        self.assertNotIn("sound", terminal.text)
+        self.assertIn("--end-to-end", terminal.text)
+        self.assertNotIn("[ ok ]", self.ok("doctor", "-c", self.ini))
+
+
+class BesideRelay(EndToEnd):
+    def test_it_opens_no_connection(self):
+        self.start_broker()
+        self.configure("--receipts")
+        self.start_back_end()
+        self.start_relay()
+        self.put("gw/client/data/x", "1")
+        rig.wait_for(lambda: self.steps() == dict.fromkeys(ALL_STEPS, "ok"),
+                     "all steps", interval=0.2)
+        self.assertEqual(self.mosquitto.err().count(" as client "), 1)
+
+    def test_it_reports_a_wrong_acl_before_the_first_message(self):
+        self.start_broker()
+        self.configure("--name", "gw1")
+        self.start_relay()
+        self.assertEqual(self.steps(REFUSED)["publish"], "failed")
+        self.assertIn("ACL", self.said)
+
+    def test_it_reports_an_absent_back_end(self):
+        self.start_broker()
+        self.configure("--receipts")
+        self.start_relay()
+        self.put("gw/client/data/x", "1")
+        self.mosquitto.wait_err("'gw/client/receipts/ask'")
+        self.assertEqual(self.steps(REFUSED)["receipt"], "failed")
+
+    def test_it_reports_the_step_at_which_the_relay_fails(self):
+        self.start_broker()
+        self.configure("--ca-file", pem("other-ca.pem"))
+        self.start_relay()
+        self.assertEqual(self.steps(REFUSED),
+                         {"lookup": "ok", "connect": "ok", "tls": "failed"})
+        self.assertIn("unknown CA", self.said)
+
+
+if __name__ == "__main__":
+    need("openssl", "mosquitto_passwd", "mosquitto_pub", PYTHON)
+    if subprocess.run([PYTHON, "-c", "import paho.mqtt"], check=False,
+                      capture_output=True).returncode != 0:
+        print("skipped: not installed: python3-paho-mqtt")
+        raise SystemExit(77)
+    unittest.main()

@@ -1,0 +1,263 @@
+# SPDX-License-Identifier: MIT
+"""The file and the database that postbag setup leaves, without a broker."""
+import configparser
+import glob
+import os
+import pwd
+import re
+import shlex
+import subprocess
+import unittest
+
+from harness import ERROR, LOCKED, OK, POSTBAG, USAGE, RelayCase
+
+import pages
+
+URL = "tcp://127.0.0.1:1"
+needs_root = unittest.skipUnless(os.geteuid() == 0, "not permitted: chown")
+
+
+def options(text):
+    """Also the receipt options that are commented out."""
+    parser = configparser.ConfigParser(interpolation=None)
+    parser.read_string(re.sub(r"(?m)^# (receipt_\w+ =)", r"\1", text))
+    return {key: value for section in parser.values()
+            for key, value in section.items()}
+
+
+class SetupCase(RelayCase):
+    def setUp(self):
+        super().setUp()
+        self.db = self.path("data/new.db")
+        self.ini = self.path("etc/new.ini")
+
+    def words(self, *flags, url=URL):
+        return ["setup", url, "--offline", "--db", self.db,
+                "--config", self.ini, *flags]
+
+    def setup(self, *flags, **more):
+        result = self.run_cli(*self.words(*flags, **more))
+        self.assertEqual(result.returncode, OK, result.err)
+        return result.out
+
+    def text(self):
+        with open(self.ini, encoding="utf-8") as file:
+            return file.read()
+
+    def fails(self, code, word, *flags, **more):
+        self.refused(code, word, *self.words(*flags, **more))
+        self.assertEqual(glob.glob(glob.escape(self.ini) + "*"), [])
+
+    def in_mount_namespace(self, script):
+        """With the command as "$0"."""
+        command = ["unshare", "--map-root-user", "--mount"]
+        if subprocess.run([*command, "true"], capture_output=True,
+                          check=False).returncode != 0:
+            self.skipTest("not permitted: unshare --mount")
+        return subprocess.run([*command, "sh", "-ec", script, POSTBAG],
+                              cwd=self.folder, text=True, check=False,
+                              capture_output=True)
+
+
+class File(SetupCase):
+    def test_each_kind_passes_the_check_without_a_warning(self):
+        for flags in ([], ["--receipts"], ["--metered", "--receipts"]):
+            with self.subTest(flags):
+                self.ini = self.path(f"{len(flags)}.ini")
+                self.setup("--name", "gw1", *flags)
+                result = self.run_cli("relay", "--check", "-c", self.ini)
+                self.assertEqual((result.returncode, result.stderr), (OK, b""))
+
+    def test_it_has_the_settings_of_the_shipped_files(self):
+        for name, flags in (("production", []), ("cellular", ["--metered"])):
+            self.ini = self.path(f"{name}.ini")
+            self.db = "/var/lib/postbag/gateway.db"
+            self.setup("--ca-file", "/etc/postbag/ca.pem", "--password-file",
+                       "/etc/postbag/password", *flags,
+                       url="ssl://broker.example.com:8883")
+            ours = options(self.text())
+            self.assertEqual(ours.pop("inbox_max_bytes"), "64M")
+            self.assertEqual(
+                ours, options(pages.read(f"port/dist/{name}.ini")))
+
+    def test_receipts_are_off_unless_asked_for_and_it_says_so(self):
+        out = self.setup("--name", "gw1")
+        self.assertNotRegex(self.text(), "(?m)^receipt")
+        self.assertIn("safe only as far as the broker", out)
+        self.ini = self.path("with.ini")
+        self.assertIn("Receipts are on", self.setup("--name=gw1", "--receipts"))
+        self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
+
+    def test_a_fleet_file_names_each_device_and_needs_no_database(self):
+        self.setup("--name", "${device}", "--password-file", "/${device}/${x}")
+        self.assertFalse(os.path.exists(os.path.dirname(self.db)))
+        ini = self.write("device.ini", self.text().replace(
+            "= machine-id", "= env:SERIAL"))
+        result = self.run_cli("relay", "--check", "-c", ini,
+                              env={"SERIAL": "s7"})
+        self.assertEqual(result.returncode, OK, result.err)
+        self.assertIn("password_file: /s7/${x} is missing", result.err)
+
+    def test_it_overwrites_no_file(self):
+        self.ini = self.write("mine.ini", "mine")
+        self.refused(ERROR, "overwrites no file", *self.words("--name=a"))
+        self.assertEqual(self.text(), "mine")
+        self.ini = self.path("link.ini")
+        os.symlink(self.path("target"), self.ini)
+        self.refused(ERROR, "overwrites no file", *self.words("--name=a"))
+        self.assertFalse(os.path.exists(self.path("target")))
+
+    def test_a_file_that_may_hold_a_token_is_private(self):
+        self.setup("--username", "token")
+        self.assertEqual(os.stat(self.ini).st_mode & 0o777, 0o600)
+
+    def test_relative_paths_work_from_any_folder(self):
+        subprocess.run([POSTBAG, "setup", URL, "--offline", "--name", "a",
+                        "--db", "rel.db", "--config", "./rel.ini"],
+                       cwd=self.folder, check=True, capture_output=True)
+        self.ok("put", "--config", self.path("rel.ini"), "t", "-m", "x")
+        self.assertEqual(len(self.json("ls", self.path("rel.db"))), 1)
+
+
+class OddInput(SetupCase):
+    def test_odd_names_reach_the_broker_as_they_are(self):
+        broker = self.broker("allow_anonymous true", "log_type all")
+        for i, name in enumerate(("a b", "Zähler 7", "a;b=c", "[x]", "'q'",
+                                  'a"b', "none", "${HOME}", "%n%s", "$(id)")):
+            with self.subTest(name):
+                self.ini = self.path(f"{i}.ini")
+                self.setup("--name", name, url=broker.uri())
+                result = self.run_cli("doctor", "--end-to-end", "-c", self.ini)
+                self.assertEqual(result.returncode, OK, result.err)
+                self.assertIn(f"from {name} (d0, q1, r0, m1, "
+                              f"'gw/{name}/health'", broker.err())
+                self.assertIn(f"\tgw/{name}/cmd/# (QoS 1)", broker.err())
+
+    def test_odd_paths_stay_text_in_the_file_and_the_printed_command(self):
+        for name in ("a b", "a #b", "a ;b", "it's", '"x" #', "'\" ;x", "%n",
+                     "${HOME}", "$${x}", "a ", "ü=[x]", "$(id)`id`"):
+            with self.subTest(name):
+                self.db = self.path(f"db {name}/{name}")
+                self.ini = self.path(f"ini {name}")
+                out = self.setup("--name", "gw1")
+                self.ok("put", "--config", self.ini, "t", "-m", "x")
+                self.assertEqual(len(self.json("ls", self.db)), 1)
+                command, = re.findall(r"postbag relay .*", out)
+                self.assertEqual(shlex.split(command)[3:], [self.ini])
+
+    def test_what_cannot_be_written_is_refused(self):
+        for word, *flags in (
+                ("control", "--name", "a\n[mqtt]\nproxy = http://x"),
+                ("control", "--name", "a", "--ca-file", "x\nproxy = y"),
+                ("control", "--username", "a\rb"),
+                ('"/"', "--name", "a/b"), ('"#"', "--name", "#"),
+                ('"+"', "--username", "a+b"), ('","', "--name", "a,b"),
+                ("empty", "--name", ""), ("longer", "--name", "x" * 201),
+                ("cannot be written", "--name", "a ;b"),
+                ("cannot be written", "--name", " a"),
+                ("pattern", "--name", "a", "--db", self.path("*.db")),
+                ("must name a file", "--name", "a", "--db", self.folder),
+                ("same file", "--name", "a", "--db", self.ini),
+                ("ssl://", "--name", "a", "--ca-file", "ca.pem"),
+                ("no user", "--name", "a", "--owner", "no such user"),
+                ("give --name", "--cert-file", self.path("none.pem")),
+                ("give --name", "--cert-file", "/dev/zero")):
+            with self.subTest(flags):
+                self.fails(USAGE, word, *flags)
+                self.assertFalse(os.path.exists(self.db))
+        self.fails(USAGE, "must begin with", "--name=a", url="127.0.0.1")
+        self.refused(USAGE, "needs --offline", "setup", URL, "-c", self.ini,
+                     "--db", self.db, "--name", "${device}")
+
+
+class Database(SetupCase):
+    def test_it_is_private_whatever_the_umask(self):
+        self.addCleanup(os.umask, os.umask(0))
+        self.setup("--name", "gw1")
+        for path in glob.glob(self.db + "*"):
+            self.assertEqual(os.stat(path).st_mode & 0o777, 0o600, path)
+        self.assertEqual(self.ok("verify", self.db).split()[-1], "sound")
+
+    def test_an_existing_one_keeps_its_data(self):
+        self.db = self.path("gw.db")
+        self.sql("CREATE TABLE mine AS SELECT 42")
+        message = self.put("t", "x")
+        self.assertIn("kept", self.setup("--name", "gw1"))
+        self.assertEqual(self.sql("SELECT * FROM mine"), [(42,)])
+        self.assertEqual([row["id"] for row in self.json("ls", self.db)],
+                         [message])
+
+    def test_a_failed_step_leaves_no_file_and_a_second_run_works(self):
+        self.db = self.write("notes.txt", "not a database " * 100)
+        self.fails(ERROR, "not a database", "--name", "gw1")
+        os.unlink(self.db)
+        self.setup("--name", "gw1")
+
+    def test_it_does_not_test_beside_a_running_relay(self):
+        self.db = self.path("gw.db")
+        self.relay(self.nowhere()).wait_err("next try")
+        self.refused(LOCKED, "relay is running", "setup", URL, "--name=a",
+                     "--db", self.db, "-c", self.ini)
+
+    def test_the_limits_fit_a_small_disk(self):
+        done = self.in_mount_namespace(
+            "mkdir data; mount -t tmpfs -o size=16m none data; exec \"$0\" "
+            + shlex.join(self.words("--name=a")))
+        self.assertEqual(done.returncode, OK, done.stderr)
+        self.assertIn("is in RAM", done.stderr)
+        limits = options(self.text())
+        self.assertEqual((limits["max_bytes"], limits["inbox_max_bytes"]),
+                         ("4096K", "1024K"))
+
+    def test_a_read_only_folder_is_named(self):
+        for flag in "--db", "--config":
+            done = self.in_mount_namespace(
+                "mkdir -p ro; mount -t tmpfs -o ro none ro; exec \"$0\" "
+                + shlex.join(self.words("--name=a", flag, "ro/a/b")))
+            self.assertEqual(done.returncode, ERROR)
+            self.assertIn(f"{self.path('ro')}: Read-only file system; choose"
+                          f" another with {flag}", done.stderr)
+            self.assertFalse(os.path.exists(self.ini))
+
+    def test_the_default_places_are_those_of_the_service(self):
+        done = self.in_mount_namespace(
+            "mount -t tmpfs none /etc; mount -t tmpfs none /var/lib;"
+            f'"$0" setup {URL} --offline --name a;'
+            "ls /etc/postbag/*.ini /var/lib/postbag/*.db;"
+            f'"$0" setup {URL} --offline --name a --db /var/lib/x/a.db'
+            " -c /etc/postbag/b.ini;"
+            f'"$0" setup {URL} --offline --name a --db /root/a.db'
+            " --name '${device}' -c /etc/postbag/c.ini")
+        self.assertEqual(done.returncode, OK, done.stderr)
+        self.assertIn("service:\n\n    systemctl enable --now"
+                      " postbag-relay@gateway\n/etc/postbag/gateway.ini\n"
+                      "/var/lib/postbag/gateway.db\n", done.stdout)
+        self.assertIn("ReadWritePaths=/var/lib/x/ ", done.stdout)
+        self.assertIn("cannot see /root/a.db", done.stdout)
+
+    @needs_root
+    def test_the_owner_gets_it_and_can_relay(self):
+        nobody = pwd.getpwnam("nobody")
+        os.chmod(self.folder, 0o755)
+        self.addCleanup(os.umask, os.umask(0o077))
+        out = self.setup("--name", "gw1", "--owner", "nobody")
+        self.assertIn("runuser -u nobody -- postbag relay", out)
+        for path in glob.glob(self.db + "*"):
+            self.assertEqual(os.stat(path).st_uid, nobody.pw_uid, path)
+        with open(POSTBAG, "rb") as program:  # its folder may be private
+            subprocess.run(
+                [f"/proc/self/fd/{program.fileno()}", "put", "-c", self.ini,
+                 "t", "-m", "x"], pass_fds=[program.fileno()], check=True,
+                user=nobody.pw_uid, group=nobody.pw_gid, extra_groups=[],
+                capture_output=True)
+
+    @needs_root
+    def test_a_folder_that_the_owner_cannot_write_is_named(self):
+        os.chmod(self.folder, 0o755)
+        os.mkdir(self.path("data"))
+        self.fails(ERROR, f"{self.path('data')}: Permission denied",
+                   "--name", "gw1", "--owner", "nobody")
+
+
+if __name__ == "__main__":
+    unittest.main()
