@@ -19,8 +19,9 @@ PORTS = (BROKER_PORT, "19090", "19100")
 
 
 class Reader:
-    def __init__(self, folder, postbag, changes=None, env=None):
+    def __init__(self, folder, postbag, changes=None, env=None, wait_s=60):
         """`changes` replaces texts of the page, such as paths."""
+        self.wait_s = wait_s
         self.folder = folder
         self.changes = {
             BROKER: f"{rig.MOSQUITTO} -v", "/path/to/postbag": pages.ROOT,
@@ -69,7 +70,7 @@ class Reader:
             _, said = self.type(self.changed(command))
             return re.search(pattern, said)
         try:
-            rig.wait_for(appears, command, 60, interval=0.1)
+            rig.wait_for(appears, command, self.wait_s, interval=0.1)
         except AssertionError:
             raise AssertionError(f"{command}: no {shown} in {said}") from None
 

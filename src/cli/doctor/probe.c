@@ -11,9 +11,8 @@
 
 #define OFFLINE "{\"state\":\"offline\"}"
 
-/* A back end gets 10 s to answer.  If nobody subscribes, the test ends after the
- * second question, which is for a back end that is just starting. */
-enum { QUESTIONS = 5, UNHEARD_QUESTIONS = 2, ANSWER_MS = 2000 };
+/* A back end gets 10 s to answer.  If nobody subscribes, it gets 4 s to start. */
+enum { QUESTIONS = 5, UNHEARD_QUESTIONS = 3, ANSWER_MS = 2000 };
 /* So that the broker does not keep a question for an absent back end. */
 enum { QUESTION_EXPIRY_S = 30 };
 enum { TOPIC_BYTES = 255 + sizeof("/answer") };

@@ -28,6 +28,13 @@ foreach(part Short Long)
 endforeach()
 postbag_label(prove docs_follow_long)
 
+if(POSTBAG_INSTALL AND POSTBAG_WITH_TLS)
+  add_test(NAME docs_production COMMAND ${Python3_EXECUTABLE} -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_production.py)
+  set_tests_properties(docs_production PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
+    ENVIRONMENT "${environment};CMAKE=${CMAKE_COMMAND}")
+endif()
+
 # It is installed for tests/run --full.
 find_program(POSTBAG_DOXYGEN doxygen)
 if(POSTBAG_DOXYGEN OR "$ENV{POSTBAG_FULL}" STREQUAL "1")

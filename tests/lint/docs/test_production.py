@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: MIT
+"""Follows the page "To production" with an installed Postbag, and then kills
+the broker, the back end and the gateway."""
+import collections
+import contextlib
+import glob
+import os
+import re
+import sqlite3
+import subprocess
+import unittest
+
+import harness
+import pages
+from reader import Reader
+
+PAGE = pages.read("docs/guides/production.md")
+LAST_COMMAND = "kill $gateway $backend $broker\n"
+# Two reconnects with backoff, and a question for receipts each minute.
+RECOVERY_S = 150
+
+
+def commands(text):
+    return [line for block in pages.blocks(text, "sh")
+            for line in block.replace("\\\n", "").splitlines()]
+
+
+class Production(harness.CliTest):
+    def test_it_is_short_and_sets_no_option_by_hand(self):
+        self.assertLessEqual(len(PAGE.split()), 1500)
+        with_certificates = PAGE[PAGE.index("## Start the broker"):]
+        self.assertLessEqual(len(commands(with_certificates)), 12)
+        self.assertEqual(list(pages.blocks(PAGE, "ini")), [])
+
+    def follow(self):
+        prefix = self.path("prefix")
+        subprocess.run([os.environ["CMAKE"], "--install",
+                        os.environ["BUILD_DIR"], "--prefix", prefix],
+                       check=True, stdout=subprocess.DEVNULL)
+        pc, = glob.glob(prefix + "/**/postbag.pc", recursive=True)
+        port = harness.free_port()
+        as_root = "\nuser root" if os.geteuid() == 0 else ""
+        self.reader = Reader(self.folder, prefix + "/bin/postbag", {
+            "listener 8883": f"listener {port} 127.0.0.1{as_root}",
+            "8883": str(port),
+            # The system's pip saves the seconds of installing another.
+            "-m venv": "-m venv --without-pip",
+            "pip install": "pip install --no-index"}, {
+            "PKG_CONFIG_PATH": os.path.dirname(pc),
+            "LD_LIBRARY_PATH": os.path.dirname(os.path.dirname(pc))},
+            RECOVERY_S)
+        self.addCleanup(self.reader.close)
+        self.assertIn(LAST_COMMAND, PAGE)
+        self.reader.follow(PAGE.replace(LAST_COMMAND, ""))
+
+    def rows(self, name, sql):
+        with contextlib.closing(sqlite3.connect(self.path(name), 5)) as db:
+            return db.execute(sql).fetchall()
+
+    def wait_for_reading(self):
+        def count():
+            return self.rows("gateway.db", "SELECT count(*) FROM reading")
+        before = count()
+        harness.wait_for(lambda: count() != before, "another reading")
+
+    def kill(self, *names):
+        for name in names:
+            self.reader.run(f"kill -9 ${name}; wait ${name} || true")
+
+    def start(self, *names):
+        for name in names:
+            self.reader.commands(next(line for line in commands(PAGE)
+                                      if line.endswith(f" & {name}=$!")))
+
+    def send(self):
+        self.reader.run("venv/bin/postbag-backend send gw1 open")
+
+    def test_each_reading_alarm_and_command_has_one_effect(self):
+        self.follow()
+        # Only the broker has what it acknowledges now, and it dies with that.
+        self.kill("backend")
+        self.send()
+        self.wait_for_reading()
+        self.wait_for_reading()
+        self.kill("broker", "gateway")
+        self.start("broker", "gateway")
+        self.wait_for_reading()  # with an alarm
+        self.send()
+        self.start("backend")
+        harness.wait_for(lambda: self.rows(
+            "backend.db", "SELECT state FROM postbag_command")
+            == [("answered",)] * 3, "the replies", RECOVERY_S)
+        self.reader.until(commands(PAGE)[-2].partition("  # ")[0], "missing 0")
+        self.reader.run("kill $gateway; wait $gateway")
+
+        stored = self.rows(
+            "gateway.db", "SELECT 'gw/gw1/data/level', level FROM reading"
+            " UNION ALL SELECT 'gw/gw1/evt/full', level FROM alarm"
+            " UNION ALL SELECT 'gw/gw1/res/backend', 'opened' FROM valve")
+        arrived = self.rows("backend.db",
+                            "SELECT topic, payload FROM postbag_message")
+        self.assertEqual(
+            collections.Counter(arrived), collections.Counter(
+                (topic, str(value).encode()) for topic, value in stored))
+        kinds = collections.Counter(
+            re.sub(r".*/", "", topic) for topic, _ in stored)
+        self.assertEqual(kinds["backend"], 3)
+        self.assertGreaterEqual(min(kinds["level"], kinds["full"]), 2)
+        self.assertEqual(self.rows("backend.db", "SELECT * FROM postbag_dead"),
+                         [])
+
+
+if __name__ == "__main__":
+    harness.need("sqlite3", "openssl", "pkg-config", "cc")
+    if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt, pip"],
+                      check=False).returncode != 0:
+        print("skipped: not installed: python3-paho-mqtt python3-pip")
+        raise SystemExit(77)
+    unittest.main(verbosity=2)
