@@ -12,14 +12,14 @@ enum { NAME_SIZE = 65 };
 /* ---- ls ---------------------------------------------------------------- */
 
 static const struct column columns[] = {
-    {"dest", 16, CELL_TEXT},
-    {"pending", 9, CELL_NUMBER},
-    {"pending_bytes", 13, CELL_NUMBER},
-    {"oldest", 24, CELL_TIME},
-    {"held", 6, CELL_NUMBER},
-    {"dead", 6, CELL_NUMBER},
-    {"dropped", 8, CELL_NUMBER},
-    {"profile", 0, CELL_TEXT},
+    {"dest", 16, CELL_TEXT, 0},
+    {"pending", 9, CELL_NUMBER, 1},
+    {"pending_bytes", 13, CELL_NUMBER, RANK_EXTRA},
+    {"oldest", 24, CELL_TIME, 4},
+    {"held", 6, CELL_NUMBER, 3},
+    {"dead", 6, CELL_NUMBER, 2},
+    {"dropped", 8, CELL_NUMBER, 5},
+    {"profile", 0, CELL_TEXT, RANK_EXTRA + 1},
 };
 enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 

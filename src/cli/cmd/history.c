@@ -41,6 +41,7 @@ static int archive_row(void *ctx, const struct postbag_row *row)
     json_number(j, "seq", row->seq);
     json_text(j, "id", id);
     json_text(j, "dest", x->dest);
+    detail_state(&d, postbag_row_state_name(row->state));
     detail_message(&d, row);
     json_time(j, "published_at", row->published_ms);
     json_number(j, "attempts", row->attempts);

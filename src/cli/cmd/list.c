@@ -6,15 +6,17 @@
 #include "cmd/cmd.h"
 #include "common/rows.h"
 #include "postbag/admin.h"
+#include "state/report.h"
 
 /* err: how the walk ended; with 1 where rows_add ended it. */
 static int finish(struct rows *rows, struct postbag_admin *a,
     const struct args *args, int err)
 {
-    int code = err == POSTBAG_OK || rows->is_cut
-                   ? CLI_OK
-                   : cli_fail(args->words[0], postbag_admin_fault(a));
+    int code = CLI_OK;
 
+    rows_flush(rows);
+    if (err != POSTBAG_OK && !rows->is_cut)
+        code = cli_fail(args->words[0], postbag_admin_fault(a));
     rows_end(rows, code == CLI_OK);
     if (code == CLI_OK && rows->is_cut && args->limit == 0 &&
         fflush(stdout) == 0)
@@ -26,30 +28,36 @@ static int finish(struct rows *rows, struct postbag_admin *a,
 /* ---- messages ---------------------------------------------------------- */
 
 static const struct column row_columns[] = {
-    {"seq", 8, CELL_NUMBER},
-    {"id", 36, CELL_TEXT},
-    {"state", 9, CELL_STATE},
-    {"priority", 8, CELL_NUMBER},
-    {"created", 24, CELL_TIME},
-    {"attempts", 8, CELL_NUMBER},
-    {"bytes", 8, CELL_NUMBER},
-    {"key", 12, CELL_TEXT},
-    {"topic", 24, CELL_TEXT},
-    {"error", 16, CELL_TEXT},
-    {"unconfirmed", 0, CELL_NUMBER},
+    {"seq", 8, CELL_NUMBER, 0},
+    {"id", 36, CELL_WORD, RANK_EXTRA + 5},
+    {"state", 9, CELL_STATE, 1},
+    {"priority", 8, CELL_NUMBER, RANK_EXTRA + 3},
+    {"created", 24, CELL_TIME, 4},
+    {"attempts", 8, CELL_NUMBER, RANK_EXTRA + 2},
+    {"bytes", 8, CELL_NUMBER, RANK_EXTRA + 1},
+    {"key", 12, CELL_TEXT, RANK_EXTRA + 4},
+    {"topic", 24, CELL_TOPIC, 2},
+    {"error", 16, CELL_TEXT, 3},
+    {"unconfirmed", 0, CELL_NUMBER, RANK_EXTRA},
 };
 enum { ROW_COLUMNS = sizeof(row_columns) / sizeof(row_columns[0]) };
 
+struct messages {
+    struct rows rows;
+    struct report report;
+};
+
 static int add_row(void *ctx, const struct postbag_row *row)
 {
+    struct messages *m = ctx;
     char id[37];
     const struct cell cells[ROW_COLUMNS] = {
         {.number = row->seq},
         {.text = id},
-        {.text = postbag_row_state_name(row->state)},
+        {.text = report_row_state(&m->report, row)},
         {.number = row->priority},
         {.number = row->created_ms},
-        {.number = row->attempts},
+        {.number = report_row_attempts(&m->report, row)},
         {.number = (int64_t)row->payload_len},
         {.text = row->key},
         {.text = row->topic},
@@ -58,7 +66,7 @@ static int add_row(void *ctx, const struct postbag_row *row)
     };
 
     postbag_id_format(&row->id, id);
-    return rows_add(ctx, cells);
+    return rows_add(&m->rows, cells);
 }
 
 static int state_of(const char *name)
@@ -83,15 +91,16 @@ static int list_rows(const struct args *args, int state)
         .topic_prefix = args->topic,
     };
     struct postbag_admin *a;
-    struct rows rows;
+    struct messages m;
     int code = cli_open(&a, args, 0);
 
     if (code != CLI_OK)
         return code;
-    rows_begin(&rows, args, row_columns, ROW_COLUMNS);
-    rows_limit(&rows, args);
+    report_take(&m.report, a, args);
+    rows_begin(&m.rows, args, row_columns, ROW_COLUMNS);
+    rows_limit(&m.rows, args);
     return finish(
-        &rows, a, args, postbag_admin_list(a, &filter, add_row, &rows));
+        &m.rows, a, args, postbag_admin_list(a, &filter, add_row, &m));
 }
 
 int cli_ls(const struct args *args)
@@ -110,7 +119,7 @@ enum { TAIL_ROWS = 10, TAIL_PAGE = 64, TAIL_LOOK_MS = 100 };
 
 struct tail {
     const struct args *args;
-    struct rows rows;
+    struct messages messages;
     struct postbag_row_filter filter;
     int64_t begun;  /* the newest seq at the start */
     int64_t missed; /* since then, not told yet */
@@ -130,7 +139,7 @@ static int add_new_row(void *ctx, const struct postbag_row *row)
     t->read++;
     if (strncmp(row->topic, prefix, strlen(prefix)) != 0)
         return 0;
-    return add_row(&t->rows, row);
+    return add_row(&t->messages, row);
 }
 
 /* In pages, written between two transactions: a reader that stalls must not
@@ -144,7 +153,9 @@ static int follow(struct tail *t, struct postbag_admin *a)
 
         t->read = 0;
         t->missed = 0;
+        report_take(&t->messages.report, a, t->args);
         err = postbag_admin_list(a, &t->filter, add_new_row, t);
+        rows_flush(&t->messages.rows);
         if (err != POSTBAG_OK || fflush(stdout) != 0)
             return err;
         if (t->missed > 0)
@@ -179,23 +190,24 @@ int cli_tail(const struct args *args)
     if (code != CLI_OK)
         return code;
     (void)setvbuf(stdout, page, _IOFBF, sizeof(page));
-    rows_begin(&t.rows, args, row_columns, ROW_COLUMNS);
+    rows_begin(&t.messages.rows, args, row_columns, ROW_COLUMNS);
     err = postbag_admin_status(a, args->dest, &s);
     t.begun = s.put;
     t.filter.after_seq = s.put > back ? s.put - back : 0;
-    return finish(&t.rows, a, args, err == POSTBAG_OK ? follow(&t, a) : err);
+    return finish(
+        &t.messages.rows, a, args, err == POSTBAG_OK ? follow(&t, a) : err);
 }
 
 /* ---- what was dropped ------------------------------------------------- */
 
 static const struct column lost_columns[] = {
-    {"first", 8, CELL_NUMBER},
-    {"last", 8, CELL_NUMBER},
-    {"messages", 8, CELL_NUMBER},
-    {"bytes", 8, CELL_NUMBER},
-    {"at", 24, CELL_TIME},
-    {"exact", 5, CELL_TEXT},
-    {"reason", 0, CELL_TEXT},
+    {"first", 8, CELL_NUMBER, 0},
+    {"last", 8, CELL_NUMBER, 1},
+    {"messages", 8, CELL_NUMBER, 3},
+    {"bytes", 8, CELL_NUMBER, RANK_EXTRA},
+    {"at", 24, CELL_TIME, 5},
+    {"exact", 5, CELL_WORD, 4},
+    {"reason", 0, CELL_WORD, 2},
 };
 enum { LOST_COLUMNS = sizeof(lost_columns) / sizeof(lost_columns[0]) };
 
@@ -237,19 +249,19 @@ int cli_lost_ls(const struct args *args)
 /* ---- commands ---------------------------------------------------------- */
 
 static const struct column inbox_columns[] = {
-    {"arrival", 8, CELL_NUMBER},
-    {"consumer", 12, CELL_TEXT},
-    {"id", 36, CELL_TEXT},
-    {"state", 8, CELL_STATE},
-    {"received", 24, CELL_TIME},
-    {"processed", 24, CELL_TIME},
-    {"attempts", 8, CELL_NUMBER},
-    {"seen", 5, CELL_NUMBER},
-    {"bytes", 8, CELL_NUMBER},
-    {"source", 16, CELL_TEXT},
-    {"key", 12, CELL_TEXT},
-    {"topic", 24, CELL_TEXT},
-    {"error", 0, CELL_TEXT},
+    {"arrival", 8, CELL_NUMBER, 0},
+    {"consumer", 12, CELL_TEXT, 5},
+    {"id", 36, CELL_WORD, RANK_EXTRA + 1},
+    {"state", 8, CELL_STATE, 1},
+    {"received", 24, CELL_TIME, 4},
+    {"processed", 24, CELL_TIME, RANK_EXTRA + 3},
+    {"attempts", 8, CELL_NUMBER, RANK_EXTRA},
+    {"seen", 5, CELL_NUMBER, RANK_EXTRA + 4},
+    {"bytes", 8, CELL_NUMBER, RANK_EXTRA + 2},
+    {"source", 16, CELL_TEXT, RANK_EXTRA + 5},
+    {"key", 12, CELL_TEXT, RANK_EXTRA + 6},
+    {"topic", 24, CELL_TOPIC, 2},
+    {"error", 0, CELL_TEXT, 3},
 };
 enum { INBOX_COLUMNS = sizeof(inbox_columns) / sizeof(inbox_columns[0]) };
 

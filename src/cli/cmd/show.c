@@ -7,23 +7,31 @@
 #include "cmd/cmd.h"
 #include "common/detail.h"
 #include "postbag/admin.h"
+#include "state/report.h"
 
 /* ---- a message --------------------------------------------------------- */
 
+struct message {
+    struct detail detail;
+    struct report report;
+};
+
 static int print_message(void *ctx, const struct postbag_row *row)
 {
-    struct detail *d = ctx;
+    struct message *m = ctx;
+    struct detail *d = &m->detail;
     char id[37];
 
     postbag_id_format(&row->id, id);
     detail_begin(d);
     detail_number(d, "seq", row->seq);
     detail_text(d, "id", id);
+    detail_state(d, report_row_state(&m->report, row));
     detail_message(d, row);
     detail_time(d, "published", row->published_ms);
     detail_flag(d, "unconfirmed", postbag_row_is_unconfirmed(row));
     detail_time(d, "dead", row->dead_ms);
-    detail_number(d, "attempts", row->attempts);
+    detail_number(d, "attempts", report_row_attempts(&m->report, row));
     detail_text(d, "error", row->error);
     detail_text(d, "reason", row->reason);
     detail_flag(d, "is_text", row->is_text != 0);
@@ -48,14 +56,14 @@ static int64_t number_of(const char *text)
 int cli_show(const struct args *args)
 {
     const char *name = args->words[1];
-    struct detail d;
+    struct message m;
     struct postbag_admin *a;
     struct postbag_id id;
     int is_id = postbag_id_parse(&id, name) == POSTBAG_OK;
     int64_t seq = is_id ? 0 : number_of(name);
     int code = CLI_OK;
 
-    detail_init(&d, args);
+    detail_init(&m.detail, args);
     if (!is_id && seq == 0)
         code = cli_complain(
             CLI_USAGE, "\"%s\" is neither an id nor a number", name);
@@ -63,8 +71,9 @@ int cli_show(const struct args *args)
         code = cli_open(&a, args, 0);
     if (code != CLI_OK)
         return code;
+    report_take(&m.report, a, args);
     if (postbag_admin_show(a, args->dest, seq, is_id ? &id : NULL,
-            print_message, &d) != POSTBAG_OK)
+            print_message, &m) != POSTBAG_OK)
         code = cli_fail(name, postbag_admin_fault(a));
     postbag_admin_close(a);
     return code;

@@ -2,16 +2,27 @@
 /* The status command: the database, and each destination with its relay. */
 #include <string.h>
 
+#include "cmd/check.h"
 #include "cmd/cmd.h"
+#include "common/terminal.h"
 #include "common/when.h"
 #include "state/problems.h"
 #include "state/report.h"
 
 /* ---- plain text --------------------------------------------------------- */
 
+enum { LABEL_WIDTH = 13 };
+
+static struct folded text;
+
+static void put_line(const char *line)
+{
+    (void)fprintf(text.to, "%s\n", line);
+}
+
 static void label(const char *what)
 {
-    (void)printf("%-12s ", what);
+    (void)fprintf(text.to, "%-*s", LABEL_WIDTH, what);
 }
 
 /* Usage of a limit as the next put sees it, so that a refused put never shows
@@ -22,14 +33,14 @@ static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
     if (limit == 0)
         return;
     label("limit");
-    (void)printf(
-        "%lld %% of %s used by ", (long long)(waits * 100 / limit), unit);
-    out_plain(stdout, dest, strlen(dest));
+    (void)fprintf(text.to, "%lld %% of %s used by ",
+        (long long)(waits * 100 / limit), unit);
+    out_plain(text.to, dest, strlen(dest));
     if (waits >= limit)
-        (void)fputs("; FULL", stdout);
+        (void)fputs("; FULL", text.to);
     else if (fill >= 1000) /* of the share for priority 0 */
-        (void)fputs("; FULL for priority 0", stdout);
-    (void)fputc('\n', stdout);
+        (void)fputs("; FULL for priority 0", text.to);
+    (void)fputc('\n', text.to);
 }
 
 static void room_plain(const struct postbag_database *d)
@@ -40,7 +51,8 @@ static void room_plain(const struct postbag_database *d)
     if (d->room_bytes < 0)
         return;
     label("room");
-    (void)printf("%s, min_free_bytes %s%s\n", words_bytes(&room, d->room_bytes),
+    (void)fprintf(text.to, "%s, min_free_bytes %s%s\n",
+        words_bytes(&room, d->room_bytes),
         words_bytes(&least, d->min_free_bytes),
         d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
 }
@@ -65,8 +77,9 @@ static void forgotten_plain(const struct postbag_database *d)
     if (d->inbox_forgotten == 0)
         return;
     label("");
-    (void)printf("%lld done commands deleted before inbox_keep_s expired"
-                 " (inbox_done_max_rows)\n",
+    (void)fprintf(text.to,
+        "%lld done commands deleted before inbox_keep_s expired"
+        " (inbox_done_max_rows)\n",
         (long long)d->inbox_forgotten);
 }
 
@@ -78,16 +91,17 @@ static void due_plain(const struct survey *s)
     if (s->database.inbox_due == 0)
         return;
     label("");
-    (void)printf("the oldest due command has waited for %s (consumer ",
+    (void)fprintf(text.to,
+        "the oldest due command has waited for %s (consumer ",
         words_span(&age, s->database.oldest_due_age_ms));
-    out_plain(stdout, s->database.oldest_due_consumer,
+    out_plain(text.to, s->database.oldest_due_consumer,
         strlen(s->database.oldest_due_consumer));
-    (void)puts(")");
+    put_line(")");
     if (s->database.oldest_due_age_ms < UNHANDLED_MS)
         return;
     label("");
-    (void)puts("no handler has taken it to its end; check that this "
-               "consumer's program runs");
+    put_line("no handler has taken it to its end; check that this "
+             "consumer's program runs");
 }
 
 static void failed_plain(const struct survey *s)
@@ -95,13 +109,14 @@ static void failed_plain(const struct survey *s)
     if (s->failed_arrival == 0)
         return;
     label("");
-    (void)printf("command %lld (consumer ", (long long)s->failed_arrival);
-    out_plain(stdout, s->failed_consumer, strlen(s->failed_consumer));
-    (void)fputs(") was not handled: ", stdout);
-    out_plain(stdout, s->failed_error, strlen(s->failed_error));
+    (void)fprintf(
+        text.to, "command %lld (consumer ", (long long)s->failed_arrival);
+    out_plain(text.to, s->failed_consumer, strlen(s->failed_consumer));
+    (void)fputs(") was not handled: ", text.to);
+    out_plain(text.to, s->failed_error, strlen(s->failed_error));
     if (strncmp(s->failed_error, "no id", 5) == 0)
-        (void)fputs(" (see option identity)", stdout);
-    (void)fputc('\n', stdout);
+        (void)fputs(" (see option identity)", text.to);
+    (void)fputc('\n', text.to);
 }
 
 static void kept_replies_plain(const struct postbag_database *d)
@@ -111,7 +126,8 @@ static void kept_replies_plain(const struct postbag_database *d)
     if (d->kept_replies == 0)
         return;
     label("");
-    (void)printf("%lld replies wait to enter the outbox, the oldest for %s\n",
+    (void)fprintf(text.to,
+        "%lld replies wait to enter the outbox, the oldest for %s\n",
         (long long)d->kept_replies, words_span(&age, d->kept_reply_age_ms));
 }
 
@@ -123,20 +139,21 @@ static void database_plain(const struct survey *s)
     struct words wal;
 
     label("database");
-    out_plain(stdout, s->args->words[0], strlen(s->args->words[0]));
+    out_plain(text.to, s->args->words[0], strlen(s->args->words[0]));
     if (!s->has_database) {
-        (void)puts("; contents unknown: the database is damaged");
+        put_line("; contents unknown: the database is damaged");
         return;
     }
-    (void)printf(", schema %lld\n", (long long)d->schema_version);
+    (void)fprintf(text.to, ", schema %lld\n", (long long)d->schema_version);
     label("storage");
-    (void)printf("%s, %s of it unused; WAL file %s\n",
+    (void)fprintf(text.to, "%s, %s of it unused; WAL file %s\n",
         words_bytes(&size, d->db_bytes), words_bytes(&unused, d->free_bytes),
         words_bytes(&wal, d->wal_bytes));
     room_plain(d);
     label("inbox");
-    (void)printf("%lld due, %lld deferred, %lld done, %lld dead"
-                 " (%lld expired), %lld claimed\n",
+    (void)fprintf(text.to,
+        "%lld due, %lld deferred, %lld done, %lld dead"
+        " (%lld expired), %lld claimed\n",
         (long long)d->inbox_due, (long long)d->inbox_deferred,
         (long long)d->inbox_done, (long long)d->inbox_dead,
         (long long)d->inbox_expired, (long long)d->inbox_claimed);
@@ -153,8 +170,8 @@ static void label_alarm(const struct report *r, const char *what, int64_t n)
     int has_color = n != 0 && out_has_color(r->args);
 
     label(what);
-    (void)printf("%s%lld%s", out_color(has_color, "dead"), (long long)n,
-        out_color_end(has_color));
+    (void)fprintf(text.to, "%s%lld%s", out_color(has_color, "dead"),
+        (long long)n, out_color_end(has_color));
 }
 
 static void held_plain(const struct report *r)
@@ -163,7 +180,8 @@ static void held_plain(const struct report *r)
     struct words w;
 
     label("held");
-    (void)printf("%lld (%s): %lld retry, %lld behind, %lld suspect%s\n",
+    (void)fprintf(text.to,
+        "%lld (%s): %lld retry, %lld behind, %lld suspect%s\n",
         (long long)s->held, words_bytes(&w, s->held_bytes),
         (long long)s->held_retry, (long long)s->held_behind,
         (long long)s->held_suspect,
@@ -172,11 +190,12 @@ static void held_plain(const struct report *r)
             : "");
     if (s->on_trial != 0) {
         label("on trial");
-        (void)printf("%lld in flight when the relay crashed, no answer yet\n",
+        (void)fprintf(text.to,
+            "%lld in flight when the relay crashed, no answer yet\n",
             (long long)s->on_trial);
     }
     label_alarm(r, "dead", s->dead);
-    (void)printf(" (%s)\n", words_bytes(&w, s->dead_bytes));
+    (void)fprintf(text.to, " (%s)\n", words_bytes(&w, s->dead_bytes));
 }
 
 /* Shown while its messages are held or dead, or else for a while. */
@@ -191,22 +210,30 @@ static void refusal_plain(const struct report *r)
         (!has_rows && age_ms / 1000 >= POSTBAG_PROBLEM_RECENT_S))
         return;
     label(has_rows ? "REFUSED" : "note");
-    (void)printf("last refusal %s ago, on ", words_span(&w, age_ms));
-    out_plain(stdout, refusal, strlen(refusal));
-    (void)fputc('\n', stdout);
+    (void)fprintf(text.to, "last refusal %s ago, on ", words_span(&w, age_ms));
+    out_plain(text.to, refusal, strlen(refusal));
+    (void)fputc('\n', text.to);
 }
 
 static void pending_plain(const struct report *r)
 {
+    int64_t unsaved = report_unsaved(r);
     struct words w;
 
     label("pending");
-    (void)printf("%lld (%s)", (long long)r->status.pending,
+    if (unsaved != 0 && out_is_for_terminal(r->args)) {
+        (void)fprintf(text.to,
+            "%lld; %lld more are delivered and saved within ack_delay_ms\n",
+            (long long)(r->status.pending - unsaved), (long long)unsaved);
+        return;
+    }
+    (void)fprintf(text.to, "%lld (%s)", (long long)r->status.pending,
         words_bytes(&w, r->status.pending_bytes));
-    if (report_unsaved(r) != 0)
-        (void)printf(", %lld of them delivered and saved within ack_delay_ms",
-            (long long)report_unsaved(r));
-    (void)fputc('\n', stdout);
+    if (unsaved != 0)
+        (void)fprintf(text.to,
+            ", %lld of them delivered and saved within ack_delay_ms",
+            (long long)unsaved);
+    (void)fputc('\n', text.to);
 }
 
 static void unconfirmed_plain(const struct report *r)
@@ -215,29 +242,33 @@ static void unconfirmed_plain(const struct report *r)
     struct words w;
 
     label("unconfirmed");
-    (void)printf("%lld", (long long)s->unconfirmed);
+    (void)fprintf(text.to, "%lld", (long long)s->unconfirmed);
     if (s->unconfirmed != 0)
-        (void)printf(", oldest %s", words_span(&w, s->unconfirmed_age_ms));
-    (void)fputc('\n', stdout);
+        (void)fprintf(
+            text.to, ", oldest %s", words_span(&w, s->unconfirmed_age_ms));
+    (void)fputc('\n', text.to);
     if (!report_link_is_known(r) || !r->live.stats.connected ||
         r->live.unanswered_ms == 0)
         return;
     label("");
-    (void)printf("waiting for receipts: no answer on receipt_topic for %s;"
-                 " check the back end and the ACL\n",
+    (void)fprintf(text.to,
+        "waiting for receipts: no answer on receipt_topic for %s;"
+        " check the back end and the ACL\n",
         words_span(&w, when_boot_ms() - r->live.unanswered_ms));
 }
 
 static void ledger_plain(const struct report *r)
 {
     const struct postbag_status *s = &r->status;
+    int is_terminal = out_is_for_terminal(r->args);
+    int64_t delivered = s->delivered + (is_terminal ? report_unsaved(r) : 0);
     struct words w;
     struct words at;
 
     pending_plain(r);
-    if (s->oldest_ms != 0) {
+    if (s->oldest_ms != 0 && !(is_terminal && report_is_oldest_delivered(r))) {
         label("oldest");
-        (void)printf("%s (%s)\n", words_span(&w, s->oldest_age_ms),
+        (void)fprintf(text.to, "%s (%s)\n", words_span(&w, s->oldest_age_ms),
             words_time(&at, s->oldest_ms));
     }
     if (s->receipts)
@@ -245,23 +276,25 @@ static void ledger_plain(const struct report *r)
     held_plain(r);
     refusal_plain(r);
     label("so far");
-    (void)printf("%lld put, %lld delivered, %lld dropped, %lld passed",
-        (long long)s->put, (long long)s->delivered, (long long)s->dropped,
+    (void)fprintf(text.to,
+        "%lld put, %lld delivered, %lld dropped, %lld passed",
+        (long long)s->put, (long long)delivered, (long long)s->dropped,
         (long long)s->passed);
     if (s->replayed != 0)
-        (void)printf(", %lld replayed", (long long)s->replayed);
-    (void)fputc('\n', stdout);
+        (void)fprintf(text.to, ", %lld replayed", (long long)s->replayed);
+    (void)fputc('\n', text.to);
     if (s->dropped != 0) {
         label("dropped");
-        (void)printf("%lld ttl, %lld limit, %lld coalesced, %lld discarded,"
-                     " %lld other\n",
+        (void)fprintf(text.to,
+            "%lld ttl, %lld limit, %lld coalesced, %lld discarded,"
+            " %lld other\n",
             (long long)s->dropped_ttl, (long long)s->dropped_limit,
             (long long)s->dropped_coalesced, (long long)s->dropped_discarded,
             (long long)s->dropped_other);
     }
     if (s->ledger_gap != 0) {
         label_alarm(r, "LEDGER", s->ledger_gap);
-        (void)puts(" rows are not accounted for: please report this");
+        put_line(" rows are not accounted for: please report this");
     }
 }
 
@@ -273,19 +306,21 @@ static void rates_plain(const struct report *r)
     struct words w;
 
     label("rates");
-    (void)printf("put %s, drain %s; ",
+    (void)fprintf(text.to, "put %s, drain %s; ",
         words_rate(&put, r->status.put_rate_milli),
         words_rate(&drain, report_drain_rate(r)));
     if (r->status.pending == report_unsaved(r))
-        (void)puts(r->status.held == 0 ? "no backlog" : "held messages wait");
+        put_line(r->status.held == 0 ? "no backlog" : "held messages wait");
     else if (report_waiting_for(r) != NULL)
-        (void)printf("waiting for %s\n", report_waiting_for(r));
+        (void)fprintf(text.to, "waiting for %s\n", report_waiting_for(r));
+    else if (report_is_all_in_flight(r))
+        put_line("only messages in flight are pending");
     else if (empty >= 0)
-        (void)printf("empty in %s\n", words_span(&w, empty));
+        (void)fprintf(text.to, "empty in %s\n", words_span(&w, empty));
     else if (report_drain_rate(r) > 0 && r->status.put_rate_milli >= 0)
-        (void)puts("never empty at this rate");
+        put_line("never empty at this rate");
     else
-        (void)puts("time to empty unknown");
+        put_line("time to empty unknown");
 }
 
 static void pace_plain(const struct report *r)
@@ -298,14 +333,15 @@ static void pace_plain(const struct report *r)
         (l->bulk_rate == 0 && l->bulk_bytes_rate == 0))
         return;
     label("pace");
-    (void)fputs(l->pace_all ? "all lanes " : "priority 0 ", stdout);
+    (void)fputs(l->pace_all ? "all lanes " : "priority 0 ", text.to);
     if (l->bulk_rate != 0) {
-        (void)printf("%lld/s", (long long)l->bulk_rate);
+        (void)fprintf(text.to, "%lld/s", (long long)l->bulk_rate);
         between = ", ";
     }
     if (l->bulk_bytes_rate != 0)
-        (void)printf("%s%s/s", between, words_bytes(&w, l->bulk_bytes_rate));
-    (void)fputs(" at most\n", stdout);
+        (void)fprintf(
+            text.to, "%s%s/s", between, words_bytes(&w, l->bulk_bytes_rate));
+    (void)fputs(" at most\n", text.to);
 }
 
 static void session_plain(const struct live *l)
@@ -314,12 +350,12 @@ static void session_plain(const struct live *l)
 
     if (l->inbound_error[0] != '\0') {
         label("");
-        out_plain(stdout, l->inbound_error, strlen(l->inbound_error));
-        (void)fputc('\n', stdout);
+        out_plain(text.to, l->inbound_error, strlen(l->inbound_error));
+        (void)fputc('\n', text.to);
     }
     if (l->session_expiry_s >= 0) {
         label("session");
-        (void)printf("the broker keeps commands for %s\n",
+        (void)fprintf(text.to, "the broker keeps commands for %s\n",
             words_span(&w, l->session_expiry_s * 1000));
     }
 }
@@ -331,16 +367,16 @@ static void next_try_plain(const struct live *l)
     const char *span = words_span(&w, left < 0 ? 0 : left);
 
     if (l->jitter) {
-        (void)printf(
+        (void)fprintf(text.to,
             "; waiting for the start jitter (start_jitter_ms), first try in %s",
             span);
         return;
     }
-    (void)printf("; next try in %s\n", span);
+    (void)fprintf(text.to, "; next try in %s\n", span);
     label("");
     (void)fputs("waiting to reconnect (reconnect_cap_ms); postbag relay tries"
                 " at once on SIGUSR1",
-        stdout);
+        text.to);
 }
 
 static void traffic_plain(const struct live *l)
@@ -350,8 +386,8 @@ static void traffic_plain(const struct live *l)
     if (l->bytes_sent == 0)
         return;
     label("traffic");
-    (void)printf("%s sent, ", words_bytes(&w, l->bytes_sent));
-    (void)printf("%s received\n", words_bytes(&w, l->bytes_received));
+    (void)fprintf(text.to, "%s sent, ", words_bytes(&w, l->bytes_sent));
+    (void)fprintf(text.to, "%s received\n", words_bytes(&w, l->bytes_received));
 }
 
 static void link_plain(const struct report *r)
@@ -360,31 +396,35 @@ static void link_plain(const struct report *r)
     struct words w;
 
     label("link");
-    (void)fputs(report_link_name(r), stdout);
+    (void)fputs(report_link_name(r), text.to);
     if (report_link_is_known(r) && l->server > 1)
-        (void)printf(", server %lld of the list", (long long)l->server);
+        (void)fprintf(
+            text.to, ", server %lld of the list", (long long)l->server);
     if (r->relay == RELAY_STOPPED)
-        (void)fputs(" (no relay is running)", stdout);
+        (void)fputs(" (no relay is running)", text.to);
     else if (!l->is_known)
-        (void)printf(" (no relay state in %s)", report_run_dir(r));
+        (void)fprintf(text.to, " (no relay state in %s)", report_run_dir(r));
     else if (l->error[0] != '\0') {
         if (l->link_attempts == 1)
-            (void)fputs(", failed once: ", stdout);
+            (void)fputs(", failed once: ", text.to);
         else
-            (void)printf(", failed %lld times: ", (long long)l->link_attempts);
-        out_plain(stdout, l->error, strlen(l->error));
+            (void)fprintf(
+                text.to, ", failed %lld times: ", (long long)l->link_attempts);
+        out_plain(text.to, l->error, strlen(l->error));
     }
     if (report_link_is_known(r) && l->next_try_ms != 0)
         next_try_plain(l);
-    (void)fputc('\n', stdout);
+    (void)fputc('\n', text.to);
     if (!l->is_known)
         return;
     label("last PUBACK");
-    (void)printf("%s; %lld in flight\n", words_time(&w, l->last_puback_ms),
+    (void)fprintf(text.to, "%s; %lld in flight\n",
+        words_time(&w, l->last_puback_ms),
         (long long)(report_link_is_known(r) ? l->stats.in_flight : 0));
     if (report_link_is_known(r) && strcmp(l->inbound, "off") != 0) {
         label("inbound");
-        (void)printf("%s; %lld accepted, %lld duplicates, %lld refused\n",
+        (void)fprintf(text.to,
+            "%s; %lld accepted, %lld duplicates, %lld refused\n",
             strcmp(l->inbound, "subscribing") == 0
                 ? "connected, not subscribed yet"
                 : l->inbound,
@@ -394,8 +434,8 @@ static void link_plain(const struct report *r)
     }
     if (report_link_is_known(r)) {
         traffic_plain(l);
-        certificate_plain("ours", l->own_certificate_end_s);
-        certificate_plain("the broker's", l->server_certificate_end_s);
+        certificate_print(text.to, "ours", l->own_certificate_end_s);
+        certificate_print(text.to, "the broker's", l->server_certificate_end_s);
     }
 }
 
@@ -420,7 +460,7 @@ static void stalled_plain(const struct report *r)
         if (report_link_is_known(r) &&
             strcmp(r->live.stalled, all[i].name) == 0) {
             label("STALLED");
-            (void)printf("%s\n", all[i].text);
+            (void)fprintf(text.to, "%s\n", all[i].text);
         }
 }
 
@@ -428,15 +468,15 @@ static void problems_plain(const struct report *r)
 {
     if (r->is_hung) {
         label("STALLED");
-        (void)puts("the relay does not react: see its log, or restart it");
+        put_line("the relay does not react: see its log, or restart it");
     }
     for (const struct problem *p = problems; p->name != NULL; p++) {
-        char text[PROBLEM_TEXT_BYTES];
+        char line[PROBLEM_TEXT_BYTES];
 
         if (problem_count(p, r) == 0)
             continue;
         label(problem_is_active(p, r) ? "PROBLEM" : "note");
-        (void)puts(problem_text(p, r, text));
+        put_line(problem_text(p, r, line));
     }
 }
 
@@ -447,48 +487,49 @@ static void lease_plain(const struct report *r)
 
     label("relay");
     if (!r->has_status) {
-        (void)printf("%s; lease unknown\n", report_relay_name(r->relay));
+        (void)fprintf(
+            text.to, "%s; lease unknown\n", report_relay_name(r->relay));
         return;
     }
     /* an owner renews its lease only while a standby relay waits */
     if (r->relay == RELAY_RUNS && s->lease == POSTBAG_LEASE_EXPIRED) {
-        (void)printf("running, epoch %lld\n", (long long)s->epoch);
+        (void)fprintf(text.to, "running, epoch %lld\n", (long long)s->epoch);
         return;
     }
-    (void)printf("%s; lease %s", report_relay_name(r->relay),
+    (void)fprintf(text.to, "%s; lease %s", report_relay_name(r->relay),
         report_lease_name(s->lease));
     if (s->lease == POSTBAG_LEASE_VALID)
-        (void)printf(" for %s", words_span(&w, s->lease_left_ms));
+        (void)fprintf(text.to, " for %s", words_span(&w, s->lease_left_ms));
     if (s->lease == POSTBAG_LEASE_EXPIRED)
-        (void)printf(" %s ago", words_span(&w, -s->lease_left_ms));
-    (void)printf(", epoch %lld\n", (long long)s->epoch);
+        (void)fprintf(text.to, " %s ago", words_span(&w, -s->lease_left_ms));
+    (void)fprintf(text.to, ", epoch %lld\n", (long long)s->epoch);
 }
 
 static void dest_plain(const struct report *r)
 {
-    (void)fputc('\n', stdout);
+    (void)fputc('\n', text.to);
     label("destination");
-    out_plain(stdout, r->dest, strlen(r->dest));
-    (void)fputc('\n', stdout);
+    out_plain(text.to, r->dest, strlen(r->dest));
+    (void)fputc('\n', text.to);
     if (r->status.profile[0] != '\0') {
         label("profile");
-        out_plain(stdout, r->status.profile, strlen(r->status.profile));
-        (void)fputc('\n', stdout);
+        out_plain(text.to, r->status.profile, strlen(r->status.profile));
+        (void)fputc('\n', text.to);
     }
     if (r->status.paused) {
         label("PAUSED");
-        (void)puts("nothing is sent until postbag resume");
+        put_line("nothing is sent until postbag resume");
     }
     if (report_bulk_waits(r)) {
         label("bulk");
-        (void)puts("waits for its window; urgent messages are still sent");
+        put_line("waits for its window; urgent messages are still sent");
     }
     if (r->has_status) {
         ledger_plain(r);
         rates_plain(r);
     } else {
         label("pending");
-        (void)puts("unknown, as are held and dead: the database is damaged");
+        put_line("unknown, as are held and dead: the database is damaged");
     }
     pace_plain(r);
     lease_plain(r);
@@ -497,11 +538,43 @@ static void dest_plain(const struct report *r)
     problems_plain(r);
 }
 
+static void skip_finding(
+    void *ctx, const char *check, const char *dest, int code)
+{
+    (void)ctx;
+    (void)check;
+    (void)dest;
+    (void)code;
+}
+
+static void verdict_plain(const struct survey *s)
+{
+    static const struct {
+        const char *name, *color;
+    } verdicts[] = {
+        [CHECK_OK] = {"OK", "done"},
+        [CHECK_WARNING] = {"WARNING", "retry"},
+        [CHECK_CRITICAL] = {"CRITICAL", "dead"},
+        [CHECK_UNKNOWN] = {"UNKNOWN", "retry"},
+    };
+    int has_color = out_has_color(s->args);
+    int code = check_list(s, skip_finding, NULL);
+
+    (void)printf("%s%s%s\n", out_color(has_color, verdicts[code].color),
+        verdicts[code].name, out_color_end(has_color));
+    check_repeat(NULL);
+    (void)putchar('\n');
+}
+
 static void survey_plain(const struct survey *s)
 {
+    if (out_is_for_terminal(s->args))
+        verdict_plain(s);
+    folded_begin(&text);
     database_plain(s);
     for (int i = 0; i < s->count; i++)
         dest_plain(&s->dests[i]);
+    folded_end(&text, LABEL_WIDTH);
 }
 
 /* ---- JSON; keys may be added, but never removed ------------------------- */

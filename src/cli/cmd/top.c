@@ -10,6 +10,7 @@
 
 #include "cmd/cmd.h"
 #include "common/rows.h"
+#include "common/terminal.h"
 #include "common/when.h"
 #include "state/report.h"
 
@@ -49,17 +50,18 @@ static void screen_end(void)
         (void)tcsetattr(STDIN_FILENO, TCSANOW, &found);
 }
 
-/* Home, erase, and long lines are cut instead of wrapped. */
+/* Home and erase. */
 static void screen_clear(void)
 {
     if (isatty(STDOUT_FILENO))
-        (void)fputs("\033[H\033[J\033[?7l", stdout);
+        (void)fputs("\033[H\033[J", stdout);
 }
 
 /* Write the frame.  0: that failed. */
 static int screen_show(void)
 {
-    (void)fputs(isatty(STDOUT_FILENO) ? "\033[?7h" : "\n", stdout);
+    if (!isatty(STDOUT_FILENO))
+        (void)putchar('\n');
     return fflush(stdout) == 0;
 }
 
@@ -76,26 +78,29 @@ static int screen_wait(int ms)
 
 /* ---- the summary -------------------------------------------------------- */
 
-enum { NEWEST = 8, INTERVAL_MS = 1000 };
+enum { NEWEST = 8, INTERVAL_MS = 1000, INDENT = 2 };
 
 struct top {
     struct survey now, before;
+    /* including those that the relay had yet to save */
+    int64_t delivered[SURVEY_DESTS], delivered_before[SURVEY_DESTS];
     int64_t at_ms, span_ms; /* this update; time since the last */
 };
 
-static void put_head(const struct survey *s)
+static void put_head(FILE *to, const struct survey *s)
 {
     const struct postbag_database *d = &s->database;
     struct words a;
     struct words b;
 
-    (void)printf("postbag top  %.19sZ  ", words_time(&a, when_wall_ms()));
-    out_plain(stdout, s->args->words[0], strlen(s->args->words[0]));
+    (void)fprintf(to, "postbag top  %.19sZ  ", words_time(&a, when_wall_ms()));
+    out_plain(to, s->args->words[0], strlen(s->args->words[0]));
     if (s->damage[0] != '\0')
         (void)fputs(
-            "\nDAMAGED: some figures are missing; run postbag doctor", stdout);
-    (void)printf("\nfile %s, WAL in use %s, %lld %% full; commands: %lld due,"
-                 " %lld done, %lld dead\n\n",
+            "\nDAMAGED: some figures are missing; run postbag doctor", to);
+    (void)fprintf(to,
+        "\nfile %s, WAL in use %s, %lld %% full; commands: %lld due,"
+        " %lld done, %lld dead\n\n",
         words_bytes(&a, d->db_bytes), words_bytes(&b, d->wal_used_bytes),
         (long long)(survey_fill(s) / 10), (long long)d->inbox_due,
         (long long)d->inbox_done, (long long)d->inbox_dead);
@@ -104,14 +109,14 @@ static void put_head(const struct survey *s)
 /* ---- destinations ------------------------------------------------------ */
 
 static const struct column dest_columns[] = {
-    {"dest", 12, CELL_TEXT},
-    {"link", 10, CELL_STATE},
-    {"pending", 8, CELL_NUMBER},
-    {"flying", 6, CELL_NUMBER},
-    {"held", 5, CELL_NUMBER},
-    {"dead", 5, CELL_NUMBER},
-    {"delivered", 9, CELL_NUMBER},
-    {"oldest", 0, CELL_TEXT},
+    {"dest", 12, CELL_TEXT, 0},
+    {"link", 10, CELL_STATE, 1},
+    {"pending", 8, CELL_NUMBER, 2},
+    {"flying", 6, CELL_NUMBER, 7},
+    {"held", 5, CELL_NUMBER, 5},
+    {"dead", 5, CELL_NUMBER, 3},
+    {"delivered", 9, CELL_NUMBER, 6},
+    {"oldest", 0, CELL_WORD, 4},
 };
 enum { DEST_COLUMNS = sizeof(dest_columns) / sizeof(dest_columns[0]) };
 
@@ -127,22 +132,25 @@ static const char *link_of(const struct report *r)
 static void add_dest(struct rows *rows, const struct report *r)
 {
     const struct postbag_status *s = &r->status;
+    int64_t unsaved = rows->is_fitted ? report_unsaved(r) : 0;
+    int has_oldest = s->oldest_ms != 0 &&
+                     !(rows->is_fitted && report_is_oldest_delivered(r));
     struct words w;
     const struct cell cells[DEST_COLUMNS] = {
         {.text = r->dest},
         {.text = link_of(r)},
-        {.number = s->pending},
+        {.number = s->pending - unsaved},
         {.number = report_link_is_known(r) ? r->live.stats.in_flight : 0},
         {.number = s->held},
         {.number = s->dead},
-        {.number = s->delivered},
-        {.text = s->oldest_ms == 0 ? NULL : words_span(&w, s->oldest_age_ms)},
+        {.number = s->delivered + unsaved},
+        {.text = has_oldest ? words_span(&w, s->oldest_age_ms) : NULL},
     };
 
     (void)rows_add(rows, cells);
 }
 
-static void put_latency(const struct postbag_stats *s)
+static void put_latency(FILE *to, const struct postbag_stats *s)
 {
     int64_t mean_ms;
     struct words w;
@@ -150,86 +158,99 @@ static void put_latency(const struct postbag_stats *s)
     if (s->delivered == 0)
         return;
     mean_ms = (int64_t)(s->put_to_puback.sum_ms / s->delivered);
-    (void)printf(
-        "; per delivery: %.2f attempts, ", (double)s->sent / s->delivered);
+    (void)fprintf(
+        to, "; per delivery: %.2f attempts, ", (double)s->sent / s->delivered);
     if (mean_ms < 1000)
-        (void)printf("%lld ms to PUBACK", (long long)mean_ms);
+        (void)fprintf(to, "%lld ms to PUBACK", (long long)mean_ms);
     else
-        (void)printf("%s to PUBACK", words_span(&w, mean_ms));
+        (void)fprintf(to, "%s to PUBACK", words_span(&w, mean_ms));
 }
 
-static void put_unconfirmed(const struct report *r)
+static void put_unconfirmed(FILE *to, const struct report *r)
 {
     const struct postbag_status *s = &r->status;
     struct words w;
 
     if (!s->receipts)
         return;
-    (void)printf("  %lld unconfirmed", (long long)s->unconfirmed);
+    (void)fprintf(to, "  %lld unconfirmed", (long long)s->unconfirmed);
     if (s->unconfirmed != 0)
-        (void)printf(", oldest %s", words_span(&w, s->unconfirmed_age_ms));
-    (void)fputc('\n', stdout);
+        (void)fprintf(to, ", oldest %s", words_span(&w, s->unconfirmed_age_ms));
+    (void)fputc('\n', to);
 }
 
-static void put_rates(const struct top *t, int i)
+static void put_rates(FILE *to, const struct top *t, int i)
 {
     const struct report *r = &t->now.dests[i];
     const struct report *was = &t->before.dests[i];
     double span_s = (double)t->span_ms / 1000;
+    int64_t drained = t->delivered[i] - t->delivered_before[i];
 
-    out_plain(stdout, r->dest, strlen(r->dest));
+    out_plain(to, r->dest, strlen(r->dest));
     if (strcmp(was->dest, r->dest) == 0)
-        (void)printf(": put %.1f/s, drain %.1f/s",
+        (void)fprintf(to, ": put %.1f/s, drain %.1f/s",
             (double)(r->status.put - was->status.put) / span_s,
-            (double)(r->status.delivered - was->status.delivered) / span_s);
+            drained < 0 ? 0 : (double)drained / span_s);
     else
-        (void)fputs(": put -, drain -", stdout);
+        (void)fputs(": put -, drain -", to);
     if (report_link_is_known(r)) {
-        put_latency(&r->live.stats);
-        (void)fputs(r->live.error[0] == '\0' ? "" : "\n  ", stdout);
-        out_plain(stdout, r->live.error, strlen(r->live.error));
+        put_latency(to, &r->live.stats);
+        (void)fputs(r->live.error[0] == '\0' ? "" : "\n  ", to);
+        out_plain(to, r->live.error, strlen(r->live.error));
     } else if (r->relay != RELAY_STOPPED) {
-        (void)fputs("; no relay state: see --run-dir", stdout);
+        (void)fputs("; no relay state: see --run-dir", to);
     }
-    (void)fputc('\n', stdout);
-    put_unconfirmed(r);
+    (void)fputc('\n', to);
+    put_unconfirmed(to, r);
 }
 
 static void put_dests(const struct top *t)
 {
     struct rows rows;
+    struct folded text;
 
     rows_begin(&rows, t->now.args, dest_columns, DEST_COLUMNS);
     for (int i = 0; i < t->now.count; i++)
         add_dest(&rows, &t->now.dests[i]);
+    rows_flush(&rows);
     (void)fputc('\n', stdout);
+    folded_begin(&text);
     for (int i = 0; i < t->now.count; i++)
-        put_rates(t, i);
+        put_rates(text.to, t, i);
+    folded_end(&text, INDENT);
     (void)fputc('\n', stdout);
 }
 
 /* ---- messages ---------------------------------------------------------- */
 
 static const struct column row_columns[] = {
-    {"seq", 8, CELL_NUMBER},
-    {"state", 9, CELL_STATE},
-    {"created", 24, CELL_TIME},
-    {"topic", 0, CELL_TEXT},
+    {"seq", 8, CELL_NUMBER, 0},
+    {"state", 9, CELL_STATE, 1},
+    {"created", 24, CELL_TIME, 3},
+    {"topic", 0, CELL_TOPIC, 2},
 };
 enum { ROW_COLUMNS = sizeof(row_columns) / sizeof(row_columns[0]) };
 
+struct newest {
+    struct rows rows;
+    const struct report *report;
+};
+
 static int add_row(void *ctx, const struct postbag_row *row)
 {
+    struct newest *n = ctx;
+    int is_fitted = n->rows.is_fitted;
     char topic[200];
     const struct cell cells[ROW_COLUMNS] = {
         {.number = row->seq},
-        {.text = postbag_row_state_name(row->state)},
+        {.text = is_fitted ? report_row_state(n->report, row)
+                           : postbag_row_state_name(row->state)},
         {.number = row->created_ms},
-        {.text = topic},
+        {.text = is_fitted ? row->topic : topic},
     };
 
     (void)snprintf(topic, sizeof(topic), "%s", row->topic);
-    return rows_add(ctx, cells);
+    return rows_add(&n->rows, cells);
 }
 
 /* As the first destination sees them. */
@@ -240,13 +261,15 @@ static int put_newest(struct survey *s)
         .dest = r->dest,
         .after_seq = r->status.put > NEWEST ? r->status.put - NEWEST : 0,
         .limit = NEWEST};
-    struct rows rows;
+    struct newest n = {.report = r};
+    int err;
 
     if (!r->has_status)
         return CLI_OK;
-    rows_begin(&rows, s->args, row_columns, ROW_COLUMNS);
-    return survey_note(
-        s, postbag_admin_list(s->admin, &filter, add_row, &rows));
+    rows_begin(&n.rows, s->args, row_columns, ROW_COLUMNS);
+    err = postbag_admin_list(s->admin, &filter, add_row, &n);
+    rows_flush(&n.rows);
+    return survey_note(s, err);
 }
 
 /* ---- the command ------------------------------------------------------- */
@@ -254,6 +277,7 @@ static int put_newest(struct survey *s)
 static int look(struct top *t, const struct args *args)
 {
     int64_t now_ms = when_boot_ms();
+    struct folded text;
     int code;
 
     t->before = t->now;
@@ -264,8 +288,16 @@ static int look(struct top *t, const struct args *args)
         survey_end(&t->now);
         return code;
     }
+    for (int i = 0; i < t->now.count; i++) {
+        const struct report *r = &t->now.dests[i];
+
+        t->delivered_before[i] = t->delivered[i];
+        t->delivered[i] = r->status.delivered + report_unsaved(r);
+    }
     screen_clear();
-    put_head(&t->now);
+    folded_begin(&text);
+    put_head(text.to, &t->now);
+    folded_end(&text, INDENT);
     put_dests(t);
     code = put_newest(&t->now);
     survey_end(&t->now);

@@ -137,7 +137,6 @@ void detail_bytes(struct detail *d, const char *name, const void *bytes,
 
 void detail_message(struct detail *d, const struct postbag_row *row)
 {
-    detail_state(d, postbag_row_state_name(row->state));
     detail_text(d, "topic", row->topic);
     detail_text(d, "key", row->key);
     detail_some(d, "key_version", row->key_version);

@@ -36,7 +36,7 @@ void detail_flag(struct detail *d, const char *name, int is_true);
 /* Text, or in hex what is none. */
 void detail_bytes(struct detail *d, const char *name, const void *bytes,
     size_t len, int is_text);
-/* The state of a message, and the attributes that the application set. */
+/* The attributes of a message that the application set. */
 void detail_message(struct detail *d, const struct postbag_row *row);
 /* Last, and only if --payload asks for it. */
 void detail_payload(struct detail *d, const void *bytes, size_t len);

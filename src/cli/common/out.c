@@ -173,6 +173,11 @@ void json_time(struct json *j, const char *name, int64_t ms)
 
 /* ---- colours ---- */
 
+int out_is_for_terminal(const struct args *args)
+{
+    return args->format == FORMAT_TABLE && isatty(STDOUT_FILENO);
+}
+
 int out_has_color(const struct args *args)
 {
     /* no other thread changes the environment */
@@ -190,8 +195,8 @@ const char *out_color(int has_color, const char *state)
     static const char yellow[] = "\033[33m";
     static const char *const colors[][2] = {{"dead", red}, {"down", red},
         {"no relay", red}, {"stalled", red}, {"published", green},
-        {"done", green}, {"up", green}, {"pending", ""}, {"sending", ""},
-        {"due", ""}};
+        {"delivered", green}, {"done", green}, {"up", green}, {"pending", ""},
+        {"sending", ""}, {"due", ""}};
 
     if (!has_color)
         return "";

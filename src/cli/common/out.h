@@ -62,6 +62,8 @@ const char *words_span(struct words *buf, int64_t ms);         /* "3 h 12 m" */
 const char *words_bytes(struct words *buf, int64_t n);         /* "1.2 MiB" */
 const char *words_rate(struct words *buf, int64_t per_1000_s); /* "2.5/s" */
 
+/* Whether stdout is a terminal and the format is not for scripts. */
+int out_is_for_terminal(const struct args *args);
 /* Whether to use colours on stdout. */
 int out_has_color(const struct args *args);
 /* Start and end of the colour of a state; "" without colours. */

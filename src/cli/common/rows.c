@@ -2,21 +2,17 @@
 /* See rows.h. */
 #include "common/rows.h"
 
-#include <ctype.h>
 #include <string.h>
 
 enum { ROWS = 50 };
 
-/* ---- a table for people ------------------------------------------------ */
+/* ---- a table in a pipe or file ----------------------------------------- */
 
 static void put_heading(const struct column *c, int is_last)
 {
     char name[32];
-    size_t n = 0;
 
-    for (; n < sizeof(name) - 1 && c->name[n] != '\0'; n++)
-        name[n] = (char)toupper((unsigned char)c->name[n]);
-    name[n] = '\0';
+    (void)table_heading(name, c);
     if (is_last)
         (void)printf("%s\n", name);
     else if (c->kind == CELL_NUMBER)
@@ -36,28 +32,16 @@ static void put_padded(const char *text, int width)
         (void)fputc(' ', stdout);
 }
 
-static void put_cell(const struct rows *r, const struct column *c,
-    const struct cell *v, int width)
+static void put_cell(const struct column *c, const struct cell *v, int width)
 {
     struct words w;
-    const char *text = v->text == NULL ? "-" : v->text;
 
-    switch (c->kind) {
-    case CELL_NUMBER:
+    if (c->kind == CELL_NUMBER)
         (void)printf("%*lld", width, (long long)v->number);
-        break;
-    case CELL_TIME:
+    else if (c->kind == CELL_TIME)
         put_padded(words_time(&w, v->number), width);
-        break;
-    case CELL_STATE:
-        (void)fputs(out_color(r->has_color, text), stdout);
-        put_padded(text, width);
-        (void)fputs(out_color_end(r->has_color), stdout);
-        break;
-    case CELL_TEXT:
-    default:
-        put_padded(text, width);
-    }
+    else
+        put_padded(v->text == NULL ? "-" : v->text, width);
 }
 
 static void put_line(const struct rows *r, const struct cell *cells)
@@ -65,8 +49,7 @@ static void put_line(const struct rows *r, const struct cell *cells)
     for (int i = 0; i < r->count; i++) {
         int is_last = i + 1 == r->count;
 
-        put_cell(
-            r, &r->columns[i], &cells[i], is_last ? 0 : r->columns[i].width);
+        put_cell(&r->columns[i], &cells[i], is_last ? 0 : r->columns[i].width);
         (void)fputs(is_last ? "\n" : "  ", stdout);
     }
 }
@@ -158,11 +141,14 @@ void rows_begin(struct rows *r, const struct args *args,
 {
     *r = (struct rows){
         .format = args->format,
-        .has_color = out_has_color(args),
         .columns = columns,
         .count = count,
         .left = -1,
+        .is_fitted = out_is_for_terminal(args),
         .json = {.to = stdout, .is_first = 1},
+        .table = {.columns = columns,
+            .count = count,
+            .has_color = out_has_color(args)},
     };
 }
 
@@ -180,7 +166,9 @@ static void begin(struct rows *r)
         json_open(&r->json, NULL, '[');
     if (r->format == FORMAT_CSV)
         put_csv_names(r);
-    for (int i = 0; r->format == FORMAT_TABLE && i < r->count; i++)
+    if (r->format != FORMAT_TABLE || r->is_fitted)
+        return;
+    for (int i = 0; i < r->count; i++)
         put_heading(&r->columns[i], i + 1 == r->count);
 }
 
@@ -194,7 +182,10 @@ int rows_add(struct rows *r, const struct cell *cells)
     begin(r);
     switch (r->format) {
     case FORMAT_TABLE:
-        put_line(r, cells);
+        if (r->is_fitted)
+            table_add(&r->table, cells);
+        else
+            put_line(r, cells);
         break;
     case FORMAT_CSV:
         put_csv(r, cells);
@@ -210,10 +201,17 @@ int rows_add(struct rows *r, const struct cell *cells)
     return 0;
 }
 
+void rows_flush(struct rows *r)
+{
+    if (r->is_fitted && r->is_begun)
+        table_flush(&r->table);
+}
+
 void rows_end(struct rows *r, int is_ok)
 {
     if (is_ok)
         begin(r);
+    rows_flush(r);
     if (r->format != FORMAT_JSON || !r->is_begun)
         return;
     json_close(&r->json, ']');

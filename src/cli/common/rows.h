@@ -4,29 +4,18 @@
 #define POSTBAG_CLI_ROWS_H
 
 #include "common/out.h"
-
-enum cell_kind { CELL_TEXT, CELL_NUMBER, CELL_TIME, CELL_STATE };
-
-struct column {
-    const char *name; /* in JSON; capitals in the table */
-    int width;        /* of the table */
-    enum cell_kind kind;
-};
-
-struct cell {
-    const char *text; /* TEXT, STATE; NULL: none */
-    int64_t number;   /* NUMBER, TIME in ms */
-};
+#include "common/table.h"
 
 struct rows {
     int format;
-    int has_color;
     const struct column *columns;
     int count;
-    int is_begun; /* the header is printed */
-    int64_t left; /* rows still allowed; -1: no limit */
-    int is_cut;   /* the limit cut the list short */
+    int is_begun;  /* the header is printed */
+    int64_t left;  /* rows still allowed; -1: no limit */
+    int is_cut;    /* the limit cut the list short */
+    int is_fitted; /* a table on a terminal */
     struct json json;
+    struct table table;
 };
 
 void rows_begin(struct rows *r, const struct args *args,
@@ -35,6 +24,8 @@ void rows_begin(struct rows *r, const struct args *args,
 void rows_limit(struct rows *r, const struct args *args);
 /* Returns nonzero, which stops a listing, if the row exceeds the limit. */
 int rows_add(struct rows *r, const struct cell *cells);
+/* Print the rows that a terminal's table still holds. */
+void rows_flush(struct rows *r);
 /* is_ok 0: the caller reports an error, so an empty list prints nothing. */
 void rows_end(struct rows *r, int is_ok);
 

@@ -62,11 +62,70 @@ const char *report_refusal(const struct report *r)
                : NULL;
 }
 
+int64_t report_unsaved(const struct report *r)
+{
+    const struct live *l = &r->live;
+    int64_t newer = r->reserved.new_bulk + r->reserved.new_urgent;
+
+    /* the file can be a second older than the database */
+    if (!report_link_is_known(r) || when_boot_ms() >= l->save_ms ||
+        l->unsaved > r->status.pending - newer)
+        return 0;
+    return l->unsaved;
+}
+
+static int64_t undelivered(const struct report *r)
+{
+    return r->status.pending - report_unsaved(r);
+}
+
+static int can_send(const struct report *r)
+{
+    return report_link_is_known(r) && strcmp(r->live.link, "up") == 0 &&
+           !r->status.paused && !r->is_hung && r->live.stalled[0] == '\0' &&
+           !r->live.needs_receipts;
+}
+
+/* Bulk waits, while urgent messages pass it. */
+static int waits_for_batch(const struct report *r)
+{
+    const struct live *l = &r->live;
+    int64_t urgent = r->reserved.urgent;
+    int64_t unsaved = report_unsaved(r);
+    int64_t in_flight = l->stats.in_flight;
+    /* then the oldest pending message is one of those */
+    int has_sent_batch =
+        unsaved > urgent && r->status.sending == r->status.pending;
+
+    if (!can_send(r) || l->batch_wait_ms == 0 || l->stats.bulk_waits ||
+        in_flight > urgent || urgent > unsaved + in_flight ||
+        undelivered(r) <= in_flight + r->reserved.new_urgent)
+        return 0;
+    return r->due_age_ms == 0 || has_sent_batch ||
+           (urgent + r->reserved.new_urgent > 0 &&
+               r->status.oldest_age_ms <= l->batch_wait_ms);
+}
+
+int report_is_all_in_flight(const struct report *r)
+{
+    int64_t sent = r->live.stats.in_flight + r->reserved.new_urgent;
+
+    if (r->live.batch_wait_ms == 0 && !r->live.stats.bulk_waits)
+        sent += r->reserved.new_bulk;
+    return can_send(r) && undelivered(r) > 0 && undelivered(r) <= sent;
+}
+
+int report_is_oldest_delivered(const struct report *r)
+{
+    return report_unsaved(r) > 0 && r->status.held == 0 &&
+           (undelivered(r) == 0 || report_is_all_in_flight(r));
+}
+
 const char *report_waiting_for(const struct report *r)
 {
     const struct live *l = &r->live;
 
-    if (!report_link_is_known(r) || r->status.pending == 0)
+    if (!report_link_is_known(r) || undelivered(r) == 0)
         return NULL;
     if (l->jitter)
         return "the start jitter";
@@ -76,22 +135,34 @@ const char *report_waiting_for(const struct report *r)
     if (l->needs_receipts &&
         (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
         return "receipts";
-    if (l->batch_wait_ms > 0 && r->due_age_ms == 0 && l->stats.in_flight == 0 &&
-        r->status.pending > l->unsaved && !r->status.paused &&
-        !l->stats.bulk_waits)
-        return "a fuller batch";
-    return NULL;
+    return waits_for_batch(r) ? "a fuller batch" : NULL;
 }
 
-int64_t report_unsaved(const struct report *r)
+static int is_delivered(const struct report *r, const struct postbag_row *row)
 {
-    const struct live *l = &r->live;
+    return row->state == POSTBAG_ROW_SENDING && row->priority < REPORT_LANES &&
+           row->seq <= r->reserved.delivered_to[row->priority];
+}
 
-    /* the file can be a second older than the database */
-    if (!report_link_is_known(r) || when_boot_ms() >= l->save_ms ||
-        l->unsaved > r->status.pending)
-        return 0;
-    return l->unsaved;
+static int is_unsent(const struct report *r, const struct postbag_row *row)
+{
+    return row->state == POSTBAG_ROW_SENDING && row->priority == 0 &&
+           !is_delivered(r, row) && waits_for_batch(r);
+}
+
+const char *report_row_state(
+    const struct report *r, const struct postbag_row *row)
+{
+    if (is_delivered(r, row))
+        return "delivered";
+    return postbag_row_state_name(
+        is_unsent(r, row) ? POSTBAG_ROW_PENDING : row->state);
+}
+
+int64_t report_row_attempts(
+    const struct report *r, const struct postbag_row *row)
+{
+    return is_unsent(r, row) ? 0 : row->attempts;
 }
 
 int64_t report_drain_rate(const struct report *r)
@@ -103,13 +174,14 @@ int64_t report_empty_in_ms(const struct report *r)
 {
     int64_t gain = report_drain_rate(r) - r->status.put_rate_milli;
 
-    if (r->status.pending == 0)
+    if (undelivered(r) == 0)
         return 0;
-    if (r->status.paused || report_bulk_waits(r))
+    if (r->status.paused || report_bulk_waits(r) || waits_for_batch(r) ||
+        report_is_all_in_flight(r))
         return -1;
     if (report_drain_rate(r) < 0 || r->status.put_rate_milli < 0 || gain <= 0)
         return -1;
-    return r->status.pending * 1000000 / gain;
+    return undelivered(r) * 1000000 / gain;
 }
 
 int64_t survey_fill(const struct survey *s)
@@ -120,7 +192,7 @@ int64_t survey_fill(const struct survey *s)
     return d->disk_fill > fill ? d->disk_fill : fill;
 }
 
-void certificate_plain(const char *whose, int64_t end_s)
+void certificate_print(FILE *to, const char *whose, int64_t end_s)
 {
     int64_t left_ms = end_s * 1000 - when_wall_ms();
     struct words at;
@@ -128,12 +200,17 @@ void certificate_plain(const char *whose, int64_t end_s)
 
     if (end_s == 0)
         return;
-    (void)printf(
-        "certificate  %s, expires %s", whose, words_time(&at, end_s * 1000));
+    (void)fprintf(to, "certificate  %s, expires %s", whose,
+        words_time(&at, end_s * 1000));
     if (left_ms > 0)
-        (void)printf(" (in %s)\n", words_span(&w, left_ms));
+        (void)fprintf(to, " (in %s)\n", words_span(&w, left_ms));
     else
-        (void)puts(" (EXPIRED)");
+        (void)fputs(" (EXPIRED)\n", to);
+}
+
+void certificate_plain(const char *whose, int64_t end_s)
+{
+    certificate_print(stdout, whose, end_s);
 }
 
 /* ---- gathering --------------------------------------------------------- */
@@ -155,6 +232,8 @@ static int note(struct survey *s, int err, const struct postbag_fault *why)
 
 int survey_note(struct survey *s, int err)
 {
+    if (err == POSTBAG_OK)
+        return CLI_OK;
     return note(s, err, postbag_admin_fault(s->admin));
 }
 
@@ -255,24 +334,96 @@ static int is_hung(const struct report *r)
            when_boot_ms() - l->written_ms - SLOW_STEP_MS > l->heartbeat_ms;
 }
 
-static int read_dest(struct survey *s, struct report *r)
+struct reserved_rows {
+    struct report *report;
+    int count;
+    struct {
+        int64_t seq;
+        unsigned lane;
+    } seen[2048];
+};
+
+static int add_reserved(void *ctx, const struct postbag_row *row)
+{
+    enum { NEW_MS = 3000 }; /* the relay writes its state each second */
+    struct reserved_rows *rows = ctx;
+    struct reserved *out = &rows->report->reserved;
+
+    if (row->seq > rows->report->live.put_seq) {
+        if (row->created_ms > when_wall_ms() - NEW_MS)
+            ++*(row->priority == 0 ? &out->new_bulk : &out->new_urgent);
+        return 0;
+    }
+    if (rows->count == sizeof(rows->seen) / sizeof(rows->seen[0]) ||
+        row->priority >= REPORT_LANES)
+        return 1;
+    ++*(row->priority == 0 ? &out->bulk : &out->urgent);
+    rows->seen[rows->count].seq = row->seq;
+    rows->seen[rows->count++].lane = row->priority;
+    return 0;
+}
+
+/* The relay's state has only the number of delivered messages.  They are the
+ * oldest of their lanes, but the rest may be in any lane.  During a drain the
+ * number is out of date at once, so it is used only if the rest is explained. */
+static void find_delivered(struct report *r, const struct reserved_rows *rows)
+{
+    int64_t unsaved = report_unsaved(r);
+    int64_t in_flight = r->live.stats.in_flight;
+    int64_t rest = rows->count - unsaved;
+    int keeps_up =
+        rest <= in_flight && in_flight < unsaved &&
+        (r->status.sending == r->status.pending || r->reserved.bulk == 0);
+    int64_t later[REPORT_LANES] = {0};
+
+    if (unsaved == 0 || rest < 0 || !(keeps_up || waits_for_batch(r)))
+        return;
+    for (int i = rows->count - 1; i >= 0; i--) {
+        unsigned lane = rows->seen[i].lane;
+        int64_t unsure = lane > 0 && in_flight < rest ? in_flight : rest;
+
+        if (later[lane]++ == unsure)
+            r->reserved.delivered_to[lane] = rows->seen[i].seq;
+    }
+}
+
+/* After an error, nothing is known of them. */
+static void read_reserved(struct survey *s, struct report *r)
+{
+    const struct postbag_row_filter filter = {.struct_size = sizeof(filter),
+        .dest = r->dest,
+        .state = POSTBAG_ROW_SENDING};
+    struct reserved_rows rows = {.report = r};
+
+    if (!report_link_is_known(r) || r->status.sending == 0)
+        return;
+    if (postbag_admin_list(s->admin, &filter, add_reserved, &rows) ==
+        POSTBAG_OK)
+        find_delivered(r, &rows);
+    else
+        r->reserved = (struct reserved){0};
+}
+
+/* Returns the library's error. */
+static int read_report(struct survey *s, struct report *r)
 {
     int err;
 
     r->relay = live_relay(s->args->words[0], r->dest);
     if (s->admin == NULL)
-        return CLI_OK;
+        return POSTBAG_OK;
     err = read_live(s, r);
     if (err != POSTBAG_OK)
-        return survey_note(s, err);
+        return err;
     r->is_hung = is_hung(r);
     err = postbag_admin_status(s->admin, r->dest, &r->status);
     r->has_status = err == POSTBAG_OK;
     if (r->has_status)
         err = read_due_age(s, r);
-    if (err == POSTBAG_OK)
-        err = postbag_admin_losses(s->admin, r->dest, &r->losses);
-    return survey_note(s, err);
+    if (err != POSTBAG_OK)
+        return err;
+    read_reserved(s, r);
+    return postbag_admin_losses(s->admin, r->dest, &r->losses);
 }
 
 /* Names first: an admin is not used from its own callbacks. */
@@ -321,8 +472,20 @@ int survey_take(struct survey *s, const struct args *args)
     if (s->count == 0)
         (void)add_dest(s, args->dest == NULL ? "main" : args->dest);
     for (int i = 0; i < s->count && code == CLI_OK; i++)
-        code = read_dest(s, &s->dests[i]);
+        code = survey_note(s, read_report(s, &s->dests[i]));
     return code;
+}
+
+void report_take(
+    struct report *r, struct postbag_admin *a, const struct args *args)
+{
+    struct survey s = {.args = args, .admin = a};
+
+    (void)add_dest(&s, args->dest == NULL ? "main" : args->dest);
+    if (out_is_for_terminal(args) && read_report(&s, s.dests) == POSTBAG_OK)
+        *r = s.dests[0];
+    else
+        *r = (struct report){.args = args};
 }
 
 static int note_failed(void *ctx, const struct postbag_inbox_row *row)

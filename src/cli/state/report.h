@@ -8,6 +8,16 @@
 #include "common/out.h"
 #include "state/live.h"
 
+enum { REPORT_LANES = 4 };
+
+/* What the relay's state says about the messages that the database calls
+ * "sending".  They are only reserved: some are delivered, and others wait. */
+struct reserved {
+    int64_t bulk, urgent; /* that the relay had seen when it wrote its state */
+    int64_t new_bulk, new_urgent;       /* put in the moment since then */
+    int64_t delivered_to[REPORT_LANES]; /* the last seq that is delivered */
+};
+
 /* Of one destination. */
 struct report {
     const struct args *args;
@@ -18,6 +28,7 @@ struct report {
     int64_t unconfirmed_due_ms;  /* likewise, of the oldest unconfirmed */
     struct postbag_stats losses; /* the stored totals */
     struct live live;
+    struct reserved reserved;
     int is_hung; /* the relay runs, but its heartbeat has stopped */
     char live_path[512];
     int relay; /* enum relay_life */
@@ -48,6 +59,18 @@ int survey_take_failed(struct survey *s);
 int survey_note(struct survey *s, int err);
 void survey_end(struct survey *s);
 
+/* For commands that show messages: what report_row_state needs of args->dest.
+ * It stays unknown unless the output is for a terminal, and after an error. */
+void report_take(
+    struct report *r, struct postbag_admin *a, const struct args *args);
+/* The state to show.  Reserved messages are "delivered" or "pending" where the
+ * relay's state tells. */
+const char *report_row_state(
+    const struct report *r, const struct postbag_row *row);
+/* Without the attempt that the database counts for a reservation alone. */
+int64_t report_row_attempts(
+    const struct report *r, const struct postbag_row *row);
+
 const char *report_lease_name(int lease);
 const char *report_relay_name(int relay);
 const char *report_run_dir(const struct report *r);
@@ -62,6 +85,10 @@ const char *report_refusal(const struct report *r);
 const char *report_waiting_for(const struct report *r);
 /* Pending messages that are delivered, which the relay has yet to save. */
 int64_t report_unsaved(const struct report *r);
+/* Nothing waits, so status.oldest_ms may be of a message that is delivered. */
+int report_is_oldest_delivered(const struct report *r);
+/* Some messages are not delivered yet, but the relay has sent them all. */
+int report_is_all_in_flight(const struct report *r);
 /* Per 1000 s; -1: not known. */
 int64_t report_drain_rate(const struct report *r);
 /* Till nothing is pending if both rates stay; -1: not known, or never. */
@@ -71,6 +98,8 @@ int64_t report_empty_in_ms(const struct report *r);
 int64_t survey_fill(const struct survey *s);
 
 /* Print a certificate's expiry line; nothing if end_s is 0. */
+void certificate_print(FILE *to, const char *whose, int64_t end_s);
+/* To stdout. */
 void certificate_plain(const char *whose, int64_t end_s);
 
 #endif
