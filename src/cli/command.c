@@ -14,6 +14,14 @@ const struct group groups[] = {
 };
 const int group_count = sizeof(groups) / sizeof(groups[0]);
 
+const struct group *group_find(const char *name)
+{
+    for (int i = 0; i < group_count; i++)
+        if (strcmp(groups[i].name, name) == 0)
+            return &groups[i];
+    return NULL;
+}
+
 const char *command_word(const struct command *command, const char *group)
 {
     const char *name = command->name;

@@ -8,6 +8,7 @@
 #include "flags.h"
 
 enum { WIDTH = 80, LEFT = 26 };
+enum { TITLE_WIDTH = 9, NAME_WIDTH = 20, GROUP_NAME_WIDTH = 24 };
 
 /* From this column on, and where one line is not enough below it. */
 static void put_wrapped(FILE *to, const char *text, int at)
@@ -61,13 +62,27 @@ void help_command(const struct command *command)
 
 /* ---- all of them ------------------------------------------------------- */
 
-static void put_command(FILE *to, const struct command *command)
+static const struct section {
+    const char *title;
+    const char *names[8]; /* of commands and groups */
+} sections[] = {
+    {"Set up", {"setup", "init", "migrate", "bench"}},
+    {"Send", {"put", "relay", "pause", "resume", "dest"}},
+    {"Watch", {"status", "top", "check", "metrics"}},
+    {"Inspect", {"ls", "tail", "show", "lost", "inbox"}},
+    {"Repair", {"doctor", "verify", "dead", "replay"}},
+    {"Tidy up", {"archive", "purge", "vacuum"}},
+    {"Other", {"completion", "manual", "version"}},
+};
+enum { SECTIONS = sizeof(sections) / sizeof(sections[0]) };
+
+static void put_command(FILE *to, const struct command *command, int width)
 {
     char left[48];
 
     (void)snprintf(left, sizeof(left), "%s %s", command->name, command->words);
-    (void)fprintf(to, "  %-24s %.*s\n", left, (int)strcspn(command->help, "\n"),
-        command->help);
+    (void)fprintf(to, "%-*s %.*s\n", width, left,
+        (int)strcspn(command->help, "\n"), command->help);
 }
 
 /* One line for all of them, what they do in one word each. */
@@ -86,7 +101,29 @@ static void put_group(FILE *to, const struct group *group)
             left + len, sizeof(left) - len, "%c%s", before, word);
         before = '|';
     }
-    (void)fprintf(to, "  %-36s %s\n", left, group->help);
+    (void)fprintf(to, "%-*s  %s\n", NAME_WIDTH - 1, left, group->help);
+}
+
+/* The title stands in the margin, so that the list takes no more lines. */
+static void put_section(FILE *to, const struct section *section)
+{
+    const char *title = section->title;
+
+    for (const char *const *name = section->names; *name != NULL; name++) {
+        const struct group *group = group_find(*name);
+        const struct command *command = command_table;
+
+        while (command->name != NULL && strcmp(command->name, *name) != 0)
+            command++;
+        if (group == NULL && command->name == NULL)
+            continue;
+        (void)fprintf(to, "%-*s", TITLE_WIDTH, title);
+        title = "";
+        if (group != NULL)
+            put_group(to, group);
+        else
+            put_command(to, command, NAME_WIDTH);
+    }
 }
 
 static void put_exits(FILE *to)
@@ -108,10 +145,12 @@ void help_usage(FILE *to, const char *group)
         "Usage: postbag %s%sCOMMAND ...   (DB is the database; see COMMAND "
         "--help)\n",
         group == NULL ? "" : group, group == NULL ? "" : " ");
-    for (int i = 0; command_table[i].name != NULL; i++)
-        if (command_word(&command_table[i], group) != NULL)
-            put_command(to, &command_table[i]);
-    for (int i = 0; i < group_count && group == NULL; i++)
-        put_group(to, &groups[i]);
+    for (int i = 0; group == NULL && i < SECTIONS; i++)
+        put_section(to, &sections[i]);
+    for (int i = 0; group != NULL && command_table[i].name != NULL; i++)
+        if (command_word(&command_table[i], group) != NULL) {
+            (void)fputs("  ", to);
+            put_command(to, &command_table[i], GROUP_NAME_WIDTH);
+        }
     put_exits(to);
 }

@@ -9,14 +9,7 @@
 #include "flags.h"
 #include "help.h"
 #include "state/locate.h"
-
-static int is_group(const char *word)
-{
-    for (int i = 0; i < group_count; i++)
-        if (strcmp(groups[i].name, word) == 0)
-            return 1;
-    return 0;
-}
+#include "suggest.h"
 
 /* The number of words in argv that name the command; 0: no match. */
 static int match(const struct command *command, int argc, char **argv)
@@ -83,21 +76,37 @@ static int take_help(int *argc, char **argv)
     return 0;
 }
 
-/* Print the usage when the arguments name no command. */
+/* A second word belongs to the name only after a group. */
+static int reject_command(
+    const char *group, const char *first, const char *second)
+{
+    const char *space = group == NULL ? "" : " ";
+    char names[160];
+
+    if (suggest_commands(names, sizeof(names), first, second))
+        return cli_complain(CLI_USAGE,
+            "unknown command \"%s%s%s\"; did you mean %s?", first, space,
+            group == NULL ? "" : second, names);
+    return cli_complain(CLI_USAGE,
+        "unknown command \"%s%s%s\"; see postbag %s%s--help", first, space,
+        group == NULL ? "" : second, group == NULL ? "" : group, space);
+}
+
+/* For arguments that name no command. */
 static int explain(int wants_help, int argc, char **argv)
 {
-    const char *group = argc > 1 && is_group(argv[1]) ? argv[1] : NULL;
+    const char *group =
+        argc > 1 && group_find(argv[1]) != NULL ? argv[1] : NULL;
 
-    if (wants_help && argc == (group == NULL ? 1 : 2)) {
+    if (argc > (group == NULL ? 1 : 2))
+        return reject_command(group, argv[1], argc > 2 ? argv[2] : "");
+    if (wants_help) {
         help_usage(stdout, group);
         return CLI_OK;
     }
-    if (group != NULL && argc == 2)
+    if (group != NULL)
         (void)cli_complain(
             CLI_USAGE, "missing argument: postbag %s COMMAND", group);
-    else if (argc > 1)
-        (void)cli_complain(CLI_USAGE, "unknown command \"%s%s%s\"", argv[1],
-            argc > 2 ? " " : "", argc > 2 ? argv[2] : "");
     help_usage(stderr, group);
     return CLI_USAGE;
 }

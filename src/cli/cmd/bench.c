@@ -15,6 +15,7 @@
 
 #include "cmd/cmd.h"
 #include "cmd/sink.h"
+#include "common/progress.h"
 #include "postbag/linux.h"
 
 struct wear_plan {
@@ -40,6 +41,7 @@ struct firmware {
     struct postbag *relay;
     sqlite3 *db;
     struct postbag_writer *writer;
+    int64_t commits; /* so far, in all runs */
 };
 
 /* ---- kernel counters ---- */
@@ -61,11 +63,12 @@ static int64_t number_in(const char *path, int n)
     return number;
 }
 
+/* Of this thread, so without the progress bar. */
 static int64_t bytes_written(void)
 {
     enum { WCHAR = 2 };
 
-    return number_in("/proc/self/io", WCHAR);
+    return number_in("/proc/thread-self/io", WCHAR);
 }
 
 static int64_t sectors_written(void)
@@ -180,6 +183,9 @@ static int run_commits(struct firmware *f, const struct postbag_message *m,
     const struct postbag_port *real = postbag_linux_port();
     int64_t sectors = sectors_written();
     int64_t bytes = bytes_written();
+    /* --count has no upper limit */
+    int64_t total =
+        f->plan->commits > INT32_MAX ? 0 : WARM_COMMITS + 2 * f->plan->commits;
     int code = CLI_OK;
 
     *out = (struct wear){.file_bytes = -1, .device_bytes = -1};
@@ -195,6 +201,7 @@ static int run_commits(struct firmware *f, const struct postbag_message *m,
             out->slowest_us = took_us;
         if (code == CLI_OK)
             code = step_relay(f);
+        progress_set(++f->commits, total);
     }
     out->commit_us /= commits;
     if (bytes >= 0)
@@ -355,7 +362,9 @@ int cli_bench(const struct args *args)
         return cli_errno(CLI_ERROR, plan.folder);
     (void)snprintf(path, sizeof(path), "%s/db", folder);
     plan.database.db_path = path;
+    progress_begin("bench");
     code = wear_measure(&plan, &alone, &both);
+    progress_end();
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is one thread */
     if (nftw(folder, remove_one, 1, FTW_DEPTH | FTW_PHYS) != 0)
         return cli_errno(CLI_ERROR, folder);

@@ -21,6 +21,7 @@ struct archive {
     const char *dest, *name;
     FILE *to;
     int cause; /* errno of the failed write */
+    int64_t rows;
 };
 
 static int failed(struct archive *x)
@@ -52,6 +53,7 @@ static int archive_row(void *ctx, const struct postbag_row *row)
         json_bytes(
             j, "payload_base64", base64_print, row->payload, row->payload_len);
     detail_end(&d);
+    progress_set(++x->rows, 0);
     return ferror(x->to) ? failed(x) : 0;
 }
 
@@ -81,8 +83,9 @@ static int archive_to(
     int64_t gone = 0;
     int err;
 
-    if (x->to != stdout)
-        progress_begin("archive");
+    progress_begin("archive");
+    if (isatty(fileno(x->to)))
+        progress_end();
     err = postbag_admin_archive(a, &archive, &count, &gone);
     progress_end();
     if (gone > 0)
@@ -99,6 +102,8 @@ static int archive_to(
             postbag_admin_fault(a));
     if (x->to != stdout)
         (void)printf("%lld archived\n", (long long)count);
+    else
+        progress_total(count, "archived");
     return CLI_OK;
 }
 
@@ -211,7 +216,10 @@ int cli_replay(const struct args *args)
         postbag_admin_close(a);
         return code;
     }
-    if (postbag_admin_replay(a, &which, &count, &next) != POSTBAG_OK)
+    progress_begin("replay");
+    int err = postbag_admin_replay(a, &which, &count, &next);
+    progress_end();
+    if (err != POSTBAG_OK)
         code = cli_undone("nothing replayed",
             "check the replayed count in postbag status",
             postbag_admin_fault(a));

@@ -4,8 +4,10 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cmd/cmd.h"
+#include "common/progress.h"
 #include "ini/text_file.h"
 #include "postbag/transport.h"
 
@@ -202,7 +204,7 @@ static int read_payload(
 /* Commit each line as it arrives: a pipe may be silent for hours.  Skip blank
  * lines, because an empty retained message clears its topic. */
 static int put_lines(struct postbag_admin *a, const struct args *args,
-    struct source *s, struct postbag_message *m)
+    struct source *s, struct postbag_message *m, int64_t *queued)
 {
     struct text_file f = {.from = s->from,
         .line = payload_buffer,
@@ -223,11 +225,28 @@ static int put_lines(struct postbag_admin *a, const struct args *args,
             code = refuse_size();
         else
             code = cli_errno(CLI_ERROR, s->name);
+        *queued += code == CLI_OK;
+        progress_set(*queued, 0);
     }
     if (code == CLI_OK)
         return CLI_OK;
     return cli_complain(
         code, "stopped at line %lld; earlier lines are queued", f.number);
+}
+
+/* A bar would disturb typing, and ids on a terminal are progress enough. */
+static int put_lines_with_progress(struct postbag_admin *a,
+    const struct args *args, struct source *s, struct postbag_message *m)
+{
+    int64_t queued = 0;
+    int code;
+
+    progress_begin("put");
+    if (isatty(fileno(s->from)) || isatty(STDOUT_FILENO))
+        progress_end();
+    code = put_lines(a, args, s, m, &queued);
+    progress_total(queued, "queued");
+    return code;
 }
 
 static int put_from(
@@ -239,7 +258,8 @@ static int put_from(
     if (code == CLI_OK && s->from != NULL && !args->lines)
         code = read_payload(a, s, m);
     if (code == CLI_OK)
-        code = args->lines ? put_lines(a, args, s, m) : put(a, args, m);
+        code = args->lines ? put_lines_with_progress(a, args, s, m)
+                           : put(a, args, m);
     postbag_admin_close(a);
     return code;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
+#include "common/progress.h"
 
 int cli_dead_requeue(const struct args *args)
 {
@@ -21,8 +22,10 @@ int cli_dead_requeue(const struct args *args)
     code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
+    progress_begin("requeue");
     int err = postbag_admin_requeue(
         a, args->dest, args->seq, args->id == NULL ? NULL : &id, &count);
+    progress_end();
     if (err == POSTBAG_OK)
         (void)printf("%lld requeued\n", (long long)count);
     return cli_finish(a, err, "nothing requeued", "check with postbag dead ls");
@@ -52,6 +55,7 @@ static int discard_all(
         if (err != POSTBAG_OK || seq == 0)
             return err;
         filter.after_seq = seq;
+        progress_set(*count + 1, 0);
     }
 }
 
@@ -74,9 +78,11 @@ int cli_dead_discard(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
+    progress_begin("discard");
     int err = args->all ? discard_all(a, args->dest, &count)
                         : postbag_admin_discard(a, args->dest, args->seq,
                               args->id == NULL ? NULL : &id);
+    progress_end();
     if (err == POSTBAG_OK || count > 0)
         (void)printf("%lld discarded\n", args->all ? (long long)count : 1);
     return cli_finish(a, err,

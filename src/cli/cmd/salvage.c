@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/cmd.h"
+#include "common/progress.h"
 #include "postbag/admin.h"
 #include "state/live.h"
 
@@ -14,6 +15,7 @@ static int table_plain(void *ctx, const char *name, int64_t rows,
     int64_t damaged, int64_t holes, const char *why)
 {
     (void)ctx;
+    progress_hide();
     out_plain(stdout, name, strlen(name));
     (void)printf(": %lld rows", (long long)rows);
     if (damaged != 0)
@@ -32,6 +34,7 @@ static int table_plain(void *ctx, const char *name, int64_t rows,
 static int lost_plain(void *ctx, const char *table, int64_t lo, int64_t hi)
 {
     (void)ctx;
+    progress_hide();
     (void)fputs("  lost from ", stdout);
     out_plain(stdout, table, strlen(table));
     if (lo == 0 && hi == 0)
@@ -48,6 +51,7 @@ static int left_out_plain(
     void *ctx, const char *kind, const char *name, const char *why)
 {
     (void)ctx;
+    progress_hide();
     (void)printf("left out: %s ", kind);
     out_plain(stdout, name, strlen(name));
     (void)fputs(": ", stdout);
@@ -133,8 +137,11 @@ static int salvage_plain(const struct postbag_admin_config *config,
         .table = table_plain,
         .lost = lost_plain,
         .left_out = left_out_plain};
-    int err = postbag_admin_salvage(config, &how, s, why);
+    int err;
 
+    progress_begin("salvage");
+    err = postbag_admin_salvage(config, &how, s, why);
+    progress_end();
     if (err == POSTBAG_OK)
         sum_plain(s);
     return err;

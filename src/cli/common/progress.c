@@ -2,52 +2,107 @@
 /* See progress.h. */
 #include "common/progress.h"
 
-#include <stdatomic.h>
+#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/journal.h"
+#include "common/out.h"
+#include "common/terminal.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
-enum { WIDTH = 40, FIRST_US = 500000, EVERY_US = 100000 };
+enum { MOST_CELLS = 40, LEAST_CELLS = 5 };
+enum { FIRST_US = 500000, EVERY_US = 100000, HIDDEN_US = 200000 };
 
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct {
-    const char *what;
     struct postbag_wake *end;
     struct postbag_thread *thread;
-    atomic_int percent; /* -1: not known */
+    int64_t begun_us;
+    /* under the lock: */
+    const char *what;
+    int64_t done, total;
+    int64_t hidden_until_us;
+    int is_drawn;
 } bar;
 
+static int64_t now_us(void)
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    return port->mono_us(port->ctx);
+}
+
+/* A stopped terminal must not stop the work, and a job in the background must
+ * not draw over the shell's prompt. */
+static int can_draw(void)
+{
+    struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
+    pid_t foreground = tcgetpgrp(STDERR_FILENO);
+
+    return (foreground <= 0 || foreground == getpgrp()) &&
+           poll(&out, 1, 0) == 1 && out.revents == POLLOUT;
+}
+
+/* -1: unknown. */
+static int percent_done(void)
+{
+    return bar.total <= 0 ? -1
+                          : (int)(100 * (double)bar.done / (double)bar.total);
+}
+
+static void describe(char *out, size_t size, int64_t taken_us)
+{
+    long long taken_s = taken_us / 1000000;
+
+    if (bar.total > 0)
+        (void)snprintf(out, size, "%d %%, %lld of %lld, %lld s", percent_done(),
+            (long long)bar.done, (long long)bar.total, taken_s);
+    else if (bar.done > 0)
+        (void)snprintf(out, size, "%lld, %lld s", (long long)bar.done, taken_s);
+    else
+        (void)snprintf(out, size, "%lld s", taken_s);
+}
+
+/* A line that wraps could not be redrawn, so a narrow terminal gets less. */
 static void draw(int64_t taken_us)
 {
-    int percent = atomic_load(&bar.percent);
-    int64_t runner = taken_us / EVERY_US % WIDTH;
-    char cells[WIDTH + 1] = "";
-    char share[24] = "";
+    int percent = percent_done();
+    char cells[MOST_CELLS + 1] = "";
+    char figures[96];
+    int room;
 
-    for (int i = 0; i < WIDTH; i++)
-        cells[i] = ".#"[percent < 0 ? i == runner : i < percent * WIDTH / 100];
-    if (percent >= 0)
-        (void)snprintf(share, sizeof(share), " %d %%,", percent);
-    (void)fprintf(stderr, "\r%s [%s]%s %lld s\033[K", bar.what, cells, share,
-        (long long)(taken_us / 1000000));
+    describe(figures, sizeof(figures), taken_us);
+    room = terminal_width(STDERR_FILENO) - 1 - terminal_text_width(figures);
+    int count = room - terminal_text_width(bar.what) - (int)sizeof(" []");
+    if (count > MOST_CELLS)
+        count = MOST_CELLS;
+    for (int i = 0; i < count; i++)
+        cells[i] = ".#"[percent < 0 ? i == taken_us / EVERY_US % count
+                                    : i < percent * count / 100];
+    if (count >= LEAST_CELLS)
+        (void)fprintf(stderr, "\r%s [%s] %s\033[K", bar.what, cells, figures);
+    else
+        (void)fprintf(stderr, "\r%s\033[K", room >= 0 ? figures : "");
+    bar.is_drawn = 1;
 }
 
 static void run(void *unused)
 {
     const struct postbag_port *port = postbag_linux_port();
-    int64_t begun_us = port->mono_us(port->ctx);
-    int64_t now_us;
+    int64_t next_us = bar.begun_us + FIRST_US;
 
     (void)unused;
-    if (port->wait(port->ctx, bar.end, begun_us + FIRST_US) != 0)
-        return;
-    do {
-        now_us = port->mono_us(port->ctx);
-        draw(now_us - begun_us);
-    } while (port->wait(port->ctx, bar.end, now_us + EVERY_US) == 0);
-    (void)fputs("\r\033[K", stderr);
+    while (port->wait(port->ctx, bar.end, next_us) == 0) {
+        (void)pthread_mutex_lock(&lock);
+        if (now_us() >= bar.hidden_until_us && can_draw())
+            draw(now_us() - bar.begun_us);
+        (void)pthread_mutex_unlock(&lock);
+        next_us = now_us() + EVERY_US;
+    }
 }
 
 /* Where there is no thread for it, the work is done without a bar. */
@@ -55,7 +110,8 @@ void progress_begin(const char *what)
 {
     const struct postbag_port *port = postbag_linux_port();
 
-    bar.what = what;
+    bar.begun_us = now_us();
+    progress_rename(what);
     progress_set(0, 0);
     if (isatty(STDERR_FILENO) &&
         port->wake_new(port->ctx, &bar.end) == POSTBAG_OK &&
@@ -64,15 +120,30 @@ void progress_begin(const char *what)
         port->wake_free(port->ctx, bar.end);
 }
 
+void progress_rename(const char *what)
+{
+    (void)pthread_mutex_lock(&lock);
+    bar.what = what;
+    (void)pthread_mutex_unlock(&lock);
+}
+
 void progress_set(int64_t done, int64_t total)
 {
-    int percent = 100;
+    (void)pthread_mutex_lock(&lock);
+    bar.done = done;
+    bar.total = total > 0 && total < done ? done : total;
+    (void)pthread_mutex_unlock(&lock);
+}
 
-    if (total <= 0)
-        percent = -1;
-    else if (done < total)
-        percent = (int)(100 * (double)done / (double)total);
-    atomic_store(&bar.percent, percent);
+void progress_hide(void)
+{
+    (void)pthread_mutex_lock(&lock);
+    if (bar.is_drawn && can_draw()) {
+        (void)fputs("\r\033[K", stderr);
+        bar.is_drawn = 0;
+    }
+    bar.hidden_until_us = now_us() + HIDDEN_US;
+    (void)pthread_mutex_unlock(&lock);
 }
 
 void progress_end(void)
@@ -85,4 +156,18 @@ void progress_end(void)
     port->thread_join(port->ctx, bar.thread);
     port->wake_free(port->ctx, bar.end);
     bar.thread = NULL;
+    progress_hide();
+}
+
+void progress_total(int64_t count, const char *done)
+{
+    struct words taken;
+    char text[128];
+
+    progress_end();
+    if (!isatty(STDERR_FILENO))
+        return;
+    (void)snprintf(text, sizeof(text), "%lld %s in %s", (long long)count, done,
+        words_span(&taken, (now_us() - bar.begun_us) / 1000));
+    journal_plain("", text);
 }

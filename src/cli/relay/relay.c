@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/journal.h"
+#include "common/progress.h"
 #include "common/stderr_queue.h"
 #include "config/config_check.h"
 #include "config/config_read.h"
@@ -50,6 +51,7 @@ struct relay {
 
 static void say(int level, const char *text)
 {
+    progress_hide();
     journal_say(level, "", text);
 }
 
@@ -353,16 +355,46 @@ static int outcome_of(struct relay *r, int i)
     return r->codes[i] == CLI_LOCKED ? SERVED_NOT_YET : r->codes[i];
 }
 
+static struct served_count count_all(struct relay *r)
+{
+    struct served_count sum = {0};
+
+    for (int i = 0; i < DATABASES_MOST; i++) {
+        const struct served_count one = served_count(&r->slots[i]);
+
+        sum.delivered += one.delivered;
+        sum.left += one.left;
+        sum.unconfirmed += one.unconfirmed;
+    }
+    return sum;
+}
+
+static void show_progress(struct relay *r)
+{
+    struct served_count sum;
+
+    if (!isatty(STDERR_FILENO))
+        return;
+    sum = count_all(r);
+    progress_rename(sum.left == 0 && sum.unconfirmed > 0
+                        ? "waiting for receipts"
+                        : "relay");
+    progress_set(sum.delivered, sum.delivered + sum.left);
+}
+
 static int wait_till_sent(struct relay *r)
 {
     int first = CLI_OK;
 
+    progress_begin("relay");
     for (int i = 0; i < r->count; i++) {
         int code;
 
-        while ((code = outcome_of(r, i)) == SERVED_NOT_YET)
+        while ((code = outcome_of(r, i)) == SERVED_NOT_YET) {
+            show_progress(r);
             if (wait_and_retry(r, ONCE_LOOK_MS))
                 return CLI_ERROR;
+        }
         if (first == CLI_OK)
             first = code;
     }
@@ -385,13 +417,17 @@ static int wait_for_end(struct relay *r)
 static int relay(struct relay *r)
 {
     int code = start(r);
+    int has_started = code == CLI_OK && !r->must_end;
 
-    if (code == CLI_OK && !r->must_end) {
+    if (has_started) {
         tell("READY=1");
         code = r->args->once ? wait_till_sent(r) : wait_for_end(r);
+        progress_end();
         tell("STOPPING=1");
     }
     stop(r);
+    if (has_started && r->args->once)
+        progress_total(count_all(r).delivered, "delivered");
     return code;
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/journal.h"
+#include "common/progress.h"
 #include "common/when.h"
 #include "config/config_check.h"
 #include "config/config_read.h"
@@ -24,6 +25,7 @@ enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000, HURRY_MS = 10 };
 
 static void say(const struct served *d, int level, const char *text)
 {
+    progress_hide();
     journal_say(level, d->name, text);
 }
 
@@ -48,6 +50,25 @@ static int look(struct served *d, struct postbag_status *out)
         POSTBAG_OK)
         return cli_fail("status", postbag_admin_fault(d->admin));
     return CLI_OK;
+}
+
+/* The database lags behind our own count, but it also has the messages that
+ * another relay delivers.  After an error, the last count stays. */
+struct served_count served_count(struct served *d)
+{
+    struct postbag_status s = {.struct_size = sizeof(s)};
+    struct postbag_stats own = {.struct_size = sizeof(own)};
+
+    if (d->admin == NULL || postbag_stats(d->postbag, &own) != POSTBAG_OK ||
+        postbag_admin_status(d->admin, d->config.engine.dest, &s) != POSTBAG_OK)
+        return d->count;
+    int64_t saved = s.delivered - d->delivered_before;
+    int64_t total = saved + s.pending + s.held;
+    int64_t delivered = own.delivered > saved ? own.delivered : saved;
+    d->count.delivered = delivered < total ? delivered : total;
+    d->count.left = total - d->count.delivered;
+    d->count.unconfirmed = s.unconfirmed;
+    return d->count;
 }
 
 /* What --once does not wait for: bulk, while its window is closed. */
@@ -272,6 +293,7 @@ static int open_admin(struct served *d)
     if (code == CLI_OK)
         code = look(d, &s);
     d->dead_before = s.dead;
+    d->delivered_before = s.delivered;
     d->had_held = s.held > 0;
     d->quiet_since_ms = when_boot_ms();
     return code;
@@ -335,6 +357,7 @@ static void stop_engine(struct served *d)
         say(d, POSTBAG_LOG_WARNING,
             "stopped with messages in flight; they will be sent again");
     say(d, POSTBAG_LOG_NOTICE, "stopped");
+    (void)served_count(d);
     close_engine(d);
 }
 

@@ -12,6 +12,12 @@
 #include "relay/consumers.h"
 #include "relay/forwarding.h"
 
+/* The work of --once. */
+struct served_count {
+    int64_t delivered, left;
+    int64_t unconfirmed;
+};
+
 /* Fill the first two. */
 struct served {
     const struct args *args;
@@ -21,7 +27,8 @@ struct served {
     struct postbag_admin *admin; /* with --once */
     struct exec_handler *handlers;
     struct bridge *bridge; /* stays while the engine restarts */
-    int64_t dead_before;
+    int64_t dead_before, delivered_before;
+    struct served_count count;
     int had_held;       /* at the start */
     uint32_t delivered; /* unchanged since: */
     int64_t quiet_since_ms;
@@ -39,5 +46,7 @@ void served_stop(struct served *d);
 enum { SERVED_NOT_YET = -1 };
 /* --once: is all sent, or has the broker refused us?  Else SERVED_NOT_YET. */
 int served_outcome(struct served *d);
+/* --once: as of now, or of its stop. */
+struct served_count served_count(struct served *d);
 
 #endif

@@ -31,7 +31,7 @@ class Usage(CliTest):
         self.assertEqual(result.returncode, USAGE)
         for command in COMMANDS:
             group, _, verb = command.partition(" ")
-            self.assertRegex(result.err, rf"\n  {group} .*\b{verb}\b")
+            self.assertRegex(result.err, rf"\n.{{7}}  {group} .*\b{verb}\b")
 
     def test_usage_help_fits_a_screen_and_succeeds(self):
         for command in [[]] + [name.split() for name in COMMANDS]:
