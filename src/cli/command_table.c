@@ -13,6 +13,8 @@
 #define OPEN " config wait single-process sector-padding "
 #define PRINT " output no-color" OPEN
 #define LIST PRINT "csv "
+/* It only reads, so without DB it may use the only configuration file. */
+#define READS " reads"
 
 static int cli_completion(const struct args *args)
 {
@@ -56,12 +58,13 @@ const struct command command_table[] = {
         " coalesce retain ttl dest id" OPEN,
         "347", "postbag put gw.db plant/door -m open --key door7",
         "Queue a message (-: from stdin) and print its id.", cli_put},
-    {"status", "DB", 1, 1, PRINT "dest run-dir ", "34",
+    {"status", "DB", 1, 1, READS PRINT "dest run-dir ", "34",
         "postbag status gw.db -o json",
         "Show the backlog, its age and the delivery rate.", cli_status},
     {"check", "DB", 1, 1,
-        PRINT "dest run-dir warn-age crit-age warn-dead crit-dead warn-wal"
-              " crit-wal offline ",
+        READS PRINT
+        "dest run-dir warn-age crit-age warn-dead crit-dead warn-wal"
+        " crit-wal offline ",
         NULL, "postbag check gw.db --warn-age 5m --crit-age 1h",
         "Run a health check (Nagios exit codes).\n"
         "Checks age, refusals, dead letters, link, WAL, lease, limits and "
@@ -69,12 +72,12 @@ const struct command command_table[] = {
         "Exit codes: 0 ok, 1 warning, 2 critical, 3 unknown. SPAN: 90, 5m, 2h "
         "or 7d.",
         cli_check},
-    {"top", "DB", 1, 1, OPEN "no-color dest run-dir interval count ", "34",
-        "postbag top gw.db --interval 500 --count 3",
+    {"top", "DB", 1, 1, READS OPEN "no-color dest run-dir interval count ",
+        "34", "postbag top gw.db --interval 500 --count 3",
         "Show a live view; q or Ctrl-C quits.\n"
         "It shows destinations, rates, latency and the newest messages.",
         cli_top},
-    {"metrics", "DB", 1, 1, " dest run-dir out" OPEN, "34",
+    {"metrics", "DB", 1, 1, READS " dest run-dir out" OPEN, "34",
         "postbag metrics gw.db --out postbag.prom",
         "Print metrics in the Prometheus text format.\n"
         "Use --out with the node exporter's textfile collector.",
@@ -103,21 +106,21 @@ const struct command command_table[] = {
         cli_pause},
     {"resume", "DB", 1, 1, " dest" OPEN, "347", "postbag resume gw.db",
         "Resume sending after a pause.", cli_resume},
-    {"ls", "DB", 1, 1, LIST "dest state topic limit after ", "34",
+    {"ls", "DB", 1, 1, READS LIST "dest state topic limit after ", "34",
         "postbag ls gw.db --state retry", "List messages, oldest first.",
         cli_ls},
-    {"tail", "DB", 1, 1, LIST "dest topic limit follow ", "34",
+    {"tail", "DB", 1, 1, READS LIST "dest topic limit follow ", "34",
         "postbag tail gw.db --limit 20",
         "Show the newest messages; -f follows new ones.\n"
         "Each message appears once, in its state at that time. If a relay "
         "purges\n"
         "messages first (option keep_s), their number goes to standard error.",
         cli_tail},
-    {"show", "DB ID-or-SEQ", 2, 2, PRINT "dest payload ", "34",
+    {"show", "DB ID-or-SEQ", 2, 2, READS PRINT "dest payload ", "34",
         "postbag show gw.db 42 --payload text", "Show one message.", cli_show},
-    {"dead ls", "DB", 1, 1, LIST "dest topic limit after ", "34",
+    {"dead ls", "DB", 1, 1, READS LIST "dest topic limit after ", "34",
         "postbag dead ls gw.db -o csv", "List dead messages.", cli_dead_ls},
-    {"dead show", "DB ID-or-SEQ", 2, 2, PRINT "dest payload ", "34",
+    {"dead show", "DB ID-or-SEQ", 2, 2, READS PRINT "dest payload ", "34",
         "postbag dead show gw.db 42 --payload hex",
         "Show one message (the same as show).", cli_show},
     {"dead requeue", "DB", 1, 1, " dest id seq all" OPEN, "347",
@@ -132,7 +135,7 @@ const struct command command_table[] = {
         "--all drops every dead one.\n"
         "This cannot be undone. Later messages with its key are sent in order.",
         cli_dead_discard},
-    {"lost ls", "DB", 1, 1, LIST "dest reason limit after ", "34",
+    {"lost ls", "DB", 1, 1, READS LIST "dest reason limit after ", "34",
         "postbag lost ls gw.db --reason ttl",
         "List dropped messages and the reasons.\n"
         "Each row is a range of sequence numbers. The newest 1000 ranges are "
@@ -141,7 +144,7 @@ const struct command command_table[] = {
         "can\n"
         "include messages that were not dropped.",
         cli_lost_ls},
-    {"dest ls", "DB", 1, 1, LIST, "34", "postbag dest ls gw.db",
+    {"dest ls", "DB", 1, 1, READS LIST, "34", "postbag dest ls gw.db",
         "List the destinations and their backlogs.", cli_dest_ls},
     {"dest add", "DB NAME", 2, 2, " from" OPEN, "347",
         "postbag dest add gw.db cloud --from oldest",
@@ -155,10 +158,10 @@ const struct command command_table[] = {
         "Remove a destination and drop its backlog.\n"
         "Stop its relay first.",
         cli_dest_remove},
-    {"inbox ls", "DB", 1, 1, LIST "consumer state limit after ", "34",
+    {"inbox ls", "DB", 1, 1, READS LIST "consumer state limit after ", "34",
         "postbag inbox ls gw.db --state dead", "List received commands.",
         cli_inbox_ls},
-    {"inbox show", "DB [ARRIVAL]", 1, 2, PRINT "id payload ", "34",
+    {"inbox show", "DB [ARRIVAL]", 1, 2, READS PRINT "id payload ", "34",
         "postbag inbox show gw.db 3 --payload text",
         "Show a command, or all commands with an --id.", cli_inbox_show},
     {"inbox next", "DB CONSUMER", 2, 2, " output out" OPEN, "34",
@@ -216,12 +219,12 @@ const struct command command_table[] = {
         "could not reach, so copy the files first. It then warns, and asks at\n"
         "a terminal. Without a terminal it continues and needs no --yes.",
         cli_vacuum},
-    {"verify", "DB", 1, 1, PRINT, "346", "postbag verify gw.db",
+    {"verify", "DB", 1, 1, READS PRINT, "346", "postbag verify gw.db",
         "Check the message counts, tables and file.\n"
         "It only reads, and works beside a running relay or on a copy.\n"
         "It prints one line per problem and exits with 6 if there are any.",
         cli_verify},
-    {"doctor", "DB", 1, 1, PRINT "salvage run-dir end-to-end ", "3456",
+    {"doctor", "DB", 1, 1, READS PRINT "salvage run-dir end-to-end ", "3456",
         "postbag doctor gw.db --salvage new.db",
         "Diagnose the setup, or salvage a damaged database.\n"
         "Runs verify and reports on SQLite, pragmas, disk space, fsync, the "

@@ -9,6 +9,7 @@
 #include "cmd/cmd.h"
 #include "ini/quantity.h"
 #include "postbag/transport.h"
+#include "state/locate.h"
 
 #define ROW_STATES \
     "pending, sending, published, dropped, passed, retry, behind, suspect, " \
@@ -398,6 +399,23 @@ static int set_flag(struct args *out, const struct flag *f,
     }
 }
 
+/* A single word stands for the database, unless it names a message. */
+static int lacks_database(const struct args *args,
+    const struct command *command, int count, const char *word)
+{
+    struct postbag_id id;
+
+    if (args->config != NULL || args->salvage != NULL ||
+        !has_word(command->flags, "reads"))
+        return 0;
+    if (count == 0)
+        return command->min_words == 1;
+    return count == 1 && command->max_words == 2 && args->id == NULL &&
+           word[0] != '\0' &&
+           (word[strspn(word, "0123456789")] == '\0' ||
+               postbag_id_parse(&id, word) == POSTBAG_OK);
+}
+
 static int take_words(
     struct args *out, const struct command *command, int argc, char **argv)
 {
@@ -455,5 +473,7 @@ int args_parse(
         return bad;
     if (out->output != NULL)
         out->format = flag_value(FORMATS, out->output);
-    return take_words(out, command, argc, argv);
+    if (lacks_database(out, command, argc - optind, argv[optind]))
+        bad = locate_config(out, command->words);
+    return bad ? bad : take_words(out, command, argc, argv);
 }

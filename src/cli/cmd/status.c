@@ -223,7 +223,7 @@ static void pending_plain(const struct report *r)
     label("pending");
     if (unsaved != 0 && out_is_for_terminal(r->args)) {
         (void)fprintf(text.to,
-            "%lld; %lld more are delivered and saved within ack_delay_ms\n",
+            "%lld; %lld more delivered and saved within ack_delay_ms\n",
             (long long)(r->status.pending - unsaved), (long long)unsaved);
         return;
     }
@@ -259,14 +259,13 @@ static void unconfirmed_plain(const struct report *r)
 
 static void ledger_plain(const struct report *r)
 {
-    const struct postbag_status *s = &r->status;
-    int is_terminal = out_is_for_terminal(r->args);
-    int64_t delivered = s->delivered + (is_terminal ? report_unsaved(r) : 0);
+    const struct postbag_status shown = report_shown_status(r);
+    const struct postbag_status *s = &shown;
     struct words w;
     struct words at;
 
     pending_plain(r);
-    if (s->oldest_ms != 0 && !(is_terminal && report_is_oldest_delivered(r))) {
+    if (s->oldest_ms != 0) {
         label("oldest");
         (void)fprintf(text.to, "%s (%s)\n", words_span(&w, s->oldest_age_ms),
             words_time(&at, s->oldest_ms));
@@ -278,7 +277,7 @@ static void ledger_plain(const struct report *r)
     label("so far");
     (void)fprintf(text.to,
         "%lld put, %lld delivered, %lld dropped, %lld passed",
-        (long long)s->put, (long long)delivered, (long long)s->dropped,
+        (long long)s->put, (long long)s->delivered, (long long)s->dropped,
         (long long)s->passed);
     if (s->replayed != 0)
         (void)fprintf(text.to, ", %lld replayed", (long long)s->replayed);
@@ -314,7 +313,7 @@ static void rates_plain(const struct report *r)
     else if (report_waiting_for(r) != NULL)
         (void)fprintf(text.to, "waiting for %s\n", report_waiting_for(r));
     else if (report_is_all_in_flight(r))
-        put_line("only messages in flight are pending");
+        put_line("nothing waits to be sent");
     else if (empty >= 0)
         (void)fprintf(text.to, "empty in %s\n", words_span(&w, empty));
     else if (report_drain_rate(r) > 0 && r->status.put_rate_milli >= 0)

@@ -131,20 +131,18 @@ static const char *link_of(const struct report *r)
 
 static void add_dest(struct rows *rows, const struct report *r)
 {
-    const struct postbag_status *s = &r->status;
-    int64_t unsaved = rows->is_fitted ? report_unsaved(r) : 0;
-    int has_oldest = s->oldest_ms != 0 &&
-                     !(rows->is_fitted && report_is_oldest_delivered(r));
+    const struct postbag_status s = report_shown_status(r);
+    int64_t reported = report_link_is_known(r) ? r->live.stats.in_flight : 0;
     struct words w;
     const struct cell cells[DEST_COLUMNS] = {
         {.text = r->dest},
         {.text = link_of(r)},
-        {.number = s->pending - unsaved},
-        {.number = report_link_is_known(r) ? r->live.stats.in_flight : 0},
-        {.number = s->held},
-        {.number = s->dead},
-        {.number = s->delivered + unsaved},
-        {.text = has_oldest ? words_span(&w, s->oldest_age_ms) : NULL},
+        {.number = s.pending},
+        {.number = rows->is_fitted ? report_in_flight(r) : reported},
+        {.number = s.held},
+        {.number = s.dead},
+        {.number = s.delivered},
+        {.text = s.oldest_ms == 0 ? NULL : words_span(&w, s.oldest_age_ms)},
     };
 
     (void)rows_add(rows, cells);

@@ -2,10 +2,63 @@
 /* See locate.h. */
 #include "state/locate.h"
 
+#include <errno.h>
+#include <glob.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/error.h"
 #include "config/config_read.h"
+#include "setup/plan.h"
+
+/* Why there is no single file.  Fills out. */
+static void explain(char *out, size_t size, const glob_t *found)
+{
+    enum { NAMED = 8 };
+    size_t count = found->gl_pathc;
+
+    if (count == 0 && access(PLAN_CONFIG_FOLDER, R_OK | X_OK) != 0 &&
+        errno == EACCES) {
+        (void)snprintf(out, size, "cannot be read");
+        return;
+    }
+    (void)snprintf(
+        out, size, count == 0 ? "has no *.ini" : "has several files:");
+    for (size_t i = 0; i < count && i <= NAMED; i++) {
+        size_t len = strlen(out);
+
+        if (i == NAMED)
+            (void)snprintf(out + len, size - len, " and %zu more", count - i);
+        else
+            (void)snprintf(out + len, size - len, "%s %s", i == 0 ? "" : ",",
+                found->gl_pathv[i] + sizeof(PLAN_CONFIG_FOLDER));
+    }
+}
+
+int locate_config(struct args *args, const char *words)
+{
+    static char path[PATH_MAX]; /* args points to it */
+    glob_t found = {0};
+    char why[320];
+    int code = CLI_OK;
+
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet */
+    if (glob(PLAN_CONFIG_FOLDER "/*.ini", 0, NULL, &found) == 0 &&
+        found.gl_pathc == 1) {
+        (void)snprintf(path, sizeof(path), "%s", found.gl_pathv[0]);
+        args->config = path;
+    } else {
+        explain(why, sizeof(why), &found);
+        code = cli_complain(CLI_USAGE,
+            "missing argument: postbag %s %s; give DB or --config FILE, "
+            "because " PLAN_CONFIG_FOLDER " %s",
+            args->command, words, why);
+    }
+    globfree(&found);
+    return code;
+}
 
 /* A put is for all destinations, and init needs one only for a profile. */
 static int takes_dest(const struct args *args)

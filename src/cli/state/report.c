@@ -106,19 +106,42 @@ static int waits_for_batch(const struct report *r)
                r->status.oldest_age_ms <= l->batch_wait_ms);
 }
 
-int report_is_all_in_flight(const struct report *r)
+int64_t report_in_flight(const struct report *r)
 {
-    int64_t sent = r->live.stats.in_flight + r->reserved.new_urgent;
+    int64_t sent = report_link_is_known(r) ? r->live.stats.in_flight : 0;
 
+    if (!can_send(r) || r->status.sending < r->status.pending)
+        return sent;
     if (r->live.batch_wait_ms == 0 && !r->live.stats.bulk_waits)
         sent += r->reserved.new_bulk;
-    return can_send(r) && undelivered(r) > 0 && undelivered(r) <= sent;
+    return sent + r->reserved.new_urgent;
 }
 
-int report_is_oldest_delivered(const struct report *r)
+int report_is_all_in_flight(const struct report *r)
 {
-    return report_unsaved(r) > 0 && r->status.held == 0 &&
-           (undelivered(r) == 0 || report_is_all_in_flight(r));
+    return can_send(r) && undelivered(r) > 0 &&
+           undelivered(r) <= report_in_flight(r);
+}
+
+struct postbag_status report_shown_status(const struct report *r)
+{
+    struct postbag_status s = r->status;
+    int64_t unsaved = out_is_for_terminal(r->args) ? report_unsaved(r) : 0;
+    int64_t oldest_ms = r->reserved.oldest_ms;
+
+    s.pending -= unsaved;
+    s.delivered += unsaved;
+    if (unsaved == 0 || s.held > 0)
+        return s;
+    if (s.pending == 0) {
+        s.oldest_ms = s.oldest_age_ms = 0;
+    } else if (r->status.sending == r->status.pending &&
+               oldest_ms > s.oldest_ms && s.oldest_ms > 0 &&
+               oldest_ms - s.oldest_ms <= s.oldest_age_ms) {
+        s.oldest_age_ms -= oldest_ms - s.oldest_ms;
+        s.oldest_ms = oldest_ms;
+    }
+    return s;
 }
 
 const char *report_waiting_for(const struct report *r)
@@ -338,7 +361,7 @@ struct reserved_rows {
     struct report *report;
     int count;
     struct {
-        int64_t seq;
+        int64_t seq, created_ms;
         unsigned lane;
     } seen[2048];
 };
@@ -350,6 +373,8 @@ static int add_reserved(void *ctx, const struct postbag_row *row)
     struct reserved *out = &rows->report->reserved;
 
     if (row->seq > rows->report->live.put_seq) {
+        if (out->oldest_ms == 0)
+            out->oldest_ms = row->created_ms;
         if (row->created_ms > when_wall_ms() - NEW_MS)
             ++*(row->priority == 0 ? &out->new_bulk : &out->new_urgent);
         return 0;
@@ -359,6 +384,7 @@ static int add_reserved(void *ctx, const struct postbag_row *row)
         return 1;
     ++*(row->priority == 0 ? &out->bulk : &out->urgent);
     rows->seen[rows->count].seq = row->seq;
+    rows->seen[rows->count].created_ms = row->created_ms;
     rows->seen[rows->count++].lane = row->priority;
     return 0;
 }
@@ -375,15 +401,17 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
         rest <= in_flight && in_flight < unsaved &&
         (r->status.sending == r->status.pending || r->reserved.bulk == 0);
     int64_t later[REPORT_LANES] = {0};
+    int is_explained =
+        unsaved > 0 && rest >= 0 && (keeps_up || waits_for_batch(r));
 
-    if (unsaved == 0 || rest < 0 || !(keeps_up || waits_for_batch(r)))
-        return;
     for (int i = rows->count - 1; i >= 0; i--) {
         unsigned lane = rows->seen[i].lane;
         int64_t unsure = lane > 0 && in_flight < rest ? in_flight : rest;
 
-        if (later[lane]++ == unsure)
+        if (is_explained && later[lane]++ == unsure)
             r->reserved.delivered_to[lane] = rows->seen[i].seq;
+        if (r->reserved.delivered_to[lane] == 0)
+            r->reserved.oldest_ms = rows->seen[i].created_ms;
     }
 }
 

@@ -16,6 +16,7 @@ struct reserved {
     int64_t bulk, urgent; /* that the relay had seen when it wrote its state */
     int64_t new_bulk, new_urgent;       /* put in the moment since then */
     int64_t delivered_to[REPORT_LANES]; /* the last seq that is delivered */
+    int64_t oldest_ms; /* put time of the first of the others */
 };
 
 /* Of one destination. */
@@ -85,8 +86,10 @@ const char *report_refusal(const struct report *r);
 const char *report_waiting_for(const struct report *r);
 /* Pending messages that are delivered, which the relay has yet to save. */
 int64_t report_unsaved(const struct report *r);
-/* Nothing waits, so status.oldest_ms may be of a message that is delivered. */
-int report_is_oldest_delivered(const struct report *r);
+/* r->status; on a terminal, report_unsaved counts as delivered. */
+struct postbag_status report_shown_status(const struct report *r);
+/* Including the messages that are too new for the relay's state. */
+int64_t report_in_flight(const struct report *r);
 /* Some messages are not delivered yet, but the relay has sent them all. */
 int report_is_all_in_flight(const struct report *r);
 /* Per 1000 s; -1: not known. */

@@ -6,7 +6,8 @@ import shutil
 import subprocess
 import unittest
 
-from harness import NOT_FOUND, POSTBAG, USAGE, RelayCase, end, wait_for
+from harness import (DEADLINE_S, NOT_FOUND, OK, POSTBAG, USAGE, RelayCase, end,
+                     wait_for)
 
 
 class Locate(RelayCase):
@@ -68,6 +69,75 @@ class Locate(RelayCase):
         subprocess.run([command, "check", self.db], check=True,
                        capture_output=True, **as_user)
         self.assertEqual(os.listdir(foreign), [])
+
+
+UNSHARE = ["unshare", "--mount", *["--map-root-user"] * (os.geteuid() != 0)]
+
+
+@unittest.skipUnless(
+    shutil.which("unshare") and subprocess.run(
+        [*UNSHARE, "mount", "--bind", "/etc", "/etc"],
+        stderr=subprocess.DEVNULL).returncode == 0, "needs a mount namespace")
+class OnlyConfiguration(RelayCase):
+    def setUp(self):
+        super().setUp()
+        os.makedirs(self.path("etc/postbag"))
+        if os.path.exists("/etc/ld.so.cache"):
+            shutil.copy("/etc/ld.so.cache", self.path("etc"))
+        self.id = self.put("gw/door", "x")
+        self.sql("INSERT INTO inbox(consumer, source, id, content_hash, state,"
+                 " topic, payload, received_ms) VALUES"
+                 " ('c', '', 'c1', zeroblob(32), 'due', 'cmd/open', 'x', 1)")
+
+    def install(self, name, port=1):
+        return shutil.move(self.config(port), self.path("etc/postbag/" + name))
+
+    def says(self, code, text, line):
+        """Runs it with the test's folder etc as /etc."""
+        result = subprocess.run(
+            [*UNSHARE, "sh", "-c", 'mount --bind etc /etc && exec "$@"', "sh",
+             POSTBAG, *line.split()], cwd=self.folder, text=True, check=False,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            timeout=DEADLINE_S)
+        self.assertEqual(result.returncode, code, (line, result.stdout))
+        self.assertIn(text, result.stdout)
+
+    def test_commands_that_read_use_it(self):
+        self.install("gateway.ini", self.broker().port)
+        self.install("gateway.ini.old")
+        for line, text in {
+                "status": self.db, "top --count 1": self.db, "ls": "gw/door",
+                "metrics": "postbag_", "tail": "gw/door", "dead ls": "SEQ",
+                "show 1": "gw/door", f"dead show {self.id}": "gw/door",
+                "lost ls": "FIRST", "dest ls": "main", "inbox ls": "cmd/open",
+                "inbox show 1": "cmd/open", "inbox show --id c1": "cmd/open",
+                "verify": "sound", "doctor": "MQTT 5"}.items():
+            self.says(OK, text, line)
+        self.says(2, "no relay is running", "check")
+
+    def test_commands_that_write_never_guess(self):
+        self.install("gateway.ini")
+        for line in ("init", "put t -m x", "pause", "purge --yes", "vacuum",
+                     "dead requeue --all", "inbox next c", "inbox done 1",
+                     "archive --to -", "migrate", "doctor --salvage new.db"):
+            self.says(USAGE, "missing argument", line)
+        self.says(USAGE, "--config", "relay --once")
+
+    def test_a_word_that_was_a_database_still_is_one(self):
+        self.install("gateway.ini")
+        self.says(NOT_FOUND, "7: No such file", "ls 7")
+        self.says(NOT_FOUND, "7: No such file", "inbox show 7 --id c1")
+        self.says(USAGE, "missing argument", "show gw.db")
+
+    def test_none_or_several_are_an_error(self):
+        self.says(USAGE, "/etc/postbag has no *.ini", "status")
+        self.install("b.ini")
+        self.install("a.ini")
+        self.says(USAGE, "has several files: a.ini, b.ini\n", "show 1")
+        self.says(3, "has several files", "check")
+        self.says(OK, "gw/door", "ls gw.db")
+        shutil.rmtree(self.path("etc/postbag"))
+        self.says(USAGE, "/etc/postbag has no *.ini", "ls")
 
 
 if __name__ == "__main__":

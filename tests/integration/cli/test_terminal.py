@@ -212,7 +212,7 @@ class Status(TerminalCase):
         self.put_in_lanes("0010")
         self.wait_until_delivered(4)
         text = self.seen("status", *self.ini)
-        self.assertRegex(text, "^OK\n\n(?s:.*)pending +0; 4 more are deliv"
+        self.assertRegex(text, "^OK\n\n(?s:.*)pending +0; 4 more deliv"
                          "(?s:.*)4 put, 4 delivered(?s:.*)no backlog")
         self.assertNotIn("oldest", text)
         self.assertEqual(self.status()["empty_in_ms"], 0)
@@ -227,9 +227,11 @@ class Status(TerminalCase):
         self.rewrite_state(self.running, rate_delivered_milli=10 ** 9)
         self.sql("INSERT INTO outbox(topic, payload, created_ms)"
                  " VALUES ('t', '', (strftime('%s') + 60) * 1000)")
-        self.assertIn("only messages in flight", self.ok("status", *self.ini))
+        self.assertIn("nothing waits to be", self.ok("status", *self.ini))
         self.assertIsNone(self.status()["empty_in_ms"])
         self.assertEqual(self.states("ls"), ["delivered"] * 4 + ["sending"])
+        self.assertRegex(self.seen("top", "--count", "1", *self.ini),
+                         "main +up +1 +1 +0 +0 +4 ")
 
     def test_no_message_is_called_delivered_on_a_guess(self):
         self.start("")
@@ -251,6 +253,8 @@ class Status(TerminalCase):
         self.assertRegex(self.seen("show", "5", *self.ini), "attempts +0")
         self.assertRegex(self.seen("status", *self.ini),
                          "^OK\n(?s:.*)waiting for a fuller batch")
+        self.assertIn(f"({self.json('show', '5', *self.ini)['created']})",
+                      self.seen("status", *self.ini))
         self.assertIsNone(self.status()["empty_in_ms"])
 
 
