@@ -114,7 +114,7 @@ class Progress(RelayCase):
     def test_long_work_has_a_bar_that_is_wiped(self):
         self.put_many(3)
         self.sql(SETTLE.format(3))
-        self.slowed(r"archive \[\.*#\.*\] \d+ s", "3 archived", "archive",
+        self.slowed(r"archive \[\.*#\.*\] 3, \d+ s", "3 archived", "archive",
                     "--to", self.path("a.jsonl"))
         self.put_many(8997)
         self.sql(SETTLE.format(9000))
