@@ -92,7 +92,7 @@ class Completion(CliTest):
             return "SHELL"
         if command == "bench":
             return "DIR"
-        return "" if command in ("manual", "version") else "DB"
+        return "" if command in ("setup", "manual", "version") else "DB"
 
     def test_completion_offers_every_command(self):
         self.check_commands(self.script)

@@ -322,7 +322,7 @@ class Help(RelayCase):
                 "STATUS": 'mean "status"?', "list": 'mean "ls"?',
                 "vac": 'mean "vacuum"?', "inbx": 'mean "inbox"?',
                 "ded ls": 'mean "dead ls"?', "dead list": 'mean "dead ls"?',
-                "inbox reqeue": '"inbox reqeue"; did you mean "inbox requeue"?',
+                "inbox nxt": '"inbox nxt"; did you mean "inbox next"?',
                 "requeue": 'mean "dead requeue" or "inbox requeue"?',
                 "dead sing": "see postbag dead --help",
                 "x" * 99: "see postbag --help"}.items():
