@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "paho_transport.h"
+#include "text.h"
 
 static int copy(
     char **out, const char *option, const char *text, struct postbag_fault *why)
@@ -38,6 +39,19 @@ static int ask(const struct postbag_paho_config *c,
         "the credentials callback failed: %s", postbag_error_name(err));
 }
 
+static unsigned is_padded(const char *text)
+{
+    size_t len = text == NULL ? 0 : strlen(text);
+
+    for (size_t at = 0; at < len; at++) {
+        size_t blank = text_blank(text + at, len - at);
+
+        if (blank > 0 && (at == 0 || at + blank == len))
+            return 1;
+    }
+    return 0;
+}
+
 int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
 {
     const struct postbag_paho_config *c = &t->config;
@@ -60,6 +74,7 @@ int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
         err = copy(&t->username, "username", username, why);
     if (err == POSTBAG_OK)
         err = copy(&t->password, "password", password, why);
+    t->has_padded_password = is_padded(t->password);
     /* MQTT 3.1.1, 3.1.2.9 */
     if (err == POSTBAG_OK && !postbag__paho_is_v5(t) && t->username == NULL &&
         t->password != NULL)

@@ -229,14 +229,17 @@ static const char *explain(const struct paho *t, const char *message)
                : "closed after CONNECT; does this port want TLS (ssl://)?";
 }
 
+static int is_login_refused(int code)
+{
+    return code == 0x86 || code == 0x87 || code == 4 || code == 5;
+}
+
 /* The options to check after this CONNACK code of MQTT 5 or 3.1.1. */
 static const char *advice_for(int code, unsigned is_v5)
 {
     if (is_v5 && (code == 0x84 || code == 1))
         return "; it may not support MQTT 5: see option mqtt_version";
-    if (code == 0x86 || code == 0x87 || code == 4 || code == 5)
-        return "; see username and password_file";
-    return "";
+    return is_login_refused(code) ? "; see username and password_file" : "";
 }
 
 static void refused_by(struct paho *t, int code, const char *where)
@@ -252,7 +255,9 @@ static void refused_by(struct paho *t, int code, const char *where)
     (void)snprintf(text, sizeof(text),
         "the broker refused the connection: 0x%02x (%s), at %s%s",
         (unsigned)code, postbag_reason_text(code, 1), where,
-        advice_for(code, is_v5));
+        is_login_refused(code) && t->has_padded_password
+            ? "; the password begins or ends with a blank: see password_file"
+            : advice_for(code, is_v5));
     report_lost(t, POSTBAG_EREFUSED, code, text);
 }
 

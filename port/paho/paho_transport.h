@@ -165,6 +165,7 @@ struct paho {
     int paho_fd;                       /* valid in Paho's callbacks */
     struct postbag_subscription plain; /* see subscribe.c */
     char *username, *password;         /* of the next CONNECT */
+    unsigned has_padded_password;      /* it begins or ends with a blank */
     struct tls *tls;                   /* NULL without TLS */
     char tls_alias[ALIAS_BYTES];       /* workarounds/tls_hook.c */
     struct paho *next_tls;             /* likewise */

@@ -17,7 +17,7 @@ from typing import Any
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.subscribeoptions import SubscribeOptions
 
-from .endpoint import Endpoint
+from .endpoint import Endpoint, is_padded
 from .model import Error, Publish
 
 # Untyped, because the signatures of the two versions differ.
@@ -57,6 +57,7 @@ class Connection:
         self._receive = receive
         self._unacknowledged: list[tuple[int, int]] = []
         self.received = 0
+        self._hint = ""  # for a refused connection
         self._max_packet = 2**28 - 1
         self._deadline = time.monotonic() + SUBSCRIBE_TIMEOUT_S
         options: dict[str, Any] = {"protocol": mqtt.MQTTv5}
@@ -86,8 +87,10 @@ class Connection:
         try:
             if endpoint.has_tls:
                 self._client.tls_set_context(endpoint.tls())
-            self._client.username_pw_set(endpoint.username,
-                                         endpoint.password())
+            password = endpoint.password()
+            if password and is_padded(password):
+                self._hint = "; the password begins or ends with a blank"
+            self._client.username_pw_set(endpoint.username, password)
             self._client.connect(endpoint.host, endpoint.port, **options)
         except (OSError, Error) as error:
             raise Lost(str(error)) from error
@@ -175,7 +178,7 @@ class Connection:
         if reason != 0:
             raise Lost("connection refused: " + (
                 mqtt.connack_string(reason) if isinstance(reason, int)
-                else str(reason)))
+                else str(reason)) + self._hint)
         self._max_packet = getattr(granted, "MaximumPacketSize",
                                    self._max_packet)
         wanted = self._subscription

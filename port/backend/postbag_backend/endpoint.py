@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The broker's address and the credentials for it."""
 import codecs
+import re
 import ssl
 from dataclasses import dataclass
 from pathlib import Path
@@ -9,6 +10,13 @@ from urllib.parse import urlsplit
 from .model import Error
 
 TLS_SCHEMES = ("mqtts", "ssl", "tls")
+# As in port/paho/text.h: ASCII white space, and the spaces of copied text.
+BLANK = (rb"(?:\s|\xc2\xa0|\xe2\x80[\x80-\x8b\xaf]|\xe3\x80\x80"
+         rb"|\xef\xbb\xbf)")
+
+
+def is_padded(password: bytes) -> bool:
+    return bool(re.search(rb"\A%s|%s\Z" % (BLANK, BLANK), password))
 
 
 @dataclass
@@ -45,14 +53,19 @@ class Endpoint:
         self.tls()
 
     def password(self) -> bytes | None:
+        """The file's one line, with its spaces, as the relay reads it."""
         if self.password_file is None:
             return None
-        text = Path(self.password_file).read_bytes().rstrip(b"\r\n")
+        text = Path(self.password_file).read_bytes()
         if text.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
             raise Error(f"{self.password_file} is UTF-16; save it as UTF-8")
-        if len(text) > 65535:
+        line = re.fullmatch(rb"[\r\n]*([^\r\n\0]+)(?:[\r\n]%s*)?" % BLANK,
+                            text.removeprefix(codecs.BOM_UTF8))
+        if not line:
+            raise Error(f"{self.password_file} is not one line of text")
+        if len(line[1]) > 65535:
             raise Error(f"{self.password_file} has more than 65535 bytes")
-        return text.removeprefix(codecs.BOM_UTF8)
+        return line[1]
 
     def tls(self) -> ssl.SSLContext | None:
         if not self.has_tls:
