@@ -247,6 +247,8 @@ static int open_with_run_dir(struct served *d, struct postbag_fault *why)
         c.run_dir = own;
     if (d->args->once && c.batch_max > 1)
         c.batch_wait_ms = 0;
+    if (d->has_run) /* a reload is no power-up */
+        c.start_jitter_ms = 1;
     err = postbag_open(&d->postbag, &c, why);
     if (err != POSTBAG_OK || own == NULL)
         return err;
@@ -339,6 +341,7 @@ int served_retry(struct served *d)
         code = start_forwarding(d);
     if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
         code = cli_complain(CLI_ERROR, "cannot start the relay's thread");
+    d->has_run |= code == CLI_OK;
     if (code == CLI_OK)
         say(d, POSTBAG_LOG_NOTICE, "relaying");
     else

@@ -25,6 +25,7 @@ struct served {
     struct config config;        /* that the engine was opened with */
     struct postbag *postbag;     /* NULL: it does not run */
     struct postbag_admin *admin; /* with --once */
+    int has_run;                 /* so its next start is a reload */
     struct exec_handler *handlers;
     struct bridge *bridge; /* stays while the engine restarts */
     int64_t dead_before, delivered_before;
