@@ -76,9 +76,6 @@ static int read_outbox(struct findings *f, const struct engine_context *ctx,
             ctx->db, ctx->config->dest, now, &urgent_ms);
     postbag__findings_set(f, FINDING_age, greater(due_ms, urgent_ms) / 1000);
     postbag__findings_set(f, FINDING_refused, s->held_refused);
-    postbag__findings_set(f, FINDING_unconfirmed,
-        lesser(s->unconfirmed_age_ms - ctx->config->batch_wait_ms, open_ms) /
-            1000);
     return err;
 }
 

@@ -10,7 +10,7 @@
 /* The least pause between messages; each failure doubles it, up to 43 min. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 enum { READ_US = 60 * 1000000 };
-/* The inbound link usually comes up just after the first message has left. */
+/* After an outage, the inbound link usually comes up just after this one. */
 enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
@@ -163,6 +163,7 @@ static int64_t next_us(const struct health *h)
 void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
 {
     struct postbag_stats stats;
+    int64_t asked_us;
 
     if (!is_on(h))
         return;
@@ -173,6 +174,9 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
     postbag__findings_set(&h->findings, FINDING_inbound,
         h->inbound_down_ms != 0 &&
             now_us / 1000 - h->inbound_down_ms >= INBOUND_GRACE_MS);
+    asked_us = postbag__sender_waits(h->sender).asked_us;
+    postbag__findings_set(&h->findings, FINDING_unconfirmed,
+        asked_us == 0 ? 0 : (now_us - asked_us) / 1000000);
     if (now_us >= h->read_us && now_us < next_us(h))
         (void)describe(h, now_us, &stats); /* to refresh the findings */
     if (memcmp(&h->findings, &h->sent, sizeof(h->sent)) != 0)

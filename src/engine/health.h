@@ -31,7 +31,7 @@ struct health {
     struct sender *sender;
     const struct link *link;
     const struct losses *losses;
-    int64_t inbound_down_ms; /* as in the live state; kept up to date */
+    int64_t inbound_down_ms; /* as in the live state, but 0 while starting */
 
     struct health_news reported;
     struct findings findings, sent;

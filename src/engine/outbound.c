@@ -216,6 +216,7 @@ static void report_waits(const struct outbound *o, struct live_facts *facts)
     facts->refusal = w.refusal;
     facts->refusal_ms = w.refusal_us / 1000;
     facts->unanswered_ms = w.unanswered_us / 1000;
+    facts->asked_ms = w.asked_us / 1000;
     facts->needs_receipts = w.needs_receipts;
     facts->unsaved = w.unsaved;
     facts->save_ms = w.save_us / 1000;
@@ -230,6 +231,8 @@ void postbag__outbound_report(
     update_metrics(&o->ctx->shared->meter, l, now_us);
     set_metric(&o->ctx->shared->meter.in_flight, sender.in_flight);
     report_waits(o, facts);
+    facts->is_starting =
+        l->state != LINK_UP && postbag__link_is_starting(l, now_us);
     facts->is_held_full = sender.is_held_full;
     facts->last_puback_ms = sender.last_puback_ms;
     facts->put_seq = sender.newest;

@@ -114,10 +114,17 @@ void postbag__link_start(struct link *l, int64_t now_us)
     wait_until(l, now_us, now_us + ms((uint32_t)(part >> 32)));
     if (l->next_us - now_us >= ms(1000))
         postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "%s link: first try in %lu ms (start_jitter_ms)", l->options.name,
-            (unsigned long)(part >> 32));
+            "%s link: waiting %lu ms before the first try (start_jitter_ms)",
+            l->options.name, (unsigned long)(part >> 32));
     l->is_first = 1;
     l->is_hasty = 0;
+}
+
+int postbag__link_is_starting(const struct link *l, int64_t now_us)
+{
+    return l->options.start_jitter_ms > 1 && l->state != LINK_OFF &&
+           l->ends == 0 && l->hold_us <= now_us &&
+           l->connects == (l->state == LINK_UP);
 }
 
 /* When a waiting link may try. */

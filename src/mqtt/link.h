@@ -103,6 +103,9 @@ void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
     const struct postbag_transport_events *events,
     const struct link_options *options);
+/* It has a start jitter, its first connection is on the way or up, and nothing
+ * has failed yet. */
+int postbag__link_is_starting(const struct link *l, int64_t now_us);
 /* First attempt after the start jitter. */
 void postbag__link_start(struct link *l, int64_t now_us);
 /* Do what is due.  After LINK_WENT_DOWN every send has settled. */

@@ -83,6 +83,8 @@ int postbag__question_open(struct question *q, int64_t now_us)
                 q->source)
             break;
         row->is_asked = 1;
+        if (row->asked_us == 0)
+            row->asked_us = now_us;
     }
     postbag__unconfirmed_update(u);
     (void)postbag__streams_name(q->streams, first, q->stream);

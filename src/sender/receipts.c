@@ -17,6 +17,8 @@ enum {
     GRACE_US = 1000 * 1000,
     /* When no answer prompts a save: rows that need no receipt have passed. */
     SAVE_US = 5 * 1000 * 1000,
+    /* For the answer to the first question after a start. */
+    FIRST_ANSWER_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
     READ_ROWS = 10000 /* of a lane: the largest receipt_window */
 };
@@ -90,9 +92,24 @@ int postbag__receipts_is_full(const struct receipts *r)
 
 /* ---- loading ---- */
 
+/* The time of a question is not stored.  So that restarts cannot hide a missing
+ * receipt, assume that an earlier relay asked as late as the options allow. */
+static int64_t assume_asked_us(const struct receipts *r, const struct row *row)
+{
+    const struct sender_context *ctx = r->ctx;
+    int64_t now_us = sender_now_us(ctx);
+    const struct moment now =
+        postbag__moment_at(ctx->port, ctx->lease->boot, now_us);
+    int64_t late_ms = postbag__row_waited_ms(row, &now) -
+                      ctx->config->batch_wait_ms - interval_us(r) / 1000;
+
+    return late_ms > 0 ? now_us - lesser(late_ms, INT64_MAX / 2000) * 1000 : 0;
+}
+
 static int add_stored(struct receipts *r, const struct row *row, int is_owed)
 {
     const struct receipt entry = {.seq = row->seq,
+        .asked_us = assume_asked_us(r, row),
         .weight = weight_of(r, postbag__row_bytes(row)),
         .lane = (uint8_t)row->priority,
         .is_owed = is_owed != 0};
@@ -226,6 +243,7 @@ void postbag__receipts_abandon(struct receipts *r)
     r->is_on = r->is_adopted = r->is_ending = 0;
     memset(&r->change, 0, sizeof(r->change));
     r->save_us = INT64_MAX;
+    r->first_ask_us = 0;
 }
 
 /* ---- single rows ---- */
@@ -468,11 +486,21 @@ static int ask(struct receipts *r, int64_t now_us)
     if (err != POSTBAG_OK)
         return err;
     postbag__question_send(q, find_floor(r), now_us);
+    if (r->first_ask_us == 0)
+        r->first_ask_us = now_us;
     if (q->was_truncated || (is_new && is_backlog))
         r->pause_ask_us = 0;
     else if (is_new && now_us < due_us)
         r->pause_ask_us = now_us + interval_us(r);
     return POSTBAG_OK;
+}
+
+int64_t postbag__receipts_asked_us(const struct receipts *r)
+{
+    if (r->first_ask_us == 0 ||
+        sender_now_us(r->ctx) - r->first_ask_us < FIRST_ANSWER_US)
+        return 0;
+    return r->list.asked_us;
 }
 
 static void report_silence(struct receipts *r, int64_t now_us)

@@ -37,6 +37,7 @@ struct receipts {
     uint32_t unit_bytes; /* a row counts once, and again for each of these */
     int64_t delivered_us;
     int64_t pause_ask_us; /* a pause in deliveries causes no question before */
+    int64_t first_ask_us; /* since the load; 0: no question yet */
     int64_t save_us;      /* INT64_MAX: nothing to save */
     struct unconfirmed_list list;
     struct question question;
@@ -52,6 +53,9 @@ void postbag__receipts_abandon(struct receipts *r);
 POSTBAG_CHECK int postbag__receipts_step(struct receipts *r, int64_t now_us);
 /* Ask at the next pause in deliveries, however recent the last question is. */
 void postbag__receipts_hurry(struct receipts *r);
+/* Since when the consumer has failed to confirm a row that it was asked about;
+ * 0: there is none.  Negative for a time before this boot. */
+int64_t postbag__receipts_asked_us(const struct receipts *r);
 /* Save the confirmed cursors if that is due, or at once if force. */
 POSTBAG_CHECK int postbag__receipts_save(
     struct receipts *r, int64_t now_us, int force);

@@ -497,6 +497,7 @@ struct sender_waits postbag__sender_waits(const struct sender *s)
     struct sender_waits w = {.refusal = s->log.refusal,
         .refusal_us = s->log.refusal_us,
         .unanswered_us = q->is_open && q->copies > 1 ? q->opened_us : 0,
+        .asked_us = postbag__receipts_asked_us(&s->receipts),
         .needs_receipts = postbag__receipts_is_full(&s->receipts)};
 
     for (int i = 0; i < POSTBAG__LANES; i++)

@@ -25,6 +25,8 @@ static void summarize(struct unconfirmed_list *u, const struct receipt *row)
         lane->unasked += row->weight;
     if (row->state <= RECEIPT_MISSING && row->due_us < u->due_us)
         u->due_us = row->due_us;
+    if (row->asked_us != 0 && (u->asked_us == 0 || row->asked_us < u->asked_us))
+        u->asked_us = row->asked_us;
     if (row->is_owed)
         return;
     lane->in_log++;
@@ -39,6 +41,7 @@ void postbag__unconfirmed_update(struct unconfirmed_list *u)
     for (int i = 0; i < POSTBAG__LANES; i++)
         u->lanes[i] = (struct lane_receipts){.oldest = INT64_MAX};
     u->due_us = INT64_MAX;
+    u->asked_us = 0;
     u->done = 0;
     for (size_t i = 0; i < u->count; i++) {
         if (u->rows[i].state == RECEIPT_DONE && !u->rows[i].is_owed)

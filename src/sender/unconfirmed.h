@@ -29,8 +29,9 @@ enum receipt_state {
 
 struct receipt {
     int64_t seq;
-    int64_t due_us;  /* SENT, MISSING: ask by then */
-    uint32_t weight; /* its share of the window */
+    int64_t due_us;   /* SENT, MISSING: ask by then */
+    int64_t asked_us; /* the first question about it; 0: none yet */
+    uint32_t weight;  /* its share of the window */
     uint16_t resends;
     uint8_t lane;
     unsigned state : 3;
@@ -55,8 +56,9 @@ struct unconfirmed_list {
     size_t count, size;
     /* Summaries; call _update after changing a row. */
     struct lane_receipts lanes[POSTBAG__LANES];
-    int64_t due_us; /* INT64_MAX: none */
-    uint32_t done;  /* rows that are DONE or have lapsed */
+    int64_t due_us;   /* INT64_MAX: none */
+    int64_t asked_us; /* the earliest; 0: none */
+    uint32_t done;    /* rows that are DONE or have lapsed */
 };
 
 /* Remove the rows that are DONE and not owed, and compute the summaries. */

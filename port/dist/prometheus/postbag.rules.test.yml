@@ -28,7 +28,7 @@ tests:
         exp_alerts:
           - exp_labels: {db: bad, severity: warning}
             exp_annotations:
-              summary: The consumer has not confirmed a message for 15 minutes
+              summary: The consumer has not confirmed a message 15 minutes after the question
 
   - interval: 1m
     input_series:

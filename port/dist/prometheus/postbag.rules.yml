@@ -27,7 +27,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The consumer has not confirmed a message for 15 minutes
+          summary: The consumer has not confirmed a message 15 minutes after the question
 
       - alert: PostbagCommandTooOld
         expr: postbag_inbox_oldest_due_age_seconds > 900

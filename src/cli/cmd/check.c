@@ -57,6 +57,7 @@ struct check {
     int has_receipts;                     /* any destination */
     const char *dest;                     /* at hand */
     int bulk_waits;                       /* of any: told, and no finding */
+    int is_starting;                      /* likewise */
     enum grade worst;
     /* one of each check */
     struct finding found[11 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
@@ -125,7 +126,8 @@ static void check_refusals(struct check *c, const struct report *r)
 
 static void check_receipts(struct check *c, const struct report *r)
 {
-    int64_t age_s = r->unconfirmed_due_ms / 1000;
+    int64_t age_ms = problem_unconfirmed_ms(r);
+    int64_t age_s = age_ms / 1000;
     struct words w;
 
     c->has_receipts |= r->status.receipts != 0;
@@ -133,8 +135,18 @@ static void check_receipts(struct check *c, const struct report *r)
     raise_to(&c->unconfirmed_s, age_s);
     GRADE(c, unconfirmed, age_s,
         "unconfirmed messages: %lld, the oldest has waited for %s",
-        (long long)r->status.unconfirmed,
-        words_span(&w, r->unconfirmed_due_ms));
+        (long long)r->status.unconfirmed, words_span(&w, age_ms));
+}
+
+/* Without --offline, a start jitter and the attempt after it are tolerated. */
+static int is_too_long(struct check *c, int64_t down_s, int64_t is_starting)
+{
+    int64_t offline_s = c->survey.args->offline_s;
+
+    if (offline_s != 0 || !is_starting)
+        return down_s >= offline_s;
+    c->is_starting = 1;
+    return 0;
 }
 
 static void check_live(struct check *c, const struct report *r)
@@ -147,12 +159,12 @@ static void check_live(struct check *c, const struct report *r)
     int64_t taken_s = now_s - l->stats.takeover_s;
     struct words w;
 
-    if (!l->stats.connected && down_s >= c->survey.args->offline_s)
+    if (!l->stats.connected && is_too_long(c, down_s, l->starting))
         GRADE(c, connection, 1, "not connected for %s (%s)",
             words_span(&w, down_s * 1000),
             l->error[0] == '\0' ? why : l->error);
     else if (l->inbound_down_ms != 0 &&
-             inbound_down_s >= c->survey.args->offline_s)
+             is_too_long(c, inbound_down_s, l->inbound_starting))
         GRADE(c, inbound, 1, "not subscribed to commands for %s (%s)",
             words_span(&w, inbound_down_s * 1000),
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
@@ -276,6 +288,8 @@ static void tell_plain(const struct check *c)
         (void)fputs(i == 0 ? ": " : "; ", stdout);
         put_finding(&c->found[i]);
     }
+    if (c->is_starting)
+        (void)fputs(" (the relay is starting)", stdout);
     if (c->bulk_waits)
         (void)fputs(" (bulk waits for its window)", stdout);
     if (c->survey.has_database) {
@@ -338,6 +352,7 @@ int cli_check(const struct args *args)
 {
     static struct check c;
 
+    memset(&c, 0, sizeof(c));
     set_bounds(&c, args);
     if (survey_take(&c.survey, args) == CLI_OK) {
         check_all(&c);
@@ -360,6 +375,7 @@ static struct check diagnosis;
 
 static struct check *diagnose(const struct survey *survey)
 {
+    memset(&diagnosis, 0, sizeof(diagnosis));
     diagnosis.survey = *survey;
     set_bounds(&diagnosis, survey->args);
     check_all(&diagnosis);

@@ -121,7 +121,7 @@ struct metrics {
 
 /* ---- of each destination, by a table ----------------------------------- */
 
-enum source { OF_STATUS, OF_STATS, OF_LIVE };
+enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS };
 
 static const struct series {
     const char *name, *help; /* NULL: continues the previous family */
@@ -144,9 +144,8 @@ static const struct series {
     {"unconfirmed_messages", "Delivered messages that wait for a receipt", NULL,
         STATUS(unconfirmed, 1)},
     {"unconfirmed_age_seconds",
-        "Age of the oldest unconfirmed message, excluding its wait for the bulk"
-        " window",
-        NULL, offsetof(struct report, unconfirmed_due_ms), OF_STATUS, 1000},
+        "Longest wait for a receipt, from the relay's first question", NULL, 0,
+        OF_RECEIPTS, 1000},
     {"bulk_waits", "Whether the bulk window is closed", NULL,
         STATS(bulk_waits)},
     {"put_total", "Messages queued in the database", NULL, STATUS(put, 1)},
@@ -223,15 +222,24 @@ static const struct report *turn_to(struct metrics *m, int i)
     return &m->survey.dests[i];
 }
 
+static int64_t value_of(const struct series *s, const struct report *r)
+{
+    const void *field = (const char *)r + s->offset;
+
+    if (s->source == OF_RECEIPTS)
+        return problem_unconfirmed_ms(r);
+    return s->source == OF_STATS ? *(const uint32_t *)field
+                                 : *(const int64_t *)field;
+}
+
 /* For OF_LIVE values, 0 means unknown. */
 static void put_series(
     struct metrics *m, const struct series *s, const struct report *r)
 {
-    const void *field = (const char *)r + s->offset;
-    int64_t value = s->source == OF_STATS ? *(const uint32_t *)field
-                                          : *(const int64_t *)field;
-    int is_known =
-        s->source == OF_STATUS ? r->has_status : report_link_is_known(r);
+    int64_t value = value_of(s, r);
+    int is_known = s->source == OF_STATUS || s->source == OF_RECEIPTS
+                       ? r->has_status
+                       : report_link_is_known(r);
 
     if (is_known && (s->source != OF_LIVE || value != 0))
         expose(&m->x, s->labels, (double)value / s->per);

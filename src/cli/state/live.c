@@ -53,6 +53,9 @@ static const struct {
     NUMBER("jitter", jitter),
     NUMBER("needs_receipts", needs_receipts),
     NUMBER("unanswered_ms", unanswered_ms),
+    NUMBER("asked_ms", asked_ms),
+    NUMBER("starting", starting),
+    NUMBER("inbound_starting", inbound_starting),
     NUMBER("unsaved", unsaved),
     NUMBER("save_ms", save_ms),
     NUMBER("held_full", held_full),
@@ -150,7 +153,8 @@ void live_read(struct live *out, const char *path)
     char line[512];
     int is_owner = 0;
 
-    *out = (struct live){.session_expiry_s = -1};
+    *out =
+        (struct live){.session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN};
     if (file == NULL)
         return;
     while (fgets(line, sizeof(line), file) != NULL) {

@@ -12,6 +12,9 @@
 
 enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 
+/* Relays up to release 0.4.0 do not write asked_ms. */
+#define LIVE_ASKED_UNKNOWN INT64_MIN
+
 struct live {
     int is_known; /* the file is there, of this boot, of the owner */
     int64_t written_ms;
@@ -31,11 +34,14 @@ struct live {
     int64_t bulk_rate, bulk_bytes_rate, pace_all,
         batch_wait_ms;                                       /* the options */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
-    int64_t jitter;           /* the link waits for start_jitter_ms */
-    char refusal[200];        /* the latest: topic and reason; "": none */
-    int64_t refusal_ms;       /* when that was */
-    int64_t needs_receipts;   /* a lane's receipt window is full */
-    int64_t unanswered_ms;    /* no receipt came since; 0: none is overdue */
+    int64_t jitter;         /* the link waits for start_jitter_ms */
+    char refusal[200];      /* the latest: topic and reason; "": none */
+    int64_t refusal_ms;     /* when that was */
+    int64_t needs_receipts; /* a lane's receipt window is full */
+    int64_t unanswered_ms;  /* no receipt came since; 0: none is overdue */
+    int64_t asked_ms; /* a question's row is unconfirmed since; 0: none is */
+    int64_t starting,
+        inbound_starting;     /* in the jitter, or the first attempt */
     int64_t unsaved, save_ms; /* delivered, but pending until then */
     int64_t bytes_sent, bytes_received; /* IP bytes; 0: none, or unknown */
     struct postbag_stats stats;

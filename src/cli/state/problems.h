@@ -31,5 +31,8 @@ int problem_is_active(const struct problem *p, const struct report *r);
 /* Its meaning, count and age.  Returns text. */
 const char *problem_text(const struct problem *p, const struct report *r,
     char text[PROBLEM_TEXT_BYTES]);
+/* How long a receipt is overdue: since the relay's first question about the
+ * message, or without the relay's state since its put. */
+int64_t problem_unconfirmed_ms(const struct report *r);
 
 #endif

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Status names the common mistakes and waits, with default timeouts."""
 import re
+import signal
 import subprocess
 import unittest
 
@@ -24,6 +25,16 @@ class Diagnosis(RelayCase):
         text = self.shows("0x87.*see username and password_file; next try")
         self.assertRegex(text, "waiting to reconnect.*SIGUSR1")
         self.assertIn("; waiting for a connection\n", text)
+
+    def test_a_refusal_names_a_blank_around_the_password(self):
+        port = self.broker("allow_anonymous false").port
+        self.put("gw/t", "x")
+        for text in "sesame \n", "\tsesame", "sesame\u00a0\r\n":
+            secret = self.write("secret", text, 0o600)
+            result = self.once(self.config(
+                port, more=f"username = gw\npassword_file = {secret}\n"))
+            self.assertIn("begins or ends with a blank", result.err)
+            self.assertNotIn("sesame", result.err)
 
     def test_first_refusal_is_in_log_status_and_check(self):
         self.put("plant/door", "x")
@@ -67,6 +78,25 @@ class Diagnosis(RelayCase):
             self.assertNotIn("SIGUSR1", text)
             wait_for(lambda: "(start_jitter_ms)" in relay.log_text()
                      or "failed" in self.text(), "the wait is logged")
+
+    def test_a_reload_does_not_wait_for_the_start_jitter(self):
+        port = self.broker().port
+        relay = self.relay(port)
+        self.wait_for_status(link="up")
+        self.config(port, more="[postbag]\nstart_jitter_ms = 24h\n")
+        relay.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: relay.log_text().count("link: connected") == 2,
+                 "it connects again")
+
+    def test_check_tolerates_the_start_unless_offline_says_otherwise(self):
+        relay = self.relay(self.nowhere())
+        self.shows("failed")
+        check = ("check", self.db, "--run-dir", self.run_dir)
+        self.assertIn("CRITICAL: main: not conn", self.run_cli(*check).out)
+        self.rewrite_state(relay, starting=1, since_s=0)
+        self.assertIn("OK (the relay is starting)", self.ok(*check))
+        self.assertIn("CRITICAL: main: not conn",
+                      self.run_cli(*check, "--offline", "1s").out)
 
     def test_a_backlog_names_the_start_jitter(self):
         self.put_many(3)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """What an operator sees of receipts without a consumer, and switching off."""
 import subprocess
+import time
 import unittest
 
 from harness import OK, POSTBAG, RelayCase, end
@@ -25,18 +26,32 @@ class Unconfirmed(RelayCase):
         return relay
 
     def test_every_report_shows_count_and_age(self):
-        self.deliver_three()
+        relay = self.deliver_three()
         self.assertGreater(self.status()["unconfirmed_age_ms"], 3600_000)
         self.assertRegex(self.ok("status", self.db),
                          r"\nunconfirmed +3, oldest 1 ?h")
         self.at_terminal("top", self.db).shows("3 unconfirmed, oldest 1")
-        check = self.run_cli("check", self.db, "--run-dir", self.run_dir)
-        self.assertEqual(check.returncode, 2)
-        self.assertRegex(check.out, r"unconfirmed messages: 3, .*\| .*"
-                                    r" unconfirmed=3 unconfirmed_age=3\d{3}s")
-        metrics = self.ok("metrics", self.db)
+        self.assert_waits(r"\d\d?", OK)  # it has only just asked
+        now_s = time.clock_gettime(time.CLOCK_BOOTTIME)
+        self.rewrite_state(relay, asked_ms=int(now_s - 400) * 1000)
+        self.assert_waits(r"4\d\d", 1)
+        self.assert_waits(r"4\d\d", OK, "--warn-age", "10m")
+        relay.process.kill()
+        relay.process.wait()
+        self.assertIn("unconfirmed messages: 3, ",
+                      self.assert_waits(r"3\d{3}", 2))
+
+    def assert_waits(self, seconds, code, *flags):
+        where = self.db, "--run-dir", self.run_dir
+        check = self.run_cli("check", *where, *flags)
+        self.assertEqual(check.returncode, code, check.out)
+        self.assertRegex(check.out,
+                         rf"\| .* unconfirmed=3 unconfirmed_age={seconds}s")
+        metrics = self.ok("metrics", *where)
         self.assertRegex(metrics, r"postbag_unconfirmed_messages{.*} 3\n")
-        self.assertRegex(metrics, r"unconfirmed_age_seconds{.*} 3\d{3}\b")
+        self.assertRegex(metrics,
+                         rf"unconfirmed_age_seconds{{.*}} {seconds}\b")
+        return check.out
 
     def test_dest_remove_reports_them(self):
         self.assertEqual(self.deliver_three().stop(), OK)
