@@ -133,6 +133,7 @@ class Procd(unittest.TestCase):
             self.assertIn(f"open_instance {name}", lines)
             self.assertIn(f"set_param command {POSTBAG} relay --config"
                           f" {folder}/{name}.ini", lines)
+        self.assertEqual(lines.count("set_param term_timeout 30"), 2)
         self.assertEqual(lines.count("close_instance"), 2)
 
     def test_procd_starts_nothing_where_nothing_is_configured(self):

@@ -95,6 +95,54 @@ class Case(rig.Case):
 
 
 class Short(Case):
+    def test_production_file_behind_an_acl_for_each_name(self):
+        Path("acl").write_text("pattern readwrite gw/%u/#\n"
+                               "user backend\ntopic readwrite gw/#\n")
+        Path("password").touch(0o600)
+        Path("password").write_text("secret\n")
+        Path("users").touch(0o600)
+        for user in "gw1", "backend":
+            self.call("-b", "users", user, "secret",
+                      program=["mosquitto_passwd"])
+        broker = self.broker(lines=(
+            "allow_anonymous false", "password_file users", "acl_file acl"))
+        self.start("run", broker.uri(), "--username=backend",
+                   "--password-file=password")
+        text = (backend.PACKAGE.parent / "dist/production.ini").read_text()
+        for old, new in (
+                ("= machine-id", "= file:name"), ("# receipt_", "receipt_"),
+                ("/var/lib/postbag/gateway.db", "a.db\nrun_dir = ."),
+                ("ssl://broker.example.com:8883", broker.uri()),
+                ("ca_file", "# ca_file"), ("/etc/postbag/", ""),
+                ("_ms = 5s", "_ms = 1"), ("_ms = 10s", "_ms = 1"),
+                ("receipt_s = 10m", "receipt_s = 1")):
+            self.assertIn(old, text)
+            text = text.replace(old, new)
+        Path("name").write_text("gw1\n")
+        Path("a.ini").write_text(text + "exec = cat\n")
+        self.call("init", "a.db", program=[rig.COMMAND])
+        for topic in "data/level", "evt/alarm", "other":
+            self.call("put", "a.db", f"gw/gw1/{topic}", "-mx",
+                      program=[rig.COMMAND])
+        relay = self.keep(rig.Process(self.folder, "relay", [
+            rig.COMMAND, "relay", "--config", "a.ini"]))
+        self.rows(3, "SELECT 1 FROM postbag_message")
+        self.assertEqual(self.call("send", "gw1", "echo", "-mhi", "--wait"),
+                         "hi")
+
+        def settled():
+            status, = json.loads(self.call(
+                "status", "--config=a.ini", "-o", "json",
+                program=[rig.COMMAND]))["destinations"]
+            return (status["delivered"], status["unconfirmed"]) == (
+                4, 0) and status
+        status = rig.wait_for(settled, "all is confirmed", interval=0.1)
+        self.assertEqual(status["receipts_exempt"], 0)
+        self.call("check", "--config=a.ini", program=[rig.COMMAND])
+        self.assertNotIn("<4>", relay.err())
+        self.assertEqual(len(self.rows(4, "SELECT 1 FROM postbag_message")), 4)
+        self.assertRegex(self.call("status"), r"\ngw1 +OK +yes ")
+
     def test_every_envelope_and_batch_arrives_intact(self):
         broker = self.broker()
         self.start("run", broker.uri())
@@ -126,15 +174,17 @@ class Short(Case):
             "allow_anonymous false", "password_file users"))
         Path("password").touch(0o600)
         Path("client.key").chmod(0o600)
-        Path("password").write_text("wrong\n")
+        Path("password").write_text("secret \n")
         shutil.copy("other-ca.pem", "trusted.pem")
         worker = self.start(
             "run", broker.uri("mqtts"), "--ca-file=trusted.pem",
             "--cert-file=client.pem", "--key-file=client.key", "--username=u",
             "--password-file=password", until="certificate verify failed")
         shutil.copy("ca.pem", "trusted.pem")
-        worker.wait_err("Not authorized")
-        Path("password").write_text("secret\r\n", encoding="utf-8-sig")
+        worker.wait_err("Not authorized; the password begins or ends with a")
+        self.assertNotIn("secret", worker.err())
+        Path("password").write_text("\nsecret\r\n \u00a0\n",
+                                    encoding="utf-8-sig")
         worker.wait_err("subscribed")
         Path("password").write_text("secret\n")
         self.assertIn("never sent", self.call(
@@ -253,8 +303,11 @@ class Long(Case):
         url = self.broker().uri()
         Path("wide").write_text("secret", encoding="utf-16")
         Path("long").write_text("x" * 65536)
+        Path("lines").write_text("one\ntwo\n")
+        Path("empty").write_text("")
         login = "run", url, "--username=u", "--password-file"
         for cause, *words in (
+                ("one line", *login, "lines"), ("one line", *login, "empty"),
                 ("UTF-16", *login, "wide"), ("65535 bytes", *login, "long"),
                 ("backend.db does not exist", "status"),
                 ("not a database", "run", url, "--db=app.py"),

@@ -32,3 +32,14 @@ postbag_label(prove cli_relay_several cli_relay_locked)
 # The configuration reader by itself.
 postbag_add_test(cli_config_spellings config_spellings.c postbag_cli_parts)
 postbag_label(asan cli_config_spellings cli_inputs)
+
+# cli_day runs its gateways in this program, and cli_day_whole does for 24 hours.
+add_executable(test_day day.c ${support}/fake_transport.c)
+target_include_directories(test_day PRIVATE ${support})
+target_link_libraries(test_day PRIVATE postbag_cli_parts postbag_build)
+target_link_options(test_day PRIVATE -Wl,--wrap=postbag_linux_port_v4)
+add_test(NAME cli_day_whole COMMAND ${Python3_EXECUTABLE} -B
+  ${CMAKE_CURRENT_SOURCE_DIR}/test_day.py WholeDay)
+set_property(TEST cli_day cli_day_whole APPEND PROPERTY ENVIRONMENT
+  "POSTBAG=$<TARGET_FILE:postbag_cli>" "POSTBAG_DAY=$<TARGET_FILE:test_day>")
+postbag_label(prove cli_day_whole)

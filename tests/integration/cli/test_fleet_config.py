@@ -210,7 +210,12 @@ class Production(Case):
         self.assert_no_warning(PRODUCTION.with_name("cellular.ini"))
 
     def assert_no_warning(self, file):
-        text = file.read_text().replace("= machine-id", "= hostname")
+        self.assert_text_has_none(file.read_text())
+        self.assert_text_has_none(
+            file.read_text().replace("# receipt_", "receipt_"))
+
+    def assert_text_has_none(self, text):
+        text = text.replace("= machine-id", "= hostname")
         text = text.replace("/var/lib/postbag/gateway.db", self.db)
         self.write("ca.pem", "")
         self.write("password", "secret", 0o600)

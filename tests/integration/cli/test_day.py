@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: MIT
+"""A healthy gateway stays OK with each shipped file and each kind of setup.
+
+The gateways run on a simulated clock; see day.c."""
+import configparser
+import io
+import itertools
+import json
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+
+from harness import CliTest
+
+ROOT = pathlib.Path(__file__).parents[3]
+PRODUCTION = ROOT / "port/dist/production.ini"
+CELLULAR = ROOT / "port/dist/cellular.ini"
+MINUTE, HOUR, IDLE = 60, 3600, 0
+
+
+def with_receipts(file):
+    return re.sub(r"(?m)^# (receipt\w+ =)", r"\1", file.read_text())
+
+
+def merged(*texts):
+    ini = configparser.ConfigParser(interpolation=None)
+    for text in texts:
+        ini.read_string(text)
+    out = io.StringIO()
+    ini.write(out)
+    return out.getvalue()
+
+
+class Run:
+    """What a gateway has reported and sent, as lists of (second, what)."""
+
+    def __init__(self, output):
+        self.checks, self.health, self.topics = [], [], []
+        for line in output.splitlines():
+            second, topic, text = line.split(" ", 2)
+            if topic == "check":
+                self.checks.append((int(second), text))
+                continue
+            self.topics.append((int(second), topic))
+            if text:
+                self.health.append((int(second), json.loads(text)))
+
+    def sent(self, end):
+        return [at for at, topic in self.topics if topic.endswith(end)]
+
+    def findings(self):
+        return sorted(
+            [(at, text) for at, text in self.checks
+             if not text.startswith("POSTBAG OK")] +
+            [(at, str(report["problems"])) for at, report in self.health
+             if "problems" in report])
+
+
+class Case(CliTest):
+    def setUp(self):
+        # in RAM, so that the relay has a heartbeat and commits are quick
+        self.folder = self.enterContext(
+            tempfile.TemporaryDirectory(dir="/dev/shm"))
+        for name in "ca.pem", "password", "gw1.pem", "gw1.key":
+            self.write(name, "x", 0o600)
+        self.write("commands.sh", "#!/bin/sh\n", 0o700)
+
+    def files(self):
+        for file in sorted({*ROOT.glob("port/dist/**/*.ini"),
+                            *ROOT.glob("boards/*/app/**/*.ini")}):
+            yield str(file.relative_to(ROOT)), file.read_text()
+            if with_receipts(file) != file.read_text():
+                yield f"{file.name} with receipts", with_receipts(file)
+        for file in sorted(ROOT.glob("boards/*/board.conf")):
+            yield file.parent.name, merged(with_receipts(PRODUCTION),
+                                           file.read_text())
+
+    def simulate(self, text, back_end, *numbers):
+        text = re.sub(r"(?m)= (/etc/postbag|/data|/usr/lib/gateway)/",
+                      f"= {self.folder}/", text)
+        text = text.replace("= machine-id", "= env:DEVICE")
+        with tempfile.TemporaryDirectory(dir=self.folder) as own:
+            text = re.sub(r"(?m)^db = .*", f"db = {own}/gw.db", text)
+            done = subprocess.run(
+                [os.environ["POSTBAG_DAY"], self.write("day.ini", text, 0o600),
+                 own, back_end, *map(str, numbers)], capture_output=True,
+                text=True, env={**os.environ, "DEVICE": "gw1"}, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        run = Run(done.stdout)
+        run.log = re.sub(r".*is in RAM.*\n", "", done.stderr)
+        return run
+
+    def stays_ok(self, text, reading_s, check_s, *spans):
+        run = self.simulate(text, "confirms", reading_s, check_s, *spans)
+        # without a start jitter, check reports even the first attempt
+        if not re.search(r"(?m)^start_jitter_ms = (?!1$)", text):
+            run.checks = [(at, said) for at, said in run.checks if at >= 2]
+        self.assertEqual(run.findings()[:3], [])
+        self.assertEqual(run.log, "")
+        self.assertGreater(len(run.checks), spans[0] // check_s)
+        self.assertEqual({topic[:7] for _, topic in run.topics} - {"gw/gw1/"},
+                         set())
+        if reading_s != IDLE:
+            self.assertTrue(run.sent("/data/level") and run.sent("/evt/alarm"))
+            self.assertEqual(bool(run.sent("/res/backend")),
+                             "\n[consumer" in text)
+            self.assertEqual(bool(run.sent("/ask")),
+                             "\nreceipt_topic " in text)
+        self.assertEqual(bool(run.health), "\nhealth_topic" in text)
+        return run
+
+
+class WholeDay(Case):
+    def test_a_busy_a_sparse_and_an_idle_gateway(self):
+        for (name, text), reading_s in itertools.product(
+                self.files(), (MINUTE, HOUR, IDLE)):
+            with self.subTest(name, reading_s=reading_s):
+                run = self.stays_ok(text, reading_s, 59, 24 * HOUR)
+                # the back end takes three missed reports for an absence
+                for (at, report), (later, _) in itertools.pairwise(run.health):
+                    self.assertLess(later - at, 2 * report["interval_s"])
+
+
+class Healthy(Case):
+    def test_each_file(self):
+        for name, text in self.files():
+            with self.subTest(name):
+                self.stays_ok(text, MINUTE, 97, 20 * MINUTE)
+
+    def test_a_sparse_and_an_idle_gateway(self):
+        for reading_s in HOUR, IDLE:
+            self.stays_ok(with_receipts(CELLULAR), reading_s, 197, 80 * MINUTE)
+
+    def test_a_restart_and_a_night_without_power(self):
+        run = self.stays_ok(with_receipts(PRODUCTION), MINUTE, 97,
+                            570, 0, 480, 8 * HOUR, 120)
+        before = dict(run.checks)
+        for start in 570, 1050 + 8 * HOUR:
+            self.assertRegex(before[start], r" unconfirmed=[1-9]")
+
+    def test_two_connections_that_start_far_apart(self):
+        text = merged(PRODUCTION.read_text(), "[postbag]\n"
+                      "single_connection = 0\nstart_jitter_ms = 5m")
+        run = self.simulate(text, "confirms", IDLE, 30, *[310, 0] * 3, 310)
+        self.assertEqual(run.findings(), [])
+
+
+class Unhealthy(Case):
+    def assert_reported(self, run, by):
+        """In check from five minutes after the first question, and for good."""
+        asked = run.sent("/ask")[0]
+        for at, text in run.checks:
+            if not asked + 300 <= at < asked + by:
+                self.assertEqual("unconfirmed messages" in text,
+                                 at > asked + 300, (at, text))
+        first = min(at for at, report in run.health
+                    if "unconfirmed" in report.get("problems", {}))
+        self.assertIn(first - asked, range(300, by))
+
+    def test_a_back_end_that_is_absent_or_does_not_confirm(self):
+        for file, back_end in itertools.product((PRODUCTION, CELLULAR),
+                                                ("absent", "denies")):
+            with self.subTest(file.name, back_end=back_end):
+                run = self.simulate(with_receipts(file), back_end, MINUTE, 59,
+                                    20 * MINUTE)
+                self.assert_reported(run, by=310)
+
+    def test_restarts_do_not_hide_an_absent_back_end(self):
+        run = self.simulate(with_receipts(PRODUCTION), "absent", MINUTE, 100,
+                            *[120, 0] * 8, 120)
+        self.assertIn("unconfirmed messages", run.checks[-1][1])
+        self.assertEqual(run.health[-1][1]["problems"],
+                         {"unconfirmed": "WARNING"})
+
+
+if __name__ == "__main__":
+    unittest.main(defaultTest=["Healthy", "Unhealthy"])
