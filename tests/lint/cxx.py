@@ -22,6 +22,8 @@ FLAGS = ["-Wall", "-Wextra", "-Wpedantic", "-Wold-style-cast", "-Werror"]
 
 def headers(folder):
     for name in sorted(os.listdir(os.path.join(folder, "postbag"))):
+        if not name.endswith(".h"):
+            continue
         with open(os.path.join(folder, "postbag", name),
                   encoding="utf-8") as file:
             yield name, Source(name, file.read())

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Helpers for C++11 and later, with exceptions.  Without exceptions, use
+ * postbag_end().  docs/guides/c.md has an example.
+ */
+#ifndef POSTBAG_POSTBAG_HPP
+#define POSTBAG_POSTBAG_HPP
+
+#include <cstdio>
+#include <stdexcept>
+
+#include "postbag/postbag.h"
+
+/** A failed transaction.  what() names the cause. */
+class postbag_exception : public std::runtime_error
+{
+  public:
+    explicit postbag_exception(const postbag_fault &why)
+        : std::runtime_error(why.text), code_(why.code)
+    {
+    }
+
+    /** An enum postbag_error, as from postbag_end(). */
+    int code() const noexcept
+    {
+        return code_;
+    }
+
+  private:
+    int code_;
+};
+
+/**
+ * A transaction that rolls back unless commit() is reached.  It does not nest,
+ * and a handler is in a transaction already.
+ */
+class postbag_transaction
+{
+  public:
+    /** Begin, or throw postbag_exception and leave the connection as it is. */
+    explicit postbag_transaction(postbag_writer *w) : writer_(w)
+    {
+        if (postbag_begin(w) != POSTBAG_OK)
+            throw postbag_exception(*postbag_writer_fault(w));
+    }
+
+    postbag_transaction(const postbag_transaction &) = delete;
+    postbag_transaction &operator=(const postbag_transaction &) = delete;
+
+    ~postbag_transaction()
+    {
+        if (writer_ != nullptr)
+            postbag_rollback(writer_);
+    }
+
+    /**
+     * Roll back and throw postbag_exception, unless the result of a Postbag or
+     * SQLite call is 0.  For sqlite3_step(), pass `result != SQLITE_DONE`.
+     */
+    void check(int result)
+    {
+        if (result != 0)
+            end(1);
+    }
+
+    /** Commit, or throw postbag_exception. */
+    void commit()
+    {
+        end(0);
+    }
+
+  private:
+    void end(int failed)
+    {
+        postbag_writer *w = writer_;
+
+        writer_ = nullptr;
+        if (w == nullptr)
+            throw postbag_exception(
+                postbag_fault{POSTBAG_ENOTXN, 0, "the transaction has ended"});
+        if (postbag_end(w, failed) != POSTBAG_OK)
+            throw postbag_exception(*postbag_writer_fault(w));
+    }
+
+    postbag_writer *writer_; /* nullptr: ended */
+};
+
+/**
+ * Register `postbag_catching<handler>` in place of a handler that may throw.
+ * An exception is then printed to stderr, and acts as POSTBAG_RETRY.  One that
+ * leaves a handler or any other callback aborts the process.
+ */
+template <postbag_handler handler>
+postbag_outcome postbag_catching(
+    void *ctx, const postbag_command *cmd, postbag_writer *w)
+{
+    try {
+        return handler(ctx, cmd, w);
+    } catch (const std::exception &e) {
+        (void)std::fprintf(
+            stderr, "postbag: consumer %s: %s\n", cmd->consumer, e.what());
+    } catch (...) {
+        (void)std::fprintf(
+            stderr, "postbag: consumer %s: unknown exception\n", cmd->consumer);
+    }
+    return POSTBAG_RETRY;
+}
+
+/**
+ * Return a Postbag struct with struct_size set and all else at its default.
+ * A designated initializer does the same, but g++ -Wextra warns of each field
+ * that it omits.
+ */
+template <typename T> T postbag_defaults() noexcept
+{
+    T value = T();
+
+    value.struct_size = sizeof(value);
+    return value;
+}
+
+#endif
