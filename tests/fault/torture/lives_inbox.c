@@ -59,12 +59,15 @@ static int serve(struct torture *t)
         err = act_on_it(t, c.arrival);
     else if (err == POSTBAG_OK)
         expect_answer(t, &c);
-    if (err == POSTBAG_OK) {
-        err = CALL(t, postbag_commit, t->w);
-        t->is_unknown = err == POSTBAG_EIO;
+    if (err != POSTBAG_OK) {
+        int cause = NOTE(t, postbag_end, t->w, err);
+
+        EXPECT(t, err == APP_FAILED ? cause != POSTBAG_OK : cause == err,
+            "postbag_end returned %d after %d", cause, err);
+        return err;
     }
-    if (err != POSTBAG_OK)
-        NOTE(t, postbag_rollback, t->w);
+    err = CALL(t, postbag_end, t->w, 0);
+    t->is_unknown = err == POSTBAG_EIO;
     return err;
 }
 

@@ -71,7 +71,7 @@ static const struct postbag_fault *fault_of(
         "postbag_commit", "postbag_find", "postbag_reply", "postbag_pressure",
         "postbag_inbox_claim", "postbag_inbox_finish", "postbag_inbox_next",
         "postbag_inbox_done", "postbag_inbox_put_off", "postbag_inbox_add",
-        "postbag_reply_or_keep", NULL};
+        "postbag_reply_or_keep", "postbag_end", NULL};
 
     if (is_one_of(function, by_why))
         return &t->why;
