@@ -36,7 +36,8 @@ fleet=(postgresql python3-psycopg python3-paho-mqtt)
 full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server
-    golang-go golang-github-mattn-go-sqlite3-dev prometheus
+    golang-go golang-github-mattn-go-sqlite3-dev
+    cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check prometheus
     prometheus-node-exporter lintian debootstrap systemd-container
     nats-server nginx haproxy qemu-system-x86 f2fs-tools libinih-dev)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)

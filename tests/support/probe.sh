@@ -23,7 +23,7 @@ declare -A program=(
     [dh-python]=dh_python3
     [build-essential]=dpkg-buildpackage [systemd-container]=systemd-nspawn
     [qemu-system-x86]=qemu-system-x86_64 [qemu-user-static]=qemu-arm-static
-    [f2fs-tools]=mkfs.f2fs [llvm-14]=llvm-cov-14)
+    [lua-check]=luacheck [f2fs-tools]=mkfs.f2fs [llvm-14]=llvm-cov-14)
 
 status=0
 unchecked=()
@@ -61,7 +61,7 @@ for package; do
         continue
     fi
     case $package in
-    lib* | *-dev | *-keyring | python3-typeshed | tpm2-openssl)
+    lib* | *-dev | *-keyring | python3-typeshed | tpm2-openssl | lua-sql-*)
         unchecked+=("$package")
         ;;
     python3-paho-mqtt) need_module paho.mqtt ;;

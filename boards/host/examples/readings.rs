@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: MIT
+//! Store a reading and queue its message in one transaction, with rusqlite:
+//! `readings DATABASE SENSOR CELSIUS`
+//!
+//! Exit code 1: refused; 2: wrong arguments; 75: try again later.
+use rusqlite::{params, Connection, ErrorCode, OpenFlags, TransactionBehavior};
+use std::{env, process::exit, time::Duration};
+
+const SETTINGS: &str = "
+    PRAGMA synchronous = FULL;       -- on disk when COMMIT returns
+    PRAGMA wal_autocheckpoint = 250; -- in case the relay stops
+    CREATE TABLE IF NOT EXISTS reading(
+        sensor TEXT NOT NULL,
+        celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60))";
+
+const MESSAGE: &str = "
+    INSERT INTO outbox(topic, payload, key, type, content_type)
+    VALUES ('gw/gw1/evt/' || ?1, json_object('sensor', ?1, 'celsius', ?2),
+        ?1, 'com.example.reading', 'application/json')";
+
+const STATE: &str = "INSERT INTO reading(sensor, celsius) VALUES (?1, ?2)";
+
+fn open(path: &str) -> rusqlite::Result<Connection> {
+    // Without SQLITE_OPEN_CREATE, a misspelt path makes no new database.
+    let db = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    db.busy_timeout(Duration::from_secs(5))?;
+    db.execute_batch(SETTINGS)?;
+    Ok(db)
+}
+
+fn record(db: &mut Connection, sensor: &str, celsius: f64) -> rusqlite::Result<()> {
+    // The default, Deferred, fails as "locked" if it reads before it writes.
+    let tx = db.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    tx.execute(MESSAGE, params![sensor, celsius])?;
+    tx.execute(STATE, params![sensor, celsius])?;
+    tx.commit() // any earlier return rolls back
+}
+
+fn is_refusal(error: &rusqlite::Error) -> bool {
+    error.sqlite_error_code() == Some(ErrorCode::ConstraintViolation)
+        && !error.to_string().contains("postbag: outbox is full")
+}
+
+fn fail(code: i32, text: &str) -> ! {
+    eprintln!("{text}");
+    exit(code)
+}
+
+fn main() {
+    let args: Vec<String> = env::args().collect();
+    if args.len() != 4 {
+        fail(2, "usage: readings DATABASE SENSOR CELSIUS");
+    }
+    let celsius = args[3]
+        .parse()
+        .unwrap_or_else(|_| fail(1, "refused: CELSIUS is not a number"));
+    match open(&args[1]).and_then(|mut db| record(&mut db, &args[2], celsius)) {
+        Ok(()) => {}
+        Err(error) if is_refusal(&error) => fail(1, &format!("refused: {error}")),
+        Err(error) => fail(75, &format!("later: {error}")),
+    }
+}
