@@ -173,12 +173,29 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  * pull in any process (for plain SQL see docs/commands.md).  Commands that
  * nobody pulls count against inbox_max_rows, beyond which none is accepted.
  * @code
- * postbag_begin(w);
- * if (postbag_inbox_next(w, "valve", &cmd) == POSTBAG_OK) {
- *     // your state change, postbag_reply, postbag_put
- *     postbag_inbox_done(w, cmd.arrival);
+ * // Commits the effect, the reply and the done mark, or nothing.
+ * int pull(struct postbag_writer *w, const char *sql)
+ * {
+ *     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+ *     struct postbag_message empty = {.struct_size = sizeof(empty)};
+ *     int err = postbag_inbox_next(w, "valve", &cmd);
+ *
+ *     if (err != POSTBAG_OK)
+ *         return err; // ENOTFOUND: none is due
+ *     err = postbag_end(w, postbag_begin(w) ||
+ *         sqlite3_exec(postbag_writer_db(w), sql, NULL, NULL, NULL) ||
+ *         (cmd.response_topic && postbag_reply(w, &cmd, &empty, NULL)) ||
+ *         postbag_inbox_done(w, cmd.arrival));
+ *     if (err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG ||
+ *         err == POSTBAG_EREFUSED) { // or it would block the later commands
+ *         struct postbag_fault why = *postbag_writer_fault(w);
+ *         struct postbag_put_off how = {
+ *             .struct_size = sizeof(how), .why = why.text};
+ *
+ *         return postbag_inbox_put_off(w, cmd.arrival, &how, NULL);
+ *     }
+ *     return err;
  * }
- * postbag_commit(w); // effect, done mark and reply, or nothing
  * @endcode
  * - If the effect fails, roll back and call postbag_inbox_put_off().  If the
  *   outbox is full or storage fails, roll back and retry later; no attempt is
@@ -219,7 +236,7 @@ struct postbag_put_off {
 /**
  * Count an attempt and postpone the command with full-jitter backoff, or
  * dead-letter it after the last attempt.  Uses its own transaction, so roll
- * back first.
+ * back first.  It sends no reply, even with option reply_dead.
  *
  * A crash counts no attempt for a pulled command.  If a command might crash the
  * process, or several processes pull for one consumer, call this before the
@@ -300,13 +317,18 @@ struct postbag_claim {
  * If the effect is in this database, use one transaction.  After a crash or a
  * failed commit, start over: the claim shows whether the effect happened.
  * @code
- * postbag_begin(w);
- * postbag_inbox_claim(w, &request, &claim);
- * if (claim.is == POSTBAG_CLAIM_NEW) {
- *     // your state change, postbag_put
- *     postbag_inbox_finish(w, claim.arrival, answer, answer_len);
+ * // After POSTBAG_OK, respond as claim->is says: with answer if it is NEW,
+ * // and with claim->result if it is DONE.
+ * int serve(struct postbag_writer *w, const struct postbag_request *request,
+ *     const char *sql, const char *answer, struct postbag_claim *claim)
+ * {
+ *     int failed = postbag_begin(w) || postbag_inbox_claim(w, request, claim);
+ *
+ *     if (!failed && claim->is == POSTBAG_CLAIM_NEW)
+ *         failed = sqlite3_exec(postbag_writer_db(w), sql, NULL, NULL, NULL) ||
+ *             postbag_inbox_finish(w, claim->arrival, answer, strlen(answer));
+ *     return postbag_end(w, failed);
  * }
- * postbag_commit(w); // then respond with answer or claim.result
  * @endcode
  * If the effect is external, commit the claim before it and finish in a second
  * transaction.  In between, repeats see IN_PROGRESS, also after a crash.  So at

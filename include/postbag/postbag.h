@@ -21,8 +21,6 @@
  *         .port = postbag_linux_port()};
  *     struct postbag_writer_config app = {.struct_size = sizeof(app),
  *         .port = config.port};
- *     struct postbag_message m = {.struct_size = sizeof(m),
- *         .topic = "gw/gw1/evt/door", .payload = "open", .payload_len = 4};
  *     struct postbag_fault why = {.text = "cannot start"};
  *     struct postbag_writer *w;
  *
@@ -35,22 +33,23 @@
  *         fprintf(stderr, "%s\n", why.text);
  *         return 1;
  *     }
- *     // Your own SQL on app.db between begin and commit commits with m.
- *     if (postbag_begin(w) || postbag_put(w, &m, NULL) || postbag_commit(w)) {
+ *     // Your own SQL on app.db between begin and end commits with the message.
+ *     int failed = postbag_end(w,
+ *         postbag_begin(w) || postbag_put_text(w, "gw/gw1/evt/door", "open"));
+ *     if (failed)
  *         fprintf(stderr, "%s\n", postbag_writer_fault(w)->text);
- *         postbag_rollback(w);
- *     }
  *     getchar(); // The engine sends in the background until you press Enter.
  *     int err = postbag_stop(app.engine, 5000);
  *     postbag_writer_close(w);
  *     postbag_close(app.engine);
- *     return sqlite3_close(app.db) || err;
+ *     return sqlite3_close(app.db) || err || failed;
  * }
  * @endcode
  *
  * The other headers, by audience:
  * - firmware: app.h (all of this setup in one call), linux.h, paho.h, options.h,
- *   inbox.h (more ways to receive commands), stats.h (monitoring)
+ *   inbox.h (more ways to receive commands), stats.h (monitoring),
+ *   postbag.hpp (C++)
  * - tools that inspect or repair a database: admin.h
  * - new systems and MQTT clients: port.h, transport.h
  *
@@ -187,16 +186,18 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
  * roll it back.  Call it even if the begin failed.  Afterwards no transaction is
  * open on the connection, so transactions do not nest.
  * @code
- * if (postbag_end(w, postbag_begin(w) ||
- *                    sqlite3_exec(db, sql, NULL, NULL, NULL) ||
- *                    postbag_put_text(w, topic, text)))
- *     fprintf(stderr, "%s\n", postbag_writer_fault(w)->text);
+ * int store(struct postbag_writer *w, const char *sql, const char *text)
+ * {
+ *     return postbag_end(w, postbag_begin(w) ||
+ *         sqlite3_exec(postbag_writer_db(w), sql, NULL, NULL, NULL) ||
+ *         postbag_put_text(w, "gw/gw1/evt/door", text));
+ * }
  * @endcode
- * @return POSTBAG_OK: committed.  Otherwise the cause, which is also in
- *         postbag_writer_fault(): the error of the commit, or of the last Postbag
- *         call that failed since the begin, or else of your last SQLite call
- *         (EINVAL for a mistake in SQL), or else EINVAL.  In a handler it ends
- *         nothing and returns ESTATE: return an outcome there instead.
+ * @return as postbag_commit() if it tries to commit.  Otherwise the cause, which
+ *         is also in postbag_writer_fault(): the error of the last call that
+ *         failed since the begin, such as postbag_put(), or else of your last
+ *         SQLite call (EINVAL for a mistake in SQL), or else EINVAL.  In a
+ *         handler it ends nothing and returns ESTATE: return an outcome there.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_end(struct postbag_writer *w, int failed);
 
@@ -250,7 +251,7 @@ struct postbag_message {
     /** 1..65535 bytes of UTF-8 without `+` or `#` (MQTT 5, 4.7.1) */
     const char *topic;
     const void *payload; /**< sent unchanged; may be NULL if the length is 0 */
-    size_t payload_len;
+    size_t payload_len;  /**< also for text: 0 sends an empty payload */
     const struct postbag_id *id; /**< from postbag_id_new(); NULL: a new ID */
     const char *key;     /**< messages with one key are sent in commit order */
     int64_t key_version; /**< lets subscribers detect gaps; 0: none */
@@ -434,7 +435,7 @@ struct postbag_command {
     const void *id;
     size_t id_len;
     const char *topic;
-    const void *payload;
+    const void *payload; /**< not NUL-terminated */
     size_t payload_len;
     const char *content_type;   /**< NULL: none */
     const char *key;            /**< NULL: none */
@@ -471,7 +472,7 @@ enum postbag_outcome {
  * postbag_writer_db() or queue with postbag_put() commits atomically with the
  * mark that the command is done.  BEGIN, COMMIT, ROLLBACK, SAVEPOINT, ATTACH
  * and PRAGMA x=y are denied.  All other writers wait for you, so move slow work
- * to postbag_on_slow().
+ * to postbag_on_slow().  A C++ handler must not throw: see postbag.hpp.
  *
  * A command whose MQTT 5 Message Expiry Interval has passed, by a clock that
  * can be trusted, is dead-lettered without a call.  If the process dies in a
@@ -550,19 +551,20 @@ POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
  * This resolves a commit whose outcome is unknown.  Ask for the transaction's
  * last message, since coalesce or drop_oldest may have displaced earlier ones.
  * @code
- * err = postbag_id_new(port, &id);
- * do {
- *     err = postbag_begin(w);
- *     if (err == POSTBAG_OK && unknown)
- *         err = postbag_find(w, &id, &stored);
- *     // if stored: postbag_rollback(w), and you are done
- *     // else: your state change; m.id = &id; postbag_put(w, &m, NULL)
- *     if (err == POSTBAG_OK)
- *         err = postbag_commit(w);
- *     else
- *         postbag_rollback(w);
- *     unknown |= err == POSTBAG_EIO;
- * } while (err == POSTBAG_EBUSY || err == POSTBAG_EIO);
+ * // Set m->id from postbag_id_new().  After EBUSY or EIO, wait and call this
+ * // again with the same ID; is_unknown is 1 once any call has returned EIO.
+ * int store_once(struct postbag_writer *w, const char *sql,
+ *     const struct postbag_message *m, int is_unknown)
+ * {
+ *     int stored = 0;
+ *     int failed =
+ *         postbag_begin(w) || (is_unknown && postbag_find(w, m->id, &stored));
+ *
+ *     if (!failed && !stored)
+ *         failed = sqlite3_exec(postbag_writer_db(w), sql, NULL, NULL, NULL) ||
+ *                  postbag_put(w, m, NULL);
+ *     return postbag_end(w, failed);
+ * }
  * @endcode
  * @param stored_out  1 or 0
  * @return POSTBAG_OK, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT

@@ -33,7 +33,7 @@ endfunction()
 # Every test_NAME.py here is the test integration_NAME; these need more, below.
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
-list(REMOVE_ITEM tests days upgrade examples mainloop others)
+list(REMOVE_ITEM tests days upgrade examples mainloop others pasted)
 # A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
 # strace, and its memory keeps growing.
 if(POSTBAG_SANITIZE)
@@ -85,13 +85,20 @@ endif()
 # boards/host/examples
 if(TARGET postbag_example_commands AND TARGET postbag_cli
     AND NOT POSTBAG_SANITIZE)
-  foreach(language C Python Shell Sql Readme Node Go)
+  foreach(language C Python Shell Sql Readme Node Go Rust Lua)
     string(TOLOWER ${language} name)
     postbag_add_process_test(integration_examples_${name}
       ${CMAKE_CURRENT_SOURCE_DIR}/test_examples.py ${language})
   endforeach()
   set_tests_properties(integration_examples_node integration_examples_go
-    PROPERTIES TIMEOUT 600 COST 500)
+    integration_examples_rust PROPERTIES TIMEOUT 600 COST 500)
+endif()
+if(TARGET postbag_example_valve AND TARGET postbag_cli AND POSTBAG_WITH_TLS
+    AND NOT POSTBAG_SANITIZE)
+  postbag_add_process_test(integration_pasted
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_pasted.py)
+  set_property(TEST integration_pasted APPEND PROPERTY ENVIRONMENT
+    "POSTBAG_LIBRARIES=$<TARGET_FILE:postbag_paho>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag>")
 endif()
 if(TARGET postbag_example_mainloop)
   postbag_add_process_test(integration_mainloop
@@ -118,8 +125,8 @@ postbag_label(prove integration_session_hangups integration_ends
   integration_single_process integration_examples_c integration_examples_python)
 postbag_label(prove integration_routes_long integration_busy_cpu)
 postbag_label(prove integration_clock integration_cloudevents
-  integration_commands_rabbitmq integration_examples_go
-  integration_examples_node integration_netns integration_network
+  integration_commands_rabbitmq integration_examples_go integration_examples_rust
+  integration_examples_lua integration_examples_node integration_netns integration_network
   integration_others integration_outages integration_prometheus
   integration_rabbitmq integration_rabbitmq_cluster integration_soak)
 postbag_label(prove integration_single_connection_kill

@@ -156,6 +156,31 @@ class Readings(Example):
             {(sensor, "com.example.reading", "application/json")
              for sensor in ("kitchen", "it's")})
 
+    def test_what_is_no_number_is_refused(self):
+        self.build()
+        self.record("kitchen", "1")
+        for celsius in ("", "warm", "21,5", "nan", "inf", "1); --"):
+            code, said = self.record("kitchen", celsius)
+            self.assertEqual((code, said[:8]), (1, "refused:"), celsius)
+        self.assertEqual(self.check_both(), 1)
+
+    def test_full_outbox_is_temporary(self):
+        self.build()
+        self.record("kitchen", "1")
+        self.own.run("CREATE TRIGGER full BEFORE INSERT ON outbox BEGIN SELECT"
+                     " RAISE(ABORT, 'postbag: outbox is full: test'); END")
+        code, said = self.record("kitchen", "2")
+        self.assertIn("outbox is full", said)
+        self.assertEqual(code, LATER)
+        self.assertEqual(self.check_both(), 1)
+
+    def test_missing_argument_gets_the_usage(self):
+        self.build()
+        done = subprocess.run(
+            [*self.command(), self.db_path], cwd=self.copy, check=False,
+            capture_output=True, text=True, timeout=rig.WAIT_S)
+        self.assertEqual((done.returncode, done.stderr[:6]), (2, "usage:"))
+
     def test_waits_for_another_writer(self):
         self.build()
         self.record("kitchen", "1")
@@ -313,6 +338,17 @@ class Commands:
         for (error,), why in zip(self.inbox("error"), (
                 "not understood", "no such valve", "expired")):
             self.assertIn(why, error)
+
+    def test_state_that_is_no_boolean_is_rejected_with_a_reply(self):
+        self.prepare_valves()
+        self.accept("c1", '{"valve":"inlet","open":"false"}')
+        self.accept("c2", '{"valve":"outlet"}')
+        self.pull()
+        self.wait_states("dead", "dead")
+        self.assertEqual(self.effects(), [])
+        self.assertEqual(
+            self.own.rows("SELECT id, status FROM inbox_reply ORDER BY n"),
+            [("c1", "rejected"), ("c2", "rejected")])
 
     def test_what_fails_is_tried_again(self):
         self.prepare_valves()

@@ -2,8 +2,9 @@
 """The programs of boards/host/examples, as they stand there and built as their
 README says:
 
-    test_examples.py C|Python|Shell|Node|Go|Sql|Readme
+    test_examples.py C|Python|Shell|Node|Go|Rust|Lua|Sql|Readme
 """
+import glob
 import json
 import os
 import re
@@ -19,6 +20,18 @@ from example_cases import (ClientCommands, Commands, Example, EXAMPLES,
 BUILD_S = 240  # a compiler on a busy machine
 GO_PATH = "/usr/share/gocode"
 GO_DRIVER = os.path.join(GO_PATH, "src/github.com/mattn/go-sqlite3")
+CRATES = "/usr/share/cargo/registry"
+CARGO_TOML = """\
+[package]
+name = "readings"
+version = "0.1.0"
+edition = "2021"
+[[bin]]
+name = "readings"
+path = "readings.rs"
+[dependencies]
+rusqlite = "*"
+"""
 
 
 def skip(why):
@@ -27,7 +40,7 @@ def skip(why):
 
 
 class C(Commands, Readings):
-    FILES = ("readings.c", "commands.c", "commands.sql")
+    FILES = ("readings.c", "commands.c", "commands.sql", "replies.sql")
     TWICE = ("readings.c", "err = run(db, state, sensor, celsius);",
              'err = (sqlite3_exec(db, "COMMIT; BEGIN IMMEDIATE", 0, 0, 0),'
              " run(db, state, sensor, celsius));")
@@ -45,7 +58,7 @@ class C(Commands, Readings):
         return ["./readings"]
 
     def commands(self):
-        return ["./commands", self.db_path, "commands.sql"]
+        return ["./commands", self.db_path, "commands.sql", "replies.sql"]
 
 
 class Python(ClientCommands, Readings):
@@ -104,6 +117,51 @@ class Go(Readings):
 
     def command(self):
         return ["./readings"]
+
+
+class Rust(Readings):
+    FILES = ("readings.rs",)
+    TWICE = ("readings.rs", "tx.execute(STATE",
+             'tx.execute_batch("COMMIT; BEGIN IMMEDIATE")?; tx.execute(STATE')
+    NORMAL = ("readings.rs", "synchronous = FULL", "synchronous = NORMAL")
+    TARGET = os.path.join(os.environ["POSTBAG_BUILD"], "cargo")
+    built = None  # the source of the program in TARGET
+
+    def build(self):
+        """With Debian's compiler and crates, without a network."""
+        with open(os.path.join(self.copy, "readings.rs"), "rb") as file:
+            source = file.read()
+        if source == Rust.built:
+            return
+        with open(os.path.join(self.copy, "Cargo.toml"), "w",
+                  encoding="utf-8") as file:
+            file.write(CARGO_TOML)
+        subprocess.run(
+            ["/usr/bin/cargo", "rustc", "--quiet", "--offline", "--config",
+             'source.crates-io.replace-with="debian"', "--config",
+             f'source.debian.directory="{CRATES}"', "--", "-D", "warnings"],
+            cwd=self.copy, check=True, timeout=BUILD_S, env={
+                **os.environ, "RUSTC": "/usr/bin/rustc",
+                "CARGO_HOME": self.TARGET, "CARGO_TARGET_DIR": self.TARGET})
+        Rust.built = source
+
+    def command(self):
+        return [os.path.join(self.TARGET, "debug", "readings")]
+
+
+class Lua(Readings):
+    FILES = ("readings.lua",)
+    TWICE = ("readings.lua", 'run(db, "INSERT INTO reading',
+             'run(db, "COMMIT") run(db, "BEGIN IMMEDIATE")'
+             ' run(db, "INSERT INTO reading')
+    NORMAL = ("readings.lua", "synchronous = FULL", "synchronous = NORMAL")
+
+    def command(self):
+        return ["./readings.lua"]
+
+    def test_passes_luacheck(self):
+        subprocess.run(["luacheck", "--quiet", "readings.lua"], cwd=self.copy,
+                       check=True, timeout=rig.WAIT_S)
 
 
 class Shell(Readings):
@@ -275,10 +333,23 @@ def prepare_go():
         skip("not installed: golang-github-mattn-go-sqlite3-dev")
 
 
+def prepare_rust():
+    rig.need("/usr/bin/cargo", "cc")
+    if not glob.glob(os.path.join(CRATES, "rusqlite-*")):
+        skip("not installed: librust-rusqlite-dev")
+
+
+def prepare_lua():
+    rig.need("lua5.4", "luacheck")
+    if subprocess.call(["lua5.4", "-e", "require 'luasql.sqlite3'"]) != 0:
+        skip("not installed: lua-sql-sqlite3")
+
+
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub", "stdbuf")
     os.environ["PYTHONPATH"] += ":" + os.path.join(ROOT, "port", "python")
     {"C": lambda: rig.need("cc"), "Node": prepare_node, "Go": prepare_go,
+     "Rust": prepare_rust, "Lua": prepare_lua,
      "Shell": lambda: rig.need("sqlite3"), "Sql": lambda: rig.need("sqlite3"),
      "Python": lambda: None, "Readme": lambda: rig.need("sqlite3")}[sys.argv[1].split(".")[0]]()
     rig.main()

@@ -50,6 +50,18 @@ class MainLoop(rig.Case):
         self.assertEqual(own.value("SELECT count FROM keys"), 1)
         self.assertEqual(own.counts()["delivered"], 6)
 
+    def test_loop_goes_on_after_a_full_outbox(self):
+        self.end(self.start(rig.nowhere(), b"a"))
+        own = self.database()
+        own.run("CREATE TRIGGER full BEFORE INSERT ON outbox"
+                " WHEN NEW.payload = CAST('b' AS BLOB) BEGIN SELECT"
+                " RAISE(ABORT, 'postbag: outbox is full: test'); END")
+        own.connection.close()
+        loop = self.start(rig.nowhere(), b"bc")
+        self.end(loop)
+        self.assertIn("cannot store: outbox is full", loop.err())
+        self.assertEqual(self.database().value("SELECT count FROM keys"), 2)
+
     def test_control_thread_of_postbag_start_is_seen(self):
         broker = self.broker()
         sub = self.subscriber(broker)

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Commands with one effect each, by plain SQL; our library does the same, in
- * fewer lines (postbag/inbox.h):  commands DATABASE commands.sql
+ * fewer lines (postbag/inbox.h):
+ *
+ *     commands DATABASE commands.sql replies.sql
  *
  * Effect, reply and the mark "done" commit together: it may be killed at any
  * time.  Exit code 75: start it again, later; no command was charged for it.
@@ -15,15 +17,18 @@
 
 enum { MAX_ATTEMPTS = 12, RETRY_BASE_MS = 1000, RETRY_CAP_MS = 300000 };
 enum { NEVER = -1, FASTER = -2 }; /* beside SQLite's codes */
-enum { NEXT, REPLY, DONE, PUT_OFF, DEAD, MOVE, STATEMENTS };
+enum { NEXT, REPLY, DONE, PUT_OFF, DEAD, CREATE, KEEP, MOVE, STATEMENTS };
 
 /* The effect of {"valve":"inlet","open":true}. */
 static const char move[] =
-    "WITH c(j) AS (SELECT CAST(payload AS TEXT) FROM inbox"
-    " WHERE arrival = :arrival)"
-    " UPDATE valve SET is_open = ifnull("
-    "  json_extract(iif(json_valid(j), j, NULL), '$.open'), 0) <> 0"
-    " FROM c WHERE name = json_extract(iif(json_valid(j), j, NULL), '$.valve')";
+    "WITH t(t) AS (SELECT CAST(payload AS TEXT) FROM inbox"
+    "  WHERE arrival = :arrival),"
+    " c(j) AS (SELECT iif(json_valid(t), t, NULL) FROM t)"
+    " UPDATE valve SET is_open = json_extract(j, '$.open') FROM c"
+    " WHERE name = json_extract(j, '$.valve')"
+    " AND json_type(j, '$.open') IN ('true', 'false')";
+
+static const char answer[] = "{\"done\":true}";
 
 static sqlite3 *db;
 static sqlite3_stmt *sql[STATEMENTS];
@@ -100,6 +105,7 @@ static int take(void)
 {
     int err = sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL);
 
+    set_bytes(":answer", answer, -1, 1);
     if (err == SQLITE_OK)
         err = run(MOVE);
     if (err == SQLITE_OK)
@@ -115,17 +121,38 @@ static int take(void)
     return err;
 }
 
-/* Until its next try, or for good. */
-static int give_up(int attempts, int is_tried, int for_good, const char *why)
+/* The relay sends the status to the sender, if it has reply_dead = 1. */
+static int give_up(const char *status, int is_tried, const char *why)
+{
+    int err = sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL);
+
+    set_bytes(":status", status, -1, 1);
+    set_bytes(":answer", "", -1, 1);
+    set_bytes(":reply", "{}", -1, 1);
+    set_number(":tried", is_tried);
+    set_bytes(":error", why, -1, 1);
+    if (err == SQLITE_OK)
+        err = run(KEEP);
+    if (err == SQLITE_OK)
+        err = run(DEAD);
+    if (err == SQLITE_OK)
+        err = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
+    if (!sqlite3_get_autocommit(db))
+        (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
+    return err;
+}
+
+static int try_later(int attempts, const char *why)
 {
     int wait_ms = attempts < 9 ? RETRY_BASE_MS << attempts : RETRY_CAP_MS;
     unsigned any;
 
+    if (attempts + 1 >= MAX_ATTEMPTS)
+        return give_up("failed", 1, why);
     sqlite3_randomness(sizeof(any), &any);
     set_number(":delay_ms", any % (unsigned)wait_ms);
-    set_number(":tried", is_tried);
     set_bytes(":error", why, -1, 1);
-    return run(for_good || attempts + 1 >= MAX_ATTEMPTS ? DEAD : PUT_OFF);
+    return run(PUT_OFF);
 }
 
 static int settle(int err, int attempts)
@@ -139,10 +166,10 @@ static int settle(int err, int attempts)
     if (err == SQLITE_OK || err == FASTER)
         return SQLITE_OK;
     if (err == NEVER)
-        return give_up(attempts, 1, 1, why);
+        return give_up("rejected", 1, why);
     if ((err == SQLITE_CONSTRAINT || err == SQLITE_ERROR) &&
         strstr(why, "postbag: outbox is full") == NULL)
-        return give_up(attempts, 1, 0, why);
+        return try_later(attempts, why);
     /* the database's trouble, or the broker's, is not the command's */
     (void)fprintf(stderr, "later: %s\n", why);
     return err;
@@ -167,47 +194,53 @@ static int take_one(void)
     if (err != SQLITE_OK || !is_there)
         return err;
     if (is_expired)
-        return give_up(attempts, 0, 1, "expired: it came too late");
+        return give_up("expired", 0, "expired: it came too late");
     return settle(take(), attempts);
 }
 
 /* ---- start ------------------------------------------------------------- */
 
-static int prepare(const char *path)
+static int prepare(const char *path, int first, int last)
 {
     static char text[8192];
     const char *at = text;
     FILE *file = fopen(path, "r");
     int err = SQLITE_OK;
 
-    if (file == NULL)
+    if (file == NULL) {
+        perror(path);
         return SQLITE_CANTOPEN;
+    }
     text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
     (void)fclose(file);
-    for (int i = NEXT; err == SQLITE_OK && i <= DEAD; i++)
+    for (int i = first; err == SQLITE_OK && i <= last; i++) {
         err = sqlite3_prepare_v2(db, at, -1, &sql[i], &at);
-    if (err == SQLITE_OK)
-        err = sqlite3_prepare_v2(db, move, -1, &sql[MOVE], NULL);
+        if (err == SQLITE_OK && i == CREATE) /* KEEP needs the table */
+            err = run(CREATE);
+    }
     return err;
 }
 
 int main(int argc, char **argv)
 {
-    if (argc != 3)
+    if (argc != 4) {
+        (void)fputs(
+            "usage: commands DATABASE commands.sql replies.sql\n", stderr);
         return 2;
+    }
     if (sqlite3_open_v2(argv[1], &db, SQLITE_OPEN_READWRITE, NULL) ||
         sqlite3_busy_timeout(db, 5000) ||
         sqlite3_exec(db,
-            "PRAGMA synchronous = FULL;"      /* on disk when COMMIT returns */
-            "PRAGMA wal_autocheckpoint = 0;", /* the relay does it */
+            "PRAGMA synchronous = FULL;" /* on disk when COMMIT returns */
+            "PRAGMA wal_autocheckpoint = 250;", /* in case the relay stops */
             NULL, NULL, NULL) ||
-        prepare(argv[2]) || !set_boot()) {
+        prepare(argv[2], NEXT, DEAD) || prepare(argv[3], CREATE, KEEP) ||
+        sqlite3_prepare_v2(db, move, -1, &sql[MOVE], NULL) || !set_boot()) {
         (void)fprintf(stderr, "later: %s\n", sqlite3_errmsg(db));
         return 75;
     }
     set_bytes(":consumer", "valve", -1, 1);
     set_bytes(":allowed", "gw/gw1/res/*", -1, 1);
-    set_bytes(":answer", "{\"done\":true}", -1, 1);
     set_bytes(":answer_type", "application/json", -1, 1);
     while (take_one() == SQLITE_OK)
         ;

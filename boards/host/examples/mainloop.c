@@ -6,6 +6,7 @@
  *
  *     mainloop URI DATABASE
  */
+#include <errno.h>
 #include <poll.h>
 #include <sqlite3.h>
 #include <stdio.h>
@@ -44,13 +45,14 @@ static int run(sqlite3 *db, const char *sql)
 static enum postbag_outcome reset(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
-    struct postbag_message done = {
-        .struct_size = sizeof(done), .topic = "gw/gw1/evt/reset"};
+    struct postbag_message empty = {.struct_size = sizeof(empty)};
 
     (void)ctx;
-    (void)cmd;
     if (run(postbag_writer_db(w), "UPDATE keys SET count = 0") != SQLITE_OK ||
-        postbag_put(w, &done, NULL) != POSTBAG_OK)
+        postbag_put_text(w, "gw/gw1/evt/reset", "") != POSTBAG_OK)
+        return POSTBAG_RETRY;
+    if (cmd->response_topic != NULL &&
+        postbag_reply(w, cmd, &empty, NULL) != POSTBAG_OK)
         return POSTBAG_RETRY;
     return POSTBAG_DONE;
 }
@@ -60,13 +62,16 @@ static void press(struct postbag_writer *w, char key)
     struct postbag_message pressed = {.struct_size = sizeof(pressed),
         .topic = "gw/gw1/evt/key",
         .payload = &key,
-        .payload_len = 1};
+        .payload_len = sizeof(key)};
+    int failed =
+        postbag_begin(w) ||
+        run(postbag_writer_db(w), "UPDATE keys SET count = count + 1") ||
+        postbag_put(w, &pressed, NULL);
 
-    must(postbag_begin(w), postbag_writer_fault(w)->text);
-    must(run(postbag_writer_db(w), "UPDATE keys SET count = count + 1"),
-        "state");
-    must(postbag_put(w, &pressed, NULL), postbag_writer_fault(w)->text);
-    must(postbag_commit(w), postbag_writer_fault(w)->text);
+    /* The loop goes on, since only it can drain a full outbox. */
+    if (postbag_end(w, failed) != POSTBAG_OK)
+        (void)fprintf(
+            stderr, "cannot store: %s\n", postbag_writer_fault(w)->text);
 }
 
 static struct postbag *open_relay(const char *uri, const char *path)
@@ -75,6 +80,10 @@ static struct postbag *open_relay(const char *uri, const char *path)
         .struct_size = sizeof(broker), .uri = uri, .client_id = "gw1"};
     struct postbag_config config = {.struct_size = sizeof(config),
         .db_path = path,
+        .source = "/gateways/gw1",
+        .reply_topics = "gw/gw1/res/#",
+        .reply_dead = 1,
+        .health_topic = "gw/gw1/health",
         .port = postbag_linux_port(),
         .log = log_line,
         .run_dir = "none",
@@ -138,8 +147,8 @@ static void loop(struct postbag *relay, struct postbag_writer *w)
         ssize_t got;
         char key;
 
-        must(ready < 0, "poll");
-        if (ready == 0)
+        must(ready < 0 && errno != EINTR, "poll");
+        if (ready <= 0)
             continue;
         got = read(input.fd, &key, 1);
         must(got < 0, "input");

@@ -23,6 +23,20 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
     (void)fprintf(stderr, "postbag: %s\n", line->text);
 }
 
+/* The row and the message are both stored, or neither is. */
+static int door_opened(sqlite3 *db, struct postbag_writer *w)
+{
+    const char *sql = "INSERT INTO door VALUES (datetime())";
+    int failed = postbag_begin(w) || sqlite3_exec(db, sql, NULL, NULL, NULL) ||
+                 postbag_put_text(w, "gw/gw1/evt/door", "open");
+    int err = postbag_end(w, failed);
+
+    if (err != POSTBAG_OK)
+        (void)fprintf(
+            stderr, "cannot store: %s\n", postbag_writer_fault(w)->text);
+    return err;
+}
+
 int main(int argc, char **argv)
 {
     struct postbag_paho_config broker = {.struct_size = sizeof(broker),
@@ -35,12 +49,9 @@ int main(int argc, char **argv)
         .log = log_line};
     struct postbag_writer_config app = {
         .struct_size = sizeof(app), .port = config.port};
-    struct postbag_message opened = {.struct_size = sizeof(opened),
-        .topic = "gw/gw1/evt/door",
-        .payload = "open",
-        .payload_len = 4};
     struct postbag_fault why;
     struct postbag_writer *w;
+    int err;
 
     /* Create the outbox and start the relay thread. */
     must(postbag_paho_new(&config.transport, &broker, &why), why.text);
@@ -57,18 +68,11 @@ int main(int argc, char **argv)
         "create table");
     must(postbag_writer_open(&w, &app, &why), why.text);
 
-    /* The row and the message are both stored, or neither is. */
-    must(postbag_begin(w), postbag_writer_fault(w)->text);
-    must(sqlite3_exec(
-             app.db, "INSERT INTO door VALUES (datetime())", NULL, NULL, NULL),
-        "insert");
-    must(postbag_put(w, &opened, NULL), postbag_writer_fault(w)->text);
-    must(postbag_commit(w), postbag_writer_fault(w)->text);
-
-    (void)puts("Message queued. Press Enter to quit.");
+    err = door_opened(app.db, w);
+    (void)puts("Press Enter to quit.");
     (void)getchar();
     must(postbag_stop(app.engine, 5000), "messages still in flight");
     postbag_writer_close(w);
     postbag_close(app.engine);
-    return sqlite3_close(app.db);
+    return sqlite3_close(app.db) || err;
 }

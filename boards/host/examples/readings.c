@@ -3,15 +3,18 @@
  * A reading and the message about it, both or neither, by plain SQL and without
  * our library (quickstart.c has that):  readings DATABASE SENSOR CELSIUS
  *
- * Exit code 1: refused, the same again is refused again; 75: try again later.
+ * Exit code 1: refused; 2: wrong arguments; 75: try again later.
  */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+
+enum { REFUSED = 1, USAGE = 2, LATER = 75 };
 
 static const char settings[] =
-    "PRAGMA synchronous = FULL;"     /* on disk when COMMIT returns */
-    "PRAGMA wal_autocheckpoint = 0;" /* the relay does it */
+    "PRAGMA synchronous = FULL;"       /* on disk when COMMIT returns */
+    "PRAGMA wal_autocheckpoint = 250;" /* in case the relay stops */
     "CREATE TABLE IF NOT EXISTS reading("
     " sensor TEXT NOT NULL,"
     " celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60))";
@@ -40,7 +43,18 @@ static int run(sqlite3 *db, const char *sql, const char *sensor, double celsius)
     return err;
 }
 
-/* Whatever fails, here or in the COMMIT: there is no half of it. */
+/* A full outbox is a constraint error too, but a temporary one. */
+static int report(sqlite3 *db, int err)
+{
+    const char *why = sqlite3_errmsg(db);
+    int is_refusal = err == SQLITE_CONSTRAINT &&
+                     strstr(why, "postbag: outbox is full") == NULL;
+
+    (void)fprintf(stderr, "%s: %s\n", is_refusal ? "refused" : "later", why);
+    return is_refusal ? REFUSED : LATER;
+}
+
+/* Stores both rows or neither.  Returns the exit code. */
 static int record(sqlite3 *db, const char *sensor, double celsius)
 {
     int err = sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL);
@@ -51,9 +65,8 @@ static int record(sqlite3 *db, const char *sensor, double celsius)
         err = run(db, state, sensor, celsius);
     if (err == SQLITE_OK)
         err = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
-    if (err != SQLITE_OK) /* "postbag: ..." are Postbag's own words */
-        (void)fprintf(stderr, "%s: %s\n",
-            err == SQLITE_CONSTRAINT ? "refused" : "later", sqlite3_errmsg(db));
+    if (err != SQLITE_OK)
+        err = report(db, err);
     if (!sqlite3_get_autocommit(db)) /* a full disk may have ended it */
         (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
     return err;
@@ -62,18 +75,26 @@ static int record(sqlite3 *db, const char *sensor, double celsius)
 int main(int argc, char **argv)
 {
     sqlite3 *db = NULL;
-    int err;
+    double celsius;
+    char *rest;
+    int code;
 
-    if (argc != 4)
-        return 2;
+    if (argc != 4) {
+        (void)fputs("usage: readings DATABASE SENSOR CELSIUS\n", stderr);
+        return USAGE;
+    }
+    celsius = strtod(argv[3], &rest);
+    if (rest == argv[3] || *rest != '\0') {
+        (void)fputs("refused: CELSIUS is not a number\n", stderr);
+        return REFUSED;
+    }
     /* no SQLITE_OPEN_CREATE: a misspelt path makes no new database */
     if (sqlite3_open_v2(argv[1], &db, SQLITE_OPEN_READWRITE, NULL) ||
         sqlite3_busy_timeout(db, 5000) || /* before all that may wait */
-        sqlite3_exec(db, settings, NULL, NULL, NULL)) {
-        (void)fprintf(stderr, "later: %s\n", sqlite3_errmsg(db));
-        return 75;
-    }
-    err = record(db, argv[2], strtod(argv[3], NULL));
+        sqlite3_exec(db, settings, NULL, NULL, NULL))
+        code = report(db, sqlite3_errcode(db));
+    else
+        code = record(db, argv[2], celsius);
     (void)sqlite3_close(db);
-    return err == SQLITE_OK ? 0 : err == SQLITE_CONSTRAINT ? 1 : 75;
+    return code;
 }

@@ -3,7 +3,7 @@
 // A reading and the message about it, both or neither, by plain SQL:
 // readings DATABASE SENSOR CELSIUS
 //
-// Exit code 1: refused, the same again is refused again; 75: try again later.
+// Exit code 1: refused; 2: wrong arguments; 75: try again later.
 package main
 
 import (
@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/mattn/go-sqlite3"
 )
@@ -60,6 +61,10 @@ func record(db *sql.DB, sensor string, celsius float64) error {
 }
 
 func main() {
+	if len(os.Args) != 4 {
+		fmt.Fprintln(os.Stderr, "usage: readings DATABASE SENSOR CELSIUS")
+		os.Exit(2)
+	}
 	celsius, err := strconv.ParseFloat(os.Args[3], 64)
 	if err == nil {
 		var db *sql.DB
@@ -68,7 +73,8 @@ func main() {
 		}
 	}
 	var why sqlite3.Error
-	if errors.As(err, &why) && why.Code != sqlite3.ErrConstraint {
+	if errors.As(err, &why) && (why.Code != sqlite3.ErrConstraint ||
+		strings.Contains(why.Error(), "postbag: outbox is full")) {
 		fmt.Fprintln(os.Stderr, "later:", err) // locked, full, failing
 		os.Exit(75)
 	}

@@ -3,7 +3,7 @@
 //
 //   node readings.js DATABASE SENSOR CELSIUS
 //
-// Exit code 1: refused; 75: try again later.
+// Exit code 1: refused; 2: wrong arguments; 75: try again later.
 "use strict";
 
 const postbag = require("postbag");
@@ -21,8 +21,13 @@ function record(path, sensor, celsius) {
   });
 }
 
+if (process.argv.length !== 5) {
+  console.error("usage: node readings.js DATABASE SENSOR CELSIUS");
+  process.exit(2);
+}
 try {
-  record(process.argv[2], process.argv[3], Number(process.argv[4]));
+  const [path, sensor, celsius] = process.argv.slice(2);
+  record(path, sensor, celsius.trim() ? Number(celsius) : NaN); // "" is not 0
 } catch (/** @type {any} */ error) {
   const isTemporary = error instanceof postbag.OutboxFull
     || /^SQLITE_(BUSY|FULL|IOERR)/.test(error.code);

@@ -4,7 +4,7 @@
 
     readings.py DATABASE SENSOR CELSIUS
 
-Exit code 1: refused; 75: try again later.
+Exit code 1: refused; 2: wrong arguments; 75: try again later.
 """
 import sqlite3
 import sys
@@ -24,10 +24,13 @@ def record(path: str, sensor: str, celsius: float) -> None:
         db.execute("INSERT INTO reading VALUES (?, ?)", (sensor, celsius))
 
 
+if len(sys.argv) != 4:
+    print("usage: readings.py DATABASE SENSOR CELSIUS", file=sys.stderr)
+    sys.exit(2)
 try:
     record(sys.argv[1], sys.argv[2], float(sys.argv[3]))
 except (postbag.OutboxFull, sqlite3.OperationalError) as error:
     print(f"later: {error}", file=sys.stderr)
     sys.exit(75)
-except (postbag.Error, sqlite3.IntegrityError) as error:
+except (postbag.Error, sqlite3.IntegrityError, TypeError, ValueError) as error:
     sys.exit(f"refused: {error}")

@@ -5,7 +5,7 @@
 #
 #   readings.sh DATABASE SENSOR CELSIUS
 #
-# Exit code 1: the shell of SQLite says why.
+# Exit code 1: refused; 2: wrong arguments; 75: try again later.
 set -eu
 
 # A word as an SQL text, whatever is in it.
@@ -15,6 +15,10 @@ text() {
     printf "'"
 }
 
+[ $# = 3 ] || {
+    echo "usage: readings.sh DATABASE SENSOR CELSIUS" >&2
+    exit 2
+}
 # sqlite3 would make a new database of a path that is misspelt
 [ -f "$1" ] || {
     echo "no such file: $1" >&2
@@ -25,7 +29,7 @@ celsius=$(text "$3")
 
 # -bail: without it the shell goes on after an error, up to the COMMIT.
 # With it the shell ends, and what it began is rolled back.
-sqlite3 -batch -bail -cmd '.timeout 5000' "$1" >/dev/null <<SQL
+why=$(sqlite3 -batch -bail -cmd '.timeout 5000' "$1" 2>&1 >/dev/null <<SQL
 PRAGMA synchronous = FULL; -- on disk when COMMIT returns
 PRAGMA wal_autocheckpoint = 250; -- in case the relay stops
 CREATE TABLE IF NOT EXISTS reading(
@@ -39,3 +43,14 @@ VALUES ('gw/gw1/evt/' || $sensor,
 INSERT INTO reading(sensor, celsius) VALUES ($sensor, $celsius);
 COMMIT;
 SQL
+) && exit
+code=$?
+[ $code -lt 128 ] || exit $code # killed: the outcome is unknown
+case $why in
+*'outbox is full'* | *'is locked'* | *disk*)
+    printf 'later: %s\n' "$why" >&2
+    exit 75
+    ;;
+esac
+printf 'refused: %s\n' "$why" >&2
+exit 1

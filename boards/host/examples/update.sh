@@ -15,7 +15,7 @@ set -eu
 running=$(cat "$1")
 installer=$2
 shift 2
-wanted=$(cat)
+wanted=$(tr '\0' '?') # the shell would drop a NUL
 state=$POSTBAG_DB.update
 boot=$(cat "${BOOT_ID_FILE:-/proc/sys/kernel/random/boot_id}")
 command="$POSTBAG_ARRIVAL x$POSTBAG_ID_HEX"

@@ -3,6 +3,7 @@
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "postbag/linux.h"
 #include "postbag/paho.h"
@@ -25,11 +26,18 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
 static enum postbag_outcome open_valve(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
-    struct postbag_message done = {
-        .struct_size = sizeof(done), .payload = "done", .payload_len = 4};
+    const char *order = "open";
+    const char *answer = "done";
+    struct postbag_message done = {.struct_size = sizeof(done),
+        .payload = answer,
+        .payload_len = strlen(answer)};
     int err = POSTBAG_OK;
 
     (void)ctx;
+    /* A payload is bytes, without a closing NUL. */
+    if (cmd->payload_len != strlen(order) ||
+        memcmp(cmd->payload, order, cmd->payload_len) != 0)
+        return POSTBAG_REJECT;
     if (sqlite3_exec(postbag_writer_db(w),
             "CREATE TABLE IF NOT EXISTS valve_log(opened_at TEXT);"
             "INSERT INTO valve_log VALUES (datetime())",
@@ -48,6 +56,8 @@ int main(int argc, char **argv)
     struct postbag_config config = {.struct_size = sizeof(config),
         .source = "/gateways/gw1",
         .reply_topics = "gw/gw1/res/#",
+        .reply_dead = 1, /* a command that fails gets a reply too */
+        .health_topic = "gw/gw1/health", /* the back end sees that it is up */
         .port = postbag_linux_port(),
         .log = log_line};
     struct postbag_fault why;

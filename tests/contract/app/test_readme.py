@@ -16,9 +16,9 @@ CODE, = pages.blocks(pages.read("README.md"), "c")
 
 
 class Program(ForwardCase):
-    def test_has_at_most_twenty_lines_of_code(self):
+    def test_has_at_most_thirty_lines_of_code(self):
         lines = re.sub(r"(?s)/\*.*?\*/", "", CODE).splitlines()
-        self.assertLessEqual(sum(bool(line.strip()) for line in lines), 20)
+        self.assertLessEqual(sum(bool(line.strip()) for line in lines), 30)
 
     def test_compiles_as_cxx20(self):
         subprocess.run(
@@ -34,6 +34,20 @@ class Program(ForwardCase):
         self.assertEqual(self.status()["delivered"], 1)
         self.assertEqual(self.sql("SELECT count(*) FROM door"), [(1,)])
         self.assertEqual(client.until("open"), ["open"])
+
+    def test_sql_stores_both_rows_or_neither(self):
+        block = pages.only_block("README.md", "## Example", "sh")
+        path = os.path.dirname(PROGRAM) + ":" + os.environ["PATH"]
+        self.db = self.path("gateway.db")
+        for text, code, rows in ((block, 0, 1), (block, 0, 2),
+                                 (block.replace("evt/", "#/"), 1, 2)):
+            done = subprocess.run(["sh"], input=text, text=True, check=False,
+                                  cwd=self.folder, capture_output=True,
+                                  env={**os.environ, "PATH": path})
+            self.assertEqual(done.returncode, code, done.stderr)
+            for table in "door", "outbox":
+                self.assertEqual(self.sql(f"SELECT count(*) FROM {table}"),
+                                 [(rows,)])
 
     def test_logs_to_standard_error(self):
         done = subprocess.run([PROGRAM, "ftp://127.0.0.1"], cwd=self.folder,

@@ -65,7 +65,7 @@ class Manual(TwoWayCase):
         reader.commands(pages.only_block(PAGE, "## Check it", "sh"))
         self.cloud.until("hello")
         self.assertEqual(self.cloud.take_news(),
-                         [("gw/7/sensors/test", "hello", 0)])
+                         [("gw/gw7/sensors/test", "hello", 0)])
 
     def test_the_two_way_example(self):
         relay = self.start_example(self.start_cloud())
@@ -73,19 +73,19 @@ class Manual(TwoWayCase):
         self.site.until("1")
         for level in ("sensors", "commands", "settings"):
             self.site.send(f"{level}/a", "up")
-            self.cloud.send(f"gw/7/{level}/a", "down")
+            self.cloud.send(f"gw/gw7/{level}/a", "down")
         for _ in range(2):
             self.cross(self.site, "settings/m", self.cloud)
-            self.cross(self.cloud, "gw/7/settings/m", self.site)
+            self.cross(self.cloud, "gw/gw7/settings/m", self.site)
         self.assertEqual(self.cloud.take_news(), [
-            ("gw/7/sensors/a", "up", 0), ("gw/7/settings/a", "up", 0)])
+            ("gw/gw7/sensors/a", "up", 0), ("gw/gw7/settings/a", "up", 0)])
         self.assertEqual(self.site.take_news()[-3:], [
             ("gateway/uplink", "1", 1), ("commands/a", "down", 0),
             ("settings/a", "down", 0)])
         large = "x" * (1 << 20)
         self.site.send("sensors/large", large)
         self.cloud.until(large)
-        self.cloud.send("gw/7/commands/large", large)
+        self.cloud.send("gw/gw7/commands/large", large)
         self.site.until(large)
         self.assert_check(0)
 
@@ -107,13 +107,13 @@ class Manual(TwoWayCase):
         self.cloud.until("fresh")
         self.assertEqual(
             [one.payload.decode() for one in self.cloud.messages
-             if one.topic == "gw/7/now/sensors/t"], [history[-1], "fresh"])
+             if one.topic == "gw/gw7/now/sensors/t"], [history[-1], "fresh"])
         self.assertLess(len(self.cloud.messages), BACKLOG)
         self.far.heal()
         while len(self.cloud.messages) < BACKLOG + 3:
             self.cloud.read()
         self.assertEqual([one[1] for one in self.cloud.take_news()
-                          if one[0] == "gw/7/sensors/t"], [*history, "fresh"])
+                          if one[0] == "gw/gw7/sensors/t"], [*history, "fresh"])
 
 
 if __name__ == "__main__":

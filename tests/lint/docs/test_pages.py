@@ -129,6 +129,12 @@ class Pages(harness.CliTest):
     def run_json(self, code):
         json.loads(code)
 
+    def test_receipts_cover_all_topics_of_the_device(self):
+        self.assertEqual(
+            [(path, line) for path, text in PAGES.items()
+             for line in re.findall(r"(?m)^receipt_topics = .*", text)
+             if not re.search(r"= gw/[^/,]+/#$", line)], [])
+
     def test_schema_is_documented(self):
         self.init()
         text = PAGES["docs/database-format.md"]

@@ -14,7 +14,7 @@ class GatewayApp:
     def __init__(self, path: Path) -> None:
         self.name = path.stem
         self.db = sqlite3.connect(path, timeout=60)
-        self.db.execute("PRAGMA wal_autocheckpoint = 0")  # the relay's job
+        self.db.execute("PRAGMA wal_autocheckpoint = 250")
         self.db.execute("CREATE TABLE effect(command TEXT)")
 
     def put(self, count: int) -> None:
@@ -35,8 +35,10 @@ class GatewayApp:
             values |= {"arrival": rows[0][0], "answer": rows[0][2]}
             with self.db:
                 self.db.execute("INSERT INTO effect VALUES (:answer)", values)
-                (values["reply"],), = self.db.execute(REPLY, values)
-                self.db.execute(DONE, values)
+                replies = self.db.execute(REPLY, values).fetchall()
+                values["reply"] = replies[0][0] if replies else None
+                if self.db.execute(DONE, values).rowcount == 0:
+                    self.db.rollback()  # it is no longer due
 
     def effects(self) -> list[str]:
         return [command for command, in self.db.execute(

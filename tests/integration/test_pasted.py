@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: MIT
+"""The code of the README, the headers, the C guide and the examples, as it
+runs in a product: after errors, and with postbag-backend."""
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pages
+import rig
+from example_cases import EXAMPLES, write_relay_ini
+
+GUIDE = "docs/guides/c.md"
+DRIVERS = Path(__file__).with_name("pasted")
+BIN = Path(rig.COMMAND).parent
+LIBRARIES = os.environ["POSTBAG_LIBRARIES"].split(":")
+LINK = [*LIBRARIES, *(f"-Wl,-rpath,{Path(one).parent}" for one in LIBRARIES),
+        "-lpaho-mqtt3as", "-lssl", "-lcrypto", "-lsqlite3", "-luuid", "-lz",
+        "-pthread"]
+BACKEND = [sys.executable, "-m", "postbag_backend"]
+PYTHONPATH = {"PYTHONPATH": f"{pages.ROOT}/port/backend:"
+                            f"{pages.ROOT}/port/python"}
+ANSWERED, REJECTED = 0, 3
+
+
+def header_functions():
+    text = "".join(pages.read(f"include/postbag/{name}.h")
+                   for name in ("postbag", "inbox"))
+    blocks = re.findall(r"(?s)@code\n(.*?) \* @endcode", text)
+    return re.sub(r"(?m)^ \* ?", "", "".join(
+        block for block in blocks if "int main(" not in block))
+
+
+class Case(rig.Case):
+    def build(self, code, driver, *compiler):
+        Path(self.folder, "pasted.inc").write_text(code, "utf-8")
+        subprocess.run(
+            [*compiler, "-Wall", "-Wextra", "-Werror", "-I.", "-o", "program",
+             f"-I{pages.ROOT}/include", DRIVERS / driver, *LINK],
+            cwd=self.folder, check=True)
+        return os.path.join(self.folder, "program")
+
+
+class Errors(Case):
+    def log_of(self, program):
+        done = subprocess.run(
+            [program, rig.nowhere()], cwd=self.folder, capture_output=True,
+            text=True, timeout=rig.WAIT_S, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stderr
+
+    def test_c_goes_on_after_each_error_and_names_it(self):
+        code = pages.only_block("README.md", "## Example", "c")
+        log = self.log_of(
+            self.build(code + header_functions(), "errors.c", "cc"))
+        self.assertRegex(log, "(?s)" + ".*".join(
+            rf"cannot store: [^\n]*{cause}" for cause in
+            ("topic", "has 2 columns", "locked", "outbox is full")))
+
+    def test_cxx_rolls_back_and_survives_exceptions(self):
+        code = pages.only_block(GUIDE, "## C++", "cpp")
+        log = self.log_of(self.build(code, "guard.cpp", "c++", "-std=c++11"))
+        self.assertIn("consumer valve: jammed", log)
+
+
+class Handlers(Case):
+    """The back end gets an answer to good and to bad commands."""
+
+    def setUp(self):
+        super().setUp()
+        self.server = self.broker()
+        self.start("backend", *BACKEND, "run",
+                   f"mqtt://127.0.0.1:{self.server.port}")
+        self.server.wait_err("Sending SUBACK")
+
+    def start(self, name, *command, cwd=None):
+        return self.keep(rig.Process(
+            self.folder, name, command, PYTHONPATH, cwd=cwd or self.folder,
+            stdin=subprocess.PIPE))
+
+    def start_gateway(self, *command, cwd=None):
+        gateway = self.start("gateway", *command, cwd=cwd)
+        self.addCleanup(gateway.popen.stdin.close)
+        gateway.wait_err("subscribed")
+
+    def send(self, name, payload):
+        done = subprocess.run(
+            [*BACKEND, "send", "gw1", name, "-m", payload, "--wait"],
+            cwd=self.folder, env={**os.environ, **PYTHONPATH}, text=True,
+            capture_output=True, timeout=rig.WAIT_S, check=False)
+        return done.returncode, done.stdout.strip()
+
+    def send_one_way(self, name, payload):
+        self.publish(self.server, f"gw/gw1/cmd/{name}", payload,
+                     "-D", "publish", "user-property", "id", "one-way")
+
+    def wait_one_way_is_done(self):
+        own = self.database()
+        rig.wait_for(lambda: own.rows("SELECT 1 FROM inbox WHERE"
+                                      " id = 'one-way' AND state = 'done'"),
+                     "the command without a response topic is done")
+
+    def test_valve(self):
+        self.start_gateway(BIN / "postbag_example_valve", self.server.uri(),
+                           self.db_path)
+        self.send_one_way("valve", "open")
+        self.assertEqual(self.send("valve", "open"), (ANSWERED, "done"))
+        self.assertEqual(self.send("valve", "shut")[0], REJECTED)
+        self.wait_one_way_is_done()
+
+    def test_main_loop(self):
+        self.start_gateway(BIN / "postbag_example_mainloop",
+                           self.server.uri(), self.db_path)
+        self.assertEqual(self.send("reset", "now"), (ANSWERED, ""))
+
+    def test_relay_ini(self):
+        config = write_relay_ini(self.folder, self.server, self.db_path)
+        self.start_gateway(rig.COMMAND, "relay", "--config", config,
+                           cwd=EXAMPLES)
+        self.send_one_way("note", "x")
+        self.assertEqual(self.send("note", "it's"), (ANSWERED, "stored"))
+        self.assertEqual(self.send("note", "")[0], REJECTED)
+        self.wait_one_way_is_done()
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_pub", "sqlite3", "cc", "c++")
+    rig.main()
