@@ -101,6 +101,21 @@ class Handlers(Case):
                                       " id = 'one-way' AND state = 'done'"),
                      "the command without a response topic is done")
 
+    def test_c_guide_with_the_production_file(self):
+        ini = pages.edited(
+            pages.read("port/dist/production.ini"), device="env:DEVICE",
+            db=f"{self.db_path}\nrun_dir = none", uri=self.server.uri(),
+            start_jitter_ms="1")
+        Path(self.folder, "gateway.ini").write_text(
+            re.sub(r"(?m)^\w+_file = .*", "", ini), "utf-8")
+        code = pages.only_block(GUIDE, "## Add options, TLS and commands", "c")
+        self.start_gateway("env", "DEVICE=gw1", self.build(
+            code.replace("/etc/postbag/", ""), "guide.c", "cc"))
+        self.send_one_way("ping", "x")
+        self.assertEqual(self.send("ping", "x"), (ANSWERED, "pong"))
+        self.assertEqual(self.send("pang", "x")[0], REJECTED)
+        self.wait_one_way_is_done()
+
     def test_valve(self):
         self.start_gateway(BIN / "postbag_example_valve", self.server.uri(),
                            self.db_path)

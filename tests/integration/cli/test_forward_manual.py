@@ -113,7 +113,8 @@ class Manual(TwoWayCase):
         while len(self.cloud.messages) < BACKLOG + 3:
             self.cloud.read()
         self.assertEqual([one[1] for one in self.cloud.take_news()
-                          if one[0] == "gw/gw7/sensors/t"], [*history, "fresh"])
+                          if one[0] == "gw/gw7/sensors/t"],
+                         [*history, "fresh"])
 
 
 if __name__ == "__main__":

@@ -7,8 +7,8 @@ set -eu
 
 case $(tr -d '[:space:]') in
 *'"open":'*'"open":'*) exit 65 ;; # ambiguous
-*'"open":true'[,}]*) open=true ;;
-*'"open":false'[,}]*) open=false ;;
+*'"open":true'[,\}]*) open=true ;;
+*'"open":false'[,\}]*) open=false ;;
 *) exit 65 ;; # rejected: do not retry
 esac
 echo "open=$open" >>valve.log

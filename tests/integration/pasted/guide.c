@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the C guide's handler until the input ends. */
+#include <stdio.h>
+
+#include "pasted.inc"
+
+int main(void)
+{
+    struct postbag_app *app;
+
+    if (open_gateway(&app))
+        return 1;
+    (void)getchar();
+    return postbag_app_close(app, 0);
+}
