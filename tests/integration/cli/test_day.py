@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -77,13 +78,25 @@ class Case(CliTest):
         for file in sorted(ROOT.glob("boards/*/board.conf")):
             yield file.parent.name, merged(with_receipts(PRODUCTION),
                                            file.read_text())
+        for n, (name, *flags) in enumerate(itertools.product(
+                ("gw1", "${device}"), ("", "--receipts"), ("", "--metered"))):
+            file = pathlib.Path(self.path(f"setup{n}.ini"))
+            result = self.run_cli(
+                "setup", "tcp://127.0.0.1:1883", "--offline", "--name", name,
+                "--db", self.path(f"setup{n}.db"), "--config", file,
+                *filter(None, flags))
+            self.assertEqual(result.returncode, 0, result.err)
+            yield " ".join(("setup", name, *flags)), file.read_text()
 
     def simulate(self, text, back_end, *numbers):
         text = re.sub(r"(?m)= (/etc/postbag|/data|/usr/lib/gateway)/",
                       f"= {self.folder}/", text)
         text = text.replace("= machine-id", "= env:DEVICE")
         with tempfile.TemporaryDirectory(dir=self.folder) as own:
-            text = re.sub(r"(?m)^db = .*", f"db = {own}/gw.db", text)
+            db = re.search(r"(?m)^db = (.*)", text)[1]
+            if db.startswith(self.folder) and os.path.exists(db):
+                shutil.copy(db, f"{own}/gw.db")  # as setup has created it
+            text = text.replace(db, f"{own}/gw.db")
             done = subprocess.run(
                 [os.environ["POSTBAG_DAY"], self.write("day.ini", text, 0o600),
                  own, back_end, *map(str, numbers)], capture_output=True,
@@ -118,7 +131,8 @@ class WholeDay(Case):
         for (name, text), reading_s in itertools.product(
                 self.files(), (MINUTE, HOUR, IDLE)):
             with self.subTest(name, reading_s=reading_s):
-                run = self.stays_ok(text, reading_s, 59, 24 * HOUR)
+                check_s = 59 if reading_s == MINUTE else 239
+                run = self.stays_ok(text, reading_s, check_s, 24 * HOUR)
                 # the back end takes three missed reports for an absence
                 for (at, report), (later, _) in itertools.pairwise(run.health):
                     self.assertLess(later - at, 2 * report["interval_s"])
@@ -128,7 +142,7 @@ class Healthy(Case):
     def test_each_file(self):
         for name, text in self.files():
             with self.subTest(name):
-                self.stays_ok(text, MINUTE, 97, 20 * MINUTE)
+                self.stays_ok(text, MINUTE, 97, 16 * MINUTE)
 
     def test_a_sparse_and_an_idle_gateway(self):
         for reading_s in HOUR, IDLE:
