@@ -45,6 +45,7 @@ static int non_ascii_width(const char *text, size_t len)
     if (utf8 == (locale_t)0)
         utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
     before = uselocale(utf8);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): it has a state of its own */
     if (mbrtowc(&c, text, len, &state) == len)
         width = wcwidth(c);
     (void)uselocale(before);

@@ -376,9 +376,12 @@ static void show_progress(struct relay *r)
     if (!isatty(STDERR_FILENO))
         return;
     sum = count_all(r);
-    progress_rename(sum.left == 0 && sum.unconfirmed > 0
-                        ? "waiting for receipts"
-                        : "relay");
+    if (sum.left > 0)
+        progress_rename("relay");
+    else if (sum.unconfirmed > 0)
+        progress_rename("waiting for receipts");
+    else if (sum.delivered > 0)
+        progress_rename("saving (ack_delay_ms)");
     progress_set(sum.delivered, sum.delivered + sum.left);
 }
 

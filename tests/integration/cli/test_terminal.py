@@ -274,14 +274,16 @@ class Progress(TerminalCase):
             self.assert_fits(bar, 39)
         self.assertNotIn("delivered in", self.once(config).err)
 
-    def test_relay_once_says_that_it_waits_for_receipts(self):
-        self.put_many(3)
-        config = self.config(self.broker().port, more=(
-            "[postbag]\nreceipt_topic = r\nack_delay_ms = 10\n"))
-        screen = self.screen("relay", "--once", "-c", config)
-        screen.shows(r"waiting for receipts \[#+\] 100 %, 3 of 3")
-        screen.process.terminate()
-        self.assertIn("\n3 delivered in", screen.text())
+    def test_relay_once_says_why_it_stays_at_the_end(self):
+        port = self.broker().port
+        for more, why in (("60s", r"saving \(ack_delay_ms\)"),
+                          ("10\nreceipt_topic = r", "waiting for receipts")):
+            self.put_many(3)
+            screen = self.screen("relay", "--once", "-c", self.config(
+                port, more=f"[postbag]\nack_delay_ms = {more}\n"))
+            screen.shows(why + r" \[#+\] 100 %, 3 of 3")
+            screen.process.terminate()
+            self.assertIn("\n3 delivered in", screen.text())
 
     def test_put_counts_lines(self):
         screen = self.screen("put", self.db, "t", "--lines",
