@@ -102,13 +102,16 @@ static void raise_to(int64_t *most, int64_t value)
 static void check_ledger(struct check *c, const struct report *r)
 {
     const struct postbag_status *s = &r->status;
+    /* delivered messages stay pending for up to ack_delay_ms */
+    int is_delivered = s->held == 0 && report_unsaved(r) == s->pending;
+    int64_t age_ms = is_delivered ? 0 : r->due_age_ms;
     struct words w;
 
     raise_to(&c->pending, s->pending);
-    raise_to(&c->oldest_s, r->due_age_ms / 1000);
+    raise_to(&c->oldest_s, age_ms / 1000);
     raise_to(&c->most_dead, s->dead);
-    GRADE(c, age, r->due_age_ms / 1000, "the oldest message has waited for %s",
-        words_span(&w, r->due_age_ms));
+    GRADE(c, age, age_ms / 1000, "the oldest message has waited for %s",
+        words_span(&w, age_ms));
     GRADE(c, dead, s->dead, "dead messages: %lld", (long long)s->dead);
     if (s->paused)
         GRADE(c, paused, 1, "paused");

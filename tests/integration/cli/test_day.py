@@ -164,7 +164,7 @@ class Healthy(Case):
 
 class Unhealthy(Case):
     def assert_reported(self, run, by):
-        """In check from five minutes after the first question, and for good."""
+        """From five minutes after the first question, and for good."""
         asked = run.sent("/ask")[0]
         for at, text in run.checks:
             if not asked + 300 <= at < asked + by:

@@ -98,6 +98,13 @@ class Diagnosis(RelayCase):
         self.assertIn("CRITICAL: main: not conn",
                       self.run_cli(*check, "--offline", "1s").out)
 
+    def test_a_delivered_message_does_not_age_until_it_is_saved(self):
+        self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
+                 " ('gw/t', '', (strftime('%s') - 600) * 1000)")
+        self.relay(self.broker().port, more="[postbag]\nack_delay_ms = 1m\n")
+        wait_for(lambda: "POSTBAG OK | pending=1 age=0s" in self.run_cli(
+            "check", self.db, "--run-dir", self.run_dir).out, "check is OK", 8)
+
     def test_a_backlog_names_the_start_jitter(self):
         self.put_many(3)
         relay = self.relay(self.nowhere())
