@@ -59,6 +59,12 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_slow(struct postbag *p,
     const char *consumer, const char *filter, postbag_slow_part slow,
     postbag_handler handler, void *ctx);
 
+/**
+ * Return how many consumers postbag_on() and postbag_on_slow() have added.
+ * @note The thread that opened the engine.  Does not block.
+ */
+POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
+
 /* ---- Replies after outside work ----------------------------------------- */
 
 /**

@@ -7,16 +7,8 @@
 #include <sys/types.h>
 
 #include "postbag/app.h"
-#include "postbag/transport.h"
 
 struct app_file;
-
-/* The transports' functions, with a count of the calls of check_receiving. */
-struct counting_ops {
-    struct postbag_transport_ops ops; /* first: the transports point to it */
-    const struct postbag_transport_ops *original;
-    int calls;
-};
 
 struct app {
     struct postbag_app parts; /* first: the caller holds a pointer to it */
@@ -26,8 +18,7 @@ struct app {
     char *reply_topics; /* borrowed by the writer */
     char *device;
     pid_t process;
-    struct app_file *file;        /* while postbag_app_open_file calls setup */
-    struct counting_ops counting; /* with a file */
+    struct app_file *file; /* while postbag_app_open_file calls setup */
 };
 
 /* The caller's settings with the defaults filled in. */

@@ -11,9 +11,11 @@
 #include "ini/production.h"
 #include "ini/reader.h"
 #include "ini/transports.h"
+#include "run_dir.h"
 
 struct app_file {
     unsigned char is_subscribed[SECTIONS_MOST];
+    char run_dir[RUN_DIR_BYTES];
     struct config config; /* all its sections are consumers */
 };
 
@@ -79,37 +81,14 @@ static void take_options(struct postbag_config *engine, const struct config *c)
 
 /* ---- consumers ---- */
 
-static int count_check(struct postbag_transport *t, struct postbag_fault *why)
-{
-    struct counting_ops *counting = (struct counting_ops *)(uintptr_t)t->ops;
-
-    counting->calls++;
-    return counting->original->check_receiving(t, why);
-}
-
-/* The engine does not list its consumers.  But postbag_on and postbag_on_slow
- * call check_receiving, which shows whether setup subscribes any itself. */
-static void count_subscriptions(
-    struct counting_ops *counting, const struct postbag_config *engine)
-{
-    counting->original = engine->transport->ops;
-    counting->ops = *counting->original;
-    counting->ops.check_receiving = count_check;
-    engine->transport->ops = &counting->ops;
-    if (engine->inbound != NULL)
-        engine->inbound->ops = &counting->ops;
-}
-
 static int subscribe(
     struct app *a, int index, postbag_handler handler, void *ctx)
 {
     const struct config *c = &a->file->config;
     const struct section *s = &c->sections[index];
     const struct consumer_keys *keys = &s->keys.consumer;
-    int calls = a->counting.calls;
     int err = postbag_on(a->parts.engine, s->name, keys->filter, handler, ctx);
 
-    a->counting.calls = calls;
     if (err == POSTBAG_OK)
         err = ini_consumer_configure(a->parts.engine, s, keys->options);
     /* The engine has logged the cause. */
@@ -159,19 +138,21 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
 static int subscribe_rest(struct app *a)
 {
     const struct config *c = &a->file->config;
+    size_t own = postbag_consumer_count(a->parts.engine);
     int err = POSTBAG_OK;
 
+    for (int i = 0; i < c->section_count; i++)
+        own -= a->file->is_subscribed[i];
     for (int i = 0; i < c->section_count && err == POSTBAG_OK; i++) {
         if (a->file->is_subscribed[i])
             continue;
-        if (a->counting.calls == 0)
+        if (own == 0)
             err = subscribe(a, i, NULL, NULL);
         else
             (void)config_report(c, POSTBAG_OK,
                 "%s:%d: warning: [consumer %s] is not used, because the "
-                "program "
-                "calls postbag_on(): use postbag_app_on(), or remove the "
-                "section",
+                "program calls postbag_on(): use postbag_app_on(), or remove "
+                "the section",
                 c->path, c->sections[i].line, c->sections[i].name);
     }
     return err;
@@ -189,7 +170,8 @@ static int open_engine(
 
     if (ini_transports_new(&s->engine, c, may_receive, &why) != POSTBAG_OK)
         return config_report_fault(c, c->path, &why);
-    count_subscriptions(&a->counting, &s->engine);
+    if (s->engine.run_dir == NULL)
+        s->engine.run_dir = postbag__run_dir_fallback(a->file->run_dir);
     if (postbag_open(&a->parts.engine, &s->engine, &why) != POSTBAG_OK)
         return config_report_fault(c, c->engine.db_path, &why);
     /* The replies of a removed section may still wait. */
@@ -203,7 +185,7 @@ static int set_up(struct app *a, const struct app_settings *s)
 
     /* postbag_on returns ESTATE if there is no connection for commands. */
     if (c->mqtt.client_id == NULL &&
-        (a->counting.calls > 0 || err == POSTBAG_ESTATE))
+        (postbag_consumer_count(a->parts.engine) > 0 || err == POSTBAG_ESTATE))
         return config_report(
             c, POSTBAG_EINVAL, "%s: " CONSUMER_NEEDS_CLIENT_ID, c->path);
     return err == POSTBAG_OK ? subscribe_rest(a) : err;

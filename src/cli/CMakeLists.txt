@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: MIT
 # The postbag command.  It uses the library's public headers, base/, bridge/,
-# port/app/ini/ and port/paho/text.h.  Tests link postbag_cli_parts; it is an archive
-# so that they get only the objects they use, and can replace common/error.c.
+# port/app/ini/, port/app/run_dir.h and port/paho/text.h.  Tests link
+# postbag_cli_parts; it is an archive so that they get only the objects they use,
+# and can replace common/error.c.
 file(GLOB_RECURSE postbag_cli_sources CONFIGURE_DEPENDS
   RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
 list(REMOVE_ITEM postbag_cli_sources main.c paho_hooks.c)
-# The shared library hides the configuration reader, so the command has a copy.
+# The shared library hides these parts of port/app, so the command has a copy.
 if(BUILD_SHARED_LIBS)
   file(GLOB postbag_ini_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/port/app/ini/*.c)
-  list(APPEND postbag_cli_sources ${postbag_ini_sources})
+  list(APPEND postbag_cli_sources ${postbag_ini_sources}
+    ${PROJECT_SOURCE_DIR}/port/app/run_dir.c)
 endif()
 add_library(postbag_cli_parts STATIC ${postbag_cli_sources})
 target_include_directories(postbag_cli_parts PUBLIC . ${PROJECT_SOURCE_DIR}/port/app

@@ -47,6 +47,11 @@ int postbag_on_slow(struct postbag *p, const char *consumer, const char *filter,
     return add_consumer(p, &one);
 }
 
+size_t postbag_consumer_count(const struct postbag *p)
+{
+    return p == NULL ? 0 : p->consumers.count;
+}
+
 int postbag_queue_kept_replies(struct postbag *p)
 {
     if (p == NULL)

@@ -19,7 +19,7 @@
 #include "ini/production.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
-#include "state/run_dir.h"
+#include "run_dir.h"
 
 enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000, HURRY_MS = 10 };
 
@@ -239,7 +239,9 @@ static int wait_because(struct served *d, const char *reason)
 static int open_with_run_dir(struct served *d, struct postbag_fault *why)
 {
     struct postbag_config c = d->config.engine;
-    const char *own = c.run_dir == NULL ? run_dir_fallback() : NULL;
+    char folder[RUN_DIR_BYTES];
+    const char *own =
+        c.run_dir == NULL ? postbag__run_dir_fallback(folder) : NULL;
     char text[160];
     int err;
 

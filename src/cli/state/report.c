@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/when.h"
-#include "state/run_dir.h"
+#include "run_dir.h"
 
 const char *report_lease_name(int lease)
 {
@@ -328,7 +328,8 @@ static int read_live_of(struct survey *s, struct report *r, uid_t user)
     char folder[RUN_DIR_BYTES];
     int err = POSTBAG_OK;
 
-    for (int i = 0; err == POSTBAG_OK && run_dir_of_user(user, i, folder); i++)
+    for (int i = 0;
+         err == POSTBAG_OK && postbag__run_dir_of_user(user, i, folder); i++)
         err = read_live_in(s, r, folder);
     return err;
 }

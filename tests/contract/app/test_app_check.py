@@ -3,7 +3,9 @@
 
     test_app_check.py FIRMWARE
 """
+import glob
 import os
+import shutil
 import subprocess
 import sys
 import unittest
@@ -55,6 +57,24 @@ class Check(RelayCase):
                 self.assertEqual((relay[0], len(relay[1])), (2, 1), relay)
                 self.assertEqual(firmware, (1, relay[1]))
                 self.assertFalse(os.path.exists(self.path("new.db")))
+
+    def test_firmware_that_is_not_root_has_the_relays_run_dir(self):
+        user = 61235
+        path = self.write("gw.ini", FILE.replace("run_dir = none", "").format(
+            db=self.path("new.db"), uri="tcp://127.0.0.1:1", postbag="",
+            mqtt=""))
+        try:
+            os.chown(self.folder, user, user)
+        except OSError:
+            self.skipTest("this namespace has no other users")
+        folders = f"/dev/shm/postbag-{user}-*"
+        self.addCleanup(
+            lambda: [shutil.rmtree(each) for each in glob.glob(folders)])
+        firmware = subprocess.run(
+            [shutil.copy(FIRMWARE, self.folder), path], capture_output=True,
+            text=True, check=True, user=user, group=user, extra_groups=[])
+        self.assertEqual(len(glob.glob(folders)), 1)
+        self.assertNotIn("live state", firmware.stderr)
 
     def test_warnings_are_the_same(self):
         relay, firmware = self.both(

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See run_dir.h. */
-#include "state/run_dir.h"
+#include "run_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@ static int is_private(const char *path, uid_t user)
            (s.st_mode & (S_IWGRP | S_IWOTH)) == 0;
 }
 
-int run_dir_of_user(uid_t user, int index, char out[RUN_DIR_BYTES])
+int postbag__run_dir_of_user(uid_t user, int index, char out[RUN_DIR_BYTES])
 {
     char pattern[RUN_DIR_BYTES];
     glob_t found = {0};
@@ -41,16 +41,14 @@ static int is_writable(const char *folder)
     return faccessat(AT_FDCWD, folder, W_OK | X_OK, AT_EACCESS) == 0;
 }
 
-const char *run_dir_fallback(void)
+const char *postbag__run_dir_fallback(char own[RUN_DIR_BYTES])
 {
-    static char own[RUN_DIR_BYTES];
-
     if (is_writable(RUN_DIR_DEFAULT) ||
         (errno == ENOENT && is_writable("/run")))
         return NULL;
-    if (run_dir_of_user(geteuid(), 0, own))
+    if (postbag__run_dir_of_user(geteuid(), 0, own))
         return own;
     (void)snprintf(
-        own, sizeof(own), USER_DIR "XXXXXX", (unsigned long)geteuid());
+        own, RUN_DIR_BYTES, USER_DIR "XXXXXX", (unsigned long)geteuid());
     return mkdtemp(own);
 }
