@@ -106,6 +106,8 @@ void postbag__health_settle(
     if (result->token != SENDER_ASIDE_TOKEN || h->answer_us == 0)
         return;
     h->answer_us = 0;
+    if (result->err != POSTBAG_ELINK)
+        h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
     /* if this connection has accepted one, the rows ahead are the likelier cause */
@@ -119,6 +121,15 @@ void postbag__health_settle(
         fail(h, now_us, postbag_reason_text(result->reason, 0));
     else
         fail(h, now_us, "the connection ended");
+}
+
+const char *postbag__health_state(const struct health *h)
+{
+    if (h->ctx->config->health_topic[0] == '\0')
+        return "off";
+    if (h->is_refused)
+        return "refused";
+    return h->accepted != 0 ? "accepted" : "waiting";
 }
 
 /* ---- scheduling ---- */

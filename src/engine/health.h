@@ -43,6 +43,7 @@ struct health {
     uint32_t failures; /* in a row */
     uint32_t cut; /* generation of the last connection that ended with one */
     uint32_t accepted; /* and of the last that accepted one */
+    int is_refused;    /* by the last PUBACK */
     char text[HEALTH_BASE_BYTES + FINDINGS_BYTES];
 };
 
@@ -52,6 +53,8 @@ void postbag__health_step(
 /* Ignores the results of other messages. */
 void postbag__health_settle(
     struct health *h, const struct settled *result, int64_t now_us);
+/* For the live state: "off", "waiting", "accepted" or "refused". */
+const char *postbag__health_state(const struct health *h);
 /* Why the connection must end; NULL: it must not. */
 const char *postbag__health_gives_up(struct health *h, int64_t now_us);
 int64_t postbag__health_deadline(const struct health *h);

@@ -34,8 +34,9 @@ struct live_facts {
     int64_t next_try_ms, last_puback_ms, put_seq, wal_frames;
     int is_jitter; /* the link waits for start_jitter_ms */
     int is_starting, inbound_is_starting; /* see postbag__link_is_starting */
-    /* As in struct sender_waits; refusal may be NULL. */
-    const char *refusal;
+    const char *health; /* see postbag__health_state; may be NULL */
+    /* As in struct sender_waits; the texts may be NULL. */
+    const char *refusal, *question;
     int needs_receipts;
     int64_t refusal_ms, unanswered_ms, asked_ms, unsaved, save_ms;
     uint64_t bytes_sent, bytes_received; /* a ping alone causes no write */
@@ -45,7 +46,7 @@ struct live_facts {
 /* Room for the largest facts. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 3296 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum { LIVE_BYTES = 3344 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

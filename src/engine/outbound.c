@@ -217,6 +217,8 @@ static void report_waits(const struct outbound *o, struct live_facts *facts)
     facts->refusal_ms = w.refusal_us / 1000;
     facts->unanswered_ms = w.unanswered_us / 1000;
     facts->asked_ms = w.asked_us / 1000;
+    facts->question = w.question;
+    facts->health = postbag__health_state(&o->health);
     facts->needs_receipts = w.needs_receipts;
     facts->unsaved = w.unsaved;
     facts->save_ms = w.save_us / 1000;

@@ -498,8 +498,11 @@ struct sender_waits postbag__sender_waits(const struct sender *s)
         .refusal_us = s->log.refusal_us,
         .unanswered_us = q->is_open && q->copies > 1 ? q->opened_us : 0,
         .asked_us = postbag__receipts_asked_us(&s->receipts),
+        .question = q->round_trip_us > 0 ? "answered" : "none",
         .needs_receipts = postbag__receipts_is_full(&s->receipts)};
 
+    if (q->is_open)
+        w.question = "open";
     for (int i = 0; i < POSTBAG__LANES; i++)
         w.unsaved += s->cursor.lanes[i].gain.delivered;
     if (s->cursor.unsaved_us != 0)

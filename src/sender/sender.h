@@ -79,6 +79,7 @@ struct sender_waits {
     int64_t refusal_us;
     int64_t unanswered_us; /* since when a question for receipts is repeated */
     int64_t asked_us;      /* see postbag__receipts_asked_us */
+    const char *question;  /* the last one: "none", "open" or "answered" */
     int needs_receipts;    /* a lane's receipt window is full */
     int64_t unsaved;       /* delivered, but pending in the database */
     int64_t save_us;       /* when that is saved at the latest */

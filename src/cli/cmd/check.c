@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cmd/cmd.h"
+#include "common/mark.h"
 #include "common/when.h"
 #include "state/problems.h"
 #include "state/stall.h"
@@ -436,6 +437,7 @@ void check_repeat(struct json *j)
     for (int i = 0; i < diagnosis.count; i++) {
         const struct finding *f = &diagnosis.found[i];
 
+        mark_line(f->grade == CRITICAL ? MARK_FAIL : MARK_WARN);
         (void)printf("check %s: ", grades[f->grade].name);
         put_finding(f);
         (void)fputc('\n', stdout);

@@ -5,30 +5,37 @@
 #include <poll.h>
 #include <string.h>
 
+#include "base/lesser.h"
 #include "common/when.h"
 
 /* The wait is a little longer than the relay's for a silent broker. */
-enum { WAIT_MS = 15000, PAUSE_MS = 50 };
+enum { WAIT_MS = 15000, JITTER_MAX_MS = 60000, PAUSE_MS = 50 };
 
 static int has_consumers(const struct config *c)
 {
     return config_count(c, SECTION_CONSUMER) > 0;
 }
 
-static int is_starting(const struct config *c, const struct live *l)
+/* Is the relay waiting for the result of a step? */
+static int is_undecided(const struct config *c, const struct live *l)
 {
     if (!l->stats.connected)
         return l->error[0] == '\0';
-    return has_consumers(c) && l->inbound_down_ms != 0 &&
-           l->inbound_error[0] == '\0' && l->stats.filters_refused.count == 0;
+    if (has_consumers(c) && l->inbound_down_ms != 0 &&
+        l->inbound_error[0] == '\0' && l->stats.filters_refused.count == 0)
+        return 1;
+    return strcmp(l->health, "waiting") == 0 ||
+           (strcmp(l->question, "open") == 0 && l->unanswered_ms == 0);
 }
 
-static void wait_for_start(
+static void wait_for_results(
     const struct config *c, const struct report *r, struct live *l)
 {
-    int64_t end_ms = when_boot_ms() + c->engine.start_jitter_ms + WAIT_MS;
+    int64_t end_ms = when_boot_ms() + WAIT_MS;
 
-    while (l->is_known && is_starting(c, l) && when_boot_ms() < end_ms) {
+    if (l->jitter)
+        end_ms += lesser(c->engine.start_jitter_ms, JITTER_MAX_MS);
+    while (l->is_known && is_undecided(c, l) && when_boot_ms() < end_ms) {
         (void)poll(NULL, 0, PAUSE_MS);
         live_read(l, r->live_path);
     }
@@ -37,16 +44,21 @@ static void wait_for_start(
 static void set_publish(
     struct steps *s, const struct report *r, const struct live *l)
 {
-    if (l->refusal[0] != '\0' &&
-        (r->status.held_refused > 0 || l->refusal_ms >= l->last_puback_ms))
+    if (l->refusal[0] != '\0' && r->status.held_refused + r->status.dead > 0)
         steps_refuse(
             s, STEP_PUBLISH, "the broker refused a message", l->refusal);
-    else if (l->stats.delivered > 0)
+    else if (strcmp(l->health, "refused") == 0)
+        steps_refuse(s, STEP_PUBLISH, "health_topic", "the broker refused it");
+    else if (l->stats.delivered == 0 && strcmp(l->health, "accepted") != 0)
+        steps_set(s, STEP_PUBLISH, MARK_NONE,
+            "not tested: the relay has sent no message yet");
+    else if (l->stats.mqtt_version == 5)
         steps_set(s, STEP_PUBLISH, MARK_OK,
             "the broker accepts the relay's messages");
     else
-        steps_set(s, STEP_PUBLISH, MARK_NONE,
-            "not tested: the relay has sent no message yet");
+        steps_set(s, STEP_PUBLISH, MARK_WARN,
+            "messages are acknowledged, but MQTT 3.1.1 cannot report a "
+            "refusal");
 }
 
 static void set_subscription(struct steps *s, const struct live *l)
@@ -65,8 +77,7 @@ static void set_subscription(struct steps *s, const struct live *l)
         steps_set(s, STEP_SUBSCRIBE, MARK_OK, "the relay is subscribed");
 }
 
-static void set_receipt(
-    struct steps *s, const struct report *r, const struct live *l)
+static void set_receipt(struct steps *s, const struct live *l)
 {
     struct words w;
 
@@ -75,8 +86,9 @@ static void set_receipt(
             "no back end has answered on %s for %s; " STEPS_BACK_END_REMEDY,
             s->config->engine.receipt_topic,
             words_span(&w, when_boot_ms() - l->unanswered_ms));
-    else if (r->status.delivered > r->status.unconfirmed)
-        steps_set(s, STEP_RECEIPT, MARK_OK, "the back end confirms messages");
+    else if (strcmp(l->question, "answered") == 0)
+        steps_set(s, STEP_RECEIPT, MARK_OK,
+            "the back end answered the relay's last question");
     else
         steps_set(s, STEP_RECEIPT, MARK_NONE,
             "not tested: the relay has not asked for one yet");
@@ -87,7 +99,7 @@ void relay_steps(struct steps *s, const struct report *r)
     const struct config *c = s->config;
     struct live l = r->live;
 
-    wait_for_start(c, r, &l);
+    wait_for_results(c, r, &l);
     if (!l.is_known) {
         steps_set(s, STEP_CONNECT, MARK_FAIL,
             "a relay is running, but its state is not in %s; give --run-dir, "
@@ -105,5 +117,5 @@ void relay_steps(struct steps *s, const struct report *r)
     if (has_consumers(c))
         set_subscription(s, &l);
     if (c->engine.receipt_topic != NULL)
-        set_receipt(s, r, &l);
+        set_receipt(s, &l);
 }

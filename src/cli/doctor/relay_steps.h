@@ -7,8 +7,8 @@
 #include "doctor/steps.h"
 #include "state/report.h"
 
-/* Sets the steps that the configuration uses.  Waits for a relay that is still
- * making its first connection. */
+/* Sets the steps that the configuration uses.  Waits while the relay is making
+ * its first attempt at one. */
 void relay_steps(struct steps *s, const struct report *r);
 
 #endif

@@ -98,8 +98,9 @@ static void put_head(FILE *to, const struct plan *p)
     if (p->is_fleet)
         (void)fputs("[variables]\n"
                     "# Or env:NAME or file:PATH.  It must be unique, never "
-                    "change, and be the name\n"
-                    "# by which the broker knows the device.\n"
+                    "change, and be the name by which\n"
+                    "# the broker knows the device.  So leave /etc/machine-id "
+                    "empty in an image.\n"
                     "device = machine-id\n\n",
             to);
     else if (needs_escapes(p))

@@ -54,6 +54,8 @@ static const struct {
     NUMBER("needs_receipts", needs_receipts),
     NUMBER("unanswered_ms", unanswered_ms),
     NUMBER("asked_ms", asked_ms),
+    TEXT("question", question),
+    TEXT("health", health),
     NUMBER("starting", starting),
     NUMBER("inbound_starting", inbound_starting),
     NUMBER("unsaved", unsaved),

@@ -39,6 +39,8 @@ struct live {
     int64_t refusal_ms;     /* when that was */
     int64_t needs_receipts; /* a lane's receipt window is full */
     int64_t unanswered_ms;  /* no receipt came since; 0: none is overdue */
+    char question[16];      /* the last one: "none", "open" or "answered" */
+    char health[16];        /* "off", "waiting", "accepted" or "refused" */
     int64_t asked_ms; /* a question's row is unconfirmed since; 0: none is */
     int64_t starting,
         inbound_starting;     /* in the jitter, or the first attempt */

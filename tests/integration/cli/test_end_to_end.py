@@ -11,6 +11,7 @@ import sqlite3
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 from harness import OK, POSTBAG, REFUSED, USAGE, Relay, RelayCase, need, rig
 
@@ -100,10 +101,11 @@ class EndToEnd(RelayCase):
         relay = Relay(self.ini, self.path("relay.log"))
         self.addCleanup(relay.close)
         relay.wait_err("relay owns")
-        rig.wait_for(lambda: os.path.isdir(self.run_dir)
-                     and any(name.endswith(".state")
-                             for name in os.listdir(self.run_dir)), "a state")
-        return relay
+        rig.wait_for(self.live_state, "the live state")
+
+    def live_state(self):
+        return "".join(path.read_text("utf-8")
+                       for path in Path(self.run_dir).glob("*.state"))
 
 
 class Setup(EndToEnd):
@@ -314,7 +316,7 @@ class BesideRelay(EndToEnd):
         self.configure("--receipts")
         self.start_relay()
         self.put("gw/client/data/x", "1")
-        self.mosquitto.wait_err("'gw/client/receipts/ask'")
+        rig.wait_for(lambda: "question=open" in self.live_state(), "a question")
         self.assertEqual(self.steps(REFUSED)["receipt"], "failed")
 
     def test_it_reports_the_step_at_which_the_relay_fails(self):

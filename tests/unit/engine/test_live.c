@@ -158,13 +158,15 @@ static void test_live_largest_facts_fit(void **state)
         .is_held_full = 1,
         .asked_ms = INT64_MIN,
         .inbound_is_starting = 1,
+        .question = "answered",
+        .health = "accepted",
     };
     memset(&w->facts.stats, 0xff, sizeof(w->facts.stats));
     w->facts.stats.command_sent_to_done.buckets[POSTBAG_BUCKETS - 1]--;
     w->live.rate_milli = INT64_MIN;
     step(w);
     assert_has(content(w), " 4294967294\n");
-    assert_has(content(w), "\ninbound_starting=1\n");
+    assert_has(content(w), "\nhealth=accepted\n");
 }
 
 /* 50 messages in 10 s are 5 a second, also where the counter wraps. */
