@@ -239,7 +239,8 @@ class Doctor(EndToEnd):
         watcher.publish("gw/w/cmd/last", "x")
         rig.wait_for(lambda: watcher.read() or retained, "a message")
         self.assertEqual([each.topic for each in retained], ["gw/w/cmd/last"])
-        with contextlib.closing(sqlite3.connect(self.path("backend.db"))) as db:
+        stored = self.path("backend.db")
+        with contextlib.closing(sqlite3.connect(stored)) as db:
             self.assertEqual(db.execute(
                 "SELECT topic FROM postbag_message UNION"
                 " SELECT topic FROM postbag_dead").fetchall(), [])
@@ -276,8 +277,8 @@ class Doctor(EndToEnd):
             broker = rig.FakeBroker(self.folder, setting)
             self.addCleanup(broker.clean_up)
             self.db = self.path("gw.db")
-            self.ini = self.config(broker.port, more="[postbag]\n"
-                                   "health_topic = h\n[consumer c]\nfilter = c")
+            self.ini = self.config(broker.port, more=(
+                "[postbag]\nhealth_topic = h\n[consumer c]\nfilter = c"))
             self.assertEqual(self.steps(REFUSED)[step], "failed")
             self.assertIn("ACL", self.said)
 
@@ -316,7 +317,7 @@ class BesideRelay(EndToEnd):
         self.configure("--receipts")
         self.start_relay()
         self.put("gw/client/data/x", "1")
-        rig.wait_for(lambda: "question=open" in self.live_state(), "a question")
+        rig.wait_for(lambda: "question=open" in self.live_state(), "asking")
         self.assertEqual(self.steps(REFUSED)["receipt"], "failed")
 
     def test_it_reports_the_step_at_which_the_relay_fails(self):

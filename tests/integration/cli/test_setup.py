@@ -85,7 +85,8 @@ class File(SetupCase):
         self.assertNotRegex(self.text(), "(?m)^receipt")
         self.assertIn("safe only as far as the broker", out)
         self.ini = self.path("with.ini")
-        self.assertIn("Receipts are on", self.setup("--name=gw1", "--receipts"))
+        out = self.setup("--name", "gw1", "--receipts")
+        self.assertIn("Receipts are on", out)
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
     def test_a_fleet_file_names_each_device_and_needs_no_database(self):
