@@ -4,6 +4,14 @@
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
+
+static volatile sig_atomic_t must_stop;
+
+static void on_signal(int number)
+{
+    must_stop = number;
+}
 
 /* Stores a row and its message, or neither. */
 static void report(struct postbag_app *app, const char *table,
@@ -64,23 +72,20 @@ static int setup(void *ctx, struct postbag_app *app)
 int main(int argc, char **argv)
 {
     const char *path = argc > 1 ? argv[1] : "/etc/postbag/gateway.ini";
-    const struct timespec period = {.tv_sec = 2};
     struct postbag_app_config config = {
         .struct_size = sizeof(config), .setup = setup};
     struct postbag_app *app;
-    sigset_t stop;
 
-    (void)sigemptyset(&stop);
-    (void)sigaddset(&stop, SIGTERM);
-    (void)sigprocmask(SIG_BLOCK, &stop, NULL);
+    (void)signal(SIGTERM, on_signal);
     if (postbag_app_open_file(&app, path, &config))
         return 1;
-    for (unsigned i = 0; sigtimedwait(&stop, NULL, &period) < 0; i++) {
+    for (unsigned i = 0; !must_stop; i++) {
         unsigned level = 100 - i % 5 * 10; /* in place of a sensor */
 
         report(app, "reading", "data/level", 0, level);
         if (level == 100) /* priority 1 overtakes a backlog */
             report(app, "alarm", "evt/full", 1, level);
+        (void)sleep(2);
     }
     return postbag_app_close(app, 10000) != POSTBAG_OK;
 }

@@ -43,7 +43,9 @@ static void nearest_folder(const char *path, char out[PATH_MAX])
     while (lstat(out, &info) != 0 && strcmp(out, "/") != 0);
 }
 
-int storage_check(const char *path, const char *flag)
+/* get_access is the remedy if only permission is lacking. */
+static int check_folder(
+    const char *path, const char *flag, const char *get_access)
 {
     char folder[PATH_MAX];
     struct stat info;
@@ -53,10 +55,16 @@ int storage_check(const char *path, const char *flag)
         errno = ENOTDIR;
     else if (access(folder, W_OK | X_OK) == 0)
         return CLI_OK;
+    int cause = errno;
     return cli_complain(CLI_ERROR,
         "cannot write to the folder %s: %s; %schoose another with %s", folder,
-        strerror(errno), /* NOLINT(concurrency-mt-unsafe) */
-        errno == EACCES ? "give the relay's user the right, or " : "", flag);
+        strerror(cause), /* NOLINT(concurrency-mt-unsafe) */
+        cause == EACCES ? get_access : "", flag);
+}
+
+int storage_check(const char *path, const char *flag)
+{
+    return check_folder(path, flag, "run setup as root, or ");
 }
 
 /* ---- limits ------------------------------------------------------------- */
@@ -153,7 +161,8 @@ int storage_make_database(const struct plan *p)
     const struct args args = {.words = {p->db}};
     const struct postbag_admin_config config = cli_config(&args, 1);
     struct postbag_fault why = {0};
-    int code = storage_check(p->db, "--db");
+    int code = check_folder(
+        p->db, "--db", "give it to the user of --owner with chown, or ");
 
     if (code != CLI_OK)
         return code;
