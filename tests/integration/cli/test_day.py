@@ -35,6 +35,10 @@ def merged(*texts):
     return out.getvalue()
 
 
+RARE_QUESTIONS = merged(with_receipts(PRODUCTION),
+                        "[postbag]\nreceipt_s = 10m")
+
+
 class Run:
     """What a gateway has reported and sent, as lists of (second, what)."""
 
@@ -149,7 +153,7 @@ class Healthy(Case):
             self.stays_ok(with_receipts(CELLULAR), reading_s, 197, 80 * MINUTE)
 
     def test_a_restart_and_a_night_without_power(self):
-        run = self.stays_ok(with_receipts(PRODUCTION), MINUTE, 97,
+        run = self.stays_ok(RARE_QUESTIONS, MINUTE, 97,
                             570, 0, 480, 8 * HOUR, 120)
         before = dict(run.checks)
         for start in 570, 1050 + 8 * HOUR:
@@ -183,7 +187,7 @@ class Unhealthy(Case):
                 self.assert_reported(run, by=310)
 
     def test_restarts_do_not_hide_an_absent_back_end(self):
-        run = self.simulate(with_receipts(PRODUCTION), "absent", MINUTE, 100,
+        run = self.simulate(RARE_QUESTIONS, "absent", MINUTE, 100,
                             *[120, 0] * 8, 120)
         self.assertIn("unconfirmed messages", run.checks[-1][1])
         self.assertEqual(run.health[-1][1]["problems"],
