@@ -294,11 +294,11 @@ static void report(struct engine *e, int64_t now_us)
 
     postbag__outbound_report(&e->outbound, now_us, &facts);
     postbag__inbound_report(&e->inbound, &facts);
-    facts.inbound_is_starting =
+    int is_inbound_starting =
         facts.inbound_down_ms != 0 &&
         postbag__link_is_starting(&e->inbound.connection->link, now_us);
     e->outbound.health.inbound_down_ms =
-        facts.inbound_is_starting ? 0 : facts.inbound_down_ms;
+        is_inbound_starting ? 0 : facts.inbound_down_ms;
     if (!e->lease.is_owner || e->live.is_off || now_us < e->live.next_us)
         return;
     postbag__losses_stats(&e->losses, &facts.stats);

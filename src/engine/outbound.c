@@ -233,8 +233,6 @@ void postbag__outbound_report(
     update_metrics(&o->ctx->shared->meter, l, now_us);
     set_metric(&o->ctx->shared->meter.in_flight, sender.in_flight);
     report_waits(o, facts);
-    facts->is_starting =
-        l->state != LINK_UP && postbag__link_is_starting(l, now_us);
     facts->is_held_full = sender.is_held_full;
     facts->last_puback_ms = sender.last_puback_ms;
     facts->put_seq = sender.newest;

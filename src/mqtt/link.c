@@ -114,8 +114,8 @@ void postbag__link_start(struct link *l, int64_t now_us)
     wait_until(l, now_us, now_us + ms((uint32_t)(part >> 32)));
     if (l->next_us - now_us >= ms(1000))
         postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "%s link: waiting %lu ms before the first try (start_jitter_ms)",
-            l->options.name, (unsigned long)(part >> 32));
+            "%s link: first try in %lu ms (start_jitter_ms)", l->options.name,
+            (unsigned long)(part >> 32));
     l->is_first = 1;
     l->is_hasty = 0;
 }

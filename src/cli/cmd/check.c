@@ -58,7 +58,6 @@ struct check {
     int has_receipts;                     /* any destination */
     const char *dest;                     /* at hand */
     int bulk_waits;                       /* of any: told, and no finding */
-    int is_starting;                      /* likewise */
     enum grade worst;
     /* one of each check */
     struct finding found[11 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
@@ -142,17 +141,6 @@ static void check_receipts(struct check *c, const struct report *r)
         (long long)r->status.unconfirmed, words_span(&w, age_ms));
 }
 
-/* Without --offline, a start jitter and the attempt after it are tolerated. */
-static int is_too_long(struct check *c, int64_t down_s, int64_t is_starting)
-{
-    int64_t offline_s = c->survey.args->offline_s;
-
-    if (offline_s != 0 || !is_starting)
-        return down_s >= offline_s;
-    c->is_starting = 1;
-    return 0;
-}
-
 static void check_live(struct check *c, const struct report *r)
 {
     const struct live *l = &r->live;
@@ -163,12 +151,12 @@ static void check_live(struct check *c, const struct report *r)
     int64_t taken_s = now_s - l->stats.takeover_s;
     struct words w;
 
-    if (!l->stats.connected && is_too_long(c, down_s, l->starting))
+    if (!l->stats.connected && down_s >= c->survey.args->offline_s)
         GRADE(c, connection, 1, "not connected for %s (%s)",
             words_span(&w, down_s * 1000),
             l->error[0] == '\0' ? why : l->error);
     else if (l->inbound_down_ms != 0 &&
-             is_too_long(c, inbound_down_s, l->inbound_starting))
+             inbound_down_s >= c->survey.args->offline_s)
         GRADE(c, inbound, 1, "not subscribed to commands for %s (%s)",
             words_span(&w, inbound_down_s * 1000),
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
@@ -292,8 +280,6 @@ static void tell_plain(const struct check *c)
         (void)fputs(i == 0 ? ": " : "; ", stdout);
         put_finding(&c->found[i]);
     }
-    if (c->is_starting)
-        (void)fputs(" (the relay is starting)", stdout);
     if (c->bulk_waits)
         (void)fputs(" (bulk waits for its window)", stdout);
     if (c->survey.has_database) {

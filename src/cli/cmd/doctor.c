@@ -3,6 +3,7 @@
  * check and verify. */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
@@ -441,6 +442,20 @@ static int diagnose(struct doctor *d, const struct args *args)
     return cli_complain(CLI_REFUSED, "%s", d->brokers[0].error);
 }
 
+/* Only a warning, since the systemd unit creates its folder at the start. */
+static void no_database_plain(const struct args *args)
+{
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof(path), "%s", args->words[0]);
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
+    int can_create = access(dirname(path), W_OK | X_OK) == 0;
+    mark_print(can_create ? MARK_NONE : MARK_WARN, out_has_color(args));
+    (void)printf("database: there is none yet; %s\n",
+        can_create ? "the relay will create it"
+                   : "the relay needs a folder for it that it can write to");
+}
+
 /* A device from a fleet's image has no database before its first start. */
 static int test_without_database(struct doctor *d, const struct args *args)
 {
@@ -453,10 +468,8 @@ static int test_without_database(struct doctor *d, const struct args *args)
     d->steps = (struct steps){.config = &d->config,
         .prints = args->format == FORMAT_TABLE,
         .has_color = out_has_color(args)};
-    if (d->steps.prints) {
-        mark_print(MARK_NONE, 0);
-        (void)puts("database: there is none yet; the relay will create it");
-    }
+    if (d->steps.prints)
+        no_database_plain(args);
     probe_login(&d->config, d->brokers);
     probe_steps(&d->steps, d->brokers, 1);
     if (!d->steps.prints) {

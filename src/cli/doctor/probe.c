@@ -36,9 +36,10 @@ static struct postbag_connect outbound_options(const struct config *c)
     struct postbag_connect options = {
         .timeout_ms = c->engine.connect_timeout_ms};
 
-    /* A clean session would delete what the broker keeps for the relay. */
-    if (forwards_keep_session(c) || (config_has_single_connection(c) &&
-                                        config_count(c, SECTION_CONSUMER) > 0))
+    /* A clean session would delete what the broker keeps for the relay.  Firmware
+       can have consumers that are not in the file. */
+    if (forwards_keep_session(c) ||
+        (config_has_single_connection(c) && c->mqtt.client_id != NULL))
         options.session_expiry_s = config_session_expiry_s(&c->engine);
     return options;
 }
@@ -89,14 +90,18 @@ static int connect_inbound(const struct config *c, struct client *client)
 static int is_granted(struct probe *p, const struct client *client,
     enum step step, const char *topic, int reason)
 {
-    char why[80];
+    char why[sizeof(client->error) + 80];
 
     if (reason != CLIENT_FAILED && reason < REASON_FIRST_ERROR)
         return 1;
-    (void)snprintf(why, sizeof(why), "the broker refused it (%s)",
-        postbag_reason_text(reason, 0));
-    steps_refuse(
-        p->steps, step, topic, reason == CLIENT_FAILED ? client->error : why);
+    if (reason == CLIENT_FAILED)
+        (void)snprintf(why, sizeof(why),
+            "%s; stop any other relay or device with this client id",
+            client->error);
+    else
+        (void)snprintf(why, sizeof(why), "the broker refused it (%s)",
+            postbag_reason_text(reason, 0));
+    steps_refuse(p->steps, step, topic, why);
     return 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include <poll.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/lesser.h"
 #include "common/when.h"
@@ -39,6 +40,45 @@ static void wait_for_results(
         (void)poll(NULL, 0, PAUSE_MS);
         live_read(l, r->live_path);
     }
+}
+
+/* The steps' texts name nothing from the file, which the relay may not have
+ * read. */
+
+static void fail_connection(struct steps *s, const struct live *l)
+{
+    const char *error = l->error[0] != '\0' ? l->error : "it is not connected";
+    const char *remedy;
+    enum step step = steps_find_cause(error, &remedy);
+
+    steps_set(s, step, MARK_FAIL, "the running relay: %s%s", error, remedy);
+}
+
+/* A reload makes a new connection. */
+static int is_file_newer(const struct config *c, const struct live *l)
+{
+    int64_t connected_for_s = when_boot_ms() / 1000 - l->stats.since_s;
+    struct stat file;
+
+    if (stat(c->path, &file) != 0)
+        return 0;
+    int64_t file_age_s = when_wall_ms() / 1000 - file.st_mtime;
+    return file_age_s >= 0 && file_age_s + 1 < connected_for_s;
+}
+
+static void pass_connection(struct steps *s, const struct live *l)
+{
+    steps_set(
+        s, STEP_LOOKUP, MARK_OK, "the running relay has found its broker");
+    if (is_file_newer(s->config, l))
+        steps_set(s, STEP_CONNECT, MARK_WARN,
+            "the relay connected before the file was changed; to test the "
+            "change, reload or stop the relay");
+    else
+        steps_set(s, STEP_CONNECT, MARK_OK, "the relay is connected");
+    if (l->server_certificate_end_s != 0)
+        steps_set(s, STEP_TLS, MARK_OK, "it trusts the broker's certificate");
+    steps_set(s, STEP_LOGIN, MARK_OK, "the broker accepts it");
 }
 
 static void set_publish(
@@ -90,8 +130,9 @@ static void set_receipt(struct steps *s, const struct live *l)
         steps_set(s, STEP_RECEIPT, MARK_OK,
             "the back end answered the relay's last question");
     else
-        steps_set(s, STEP_RECEIPT, MARK_NONE,
-            "not tested: the relay has not asked for one yet");
+        steps_set(s, STEP_RECEIPT, MARK_NONE, "not tested: the relay %s",
+            l->question[0] == '\0' ? "is too old to report its questions"
+                                   : "has not asked for one yet");
 }
 
 void relay_steps(struct steps *s, const struct report *r)
@@ -108,11 +149,10 @@ void relay_steps(struct steps *s, const struct report *r)
         return;
     }
     if (!l.stats.connected) {
-        steps_set_connection(
-            s, l.error[0] != '\0' ? l.error : "the relay is not connected");
+        fail_connection(s, &l);
         return;
     }
-    steps_set_connection(s, NULL);
+    pass_connection(s, &l);
     set_publish(s, r, &l);
     if (has_consumers(c))
         set_subscription(s, &l);

@@ -111,6 +111,14 @@ static struct cause cause_of(const char *error)
     return (struct cause){"", STEP_CONNECT, 0, network};
 }
 
+enum step steps_find_cause(const char *error, const char **remedy)
+{
+    const struct cause cause = cause_of(error);
+
+    *remedy = cause.remedy;
+    return cause.step;
+}
+
 /* All brokers of a list have TLS or none. */
 static int has_tls(const char *uri)
 {

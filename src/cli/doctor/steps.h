@@ -37,6 +37,9 @@ struct steps {
 __attribute__((format(printf, 4, 5))) void steps_set(
     struct steps *s, enum step step, enum mark mark, const char *format, ...);
 
+/* The step that a transport's error belongs to.  Sets the remedy to append. */
+enum step steps_find_cause(const char *error, const char **remedy);
+
 /* Sets the steps up to the login.  error is the transport's text, or NULL if the
  * broker has accepted the connection. */
 void steps_set_connection(struct steps *s, const char *error);

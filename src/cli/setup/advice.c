@@ -157,8 +157,19 @@ static void advise_of_start(const struct plan *p)
     advise_of_systemd(p);
 }
 
+static void advise_of_image(const struct plan *p)
+{
+    (void)printf(
+        "\nIn the image, leave /etc/machine-id empty, and let the relay's user "
+        "read the\nfile. Give that user the folder %.*s, with mode 700 to keep "
+        "the\ndatabase private.\n",
+        (int)(strrchr(p->db, '/') + 1 - p->db), p->db);
+}
+
 void advice_all(const struct plan *p)
 {
+    if (p->is_fleet)
+        advise_of_image(p);
     advise_of_receipts(p);
     advice_acl(p);
     advise_of_start(p);

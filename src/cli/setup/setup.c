@@ -119,6 +119,17 @@ static int check_transport(const struct config *c)
     return CLI_OK;
 }
 
+/* The database's folder must be the owner's also if the file comes into it. */
+static int make_config_folder(const struct plan *p)
+{
+    size_t len = (size_t)(strrchr(p->db, '/') + 1 - p->db);
+    int code = !p->is_fleet && strncmp(p->config, p->db, len) == 0
+                   ? storage_make_folders(p->db, &p->owner)
+                   : CLI_OK;
+
+    return code == CLI_OK ? storage_make_folders(p->config, NULL) : code;
+}
+
 static int prepare(struct setup *s, const struct args *args)
 {
     int code = plan_make(&s->plan, args);
@@ -128,7 +139,7 @@ static int prepare(struct setup *s, const struct args *args)
     if (code == CLI_OK)
         code = storage_set_limits(&s->plan);
     if (code == CLI_OK)
-        code = storage_make_folders(s->plan.config, NULL);
+        code = make_config_folder(&s->plan);
     if (code == CLI_OK)
         code = file_try(&s->plan, &s->config);
     return code == CLI_OK ? check_transport(&s->config) : code;

@@ -91,7 +91,8 @@ static int needs_escapes(const struct plan *p)
 
 static void put_head(FILE *to, const struct plan *p)
 {
-    (void)fputs("# Written by postbag setup.  After a change, test it with\n"
+    (void)fputs("# Written by postbag setup.  After a change, reload the relay "
+                "and run\n"
                 "# `postbag doctor --config FILE --end-to-end`.  All keys: "
                 "man 5 postbag-relay\n\n",
         to);

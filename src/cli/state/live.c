@@ -56,8 +56,6 @@ static const struct {
     NUMBER("asked_ms", asked_ms),
     TEXT("question", question),
     TEXT("health", health),
-    NUMBER("starting", starting),
-    NUMBER("inbound_starting", inbound_starting),
     NUMBER("unsaved", unsaved),
     NUMBER("save_ms", save_ms),
     NUMBER("held_full", held_full),

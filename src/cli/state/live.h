@@ -42,9 +42,7 @@ struct live {
     char question[16];      /* the last one: "none", "open" or "answered" */
     char health[16];        /* "off", "waiting", "accepted" or "refused" */
     int64_t asked_ms; /* a question's row is unconfirmed since; 0: none is */
-    int64_t starting,
-        inbound_starting;     /* in the jitter, or the first attempt */
-    int64_t unsaved, save_ms; /* delivered, but pending until then */
+    int64_t unsaved, save_ms;           /* delivered, but pending until then */
     int64_t bytes_sent, bytes_received; /* IP bytes; 0: none, or unknown */
     struct postbag_stats stats;
 };

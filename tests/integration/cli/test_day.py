@@ -20,6 +20,7 @@ ROOT = pathlib.Path(__file__).parents[3]
 PRODUCTION = ROOT / "port/dist/production.ini"
 CELLULAR = ROOT / "port/dist/cellular.ini"
 MINUTE, HOUR, IDLE = 60, 3600, 0
+CONNECTING = r"POSTBAG CRITICAL: main: not (connected|subscribed)[^;|]* \|"
 
 
 def with_receipts(file):
@@ -56,10 +57,15 @@ class Run:
     def sent(self, end):
         return [at for at, topic in self.topics if topic.endswith(end)]
 
-    def findings(self):
+    def findings(self, starts, connect_s):
+        """Until a relay first connects, check may report that, and no more."""
+        def is_starting(at, text):
+            return any(0 <= at - start < connect_s for start in starts) and \
+                re.match(CONNECTING, text)
         return sorted(
             [(at, text) for at, text in self.checks
-             if not text.startswith("POSTBAG OK")] +
+             if not text.startswith("POSTBAG OK")
+             and not is_starting(at, text)] +
             [(at, str(report["problems"])) for at, report in self.health
              if "problems" in report])
 
@@ -112,10 +118,10 @@ class Case(CliTest):
 
     def stays_ok(self, text, reading_s, check_s, *spans):
         run = self.simulate(text, "confirms", reading_s, check_s, *spans)
-        # without a start jitter, check reports even the first attempt
-        if not re.search(r"(?m)^start_jitter_ms = (?!1$)", text):
-            run.checks = [(at, said) for at, said in run.checks if at >= 2]
-        self.assertEqual(run.findings()[:3], [])
+        starts = list(itertools.accumulate((0, *spans)))[::2]
+        jitter = re.search(r"(?m)^start_jitter_ms = (\d+)(s?)$", text)
+        jitter_s = jitter and int(jitter[1]) / (1 if jitter[2] else 1000)
+        self.assertEqual(run.findings(starts, (jitter_s or 0) + 2)[:3], [])
         self.assertEqual(run.log, "")
         self.assertGreater(len(run.checks), spans[0] // check_s)
         self.assertEqual({topic[:7] for _, topic in run.topics} - {"gw/gw1/"},
@@ -163,7 +169,9 @@ class Healthy(Case):
         text = merged(PRODUCTION.read_text(), "[postbag]\n"
                       "single_connection = 0\nstart_jitter_ms = 5m")
         run = self.simulate(text, "confirms", IDLE, 30, *[310, 0] * 3, 310)
-        self.assertEqual(run.findings(), [])
+        self.assertTrue(run.health)
+        self.assertEqual([report for _, report in run.health
+                          if "problems" in report], [])
 
 
 class Unhealthy(Case):

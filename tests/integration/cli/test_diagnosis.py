@@ -88,16 +88,6 @@ class Diagnosis(RelayCase):
         wait_for(lambda: relay.log_text().count("link: connected") == 2,
                  "it connects again")
 
-    def test_check_tolerates_the_start_unless_offline_says_otherwise(self):
-        relay = self.relay(self.nowhere())
-        self.shows("failed")
-        check = ("check", self.db, "--run-dir", self.run_dir)
-        self.assertIn("CRITICAL: main: not conn", self.run_cli(*check).out)
-        self.rewrite_state(relay, starting=1, since_s=0)
-        self.assertIn("OK (the relay is starting)", self.ok(*check))
-        self.assertIn("CRITICAL: main: not conn",
-                      self.run_cli(*check, "--offline", "1s").out)
-
     def test_a_delivered_message_does_not_age_until_it_is_saved(self):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
                  " ('gw/t', '', (strftime('%s') - 600) * 1000)")

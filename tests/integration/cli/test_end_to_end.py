@@ -256,6 +256,21 @@ class Doctor(EndToEnd):
     def test_it_leaves_no_trace_on_two_connections(self):
         self.leaves_no_trace(single_connection=0)
 
+    def test_it_keeps_the_session_of_consumers_that_are_not_in_the_file(self):
+        broker = self.broker()
+        self.db = self.path("gw.db")
+        self.ini = self.config(
+            broker.port, more="[postbag]\nsingle_connection = 1\n")
+        firmware = broker.client("mosquitto_sub", "-V", "5", "-i", "gw", "-c",
+                                 "-t", "cmd")
+        subprocess.run([*firmware, "-E"], check=True)
+        subprocess.run(broker.client("mosquitto_pub", "-t", "cmd", "-m", "c1"),
+                       check=True)
+        self.steps()
+        self.assertEqual(subprocess.run(
+            [*firmware, "-C", "1", "-W", "5"], capture_output=True,
+            check=False).stdout, b"c1\n")
+
     def test_it_works_before_there_is_a_database(self):
         self.start_broker()
         self.configure(db=self.path("later.db"))
@@ -324,9 +339,17 @@ class BesideRelay(EndToEnd):
         self.start_broker()
         self.configure("--ca-file", pem("other-ca.pem"))
         self.start_relay()
-        self.assertEqual(self.steps(REFUSED),
-                         {"lookup": "ok", "connect": "ok", "tls": "failed"})
+        self.assertEqual(self.steps(REFUSED), {"tls": "failed"})
         self.assertIn("unknown CA", self.said)
+
+    def test_it_does_not_vouch_for_a_file_that_the_relay_has_not_read(self):
+        self.db = self.path("gw.db")
+        relay = self.relay(self.broker().port)
+        self.wait_for_status(link="up")
+        self.rewrite_state(relay, since_s=1)
+        self.ini = self.config(self.nowhere(), more="username = other\n")
+        self.assertEqual(self.steps()["connect"], "warning")
+        self.assertNotIn("other", str(self.report["steps"]))
 
 
 if __name__ == "__main__":

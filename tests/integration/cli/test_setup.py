@@ -253,6 +253,14 @@ class Database(SetupCase):
                 capture_output=True)
 
     @needs_root
+    def test_the_owner_gets_a_new_folder_that_has_the_file_too(self):
+        os.chmod(self.folder, 0o755)
+        self.ini = self.path("data/new.ini")
+        self.setup("--name", "gw1", "--owner", "nobody")
+        self.assertEqual(os.stat(self.db).st_uid,
+                         pwd.getpwnam("nobody").pw_uid)
+
+    @needs_root
     def test_a_folder_that_the_owner_cannot_write_is_named(self):
         os.chmod(self.folder, 0o755)
         os.mkdir(self.path("data"))

@@ -157,7 +157,6 @@ static void test_live_largest_facts_fit(void **state)
         .server_certificate_end_s = INT64_MIN,
         .is_held_full = 1,
         .asked_ms = INT64_MIN,
-        .inbound_is_starting = 1,
         .question = "answered",
         .health = "accepted",
     };
