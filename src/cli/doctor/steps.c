@@ -2,6 +2,7 @@
 /* See steps.h. */
 #include "doctor/steps.h"
 
+#include <errno.h>
 #include <netdb.h>
 #include <stdarg.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 
 #include "common/error.h"
 #include "doctor/certificate.h"
+#include "text.h"
 
 static const struct {
     const char *key, *label;
@@ -85,11 +87,16 @@ struct cause {
 static struct cause cause_of(const char *error)
 {
     static const char dns[] = "; check the host name and this device's DNS";
-    static const char file[] = "; the relay's user must be able to read it";
+    const char *file =
+        strstr(error, strerror(EACCES)) /* NOLINT(concurrency-mt-unsafe) */
+            ? "; give it to the relay's user with chown, in a folder that this "
+              "user can enter"
+            : "";
     static const char network[] =
         "; check the host and port, that the broker runs, and the firewall";
     const struct cause causes[] = {
         {"refused the connection", STEP_LOGIN, 1, ""},
+        {"see server_name", STEP_TLS, 1, ", or connect to one of its names"},
         {"TLS: ", STEP_TLS, 1, ""},
         {"during the TLS handshake", STEP_TLS, 1, ""},
         {"closed after CONNECT", STEP_LOGIN, 1, ""},
@@ -159,6 +166,9 @@ void steps_set_connection(struct steps *s, const char *error)
     const struct cause cause = cause_of(error);
     if (cause.proves_earlier)
         pass_connection_steps(s, cause.step);
+    /* The step's label says the same. */
+    error += text_prefix(error, strlen(error), "TLS: ");
+    error += text_prefix(error, strlen(error), "no connection: ");
     steps_set(s, cause.step, MARK_FAIL, "%s%s", error, cause.remedy);
 }
 

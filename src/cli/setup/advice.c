@@ -36,8 +36,13 @@ static void put_word(const char *text)
 
 void advice_acl(const struct plan *p)
 {
+    if (p->acl_user[0] != '\0' && strcmp(p->acl_user, p->name) != 0)
+        (void)printf(
+            "\nThe login %s is not the device's name %s. The usual ACL, one "
+            "rule with %%u\nfor all devices, needs the two to be equal.\n",
+            p->acl_user, p->name);
     (void)puts(
-        "\nThe broker's ACL (mosquitto's acl_file) needs these lines:\n");
+        "\nThese lines in mosquitto's acl_file allow the device's topics:\n");
     if (strcmp(p->acl_user, p->name) == 0)
         (void)puts("    pattern readwrite gw/%u/#");
     else if (p->acl_user[0] == '\0' || p->is_fleet)
@@ -159,11 +164,20 @@ static void advise_of_start(const struct plan *p)
 
 static void advise_of_image(const struct plan *p)
 {
-    (void)printf(
-        "\nIn the image, leave /etc/machine-id empty, and let the relay's user "
-        "read the\nfile. Give that user the folder %.*s, with mode 700 to keep "
-        "the\ndatabase private.\n",
+    char folder[PATH_MAX];
+
+    (void)snprintf(folder, sizeof(folder), "%.*s",
         (int)(strrchr(p->db, '/') + 1 - p->db), p->db);
+    (void)fputs(
+        "\nSet max_bytes in the file to suit the devices' disk. In the image, "
+        "leave\n/etc/machine-id empty, and let the relay's user read the file. "
+        "Each device\ncreates its own database, and needs a private folder for "
+        "it:\n\n    install -d -m 700 -o ",
+        stdout);
+    put_word(p->owner.name[0] != '\0' ? p->owner.name : "root");
+    (void)putchar(' ');
+    put_word(folder);
+    (void)putchar('\n');
 }
 
 void advice_all(const struct plan *p)

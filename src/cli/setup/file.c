@@ -12,9 +12,12 @@
 
 #include "common/error.h"
 #include "config/config_read.h"
+#include "ini/reader.h"
 #include "setup/template.h"
 
-enum { DRAFT_BYTES = PATH_MAX + 16 };
+#define DRAFT_SUFFIX ".new-XXXXXX"
+
+enum { DRAFT_BYTES = PATH_MAX + sizeof(DRAFT_SUFFIX) };
 
 /* A user name without other credentials, or a URL's query, may be a token. */
 static int may_hold_secret(const struct plan *p)
@@ -42,7 +45,7 @@ static int fill(FILE *to, const struct plan *p)
 /* Writes a temporary file beside the real one, and sets its path. */
 static int write_draft(const struct plan *p, char path[DRAFT_BYTES])
 {
-    (void)snprintf(path, DRAFT_BYTES, "%s.new-XXXXXX", p->config);
+    (void)snprintf(path, DRAFT_BYTES, "%s" DRAFT_SUFFIX, p->config);
     int fd = mkostemp(path, O_CLOEXEC);
     if (fd < 0)
         return cli_errno(CLI_ERROR, p->config);
@@ -83,9 +86,24 @@ static int check_values(const struct plan *p, const struct config *c)
     return CLI_OK;
 }
 
+/* The reader's lines begin with the draft's path, which is gone by then. */
+static void print_line(void *ctx, const struct postbag_log_line *line)
+{
+    const struct plan *p = ctx;
+    const char *text = line->text;
+
+    if (strncmp(text, p->config, strlen(p->config)) == 0 &&
+        strstr(text + strlen(p->config), ": ") != NULL)
+        text = strstr(text + strlen(p->config), ": ") + strlen(": ");
+    (void)cli_complain(CLI_OK, "%s", text);
+}
+
 int file_try(const struct plan *p, struct config *out)
 {
     static struct plan draft;
+    /* setup writes nothing that firmware refuses */
+    const struct ini_reader reader = {
+        .log = print_line, .log_ctx = &draft, .is_firmware = 1};
     char path[DRAFT_BYTES];
 
     draft = *p;
@@ -97,7 +115,7 @@ int file_try(const struct plan *p, struct config *out)
     int code = write_draft(&draft, path);
     if (code != CLI_OK)
         return code;
-    code = config_read(out, path);
+    code = config_exit_code(ini_read(out, path, &reader));
     out->path = p->config;
     (void)unlink(path);
     return code == CLI_OK ? check_values(&draft, out) : code;

@@ -11,6 +11,7 @@
 #include "common/error.h"
 #include "config/transports.h"
 #include "doctor/probe.h"
+#include "ini/check.h"
 #include "ini/production.h"
 #include "setup/advice.h"
 #include "setup/file.h"
@@ -178,10 +179,11 @@ static int create_file(const struct setup *s)
         return code;
     mark_print(MARK_OK, s->has_color);
     (void)printf("configuration: wrote %s%s\n", s->plan.config,
-        s->plan.is_fleet ? "; each device takes its machine id as its name, "
-                           "and creates its own database"
+        s->plan.is_fleet ? "; each device takes its machine id as its name"
                          : "");
     (void)fflush(stdout);
+    if (!s->plan.is_fleet)
+        ini_warn_of_files(&s->config);
     production_warn(&s->config);
     advice_all(&s->plan);
     return CLI_OK;

@@ -140,7 +140,8 @@ class Setup(EndToEnd):
         for step, words, *flags in (
                 ("TLS", "unknown CA", "--ca-file", pem("other-ca.pem")),
                 ("TLS", "ca_file: .*No such file", "--ca-file", pem("none")),
-                ("TLS", "not the key", "--key-file", pem("server.key")),
+                ("TLS", "not the key[^;\n]*\n",
+                 "--key-file", pem("server.key")),
                 ("TLS", "refused our certificate",
                  "--cert-file", pem("client-other.pem")),
                 ("publish", 'gw/gw1/health.*name "client" in the broker.s ACL',
@@ -206,7 +207,7 @@ class Setup(EndToEnd):
     def test_it_tests_with_the_rights_of_the_owner(self):
         self.start_broker()
         self.assert_fails(self.setup("--owner", "nobody"), "TLS",
-                          "Permission denied")
+                          "Permission denied.*chown")
 
 
 class Doctor(EndToEnd):

@@ -90,8 +90,10 @@ class File(SetupCase):
         self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
 
     def test_a_fleet_file_names_each_device_and_needs_no_database(self):
-        self.setup("--name", "${device}", "--password-file", "/${device}/${x}")
-        self.assertFalse(os.path.exists(os.path.dirname(self.db)))
+        out = self.setup("--name", "${device}", "--owner", "firmware",
+                         "--password-file", "/${device}/${x}")
+        self.assertFalse(os.path.exists(self.path("data")))
+        self.assertIn(f"-d -m 700 -o firmware {self.path('data')}/\n", out)
         ini = self.write("device.ini", self.text().replace(
             "= machine-id", "= env:SERIAL"))
         result = self.run_cli("relay", "--check", "-c", ini,
@@ -111,6 +113,14 @@ class File(SetupCase):
     def test_a_file_that_may_hold_a_token_is_private(self):
         self.setup("--username", "token")
         self.assertEqual(os.stat(self.ini).st_mode & 0o777, 0o600)
+
+    def test_an_open_or_missing_secret_is_named(self):
+        secret = self.write("secret", "x", 0o644)
+        self.fails(USAGE, "setup: password_file: all users can read",
+                   "--name=a", "--password-file", secret)
+        os.unlink(secret)
+        result = self.run_cli(*self.words("--name=a", "--password-f", secret))
+        self.assertIn(f"{secret} is missing", result.err)
 
     def test_relative_paths_work_from_any_folder(self):
         subprocess.run([POSTBAG, "setup", URL, "--offline", "--name", "a",
