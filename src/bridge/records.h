@@ -1,8 +1,32 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Owns the records of retained values in outbox_meta: which value each broker
- * has or will have, and which row carries a topic's newest value.
- * docs/database-format.md describes them.  Needs the store's lock.
+ * Keeps the records of retained values in outbox_meta, from which retained.h
+ * decides whether a value that a broker replays must cross.
+ * docs/database-format.md lists their keys.  These invariants hold:
+ *
+ * 1. A broker's record of a topic has a hash of the value that the broker is
+ *    last known to have, or will have once the record's carrier (a row of the
+ *    outbox or the inbox) is delivered.  It is written only if a rule takes the
+ *    topic from that broker.  A clear deletes it, but not while that clear is
+ *    on its way to the broker.
+ * 2. A forwarded row with RETAIN commits together with its records, or not at
+ *    all.  The exception is the remote broker's record on the way in: it stays
+ *    unchanged if any section must wait or rejects the message for good.
+ * 3. A replay is compared with what was delivered before its subscription, not
+ *    since; records_prepare notes that.  A value that ours was still to replace
+ *    does not cross, or the two brokers would swap their values.
+ * 4. For each forwarded row with RETAIN that may still be sent, its topic has
+ *    an order record with position >= the row's seq or arrival.  A row below
+ *    that position loses RETAIN if it could arrive after the newer value.
+ *
+ * A missing record of a value costs a resend.  A wrong one hides a change or
+ * lets an old value replace a newer one.  It is wrong from the time a broker
+ * changes or loses a value unseen until a replay shows that; docs/forwarding.md
+ * lists what no replay shows.  Beyond 100,000 records of one broker, or order
+ * records of one direction, all of those are deleted, which breaks invariant 4
+ * for the rows that wait.  Calls need the store's lock, except records_exist.
+ *
+ * Tests: sim_bridge, sim_bridge_failures, cli_forward_retained.
  */
 #ifndef POSTBAG_SRC_BRIDGE_RECORDS_H
 #define POSTBAG_SRC_BRIDGE_RECORDS_H
@@ -35,7 +59,8 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry);
 
-/* These use the open transaction, or else one of their own. */
+/* These begin a transaction if they must write.  The first two can also use an
+ * open one; the sweeps cannot. */
 
 /* The other side may have lost this broker's values.  1 if there were any. */
 int records_forget_crossings(

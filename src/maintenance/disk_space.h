@@ -1,12 +1,36 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Watches the free space, and divides a small disk between the database file
- * and the WAL.
+ * Divides a small disk between the database file and the WAL.  It only computes
+ * the sizes; checkpointer.h and wal_file.h apply them.
  *
- * A commit needs room twice: in the WAL, and at the checkpoint in the file.  If
- * the WAL takes the last byte first, no checkpoint succeeds again.  So on a
- * small disk half of the space that is left is kept from the WAL: in the spare
- * file (spare.h), and by growing the database file ahead.
+ * A commit needs space twice: in the WAL, and at the checkpoint in the database
+ * file.  If the WAL takes that space, no checkpoint succeeds, and every write
+ * fails until the user frees space.  So the disk budget aims to keep
+ *
+ *     ahead_bytes + spare_bytes + disk_free_bytes >= 0     (see struct room)
+ *
+ * which means that the file can grow to hold all committed pages.
+ * outbox/room.h measures, and limits postbag_put.  sql_guard.h limits other
+ * inserts into the outbox.  Nothing limits the application's own tables, so
+ * space is also kept from the WAL: by this part while a relay runs, and by
+ * outbox/spare.h for the time when none does.  docs/caveats.md lists the cases
+ * that remain.
+ *
+ * While space is short, file_bytes is chosen so that the database file can
+ * absorb all that the WAL can hold:
+ *
+ *     ahead_bytes + spare_share + free_page_bytes
+ *         >= disk_free_bytes + wal_bytes
+ *
+ * These too are fields of struct room.  This is a target, not a guarantee.  The
+ * file gets less if it would exceed growth_bytes or, beyond a minimum, bring a
+ * refusal nearer.  On a copy-on-write file system it gets no such share.
+ * Writes and other programs' checkpoints upset the division until the
+ * housekeeper's next step, and a long reader keeps the WAL from being cut.
+ * Other programs' files are noticed by the first step after 4 s, or within 1 s
+ * at SPACE_LOW and SPACE_FULL.
+ *
+ * Tests: unit_test_small_disk, unit_test_disk_space, unit_test_disk_budget.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_DISK_SPACE_H
 #define POSTBAG_SRC_MAINTENANCE_DISK_SPACE_H

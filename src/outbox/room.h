@@ -1,13 +1,30 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Measures the room for puts, and compares it with the stored min_free_bytes.
+ * Measures the room, and decides whether postbag_put may store a message.
+ * maintenance/disk_space.h explains how the disk budget's parts work together.
  *
- * Room is the file system's free space plus the database's free pages.  A
- * copy-on-write file system needs new space to reuse a page, so there the free
- * pages do not count.
+ * The room (`bytes`) is at most the file system's free space plus the
+ * database's free pages.  A copy-on-write file system needs new space to reuse
+ * a page, so there the room is at most the free space.  A put needs
  *
- * Bulk stops a reserve above min_free_bytes, which leaves room for alarms and
- * commands.  docs/housekeeping.md has the whole budget.
+ *     bytes > min_free_bytes + reserve     for priority 0 (bulk)
+ *     bytes > min_free_bytes               for priority 1 to 3
+ *
+ * where 0 <= reserve <= 1 MiB.  On a nearly full disk, the message must also
+ * fit into both the WAL and the database file, and within put_bytes.  That
+ * bound leaves the relay space to copy the largest message to outbox_held and
+ * to write it to the WAL, or a fixed fraction of a disk too small for that; it
+ * does not apply on a copy-on-write system.  Without these rules, a bulk
+ * backlog would shut out alarms, and a full outbox could not drain, because
+ * recording a delivery is a write too.
+ *
+ * The room is compared before the put, so the last put may cross its limit.
+ * Other writers can take the room at any time.  Nothing is refused if the free
+ * space is unknown, and a min_free_bytes of 0 turns both inequalities off.  A
+ * kept reply that moves to an empty outbox only has to fit (see is_draining in
+ * writer.h).
+ *
+ * Tests: unit_test_room, unit_test_small_disk, unit_test_disk_budget.
  */
 #ifndef POSTBAG_SRC_ROOM_H
 #define POSTBAG_SRC_ROOM_H
@@ -20,7 +37,7 @@ enum {
     ROOM_REFRESH_US = 10 * 1000,
     /* With this much beyond min_free_bytes, no commit is likely to matter. */
     ROOM_AMPLE_BYTES = 16 * 1024 * 1024,
-    /* With this much, there is no reserve and no spare file. */
+    /* With this much, there is no reserve, and the spare file is ignored. */
     ROOM_VAST_BYTES = 512 * 1024 * 1024
 };
 

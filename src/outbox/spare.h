@@ -1,11 +1,30 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The spare file keeps disk space from the WAL, so that the checkpoint can finish
- * after the WAL has filled the disk.  Unlike the space ahead in the database file,
- * it outlasts the relay and other programs' checkpoints.
+ * Sizes the spare file, which holds disk space that the WAL cannot take.
+ * Unlike the space ahead in the database file, it outlasts other programs'
+ * checkpoints.  maintenance/disk_space.h explains how the disk budget's parts
+ * work together.
  *
- * Its share shrinks as the disk fills.  The rest is for an application whose own
- * tables take the last byte, since even a DELETE needs the WAL.
+ * The file has two parts.  Its share lets a checkpoint finish after the WAL has
+ * filled the disk while no relay ran.  The rest (postbag__room_last_spare) lets
+ * a DELETE run after the application's own tables have taken the last byte.
+ * Without them, the user would have to free space by hand.  The rules are:
+ *
+ * - Growing the file causes no refusal.  It grows only if afterwards
+ *       disk_free_bytes >= bulk_floor + 2 * SPARE_AHEAD_BYTES,
+ *   and its share shrinks as the disk fills.  A refused put frees the share
+ *   itself, except for what the next checkpoint needs.
+ * - A put never frees the rest.  A step frees it only if a checkpoint lacks
+ *   space or the WAL has almost none.  While the pages fill the disk, it does
+ *   so in parts and keeps half for `postbag purge`, unless gives_all is set.
+ *
+ * The housekeeper takes a step after a measurement.  Without a relay, only
+ * administrative calls such as setup and purge do, so the size can be stale.
+ * The file can be too small for a long WAL; see postbag__spare_growth_limit.
+ * A step does nothing on a copy-on-write file system, or if the free space is
+ * vast or unknown: a file that exists then keeps its size.
+ *
+ * Tests: unit_test_disk_budget, cli_small_disk.
  */
 #ifndef POSTBAG_SRC_OUTBOX_SPARE_H
 #define POSTBAG_SRC_OUTBOX_SPARE_H
