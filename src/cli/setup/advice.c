@@ -38,7 +38,8 @@ void advice_acl(const struct plan *p)
 {
     if (p->acl_user[0] != '\0' && strcmp(p->acl_user, p->name) != 0)
         (void)printf(
-            "\nThe login %s is not the device's name %s. The usual ACL, one "
+            "\nThe login \"%s\" is not the device's name \"%s\". The usual "
+            "ACL, one "
             "rule with %%u\nfor all devices, needs the two to be equal.\n",
             p->acl_user, p->name);
     (void)puts(
