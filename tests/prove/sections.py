@@ -51,7 +51,8 @@ ROUNDS = (
              "sim_(episodes|bridge)$|torture_own_memory|test_paho_(cuts|tls)"
              "|crash_(kill|power_cut_outbox)$|compat_(databases|state)"
              "|integration_(basics|commands_kill|lanes|refusals)$"
-             "|cli_(commands|check|relay_once|forward_kill)$"),),
+             "|cli_(commands|check|relay_once|forward_kill|setup|end_to_end"
+             "|terminal)$"),),
     (Section("tsan", "", "tests with threads under TSan", TSAN,
              "test_paho_(cuts|mosquitto)|crash_(kill|sigkill_firmware)$"
              "|integration_(basics|commands_kill|commands_pull|lanes"

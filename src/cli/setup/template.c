@@ -69,11 +69,11 @@ static void put_topic(
 
 static void put_size(FILE *to, const char *key, int64_t bytes)
 {
-    enum { K = 1024, M = K * K };
+    enum { K = 1024, M = K * K, ROUND_TO_M_FROM = 10 * M };
 
     (void)fprintf(to, "%s = %lld%c\n", key,
-        (long long)(bytes >= 10 * M ? bytes / M : bytes / K),
-        bytes >= 10 * M ? 'M' : 'K');
+        (long long)(bytes >= ROUND_TO_M_FROM ? bytes / M : bytes / K),
+        bytes >= ROUND_TO_M_FROM ? 'M' : 'K');
 }
 
 /* ---- sections ----------------------------------------------------------- */

@@ -206,6 +206,8 @@ static int subscribe(struct torture *t)
         if (err != POSTBAG_OK)
             return err;
     }
+    if (NOTE(t, postbag_consumer_count, t->p) != 2)
+        torture_wrong(t, "the engine does not have its two consumers");
     return err;
 }
 
