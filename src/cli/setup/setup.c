@@ -137,6 +137,9 @@ static int prepare(struct setup *s, const struct args *args)
 
     if (code == CLI_OK)
         code = check_places(&s->plan, args);
+    /* Without receipts, a relay would stop keeping the unconfirmed messages. */
+    if (code == CLI_OK && !s->plan.is_fleet && storage_has_receipts(s->plan.db))
+        s->plan.has_receipts = 1;
     if (code == CLI_OK)
         code = storage_set_limits(&s->plan);
     if (code == CLI_OK)

@@ -67,6 +67,22 @@ int storage_check(const char *path, const char *flag)
     return check_folder(path, flag, "run setup as root, or ");
 }
 
+int storage_has_receipts(const char *db)
+{
+    const struct args args = {.words = {db}};
+    const struct postbag_admin_config config = cli_config(&args, 0);
+    struct postbag_status status = {.struct_size = sizeof(status)};
+    struct postbag_fault why = {0};
+    struct postbag_admin *admin;
+
+    if (access(db, F_OK) != 0 ||
+        postbag_admin_open(&admin, &config, &why) != POSTBAG_OK)
+        return 0;
+    int err = postbag_admin_status(admin, "main", &status);
+    postbag_admin_close(admin);
+    return err == POSTBAG_OK && status.receipts != 0;
+}
+
 /* ---- limits ------------------------------------------------------------- */
 
 static int64_t clamp(int64_t value, int64_t min, int64_t max)

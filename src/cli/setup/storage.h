@@ -9,6 +9,9 @@
  * one that names it. */
 int storage_check(const char *path, const char *flag);
 
+/* Does this database exist, and have receipts switched on?  1 or 0. */
+int storage_has_receipts(const char *db);
+
 /* Sets the plan's limits from the free space where its database will be. */
 int storage_set_limits(struct plan *p);
 

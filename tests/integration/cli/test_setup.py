@@ -198,6 +198,14 @@ class Database(SetupCase):
         self.assertEqual([row["id"] for row in self.json("ls", self.db)],
                          [message])
 
+    def test_an_existing_one_keeps_its_receipts(self):
+        self.db = self.path("gw.db")
+        relay = self.relay(self.nowhere(), more="[postbag]\nreceipt_topic = r")
+        relay.wait_err("next try")
+        self.assertEqual(relay.stop(), OK)
+        self.assertIn("Receipts are on", self.setup("--name", "gw1"))
+        self.assertIn("\nreceipt_topics = gw/gw1/#\n", self.text())
+
     def test_a_failed_step_leaves_no_file_and_a_second_run_works(self):
         self.db = self.write("notes.txt", "not a database " * 100)
         self.fails(ERROR, "not a database", "--name", "gw1")
