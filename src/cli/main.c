@@ -1,26 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /* The postbag command: finds the command in command_table.c and runs it.  It
  * uses only the library's public API, so any program can do what it does. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "base/lesser.h"
 #include "command_table.h"
 #include "common/error.h"
 #include "flags.h"
 #include "help.h"
 #include "state/locate.h"
-#include "suggest.h"
 
-/* The number of words in argv that name the command; 0: no match. */
-static int match(const struct command *command, int argc, char **argv)
-{
-    if (argc > 1 && strcmp(argv[1], command->name) == 0)
-        return command_word(command, NULL) != NULL;
-
-    const char *word = argc > 2 ? command_word(command, argv[1]) : NULL;
-
-    return word != NULL && strcmp(argv[2], word) == 0 ? 2 : 0;
-}
+/* ---- running a command ------------------------------------------------- */
 
 /* Whether an error is already on stderr.  verify's findings go to stdout. */
 static int is_reported(int code)
@@ -61,19 +54,100 @@ static int run(
     return is_reported(code) ? code : finish_output(code);
 }
 
-/* Remove help, --help or -h from before or between the words of the command's
- * name.  getopt handles later ones.  Returns whether one was found. */
-static int take_help(int *argc, char **argv)
+/* ---- an unknown command ------------------------------------------------ */
+
+enum { LONGEST = 16, FAR = 100 };
+
+static int is_same(char typed, char c)
 {
-    for (int i = 1; i < *argc && i <= 2; i++) {
-        if (strcmp(argv[i], "--help") != 0 && strcmp(argv[i], "-h") != 0 &&
-            (i > 1 || strcmp(argv[i], "help") != 0))
-            continue;
-        memmove(&argv[i], &argv[i + 1], sizeof(*argv) * (size_t)(*argc - i));
-        --*argc;
+    return tolower((unsigned char)typed) == c;
+}
+
+/* The number of letters to add, remove, change or swap with their neighbour. */
+static int edits(const char *typed, int n, const char *word, int m)
+{
+    int d[LONGEST + 1][LONGEST + 1];
+
+    for (int i = 0; i <= n; i++)
+        for (int j = 0; j <= m; j++) {
+            if (i == 0 || j == 0) {
+                d[i][j] = i + j;
+                continue;
+            }
+            d[i][j] = (int)lesser(lesser(d[i - 1][j], d[i][j - 1]) + 1,
+                d[i - 1][j - 1] + !is_same(typed[i - 1], word[j - 1]));
+            if (i > 1 && j > 1 && is_same(typed[i - 1], word[j - 2]) &&
+                is_same(typed[i - 2], word[j - 1]))
+                d[i][j] = (int)lesser(d[i][j], d[i - 2][j - 2] + 1);
+        }
+    return d[n][m];
+}
+
+/* From the first word of name.  FAR: too far for a slip. */
+static int distance(const char *typed, const char *name)
+{
+    size_t n = strlen(typed);
+    size_t m = strcspn(name, " ");
+    int count;
+
+    if (n == 0 || n > LONGEST || m > LONGEST)
+        return FAR;
+    if (strcasecmp(typed, "list") == 0 && strcmp(name, "ls") == 0)
+        return 0;
+    if (n > 1 && n < m && strncasecmp(typed, name, n) == 0)
         return 1;
-    }
-    return 0;
+    count = edits(typed, (int)n, name, (int)m);
+    return count <= (n > 4 ? 2 : 1) ? count : FAR;
+}
+
+/* Lower is closer.  A match of both words beats a match of one. */
+static int score(const char *name, const char *first, const char *second)
+{
+    const char *space = strchr(name, ' ');
+    int is_group = group_find(first) != NULL;
+    int both;
+
+    if (space == NULL)
+        return is_group ? FAR : 2 * distance(first, name) + 1;
+    if (is_group && distance(first, name) != 0)
+        return FAR;
+    both = distance(first, name) + distance(second, space + 1);
+    if (both < FAR)
+        return both;
+    /* the group is left out */
+    return is_group ? FAR : 2 * distance(first, space + 1) + 2;
+}
+
+struct closest {
+    char *out;
+    size_t size;
+    int score;
+};
+
+static void consider(struct closest *c, const char *name, int points)
+{
+    size_t len = points < c->score ? 0 : strlen(c->out);
+
+    if (points >= FAR || points > c->score)
+        return;
+    c->score = points;
+    (void)snprintf(
+        c->out + len, c->size - len, "%s\"%s\"", len == 0 ? "" : " or ", name);
+}
+
+/* first and second are the words that were typed; second may be "".  Fills out
+ * with the closest names, as `"a" or "b"`.  Returns 0 if none is close. */
+static int suggest_commands(
+    char *out, size_t size, const char *first, const char *second)
+{
+    struct closest c = {out, size, FAR};
+
+    out[0] = '\0';
+    for (const struct command *k = command_table; k->name != NULL; k++)
+        consider(&c, k->name, score(k->name, first, second));
+    for (int i = 0; i < group_count; i++)
+        consider(&c, groups[i].name, score(groups[i].name, first, second));
+    return c.score < FAR;
 }
 
 /* A second word belongs to the name only after a group. */
@@ -109,6 +183,34 @@ static int explain(int wants_help, int argc, char **argv)
             CLI_USAGE, "missing argument: postbag %s COMMAND", group);
     help_usage(stderr, group);
     return CLI_USAGE;
+}
+
+/* ---- finding the command ----------------------------------------------- */
+
+/* The number of words in argv that name the command; 0: no match. */
+static int match(const struct command *command, int argc, char **argv)
+{
+    if (argc > 1 && strcmp(argv[1], command->name) == 0)
+        return command_word(command, NULL) != NULL;
+
+    const char *word = argc > 2 ? command_word(command, argv[1]) : NULL;
+
+    return word != NULL && strcmp(argv[2], word) == 0 ? 2 : 0;
+}
+
+/* Remove help, --help or -h from before or between the words of the command's
+ * name.  getopt handles later ones.  Returns whether one was found. */
+static int take_help(int *argc, char **argv)
+{
+    for (int i = 1; i < *argc && i <= 2; i++) {
+        if (strcmp(argv[i], "--help") != 0 && strcmp(argv[i], "-h") != 0 &&
+            (i > 1 || strcmp(argv[i], "help") != 0))
+            continue;
+        memmove(&argv[i], &argv[i + 1], sizeof(*argv) * (size_t)(*argc - i));
+        --*argc;
+        return 1;
+    }
+    return 0;
 }
 
 int main(int argc, char **argv)

@@ -6,7 +6,8 @@
 #include "cmd/cmd.h"
 #include "state/report.h"
 
-/* Checks a survey that has ended, and looks for the stalls of stall.h too. */
+/* Checks a survey that has ended.  It also looks for a hung relay and a stuck
+ * write lock, and watches each suspect for up to 5 s. */
 enum delivery check_diagnose(const struct survey *survey);
 /* Prints those findings: as lines if j is NULL, or as its member "check". */
 void check_repeat(struct json *j);

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/journal.h"
@@ -21,11 +22,11 @@
 #include "config/config_read.h"
 #include "config/databases.h"
 #include "config/forward_check.h"
-#include "config/options.h"
+#include "ini/options.h"
 #include "ini/production.h"
+#include "ini/sections.h"
 #include "postbag/stats.h"
 #include "relay/notify.h"
-#include "relay/orphans.h"
 #include "relay/served.h"
 
 enum { ONCE_LOOK_MS = 200, LOCKED_LOOK_MS = 200 };
@@ -143,6 +144,16 @@ static void take_signals(struct relay *r, sigset_t *came)
         (void)sigaddset(came, (int)info.ssi_signo);
 }
 
+/* As a container's first process, or as a subreaper, the relay adopts the
+ * processes whose parents have ended.  The kernel gives them to the main thread.
+ * __WNOTHREAD leaves the children of other threads alone, so programs keep their
+ * exit codes. */
+static void reap_orphans(void)
+{
+    while (waitpid(-1, NULL, WNOHANG | __WNOTHREAD) > 0)
+        continue;
+}
+
 /* 1: a signal to end came; 0: the time is over, or another came. */
 static int wait_for_signal(struct relay *r, int timeout_ms)
 {
@@ -152,7 +163,7 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
     if (poll(&p, 1, timeout_ms) <= 0)
         return 0;
     take_signals(r, &came);
-    orphans_reap();
+    reap_orphans();
     r->must_end = has_come(&came, SIGTERM) || has_come(&came, SIGINT);
     if (r->must_end) {
         /* Leave it pending: that tells running programs (program.h). */
@@ -434,6 +445,48 @@ static int relay(struct relay *r)
     return code;
 }
 
+/* ---- --options and --check --------------------------------------------- */
+
+static void print_row(const struct option_row *o)
+{
+    const char *quote = o->is_text ? "" : "`";
+
+    (void)printf("| `%s` | ", o->name);
+    if (o->standard[0] != '\0')
+        (void)printf("`%s`", o->standard);
+    (void)printf(" | %s%lu..%lu%s%s%s | %s |\n", quote, (unsigned long)o->min,
+        (unsigned long)o->max, quote, o->is_text ? " bytes" : " ",
+        o->is_text ? "" : o->unit, o->help);
+}
+
+static void print_rows(const struct option_row *rows, int count)
+{
+    const char *section = "";
+
+    for (int i = 0; i < count; i++) {
+        const struct option_row *o = &rows[i];
+
+        if (strcmp(section, o->section) != 0) {
+            (void)printf("%s`[%s]`\n\n"
+                         "| key | default | range | meaning |\n"
+                         "| --- | --- | --- | --- |\n",
+                section[0] == '\0' ? "" : "\n", o->section);
+            section = o->section;
+        }
+        print_row(o);
+    }
+}
+
+/* The keys as Markdown tables, for docs/configuration.md. */
+static void print_options(void)
+{
+    print_rows(option_rows, OPTION_COUNT);
+    for (int type = 0; type < SECTION_TYPES; type++) {
+        (void)putchar('\n');
+        print_rows(section_kinds[type].rows, section_kinds[type].row_count);
+    }
+}
+
 static int check(struct config *c, const struct args *args)
 {
     int code = config_of_args(c, args);
@@ -450,14 +503,15 @@ static int check(struct config *c, const struct args *args)
     return code;
 }
 
+/* ---- the command ------------------------------------------------------- */
+
 int cli_relay(const struct args *args)
 {
     static struct relay r;
     int code;
 
     if (args->options) {
-        options_print_rows(option_rows, OPTION_COUNT);
-        sections_print();
+        print_options();
         return CLI_OK;
     }
     if (args->check)

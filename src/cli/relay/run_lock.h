@@ -10,7 +10,25 @@
 #ifndef POSTBAG_CLI_RUN_LOCK_H
 #define POSTBAG_CLI_RUN_LOCK_H
 
-#include "relay/survivors.h"
+#include <stdint.h>
+
+#define RUN_VARIABLE "POSTBAG_RUN"
+
+/* Process ids have a meaning only within this. */
+struct pid_space {
+    uint8_t boot[16];
+    uint64_t inode;          /* of the namespace; inodes are reused */
+    int64_t init_started_ms; /* of process 1; 0: hidden */
+};
+
+/* Stored as it is, and read only within the same pid_space. */
+struct run {
+    struct pid_space space;
+    int64_t session;             /* 0: no run */
+    int64_t before_ms, after_ms; /* boot time, around the fork */
+    int64_t timeout_ms;
+    char id[48]; /* the value of RUN_VARIABLE */
+};
 
 /* The owner sets the three texts and fd to -1, and zeroes the rest. */
 struct run_lock {

@@ -9,12 +9,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/mem.h"
+#include "common/error.h"
 #include "common/journal.h"
 #include "common/progress.h"
 #include "common/when.h"
 #include "config/config_check.h"
 #include "config/config_read.h"
 #include "config/forward_check.h"
+#include "config/rules.h"
 #include "config/transports.h"
 #include "ini/production.h"
 #include "postbag/linux.h"
@@ -209,6 +212,95 @@ int served_outcome(struct served *d)
     return SERVED_NOT_YET;
 }
 
+/* ---- forwarding -------------------------------------------------------- */
+
+_Static_assert((int)SECTIONS_MOST <= (int)BRIDGE_SECTIONS_MAX &&
+                   (int)SECTION_NAME_MAX == (int)ROUTE_NAME_MAX,
+    "the bridge's limits");
+
+/* Returns 0 without memory.  Free *o in either case. */
+static int read_route_options(const struct section *s, struct route_options *o)
+{
+    const struct forward_keys *k = &s->keys.forward;
+
+    *o = (struct route_options){.digest = config_section_digest(s),
+        .state_topic = {postbag__copy(k->state_topic),
+            postbag__copy(k->remote_state_topic)},
+        .has_prefix = k->prefix != NULL,
+        .priority = k->priority,
+        .ttl_ms = k->ttl_ms,
+        .topic_as_key = k->topic_as_key,
+        .retain = k->retain,
+        .coalesce = k->coalesce,
+        .drop_qos0 = k->drop_qos0,
+        .mark_incoming = k->mark_incoming};
+    memcpy(o->name, s->name, sizeof(o->name));
+    return rules_read(&o->rules, k) == 0 &&
+           (o->state_topic[LOCAL] != NULL || k->state_topic == NULL) &&
+           (o->state_topic[REMOTE] != NULL || k->remote_state_topic == NULL);
+}
+
+static int start_section(
+    struct bridge *b, const struct config *c, const struct section *s)
+{
+    const char *id = s->keys.forward.mqtt.client_id;
+    struct postbag_transport *t;
+    char standard[SECTION_NAME_MAX + 32];
+
+    bridge_default_client_id(b, s->name, standard, sizeof(standard));
+    id = id != NULL ? id : standard;
+    int code = forward_transport(c, s, id, &t);
+    if (code == CLI_OK && bridge_start_section(b, s->name, t, id) != POSTBAG_OK)
+        return cli_complain(CLI_ERROR, "cannot start a forward's thread");
+    return code;
+}
+
+/* Passes the [forward] sections to the bridge.  is_once: connect to no local
+ * broker.  Returns an exit code; CLI_LOCKED without a message. */
+static int configure_forwarding(
+    struct bridge *b, const struct config *c, int is_once)
+{
+    struct route_options list[SECTIONS_MOST];
+    struct postbag_fault why;
+    size_t count = 0;
+    int code = CLI_OK;
+
+    for (int i = 0; i < c->section_count; i++) {
+        if (c->sections[i].type != SECTION_FORWARD ||
+            read_route_options(&c->sections[i], &list[count++]))
+            continue;
+        while (count > 0)
+            route_options_free(&list[--count]);
+        return cli_complain(CLI_ERROR, "out of memory");
+    }
+    for (size_t i = 0; i < count; i++)
+        list[i].keeps_session = list[i].retain && c->mqtt.client_id != NULL;
+    if (is_once && count == 0) /* the service's sections are not removed */
+        return CLI_OK;
+    int err = bridge_configure(b, list, count, &why);
+    if (err != POSTBAG_OK)
+        return err == POSTBAG_EBUSY ? CLI_LOCKED
+                                    : cli_fail(c->engine.db_path, &why);
+    for (int i = 0; i < c->section_count && code == CLI_OK && !is_once; i++)
+        if (c->sections[i].type == SECTION_FORWARD)
+            code = start_section(b, c, &c->sections[i]);
+    return code;
+}
+
+static int start_forwarding(struct served *d)
+{
+    if (d->bridge == NULL)
+        d->bridge = bridge_new(postbag_linux_port(), (struct log){log_line, d});
+    if (d->bridge == NULL)
+        return cli_complain(CLI_ERROR, "out of memory");
+    struct postbag_fault why;
+    int err = bridge_attach(d->bridge, d->postbag, d->config.mqtt.uri, &why);
+    if (err != POSTBAG_OK)
+        return err == POSTBAG_EBUSY ? CLI_LOCKED
+                                    : cli_fail(d->config.engine.db_path, &why);
+    return configure_forwarding(d->bridge, &d->config, d->args->once);
+}
+
 /* ---- start and stop ---------------------------------------------------- */
 
 /* Services rely on the creation, but a mistyped path looks the same. */
@@ -313,20 +405,6 @@ static void close_engine(struct served *d)
     d->postbag = NULL;
 }
 
-static int start_forwarding(struct served *d)
-{
-    if (d->bridge == NULL)
-        d->bridge = bridge_new(postbag_linux_port(), (struct log){log_line, d});
-    if (d->bridge == NULL)
-        return cli_complain(CLI_ERROR, "out of memory");
-    struct postbag_fault why;
-    int err = bridge_attach(d->bridge, d->postbag, d->config.mqtt.uri, &why);
-    if (err != POSTBAG_OK)
-        return err == POSTBAG_EBUSY ? CLI_LOCKED
-                                    : cli_fail(d->config.engine.db_path, &why);
-    return forwarding_configure(d->bridge, &d->config, d->args->once);
-}
-
 int served_retry(struct served *d)
 {
     int code = open_engine(d);
@@ -392,7 +470,7 @@ static int change_in_place(struct served *d, const struct config *c)
     }
     int keeps_engine =
         config_engine_digest(c) == config_engine_digest(&d->config);
-    if (forwarding_configure(d->bridge, c, d->args->once) == CLI_OK &&
+    if (configure_forwarding(d->bridge, c, d->args->once) == CLI_OK &&
         keeps_engine)
         return 1;
     bridge_expect_restart(d->bridge);

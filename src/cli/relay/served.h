@@ -6,11 +6,11 @@
 
 #include <stdatomic.h>
 
+#include "bridge/bridge.h"
 #include "common/cli.h"
 #include "config/config.h"
 #include "config/databases.h"
 #include "relay/consumers.h"
-#include "relay/forwarding.h"
 
 /* The work of --once. */
 struct served_count {

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -12,12 +13,237 @@
 
 #include "common/error.h"
 #include "config/config_read.h"
+#include "ini/ini_line.h"
 #include "ini/reader.h"
-#include "setup/template.h"
 
 #define DRAFT_SUFFIX ".new-XXXXXX"
 
 enum { DRAFT_BYTES = PATH_MAX + sizeof(DRAFT_SUFFIX) };
+enum { VALUE_BYTES = 2 * PATH_MAX };
+
+/* How the reader treats a key's value: see config_value.h. */
+enum syntax { LITERAL, PATH, TOPIC };
+
+/* ---- values ------------------------------------------------------------- */
+
+/* Writes ${ as $${, but for the ${device} of a fleet's file. */
+static void escape(const struct plan *p, const char *text, char *out)
+{
+    for (; *text != '\0'; text++) {
+        int is_device = p->is_fleet && strncmp(text, PLAN_FLEET_NAME,
+                                           strlen(PLAN_FLEET_NAME)) == 0;
+
+        if (text[0] == '$' && text[1] == '{' && !is_device)
+            *out++ = '$';
+        *out++ = *text;
+    }
+    *out = '\0';
+}
+
+static int is_read_as(
+    const char *written, const char *value, enum syntax syntax)
+{
+    int is_quoted;
+    const struct span read = ini_value(written, syntax == TOPIC, &is_quoted);
+
+    return read.len == strlen(value) && memcmp(read.text, value, read.len) == 0;
+}
+
+/* The file has no escapes for quotes.  A value that no pair can hold is printed
+ * all the same, and file_try refuses it. */
+static void put(FILE *to, const struct plan *p, const char *key,
+    enum syntax syntax, const char *text)
+{
+    static const char *const quotes[][2] = {
+        {"", ""}, {"\"", "\""}, {"'", "'"}, {"\xE2\x80\x9C", "\xE2\x80\x9D"}};
+    char value[VALUE_BYTES];
+    char written[VALUE_BYTES + 8];
+
+    if (text[0] == '\0')
+        return;
+    escape(p, text, value);
+    for (size_t i = 0; i < sizeof(quotes) / sizeof(quotes[0]); i++) {
+        (void)snprintf(written, sizeof(written), " %s%s%s", quotes[i][0], value,
+            quotes[i][1]);
+        if (syntax == LITERAL || is_read_as(written, value, syntax))
+            break;
+    }
+    (void)fprintf(to, "%s =%s\n", key, written);
+}
+
+static void put_topic(
+    FILE *to, const struct plan *p, const char *key, const char *subtopic)
+{
+    char topic[sizeof(p->name) + 32];
+
+    (void)snprintf(topic, sizeof(topic), "gw/%s/%s", p->name, subtopic);
+    put(to, p, key, TOPIC, topic);
+}
+
+static void put_size(FILE *to, const char *key, int64_t bytes)
+{
+    enum { K = 1024, M = K * K, ROUND_TO_M_FROM = 10 * M };
+
+    (void)fprintf(to, "%s = %lld%c\n", key,
+        (long long)(bytes >= ROUND_TO_M_FROM ? bytes / M : bytes / K),
+        bytes >= ROUND_TO_M_FROM ? 'M' : 'K');
+}
+
+/* ---- sections ----------------------------------------------------------- */
+
+static int needs_escapes(const struct plan *p)
+{
+    const char *const texts[] = {p->url, p->name, p->username, p->db,
+        p->ca_file, p->cert_file, p->key_file, p->password_file};
+
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        if (strstr(texts[i], "${") != NULL)
+            return 1;
+    return 0;
+}
+
+static void put_head(FILE *to, const struct plan *p)
+{
+    (void)fputs("# Written by postbag setup.  After a change, reload the relay "
+                "and run\n"
+                "# `postbag doctor --config FILE --end-to-end`.  All keys: "
+                "man 5 postbag-relay\n\n",
+        to);
+    if (p->is_fleet)
+        (void)fputs("[variables]\n"
+                    "# Or env:NAME or file:PATH.  It must be unique, never "
+                    "change, and be the name by which\n"
+                    "# the broker knows the device.  So leave /etc/machine-id "
+                    "empty in an image.\n"
+                    "device = machine-id\n\n",
+            to);
+    else if (needs_escapes(p))
+        (void)fputs("# With this section, $${ stands for a plain ${.\n"
+                    "[variables]\n\n",
+            to);
+}
+
+static void put_storage(FILE *to, const struct plan *p)
+{
+    char source[sizeof(p->name) + 16];
+
+    (void)snprintf(source, sizeof(source), "/gateways/%s", p->name);
+    (void)fputs("[postbag]\n", to);
+    put(to, p, "db", PATH, p->db);
+    put(to, p, "source", LITERAL, source);
+    (void)fputs("\n# The backlog's topics and payloads.  The file is larger; "
+                "see docs/guides/disk.md.\n",
+        to);
+    put_size(to, "max_bytes", p->max_bytes);
+    (void)fputs("# When it is full: reject refuses new puts; drop_oldest makes "
+                "room.\n"
+                "overflow = reject\n"
+                "# Commands that wait to be handled.\n",
+        to);
+    put_size(to, "inbox_max_bytes", p->inbox_max_bytes);
+}
+
+static void put_sending(FILE *to, const struct plan *p)
+{
+    (void)fputs(
+        "\n# Messages per second.  A faster drain can overflow the broker.\n"
+        "bulk_rate = 100\n"
+        "# Fewer writes to flash, but more repeated messages after a power "
+        "cut.\n"
+        "ack_delay_ms = 10s\n",
+        to);
+    if (p->is_metered)
+        (void)fputs("# Bulk (priority 0) waits and leaves in batches, which "
+                    "the back end must unpack.\n"
+                    "batch_wait_ms = 14m\n"
+                    "batch_max = 100\n"
+                    "compress = deflate\n",
+            to);
+    (void)fputs(
+        "\n# Messages and commands share one connection and one client id.\n"
+        "single_connection = 1\n"
+        "# Spread the connects of a fleet that gets its power back at once.\n"
+        "start_jitter_ms = 5s\n"
+        "# The longest wait between two attempts to connect.\n"
+        "reconnect_cap_ms = 2m\n",
+        to);
+    if (p->is_metered)
+        (void)fputs("# The same without coverage, so that a short window is "
+                    "not missed.\n"
+                    "outage_retry_ms = 10s\n",
+            to);
+}
+
+static void put_topics(FILE *to, const struct plan *p)
+{
+    const char *off = p->has_receipts ? "" : "# ";
+
+    (void)fputs(
+        "\n# A retained report for the back end, and the last will.\n", to);
+    put_topic(to, p, "health_topic", "health");
+    (void)fprintf(to,
+        "# Important changes are reported at once.\n"
+        "health_interval_s = %s\n"
+        "# Replies to commands may go only here.\n",
+        p->is_metered ? "1h" : "15m");
+    put_topic(to, p, "reply_topics", "res/#");
+    (void)fprintf(to,
+        "# Report a command that failed or expired to its sender.\n"
+        "reply_dead = 1\n\n"
+        "# Keep messages until the back end confirms them.  It must answer, or "
+        "sending stops;\n"
+        "# postbag-backend does.  See docs/guides/receipts.md.\n%s",
+        off);
+    put_topic(to, p, "receipt_topic", "receipts");
+    (void)fputs(off, to);
+    put_topic(to, p, "receipt_topics", "#");
+    (void)fprintf(to, "%sreceipt_s = %s\n", off, p->is_metered ? "10m" : "1m");
+}
+
+static void put_broker(FILE *to, const struct plan *p)
+{
+    (void)fputs("\n[mqtt]\n", to);
+    put(to, p, "uri", PATH, p->url);
+    put(to, p, "client_id", LITERAL, p->name);
+    put(to, p, "ca_file", PATH, p->ca_file);
+    put(to, p, "cert_file", PATH, p->cert_file);
+    put(to, p, "key_file", PATH, p->key_file);
+    put(to, p, "username", LITERAL, p->username);
+    put(to, p, "password_file", PATH, p->password_file);
+    (void)fputs("# Keep it below the idle timeout of every NAT and load "
+                "balancer on the way.\n"
+                "keepalive_s = 230s\n",
+        to);
+}
+
+static void put_commands(FILE *to, const struct plan *p)
+{
+    (void)fputs("\n# Commands wait in the inbox until your program handles or "
+                "pulls them.\n"
+                "[consumer commands]\n",
+        to);
+    put_topic(to, p, "filter", "cmd/#");
+    (void)fputs("# Only the sender's user property counts as an id, not an "
+                "\"id\" in the payload.\n"
+                "identity = id\n"
+                "# Replies overtake a backlog.\n"
+                "reply_priority = 1\n",
+        to);
+}
+
+/* The file has the settings of port/dist/production.ini and cellular.ini; a test
+ * compares them. */
+static void put_file(FILE *to, const struct plan *p)
+{
+    put_head(to, p);
+    put_storage(to, p);
+    put_sending(to, p);
+    put_topics(to, p);
+    put_broker(to, p);
+    put_commands(to, p);
+}
+
+/* ---- the draft ---------------------------------------------------------- */
 
 /* A user name without other credentials, or a URL's query, may be a token. */
 static int may_hold_secret(const struct plan *p)
@@ -38,7 +264,7 @@ static int fill(FILE *to, const struct plan *p)
     else if (p->owner.uid != geteuid() &&
              fchown(fd, p->owner.uid, p->owner.gid) != 0)
         return -1;
-    template_print(to, p);
+    put_file(to, p);
     return fflush(to) != 0 || ferror(to) ? -1 : fsync(fd);
 }
 
