@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "base/lesser.h"
+
 struct moment postbag__moment_at(
     const struct postbag_port *port, const uint8_t boot[16], int64_t now_us)
 {
@@ -36,11 +38,6 @@ int64_t postbag__moment_wall_ms(
     return now->wall_ms - (now->mono_ms - then->mono_ms);
 }
 
-static int64_t later(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now)
 {
@@ -50,10 +47,10 @@ int64_t postbag__moment_age_ms(
                           : 0;
 
     if (then->mono_ms <= 0)
-        return later(by_wall, 0);
+        return greater(by_wall, 0);
     if (postbag__moment_is_in(now, then->boot))
-        return later(now->mono_ms - then->mono_ms, 0);
-    return later(by_wall, now->mono_ms);
+        return greater(now->mono_ms - then->mono_ms, 0);
+    return greater(by_wall, now->mono_ms);
 }
 
 int64_t postbag__moment_furthest(int64_t now_ms, int64_t most_ms)

@@ -20,8 +20,6 @@
 #include "doctor/probe.h"
 #include "doctor/relay_steps.h"
 #include "postbag/admin.h"
-#include "postbag/linux.h"
-#include "postbag/port.h"
 #include "state/report.h"
 
 struct storage_probe {
@@ -29,11 +27,6 @@ struct storage_probe {
     int64_t sync_us; /* median time to write and sync one page */
     int cause;       /* errno; 0: it was measured */
 };
-
-static int64_t now_us(void)
-{
-    return postbag_linux_port()->mono_us(postbag_linux_port()->ctx);
-}
 
 /* ---- storage ----------------------------------------------------------- */
 
@@ -54,11 +47,11 @@ static int measure(int fd, int64_t *median_us)
     int64_t took_us[SYNCS];
 
     for (int i = 0; i < SYNCS; i++) {
-        int64_t begun_us = now_us();
+        int64_t begun_us = when_boot_us();
 
         if (pwrite(fd, page, sizeof(page), 0) < 0 || fdatasync(fd) != 0)
             return errno;
-        took_us[i] = now_us() - begun_us;
+        took_us[i] = when_boot_us() - begun_us;
     }
     qsort(took_us, SYNCS, sizeof(took_us[0]), by_size);
     *median_us = took_us[SYNCS / 2];

@@ -10,6 +10,7 @@
 #include "common/journal.h"
 #include "common/out.h"
 #include "common/terminal.h"
+#include "common/when.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
 #include "postbag/postbag.h"
@@ -28,13 +29,6 @@ static struct {
     int64_t hidden_until_us;
     int is_drawn;
 } bar;
-
-static int64_t now_us(void)
-{
-    const struct postbag_port *port = postbag_linux_port();
-
-    return port->mono_us(port->ctx);
-}
 
 /* A stopped terminal must not stop the work, and a job in the background must
  * not draw over the shell's prompt. */
@@ -98,10 +92,10 @@ static void run(void *unused)
     (void)unused;
     while (port->wait(port->ctx, bar.end, next_us) == 0) {
         (void)pthread_mutex_lock(&lock);
-        if (now_us() >= bar.hidden_until_us && can_draw())
-            draw(now_us() - bar.begun_us);
+        if (when_boot_us() >= bar.hidden_until_us && can_draw())
+            draw(when_boot_us() - bar.begun_us);
         (void)pthread_mutex_unlock(&lock);
-        next_us = now_us() + EVERY_US;
+        next_us = when_boot_us() + EVERY_US;
     }
 }
 
@@ -110,7 +104,7 @@ void progress_begin(const char *what)
 {
     const struct postbag_port *port = postbag_linux_port();
 
-    bar.begun_us = now_us();
+    bar.begun_us = when_boot_us();
     progress_rename(what);
     progress_set(0, 0);
     if (isatty(STDERR_FILENO) &&
@@ -142,7 +136,7 @@ void progress_hide(void)
         (void)fputs("\r\033[K", stderr);
         bar.is_drawn = 0;
     }
-    bar.hidden_until_us = now_us() + HIDDEN_US;
+    bar.hidden_until_us = when_boot_us() + HIDDEN_US;
     (void)pthread_mutex_unlock(&lock);
 }
 
@@ -168,6 +162,6 @@ void progress_total(int64_t count, const char *done)
     if (!isatty(STDERR_FILENO))
         return;
     (void)snprintf(text, sizeof(text), "%lld %s in %s", (long long)count, done,
-        words_span(&taken, (now_us() - bar.begun_us) / 1000));
+        words_span(&taken, (when_boot_us() - bar.begun_us) / 1000));
     journal_plain("", text);
 }

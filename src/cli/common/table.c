@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/lesser.h"
 #include "common/out.h"
 #include "common/terminal.h"
 #include "common/when.h"
@@ -25,11 +26,6 @@ const char *table_heading(char out[32], const struct column *c)
     return out;
 }
 
-static int max_int(int a, int b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- the layout ---- */
 
 struct layout {
@@ -44,7 +40,7 @@ static int can_be_cut(const struct column *c)
 
 static int full_width(const struct table *t, int i)
 {
-    return max_int(t->longest[i], (int)strlen(t->columns[i].name));
+    return (int)greater(t->longest[i], (int)strlen(t->columns[i].name));
 }
 
 static int least_width(const struct table *t, int i)
@@ -56,7 +52,7 @@ static int least_width(const struct table *t, int i)
         least = DATE_WIDTH;
     if (can_be_cut(c) && c->rank < RANK_EXTRA && least > SHORT_TEXT)
         least = SHORT_TEXT;
-    return max_int(least, (int)strlen(c->name));
+    return (int)greater(least, (int)strlen(c->name));
 }
 
 /* A column without data comes last, except for the main counts. */
@@ -118,7 +114,7 @@ static struct layout lay_out(const struct table *t, int width)
     struct layout l = wide;
 
     for (int i = 0; i < t->count; i++) {
-        wide.widths[i] = max_int(full_width(t, i), t->columns[i].width);
+        wide.widths[i] = (int)greater(full_width(t, i), t->columns[i].width);
         wide.room -= wide.widths[i] + GAP;
     }
     if (wide.room >= 0)
@@ -275,7 +271,8 @@ void table_add(struct table *t, const struct cell *cells)
         t->page[t->page_rows][i] = (struct page_cell){text, cells[i].number};
         t->has_data[i] |= cells[i].text != NULL || cells[i].number != 0;
         if (text != NULL)
-            t->longest[i] = max_int(t->longest[i], terminal_text_width(text));
+            t->longest[i] =
+                (int)greater(t->longest[i], terminal_text_width(text));
     }
     if (++t->page_rows == TABLE_PAGE_ROWS)
         table_flush(t);

@@ -134,11 +134,16 @@ int64_t when_wall_ms(void)
     return port->wall_ms(port->ctx);
 }
 
-int64_t when_boot_ms(void)
+int64_t when_boot_us(void)
 {
     const struct postbag_port *port = postbag_linux_port();
 
-    return port->mono_us(port->ctx) / 1000;
+    return port->mono_us(port->ctx);
+}
+
+int64_t when_boot_ms(void)
+{
+    return when_boot_us() / 1000;
 }
 
 int when_is_set(void)

@@ -12,6 +12,7 @@ int when_read(const char *text, int64_t *ms);
 /* Since 1970; since boot. */
 int64_t when_wall_ms(void);
 int64_t when_boot_ms(void);
+int64_t when_boot_us(void);
 /* Was the wall clock ever set?  Does something (NTP) keep it right? */
 int when_is_set(void);
 int when_is_synchronized(void);
