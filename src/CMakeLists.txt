@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The core, which needs SQLite alone: every folder but bridge/ and cli/.
-file(GLOB postbag_core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */*.c)
+file(GLOB_RECURSE postbag_core_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
 list(FILTER postbag_core_sources EXCLUDE REGEX "^(bridge|cli)/")
 add_library(postbag ${postbag_core_sources})
 postbag_library(postbag postbag)

@@ -62,7 +62,7 @@ endfunction()
 
 # Routes the core's SQL calls through support/sql_calls.h, so that they can fail.
 function(postbag_wrap_sql name)
-  foreach(call prepare row only_row run exec begin commit db_end query_i64)
+  foreach(call stmt_open row exec begin commit db_end)
     target_link_options(${name} PRIVATE LINKER:--wrap=postbag__${call})
   endforeach()
 endfunction()

@@ -11,7 +11,7 @@
 #include "base/error.h"
 #include "base/live_path.h"
 #include "base/mem.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
@@ -195,15 +195,15 @@ int postbag_admin_destinations(struct postbag_admin *a,
     int (*each)(void *ctx, const char *name), void *ctx)
 {
     struct stmt s;
-    int err = postbag__select(
-        &a->db, &s, "SELECT name FROM outbox_dest ORDER BY name", NULL);
+    int err =
+        SQL_SELECT(&a->db, &s, "SELECT name FROM outbox_dest ORDER BY name");
 
     for (; err == 1; err = postbag__row(&s)) {
         err = each(ctx, postbag__col_string(&s, 0));
         if (err != 0)
             break;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 

@@ -32,7 +32,7 @@ static int tell_dropped(
     while (err >= 0 && result == 0 && (err = postbag__row(&s)) == 1)
         result = v->dropped(v->ctx, dest, postbag__col_string(&s, 0),
             postbag__col_i64(&s, 1), postbag__col_i64(&s, 2));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? postbag__verify_unreadable(db, v, "ledger", dest, err)
                    : result;
 }
@@ -62,7 +62,7 @@ static int tell_ledgers(struct postbag_admin *a, const struct postbag_verify *v)
 
     while (err >= 0 && result == 0 && (err = postbag__row(&s)) == 1)
         result = tell_ledger(a, postbag__col_string(&s, 0), v);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? postbag__verify_unreadable(&a->db, v, "ledger", NULL, err)
                    : result;
 }

@@ -37,11 +37,11 @@ static int begin_to_read(struct db *db)
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "BEGIN");
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db,
+        err = SQL_GET(db,
             "SELECT EXISTS (SELECT 1 FROM main.sqlite_schema"
             " WHERE type = 'table' AND name IN ('outbox', 'outbox_meta',"
             " 'outbox_dest', 'outbox_cursor', 'outbox_held'))",
-            &n);
+            SQL_TO(&n));
     if (err == POSTBAG_OK && n == 0)
         err = postbag__fail(
             &db->fault, POSTBAG_ESCHEMA, "the database has no outbox");
@@ -73,9 +73,8 @@ static int refuse_other_version(struct db *db)
             postbag__has_receipts(db)))
         return POSTBAG_OK;
     if (found.version > found.known &&
-        postbag__query_i64(db,
-            "SELECT 1 FROM outbox_meta WHERE key = 'schema_oldest'",
-            &was_updated) != POSTBAG_OK)
+        SQL_GET(db, "SELECT 1 FROM outbox_meta WHERE key = 'schema_oldest'",
+            SQL_TO(&was_updated)) != POSTBAG_OK)
         return POSTBAG_OK;
     return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
         "the outbox has schema version %lld: salvage it with that version",
@@ -126,8 +125,9 @@ static int copy_page_format(struct db *to, struct db *from)
     char sql[96];
     int64_t size = 0;
     int64_t mode = 0;
-    int err = postbag__query_i64(
-        from, "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'", &mode);
+    int err =
+        SQL_GET(from, "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'",
+            SQL_TO(&mode));
 
     if (err != POSTBAG_OK && err != POSTBAG_ENOMEM)
         err = postbag__db_pragma(from, "auto_vacuum", &mode);
@@ -150,7 +150,7 @@ static int open_to(struct salvage *s, const struct postbag_admin_config *c)
         DB_SCRATCH | POSTBAG__TRAITS(c), DB_FULL, c->busy_ms);
 
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db, "SELECT count(*) FROM sqlite_schema", &n);
+        err = SQL_GET(db, "SELECT count(*) FROM sqlite_schema", SQL_TO(&n));
     if (err == POSTBAG_OK && n > 0)
         err = postbag__fail(&db->fault, POSTBAG_EINVAL,
             "salvage: there is a database at %s", path);
@@ -165,19 +165,19 @@ static int open_to(struct salvage *s, const struct postbag_admin_config *c)
 
 static int count(struct db *db, struct postbag_salvaged *out)
 {
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT count(*) FROM outbox WHERE EXISTS (SELECT 1"
         " FROM outbox_cursor c WHERE c.lane = priority AND c.acked < seq"
         " AND (outbox.dest IS NULL OR outbox.dest = c.dest)"
         " AND NOT EXISTS (SELECT 1 FROM outbox_held h"
         "  WHERE h.dest = c.dest AND h.seq = outbox.seq))",
-        &out->messages);
+        SQL_TO(&out->messages));
 
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(
-            db, "SELECT count(*) FROM outbox_held", &out->held);
-    return err == POSTBAG_OK ? postbag__query_i64(db,
-                                   "SELECT count(*) FROM inbox", &out->commands)
+        err =
+            SQL_GET(db, "SELECT count(*) FROM outbox_held", SQL_TO(&out->held));
+    return err == POSTBAG_OK ? SQL_GET(db, "SELECT count(*) FROM inbox",
+                                   SQL_TO(&out->commands))
                              : err;
 }
 

@@ -14,8 +14,8 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/side_file.h"
+#include "db/db.h"
 #include "db/padding.h"
-#include "db/query.h"
 #include "outbox/spare.h"
 #include "postbag/admin.h"
 #include "recovery/recovery.h"
@@ -145,9 +145,9 @@ static int run_batch(struct layout *l, const char *sql, int64_t rows)
 {
     int frames;
     int done;
-    int err = sql == fill_sql ? POSTBAG__RUN(&l->db, sql, SQL_INT(rows),
+    int err = sql == fill_sql ? SQL_RUN(&l->db, sql, SQL_INT(rows),
                                     SQL_INT(OVERFLOW_PAGES * l->page_size))
-                              : POSTBAG__RUN(&l->db, sql, SQL_INT(rows));
+                              : SQL_RUN(&l->db, sql, SQL_INT(rows));
 
     return err == POSTBAG_OK ? postbag__checkpoint(&l->db, &frames, &done)
                              : err;
@@ -157,11 +157,11 @@ static int run_batch(struct layout *l, const char *sql, int64_t rows)
 static int count_pages(struct layout *l, int64_t db_bytes)
 {
     int64_t pages = 0;
-    int err = postbag__query_i64(&l->db, "PRAGMA page_count", &pages);
+    int err = SQL_GET(&l->db, "PRAGMA page_count", SQL_TO(&pages));
 
     l->missing = db_bytes / l->page_size - pages;
     return err == POSTBAG_OK
-               ? postbag__query_i64(&l->db, "PRAGMA freelist_count", &l->spare)
+               ? SQL_GET(&l->db, "PRAGMA freelist_count", SQL_TO(&l->spare))
                : err;
 }
 
@@ -233,8 +233,8 @@ static int drop_filler(struct layout *l)
     while (err == POSTBAG_OK && left != 0) {
         err = run_batch(l, empty_sql, l->batch);
         if (err == POSTBAG_OK)
-            err = postbag__query_i64(
-                &l->db, "SELECT EXISTS (SELECT 1 FROM outbox_filler)", &left);
+            err = SQL_GET(&l->db, "SELECT EXISTS (SELECT 1 FROM outbox_filler)",
+                SQL_TO(&left));
     }
     return err == POSTBAG_OK ? postbag__exec(&l->db, "DROP TABLE outbox_filler")
                              : err;
@@ -246,7 +246,7 @@ static int plan_layout(struct layout *l, const struct postbag_admin_config *c,
 {
     int frames;
     int done;
-    int err = postbag__query_i64(&l->db, "PRAGMA page_size", &l->page_size);
+    int err = SQL_GET(&l->db, "PRAGMA page_size", SQL_TO(&l->page_size));
 
     if (err == POSTBAG_OK)
         err = postbag__checkpoint(&l->db, &frames, &done);

@@ -61,7 +61,7 @@ int postbag_admin_init_sql(uint32_t max_payload,
         err = postbag__prepare(&model, &s, queries[i]);
         while (err >= 0 && stop == 0 && (err = postbag__row(&s)) == 1)
             stop = each(ctx, postbag__col_string(&s, 0));
-        postbag__finalize(&s);
+        postbag__finish(&s);
     }
     postbag__db_close(&model);
     return err < 0 ? postbag__pass(why, &model.fault) : stop;

@@ -6,7 +6,7 @@
  */
 #include "admin/archive_store.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "query/list_store.h"
 #include "schema/schema.h"
 
@@ -22,7 +22,7 @@ struct range {
 static int find_range(struct db *db, struct range *out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT max(archived, first_seq - 1),"
         " ifnull((SELECT min(seq) FROM outbox), 1),"
         " ifnull((SELECT min(iif(c.lane = 0,"
@@ -40,7 +40,7 @@ static int find_range(struct db *db, struct range *out)
         out->lowest = postbag__col_i64(&s, 1);
         out->settled = postbag__col_i64(&s, 2);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err == 1 ? POSTBAG_OK : err < 0 ? err : POSTBAG_ENOTFOUND;
 }
 
@@ -68,7 +68,7 @@ static int hand_out(struct db *db, const struct range *r, int64_t most,
         result = postbag__show_row(db, r->dest, out->upto, NULL, row, ctx);
         out->rows++;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : result;
 }
 
@@ -92,7 +92,7 @@ int postbag__archive_next(struct db *db, const char *dest, int64_t most,
 
 int postbag__archive_mark(struct db *db, const char *dest, int64_t upto)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "UPDATE outbox_dest SET archived = max(archived, ?2) WHERE name = ?1",
         SQL_TEXT(dest), SQL_INT(upto));
 }

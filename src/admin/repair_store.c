@@ -3,7 +3,7 @@
 #include "admin/repair_store.h"
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/held_store.h"
 #include "outbox/row.h"
 #include "schema/schema.h"
@@ -34,7 +34,7 @@ int postbag__requeue(struct db *db, const char *dest, int64_t seq,
         postbag__bind_blob(&s, 3, id->b, sizeof(id->b));
     err = postbag__run(&s);
     *count_out = postbag__changes(db);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -70,7 +70,7 @@ static int find_discardable(
         err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "there is no such held or dead message");
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -125,7 +125,7 @@ static int find_end(struct db *db, const struct postbag_replay *which,
     int64_t *last, int64_t *next)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT o.seq FROM outbox o WHERE" IS_WANTED " ORDER BY o.seq LIMIT ?6",
         WANTED(which), SQL_INT(which->max_rows + 1));
 
@@ -133,7 +133,7 @@ static int find_end(struct db *db, const struct postbag_replay *which,
     *next = 0;
     for (int64_t i = 0; err == 1; i++, err = postbag__row(&s))
         *(i < which->max_rows ? last : next) = postbag__col_i64(&s, 0);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -160,9 +160,9 @@ int postbag__replay(struct db *db, const struct postbag_replay *which,
     *count_out = 0;
     if (err != POSTBAG_OK || part.to_seq == 0)
         return err;
-    err = POSTBAG__RUN(db, count, WANTED(&part));
+    err = SQL_RUN(db, count, WANTED(&part));
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(db, copy, WANTED(&part), SQL_INT(wall_ms));
+        err = SQL_RUN(db, copy, WANTED(&part), SQL_INT(wall_ms));
     if (err != POSTBAG_OK)
         return err;
     *count_out = postbag__changes(db);

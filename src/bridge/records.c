@@ -319,16 +319,15 @@ int records_are_awaited(struct bridge_context *ctx, const struct route *broker)
 {
     const struct key all = key_of(ctx, broker, NULL);
 
-    return POSTBAG__FIND(&ctx->store.db, NULL, "SELECT 1" AWAITED,
-        SQL_TEXT(all.text), SQL_TEXT(ctx->store.options.dest),
-        SQL_INT(broker != NULL));
+    return SQL_FIND(&ctx->store.db, "SELECT 1" AWAITED, SQL_TEXT(all.text),
+        SQL_TEXT(ctx->store.options.dest), SQL_INT(broker != NULL));
 }
 
 void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 {
     const struct key all = key_of(ctx, broker, NULL);
     struct stmt row;
-    int found = POSTBAG__SELECT(&ctx->store.db, &row,
+    int found = SQL_SELECT(&ctx->store.db, &row,
         "SELECT value, substr(key, length(?1) + 1)" AWAITED, SQL_TEXT(all.text),
         SQL_TEXT(ctx->store.options.dest), SQL_INT(broker != NULL));
 
@@ -336,7 +335,7 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
         if (parse(postbag__col_string(&row, 0)).replaced[0] == 0)
             replay_rule_out(&peer_of(ctx, broker)->replay,
                 strtoull(postbag__col_string(&row, 1), NULL, 16));
-    postbag__finalize(&row);
+    postbag__finish(&row);
 }
 
 /* ---- noting ---- */
@@ -489,13 +488,13 @@ static int change_if(
     struct store *s, const char *test, const char *change, const char *text)
 {
     int is_inside = postbag__in_transaction(&s->db);
-    int err = POSTBAG__FIND(&s->db, NULL, test, SQL_TEXT(text));
+    int err = SQL_FIND(&s->db, test, SQL_TEXT(text));
 
     if (err != 1)
         return err;
     err = is_inside ? POSTBAG_OK : store_begin(s);
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(&s->db, change, SQL_TEXT(text));
+        err = SQL_RUN(&s->db, change, SQL_TEXT(text));
     if (!is_inside)
         err = store_end(s, err);
     return err == POSTBAG_OK ? 1 : err;
@@ -504,7 +503,7 @@ static int change_if(
 /* For a broker's records, dropping all only costs a resend. */
 static int enforce_limit(struct store *s, const char *prefix)
 {
-    int found = POSTBAG__FIND(&s->db, NULL,
+    int found = SQL_FIND(&s->db,
         "SELECT 1 FROM outbox_meta" WITH_PREFIX " LIMIT 1 OFFSET ?2",
         SQL_TEXT(prefix), SQL_INT(RECORDS_MAX));
 
@@ -533,14 +532,15 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
             "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
     else
-        result = POSTBAG__FIND(&s->db, &ctx->remote.first_held,
+        result = SQL_FIND(&s->db,
             "SELECT ifnull(min(seq), 1 << 62) FROM outbox_held"
             " WHERE dest = ?1 AND state <> 'dead'",
-            SQL_TEXT(s->options.dest));
+            SQL_TEXT(s->options.dest), SQL_TO(&ctx->remote.first_held));
     for (int lane = 0; broker == NULL && lane < LANES && result >= 0; lane++)
-        result = POSTBAG__FIND(&s->db, &ctx->remote.delivered[lane],
+        result = SQL_FIND(&s->db,
             "SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = ?2",
-            SQL_TEXT(s->options.dest), SQL_INT(lane));
+            SQL_TEXT(s->options.dest), SQL_INT(lane),
+            SQL_TO(&ctx->remote.delivered[lane]));
     return result < 0 ? result : enforce_limit(s, all.text);
 }
 
@@ -575,7 +575,7 @@ static int sweep_group(struct bridge_context *ctx, struct route *broker,
 
     if (ended == NULL)
         return store_no_memory(s);
-    int found = POSTBAG__SELECT(&s->db, &row,
+    int found = SQL_SELECT(&s->db, &row,
         "SELECT value, substr(key, ?2 + 1), key FROM outbox_meta"
         " WHERE key > ?1 AND key < substr(?1, 1, ?2) || 'g' ORDER BY key",
         SQL_TEXT(first.text), SQL_INT(TOPIC_AT));
@@ -587,7 +587,7 @@ static int sweep_group(struct bridge_context *ctx, struct route *broker,
             has_ended(ctx, broker, &row, has_more) == 1)
             ended[count++] = *last;
     }
-    postbag__finalize(&row);
+    postbag__finish(&row);
     int err = count > 0 ? store_begin(s) : POSTBAG_OK;
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
         err = erase(s, ended[i].text);
@@ -612,7 +612,7 @@ int records_sweep(
 
 static int save_list(struct store *s, const char *list)
 {
-    int err = POSTBAG__FIND(&s->db, NULL,
+    int err = SQL_FIND(&s->db,
         "SELECT 1 WHERE ?2 IS NOT"
         " (SELECT value FROM outbox_meta WHERE key = " LIST_KEY ")",
         SQL_TEXT(s->options.dest), SQL_TEXT(list));
@@ -621,8 +621,8 @@ static int save_list(struct store *s, const char *list)
         return err;
     err = store_begin(s);
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(&s->db, UPSERT(LIST_KEY, "?2"),
-            SQL_TEXT(s->options.dest), SQL_TEXT(list));
+        err = SQL_RUN(&s->db, UPSERT(LIST_KEY, "?2"), SQL_TEXT(s->options.dest),
+            SQL_TEXT(list));
     return store_end(s, err);
 }
 
@@ -655,7 +655,7 @@ int records_sweep_orphans(struct bridge_context *ctx)
     int result =
         ctx->routes.first != NULL
             ? 1
-            : POSTBAG__FIND(&s->db, NULL,
+            : SQL_FIND(&s->db,
                   "SELECT 1 WHERE (SELECT count(*) FROM outbox_dest) = 1 OR"
                   " EXISTS (SELECT 1 FROM outbox_meta WHERE key = " LIST_KEY
                   ")",
@@ -687,7 +687,7 @@ int records_sweep_orphans(struct bridge_context *ctx)
 
 int records_exist(struct db *db)
 {
-    return POSTBAG__FIND(db, NULL,
+    return SQL_FIND(db,
         "SELECT 1 FROM outbox_meta" WITH_PREFIX
         " OR key GLOB 'retain/*' OR key GLOB 'retain-in/*'",
         SQL_TEXT(PREFIX));

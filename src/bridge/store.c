@@ -68,7 +68,7 @@ void store_close(struct store *s)
 {
     postbag_writer_close(s->writer);
     for (int i = 0; i < STORE_STATEMENTS; i++)
-        postbag__finalize(&s->statements[i]);
+        postbag__finish(&s->statements[i]);
     postbag__db_close(&s->db);
     if (s->nap != NULL)
         s->lock.port->wake_free(s->lock.port->ctx, s->nap);
@@ -77,13 +77,13 @@ void store_close(struct store *s)
 int store_read_stream(struct store *s)
 {
     struct stmt row;
-    int found = POSTBAG__SELECT(&s->db, &row,
+    int found = SQL_SELECT(&s->db, &row,
         "SELECT lower(hex(value)) FROM outbox_meta WHERE key = ?1",
         SQL_TEXT("stream"));
 
     if (found == 1 && strlen(postbag__col_string(&row, 0)) == STREAM_DIGITS)
         memcpy(s->stream, postbag__col_string(&row, 0), STREAM_DIGITS);
-    postbag__finalize(&row);
+    postbag__finish(&row);
     return found < 0 ? found : POSTBAG_OK;
 }
 
@@ -150,7 +150,7 @@ struct stmt *store_statement(struct store *s, const char *sql)
     while (i < STORE_STATEMENTS - 1 && s->sql[i] != NULL && s->sql[i] != sql)
         i++;
     if (s->sql[i] != sql) {
-        postbag__finalize(&s->statements[i]);
+        postbag__finish(&s->statements[i]);
         s->sql[i] = sql;
         s->statements[i] = (struct stmt){.db = &s->db, .shelved = sql};
     }

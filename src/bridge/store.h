@@ -8,7 +8,7 @@
 #define POSTBAG_SRC_BRIDGE_STORE_H
 
 #include "bridge/lock.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "postbag/inbox.h"
 
 /* A commit that meets a full WAL is retried after the engine's checkpoint. */

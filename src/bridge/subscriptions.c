@@ -98,7 +98,7 @@ static int load(
     struct subscriptions *s, const char *session, unsigned is_present)
 {
     struct stmt row;
-    int result = POSTBAG__SELECT(&s->ctx->store.db, &row,
+    int result = SQL_SELECT(&s->ctx->store.db, &row,
         "SELECT (SELECT value FROM outbox_meta WHERE key = " KEY "),"
         " (SELECT value FROM outbox_meta WHERE key = " LEGACY_KEY ")",
         SQL_TEXT(name_of(s)), SQL_TEXT(session));
@@ -111,7 +111,7 @@ static int load(
     else if (result == 1)
         result =
             !postbag__col_is_null(&row, 0) || !postbag__col_is_null(&row, 1);
-    postbag__finalize(&row);
+    postbag__finish(&row);
     return result;
 }
 
@@ -120,7 +120,7 @@ static int write_record(
     const struct subscriptions *s, const char *session, const char *text)
 {
     struct store *store = &s->ctx->store;
-    int err = POSTBAG__FIND(&store->db, NULL,
+    int err = SQL_FIND(&store->db,
         "SELECT 1 WHERE ?3 IS NOT (SELECT value FROM outbox_meta WHERE key "
         "= " KEY ")",
         SQL_TEXT(name_of(s)), SQL_TEXT(session), SQL_TEXT(text));
@@ -129,11 +129,11 @@ static int write_record(
         return err;
     err = store_begin(store);
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(&store->db,
+        err = SQL_RUN(&store->db,
             "DELETE FROM outbox_meta WHERE key IN (" KEY ", " LEGACY_KEY ")",
             SQL_TEXT(name_of(s)), SQL_TEXT(session));
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(&store->db,
+        err = SQL_RUN(&store->db,
             "INSERT INTO outbox_meta SELECT * FROM (VALUES (" KEY
             ", ?3), (" LEGACY_KEY ", ?4)) WHERE column1 || column2 NOT NULL",
             SQL_TEXT(name_of(s)), SQL_TEXT(session), SQL_TEXT(text),

@@ -13,7 +13,8 @@
 #include "db/guard.h"
 #include "db/last_close.h"
 #include "db/padding.h"
-#include "db/statement.h"
+#include "db/query.h"
+#include "db/transaction.h"
 #include "db/wal.h"
 #include "postbag/port.h"
 
@@ -188,14 +189,12 @@ static int require_pragma(
     struct db *db, const char *pragma, const char *wanted, const char *what)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s, pragma);
+    int err = SQL_GET_ROW(db, &s, pragma);
 
-    if (err == POSTBAG_OK)
-        err = postbag__only_row(&s);
     if (err == POSTBAG_OK && strcmp(postbag__col_string(&s, 0), wanted) != 0)
         err = postbag__fail(&db->fault, POSTBAG_ESTORAGE, "%s (it is %s)", what,
             postbag__col_string(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -212,15 +211,15 @@ static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
 {
     int64_t ours = 0;
     int64_t taken = 0;
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT count(*) FROM main.sqlite_schema WHERE name = 'outbox_meta'",
-        &ours);
+        SQL_TO(&ours));
 
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db,
+        err = SQL_GET(db,
             "SELECT count(*) FROM main.sqlite_schema"
             " WHERE name IN ('outbox', 'inbox')",
-            &taken);
+            SQL_TO(&taken));
     *out = ours == 0 && (mode != DB_CREATE || taken > 0);
     return err;
 }
@@ -488,6 +487,7 @@ int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
 void postbag__db_give_back(struct db *db)
 {
     postbag__guard_close(db);
+    postbag__stmt_cache_clear(db);
     (void)sqlite3_finalize(db->rollback);
     db->rollback = NULL;
 }
@@ -550,6 +550,7 @@ int postbag__db_borrow(struct db *db, struct sqlite3 *handle)
         "the connection is not in WAL mode: PRAGMA journal_mode=WAL");
     if (err == POSTBAG_OK)
         err = check_encoding(db);
+    postbag__stmt_cache_clear(db);
     return err;
 }
 
@@ -558,7 +559,7 @@ int postbag__db_pragma(struct db *db, const char *pragma, int64_t *out)
     char sql[64];
 
     (void)snprintf(sql, sizeof(sql), "PRAGMA %s", pragma);
-    return postbag__query_i64(db, sql, out);
+    return SQL_GET(db, sql, SQL_TO(out));
 }
 
 int postbag__db_demand_traits(struct db *db, unsigned traits)

@@ -37,8 +37,16 @@ struct db_guard {
     uint32_t seen; /* its value when we last had the write lock */
 };
 
+/* See statement.h.  A compiled statement takes 2 to 20 KiB. */
+enum { DB_CACHED_STATEMENTS = 32 };
+struct db_cache {
+    struct sqlite3_stmt *idle[DB_CACHED_STATEMENTS]; /* the last used is last */
+    unsigned count;
+};
+
 struct db {
     struct sqlite3 *handle;
+    struct db_cache cache;
     struct sqlite3_stmt *rollback; /* prepared ahead, to work without memory */
     int owned; /* 0: borrowed from the application, which closes it */
     enum db_sync sync;

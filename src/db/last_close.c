@@ -9,7 +9,7 @@
 #include <sqlite3.h>
 #include <string.h>
 
-#include "db/statement.h"
+#include "db/query.h"
 
 enum { WAL_HEADER_BYTES = 32 };
 
@@ -119,9 +119,10 @@ void postbag__close_and_clear_wal(struct db *db)
             NULL) == SQLITE_OK)
         wal = postbag__db_wal(db);
     if (wal != NULL) {
-        if (postbag__query_i64(db, "PRAGMA main.page_size", &c.page_size) ==
+        if (SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&c.page_size)) ==
             POSTBAG_OK)
             c.index = postbag__db_wal_index(db);
+        postbag__stmt_cache_clear(db);
         db->fault = fault;
         c.real = wal->pMethods;
         c.methods = *c.real;

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 #include "db/padding.h"
 
+#include "db/query.h"
+
 static int is_stored(struct db *db)
 {
     int64_t count = 0;
     int err = POSTBAG_OK;
 
     if (postbag__has_column(db, "outbox_meta", "key"))
-        err = postbag__query_i64(db,
+        err = SQL_GET(db,
             "SELECT count(*) FROM main.outbox_meta WHERE key = "
             "'sector_padding'",
-            &count);
+            SQL_TO(&count));
     return err == POSTBAG_OK || err == POSTBAG_ECORRUPT ? count > 0 : err;
 }
 

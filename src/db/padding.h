@@ -4,7 +4,7 @@
 #ifndef POSTBAG_SRC_DB_PADDING_H
 #define POSTBAG_SRC_DB_PADDING_H
 
-#include "db/statement.h"
+#include "db/handle.h"
 
 /* Stores the option if this connection pads. */
 POSTBAG_CHECK int postbag__padding_store(struct db *db);

@@ -121,7 +121,7 @@ static int quick_check(struct scan *s, const char *pragma)
         else if (*text == '*' || sqlite3_strglob("wrong # of *", text) == 0)
             report(s, text, casts_doubt_on_freelist(text));
     }
-    postbag__finalize(&x);
+    postbag__finish(&x);
     return err == 1 || err == POSTBAG_ESCHEMA ? POSTBAG_OK : err;
 }
 

@@ -1,126 +1,133 @@
 /* SPDX-License-Identifier: MIT */
-/* Separate from statement.c, so that tests which wrap its functions at link time can make
- * each step of these statements fail. */
+/* This is apart from statement.c, so that a test can wrap that file's functions
+ * at link time and make each statement fail. */
 #include "db/query.h"
 
+#include <sqlite3.h>
+
 #include "base/error.h"
+#include "db/fault.h"
 
-static struct stmt *vbind(struct stmt *s, va_list args)
+static int bind_sized(sqlite3_stmt *to, int index, int kind, va_list *args)
 {
-    const void *tag;
+    const void *bytes = va_arg(*args, const void *);
+    size_t len = va_arg(*args, size_t);
 
-    for (int i = 1; (tag = va_arg(args, void *)) != NULL; i++) {
-        if (tag == SQL_TAG_INT) {
-            postbag__bind_i64(s, i, va_arg(args, int64_t));
-        } else if (tag == SQL_TAG_TEXT) {
-            postbag__bind_text(s, i, va_arg(args, const char *));
-        } else {
-            const void *blob = va_arg(args, const void *);
-
-            postbag__bind_blob(s, i, blob, va_arg(args, size_t));
-        }
-    }
-    return s;
+    if (kind == SQL_ARG_NO_BLOB)
+        return SQLITE_OK;
+    if (bytes == NULL) /* SQLite would bind NULL */
+        bytes = "";
+    if (kind == SQL_ARG_BLOB)
+        return sqlite3_bind_blob64(to, index, bytes, len, SQLITE_STATIC);
+    return sqlite3_bind_text64(
+        to, index, bytes, len, SQLITE_STATIC, SQLITE_UTF8);
 }
 
-int postbag__vrun_once(struct db *db, const char *sql, va_list args)
+static int bind_columns(sqlite3_stmt *to, int *index, va_list *args)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s, sql);
+    const struct stmt *from = va_arg(*args, struct stmt *);
+    int first = va_arg(*args, int);
+    int count = va_arg(*args, int);
+    int rc = SQLITE_OK;
 
-    if (err == POSTBAG_OK)
-        err = postbag__run(vbind(&s, args));
-    postbag__finalize(&s);
+    for (int i = first; i < first + count && rc == SQLITE_OK; i++)
+        rc = sqlite3_bind_value(
+            to, ++*index, sqlite3_column_value(from->handle, i));
+    return rc;
+}
+
+/* Binds one argument after *index.  A parameter that is skipped is NULL. */
+static int bind_argument(sqlite3_stmt *to, int *index, int kind, va_list *args)
+{
+    if (kind == SQL_ARG_COLUMNS)
+        return bind_columns(to, index, args);
+    ++*index;
+    if (kind == SQL_ARG_INT || kind == SQL_ARG_NO_INT) {
+        int64_t value = va_arg(*args, int64_t);
+
+        return kind == SQL_ARG_NO_INT ? SQLITE_OK
+                                      : sqlite3_bind_int64(to, *index, value);
+    }
+    if (kind == SQL_ARG_TEXT) {
+        const char *text = va_arg(*args, const char *);
+
+        return text == NULL
+                   ? SQLITE_OK
+                   : sqlite3_bind_text(to, *index, text, -1, SQLITE_STATIC);
+    }
+    return bind_sized(to, *index, kind, args);
+}
+
+/* Opens the statement, binds it, steps to the first row and reads that. */
+static int start(struct db *db, struct stmt *s, const char *sql, va_list *args)
+{
+    int err = postbag__stmt_open(db, s, sql);
+    int index = 0;
+    int kind;
+
+    if (err != POSTBAG_OK)
+        return err;
+    while ((kind = va_arg(*args, int)) != SQL_END && kind != SQL_ARG_TO) {
+        int rc = bind_argument(s->handle, &index, kind, args);
+
+        if (rc != SQLITE_OK)
+            return postbag__db_fault(db, rc);
+    }
+    err = postbag__row(s);
+    for (int i = 0; err == 1 && kind == SQL_ARG_TO; kind = va_arg(*args, int))
+        *va_arg(*args, int64_t *) = postbag__col_i64(s, i++);
     return err;
 }
 
-static int vselect(struct db *db, struct stmt *s, const char *sql, va_list args)
-{
-    int err = postbag__prepare(db, s, sql);
-
-    return err == POSTBAG_OK ? postbag__row(vbind(s, args)) : err;
-}
-
-static int vfind(struct db *db, int64_t *out, const char *sql, va_list args)
+int postbag__sql_vrun(struct db *db, const char *sql, va_list *args)
 {
     struct stmt s;
-    int found = vselect(db, &s, sql, args);
+    int err = start(db, &s, sql, args);
 
-    if (found == 1 && out != NULL)
-        *out = postbag__col_i64(&s, 0);
-    postbag__finalize(&s);
-    return found;
+    while (err == 1)
+        err = postbag__row(&s);
+    postbag__finish(&s);
+    return err;
 }
 
-struct stmt *postbag__bind_all(struct stmt *s, ...)
-{
-    va_list args;
-
-    va_start(args, s);
-    (void)vbind(s, args);
-    va_end(args);
-    return s;
-}
-
-int postbag__run_once(struct db *db, const char *sql, ...)
+int postbag__sql_run(struct db *db, const char *sql, ...)
 {
     va_list args;
     int err;
 
     va_start(args, sql);
-    err = postbag__vrun_once(db, sql, args);
+    err = postbag__sql_vrun(db, sql, &args);
     va_end(args);
     return err;
 }
 
-int postbag__select(struct db *db, struct stmt *s, const char *sql, ...)
+int postbag__sql_find(struct db *db, const char *sql, ...)
+{
+    struct stmt s;
+    va_list args;
+    int found;
+
+    va_start(args, sql);
+    found = start(db, &s, sql, &args);
+    va_end(args);
+    postbag__finish(&s);
+    return found;
+}
+
+int postbag__sql_select(struct db *db, struct stmt *s, const char *sql, ...)
 {
     va_list args;
     int found;
 
     va_start(args, sql);
-    found = vselect(db, s, sql, args);
+    found = start(db, s, sql, &args);
     va_end(args);
     return found;
 }
 
-int postbag__find_once(struct db *db, int64_t *out, const char *sql, ...)
+int postbag__sql_require_row(struct db *db, int found)
 {
-    va_list args;
-    int found;
-
-    va_start(args, sql);
-    found = vfind(db, out, sql, args);
-    va_end(args);
-    return found;
-}
-
-int postbag__get_once(struct db *db, int64_t *out, const char *sql, ...)
-{
-    va_list args;
-    int found;
-
-    va_start(args, sql);
-    found = vfind(db, out, sql, args);
-    va_end(args);
     if (found == 0)
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND, "no such row");
     return found == 1 ? POSTBAG_OK : found;
-}
-
-int postbag__prepare_insert(
-    struct db *db, struct stmt *out, const char *table, int *columns_out)
-{
-    struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
-        "SELECT 'INSERT INTO ' || ?1 || ' VALUES (' || group_concat('?')"
-        " || ')', count(*) FROM pragma_table_info(?1)",
-        SQL_TEXT(table));
-
-    if (err == 1) {
-        *columns_out = (int)postbag__col_i64(&s, 1);
-        err = postbag__prepare(db, out, postbag__col_string(&s, 0));
-    }
-    postbag__finalize(&s);
-    return err;
 }

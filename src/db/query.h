@@ -1,63 +1,97 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Statements that are prepared, bound, run and finalized in one call:
+ * The way to run a statement.  One call binds, steps, reads and resets:
  *
- *     err = POSTBAG__RUN(db, "DELETE FROM t WHERE dest = ?1 AND seq <= ?2",
- *         SQL_TEXT(dest), SQL_INT(seq));
+ *     found = SQL_FIND(db, "SELECT seq, n FROM t WHERE dest = ?1 AND n > ?2",
+ *         SQL_TEXT(dest), SQL_INT(least), SQL_TO(&seq), SQL_TO(&n));
  *
- * The arguments, at least one, are bound to ?1, ?2 and so on.  Texts and blobs
- * are not copied.  For SQL without parameters see postbag__exec and
- * postbag__query_i64.
+ * The arguments after the text are bound to ?1, ?2 and so on.  The connection
+ * compiles a text at its first use and caches it (statement.h), so write it as
+ * a literal in the call: the test lint_sql then checks that it compiles, and
+ * that it has one argument for each parameter.
  */
-#ifndef POSTBAG_SRC_QUERY_H
-#define POSTBAG_SRC_QUERY_H
+#ifndef POSTBAG_SRC_DB_QUERY_H
+#define POSTBAG_SRC_DB_QUERY_H
 
 #include <stdarg.h>
 
-#include "db/db.h"
+#include "db/statement.h"
 
-/* Each argument is passed as a tag and its value.  Unlike a cast, a compound
- * literal lets the compiler check the value's type. */
-#define SQL_TAG_INT ((void *)1)
-#define SQL_TAG_TEXT ((void *)2)
-#define SQL_TAG_BLOB ((void *)3)
-#define SQL_INT(value) SQL_TAG_INT, ((int64_t){(value)})
+/* SQL_RUN(db, text, arguments...) runs it to its end: OK or an error. */
+#define SQL_RUN(db, ...) postbag__sql_run(db, __VA_ARGS__, SQL_END)
+
+/* SQL_FIND(db, text, arguments..., SQL_TO(&a), ...) looks for a first row: 1, 0
+ * if there is none, or an error.  The row's columns go to the SQL_TO places. */
+#define SQL_FIND(db, ...) postbag__sql_find(db, __VA_ARGS__, SQL_END)
+/* The same where a row must exist: OK, ENOTFOUND or another error. */
+#define SQL_GET(db, ...) postbag__sql_require_row(db, SQL_FIND(db, __VA_ARGS__))
+
+/*
+ * For several rows, or columns that are not integers.  It steps to the first
+ * row: 1, 0 or an error.  Finish the statement in every case.
+ *
+ *     struct stmt s;
+ *     int err = SQL_SELECT(db, &s, "SELECT name FROM t");
+ *
+ *     for (; err == 1; err = postbag__row(&s))
+ *         use(postbag__col_text(&s, 0));
+ *     postbag__finish(&s);
+ */
+#define SQL_SELECT(db, s, ...) postbag__sql_select(db, s, __VA_ARGS__, SQL_END)
+/* The same where a row must exist: OK, ENOTFOUND or another error. */
+#define SQL_GET_ROW(db, s, ...) \
+    postbag__sql_require_row(db, SQL_SELECT(db, s, __VA_ARGS__))
+
+/* ---- arguments ---- */
+
+/* Texts and blobs are not copied, and must last until the statement ends.
+ * Unlike a cast, a compound literal lets the compiler check the value's type. */
+#define SQL_INT(value) SQL_ARG_INT, ((int64_t){(value)})
 /* A NULL pointer binds NULL. */
-#define SQL_TEXT(text) SQL_TAG_TEXT, ((const char *){(text)})
-/* A NULL pointer binds an empty blob. */
-#define SQL_BLOB(bytes, len) \
-    SQL_TAG_BLOB, ((const void *){(bytes)}), (size_t)(len)
+#define SQL_TEXT(text) SQL_ARG_TEXT, ((const char *){(text)})
+/* In these three, a NULL pointer binds an empty value. */
+#define SQL_BLOB(bytes, len) SQL_SIZED(SQL_ARG_BLOB, bytes, len)
+#define SQL_TEXT_N(bytes, len) SQL_SIZED(SQL_ARG_TEXT_N, bytes, len)
+#define SQL_TEXT_OR_BLOB(is_text, bytes, len) \
+    SQL_SIZED((is_text) ? SQL_ARG_TEXT_N : SQL_ARG_BLOB, bytes, len)
+/* These two bind NULL unless is_set.  They evaluate is_set more than once. */
+#define SQL_INT_IF(is_set, value) \
+    (is_set) ? SQL_ARG_INT : SQL_ARG_NO_INT, ((int64_t){(is_set) ? (value) : 0})
+#define SQL_BLOB_IF(is_set, bytes, len) \
+    SQL_SIZED((is_set) ? SQL_ARG_BLOB : SQL_ARG_NO_BLOB, \
+        (is_set) ? (bytes) : NULL, (is_set) ? (len) : 0)
+/* Columns of another statement's current row, whatever their types, bound to
+ * `count` parameters. */
+#define SQL_COLUMNS(from, first, count) \
+    SQL_ARG_COLUMNS, ((struct stmt *){(from)}), (int)(first), (int)(count)
+/* After all of these: the place for the next column of the row.  NULL reads as
+ * 0.  Without a row it stays unchanged. */
+#define SQL_TO(place) SQL_ARG_TO, ((int64_t *){(place)})
 
-/* Runs the statement to its end. */
-#define POSTBAG__RUN(db, sql, ...) postbag__run_once(db, sql, __VA_ARGS__, NULL)
-/* Looks for a first row: 1, 0 if there is none, or an error.  If there is one
- * and `out` is not NULL, *out is its first column. */
-#define POSTBAG__FIND(db, out, sql, ...) \
-    postbag__find_once(db, out, sql, __VA_ARGS__, NULL)
-/* The same where a row is expected: OK, ENOTFOUND or another error. */
-#define POSTBAG__GET(db, out, sql, ...) \
-    postbag__get_once(db, out, sql, __VA_ARGS__, NULL)
-/* Prepares, binds and steps to the first row: 1, 0 or an error, as
- * postbag__row, which gives the next rows.  Finalize `s` in every case. */
-#define POSTBAG__SELECT(db, s, sql, ...) \
-    postbag__select(db, s, sql, __VA_ARGS__, NULL)
-/* Binds the parameters of a prepared statement, and returns the statement. */
-#define POSTBAG__BIND(s, ...) postbag__bind_all(s, __VA_ARGS__, NULL)
+/* ---- behind the macros ---- */
 
-/* The arguments, if any, are followed by NULL. */
-POSTBAG_CHECK int postbag__run_once(struct db *db, const char *sql, ...);
-POSTBAG_CHECK int postbag__find_once(
-    struct db *db, int64_t *out, const char *sql, ...);
-POSTBAG_CHECK int postbag__get_once(
-    struct db *db, int64_t *out, const char *sql, ...);
-POSTBAG_CHECK int postbag__select(
+/* Each argument is passed as one of these, followed by its values. */
+enum sql_arg {
+    SQL_END,
+    SQL_ARG_TO,
+    SQL_ARG_INT,
+    SQL_ARG_NO_INT,
+    SQL_ARG_TEXT,
+    SQL_ARG_TEXT_N,
+    SQL_ARG_BLOB,
+    SQL_ARG_NO_BLOB,
+    SQL_ARG_COLUMNS
+};
+#define SQL_SIZED(kind, bytes, len) \
+    (kind), ((const void *){(bytes)}), (size_t)(len)
+
+POSTBAG_CHECK int postbag__sql_run(struct db *db, const char *sql, ...);
+POSTBAG_CHECK int postbag__sql_vrun(
+    struct db *db, const char *sql, va_list *args);
+POSTBAG_CHECK int postbag__sql_find(struct db *db, const char *sql, ...);
+POSTBAG_CHECK int postbag__sql_select(
     struct db *db, struct stmt *s, const char *sql, ...);
-POSTBAG_CHECK int postbag__vrun_once(
-    struct db *db, const char *sql, va_list args);
-struct stmt *postbag__bind_all(struct stmt *s, ...);
-
-/* Prepares an INSERT with one parameter for each column of one of our tables. */
-POSTBAG_CHECK int postbag__prepare_insert(
-    struct db *db, struct stmt *out, const char *table, int *columns_out);
+/* Turns 1 into OK, and 0 into ENOTFOUND. */
+POSTBAG_CHECK int postbag__sql_require_row(struct db *db, int found);
 
 #endif

@@ -7,7 +7,7 @@
 #ifndef POSTBAG_SRC_DB_STAND_IN_H
 #define POSTBAG_SRC_DB_STAND_IN_H
 
-#include "db/statement.h"
+#include "db/old_sql.h"
 
 void postbag__stand_in_collations(struct db *reader);
 /* Like postbag__prepare.  Unknown functions return NULL from now on. */

@@ -10,7 +10,8 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "db/fault.h"
-#include "db/statement.h"
+#include "db/query.h"
+#include "db/transaction.h"
 #include "postbag/port.h"
 
 /* The file grows by the smaller chunk when it has a size to aim at. */
@@ -28,7 +29,7 @@ static int pin_by(struct db *db, const char *query)
     int err = postbag__exec(db, "BEGIN");
 
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db, query, &ignored);
+        err = SQL_GET(db, query, SQL_TO(&ignored));
     if (err != POSTBAG_OK)
         postbag__rollback(db);
     return err;
@@ -104,10 +105,10 @@ int postbag__wal_cut(struct db *db, int64_t bytes)
 
 int postbag__wal_prepared(struct db *db, int64_t *bytes_out)
 {
-    return postbag__query_i64(db,
+    return SQL_GET(db,
         "SELECT ifnull((SELECT value FROM main.outbox_meta"
         " WHERE key = 'wal_prepared_bytes' AND value BETWEEN 1 AND 1e15), 0)",
-        bytes_out);
+        SQL_TO(bytes_out));
 }
 
 int postbag__wal_set_prepared(struct db *db, int64_t bytes)
@@ -223,7 +224,7 @@ int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
         (pages > 0 && size >= wanted_size(pages * page_size, file_bytes)))
         return POSTBAG_OK;
     /* the frame's checksum was not verified, so only SQLite's count may grow */
-    err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+    err = SQL_GET(db, "PRAGMA main.page_count", SQL_TO(&pages));
     wanted = wanted_size(pages * page_size, file_bytes);
     if (err != POSTBAG_OK || size >= wanted)
         return err;
@@ -257,7 +258,7 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t pages = 0;
     int64_t keep;
     int64_t least;
-    int err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+    int err = SQL_GET(db, "PRAGMA main.page_count", SQL_TO(&pages));
 
     *keep_out = 0;
     if (err != POSTBAG_OK || size == 0)
@@ -300,11 +301,11 @@ static int file_shortfall(struct db *db, int64_t bytes, int64_t *out)
 
     if (file == NULL || file->pMethods->xFileSize(file, &size) != SQLITE_OK)
         return POSTBAG_OK;
-    err = postbag__query_i64(db, "PRAGMA main.freelist_count", &free_pages);
+    err = SQL_GET(db, "PRAGMA main.freelist_count", SQL_TO(&free_pages));
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db, "PRAGMA main.page_count", &pages);
+        err = SQL_GET(db, "PRAGMA main.page_count", SQL_TO(&pages));
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
+        err = SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&page_size));
     *out = pages * page_size - size;
     if (bytes > free_pages * page_size)
         *out += bytes - free_pages * page_size;

@@ -18,7 +18,7 @@ int postbag__watch_open(struct watch *w, struct db *db, uint32_t poll_ms)
 
 void postbag__watch_close(struct watch *w)
 {
-    postbag__finalize(&w->version_pragma);
+    postbag__finish(&w->version_pragma);
 }
 
 /* A move ends the search, but not the one that an event of this very step

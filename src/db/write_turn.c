@@ -3,7 +3,7 @@
 #include "db/write_turn.h"
 
 #include "base/error.h"
-#include "db/statement.h"
+#include "db/transaction.h"
 
 void postbag__set_lock_wait(struct db *db, uint32_t ms)
 {

@@ -92,7 +92,7 @@ int postbag_drain(struct postbag *p, uint32_t timeout_ms)
     err = postbag__db_open(&d.db, p->db_path, DB_READ | p->engine.shared.traits,
         DB_NORMAL, READ_BUSY_MS);
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(&d.db, "SELECT max(seq) FROM outbox", &d.upto);
+        err = SQL_GET(&d.db, "SELECT max(seq) FROM outbox", SQL_TO(&d.upto));
     if (err == POSTBAG_OK)
         err = port->wake_new(port->ctx, &d.timer);
     if (err == POSTBAG_OK) {

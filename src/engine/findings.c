@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/pressure_store.h"
 #include "outbox/row.h"
 #include "query/finding_store.h"
@@ -84,20 +84,19 @@ static int read_inbox(
     struct findings *f, struct db *db, const struct moment *now)
 {
     struct stmt s;
-    int err = postbag__select(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT n, ifnull(received_ms, 1 << 62), boot, mono_ms"
         " FROM (SELECT count(*) n FROM inbox WHERE state = 'dead')"
         " LEFT JOIN inbox ON arrival = (SELECT arrival FROM inbox"
         " WHERE +state = 'due' AND arrival IN (SELECT arrival FROM inbox"
-        " WHERE state IN ('due', 'deferred')) ORDER BY 1)",
-        NULL);
+        " WHERE state IN ('due', 'deferred')) ORDER BY 1)");
 
     if (err == 1) {
         postbag__findings_set(f, FINDING_inbox, postbag__col_i64(&s, 0));
         postbag__findings_set(
             f, FINDING_command_age, postbag__row_age_ms(&s, 1, now) / 1000);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -114,7 +113,7 @@ static int read_file(struct findings *f, const struct engine_context *ctx,
 
     if (err == POSTBAG_OK)
         err = postbag__pressure_read(&s, &p);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (err == POSTBAG_OK)
         err = postbag__disk_read(db, ctx->port, &d);
     if (err == POSTBAG_OK)

@@ -2,7 +2,7 @@
 #include "engine/reclaim.h"
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/pressure_store.h"
 
 enum {
@@ -24,15 +24,14 @@ static int check_limits(struct reclaim *r, int64_t now_us)
         return POSTBAG_OK;
     r->limit_us = now_us + PAUSE_US;
     if (postbag__sender_has_work(r->sender))
-        err = postbag__find_once(db, NULL,
+        err = SQL_FIND(db,
             "SELECT 1 FROM outbox_meta WHERE key IN ('max_rows', 'max_bytes') "
-            "AND value",
-            NULL);
+            "AND value");
     if (err == 1) {
         err = postbag__pressure_prepare(db, &s);
         if (err == POSTBAG_OK)
             err = postbag__pressure_read(&s, &p);
-        postbag__finalize(&s);
+        postbag__finish(&s);
     }
     r->is_near_limit = greater(p.rows_fill, p.bytes_fill) >= NEAR_LIMIT;
     return err;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/repair.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/ledger.h"
 #include "schema/schema.h"
@@ -45,7 +45,7 @@ static void log_change(struct repair *r, int64_t now_us)
  * that acquiring it again does not look like a crash. */
 static int free_lease(const struct lease *l)
 {
-    return POSTBAG__RUN(l->db,
+    return SQL_RUN(l->db,
         "UPDATE outbox_dest SET owner = NULL"
         " WHERE name = ?1 AND (owner = ?2 OR boot IS NOT ?3)",
         SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner)),

@@ -236,10 +236,10 @@ static int store_min_free(const struct engine_context *ctx)
 {
     int64_t now = ctx->config->min_free_bytes;
     int64_t was = 0;
-    int err = postbag__query_i64(ctx->db,
+    int err = SQL_GET(ctx->db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
         " WHERE key = 'min_free_bytes'), 0)",
-        &was);
+        SQL_TO(&was));
 
     if (err == POSTBAG_OK)
         err = postbag__room_set(ctx->db, (uint32_t)now);
@@ -375,9 +375,9 @@ static int store_profile(struct settings *s)
 int postbag__settings_store(struct settings *s)
 {
     int64_t max_payload = 0;
-    int err = postbag__query_i64(s->ctx->db,
+    int err = SQL_GET(s->ctx->db,
         "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
-        &max_payload);
+        SQL_TO(&max_payload));
 
     s->max_payload = (uint32_t)max_payload;
     if (err == POSTBAG_OK)

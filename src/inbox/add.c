@@ -7,7 +7,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "db/wal.h"
 #include "inbox/inbox_room.h"
 #include "outbox/pressure_store.h"
@@ -45,9 +45,8 @@ static int check_limits(
                    (c->headers == NULL ? 0 : strlen(c->headers));
     struct inbox_fill fill = {0};
     int64_t max_payload = 0;
-    int err = POSTBAG__GET(db, &max_payload,
-        "SELECT value FROM main.outbox_meta WHERE key = ?1",
-        SQL_TEXT("max_payload"));
+    int err = SQL_GET(db, "SELECT value FROM main.outbox_meta WHERE key = ?1",
+        SQL_TEXT("max_payload"), SQL_TO(&max_payload));
 
     if (err == POSTBAG_OK && c->payload_len > (uint64_t)max_payload)
         return postbag__fail(
@@ -77,7 +76,7 @@ static int insert(
 {
     const struct postbag_port *port = w->port;
 
-    return POSTBAG__RUN(&w->db, insert_sql, SQL_TEXT(c->consumer),
+    return SQL_RUN(&w->db, insert_sql, SQL_TEXT(c->consumer),
         SQL_TEXT(c->topic), SQL_BLOB(c->payload, c->payload_len),
         SQL_TEXT(c->content_type), SQL_TEXT(c->response_topic),
         SQL_BLOB(c->correlation, c->correlation_len), SQL_TEXT(c->headers),

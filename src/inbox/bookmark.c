@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "inbox/bookmark.h"
 
-#include "db/query.h"
+#include "db/db.h"
 
 enum { VALID_MS = 60 * 1000 };
 

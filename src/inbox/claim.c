@@ -142,7 +142,7 @@ static int claim(struct postbag_writer *w, const struct postbag_request *r,
         if (err == POSTBAG_OK)
             err = postbag__run(&s);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -198,7 +198,7 @@ static int finish(struct postbag_writer *w, int64_t arrival, const void *result,
     if (err == POSTBAG_OK && postbag__changes(&w->db) == 0)
         err = postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
             "no request of that number is in progress");
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 

@@ -6,7 +6,7 @@
 #include "base/jsonobject.h"
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "db/query.h"
+#include "db/db.h"
 
 #define SAVED_NAMES \
     "SELECT j.key AS name FROM main.outbox_meta AS m," \
@@ -31,14 +31,14 @@ static int save_if_changed(
     int err = POSTBAG_ENOMEM;
 
     if (json != NULL)
-        err = POSTBAG__FIND(lease->db, NULL,
+        err = SQL_FIND(lease->db,
             "SELECT 1 WHERE ?3 <> ifnull("
             "(SELECT value FROM outbox_meta WHERE key = ?1 || ?2), '{}')",
             SQL_TEXT(prefix), SQL_TEXT(lease->dest), SQL_TEXT(json));
     if (err == 1 &&
         (err = postbag__lease_begin(lease, DB_NORMAL)) == POSTBAG_OK)
         err = postbag__lease_end(lease,
-            POSTBAG__RUN(lease->db,
+            SQL_RUN(lease->db,
                 "REPLACE INTO outbox_meta(key, value) VALUES (?1 || ?2, ?3)",
                 SQL_TEXT(prefix), SQL_TEXT(lease->dest), SQL_TEXT(json)));
     postbag__free(json);
@@ -76,11 +76,11 @@ int postbag__consumer_check_known(struct db *db, const char *name)
 {
     char known[160];
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s, unknown_sql, SQL_TEXT(name));
+    int err = SQL_SELECT(db, &s, unknown_sql, SQL_TEXT(name));
 
     if (err == 1)
         postbag__printable(known, sizeof(known), postbag__col_string(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (err != 1)
         return err;
     if (known[0] == '\0')

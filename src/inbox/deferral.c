@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "db/query.h"
+#include "db/db.h"
 
 #define LAST_BEFORE_I POSTBAG__ORDER_LAST("i.key_version")
 
@@ -55,7 +55,7 @@ void postbag__deferral_close(struct deferral *d)
 {
     postbag__order_close(&d->order);
     for (int i = 0; i < DEFERRAL_STATEMENTS; i++)
-        postbag__finalize(&d->stmts[i]);
+        postbag__finish(&d->stmts[i]);
 }
 
 /* ---- rows that go on --------------------------------------------------- */

@@ -52,8 +52,8 @@ static void clear(struct event *e)
 void postbag__event_close(struct event *e)
 {
     clear(e);
-    postbag__finalize(&e->find);
-    postbag__finalize(&e->members);
+    postbag__finish(&e->find);
+    postbag__finish(&e->members);
 }
 
 int postbag__frame_is_structured(const struct postbag_frame *f)

@@ -86,7 +86,7 @@ enum { TRIM_EVERY = 256 };
 void postbag__feedback_close(struct feedback *f)
 {
     for (size_t i = 0; i < FEEDBACK_STATEMENTS; i++)
-        postbag__finalize(&f->stmts[i]);
+        postbag__finish(&f->stmts[i]);
 }
 
 /* Most programs never need most of the statements. */

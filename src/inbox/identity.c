@@ -67,7 +67,7 @@ int postbag__identifier_open(struct identifier *i, struct db *db,
 
 void postbag__identifier_close(struct identifier *i)
 {
-    postbag__finalize(&i->json);
+    postbag__finish(&i->json);
     postbag__event_close(&i->event);
 }
 

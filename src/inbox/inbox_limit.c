@@ -3,7 +3,7 @@
 #include "inbox/inbox_limit.h"
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/limit_store.h"
 
 int postbag__has_kept_table(struct db *db)
@@ -20,18 +20,17 @@ int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 
     if (!postbag__has_kept_table(db))
         return POSTBAG_OK;
-    err = postbag__select(db, &s,
+    err = SQL_SELECT(db, &s,
         "SELECT z.n - a.n + 1, z.total - a.total + length(CAST(a.payload AS"
         " BLOB)) + ifnull(length(CAST(a.headers AS BLOB)), 0)"
         " FROM main.inbox_reply a, main.inbox_reply z"
         " WHERE a.n = (SELECT min(n) FROM main.inbox_reply)"
-        " AND z.n = (SELECT max(n) FROM main.inbox_reply)",
-        NULL);
+        " AND z.n = (SELECT max(n) FROM main.inbox_reply)");
     if (err == 1) {
         to->rows += postbag__col_i64(&s, 0);
         to->bytes += postbag__col_i64(&s, 1);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -70,7 +69,7 @@ int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
     if (err != POSTBAG_OK)
         return err;
     err = postbag__inbox_fill_read(&s, out);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -80,8 +79,7 @@ static int store(struct db *db, const struct inbox_fill *f)
 
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__RUN(db,
-        "UPDATE main.inbox_sum SET max_rows = ?1, max_bytes = ?2",
+    err = SQL_RUN(db, "UPDATE main.inbox_sum SET max_rows = ?1, max_bytes = ?2",
         SQL_INT(f->max_rows), SQL_INT(f->max_bytes));
     return postbag__db_end(db, err);
 }

@@ -40,7 +40,7 @@ static int run(struct db *db, struct stmt *s, int64_t *count_out)
     int err = postbag__run(s);
 
     *count_out = err == POSTBAG_OK ? postbag__changes(db) : 0;
-    postbag__finalize(s);
+    postbag__finish(s);
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
@@ -65,7 +65,7 @@ static int take_versions(
         return err;
     bind(&s, which);
     err = postbag__run(&s);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 

@@ -5,7 +5,7 @@
  */
 #include "inbox/inbox_retention.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "inbox/inbox_store.h"
 #include "inbox/retained.h"
@@ -56,19 +56,20 @@ static int error_of(int found)
 /* Sets r->to, which is 0 if no rows are left to examine. */
 static int find_range(struct db *db, int64_t rows, struct range *r)
 {
-    return error_of(POSTBAG__FIND(db, &r->to,
+    return error_of(SQL_FIND(db,
         "SELECT ifnull(min("
         "(SELECT max(arrival) FROM (SELECT arrival FROM main.inbox"
         " WHERE arrival > ?1 ORDER BY arrival LIMIT ?2)),"
         "(SELECT max(arrival) FROM main.inbox) - ?3), 0)",
-        SQL_INT(r->from), SQL_INT(rows), SQL_INT(INBOX_KEEP_NEWEST)));
+        SQL_INT(r->from), SQL_INT(rows), SQL_INT(INBOX_KEEP_NEWEST),
+        SQL_TO(&r->to)));
 }
 
 static int delete_old(struct db *db, const struct range *r,
     const struct inbox_purge *p, int64_t *deleted_out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         SQL_WITH(parts, "DELETE FROM {done_in_range} AND {age} > ?6"
                         " RETURNING " POSTBAG__RETAINED_COLUMNS),
         RANGE_ARGS(r, p->now, p->keep_ms));
@@ -79,7 +80,7 @@ static int delete_old(struct db *db, const struct range *r,
         if (err != POSTBAG_OK)
             break;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -87,7 +88,7 @@ static int delete_excess(struct db *db, const struct range *r,
     const struct inbox_purge *p, struct inbox_sweep *sweep)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         SQL_WITH(parts,
             "DELETE FROM main.inbox WHERE arrival IN (SELECT arrival "
             "FROM {done_in_range} ORDER BY arrival LIMIT ?6)"
@@ -104,11 +105,10 @@ static int delete_excess(struct db *db, const struct range *r,
             sweep->youngest_ms = age_ms;
     }
     sweep->excess -= sweep->forgotten;
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (err != POSTBAG_OK || sweep->forgotten == 0)
         return err;
-    return POSTBAG__RUN(db,
-        "UPDATE main.inbox_sum SET forgotten = forgotten + ?1",
+    return SQL_RUN(db, "UPDATE main.inbox_sum SET forgotten = forgotten + ?1",
         SQL_INT(sweep->forgotten));
 }
 
@@ -121,7 +121,7 @@ static int purge_range(struct db *db, const struct range *r,
 
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__RUN(db,
+    err = SQL_RUN(db,
         SQL_WITH(parts, "UPDATE main.inbox SET processed_ms ="
                         " ?5 - iif(boot IS ?3, ?4 - mono_ms, 0)"
                         " WHERE arrival IN (SELECT arrival FROM "
@@ -144,9 +144,9 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     struct inbox_sweep next = {0};
     struct range r = {0};
     int64_t has_work = 0;
-    int err = error_of(POSTBAG__FIND(db, &next.excess,
-        "SELECT max(done_rows - ?1, 0) FROM main.inbox_sum",
-        SQL_INT(p->done_max_rows)));
+    int err = error_of(
+        SQL_FIND(db, "SELECT max(done_rows - ?1, 0) FROM main.inbox_sum",
+            SQL_INT(p->done_max_rows), SQL_TO(&next.excess)));
 
     *deleted_out = 0;
     *more_out = 0;
@@ -157,10 +157,11 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     if (err == POSTBAG_OK)
         err = find_range(db, p->rows, &r);
     if (err == POSTBAG_OK && r.to > r.from)
-        err = POSTBAG__GET(db, &has_work,
+        err = SQL_GET(db,
             SQL_WITH(parts, "SELECT EXISTS (SELECT 1 FROM {done_in_range}"
                             " AND (?8 > 0 OR {undated} OR {age} > ?6))"),
-            RANGE_ARGS(&r, p->now, p->keep_ms), SQL_INT(next.excess));
+            RANGE_ARGS(&r, p->now, p->keep_ms), SQL_INT(next.excess),
+            SQL_TO(&has_work));
     if (err == POSTBAG_OK && has_work)
         err = purge_range(db, &r, p, &next, deleted_out);
     if (err != POSTBAG_OK)
@@ -180,10 +181,10 @@ int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
 {
     const struct range r = {after, after + p->rows};
 
-    return POSTBAG__FIND(db, arrival_out,
+    return SQL_FIND(db,
         SQL_WITH(parts, "SELECT arrival FROM {done_in_range} AND " YIELDS
                         " ORDER BY arrival"),
-        RANGE_ARGS(&r, p->now, p->keep_ms));
+        RANGE_ARGS(&r, p->now, p->keep_ms), SQL_TO(arrival_out));
 }
 
 /* ---- dead commands ----------------------------------------------------- */
@@ -191,7 +192,7 @@ int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
 int postbag__inbox_discard_dead(
     struct db *db, const struct moment *now, int64_t upto, int64_t rows)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
         ", processed_ms = ?3, boot = ?4, mono_ms = ?5,"
         " error = 'dropped: ' || ifnull(error, 'dead')"
@@ -206,10 +207,10 @@ int postbag__inbox_cap_dead(
 {
     int64_t newest_excess = 0;
     int64_t count;
-    int err = error_of(POSTBAG__FIND(db, &newest_excess,
+    int err = error_of(SQL_FIND(db,
         "SELECT arrival FROM main.inbox WHERE state = 'dead'"
         " ORDER BY arrival DESC LIMIT 1 OFFSET ?1",
-        SQL_INT(p->dead_max_rows)));
+        SQL_INT(p->dead_max_rows), SQL_TO(&newest_excess)));
 
     *discarded_out = 0;
     if (err != POSTBAG_OK || newest_excess == 0)
@@ -237,7 +238,7 @@ static int cap_dead_if_needed(struct inbox_retention *r,
 {
     int64_t ended = 0;
     struct stmt s;
-    int err = postbag__query_i64(r->db, "SELECT " ENDED, &ended);
+    int err = SQL_GET(r->db, "SELECT " ENDED, SQL_TO(&ended));
 
     if (err != POSTBAG_OK ||
         (ended >= r->ended && ended - p->dead_max_rows <= r->ended - r->dead))
@@ -245,14 +246,14 @@ static int cap_dead_if_needed(struct inbox_retention *r,
     err = postbag__inbox_cap_dead(r->db, p, discarded_out);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__select(r->db, &s,
-        "SELECT (SELECT count(*) FROM main.inbox WHERE state = 'dead'), " ENDED,
-        NULL);
+    err = SQL_SELECT(r->db, &s,
+        "SELECT (SELECT count(*) FROM main.inbox WHERE state = "
+        "'dead'), " ENDED);
     if (err == 1) {
         r->dead = postbag__col_i64(&s, 0);
         r->ended = postbag__col_i64(&s, 1);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return error_of(err);
 }
 

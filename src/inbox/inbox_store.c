@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/rfc3339.h"
 #include "base/shared.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "inbox/order.h"
 
 /* Must match the WHERE clause of the indexes inbox_due and inbox_order. */
@@ -81,7 +81,7 @@ void postbag__inbox_open(struct inbox_store *s, struct db *db)
 void postbag__inbox_close(struct inbox_store *s)
 {
     for (size_t i = 0; i < INBOX_STATEMENTS; i++)
-        postbag__finalize(&s->stmts[i]);
+        postbag__finish(&s->stmts[i]);
     postbag__feedback_close(&s->feedback);
 }
 
@@ -428,7 +428,7 @@ void postbag__inbox_damage_read(
 int postbag__inbox_dead_damaged(struct db *db, int64_t arrival,
     const struct inbox_damage *why, int64_t wall_ms)
 {
-    int err = POSTBAG__RUN(db,
+    int err = SQL_RUN(db,
         "UPDATE main.inbox SET state = 'dead', error = ?2, processed_ms = ?3,"
         " due_boot = NULL, due_ms = NULL" ALL_REPAIRED
         " WHERE arrival = ?1 AND state IN ('due', 'deferred')",

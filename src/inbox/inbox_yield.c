@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "inbox/inbox_yield.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"
@@ -16,13 +16,13 @@ static int delete_result(const struct inbox_retention *with, int64_t arrival)
 
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__RUN(db,
+    err = SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK
         " result = NULL, reply = NULL, error = " POSTBAG__REPLY_DELETED
         " WHERE arrival = ?1 AND reply NOT NULL",
         SQL_INT(arrival));
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(db,
+        err = SQL_RUN(db,
             "DELETE FROM main.inbox WHERE arrival = ?1 AND reply IS NULL AND "
             "topic IS NULL"
             " AND ?1 < (SELECT max(arrival) FROM main.inbox)",
@@ -44,9 +44,9 @@ int postbag__yield_result(
 
     if (p.now.mono_ms * 1000 < s->next_us)
         return 0;
-    err = POSTBAG__FIND(with->db, &first,
+    err = SQL_FIND(with->db,
         "SELECT arrival FROM main.inbox WHERE arrival > ?1 ORDER BY 1",
-        SQL_INT(s->after));
+        SQL_INT(s->after), SQL_TO(&first));
     if (err == 0)
         sweep_restart(s, 0, p.now.mono_ms * 1000);
     if (err != 1)
@@ -66,18 +66,19 @@ int postbag__yield_result(
 static int find_excess(struct inbox_yield *y, struct db *db, int64_t share)
 {
     int64_t mark = 0;
-    int err = postbag__query_i64(db,
-        "SELECT total(arrival) FROM main.inbox WHERE state = 'dead'", &mark);
+    int err = SQL_GET(db,
+        "SELECT total(arrival) FROM main.inbox WHERE state = 'dead'",
+        SQL_TO(&mark));
 
     if (err != POSTBAG_OK || mark == y->dead_mark)
         return err;
-    err = POSTBAG__FIND(db, &y->dead_upto,
+    err = SQL_FIND(db,
         "SELECT arrival FROM (SELECT arrival, sum(?2 + ifnull(length(payload), "
         "0)"
         " + ifnull(length(headers), 0)) OVER (ORDER BY arrival DESC ROWS "
         "UNBOUNDED PRECEDING) AS bytes"
         " FROM main.inbox WHERE state = 'dead') WHERE bytes > ?1",
-        SQL_INT(share), SQL_INT(INBOX_ROW_BYTES));
+        SQL_INT(share), SQL_INT(INBOX_ROW_BYTES), SQL_TO(&y->dead_upto));
     if (err < 0)
         return err;
     y->dead_mark = mark;

@@ -2,7 +2,7 @@
 /* See job_store.h. */
 #include "inbox/job_store.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "inbox/identity.h"
 
 /* A lifetime of 1 ms marks a withdrawn job; real ones are whole seconds. */
@@ -38,7 +38,7 @@ static int update(
     postbag__bind_text(&s, 4, a->topic);
     postbag__bind_i64(&s, 5, has_id);
     err = postbag__run(&s);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 

@@ -4,7 +4,7 @@
  * them than commands. */
 #include "inbox/order_store.h"
 
-#include "db/query.h"
+#include "db/db.h"
 
 static const char last_sql[] = POSTBAG__ORDER_LAST("?3");
 
@@ -23,8 +23,8 @@ int postbag__order_open(struct order_store *s, struct db *db)
 
 void postbag__order_close(struct order_store *s)
 {
-    postbag__finalize(&s->last);
-    postbag__finalize(&s->take);
+    postbag__finish(&s->last);
+    postbag__finish(&s->take);
 }
 
 int postbag__order_check(struct order_store *s, const struct order_rules *rules,

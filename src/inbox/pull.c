@@ -16,7 +16,7 @@
 #include "base/config.h"
 #include "base/error.h"
 #include "base/utf8.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "db/wal.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_room.h"
@@ -185,10 +185,10 @@ static int take_options(
 static int count_attempts(
     struct postbag_writer *w, int64_t arrival, int64_t *out)
 {
-    int err = POSTBAG__FIND(&w->db, out,
+    int err = SQL_FIND(&w->db,
         "SELECT min(max(attempts, 0), 2147483646) FROM main.inbox"
         " WHERE arrival = ?1 AND state = 'due'",
-        SQL_INT(arrival));
+        SQL_INT(arrival), SQL_TO(out));
 
     if (err == POSTBAG_OK)
         return postbag__fail(

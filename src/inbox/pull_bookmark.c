@@ -6,7 +6,7 @@
 
 #include "base/lesser.h"
 #include "base/mem.h"
-#include "db/query.h"
+#include "db/db.h"
 
 enum { VALID_MS = 60 * 1000, CONSUMERS = 8 };
 
@@ -50,7 +50,7 @@ static int check(struct mark *m, struct db *db, const struct inbox_now *now,
     int64_t *newest_out)
 {
     struct stmt s;
-    int result = POSTBAG__SELECT(db, &s, queue_sql, SQL_TEXT(m->consumer),
+    int result = SQL_SELECT(db, &s, queue_sql, SQL_TEXT(m->consumer),
         SQL_BLOB(now->boot, 16), SQL_INT(m->since_ms));
 
     if (result == 1) {
@@ -61,7 +61,7 @@ static int check(struct mark *m, struct db *db, const struct inbox_now *now,
         m->repairs = postbag__col_i64(&s, 0);
         *newest_out = postbag__col_i64(&s, 1);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (result != 1) {
         m->from = INT64_MIN;
         m->since_ms = now->mono_ms;

@@ -156,7 +156,7 @@ void postbag__receiver_close(struct receiver *r)
     postbag_writer_close(r->writer);
     postbag__identifier_close(&r->identifier);
     postbag__deferral_close(&r->deferral);
-    postbag__finalize(&r->fill);
+    postbag__finish(&r->fill);
     postbag__inbox_close(&r->inbox);
     postbag__db_close(&r->db);
     postbag__arena_free(&r->rpc_topic);

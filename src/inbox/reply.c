@@ -8,7 +8,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/topicfilter.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "inbox/identity.h"
 #include "inbox/inbox_limit.h"
 #include "inbox/job_store.h"
@@ -184,8 +184,8 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     if (err == POSTBAG_OK)
         err = how.only_checks ? postbag__message_check(&reply, &w->db.fault)
                               : postbag_put(w, &reply, id_out);
-    postbag__finalize(&job);
-    postbag__finalize(&merge);
+    postbag__finish(&job);
+    postbag__finish(&merge);
     return err;
 }
 
@@ -353,7 +353,7 @@ int postbag__reply_again(
 
     if (err == 1)
         err = answer_repeat(w, &cmd, &stored.message);
-    postbag__finalize(&stored.row);
+    postbag__finish(&stored.row);
     return err;
 }
 
@@ -368,7 +368,7 @@ int postbag__reply_dead(
         .struct_size = sizeof(cmd), .arrival = arrival};
     struct postbag_id id;
     struct stmt row;
-    int err = POSTBAG__SELECT(&w->db, &row,
+    int err = SQL_SELECT(&w->db, &row,
         "SELECT id, response_topic, correlation_data, headers, consumer"
         " FROM main.inbox WHERE arrival = ?1 AND response_topic NOT NULL",
         SQL_INT(arrival));
@@ -382,7 +382,7 @@ int postbag__reply_dead(
         format_status(headers, status);
         err = put_or_keep(w, &cmd, &m, &id);
     }
-    postbag__finalize(&row);
+    postbag__finish(&row);
     return err;
 }
 

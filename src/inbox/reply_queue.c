@@ -110,7 +110,7 @@ static int move_one(struct reply_queue *q, struct batch *b)
     b->is_over = result == 0;
     if (result == 1)
         result = visit(q, b, &r);
-    postbag__finalize(&r.row);
+    postbag__finish(&r.row);
     if (result != 1)
         return result;
     b->deleted++;

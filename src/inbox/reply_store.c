@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "inbox/inbox_limit.h"
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
@@ -94,17 +94,17 @@ int postbag__reply_store(struct db *db, int64_t arrival,
         bind_bytes(&s, 2, m->payload, m->payload_len, m->is_text != 0);
     bind_fields(&s, m, id_text);
     err = postbag__run(&s);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
 static int check_size(struct db *db, size_t len)
 {
     int64_t most = 0;
-    int found = POSTBAG__FIND(db, &most,
+    int found = SQL_FIND(db,
         "SELECT value FROM main.outbox_meta"
         " WHERE key = 'max_payload' AND value < ?1",
-        SQL_INT((int64_t)len));
+        SQL_INT((int64_t)len), SQL_TO(&most));
 
     if (found != 1)
         return found;
@@ -140,14 +140,13 @@ int postbag__kept_add(struct postbag_writer *w,
     postbag__bind_blob(&s, 20, now.boot, sizeof(now.boot));
     postbag__bind_i64(&s, 21, now.mono_ms);
     err = postbag__run(&s);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
 int postbag__kept_delete(struct db *db, int64_t n)
 {
-    return POSTBAG__RUN(
-        db, "DELETE FROM main.inbox_reply WHERE n = ?1", SQL_INT(n));
+    return SQL_RUN(db, "DELETE FROM main.inbox_reply WHERE n = ?1", SQL_INT(n));
 }
 
 /* ---- reading ----------------------------------------------------------- */
@@ -229,12 +228,12 @@ int postbag__reply_priority(
     int err = POSTBAG_OK;
 
     if (priority == 0)
-        err = POSTBAG__FIND(db, &priority,
+        err = SQL_FIND(db,
             "SELECT j.value & 3 FROM main.outbox_meta m,"
             " json_each(iif(json_valid(m.value), m.value, NULL)) j"
             " WHERE m.key > 'reply-priority/' AND m.key < 'reply-priority0'"
             " AND j.key = ?1",
-            SQL_TEXT(consumer));
+            SQL_TEXT(consumer), SQL_TO(&priority));
     m->priority = (unsigned)priority;
     return err < 0 ? err : POSTBAG_OK;
 }
@@ -244,7 +243,7 @@ int postbag__kept_next(struct db *db, int64_t after, struct reply_row *out)
     int found;
 
     memset(out, 0, sizeof(*out));
-    found = POSTBAG__SELECT(db, &out->row,
+    found = SQL_SELECT(db, &out->row,
         "SELECT payload" FIELDS ", n, arrival, consumer, id, response_topic,"
         " correlation_data, headers, status, is_allowed, kept_ms, boot, mono_ms"
         " FROM main.inbox_reply WHERE n > ?1 ORDER BY n LIMIT 1",
@@ -261,5 +260,5 @@ int postbag__kept_exists(struct db *db)
 {
     if (!postbag__has_kept_table(db))
         return 0;
-    return postbag__find_once(db, NULL, "SELECT 1 FROM main.inbox_reply", NULL);
+    return SQL_FIND(db, "SELECT 1 FROM main.inbox_reply");
 }

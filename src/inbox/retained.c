@@ -2,7 +2,7 @@
 /* See retained.h. */
 #include "inbox/retained.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "db/wal.h"
 
 #include <string.h>
@@ -58,7 +58,7 @@ static void fill_slot(uint8_t slot[SLOT_BYTES], const char *consumer,
 static int read_block(struct db *db, int64_t first, uint8_t out[BLOCK_BYTES])
 {
     struct stmt s;
-    int found = POSTBAG__SELECT(db, &s,
+    int found = SQL_SELECT(db, &s,
         "SELECT value FROM main.outbox_meta WHERE key = " BLOCK_KEY,
         SQL_INT(first));
 
@@ -69,7 +69,7 @@ static int read_block(struct db *db, int64_t first, uint8_t out[BLOCK_BYTES])
         if (len == BLOCK_BYTES)
             memcpy(out, block, len);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return found;
 }
 
@@ -95,12 +95,12 @@ int postbag__retained_note_purged(struct stmt *row)
     hash_pair(postbag__col_text(row, 2), id, id_len, name);
     fill_slot(block + (size_t)(arrival - first) * SLOT_BYTES,
         postbag__col_text(row, 1), content, name);
-    err = POSTBAG__RUN(row->db,
+    err = SQL_RUN(row->db,
         "REPLACE INTO main.outbox_meta VALUES (" BLOCK_KEY ", ?2)",
         SQL_INT(first), SQL_BLOB(block, BLOCK_BYTES));
     if (err != POSTBAG_OK || found || first <= RETAINED_PURGED_MAX)
         return err;
-    return POSTBAG__RUN(row->db,
+    return SQL_RUN(row->db,
         "DELETE FROM main.outbox_meta WHERE key > 'purged:'"
         " AND key < " BLOCK_KEY,
         SQL_INT(first - RETAINED_PURGED_MAX));
@@ -136,7 +136,7 @@ static int was_purged(struct db *db, const char *consumer,
             is_match |= memcmp(block + at, stable, compared) == 0 ||
                         memcmp(block + at, exact, compared) == 0;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -147,12 +147,12 @@ static int index_contents(
 {
     enum { LONG_SEARCH_ROWS = 1500, AMPLE_BYTES_PER_ROW = 64 };
     int64_t rows = 0;
-    int found = POSTBAG__FIND(db, &rows,
+    int found = SQL_FIND(db,
         "SELECT open_rows + done_rows + (SELECT count(*) FROM main.inbox"
         " WHERE state = 'dead') FROM main.inbox_sum WHERE NOT EXISTS"
         " (SELECT 1 FROM main.sqlite_schema WHERE name = 'inbox_content')"
         " AND (SELECT max(arrival) FROM main.inbox) > ?1",
-        SQL_INT(since + LONG_SEARCH_ROWS));
+        SQL_INT(since + LONG_SEARCH_ROWS), SQL_TO(&rows));
     int err;
 
     if (found != 1 || rows < LONG_SEARCH_ROWS)
@@ -169,7 +169,7 @@ static int index_contents(
 static int is_in_inbox(struct db *db, const char *consumer,
     const struct identity *identity, int64_t since)
 {
-    return POSTBAG__FIND(db, NULL,
+    return SQL_FIND(db,
         "SELECT 1 FROM main.inbox WHERE arrival > ?1 AND +content_hash = ?2"
         " AND substr(content_hash, 1, 4) = substr(?2, 1, 4)"
         " AND +consumer = ?3 ORDER BY arrival DESC",
@@ -209,7 +209,7 @@ static void hash_message(
 static int read_topic(struct db *db, struct topic *t)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT max(CAST(substr(value, 1, 16) AS INTEGER), 0),"
         " substr(value, 17, 32) = " MESSAGE_HASH
         " FROM main.outbox_meta WHERE key = " TOPIC_KEY,
@@ -221,7 +221,7 @@ static int read_topic(struct db *db, struct topic *t)
         t->is_same = postbag__col_i64(&s, 1) != 0;
         err = POSTBAG_OK;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -229,7 +229,7 @@ static int read_topic(struct db *db, struct topic *t)
  * the PUBACK even if an earlier sync failed. */
 static int write_topic(struct db *db, const struct topic *t)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
         " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH
         " || hex(randomblob(4)) FROM main.inbox",
@@ -239,7 +239,7 @@ static int write_topic(struct db *db, const struct topic *t)
 /* Drops the topic that the broker has not sent for the longest time. */
 static int make_room(struct db *db)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "DELETE FROM main.outbox_meta WHERE key IN (SELECT key FROM " ALL_TOPICS
         " AND (SELECT count(*) FROM " ALL_TOPICS ") >= ?1"
         " ORDER BY value LIMIT 1)",

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "db/query.h"
+#include "db/db.h"
 
 #define KEY "'session/' || ?1 || '/' || ?2"
 
@@ -28,14 +28,14 @@ int postbag__session_load(
     const struct lease *lease, uint32_t server, struct filter_list *out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(lease->db, &s,
+    int err = SQL_SELECT(lease->db, &s,
         "SELECT value FROM outbox_meta WHERE key = " KEY, SQL_TEXT(lease->dest),
         SQL_INT(server));
 
     *out = (struct filter_list){0};
     if (err == 1)
         err = copy_list(&s, out);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -46,7 +46,7 @@ int postbag__session_save(
 
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__RUN(lease->db,
+    err = SQL_RUN(lease->db,
         "REPLACE INTO outbox_meta(key, value) VALUES (" KEY ", ?3)",
         SQL_TEXT(lease->dest), SQL_INT(server),
         SQL_BLOB(list->bytes, list->len));
@@ -59,7 +59,7 @@ int postbag__session_put_poll(struct lease *lease, const char *topic)
 
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__RUN(lease->db,
+    err = SQL_RUN(lease->db,
         "INSERT INTO outbox(topic, payload, dest, priority, coalesce)"
         " VALUES (?1, '{}', ?2, 3, printf('%.255s', ?1))",
         SQL_TEXT(topic), SQL_TEXT(lease->dest));

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/moment.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/held_store.h"
 #include "outbox/receipt_store.h"
 
@@ -81,7 +81,7 @@ static int take_other(struct detach *d, struct stmt *s, int found)
     if (found == 1)
         (void)snprintf(
             d->other, sizeof(d->other), "%s", postbag__col_string(s, 0));
-    postbag__finalize(s);
+    postbag__finish(s);
     return found;
 }
 
@@ -97,7 +97,7 @@ static int read_ours(struct detach *d)
     postbag__bind_text(&s, 1, d->lease->dest);
     for (int i = 0; i < POSTBAG__LANES && (err = postbag__row(&s)) == 1; i++)
         d->upto[i] = postbag__col_i64(&s, 0);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -111,11 +111,11 @@ static int find(struct detach *d, int64_t now_us)
 
     if (d->options.after_bytes != 0)
         err = take_other(d, &s,
-            POSTBAG__SELECT(d->db, &s, over_bytes, SQL_TEXT(l->dest),
+            SQL_SELECT(d->db, &s, over_bytes, SQL_TEXT(l->dest),
                 SQL_INT(d->options.after_bytes)));
     if (err == 0 && d->options.after_s != 0)
         err = take_other(d, &s,
-            POSTBAG__SELECT(d->db, &s, over_age, SQL_TEXT(l->dest),
+            SQL_SELECT(d->db, &s, over_age, SQL_TEXT(l->dest),
                 SQL_INT((int64_t)d->options.after_s * 1000),
                 SQL_BLOB(l->boot, sizeof(l->boot)), SQL_INT(now_us / 1000),
                 SQL_INT(port->wall_ms(port->ctx)),
@@ -237,7 +237,7 @@ static int jump_lane(struct jump *j, int lane)
 /* 1: done.  0: there is no such destination any more. */
 static int fence(struct detach *d)
 {
-    int err = POSTBAG__RUN(d->db,
+    int err = SQL_RUN(d->db,
         "UPDATE outbox_dest SET epoch = epoch + 1 WHERE name = ?1",
         SQL_TEXT(d->other));
 

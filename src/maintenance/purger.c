@@ -28,7 +28,7 @@ int postbag__purger_open(struct purger *p)
 
 void postbag__purger_close(struct purger *p)
 {
-    postbag__finalize(&p->totals);
+    postbag__finish(&p->totals);
 }
 
 void postbag__purger_rewind(struct purger *p)

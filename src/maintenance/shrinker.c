@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "maintenance/shrinker.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/pressure_store.h"
 
@@ -15,7 +15,7 @@ enum {
 /* During a drain, it would move pages that are about to be freed. */
 static int is_due(struct db *db, int64_t least_pages)
 {
-    return POSTBAG__FIND(db, NULL,
+    return SQL_FIND(db,
         "SELECT 1 FROM pragma_freelist_count"
         " WHERE freelist_count > ?1 AND " ROWS_WAIT("") " < ?2",
         SQL_INT(least_pages), SQL_INT(FEW_ROWS));

@@ -3,7 +3,7 @@
 #include "maintenance/sql_guard.h"
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/spare.h"
 #include "schema/fragments.h"
@@ -60,7 +60,7 @@ void postbag__sql_guard_init(struct sql_guard *g, struct disk_space *space)
 
 void postbag__sql_guard_close(struct sql_guard *g)
 {
-    postbag__finalize(&g->left);
+    postbag__finish(&g->left);
 }
 
 void postbag__sql_guard_forget(struct sql_guard *g)
@@ -137,7 +137,7 @@ static int write_state(
         err = postbag__exec(db, SQL_WITH(parts, triggers[state]));
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         SQL_WITH(parts,
             "REPLACE INTO outbox_meta SELECT column1,"
             " ?1 + iif(column1 = 'room_small', small, large)"

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "base/side_file.h"
-#include "db/query.h"
+#include "db/db.h"
 
 static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
@@ -147,12 +147,12 @@ static void read_id(struct stmt *s, uint8_t out[16])
 static int read_stream(struct file_witness *w)
 {
     struct stmt s;
-    int found = postbag__select(
-        w->db, &s, "SELECT value FROM outbox_meta WHERE key = 'stream'", NULL);
+    int found = SQL_SELECT(
+        w->db, &s, "SELECT value FROM outbox_meta WHERE key = 'stream'");
 
     if (found == 1)
         read_id(&s, w->current.stream);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return found < 0 ? found : POSTBAG_OK;
 }
 
@@ -165,8 +165,8 @@ static int read_current(struct file_witness *w)
     read_machine(w);
     if (w->port->file_id(w->port->ctx, path, &w->current.file) != POSTBAG_OK)
         w->current.file = 0;
-    err = postbag__query_i64(w->db,
-        "SELECT ifnull((SELECT max(seq) FROM outbox), 0)", &w->current.newest);
+    err = SQL_GET(w->db, "SELECT ifnull((SELECT max(seq) FROM outbox), 0)",
+        SQL_TO(&w->current.newest));
     if (err != POSTBAG_ECORRUPT)
         return err;
     w->current.newest = INT64_MAX; /* the relay starts, and rebuilds the log */
@@ -179,18 +179,17 @@ static int read_current(struct file_witness *w)
 static int read_record(struct file_witness *w, struct witness_note *out)
 {
     struct stmt s;
-    int found = postbag__select(w->db, &s,
+    int found = SQL_SELECT(w->db, &s,
         "SELECT m.value, f.value FROM outbox_meta m JOIN outbox_meta f"
         " WHERE m.key = 'machine' AND f.key = 'file'"
-        "  AND m.value IS NOT NULL",
-        NULL);
+        "  AND m.value IS NOT NULL");
 
     memset(out, 0, sizeof(*out));
     if (found == 1) {
         read_id(&s, out->machine);
         out->file = (uint64_t)postbag__col_i64(&s, 1);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return found;
 }
 
@@ -251,7 +250,7 @@ static int commit_record(struct file_witness *w, int is_new_stream)
 
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__RUN(w->db,
+    err = SQL_RUN(w->db,
         "INSERT INTO outbox_meta(key, value) VALUES ('machine', ?1),"
         " ('file', ?2) ON CONFLICT(key) DO UPDATE SET value = excluded.value",
         SQL_BLOB(w->current.machine, sizeof(w->current.machine)),

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/profile_store.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
@@ -44,7 +44,7 @@ static int run_all_for(
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = POSTBAG__RUN(db, SQL_WITH(NULL, sql[i]), SQL_TEXT(name));
+        err = SQL_RUN(db, SQL_WITH(NULL, sql[i]), SQL_TEXT(name));
     return err;
 }
 
@@ -104,8 +104,7 @@ static int drop(struct db *db, const char *name)
     int err = postbag__schema_find_dest(db, name);
 
     if (err == POSTBAG_OK)
-        err =
-            postbag__query_i64(db, "SELECT count(*) FROM outbox_dest", &count);
+        err = SQL_GET(db, "SELECT count(*) FROM outbox_dest", SQL_TO(&count));
     if (err == POSTBAG_OK && count == 1)
         return postbag__fail(&db->fault, POSTBAG_ESTATE,
             "it is the last destination and cannot be removed");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "outbox/drop_store.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/drop_sql.h"
 #include "schema/sql_parts.h"
 
@@ -24,7 +24,7 @@ int postbag__drop_rows(
         err = postbag__prepare(db, &s, text.sql);
         for (int k = 0; k < count && err == POSTBAG_OK; k++)
             err = postbag__run(POSTBAG__BIND(&s, SQL_INT(seqs[k])));
-        postbag__finalize(&s);
+        postbag__finish(&s);
     }
     return err;
 }

@@ -44,8 +44,8 @@ int postbag__gauge_open(
 
 void postbag__gauge_close(struct gauge *g)
 {
-    postbag__finalize(&g->fills);
-    postbag__finalize(&g->oldest);
+    postbag__finish(&g->fills);
+    postbag__finish(&g->oldest);
     postbag__room_close(&g->room);
 }
 

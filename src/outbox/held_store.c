@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/oversize.h"
 #include "outbox/receipt_store.h"
 #include "schema/sql_parts.h"
@@ -272,7 +272,7 @@ int postbag__held_hold(
     err = postbag__run(s);
     if (err != POSTBAG_OK || !hold->is_outdated)
         return err;
-    return POSTBAG__RUN(h->db,
+    return SQL_RUN(h->db,
         "UPDATE outbox_held SET retain = 0 WHERE dest = ?1 AND seq = ?2",
         SQL_TEXT(h->dest), SQL_INT(seq));
 }

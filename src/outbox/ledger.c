@@ -2,7 +2,7 @@
 /* See ledger.h. */
 #include "outbox/ledger.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/lost_store.h"
 #include "schema/schema.h"
 #include "schema/sql_parts.h"
@@ -75,7 +75,7 @@ static int measure(struct db *db, const char *dest, struct deficit *out)
             .held = postbag__col_i64(&s, 2),
             .put = postbag__col_i64(&s, 3),
             .acked = postbag__col_i64(&s, 4)};
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -87,7 +87,7 @@ static int64_t positive(int64_t n)
 /* Rows behind a cursor that was moved back count as replayed. */
 static int count(struct db *db, const char *dest, const struct deficit *d)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "UPDATE outbox_cursor SET settled_rows = settled_rows + ?2,"
         " settled_bytes = settled_bytes + ?3, dropped = dropped + ?4,"
         " replayed = replayed + ?5 WHERE dest = ?1 AND lane = 0",
@@ -167,7 +167,7 @@ int postbag__ledger_fix(struct db *db, const char *dest, struct ledger_fix *fix)
 
     for (size_t i = 0;
          i < sizeof(repairs) / sizeof(repairs[0]) && err == POSTBAG_OK; i++)
-        err = POSTBAG__RUN(db, SQL_WITH(parts, repairs[i]), SQL_TEXT(dest));
+        err = SQL_RUN(db, SQL_WITH(parts, repairs[i]), SQL_TEXT(dest));
     if (err == POSTBAG_OK)
         err = measure(db, dest, &d);
     if (err == POSTBAG_OK)
@@ -185,6 +185,6 @@ int postbag__ledger_fix_all(struct db *db, struct ledger_fix *fix)
 
     while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
         err = postbag__ledger_fix(db, postbag__col_string(&s, 0), fix);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }

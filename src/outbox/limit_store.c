@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/pressure_store.h"
 #include "schema/drop_sql.h"
@@ -167,7 +167,7 @@ int postbag__overflow_parse(const char *name, struct limits *l)
 /* 1, 0 or an error.  Another library may have other rules. */
 static int has_trigger(struct db *db, const char *name, const char *sql)
 {
-    return POSTBAG__FIND(db, NULL,
+    return SQL_FIND(db,
         "SELECT 1 WHERE ifnull((SELECT sql FROM sqlite_schema"
         "  WHERE type = 'trigger' AND name = ?1), '') = ?2",
         SQL_TEXT(name), SQL_TEXT(sql));
@@ -203,7 +203,7 @@ static int is_stored(struct db *db, const struct limits *l)
     err = postbag__row(&s);
     if (err == 1)
         err = postbag__col_i64(&s, 0) != 0;
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -218,7 +218,7 @@ static int store(struct db *db, const struct limits *l)
         return err;
     bind_limits(&s, l);
     err = postbag__run(&s);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -252,21 +252,21 @@ int postbag__limits_read(struct db *db, struct limits *out)
     int64_t max_rows = 0;
     int64_t max_bytes = 0;
     int64_t drops = 0;
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
         " WHERE key = 'max_rows'), 0)",
-        &max_rows);
+        SQL_TO(&max_rows));
 
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db,
+        err = SQL_GET(db,
             "SELECT ifnull((SELECT value FROM outbox_meta"
             " WHERE key = 'max_bytes'), 0)",
-            &max_bytes);
+            SQL_TO(&max_bytes));
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db,
+        err = SQL_GET(db,
             "SELECT EXISTS (SELECT 1 FROM outbox_meta"
             " WHERE key = 'overflow' AND value = 'drop_oldest')",
-            &drops);
+            SQL_TO(&drops));
     out->max_rows = (uint32_t)max_rows;
     out->max_bytes = (uint32_t)max_bytes;
     out->drop_oldest = drops != 0;

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/drop_sql.h"
 
 #define TOO_WIDE \
@@ -79,12 +79,12 @@ int postbag__lost_is_too_wide(struct lost_store *l, int64_t after, int64_t upto)
 
 int postbag__lost_correct(struct lost_store *l)
 {
-    int err = POSTBAG__RUN(l->db,
+    int err = SQL_RUN(l->db,
         "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)"
         " SELECT dest, lo, hi, n, bytes, reason, at_ms, 0 " TOO_WIDE DROP_MERGE,
         SQL_TEXT(l->dest));
 
     return err == POSTBAG_OK
-               ? POSTBAG__RUN(l->db, "DELETE " TOO_WIDE, SQL_TEXT(l->dest))
+               ? SQL_RUN(l->db, "DELETE " TOO_WIDE, SQL_TEXT(l->dest))
                : err;
 }

@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 #include "base/hash.h"
-#include "db/query.h"
+#include "db/db.h"
 
 #define SCAN_COLUMNS \
     "SELECT seq, length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))," \
@@ -175,7 +175,7 @@ int postbag__outbox_load(
 {
     struct stmt s;
     int found = 0;
-    int err = POSTBAG__SELECT(o->db, &s,
+    int err = SQL_SELECT(o->db, &s,
         "SELECT lane, acked, sent_hi FROM outbox_cursor WHERE dest = ?1",
         SQL_TEXT(o->dest));
 
@@ -188,7 +188,7 @@ int postbag__outbox_load(
             &lanes[lane], postbag__col_i64(&s, 1), postbag__col_i64(&s, 2));
         found++;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (err == POSTBAG_OK && found != POSTBAG__LANES)
         err = postbag__fail(&o->db->fault, POSTBAG_ECORRUPT,
             "destination %s has %d cursors, not 4", o->dest, found);

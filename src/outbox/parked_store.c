@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "outbox/parked_store.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/sql_parts.h"
 
 /* 1 and the column of the lane's first result row, 0, or an error. */
@@ -10,9 +10,8 @@ static int find_parked(
 {
     const struct sql_part parts[] = {{"{column}", column}, {0}};
 
-    return POSTBAG__FIND(h->db, out,
-        SQL_WITH(parts, "SELECT {column}" HELD_PARKED_ROWS), SQL_TEXT(h->dest),
-        SQL_INT(lane));
+    return SQL_FIND(h->db, SQL_WITH(parts, "SELECT {column}" HELD_PARKED_ROWS),
+        SQL_TEXT(h->dest), SQL_INT(lane), SQL_TO(out));
 }
 
 int postbag__parked_range(
@@ -35,24 +34,24 @@ int postbag__count_refused(struct held_store *h, int most, int64_t since_ms)
         if (err != 0)
             return err < 0 ? err : most;
     }
-    err = POSTBAG__GET(h->db, &count,
+    err = SQL_GET(h->db,
         "SELECT min(count(*), ?2) FROM (SELECT error FROM (SELECT error"
         " FROM outbox_held WHERE dest = ?1 AND state = 'retry' LIMIT ?2)"
         " UNION ALL SELECT error FROM (SELECT error, dead_ms FROM outbox_held"
         " WHERE dest = ?1 AND state = 'dead' ORDER BY seq DESC LIMIT ?2)"
         " WHERE dead_ms >= ?3) WHERE error GLOB 'refused: *'"
         " AND error NOT GLOB '*(0x9[059])*'",
-        SQL_TEXT(h->dest), SQL_INT(most), SQL_INT(since_ms));
+        SQL_TEXT(h->dest), SQL_INT(most), SQL_INT(since_ms), SQL_TO(&count));
     return err == POSTBAG_OK ? (int)count : err;
 }
 
 int postbag__oldest_waiting(struct held_store *h, int64_t *seq)
 {
-    return POSTBAG__FIND(h->db, seq,
+    return SQL_FIND(h->db,
         "SELECT seq FROM outbox_held h CROSS JOIN outbox_cursor c"
         " WHERE h.dest = ?1 AND seq > ?2 AND state <> 'dead' AND NOT replay"
         " AND c.dest = ?1 AND lane = priority AND seq <= acked ORDER BY seq",
-        SQL_TEXT(h->dest), SQL_INT(*seq));
+        SQL_TEXT(h->dest), SQL_INT(*seq), SQL_TO(seq));
 }
 
 /* 170 bytes are the other columns and the indexes.  The second term is the
@@ -60,12 +59,12 @@ int postbag__oldest_waiting(struct held_store *h, int64_t *seq)
 int postbag__held_row_overhead(
     struct held_store *h, int64_t page_size, int64_t *out)
 {
-    return POSTBAG__GET(h->db, out,
+    return SQL_GET(h->db,
         "SELECT avg(more + iif(n < ?2, ?2 / (?2 / n) - n, ?2 / 2)) FROM"
         " (SELECT more, more + bytes AS n FROM (SELECT length(topic) + "
         "length(payload) AS bytes,"
         " 170 + length(printf('%s%s%s%s%s%s%s', key, key, type, content_type, "
         "headers, coalesce, error)) AS more"
         " FROM outbox_held WHERE dest = ?1 ORDER BY seq DESC LIMIT 16))",
-        SQL_TEXT(h->dest), SQL_INT(page_size));
+        SQL_TEXT(h->dest), SQL_INT(page_size), SQL_TO(out));
 }

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 
 /* ---- the trigger ---- */
 
@@ -166,7 +166,7 @@ int postbag__profile_read(
     struct db *db, const char *dest, const struct postbag_profile **out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT ifnull(profile, 'any') FROM outbox_dest WHERE name = ?1",
         SQL_TEXT(dest));
 
@@ -176,7 +176,7 @@ int postbag__profile_read(
     else if (err == 1)
         err =
             postbag__profile_named(postbag__col_string(&s, 0), out, &db->fault);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -188,7 +188,7 @@ static int is_set(struct db *db, const char *dest, const char *name,
     const struct sql *trigger)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT profile IS ?2 AND ifnull((SELECT sql FROM sqlite_schema"
         "  WHERE type = 'trigger'"
         "   AND name = '" TRIGGER_PREFIX "' || hex(?1)), '')"
@@ -200,15 +200,14 @@ static int is_set(struct db *db, const char *dest, const char *name,
     else if (err == 0)
         err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "there is no destination of that name");
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
 static int store_name(struct db *db, const char *dest, const char *name)
 {
-    return POSTBAG__RUN(db,
-        "UPDATE outbox_dest SET profile = ?2 WHERE name = ?1", SQL_TEXT(dest),
-        SQL_TEXT(name));
+    return SQL_RUN(db, "UPDATE outbox_dest SET profile = ?2 WHERE name = ?1",
+        SQL_TEXT(dest), SQL_TEXT(name));
 }
 
 int postbag__profile_forget(struct db *db, const char *dest)

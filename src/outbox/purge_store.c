@@ -8,7 +8,7 @@
 #include "outbox/purge_store.h"
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/receipt_schema.h"
 #include "schema/sql_parts.h"
 
@@ -24,12 +24,12 @@ static int find_end(struct db *db, int64_t *end)
 {
     int64_t newest;
     int64_t counted;
-    int err = postbag__query_i64(
-        db, "SELECT ifnull(max(seq), 0) FROM outbox", &newest);
+    int err =
+        SQL_GET(db, "SELECT ifnull(max(seq), 0) FROM outbox", SQL_TO(&newest));
 
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(
-            db, "SELECT ifnull(max(seq), 0) FROM outbox_sum", &counted);
+        err = SQL_GET(
+            db, "SELECT ifnull(max(seq), 0) FROM outbox_sum", SQL_TO(&counted));
     if (err == POSTBAG_OK)
         *end = counted < newest ? counted : newest - 1;
     return err;
@@ -46,7 +46,7 @@ static int find_end(struct db *db, int64_t *end)
 static int find_expired(struct db *db, const struct purge *p, int lane,
     const struct moment *now, int64_t *limit)
 {
-    return POSTBAG__GET(db, limit,
+    return SQL_GET(db,
         "SELECT ifnull(min(max(d.first_seq - 1, min(ifnull(c.acked, 0),"
         "  ifnull((SELECT max(upto) FROM"
         "   (SELECT upto, at_ms, boot, mono_ms FROM outbox_acks a"
@@ -59,17 +59,17 @@ static int find_expired(struct db *db, const struct purge *p, int lane,
         SQL_INT(lane), SQL_INT(p->from[lane]), SQL_INT(ENTRIES),
         SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
         SQL_INT(p->keep_ms), SQL_INT(POSTBAG_CLOCK_IS_SET_MS),
-        SQL_INT(now->wall_ms));
+        SQL_INT(now->wall_ms), SQL_TO(limit));
 }
 
 /* How far every destination has settled the lane. */
 static int find_settled(struct db *db, int lane, int64_t *limit)
 {
-    return POSTBAG__GET(db, limit,
+    return SQL_GET(db,
         "SELECT ifnull(min(max(ifnull(c.acked, 0), d.first_seq - 1)), 0)"
         " FROM outbox_dest d LEFT JOIN outbox_cursor c"
         "  ON c.dest = d.name AND c.lane = ?1",
-        SQL_INT(lane));
+        SQL_INT(lane), SQL_TO(limit));
 }
 
 /* Lowers the limit to what every destination with receipts has confirmed. */
@@ -77,10 +77,10 @@ static int keep_unconfirmed(
     struct db *db, struct purge *p, int lane, int64_t *limit)
 {
     int64_t wanted = *limit;
-    int err = POSTBAG__GET(db, limit,
+    int err = SQL_GET(db,
         "SELECT ifnull(min(confirmed), ?2) FROM outbox_receipt"
         " WHERE lane = ?1 AND confirmed < ?2",
-        SQL_INT(lane), SQL_INT(wanted));
+        SQL_INT(lane), SQL_INT(wanted), SQL_TO(limit));
 
     p->awaits_receipts |=
         wanted - *limit >= (p->takes_newest ? 1 : (int64_t)p->max_rows);
@@ -144,7 +144,7 @@ static int find_next(struct db *db, const struct purge *p, int lane,
         *found = postbag__col_i64(&s, 1);
         err = POSTBAG_OK;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -172,7 +172,7 @@ static int delete_rows(
         if (err == POSTBAG_OK)
             p->deleted += postbag__changes(db);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -188,7 +188,7 @@ static int delete_times(struct db *db, const struct purge *p, int lane)
     int err = POSTBAG_OK;
 
     for (size_t i = 0; i < 2 && err == POSTBAG_OK; i++)
-        err = POSTBAG__RUN(db, sql[i], SQL_INT(lane), SQL_INT(p->from[lane]));
+        err = SQL_RUN(db, sql[i], SQL_INT(lane), SQL_INT(p->from[lane]));
     return err;
 }
 
@@ -222,7 +222,7 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
  * is what the sums above start from. */
 static int delete_sums(struct db *db, struct purge *p)
 {
-    int err = POSTBAG__RUN(db,
+    int err = SQL_RUN(db,
         "DELETE FROM outbox_sum WHERE seq IN (SELECT seq FROM outbox_sum"
         " WHERE seq < (SELECT max(seq) FROM outbox_sum"
         "  WHERE seq <= (SELECT min(seq) FROM outbox))"
@@ -238,7 +238,7 @@ static int delete_sums(struct db *db, struct purge *p)
  * lack of one. */
 static int write_total(struct db *db, int64_t wanted)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         SQL_WITH(NULL,
             "INSERT INTO outbox_sum SELECT seq, {bytes_put} FROM (SELECT "
             "max(seq) AS seq FROM outbox)"

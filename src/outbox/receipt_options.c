@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/receipt_schema.h"
 
 enum { TOPIC, RECEIPT_TOPICS, RAW_TOPICS, SOURCE, TEXTS };
@@ -61,17 +61,17 @@ int postbag__receipt_options_read(struct db *db, const char *dest,
 
     if (result != 1)
         return result;
-    result = POSTBAG__SELECT(db, &s, read_sql, SQL_TEXT(dest));
+    result = SQL_SELECT(db, &s, read_sql, SQL_TEXT(dest));
     if (result == 1)
         result = read_columns(&s, texts, out);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return result;
 }
 
 int postbag__receipt_options_write(struct db *db, const char *dest,
     const struct receipt_options *o, int is_current)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "INSERT INTO outbox_meta SELECT 'receipts/' || ?1, json_object("
         " 'receipt_topic', ?2, 'receipt_topics', ?3, 'raw_topics', ?4,"
         " 'source', ?5, 'profile', ?6, 'mqtt_version', ?7, 'receipt_s', ?8,"

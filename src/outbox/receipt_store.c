@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/receipt_options.h"
 #include "schema/fragments.h"
@@ -78,9 +78,9 @@ static int list(struct db *db, const char *dest, struct lane_range range,
     const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s, SQL_WITH(parts, sql_of(range.lane)),
-        SQL_TEXT(dest), SQL_INT(range.lane), SQL_INT(range.after),
-        SQL_INT(range.upto));
+    int err =
+        SQL_SELECT(db, &s, SQL_WITH(parts, sql_of(range.lane)), SQL_TEXT(dest),
+            SQL_INT(range.lane), SQL_INT(range.after), SQL_INT(range.upto));
 
     for (; err == 1; err = postbag__row(&s)) {
         struct row row = {.seq = postbag__col_i64(&s, 0),
@@ -96,7 +96,7 @@ static int list(struct db *db, const char *dest, struct lane_range range,
         if (err != 0)
             break;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -108,7 +108,7 @@ static int list_saved(struct db *db, const char *dest, struct lane_range range,
     int err = 1;
 
     if (range.lane != RECEIPT_OWED) {
-        err = POSTBAG__SELECT(db, &s,
+        err = SQL_SELECT(db, &s,
             "SELECT max(confirmed, ?3), min(" ACKED ", ?4)"
             " FROM outbox_receipt" OF_LANE,
             SQL_TEXT(dest), SQL_INT(range.lane), SQL_INT(range.after),
@@ -117,7 +117,7 @@ static int list_saved(struct db *db, const char *dest, struct lane_range range,
             range.after = postbag__col_i64(&s, 0);
             range.upto = postbag__col_i64(&s, 1);
         }
-        postbag__finalize(&s);
+        postbag__finish(&s);
     }
     return err == 1 ? list(db, dest, range, rules, each, ctx) : err;
 }
@@ -193,14 +193,14 @@ int postbag__receipt_status(struct db *db, const char *dest,
 int postbag__receipt_owe(struct db *db, const char *dest, int64_t seq)
 {
     int64_t bytes = 0;
-    int err = POSTBAG__FIND(db, &bytes,
+    int err = SQL_FIND(db,
         SQL_WITH(parts,
             "INSERT OR IGNORE INTO outbox_owed(dest, seq, attempts, {columns}"
             ") SELECT ?1, seq, 0, {columns} FROM outbox WHERE seq = ?2"
             " RETURNING length(CAST(topic AS BLOB)) + length(CAST(payload AS "
             "BLOB))"
             " + ifnull(length(CAST(headers AS BLOB)), 0)"),
-        SQL_TEXT(dest), SQL_INT(seq));
+        SQL_TEXT(dest), SQL_INT(seq), SQL_TO(&bytes));
 
     /* The fixed part limits a transaction to BATCH_ROWS small rows. */
     return err == 1 ? (int)bytes + RECEIPT_COPY_BYTES / BATCH_ROWS : err;
@@ -210,15 +210,15 @@ int postbag__receipt_fetch(struct db *db, const char *dest, int64_t seq,
     struct arena *arena, struct row *out)
 {
     struct stmt s;
-    int found = POSTBAG__SELECT(db, &s,
-        SQL_WITH(parts, OF_MESSAGE("{columns}")), SQL_TEXT(dest), SQL_INT(seq));
+    int found = SQL_SELECT(db, &s, SQL_WITH(parts, OF_MESSAGE("{columns}")),
+        SQL_TEXT(dest), SQL_INT(seq));
     int err = POSTBAG_OK;
 
     out->is_damaged = 0;
     if (found == 1)
         err = postbag__row_read(&s, 0, arena, out);
     out->seq = seq;
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err == POSTBAG_OK ? found : err;
 }
 
@@ -236,13 +236,12 @@ int postbag__receipt_is_replaced(struct db *db, const char *dest, int64_t seq)
         "   AND {n_replaces_o}))";
     /* clang-format on */
 
-    return POSTBAG__FIND(
-        db, NULL, SQL_WITH(parts, sql), SQL_TEXT(dest), SQL_INT(seq));
+    return SQL_FIND(db, SQL_WITH(parts, sql), SQL_TEXT(dest), SQL_INT(seq));
 }
 
 int postbag__receipt_forget(struct db *db, const char *dest, int64_t seq)
 {
-    return POSTBAG__RUN(
+    return SQL_RUN(
         db, "DELETE FROM outbox_owed" OF_ROW, SQL_TEXT(dest), SQL_INT(seq));
 }
 
@@ -259,8 +258,8 @@ int postbag__receipt_drop(
         " RETURNING (" OF_MESSAGE("{bytes}") ")";
     /* clang-format on */
     struct lost entry = {.lo = seq, .hi = seq, .n = 1};
-    int err = POSTBAG__FIND(lost->db, &entry.bytes, SQL_WITH(parts, count),
-        SQL_TEXT(lost->dest), SQL_INT(seq));
+    int err = SQL_FIND(lost->db, SQL_WITH(parts, count), SQL_TEXT(lost->dest),
+        SQL_INT(seq), SQL_TO(&entry.bytes));
 
     if (err == 1)
         err = postbag__lost_note(lost, &entry, reason, wall_ms);
@@ -278,10 +277,10 @@ int postbag__receipt_requeue(
     int err = postbag__receipt_owe(db, dest, seq);
 
     if (err >= 0)
-        err = POSTBAG__RUN(db, "UPDATE outbox_owed SET retain = 0" OF_ROW,
+        err = SQL_RUN(db, "UPDATE outbox_owed SET retain = 0" OF_ROW,
             SQL_TEXT(dest), SQL_INT(seq));
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(db,
+        err = SQL_RUN(db,
             SQL_WITH(parts,
                 "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
                 " revived, state, error, held_ms, dead_ms, {columns}"
@@ -291,7 +290,7 @@ int postbag__receipt_requeue(
                 " FROM outbox_owed" OF_ROW),
             SQL_TEXT(dest), SQL_INT(seq), SQL_INT(is_dead), SQL_INT(wall_ms));
     if (err == POSTBAG_OK && postbag__changes(db) > 0)
-        err = POSTBAG__RUN(db,
+        err = SQL_RUN(db,
             "UPDATE outbox_cursor SET replayed = replayed + 1 WHERE dest = ?1"
             " AND lane = (SELECT priority FROM outbox_owed" OF_ROW ")",
             SQL_TEXT(dest), SQL_INT(seq));
@@ -306,9 +305,8 @@ int postbag__receipt_load(
     int err = POSTBAG_OK;
 
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        err = POSTBAG__GET(db, &confirmed[i],
-            "SELECT confirmed FROM outbox_receipt" OF_LANE, SQL_TEXT(dest),
-            SQL_INT(i));
+        err = SQL_GET(db, "SELECT confirmed FROM outbox_receipt" OF_LANE,
+            SQL_TEXT(dest), SQL_INT(i), SQL_TO(&confirmed[i]));
     return err;
 }
 
@@ -318,28 +316,28 @@ int postbag__receipt_save(
     struct db *db, const char *dest, int lane, int64_t confirmed)
 {
     int64_t skipped_after = 0;
-    int is_skipped = POSTBAG__FIND(db, &skipped_after,
+    int is_skipped = SQL_FIND(db,
         "SELECT confirmed FROM outbox_receipt" OF_LANE
         " AND purge_upto > confirmed",
-        SQL_TEXT(dest), SQL_INT(lane));
+        SQL_TEXT(dest), SQL_INT(lane), SQL_TO(&skipped_after));
     int err;
 
     if (is_skipped < 0)
         return is_skipped;
-    err = POSTBAG__RUN(db,
+    err = SQL_RUN(db,
         SQL_WITH(parts, "UPDATE outbox_owed AS o SET " RECEIPT_IS_REPLACED
                         " WHERE dest = ?1"
                         " AND priority = ?2 AND NOT " RECEIPT_IS_REPLACED
                         " AND {has_successor}"),
         SQL_TEXT(dest), SQL_INT(lane));
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(db,
+        err = SQL_RUN(db,
             "UPDATE outbox_receipt SET epoch = " EPOCH ","
             " confirmed = min(?3, " ACKED ")" OF_LANE,
             SQL_TEXT(dest), SQL_INT(lane), SQL_INT(confirmed));
     if (err != POSTBAG_OK || !is_skipped)
         return err;
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "DELETE FROM outbox WHERE priority = ?2 AND seq > ?3 AND seq <="
         " (SELECT min(confirmed, purge_upto) FROM outbox_receipt" OF_LANE ")",
         SQL_TEXT(dest), SQL_INT(lane), SQL_INT(skipped_after));
@@ -406,7 +404,7 @@ int postbag__receipt_abandon(
 /* Ends a pause that trigger outbox_receipt_pause began. */
 static int resume(struct db *db, const char *dest)
 {
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "UPDATE outbox_dest SET paused = 0 WHERE name = ?1 AND"
         " (SELECT paused FROM outbox_receipt WHERE dest = ?1)",
         SQL_TEXT(dest));
@@ -416,19 +414,19 @@ int postbag__receipt_on(
     struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES])
 {
     int64_t epoch = 0;
-    int err = POSTBAG__GET(db, &epoch, "SELECT " EPOCH, SQL_TEXT(dest));
+    int err = SQL_GET(db, "SELECT " EPOCH, SQL_TEXT(dest), SQL_TO(&epoch));
 
     if (err == POSTBAG_OK)
         err = postbag__has_receipts(db) ? resume(db, dest)
                                         : postbag__receipt_schema_add(db);
     /* a repair may have moved `acked` back */
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        err = POSTBAG__GET(db, &confirmed[i],
+        err = SQL_GET(db,
             "INSERT INTO outbox_receipt(dest, lane, confirmed, epoch)"
             " VALUES (?1, ?2, " ACKED ", ?3) ON CONFLICT DO UPDATE SET"
             " confirmed = min(confirmed, excluded.confirmed), epoch = ?3,"
             " extra_rows = 0, extra_bytes = 0, paused = 0 RETURNING confirmed",
-            SQL_TEXT(dest), SQL_INT(i), SQL_INT(epoch));
+            SQL_TEXT(dest), SQL_INT(i), SQL_INT(epoch), SQL_TO(&confirmed[i]));
     return err;
 }
 
@@ -436,8 +434,8 @@ int postbag__receipt_is_used(struct db *db, const char *dest)
 {
     if (!postbag__has_receipts(db))
         return 0;
-    return POSTBAG__FIND(db, NULL,
-        "SELECT 1 FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
+    return SQL_FIND(
+        db, "SELECT 1 FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
 }
 
 /* The tables are also left empty when their destination is removed. */
@@ -445,7 +443,7 @@ int postbag__receipt_is_on(struct db *db, const char *dest)
 {
     if (!postbag__has_receipts(db))
         return 0;
-    return POSTBAG__FIND(db, NULL,
+    return SQL_FIND(db,
         "SELECT 1 WHERE (SELECT ifnull(max(dest = ?1), 1) FROM outbox_receipt)",
         SQL_TEXT(dest));
 }
@@ -538,13 +536,13 @@ int postbag__receipt_off(struct db *db, const char *dest)
     int err = resume(db, dest);
 
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(
+        err = SQL_RUN(
             db, "DELETE FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(db, RECEIPT_FORGET_META, SQL_TEXT(dest));
+        err = SQL_RUN(db, RECEIPT_FORGET_META, SQL_TEXT(dest));
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(
-            db, "SELECT count(*) FROM outbox_receipt", &others);
+        err =
+            SQL_GET(db, "SELECT count(*) FROM outbox_receipt", SQL_TO(&others));
     return err == POSTBAG_OK && others == 0 ? postbag__receipt_schema_remove(db)
                                             : err;
 }

@@ -7,7 +7,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 
 enum {
     MARGIN_BYTES = 128 * 1024,
@@ -25,16 +25,16 @@ static int64_t less(int64_t a, int64_t b)
 int postbag__room_set(struct db *db, uint32_t min_free_bytes)
 {
     int64_t now = 0;
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
         " WHERE key = 'min_free_bytes'), 0)",
-        &now);
+        SQL_TO(&now));
 
     if (err != POSTBAG_OK || now == (int64_t)min_free_bytes)
         return err;
     err = postbag__begin(db, DB_FULL);
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(db,
+        err = SQL_RUN(db,
             "INSERT OR REPLACE INTO outbox_meta VALUES ('min_free_bytes', ?1)",
             SQL_INT(min_free_bytes));
     return postbag__db_end(db, err);
@@ -61,7 +61,7 @@ int postbag__room_open(
             port->is_copy_on_write(port->ctx, postbag__db_path(db)),
         .disk_free_bytes = -1,
         .bytes = -1};
-    err = postbag__query_i64(db, "PRAGMA main.page_size", &r->page_size);
+    err = SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&r->page_size));
     return err == POSTBAG_OK ? postbag__prepare_all(db, r, plan, STATEMENTS)
                              : err;
 }

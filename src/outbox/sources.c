@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "schema/sql_parts.h"
 
@@ -76,7 +76,7 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
 
 static int store(const struct sources *s, struct lease *lease)
 {
-    return POSTBAG__RUN(lease->db,
+    return SQL_RUN(lease->db,
         "REPLACE INTO outbox_meta VALUES ('sources/' || ?1, ?2)",
         SQL_TEXT(lease->dest), SQL_BLOB(s->list, s->len));
 }
@@ -90,13 +90,13 @@ int postbag__sources_load(
     out->len = 0;
     if (has_receipts < 0)
         return has_receipts;
-    int result = POSTBAG__SELECT(lease->db, &s, SQL_WITH(NULL, read_sql),
+    int result = SQL_SELECT(lease->db, &s, SQL_WITH(NULL, read_sql),
         SQL_TEXT(lease->dest), SQL_INT(lease->follows_crash),
         SQL_INT(has_receipts));
 
     if (result == 1)
         result = compose(out, &s, source);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (result != 1)
         return result;
     if (postbag__in_transaction(lease->db))

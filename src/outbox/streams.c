@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/hex.h"
-#include "db/query.h"
+#include "db/db.h"
 
 /* Every stream begins like the database's id.  The relay recognizes its own
  * messages by these bytes. */
@@ -47,7 +47,7 @@ static int load(struct db *db, const char *dest, struct streams *out,
     struct stmt s;
     const void *bytes;
     size_t len = 0;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT (SELECT value FROM outbox_meta WHERE key = 'stream'),"
         " (SELECT value FROM outbox_meta WHERE key = 'streams/' || ?1),"
         " max(acked) FROM outbox_cursor WHERE dest = ?1",
@@ -67,7 +67,7 @@ static int load(struct db *db, const char *dest, struct streams *out,
             memcpy(last, out->list[out->count - 1].id, 16);
         }
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -96,8 +96,7 @@ int postbag__streams_renew(struct db *db, const char *dest, int is_unbroken,
     add_random(next.id, random);
     set_end(&next, INT64_MAX);
     out->list[out->count++] = next;
-    return POSTBAG__RUN(db,
-        "REPLACE INTO outbox_meta VALUES ('streams/' || ?1, ?2)",
+    return SQL_RUN(db, "REPLACE INTO outbox_meta VALUES ('streams/' || ?1, ?2)",
         SQL_TEXT(dest), SQL_BLOB(out->list, out->count * sizeof(next)));
 }
 

@@ -11,8 +11,8 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/moment.h"
+#include "db/db.h"
 #include "db/padding.h"
-#include "db/query.h"
 #include "db/wal.h"
 #include "outbox/message.h"
 #include "outbox/row.h"
@@ -95,9 +95,9 @@ void postbag_writer_close(struct postbag_writer *w)
         return;
     if (w->holds_gate)
         postbag__gate_leave(w->shared);
-    postbag__finalize(&w->insert);
-    postbag__finalize(&w->begin);
-    postbag__finalize(&w->check_headers);
+    postbag__finish(&w->insert);
+    postbag__finish(&w->begin);
+    postbag__finish(&w->check_headers);
     postbag__gauge_close(&w->gauge);
     postbag__free(w->result);
     postbag__free(w->bookmarks);
@@ -189,7 +189,7 @@ static int commits_full(struct postbag_writer *w)
 
     if (w->newest == 0 || w->shared == NULL)
         return 0;
-    return postbag__query_i64(&w->db, "PRAGMA main.synchronous", &level) ==
+    return SQL_GET(&w->db, "PRAGMA main.synchronous", SQL_TO(&level)) ==
                POSTBAG_OK &&
            level >= DB_FULL;
 }
@@ -421,11 +421,11 @@ int postbag_find(
     struct postbag_writer *w, const struct postbag_id *id, int *stored_out)
 {
     int64_t is_stored = 0;
-    int err = POSTBAG__GET(&w->db, &is_stored,
+    int err = SQL_GET(&w->db,
         "SELECT EXISTS (SELECT 1 FROM main.outbox WHERE seq >"
         "  (SELECT max(seq) FROM main.outbox) - ?2 AND id = ?1)"
         " OR EXISTS (SELECT 1 FROM main.outbox_held WHERE id = ?1)",
-        SQL_BLOB(id->b, sizeof(id->b)), SQL_INT(FIND_ROWS));
+        SQL_BLOB(id->b, sizeof(id->b)), SQL_INT(FIND_ROWS), SQL_TO(&is_stored));
 
     *stored_out = is_stored != 0;
     return err;

@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 #include "query/drain_store.h"
 
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/receipt_store.h"
 
 int postbag__loss_mark_read(
     struct db *db, const char *dest, struct loss_mark *out)
 {
-    int err = POSTBAG__GET(db, &out->dropped,
+    int err = SQL_GET(db,
         "SELECT total(n) FROM outbox_lost"
         " WHERE dest = ?1 AND reason <> 'coalesced'",
-        SQL_TEXT(dest));
+        SQL_TEXT(dest), SQL_TO(&out->dropped));
 
     return err != POSTBAG_OK ? err
-                             : POSTBAG__GET(db, &out->dead,
+                             : SQL_GET(db,
                                    "SELECT total(seq) FROM outbox_held"
                                    " WHERE dest = ?1 AND state = 'dead'",
-                                   SQL_TEXT(dest));
+                                   SQL_TEXT(dest), SQL_TO(&out->dead));
 }
 
 static int stop_at_first(void *ctx, const struct row *row)
@@ -39,8 +39,7 @@ static const char waiting_sql[] =
 
 int postbag__has_backlog(struct db *db, const char *dest, int64_t upto)
 {
-    int found =
-        POSTBAG__FIND(db, NULL, waiting_sql, SQL_TEXT(dest), SQL_INT(upto));
+    int found = SQL_FIND(db, waiting_sql, SQL_TEXT(dest), SQL_INT(upto));
 
     return found != 0 ? found
                       : postbag__receipt_list_all(

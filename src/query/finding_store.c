@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/held_store.h"
 #include "outbox/room.h"
 #include "schema/names.h"
@@ -67,7 +67,7 @@ int postbag__dropped_tables_read(
     if (err != POSTBAG_OK)
         return err;
     (void)snprintf(out->missing, sizeof(out->missing), "%s", names.missing);
-    err = POSTBAG__SELECT(db, &s,
+    err = SQL_SELECT(db, &s,
         "SELECT json_extract(value, '$.text') FROM outbox_meta"
         " WHERE key = 'recreated' AND json_valid(value) AND abs(CASE"
         " WHEN json_extract(value, '$.boot') = hex(?1)"
@@ -79,7 +79,7 @@ int postbag__dropped_tables_read(
     if (err == 1)
         (void)snprintf(out->recreated, sizeof(out->recreated), "%s",
             postbag__col_string(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -90,9 +90,9 @@ int postbag__refused_read(
 {
     if (out->held == 0)
         return POSTBAG_OK;
-    return POSTBAG__GET(db, &out->held_refused,
+    return SQL_GET(db,
         "SELECT count(*) FROM (SELECT 1 FROM outbox_held WHERE dest = ?1"
         " AND +state = 'retry' AND (due_boot = " HELD_PARKED
         " OR attempts AND error GLOB 'refused*') LIMIT ?2)",
-        SQL_TEXT(dest), SQL_INT(most));
+        SQL_TEXT(dest), SQL_INT(most), SQL_TO(&out->held_refused));
 }

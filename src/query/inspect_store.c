@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/lost_store.h"
 
 /* ---- commands ---- */
@@ -39,7 +39,7 @@ int postbag__list_inbox(struct db *db,
 {
     struct postbag_inbox_row row;
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT " INBOX_LIST " FROM inbox WHERE arrival > ?1"
         " AND (?2 IS NULL OR consumer = ?2) AND (?3 IS NULL OR state = ?3)"
         " ORDER BY arrival LIMIT ?4",
@@ -53,7 +53,7 @@ int postbag__list_inbox(struct db *db,
         if (err != 0)
             break;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -90,7 +90,7 @@ int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
     struct postbag_inbox_detail command;
     int64_t count = 0;
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT " INBOX_LIST ", payload, content_type, headers,"
         " key_version, response_topic, correlation_data, result FROM inbox"
         " WHERE CASE ?1 WHEN 0 THEN CAST(id AS BLOB) = ?2 ELSE arrival = ?1 END"
@@ -104,7 +104,7 @@ int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
         if (err != 0)
             break;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (err == POSTBAG_OK && count == 0)
         return postbag__fail(
             &db->fault, POSTBAG_ENOTFOUND, "there is no such command");
@@ -118,7 +118,7 @@ int postbag__list_lost(struct db *db, const struct postbag_lost_filter *filter,
 {
     struct postbag_lost lost = {.dest = filter->dest};
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT reason, lo, hi, n, bytes,"
         " exact AND NOT " POSTBAG__LOST_IS_TOO_WIDE ", at_ms FROM outbox_lost"
         " WHERE dest = ?1 AND hi > ?2 AND (?3 IS NULL OR reason = ?3)"
@@ -139,6 +139,6 @@ int postbag__list_lost(struct db *db, const struct postbag_lost_filter *filter,
         if (err != 0)
             break;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "schema/schema.h"
 #include "schema/sql_parts.h"
@@ -178,9 +178,9 @@ static void read_row(struct stmt *s, struct postbag_row *row)
 
 static int read_first_seq(struct list *l)
 {
-    int err = POSTBAG__FIND(l->db, &l->first_seq,
-        "SELECT first_seq FROM outbox_dest WHERE name = ?1",
-        SQL_TEXT(l->filter->dest));
+    int err =
+        SQL_FIND(l->db, "SELECT first_seq FROM outbox_dest WHERE name = ?1",
+            SQL_TEXT(l->filter->dest), SQL_TO(&l->first_seq));
 
     if (err == 0)
         return postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
@@ -191,7 +191,7 @@ static int read_first_seq(struct list *l)
 static int read_cursors(struct list *l)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(l->db, &s,
+    int err = SQL_SELECT(l->db, &s,
         "SELECT lane, acked, sent_hi FROM outbox_cursor WHERE dest = ?1",
         SQL_TEXT(l->filter->dest));
 
@@ -203,7 +203,7 @@ static int read_cursors(struct list *l)
         l->cursors[lane].acked = postbag__col_i64(&s, 1);
         l->cursors[lane].sent_hi = postbag__col_i64(&s, 2);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -366,7 +366,7 @@ int postbag__list_rows(struct db *db, const struct postbag_row_filter *filter,
         err = walk(&l, each, ctx);
     for (int i = 0; i < SOURCES; i++)
         if (l.sources[i].handle != NULL)
-            postbag__finalize(&l.sources[i]);
+            postbag__finish(&l.sources[i]);
     postbag__arena_free(&l.unconfirmed);
     return err;
 }
@@ -377,9 +377,9 @@ static int find_seq(struct db *db, const char *sql, const char *dest,
     const struct postbag_id *id, int64_t *seq)
 {
     if (dest == NULL)
-        return POSTBAG__FIND(db, seq, sql, SQL_BLOB(id->b, sizeof(id->b)));
-    return POSTBAG__FIND(
-        db, seq, sql, SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(dest));
+        return SQL_FIND(db, sql, SQL_BLOB(id->b, sizeof(id->b)), SQL_TO(seq));
+    return SQL_FIND(
+        db, sql, SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(dest), SQL_TO(seq));
 }
 
 /* 1: found. */
@@ -421,7 +421,7 @@ static int show_from(struct list *l, const char *sql, int64_t seq,
     struct postbag_row row;
     struct stmt s;
     int result = POSTBAG_OK;
-    int err = POSTBAG__SELECT(
+    int err = SQL_SELECT(
         l->db, &s, EXPAND(sql), SQL_TEXT(l->filter->dest), SQL_INT(seq));
 
     if (err == 1) {
@@ -430,7 +430,7 @@ static int show_from(struct list *l, const char *sql, int64_t seq,
         result = call(l, &row, each, ctx);
         err = result == 0 ? 1 : result;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 

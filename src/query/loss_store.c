@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 
 #define ID(name) POSTBAG_PROBLEM_##name,
 const uint8_t postbag__loss_ids[] = {POSTBAG_LOSS_MAP(ID)};
@@ -18,14 +18,14 @@ enum { MAX_AGE_S = 1 << 29 };
 static int read_numbers(struct db *db, const char *dest, int64_t n[NUMBERS])
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT value FROM json_each((SELECT value FROM outbox_meta"
         " WHERE key = 'losses/' || ?1 AND json_valid(value)))",
         SQL_TEXT(dest));
 
     for (int i = 0; err == 1 && i < NUMBERS; err = postbag__row(&s))
         n[i++] = postbag__col_i64(&s, 0);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -54,7 +54,7 @@ int postbag__losses_read(struct db *db, const char *dest,
         out[i].count = (uint32_t)n[PAIRS + 2 * i];
         out[i].last_s = time_of(&then, (uint32_t)n[PAIRS + 2 * i + 1], now);
     }
-    err = POSTBAG__SELECT(db, &s,
+    err = SQL_SELECT(db, &s,
         "SELECT total(n), max(at_ms) FROM outbox_lost"
         " WHERE dest = ?1 AND reason IN ('limit', 'dead_overflow')",
         SQL_TEXT(dest));
@@ -64,7 +64,7 @@ int postbag__losses_read(struct db *db, const char *dest,
         drops->count = (uint32_t)postbag__col_i64(&s, 0);
         drops->last_s = time_of(&then, 0, now);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -85,7 +85,7 @@ int postbag__losses_write(struct db *db, const char *dest,
         (void)snprintf(text + len, sizeof(text) - len, ",%lu,%ld",
             (unsigned long)totals[i].count, age_s < 0 ? 0 : (long)age_s);
     }
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "REPLACE INTO outbox_meta VALUES ('losses/' || ?1, ?2 || ']')",
         SQL_TEXT(dest), SQL_TEXT(text));
 }

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/pressure_store.h"
 #include "outbox/row.h"
@@ -24,12 +24,11 @@ static int read_inbox(struct db *db, struct postbag_database *out)
         &out->inbox_done, &out->inbox_dead, &out->inbox_claimed,
         &out->inbox_expired};
     struct stmt s;
-    int err = postbag__select(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT u - w, w, done_rows, dead, open_rows - u, expired"
         " FROM (SELECT count(*) AS u" UNFINISHED "),"
         " (SELECT count(*) AS w" DEFERRED "), (SELECT count(*) AS dead,"
-        "  sum(error GLOB 'expired*') AS expired" DEAD "), inbox_sum",
-        NULL);
+        "  sum(error GLOB 'expired*') AS expired" DEAD "), inbox_sum");
 
     return postbag__read_integers(&s, err, to, 6);
 }
@@ -54,15 +53,14 @@ int postbag__kept_replies_read(
 
     if (!postbag__has_kept_table(db))
         return POSTBAG_OK;
-    err = postbag__select(db, &s,
+    err = SQL_SELECT(db, &s,
         "SELECT (SELECT count(*) FROM inbox_reply), kept_ms, boot, mono_ms"
-        " FROM inbox_reply ORDER BY n LIMIT 1",
-        NULL);
+        " FROM inbox_reply ORDER BY n LIMIT 1");
     if (err == 1) {
         out->kept_replies = postbag__col_i64(&s, 0);
         out->kept_reply_age_ms = postbag__row_age_ms(&s, 1, now);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -75,14 +73,13 @@ int postbag__oldest_due_read(
 
     if (out->inbox_due == 0)
         return POSTBAG_OK;
-    err = postbag__select(db, &s,
+    err = SQL_SELECT(db, &s,
         "WITH c(name) AS (SELECT min(consumer) FROM inbox UNION ALL SELECT"
         " (SELECT min(consumer) FROM inbox WHERE consumer > name) FROM c"
         " WHERE name NOT NULL LIMIT 10000)"
         " SELECT name, received_ms, boot, mono_ms"
         " FROM c CROSS JOIN inbox ON arrival = (SELECT min(arrival)" UNFINISHED
-        " AND +state = 'due' AND consumer = name)",
-        NULL);
+        " AND +state = 'due' AND consumer = name)");
     for (; err == 1; err = postbag__row(&s)) {
         int64_t age_ms = postbag__row_age_ms(&s, 1, now);
 
@@ -92,14 +89,14 @@ int postbag__oldest_due_read(
         (void)snprintf(out->oldest_due_consumer,
             sizeof(out->oldest_due_consumer), "%s", postbag__col_string(&s, 0));
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
 static int read_meta(struct db *db, const char *key, int64_t *out)
 {
-    int err = POSTBAG__FIND(
-        db, out, "SELECT value FROM outbox_meta WHERE key = ?1", SQL_TEXT(key));
+    int err = SQL_FIND(db, "SELECT value FROM outbox_meta WHERE key = ?1",
+        SQL_TEXT(key), SQL_TO(out));
 
     return err < 0 ? err : POSTBAG_OK;
 }
@@ -113,7 +110,7 @@ static int read_waiting(struct db *db, struct postbag_database *out)
     if (err != POSTBAG_OK)
         return err;
     err = postbag__pressure_read(&s, &fill);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     out->waiting_rows = fill.rows;
     out->waiting_bytes = fill.bytes;
     out->rows_fill = fill.rows_fill;
@@ -125,11 +122,11 @@ static int read_waiting(struct db *db, struct postbag_database *out)
 static int read_slowest(struct db *db, const char *sql, char out[65])
 {
     struct stmt s;
-    int err = postbag__select(db, &s, sql, NULL);
+    int err = SQL_SELECT(db, &s, sql);
 
     if (err == 1)
         (void)snprintf(out, 65, "%s", postbag__col_string(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err == 1 ? POSTBAG_OK : err;
 }
 
@@ -202,13 +199,13 @@ int postbag__held_states_read(
     int err = POSTBAG_OK;
 
     if (status->held > 0)
-        err = POSTBAG__GET(db, &status->held_retry,
-            COUNT_HELD("outbox_held_due", "state = 'retry'"), SQL_TEXT(dest));
+        err = SQL_GET(db, COUNT_HELD("outbox_held_due", "state = 'retry'"),
+            SQL_TEXT(dest), SQL_TO(&status->held_retry));
     if (err == POSTBAG_OK && status->held > status->held_retry)
-        err = POSTBAG__GET(db, &status->held_behind,
+        err = SQL_GET(db,
             COUNT_HELD("outbox_held_key",
                 "key IS NOT NULL AND state <> 'dead' AND +state = 'behind'"),
-            SQL_TEXT(dest));
+            SQL_TEXT(dest), SQL_TO(&status->held_behind));
     status->held_suspect =
         status->held - status->held_retry - status->held_behind;
     return err;
@@ -229,7 +226,7 @@ int postbag__backlog_read(struct db *db, const char *dest,
     const struct postbag_status *status, struct postbag_backlog *out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s, lanes_sql, SQL_TEXT(dest));
+    int err = SQL_SELECT(db, &s, lanes_sql, SQL_TEXT(dest));
 
     out->rows[0] = status->pending;
     out->bytes[0] = status->pending_bytes;
@@ -242,12 +239,12 @@ int postbag__backlog_read(struct db *db, const char *dest,
         out->rows[0]--;
         out->bytes[0] -= bytes;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     if (err != POSTBAG_OK)
         return err;
-    return POSTBAG__GET(db, &out->purge_lag,
+    return SQL_GET(db,
         "SELECT max(0, 1 - (SELECT min(seq) FROM outbox) + " ACKED("0") ")",
-        SQL_TEXT(dest));
+        SQL_TEXT(dest), SQL_TO(&out->purge_lag));
 }
 
 /* The oldest urgent row: the first pending one of a lane, or a held one. */
@@ -266,10 +263,10 @@ int postbag__urgent_age_read(
     struct db *db, const char *dest, const struct moment *now, int64_t *out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s, urgent_sql, SQL_TEXT(dest));
+    int err = SQL_SELECT(db, &s, urgent_sql, SQL_TEXT(dest));
 
     *out = err == 1 ? postbag__row_age_ms(&s, 0, now) : 0;
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -318,6 +315,6 @@ int postbag__consumers_read(struct db *db, const struct moment *now,
 
         err = each(ctx, &c);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }

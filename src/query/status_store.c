@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "outbox/row.h"
 #include "schema/schema.h"
@@ -31,7 +31,7 @@ int postbag__read_integers(
 {
     for (int i = 0; err == 1 && i < count; i++)
         *to[i] = postbag__col_i64(s, i);
-    postbag__finalize(s);
+    postbag__finish(s);
     return err == 1 ? POSTBAG_OK : err;
 }
 
@@ -48,7 +48,7 @@ static int read_lease(struct db *db, const char *dest, const struct moment *now,
     struct stmt s;
     const void *bytes;
     size_t len;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT epoch, owner, boot, lease_until, profile, paused <> 0"
         " FROM outbox_dest WHERE name = ?1",
         SQL_TEXT(dest));
@@ -74,20 +74,20 @@ static int read_lease(struct db *db, const char *dest, const struct moment *now,
     out->lease =
         out->lease_left_ms > 0 ? POSTBAG_LEASE_VALID : POSTBAG_LEASE_EXPIRED;
 out:
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
 static int read_put(struct db *db, struct postbag_status *out)
 {
-    int err = postbag__query_i64(
-        db, "SELECT ifnull(max(seq), 0) FROM outbox", &out->put);
+    int err = SQL_GET(
+        db, "SELECT ifnull(max(seq), 0) FROM outbox", SQL_TO(&out->put));
 
     /* no running total means that no row was put */
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db,
+        err = SQL_GET(db,
             "SELECT " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",
-            &out->put_bytes);
+            SQL_TO(&out->put_bytes));
     return err;
 }
 
@@ -99,7 +99,7 @@ static int read_settled(
     int64_t *const to[] = {&rows, &bytes, &out->delivered, &out->dropped,
         &out->passed, &out->replayed, &out->held_bytes, &out->dead_bytes};
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT sum(settled_rows), sum(settled_bytes), sum(delivered),"
         " sum(dropped), sum(passed), sum(replayed), sum(held_bytes),"
         " sum(dead_bytes) FROM outbox_cursor WHERE dest = ?1",
@@ -118,7 +118,7 @@ static int read_lost(
     int64_t *const to[] = {&out->dropped_ttl, &out->dropped_limit,
         &out->dropped_coalesced, &out->dropped_discarded, &all};
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT sum(n) FILTER (WHERE reason = 'ttl'),"
         " sum(n) FILTER (WHERE reason = 'limit'),"
         " sum(n) FILTER (WHERE reason = 'coalesced'),"
@@ -139,7 +139,7 @@ static int read_held(
 {
     int64_t *const to[] = {&out->held, &out->dead};
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT live - total(state <> 'dead'), dead - total(state = 'dead')"
         " FROM (SELECT sum(held_rows) AS live, sum(dead_rows) AS dead,"
         "  min(acked) AS low FROM outbox_cursor"
@@ -159,7 +159,7 @@ static int read_trial(
 {
     int64_t *const to[] = {&out->on_trial};
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT (SELECT count(*) FROM outbox_cursor"
         "  WHERE dest = ?1 AND deaths > 0 AND tried > acked)"
         " + (SELECT count(*) FROM outbox_held"
@@ -194,7 +194,7 @@ static int take_oldest(struct stmt *s, int err, const struct moment *now,
         out->oldest_ms = postbag__col_i64(s, 0);
         out->oldest_age_ms = age;
     }
-    postbag__finalize(s);
+    postbag__finish(s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -204,7 +204,7 @@ static int read_oldest(struct db *db, const char *dest, int lane,
     int64_t *bulk_end, const struct moment *now, struct postbag_status *out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT),
+    int err = SQL_SELECT(db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT),
         SQL_TEXT(dest), SQL_INT(lane), SQL_INT(LOOK_ROWS),
         SQL_INT(lane == 0 ? *bulk_end : INT64_MAX));
 
@@ -218,7 +218,7 @@ static int read_oldest_held(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT created_ms, boot, mono_ms FROM outbox_held WHERE dest = ?1"
         " AND state <> 'dead' AND NOT replay ORDER BY seq LIMIT 1",
         SQL_TEXT(dest));
@@ -230,9 +230,8 @@ static int read_reserved(
     struct db *db, const char *dest, int lane, struct postbag_status *out)
 {
     int64_t n = 0;
-    int err =
-        POSTBAG__GET(db, &n, lane == 0 ? RESERVED(BULK) : RESERVED(URGENT),
-            SQL_TEXT(dest), SQL_INT(lane));
+    int err = SQL_GET(db, lane == 0 ? RESERVED(BULK) : RESERVED(URGENT),
+        SQL_TEXT(dest), SQL_INT(lane), SQL_TO(&n));
 
     out->sending += n;
     return err;
@@ -297,7 +296,7 @@ static int read_rate(
     if (err != POSTBAG_OK)
         return err;
     err = walk_back(&s, now, out->put, &out->put_rate_milli);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/db.h"
 #include "db/page_check.h"
-#include "db/query.h"
 
 #define BLANK "postbag_rebuild_7c1e94" /* no name of an application */
 
@@ -44,7 +44,7 @@ int postbag__table_is_damaged(struct db *reader, const char *table)
         result = 1;
     if (result == 1)
         result = unless_read_failed(reader, result);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return result;
 }
 
@@ -212,10 +212,10 @@ static int copy_table(struct copy *c, const char *table)
         err = postbag__prepare_insert(c->db, &c->insert, table, &c->columns);
     if (err == POSTBAG_OK)
         err = copy_rows(c);
-    postbag__finalize(&c->seek);
-    postbag__finalize(&c->below);
-    postbag__finalize(&c->fetch);
-    postbag__finalize(&c->insert);
+    postbag__finish(&c->seek);
+    postbag__finish(&c->below);
+    postbag__finish(&c->fetch);
+    postbag__finish(&c->insert);
     return err;
 }
 
@@ -227,7 +227,7 @@ static int copy_table(struct copy *c, const char *table)
 static int create_blanks(struct db *db, struct db *reader, const char *table)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(reader, &s,
+    int err = SQL_SELECT(reader, &s,
         "SELECT 'CREATE TABLE " BLANK "(x);' || ifnull(group_concat("
         " 'CREATE INDEX " BLANK "_' || rowid || ' ON " BLANK "(x)', ';'), '')"
         " FROM sqlite_schema WHERE tbl_name = ?1 AND type = 'index'",
@@ -237,7 +237,7 @@ static int create_blanks(struct db *db, struct db *reader, const char *table)
         err = postbag__exec(db, postbag__col_string(&s, 0));
     else
         err = postbag__pass(&db->fault, &reader->fault);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -251,7 +251,7 @@ static int swap_roots(struct db *db, const char *table)
     postbag__db_defend(db, 0);
     err = postbag__exec(db, "PRAGMA writable_schema = ON");
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(db,
+        err = SQL_RUN(db,
             "UPDATE sqlite_schema AS old SET rootpage = (SELECT rootpage"
             " FROM sqlite_schema WHERE tbl_name = '" BLANK "' AND name ="
             "  tbl_name || iif(old.type = 'table', '', '_' || old.rowid))"

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/db.h"
 #include "db/header_mask.h"
-#include "db/query.h"
 #include "db/write_turn.h"
 #include "outbox/lost_store.h"
 #include "recovery/rebuild.h"
@@ -42,10 +42,10 @@ void postbag__recovery_postpone(struct recovery *r, int64_t due_us)
 
 int postbag__damage_count(struct db *db, int64_t *out)
 {
-    return postbag__query_i64(db,
+    return SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
         " WHERE key = 'damage_found'), 0)",
-        out);
+        SQL_TO(out));
 }
 
 static int note_damage(struct db *db)
@@ -77,7 +77,7 @@ struct job {
  * commit. */
 static int mark_end(struct job *j)
 {
-    int err = POSTBAG__RUN(j->db,
+    int err = SQL_RUN(j->db,
         "INSERT INTO outbox(seq, topic, payload, dest)"
         " SELECT n, 'postbag/end/' || n, '{\"postbag_end\":' || n || '}', ''"
         " FROM (SELECT 1 + max(?1, ?2,"
@@ -97,7 +97,7 @@ static int mark_end(struct job *j)
 /* Fails if the header is not masked, as under a VFS that encrypts it. */
 static int note_auto_vacuum(struct job *j)
 {
-    int err = POSTBAG__FIND(j->db, NULL,
+    int err = SQL_FIND(j->db,
         "SELECT 1 FROM pragma_auto_vacuum, pragma_freelist_count"
         " WHERE auto_vacuum OR freelist_count AND ?1",
         SQL_INT(j->is_freelist_damaged));
@@ -107,7 +107,7 @@ static int note_auto_vacuum(struct job *j)
             "the damaged table cannot be rebuilt in this file: salvage it");
     if (err != POSTBAG_OK)
         return err;
-    return POSTBAG__RUN(j->db,
+    return SQL_RUN(j->db,
         "REPLACE INTO outbox_meta SELECT 'auto_vacuum', ?1 WHERE ?1",
         SQL_INT(j->auto_vacuum));
 }
@@ -139,12 +139,12 @@ static int count_unconfirmed_in_gaps(
     int err = POSTBAG_OK;
 
     for (int i = 0; i < j->log.gaps.count && err == POSTBAG_OK; i++)
-        err = POSTBAG__GET(j->db, n,
+        err = SQL_GET(j->db,
             "SELECT ?2 + max(0, max(min(acked, ?4) - max(confirmed, ?3 - 1)))"
             " FROM outbox_receipt JOIN outbox_cursor USING (dest, lane)"
             " WHERE dest = ?1",
             SQL_TEXT(dest), SQL_INT(*n), SQL_INT(j->log.gaps.list[i].lo),
-            SQL_INT(j->log.gaps.list[i].hi));
+            SQL_INT(j->log.gaps.list[i].hi), SQL_TO(n));
     return err;
 }
 
@@ -155,11 +155,11 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
         "SELECT count(*) FROM outbox_owed WHERE dest = ?1";
     int64_t before = 0;
     int64_t after = 0;
-    int err = POSTBAG__GET(&j->reader, &before, sql, SQL_TEXT(dest));
+    int err = SQL_GET(&j->reader, sql, SQL_TEXT(dest), SQL_TO(&before));
 
     if (err != POSTBAG_OK && err != POSTBAG_ECORRUPT)
         return postbag__pass(&j->db->fault, &j->reader.fault);
-    err = POSTBAG__GET(j->db, &after, sql, SQL_TEXT(dest));
+    err = SQL_GET(j->db, sql, SQL_TEXT(dest), SQL_TO(&after));
     *n += before > after ? before - after : 0;
     return err;
 }
@@ -179,11 +179,11 @@ static int record_unconfirmed(
     fix->lost += lost.n;
     err = postbag__lost_open(&store, j->db, dest);
     if (err == POSTBAG_OK)
-        err = POSTBAG__GET(j->db, &lost.hi,
+        err = SQL_GET(j->db,
             "UPDATE outbox_cursor SET dropped = dropped + ?2,"
             " replayed = replayed + ?2 WHERE dest = ?1 AND lane = 0"
             " RETURNING (SELECT max(seq) FROM outbox)",
-            SQL_TEXT(dest), SQL_INT(lost.n));
+            SQL_TEXT(dest), SQL_INT(lost.n), SQL_TO(&lost.hi));
     if (err == POSTBAG_OK)
         err = postbag__lost_note(&store, &lost, fix->reason, fix->wall_ms);
     postbag__lost_close(&store);
@@ -198,7 +198,7 @@ static int record_all_unconfirmed(struct job *j, struct ledger_fix *fix)
 
     while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
         err = record_unconfirmed(j, postbag__col_string(&s, 0), fix);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -260,7 +260,7 @@ static int check_room(struct job *j, const struct postbag_port *port)
     if (port->room == NULL ||
         port->room(port->ctx, postbag__db_path(j->db), &room) != POSTBAG_OK)
         return POSTBAG_OK;
-    err = POSTBAG__GET(j->db, &needed,
+    err = SQL_GET(j->db,
         "SELECT bytes + max(0, bytes - unused) FROM (SELECT"
         " iif(?1, 0, freelist_count * page_size) AS unused,"
         " min((page_count - iif(?1, 0, freelist_count)) * page_size,"
@@ -268,7 +268,7 @@ static int check_room(struct job *j, const struct postbag_port *port)
         "  (max(bytes) - min(bytes) + 64 * (max(seq) - min(seq) + 256))"
         "  FROM outbox_sum)) AS bytes"
         " FROM pragma_page_count, pragma_freelist_count, pragma_page_size)",
-        SQL_INT(j->is_freelist_damaged));
+        SQL_INT(j->is_freelist_damaged), SQL_TO(&needed));
     if (err != POSTBAG_OK || needed <= room.free_bytes)
         return err;
     return postbag__fail(&j->db->fault, POSTBAG_ENOSPC,

@@ -8,7 +8,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/moment.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
@@ -64,10 +64,8 @@ static int is_incomplete(struct job *j)
         return had_outbox(j);
     if (j->names.missing[0] != '\0' || j->dest != NULL)
         return j->names.missing[0] != '\0';
-    return postbag__find_once(j->db, NULL,
-        "SELECT 1 WHERE 'outbox_status' NOT IN"
-        " (SELECT name FROM main.sqlite_schema)",
-        NULL);
+    return SQL_FIND(j->db, "SELECT 1 WHERE 'outbox_status' NOT IN"
+                           " (SELECT name FROM main.sqlite_schema)");
 }
 
 /* ---- definitions ---- */
@@ -95,10 +93,10 @@ static int create_if_missing(
 {
     size_t used = strlen(j->tables);
     int64_t is_ours = 0;
-    int found = POSTBAG__FIND(j->db, &is_ours,
+    int found = SQL_FIND(j->db,
         "SELECT substr(replace(sql, '\"', ''), 1, 64) = substr(?2, 1, 64)"
         " FROM main.sqlite_schema WHERE name = ?1 COLLATE NOCASE",
-        SQL_TEXT(name), SQL_TEXT(sql));
+        SQL_TEXT(name), SQL_TEXT(sql), SQL_TO(&is_ours));
 
     if (found < 0)
         return found;
@@ -117,7 +115,7 @@ static int create_missing(struct job *j, int is_table)
 {
     struct stmt s;
     int err = of_model(
-        j, POSTBAG__SELECT(&j->model, &s,
+        j, SQL_SELECT(&j->model, &s,
                "SELECT name, sql FROM sqlite_schema"
                " WHERE sql NOT NULL AND (type = 'table') = ?1 ORDER BY rowid",
                SQL_INT(is_table)));
@@ -128,16 +126,16 @@ static int create_missing(struct job *j, int is_table)
         if (err == POSTBAG_OK)
             err = of_model(j, postbag__row(&s));
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
 static int create_others(struct job *j)
 {
     int64_t max_payload = 0;
-    int err = postbag__query_i64(j->db,
+    int err = SQL_GET(j->db,
         "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
-        &max_payload);
+        SQL_TO(&max_payload));
 
     if (err == POSTBAG_OK)
         err = of_model(j,
@@ -150,12 +148,12 @@ static int create_others(struct job *j)
 static int next_text(struct db *db, const char *sql, char *text, size_t size)
 {
     struct stmt s;
-    int found = POSTBAG__SELECT(db, &s, sql, SQL_TEXT(text));
+    int found = SQL_SELECT(db, &s, sql, SQL_TEXT(text));
 
     if (found == 1)
         found = (size_t)snprintf(text, size, "%s", postbag__col_string(&s, 0)) <
                 size;
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return found;
 }
 
@@ -228,7 +226,7 @@ static int record_loss(struct job *j)
             ? "; undelivered messages in them are lost"
             : "",
         is_recreated(j, " inbox,") ? "; stored commands are lost" : "");
-    return POSTBAG__RUN(j->db,
+    return SQL_RUN(j->db,
         "REPLACE INTO outbox_meta VALUES ('recreated', json_object('text', ?1,"
         " 'at_ms', ?2, 'boot', hex(?3), 'mono_ms', ?4))",
         SQL_TEXT(j->report), SQL_INT(now.wall_ms), SQL_BLOB(boot, sizeof(boot)),

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"
 #include "schema/sql_parts.h"
@@ -151,7 +151,7 @@ int postbag__recreate_rows(struct db *db, const char *tables, const char *dest)
         if (strstr(tables, steps[i].table) == NULL)
             continue;
         err = strstr(sql, "?1") != NULL
-                  ? POSTBAG__RUN(db, SQL_WITH(parts, sql), SQL_TEXT(dest))
+                  ? SQL_RUN(db, SQL_WITH(parts, sql), SQL_TEXT(dest))
                   : postbag__exec(db, SQL_WITH(parts, sql));
     }
     postbag__db_run_triggers(db, 1);

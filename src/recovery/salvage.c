@@ -7,7 +7,7 @@
 #include "recovery/salvage.h"
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/row.h"
@@ -41,7 +41,7 @@ static int run_each(struct db *to, const char *query)
 
     while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
         err = postbag__exec(to, postbag__col_text(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -94,7 +94,7 @@ static int copy_receipts(struct salvage *s)
     if (err == POSTBAG_OK)
         err = postbag__salvage_copy(s, "outbox_owed", NULL);
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(s->to,
+        err = SQL_RUN(s->to,
             "UPDATE outbox_cursor AS c SET acked = min(acked, ifnull((SELECT"
             " confirmed FROM outbox_receipt WHERE dest = c.dest"
             " AND lane = c.lane), acked * ?1))",
@@ -130,10 +130,10 @@ static int set_max_payload(struct salvage *s)
 {
     int64_t max_payload = 0;
 
-    if (postbag__query_i64(s->from,
+    if (SQL_GET(s->from,
             "SELECT value FROM outbox_meta WHERE key = 'max_payload'"
             " AND typeof(value) = 'integer' AND value BETWEEN 1 AND 268435455",
-            &max_payload) != POSTBAG_OK)
+            SQL_TO(&max_payload)) != POSTBAG_OK)
         return POSTBAG_OK;
     return postbag__schema_set_max_payload(s->to, (uint32_t)max_payload);
 }
@@ -160,7 +160,7 @@ static int set_profiles(struct salvage *s)
         if (postbag__profile_read(s->from, dest, &profile) == POSTBAG_OK)
             err = postbag__profile_set(s->to, dest, profile);
     }
-    postbag__finalize(&x);
+    postbag__finish(&x);
     return err;
 }
 
@@ -187,8 +187,8 @@ static int keep_stream(struct salvage *s)
         postbag__bind_column(&to, 1, &from, 0);
         err = postbag__run(&to);
     }
-    postbag__finalize(&from);
-    postbag__finalize(&to);
+    postbag__finish(&from);
+    postbag__finish(&to);
     return err;
 }
 
@@ -259,8 +259,8 @@ static int finish(struct salvage *s)
 static int begin(struct salvage *s)
 {
     int64_t n;
-    int err = postbag__query_i64(
-        s->from, "SELECT 1 FROM main.sqlite_schema LIMIT 1", &n);
+    int err = SQL_GET(
+        s->from, "SELECT 1 FROM main.sqlite_schema LIMIT 1", SQL_TO(&n));
 
     if (err != POSTBAG_OK)
         return postbag__pass(&s->to->fault, &s->from->fault);

@@ -14,7 +14,7 @@ struct copying {
 /* Lost log rows go to outbox_lost later, once the cursors are known. */
 static int note_gone(struct db *to, int64_t lo, int64_t hi)
 {
-    return POSTBAG__RUN(
+    return SQL_RUN(
         to, "INSERT INTO temp.gone VALUES (?1, ?2)", SQL_INT(lo), SQL_INT(hi));
 }
 
@@ -74,7 +74,7 @@ int postbag__salvage_edit_schema(struct db *to, const char *sql, ...)
     err = postbag__exec(to, "PRAGMA writable_schema=ON");
     va_start(args, sql);
     if (err == POSTBAG_OK)
-        err = postbag__vrun_once(to, sql, args);
+        err = postbag__sql_vrun(to, sql, &args);
     va_end(args);
     reset = postbag__exec(to, "PRAGMA writable_schema=RESET");
     postbag__db_defend(to, 1);

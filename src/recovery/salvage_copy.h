@@ -6,7 +6,7 @@
 #ifndef POSTBAG_SRC_SALVAGE_COPY_H
 #define POSTBAG_SRC_SALVAGE_COPY_H
 
-#include "db/query.h"
+#include "db/db.h"
 #include "postbag/admin.h"
 #include "recovery/salvage_table.h"
 
@@ -29,7 +29,8 @@ POSTBAG_CHECK int postbag__salvage_copy(
 /* Counts and reports a table that the caller has copied. */
 POSTBAG_CHECK int postbag__salvage_count(
     struct salvage *s, const struct salvage_table *t, int *whole_out);
-/* postbag__run_once under writable_schema; then reloads the schema. */
+/* SQL_RUN under writable_schema; then reloads the schema.  The arguments end
+ * with SQL_END. */
 POSTBAG_CHECK int postbag__salvage_edit_schema(
     struct db *to, const char *sql, ...);
 /* Copies a table to s->lines.  Its rows are not counted. */

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "db/db.h"
 #include "db/db_json5.h"
-#include "db/query.h"
 #include "outbox/lost_store.h"
 #include "outbox/row.h"
 #include "recovery/verify_values.h"
@@ -237,8 +237,8 @@ static int read_known(struct salvage *s)
             postbag__bind_column(&to, 2, &from, 1);
             err = postbag__run(&to);
         }
-    postbag__finalize(&from);
-    postbag__finalize(&to);
+    postbag__finish(&from);
+    postbag__finish(&to);
     return err;
 }
 
@@ -298,7 +298,7 @@ static const char lost_of_held[] =
 
 static int count_lost(struct db *to, const char *dest, const struct lost *lost)
 {
-    return POSTBAG__RUN(to,
+    return SQL_RUN(to,
         "UPDATE outbox_cursor SET dropped = dropped + ?2, passed = passed - ?2"
         " WHERE dest = ?1 AND lane = 0",
         SQL_TEXT(dest), SQL_INT(lost->n));
@@ -325,7 +325,7 @@ static int note_lost_as(
         if (err == POSTBAG_OK)
             err = postbag__lost_note(store, &lost, "damaged", s->now_ms);
     }
-    postbag__finalize(&x);
+    postbag__finish(&x);
     return err;
 }
 
@@ -362,6 +362,6 @@ int postbag__salvage_note_lost(struct salvage *s)
     err = postbag__prepare(s->to, &x, "SELECT name FROM outbox_dest");
     while (err == POSTBAG_OK && (err = postbag__row(&x)) == 1)
         err = note_lost_of(s, postbag__col_string(&x, 0));
-    postbag__finalize(&x);
+    postbag__finish(&x);
     return err == POSTBAG_OK ? postbag__exec(s->to, delivered) : err;
 }

@@ -3,7 +3,7 @@
 #include "recovery/salvage_opaque.h"
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "db/stand_in.h"
 
 /* Temporary names in the new database. */
@@ -117,7 +117,7 @@ static int require(struct job *j, struct db *db, int found)
 
 static int find_line(struct job *j)
 {
-    int is_taken = POSTBAG__FIND(j->s->to, NULL,
+    int is_taken = SQL_FIND(j->s->to,
         "SELECT 1 FROM sqlite_schema WHERE type <> 'trigger'"
         " AND name = ?1 COLLATE NOCASE",
         SQL_TEXT(j->name));
@@ -125,7 +125,7 @@ static int find_line(struct job *j)
     if (is_taken != 0)
         return is_taken == 1 ? POSTBAG_ENOTFOUND : is_taken;
     return require(j, &j->s->lines,
-        POSTBAG__SELECT(&j->s->lines, &j->line,
+        SQL_SELECT(&j->s->lines, &j->line,
             "SELECT type, name, iif(type = 'table', name, tbl_name), sql,"
             " rootpage FROM lines"
             " WHERE name = ?1 AND type IN ('table', 'index')",
@@ -137,7 +137,7 @@ static int find_line(struct job *j)
  * ICU: then SQLite does not find all rows in the index. */
 int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 {
-    int found = POSTBAG__FIND(s->from, NULL,
+    int found = SQL_FIND(s->from,
         "SELECT 1 FROM pragma_table_xinfo(?1) WHERE hidden"
         " UNION ALL SELECT 1 FROM sqlite_schema i WHERE CASE WHEN"
         " type = 'index' AND (name = ?1 OR tbl_name = ?1 AND sql IS NULL)"
@@ -173,7 +173,7 @@ static int scan(struct job *j, int which, struct stmt *write)
             write, columns + 1, which == READ_UP ? INT64_MIN + n : -n);
         err = postbag__run(write);
     }
-    postbag__finalize(&read);
+    postbag__finish(&read);
     if (got == POSTBAG_ENOMEM)
         return postbag__pass(&j->s->to->fault, &from->fault);
     if (got < 0) {
@@ -195,7 +195,7 @@ static int copy_in_order(struct job *j)
         err = scan(j, READ_UP, &write);
     if (err == POSTBAG_OK && j->copied.holes > 0)
         err = scan(j, READ_DOWN, &write);
-    postbag__finalize(&write);
+    postbag__finish(&write);
     if (err == POSTBAG_OK)
         err = postbag__exec(to, step(j, FILL));
     j->copied.damaged = j->copied.rows - postbag__changes(to);
@@ -218,7 +218,7 @@ static int adopt(struct job *j, const char *table)
         " WHERE type = 'table' AND name = ?",
         SQL_TEXT(postbag__col_text(&j->line, 0)), SQL_TEXT(j->name),
         SQL_TEXT(postbag__col_text(&j->line, 2)),
-        SQL_TEXT(postbag__col_text(&j->line, 3)), SQL_TEXT(table), NULL);
+        SQL_TEXT(postbag__col_text(&j->line, 3)), SQL_TEXT(table), SQL_END);
 }
 
 /* ---- an index ---- */
@@ -226,10 +226,10 @@ static int adopt(struct job *j, const char *table)
 static int define_over(struct job *j, const char *table, int which)
 {
     int64_t root = 0;
-    int err = POSTBAG__GET(j->s->to, &root,
+    int err = SQL_GET(j->s->to,
         "SELECT rootpage FROM sqlite_schema WHERE type = 'table'"
         " AND name = ?1 COLLATE NOCASE",
-        SQL_TEXT(table));
+        SQL_TEXT(table), SQL_TO(&root));
 
     return err == POSTBAG_OK
                ? postbag__define_imposter(j->s->to, root, step(j, which))
@@ -252,8 +252,8 @@ static int fill_index(struct job *j)
     if (err == POSTBAG_OK)
         err = copy_in_order(j);
     if (err == POSTBAG_OK)
-        err = POSTBAG__FIND(s->to, NULL, step(j, IS_COMPLETE),
-            SQL_INT(j->copied.rows), SQL_INT(j->copied.holes == 0));
+        err = SQL_FIND(s->to, step(j, IS_COMPLETE), SQL_INT(j->copied.rows),
+            SQL_INT(j->copied.holes == 0));
     return err == POSTBAG_ESCHEMA || err == POSTBAG_ENOTFOUND ? 0 : err;
 }
 
@@ -300,12 +300,12 @@ int postbag__salvage_opaque_index(struct salvage *s, const char *name)
 
     if (err == POSTBAG_OK)
         err = require(&j, s->from,
-            POSTBAG__SELECT(s->from, &j.plan, plan_of_index, SQL_TEXT(name),
+            SQL_SELECT(s->from, &j.plan, plan_of_index, SQL_TEXT(name),
                 SQL_TEXT(postbag__col_text(&j.line, 2))));
     if (err == POSTBAG_OK)
         err = copy_index(&j);
-    postbag__finalize(&j.plan);
-    postbag__finalize(&j.line);
+    postbag__finish(&j.plan);
+    postbag__finish(&j.line);
     return err;
 }
 
@@ -333,7 +333,7 @@ static int copy_rows(struct job *j, int *whole_out)
 static int copy_constraint(struct job *j, const char *index)
 {
     struct db *lines = &j->s->lines;
-    int err = POSTBAG__RUN(lines,
+    int err = SQL_RUN(lines,
         "REPLACE INTO lines(rowid, type, name, tbl_name, rootpage)"
         " SELECT min(rowid), 'index', ?1, ?2, rootpage FROM lines"
         " WHERE name = ?1",
@@ -348,7 +348,7 @@ static int copy_constraints(struct job *j)
     struct salvage *s = j->s;
     struct stmt x;
     int err = POSTBAG_OK;
-    int got = POSTBAG__SELECT(s->from, &x,
+    int got = SQL_SELECT(s->from, &x,
         "SELECT name FROM pragma_index_list(?1) WHERE origin = 'u' OR origin ="
         " 'pk' AND NOT EXISTS (SELECT 1 FROM pragma_index_xinfo(?1))"
         " ORDER BY name",
@@ -357,7 +357,7 @@ static int copy_constraints(struct job *j)
     while (got == 1 &&
            (err = copy_constraint(j, postbag__col_string(&x, 0))) == POSTBAG_OK)
         got = postbag__row(&x);
-    postbag__finalize(&x);
+    postbag__finish(&x);
     if (err == POSTBAG_ENOTFOUND)
         return postbag__fail(&s->to->fault, POSTBAG_ECORRUPT,
             "cannot copy the constraints of table %s", j->name);
@@ -367,13 +367,12 @@ static int copy_constraints(struct job *j)
 static int plan_table(struct job *j)
 {
     struct db *from = j->s->from;
-    int found = POSTBAG__SELECT(
-        from, &j->plan, plan_of_ordered_table, SQL_TEXT(j->name));
+    int found =
+        SQL_SELECT(from, &j->plan, plan_of_ordered_table, SQL_TEXT(j->name));
 
     if (found == 0) {
-        postbag__finalize(&j->plan);
-        found =
-            POSTBAG__SELECT(from, &j->plan, plan_of_table, SQL_TEXT(j->name));
+        postbag__finish(&j->plan);
+        found = SQL_SELECT(from, &j->plan, plan_of_table, SQL_TEXT(j->name));
     }
     return require(j, from, found);
 }
@@ -390,7 +389,7 @@ int postbag__salvage_opaque_table(
         err = copy_rows(&j, whole_out);
     if (err == POSTBAG_OK)
         err = adopt(&j, name);
-    postbag__finalize(&j.plan);
-    postbag__finalize(&j.line);
+    postbag__finish(&j.plan);
+    postbag__finish(&j.line);
     return err == POSTBAG_OK ? copy_constraints(&j) : err;
 }

@@ -14,7 +14,7 @@
 
 #include "base/error.h"
 #include "base/mem.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/sql_parts.h"
 
 /* ---- the statements ---- */
@@ -149,16 +149,16 @@ static int prepare_by(struct salvage_sql *q, enum salvage_by by)
             err = prepare_to(q, &plan);
         err = err == POSTBAG_OK ? 1 : err;
     }
-    postbag__finalize(&plan);
+    postbag__finish(&plan);
     return err;
 }
 
 static int has_rowids(struct salvage_sql *q, int *out)
 {
     int64_t n = 0;
-    int err = POSTBAG__FIND(q->to, &n,
+    int err = SQL_FIND(q->to,
         "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema = 'main'",
-        SQL_TEXT(q->into));
+        SQL_TEXT(q->into), SQL_TO(&n));
 
     *out = n != 0;
     return err < 0 ? err : POSTBAG_OK;
@@ -184,7 +184,7 @@ static void sql_close(struct salvage_sql *q)
         &q->take_back, &q->is_there, &q->is_last};
 
     for (size_t i = 0; i < sizeof(list) / sizeof(list[0]); i++)
-        postbag__finalize(list[i]);
+        postbag__finish(list[i]);
 }
 
 /* ---- the state of a copy ---- */
@@ -585,7 +585,7 @@ static int copy_by_key(struct walk *w)
 /* Without a usable key, only SQLite can check the order. */
 static int run_quick_check(struct walk *w)
 {
-    int err = POSTBAG__FIND(w->t->from, NULL,
+    int err = SQL_FIND(w->t->from,
         "SELECT 1 FROM pragma_quick_check(?1) WHERE quick_check <> 'ok'",
         SQL_TEXT(w->t->name));
 

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "db/stand_in.h"
 #include "recovery/salvage_opaque.h"
 
@@ -43,7 +43,7 @@ static const char no_lines[] =
 static int ask(struct db *db, const char *sql, const char *name)
 {
     int64_t n = 0;
-    int found = POSTBAG__FIND(db, &n, sql, SQL_TEXT(name));
+    int found = SQL_FIND(db, sql, SQL_TEXT(name), SQL_TO(&n));
 
     return found == 1 ? n != 0 : found;
 }
@@ -51,7 +51,7 @@ static int ask(struct db *db, const char *sql, const char *name)
 /* Triggers have a namespace of their own. */
 static int is_ours(struct salvage *s, const char *kind, const char *name)
 {
-    return POSTBAG__FIND(s->to, NULL,
+    return SQL_FIND(s->to,
         "SELECT 1 FROM main.sqlite_schema WHERE rowid <= ?1"
         " AND name = ?2 COLLATE NOCASE"
         " AND (type = 'trigger') = (?3 = 'trigger')",
@@ -83,7 +83,7 @@ static int copy_opaque(struct salvage *s, const struct line *l, int *whole_out)
 static int create(struct salvage *s, const struct line *l, int *whole_out)
 {
     /* only the first statement of what the damaged schema says */
-    int err = postbag__run_once(s->to, l->sql, NULL);
+    int err = SQL_RUN(s->to, l->sql);
     const struct postbag_fault why = s->to->fault;
 
     if (err == POSTBAG_OK && strcmp(l->kind, "table") == 0)
@@ -116,7 +116,7 @@ static int take_plain(struct salvage *s, const struct line *l)
 /* copy_numbers fills sqlite_sequence. */
 static int take_internal(struct salvage *s, const struct line *l)
 {
-    int err = postbag__salvage_edit_schema(s->to, l->sql, NULL);
+    int err = postbag__salvage_edit_schema(s->to, l->sql, SQL_END);
 
     return err != POSTBAG_OK || strcmp(l->name, "sqlite_sequence") == 0
                ? err
@@ -149,7 +149,7 @@ static int try_line(struct db *to, const struct line *l)
     /* as in SQLite's own dump, the module is not asked: its tables exist */
     err = postbag__salvage_edit_schema(to,
         "INSERT INTO main.sqlite_schema VALUES ('table', ?1, ?1, 0, ?2)",
-        SQL_TEXT(l->name), SQL_TEXT(l->sql), NULL);
+        SQL_TEXT(l->name), SQL_TEXT(l->sql), SQL_END);
     if (err == POSTBAG_OK)
         err = is_understood(to, l->name);
     if (err == POSTBAG_OK)
@@ -162,7 +162,7 @@ static int try_line(struct db *to, const struct line *l)
  * for everybody to read. */
 static int take_virtual(struct salvage *s, const struct line *l)
 {
-    int err = POSTBAG__FIND(&s->lines, NULL,
+    int err = SQL_FIND(&s->lines,
         "SELECT 1 FROM spoilt WHERE substr(name, 1, length(?1) + 1)"
         " = ?1 || '_' COLLATE NOCASE AND (substr(name, length(?1) + 2) IN"
         " ('config', 'content', 'data', 'docsize', 'idx', 'segdir', 'segments',"
@@ -209,7 +209,7 @@ static int take_each(struct salvage *s, const char *query,
     }
     if (got < 0)
         err = postbag__pass(&s->to->fault, &s->lines.fault);
-    postbag__finalize(&x);
+    postbag__finish(&x);
     return err;
 }
 
@@ -234,7 +234,7 @@ static int set_number(struct db *to, struct stmt *number)
         postbag__bind_column(&x, 1, number, 0);
         postbag__bind_column(&x, 2, number, 1);
         err = postbag__run(&x);
-        postbag__finalize(&x);
+        postbag__finish(&x);
     }
     return err;
 }
@@ -258,7 +258,7 @@ static int copy_numbers(struct salvage *s)
         err = set_number(s->to, &x);
     if (got < 0)
         err = postbag__pass(&s->to->fault, &s->lines.fault);
-    postbag__finalize(&x);
+    postbag__finish(&x);
     return err;
 }
 
@@ -276,8 +276,8 @@ static int copy_header(struct salvage *s, const char *pragma)
 
 int postbag__salvage_theirs(struct salvage *s)
 {
-    int err = postbag__query_i64(
-        s->to, "SELECT max(rowid) FROM main.sqlite_schema", &s->ours_upto);
+    int err = SQL_GET(s->to, "SELECT max(rowid) FROM main.sqlite_schema",
+        SQL_TO(&s->ours_upto));
 
     postbag__stand_in_collations(s->from);
     postbag__accept_quoted_strings(s->to);

@@ -9,8 +9,8 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "db/db.h"
 #include "db/page_check.h"
-#include "db/query.h"
 #include "db/stand_in.h"
 
 #define PREFIX "postbag keeps rowids of "
@@ -42,14 +42,14 @@ static int check_freelist(struct db *db)
 static int generate(struct db *db, const char *query, char **out)
 {
     struct stmt s;
-    int err = postbag__select(db, &s, query, NULL);
+    int err = SQL_SELECT(db, &s, query);
 
     if (err == 1 && !postbag__col_is_null(&s, 0)) {
         *out = postbag__copy(postbag__col_text(&s, 0));
         if (*out == NULL)
             err = postbag__fail(&db->fault, POSTBAG_ENOMEM, "out of memory");
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -83,27 +83,27 @@ int postbag__vacuum_check(struct db *reader)
 static int check_collations(struct db *db)
 {
     struct stmt s;
-    int err = postbag__select(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT name FROM sqlite_schema t WHERE CASE WHEN type = 'table'"
         " AND EXISTS (SELECT 1 FROM pragma_index_list(t.name) l,"
         "  pragma_index_xinfo(l.name) WHERE coll NOT LIKE 'BINARY')"
         " THEN EXISTS (SELECT 1 FROM pragma_integrity_check(t.name)"
-        "  WHERE integrity_check GLOB 'row *') END",
-        NULL);
+        "  WHERE integrity_check GLOB 'row *') END");
 
     if (err == 1)
         err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
             "an index of %s is not in SQLite's order",
             postbag__col_string(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
 static int restore_auto_vacuum(struct db *db)
 {
     int64_t mode = 0;
-    int err = postbag__find_once(db, &mode,
-        "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'", NULL);
+    int err =
+        SQL_FIND(db, "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'",
+            SQL_TO(&mode));
 
     if (err != 1)
         return err;

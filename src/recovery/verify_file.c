@@ -2,8 +2,8 @@
 /* See verify_file.h. */
 #include "recovery/verify_file.h"
 
+#include "db/db.h"
 #include "db/page_check.h"
-#include "db/query.h"
 
 static const char *const tables[] = {"outbox_meta", "outbox_dest",
     "outbox_cursor", "outbox", "outbox_sum", "outbox_acks", "outbox_late",
@@ -21,7 +21,7 @@ static int check_table(
 {
     struct stmt s;
     int result = 0;
-    int got = POSTBAG__SELECT(db, &s,
+    int got = SQL_SELECT(db, &s,
         "SELECT iif(t LIKE '% index %', 'index', 'file'), t FROM (SELECT"
         " integrity_check AS t FROM pragma_integrity_check(?1))"
         " WHERE t <> 'ok' AND t NOT LIKE '*%' LIMIT ?2",
@@ -31,7 +31,7 @@ static int check_table(
            (result = postbag__verify_report(v, postbag__col_string(&s, 0), NULL,
                 postbag__col_string(&s, 1))) == 0)
         got = postbag__row(&s);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     /* ESCHEMA: the table is absent, or the application has indexed it with a
        collation or function of its own */
     return got >= 0 || got == POSTBAG_ESCHEMA

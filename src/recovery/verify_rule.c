@@ -37,7 +37,7 @@ int postbag__verify_run(struct db *db, const struct postbag_verify *v,
         result = postbag__verify_report(v, rule->check,
             postbag__col_text(&s, 0), postbag__col_string(&s, 1));
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err == POSTBAG_OK
                ? result
                : postbag__verify_unreadable(db, v, rule->check, NULL, err);

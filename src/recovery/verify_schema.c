@@ -30,18 +30,18 @@ static int set_options(struct db *model, struct db *db)
     struct limits limits;
     int64_t max_payload = 0;
     int64_t is_released = 0;
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
         " WHERE key = 'max_payload'), 0)",
-        &max_payload);
+        SQL_TO(&max_payload));
 
     if (err == POSTBAG_OK)
         err = postbag__limits_read(db, &limits);
     if (err == POSTBAG_OK)
-        err = postbag__query_i64(db,
+        err = SQL_GET(db,
             "SELECT count(*) FROM main.sqlite_schema"
             " WHERE name GLOB 'outbox_limit_*' AND instr(sql, 'LIMIT 10000')",
-            &is_released);
+            SQL_TO(&is_released));
     if (err != POSTBAG_OK)
         return err;
     err = postbag__schema_ensure(model, (uint32_t)max_payload);
@@ -96,7 +96,7 @@ static int copy_dests(
         if (err != POSTBAG_OK)
             break;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? postbag__verify_unreadable(db, v, "schema", NULL, err)
                    : err;
 }
@@ -139,8 +139,8 @@ static int compare_all(const struct postbag_verify *v, struct db *wanted_in,
         err = postbag__prepare(found_in, &found, found_sql);
     while (err == POSTBAG_OK && (err = postbag__row(&wanted)) == 1)
         err = compare(v, &wanted, &found, missing);
-    postbag__finalize(&wanted);
-    postbag__finalize(&found);
+    postbag__finish(&wanted);
+    postbag__finish(&found);
     return err;
 }
 

@@ -39,7 +39,7 @@ static int fill_rows(struct db *db, const char *sql, int64_t *at)
         bytes += postbag__col_i64(&s, 1);
         err = postbag__run(&s);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -52,8 +52,9 @@ static int fill_batch(struct db *db)
 
     if (version == 0)
         return err;
-    err = postbag__query_i64(db,
-        "SELECT max(value) FROM outbox_meta WHERE key = 'schema_fill_at'", &at);
+    err = SQL_GET(db,
+        "SELECT max(value) FROM outbox_meta WHERE key = 'schema_fill_at'",
+        SQL_TO(&at));
     if (err == POSTBAG_OK)
         err = fill_rows(db, postbag__migration(version)->fill, &at);
     if (err == POSTBAG_OK)

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "postbag/port.h"
 #include "schema/drop_sql.h"
 #include "schema/fragments.h"
@@ -504,12 +504,13 @@ int postbag__schema_create(struct db *db)
 int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)
 {
     int64_t now;
-    int err = postbag__query_i64(
-        db, "SELECT value FROM outbox_meta WHERE key = 'max_payload'", &now);
+    int err =
+        SQL_GET(db, "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
+            SQL_TO(&now));
 
     if (err != POSTBAG_OK || now == (int64_t)max_payload)
         return err;
-    err = POSTBAG__RUN(db,
+    err = SQL_RUN(db,
         "UPDATE outbox_meta SET value = ?1 WHERE key = 'max_payload'",
         SQL_INT(max_payload));
     return err == POSTBAG_OK ? write_check_trigger(db, max_payload) : err;
@@ -517,7 +518,7 @@ int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)
 
 int postbag__schema_add_dest(struct db *db, const char *dest)
 {
-    int err = POSTBAG__RUN(db,
+    int err = SQL_RUN(db,
         "INSERT INTO outbox_dest(name, first_seq)"
         " VALUES (?1, ifnull((SELECT min(seq) FROM outbox), 1))"
         " ON CONFLICT(name) DO NOTHING",
@@ -527,7 +528,7 @@ int postbag__schema_add_dest(struct db *db, const char *dest)
         return err;
     /* Purged rows count as settled, in lane 0.  An urgent row may have been
        purged before an older one, so the stored rows are counted. */
-    return POSTBAG__RUN(db,
+    return SQL_RUN(db,
         "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi, settled_rows,"
         "  settled_bytes, passed)"
         " WITH stored AS (SELECT ifnull(max(seq), 0) - count(*) AS gone,"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/receipt_schema.h"
 
 #define SCHEMA_1 \
@@ -24,20 +24,18 @@
 
 static int read_versions(struct db *db, struct schema_names *out)
 {
-    int found = postbag__find_once(db, NULL,
+    int found = SQL_FIND(db,
         "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger'"
-        " AND name GLOB 'outbox_receipt_*' AND tbl_name <> 'outbox_receipt'",
-        NULL);
+        " AND name GLOB 'outbox_receipt_*' AND tbl_name <> 'outbox_receipt'");
 
     if (found < 0)
         return found;
     out->has_receipts = found || postbag__has_receipts(db) ||
                         postbag__has_column(db, "outbox_owed", "mono_ms");
-    found = postbag__find_once(db, NULL,
+    found = SQL_FIND(db,
         "SELECT 1 FROM main.outbox_meta WHERE key = 'schema_filled'"
         " OR key = 'schema_version' AND value > 2"
-        " OR key = 'schema_oldest' AND value > 1",
-        NULL);
+        " OR key = 'schema_oldest' AND value > 1");
     out->is_newer = found == 1;
     return found < 0 && found != POSTBAG_ESCHEMA ? found : POSTBAG_OK;
 }
@@ -51,7 +49,7 @@ int postbag__names_read(struct db *db, struct schema_names *out)
     err = read_versions(db, out);
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__SELECT(db, &s,
+    err = SQL_SELECT(db, &s,
         "SELECT value, EXISTS (SELECT 1 FROM main.sqlite_schema"
         "  WHERE name = value COLLATE NOCASE) AS is_used"
         " FROM json_each('[\"' || replace(?1 || ?2, ' ', '\",\"') || '\"]')"
@@ -65,6 +63,6 @@ int postbag__names_read(struct db *db, struct schema_names *out)
             (void)snprintf(
                 first, sizeof(out->found), "%s", postbag__col_string(&s, 0));
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }

@@ -6,7 +6,7 @@
 #include "schema/schema.h"
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/indexes.h"
 #include "schema/migrations.h"
 #include "schema/names.h"
@@ -23,7 +23,7 @@ static int check_names_free(struct db *db)
 
 int postbag__schema_note(struct db *db, const char *key, int64_t value)
 {
-    return POSTBAG__RUN(db, "REPLACE INTO outbox_meta VALUES (?1, ?2)",
+    return SQL_RUN(db, "REPLACE INTO outbox_meta VALUES (?1, ?2)",
         SQL_TEXT(key), SQL_INT(value));
 }
 
@@ -64,7 +64,7 @@ static int migrate(struct db *db)
 static int grow_ahead(struct db *db)
 {
     int64_t page_size;
-    int err = postbag__query_i64(db, "PRAGMA main.page_size", &page_size);
+    int err = SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&page_size));
 
     if (err == POSTBAG_OK)
         err = postbag__db_grow_ahead(db, db, page_size, 0, 0);
@@ -102,10 +102,10 @@ int postbag__schema_finish(struct db *db)
 static int add_missing_indexes(struct db *db)
 {
     int64_t found = 0;
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT count(*) FROM main.sqlite_schema"
         " WHERE name IN (" POSTBAG__ADDED_INDEXES ")",
-        &found);
+        SQL_TO(&found));
 
     if (err != POSTBAG_OK || found >= POSTBAG__ADDED_INDEX_COUNT)
         return err;
@@ -128,8 +128,9 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
     if (err == POSTBAG_OK && is_up)
         err = add_missing_indexes(db);
     if (err == POSTBAG_OK && is_up)
-        err = postbag__query_i64(db,
-            "SELECT value FROM outbox_meta WHERE key = 'max_payload'", &limit);
+        err = SQL_GET(db,
+            "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
+            SQL_TO(&limit));
     if (err != POSTBAG_OK ||
         (is_up && (max_payload == 0 || limit == (int64_t)max_payload)))
         return err;
@@ -158,8 +159,8 @@ int postbag__schema_contract(struct db *db, int64_t from, int64_t to)
 
 int postbag__schema_find_dest(struct db *db, const char *dest)
 {
-    int found = POSTBAG__FIND(
-        db, NULL, "SELECT 1 FROM outbox_dest WHERE name = ?1", SQL_TEXT(dest));
+    int found = SQL_FIND(
+        db, "SELECT 1 FROM outbox_dest WHERE name = ?1", SQL_TEXT(dest));
 
     if (found == 0)
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,

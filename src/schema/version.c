@@ -2,16 +2,16 @@
 #include "schema/version.h"
 
 #include "base/error.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/migration_count.h"
 
 int postbag__schema_check_finished(struct db *db)
 {
     int64_t n;
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT count(*) FROM main.outbox_meta"
         " WHERE key = 'schema_version' AND value = " SCHEMA_UNFINISHED,
-        &n);
+        SQL_TO(&n));
 
     if (err == POSTBAG_OK && n > 0)
         err = postbag__fail(&db->fault, POSTBAG_ESCHEMA,
@@ -33,18 +33,18 @@ static int missing_version(struct db *db)
 int postbag__version_read(struct db *db, int64_t *version)
 {
     int64_t n;
-    int err = postbag__query_i64(db,
+    int err = SQL_GET(db,
         "SELECT count(*) FROM main.sqlite_schema"
         " WHERE type = 'table' AND name = 'outbox_meta'",
-        &n);
+        SQL_TO(&n));
 
     *version = 0;
     if (err != POSTBAG_OK || n == 0)
         return err;
-    err = postbag__query_i64(db,
+    err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM main.outbox_meta"
         "  WHERE key = 'schema_version' AND typeof(value) = 'integer'), 0)",
-        version);
+        SQL_TO(version));
     return err == POSTBAG_OK && *version < 1 ? missing_version(db) : err;
 }
 
@@ -68,7 +68,7 @@ int postbag__schema_read(struct db *db, struct postbag_schema *out)
         out->oldest = postbag__col_i64(&s, 1);
         out->filled = postbag__col_i64(&s, 2);
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -103,13 +103,13 @@ int postbag__schema_refuse_name(struct db *db, const char *name)
 int postbag__schema_explain_missing(struct db *db, const char *taken)
 {
     int64_t is_mostly_there = 0;
-    int found = postbag__find_once(db, &is_mostly_there,
+    int found = SQL_FIND(db,
         "SELECT n = 3 FROM (SELECT"
         " sum(name IN ('outbox_dest', 'outbox_cursor', 'outbox_held')) AS n"
         " FROM main.sqlite_schema WHERE name GLOB '*box*'"
         " AND (sql GLOB 'CREATE TABLE ' || name || '( *) STRICT*'"
         " OR sql GLOB '*outbox_status AS SELECT o.seq,*')) WHERE n NOT NULL",
-        NULL);
+        SQL_TO(&is_mostly_there));
 
     if (found < 0)
         return found;

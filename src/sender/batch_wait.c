@@ -3,7 +3,7 @@
 #include "sender/batch_wait.h"
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "db/write_turn.h"
 #include "outbox/pressure_store.h"
 
@@ -63,7 +63,7 @@ static int read_new_rows(struct batch_wait *w, int64_t now_us)
 {
     const struct expiry *x = w->expiry;
     struct stmt s;
-    int found = POSTBAG__SELECT(x->ctx->db, &s,
+    int found = SQL_SELECT(x->ctx->db, &s,
         "SELECT ttl_ms, created_ms, boot, mono_ms,"
         " length(CAST(topic || payload AS BLOB)),"
         " instr(headers, 'causationid') OR instr(headers, 'response_topic')"
@@ -75,7 +75,7 @@ static int read_new_rows(struct batch_wait *w, int64_t now_us)
     w->seen = x->cursor->newest;
     while (found == 1 && add_row(w, &s, now_us))
         found = postbag__row(&s);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return found;
 }
 
@@ -87,7 +87,7 @@ static int is_filling_up(struct sender_context *ctx)
 
     if (err == POSTBAG_OK)
         err = postbag__pressure_read(&s, &p);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err != POSTBAG_OK || p.rows_fill >= FULL_PER_MILLE ||
            p.bytes_fill >= FULL_PER_MILLE ||
            postbag__room_fill(&ctx->room, &p) != POSTBAG_OK ||
@@ -107,7 +107,7 @@ static int must_end(struct batch_wait *w, int64_t now_us)
     if (read_new_rows(w, now_us) != 0)
         return 1;
     return w->rows == 0 || is_filling_up(ctx) ||
-           POSTBAG__FIND(ctx->db, NULL,
+           SQL_FIND(ctx->db,
                "SELECT 1 FROM outbox_meta WHERE key = 'drain' AND value > ?"
                " AND value <= ?",
                SQL_INT(w->released), SQL_INT(w->seen)) != 0;

@@ -11,8 +11,8 @@
 #include "base/hex.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
+#include "db/db.h"
 #include "db/db_json5.h"
-#include "db/query.h"
 #include "outbox/message.h"
 #include "outbox/wire_form.h"
 #include "schema/sql_parts.h"
@@ -788,8 +788,8 @@ static int read_stream(struct envelope *e)
 {
     struct stmt s;
     const char *hex;
-    int err = postbag__select(e->db, &s,
-        "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'", NULL);
+    int err = SQL_SELECT(e->db, &s,
+        "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'");
 
     hex = err == 1 ? postbag__col_text(&s, 0) : NULL;
     if (hex != NULL)
@@ -797,7 +797,7 @@ static int read_stream(struct envelope *e)
     else if (err >= 0)
         err = postbag__fail(
             &e->db->fault, POSTBAG_ECORRUPT, "outbox_meta has no stream id");
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err == 1 ? POSTBAG_OK : err;
 }
 
@@ -830,9 +830,9 @@ int postbag__envelope_open(struct envelope *e, struct db *db,
 
 void postbag__envelope_close(struct envelope *e)
 {
-    postbag__finalize(&e->each_header);
-    postbag__finalize(&e->structured);
-    postbag__finalize(&e->is_json);
+    postbag__finish(&e->each_header);
+    postbag__finish(&e->structured);
+    postbag__finish(&e->is_json);
     postbag__arena_free(&e->text);
     postbag__arena_free(&e->renamed);
     postbag__arena_free(&e->topic);

@@ -2,7 +2,7 @@
 #include "sender/eviction.h"
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/drop_store.h"
 #include "outbox/parked_store.h"
 #include "schema/sql_parts.h"
@@ -57,7 +57,7 @@ int postbag__evict_expired(struct eviction *e, struct sender *s, int most)
 
     if (now_us < e->expired.next_us)
         return 0;
-    more = POSTBAG__SELECT(s->ctx.db, &rows,
+    more = SQL_SELECT(s->ctx.db, &rows,
         SQL_WITH(NULL, "SELECT seq, ttl_ms, created_ms, boot, mono_ms, "
                        "iif(ttl_ms, " POSTBAG__MAY_DROP
                        ", 0) FROM outbox o WHERE seq > ?1 ORDER BY seq"),
@@ -67,7 +67,7 @@ int postbag__evict_expired(struct eviction *e, struct sender *s, int most)
             seqs[count++] = next.expired.after;
         more = postbag__row(&rows);
     }
-    postbag__finalize(&rows);
+    postbag__finish(&rows);
     err = more < 0 ? more : drop(s, seqs, count, "ttl");
     if (err != POSTBAG_OK)
         return err;
@@ -120,7 +120,7 @@ int postbag__evict_oldest(struct eviction *e, struct sender *s, int most)
     int64_t bytes = 0;
     struct stmt rows;
     int count = 0;
-    int err = POSTBAG__SELECT(s->ctx.db, &rows,
+    int err = SQL_SELECT(s->ctx.db, &rows,
         SQL_WITH(NULL,
             "SELECT seq, priority, {bytes} FROM outbox o WHERE seq < {put} AND "
             "seq >"
@@ -136,7 +136,7 @@ int postbag__evict_oldest(struct eviction *e, struct sender *s, int most)
         if (postbag__col_i64(&rows, 1) == 0)
             seqs[count++] = after;
     }
-    postbag__finalize(&rows);
+    postbag__finish(&rows);
     if (err >= 0)
         err = drop(s, seqs, count, "limit");
     if (err != POSTBAG_OK || after == e->bulk_after)

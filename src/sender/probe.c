@@ -2,7 +2,7 @@
 #include "sender/probe.h"
 
 #include "base/lesser.h"
-#include "db/query.h"
+#include "db/db.h"
 #include "outbox/parked_store.h"
 
 enum {

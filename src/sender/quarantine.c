@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "db/query.h"
+#include "db/db.h"
 
 /* For this long, a new connection may still get messages that prove it. */
 enum { YOUNG_US = 5 * 1000000 };
@@ -123,7 +123,7 @@ static int blocks_others(const struct quarantine *q, int64_t seq)
 static int restart_attempts(
     struct held_store *h, int64_t seq, const struct due *due, const char *error)
 {
-    int err = POSTBAG__RUN(h->db,
+    int err = SQL_RUN(h->db,
         "UPDATE outbox_held SET attempts = 0"
         " WHERE dest = ? AND seq = ? AND state = 'retry'",
         SQL_TEXT(h->dest), SQL_INT(seq));
@@ -138,7 +138,7 @@ static int read_suspect(struct held_store *h, int64_t seq, struct disconnect *d)
     d->is_suspect = postbag__held_is_suspect(h, seq);
     if (d->is_suspect != 1)
         return d->is_suspect;
-    d->has_met_outage = POSTBAG__FIND(h->db, NULL,
+    d->has_met_outage = SQL_FIND(h->db,
         "SELECT 1 FROM outbox_held WHERE dest = ? AND seq = ? AND error = ?",
         SQL_TEXT(h->dest), SQL_INT(seq), SQL_TEXT(outage_error));
     return d->has_met_outage;

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "base/jsonobject.h"
 #include "base/mem.h"
-#include "db/query.h"
+#include "db/db.h"
 
 /* Limits of the wire format. */
 enum { MAX_RANGES = 128, MAX_NUMBERS = 1024, MAX_ANSWER_BYTES = 65536 };
@@ -353,7 +353,7 @@ static int is_the_answer(const struct question *q, const char *text)
     char nonce[NONCE_SIZE];
 
     format_nonce(q, nonce);
-    return POSTBAG__FIND(q->ctx->db, NULL,
+    return SQL_FIND(q->ctx->db,
         "SELECT 1 WHERE iif(json_valid(?1), json_extract(?1, '$.stream') = ?2"
         " AND json_extract(?1, '$.nonce') = ?3"
         " AND json_type(?1, '$.have') = 'array'"
@@ -370,7 +370,7 @@ static int mark_confirmed(struct question *q, const char *text)
 {
     struct unconfirmed_list *u = q->list;
     struct stmt s;
-    int err = POSTBAG__SELECT(q->ctx->db, &s,
+    int err = SQL_SELECT(q->ctx->db, &s,
         "SELECT json_extract(value, '$[0]'), json_extract(value, '$[1]')"
         " FROM json_each(?1, '$.have')",
         SQL_TEXT(text));
@@ -385,7 +385,7 @@ static int mark_confirmed(struct question *q, const char *text)
                 q->max_cost = 0; /* a larger copy has got through */
         }
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err == POSTBAG_OK ? 1 : err;
 }
 

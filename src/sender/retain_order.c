@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "sender/retain_order.h"
 
-#include "db/query.h"
+#include "db/db.h"
 
 #define OLDER \
     " AND seq < ?2 AND retain AND topic = (SELECT topic FROM outbox" \
@@ -24,10 +24,10 @@ static int mark_log(
     struct sender_context *ctx, struct lane *l, const struct slot *slot)
 {
     struct stmt s;
-    int found = POSTBAG__SELECT(ctx->db, &s,
-        "SELECT seq FROM outbox WHERE seq >= ?3" OLDER,
-        SQL_TEXT(ctx->config->dest), SQL_INT(slot->seq),
-        SQL_INT(postbag__lane_at(l, 0)->seq));
+    int found =
+        SQL_SELECT(ctx->db, &s, "SELECT seq FROM outbox WHERE seq >= ?3" OLDER,
+            SQL_TEXT(ctx->config->dest), SQL_INT(slot->seq),
+            SQL_INT(postbag__lane_at(l, 0)->seq));
 
     for (; found == 1; found = postbag__row(&s)) {
         struct entry *e = postbag__lane_find(l, postbag__col_i64(&s, 0));
@@ -35,7 +35,7 @@ static int mark_log(
         if (e != NULL)
             e->is_outdated = 1;
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return found;
 }
 
@@ -51,7 +51,7 @@ static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
             "CREATE INDEX IF NOT EXISTS outbox_held_retained"
             " ON outbox_held(dest, topic, seq) WHERE retain");
     if (err == POSTBAG_OK)
-        err = POSTBAG__RUN(ctx->db,
+        err = SQL_RUN(ctx->db,
             "UPDATE outbox_held SET retain = 0 WHERE dest = ?1" OLDER,
             SQL_TEXT(ctx->config->dest), SQL_INT(seq));
     if (err == POSTBAG_OK && needs_index)

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/utf8.h"
+#include "db/db.h"
 #include "db/db_json5.h"
-#include "db/query.h"
 
 static const char trace_sql[] =
     "SELECT id, min(attempts, 1000000),"
@@ -66,7 +66,7 @@ int postbag__trace_read(
     err = postbag__only_row(POSTBAG__BIND(&s, SQL_TEXT(dest), SQL_INT(seq)));
     if (err == POSTBAG_OK)
         take(&s, out);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -82,6 +82,6 @@ int postbag__trace_topic(
     err = postbag__only_row(POSTBAG__BIND(&s, SQL_TEXT(dest), SQL_INT(seq)));
     if (err == POSTBAG_OK)
         postbag__printable(out, size, postbag__col_string(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }

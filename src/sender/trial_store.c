@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "db/query.h"
+#include "db/db.h"
 
 static const struct stmt_plan plan[] = {
     {offsetof(struct trial_store, mark_lane),
@@ -50,7 +50,7 @@ static int load_lanes(
     struct trial_store *s, const struct lane *lanes, struct trial *t)
 {
     struct stmt read;
-    int err = POSTBAG__SELECT(s->db, &read,
+    int err = SQL_SELECT(s->db, &read,
         "SELECT lane, tried, deaths FROM outbox_cursor WHERE dest = ?1",
         SQL_TEXT(s->dest));
 
@@ -65,7 +65,7 @@ static int load_lanes(
             tried = deaths = 0; /* settled since */
         postbag__trial_open(t, (int)i, lanes[i].begun, tried, deaths);
     }
-    postbag__finalize(&read);
+    postbag__finish(&read);
     return err;
 }
 
@@ -77,7 +77,7 @@ int postbag__trial_store_load(
 
     if (err != POSTBAG_OK)
         return err;
-    err = POSTBAG__SELECT(s->db, &read,
+    err = SQL_SELECT(s->db, &read,
         "SELECT (SELECT ifnull(max(seq), 0) FROM outbox_held"
         "  WHERE dest = ?1), (SELECT ifnull(max(deaths), 0)"
         "  FROM outbox_held WHERE dest = ?1 AND state = 'retry'"
@@ -86,7 +86,7 @@ int postbag__trial_store_load(
     if (err == 1)
         postbag__trial_open(t, TRIAL_HELD, postbag__col_i64(&read, 0), 0,
             (int)postbag__col_i64(&read, 1));
-    postbag__finalize(&read);
+    postbag__finish(&read);
     return err < 0 ? err : POSTBAG_OK;
 }
 

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "schema/fragments.h"
 #include "schema/receipt_schema.h"
 
@@ -113,7 +113,7 @@ int postbag__ttl_held(struct ttl_store *t, int64_t after, struct ageing *out)
 static int add_unconfirmed(struct ttl_store *t, struct live_rows *who)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(t->db, &s,
+    int err = SQL_SELECT(t->db, &s,
         "SELECT (SELECT min(ifnull(min(confirmed), ?2), ?2) FROM outbox_receipt"
         "  JOIN outbox_cursor USING (dest, lane)"
         "  WHERE dest = ?1 AND confirmed < acked), min(seq), max(seq)"
@@ -127,7 +127,7 @@ static int add_unconfirmed(struct ttl_store *t, struct live_rows *who)
         *who = (struct live_rows){.settled = postbag__col_i64(&s, 0),
             .first_held = postbag__col_i64(&s, 1),
             .last_held = postbag__col_i64(&s, 2)};
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -162,7 +162,7 @@ static void read_mark(struct stmt *s, struct first_seen *out)
 int postbag__ttl_load(struct ttl_store *t, struct first_seen *out)
 {
     struct stmt s;
-    int err = POSTBAG__SELECT(t->db, &s,
+    int err = SQL_SELECT(t->db, &s,
         "SELECT seq, boot, mono_ms, wall_ms FROM outbox_seen"
         " WHERE dest = ?1 ORDER BY n",
         SQL_TEXT(t->dest));
@@ -170,7 +170,7 @@ int postbag__ttl_load(struct ttl_store *t, struct first_seen *out)
     memset(out, 0, sizeof(*out));
     for (; err == 1; err = postbag__row(&s))
         read_mark(&s, out);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return err;
 }
 

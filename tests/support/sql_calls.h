@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Takes the place of statement.c's functions that run SQL: in the one program
+ * Takes the place of the functions of src/db that run SQL: in the one program
  * that includes this, which the linker must be told of (postbag_wrap_sql of
  * tests/CMakeLists.txt), and which says what becomes of each call.
  */
@@ -12,24 +12,18 @@
 
 #include "db/db.h"
 
-int __real_postbag__prepare(struct db *db, struct stmt *out, const char *sql);
+int __real_postbag__stmt_open(struct db *db, struct stmt *out, const char *sql);
 int __real_postbag__row(struct stmt *s);
-int __real_postbag__only_row(struct stmt *s);
-int __real_postbag__run(struct stmt *s);
 int __real_postbag__exec(struct db *db, const char *sql);
 int __real_postbag__begin(struct db *db, enum db_sync sync);
 int __real_postbag__commit(struct db *db);
 int __real_postbag__db_end(struct db *db, int err);
-int __real_postbag__query_i64(struct db *db, const char *sql, int64_t *out);
-int __wrap_postbag__prepare(struct db *db, struct stmt *out, const char *sql);
+int __wrap_postbag__stmt_open(struct db *db, struct stmt *out, const char *sql);
 int __wrap_postbag__row(struct stmt *s);
-int __wrap_postbag__only_row(struct stmt *s);
-int __wrap_postbag__run(struct stmt *s);
 int __wrap_postbag__exec(struct db *db, const char *sql);
 int __wrap_postbag__begin(struct db *db, enum db_sync sync);
 int __wrap_postbag__commit(struct db *db);
 int __wrap_postbag__db_end(struct db *db, int err);
-int __wrap_postbag__query_i64(struct db *db, const char *sql, int64_t *out);
 
 /* The program's: POSTBAG_OK, or the error of this call, which it leaves in the
  * fault of db.  caller: where in the code it is made. */
@@ -42,12 +36,12 @@ static const char *sql_of(const struct stmt *s)
     return s->shelved != NULL ? s->shelved : sqlite3_sql(s->handle);
 }
 
-int __wrap_postbag__prepare(struct db *db, struct stmt *out, const char *sql)
+int __wrap_postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 {
     int err = SQL_CALL(db, sql);
 
     if (err == POSTBAG_OK)
-        return __real_postbag__prepare(db, out, sql);
+        return __real_postbag__stmt_open(db, out, sql);
     memset(out, 0, sizeof(*out));
     return err;
 }
@@ -62,31 +56,15 @@ int __wrap_postbag__row(struct stmt *s)
     return err;
 }
 
-int __wrap_postbag__only_row(struct stmt *s)
+/* The wrappers below have counted these, with their real caller. */
+static int is_transaction_call(const char *sql)
 {
-    int err = SQL_CALL(s->db, sql_of(s));
-
-    if (err == POSTBAG_OK)
-        return __real_postbag__only_row(s);
-    postbag__reset(s);
-    return err;
-}
-
-int __wrap_postbag__run(struct stmt *s)
-{
-    int err = SQL_CALL(s->db, sql_of(s));
-
-    if (err == POSTBAG_OK)
-        return __real_postbag__run(s);
-    postbag__reset(s);
-    if (s->handle != NULL)
-        (void)sqlite3_clear_bindings(s->handle);
-    return err;
+    return strcmp(sql, "BEGIN IMMEDIATE") == 0 || strcmp(sql, "COMMIT") == 0;
 }
 
 int __wrap_postbag__exec(struct db *db, const char *sql)
 {
-    int err = SQL_CALL(db, sql);
+    int err = is_transaction_call(sql) ? POSTBAG_OK : SQL_CALL(db, sql);
 
     return err == POSTBAG_OK ? __real_postbag__exec(db, sql) : err;
 }
@@ -112,13 +90,6 @@ int __wrap_postbag__db_end(struct db *db, int err)
 {
     return __real_postbag__db_end(
         db, err == POSTBAG_OK ? SQL_CALL(db, "COMMIT") : err);
-}
-
-int __wrap_postbag__query_i64(struct db *db, const char *sql, int64_t *out)
-{
-    int err = SQL_CALL(db, sql);
-
-    return err == POSTBAG_OK ? __real_postbag__query_i64(db, sql, out) : err;
 }
 
 #endif

@@ -43,6 +43,7 @@ static int tear_down(void **state)
 {
     struct world *w = *state;
 
+    postbag__db_give_back(&w->db);
     tempdb_remove(&w->t);
     return 0;
 }

@@ -50,6 +50,7 @@ static int tear_down(void **state)
 {
     struct table *w = *state;
 
+    postbag__db_give_back(&w->db);
     tempdb_remove(&w->t);
     return 0;
 }
@@ -270,6 +271,7 @@ static void test_replay_that_is_refused_is_dead_like_others(void **state)
         "t1|dead|1");
     assert_ok(postbag__db_borrow(&db, b->w.t.app));
     assert_ok(postbag__verify(&db, &v));
+    postbag__db_give_back(&db);
 }
 
 static const char *states(struct bench *b)
@@ -336,6 +338,7 @@ static void test_replay_that_is_dropped_was_delivered_all_the_same(void **state)
         "1|2|2|0");
     assert_ok(postbag__db_borrow(&db, b->w.t.app));
     assert_ok(postbag__verify(&db, &v));
+    postbag__db_give_back(&db);
 }
 
 int main(void)

@@ -74,7 +74,7 @@ static void test_jsonobject_any_bytes_are_valid_json(void **state)
     assert_int_equal(postbag__row(&s), 1);
     assert_int_equal(postbag__col_i64(&s, 0), 1);
     assert_int_equal(postbag__col_i64(&s, 1), 255);
-    postbag__finalize(&s);
+    postbag__finish(&s);
     temp_db_close(&t);
     postbag__free(text);
 }

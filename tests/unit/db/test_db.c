@@ -31,7 +31,7 @@ static int tear_down(void **state)
 {
     struct desk *d = *state;
 
-    postbag__finalize(&d->s);
+    postbag__finish(&d->s);
     postbag__db_close(&d->db);
     tempdb_remove(&d->t);
     free(d);
@@ -40,7 +40,7 @@ static int tear_down(void **state)
 
 static struct stmt *prepare(struct desk *d, const char *sql)
 {
-    postbag__finalize(&d->s);
+    postbag__finish(&d->s);
     assert_ok(postbag__prepare(&d->db, &d->s, sql));
     return &d->s;
 }
@@ -133,7 +133,7 @@ static void test_db_bad_sql_is_a_matter_of_the_schema(void **state)
     assert_int_equal(
         postbag__prepare(&d->db, &s, "SELECT * FROM nowhere"), POSTBAG_ESCHEMA);
     assert_has(d->db.fault.text, "nowhere");
-    postbag__finalize(&s);
+    postbag__finish(&s);
 }
 
 static void test_db_query_tells_no_row_from_a_number(void **state)
@@ -141,12 +141,12 @@ static void test_db_query_tells_no_row_from_a_number(void **state)
     struct desk *d = *state;
     int64_t n = 5;
 
-    assert_ok(postbag__query_i64(&d->db, "SELECT 7", &n));
+    assert_ok(SQL_GET(&d->db, "SELECT 7", SQL_TO(&n)));
     assert_int_equal(n, 7);
     assert_int_equal(
-        postbag__query_i64(&d->db, "SELECT a FROM x", &n), POSTBAG_ENOTFOUND);
+        SQL_GET(&d->db, "SELECT a FROM x", SQL_TO(&n)), POSTBAG_ENOTFOUND);
     assert_int_equal(
-        postbag__query_i64(&d->db, "SELECT c FROM x", &n), POSTBAG_ESCHEMA);
+        SQL_GET(&d->db, "SELECT c FROM x", SQL_TO(&n)), POSTBAG_ESCHEMA);
 }
 
 struct two {
@@ -173,7 +173,7 @@ static void test_db_shelved_statement_outlives_a_failed_first_use(void **state)
     postbag__bind_i64(&s, 1, 7);
     assert_int_equal(postbag__row(&s), 1);
     assert_int_equal(postbag__col_i64(&s, 0), 7);
-    postbag__finalize(&s);
+    postbag__finish(&s);
 }
 
 static void test_db_plan_prepares_all_and_frees_what_there_is(void **state)
@@ -198,6 +198,7 @@ static void test_db_plan_prepares_all_and_frees_what_there_is(void **state)
     assert_int_equal(
         postbag__prepare_all(&d->db, &two, bad, 2), POSTBAG_ESCHEMA);
     postbag__finalize_all(&two, bad, 2);
+    postbag__stmt_cache_clear(&d->db);
     assert_ptr_equal(sqlite3_next_stmt(d->db.handle, NULL), d->db.rollback);
     assert_null(sqlite3_next_stmt(d->db.handle, d->db.rollback));
 }
@@ -249,6 +250,7 @@ static void test_db_begin_leaves_a_borrowed_connections_level_alone(
     assert_ok(postbag__db_pragma(&borrowed, "synchronous", &level));
     assert_int_equal(level, 0);
     postbag__rollback(&borrowed);
+    postbag__db_give_back(&borrowed);
 }
 
 static void test_db_commit_that_fails_has_rolled_back(void **state)

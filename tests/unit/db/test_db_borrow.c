@@ -34,6 +34,7 @@ static void test_borrow_leaves_the_connection_as_it_was(void **state)
     (void)snprintf(before, sizeof(before), "%s", sql_text(t->app, pragmas));
     assert_ok(postbag__db_borrow(&db, t->app));
     postbag__db_close(&db);
+    postbag__db_give_back(&db);
     assert_string_equal(sql_text(t->app, pragmas), before);
     assert_int_equal(sql_get(t->app, "PRAGMA wal_autocheckpoint"), 1000);
 }
@@ -48,6 +49,7 @@ static void test_borrow_begin_does_not_set_how_durable_a_commit_is(void **state)
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_ok(postbag__begin(&db, DB_NORMAL));
     postbag__rollback(&db);
+    postbag__db_give_back(&db);
     assert_int_equal(sql_get(t->app, "PRAGMA synchronous"), DB_FULL);
 }
 

@@ -35,11 +35,17 @@ static sqlite3 *connect(const struct memdisk *disk)
     return connect_with(disk, 1);
 }
 
+static void disconnect(struct db *db)
+{
+    postbag__db_give_back(db);
+    (void)sqlite3_close(db->handle);
+}
+
 static int64_t rows(struct db *db)
 {
     int64_t count = 0;
 
-    assert_ok(postbag__query_i64(db, "SELECT count(*) FROM x", &count));
+    assert_ok(SQL_GET(db, "SELECT count(*) FROM x", SQL_TO(&count)));
     return count;
 }
 
@@ -73,11 +79,11 @@ static void expect_unknown(int rc, int cause)
     assert_int_equal(postbag__in_transaction(&db), 0);
     assert_int_equal(rows(&db), told);
     memdisk_cut(disk, MEMDISK_ALL, 1);
-    (void)sqlite3_close(db.handle);
+    disconnect(&db);
     memdisk_process(disk, 1);
     db = (struct db){.handle = connect(disk)};
     assert_int_equal(rows(&db), told + 1); /* it held */
-    (void)sqlite3_close(db.handle);
+    disconnect(&db);
     memdisk_free(disk);
 }
 
@@ -105,11 +111,11 @@ static void test_commit_without_room_in_the_wal_is_rolled_back(void **state)
     memdisk_fail(disk, MEMDISK_WRITE, 1, SQLITE_FULL, 0, 0);
     assert_int_equal(postbag__commit(&db), POSTBAG_ENOSPC);
     memdisk_cut(disk, MEMDISK_ALL, 1);
-    (void)sqlite3_close(db.handle);
+    disconnect(&db);
     memdisk_process(disk, 1);
     db = (struct db){.handle = connect(disk)};
     assert_int_equal(rows(&db), 0);
-    (void)sqlite3_close(db.handle);
+    disconnect(&db);
     memdisk_free(disk);
 }
 
@@ -121,11 +127,11 @@ static int64_t rows_after_cut(
 
     memdisk_fail(disk, MEMDISK_ANY, 0, 0, 0, 0);
     memdisk_cut(disk, left, seed);
-    (void)sqlite3_close(db->handle);
+    disconnect(db);
     memdisk_process(disk, 1);
     *db = (struct db){.handle = connect(disk)};
     count = rows(db);
-    (void)sqlite3_close(db->handle);
+    disconnect(db);
     memdisk_free(disk);
     return count;
 }

@@ -55,7 +55,7 @@ static void test_failures_first_of_two_binds_is_told(void **state)
     postbag__bind_blob(&s, 1, "", 3000000000); /* too big, but later */
     assert_int_equal(postbag__run(&s), POSTBAG_EINVAL);
     assert_int_equal(w->db.fault.cause, SQLITE_RANGE);
-    postbag__finalize(&s);
+    postbag__finish(&s);
 }
 
 static void test_failures_lock_of_another_is_busy(void **state)

@@ -2,7 +2,7 @@
 /* One-shot statements, and postbag__db_end. */
 #include <sqlite3.h>
 
-#include "db/query.h"
+#include "db/db.h"
 #include "tempdb.h"
 #include "unit.h"
 
@@ -21,6 +21,7 @@ static int open_db(void **state)
 static int close_db(void **state)
 {
     (void)state;
+    postbag__stmt_cache_clear(&db);
     /* nothing but the connection's ROLLBACK is left unfinalized */
     assert_ptr_equal(sqlite3_next_stmt(db.handle, NULL), db.rollback);
     assert_null(sqlite3_next_stmt(db.handle, db.rollback));
@@ -30,7 +31,7 @@ static int close_db(void **state)
 
 static int insert(int64_t a, const char *b, const void *c, size_t len)
 {
-    return POSTBAG__RUN(&db, "INSERT INTO t VALUES (?1, ?2, ?3)", SQL_INT(a),
+    return SQL_RUN(&db, "INSERT INTO t VALUES (?1, ?2, ?3)", SQL_INT(a),
         SQL_TEXT(b), SQL_BLOB(c, len));
 }
 
@@ -51,11 +52,12 @@ static void test_query_tells_a_row_from_none(void **state)
 
     (void)state;
     sql_run(db.handle, "INSERT INTO t(a, b) VALUES (1, 10), (2, 20)");
-    assert_int_equal(POSTBAG__FIND(&db, &n, sql, SQL_INT(3)), 0);
-    assert_int_equal(POSTBAG__GET(&db, &n, sql, SQL_INT(3)), POSTBAG_ENOTFOUND);
+    assert_int_equal(SQL_FIND(&db, sql, SQL_INT(3), SQL_TO(&n)), 0);
+    assert_int_equal(
+        SQL_GET(&db, sql, SQL_INT(3), SQL_TO(&n)), POSTBAG_ENOTFOUND);
     assert_int_equal(n, -1);
-    assert_int_equal(POSTBAG__FIND(&db, NULL, sql, SQL_INT(1)), 1);
-    assert_int_equal(POSTBAG__GET(&db, &n, sql, SQL_INT(2)), POSTBAG_OK);
+    assert_int_equal(SQL_FIND(&db, sql, SQL_INT(1)), 1);
+    assert_int_equal(SQL_GET(&db, sql, SQL_INT(2), SQL_TO(&n)), POSTBAG_OK);
     assert_int_equal(n, 20);
 }
 
@@ -64,11 +66,10 @@ static void test_query_returns_errors_of_each_step(void **state)
     struct stmt s;
 
     (void)state;
-    assert_int_equal(postbag__select(&db, &s, "SELEKT", NULL), POSTBAG_ESCHEMA);
-    postbag__finalize(&s);
+    assert_int_equal(SQL_SELECT(&db, &s, "SELEKT"), POSTBAG_ESCHEMA);
+    postbag__finish(&s);
     assert_int_equal(
-        POSTBAG__FIND(&db, NULL, "SELECT ?1", SQL_INT(1), SQL_INT(2)),
-        POSTBAG_EINVAL);
+        SQL_FIND(&db, "SELECT ?1", SQL_INT(1), SQL_INT(2)), POSTBAG_EINVAL);
     assert_int_equal(insert(1, "", "", 0), POSTBAG_OK);
     assert_int_equal(insert(1, "", "", 0), POSTBAG_EINVAL);
     assert_has(db.fault.text, "UNIQUE");

@@ -45,8 +45,7 @@ static void look(struct desk *d)
 {
     int64_t epoch;
 
-    assert_ok(
-        postbag__query_i64(&d->db, "SELECT epoch FROM outbox_dest", &epoch));
+    assert_ok(SQL_GET(&d->db, "SELECT epoch FROM outbox_dest", SQL_TO(&epoch)));
 }
 
 static int64_t frames(struct desk *d)
@@ -121,15 +120,15 @@ static void test_wal_pin_holds_its_snapshot(void **state)
     static const char epoch[] = "SELECT epoch FROM outbox_dest";
 
     assert_ok(postbag__db_open(&other, d->t.path, DB_WRITE, DB_NORMAL, 0));
-    assert_ok(postbag__query_i64(&d->db, epoch, &before));
+    assert_ok(SQL_GET(&d->db, epoch, SQL_TO(&before)));
     assert_ok(postbag__pin(&d->db));
     commit(d, 5);
-    assert_ok(postbag__query_i64(&d->db, epoch, &now));
+    assert_ok(SQL_GET(&d->db, epoch, SQL_TO(&now)));
     assert_int_equal(now, before);
     assert_ok(postbag__checkpoint(&other, &total, &done));
     assert_true(done < total);
     postbag__rollback(&d->db);
-    assert_ok(postbag__query_i64(&d->db, epoch, &now));
+    assert_ok(SQL_GET(&d->db, epoch, SQL_TO(&now)));
     assert_int_equal(now, before + 5);
     postbag__db_close(&other);
 }

@@ -74,7 +74,7 @@ static int64_t number(struct fixture *f, const char *query)
 {
     int64_t n = 0;
 
-    assert_int_equal(postbag__query_i64(&f->w->t.db, query, &n), POSTBAG_OK);
+    assert_int_equal(SQL_GET(&f->w->t.db, query, SQL_TO(&n)), POSTBAG_OK);
     return n;
 }
 

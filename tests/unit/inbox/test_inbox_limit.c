@@ -28,7 +28,7 @@ static struct inbox_fill fill(struct temp_db *t)
 
     assert_ok(postbag__inbox_fill_prepare(&t->db, &s));
     assert_ok(postbag__inbox_fill_read(&s, &out));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return out;
 }
 

@@ -209,10 +209,10 @@ static void test_inbox_purge_without_work_writes_nothing(void **state)
         postbag__db_open(&other, w->t.path, DB_WRITE, DB_NORMAL, 0),
         POSTBAG_OK);
     assert_int_equal(
-        postbag__query_i64(&other, "PRAGMA data_version", &before), POSTBAG_OK);
+        SQL_GET(&other, "PRAGMA data_version", SQL_TO(&before)), POSTBAG_OK);
     assert_int_equal(purge(w, NOW, 100), 0);
     assert_int_equal(
-        postbag__query_i64(&other, "PRAGMA data_version", &after), POSTBAG_OK);
+        SQL_GET(&other, "PRAGMA data_version", SQL_TO(&after)), POSTBAG_OK);
     assert_true(before == after);
     postbag__db_close(&other);
 }

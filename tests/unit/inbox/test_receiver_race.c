@@ -87,7 +87,7 @@ static int look_and_insert(struct db *db, struct track *track, int number)
 
     (void)snprintf(
         sql, sizeof(sql), "SELECT count(*) FROM naive WHERE id = %d", number);
-    err = postbag__query_i64(db, sql, &found);
+    err = SQL_GET(db, sql, SQL_TO(&found));
     (void)pthread_barrier_wait(&track->line);
     if (err != POSTBAG_OK || found > 0)
         return err;

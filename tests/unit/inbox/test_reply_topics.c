@@ -90,7 +90,7 @@ static void expect(struct fixture *f, const char *query, const char *values)
     assert_int_equal(postbag__prepare(&f->w->t.db, &s, sql), POSTBAG_OK);
     assert_int_equal(postbag__row(&s), 1);
     assert_string_equal(postbag__col_string(&s, 0), values);
-    postbag__finalize(&s);
+    postbag__finish(&s);
 }
 #define IDS "SELECT id AS x FROM inbox ORDER BY arrival"
 #define STATES "SELECT state || seen AS x FROM inbox ORDER BY arrival"

@@ -34,6 +34,7 @@ static int set_up(void **state)
     world_make(&p->w);
     assert_ok(postbag__db_borrow(&db, p->w.t.app));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
+    postbag__db_give_back(&db);
     relay_init(&p->a, &p->w);
     p->a.out->auto_settle = 1;
     relay_init(&p->b, &p->w);
@@ -101,6 +102,7 @@ static struct postbag_status status(struct pair *p, const char *dest)
 
     assert_ok(postbag__db_borrow(&db, p->w.t.app));
     assert_ok(postbag__status_read(&db, dest, &now, &s));
+    postbag__db_give_back(&db);
     assert_int_equal(s.ledger_gap, 0);
     assert_int_equal(s.dropped,
         sql_get(p->w.t.app,
@@ -396,6 +398,7 @@ static void test_detach_of_one_that_is_removed_meanwhile_ends(void **state)
     }
     assert_ok(postbag__db_borrow(&db, p->w.t.app));
     assert_ok(postbag__dest_remove(&db, "cloud"));
+    postbag__db_give_back(&db);
     look(p);
     assert_int_equal(p->a.e.detach.is_running, 0);
     assert_int_equal(p->a.err, POSTBAG_OK);

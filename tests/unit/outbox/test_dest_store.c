@@ -67,7 +67,7 @@ static struct postbag_pressure pressure(struct world *w)
 
     assert_ok(postbag__pressure_prepare(&w->db, &s));
     assert_ok(postbag__pressure_read(&s, &p));
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return p;
 }
 

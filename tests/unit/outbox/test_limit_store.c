@@ -172,6 +172,7 @@ static void test_limit_store_slowest_destination_counts(void **state)
 
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
+    postbag__db_give_back(&db);
     put(t, 4);
     set(t, 4, 0);
     settle(t, "main", 0, 4);
@@ -196,6 +197,7 @@ static void test_limit_store_later_destination_waits_for_stored_rows(
     sql_run(t->app, "DELETE FROM outbox WHERE seq < 500 OR seq IN (505, 550)");
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
+    postbag__db_give_back(&db);
     settle(t, "main", 0, 600);
     set(t, 100, 0);
     put(t, 1);

@@ -144,6 +144,7 @@ static void test_purge_at_random_takes_nothing_unsettled(void **state)
 
     assert_ok(postbag__db_borrow(&db, b->w.t.app));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
+    postbag__db_give_back(&db);
     relay_init(&other, &b->w);
     other.options.dest = "cloud";
     relay_open(&other);

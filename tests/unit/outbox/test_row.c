@@ -29,7 +29,7 @@ static int tear_down(void **state)
 {
     struct world *w = *state;
 
-    postbag__finalize(&w->s);
+    postbag__finish(&w->s);
     postbag__db_close(&w->db);
     postbag__arena_free(&w->arena);
     return 0;
@@ -44,7 +44,7 @@ static int read(struct world *w, const char *values)
 {
     char sql[600];
 
-    postbag__finalize(&w->s);
+    postbag__finish(&w->s);
     (void)snprintf(sql, sizeof(sql), "SELECT 'not mine', %s", values);
     assert_ok(postbag__prepare(&w->db, &w->s, sql));
     assert_int_equal(postbag__row(&w->s), 1);
@@ -125,7 +125,7 @@ static void test_row_outlives_its_statement(void **state)
     struct world *w = *state;
 
     assert_ok(read(w, ID ", 'topic', 'payload', " NOTHING));
-    postbag__finalize(&w->s);
+    postbag__finish(&w->s);
     assert_string_equal(w->row.topic, "topic");
     assert_string_equal(w->row.payload, "payload");
 }

@@ -185,7 +185,7 @@ static void read_view(
     if (!postbag__col_is_null(&s, 0))
         (void)snprintf(
             out->text, sizeof(out->text), "%s", postbag__col_text(&s, 0));
-    postbag__finalize(&s);
+    postbag__finish(&s);
 }
 
 static void expect_list_is_the_view(

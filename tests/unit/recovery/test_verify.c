@@ -15,6 +15,7 @@ static void test_verify_new_database_is_sound(void **state)
     postbag__db_close(&w->db);
     assert_ok(postbag__db_borrow(&w->db, empty.app));
     assert_sound(w);
+    postbag__db_give_back(&w->db);
     tempdb_remove(&empty);
 }
 
@@ -360,8 +361,8 @@ static void test_verify_rows_that_an_index_misses(void **state)
         "INSERT INTO outbox(topic, payload, coalesce) VALUES ('t', 'x', 'c')";
     run(w, s.sql);
     run(w, REWRITE_INDEX("IN (0)", "IS NOT NULL"));
-    assert_ok(postbag__query_i64(
-        &w->db, "SELECT count(*) FROM pragma_integrity_check", &reported));
+    assert_ok(SQL_GET(&w->db, "SELECT count(*) FROM pragma_integrity_check",
+        SQL_TO(&reported)));
     assert_in_range(reported, 1, 2);
     s.count = (int)reported;
     assert_found(w, &s);

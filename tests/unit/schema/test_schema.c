@@ -102,6 +102,7 @@ static void test_schema_of_a_newer_version_is_refused(void **state)
     assert_int_equal(ensure(t, 100, NULL), POSTBAG_ESCHEMA);
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_int_equal(postbag__schema_check(&db), POSTBAG_ESCHEMA);
+    postbag__db_give_back(&db);
     assert_int_equal(
         sql_get(
             t->app, "SELECT value FROM outbox_meta WHERE key = 'max_payload'"),
@@ -131,6 +132,7 @@ static void test_schema_without_its_version_is_corrupt(void **state)
     assert_has(db.fault.text, "outbox_meta is missing");
     sql_run(t->app, "DROP TABLE outbox_held");
     assert_int_equal(postbag__schema_check(&db), POSTBAG_ESCHEMA);
+    postbag__db_give_back(&db);
 }
 
 /* Foreign names are refused, and nothing of ours is left behind. */
@@ -189,6 +191,7 @@ static void test_schema_check_without_outbox_names_the_main_database(
     sql_run(t->app, "ATTACH '%s' AS far", other.path);
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_int_equal(postbag__schema_check(&db), POSTBAG_ESCHEMA);
+    postbag__db_give_back(&db);
     assert_has(db.fault.text, "main");
     sql_run(t->app, "DETACH far");
     tempdb_remove(&other);
@@ -402,6 +405,7 @@ static void add_dest(struct tempdb *t, const char *name)
 
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_ok(postbag__schema_add_dest(&db, name));
+    postbag__db_give_back(&db);
 }
 
 static void test_schema_new_destination_starts_at_the_oldest_row(void **state)

@@ -144,7 +144,7 @@ static int print_stored(struct db *db, const char *glob, int abbreviate)
         else
             print_wrapped(postbag__col_text(&s, 0));
     }
-    postbag__finalize(&s);
+    postbag__finish(&s);
     return count;
 }
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "db/query.h"
+#include "db/db.h"
 
 static struct {
     struct postbag_transport_ops ops;
@@ -63,7 +63,7 @@ static int64_t number(struct relay *r, const char *text)
 {
     int64_t value = -1;
 
-    assert_int_equal(postbag__query_i64(&r->e.db, text, &value), POSTBAG_OK);
+    assert_int_equal(SQL_GET(&r->e.db, text, SQL_TO(&value)), POSTBAG_OK);
     return value;
 }
 
@@ -218,7 +218,7 @@ static void test_expired_and_replaced_rows_are_not_resent(void **state)
     struct relay *r = up(state);
 
     assert_int_equal(
-        POSTBAG__RUN(&r->e.db,
+        SQL_RUN(&r->e.db,
             "INSERT INTO outbox(topic, payload, ttl_ms, boot, mono_ms)"
             " VALUES ('a', '', 500, ?1, ?2)",
             SQL_BLOB(r->sender->ctx.boot, BOOT_MARK),
