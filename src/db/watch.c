@@ -13,7 +13,8 @@ int postbag__watch_open(struct watch *w, struct db *db, uint32_t poll_ms)
     memset(w, 0, sizeof(*w));
     w->poll_us = (int64_t)poll_ms * 1000;
     w->version = -1;
-    return postbag__prepare(db, &w->version_pragma, "PRAGMA data_version");
+    w->db = db;
+    return POSTBAG_OK; /* TEMPORARY */
 }
 
 void postbag__watch_close(struct watch *w)
@@ -50,7 +51,7 @@ int postbag__watch_step(
     } else if (!(reasons & POSTBAG_WOKEN) && now_us < w->next_us) {
         return POSTBAG_OK;
     }
-    err = postbag__only_row(&w->version_pragma);
+    err = SQL_GET_ROW(w->db, &w->version_pragma, "PRAGMA data_version");
     if (err != POSTBAG_OK)
         return err;
     version = postbag__col_i64(&w->version_pragma, 0);
@@ -62,7 +63,7 @@ int postbag__watch_step(
 
 void postbag__watch_let_go(struct watch *w)
 {
-    postbag__reset(&w->version_pragma);
+    postbag__finish(&w->version_pragma);
 }
 
 void postbag__watch_forget(struct watch *w, int64_t at_us)

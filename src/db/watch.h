@@ -14,7 +14,8 @@
 #include "db/db.h"
 
 struct watch {
-    struct stmt version_pragma;
+    struct db *db;
+    struct stmt version_pragma; /* runs from step to let_go */
     int64_t version;
     int64_t poll_us; /* the safety net: look at least so often */
     int64_t next_us;

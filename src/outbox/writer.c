@@ -19,20 +19,9 @@
 
 enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
 
-static const char insert_sql[] =
-    "INSERT INTO main.outbox(id, topic, payload, key, key_version, type,"
-    " content_type, headers, priority, retain, dest, ttl_ms, coalesce,"
-    " created_ms, boot, mono_ms) VALUES"
-    " (?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16)";
-
-/* Is it JSON, and which of its names is reserved? */
-static const char check_headers_sql[] =
-    "SELECT json_valid(?1), iif(json_valid(?1), (SELECT key FROM json_each(?1)"
-    " WHERE key IN (" POSTBAG__RESERVED_HEADERS ") LIMIT 1), NULL)";
-
 /* ---- open and close ---- */
 
-static int prepare_all(struct postbag_writer *w)
+static int set_up(struct postbag_writer *w)
 {
     int err = w->port->boot_id(w->port->ctx, w->boot);
 
@@ -42,12 +31,6 @@ static int prepare_all(struct postbag_writer *w)
     if (w->lacks_padding < 0)
         return w->lacks_padding;
     err = postbag__rollback_prepare(&w->db);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(&w->db, &w->insert, insert_sql);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(&w->db, &w->begin, "BEGIN IMMEDIATE");
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(&w->db, &w->check_headers, check_headers_sql);
     if (err == POSTBAG_OK)
         err = postbag__gauge_open(&w->gauge, &w->db, w->port);
     return err;
@@ -79,7 +62,7 @@ int postbag__writer_open(struct postbag_writer **out, struct sqlite3 *handle,
     if (err == POSTBAG_OK)
         err = postbag__guard_open(&w->db, port);
     if (err == POSTBAG_OK)
-        err = prepare_all(w);
+        err = set_up(w);
     if (err != POSTBAG_OK) {
         (void)postbag__pass(why, &w->db.fault);
         postbag_writer_close(w);
@@ -95,9 +78,6 @@ void postbag_writer_close(struct postbag_writer *w)
         return;
     if (w->holds_gate)
         postbag__gate_leave(w->shared);
-    postbag__finish(&w->insert);
-    postbag__finish(&w->begin);
-    postbag__finish(&w->check_headers);
     postbag__gauge_close(&w->gauge);
     postbag__free(w->result);
     postbag__free(w->bookmarks);
@@ -143,7 +123,7 @@ int postbag_begin(struct postbag_writer *w)
             (unsigned long)w->begin_timeout_ms);
     w->holds_gate = 1;
     w->newest = 0;
-    err = postbag__run(&w->begin);
+    err = SQL_RUN(&w->db, "BEGIN IMMEDIATE");
     if (err == POSTBAG_OK) {
         postbag__guard_note_write_lock(&w->db);
         return err;
@@ -269,75 +249,63 @@ int postbag_end(struct postbag_writer *w, int failed)
 
 /* ---- put ---- */
 
-static void bind_text_or_null(struct stmt *s, int index, const char *text)
-{
-    if (text != NULL)
-        postbag__bind_text(s, index, text);
-}
-
-static void bind_positive(struct stmt *s, int index, int64_t value)
-{
-    if (value != 0)
-        postbag__bind_i64(s, index, value);
-}
-
-static void bind_message(struct postbag_writer *w,
-    const struct postbag_message *m, const struct postbag_id *id)
+static int insert(struct postbag_writer *w, const struct postbag_message *m,
+    const struct postbag_id *id)
 {
     const struct postbag_port *port = w->port;
-    struct stmt *s = &w->insert;
     int is_unsynced = POSTBAG__PORT_HAS(port, is_clock_unsynced) &&
                       port->is_clock_unsynced(port->ctx);
+    int64_t wall_ms = port->wall_ms(port->ctx);
+    int64_t mono_ms = port->mono_us(port->ctx) / 1000;
 
-    postbag__bind_blob(s, 1, id->b, sizeof(id->b));
-    postbag__bind_text(s, 2, m->topic);
-    if (m->is_text)
-        postbag__bind_text_n(s, 3, m->payload, m->payload_len);
-    else
-        postbag__bind_blob(s, 3, m->payload, m->payload_len);
-    bind_text_or_null(s, 4, m->key);
-    bind_positive(s, 5, m->key_version);
-    bind_text_or_null(s, 6, m->type);
-    bind_text_or_null(s, 7, m->content_type);
-    bind_text_or_null(s, 8, m->headers);
-    postbag__bind_i64(s, 9, m->priority);
-    postbag__bind_i64(s, 10, m->retain != 0);
-    bind_text_or_null(s, 11, m->dest);
-    bind_positive(s, 12, m->ttl_ms);
-    bind_text_or_null(s, 13, m->coalesce);
-    postbag__bind_i64(s, 14, port->wall_ms(port->ctx));
-    postbag__bind_blob(
-        s, 15, w->boot, is_unsynced ? UNSYNCED_BOOT_BYTES : BOOT_MARK);
-    postbag__bind_i64(s, 16, port->mono_us(port->ctx) / 1000);
+    return SQL_RUN(&w->db,
+        "INSERT INTO main.outbox(id, topic, payload, key, key_version, type,"
+        " content_type, headers, priority, retain, dest, ttl_ms, coalesce,"
+        " created_ms, boot, mono_ms) VALUES"
+        " (?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16)",
+        SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(m->topic),
+        SQL_TEXT_OR_BLOB(m->is_text, m->payload, m->payload_len),
+        SQL_TEXT(m->key), SQL_INT_IF(m->key_version != 0, m->key_version),
+        SQL_TEXT(m->type), SQL_TEXT(m->content_type), SQL_TEXT(m->headers),
+        SQL_INT(m->priority), SQL_INT(m->retain != 0), SQL_TEXT(m->dest),
+        SQL_INT_IF(m->ttl_ms != 0, m->ttl_ms), SQL_TEXT(m->coalesce),
+        SQL_INT(wall_ms),
+        SQL_BLOB(w->boot, is_unsynced ? UNSYNCED_BOOT_BYTES : BOOT_MARK),
+        SQL_INT(mono_ms));
+}
+
+/* Its row says whether they are JSON, and which of their names is reserved. */
+static int parse_headers(struct db *db, struct stmt *s, const char *headers)
+{
+    return SQL_GET_ROW(db, s,
+        "SELECT json_valid(?1), iif(json_valid(?1),"
+        " (SELECT key FROM json_each(?1)"
+        "  WHERE key IN (" POSTBAG__RESERVED_HEADERS ") LIMIT 1), NULL)",
+        SQL_TEXT(headers));
 }
 
 /* The trigger refuses them too, but cannot name the field or the header. */
-static int check_headers(struct postbag_writer *w, const char *headers)
+static int check_headers(struct db *db, const char *headers)
 {
-    const char *reserved;
+    struct stmt s;
     int err;
 
     if (headers == NULL)
         return POSTBAG_OK;
-    postbag__bind_text(&w->check_headers, 1, headers);
-    err = postbag__row(&w->check_headers);
-    if (err == 1 && postbag__col_i64(&w->check_headers, 0) == 0) {
+    err = parse_headers(db, &s, headers);
+    if (err == POSTBAG_OK && postbag__col_i64(&s, 0) == 0) {
         /* SQLite 3.40 says so of any text for which it finds no memory */
-        postbag__reset(&w->check_headers);
-        err = postbag__row(&w->check_headers);
+        postbag__finish(&s);
+        err = parse_headers(db, &s, headers);
     }
-    if (err < 0)
-        return err;
-    reserved = postbag__col_text(&w->check_headers, 1);
-    err = POSTBAG_OK;
-    if (postbag__col_i64(&w->check_headers, 0) == 0)
+    if (err == POSTBAG_OK && postbag__col_i64(&s, 0) == 0)
         err = postbag__fail(
-            &w->db.fault, POSTBAG_EINVAL, "headers is not well-formed JSON");
-    else if (reserved != NULL)
-        err = postbag__fail(&w->db.fault, POSTBAG_EINVAL,
+            &db->fault, POSTBAG_EINVAL, "headers is not well-formed JSON");
+    if (err == POSTBAG_OK && postbag__col_text(&s, 1) != NULL)
+        err = postbag__fail(&db->fault, POSTBAG_EINVAL,
             "no header may be named %s: a column holds it, or Postbag sets it",
-            reserved);
-    postbag__reset(&w->check_headers);
+            postbag__col_text(&s, 1));
+    postbag__finish(&s);
     return err;
 }
 
@@ -385,7 +353,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     if (err == POSTBAG_OK)
         err = postbag__writer_check_transaction(w, "put");
     if (err == POSTBAG_OK)
-        err = check_headers(w, mine.headers);
+        err = check_headers(&w->db, mine.headers);
     if (err == POSTBAG_OK)
         err = check_room(w, &mine);
     if (err != POSTBAG_OK)
@@ -393,8 +361,7 @@ int postbag_put(struct postbag_writer *w, const struct postbag_message *m,
     err = take_id(w, &mine, &id);
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err, "no random bytes for an id");
-    bind_message(w, &mine, &id);
-    err = postbag__run(&w->insert);
+    err = insert(w, &mine, &id);
     if (err != POSTBAG_OK)
         return err;
     w->newest = postbag__last_rowid(&w->db);

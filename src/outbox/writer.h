@@ -13,8 +13,6 @@ struct postbag_writer {
     struct db db;
     const struct postbag_port *port;
     struct shared *shared; /* NULL: no engine in this process */
-    struct stmt insert;
-    struct stmt begin, check_headers;
     struct gauge gauge;
     uint8_t boot[16];
     uint32_t begin_timeout_ms;

@@ -44,6 +44,22 @@ class Checks(unittest.TestCase):
             with self.subTest(finding):
                 self.assert_finds(finding, files, HERE / "structure.py", ".")
 
+    def test_sql(self):
+        for finding, arguments in {
+            "no such column: b": '"SELECT b" " FROM t"',
+            "no such table: u": 'x ? "SELECT a FROM t" : "SELECT a FROM u"',
+            "bindings": '"SELECT ?1, ?2", SQL_ARG_INT, f(1, 2)',
+            "not a literal": "build()",
+        }.items():
+            with self.subTest(finding):
+                self.assert_finds(finding, {
+                    "docs/schema.sql": "CREATE TABLE t(a);",
+                    "src/outbox/a.c":
+                        "#define SQL_RUN postbag__sql_run\n"
+                        'SQL_RUN(db, "SELECT a FROM t");\n'
+                        f"SQL_RUN(db, {arguments});\n",
+                }, HERE / "sql.py", "cc", ".")
+
     def test_calls(self):
         for call in ("atoi", "socket", "malloc"):
             with self.subTest(call):

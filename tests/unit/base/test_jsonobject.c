@@ -67,11 +67,10 @@ static void test_jsonobject_any_bytes_are_valid_json(void **state)
     }
     text = postbag__jsonobject_end(&j);
     temp_db_open(&t);
-    assert_int_equal(postbag__prepare(&t.db, &s,
-                         "SELECT json_valid(?1), count(*) FROM json_each(?1)"),
-        POSTBAG_OK);
-    postbag__bind_text(&s, 1, text);
-    assert_int_equal(postbag__row(&s), 1);
+    assert_int_equal(SQL_SELECT(&t.db, &s,
+                         "SELECT json_valid(?1), count(*) FROM json_each(?1)",
+                         SQL_TEXT(text)),
+        1);
     assert_int_equal(postbag__col_i64(&s, 0), 1);
     assert_int_equal(postbag__col_i64(&s, 1), 255);
     postbag__finish(&s);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Statements whose first error sticks, and transactions that end. */
+/* Statements and their cache, and transactions that end. */
 #include "db/db.h"
 
 #include <sqlite3.h>
@@ -38,31 +38,20 @@ static int tear_down(void **state)
     return 0;
 }
 
-static struct stmt *prepare(struct desk *d, const char *sql)
-{
-    postbag__finish(&d->s);
-    assert_ok(postbag__prepare(&d->db, &d->s, sql));
-    return &d->s;
-}
-
 /* ---- statements ---- */
 
 static void test_db_binds_keep_type_and_bytes(void **state)
 {
     struct desk *d = *state;
-    struct stmt *s = prepare(d,
-        "SELECT ?1, typeof(?1), ?2, typeof(?2), typeof(?3), typeof(?4),"
-        " hex(?5), typeof(?5), typeof(?6), length(?6), typeof(?7)");
+    struct stmt *s = &d->s;
     size_t len;
 
-    postbag__bind_i64(s, 1, INT64_MIN);
-    postbag__bind_text(s, 2, "007");
-    postbag__bind_text(s, 3, NULL);
-    postbag__bind_null(s, 4);
-    postbag__bind_blob(s, 5, "a\0b", 3);
-    postbag__bind_blob(s, 6, NULL, 0);
-    postbag__bind_text_n(s, 7, NULL, 0);
-    assert_int_equal(postbag__row(s), 1);
+    assert_ok(SQL_GET_ROW(&d->db, s,
+        "SELECT ?1, typeof(?1), ?2, typeof(?2), typeof(?3), typeof(?4),"
+        " hex(?5), typeof(?5), typeof(?6), length(?6), typeof(?7), typeof(?8)",
+        SQL_INT(INT64_MIN), SQL_TEXT("007"), SQL_TEXT(NULL), SQL_INT_IF(0, 1),
+        SQL_BLOB("a\0b", 3), SQL_BLOB(NULL, 0), SQL_TEXT_N(NULL, 0),
+        SQL_BLOB_IF(0, "a", 1)));
     assert_true(postbag__col_i64(s, 0) == INT64_MIN);
     assert_string_equal(postbag__col_text(s, 1), "integer");
     assert_string_equal(postbag__col_text(s, 2), "007");
@@ -74,6 +63,7 @@ static void test_db_binds_keep_type_and_bytes(void **state)
     assert_string_equal(postbag__col_text(s, 8), "blob");
     assert_int_equal(postbag__col_i64(s, 9), 0);
     assert_string_equal(postbag__col_text(s, 10), "text");
+    assert_string_equal(postbag__col_text(s, 11), "null");
     assert_memory_equal(postbag__col_bytes(s, 2, &len), "007", 3);
     assert_int_equal(len, 3);
     assert_int_equal(postbag__row(s), 0);
@@ -82,10 +72,10 @@ static void test_db_binds_keep_type_and_bytes(void **state)
 static void test_db_null_column_is_told_from_empty(void **state)
 {
     struct desk *d = *state;
-    struct stmt *s = prepare(d, "SELECT NULL, '', x''");
+    struct stmt *s = &d->s;
     size_t len = 9;
 
-    assert_int_equal(postbag__row(s), 1);
+    assert_int_equal(SQL_SELECT(&d->db, s, "SELECT NULL, '', x''"), 1);
     assert_int_equal(postbag__col_is_null(s, 0), 1);
     assert_null(postbag__col_text(s, 0));
     assert_null(postbag__col_bytes(s, 0, &len));
@@ -96,44 +86,48 @@ static void test_db_null_column_is_told_from_empty(void **state)
     assert_int_equal(postbag__col_is_null(s, 2), 0);
 }
 
-static void test_db_first_bind_error_sticks_until_the_statement_runs(
-    void **state)
+static void test_db_statement_does_not_run_after_a_bind_error(void **state)
 {
+    static const char sql[] = "INSERT INTO x VALUES (?1, ?2)";
     struct desk *d = *state;
-    struct stmt *s = prepare(d, "INSERT INTO x VALUES (?1, ?2)");
 
-    postbag__bind_i64(s, 9, 1);
-    postbag__bind_i64(s, 1, 1);
-    assert_int_equal(postbag__run(s), POSTBAG_EINVAL);
+    assert_int_equal(SQL_RUN(&d->db, sql, SQL_INT(1), SQL_INT(2), SQL_INT(3)),
+        POSTBAG_EINVAL);
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM x"), 0);
-    postbag__bind_i64(s, 1, 1);
-    assert_ok(postbag__run(s));
+    assert_ok(SQL_RUN(&d->db, sql, SQL_INT(1), SQL_INT(2)));
     assert_int_equal(postbag__changes(&d->db), 1);
     assert_int_equal(postbag__last_rowid(&d->db), 1);
 }
 
-static void test_db_run_forgets_the_bindings(void **state)
+static void test_db_cached_statement_has_no_old_bindings(void **state)
+{
+    static const char sql[] = "INSERT INTO x VALUES (?1, ?2)";
+    struct desk *d = *state;
+
+    assert_ok(SQL_RUN(&d->db, sql, SQL_INT(7), SQL_INT(8)));
+    assert_ok(SQL_RUN(&d->db, sql, SQL_INT(9), SQL_TEXT(NULL)));
+    assert_string_equal(sql_text(d->t.app, "SELECT * FROM x"), "7|8 9|NULL");
+}
+
+static void test_db_columns_of_a_row_keep_their_types(void **state)
 {
     struct desk *d = *state;
-    struct stmt *s = prepare(d, "INSERT INTO x VALUES (?1, ?2)");
 
-    postbag__bind_i64(s, 1, 7);
-    postbag__bind_i64(s, 2, 8);
-    assert_ok(postbag__run(s));
-    postbag__bind_i64(s, 1, 9);
-    assert_ok(postbag__run(s));
-    assert_string_equal(sql_text(d->t.app, "SELECT * FROM x"), "7|8 9|NULL");
+    assert_ok(SQL_GET_ROW(&d->db, &d->s, "SELECT 0, 1.5, x'61', 4"));
+    assert_ok(SQL_RUN(&d->db, "INSERT INTO x VALUES (?1, ?2), (?3, ?4)",
+        SQL_INT(7), SQL_COLUMNS(&d->s, 1, 2), SQL_TEXT("b")));
+    postbag__finish(&d->s);
+    assert_string_equal(sql_text(d->t.app, "SELECT quote(a), quote(b) FROM x"),
+        "7|1.5 X'61'|'b'");
 }
 
 static void test_db_bad_sql_is_a_matter_of_the_schema(void **state)
 {
     struct desk *d = *state;
-    struct stmt s;
 
     assert_int_equal(
-        postbag__prepare(&d->db, &s, "SELECT * FROM nowhere"), POSTBAG_ESCHEMA);
+        SQL_SELECT(&d->db, &d->s, "SELECT * FROM nowhere"), POSTBAG_ESCHEMA);
     assert_has(d->db.fault.text, "nowhere");
-    postbag__finish(&s);
 }
 
 static void test_db_query_tells_no_row_from_a_number(void **state)
@@ -149,58 +143,64 @@ static void test_db_query_tells_no_row_from_a_number(void **state)
         SQL_GET(&d->db, "SELECT c FROM x", SQL_TO(&n)), POSTBAG_ESCHEMA);
 }
 
-struct two {
-    struct stmt a, b;
-};
-
-static void test_db_shelved_statement_outlives_a_failed_first_use(void **state)
+static void test_db_cached_statement_follows_the_schema(void **state)
 {
-    const struct stmt_plan plan = {0, "SELECT ?1 FROM here"};
+    static const char sql[] = "SELECT x + ?1 FROM here";
     struct desk *d = *state;
-    struct stmt s;
+    int64_t n = 0;
 
     assert_ok(postbag__exec(&d->db, "CREATE TABLE here(x)"));
-    assert_ok(postbag__prepare_all(&d->db, &s, &plan, 1));
-    assert_null(s.handle);
-    assert_ok(postbag__exec(&d->db, "DROP TABLE here"));
-    postbag__bind_i64(&s, 1, 7);
-    postbag__bind_null(&s, 1);
-    postbag__bind_text(&s, 1, "");
-    postbag__bind_text_n(&s, 1, "", 0);
-    postbag__bind_blob(&s, 1, "", 0);
-    assert_int_equal(postbag__run(&s), POSTBAG_ESCHEMA);
-    assert_ok(postbag__exec(&d->db, "CREATE TABLE here AS SELECT 1"));
-    postbag__bind_i64(&s, 1, 7);
-    assert_int_equal(postbag__row(&s), 1);
-    assert_int_equal(postbag__col_i64(&s, 0), 7);
-    postbag__finish(&s);
+    assert_int_equal(SQL_FIND(&d->db, sql, SQL_INT(7)), 0);
+    sql_run(d->t.app, "DROP TABLE here");
+    assert_int_equal(SQL_FIND(&d->db, sql, SQL_INT(7)), POSTBAG_ESCHEMA);
+    sql_run(d->t.app, "CREATE TABLE here AS SELECT 0 AS y, 1 AS x");
+    assert_ok(SQL_GET(&d->db, sql, SQL_INT(7), SQL_TO(&n)));
+    assert_int_equal(n, 8);
 }
 
-static void test_db_plan_prepares_all_and_frees_what_there_is(void **state)
+static void test_db_same_text_runs_twice_at_a_time(void **state)
+{
+    static const char sql[] = "SELECT a FROM x WHERE a >= ?1 ORDER BY a";
+    struct desk *d = *state;
+    int64_t n = 0;
+
+    sql_run(d->t.app, "INSERT INTO x(a) VALUES (1), (2), (3)");
+    assert_ok(SQL_GET_ROW(&d->db, &d->s, sql, SQL_INT(1)));
+    assert_ok(SQL_GET(&d->db, sql, SQL_INT(3), SQL_TO(&n)));
+    assert_int_equal(n, 3);
+    assert_int_equal(postbag__row(&d->s), 1);
+    assert_int_equal(postbag__col_i64(&d->s, 0), 2);
+}
+
+static int compiled_statements(struct db *db)
+{
+    int count = 0;
+
+    for (sqlite3_stmt *s = sqlite3_next_stmt(db->handle, NULL); s != NULL;
+         s = sqlite3_next_stmt(db->handle, s))
+        count += s != db->rollback;
+    return count;
+}
+
+/* The other texts are built at one address. */
+static void test_db_cache_is_bounded_and_keeps_what_is_used(void **state)
 {
     struct desk *d = *state;
-    const struct stmt_plan good[] = {
-        {offsetof(struct two, a), "SELECT 1"},
-        {offsetof(struct two, b), "SELECT 2"},
-    };
-    const struct stmt_plan bad[] = {
-        {offsetof(struct two, a), "SELECT 1"},
-        {offsetof(struct two, b), "SELECT"},
-    };
-    struct two two;
+    char sql[32];
+    int64_t n;
 
-    memset(&two, 0, sizeof(two));
-    assert_ok(postbag__prepare_all(&d->db, &two, good, 2));
-    assert_int_equal(postbag__row(&two.b), 1);
-    assert_int_equal(postbag__col_i64(&two.b, 0), 2);
-    postbag__finalize_all(&two, good, 2);
-    assert_null(two.b.handle);
-    assert_int_equal(
-        postbag__prepare_all(&d->db, &two, bad, 2), POSTBAG_ESCHEMA);
-    postbag__finalize_all(&two, bad, 2);
+    for (int i = 1; i <= 4 * DB_CACHED_STATEMENTS; i++) {
+        (void)snprintf(sql, sizeof(sql), "SELECT %d", i);
+        assert_ok(SQL_GET(&d->db, sql, SQL_TO(&n)));
+        assert_int_equal(n, i);
+        assert_ok(SQL_GET_ROW(&d->db, &d->s, "SELECT 'often'"));
+        assert_int_equal(
+            sqlite3_stmt_status(d->s.handle, SQLITE_STMTSTATUS_RUN, 0), i);
+        postbag__finish(&d->s);
+        assert_true(compiled_statements(&d->db) <= DB_CACHED_STATEMENTS);
+    }
     postbag__stmt_cache_clear(&d->db);
-    assert_ptr_equal(sqlite3_next_stmt(d->db.handle, NULL), d->db.rollback);
-    assert_null(sqlite3_next_stmt(d->db.handle, d->db.rollback));
+    assert_int_equal(compiled_statements(&d->db), 0);
 }
 
 /* ---- transactions ---- */
@@ -329,12 +329,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_db_binds_keep_type_and_bytes),
         TEST_IN(test_db_null_column_is_told_from_empty),
-        TEST_IN(test_db_first_bind_error_sticks_until_the_statement_runs),
-        TEST_IN(test_db_run_forgets_the_bindings),
+        TEST_IN(test_db_statement_does_not_run_after_a_bind_error),
+        TEST_IN(test_db_cached_statement_has_no_old_bindings),
+        TEST_IN(test_db_columns_of_a_row_keep_their_types),
         TEST_IN(test_db_bad_sql_is_a_matter_of_the_schema),
         TEST_IN(test_db_query_tells_no_row_from_a_number),
-        TEST_IN(test_db_plan_prepares_all_and_frees_what_there_is),
-        TEST_IN(test_db_shelved_statement_outlives_a_failed_first_use),
+        TEST_IN(test_db_cache_is_bounded_and_keeps_what_is_used),
+        TEST_IN(test_db_cached_statement_follows_the_schema),
+        TEST_IN(test_db_same_text_runs_twice_at_a_time),
         TEST_IN(test_db_transaction_takes_the_write_lock_at_once),
         TEST_IN(test_db_begin_sets_how_durable_the_commit_is),
         TEST_IN(test_db_begin_leaves_a_borrowed_connections_level_alone),

@@ -48,14 +48,12 @@ static void test_failures_of_statements(void **state)
 static void test_failures_first_of_two_binds_is_told(void **state)
 {
     struct world *w = *state;
-    struct stmt s;
 
-    assert_ok(postbag__prepare(&w->db, &s, "SELECT ?1"));
-    postbag__bind_i64(&s, 7, 1);               /* there is no ?7 */
-    postbag__bind_blob(&s, 1, "", 3000000000); /* too big, but later */
-    assert_int_equal(postbag__run(&s), POSTBAG_EINVAL);
+    assert_int_equal(SQL_RUN(&w->db, "SELECT ?1", SQL_INT(1),
+                         SQL_INT(2),                /* there is no ?2 */
+                         SQL_BLOB("", 3000000000)), /* too big, but later */
+        POSTBAG_EINVAL);
     assert_int_equal(w->db.fault.cause, SQLITE_RANGE);
-    postbag__finish(&s);
 }
 
 static void test_failures_lock_of_another_is_busy(void **state)

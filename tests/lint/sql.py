@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""Compile every statement of the core.  Prints each fault and exits with 1.
+
+    sql.py CC [ROOT]
+
+The product compiles a statement at its first use, so a broken one could hide
+in a rare path.  This finds the calls of src/db/query.h in the preprocessed
+sources, and compiles their texts against docs/schema.sql.  It also compares
+their parameters with the call's arguments.
+"""
+import ast
+import contextlib
+import re
+import sqlite3
+import subprocess
+import sys
+from pathlib import Path
+
+# Only these files may build a text at run time.  Their tests run each one.
+BUILT_AT_RUN_TIME = re.compile(r"src/(db|recovery)/")
+
+LITERAL = r'"(?:\\.|[^"\\])*"'
+LITERALS = rf"(?:{LITERAL}\s*)+"
+CALL = re.compile(r"\bpostbag__sql_(run|find|select)\((?!\s*struct)")
+TOKEN = re.compile(rf"{LITERAL}|[][(){{}},]")
+
+
+def preprocess(cc, root, path):
+    """Its character constants become 0, since they may hold quotes."""
+    code = subprocess.check_output(
+        [cc, "-E", "-P", "-Isrc", "-Iinclude", path], cwd=root, text=True)
+    return re.sub(rf"({LITERAL})|'(?:\\.|[^'\\])+'",
+                  lambda match: match[1] or "0", code)
+
+
+def value(literals):
+    return "".join(map(ast.literal_eval, re.findall(LITERAL, literals)))
+
+
+def arguments(code, start):
+    """The arguments of the call whose parenthesis ends at start."""
+    depth = 0
+    for token in TOKEN.finditer(code, start):
+        if depth == 0 and token[0] in ",)":
+            yield code[start:token.start()].strip()
+            start = token.end()
+            if token[0] == ")":
+                return
+        depth += (token[0] in "([{") - (token[0] in ")]}")
+
+
+def texts(expression, code):
+    """What a literal, a choice of literals or a constant can be, or []."""
+    if re.fullmatch(r"\w+", expression):
+        constant = re.search(
+            rf"const char {expression}\[\] =\s*({LITERALS});", code)
+        return [value(constant[1])] if constant else []
+    choice = rf'(?:[^"?]*\?\s*{LITERALS}:\s*)*{LITERALS}'
+    if re.fullmatch(choice, expression):
+        return [value(text) for text in re.findall(LITERALS, expression)]
+    return []
+
+
+def parameter_count(rest):
+    """How many parameters the arguments bind; None if that varies."""
+    if "SQL_ARG_COLUMNS" in rest:
+        return None
+    return sum("SQL_ARG_" in arg and arg != "SQL_ARG_TO" for arg in rest)
+
+
+def make_database(root, sources):
+    """Schema 2, and the tables that the sources create on demand."""
+    db = sqlite3.connect(":memory:")
+    schema = (root / "docs/schema.sql").read_text("utf-8")
+    db.executescript(schema.split("\n-- max_rows")[0])
+    db.execute("PRAGMA writable_schema=ON")  # for the rebuild
+    for code in sources.values():
+        for text in map(value, re.findall(LITERALS, code)):
+            if re.match(r"CREATE (TEMP )?TABLE [^%]*$", text):
+                with contextlib.suppress(sqlite3.Error):
+                    db.executescript(text)
+    return db
+
+
+def fault(db, text, count):
+    if count is None:
+        count = max(map(int, re.findall(r"\?(\d+)", text)), default=0)
+    try:
+        db.execute("EXPLAIN " + text, [None] * count)
+    except sqlite3.Error as error:
+        return f"{error}: {text}"
+    return None
+
+
+def main(cc, root):
+    sources = {
+        str(path.relative_to(root)): preprocess(cc, root, path)
+        for path in sorted((root / "src").rglob("*.c"))
+        if re.search(r"\bSQL_(RUN|FIND|GET|SELECT)", path.read_text("utf-8"))}
+    db = make_database(root, sources)
+    faults = []
+    compiled = 0
+    for path, code in sources.items():
+        for call in CALL.finditer(code):
+            args = list(arguments(code, call.end()))
+            expression, *rest = args[2 if call[1] == "select" else 1:]
+            found = texts(expression, code)
+            if not found and not BUILT_AT_RUN_TIME.match(path):
+                faults.append(f"{path}: not a literal: {expression}")
+            for text in found:
+                compiled += 1
+                if why := fault(db, text, parameter_count(rest)):
+                    faults.append(f"{path}: {why}")
+    print(f"{compiled} statements")
+    return "\n".join(faults) if compiled else "no statement was found"
+
+
+if __name__ == "__main__":
+    top = Path(sys.argv[2] if sys.argv[2:] else Path(__file__).parents[2])
+    sys.exit(main(sys.argv[1], top.resolve()) or 0)
