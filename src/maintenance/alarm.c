@@ -18,19 +18,14 @@ int postbag__alarm_level(int level, int64_t fill)
     return 0;
 }
 
-int postbag__alarm_open(
+int postbag__alarm_init(
     struct alarm *a, struct db *db, const struct postbag_config *config)
 {
     a->config = config;
     a->is_due = 1;
     return config->on_pressure == NULL
                ? POSTBAG_OK
-               : postbag__gauge_open(&a->gauge, db, config->port);
-}
-
-void postbag__alarm_close(struct alarm *a)
-{
-    postbag__gauge_close(&a->gauge);
+               : postbag__gauge_init(&a->gauge, db, config->port);
 }
 
 static int64_t largest(const struct postbag_pressure *p)

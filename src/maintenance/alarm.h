@@ -14,10 +14,9 @@ struct alarm {
     int64_t next_us; /* not before */
 };
 
-/* db and config are borrowed until close.  Close after a failure too. */
-POSTBAG_CHECK int postbag__alarm_open(
+/* db and config are borrowed. */
+POSTBAG_CHECK int postbag__alarm_init(
     struct alarm *a, struct db *db, const struct postbag_config *config);
-void postbag__alarm_close(struct alarm *a);
 
 /* No transaction is open.  did_change: the database was written since the last
  * step. */
@@ -28,5 +27,9 @@ int64_t postbag__alarm_deadline(const struct alarm *a);
 /* The new level in percent (0, 50, 80, 95 or 100) for a fill in per mille.  It
  * rises at a mark and falls only well below it, so it does not flap. */
 int postbag__alarm_level(int level, int64_t fill);
+
+/* TEMPORARY, up to the #endif */
+#define postbag__alarm_open postbag__alarm_init
+#define postbag__alarm_close(a) ((void)(a))
 
 #endif

@@ -49,33 +49,7 @@ static int is_on(const struct detach *d)
 
 /* ---- is one over a limit? ---- */
 
-static const char over_bytes[] =
-    "SELECT d.name FROM outbox_dest d WHERE d.name <> ?1"
-    " AND (SELECT sum(settled_bytes) FROM outbox_cursor WHERE dest = ?1)"
-    "  - (SELECT sum(settled_bytes) FROM outbox_cursor WHERE dest = d.name)"
-    "  >= ?2 ORDER BY d.name LIMIT 1";
-
-/*
- * Of each other cursor t that is behind ours, m: the oldest row between them,
- * whoever it is for, since it stays in the log either way.  Its age is taken
- * for 0 where the clocks cannot know it.  "priority > 0" must stand there
- * literally, or the index of urgent rows is not used.
- */
-static const char over_age[] =
-    "SELECT t.dest FROM outbox_cursor t"
-    " CROSS JOIN outbox_cursor m ON m.dest = ?1 AND m.lane = t.lane"
-    " CROSS JOIN outbox o ON o.seq = iif(t.lane = 0,"
-    "  (SELECT seq FROM outbox WHERE seq > t.acked AND seq <= m.acked"
-    "    AND priority = 0 ORDER BY seq LIMIT 1),"
-    "  (SELECT seq FROM outbox WHERE seq > t.acked AND seq <= m.acked"
-    "    AND priority = t.lane AND priority > 0 ORDER BY seq LIMIT 1))"
-    " WHERE t.dest <> ?1 AND ?2 <= CASE"
-    "  WHEN substr(o.boot, 1, 8) = substr(?3, 1, 8)" /* BOOT_MARK */
-    "   AND o.mono_ms > 0 THEN ?4 - o.mono_ms"
-    "  WHEN o.created_ms >= ?6 THEN ?5 - o.created_ms ELSE 0 END"
-    " ORDER BY t.dest LIMIT 1";
-
-/* Keeps the name that `s` has found, if any, and finalizes it. */
+/* Keeps the name that `s` has found, if any, and finishes it. */
 static int take_other(struct detach *d, struct stmt *s, int found)
 {
     if (found == 1)
@@ -85,42 +59,75 @@ static int take_other(struct detach *d, struct stmt *s, int found)
     return found;
 }
 
+static int find_over_bytes(struct detach *d)
+{
+    struct stmt s;
+    int found = SQL_SELECT(d->db, &s,
+        "SELECT d.name FROM outbox_dest d WHERE d.name <> ?1"
+        " AND (SELECT sum(settled_bytes) FROM outbox_cursor WHERE dest = ?1)"
+        "  - (SELECT sum(settled_bytes) FROM outbox_cursor WHERE dest = d.name)"
+        "  >= ?2 ORDER BY d.name LIMIT 1",
+        SQL_TEXT(d->lease->dest), SQL_INT(d->options.after_bytes));
+
+    return take_other(d, &s, found);
+}
+
+/*
+ * Of each other cursor t that is behind ours, m: the oldest row between them,
+ * whoever it is for, since it stays in the log either way.  Its age is taken
+ * for 0 where the clocks cannot know it.  "priority > 0" must stand there
+ * literally, or the index of urgent rows is not used.
+ */
+static int find_over_age(struct detach *d, int64_t now_us)
+{
+    const struct lease *l = d->lease;
+    const struct postbag_port *port = l->shared->port;
+    struct stmt s;
+    int found = SQL_SELECT(d->db, &s,
+        "SELECT t.dest FROM outbox_cursor t"
+        " CROSS JOIN outbox_cursor m ON m.dest = ?1 AND m.lane = t.lane"
+        " CROSS JOIN outbox o ON o.seq = iif(t.lane = 0,"
+        "  (SELECT seq FROM outbox WHERE seq > t.acked AND seq <= m.acked"
+        "    AND priority = 0 ORDER BY seq LIMIT 1),"
+        "  (SELECT seq FROM outbox WHERE seq > t.acked AND seq <= m.acked"
+        "    AND priority = t.lane AND priority > 0 ORDER BY seq LIMIT 1))"
+        " WHERE t.dest <> ?1 AND ?2 <= CASE"
+        "  WHEN substr(o.boot, 1, 8) = substr(?3, 1, 8)" /* BOOT_MARK */
+        "   AND o.mono_ms > 0 THEN ?4 - o.mono_ms"
+        "  WHEN o.created_ms >= ?6 THEN ?5 - o.created_ms ELSE 0 END"
+        " ORDER BY t.dest LIMIT 1",
+        SQL_TEXT(l->dest), SQL_INT((int64_t)d->options.after_s * 1000),
+        SQL_BLOB(l->boot, sizeof(l->boot)), SQL_INT(now_us / 1000),
+        SQL_INT(port->wall_ms(port->ctx)), SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
+
+    return take_other(d, &s, found);
+}
+
 /* Where our own cursors are. */
 static int read_ours(struct detach *d)
 {
     struct stmt s;
-    int err = postbag__prepare(d->db, &s,
-        "SELECT acked FROM outbox_cursor WHERE dest = ?1 ORDER BY lane");
+    int found = SQL_SELECT(d->db, &s,
+        "SELECT acked FROM outbox_cursor WHERE dest = ?1 ORDER BY lane",
+        SQL_TEXT(d->lease->dest));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, d->lease->dest);
-    for (int i = 0; i < POSTBAG__LANES && (err = postbag__row(&s)) == 1; i++)
+    for (int i = 0; i < POSTBAG__LANES && found == 1; i++) {
         d->upto[i] = postbag__col_i64(&s, 0);
+        if (i + 1 < POSTBAG__LANES)
+            found = postbag__row(&s);
+    }
     postbag__finish(&s);
-    return err;
+    return found;
 }
 
 /* 1: d says whom to detach, and up to where; 0: nobody */
 static int find(struct detach *d, int64_t now_us)
 {
-    const struct lease *l = d->lease;
-    const struct postbag_port *port = l->shared->port;
-    struct stmt s;
-    int err = 0;
+    int found = d->options.after_bytes != 0 ? find_over_bytes(d) : 0;
 
-    if (d->options.after_bytes != 0)
-        err = take_other(d, &s,
-            SQL_SELECT(d->db, &s, over_bytes, SQL_TEXT(l->dest),
-                SQL_INT(d->options.after_bytes)));
-    if (err == 0 && d->options.after_s != 0)
-        err = take_other(d, &s,
-            SQL_SELECT(d->db, &s, over_age, SQL_TEXT(l->dest),
-                SQL_INT((int64_t)d->options.after_s * 1000),
-                SQL_BLOB(l->boot, sizeof(l->boot)), SQL_INT(now_us / 1000),
-                SQL_INT(port->wall_ms(port->ctx)),
-                SQL_INT(POSTBAG_CLOCK_IS_SET_MS)));
-    return err == 1 ? read_ours(d) : err;
+    if (found == 0 && d->options.after_s != 0)
+        found = find_over_age(d, now_us);
+    return found == 1 ? read_ours(d) : found;
 }
 
 /* ---- the jump ---- */
@@ -131,9 +138,7 @@ struct jump {
     int64_t rows;    /* settled */
     struct moment now;
     int is_cut; /* there is more to do */
-    struct lost_store lost;
-    struct outbox_store outbox;
-    struct held_store held;
+    struct dest other;
     struct lane lanes[POSTBAG__LANES];
 };
 
@@ -142,7 +147,8 @@ static int record(struct jump *j)
     int err = POSTBAG_OK;
 
     if (j->run.n != 0)
-        err = postbag__lost_note(&j->lost, &j->run, "detached", j->now.wall_ms);
+        err =
+            postbag__lost_note(&j->other, &j->run, "detached", j->now.wall_ms);
     j->d->rows += j->run.n;
     j->d->bytes += j->run.bytes;
     memset(&j->run, 0, sizeof(j->run));
@@ -177,7 +183,7 @@ static int pass(struct jump *j, struct lane *l, const struct scanned *row)
         l->gain.passed++;
         return POSTBAG_OK;
     }
-    is_held = postbag__held_exists(&j->held, row->seq);
+    is_held = postbag__held_exists(&j->other, row->seq);
     return is_held == 0 ? drop(j, l, row) : is_held < 0 ? is_held : POSTBAG_OK;
 }
 
@@ -186,18 +192,18 @@ static int pass_rows(struct jump *j, int lane, int64_t upto)
     struct lane *l = &j->lanes[lane];
     uint32_t limit = (uint32_t)(BATCH_ROWS - j->rows);
     uint32_t count = 0;
+    struct scan scan;
     struct scanned row;
     int err;
 
-    postbag__outbox_scan(&j->outbox, lane, l->acked, limit);
-    while ((err = postbag__outbox_scan_next(&j->outbox, lane, &row)) == 1 &&
-           row.seq <= upto) {
+    postbag__scan_begin(&scan, &j->other, lane, l->acked, limit);
+    while ((err = postbag__scan_next(&scan, &row)) == 1 && row.seq <= upto) {
         err = pass(j, l, &row);
         if (err != POSTBAG_OK)
             break;
         count++;
     }
-    postbag__outbox_scan_end(&j->outbox, lane);
+    postbag__scan_end(&scan);
     if (count == limit)
         j->is_cut = 1;
     else
@@ -215,9 +221,9 @@ static int jump_lane(struct jump *j, int lane)
 
     if (l->acked >= upto)
         return POSTBAG_OK;
-    err = j->rows == BATCH_ROWS ? 1
-                                : postbag__receipt_abandon(j->d->db,
-                                      j->d->other, lane, j->now.wall_ms);
+    err = j->rows == BATCH_ROWS
+              ? 1
+              : postbag__receipt_abandon(&j->other, lane, j->now.wall_ms);
     if (err == 1) {
         j->rows = BATCH_ROWS;
         j->is_cut = 1;
@@ -226,11 +232,11 @@ static int jump_lane(struct jump *j, int lane)
     if (err == POSTBAG_OK)
         err = pass_rows(j, lane, upto);
     if (err == POSTBAG_OK)
-        err = postbag__outbox_save(&j->outbox, lane, l, l->acked);
+        err = postbag__outbox_save(&j->other, lane, l, l->acked);
     if (err == POSTBAG_OK && postbag__has_receipts(j->d->db))
-        err = postbag__receipt_save(j->d->db, j->d->other, lane, l->acked);
+        err = postbag__receipt_save(&j->other, lane, l->acked);
     if (err == POSTBAG_OK)
-        err = postbag__outbox_note_ack(&j->outbox, lane, l->acked, &j->now);
+        err = postbag__outbox_note_ack(&j->other, lane, l->acked, &j->now);
     return err;
 }
 
@@ -251,18 +257,9 @@ static int jump(struct jump *j)
 
     if (err != 1)
         return err;
-    err = postbag__outbox_open(&j->outbox, d->db, d->other);
-    if (err == POSTBAG_OK)
-        err = postbag__lost_open(&j->lost, d->db, d->other);
-    if (err == POSTBAG_OK)
-        err = postbag__held_open(&j->held, d->db, &j->lost);
-    if (err == POSTBAG_OK)
-        err = postbag__outbox_load(&j->outbox, j->lanes);
+    err = postbag__outbox_load(&j->other, j->lanes);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = jump_lane(j, i);
-    postbag__held_close(&j->held);
-    postbag__lost_close(&j->lost);
-    postbag__outbox_close(&j->outbox);
     return err == POSTBAG_OK ? j->rows > 0 : err;
 }
 
@@ -308,6 +305,7 @@ static void finish(struct detach *d)
 static int detach_some(struct detach *d, int64_t now_us)
 {
     struct jump j = {.d = d,
+        .other = {.db = d->db, .name = d->other},
         .now =
             postbag__moment_at(d->lease->shared->port, d->lease->boot, now_us)};
     const struct detach before = *d;

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/side_file.h"
 #include "db/write_turn.h"
+#include "outbox/gauge.h"
 
 enum {
     LOCK_US = 5 * 1000 * 1000,
@@ -18,6 +19,13 @@ enum {
     FIRST_FULL_RETRY_US = 10 * 1000,
     FAILING_US = 7 * 1000 * 1000, /* longer than any pause before a retry */
     URGENT_WAL = 4                /* times the usual length */
+};
+
+enum {
+    SHRINK_FROM_BYTES = 1024 * 1024, /* fewer free pages are soon used again */
+    DRAINED_ROWS = 256,              /* with fewer waiting, a drain is over */
+    SHRINK_STEP_US = 5 * 1000,
+    SHRINK_CHECK_US = 4 * 1000 * 1000
 };
 
 int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
@@ -49,13 +57,13 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     err = shared->port->boot_id(shared->port->ctx, h->boot);
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "the port has no boot id");
-    postbag__sql_guard_init(&h->guard, &h->space);
-    err = postbag__disk_space_open(&h->space, db, shared);
+    postbag__purger_rewind(&h->purger);
+    err = postbag__disk_space_init(&h->space, db, shared);
     if (err == POSTBAG_OK)
         err = postbag__checkpointer_open(&h->checkpointer, db, shared);
     postbag__wal_file_init(
         &h->wal, &h->checkpointer, &h->space, options->checkpoint_frames);
-    return err == POSTBAG_OK ? postbag__purger_open(&h->purger) : err;
+    return err;
 }
 
 /* Without a relay, the next checkpoint would give the space ahead to the WAL. */
@@ -72,20 +80,14 @@ static int move_share_to_spare(struct housekeeper *h)
 
 int postbag__housekeeper_shut(struct housekeeper *h)
 {
-    const struct room *r = &h->space.room;
-
     postbag__inbox_retention_end(&h->inbox);
-    if (h->spare.has_no_share && r->spare_bytes > 0 &&
-        r->ahead_bytes > 2 * SPARE_AHEAD_BYTES(r))
+    if (postbag__disk_space_holds_spare_share(&h->space))
         (void)move_share_to_spare(h);
-    return postbag__sql_guard_stop(&h->guard);
+    return postbag__sql_guard_stop(&h->space);
 }
 
 void postbag__housekeeper_close(struct housekeeper *h)
 {
-    postbag__purger_close(&h->purger);
-    postbag__sql_guard_close(&h->guard);
-    postbag__disk_space_close(&h->space);
     postbag__checkpointer_close(&h->checkpointer);
     if (h->lock != NULL)
         h->shared->port->unlock_file(h->shared->port->ctx, h->lock);
@@ -108,7 +110,7 @@ void postbag__housekeeper_note_full(struct housekeeper *h, int64_t now_us)
 
 void postbag__housekeeper_rewind(struct housekeeper *h)
 {
-    postbag__sql_guard_forget(&h->guard);
+    postbag__sql_guard_forget(&h->space);
     postbag__purger_rewind(&h->purger);
     postbag__inbox_retention_rewind(&h->inbox);
 }
@@ -153,27 +155,59 @@ static int checkpoint(struct housekeeper *h)
     return POSTBAG_OK;
 }
 
-static int resize_spare(struct housekeeper *h, int64_t now_us)
+/* Are there free pages to give back?  1, 0 or an error.  A file whose free pages
+ * are the only room keeps them.  During a drain, shrinking would move pages that
+ * are about to be freed. */
+static int should_shrink(struct housekeeper *h)
 {
-    int err = POSTBAG_OK;
+    const struct room *r = &h->space.room;
 
-    h->spare.has_no_share = h->space.file_bytes != 0;
-    if (h->space.measured_us == now_us)
-        err = postbag__spare_step(&h->spare, &h->space.room, h->shared, now_us);
-    return err == 1 ? postbag__disk_space_measure_now(&h->space, now_us) : err;
+    if (r->disk_free_bytes <= r->min_free_bytes)
+        return 0;
+    return SQL_FIND(h->db,
+        "SELECT 1 FROM pragma_freelist_count"
+        " WHERE freelist_count > ?1 AND " ROWS_WAIT("") " < ?2",
+        SQL_INT(DB_AHEAD_BYTES / r->page_size), SQL_INT(DRAINED_ROWS));
 }
 
+static int free_some_pages(struct housekeeper *h)
+{
+    int err = postbag__turn_begin(h->db, h->shared, DB_NORMAL, 0);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__exec(h->db, h->space.level == SPACE_AMPLE
+                                   ? "PRAGMA main.incremental_vacuum(256)"
+                                   : "PRAGMA main.incremental_vacuum(16)");
+    return postbag__turn_end(h->db, h->shared, err);
+}
+
+/* Gives free pages back to the file system after a drain, if the database has
+ * incremental auto-vacuum and its size was not prepared. */
 static int shrink(struct housekeeper *h, int64_t now_us)
 {
-    int err = h->purger.purge.more && !h->shrinker.is_running
-                  ? 0
-                  : postbag__shrinker_step(&h->shrinker, &h->space, now_us);
+    int was_shrinking = h->is_shrinking;
+    int result;
 
-    if (err == 1) {
+    if (!h->space.may_shrink || now_us < h->shrink_us)
+        return 0;
+    if (!was_shrinking &&
+        (h->purger.purge.more ||
+            h->space.room.free_page_bytes < SHRINK_FROM_BYTES))
+        return 0;
+    result = should_shrink(h);
+    if (result < 0)
+        return result;
+    h->is_shrinking = result;
+    h->shrink_us =
+        now_us + (h->is_shrinking ? SHRINK_STEP_US : SHRINK_CHECK_US);
+    if (h->is_shrinking)
+        return free_some_pages(h);
+    if (was_shrinking) { /* only a checkpoint cuts the file */
         postbag__checkpointer_request(&h->checkpointer);
         h->retry_us[JOB_CHECKPOINT] = now_us;
     }
-    return note_resize(h, err);
+    return note_resize(h, was_shrinking);
 }
 
 /* is_due: the database or its room has changed, or the job is being retried. */
@@ -184,7 +218,7 @@ static int run_job(
     case JOB_MEASURE:
         return postbag__disk_space_measure(&h->space, now_us);
     case JOB_SPARE:
-        return resize_spare(h, now_us);
+        return postbag__disk_space_resize_spare(&h->space, now_us);
     case JOB_CHECKPOINT:
         return is_due ? checkpoint(h) : POSTBAG_OK;
     case JOB_CUT:
@@ -195,7 +229,7 @@ static int run_job(
         return is_due ? note_resize(h, postbag__wal_file_grow(&h->wal))
                       : POSTBAG_OK;
     case JOB_GUARD:
-        return postbag__sql_guard_step(&h->guard, now_us, is_due);
+        return postbag__sql_guard_step(&h->space, now_us, is_due);
     case JOB_PURGE:
         return postbag__purger_step(&h->purger, now_us, is_due);
     case JOB_SHRINK:
@@ -217,8 +251,8 @@ static int64_t deadline_of(const struct housekeeper *h, int job)
         return postbag__wal_file_deadline(&h->wal);
     if (job == JOB_PURGE)
         return h->purger.due_us;
-    if (job == JOB_SHRINK && h->shrinker.is_running)
-        return h->shrinker.next_us;
+    if (job == JOB_SHRINK && h->is_shrinking)
+        return h->shrink_us;
     return job == JOB_INBOX ? postbag__inbox_retention_deadline(&h->inbox)
                             : INT64_MAX;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Runs the jobs that keep the database small: free space, checkpoints, the WAL
- * file, and the purges of the log and of the inbox.  Each job owns its state;
- * this part has their order and their retries.
+ * file, and the purges of the log and of the inbox.  This part has their order
+ * and their retries; most jobs are modules of their own.
  *
  * One engine per database does this, chosen by a lock on <db>-housekeeper.  (A
  * lease in a table would need renewals, which would write to an idle database.)
@@ -11,12 +11,10 @@
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H
 #define POSTBAG_SRC_HOUSEKEEPER_H
 
+#include "disk/disk.h"
 #include "inbox/inbox_retention.h"
 #include "maintenance/purger.h"
-#include "maintenance/shrinker.h"
-#include "maintenance/sql_guard.h"
 #include "maintenance/wal_file.h"
-#include "outbox/spare.h"
 
 struct housekeeper_options {
     uint32_t checkpoint_frames, keep_s, keep_rows;
@@ -58,11 +56,11 @@ struct housekeeper {
     int64_t retry_us[JOB_COUNT]; /* 0: the job's last run succeeded */
     int64_t full_pause_us[JOB_COUNT]; /* after its last ENOSPC, or 0 */
 
+    int is_shrinking;  /* free pages are going back to the file system */
+    int64_t shrink_us; /* the next step of that, or the next check */
+
     struct disk_space space;
-    struct spare spare;
-    struct shrinker shrinker;
     struct wal_file wal;
-    struct sql_guard guard;
     struct purger purger;
     struct inbox_retention inbox;
     struct checkpointer checkpointer;

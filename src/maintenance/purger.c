@@ -18,19 +18,6 @@ enum {
     FAR_BEHIND_ROWS = 4 * PURGE_ROWS
 };
 
-int postbag__purger_open(struct purger *p)
-{
-    postbag__purger_rewind(p);
-    return postbag__prepare(p->db, &p->totals,
-        "SELECT sum(settled_rows), total(settled_bytes)"
-        " FROM main.outbox_cursor");
-}
-
-void postbag__purger_close(struct purger *p)
-{
-    postbag__finish(&p->totals);
-}
-
 void postbag__purger_rewind(struct purger *p)
 {
     memset(&p->purge, 0, sizeof(p->purge));
@@ -56,15 +43,15 @@ void postbag__purger_note_checkpoint(struct purger *p)
  * is removed. */
 static int count_settled(struct purger *p)
 {
-    int64_t rows;
-    int64_t bytes;
-    int err = postbag__only_row(&p->totals);
+    int64_t rows = 0;
+    int64_t bytes = 0;
+    int err = SQL_GET(p->db,
+        "SELECT sum(settled_rows), total(settled_bytes)"
+        " FROM main.outbox_cursor",
+        SQL_TO(&rows), SQL_TO(&bytes));
 
     if (err != POSTBAG_OK)
         return err;
-    rows = postbag__col_i64(&p->totals, 0);
-    bytes = postbag__col_i64(&p->totals, 1);
-    postbag__reset(&p->totals);
     if (p->has_totals && rows > p->total_rows)
         p->rows += rows - p->total_rows;
     if (p->has_totals && bytes > p->total_bytes)

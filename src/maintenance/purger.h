@@ -10,7 +10,7 @@
 #define POSTBAG_SRC_MAINTENANCE_PURGER_H
 
 #include "base/log.h"
-#include "maintenance/disk_space.h"
+#include "disk/disk.h"
 #include "maintenance/purge_pace.h"
 #include "outbox/purge_store.h"
 
@@ -23,7 +23,6 @@ struct purger {
     const struct disk_space *space;
     uint32_t keep_s, keep_rows;
 
-    struct stmt totals;
     int has_totals;
     int64_t total_rows, total_bytes; /* settled by all relays, as last read */
     int64_t rows, bytes;             /* settled and not yet purged, roughly */
@@ -36,9 +35,7 @@ struct purger {
     struct purge purge;
 };
 
-POSTBAG_CHECK int postbag__purger_open(struct purger *p);
-void postbag__purger_close(struct purger *p);
-/* Starts again at the beginning of the log, as after a restore. */
+/* Starts at the beginning of the log.  Call it first, and after a restore. */
 void postbag__purger_rewind(struct purger *p);
 
 /* See purge_pace.h. */

@@ -8,8 +8,8 @@
 #ifndef POSTBAG_SRC_MAINTENANCE_WAL_FILE_H
 #define POSTBAG_SRC_MAINTENANCE_WAL_FILE_H
 
+#include "disk/disk.h"
 #include "maintenance/checkpointer.h"
-#include "maintenance/disk_space.h"
 
 struct wal_file {
     struct checkpointer *checkpointer;

@@ -2,12 +2,12 @@
 /* See anchor.h. */
 #include "outbox/anchor.h"
 
-#include <stddef.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "base/hex.h"
 
+/* Of the full check's statement. */
 enum column { EPOCH, STREAM, NEWEST, NEWEST_ID, KNOWN_ID, ACKED, SETTLED };
 
 /* After more new rows than this the full statement is the cheaper one. */
@@ -16,38 +16,9 @@ enum { QUICK_ROWS = 16 };
 /* Of each cursor, so that their sum cannot overflow; as in the statement. */
 static const int64_t low_bits = 0xffffffffffff;
 
-static const struct stmt_plan plan[] = {
-    {offsetof(struct anchor, read),
-        "SELECT ifnull((SELECT epoch FROM outbox_dest WHERE name = ?1), -1),"
-        " (SELECT value FROM outbox_meta WHERE key = 'stream'),"
-        " (SELECT max(seq) FROM outbox),"
-        " (SELECT id FROM outbox ORDER BY seq DESC LIMIT 1),"
-        " (SELECT id FROM outbox WHERE seq = ?2),"
-        " sum(acked & 0xffffffffffff), total(settled_rows)"
-        " FROM outbox_cursor WHERE dest = ?1 AND lane BETWEEN 0 AND 3"},
-    {offsetof(struct anchor, tail),
-        "SELECT seq, id FROM outbox ORDER BY seq DESC"},
-    {offsetof(struct anchor, cursors),
-        "SELECT acked FROM outbox_cursor WHERE dest = ?1 ORDER BY lane"},
-};
-enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
-
-int postbag__anchor_open(struct anchor *a, struct db *db, const char *dest)
+void postbag__anchor_init(struct anchor *a, struct db *db, const char *dest)
 {
-    int err;
-
-    memset(a, 0, sizeof(*a));
-    a->dest = dest;
-    err = postbag__prepare_all(db, a, plan, STATEMENTS);
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&a->cursors, 1, dest); /* stays bound across resets */
-    return a->cursors.err;
-}
-
-void postbag__anchor_close(struct anchor *a)
-{
-    postbag__finalize_all(a, plan, STATEMENTS);
+    *a = (struct anchor){.db = db, .dest = dest};
 }
 
 void postbag__anchor_reset(struct anchor *a)
@@ -87,17 +58,17 @@ static int read_id(struct stmt *s, int column, uint8_t out[16])
 
 /* ---- the full check ---- */
 
-static void read_stream(struct anchor *a, char out[33])
+static void read_stream(struct stmt *s, char out[33])
 {
     uint8_t id[16];
 
-    (void)postbag__hex_encode(out, id, read_id(&a->read, STREAM, id) ? 16 : 0);
+    (void)postbag__hex_encode(out, id, read_id(s, STREAM, id) ? 16 : 0);
 }
 
-static int cursors_differ(struct anchor *a)
+static int cursors_differ(struct anchor *a, struct stmt *s)
 {
-    int64_t newest = postbag__col_i64(&a->read, NEWEST);
-    int64_t acked = postbag__col_i64(&a->read, ACKED);
+    int64_t newest = postbag__col_i64(s, NEWEST);
+    int64_t acked = postbag__col_i64(s, ACKED);
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         /* it would skip what is put next */
@@ -108,72 +79,82 @@ static int cursors_differ(struct anchor *a)
     return acked != 0;
 }
 
-static enum anchor_change compare(struct anchor *a, int64_t our_epoch)
+static enum anchor_change compare(
+    struct anchor *a, struct stmt *s, int64_t our_epoch)
 {
-    int64_t epoch = postbag__col_i64(&a->read, EPOCH);
+    int64_t epoch = postbag__col_i64(s, EPOCH);
     char hex[33];
     uint8_t id[16];
 
-    read_stream(a, hex);
+    read_stream(s, hex);
     if (a->stream[0] != '\0' && strcmp(hex, a->stream) != 0)
         return ANCHOR_STREAM;
     /* the newest row is never deleted, but it may be once others follow it */
-    if (postbag__col_i64(&a->read, NEWEST) < a->newest ||
-        (read_id(&a->read, KNOWN_ID, id) &&
-            memcmp(id, a->newest_id, sizeof(id)) != 0))
+    if (postbag__col_i64(s, NEWEST) < a->newest ||
+        (read_id(s, KNOWN_ID, id) && memcmp(id, a->newest_id, sizeof(id)) != 0))
         return ANCHOR_LOG;
     /* after a takeover the cursors are the new owner's */
     if (a->lanes == NULL || epoch < 0 || epoch > our_epoch)
         return ANCHOR_SAME;
-    return epoch < our_epoch || cursors_differ(a) ? ANCHOR_CURSORS
-                                                  : ANCHOR_SAME;
+    return epoch < our_epoch || cursors_differ(a, s) ? ANCHOR_CURSORS
+                                                     : ANCHOR_SAME;
 }
 
 /* Do a scan and a search find different rows with the newest number? */
-static int has_two_newest(struct anchor *a)
+static int has_two_newest(struct anchor *a, struct stmt *s)
 {
     uint8_t scanned[16];
     uint8_t found[16];
 
-    return postbag__col_i64(&a->read, NEWEST) == a->newest &&
-           read_id(&a->read, NEWEST_ID, scanned) &&
-           read_id(&a->read, KNOWN_ID, found) &&
+    return postbag__col_i64(s, NEWEST) == a->newest &&
+           read_id(s, NEWEST_ID, scanned) && read_id(s, KNOWN_ID, found) &&
            memcmp(scanned, found, sizeof(found)) != 0;
 }
 
-static void remember(struct anchor *a)
+static void remember(struct anchor *a, struct stmt *s)
 {
     a->is_partial = 0;
-    read_stream(a, a->stream);
-    (void)read_id(&a->read, NEWEST_ID, a->newest_id);
-    a->newest = postbag__col_i64(&a->read, NEWEST);
-    a->settled = postbag__col_i64(&a->read, SETTLED);
-    a->epoch = postbag__col_i64(&a->read, EPOCH);
+    read_stream(s, a->stream);
+    (void)read_id(s, NEWEST_ID, a->newest_id);
+    a->newest = postbag__col_i64(s, NEWEST);
+    a->settled = postbag__col_i64(s, SETTLED);
+    a->epoch = postbag__col_i64(s, EPOCH);
+}
+
+/* Sets a->change. */
+static int read_and_compare(struct anchor *a, int64_t epoch)
+{
+    struct stmt s;
+    int err = SQL_GET_ROW(a->db, &s,
+        "SELECT ifnull((SELECT epoch FROM outbox_dest WHERE name = ?1), -1),"
+        " (SELECT value FROM outbox_meta WHERE key = 'stream'),"
+        " (SELECT max(seq) FROM outbox),"
+        " (SELECT id FROM outbox ORDER BY seq DESC LIMIT 1),"
+        " (SELECT id FROM outbox WHERE seq = ?2),"
+        " sum(acked & 0xffffffffffff), total(settled_rows)"
+        " FROM outbox_cursor WHERE dest = ?1 AND lane BETWEEN 0 AND 3",
+        SQL_TEXT(a->dest), SQL_INT(a->newest));
+
+    if (err == POSTBAG_OK && has_two_newest(a, &s))
+        err = postbag__fail(&a->db->fault, POSTBAG_ECORRUPT,
+            "the log has two rows with the same number");
+    if (err == POSTBAG_OK) {
+        a->change = compare(a, &s, epoch);
+        if (a->change == ANCHOR_SAME)
+            remember(a, &s);
+    }
+    postbag__finish(&s);
+    return err;
 }
 
 int postbag__anchor_check_all(struct anchor *a, int64_t epoch)
 {
-    if (a->change == ANCHOR_SAME) {
-        int err;
+    int err =
+        a->change == ANCHOR_SAME ? read_and_compare(a, epoch) : POSTBAG_OK;
 
-        postbag__bind_text(&a->read, 1, a->dest);
-        postbag__bind_i64(&a->read, 2, a->newest);
-        err = postbag__only_row(&a->read);
-        if (err != POSTBAG_OK)
-            return err;
-        if (has_two_newest(a)) {
-            postbag__reset(&a->read);
-            return postbag__fail(&a->read.db->fault, POSTBAG_ECORRUPT,
-                "the log has two rows with the same number");
-        }
-        a->change = compare(a, epoch);
-        if (a->change == ANCHOR_SAME)
-            remember(a);
-        postbag__reset(&a->read);
-    }
-    if (a->change == ANCHOR_SAME)
-        return POSTBAG_OK;
-    return postbag__fail(&a->read.db->fault, POSTBAG_EFENCED,
+    if (err != POSTBAG_OK || a->change == ANCHOR_SAME)
+        return err;
+    return postbag__fail(&a->db->fault, POSTBAG_EFENCED,
         "the database was changed under the relay");
 }
 
@@ -184,30 +165,34 @@ int postbag__anchor_check_all(struct anchor *a, int64_t epoch)
 /* Are the stored cursors the ones that the lanes saved last? */
 static int cursors_match(struct anchor *a)
 {
-    int found = 1;
+    struct stmt s;
+    int found = SQL_SELECT(a->db, &s,
+        "SELECT acked FROM outbox_cursor WHERE dest = ?1 ORDER BY lane",
+        SQL_TEXT(a->dest));
 
     for (int i = 0; i < POSTBAG__LANES && found == 1; i++) {
-        found = postbag__row(&a->cursors);
+        if (i > 0)
+            found = postbag__row(&s);
         if (found == 1)
-            found = postbag__col_i64(&a->cursors, 0) == a->lanes[i].saved;
+            found = postbag__col_i64(&s, 0) == a->lanes[i].saved;
     }
-    postbag__reset(&a->cursors);
+    postbag__finish(&s);
     return found;
 }
 
-/* Steps a->tail back to the newest row that we know.  Is it unchanged? */
-static int find_known_row(struct anchor *a)
+/* Steps `tail` back to the newest row that we know.  Is it unchanged? */
+static int find_known_row(struct anchor *a, struct stmt *tail)
 {
     uint8_t id[16];
     int found;
 
     do
-        found = postbag__row(&a->tail);
-    while (found == 1 && postbag__col_i64(&a->tail, 0) > a->newest);
+        found = postbag__row(tail);
+    while (found == 1 && postbag__col_i64(tail, 0) > a->newest);
     if (found != 1)
         return found;
-    return postbag__col_i64(&a->tail, 0) == a->newest &&
-           read_id(&a->tail, 1, id) && memcmp(id, a->newest_id, 16) == 0;
+    return postbag__col_i64(tail, 0) == a->newest && read_id(tail, 1, id) &&
+           memcmp(id, a->newest_id, 16) == 0;
 }
 
 /* Were a few rows appended, with the cursors unchanged?  Then remembers the
@@ -215,19 +200,21 @@ static int find_known_row(struct anchor *a)
 static int accept_puts(struct anchor *a)
 {
     uint8_t id[16];
-    int64_t newest;
-    int result = postbag__row(&a->tail);
+    int64_t newest = 0;
+    struct stmt tail;
+    int result = SQL_SELECT(
+        a->db, &tail, "SELECT seq, id FROM outbox ORDER BY seq DESC");
 
-    if (result != 1)
-        return result;
-    newest = postbag__col_i64(&a->tail, 0);
-    result = newest > a->newest && newest - a->newest <= QUICK_ROWS &&
-             read_id(&a->tail, 1, id);
+    if (result == 1) {
+        newest = postbag__col_i64(&tail, 0);
+        result = newest > a->newest && newest - a->newest <= QUICK_ROWS &&
+                 read_id(&tail, 1, id);
+    }
     if (result == 1)
-        result = find_known_row(a);
-    if (result == 1) /* a->tail is still open, so this is the same snapshot */
+        result = find_known_row(a, &tail);
+    if (result == 1) /* `tail` is still open, so this is the same snapshot */
         result = cursors_match(a);
-    postbag__reset(&a->tail);
+    postbag__finish(&tail);
     if (result == 1) {
         a->newest = newest;
         memcpy(a->newest_id, id, sizeof(id));

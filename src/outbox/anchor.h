@@ -23,7 +23,7 @@ enum anchor_change {
 };
 
 struct anchor {
-    struct stmt read, tail, cursors;
+    struct db *db;
     const char *dest;         /* borrowed */
     const struct lane *lanes; /* loaded from the cursors; NULL: none are */
     /* Stays until postbag__anchor_reset. */
@@ -38,9 +38,7 @@ struct anchor {
     int is_partial;  /* stream, settled and epoch are older than newest */
 };
 
-POSTBAG_CHECK int postbag__anchor_open(
-    struct anchor *a, struct db *db, const char *dest);
-void postbag__anchor_close(struct anchor *a);
+void postbag__anchor_init(struct anchor *a, struct db *db, const char *dest);
 /* Reads and compares.  epoch: that of our lease.  EFENCED while a->change is
  * set, so that nothing stale is written. */
 POSTBAG_CHECK int postbag__anchor_check_all(struct anchor *a, int64_t epoch);

@@ -9,6 +9,7 @@
 #ifndef POSTBAG_SRC_COALESCE_STORE_H
 #define POSTBAG_SRC_COALESCE_STORE_H
 
+#include "outbox/dest.h"
 #include "outbox/row.h"
 
 /* In SQL: one row replaces another, if it goes to the same destination. */
@@ -17,25 +18,14 @@
           ".seq AND " newer ".key IS " older ".key AND " newer \
           ".priority = " older ".priority"
 
-struct coalesce_store {
-    struct db *db;
-    const char *dest; /* borrowed */
-    struct stmt newer, newer_than_held, older_held;
-};
-
-POSTBAG_CHECK int postbag__coalesce_open(
-    struct coalesce_store *c, struct db *db, const char *dest);
-void postbag__coalesce_close(struct coalesce_store *c);
-
 /* Is a newer row of the log there that replaces this one?  1, 0 or an error. */
-POSTBAG_CHECK int postbag__coalesce_newer(
-    struct coalesce_store *c, int64_t seq);
+POSTBAG_CHECK int postbag__coalesce_newer(const struct dest *d, int64_t seq);
 /* The same for a held row, which a held one may replace, too; not a dead one.
  */
 POSTBAG_CHECK int postbag__coalesce_newer_than_held(
-    struct coalesce_store *c, int64_t seq);
+    const struct dest *d, int64_t seq);
 /* The oldest retry or behind row that this row of the log replaces: 1 and its
  * seq, 0, or an error. */
 POSTBAG_CHECK int postbag__coalesce_older_held(
-    struct coalesce_store *c, int64_t seq, int64_t *out);
+    const struct dest *d, int64_t seq, int64_t *out);
 #endif

@@ -3,30 +3,42 @@
 #include "outbox/gauge.h"
 
 #include "base/error.h"
-#include "outbox/pressure_store.h"
 #include "outbox/row.h"
 
-/*
- * The first row behind the cursor of each lane that is its destination's, and
- * of these the oldest.  At most 1000 rows are examined for a lane.  SQLite uses
- * the index of urgent rows only with both terms on the priority.
- */
-static const char oldest_sql[] =
-    "SELECT created_ms, boot, mono_ms FROM main.outbox WHERE seq ="
-    " (SELECT min(ifnull("
-    "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox"
-    " WHERE seq > c.acked AND seq < urgent ORDER BY seq LIMIT 1000)"
-    " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
-    ", urgent)) FROM (SELECT ifnull(min("
-    "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox"
-    " WHERE seq > c.acked AND priority > 0 AND priority = c.lane"
-    " ORDER BY seq LIMIT 1000)"
-    " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
-    "), 1 << 62) AS urgent"
-    " FROM main.outbox_cursor c WHERE lane > 0), main.outbox_cursor c"
-    " WHERE lane = 0)";
+int64_t postbag__bulk_part(int64_t limit)
+{
+    int64_t urgent = limit / 8;
 
-int postbag__gauge_open(
+    if (urgent == 0 && limit > 1)
+        urgent = 1;
+    return limit - urgent;
+}
+
+/* In per mille of the bulk part.  Below 1000, every put is accepted. */
+static int64_t fill(int64_t waits, int64_t limit)
+{
+    return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);
+}
+
+int postbag__pressure_read(struct db *db, struct postbag_pressure *out)
+{
+    /* clang-format off */
+    int err = SQL_GET(db,
+        "SELECT " ROWS_WAIT("main.") ", " BYTES_WAIT("main.") ","
+        " (SELECT value FROM main.outbox_meta WHERE key = 'max_rows'),"
+        " (SELECT value FROM main.outbox_meta WHERE key = 'max_bytes')",
+        SQL_TO(&out->rows), SQL_TO(&out->bytes),
+        SQL_TO(&out->max_rows), SQL_TO(&out->max_bytes));
+    /* clang-format on */
+
+    if (err != POSTBAG_OK)
+        return err;
+    out->rows_fill = fill(out->rows, out->max_rows);
+    out->bytes_fill = fill(out->bytes, out->max_bytes);
+    return POSTBAG_OK;
+}
+
+int postbag__gauge_init(
     struct gauge *g, struct db *db, const struct postbag_port *port)
 {
     int err = port->boot_id(port->ctx, g->boot);
@@ -34,36 +46,40 @@ int postbag__gauge_open(
     g->port = port;
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "the port has no boot id");
-    err = postbag__pressure_prepare(db, &g->fills);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(db, &g->oldest, oldest_sql);
-    if (err == POSTBAG_OK)
-        err = postbag__room_open(&g->room, db, port);
-    return err;
+    return postbag__room_init(&g->room, db, port);
 }
 
-void postbag__gauge_close(struct gauge *g)
-{
-    postbag__finish(&g->fills);
-    postbag__finish(&g->oldest);
-    postbag__room_close(&g->room);
-}
+/* The first row that waits behind cursor c, among 1000 that meet the condition. */
+#define FIRST_WAITING(condition) \
+    "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox" \
+    " WHERE seq > c.acked AND " condition " ORDER BY seq LIMIT 1000)" \
+    " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
 
+/* The age of the oldest row that waits for any destination.  Bulk rows have no
+ * index, so their search stops at the first urgent row.  The index of urgent rows
+ * is used only with a literal "priority > 0". */
 static int read_oldest(struct gauge *g, int64_t *age_out)
 {
     struct moment now = postbag__moment_now(g->port, g->boot);
-    int err = postbag__row(&g->oldest);
+    struct stmt s;
+    /* clang-format off */
+    int found = SQL_SELECT(g->room.db, &s,
+        "SELECT created_ms, boot, mono_ms FROM main.outbox WHERE seq ="
+        " (SELECT min(ifnull(" FIRST_WAITING("seq < urgent") ", urgent))"
+        "  FROM (SELECT ifnull(min("
+            FIRST_WAITING("priority > 0 AND priority = c.lane")
+        "   ), 1 << 62) AS urgent FROM main.outbox_cursor c WHERE lane > 0),"
+        "  main.outbox_cursor c WHERE lane = 0)");
+    /* clang-format on */
 
-    *age_out = err == 1 ? postbag__row_age_ms(&g->oldest, 0, &now) : 0;
-    if (err < 0)
-        return err;
-    postbag__reset(&g->oldest);
-    return POSTBAG_OK;
+    *age_out = found == 1 ? postbag__row_age_ms(&s, 0, &now) : 0;
+    postbag__finish(&s);
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 int postbag__gauge_read(struct gauge *g, struct postbag_pressure *out)
 {
-    int err = postbag__pressure_read(&g->fills, out);
+    int err = postbag__pressure_read(g->room.db, out);
 
     if (err == POSTBAG_OK)
         err = read_oldest(g, &out->oldest_age_ms);

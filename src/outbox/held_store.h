@@ -6,17 +6,6 @@
 #include "outbox/lost_store.h"
 #include "outbox/row.h"
 
-struct held_store {
-    struct db *db;
-    const char *dest;        /* borrowed */
-    struct lost_store *lost; /* of the same destination; borrowed */
-    struct stmt any, hold, exists, before, is_refused, due, next_due, fetch,
-        again, postpone, is_suspect, was_turned_down, bury, remove, release,
-        oldest_dead, has_old_plans, plan_anew, next_revival, revive,
-        count_delivered, count_dropped, stats, is_parked, note_late;
-    struct stmt parked; /* seq and topic, for dest ?1 and lane ?2, after ?3 */
-};
-
 /* When a row may be tried again: CLOCK_BOOTTIME ms of one boot.  In another
  * boot it is due at once. */
 struct due {
@@ -43,33 +32,29 @@ struct held_stats {
     int64_t dead_bytes;
 };
 
-POSTBAG_CHECK int postbag__held_open(
-    struct held_store *h, struct db *db, struct lost_store *lost);
-void postbag__held_close(struct held_store *h);
-
 POSTBAG_CHECK int postbag__held_stats(
-    struct held_store *h, struct held_stats *out);
+    const struct dest *d, struct held_stats *out);
 /* 1, 0 or an error. */
-POSTBAG_CHECK int postbag__held_exists(struct held_store *h, int64_t seq);
+POSTBAG_CHECK int postbag__held_exists(const struct dest *d, int64_t seq);
 /* How many retry and behind rows of this row's key and lane precede it in the
  * log?  No more than `most`, or an error. */
 POSTBAG_CHECK int postbag__held_before(
-    struct held_store *h, int64_t seq, uint32_t most);
+    const struct dest *d, int64_t seq, uint32_t most);
 
 /* Does one of those rows have an error text?  1, 0 or an error. */
-POSTBAG_CHECK int postbag__held_is_refused(struct held_store *h, int64_t seq);
+POSTBAG_CHECK int postbag__held_is_refused(const struct dest *d, int64_t seq);
 
 /* Prefix of a suspect's error text.  is_suspect: did the link drop while this
  * row was in flight? */
 #define HELD_SUSPECT "suspect:"
-POSTBAG_CHECK int postbag__held_is_suspect(struct held_store *h, int64_t seq);
+POSTBAG_CHECK int postbag__held_is_suspect(const struct dest *d, int64_t seq);
 
 /* Is it parked, with no crash counted against it? */
-POSTBAG_CHECK int postbag__held_is_parked(struct held_store *h, int64_t seq);
+POSTBAG_CHECK int postbag__held_is_parked(const struct dest *d, int64_t seq);
 
 /* Was its last refusal a temporary one (0x97, 0x91)? */
 POSTBAG_CHECK int postbag__held_was_turned_down(
-    struct held_store *h, int64_t seq);
+    const struct dest *d, int64_t seq);
 
 /* Most bytes of a stored error text, which is always made printable. */
 enum { HELD_ERROR_MAX = 200 };
@@ -87,10 +72,11 @@ struct hold {
 };
 
 /* Copy a row of the log. */
-POSTBAG_CHECK int postbag__held_hold(struct held_store *h, int64_t seq,
+POSTBAG_CHECK int postbag__held_hold(const struct dest *d, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
-typedef int held_planner(struct held_store *h, int64_t seq,
-    const struct due *due, const char *error);
+/* TEMPORARY: d is to be const, here and in the two definitions. */
+typedef int held_planner(
+    struct dest *d, int64_t seq, const struct due *due, const char *error);
 /* Counts another attempt, and clears `deaths`: the broker answered. */
 POSTBAG_CHECK held_planner postbag__held_again;
 /* Sets the due time without counting an attempt.  error NULL: keep the text. */
@@ -99,41 +85,54 @@ POSTBAG_CHECK held_planner postbag__held_postpone;
 /* These three make the next row of the same key due.  They do nothing if an
  * operator has removed the row. */
 /* Dead-letters it.  again: when to requeue it (only once); NULL: never. */
-POSTBAG_CHECK int postbag__held_bury(struct held_store *h, int64_t seq,
+POSTBAG_CHECK int postbag__held_bury(const struct dest *d, int64_t seq,
     const char *error, int64_t wall_ms, const struct due *again);
 /* Delivered: remove the row, count it, record the time in outbox_late. */
 POSTBAG_CHECK int postbag__held_deliver(
-    struct held_store *h, int64_t seq, int64_t wall_ms);
+    const struct dest *d, int64_t seq, int64_t wall_ms);
 /* Dropped: remove the row, count it, record it in outbox_lost. */
 POSTBAG_CHECK int postbag__held_drop(
-    struct held_store *h, int64_t seq, const char *reason, int64_t wall_ms);
+    const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms);
 
 /* Drops the oldest dead rows that the cursor has passed, at most 256, until the
  * limits hold.  Returns how many, or an error. */
-POSTBAG_CHECK int postbag__held_trim_dead(struct held_store *h,
+POSTBAG_CHECK int postbag__held_trim_dead(const struct dest *d,
     uint32_t max_rows, uint32_t max_bytes, int64_t wall_ms);
 
 /* Is a requeue scheduled by another boot's clock, or for later than `due`?  1,
  * 0 or an error.  plan_anew moves those to `due`. */
 POSTBAG_CHECK int postbag__held_has_old_plans(
-    struct held_store *h, const struct due *due);
+    const struct dest *d, const struct due *due);
 POSTBAG_CHECK int postbag__held_plan_anew(
-    struct held_store *h, const struct due *due);
+    const struct dest *d, const struct due *due);
 /* When the next dead row is requeued, in ms of this boot; INT64_MAX: none. */
-POSTBAG_CHECK int postbag__held_next_revival(struct held_store *h, int64_t *ms);
+POSTBAG_CHECK int postbag__held_next_revival(const struct dest *d, int64_t *ms);
 /* Requeues up to `most` dead rows that are due. */
 POSTBAG_CHECK int postbag__held_revive(
-    struct held_store *h, int64_t now_ms, int64_t most, int64_t *count_out);
+    const struct dest *d, int64_t now_ms, int64_t most, int64_t *count_out);
 
 /* One of the rows of a lane that are due, after `skip` others of them: 1 and
  * the row, 0, or an error. */
-POSTBAG_CHECK int postbag__held_due(struct held_store *h, int lane,
+POSTBAG_CHECK int postbag__held_due(const struct dest *d, int lane,
     int64_t skip, const struct due *now, struct arena *arena, struct row *out);
 /* When the next row is due, in ms of this boot; INT64_MAX: none. */
 POSTBAG_CHECK int postbag__held_next_due(
-    struct held_store *h, const struct due *now, int64_t *out);
+    const struct dest *d, const struct due *now, int64_t *out);
 /* A held row by seq: attempts and key.  1, 0 or an error. */
-POSTBAG_CHECK int postbag__held_fetch(struct held_store *h, int64_t seq,
+POSTBAG_CHECK int postbag__held_fetch(const struct dest *d, int64_t seq,
     struct arena *arena, struct row *out, int *attempts_out);
+
+/* TEMPORARY, up to the #endif */
+static inline int postbag__held_open(
+    struct dest *d, struct db *db, const struct dest *lost)
+{
+    *d = (struct dest){.db = db,
+        .name = lost->name,
+        .parked = {.db = db,
+            .shelved = "SELECT seq, topic" HELD_PARKED_ROWS
+                       " AND seq > ?3 ORDER BY seq"}};
+    return POSTBAG_OK;
+}
+#define postbag__held_close(d) postbag__finish(&(d)->parked)
 
 #endif

@@ -2,8 +2,6 @@
 /* See lease.h. */
 #include "outbox/lease.h"
 
-#include <stddef.h>
-
 #include "base/error.h"
 #include "base/moment.h"
 #include "db/db.h"
@@ -20,35 +18,11 @@ enum {
 struct lease_row {
     int64_t epoch, until_ms;
     int64_t acked; /* the sum of the cursors */
-    int has_backlog;
-    int has_owner;
-    int is_ours;     /* we are that owner */
-    int is_orphaned; /* it has no owner in this boot */
+    int64_t has_backlog;
+    int64_t has_owner;
+    int64_t is_ours;     /* we are that owner */
+    int64_t is_orphaned; /* it has no owner in this boot */
 };
-
-static const struct stmt_plan plan[] = {
-    {offsetof(struct lease, read),
-        "SELECT epoch, ifnull(lease_until, 0),"
-        " (SELECT sum(acked) FROM outbox_cursor WHERE dest = ?1),"
-        " (SELECT ifnull(max(seq), 0) FROM outbox)"
-        "  > (SELECT total(settled_rows) FROM outbox_cursor WHERE dest = ?1),"
-        " owner IS NOT NULL, owner IS ?2, owner IS NULL OR boot IS NOT ?3"
-        " FROM outbox_dest WHERE name = ?1"},
-    {offsetof(struct lease, acquire),
-        "UPDATE outbox_dest SET epoch = epoch + 1, owner = ?2,"
-        " boot = ?3, lease_until = ?4"
-        " WHERE name = ?1 AND epoch = ?5 AND ifnull(lease_until, 0) = ?6"},
-    {offsetof(struct lease, renew),
-        "UPDATE outbox_dest SET lease_until = ?2 WHERE name = ?1"},
-    {offsetof(struct lease, free),
-        "UPDATE outbox_dest SET owner = NULL WHERE name = ?1 AND owner = ?2"},
-};
-enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
-
-/* The first three parameters of `read` and `acquire`. */
-#define WHO(l) \
-    SQL_TEXT((l)->dest), SQL_BLOB((l)->owner, sizeof((l)->owner)), \
-        SQL_BLOB((l)->boot, sizeof((l)->boot))
 
 int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
     const struct log *log, const char *dest, uint32_t lease_ms)
@@ -71,16 +45,13 @@ int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
         err = port->random(port->ctx, l->owner, sizeof(l->owner));
     if (err != POSTBAG_OK)
         return postbag__fail(&db->fault, err, "no boot id or no random bytes");
-    err = postbag__anchor_open(&l->anchor, db, dest);
-    return err == POSTBAG_OK ? postbag__prepare_all(db, l, plan, STATEMENTS)
-                             : err;
+    postbag__anchor_init(&l->anchor, db, dest);
+    return POSTBAG_OK;
 }
 
 void postbag__lease_close(struct lease *l)
 {
     postbag__lease_locks_close(&l->locks);
-    postbag__anchor_close(&l->anchor);
-    postbag__finalize_all(l, plan, STATEMENTS);
 }
 
 /* ---- the fence ---- */
@@ -128,23 +99,23 @@ int postbag__lease_verify(struct lease *l, int64_t now_us)
 
 static int read_row(struct lease *l, struct lease_row *out)
 {
-    struct stmt *s = POSTBAG__BIND(&l->read, WHO(l));
-    int found = postbag__row(s);
+    int found = SQL_FIND(l->db,
+        "SELECT epoch, ifnull(lease_until, 0),"
+        " (SELECT sum(acked) FROM outbox_cursor WHERE dest = ?1),"
+        " (SELECT ifnull(max(seq), 0) FROM outbox)"
+        "  > (SELECT total(settled_rows) FROM outbox_cursor WHERE dest = ?1),"
+        " owner IS NOT NULL, owner IS ?2, owner IS NULL OR boot IS NOT ?3"
+        " FROM outbox_dest WHERE name = ?1",
+        SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner)),
+        SQL_BLOB(l->boot, sizeof(l->boot)), SQL_TO(&out->epoch),
+        SQL_TO(&out->until_ms), SQL_TO(&out->acked), SQL_TO(&out->has_backlog),
+        SQL_TO(&out->has_owner), SQL_TO(&out->is_ours),
+        SQL_TO(&out->is_orphaned));
 
     if (found == 0)
         return postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
             "destination %s was removed", l->dest);
-    if (found < 0)
-        return found;
-    *out = (struct lease_row){.epoch = postbag__col_i64(s, 0),
-        .until_ms = postbag__col_i64(s, 1),
-        .acked = postbag__col_i64(s, 2),
-        .has_backlog = postbag__col_i64(s, 3) != 0,
-        .has_owner = postbag__col_i64(s, 4) != 0,
-        .is_ours = postbag__col_i64(s, 5) != 0,
-        .is_orphaned = postbag__col_i64(s, 6) != 0};
-    postbag__reset(s);
-    return POSTBAG_OK;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 /* Has another relay become the owner since the last check? */
@@ -195,13 +166,18 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__run(POSTBAG__BIND(&l->acquire, WHO(l), SQL_INT(until_ms),
-        SQL_INT(row->epoch), SQL_INT(row->until_ms)));
+    err = SQL_RUN(l->db,
+        "UPDATE outbox_dest SET epoch = epoch + 1, owner = ?2,"
+        " boot = ?3, lease_until = ?4"
+        " WHERE name = ?1 AND epoch = ?5 AND ifnull(lease_until, 0) = ?6",
+        SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner)),
+        SQL_BLOB(l->boot, sizeof(l->boot)), SQL_INT(until_ms),
+        SQL_INT(row->epoch), SQL_INT(row->until_ms));
     if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
         err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
             "another relay took or renewed the lease first");
     if (!row->is_ours) /* else our own start has failed, which is no crash */
-        l->follows_crash = row->has_owner;
+        l->follows_crash = row->has_owner != 0;
     if (err == POSTBAG_OK && l->on_acquire != NULL)
         err = l->on_acquire(l->arg);
     err = postbag__lease_end(l, err);
@@ -280,8 +256,10 @@ static int renew(struct lease *l, int64_t now_us)
     err = postbag__lease_begin(l, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__lease_end(l, postbag__run(POSTBAG__BIND(&l->renew,
-                                    SQL_TEXT(l->dest), SQL_INT(until_ms))));
+    err = SQL_RUN(l->db,
+        "UPDATE outbox_dest SET lease_until = ?2 WHERE name = ?1",
+        SQL_TEXT(l->dest), SQL_INT(until_ms));
+    err = postbag__lease_end(l, err);
     if (err == POSTBAG_OK)
         l->until_ms = until_ms;
     return err;
@@ -344,8 +322,9 @@ int postbag__lease_give_back(struct lease *l)
 
 int postbag__lease_free(struct lease *l)
 {
-    return postbag__run(POSTBAG__BIND(
-        &l->free, SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner))));
+    return SQL_RUN(l->db,
+        "UPDATE outbox_dest SET owner = NULL WHERE name = ?1 AND owner = ?2",
+        SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner)));
 }
 
 void postbag__lease_freed(struct lease *l)

@@ -53,7 +53,6 @@ struct lease {
     struct lease_watch watch;
     struct lease_locks locks;
     struct anchor anchor; /* part of the fence */
-    struct stmt read, acquire, renew, free;
 };
 
 POSTBAG_CHECK int postbag__lease_open(struct lease *l, struct db *db,

@@ -2,10 +2,8 @@
 /* See ledger.h. */
 #include "outbox/ledger.h"
 
-#include "db/db.h"
 #include "outbox/lost_store.h"
 #include "schema/schema.h"
-#include "schema/sql_parts.h"
 
 void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi)
 {
@@ -15,29 +13,43 @@ void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi)
     g->list[g->count - 1].hi = hi;
 }
 
-static const struct sql_part parts[] = {
-    {"{size}", "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"},
-    {0},
-};
+#define NEWEST "(SELECT ifnull(max(seq), 0) FROM outbox)"
+#define SIZE "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
 
-static const char *const repairs[] = {
-    /* a cursor beyond the end of the log would skip what is put next */
-    "UPDATE outbox_cursor SET acked = min(acked, {put}),"
-    " sent_hi = max(sent_hi, min(acked, {put})) WHERE dest = ?1",
+/* A cursor beyond the end of the log would skip what is put next. */
+static int limit_cursors(const struct dest *dest)
+{
+    return SQL_RUN(dest->db,
+        "UPDATE outbox_cursor SET acked = min(acked, " NEWEST "),"
+        " sent_hi = max(sent_hi, min(acked, " NEWEST ")) WHERE dest = ?1",
+        SQL_TEXT(dest->name));
+}
 
-    "UPDATE outbox_cursor SET (held_rows, held_bytes, dead_rows, dead_bytes) ="
-    " (SELECT count(*) FILTER (WHERE state <> 'dead'),"
-    "  ifnull(sum({size}) FILTER (WHERE state <> 'dead'), 0),"
-    "  count(*) FILTER (WHERE state = 'dead'),"
-    "  ifnull(sum({size}) FILTER (WHERE state = 'dead'), 0)"
-    "  FROM outbox_held WHERE dest = ?1 AND priority = lane) WHERE dest = ?1",
+static int recount_held(const struct dest *dest)
+{
+    return SQL_RUN(dest->db,
+        "UPDATE outbox_cursor"
+        " SET (held_rows, held_bytes, dead_rows, dead_bytes) ="
+        " (SELECT count(*) FILTER (WHERE state <> 'dead'),"
+        "  ifnull(sum(" SIZE ") FILTER (WHERE state <> 'dead'), 0),"
+        "  count(*) FILTER (WHERE state = 'dead'),"
+        "  ifnull(sum(" SIZE ") FILTER (WHERE state = 'dead'), 0)"
+        "  FROM outbox_held WHERE dest = ?1 AND priority = lane)"
+        " WHERE dest = ?1",
+        SQL_TEXT(dest->name));
+}
 
-    /* rows that wait behind one that is gone */
-    "UPDATE outbox_held AS h SET state = 'retry', due_boot = NULL,"
-    " due_ms = NULL WHERE dest = ?1 AND state = 'behind' AND NOT EXISTS"
-    " (SELECT 1 FROM outbox_held e WHERE e.dest = ?1 AND e.key = h.key"
-    "  AND e.priority = h.priority AND e.seq < h.seq AND e.state <> 'dead')",
-};
+/* Makes the held rows due that wait behind a row that is gone. */
+static int release_held(const struct dest *dest)
+{
+    return SQL_RUN(dest->db,
+        "UPDATE outbox_held AS h SET state = 'retry', due_boot = NULL,"
+        " due_ms = NULL WHERE dest = ?1 AND state = 'behind' AND NOT EXISTS"
+        " (SELECT 1 FROM outbox_held e WHERE e.dest = ?1 AND e.key = h.key"
+        "  AND e.priority = h.priority AND e.seq < h.seq"
+        "  AND e.state <> 'dead')",
+        SQL_TEXT(dest->name));
+}
 
 /* What the counters lack. */
 struct deficit {
@@ -46,37 +58,26 @@ struct deficit {
     int64_t put, acked;  /* newest seq; the bulk lane's cursor */
 };
 
-static int measure(struct db *db, const char *dest, struct deficit *out)
+static int measure(const struct dest *dest, struct deficit *out)
 {
-    static const char sql[] =
+    /* clang-format off */
+    return SQL_GET(dest->db,
         "WITH above AS MATERIALIZED (SELECT count(*) AS n,"
-        "  ifnull(sum({size}), 0) AS bytes FROM outbox o CROSS JOIN"
+        "  ifnull(sum(" SIZE "), 0) AS bytes FROM outbox o CROSS JOIN"
         "  outbox_cursor c ON c.dest = ?1 AND c.lane = o.priority"
         "  WHERE o.seq > c.acked)"
-        " SELECT {put} - sum(settled_rows) - (SELECT n FROM above),"
-        " ifnull({bytes_put}, 0) - sum(settled_bytes)"
+        " SELECT " NEWEST " - sum(settled_rows) - (SELECT n FROM above),"
+        " ifnull(" POSTBAG__BYTES_PUT("") ", 0) - sum(settled_bytes)"
         "  - (SELECT bytes FROM above),"
         " sum(settled_rows + replayed - delivered - dropped - passed)"
         "  - (SELECT count(*) FROM outbox_held h JOIN outbox_cursor c"
         "   ON c.dest = h.dest AND c.lane = h.priority"
         "   WHERE h.dest = ?1 AND h.seq <= c.acked),"
-        " {put}, sum(acked) FILTER (WHERE lane = 0)"
-        " FROM outbox_cursor WHERE dest = ?1";
-    struct stmt s;
-    int err = postbag__prepare(db, &s, SQL_WITH(parts, sql));
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    err = postbag__only_row(&s);
-    if (err == POSTBAG_OK)
-        *out = (struct deficit){.rows = postbag__col_i64(&s, 0),
-            .bytes = postbag__col_i64(&s, 1),
-            .held = postbag__col_i64(&s, 2),
-            .put = postbag__col_i64(&s, 3),
-            .acked = postbag__col_i64(&s, 4)};
-    postbag__finish(&s);
-    return err;
+        " " NEWEST ", sum(acked) FILTER (WHERE lane = 0)"
+        " FROM outbox_cursor WHERE dest = ?1",
+        SQL_TEXT(dest->name), SQL_TO(&out->rows), SQL_TO(&out->bytes),
+        SQL_TO(&out->held), SQL_TO(&out->put), SQL_TO(&out->acked));
+    /* clang-format on */
 }
 
 static int64_t positive(int64_t n)
@@ -85,13 +86,13 @@ static int64_t positive(int64_t n)
 }
 
 /* Rows behind a cursor that was moved back count as replayed. */
-static int count(struct db *db, const char *dest, const struct deficit *d)
+static int count(const struct dest *dest, const struct deficit *d)
 {
-    return SQL_RUN(db,
+    return SQL_RUN(dest->db,
         "UPDATE outbox_cursor SET settled_rows = settled_rows + ?2,"
         " settled_bytes = settled_bytes + ?3, dropped = dropped + ?4,"
         " replayed = replayed + ?5 WHERE dest = ?1 AND lane = 0",
-        SQL_TEXT(dest), SQL_INT(d->rows), SQL_INT(d->bytes),
+        SQL_TEXT(dest->name), SQL_INT(d->rows), SQL_INT(d->bytes),
         SQL_INT(positive(d->rows) + positive(d->held)),
         SQL_INT(positive(-d->rows) + positive(-d->held)));
 }
@@ -108,7 +109,7 @@ static struct lost pending_in(const struct gap *gap, int64_t acked)
 
 /* Names the rows where the gaps account for exactly the missing ones; else
  * one entry sums them up. */
-static int record_log(struct lost_store *store, const struct deficit *d,
+static int record_log(const struct dest *dest, const struct deficit *d,
     const struct ledger_fix *fix)
 {
     const struct gaps *gaps = fix->gaps;
@@ -128,7 +129,7 @@ static int record_log(struct lost_store *store, const struct deficit *d,
             all.lo = gaps->list[0].lo;
             all.hi = gaps->list[ranges - 1].hi;
         }
-        return postbag__lost_note(store, &all, fix->reason, fix->wall_ms);
+        return postbag__lost_note(dest, &all, fix->reason, fix->wall_ms);
     }
     for (int i = 0; i < ranges && err == POSTBAG_OK; i++) {
         struct lost lost = pending_in(&gaps->list[i], d->acked);
@@ -139,41 +140,39 @@ static int record_log(struct lost_store *store, const struct deficit *d,
         lost.is_replay = gaps->is_open_ended && i == ranges - 1;
         all.bytes -= lost.bytes;
         all.n -= lost.n;
-        err = postbag__lost_note(store, &lost, fix->reason, fix->wall_ms);
+        err = postbag__lost_note(dest, &lost, fix->reason, fix->wall_ms);
     }
     return err;
 }
 
-static int record(struct db *db, const char *dest, const struct deficit *d,
+static int record(const struct dest *dest, const struct deficit *d,
     const struct ledger_fix *fix)
 {
     const struct lost held = {
         .lo = 1, .hi = d->put, .n = d->held, .is_replay = 1};
-    struct lost_store store;
-    int err = postbag__lost_open(&store, db, dest);
+    int err = d->rows > 0 ? record_log(dest, d, fix) : POSTBAG_OK;
 
-    if (err == POSTBAG_OK && d->rows > 0)
-        err = record_log(&store, d, fix);
     if (err == POSTBAG_OK && d->held > 0)
-        err = postbag__lost_note(&store, &held, fix->reason, fix->wall_ms);
-    postbag__lost_close(&store);
+        err = postbag__lost_note(dest, &held, fix->reason, fix->wall_ms);
     return err;
 }
 
-int postbag__ledger_fix(struct db *db, const char *dest, struct ledger_fix *fix)
+int postbag__ledger_fix(struct db *db, const char *name, struct ledger_fix *fix)
 {
+    const struct dest dest = {.db = db, .name = name};
     struct deficit d = {0};
-    int err = POSTBAG_OK;
+    int err = limit_cursors(&dest);
 
-    for (size_t i = 0;
-         i < sizeof(repairs) / sizeof(repairs[0]) && err == POSTBAG_OK; i++)
-        err = SQL_RUN(db, SQL_WITH(parts, repairs[i]), SQL_TEXT(dest));
     if (err == POSTBAG_OK)
-        err = measure(db, dest, &d);
+        err = recount_held(&dest);
     if (err == POSTBAG_OK)
-        err = count(db, dest, &d);
+        err = release_held(&dest);
     if (err == POSTBAG_OK)
-        err = record(db, dest, &d, fix);
+        err = measure(&dest, &d);
+    if (err == POSTBAG_OK)
+        err = count(&dest, &d);
+    if (err == POSTBAG_OK)
+        err = record(&dest, &d, fix);
     fix->lost += positive(d.rows) + positive(d.held);
     return err;
 }
@@ -181,10 +180,13 @@ int postbag__ledger_fix(struct db *db, const char *dest, struct ledger_fix *fix)
 int postbag__ledger_fix_all(struct db *db, struct ledger_fix *fix)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s, "SELECT name FROM outbox_dest");
+    int err = SQL_SELECT(db, &s, "SELECT name FROM outbox_dest");
 
-    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
+    for (; err == 1; err = postbag__row(&s)) {
         err = postbag__ledger_fix(db, postbag__col_string(&s, 0), fix);
+        if (err != POSTBAG_OK)
+            break;
+    }
     postbag__finish(&s);
     return err;
 }

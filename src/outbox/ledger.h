@@ -33,7 +33,7 @@ struct ledger_fix {
 
 /* In a write transaction of the caller.  Reads every pending row. */
 POSTBAG_CHECK int postbag__ledger_fix(
-    struct db *db, const char *dest, struct ledger_fix *fix);
+    struct db *db, const char *name, struct ledger_fix *fix);
 /* The same for every destination. */
 POSTBAG_CHECK int postbag__ledger_fix_all(
     struct db *db, struct ledger_fix *fix);

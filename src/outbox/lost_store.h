@@ -7,7 +7,7 @@
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H
 
-#include "db/db.h"
+#include "outbox/dest.h"
 #include "outbox/lane.h"
 #include "schema/fragments.h"
 
@@ -24,27 +24,17 @@
     " WHERE o.seq BETWEEN lo AND hi AND o.priority = 0" \
     " AND ifnull(o.dest = outbox_lost.dest, 1)))"
 
-struct lost_store {
-    struct db *db;
-    const char *dest; /* borrowed */
-    struct stmt grow, add, too_wide;
-};
-
-POSTBAG_CHECK int postbag__lost_open(
-    struct lost_store *l, struct db *db, const char *dest);
-void postbag__lost_close(struct lost_store *l);
-
 /* Record dropped rows, in the transaction that counts them.  An entry of the
  * same reason that ends right before them grows.  Rows with others between
  * them, and replays, are summed up. */
-POSTBAG_CHECK int postbag__lost_note(struct lost_store *l,
+POSTBAG_CHECK int postbag__lost_note(const struct dest *d,
     const struct lost *lost, const char *reason, int64_t at_ms);
 
 /* Is an entry that overlaps (after, upto] too wide?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__lost_is_too_wide(
-    struct lost_store *l, int64_t after, int64_t upto);
+    const struct dest *d, int64_t after, int64_t upto);
 /* Moves all such entries into the summary.  Call it before the cursor passes
  * their rows, or the view outbox_status shows those as dropped. */
-POSTBAG_CHECK int postbag__lost_correct(struct lost_store *l);
+POSTBAG_CHECK int postbag__lost_correct(const struct dest *d);
 
 #endif

@@ -30,27 +30,27 @@ int postbag__oversize_mask(struct db *db, int64_t seq)
 /* Measuring is slow, so only a row that hits the limit is measured.  It may
  * turn out to be a large payload, which max_payload has allowed. */
 int postbag__fetch_unless_oversize(
-    struct outbox_store *o, int64_t seq, struct arena *arena, struct row *out)
+    const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {
-    int before = postbag__db_limit_values(o->db, -1);
+    int before = postbag__db_limit_values(d->db, -1);
     int mask;
     int err;
 
     if (before > COLUMN_MAX) /* never raise the limit */
-        (void)postbag__db_limit_values(o->db, COLUMN_MAX);
-    err = postbag__outbox_fetch(o, seq, arena, out);
-    (void)postbag__db_limit_values(o->db, before);
+        (void)postbag__db_limit_values(d->db, COLUMN_MAX);
+    err = postbag__outbox_fetch(d, seq, arena, out);
+    (void)postbag__db_limit_values(d->db, before);
     if (err != POSTBAG_ETOOBIG)
         return err;
-    mask = postbag__oversize_mask(o->db, seq);
+    mask = postbag__oversize_mask(d->db, seq);
     if (mask < 0)
         return mask;
     for (int i = 0; i < COLUMNS; i++) {
         if (mask & 1 << i)
-            return postbag__fail(&o->db->fault, POSTBAG_EINVAL,
+            return postbag__fail(&d->db->fault, POSTBAG_EINVAL,
                 "malformed: column %s has more than %d bytes; the dead letter"
                 " omits every such column",
                 columns[i], COLUMN_MAX);
     }
-    return postbag__outbox_fetch(o, seq, arena, out);
+    return postbag__outbox_fetch(d, seq, arena, out);
 }

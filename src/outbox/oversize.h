@@ -27,6 +27,6 @@ POSTBAG_CHECK int postbag__oversize_mask(struct db *db, int64_t seq);
 
 /* As postbag__outbox_fetch.  EINVAL: the fault names an oversized column. */
 POSTBAG_CHECK int postbag__fetch_unless_oversize(
-    struct outbox_store *o, int64_t seq, struct arena *arena, struct row *out);
+    const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
 
 #endif

@@ -9,8 +9,8 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "schema/fragments.h"
 #include "schema/receipt_schema.h"
-#include "schema/sql_parts.h"
 
 enum {
     LANES = 4,
@@ -102,50 +102,45 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
     return err;
 }
 
-/*
- * The rows of a lane in (?1, ?2].  "priority > 0" must stand there literally,
- * or SQLite does not use the index of urgent rows; bulk has none and walks
- * the log.
- */
-#define IS_URGENT " AND priority > 0 AND priority = ?3"
-static const struct sql_part bulk[] = {
-    {"{if_urgent}", ""}, {"{of_lane}", " AND priority = 0"}, {0}};
-static const struct sql_part urgent[] = {
-    {"{if_urgent}", IS_URGENT}, {"{of_lane}", IS_URGENT}, {0}};
-
-static int prepare_range(struct db *db, struct stmt *s, const char *sql,
-    const struct purge *p, int lane, int64_t upto)
-{
-    int err = postbag__prepare(db, s, SQL_WITH(lane == 0 ? bulk : urgent, sql));
-
-    if (err == POSTBAG_OK)
-        (void)POSTBAG__BIND(
-            s, SQL_INT(p->from[lane]), SQL_INT(upto), SQL_INT(lane));
-    return err;
-}
+/* The index of urgent rows is used only with a literal "priority > 0".  Bulk rows
+ * have no index, so their statements walk the log. */
+#define IN_URGENT_LANE " AND priority > 0 AND priority = ?4"
 
 /* The last of the next rows up to limit, at most as many as are left of
  * max_rows. */
 static int find_next(struct db *db, const struct purge *p, int lane,
     int64_t limit, int64_t *last, int64_t *found)
 {
-    struct stmt s;
-    int err = prepare_range(db, &s,
-        "SELECT ifnull(max(seq), 0), count(*) FROM (SELECT seq FROM outbox"
-        " WHERE seq > ?1 AND seq <= ?2{if_urgent} ORDER BY seq LIMIT ?4)",
-        p, lane, limit);
+    int64_t most = (int64_t)p->max_rows - p->deleted;
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 4, (int64_t)p->max_rows - p->deleted);
-    err = postbag__row(&s);
-    if (err == 1) {
-        *last = postbag__col_i64(&s, 0);
-        *found = postbag__col_i64(&s, 1);
-        err = POSTBAG_OK;
-    }
-    postbag__finish(&s);
-    return err;
+    if (lane == 0)
+        return SQL_GET(db,
+            "SELECT ifnull(max(seq), 0), count(*) FROM (SELECT seq FROM outbox"
+            " WHERE seq > ?1 AND seq <= ?2 ORDER BY seq LIMIT ?3)",
+            SQL_INT(p->from[lane]), SQL_INT(limit), SQL_INT(most), SQL_TO(last),
+            SQL_TO(found));
+    return SQL_GET(db,
+        "SELECT ifnull(max(seq), 0), count(*) FROM (SELECT seq FROM outbox"
+        " WHERE seq > ?1 AND seq <= ?2" IN_URGENT_LANE
+        " ORDER BY seq LIMIT ?3)",
+        SQL_INT(p->from[lane]), SQL_INT(limit), SQL_INT(most), SQL_INT(lane),
+        SQL_TO(last), SQL_TO(found));
+}
+
+/* Deletes the first FEW rows of a lane in (after, upto]. */
+static int delete_few(struct db *db, int lane, int64_t after, int64_t upto)
+{
+    if (lane == 0)
+        return SQL_RUN(db,
+            "DELETE FROM outbox WHERE seq > ?1 AND seq <= (SELECT max(seq) FROM"
+            " (SELECT seq FROM outbox WHERE seq > ?1 AND seq <= ?2"
+            "  AND priority = 0 ORDER BY seq LIMIT ?3)) AND priority = 0",
+            SQL_INT(after), SQL_INT(upto), SQL_INT(FEW));
+    return SQL_RUN(db,
+        "DELETE FROM outbox WHERE seq > ?1 AND seq <= (SELECT max(seq) FROM"
+        " (SELECT seq FROM outbox WHERE seq > ?1 AND seq <= ?2" IN_URGENT_LANE
+        "  ORDER BY seq LIMIT ?3))" IN_URGENT_LANE,
+        SQL_INT(after), SQL_INT(upto), SQL_INT(FEW), SQL_INT(lane));
 }
 
 /*
@@ -157,39 +152,30 @@ static int find_next(struct db *db, const struct purge *p, int lane,
 static int delete_rows(
     struct db *db, struct purge *p, int lane, int64_t upto, int64_t count)
 {
-    struct stmt s;
-    int err = prepare_range(db, &s,
-        "DELETE FROM outbox WHERE seq > ?1 AND seq <= (SELECT max(seq) FROM"
-        " (SELECT seq FROM outbox WHERE seq > ?1 AND seq <= ?2{of_lane}"
-        " ORDER BY seq LIMIT ?4)){of_lane}",
-        p, lane, upto);
+    int err = POSTBAG_OK;
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 4, FEW);
     for (; count > 0 && err == POSTBAG_OK; count -= FEW) {
-        err = postbag__row(&s); /* keeps what is bound */
+        err = delete_few(db, lane, p->from[lane], upto);
         if (err == POSTBAG_OK)
             p->deleted += postbag__changes(db);
     }
-    postbag__finish(&s);
     return err;
 }
 
 /* They tell when the rows up to it were settled: useless without rows. */
 static int delete_times(struct db *db, const struct purge *p, int lane)
 {
-    static const char *const sql[] = {
+    int err = SQL_RUN(db,
         "DELETE FROM outbox_acks WHERE dest IN (SELECT name FROM outbox_dest)"
         " AND lane = ?1 AND upto <= ?2",
+        SQL_INT(lane), SQL_INT(p->from[lane]));
+
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(db,
         "DELETE FROM outbox_late WHERE dest IN (SELECT name FROM outbox_dest)"
         " AND lane = ?1 AND seq <= ?2",
-    };
-    int err = POSTBAG_OK;
-
-    for (size_t i = 0; i < 2 && err == POSTBAG_OK; i++)
-        err = SQL_RUN(db, sql[i], SQL_INT(lane), SQL_INT(p->from[lane]));
-    return err;
+        SQL_INT(lane), SQL_INT(p->from[lane]));
 }
 
 static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
@@ -238,12 +224,13 @@ static int delete_sums(struct db *db, struct purge *p)
  * lack of one. */
 static int write_total(struct db *db, int64_t wanted)
 {
+    /* clang-format off */
     return SQL_RUN(db,
-        SQL_WITH(NULL,
-            "INSERT INTO outbox_sum SELECT seq, {bytes_put} FROM (SELECT "
-            "max(seq) AS seq FROM outbox)"
-            " WHERE min(seq - 1, ?1) > (SELECT max(seq) FROM outbox_sum)"),
+        "INSERT INTO outbox_sum SELECT seq, " POSTBAG__BYTES_PUT("")
+        " FROM (SELECT max(seq) AS seq FROM outbox)"
+        " WHERE min(seq - 1, ?1) > (SELECT max(seq) FROM outbox_sum)",
         SQL_INT(wanted));
+    /* clang-format on */
 }
 
 static int find_limits(

@@ -13,16 +13,6 @@ enum { PROFILE = TEXTS, MQTT_VERSION, RECEIPT_S, WINDOW, IS_CURRENT };
 
 #define MEMBER(name) "json_extract(value, '$." name "'), "
 
-/* clang-format off */
-static const char read_sql[] =
-    "SELECT " MEMBER("receipt_topic") MEMBER("receipt_topics")
-    MEMBER("raw_topics") MEMBER("source") MEMBER("profile")
-    MEMBER("mqtt_version") MEMBER("receipt_s") MEMBER("receipt_window")
-    "min(epoch IS json_extract(value, '$.epoch') AND extra_rows = 0)"
-    " FROM outbox_meta JOIN outbox_receipt ON dest = ?1"
-    " WHERE key = 'receipts/' || ?1 AND json_valid(value) GROUP BY dest";
-/* clang-format on */
-
 static int read_columns(
     struct stmt *s, struct arena *texts, struct receipt_options *out)
 {
@@ -61,7 +51,16 @@ int postbag__receipt_options_read(struct db *db, const char *dest,
 
     if (result != 1)
         return result;
-    result = SQL_SELECT(db, &s, read_sql, SQL_TEXT(dest));
+    /* clang-format off */
+    result = SQL_SELECT(db, &s,
+        "SELECT " MEMBER("receipt_topic") MEMBER("receipt_topics")
+        MEMBER("raw_topics") MEMBER("source") MEMBER("profile")
+        MEMBER("mqtt_version") MEMBER("receipt_s") MEMBER("receipt_window")
+        "min(epoch IS json_extract(value, '$.epoch') AND extra_rows = 0)"
+        " FROM outbox_meta JOIN outbox_receipt ON dest = ?1"
+        " WHERE key = 'receipts/' || ?1 AND json_valid(value) GROUP BY dest",
+        SQL_TEXT(dest));
+    /* clang-format on */
     if (result == 1)
         result = read_columns(&s, texts, out);
     postbag__finish(&s);

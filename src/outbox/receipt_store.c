@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* See receipt_store.h.  The tables come and go, and are used about once per
- * answer, so no statement is cached. */
+/* See receipt_store.h. */
+#define RECEIPT_STORE_C /* TEMPORARY */
 #include "outbox/receipt_store.h"
 
 #include <string.h>
 
-#include "db/db.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/receipt_options.h"
 #include "schema/fragments.h"
-#include "schema/sql_parts.h"
 
 enum { BATCH_ROWS = 128 };
 
@@ -22,35 +20,45 @@ enum { BATCH_ROWS = 128 };
     "SELECT " columns " FROM outbox_owed o" OF_ROW " UNION ALL" \
     " SELECT " columns " FROM outbox o WHERE seq = ?2 LIMIT 1"
 
-static const struct sql_part parts[] = {
-    {"{columns}", ROW_COLUMNS},
-    {"{listed}", "SELECT seq, topic, headers, priority, retain,"
-                 " length(CAST(topic AS BLOB)), {bytes},"
-                 " ttl_ms, created_ms, boot, mono_ms"},
-    {"{range}", "outbox o WHERE priority = ?2 AND seq > ?3 AND seq <= ?4"},
-    {"{is_delivered}",
-        "ifnull(o.dest = ?1, 1)"
-        " AND NOT EXISTS (SELECT 1 FROM outbox_held WHERE dest = ?1"
-        "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_owed WHERE dest = ?1"
-        "  AND seq = o.seq UNION ALL SELECT 1 FROM outbox_lost l"
-        " WHERE dest = ?1  AND " POSTBAG__LOST_NAMES_ROW ")"},
-    {"{has_successor}", "EXISTS (SELECT 1 FROM outbox n"
-                        " WHERE ifnull(n.dest = ?1, 1) AND {n_replaces_o})"},
-    {"{n_replaces_o}", COALESCE_ALIKE("n", "o")},
-    {0},
-};
+/* The log has a newer row that replaces row o. */
+#define HAS_SUCCESSOR \
+    "EXISTS (SELECT 1 FROM outbox n WHERE ifnull(n.dest = ?1, 1)" \
+    " AND " COALESCE_ALIKE("n", "o") ")"
 
 /* ---- unconfirmed messages ---- */
 
-static const char *sql_of(int lane)
+#define SELECT_LISTED \
+    "SELECT seq, topic, headers, priority, retain," \
+    " length(CAST(topic AS BLOB)), " DROP_BYTES \
+    ", ttl_ms, created_ms, boot, mono_ms"
+/* Row o of the log is for this destination, and is not held, owed or lost. */
+#define IS_DELIVERED \
+    "ifnull(o.dest = ?1, 1) AND NOT EXISTS (" \
+    "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq UNION ALL" \
+    " SELECT 1 FROM outbox_owed WHERE dest = ?1 AND seq = o.seq UNION ALL" \
+    " SELECT 1 FROM outbox_lost l WHERE dest = ?1" \
+    " AND " POSTBAG__LOST_NAMES_ROW ")"
+
+/* The index of urgent rows is used only with a literal "priority > 0". */
+static int select_range(
+    const struct dest *d, struct stmt *s, struct lane_range r)
 {
-    if (lane == RECEIPT_OWED)
-        return "{listed} FROM outbox_owed o WHERE dest = ?1"
-               " AND seq > ?3 AND seq <= ?4 ORDER BY seq";
-    /* The index of urgent rows is used only with a literal "priority > 0". */
-    return lane == 0 ? "{listed} FROM {range} AND {is_delivered} ORDER BY seq"
-                     : "{listed} FROM {range} AND priority > 0"
-                       " AND {is_delivered} ORDER BY seq";
+    if (r.lane == RECEIPT_OWED)
+        return SQL_SELECT(d->db, s,
+            SELECT_LISTED " FROM outbox_owed o WHERE dest = ?1"
+                          " AND seq > ?2 AND seq <= ?3 ORDER BY seq",
+            SQL_TEXT(d->name), SQL_INT(r.after), SQL_INT(r.upto));
+    if (r.lane == 0)
+        return SQL_SELECT(d->db, s,
+            SELECT_LISTED " FROM outbox o WHERE priority = 0"
+                          " AND seq > ?2 AND seq <= ?3"
+                          " AND " IS_DELIVERED " ORDER BY seq",
+            SQL_TEXT(d->name), SQL_INT(r.after), SQL_INT(r.upto));
+    return SQL_SELECT(d->db, s,
+        SELECT_LISTED " FROM outbox o WHERE priority = ?4"
+                      " AND seq > ?2 AND seq <= ?3 AND priority > 0"
+                      " AND " IS_DELIVERED " ORDER BY seq",
+        SQL_TEXT(d->name), SQL_INT(r.after), SQL_INT(r.upto), SQL_INT(r.lane));
 }
 
 /* The stored rules. */
@@ -60,10 +68,10 @@ struct stored {
     const struct wire_rules *rules; /* NULL: unknown, so every row counts */
 };
 
-static int read_stored(struct db *db, const char *dest, struct stored *out)
+static int read_stored(const struct dest *d, struct stored *out)
 {
-    int found =
-        postbag__receipt_options_read(db, dest, &out->texts, &out->options);
+    int found = postbag__receipt_options_read(
+        d->db, d->name, &out->texts, &out->options);
 
     out->rules = found == RECEIPT_OPTIONS_CURRENT ? &out->options.rules : NULL;
     return found < 0 ? found : POSTBAG_OK;
@@ -74,13 +82,11 @@ static int is_needed(const struct wire_rules *rules, const struct row *row)
     return rules == NULL || postbag__needs_receipt(rules, row);
 }
 
-static int list(struct db *db, const char *dest, struct lane_range range,
+static int list(const struct dest *d, struct lane_range range,
     const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
 {
     struct stmt s;
-    int err =
-        SQL_SELECT(db, &s, SQL_WITH(parts, sql_of(range.lane)), SQL_TEXT(dest),
-            SQL_INT(range.lane), SQL_INT(range.after), SQL_INT(range.upto));
+    int err = select_range(d, &s, range);
 
     for (; err == 1; err = postbag__row(&s)) {
         struct row row = {.seq = postbag__col_i64(&s, 0),
@@ -101,25 +107,18 @@ static int list(struct db *db, const char *dest, struct lane_range range,
 }
 
 /* The part of the range that is between the lane's saved cursors, or owed. */
-static int list_saved(struct db *db, const char *dest, struct lane_range range,
+static int list_saved(const struct dest *d, struct lane_range range,
     const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
 {
-    struct stmt s;
-    int err = 1;
+    int found = 1;
 
-    if (range.lane != RECEIPT_OWED) {
-        err = SQL_SELECT(db, &s,
+    if (range.lane != RECEIPT_OWED)
+        found = SQL_FIND(d->db,
             "SELECT max(confirmed, ?3), min(" ACKED ", ?4)"
             " FROM outbox_receipt" OF_LANE,
-            SQL_TEXT(dest), SQL_INT(range.lane), SQL_INT(range.after),
-            SQL_INT(range.upto));
-        if (err == 1) {
-            range.after = postbag__col_i64(&s, 0);
-            range.upto = postbag__col_i64(&s, 1);
-        }
-        postbag__finish(&s);
-    }
-    return err == 1 ? list(db, dest, range, rules, each, ctx) : err;
+            SQL_TEXT(d->name), SQL_INT(range.lane), SQL_INT(range.after),
+            SQL_INT(range.upto), SQL_TO(&range.after), SQL_TO(&range.upto));
+    return found == 1 ? list(d, range, rules, each, ctx) : found;
 }
 
 static struct lane_range all_of(int lane)
@@ -127,30 +126,30 @@ static struct lane_range all_of(int lane)
     return (struct lane_range){.lane = lane, .upto = INT64_MAX};
 }
 
-int postbag__receipt_list(struct db *db, const char *dest,
-    struct lane_range range, unconfirmed_fn *each, void *ctx)
+int postbag__receipt_list(const struct dest *d, struct lane_range range,
+    unconfirmed_fn *each, void *ctx)
 {
     struct stored stored = {0};
-    int err = read_stored(db, dest, &stored);
+    int err = read_stored(d, &stored);
 
     if (err == POSTBAG_OK)
-        err = list(db, dest, range, stored.rules, each, ctx);
+        err = list(d, range, stored.rules, each, ctx);
     postbag__arena_free(&stored.texts);
     return err;
 }
 
-int postbag__receipt_list_all(struct db *db, const char *dest, int64_t after,
-    int64_t upto, unconfirmed_fn *each, void *ctx)
+int postbag__receipt_list_all(const struct dest *d, int64_t after, int64_t upto,
+    unconfirmed_fn *each, void *ctx)
 {
     struct stored stored = {0};
-    int err = postbag__receipt_is_used(db, dest);
+    int err = postbag__receipt_is_used(d);
 
     if (err != 1)
         return err;
-    err = read_stored(db, dest, &stored);
+    err = read_stored(d, &stored);
     for (int i = 0; i <= RECEIPT_OWED && err == POSTBAG_OK; i++)
-        err = list_saved(db, dest, (struct lane_range){i, after, upto},
-            stored.rules, each, ctx);
+        err = list_saved(
+            d, (struct lane_range){i, after, upto}, stored.rules, each, ctx);
     postbag__arena_free(&stored.texts);
     return err;
 }
@@ -174,44 +173,42 @@ static int count_row(void *ctx, const struct row *row)
     return 0;
 }
 
-int postbag__receipt_status(struct db *db, const char *dest,
-    const struct moment *now, struct postbag_status *out)
+int postbag__receipt_status(
+    const struct dest *d, const struct moment *now, struct postbag_status *out)
 {
     struct tally t = {now, out};
-    int err = postbag__receipt_is_used(db, dest);
+    int err = postbag__receipt_is_used(d);
 
     out->receipts = err == 1;
     out->unconfirmed = 0;
     out->unconfirmed_age_ms = 0;
-    return err == 1 ? postbag__receipt_list_all(
-                          db, dest, 0, INT64_MAX, count_row, &t)
+    return err == 1 ? postbag__receipt_list_all(d, 0, INT64_MAX, count_row, &t)
                     : err;
 }
 
 /* ---- one message ---- */
 
-int postbag__receipt_owe(struct db *db, const char *dest, int64_t seq)
+int postbag__receipt_owe(const struct dest *d, int64_t seq)
 {
     int64_t bytes = 0;
-    int err = SQL_FIND(db,
-        SQL_WITH(parts,
-            "INSERT OR IGNORE INTO outbox_owed(dest, seq, attempts, {columns}"
-            ") SELECT ?1, seq, 0, {columns} FROM outbox WHERE seq = ?2"
-            " RETURNING length(CAST(topic AS BLOB)) + length(CAST(payload AS "
-            "BLOB))"
-            " + ifnull(length(CAST(headers AS BLOB)), 0)"),
-        SQL_TEXT(dest), SQL_INT(seq), SQL_TO(&bytes));
+    int err = SQL_FIND(d->db,
+        "INSERT OR IGNORE INTO outbox_owed(dest, seq, attempts, " ROW_COLUMNS
+        ")"
+        " SELECT ?1, seq, 0, " ROW_COLUMNS " FROM outbox WHERE seq = ?2"
+        " RETURNING length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
+        " + ifnull(length(CAST(headers AS BLOB)), 0)",
+        SQL_TEXT(d->name), SQL_INT(seq), SQL_TO(&bytes));
 
     /* The fixed part limits a transaction to BATCH_ROWS small rows. */
     return err == 1 ? (int)bytes + RECEIPT_COPY_BYTES / BATCH_ROWS : err;
 }
 
-int postbag__receipt_fetch(struct db *db, const char *dest, int64_t seq,
-    struct arena *arena, struct row *out)
+int postbag__receipt_fetch(
+    const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {
     struct stmt s;
-    int found = SQL_SELECT(db, &s, SQL_WITH(parts, OF_MESSAGE("{columns}")),
-        SQL_TEXT(dest), SQL_INT(seq));
+    int found = SQL_SELECT(
+        d->db, &s, OF_MESSAGE(ROW_COLUMNS), SQL_TEXT(d->name), SQL_INT(seq));
     int err = POSTBAG_OK;
 
     out->is_damaged = 0;
@@ -224,123 +221,116 @@ int postbag__receipt_fetch(struct db *db, const char *dest, int64_t seq,
 
 /* An owed row is marked before its successor can be purged.  Release 0.2.0 did
  * not mark, but the successor may be owed too. */
-int postbag__receipt_is_replaced(struct db *db, const char *dest, int64_t seq)
+int postbag__receipt_is_replaced(const struct dest *d, int64_t seq)
 {
     /* clang-format off */
-    static const char sql[] =
+    return SQL_FIND(d->db,
         "SELECT 1 FROM outbox_owed" OF_ROW " AND " RECEIPT_IS_REPLACED
         " UNION ALL SELECT 1"
         " FROM (" OF_MESSAGE("seq, coalesce, key, priority") ") o"
-        " WHERE o.coalesce NOT NULL AND ({has_successor}"
+        " WHERE o.coalesce NOT NULL AND (" HAS_SUCCESSOR
         "  OR EXISTS (SELECT 1 FROM outbox_owed n WHERE n.dest = ?1"
-        "   AND {n_replaces_o}))";
+        "   AND " COALESCE_ALIKE("n", "o") "))",
+        SQL_TEXT(d->name), SQL_INT(seq));
     /* clang-format on */
-
-    return SQL_FIND(db, SQL_WITH(parts, sql), SQL_TEXT(dest), SQL_INT(seq));
 }
 
-int postbag__receipt_forget(struct db *db, const char *dest, int64_t seq)
+int postbag__receipt_forget(const struct dest *d, int64_t seq)
 {
-    return SQL_RUN(
-        db, "DELETE FROM outbox_owed" OF_ROW, SQL_TEXT(dest), SQL_INT(seq));
+    return SQL_RUN(d->db, "DELETE FROM outbox_owed" OF_ROW, SQL_TEXT(d->name),
+        SQL_INT(seq));
 }
 
 /* The ledger has counted the message as delivered, so what is dropped is a
  * replay.  Its exact entry keeps a log row from being asked about again. */
 int postbag__receipt_drop(
-    struct lost_store *lost, int64_t seq, const char *reason, int64_t wall_ms)
+    const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms)
 {
+    struct lost entry = {.lo = seq, .hi = seq, .n = 1};
     /* clang-format off */
-    static const char count[] =
+    int err = SQL_FIND(d->db,
         "UPDATE outbox_cursor SET replayed = replayed + 1,"
         " dropped = dropped + 1 WHERE dest = ?1"
         " AND lane = (" OF_MESSAGE("ifnull(priority & 3, 0)") ")"
-        " RETURNING (" OF_MESSAGE("{bytes}") ")";
+        " RETURNING (" OF_MESSAGE(DROP_BYTES) ")",
+        SQL_TEXT(d->name), SQL_INT(seq), SQL_TO(&entry.bytes));
     /* clang-format on */
-    struct lost entry = {.lo = seq, .hi = seq, .n = 1};
-    int err = SQL_FIND(lost->db, SQL_WITH(parts, count), SQL_TEXT(lost->dest),
-        SQL_INT(seq), SQL_TO(&entry.bytes));
 
     if (err == 1)
-        err = postbag__lost_note(lost, &entry, reason, wall_ms);
-    return err == POSTBAG_OK
-               ? postbag__receipt_forget(lost->db, lost->dest, seq)
-               : err;
+        err = postbag__lost_note(d, &entry, reason, wall_ms);
+    return err == POSTBAG_OK ? postbag__receipt_forget(d, seq) : err;
 }
 
 /* The ledger has counted the message as delivered, so the copy is a replay.  A
  * late copy must not replace a newer value: it loses RETAIN, and `revived` lets
  * a newer row coalesce it. */
 int postbag__receipt_requeue(
-    struct db *db, const char *dest, int64_t seq, int is_dead, int64_t wall_ms)
+    const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms)
 {
-    int err = postbag__receipt_owe(db, dest, seq);
+    int err = postbag__receipt_owe(d, seq);
 
     if (err >= 0)
-        err = SQL_RUN(db, "UPDATE outbox_owed SET retain = 0" OF_ROW,
-            SQL_TEXT(dest), SQL_INT(seq));
+        err = SQL_RUN(d->db, "UPDATE outbox_owed SET retain = 0" OF_ROW,
+            SQL_TEXT(d->name), SQL_INT(seq));
     if (err == POSTBAG_OK)
-        err = SQL_RUN(db,
-            SQL_WITH(parts,
-                "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
-                " revived, state, error, held_ms, dead_ms, {columns}"
-                ") SELECT dest, seq, ?3 * attempts, 1, 1, iif(?3, 'dead', "
-                "'retry'),"
-                " iif(?3, 'no receipt', NULL), ?4, iif(?3, ?4, NULL), {columns}"
-                " FROM outbox_owed" OF_ROW),
-            SQL_TEXT(dest), SQL_INT(seq), SQL_INT(is_dead), SQL_INT(wall_ms));
-    if (err == POSTBAG_OK && postbag__changes(db) > 0)
-        err = SQL_RUN(db,
+        err = SQL_RUN(d->db,
+            "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
+            " revived, state, error, held_ms, dead_ms, " ROW_COLUMNS ")"
+            " SELECT dest, seq, ?3 * attempts, 1, 1, iif(?3, 'dead', 'retry'),"
+            " iif(?3, 'no receipt', NULL), ?4, iif(?3, ?4, NULL), " ROW_COLUMNS
+            " FROM outbox_owed" OF_ROW,
+            SQL_TEXT(d->name), SQL_INT(seq), SQL_INT(is_dead),
+            SQL_INT(wall_ms));
+    if (err == POSTBAG_OK && postbag__changes(d->db) > 0)
+        err = SQL_RUN(d->db,
             "UPDATE outbox_cursor SET replayed = replayed + 1 WHERE dest = ?1"
             " AND lane = (SELECT priority FROM outbox_owed" OF_ROW ")",
-            SQL_TEXT(dest), SQL_INT(seq));
-    return err == POSTBAG_OK ? postbag__receipt_forget(db, dest, seq) : err;
+            SQL_TEXT(d->name), SQL_INT(seq));
+    return err == POSTBAG_OK ? postbag__receipt_forget(d, seq) : err;
 }
 
 /* ---- the cursor ---- */
 
 int postbag__receipt_load(
-    struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES])
+    const struct dest *d, int64_t confirmed[POSTBAG__LANES])
 {
     int err = POSTBAG_OK;
 
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        err = SQL_GET(db, "SELECT confirmed FROM outbox_receipt" OF_LANE,
-            SQL_TEXT(dest), SQL_INT(i), SQL_TO(&confirmed[i]));
+        err = SQL_GET(d->db, "SELECT confirmed FROM outbox_receipt" OF_LANE,
+            SQL_TEXT(d->name), SQL_INT(i), SQL_TO(&confirmed[i]));
     return err;
 }
 
 /* Also marks the owed rows whose successor may now be purged, and deletes the
  * confirmed rows that an older purge had to skip. */
-int postbag__receipt_save(
-    struct db *db, const char *dest, int lane, int64_t confirmed)
+int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 {
     int64_t skipped_after = 0;
-    int is_skipped = SQL_FIND(db,
+    int is_skipped = SQL_FIND(d->db,
         "SELECT confirmed FROM outbox_receipt" OF_LANE
         " AND purge_upto > confirmed",
-        SQL_TEXT(dest), SQL_INT(lane), SQL_TO(&skipped_after));
+        SQL_TEXT(d->name), SQL_INT(lane), SQL_TO(&skipped_after));
     int err;
 
     if (is_skipped < 0)
         return is_skipped;
-    err = SQL_RUN(db,
-        SQL_WITH(parts, "UPDATE outbox_owed AS o SET " RECEIPT_IS_REPLACED
-                        " WHERE dest = ?1"
-                        " AND priority = ?2 AND NOT " RECEIPT_IS_REPLACED
-                        " AND {has_successor}"),
-        SQL_TEXT(dest), SQL_INT(lane));
+    err = SQL_RUN(d->db,
+        "UPDATE outbox_owed AS o SET " RECEIPT_IS_REPLACED
+        " WHERE dest = ?1 AND priority = ?2 AND NOT " RECEIPT_IS_REPLACED
+        " AND " HAS_SUCCESSOR,
+        SQL_TEXT(d->name), SQL_INT(lane));
     if (err == POSTBAG_OK)
-        err = SQL_RUN(db,
+        err = SQL_RUN(d->db,
             "UPDATE outbox_receipt SET epoch = " EPOCH ","
             " confirmed = min(?3, " ACKED ")" OF_LANE,
-            SQL_TEXT(dest), SQL_INT(lane), SQL_INT(confirmed));
+            SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(confirmed));
     if (err != POSTBAG_OK || !is_skipped)
         return err;
-    return SQL_RUN(db,
+    return SQL_RUN(d->db,
         "DELETE FROM outbox WHERE priority = ?2 AND seq > ?3 AND seq <="
         " (SELECT min(confirmed, purge_upto) FROM outbox_receipt" OF_LANE ")",
-        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(skipped_after));
+        SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(skipped_after));
 }
 
 /* Rows are collected first, since their tables then change. */
@@ -379,100 +369,99 @@ static int64_t end_of(const struct batch *b)
     return is_full(b) ? b->rows[b->count - 1].seq : INT64_MAX;
 }
 
-int postbag__receipt_abandon(
-    struct db *db, const char *dest, int lane, int64_t wall_ms)
+int postbag__receipt_abandon(const struct dest *d, int lane, int64_t wall_ms)
 {
     struct stored stored = {0};
     struct batch b = {0};
-    int err = postbag__receipt_is_used(db, dest);
+    int err = postbag__receipt_is_used(d);
 
     if (err != 1)
         return err;
-    err = read_stored(db, dest, &stored);
+    err = read_stored(d, &stored);
     if (err == POSTBAG_OK)
-        err = list_saved(db, dest, all_of(lane), stored.rules, collect, &b);
+        err = list_saved(d, all_of(lane), stored.rules, collect, &b);
     postbag__arena_free(&stored.texts);
     for (int i = 0; i < b.count && err >= 0; i++)
-        err = postbag__receipt_requeue(db, dest, b.rows[i].seq, 1, wall_ms);
+        err = postbag__receipt_requeue(d, b.rows[i].seq, 1, wall_ms);
     if (err >= 0)
-        err = postbag__receipt_save(db, dest, lane, end_of(&b));
+        err = postbag__receipt_save(d, lane, end_of(&b));
     return err < 0 ? err : is_full(&b);
 }
 
 /* ---- switching ---- */
 
 /* Ends a pause that trigger outbox_receipt_pause began. */
-static int resume(struct db *db, const char *dest)
+static int resume(const struct dest *d)
 {
-    return SQL_RUN(db,
+    return SQL_RUN(d->db,
         "UPDATE outbox_dest SET paused = 0 WHERE name = ?1 AND"
         " (SELECT paused FROM outbox_receipt WHERE dest = ?1)",
-        SQL_TEXT(dest));
+        SQL_TEXT(d->name));
 }
 
-int postbag__receipt_on(
-    struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES])
+int postbag__receipt_on(const struct dest *d, int64_t confirmed[POSTBAG__LANES])
 {
     int64_t epoch = 0;
-    int err = SQL_GET(db, "SELECT " EPOCH, SQL_TEXT(dest), SQL_TO(&epoch));
+    int err =
+        SQL_GET(d->db, "SELECT " EPOCH, SQL_TEXT(d->name), SQL_TO(&epoch));
 
     if (err == POSTBAG_OK)
-        err = postbag__has_receipts(db) ? resume(db, dest)
-                                        : postbag__receipt_schema_add(db);
+        err = postbag__has_receipts(d->db) ? resume(d)
+                                           : postbag__receipt_schema_add(d->db);
     /* a repair may have moved `acked` back */
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        err = SQL_GET(db,
+        err = SQL_GET(d->db,
             "INSERT INTO outbox_receipt(dest, lane, confirmed, epoch)"
             " VALUES (?1, ?2, " ACKED ", ?3) ON CONFLICT DO UPDATE SET"
             " confirmed = min(confirmed, excluded.confirmed), epoch = ?3,"
             " extra_rows = 0, extra_bytes = 0, paused = 0 RETURNING confirmed",
-            SQL_TEXT(dest), SQL_INT(i), SQL_INT(epoch), SQL_TO(&confirmed[i]));
+            SQL_TEXT(d->name), SQL_INT(i), SQL_INT(epoch),
+            SQL_TO(&confirmed[i]));
     return err;
 }
 
-int postbag__receipt_is_used(struct db *db, const char *dest)
+int postbag__receipt_is_used(const struct dest *d)
 {
-    if (!postbag__has_receipts(db))
+    if (!postbag__has_receipts(d->db))
         return 0;
-    return SQL_FIND(
-        db, "SELECT 1 FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
+    return SQL_FIND(d->db, "SELECT 1 FROM outbox_receipt WHERE dest = ?1",
+        SQL_TEXT(d->name));
 }
 
 /* The tables are also left empty when their destination is removed. */
-int postbag__receipt_is_on(struct db *db, const char *dest)
+int postbag__receipt_is_on(const struct dest *d)
 {
-    if (!postbag__has_receipts(db))
+    if (!postbag__has_receipts(d->db))
         return 0;
-    return SQL_FIND(db,
+    return SQL_FIND(d->db,
         "SELECT 1 WHERE (SELECT ifnull(max(dest = ?1), 1) FROM outbox_receipt)",
-        SQL_TEXT(dest));
+        SQL_TEXT(d->name));
 }
 
-static int replay(
-    struct lost_store *lost, int64_t seq, struct receipt_change *c)
+static int replay(const struct dest *d, int64_t seq, struct receipt_change *c)
 {
-    int is_replaced = postbag__receipt_is_replaced(lost->db, lost->dest, seq);
+    int is_replaced = postbag__receipt_is_replaced(d, seq);
 
     if (is_replaced < 0)
         return is_replaced;
     if (is_replaced)
-        return postbag__receipt_drop(lost, seq, "coalesced", c->wall_ms);
+        return postbag__receipt_drop(d, seq, "coalesced", c->wall_ms);
     c->requeued++;
     c->has_copied = 1;
-    return postbag__receipt_requeue(lost->db, lost->dest, seq, 0, c->wall_ms);
+    return postbag__receipt_requeue(d, seq, 0, c->wall_ms);
 }
 
 static int keep_owed(
-    struct lost_store *lost, int64_t seq, struct receipt_change *c)
+    const struct dest *d, int64_t seq, struct receipt_change *c)
 {
-    int bytes = postbag__receipt_owe(lost->db, lost->dest, seq);
+    int bytes = postbag__receipt_owe(d, seq);
 
     c->has_copied |= bytes > 0;
     return bytes < 0 ? bytes : POSTBAG_OK;
 }
 
 static int change_rows(
-    struct lost_store *lost, const struct batch *b, struct receipt_change *c)
+    const struct dest *d, const struct batch *b, struct receipt_change *c)
 {
     int err = POSTBAG_OK;
 
@@ -480,69 +469,70 @@ static int change_rows(
         int64_t seq = b->rows[i].seq;
 
         if (!b->rows[i].was_needed)
-            err = postbag__receipt_forget(lost->db, lost->dest, seq);
+            err = postbag__receipt_forget(d, seq);
         else if (b->rows[i].is_needed)
-            err = keep_owed(lost, seq, c);
+            err = keep_owed(d, seq, c);
         else
-            err = replay(lost, seq, c);
+            err = replay(d, seq, c);
     }
     return err;
 }
 
 /* The owed rows come first, because the lanes add to them. */
-static int change_batch(struct lost_store *lost, const struct wire_rules *from,
+static int change_batch(const struct dest *d, const struct wire_rules *from,
     struct receipt_change *c)
 {
     const struct lane_range owed = {RECEIPT_OWED, c->owed_after, INT64_MAX};
     int is_same =
         from != NULL && c->to != NULL && postbag__wire_rules_equal(from, c->to);
     struct batch b = {.from = from, .to = c->to};
-    int err = list(lost->db, lost->dest, owed, NULL, collect, &b);
+    int err = list(d, owed, NULL, collect, &b);
 
     if (err >= 0)
-        err = change_rows(lost, &b, c);
+        err = change_rows(d, &b, c);
     c->owed_after = end_of(&b);
     for (int i = 0;
          i < POSTBAG__LANES && !is_same && err == POSTBAG_OK && !is_full(&b);
          i++) {
         b.count = 0;
-        err = list_saved(lost->db, lost->dest, all_of(i), from, collect, &b);
+        err = list_saved(d, all_of(i), from, collect, &b);
         if (err >= 0)
-            err = change_rows(lost, &b, c);
+            err = change_rows(d, &b, c);
         if (err == POSTBAG_OK)
-            err = postbag__receipt_save(lost->db, lost->dest, i, end_of(&b));
+            err = postbag__receipt_save(d, i, end_of(&b));
     }
     c->is_done = !is_full(&b);
     return err;
 }
 
-int postbag__receipt_change(struct lost_store *lost, struct receipt_change *c)
+int postbag__receipt_change(const struct dest *d, struct receipt_change *c)
 {
     struct stored stored = {0};
-    int err = read_stored(lost->db, lost->dest, &stored);
+    int err = read_stored(d, &stored);
 
     c->has_copied = 0;
     if (c->to != NULL && stored.options.rules.mqtt_version == 0)
         stored.options.rules.mqtt_version = c->to->mqtt_version;
     if (err == POSTBAG_OK)
-        err = change_batch(lost, stored.rules, c);
+        err = change_batch(d, stored.rules, c);
     postbag__arena_free(&stored.texts);
     return err;
 }
 
-int postbag__receipt_off(struct db *db, const char *dest)
+int postbag__receipt_off(const struct dest *d)
 {
     int64_t others = 0;
-    int err = resume(db, dest);
+    int err = resume(d);
 
     if (err == POSTBAG_OK)
-        err = SQL_RUN(
-            db, "DELETE FROM outbox_receipt WHERE dest = ?1", SQL_TEXT(dest));
+        err = SQL_RUN(d->db, "DELETE FROM outbox_receipt WHERE dest = ?1",
+            SQL_TEXT(d->name));
     if (err == POSTBAG_OK)
-        err = SQL_RUN(db, RECEIPT_FORGET_META, SQL_TEXT(dest));
+        err = SQL_RUN(d->db, RECEIPT_FORGET_META, SQL_TEXT(d->name));
     if (err == POSTBAG_OK)
-        err =
-            SQL_GET(db, "SELECT count(*) FROM outbox_receipt", SQL_TO(&others));
-    return err == POSTBAG_OK && others == 0 ? postbag__receipt_schema_remove(db)
-                                            : err;
+        err = SQL_GET(
+            d->db, "SELECT count(*) FROM outbox_receipt", SQL_TO(&others));
+    return err == POSTBAG_OK && others == 0
+               ? postbag__receipt_schema_remove(d->db)
+               : err;
 }

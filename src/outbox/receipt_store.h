@@ -22,11 +22,11 @@
 /* Call after each takeover.  Migrates the database if needed, starts at `acked`
  * if receipts were off, and loads the cursors. */
 POSTBAG_CHECK int postbag__receipt_on(
-    struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES]);
+    const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
 /* Does the destination use receipts?  1, 0 or an error. */
-POSTBAG_CHECK int postbag__receipt_is_used(struct db *db, const char *dest);
+POSTBAG_CHECK int postbag__receipt_is_used(const struct dest *d);
 /* Is there anything for postbag__receipt_off to do?  1, 0 or an error. */
-POSTBAG_CHECK int postbag__receipt_is_on(struct db *db, const char *dest);
+POSTBAG_CHECK int postbag__receipt_is_on(const struct dest *d);
 
 /* A transaction stops copying rows at this size, so that a small disk's WAL can
  * hold it. */
@@ -46,22 +46,22 @@ struct receipt_change {
  * unconfirmed message becomes owed if it still needs a receipt.  Otherwise it
  * is queued as a replay, or dropped if a newer one has replaced it. */
 POSTBAG_CHECK int postbag__receipt_change(
-    struct lost_store *lost, struct receipt_change *c);
+    const struct dest *d, struct receipt_change *c);
 /* After the change to no rules.  The last destination returns the database to
  * schema 1. */
-POSTBAG_CHECK int postbag__receipt_off(struct db *db, const char *dest);
+POSTBAG_CHECK int postbag__receipt_off(const struct dest *d);
 
 /* ---- the cursor ---- */
 
 POSTBAG_CHECK int postbag__receipt_load(
-    struct db *db, const char *dest, int64_t confirmed[POSTBAG__LANES]);
+    const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
 /* Stores min(confirmed, acked), so write `acked` first.  Costs one page. */
 POSTBAG_CHECK int postbag__receipt_save(
-    struct db *db, const char *dest, int lane, int64_t confirmed);
+    const struct dest *d, int lane, int64_t confirmed);
 /* Moves the cursor towards `acked` without a receipt, by making a batch of
  * unconfirmed rows dead letters.  1: call again, 0: done, or an error. */
 POSTBAG_CHECK int postbag__receipt_abandon(
-    struct db *db, const char *dest, int lane, int64_t wall_ms);
+    const struct dest *d, int lane, int64_t wall_ms);
 
 /* ---- unconfirmed messages ---- */
 
@@ -80,38 +80,120 @@ typedef int unconfirmed_fn(void *ctx, const struct row *row);
 
 /* The rows in the range that were delivered and need a receipt, in order.  A
  * lane's range omits owed rows, and must not pass the saved `acked`. */
-POSTBAG_CHECK int postbag__receipt_list(struct db *db, const char *dest,
+POSTBAG_CHECK int postbag__receipt_list(const struct dest *d,
     struct lane_range range, unconfirmed_fn *each, void *ctx);
 /* Those in (after, upto] by the saved cursors, lane by lane, and then the owed
  * ones.  None without receipts. */
-POSTBAG_CHECK int postbag__receipt_list_all(struct db *db, const char *dest,
-    int64_t after, int64_t upto, unconfirmed_fn *each, void *ctx);
+POSTBAG_CHECK int postbag__receipt_list_all(const struct dest *d, int64_t after,
+    int64_t upto, unconfirmed_fn *each, void *ctx);
 /* Fills in the fields about receipts. */
-POSTBAG_CHECK int postbag__receipt_status(struct db *db, const char *dest,
-    const struct moment *now, struct postbag_status *out);
+POSTBAG_CHECK int postbag__receipt_status(
+    const struct dest *d, const struct moment *now, struct postbag_status *out);
 
 /* ---- one message ---- */
 
 /* Copies a log row to outbox_owed, so that the cursor may pass it.  Returns about
  * how many bytes that took (0 if the row is already there), or an error. */
-POSTBAG_CHECK int postbag__receipt_owe(
-    struct db *db, const char *dest, int64_t seq);
+POSTBAG_CHECK int postbag__receipt_owe(const struct dest *d, int64_t seq);
 /* 1 and the owed row or the log row, 0, or an error. */
-POSTBAG_CHECK int postbag__receipt_fetch(struct db *db, const char *dest,
-    int64_t seq, struct arena *arena, struct row *out);
+POSTBAG_CHECK int postbag__receipt_fetch(
+    const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
 /* Has a newer message replaced it by coalescing?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_replaced(
-    struct db *db, const char *dest, int64_t seq);
+    const struct dest *d, int64_t seq);
 /* Deletes an owed row, if there is one. */
-POSTBAG_CHECK int postbag__receipt_forget(
-    struct db *db, const char *dest, int64_t seq);
+POSTBAG_CHECK int postbag__receipt_forget(const struct dest *d, int64_t seq);
 /* Records in outbox_lost that the consumer will not get it.  The saved `acked`
  * must have passed it. */
 POSTBAG_CHECK int postbag__receipt_drop(
-    struct lost_store *lost, int64_t seq, const char *reason, int64_t wall_ms);
+    const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms);
 /* Moves an owed row, or copies a log row, to outbox_held as a replay without
  * RETAIN.  is_dead: as a dead letter with the error "no receipt". */
 POSTBAG_CHECK int postbag__receipt_requeue(
-    struct db *db, const char *dest, int64_t seq, int is_dead, int64_t wall_ms);
+    const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms);
+
+/* TEMPORARY, up to the last #endif: the calls also take (db, name, ...). */
+#ifndef RECEIPT_STORE_C
+#define RECEIPT_FIRST(first, ...) (first)
+#define RECEIPT_CALL(f, ...) \
+    _Generic(RECEIPT_FIRST(__VA_ARGS__, 0), struct db * \
+             : old_receipt_##f, default \
+             : postbag__receipt_##f)(__VA_ARGS__)
+static inline int old_receipt_on(
+    struct db *db, const char *name, int64_t confirmed[POSTBAG__LANES])
+{
+    return postbag__receipt_on(
+        &(struct dest){.db = db, .name = name}, confirmed);
+}
+#define postbag__receipt_on(...) RECEIPT_CALL(on, __VA_ARGS__)
+static inline int old_receipt_is_used(struct db *db, const char *name)
+{
+    return postbag__receipt_is_used(&(struct dest){.db = db, .name = name});
+}
+#define postbag__receipt_is_used(...) RECEIPT_CALL(is_used, __VA_ARGS__)
+static inline int old_receipt_is_on(struct db *db, const char *name)
+{
+    return postbag__receipt_is_on(&(struct dest){.db = db, .name = name});
+}
+#define postbag__receipt_is_on(...) RECEIPT_CALL(is_on, __VA_ARGS__)
+static inline int old_receipt_off(struct db *db, const char *name)
+{
+    return postbag__receipt_off(&(struct dest){.db = db, .name = name});
+}
+#define postbag__receipt_off(...) RECEIPT_CALL(off, __VA_ARGS__)
+static inline int old_receipt_load(
+    struct db *db, const char *name, int64_t confirmed[POSTBAG__LANES])
+{
+    return postbag__receipt_load(
+        &(struct dest){.db = db, .name = name}, confirmed);
+}
+#define postbag__receipt_load(...) RECEIPT_CALL(load, __VA_ARGS__)
+static inline int old_receipt_save(
+    struct db *db, const char *name, int lane, int64_t confirmed)
+{
+    return postbag__receipt_save(
+        &(struct dest){.db = db, .name = name}, lane, confirmed);
+}
+#define postbag__receipt_save(...) RECEIPT_CALL(save, __VA_ARGS__)
+static inline int old_receipt_list(struct db *db, const char *name,
+    struct lane_range range, unconfirmed_fn *each, void *ctx)
+{
+    return postbag__receipt_list(
+        &(struct dest){.db = db, .name = name}, range, each, ctx);
+}
+#define postbag__receipt_list(...) RECEIPT_CALL(list, __VA_ARGS__)
+static inline int old_receipt_owe(struct db *db, const char *name, int64_t seq)
+{
+    return postbag__receipt_owe(&(struct dest){.db = db, .name = name}, seq);
+}
+#define postbag__receipt_owe(...) RECEIPT_CALL(owe, __VA_ARGS__)
+static inline int old_receipt_fetch(struct db *db, const char *name,
+    int64_t seq, struct arena *arena, struct row *out)
+{
+    return postbag__receipt_fetch(
+        &(struct dest){.db = db, .name = name}, seq, arena, out);
+}
+#define postbag__receipt_fetch(...) RECEIPT_CALL(fetch, __VA_ARGS__)
+static inline int old_receipt_is_replaced(
+    struct db *db, const char *name, int64_t seq)
+{
+    return postbag__receipt_is_replaced(
+        &(struct dest){.db = db, .name = name}, seq);
+}
+#define postbag__receipt_is_replaced(...) RECEIPT_CALL(is_replaced, __VA_ARGS__)
+static inline int old_receipt_forget(
+    struct db *db, const char *name, int64_t seq)
+{
+    return postbag__receipt_forget(&(struct dest){.db = db, .name = name}, seq);
+}
+#define postbag__receipt_forget(...) RECEIPT_CALL(forget, __VA_ARGS__)
+static inline int old_receipt_requeue(
+    struct db *db, const char *name, int64_t seq, int is_dead, int64_t wall_ms)
+{
+    return postbag__receipt_requeue(
+        &(struct dest){.db = db, .name = name}, seq, is_dead, wall_ms);
+}
+#define postbag__receipt_requeue(...) RECEIPT_CALL(requeue, __VA_ARGS__)
+#endif
 
 #endif

@@ -32,16 +32,19 @@ static int stop_at_first(void *ctx, const struct row *row)
     " AND ifnull(o.dest = ?1, 1)"
 
 /* The index of urgent rows is used only with a literal "priority > 0". */
-static const char waiting_sql[] =
-    UNSENT " AND lane > 0 AND priority > 0 UNION ALL " UNSENT " AND lane = 0"
-           " UNION ALL SELECT 1 FROM outbox_held"
-           " WHERE dest = ?1 AND seq <= ?2 AND state <> 'dead'";
-
 int postbag__has_backlog(struct db *db, const char *dest, int64_t upto)
 {
-    int found = SQL_FIND(db, waiting_sql, SQL_TEXT(dest), SQL_INT(upto));
+    const struct dest d = {.db = db, .name = dest};
+    /* clang-format off */
+    int found = SQL_FIND(db,
+        UNSENT " AND lane > 0 AND priority > 0"
+        " UNION ALL " UNSENT " AND lane = 0"
+        " UNION ALL SELECT 1 FROM outbox_held"
+        " WHERE dest = ?1 AND seq <= ?2 AND state <> 'dead'",
+        SQL_TEXT(dest), SQL_INT(upto));
+    /* clang-format on */
 
-    return found != 0 ? found
-                      : postbag__receipt_list_all(
-                            db, dest, 0, upto, stop_at_first, NULL);
+    return found != 0
+               ? found
+               : postbag__receipt_list_all(&d, 0, upto, stop_at_first, NULL);
 }

@@ -5,8 +5,8 @@
 
 #include "base/lesser.h"
 #include "db/db.h"
+#include "disk/disk.h"
 #include "outbox/held_store.h"
-#include "outbox/room.h"
 #include "schema/names.h"
 
 /* A WAL up to this size gives its space back as the disk fills.  A larger one
@@ -34,7 +34,7 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
 {
     struct room r;
     int64_t pages = 0;
-    int err = postbag__room_open(&r, db, port);
+    int err = postbag__room_init(&r, db, port);
 
     if (err == POSTBAG_OK)
         err = postbag__room_measure(&r);
@@ -46,7 +46,6 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
         out->disk_fill = disk_fill(&r, pages, out->wal_bytes);
         err = postbag__room_check(&r, 0, r.max_payload, 0);
     }
-    postbag__room_close(&r);
     out->page_bytes = r.page_size;
     out->room_bytes = r.bytes;
     out->disk_free_bytes = r.disk_free_bytes;

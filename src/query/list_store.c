@@ -6,7 +6,6 @@
  */
 #include "query/list_store.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +13,6 @@
 #include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "schema/schema.h"
-#include "schema/sql_parts.h"
 
 enum { LANES = 4, HELD = LANES, OWED, SOURCES };
 
@@ -66,40 +64,37 @@ static int state_of(const char *name)
 /* ---- columns, the same from either table ---- */
 
 /* o is the message: a row of the log, a held row or an owed row. */
-static const struct sql_part parts[] = {
-    {"{columns}", "o.seq, o.id, o.topic, o.key, o.priority, o.created_ms,"
-                  " length(CAST(o.payload AS BLOB))"},
-    {"{details}", "o.payload, o.type, o.content_type, o.headers,"
-                  " o.key_version, o.ttl_ms, o.retain"},
-    {"{of_log}",
-        POSTBAG__ROW_PUBLISHED_AT("{state}") ", {state}, " POSTBAG__ROW_ATTEMPTS
-                                             ", NULL, NULL"},
-    {"{of_held}", "NULL, o.state, o.attempts, o.error, o.dead_ms"},
-    {"{of_owed}", "NULL, 'published', max(o.attempts, 1), NULL, NULL"},
-    {"{log}", "outbox_dest d CROSS JOIN outbox o CROSS JOIN outbox_cursor c"
-              " ON c.dest = d.name AND c.lane = o.priority"
-              " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq"
-              " WHERE d.name = ?1 AND h.seq IS NULL"},
-    /* owed rows that are stored nowhere else */
-    {"{owed}",
-        "outbox_owed o WHERE o.dest = ?1"
-        " AND NOT EXISTS (SELECT 1 FROM outbox WHERE seq = o.seq UNION ALL"
-        " SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq)"},
-    {"{topic}", "(?4 IS NULL OR substr(o.topic, 1, length(?4)) = ?4)"},
-    {"{state}", POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW)},
-    {0},
-};
+#define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW)
+/* clang-format off */
+#define SELECT_MESSAGE \
+    "SELECT o.seq, o.id, o.topic, o.key, o.priority, o.created_ms," \
+    " length(CAST(o.payload AS BLOB)), "
 
-/* Like SQL_WITH, for statements that exceed its buffer. */
-#define EXPAND(text) expand((char[SQL_BYTES]){0}, text)
-enum { SQL_BYTES = 2560 };
+/* The columns that read_row expects, for each table. */
+#define SELECT_LOG SELECT_MESSAGE \
+    POSTBAG__ROW_PUBLISHED_AT(STATE) ", " STATE ", " POSTBAG__ROW_ATTEMPTS \
+    ", NULL, NULL"
+#define SELECT_HELD SELECT_MESSAGE \
+    "NULL, o.state, o.attempts, o.error, o.dead_ms"
+#define SELECT_OWED SELECT_MESSAGE \
+    "NULL, 'published', max(o.attempts, 1), NULL, NULL"
+/* The further columns that read_details expects, but for the reason. */
+#define DETAILS \
+    ", o.payload, o.type, o.content_type, o.headers, o.key_version," \
+    " o.ttl_ms, o.retain"
 
-static const char *expand(char sql[SQL_BYTES], const char *text)
-{
-    (void)snprintf(sql, SQL_BYTES, "%s", text);
-    postbag__sql_expand(sql, SQL_BYTES, parts);
-    return sql;
-}
+/* The rows of destination ?1, each in one table only. */
+#define FROM_LOG \
+    " FROM outbox_dest d CROSS JOIN outbox o CROSS JOIN outbox_cursor c" \
+    " ON c.dest = d.name AND c.lane = o.priority" \
+    " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq" \
+    " WHERE d.name = ?1 AND h.seq IS NULL"
+#define FROM_HELD " FROM outbox_held o WHERE o.dest = ?1"
+#define FROM_OWED \
+    " FROM outbox_owed o WHERE o.dest = ?1" \
+    " AND NOT EXISTS (SELECT 1 FROM outbox WHERE seq = o.seq UNION ALL" \
+    " SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq)"
+/* clang-format on */
 
 /* ---- unconfirmed rows ---- */
 
@@ -124,8 +119,8 @@ static int compare_seqs(const void *a, const void *b)
 
 static int read_unconfirmed(struct list *l, int64_t after, int64_t upto)
 {
-    int err = postbag__receipt_list_all(
-        l->db, l->filter->dest, after, upto, note_unconfirmed, l);
+    const struct dest d = {.db = l->db, .name = l->filter->dest};
+    int err = postbag__receipt_list_all(&d, after, upto, note_unconfirmed, l);
 
     if (err == POSTBAG_OK && l->unconfirmed_count > 0)
         qsort(l->unconfirmed.bytes, l->unconfirmed_count, sizeof(int64_t),
@@ -237,85 +232,64 @@ static void bounds(const struct list *l, int lane, int64_t *lo, int64_t *hi)
         *hi = c->acked;
 }
 
-/* "priority > 0" must stand there literally, or the index of urgent rows is
- * not used. */
-#define LANE(condition) \
-    "SELECT {columns}, {of_log} FROM {log} AND " condition \
-    " AND o.seq > ?2 AND o.seq <= ?3 AND {topic}" \
-    " AND CASE WHEN ?6 IS NULL THEN NOT " POSTBAG__ROW_IS_PASSED \
-    " ELSE {state} = ?6 END ORDER BY o.seq"
-
 /* NULL: any. */
 static const char *wanted(const struct list *l)
 {
     return l->filter->state == POSTBAG_ROW_ANY ? NULL : names[l->filter->state];
 }
 
-static int prepare_lane(struct list *l, int lane)
+#define HAS_PREFIX " AND (?4 IS NULL OR substr(o.topic, 1, length(?4)) = ?4)"
+#define LANE(condition) \
+    SELECT_LOG FROM_LOG \
+        " AND " condition " AND o.seq > ?2 AND o.seq <= ?3" HAS_PREFIX \
+        " AND CASE WHEN ?6 IS NULL THEN NOT " POSTBAG__ROW_IS_PASSED \
+        " ELSE " STATE " = ?6 END ORDER BY o.seq"
+
+/* The index of urgent rows is used only with a literal "priority > 0". */
+static int select_lane(struct list *l, int lane)
 {
-    static const char bulk[] = LANE("o.priority = ?5");
-    static const char urgent[] = LANE("o.priority = ?5 AND o.priority > 0");
-    struct stmt *s = &l->sources[lane];
     int64_t lo;
     int64_t hi;
-    int err = postbag__prepare(l->db, s, EXPAND(lane == 0 ? bulk : urgent));
 
-    if (err != POSTBAG_OK)
-        return err;
     bounds(l, lane, &lo, &hi);
-    postbag__bind_text(s, 1, l->filter->dest);
-    postbag__bind_i64(s, 2, lo);
-    postbag__bind_i64(s, 3, hi);
-    postbag__bind_text(s, 4, l->filter->topic_prefix);
-    postbag__bind_i64(s, 5, lane);
-    postbag__bind_text(s, 6, wanted(l));
-    return POSTBAG_OK;
+    return SQL_SELECT(l->db, &l->sources[lane],
+        lane == 0 ? LANE("o.priority = ?5")
+                  : LANE("o.priority = ?5 AND o.priority > 0"),
+        SQL_TEXT(l->filter->dest), SQL_INT(lo), SQL_INT(hi),
+        SQL_TEXT(l->filter->topic_prefix), SQL_INT(lane), SQL_TEXT(wanted(l)));
 }
 
-static int prepare_copies(struct list *l, int source)
+/* Steps a source to its first row: 1, 0 or an error.  A source that the filter
+ * excludes is not read. */
+static int select_source(struct list *l, int source)
 {
-    static const char held[] =
-        "SELECT {columns}, {of_held} FROM outbox_held o WHERE o.dest = ?1"
-        " AND o.seq > ?2 AND {topic} AND (?3 IS NULL OR o.state = ?3)"
-        " ORDER BY o.seq";
-    static const char owed[] =
-        "SELECT {columns}, {of_owed} FROM {owed} AND o.seq > ?2 AND {topic}"
-        " AND ifnull(?3 = 'published', 1) ORDER BY o.seq";
-    struct stmt *s = &l->sources[source];
-    int err = postbag__prepare(l->db, s, EXPAND(source == HELD ? held : owed));
+    const struct postbag_row_filter *f = l->filter;
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(s, 1, l->filter->dest);
-    postbag__bind_i64(s, 2, l->filter->after_seq);
-    postbag__bind_text(s, 3, wanted(l));
-    postbag__bind_text(s, 4, l->filter->topic_prefix);
-    return POSTBAG_OK;
-}
-
-static int prepare_sources(struct list *l)
-{
-    int err = POSTBAG_OK;
-
-    for (int i = 0;
-         i < LANES && is_of_log(l->filter->state) && err == POSTBAG_OK; i++)
-        err = prepare_lane(l, i);
-    if (err == POSTBAG_OK &&
-        (l->filter->state == POSTBAG_ROW_ANY || !is_of_log(l->filter->state)))
-        err = prepare_copies(l, HELD);
-    if (err == POSTBAG_OK && l->unconfirmed_count > 0)
-        err = prepare_copies(l, OWED);
-    return err;
+    if (source < LANES && is_of_log(f->state))
+        return select_lane(l, source);
+    if (source == HELD && (f->state == POSTBAG_ROW_ANY || !is_of_log(f->state)))
+        return SQL_SELECT(l->db, &l->sources[HELD],
+            SELECT_HELD FROM_HELD
+            " AND o.seq > ?2" HAS_PREFIX
+            " AND (?3 IS NULL OR o.state = ?3) ORDER BY o.seq",
+            SQL_TEXT(f->dest), SQL_INT(f->after_seq), SQL_TEXT(wanted(l)),
+            SQL_TEXT(f->topic_prefix));
+    if (source == OWED && l->unconfirmed_count > 0)
+        return SQL_SELECT(l->db, &l->sources[OWED],
+            SELECT_OWED FROM_OWED
+            " AND o.seq > ?2" HAS_PREFIX
+            " AND ifnull(?3 = 'published', 1) ORDER BY o.seq",
+            SQL_TEXT(f->dest), SQL_INT(f->after_seq), SQL_TEXT(wanted(l)),
+            SQL_TEXT(f->topic_prefix));
+    return 0;
 }
 
 /* ---- merge ---- */
 
-static int advance(struct list *l, int i)
+static int note_step(struct list *l, int source, int found)
 {
-    int err = postbag__row(&l->sources[i]);
-
-    l->has_row[i] = err == 1;
-    return err == 1 ? POSTBAG_OK : err;
+    l->has_row[source] = found == 1;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 /* The source with the lowest seq; -1: all are at their end. */
@@ -339,13 +313,12 @@ static int walk(struct list *l, postbag__each_row each, void *ctx)
     int i;
 
     for (i = 0; i < SOURCES && err == POSTBAG_OK; i++)
-        if (l->sources[i].handle != NULL)
-            err = advance(l, i);
+        err = note_step(l, i, select_source(l, i));
     while (err == POSTBAG_OK && left-- > 0 && (i = lowest(l)) >= 0) {
         read_row(&l->sources[i], &row);
         err = call(l, &row, each, ctx);
         if (err == 0)
-            err = advance(l, i);
+            err = note_step(l, i, postbag__row(&l->sources[i]));
     }
     return err;
 }
@@ -361,44 +334,32 @@ int postbag__list_rows(struct db *db, const struct postbag_row_filter *filter,
     if (err == POSTBAG_OK)
         err = read_unconfirmed(&l, filter->after_seq, INT64_MAX);
     if (err == POSTBAG_OK)
-        err = prepare_sources(&l);
-    if (err == POSTBAG_OK)
         err = walk(&l, each, ctx);
     for (int i = 0; i < SOURCES; i++)
-        if (l.sources[i].handle != NULL)
-            postbag__finish(&l.sources[i]);
+        postbag__finish(&l.sources[i]);
     postbag__arena_free(&l.unconfirmed);
     return err;
 }
 
 /* ---- one row ---- */
 
-static int find_seq(struct db *db, const char *sql, const char *dest,
-    const struct postbag_id *id, int64_t *seq)
-{
-    if (dest == NULL)
-        return SQL_FIND(db, sql, SQL_BLOB(id->b, sizeof(id->b)), SQL_TO(seq));
-    return SQL_FIND(
-        db, sql, SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(dest), SQL_TO(seq));
-}
-
 /* 1: found. */
 static int seq_of_id(
     struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
 {
-    int err =
-        find_seq(db, "SELECT seq FROM outbox_held WHERE id = ?1 AND dest = ?2",
-            dest, id, seq);
+    int found =
+        SQL_FIND(db, "SELECT seq FROM outbox_held WHERE id = ?1 AND dest = ?2",
+            SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(dest), SQL_TO(seq));
 
-    if (err == 0 && postbag__has_receipts(db))
-        err = find_seq(db,
-            "SELECT seq FROM outbox_owed WHERE id = ?1 AND dest = ?2", dest, id,
-            seq);
-    return err != 0 ? err
-                    : find_seq(db,
-                          "SELECT seq FROM outbox WHERE id = ?1"
-                          " ORDER BY seq DESC LIMIT 1",
-                          NULL, id, seq);
+    if (found == 0 && postbag__has_receipts(db))
+        found = SQL_FIND(db,
+            "SELECT seq FROM outbox_owed WHERE id = ?1 AND dest = ?2",
+            SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(dest), SQL_TO(seq));
+    if (found == 0)
+        found = SQL_FIND(db,
+            "SELECT seq FROM outbox WHERE id = ?1 ORDER BY seq DESC LIMIT 1",
+            SQL_BLOB(id->b, sizeof(id->b)), SQL_TO(seq));
+    return found;
 }
 
 static void read_details(struct stmt *s, struct postbag_row *row)
@@ -414,17 +375,41 @@ static void read_details(struct stmt *s, struct postbag_row *row)
     row->reason = postbag__col_text(s, 19);
 }
 
-/* 0: not in this table. */
-static int show_from(struct list *l, const char *sql, int64_t seq,
-    postbag__each_row each, void *ctx)
+/* Steps to the message in the table that has it: 1, 0 or an error. */
+static int select_message(struct list *l, struct stmt *s, int64_t seq)
+{
+    int found = SQL_SELECT(l->db, s,
+        SELECT_HELD DETAILS ", NULL" FROM_HELD " AND o.seq = ?2",
+        SQL_TEXT(l->filter->dest), SQL_INT(seq));
+
+    if (found != 0)
+        return found;
+    postbag__finish(s);
+    found = SQL_SELECT(l->db, s,
+        SELECT_LOG DETAILS
+        ", CASE " STATE " WHEN 'dropped'"
+        " THEN (SELECT l.reason FROM outbox_lost l WHERE l.dest = d.name"
+        " AND " POSTBAG__LOST_NAMES_ROW " LIMIT 1) END" FROM_LOG
+        " AND o.seq = ?2",
+        SQL_TEXT(l->filter->dest), SQL_INT(seq));
+    if (found != 0 || l->unconfirmed_count == 0)
+        return found;
+    postbag__finish(s);
+    return SQL_SELECT(l->db, s,
+        SELECT_OWED DETAILS ", NULL" FROM_OWED " AND o.seq = ?2",
+        SQL_TEXT(l->filter->dest), SQL_INT(seq));
+}
+
+/* 0: there is no such message. */
+static int show(struct list *l, int64_t seq, postbag__each_row each, void *ctx)
 {
     struct postbag_row row;
     struct stmt s;
-    int result = POSTBAG_OK;
-    int err = SQL_SELECT(
-        l->db, &s, EXPAND(sql), SQL_TEXT(l->filter->dest), SQL_INT(seq));
+    int err = select_message(l, &s, seq);
 
     if (err == 1) {
+        int result;
+
         read_row(&s, &row);
         read_details(&s, &row);
         result = call(l, &row, each, ctx);
@@ -450,22 +435,7 @@ int postbag__show_row(struct db *db, const char *dest, int64_t seq,
     if (err == POSTBAG_OK && found && seq > 0)
         err = read_unconfirmed(&l, seq - 1, seq);
     if (err == POSTBAG_OK && found)
-        err = show_from(&l,
-            "SELECT {columns}, {of_held}, {details}, NULL FROM outbox_held o"
-            " WHERE o.dest = ?1 AND o.seq = ?2",
-            seq, each, ctx);
-    if (err == POSTBAG_OK && found)
-        err = show_from(&l,
-            "SELECT {columns}, {of_log}, {details}, CASE {state} WHEN 'dropped'"
-            " THEN (SELECT l.reason FROM outbox_lost l WHERE l.dest = d.name"
-            " AND " POSTBAG__LOST_NAMES_ROW
-            " LIMIT 1) END FROM {log} AND o.seq = ?2",
-            seq, each, ctx);
-    if (err == POSTBAG_OK && l.unconfirmed_count > 0)
-        err = show_from(&l,
-            "SELECT {columns}, {of_owed}, {details}, NULL FROM {owed}"
-            " AND o.seq = ?2",
-            seq, each, ctx);
+        err = show(&l, seq, each, ctx);
     postbag__arena_free(&l.unconfirmed);
     if (err == POSTBAG_OK)
         return postbag__fail(

@@ -5,10 +5,9 @@
 
 #include "db/db.h"
 #include "inbox/inbox_limit.h"
-#include "outbox/pressure_store.h"
+#include "outbox/gauge.h"
 #include "outbox/row.h"
-#include "query/status_store.h"
-#include "schema/drop_sql.h"
+#include "schema/fragments.h"
 
 /* ---- the file ---- */
 
@@ -20,17 +19,16 @@
 
 static int read_inbox(struct db *db, struct postbag_database *out)
 {
-    int64_t *const to[] = {&out->inbox_due, &out->inbox_deferred,
-        &out->inbox_done, &out->inbox_dead, &out->inbox_claimed,
-        &out->inbox_expired};
-    struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    int found = SQL_FIND(db,
         "SELECT u - w, w, done_rows, dead, open_rows - u, expired"
         " FROM (SELECT count(*) AS u" UNFINISHED "),"
         " (SELECT count(*) AS w" DEFERRED "), (SELECT count(*) AS dead,"
-        "  sum(error GLOB 'expired*') AS expired" DEAD "), inbox_sum");
+        "  sum(error GLOB 'expired*') AS expired" DEAD "), inbox_sum",
+        SQL_TO(&out->inbox_due), SQL_TO(&out->inbox_deferred),
+        SQL_TO(&out->inbox_done), SQL_TO(&out->inbox_dead),
+        SQL_TO(&out->inbox_claimed), SQL_TO(&out->inbox_expired));
 
-    return postbag__read_integers(&s, err, to, 6);
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 static int read_inbox_fill(struct db *db, struct postbag_database *out)
@@ -104,13 +102,8 @@ static int read_meta(struct db *db, const char *key, int64_t *out)
 static int read_waiting(struct db *db, struct postbag_database *out)
 {
     struct postbag_pressure fill = {.struct_size = sizeof(fill)};
-    struct stmt s;
-    int err = postbag__pressure_prepare(db, &s);
+    int err = postbag__pressure_read(db, &fill);
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__pressure_read(&s, &fill);
-    postbag__finish(&s);
     out->waiting_rows = fill.rows;
     out->waiting_bytes = fill.bytes;
     out->rows_fill = fill.rows_fill;
@@ -118,16 +111,30 @@ static int read_waiting(struct db *db, struct postbag_database *out)
     return err;
 }
 
-/* Reads the name of the destination that has settled the least. */
-static int read_slowest(struct db *db, const char *sql, char out[65])
+/* Copies the name that `s` has found, if any, and finishes it. */
+static int take_name(struct stmt *s, int found, char out[65])
+{
+    if (found == 1)
+        (void)snprintf(out, 65, "%s", postbag__col_string(s, 0));
+    postbag__finish(s);
+    return found < 0 ? found : POSTBAG_OK;
+}
+
+/* Finds the destinations that have settled the fewest rows and bytes. */
+static int read_slowest(struct db *db, struct postbag_database *out)
 {
     struct stmt s;
-    int err = SQL_SELECT(db, &s, sql);
+    int found = SQL_SELECT(db, &s,
+        "SELECT dest FROM outbox_cursor GROUP BY dest"
+        " ORDER BY sum(settled_rows), dest LIMIT 1");
+    int err = take_name(&s, found, out->rows_dest);
 
-    if (err == 1)
-        (void)snprintf(out, 65, "%s", postbag__col_string(&s, 0));
-    postbag__finish(&s);
-    return err == 1 ? POSTBAG_OK : err;
+    if (err != POSTBAG_OK)
+        return err;
+    found = SQL_SELECT(db, &s,
+        "SELECT dest FROM outbox_cursor GROUP BY dest"
+        " ORDER BY sum(settled_bytes), dest LIMIT 1");
+    return take_name(&s, found, out->bytes_dest);
 }
 
 static int read_wal(struct db *db, struct postbag_database *out)
@@ -140,10 +147,6 @@ static int read_wal(struct db *db, struct postbag_database *out)
     out->wal_used_bytes = frames * (out->page_bytes + FRAME_HEADER);
     return err == POSTBAG_OK ? postbag__wal_bytes(db, &out->wal_bytes) : err;
 }
-
-#define SLOWEST_BY(column) \
-    "SELECT dest FROM outbox_cursor GROUP BY dest ORDER BY sum(" column \
-    "), dest LIMIT 1"
 
 int postbag__database_read(struct db *db, struct postbag_database *out)
 {
@@ -176,9 +179,7 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
     if (err == POSTBAG_OK)
         err = read_waiting(db, out);
     if (err == POSTBAG_OK)
-        err = read_slowest(db, SLOWEST_BY("settled_rows"), out->rows_dest);
-    if (err == POSTBAG_OK)
-        err = read_slowest(db, SLOWEST_BY("settled_bytes"), out->bytes_dest);
+        err = read_slowest(db, out);
     out->db_bytes = pages * out->page_bytes;
     out->free_bytes = free_pages * out->page_bytes;
     return err;
@@ -218,15 +219,15 @@ int postbag__held_states_read(
     " FROM outbox o WHERE priority = " lane \
     " AND priority > 0 AND seq > " ACKED(lane)
 #define AND_PENDING(lane) " UNION ALL " PENDING(lane)
-static const char lanes_sql[] =
-    PENDING("1") AND_PENDING("2") AND_PENDING("3") " ORDER BY 1";
 
 /* Lane 0 gets the pending rows that are in no urgent lane. */
 int postbag__backlog_read(struct db *db, const char *dest,
     const struct postbag_status *status, struct postbag_backlog *out)
 {
     struct stmt s;
-    int err = SQL_SELECT(db, &s, lanes_sql, SQL_TEXT(dest));
+    int err = SQL_SELECT(db, &s,
+        PENDING("1") AND_PENDING("2") AND_PENDING("3") " ORDER BY 1",
+        SQL_TEXT(dest));
 
     out->rows[0] = status->pending;
     out->bytes[0] = status->pending_bytes;
@@ -248,44 +249,26 @@ int postbag__backlog_read(struct db *db, const char *dest,
 }
 
 /* The oldest urgent row: the first pending one of a lane, or a held one. */
-static const char urgent_sql[] =
-    "SELECT created_ms, boot, mono_ms, seq FROM outbox WHERE seq IN (SELECT"
-    "  (SELECT min(seq) FROM outbox o WHERE priority = c.lane AND priority > 0"
-    "   AND seq > c.acked AND ifnull(o.dest = ?1, 1))"
-    "  FROM outbox_cursor c WHERE c.dest = ?1 AND lane > 0)"
-    " UNION ALL SELECT created_ms, boot, mono_ms, seq FROM outbox_held"
-    "  WHERE dest = (SELECT dest FROM outbox_cursor WHERE dest = ?1"
-    "   AND lane > 0 AND held_rows > 0)"
-    "  AND priority > 0 AND state <> 'dead' AND NOT replay"
-    " ORDER BY seq LIMIT 1";
-
 int postbag__urgent_age_read(
     struct db *db, const char *dest, const struct moment *now, int64_t *out)
 {
     struct stmt s;
-    int err = SQL_SELECT(db, &s, urgent_sql, SQL_TEXT(dest));
+    int err = SQL_SELECT(db, &s,
+        "SELECT created_ms, boot, mono_ms, seq FROM outbox WHERE seq IN (SELECT"
+        "  (SELECT min(seq) FROM outbox o WHERE priority = c.lane"
+        "   AND priority > 0 AND seq > c.acked AND ifnull(o.dest = ?1, 1))"
+        "  FROM outbox_cursor c WHERE c.dest = ?1 AND lane > 0)"
+        " UNION ALL SELECT created_ms, boot, mono_ms, seq FROM outbox_held"
+        "  WHERE dest = (SELECT dest FROM outbox_cursor WHERE dest = ?1"
+        "   AND lane > 0 AND held_rows > 0)"
+        "  AND priority > 0 AND state <> 'dead' AND NOT replay"
+        " ORDER BY seq LIMIT 1",
+        SQL_TEXT(dest));
 
     *out = err == 1 ? postbag__row_age_ms(&s, 0, now) : 0;
     postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
-
-/* No done row is read: a consumer's total comes from the index of ids.  Claims
- * have no index, and are searched for from the newest row until all are found. */
-static const char consumers_sql[] =
-    "SELECT c.*, received_ms, boot, mono_ms FROM (SELECT consumer AS name,"
-    "  sum(u - w), sum(w), sum(n - u - dead - claimed), sum(dead), sum(claimed)"
-    "  FROM (SELECT consumer, count(*) AS n, 0 AS u, 0 AS w, 0 AS dead,"
-    "   0 AS claimed FROM inbox GROUP BY 1"
-    "  UNION ALL SELECT consumer, 0, count(*), 0, 0, 0" UNFINISHED " GROUP BY 1"
-    "  UNION ALL SELECT consumer, 0, 0, count(*), 0, 0" DEFERRED " GROUP BY 1"
-    "  UNION ALL SELECT consumer, 0, 0, 0, 1, 0" DEAD
-    "  UNION ALL SELECT * FROM (SELECT consumer, 0, 0, 0, 0, 1 FROM inbox"
-    "   WHERE state = 'claimed' ORDER BY arrival DESC"
-    "   LIMIT (SELECT total(open_rows) FROM inbox_sum)"
-    "    - (SELECT count(*)" UNFINISHED "))) GROUP BY 1) c"
-    " LEFT JOIN inbox ON arrival = (SELECT min(arrival)" UNFINISHED
-    "  AND +state = 'due' AND consumer = name) ORDER BY 1";
 
 static struct postbag_consumer consumer_of(
     struct stmt *s, const struct moment *now)
@@ -304,16 +287,36 @@ static struct postbag_consumer consumer_of(
     return c;
 }
 
+/* No done row is read: a consumer's total comes from the index of ids.  Claims
+ * have no index, and are searched for from the newest row until all are found. */
 int postbag__consumers_read(struct db *db, const struct moment *now,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx)
 {
     struct stmt s;
-    int err = postbag__prepare(db, &s, consumers_sql);
+    int err = SQL_SELECT(db, &s,
+        "SELECT c.*, received_ms, boot, mono_ms FROM (SELECT consumer AS name,"
+        "  sum(u - w), sum(w), sum(n - u - dead - claimed), sum(dead),"
+        "  sum(claimed)"
+        "  FROM (SELECT consumer, count(*) AS n, 0 AS u, 0 AS w, 0 AS dead,"
+        "   0 AS claimed FROM inbox GROUP BY 1"
+        "  UNION ALL SELECT consumer, 0, count(*), 0, 0, 0" UNFINISHED
+        " GROUP BY 1"
+        "  UNION ALL SELECT consumer, 0, 0, count(*), 0, 0" DEFERRED
+        " GROUP BY 1"
+        "  UNION ALL SELECT consumer, 0, 0, 0, 1, 0" DEAD
+        "  UNION ALL SELECT * FROM (SELECT consumer, 0, 0, 0, 0, 1 FROM inbox"
+        "   WHERE state = 'claimed' ORDER BY arrival DESC"
+        "   LIMIT (SELECT total(open_rows) FROM inbox_sum)"
+        "    - (SELECT count(*)" UNFINISHED "))) GROUP BY 1) c"
+        " LEFT JOIN inbox ON arrival = (SELECT min(arrival)" UNFINISHED
+        "  AND +state = 'due' AND consumer = name) ORDER BY 1");
 
-    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         const struct postbag_consumer c = consumer_of(&s, now);
 
         err = each(ctx, &c);
+        if (err != POSTBAG_OK)
+            break;
     }
     postbag__finish(&s);
     return err;

@@ -26,15 +26,6 @@ enum {
     RATE_LEAST_MS = 100
 };
 
-int postbag__read_integers(
-    struct stmt *s, int err, int64_t *const *to, int count)
-{
-    for (int i = 0; err == 1 && i < count; i++)
-        *to[i] = postbag__col_i64(s, i);
-    postbag__finish(s);
-    return err == 1 ? POSTBAG_OK : err;
-}
-
 static void copy_profile(struct postbag_status *out, struct stmt *s, int col)
 {
     if (!postbag__col_is_null(s, col))
@@ -96,16 +87,14 @@ static int read_settled(
 {
     int64_t rows = 0;
     int64_t bytes = 0;
-    int64_t *const to[] = {&rows, &bytes, &out->delivered, &out->dropped,
-        &out->passed, &out->replayed, &out->held_bytes, &out->dead_bytes};
-    struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    int err = SQL_GET(db,
         "SELECT sum(settled_rows), sum(settled_bytes), sum(delivered),"
         " sum(dropped), sum(passed), sum(replayed), sum(held_bytes),"
         " sum(dead_bytes) FROM outbox_cursor WHERE dest = ?1",
-        SQL_TEXT(dest));
+        SQL_TEXT(dest), SQL_TO(&rows), SQL_TO(&bytes), SQL_TO(&out->delivered),
+        SQL_TO(&out->dropped), SQL_TO(&out->passed), SQL_TO(&out->replayed),
+        SQL_TO(&out->held_bytes), SQL_TO(&out->dead_bytes));
 
-    err = postbag__read_integers(&s, err, to, 8);
     out->pending = out->put - rows;
     out->pending_bytes = out->put_bytes > bytes ? out->put_bytes - bytes : 0;
     return err;
@@ -115,18 +104,16 @@ static int read_lost(
     struct db *db, const char *dest, struct postbag_status *out)
 {
     int64_t all = 0;
-    int64_t *const to[] = {&out->dropped_ttl, &out->dropped_limit,
-        &out->dropped_coalesced, &out->dropped_discarded, &all};
-    struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    int err = SQL_GET(db,
         "SELECT sum(n) FILTER (WHERE reason = 'ttl'),"
         " sum(n) FILTER (WHERE reason = 'limit'),"
         " sum(n) FILTER (WHERE reason = 'coalesced'),"
         " sum(n) FILTER (WHERE reason = 'discarded'), sum(n)"
         " FROM outbox_lost WHERE dest = ?1",
-        SQL_TEXT(dest));
+        SQL_TEXT(dest), SQL_TO(&out->dropped_ttl), SQL_TO(&out->dropped_limit),
+        SQL_TO(&out->dropped_coalesced), SQL_TO(&out->dropped_discarded),
+        SQL_TO(&all));
 
-    err = postbag__read_integers(&s, err, to, 5);
     out->dropped_other = all - out->dropped_ttl - out->dropped_limit -
                          out->dropped_coalesced - out->dropped_discarded;
     return err;
@@ -137,9 +124,7 @@ static int read_lost(
 static int read_held(
     struct db *db, const char *dest, struct postbag_status *out)
 {
-    int64_t *const to[] = {&out->held, &out->dead};
-    struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    return SQL_GET(db,
         "SELECT live - total(state <> 'dead'), dead - total(state = 'dead')"
         " FROM (SELECT sum(held_rows) AS live, sum(dead_rows) AS dead,"
         "  min(acked) AS low FROM outbox_cursor"
@@ -148,25 +133,19 @@ static int read_held(
         " AND EXISTS (SELECT 1 FROM outbox o JOIN outbox_cursor c"
         "  ON c.dest = ?1 AND lane = o.priority"
         "  WHERE o.seq = h.seq AND o.seq > acked)",
-        SQL_TEXT(dest));
-
-    return postbag__read_integers(&s, err, to, 2);
+        SQL_TEXT(dest), SQL_TO(&out->held), SQL_TO(&out->dead));
 }
 
 /* A lane's crash mark is stale once its row is settled. */
 static int read_trial(
     struct db *db, const char *dest, struct postbag_status *out)
 {
-    int64_t *const to[] = {&out->on_trial};
-    struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    return SQL_GET(db,
         "SELECT (SELECT count(*) FROM outbox_cursor"
         "  WHERE dest = ?1 AND deaths > 0 AND tried > acked)"
         " + (SELECT count(*) FROM outbox_held"
         "  WHERE dest = ?1 AND deaths > 0 AND state <> 'dead')",
-        SQL_TEXT(dest));
-
-    return postbag__read_integers(&s, err, to, 1);
+        SQL_TEXT(dest), SQL_TO(&out->on_trial));
 }
 
 /* Per lane: the oldest row above the cursor, and how many rows the relay has
@@ -247,27 +226,43 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
     return rows > INT64_MAX / SECONDS ? INT64_MAX : rows * SECONDS / ms;
 }
 
+/* The newest row up to `upto`, and its age: 1, 0 or an error. */
+static int read_age(struct db *db, int64_t upto, const struct moment *now,
+    int64_t *seq, int64_t *age_ms)
+{
+    struct stmt s;
+    int found = SQL_SELECT(db, &s,
+        "SELECT seq, created_ms, boot, mono_ms FROM outbox"
+        " WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1",
+        SQL_INT(upto));
+
+    if (found == 1) {
+        *seq = postbag__col_i64(&s, 0);
+        *age_ms = postbag__row_age_ms(&s, 1, now);
+    }
+    postbag__finish(&s);
+    return found;
+}
+
 /* The log is dense, so a row's seq and age give the rate since then.  Step back
  * 1, 2, 4... rows until one is old enough.  The rows within the window set a
  * lower bound, so that a long silence does not hide a burst after it. */
-static int walk_back(
-    struct stmt *s, const struct moment *now, int64_t put, int64_t *rate)
+static int read_rate(
+    struct db *db, const struct moment *now, int64_t put, int64_t *rate)
 {
     int64_t young = 0;
     int64_t young_age = 0;
     int err = POSTBAG_OK;
 
     for (int64_t back = 0; back < put; back = back == 0 ? 1 : 2 * back) {
+        int64_t seq = 0;
+        int64_t age = 0;
         int64_t rows;
-        int64_t age;
 
-        postbag__bind_i64(s, 1, put - back);
-        err = postbag__row(s);
+        err = read_age(db, put - back, now, &seq, &age);
         if (err != 1)
             break;
-        rows = put - postbag__col_i64(s, 0);
-        age = postbag__row_age_ms(s, 1, now);
-        postbag__reset(s);
+        rows = put - seq;
         if (age >= RATE_WINDOW_MS) {
             int64_t least = per_1000_s(young, RATE_WINDOW_MS);
 
@@ -282,27 +277,10 @@ static int walk_back(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-static int read_rate(
-    struct db *db, const struct moment *now, struct postbag_status *out)
-{
-    struct stmt s;
-    int err;
-
-    if (out->put == 0)
-        return POSTBAG_OK;
-    err = postbag__prepare(db, &s,
-        "SELECT seq, created_ms, boot, mono_ms FROM outbox"
-        " WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1");
-    if (err != POSTBAG_OK)
-        return err;
-    err = walk_back(&s, now, out->put, &out->put_rate_milli);
-    postbag__finish(&s);
-    return err;
-}
-
 int postbag__status_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
+    const struct dest d = {.db = db, .name = dest};
     int64_t bulk_end = INT64_MAX;
     int err = read_lease(db, dest, now, out);
 
@@ -323,10 +301,10 @@ int postbag__status_read(struct db *db, const char *dest,
     }
     if (err == POSTBAG_OK && out->held > 0)
         err = read_oldest_held(db, dest, now, out);
+    if (err == POSTBAG_OK && out->put != 0)
+        err = read_rate(db, now, out->put, &out->put_rate_milli);
     if (err == POSTBAG_OK)
-        err = read_rate(db, now, out);
-    if (err == POSTBAG_OK)
-        err = postbag__receipt_status(db, dest, now, out);
+        err = postbag__receipt_status(&d, now, out);
     out->ledger_gap = out->put + out->replayed -
                       (out->delivered + out->pending + out->held + out->dead +
                           out->dropped + out->passed);

@@ -16,9 +16,4 @@
 POSTBAG_CHECK int postbag__status_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out);
 
-/* Stores the columns of a one-row query in *to[0], *to[1]... and finalizes it.
- * err: the result of POSTBAG__SELECT. */
-POSTBAG_CHECK int postbag__read_integers(
-    struct stmt *s, int err, int64_t *const *to, int count);
-
 #endif

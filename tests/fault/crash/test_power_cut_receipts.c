@@ -127,11 +127,7 @@ static void end(struct scene *s)
 static void send_all(struct db *db)
 {
     const struct hold retry = {.state = "retry"};
-    struct lost_store lost;
-    struct held_store held;
-
-    assert_ok(postbag__lost_open(&lost, db, "main"));
-    assert_ok(postbag__held_open(&held, db, &lost));
+    const struct dest held = {.db = db, .name = "main"};
     assert_ok(postbag__begin(db, DB_NORMAL));
     assert_ok(postbag__held_hold(&held, REFUSED, &retry, 1));
     deliver(db, "main", 0, messages);
@@ -140,8 +136,6 @@ static void send_all(struct db *db)
     assert_ok(postbag__commit(db));
     assert_ok(postbag__begin(db, DB_FULL));
     assert_ok(postbag__db_end(db, postbag__held_deliver(&held, REFUSED, 1)));
-    postbag__held_close(&held);
-    postbag__lost_close(&lost);
 }
 
 static void confirm_and_purge(struct db *db)
@@ -151,7 +145,7 @@ static void confirm_and_purge(struct db *db)
     int frames;
     int done;
 
-    assert_ok(postbag__receipt_save(db, "main", 0, CONFIRMED));
+    assert_ok(postbag__receipt_save(DEST(db, "main"), 0, CONFIRMED));
     assert_ok(postbag__begin(db, DB_NORMAL));
     assert_ok(postbag__db_end(db, postbag__purge(db, &purge, &now)));
     assert_int_equal(purge.deleted, CONFIRMED);

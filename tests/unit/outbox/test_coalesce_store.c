@@ -10,7 +10,7 @@
 
 static struct tempdb t;
 static struct db db;
-static struct coalesce_store store;
+static struct dest store;
 
 static int set_up(void **state)
 {
@@ -18,14 +18,13 @@ static int set_up(void **state)
     tempdb_make_outbox(&t);
     assert_ok(postbag__db_open(&db, t.path, DB_WRITE, DB_NORMAL, 0));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
-    assert_ok(postbag__coalesce_open(&store, &db, "main"));
+    store = (struct dest){.db = &db, .name = "main"};
     return 0;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    postbag__coalesce_close(&store);
     postbag__db_close(&db);
     tempdb_remove(&t);
     return 0;

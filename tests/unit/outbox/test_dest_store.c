@@ -2,8 +2,8 @@
 /* Destinations come and go, and each ledger is exact from its first moment. */
 #include "outbox/dest_store.h"
 
+#include "outbox/gauge.h"
 #include "outbox/limit_store.h"
-#include "outbox/pressure_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/purge_store.h"
 #include "query/status_store.h"
@@ -63,11 +63,8 @@ static struct postbag_status status(struct world *w, const char *dest)
 static struct postbag_pressure pressure(struct world *w)
 {
     struct postbag_pressure p = {0};
-    struct stmt s;
 
-    assert_ok(postbag__pressure_prepare(&w->db, &s));
-    assert_ok(postbag__pressure_read(&s, &p));
-    postbag__finish(&s);
+    assert_ok(postbag__pressure_read(&w->db, &p));
     return p;
 }
 

@@ -15,13 +15,12 @@ static int set_up(void **state)
     struct world *w = world_open(state);
 
     memset(&gauge, 0, sizeof(gauge));
-    assert_ok(postbag__gauge_open(&gauge, &w->db, &w->sim.port));
+    assert_ok(postbag__gauge_init(&gauge, &w->db, &w->sim.port));
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    postbag__gauge_close(&gauge);
     return world_close(state);
 }
 

@@ -3,6 +3,7 @@
 #include <sqlite3.h>
 
 #include "held_shelf.h"
+#include "last_plan.h"
 
 static const uint8_t other_boot[16] = {2};
 
@@ -155,23 +156,25 @@ static void test_held_deadline_that_was_never_set_so_far_has_come(void **state)
     assert_int_equal(ms, 1100);
 }
 
+static void assert_seeks_due_times(const char *plan)
+{
+    assert_has(plan, "(dest=? AND priority=? AND due_boot=? AND due_ms>?)");
+    assert_has(plan, "(dest=? AND priority=? AND due_boot>? AND due_boot<?)");
+    assert_null(strstr(plan, "SCAN outbox_held"));
+    assert_null(strstr(plan, "(dest=? AND priority=?)"));
+}
+
 static void test_held_looks_for_what_is_due_are_seeks(void **state)
 {
     struct shelf *s = *state;
-    struct stmt *const all[] = {&s->h.due, &s->h.next_due};
+    const struct due now = at(100);
+    int64_t ms;
 
-    for (size_t i = 0; i < COUNT(all); i++) {
-        const char *plan;
-
-        postbag__bind_null(all[i], 1); /* prepares it */
-        plan = sql_text(
-            s->t.app, "EXPLAIN QUERY PLAN %s", sqlite3_sql(all[i]->handle));
-        assert_has(plan, "(dest=? AND priority=? AND due_boot=? AND due_ms>?)");
-        assert_has(
-            plan, "(dest=? AND priority=? AND due_boot>? AND due_boot<?)");
-        assert_null(strstr(plan, "SCAN outbox_held"));
-        assert_null(strstr(plan, "(dest=? AND priority=?)"));
-    }
+    assert_int_equal(
+        postbag__held_due(&s->h, 0, 0, &now, &s->arena, &s->row), 0);
+    assert_seeks_due_times(last_plan(&s->db));
+    assert_ok(postbag__held_next_due(&s->h, &now, &ms));
+    assert_seeks_due_times(last_plan(&s->db));
 }
 
 static void test_held_again_charges_and_plans(void **state)
@@ -279,22 +282,18 @@ static void test_held_drop_removes_counts_and_records_once(void **state)
 static void test_held_rows_of_other_destinations_are_not_seen(void **state)
 {
     struct shelf *s = *state;
-    struct lost_store lost;
-    struct held_store cloud;
+    struct dest cloud;
     struct held_stats stats;
     const struct due now = at(900);
 
     hold(s, 1, "retry", 500);
-    assert_ok(postbag__lost_open(&lost, &s->db, "cloud"));
-    assert_ok(postbag__held_open(&cloud, &s->db, &lost));
+    cloud = (struct dest){.db = &s->db, .name = "cloud"};
     assert_ok(postbag__held_stats(&cloud, &stats));
     assert_int_equal(stats.live, 0);
     assert_int_equal(postbag__held_exists(&cloud, 1), 0);
     assert_int_equal(postbag__held_before(&cloud, 2, 9), 0);
     assert_int_equal(
         postbag__held_due(&cloud, 0, 0, &now, &s->arena, &s->row), 0);
-    postbag__held_close(&cloud);
-    postbag__lost_close(&lost);
 }
 
 int main(void)

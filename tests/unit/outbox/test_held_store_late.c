@@ -10,8 +10,7 @@
 struct shelf {
     struct tempdb t;
     struct db db;
-    struct lost_store lost;
-    struct held_store h;
+    struct dest h;
 };
 
 /* Rows 1 to 3 of lane 1; the cursor passed 1 and 2 at 50. */
@@ -28,8 +27,7 @@ static int set_up(void **state)
                       "INSERT INTO outbox_acks VALUES"
                       " ('main', 1, 2, 50, NULL, NULL)");
     assert_ok(postbag__db_open(&s->db, s->t.path, DB_WRITE, DB_NORMAL, 0));
-    assert_ok(postbag__lost_open(&s->lost, &s->db, "main"));
-    assert_ok(postbag__held_open(&s->h, &s->db, &s->lost));
+    s->h = (struct dest){.db = &s->db, .name = "main"};
     *state = s;
     return 0;
 }
@@ -38,8 +36,6 @@ static int tear_down(void **state)
 {
     struct shelf *s = *state;
 
-    postbag__held_close(&s->h);
-    postbag__lost_close(&s->lost);
     postbag__db_close(&s->db);
     tempdb_remove(&s->t);
     free(s);

@@ -8,7 +8,7 @@
 struct world {
     struct tempdb t;
     struct db db;
-    struct lost_store l;
+    struct dest l;
 };
 
 static int set_up(void **state)
@@ -18,7 +18,7 @@ static int set_up(void **state)
     memset(&w, 0, sizeof(w));
     tempdb_make_outbox(&w.t);
     assert_ok(postbag__db_open(&w.db, w.t.path, DB_WRITE, DB_NORMAL, 0));
-    assert_ok(postbag__lost_open(&w.l, &w.db, "main"));
+    w.l = (struct dest){.db = &w.db, .name = "main"};
     *state = &w;
     return 0;
 }
@@ -27,7 +27,6 @@ static int tear_down(void **state)
 {
     struct world *w = *state;
 
-    postbag__lost_close(&w->l);
     postbag__db_close(&w->db);
     tempdb_remove(&w->t);
     return 0;
@@ -72,15 +71,14 @@ static void test_lost_rows_apart_or_for_another_reason_are_their_own(
     void **state)
 {
     struct world *w = *state;
-    struct lost_store cloud;
+    struct dest cloud;
     const struct lost lost = {.lo = 5, .hi = 5, .n = 1, .bytes = 1};
 
     note(w, 1, 1, "ttl");
     note(w, 3, 3, "ttl");
     note(w, 4, 4, "discarded");
-    assert_ok(postbag__lost_open(&cloud, &w->db, "cloud"));
+    cloud = (struct dest){.db = &w->db, .name = "cloud"};
     assert_ok(postbag__lost_note(&cloud, &lost, "discarded", 8));
-    postbag__lost_close(&cloud);
     assert_string_equal(entries(w),
         "cloud|5|5|1|1|discarded|8 main|1|1|1|10|ttl|1 main|3|3|1|10|ttl|3"
         " main|4|4|1|10|discarded|4");
@@ -162,15 +160,14 @@ static void test_lost_old_row_given_up_late_is_summed_up_first(void **state)
 static void test_lost_one_destination_leaves_the_others_alone(void **state)
 {
     struct world *w = *state;
-    struct lost_store cloud;
+    struct dest cloud;
     const struct lost lost = {.lo = 1, .hi = 1, .n = 1, .bytes = 1};
 
     sql_run(w->t.app, "INSERT INTO outbox_dest(name) VALUES ('cloud');"
                       "INSERT INTO outbox_cursor(dest, lane) SELECT 'cloud',"
                       " lane FROM outbox_cursor WHERE dest = 'main'");
-    assert_ok(postbag__lost_open(&cloud, &w->db, "cloud"));
+    cloud = (struct dest){.db = &w->db, .name = "cloud"};
     assert_ok(postbag__lost_note(&cloud, &lost, "ttl", 1));
-    postbag__lost_close(&cloud);
     for (int64_t i = 1; i <= POSTBAG__LOST_MOST + 1; i++)
         note(w, 2 * i, 2 * i, "ttl");
     assert_string_equal(

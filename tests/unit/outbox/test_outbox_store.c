@@ -5,13 +5,14 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
+#include "last_plan.h"
 #include "tempdb.h"
 #include "unit.h"
 
 struct shelf {
     struct tempdb t;
     struct db db;
-    struct outbox_store o;
+    struct dest o;
     struct arena arena;
     struct lane lanes[POSTBAG__LANES];
 };
@@ -23,7 +24,7 @@ static int set_up(void **state)
     assert_non_null(s);
     tempdb_make_outbox(&s->t);
     assert_ok(postbag__db_open(&s->db, s->t.path, DB_WRITE, DB_NORMAL, 0));
-    assert_ok(postbag__outbox_open(&s->o, &s->db, "main"));
+    s->o = (struct dest){.db = &s->db, .name = "main"};
     for (int i = 0; i < POSTBAG__LANES; i++)
         assert_ok(postbag__lane_init(&s->lanes[i], 8));
     *state = s;
@@ -37,7 +38,6 @@ static int tear_down(void **state)
     for (int i = 0; i < POSTBAG__LANES; i++)
         postbag__lane_free(&s->lanes[i]);
     postbag__arena_free(&s->arena);
-    postbag__outbox_close(&s->o);
     postbag__db_close(&s->db);
     tempdb_remove(&s->t);
     free(s);
@@ -48,15 +48,17 @@ static int tear_down(void **state)
 static const char *scan(struct shelf *s, int lane, int64_t after, int limit)
 {
     static char out[200];
+    struct scan rows;
     struct scanned row;
     size_t used = 0;
     int err;
 
     out[0] = '\0';
-    postbag__outbox_scan(&s->o, lane, after, (uint32_t)limit);
-    while ((err = postbag__outbox_scan_next(&s->o, lane, &row)) == 1)
+    postbag__scan_begin(&rows, &s->o, lane, after, (uint32_t)limit);
+    while ((err = postbag__scan_next(&rows, &row)) == 1)
         used += (size_t)snprintf(out + used, sizeof(out) - used, "%s%d%s",
             used == 0 ? "" : " ", (int)row.seq, row.is_ours ? "" : "-");
+    postbag__scan_end(&rows);
     assert_ok(err);
     return out;
 }
@@ -88,44 +90,46 @@ static void test_outbox_scan_sees_one_lane_in_order(void **state)
 static void test_outbox_scan_tells_bytes_and_keys(void **state)
 {
     struct shelf *s = *state;
+    struct scan rows;
     struct scanned a, b;
 
     put(s);
-    postbag__outbox_scan(&s->o, 1, 0, 1);
-    assert_int_equal(postbag__outbox_scan_next(&s->o, 1, &a), 1);
-    postbag__outbox_scan_end(&s->o, 1);
+    postbag__scan_begin(&rows, &s->o, 1, 0, 1);
+    assert_int_equal(postbag__scan_next(&rows, &a), 1);
+    postbag__scan_end(&rows);
     assert_int_equal(a.bytes, 4);
     assert_int_not_equal(a.key, 0);
-    postbag__outbox_scan(&s->o, 0, 0, 10);
-    assert_int_equal(postbag__outbox_scan_next(&s->o, 0, &b), 1);
+    postbag__scan_begin(&rows, &s->o, 0, 0, 10);
+    assert_int_equal(postbag__scan_next(&rows, &b), 1);
     assert_int_equal(b.key, 0); /* none */
-    assert_int_equal(postbag__outbox_scan_next(&s->o, 0, &b), 1);
+    assert_int_equal(postbag__scan_next(&rows, &b), 1);
     assert_int_equal(b.key, a.key); /* of another lane, the same hash */
-    assert_int_equal(postbag__outbox_scan_next(&s->o, 0, &b), 1);
+    assert_int_equal(postbag__scan_next(&rows, &b), 1);
     assert_int_not_equal(b.key, 0); /* the empty key is a key */
-    postbag__outbox_scan_end(&s->o, 0);
+    postbag__scan_end(&rows);
+}
+
+static void assert_seeks(struct shelf *s, const char *seek)
+{
+    const char *plan = last_plan(&s->db);
+
+    assert_has(plan, seek);
+    assert_null(strstr(plan, "TEMP B-TREE"));
 }
 
 /* What a scan costs must not grow with the backlog. */
 static void test_outbox_scans_are_seeks(void **state)
 {
     struct shelf *s = *state;
-    struct {
-        struct stmt *s;
-        const char *part;
-    } all[] = {
-        {&s->o.scan_bulk, "USING INTEGER PRIMARY KEY (rowid>?)"},
-        {&s->o.scan_urgent, "USING INDEX outbox_urgent (priority=? AND seq>?)"},
-        {&s->o.fetch, "USING INTEGER PRIMARY KEY (rowid=?)"},
-    };
+    struct row row;
 
-    for (size_t i = 0; i < COUNT(all); i++) {
-        const char *plan =
-            sql_text(s->t.app, "EXPLAIN QUERY PLAN %s", all[i].s->shelved);
-
-        assert_has(plan, all[i].part);
-        assert_null(strstr(plan, "TEMP B-TREE"));
-    }
+    put(s);
+    (void)scan(s, 0, 0, 1);
+    assert_seeks(s, "USING INTEGER PRIMARY KEY (rowid>?)");
+    (void)scan(s, 1, 0, 1);
+    assert_seeks(s, "USING INDEX outbox_urgent (priority=? AND seq>?)");
+    assert_ok(postbag__outbox_fetch(&s->o, 1, &s->arena, &row));
+    assert_seeks(s, "USING INTEGER PRIMARY KEY (rowid=?)");
 }
 
 static void test_outbox_fetch_brings_the_row_or_says_that_it_is_gone(

@@ -42,7 +42,7 @@ static struct postbag_status status(struct temp_db *t)
 
 static void confirm(struct temp_db *t, const char *dest, int64_t seq)
 {
-    assert_ok(postbag__receipt_save(&t->db, dest, 0, seq));
+    assert_ok(postbag__receipt_save(DEST(&t->db, dest), 0, seq));
 }
 
 /* The statement of release 0.1.0's purge, for one lane and range. */
@@ -60,15 +60,9 @@ enum held_end { DELIVER, DROP };
 
 static void end_held(struct temp_db *t, int64_t seq, enum held_end how)
 {
-    struct lost_store lost;
-    struct held_store held;
-
-    assert_ok(postbag__lost_open(&lost, &t->db, "main"));
-    assert_ok(postbag__held_open(&held, &t->db, &lost));
+    const struct dest held = {.db = &t->db, .name = "main"};
     assert_ok(how == DELIVER ? postbag__held_deliver(&held, seq, now_ms)
                              : postbag__held_drop(&held, seq, "ttl", now_ms));
-    postbag__held_close(&held);
-    postbag__lost_close(&lost);
 }
 
 /* A row that `deliver` has counted was refused instead. */
@@ -88,7 +82,7 @@ static void test_off_restores_schema_1_exactly(void **state)
     struct temp_db *t = *state;
     char *before = sqlite3_mprintf("%s", sql_text(t->db.handle, all));
 
-    assert_int_equal(postbag__receipt_is_on(&t->db, "main"), 0);
+    assert_int_equal(postbag__receipt_is_on(DEST(&t->db, "main")), 0);
     receipts_on(&t->db, "main");
     assert_int_equal(temp_db_get(t, "SELECT value FROM outbox_meta"
                                     " WHERE key = 'schema_version'"),
@@ -130,7 +124,7 @@ static void test_purge_stops_at_each_lanes_confirmed(void **state)
     step(t, &p);
     assert_int_equal(rows(t), 500);
     assert_int_equal(lowest(t), 1);
-    assert_ok(postbag__receipt_save(&t->db, "main", 2, 600));
+    assert_ok(postbag__receipt_save(DEST(&t->db, "main"), 2, 600));
     confirm(t, "main", 350);
     step(t, &p);
     assert_int_equal(lowest(t), 351);
@@ -227,14 +221,14 @@ static void test_held_row_is_owed_after_its_puback(void **state)
     assert_int_equal(purge_all(t, 0), 10);
     assert_int_equal(status(t).unconfirmed, 1);
 
-    assert_ok(postbag__receipt_requeue(&t->db, "main", 3, 0, now_ms));
+    assert_ok(postbag__receipt_requeue(DEST(&t->db, "main"), 3, 0, now_ms));
     assert_int_equal(status(t).held, 1);
     assert_int_equal(status(t).unconfirmed, 0);
     end_held(t, 3, DELIVER);
     assert_string_equal(
         sql_text(t->db.handle, "SELECT seq, attempts, topic FROM outbox_owed"),
         "3|1|t/3");
-    assert_ok(postbag__receipt_forget(&t->db, "main", 3));
+    assert_ok(postbag__receipt_forget(DEST(&t->db, "main"), 3));
     assert_int_equal(status(t).unconfirmed, 0);
 }
 
@@ -248,7 +242,7 @@ static void test_off_sends_all_unconfirmed_once_more(void **state)
                    " VALUES ('alarm', '', 3, 1)");
     deliver(&t->db, "main", 0, 290);
     deliver(&t->db, "main", 3, 301);
-    assert_true(postbag__receipt_owe(&t->db, "main", 7) > 0);
+    assert_true(postbag__receipt_owe(DEST(&t->db, "main"), 7) > 0);
     confirm(t, "main", 20);
     assert_int_equal(receipts_off(&t->db, "main"), 272);
     assert_string_equal(
@@ -268,12 +262,12 @@ static void test_tables_stay_while_a_destination_uses_them(void **state)
     receipts_on(&t->db, "cloud");
     temp_db_put(t, 5, 0);
     deliver(&t->db, "cloud", 0, 5);
-    assert_true(postbag__receipt_owe(&t->db, "cloud", 2) > 0);
-    assert_int_equal(postbag__receipt_is_on(&t->db, "main"), 0);
+    assert_true(postbag__receipt_owe(DEST(&t->db, "cloud"), 2) > 0);
+    assert_int_equal(postbag__receipt_is_on(DEST(&t->db, "main")), 0);
     assert_false(status(t).receipts);
     receipts_on(&t->db, "main");
     assert_int_equal(receipts_off(&t->db, "main"), 0);
-    assert_int_equal(postbag__receipt_is_on(&t->db, "cloud"), 1);
+    assert_int_equal(postbag__receipt_is_on(DEST(&t->db, "cloud")), 1);
 
     assert_ok(postbag__dest_remove(&t->db, "cloud"));
     assert_int_equal(temp_db_get(t, "SELECT count(*) FROM outbox_owed"), 0);

@@ -46,8 +46,7 @@ static int read(struct world *w, const char *values)
 
     postbag__finish(&w->s);
     (void)snprintf(sql, sizeof(sql), "SELECT 'not mine', %s", values);
-    assert_ok(postbag__prepare(&w->db, &w->s, sql));
-    assert_int_equal(postbag__row(&w->s), 1);
+    assert_int_equal(SQL_SELECT(&w->db, &w->s, sql), 1);
     return postbag__row_read(&w->s, 1, &w->arena, &w->row);
 }
 

@@ -180,8 +180,7 @@ static void read_view(
         " || ' ', '') FROM (SELECT * FROM outbox_status"
         "  WHERE dest = '%s' AND %s ORDER BY seq)",
         dest, where);
-    assert_int_equal(postbag__prepare(&t->db, &s, sql), POSTBAG_OK);
-    assert_int_equal(postbag__row(&s), 1);
+    assert_int_equal(SQL_SELECT(&t->db, &s, sql), 1);
     if (!postbag__col_is_null(&s, 0))
         (void)snprintf(
             out->text, sizeof(out->text), "%s", postbag__col_text(&s, 0));

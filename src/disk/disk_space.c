@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* See disk_space.h. */
-#include "maintenance/disk_space.h"
+#include "disk/disk_space.h"
 
 #include "base/lesser.h"
-#include "outbox/spare.h"
+#include "disk/room.h"
+#include "disk/spare.h"
 
 enum {
     KIB = 1024,
@@ -15,7 +16,7 @@ enum {
     LOW_US = 2 * 1000 * 1000
 };
 
-int postbag__disk_space_open(
+int postbag__disk_space_init(
     struct disk_space *s, struct db *db, struct shared *shared)
 {
     int64_t auto_vacuum = 0;
@@ -31,13 +32,8 @@ int postbag__disk_space_open(
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(db, "main.auto_vacuum", &auto_vacuum);
     s->may_shrink = auto_vacuum == 2 && s->prepared_wal_bytes == 0;
-    return err == POSTBAG_OK ? postbag__room_open(&s->room, db, shared->port)
+    return err == POSTBAG_OK ? postbag__room_init(&s->room, db, shared->port)
                              : err;
-}
-
-void postbag__disk_space_close(struct disk_space *s)
-{
-    postbag__room_close(&s->room);
 }
 
 void postbag__disk_space_note_write(struct disk_space *s)
@@ -178,4 +174,22 @@ int postbag__disk_space_measure(struct disk_space *s, int64_t now_us)
         return 0;
     err = postbag__disk_space_measure_now(s, now_us);
     return err == POSTBAG_OK ? 1 : err;
+}
+
+int postbag__disk_space_resize_spare(struct disk_space *s, int64_t now_us)
+{
+    int err = POSTBAG_OK;
+
+    s->spare.has_no_share = s->file_bytes != 0;
+    if (s->measured_us == now_us)
+        err = postbag__spare_step(&s->spare, &s->room, s->shared, now_us);
+    return err == 1 ? postbag__disk_space_measure_now(s, now_us) : err;
+}
+
+int postbag__disk_space_holds_spare_share(const struct disk_space *s)
+{
+    const struct room *r = &s->room;
+
+    return s->spare.has_no_share && r->spare_bytes > 0 &&
+           r->ahead_bytes > 2 * SPARE_AHEAD_BYTES(r);
 }

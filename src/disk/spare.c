@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-#include "outbox/spare.h"
+/* See spare.h. */
+#include "disk/spare.h"
 
 #include "base/abi.h"
 #include "base/lesser.h"
 #include "db/write_turn.h"
+#include "disk/room.h"
 
 enum {
     BLOCK_BYTES = 4096,
@@ -140,11 +142,10 @@ int postbag__spare_adjust(
 
     if (!POSTBAG__PORT_HAS(port, resize_spare))
         return POSTBAG_OK;
-    err = postbag__room_open(&r, db, port);
+    err = postbag__room_init(&r, db, port);
     if (err == POSTBAG_OK)
         err = postbag__room_measure(&r);
     if (err == POSTBAG_OK)
         err = postbag__spare_step(&s, &r, NULL, 0);
-    postbag__room_close(&r);
     return err < 0 ? err : POSTBAG_OK;
 }

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* See room.h. */
-#include "outbox/room.h"
-
-#include <stddef.h>
+#include "disk/room.h"
 
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/lesser.h"
-#include "db/db.h"
 
 enum {
     MARGIN_BYTES = 128 * 1024,
@@ -40,20 +37,9 @@ int postbag__room_set(struct db *db, uint32_t min_free_bytes)
     return postbag__db_end(db, err);
 }
 
-static const struct stmt_plan plan[] = {
-    {offsetof(struct room, limits),
-        "SELECT (SELECT value FROM main.outbox_meta WHERE key = "
-        "'min_free_bytes'),"
-        " (SELECT value FROM main.outbox_meta WHERE key = 'max_payload')"},
-    {offsetof(struct room, free_pages), "PRAGMA main.freelist_count"},
-};
-enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
-
-int postbag__room_open(
+int postbag__room_init(
     struct room *r, struct db *db, const struct postbag_port *port)
 {
-    int err;
-
     *r = (struct room){.db = db,
         .port = port,
         .is_copy_on_write =
@@ -61,14 +47,7 @@ int postbag__room_open(
             port->is_copy_on_write(port->ctx, postbag__db_path(db)),
         .disk_free_bytes = -1,
         .bytes = -1};
-    err = SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&r->page_size));
-    return err == POSTBAG_OK ? postbag__prepare_all(db, r, plan, STATEMENTS)
-                             : err;
-}
-
-void postbag__room_close(struct room *r)
-{
-    postbag__finalize_all(r, plan, STATEMENTS);
+    return SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&r->page_size));
 }
 
 int64_t postbag__resize_spare(
@@ -144,16 +123,21 @@ static int64_t room_of(const struct room *r)
 int postbag__room_measure(struct room *r)
 {
     struct postbag_room disk = {0};
-    int err = postbag__only_row(&r->limits);
+    int64_t min_free_bytes = 0;
+    int64_t max_payload = 0;
+    int64_t free_pages = 0;
+    int err = SQL_GET(r->db,
+        "SELECT (SELECT value FROM main.outbox_meta"
+        "  WHERE key = 'min_free_bytes'),"
+        " (SELECT value FROM main.outbox_meta WHERE key = 'max_payload')",
+        SQL_TO(&min_free_bytes), SQL_TO(&max_payload));
 
     if (err != POSTBAG_OK)
         return err;
     /* any program can store it, and sums with it must not overflow */
-    r->min_free_bytes =
-        lesser(less(postbag__col_i64(&r->limits, 0), 0), INT64_C(1) << 52);
+    r->min_free_bytes = lesser(less(min_free_bytes, 0), INT64_C(1) << 52);
     r->bulk_floor = r->min_free_bytes;
-    r->max_payload = (uint32_t)postbag__col_i64(&r->limits, 1);
-    postbag__reset(&r->limits);
+    r->max_payload = (uint32_t)max_payload;
     if (postbag__db_path(r->db)[0] == '\0' ||
         !POSTBAG__PORT_HAS(r->port, room) ||
         r->port->room(r->port->ctx, postbag__db_path(r->db), &disk) !=
@@ -164,11 +148,10 @@ int postbag__room_measure(struct room *r)
     r->is_in_ram = disk.is_in_ram != 0;
     if (disk.free_bytes < 0)
         return POSTBAG_OK;
-    err = postbag__only_row(&r->free_pages);
+    err = SQL_GET(r->db, "PRAGMA main.freelist_count", SQL_TO(&free_pages));
     if (err != POSTBAG_OK)
         return err;
-    r->free_page_bytes = postbag__col_i64(&r->free_pages, 0) * r->page_size;
-    postbag__reset(&r->free_pages);
+    r->free_page_bytes = free_pages * r->page_size;
     err = measure_files(r);
     leave_working_space(r);
     r->bytes = room_of(r);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* How the room for puts is measured and compared with min_free_bytes. */
-#include "outbox/room.h"
+#include "disk/room.h"
 
 #include <sqlite3.h>
 
-#include "maintenance/sql_guard.h"
+#include "disk/disk_space.h"
 #include "outbox/writer.h"
 #include "store_world.h"
 
@@ -17,13 +17,12 @@ static int set_up(void **state)
     /* as the housekeeper would */
     assert_true(postbag__db_grow_ahead(&w->db, &w->db, 4096, 0, 0) >= 0);
     memset(&room, 0, sizeof(room));
-    assert_ok(postbag__room_open(&room, &w->db, &w->sim.port));
+    assert_ok(postbag__room_init(&room, &w->db, &w->sim.port));
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    postbag__room_close(&room);
     return world_close(state);
 }
 
@@ -133,9 +132,8 @@ static void test_room_in_free_pages_of_the_database_counts(void **state)
 
 static void use_copy_on_write(struct world *d)
 {
-    postbag__room_close(&room);
     d->sim.is_copy_on_write = 1;
-    assert_ok(postbag__room_open(&room, &d->db, &d->sim.port));
+    assert_ok(postbag__room_init(&room, &d->db, &d->sim.port));
 }
 
 static void test_room_excludes_free_pages_with_copy_on_write(void **state)
@@ -255,14 +253,10 @@ static void leave_guard_behind(struct world *d)
 {
     struct shared engine = {.port = &d->sim.port};
     struct disk_space space;
-    struct sql_guard guard;
 
-    assert_ok(postbag__disk_space_open(&space, &d->db, &engine));
+    assert_ok(postbag__disk_space_init(&space, &d->db, &engine));
     assert_ok(postbag__disk_space_measure_now(&space, d->sim.mono_us));
-    postbag__sql_guard_init(&guard, &space);
-    assert_ok(postbag__sql_guard_step(&guard, d->sim.mono_us, 1));
-    postbag__sql_guard_close(&guard);
-    postbag__disk_space_close(&space);
+    assert_ok(postbag__sql_guard_step(&space, d->sim.mono_us, 1));
 }
 
 /* A killed relay has left the trigger, and space has come back. */

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Divides a small disk between the database file and the WAL.  It only computes
+ * the sizes; the housekeeper's checkpoints and maintenance/wal_file.h apply them.
+ * disk.h explains how the disk budget's parts work together.
+ *
+ * While space is short, file_bytes is chosen so that the database file can
+ * absorb all that the WAL can hold:
+ *
+ *     ahead_bytes + spare_share + free_page_bytes
+ *         >= disk_free_bytes + wal_bytes
+ *
+ * These are fields of struct room.  This is a target, not a guarantee.  The
+ * file gets less if it would exceed growth_bytes or, beyond a minimum, bring a
+ * refusal nearer.  On a copy-on-write file system it gets no such share.
+ * Writes and other programs' checkpoints upset the division until the
+ * housekeeper's next step, and a long reader keeps the WAL from being cut.
+ * Other programs' files are noticed by the first step after 4 s, or within 1 s
+ * at SPACE_LOW and SPACE_FULL.
+ *
+ * Tests: unit_test_small_disk, unit_test_disk_space, unit_test_disk_budget.
+ */
+#ifndef POSTBAG_SRC_DISK_DISK_SPACE_H
+#define POSTBAG_SRC_DISK_DISK_SPACE_H
+
+#include "disk/disk.h"
+
+/* Measures whether due or not.  Under the write lock, the results are exact. */
+POSTBAG_CHECK int postbag__disk_space_measure_now(
+    struct disk_space *s, int64_t now_us);
+
+#endif

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Sizes the spare file, which holds disk space that the WAL cannot take.
+ * Unlike the space ahead in the database file, it outlasts other programs'
+ * checkpoints.  disk.h explains how the disk budget's parts work together.
+ *
+ * The file has two parts.  Its share lets a checkpoint finish after the WAL has
+ * filled the disk while no relay ran.  The rest (postbag__room_last_spare) lets
+ * a DELETE run after the application's own tables have taken the last byte.
+ * Without them, the user would have to free space by hand.  The rules are:
+ *
+ * - Growing the file causes no refusal.  It grows only if afterwards
+ *       disk_free_bytes >= bulk_floor + 2 * SPARE_AHEAD_BYTES,
+ *   and its share shrinks as the disk fills.  A refused put frees the share
+ *   itself, except for what the next checkpoint needs.
+ * - A put never frees the rest.  A step frees it only if a checkpoint lacks
+ *   space or the WAL has almost none.  While the pages fill the disk, it does
+ *   so in parts and keeps half for `postbag purge`, unless gives_all is set.
+ *
+ * The housekeeper takes a step after a measurement.  Without a relay, only
+ * administrative calls such as setup and purge do, so the size can be stale.
+ * The file can be too small for a long WAL; see postbag__spare_growth_limit.
+ * A step does nothing on a copy-on-write file system, or if the free space is
+ * vast or unknown: a file that exists then keeps its size.
+ *
+ * Tests: unit_test_disk_budget, cli_small_disk.
+ */
+#ifndef POSTBAG_SRC_DISK_SPARE_H
+#define POSTBAG_SRC_DISK_SPARE_H
+
+#include "disk/disk.h"
+
+/* The space ahead that the database file gets before the spare file gets any. */
+#define SPARE_AHEAD_BYTES(room) (DB_AHEAD_BYTES + 2 * (room)->max_payload)
+
+/* Follows a measurement.  Returns 1 if the size has changed, 0 or an error. */
+POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
+    struct shared *shared, int64_t now_us);
+/* How far the file may grow so that a checkpoint can finish beside a WAL of
+ * SQLite's default length.  0 if no limit is needed, or none would help. */
+int64_t postbag__spare_growth_limit(const struct room *r);
+
+#endif

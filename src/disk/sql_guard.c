@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: MIT */
+/* See sql_guard.h. */
+#include "disk/sql_guard.h"
+
+#include "base/lesser.h"
+#include "db/write_turn.h"
+#include "disk/disk_space.h"
+#include "disk/room.h"
+#include "disk/spare.h"
+#include "schema/fragments.h"
+
+/* For the pages of other tables, and the rest of the last row's page. */
+enum { SLACK_BYTES = 16 * 1024 };
+
+/* ---- the trigger; databases store its text, so it must not change ---- */
+
+/* clang-format off */
+/* Two upper bounds for the pages of all rows so far.  A row wastes at most its
+ * own size, and at most half a page. */
+#define PAGE_BOUNDS \
+    "(SELECT 2 * b + 128 * n AS small, b + 2176 * n AS large FROM" \
+    " (SELECT " POSTBAG__BYTES_PUT("") " AS b," \
+    " (SELECT ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1))"
+
+#define ALLOWANCE_LEFT \
+    "(SELECT max(value - iif(key = 'room_small', small, large))" \
+    " FROM " PAGE_BOUNDS " CROSS JOIN outbox_meta" \
+    " WHERE key IN ('room_small', 'room_large'))"
+
+/* The running total has only topics and payloads, so these bytes are taken from
+ * the allowance.  That costs a write, and the fixed part of a row's bound covers
+ * the first 64 bytes. */
+#define EXTRA_BYTES \
+    "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
+    " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
+    " || ifnull(NEW.coalesce, '') AS BLOB))"
+
+/* Urgent rows get half of the slack, so bulk cannot shut them out. */
+#define CHECK_ALLOWANCE \
+    " UPDATE outbox_meta" \
+    " SET value = value - iif(key = 'room_small', 2, 1) * " EXTRA_BYTES \
+    " WHERE " EXTRA_BYTES " > 64 AND key IN ('room_small', 'room_large');" \
+    " SELECT RAISE(ABORT, 'postbag: outbox is full: the file system" \
+    " has no room for this much at once')" \
+    " WHERE length(CAST(NEW.payload AS BLOB))" \
+    " BETWEEN iif(NEW.priority > 0, 8192, 1) + " ALLOWANCE_LEFT \
+    " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload');"
+
+/* The Python and Node clients mark their rows in the ninth byte. */
+#define CREATE_GUARD \
+    "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox" \
+    " WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1) BEGIN"
+
+static const char *const triggers[] = {
+    [GUARD_OFF] = "",
+    [GUARD_METERED] = CREATE_GUARD CHECK_ALLOWANCE " END",
+    [GUARD_URGENT] = CREATE_GUARD
+        " SELECT RAISE(ABORT, 'postbag: outbox is full: no more than"
+        " min_free_bytes and the reserve for priority 1 to 3 are free on the"
+        " file system') WHERE NEW.priority = 0;" CHECK_ALLOWANCE " END",
+    [GUARD_CLOSED] = CREATE_GUARD
+        " SELECT RAISE(ABORT, 'postbag: outbox is full: no more than"
+        " min_free_bytes are free on the file system'); END",
+};
+/* clang-format on */
+
+/* ---- its state and its allowance ---- */
+
+void postbag__sql_guard_forget(struct disk_space *space)
+{
+    space->guard = GUARD_UNKNOWN;
+}
+
+/* Each change is a write, so it stays closed for an eighth longer. */
+static enum guard_state wanted_state(const struct disk_space *space)
+{
+    const struct room *r = &space->room;
+    int64_t stay = space->guard == GUARD_CLOSED ? r->min_free_bytes / 8 : 0;
+
+    if (space->level != SPACE_FULL)
+        return space->sure_bytes >= 0 ? GUARD_METERED : GUARD_OFF;
+    return postbag__room_is_below(r, stay - room_reserve(r)) ? GUARD_CLOSED
+                                                             : GUARD_URGENT;
+}
+
+static int is_metered(enum guard_state state)
+{
+    return state == GUARD_METERED || state == GUARD_URGENT;
+}
+
+/* As with postbag_put, only the last bulk row may reach into the reserve. */
+static int64_t allowance(const struct disk_space *space)
+{
+    return lesser(space->sure_bytes - SLACK_BYTES,
+        greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
+}
+
+/* Each renewal is a write, so it waits until half is used, or until a large
+ * message would be refused.  Large rows use up the bound for small ones first,
+ * and a refused batch of those would never cause a renewal.
+ * Returns 1, 0 or an error. */
+static int needs_renewal(const struct disk_space *space)
+{
+    int64_t wanted = allowance(space);
+    int64_t left = 0;
+    int64_t small = 0;
+    int err = SQL_GET(space->db,
+        "SELECT " ALLOWANCE_LEFT ", value - small FROM " PAGE_BOUNDS
+        " LEFT JOIN outbox_meta ON key = 'room_small'",
+        SQL_TO(&left), SQL_TO(&small));
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (left > wanted + SLACK_BYTES ||
+        small < lesser(wanted / 4, wanted - SLACK_BYTES))
+        return 1;
+    return left < wanted - SLACK_BYTES &&
+           (left < wanted / 2 || left < space->room.max_payload);
+}
+
+static int write_state(
+    struct disk_space *space, enum guard_state state, int64_t allowed_bytes)
+{
+    struct db *db = space->db;
+    int err = POSTBAG_OK;
+
+    if (state != space->guard)
+        err =
+            postbag__exec(db, "DROP TRIGGER IF EXISTS " POSTBAG__ROOM_GUARD ";"
+                              "DELETE FROM outbox_meta"
+                              " WHERE key IN ('room_small', 'room_large')");
+    if (err == POSTBAG_OK && state != space->guard)
+        err = postbag__exec(db, triggers[state]);
+    if (err != POSTBAG_OK || !is_metered(state))
+        return err;
+    return SQL_RUN(db,
+        "REPLACE INTO outbox_meta SELECT column1,"
+        " ?1 + iif(column1 = 'room_small', small, large)"
+        " FROM " PAGE_BOUNDS ", (VALUES ('room_small'), ('room_large'))",
+        SQL_INT(allowed_bytes));
+}
+
+/* The allowance is right only if it is measured under the write lock. */
+int postbag__sql_guard_step(
+    struct disk_space *space, int64_t now_us, int has_changed)
+{
+    enum guard_state state = wanted_state(space);
+    int err = state != space->guard;
+
+    if (err == 0 && is_metered(state) && has_changed)
+        err = needs_renewal(space);
+    if (err != 1)
+        return err;
+    err = postbag__turn_begin(space->db, space->shared, DB_NORMAL,
+        state == GUARD_OFF ? 0 : TURN_POLL_MS);
+    if (err != POSTBAG_OK)
+        return err;
+    if (is_metered(state))
+        err = postbag__disk_space_measure_now(space, now_us);
+    state = wanted_state(space);
+    if (err == POSTBAG_OK)
+        err = write_state(space, state, allowance(space));
+    err = postbag__turn_end(space->db, space->shared, err);
+    if (err == POSTBAG_OK)
+        space->guard = state;
+    return err;
+}
+
+int postbag__sql_guard_stop(struct disk_space *space)
+{
+    struct room *r = &space->room;
+    enum guard_state state = GUARD_OFF;
+    int64_t growth;
+    int err;
+
+    if (space->guard <= GUARD_OFF)
+        return POSTBAG_OK;
+    err = postbag__turn_begin(space->db, space->shared, DB_NORMAL, 0);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__room_measure(r);
+    growth = postbag__spare_growth_limit(r);
+    if (postbag__room_is_short(r) && growth > 0)
+        state = GUARD_METERED;
+    if (err == POSTBAG_OK)
+        err = write_state(space, state,
+            growth + r->free_page_bytes + lesser(r->ahead_bytes, 0) -
+                SLACK_BYTES);
+    err = postbag__turn_end(space->db, space->shared, err);
+    if (err == POSTBAG_OK)
+        space->guard = state;
+    return err;
+}

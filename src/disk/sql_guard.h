@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Keeps inserts into the outbox by plain SQL and by the Python and Node clients
+ * from overfilling a small disk.  A trigger cannot ask the file system, and a
+ * writer may be far faster than the relay, so the relay stores an allowance in
+ * outbox_meta.  disk.h explains how the disk budget's parts work together.
+ *
+ * While space is short, the trigger admits a row only if
+ *
+ *     payload + charges since the last renewal <= allowance
+ *
+ * and a renewal measures under the write lock and sets
+ *
+ *     allowance <= sure_bytes - 16 KiB.
+ *
+ * A row's charge is an upper estimate of its space, for pages of up to 4 KiB.
+ * The 16 KiB cover the last row's overhead and other tables; rows of priority 1
+ * to 3 may use half.  Rows of postbag_put are charged for topic and payload,
+ * but never refused.  Too large an allowance lets the WAL take rows that no
+ * checkpoint can store.  Too small a one refuses inserts that would fit.
+ *
+ * The housekeeper renews the allowance by the time half is used, and lowers it
+ * when the room shrinks.  Any change needs the write lock and a commit, so the
+ * trigger lags behind the disk until a step gets both.  After a crash it stays
+ * as it is, even if space is freed, until a relay runs again.
+ *
+ * Tests: unit_test_small_disk, unit_test_disk_space, unit_test_disk_budget.
+ */
+#ifndef POSTBAG_SRC_DISK_SQL_GUARD_H
+#define POSTBAG_SRC_DISK_SQL_GUARD_H
+
+#include "disk/disk.h"
+
+#endif
