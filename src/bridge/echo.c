@@ -40,15 +40,14 @@ int echo_has_looped(
 static int equals_row(
     struct store *s, const struct postbag_frame *f, const char *sequence)
 {
-    struct stmt *row = STORE_BIND(s,
+    int64_t is_equal = 0;
+    int found = SQL_FIND(&s->db,
         "SELECT topic = ?2 AND CAST(payload AS BLOB) = ?3 FROM outbox"
         " WHERE seq = CAST(substr(?1, 34) AS INTEGER)",
         SQL_TEXT(sequence), SQL_TEXT(f->topic),
-        SQL_BLOB(f->payload, f->payload_len));
-    int result = postbag__row(row) == 1 ? postbag__col_i64(row, 0) != 0 : -1;
+        SQL_BLOB(f->payload, f->payload_len), SQL_TO(&is_equal));
 
-    postbag__reset(row);
-    return result;
+    return found == 1 ? is_equal != 0 : -1;
 }
 
 int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,

@@ -163,28 +163,17 @@ enum column {
     REMAINING_MS
 };
 
-/* ?3 is the boot id, ?4 the time since boot, ?5 the wall clock, and ?6 the time
- * from which that counts as set.  An unknown age is 0. */
-static const char next_sql[] =
-    "SELECT arrival, topic, payload, content_type, response_topic,"
-    " correlation_data, iif(json_valid(headers), headers, '{}'), attempts,"
-    " iif(due_boot = ?3, due_ms - ?4, 0),"
-    " expires_ms - max(0, iif(boot = ?3, ?4 - mono_ms,"
-    "  iif(received_ms >= ?6, ?5 - received_ms, 0)))"
-    " FROM inbox WHERE consumer = ?1 AND state IN ('due', 'deferred')"
-    " AND state = 'due' AND arrival > ?2 ORDER BY arrival LIMIT 1";
-
 /* Sets the frame's flags, and appends names and values, each with its NUL. */
 static int read_headers(struct store *s, const char *headers,
     struct postbag_frame *f, struct arena *texts)
 {
-    struct stmt *row = STORE_BIND(
-        s, "SELECT key, value FROM json_each(?1)", SQL_TEXT(headers));
-    int found;
+    struct stmt row;
+    int found = SQL_SELECT(&s->db, &row, "SELECT key, value FROM json_each(?1)",
+        SQL_TEXT(headers));
 
-    while ((found = postbag__row(row)) == 1) {
-        const char *key = postbag__col_string(row, 0);
-        const char *value = postbag__col_string(row, 1);
+    for (; found == 1; found = postbag__row(&row)) {
+        const char *key = postbag__col_string(&row, 0);
+        const char *value = postbag__col_string(&row, 1);
         const char *colon = strchr(key, ':');
 
         if (colon != NULL) {
@@ -195,6 +184,7 @@ static int read_headers(struct store *s, const char *headers,
         f->retain |= strcmp(key, "postbag.retain") == 0 && value[0] == '1';
         f->is_text |= strcmp(key, "postbag.text") == 0 && value[0] == '1';
     }
+    postbag__finish(&row);
     return texts->err != POSTBAG_OK ? store_no_memory(s) : found;
 }
 
@@ -258,7 +248,7 @@ static int read_row(struct bridge_context *ctx, struct route *r,
             postbag__col_i64(row, ATTEMPTS) > 0);
         f.retain = result == 0;
     }
-    if (result >= 0 && row->err == POSTBAG_OK)
+    if (result >= 0)
         *out = copy_with_properties(ctx, r, f, postbag__arena_at(&texts, at));
     postbag__arena_free(&texts);
     if (*out == NULL)
@@ -272,18 +262,27 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 {
     const struct postbag_port *port = ctx->host.port;
     uint8_t boot[16] = {0};
+    struct stmt row;
 
     *out = NULL;
     (void)port->boot_id(port->ctx, boot);
-    struct stmt *row = STORE_BIND(&ctx->store, next_sql, SQL_TEXT(r->consumer),
-        SQL_INT(after), SQL_BLOB(boot, sizeof(boot)),
+    /* ?4 is the time since boot, ?5 the wall clock, and ?6 the time from which
+     * that counts as set.  An unknown age is 0. */
+    int result = SQL_SELECT(&ctx->store.db, &row,
+        "SELECT arrival, topic, payload, content_type, response_topic,"
+        " correlation_data, iif(json_valid(headers), headers, '{}'), attempts,"
+        " iif(due_boot = ?3, due_ms - ?4, 0),"
+        " expires_ms - max(0, iif(boot = ?3, ?4 - mono_ms,"
+        "  iif(received_ms >= ?6, ?5 - received_ms, 0)))"
+        " FROM inbox WHERE consumer = ?1 AND state IN ('due', 'deferred')"
+        " AND state = 'due' AND arrival > ?2 ORDER BY arrival LIMIT 1",
+        SQL_TEXT(r->consumer), SQL_INT(after), SQL_BLOB(boot, sizeof(boot)),
         SQL_INT(host_ms(&ctx->host)), SQL_INT(port->wall_ms(port->ctx)),
         SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
-    int result = postbag__row(row);
 
     if (result == 1)
-        result = read_row(ctx, r, row, out);
-    postbag__reset(row);
+        result = read_row(ctx, r, &row, out);
+    postbag__finish(&row);
     return result;
 }
 
@@ -295,7 +294,7 @@ int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept)
 {
     struct store *s = &ctx->store;
-    int err = STORE_RUN(s,
+    int err = SQL_RUN(&s->db,
         "UPDATE inbox SET state = 'done', payload = NULL, content_type = NULL,"
         " response_topic = NULL, correlation_data = NULL, headers = NULL,"
         " expires_ms = NULL, due_boot = NULL, due_ms = NULL, error = NULL,"
@@ -307,7 +306,7 @@ int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int is_newest = err == POSTBAG_OK && postbag__changes(&s->db) > 0;
 
     if (err == POSTBAG_OK)
-        err = STORE_RUN(s,
+        err = SQL_RUN(&s->db,
             "DELETE FROM inbox WHERE arrival IN (?2, ?3) AND +consumer = ?1"
             " AND arrival < (SELECT max(arrival) FROM inbox)",
             SQL_TEXT(r->consumer), SQL_INT(arrival), SQL_INT(*kept));

@@ -33,6 +33,49 @@ void intake_destroy(struct intake *in)
     lock_close(&in->queue_lock);
 }
 
+/* ---- equal messages ---- */
+
+enum { LOOP_RATE = 15, LOOP_SECONDS = 3, SECOND_MS = 1000, FORGET_MS = 2000 };
+
+/* Returns 1 once a second while a message has repeated LOOP_RATE times a second
+ * for LOOP_SECONDS. */
+static int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
+{
+    struct loop_slot *s = &w->slots[(hash ^ hash >> 32) % LOOP_SLOTS];
+    int64_t age_ms = now_ms - s->since_ms;
+
+    /* Other traffic does not displace a message that repeats. */
+    if (s->hash != hash && (s->count > 1 || s->seconds > 0) &&
+        age_ms < FORGET_MS)
+        return 0;
+    if (s->hash != hash || age_ms >= FORGET_MS) {
+        *s = (struct loop_slot){.hash = hash, .since_ms = now_ms, .count = 1};
+        return 0;
+    }
+    s->count++;
+    if (age_ms < SECOND_MS)
+        return 0;
+    s->seconds = s->count >= LOOP_RATE ? s->seconds + 1 : 0;
+    s->since_ms = now_ms;
+    s->count = 0;
+    return s->seconds >= LOOP_SECONDS;
+}
+
+/* filter: from arrived_filter.  1 if this is a copy of the previous message. */
+static int copy_watch_note(struct copy_watch *w, uint64_t hash, unsigned filter)
+{
+    int is_copy =
+        filter != 0 && w->hash == hash && w->count > 0 && w->count < COPIES_MAX;
+
+    for (unsigned i = 0; i < w->count; i++)
+        is_copy &= w->filters[i] != filter;
+    if (!is_copy)
+        *w = (struct copy_watch){.hash = hash};
+    if (filter != 0)
+        w->filters[w->count++] = filter;
+    return is_copy;
+}
+
 /* ---- reports ----------------------------------------------------------- */
 
 int intake_is_permanent(int err)

@@ -13,7 +13,6 @@
 #define POSTBAG_SRC_BRIDGE_INTAKE_H
 
 #include "bridge/context.h"
-#include "bridge/repeats.h"
 #include "postbag/transport.h"
 
 struct arrival {
@@ -25,7 +24,7 @@ struct arrival {
     unsigned qos, hints;
     enum origin origin;
     int needs_storage;
-    unsigned may_be_copy; /* for another filter; see repeats.h */
+    unsigned may_be_copy; /* for another filter; see copy_watch */
     unsigned may_repeat;  /* redelivered, and nothing new came before it */
     unsigned is_trial;    /* only to see whether it fits; it is rolled back */
     int result;           /* enum stored, or an error */
@@ -56,6 +55,24 @@ struct intake_setup {
     intake_sink *sink;
     void *sink_arg;
     int stays_connected; /* also while it refuses messages */
+};
+
+enum { LOOP_SLOTS = 64, COPIES_MAX = 16 };
+
+/* Recognizes a message that repeats at a high rate, by its hash. */
+struct loop_watch {
+    struct loop_slot {
+        uint64_t hash;
+        int64_t since_ms; /* of the current second */
+        unsigned count, seconds;
+    } slots[LOOP_SLOTS];
+};
+
+/* A broker may send one copy per matching filter, directly after each other.  A
+ * message that is published twice comes through the same filter twice. */
+struct copy_watch {
+    uint64_t hash;
+    unsigned filters[COPIES_MAX], count;
 };
 
 struct intake {

@@ -38,16 +38,16 @@ static int has_id_in_payload(
     if (f->payload_len == 0 || f->payload_len > PAYLOAD_MAX ||
         memmem(f->payload, f->payload_len, member, strlen(member)) == NULL)
         return 0;
+    struct stmt row;
     /* Anything but JSON makes the step fail. */
-    struct stmt *row = store_statement(s,
+    int found = SQL_SELECT(&s->db, &row,
         "SELECT json_extract(?1, '$.id') WHERE json_type(?1, '$.id') = 'text'"
-        " AND json_type(?1, '$.specversion') = 'text'");
-    postbag__bind_text_n(row, 1, f->payload, f->payload_len);
-    int is_found = postbag__row(row) == 1;
-    if (is_found)
-        adopt_id(out, postbag__col_text(row, 0));
-    postbag__reset(row);
-    return is_found;
+        " AND json_type(?1, '$.specversion') = 'text'",
+        SQL_TEXT_N(f->payload, f->payload_len));
+    if (found == 1)
+        adopt_id(out, postbag__col_text(&row, 0));
+    postbag__finish(&row);
+    return found == 1;
 }
 
 static int has_own_id(
@@ -138,11 +138,11 @@ static int convert(struct store *s, const struct route_options *r,
 /* The DUP flag alone says little: mosquitto sets it on its whole backlog. */
 static int is_stored(struct store *s, const struct postbag_message *m)
 {
-    return STORE_HAS(s,
+    return SQL_FIND(&s->db,
                "SELECT 1 FROM (SELECT topic, payload, headers FROM outbox"
                " ORDER BY seq DESC LIMIT 1000)"
-               " WHERE topic = ?1 AND headers = ?2 AND CAST(payload AS BLOB) = "
-               "?3",
+               " WHERE topic = ?1 AND headers = ?2"
+               " AND CAST(payload AS BLOB) = ?3",
                SQL_TEXT(m->topic), SQL_TEXT(m->headers),
                SQL_BLOB(m->payload, m->payload_len)) == 1;
 }

@@ -93,9 +93,9 @@ static void mark_read(struct bridge_context *ctx, struct route *broker)
     struct peer *peer = peer_of(ctx, broker);
     int asks_all =
         broker == NULL &&
-        (peer->was_read ||
-            STORE_HAS(&ctx->store, "SELECT 1 FROM outbox_lost WHERE dest = ?1",
-                SQL_TEXT(ctx->store.options.dest)) != 0);
+        (peer->was_read || SQL_FIND(&ctx->store.db,
+                               "SELECT 1 FROM outbox_lost WHERE dest = ?1",
+                               SQL_TEXT(ctx->store.options.dest)) != 0);
 
     peer->is_read = peer->was_read = 1;
     for (struct route *r = ctx->routes.first; broker == NULL && r != NULL;

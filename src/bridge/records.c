@@ -18,7 +18,6 @@
 #define UPSERT(key, value) \
     "INSERT INTO outbox_meta VALUES (" key ", " value \
     ") ON CONFLICT DO UPDATE SET value = excluded.value"
-#define DELETE_SQL "DELETE FROM outbox_meta"
 #define HASH(text) SQL_INT((int64_t)hash_text(HASH_START, text))
 
 enum {
@@ -103,18 +102,20 @@ static int load(struct bridge_context *ctx, const struct route *broker,
     const char *topic, struct record *out)
 {
     const struct key key = key_of(ctx, broker, topic);
-    struct stmt *row = STORE_BIND(&ctx->store,
+    struct stmt row;
+    int found = SQL_SELECT(&ctx->store.db, &row,
         "SELECT value FROM outbox_meta WHERE key = ?1", SQL_TEXT(key.text));
-    int found = postbag__row(row);
 
-    *out = found == 1 ? parse(postbag__col_string(row, 0)) : (struct record){0};
-    postbag__reset(row);
+    *out =
+        found == 1 ? parse(postbag__col_string(&row, 0)) : (struct record){0};
+    postbag__finish(&row);
     return found < 0 ? found : POSTBAG_OK;
 }
 
 static int erase(struct store *s, const char *key)
 {
-    return STORE_RUN(s, DELETE_SQL " WHERE key = ?1", SQL_TEXT(key));
+    return SQL_RUN(
+        &s->db, "DELETE FROM outbox_meta WHERE key = ?1", SQL_TEXT(key));
 }
 
 static int is_clear(const struct record *r)
@@ -141,7 +142,7 @@ static int save(struct bridge_context *ctx, struct route *broker,
             lesser(peer->sweep_us, host_us(&ctx->host) + SWEEP_AFTER_US);
         wake_storage(ctx, broker);
     }
-    return STORE_RUN(&ctx->store,
+    return SQL_RUN(&ctx->store.db,
         UPSERT("?1", "printf('%08x%08x %d' || iif(?6, ' %08x %08x', ''), ?2, "
                      "?3, ?4, ?5, ?6)"),
         SQL_TEXT(key.text), SQL_INT(r->payload), SQL_INT(r->way),
@@ -154,11 +155,11 @@ static int fate_of(struct store *s, int64_t carrier, const int64_t *delivered)
     int64_t seq = carrier / LANES;
 
     if (carrier <= 0)
-        return STORE_HAS(s,
-            "SELECT 1 FROM inbox WHERE arrival = -?1 AND state IN ('due', "
-            "'dead')",
+        return SQL_FIND(&s->db,
+            "SELECT 1 FROM inbox WHERE arrival = -?1"
+            " AND state IN ('due', 'dead')",
             SQL_INT(carrier));
-    int found = STORE_HAS(s,
+    int found = SQL_FIND(&s->db,
         "SELECT 1 FROM outbox_lost WHERE dest = ?1 AND hi >= ?2 AND lo <= ?2"
         " AND reason <> 'coalesced'",
         SQL_TEXT(s->options.dest), SQL_INT(seq));
@@ -166,10 +167,10 @@ static int fate_of(struct store *s, int64_t carrier, const int64_t *delivered)
         return found < 0 ? found : LOST;
     if (delivered != NULL && seq > delivered[carrier % LANES])
         return UNDER_WAY;
-    return STORE_HAS(s,
+    return SQL_FIND(&s->db,
         "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2 UNION ALL"
-        " SELECT 1 FROM outbox_cursor WHERE dest = ?1 AND lane = ?3 AND acked "
-        "< ?2",
+        " SELECT 1 FROM outbox_cursor WHERE dest = ?1 AND lane = ?3"
+        " AND acked < ?2",
         SQL_TEXT(s->options.dest), SQL_INT(seq), SQL_INT(carrier % LANES));
 }
 
@@ -186,7 +187,7 @@ static int has_unrecorded_row(
 {
     if (c->from == REMOTE)
         return target_fate == UNDER_WAY;
-    return STORE_HAS(&ctx->store,
+    return SQL_FIND(&ctx->store.db,
         "SELECT 1 FROM outbox_meta m, inbox i WHERE m.key = " IN_KEY
         " AND arrival = m.value AND state = 'due' AND topic = ?3",
         HASH(c->route->consumer), HASH(c->topic[LOCAL]),
@@ -386,22 +387,22 @@ static int note_sent(
     " AND state = 'dead' AND arrival <= value)"
 /* Each write checks its neighbours, which the hash picks at random. */
 #define DELETE_AFTER(key, end) \
-    DELETE_SQL " WHERE key IN (SELECT key FROM outbox_meta WHERE key > " key \
-               " AND key < " end " ORDER BY key LIMIT 4)"
+    "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
+    " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
 /* Each also outdates the rows that are retried the other way. */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t carrier)
 {
-    int err = STORE_RUN(
-        s, UPSERT(OUT_KEY, "?2"), HASH(c->topic[REMOTE]), SQL_INT(carrier));
+    int err = SQL_RUN(&s->db, UPSERT(OUT_KEY, "?2"), HASH(c->topic[REMOTE]),
+        SQL_INT(carrier));
 
     if (err == POSTBAG_OK)
-        err = STORE_RUN(s, DELETE_AFTER(OUT_KEY, "'retain/g'") OUT_ENDED,
+        err = SQL_RUN(&s->db, DELETE_AFTER(OUT_KEY, "'retain/g'") OUT_ENDED,
             HASH(c->topic[REMOTE]));
     if (err != POSTBAG_OK)
         return err;
-    return STORE_RUN(s,
+    return SQL_RUN(&s->db,
         "UPDATE outbox_meta SET value ="
         " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
         " WHERE key = " IN_KEY " AND NOT EXISTS (SELECT 1 FROM inbox"
@@ -412,18 +413,17 @@ static int note_newest_out(
 static int note_newest_in(
     struct store *s, const struct crossing *c, int64_t arrival)
 {
-    static const char delete_sql[] =
-        DELETE_AFTER(IN_KEY, "printf('retain-in/%016xg', ?1)") IN_ENDED;
     const char *consumer = c->route->consumer;
-    int err = STORE_RUN(s, UPSERT(IN_KEY, "?3"), HASH(consumer),
+    int err = SQL_RUN(&s->db, UPSERT(IN_KEY, "?3"), HASH(consumer),
         HASH(c->topic[LOCAL]), SQL_INT(arrival));
 
     if (err == POSTBAG_OK)
-        err = STORE_RUN(s, delete_sql, HASH(consumer), HASH(c->topic[LOCAL]),
-            SQL_TEXT(consumer));
+        err = SQL_RUN(&s->db,
+            DELETE_AFTER(IN_KEY, "printf('retain-in/%016xg', ?1)") IN_ENDED,
+            HASH(consumer), HASH(c->topic[LOCAL]), SQL_TEXT(consumer));
     if (err != POSTBAG_OK)
         return err;
-    return STORE_RUN(s,
+    return SQL_RUN(&s->db,
         "UPDATE outbox_meta SET value = value % 4"
         " + 4 * (SELECT ifnull(max(seq), 0) + 1 FROM outbox)"
         " WHERE key = " OUT_KEY,
@@ -434,10 +434,10 @@ int records_note_stored(struct bridge_context *ctx, const struct crossing *c)
 {
     struct store *s = &ctx->store;
     int64_t row = 0;
-    int err = store_integer(s,
-        c->from == LOCAL ? "SELECT max(seq) FROM outbox"
-                         : "SELECT max(arrival) FROM inbox",
-        &row);
+    int err =
+        c->from == LOCAL
+            ? SQL_GET(&s->db, "SELECT max(seq) FROM outbox", SQL_TO(&row))
+            : SQL_GET(&s->db, "SELECT max(arrival) FROM inbox", SQL_TO(&row));
 
     if (err != POSTBAG_OK)
         return err;
@@ -469,7 +469,7 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry)
 {
-    return STORE_HAS(s,
+    return SQL_FIND(&s->db,
         "SELECT 1 FROM outbox_meta AS m WHERE m.key = " IN_KEY
         " AND m.value > ?3 AND (?4 OR NOT EXISTS"
         " (SELECT 1 FROM inbox WHERE arrival = m.value AND state = 'due'"
@@ -480,25 +480,40 @@ int records_is_overtaken(struct store *s, const struct route *r,
 
 /* ---- many records ---- */
 
-/* Takes the write lock only if there are such rows, and then returns 1. */
-#define CHANGE(s, change, rows, text) \
-    change_if(s, "SELECT 1 FROM outbox_meta" rows, change rows, text)
+enum { IN_CALLERS_TRANSACTION = 1, IN_OWN_TRANSACTION };
 
-static int change_if(
-    struct store *s, const char *test, const char *change, const char *text)
+/* Takes the write lock if `found` is 1.  Returns one of the above, or else 0 or
+ * an error. */
+static int begin_if(struct store *s, int found)
 {
-    int is_inside = postbag__in_transaction(&s->db);
-    int err = SQL_FIND(&s->db, test, SQL_TEXT(text));
+    if (found != 1)
+        return found;
+    if (postbag__in_transaction(&s->db))
+        return IN_CALLERS_TRANSACTION;
+    int err = store_begin(s);
+    return err == POSTBAG_OK ? IN_OWN_TRANSACTION : store_end(s, err);
+}
 
-    if (err != 1)
-        return err;
-    err = is_inside ? POSTBAG_OK : store_begin(s);
-    if (err == POSTBAG_OK)
-        err = SQL_RUN(&s->db, change, SQL_TEXT(text));
-    if (!is_inside)
+/* `how` is the result of begin_if.  Returns 1 or an error. */
+static int end_change(struct store *s, int how, int err)
+{
+    if (how == IN_OWN_TRANSACTION)
         err = store_end(s, err);
     return err == POSTBAG_OK ? 1 : err;
 }
+
+/* Applies `change` to the `rows` of outbox_meta, with `text` as ?1, and takes
+ * the write lock only if there are any.  Sets `result` to 1 if so, 0 or an
+ * error. */
+#define CHANGE(result, s, change, rows, text) \
+    do { \
+        (result) = \
+            begin_if(s, SQL_FIND(&(s)->db, "SELECT 1 FROM outbox_meta" rows, \
+                            SQL_TEXT(text))); \
+        if ((result) > 0) \
+            (result) = end_change( \
+                s, result, SQL_RUN(&(s)->db, change rows, SQL_TEXT(text))); \
+    } while (0)
 
 /* For a broker's records, dropping all only costs a resend. */
 static int enforce_limit(struct store *s, const char *prefix)
@@ -507,18 +522,22 @@ static int enforce_limit(struct store *s, const char *prefix)
         "SELECT 1 FROM outbox_meta" WITH_PREFIX " LIMIT 1 OFFSET ?2",
         SQL_TEXT(prefix), SQL_INT(RECORDS_MAX));
 
-    return found == 1 ? CHANGE(s, DELETE_SQL, WITH_PREFIX, prefix) : found;
+    if (found == 1)
+        CHANGE(found, s, "DELETE FROM outbox_meta", WITH_PREFIX, prefix);
+    return found;
 }
 
 int records_forget_crossings(
     struct bridge_context *ctx, const struct route *broker)
 {
     const struct key all = key_of(ctx, broker, NULL);
+    int result;
 
-    return CHANGE(&ctx->store,
-        "UPDATE outbox_meta SET value = substr(value, 1, 8) || '00000000' || "
-        "substr(value, 17)",
+    CHANGE(result, &ctx->store,
+        "UPDATE outbox_meta SET value = substr(value, 1, 8) || '00000000'"
+        " || substr(value, 17)",
         WITH_PREFIX " AND substr(value, 9, 8) <> '00000000'", all.text);
+    return result;
 }
 
 int records_prepare(struct bridge_context *ctx, struct route *broker)
@@ -528,7 +547,7 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     int result = POSTBAG_OK;
 
     if (broker != NULL)
-        result = CHANGE(s,
+        CHANGE(result, s,
             "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
     else
@@ -665,7 +684,7 @@ int records_sweep_orphans(struct bridge_context *ctx)
         return result;
     result = list_brokers(ctx);
     if (result >= 0)
-        result = CHANGE(s, DELETE_SQL,
+        CHANGE(result, s, "DELETE FROM outbox_meta",
             WITH_PREFIX
             " AND NOT instr((SELECT ifnull(group_concat(m.value), '')"
             " FROM outbox_dest d, outbox_meta m"
@@ -673,9 +692,10 @@ int records_sweep_orphans(struct bridge_context *ctx)
             " AND NOT " IS_IN_INBOX,
             PREFIX);
     if (result >= 0)
-        result = CHANGE(s, DELETE_SQL, WITH_PREFIX OUT_ENDED, "retain/");
+        CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
+            "retain/");
     if (result >= 0)
-        result = CHANGE(s, DELETE_SQL,
+        CHANGE(result, s, "DELETE FROM outbox_meta",
             WITH_PREFIX
             " AND value < (SELECT ifnull(min(+arrival), 1e18) FROM inbox"
             " WHERE consumer GLOB 'forward/*' AND state <> 'done')",

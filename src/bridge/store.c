@@ -67,8 +67,6 @@ int store_attach(struct store *s, struct postbag *engine)
 void store_close(struct store *s)
 {
     postbag_writer_close(s->writer);
-    for (int i = 0; i < STORE_STATEMENTS; i++)
-        postbag__finish(&s->statements[i]);
     postbag__db_close(&s->db);
     if (s->nap != NULL)
         s->lock.port->wake_free(s->lock.port->ctx, s->nap);
@@ -141,29 +139,4 @@ int store_end(struct store *s, int err)
 int store_no_memory(struct store *s)
 {
     return postbag__fail(&s->db.fault, POSTBAG_ENOMEM, "out of memory");
-}
-
-struct stmt *store_statement(struct store *s, const char *sql)
-{
-    int i = 0;
-
-    while (i < STORE_STATEMENTS - 1 && s->sql[i] != NULL && s->sql[i] != sql)
-        i++;
-    if (s->sql[i] != sql) {
-        postbag__finish(&s->statements[i]);
-        s->sql[i] = sql;
-        s->statements[i] = (struct stmt){.db = &s->db, .shelved = sql};
-    }
-    return &s->statements[i];
-}
-
-int store_integer(struct store *s, const char *sql, int64_t *out)
-{
-    struct stmt *row = store_statement(s, sql);
-    int err = postbag__only_row(row);
-
-    if (err == POSTBAG_OK)
-        *out = postbag__col_i64(row, 0);
-    postbag__reset(row);
-    return err;
 }

@@ -13,7 +13,7 @@
 
 /* A commit that meets a full WAL is retried after the engine's checkpoint. */
 enum { CHECKPOINT_WAIT_MS = 20, FULL_RETRIES_MAX = 10 };
-enum { STREAM_DIGITS = 32, STORE_STATEMENTS = 32 };
+enum { STREAM_DIGITS = 32 };
 
 /* Copies of the engine's options. */
 struct store_options {
@@ -30,8 +30,6 @@ struct store {
     struct store_options options;
     uint64_t remote_broker;         /* a hash of its uri */
     char stream[STREAM_DIGITS + 1]; /* the outbox's id, in hex */
-    const char *sql[STORE_STATEMENTS];
-    struct stmt statements[STORE_STATEMENTS];
 };
 
 #define store_lock(s) lock_take(&(s)->lock)
@@ -54,13 +52,5 @@ int store_end(struct store *s, int err);
 /* Pass on the result of a call on the writer. */
 int store_explain(struct store *s, int err);
 int store_no_memory(struct store *s);
-
-/* For frequent statements, which are kept by the address of `sql`. */
-struct stmt *store_statement(struct store *s, const char *sql);
-#define STORE_BIND(s, sql, ...) \
-    POSTBAG__BIND(store_statement(s, sql), __VA_ARGS__)
-#define STORE_RUN(...) postbag__run(STORE_BIND(__VA_ARGS__))
-#define STORE_HAS(...) postbag__has_row(STORE_BIND(__VA_ARGS__))
-int store_integer(struct store *s, const char *sql, int64_t *out);
 
 #endif

@@ -177,7 +177,7 @@ static void report_moved_filter(
     for (size_t i = 0; s->broker != NULL && i < s->wanted; i++) {
         const char *filter = s->filters.list[i].text;
 
-        if (STORE_HAS(&s->ctx->store,
+        if (SQL_FIND(&s->ctx->store.db,
                 "SELECT 1 FROM (SELECT key FROM outbox_meta"
                 " WHERE key GLOB 'forward-filters/local/*'"
                 " AND instr(value, char(10) || ?3 || char(10))) GROUP BY ''"

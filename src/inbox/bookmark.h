@@ -22,10 +22,10 @@ struct bookmark {
     int64_t until_ms;
 };
 
-/* Is a command ready?  If so, postbag__inbox_next starts at it from now on. */
-POSTBAG_CHECK int postbag__bookmark_find(struct bookmark *b,
-    struct inbox_store *s, const char *consumer, const struct inbox_now *now,
-    int *found_out);
+/* Is a command ready?  1, 0 or an error.  If one is, *from is its arrival, for
+ * postbag__inbox_next. */
+POSTBAG_CHECK int postbag__bookmark_find(struct bookmark *b, struct db *db,
+    const char *consumer, const struct inbox_now *now, int64_t *from);
 
 /* Resets the bookmarks of all processes, in the caller's transaction. */
 POSTBAG_CHECK int postbag__bookmarks_reset(struct db *db);

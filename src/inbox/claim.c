@@ -18,23 +18,11 @@
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "base/utf8.h"
-#include "inbox/identity.h"
+#include "db/query.h"
+#include "inbox/identity/identity.h"
 #include "outbox/writer.h"
 
 enum { CONSUMER_MAX = 64, NAME_MAX_BYTES = 255 };
-
-/* No row comes back when the id is there with other content. */
-static const char claim_sql[] =
-    "INSERT INTO main.inbox(consumer, source, id, content_hash, state,"
-    " received_ms, boot, mono_ms) VALUES (?1, ?2, ?3, ?4, 'claimed', ?5, ?6,"
-    " ?7) ON CONFLICT(consumer, source, id) DO UPDATE SET seen = seen + 1"
-    " WHERE content_hash IS excluded.content_hash"
-    " RETURNING arrival, seen, state = 'done', received_ms, result";
-
-static const char finish_sql[] =
-    "UPDATE main.inbox SET state = 'done', result = ?2, processed_ms = ?3,"
-    " boot = ?4, mono_ms = ?5,"
-    " attempts = attempts + 1 WHERE arrival = ?1 AND state = 'claimed'";
 
 /* ---- what may be asked ------------------------------------------------- */
 
@@ -72,24 +60,6 @@ static void name_request(struct identity *name, const struct postbag_request *r)
     postbag__sha256(r->content, r->content_len, name->content);
 }
 
-/* name is borrowed by the statement. */
-static void bind_request(struct postbag_writer *w, struct stmt *s,
-    const struct postbag_request *r, const struct identity *name)
-{
-    const struct postbag_port *port = w->port;
-
-    postbag__bind_text(s, 1, r->consumer);
-    postbag__bind_text(s, 2, r->source == NULL ? "" : r->source);
-    if (name->id_is_text)
-        postbag__bind_text_n(s, 3, (const char *)name->id, name->id_len);
-    else
-        postbag__bind_blob(s, 3, name->id, name->id_len);
-    postbag__bind_blob(s, 4, name->content, SHA256_BYTES);
-    postbag__bind_i64(s, 5, port->wall_ms(port->ctx));
-    postbag__bind_blob(s, 6, w->boot, sizeof(w->boot));
-    postbag__bind_i64(s, 7, port->mono_us(port->ctx) / 1000);
-}
-
 /* The row of the statement lives no longer than the statement. */
 static int copy_result(
     struct postbag_writer *w, struct stmt *s, struct postbag_claim *c)
@@ -124,23 +94,33 @@ static int read_claim(
     return is_done ? copy_result(w, s, c) : POSTBAG_OK;
 }
 
+/* The statement returns no row if the id is stored with other content. */
 static int claim(struct postbag_writer *w, const struct postbag_request *r,
     struct postbag_claim *c)
 {
+    const struct postbag_port *port = w->port;
     struct identity name;
     struct stmt s;
-    int err = postbag__prepare(&w->db, &s, claim_sql);
+    int err;
 
-    if (err != POSTBAG_OK)
-        return err;
     name_request(&name, r);
-    bind_request(w, &s, r, &name);
     c->is = POSTBAG_CLAIM_CONFLICT;
-    err = postbag__row(&s);
+    err = SQL_SELECT(&w->db, &s,
+        "INSERT INTO main.inbox(consumer, source, id, content_hash, state,"
+        " received_ms, boot, mono_ms) VALUES (?1, ?2, ?3, ?4, 'claimed', ?5, "
+        "?6,"
+        " ?7) ON CONFLICT(consumer, source, id) DO UPDATE SET seen = seen + 1"
+        " WHERE content_hash IS excluded.content_hash"
+        " RETURNING arrival, seen, state = 'done', received_ms, result",
+        SQL_TEXT(r->consumer), SQL_TEXT(r->source == NULL ? "" : r->source),
+        SQL_TEXT_OR_BLOB(name.id_is_text, name.id, name.id_len),
+        SQL_BLOB(name.content, SHA256_BYTES), SQL_INT(port->wall_ms(port->ctx)),
+        SQL_BLOB(w->boot, sizeof(w->boot)),
+        SQL_INT(port->mono_us(port->ctx) / 1000));
     if (err == 1) {
         err = read_claim(w, &s, c);
-        if (err == POSTBAG_OK)
-            err = postbag__run(&s);
+        if (err == POSTBAG_OK) /* to the end, which can still fail */
+            err = postbag__row(&s);
     }
     postbag__finish(&s);
     return err;
@@ -183,22 +163,17 @@ static int finish(struct postbag_writer *w, int64_t arrival, const void *result,
     size_t result_len)
 {
     const struct postbag_port *port = w->port;
-    struct stmt s;
-    int err = postbag__prepare(&w->db, &s, finish_sql);
+    int err = SQL_RUN(&w->db,
+        "UPDATE main.inbox SET state = 'done', result = ?2, processed_ms = ?3,"
+        " boot = ?4, mono_ms = ?5,"
+        " attempts = attempts + 1 WHERE arrival = ?1 AND state = 'claimed'",
+        SQL_INT(arrival), SQL_BLOB_IF(result != NULL, result, result_len),
+        SQL_INT(port->wall_ms(port->ctx)), SQL_BLOB(w->boot, sizeof(w->boot)),
+        SQL_INT(port->mono_us(port->ctx) / 1000));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&s, 1, arrival);
-    if (result != NULL)
-        postbag__bind_blob(&s, 2, result, result_len);
-    postbag__bind_i64(&s, 3, port->wall_ms(port->ctx));
-    postbag__bind_blob(&s, 4, w->boot, sizeof(w->boot));
-    postbag__bind_i64(&s, 5, port->mono_us(port->ctx) / 1000);
-    err = postbag__run(&s);
     if (err == POSTBAG_OK && postbag__changes(&w->db) == 0)
         err = postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
             "no request of that number is in progress");
-    postbag__finish(&s);
     return err;
 }
 

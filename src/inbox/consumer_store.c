@@ -13,16 +13,6 @@
     " json_each(iif(json_valid(m.value), m.value, NULL)) AS j" \
     " WHERE m.key > 'consumers/' AND m.key < 'consumers0'"
 
-/* No row for a known name.  `stored` takes one index lookup for each name. */
-static const char unknown_sql[] =
-    "WITH RECURSIVE stored(name) AS (SELECT min(consumer) FROM main.inbox"
-    "  UNION ALL SELECT (SELECT min(consumer) FROM main.inbox"
-    "   WHERE consumer > name) FROM stored WHERE name NOT NULL)"
-    " SELECT (SELECT group_concat(name, ', ') FROM (" SAVED_NAMES
-    "  UNION SELECT name FROM stored ORDER BY 1 LIMIT 64))"
-    " WHERE NOT EXISTS (SELECT 1 FROM main.inbox WHERE consumer = ?1)"
-    " AND NOT EXISTS (" SAVED_NAMES " AND j.key = ?1)";
-
 /* Frees the object.  An empty one needs no row. */
 static int save_if_changed(
     struct lease *lease, const char *prefix, struct jsonobject *j)
@@ -72,11 +62,21 @@ int postbag__consumers_save(struct lease *lease, const struct consumers *c)
     return save_if_changed(lease, "consumers/", &kinds);
 }
 
+/* The query returns no row for a known name.  `stored` takes one index lookup
+ * for each name. */
 int postbag__consumer_check_known(struct db *db, const char *name)
 {
     char known[160];
     struct stmt s;
-    int err = SQL_SELECT(db, &s, unknown_sql, SQL_TEXT(name));
+    int err = SQL_SELECT(db, &s,
+        "WITH RECURSIVE stored(name) AS (SELECT min(consumer) FROM main.inbox"
+        "  UNION ALL SELECT (SELECT min(consumer) FROM main.inbox"
+        "   WHERE consumer > name) FROM stored WHERE name NOT NULL)"
+        " SELECT (SELECT group_concat(name, ', ') FROM (" SAVED_NAMES
+        "  UNION SELECT name FROM stored ORDER BY 1 LIMIT 64))"
+        " WHERE NOT EXISTS (SELECT 1 FROM main.inbox WHERE consumer = ?1)"
+        " AND NOT EXISTS (" SAVED_NAMES " AND j.key = ?1)",
+        SQL_TEXT(name));
 
     if (err == 1)
         postbag__printable(known, sizeof(known), postbag__col_string(&s, 0));

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/topicfilter.h"
-#include "inbox/identity.h"
+#include "inbox/identity/identity.h"
 
 enum { NAME_MAX_BYTES = 64 };
 

@@ -9,10 +9,22 @@
 #define POSTBAG_SRC_CONSUMERS_H
 
 #include <stddef.h>
+#include <stdint.h>
 
-#include "inbox/order.h"
+#include "base/error.h"
 #include "mqtt/service.h"
 #include "postbag/inbox.h"
+
+enum order_rule { ORDER_ACCEPT, ORDER_REFUSE, ORDER_DEFER };
+
+/* The options version_..., or a consumer's own; all zero accepts. */
+struct order_rules {
+    enum order_rule gap; /* the only one that may be ORDER_DEFER */
+    enum order_rule repeat;
+    enum order_rule back;
+    uint32_t defer_ms;
+    uint32_t defer_rows;
+};
 
 struct consumer {
     const char *name;

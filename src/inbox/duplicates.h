@@ -15,7 +15,7 @@
 #ifndef POSTBAG_SRC_DUPLICATES_H
 #define POSTBAG_SRC_DUPLICATES_H
 
-#include "inbox/identity.h"
+#include "inbox/identity/identity.h"
 #include "inbox/inbox_store.h"
 
 enum inbox_accepted {
@@ -30,7 +30,7 @@ enum inbox_accepted {
  * derived id, for an operator to look at.  `identity` must be the latest result
  * of `identifier`.
  */
-POSTBAG_CHECK int postbag__store_unless_duplicate(struct inbox_store *s,
+POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
     const struct inbox_arrival *a, const struct identifier *identifier,
     const struct identity *identity, enum inbox_accepted *out);
 
@@ -40,7 +40,7 @@ POSTBAG_CHECK int postbag__store_unless_duplicate(struct inbox_store *s,
  * does not sync: it would be acknowledged while the first copy may not be on
  * disk yet.
  */
-POSTBAG_CHECK int postbag__inbox_accept(struct inbox_store *s,
-    const struct inbox_arrival *a, enum inbox_accepted *out);
+POSTBAG_CHECK int postbag__inbox_accept(
+    struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);
 
 #endif

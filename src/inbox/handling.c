@@ -24,6 +24,7 @@
 #include "db/write_turn.h"
 #include "inbox/inbox_room.h"
 #include "inbox/reply.h"
+#include "inbox/versions/versions.h"
 #include "outbox/writer.h"
 
 /* Stored in inbox.error, so part of the format. */
@@ -89,7 +90,7 @@ static void leave_gate(struct handling *h)
 /* Release the selected row and roll back.  Returns err. */
 static int abandon(struct handling *h, int err)
 {
-    postbag__inbox_release(&h->inbox);
+    postbag__finish(&h->selected);
     postbag__rollback(&h->db);
     postbag_rollback(h->writer); /* it forgets the messages that were put */
     return err;
@@ -121,11 +122,8 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
     err = c->port->boot_id(c->port->ctx, h->boot);
     if (err != POSTBAG_OK)
         return postbag__fail(&h->db.fault, err, "the port has no boot id");
-    postbag__inbox_open(&h->inbox, &h->db);
-    err = postbag__deferral_open(&h->deferral, &h->db);
-    if (err == POSTBAG_OK)
-        err = postbag__writer_open(
-            &h->writer, h->db.handle, c->port, c->shared, &h->db.fault);
+    err = postbag__writer_open(
+        &h->writer, h->db.handle, c->port, c->shared, &h->db.fault);
     if (err != POSTBAG_OK)
         return err;
     h->writer->is_for_handlers = 1;
@@ -137,8 +135,6 @@ int postbag__handling_open(struct handling *h, const struct inbox_config *c)
 void postbag__handling_close(struct handling *h)
 {
     postbag_writer_close(h->writer);
-    postbag__inbox_close(&h->inbox);
-    postbag__deferral_close(&h->deferral);
     postbag__db_close(&h->db);
     postbag__arena_free(&h->slow);
 }
@@ -165,8 +161,8 @@ static int mark_failed(
             &h->db, row->arrival, &row->damage, at.wall_ms);
     if (is_dead(h, row, o))
         return postbag__inbox_dead(
-            &h->inbox, row->arrival, &at, add_attempts, o->why.text);
-    return postbag__inbox_retry(&h->inbox, row->arrival, &at,
+            &h->db, row->arrival, &at, add_attempts, o->why.text);
+    return postbag__inbox_retry(&h->db, row->arrival, &at,
         retry_delay_ms(h, failures), add_attempts, o->why.text);
 }
 
@@ -215,17 +211,16 @@ static int reply_dead(
 static int finish_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
-    struct feedback *feedback = &h->inbox.feedback;
     int64_t first_seq = 0;
     int err = POSTBAG_OK;
 
     if (h->config.reply_dead && !o->is_silent) {
-        err = postbag__feedback_next_seq(feedback, &first_seq);
+        err = postbag__loops_next_seq(&h->db, &first_seq);
         if (err == POSTBAG_OK)
             err = reply_dead(h, row, o);
     }
     return err == POSTBAG_OK
-               ? postbag__feedback_note(feedback, &h->echo, first_seq)
+               ? postbag__loops_note_finished(&h->db, &h->echo, first_seq)
                : err;
 }
 
@@ -252,7 +247,8 @@ static int record_failure(
         h->open_attempt = 0;
         log_failure(h, row, o, dead);
         if (o->is_silent || strcmp(status_of(o), "expired") == 0)
-            postbag__inbox_count_stale(h->config.shared, h->echo.is_loop);
+            postbag__inbox_count_stale(
+                h->config.shared, postbag__loops_is_over_budget(&h->echo));
     }
     return err;
 }
@@ -278,10 +274,10 @@ static int record_done(
 {
     struct inbox_now at = postbag__handling_now(h);
     int add_attempts = !row->is_counted;
-    int err = postbag__inbox_done(&h->inbox, row->arrival, &at, add_attempts);
+    int err = postbag__inbox_done(&h->db, row->arrival, &at, add_attempts);
 
     if (err == POSTBAG_OK)
-        err = postbag__feedback_note(&h->inbox.feedback, &h->echo, first_seq);
+        err = postbag__loops_note_finished(&h->db, &h->echo, first_seq);
     hook(h, "handle.marked");
     if (err == POSTBAG_OK)
         err = end(h, err);
@@ -350,14 +346,14 @@ static int handle(struct handling *h, const struct consumer *consumer,
 {
     struct outcome o;
     int64_t first_seq = 0;
-    int err = postbag__feedback_next_seq(&h->inbox.feedback, &first_seq);
+    int err = postbag__loops_next_seq(&h->db, &first_seq);
 
     if (err != POSTBAG_OK)
         return abandon(h, err);
     hook(h, "handle.begun");
     o = call_handler(h, consumer, row);
     /* This invalidates the command's strings, except the consumer's name. */
-    postbag__inbox_release(&h->inbox);
+    postbag__finish(&h->selected);
     if (postbag__reset_all(&h->db) > 0)
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
@@ -399,12 +395,11 @@ static int begin_after_slow(struct handling *h)
 static int record_slow(struct handling *h, const struct consumer *consumer,
     struct inbox_row *row, const struct outcome *o)
 {
-    int found = 0;
     int err = begin_after_slow(h);
 
     if (err == POSTBAG_OK)
-        err = postbag__inbox_reload(&h->inbox, row, &found);
-    if (err != POSTBAG_OK || !found)
+        err = postbag__inbox_reload(&h->db, &h->selected, row);
+    if (err != 1)
         return abandon(h, err);
     if (o->is == POSTBAG_DONE)
         return handle(h, consumer, row);
@@ -461,7 +456,8 @@ static int handle_slow(
  * Count the attempt first: a crash would leave no record.  The commit looks
  * like a failed attempt, so after a restart other commands go first and
  * max_attempts limits the crashes.  The row is then read again in a new
- * transaction; *found is 0 if another process has finished it meanwhile.
+ * transaction.  Returns 1 if the handler may run, 0 if another process has
+ * finished the row meanwhile, or an error.
  *
  * This costs a sync, so first attempts skip it once one of the consumer's has
  * returned.  A command that crashed the last process is the oldest of those
@@ -469,27 +465,30 @@ static int handle_slow(
  * outside effects or its own max_attempts never skips it.
  */
 static int count_attempt_first(
-    struct handling *h, struct inbox_row *row, int is_proven, int *found)
+    struct handling *h, struct inbox_row *row, int is_proven)
 {
     struct inbox_now at = postbag__handling_now(h);
     uint32_t delay_ms = retry_delay_ms(h, row->attempts + 1);
     int err;
 
     if (is_proven && row->attempts == 0)
-        return POSTBAG_OK;
+        return 1;
     /* first, so that waiting for room does not write the row again and again */
     err = postbag__db_check_room(
         &h->db, h->config.port, (int64_t)row->command.payload_len);
     if (err == POSTBAG_OK)
-        err = postbag__inbox_count_attempt(
-            &h->inbox, row, &at, delay_ms, CRASHED);
-    if (err == POSTBAG_OK)
-        err = postbag__commit(&h->db);
+        err = postbag__inbox_retry(
+            &h->db, row->arrival, &at, delay_ms, 1, CRASHED);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__finish(&h->selected);
+    row->is_counted = 1;
+    err = postbag__commit(&h->db);
     if (err != POSTBAG_OK)
         return err;
     h->open_attempt = row->arrival;
     err = postbag__begin(&h->db, DB_FULL);
-    return err == POSTBAG_OK ? postbag__inbox_reload(&h->inbox, row, found)
+    return err == POSTBAG_OK ? postbag__inbox_reload(&h->db, &h->selected, row)
                              : err;
 }
 
@@ -505,7 +504,7 @@ static int undo_open_attempt(struct handling *h)
     if (err != POSTBAG_OK)
         return err;
     at = postbag__handling_now(h);
-    err = postbag__inbox_retry(&h->inbox, h->open_attempt, &at, 0, -1,
+    err = postbag__inbox_retry(&h->db, h->open_attempt, &at, 0, -1,
         "the storage failed while the handler ran, or it lost its turn");
     err = end(h, err);
     if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* or finished by now */
@@ -526,7 +525,7 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
         .is = POSTBAG_REJECT, .is_uncounted = 1, .status = "failed"};
     if (row->damage.text[0] != '\0') {
         text = row->damage.text;
-    } else if (h->echo.is_loop) {
+    } else if (postbag__loops_is_over_budget(&h->echo)) {
         text = POSTBAG__FEEDBACK_LOOP;
         o->is_silent = 1; /* a reply might start the loop again */
     } else if (row->attempts >= (int64_t)h->max_attempts) {
@@ -545,10 +544,9 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
 static int trace_echo(struct handling *h, const struct inbox_row *row)
 {
     char topic[128];
-    int err =
-        postbag__feedback_trace(&h->inbox.feedback, row->arrival, &h->echo);
+    int err = postbag__loops_trace(&h->db, row->arrival, &h->echo);
 
-    if (h->echo.serial == 0 || h->has_warned_of_echo ||
+    if (!postbag__loops_is_echo(&h->echo) || h->has_warned_of_echo ||
         row->command.topic == NULL)
         return err;
     h->has_warned_of_echo = 1;
@@ -562,17 +560,18 @@ static int trace_echo(struct handling *h, const struct inbox_row *row)
 
 /* Runs in an open transaction, and ends it. */
 static int handle_next(struct handling *h, const struct consumer *consumer,
-    unsigned char *is_proven, int *did_out)
+    int64_t from, unsigned char *is_proven, int *did_out)
 {
     struct inbox_now at = postbag__handling_now(h);
     struct outcome refusal;
     struct inbox_row row;
-    int found;
-    int err = postbag__inbox_next(&h->inbox, consumer->name, &at, &row, &found);
+    int err = postbag__inbox_next(
+        &h->db, &h->selected, consumer->name, from, &at, &row);
 
-    if (err == POSTBAG_OK && found)
-        err = trace_echo(h, &row);
-    if (err != POSTBAG_OK || !found)
+    if (err != 1)
+        return abandon(h, err);
+    err = trace_echo(h, &row);
+    if (err != POSTBAG_OK)
         return abandon(h, err);
     if (is_refused(h, &row, &at, &refusal)) {
         *did_out = 1;
@@ -581,8 +580,8 @@ static int handle_next(struct handling *h, const struct consumer *consumer,
     err = postbag__inbox_check_reply_room(&h->writer->gauge.room);
     if (err != POSTBAG_OK)
         return abandon(h, postbag__pass(&h->db.fault, &h->writer->db.fault));
-    err = count_attempt_first(h, &row, *is_proven, &found);
-    if (err != POSTBAG_OK || !found)
+    err = count_attempt_first(h, &row, *is_proven);
+    if (err != 1)
         return abandon(h, err);
     *did_out = 1;
     err = consumer->slow == NULL ? handle(h, consumer, &row)
@@ -622,7 +621,7 @@ int postbag__handling_record(struct handling *h, int is_last_try)
 }
 
 int postbag__handling_run(struct handling *h, const struct consumer *consumer,
-    unsigned char *is_proven, int *did_out)
+    int64_t from, unsigned char *is_proven, int *did_out)
 {
     int err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
 
@@ -634,7 +633,7 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
     if (err == POSTBAG_OK)
         err = postbag__begin(&h->db, DB_FULL);
     if (err == POSTBAG_OK)
-        err = handle_next(h, consumer, is_proven, did_out);
+        err = handle_next(h, consumer, from, is_proven, did_out);
     return end_turn(h, err);
 }
 
@@ -643,11 +642,9 @@ int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer)
 {
     struct inbox_now at = postbag__handling_now(h);
-    int is_overdue;
-    int err =
-        postbag__deferral_is_overdue(&h->deferral, consumer, &at, &is_overdue);
+    int err = postbag__versions_has_overdue(&h->db, consumer, &at);
 
-    if (err != POSTBAG_OK || !is_overdue)
+    if (err != 1)
         return err;
     err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
     if (err != POSTBAG_OK)
@@ -655,7 +652,7 @@ int postbag__handling_release_overdue(
     at = postbag__handling_now(h);
     err = postbag__begin(&h->db, DB_NORMAL);
     if (err == POSTBAG_OK)
-        err = end(h, postbag__deferral_give_up(&h->deferral, consumer, &at));
+        err = end(h, postbag__versions_release_overdue(&h->db, consumer, &at));
     leave_gate(h);
     return err;
 }

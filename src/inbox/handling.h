@@ -8,9 +8,9 @@
 
 #include "base/arena.h"
 #include "db/db.h"
-#include "inbox/deferral.h"
 #include "inbox/inbox_config.h"
 #include "inbox/inbox_store.h"
+#include "inbox/loops/loops.h"
 
 /* How long to wait for the write gate, and again for SQLite's lock. */
 enum { HANDLING_LOCK_WAIT_MS = 1000 };
@@ -34,8 +34,7 @@ struct unrecorded {
 struct handling {
     struct inbox_config config;
     struct db db;
-    struct inbox_store inbox;
-    struct deferral deferral;
+    struct stmt selected; /* holds the strings of the current command */
     struct postbag_writer *writer; /* passed to handlers */
     uint8_t boot[16];
     struct arena slow; /* the copy of the command that a slow part gets */
@@ -57,6 +56,7 @@ void postbag__handling_close(struct handling *h);
 
 /*
  * Handle the consumer's next command, if one is still due.
+ * from       skip earlier arrivals (bookmark.h)
  * is_proven  one flag per consumer, zero at open; set once a first attempt at
  *            one of its commands has returned from the handler
  * did_out    set to 1 if a handler ran or a command was dead-lettered
@@ -64,7 +64,8 @@ void postbag__handling_close(struct handling *h);
  * unchanged.
  */
 POSTBAG_CHECK int postbag__handling_run(struct handling *h,
-    const struct consumer *consumer, unsigned char *is_proven, int *did_out);
+    const struct consumer *consumer, int64_t from, unsigned char *is_proven,
+    int *did_out);
 
 /* While h->unrecorded has a consumer, call this instead of run.  After an error
  * it still has, unless is_last_try is set. */

@@ -22,7 +22,7 @@ struct inbox_config {
     /* For the receiver. */
     uint32_t accept_ms;
     uint32_t max_payload; /* larger commands are stored as dead; 0: no limit */
-    uint32_t loop_limit;  /* the budget of feedback.h; 0: no limit */
+    uint32_t loop_limit;  /* the budget of loops/loops.h; 0: no limit */
     const char *identity;
     const char *no_identity;
     const char *health_topic;          /* NULL or "": none */

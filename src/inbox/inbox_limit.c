@@ -15,62 +15,37 @@ int postbag__has_kept_table(struct db *db)
  * overtaken the first still count. */
 int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {
-    struct stmt s;
-    int err;
+    int64_t rows = 0;
+    int64_t bytes = 0;
+    int found;
 
     if (!postbag__has_kept_table(db))
         return POSTBAG_OK;
-    err = SQL_SELECT(db, &s,
+    found = SQL_FIND(db,
         "SELECT z.n - a.n + 1, z.total - a.total + length(CAST(a.payload AS"
         " BLOB)) + ifnull(length(CAST(a.headers AS BLOB)), 0)"
         " FROM main.inbox_reply a, main.inbox_reply z"
         " WHERE a.n = (SELECT min(n) FROM main.inbox_reply)"
-        " AND z.n = (SELECT max(n) FROM main.inbox_reply)");
-    if (err == 1) {
-        to->rows += postbag__col_i64(&s, 0);
-        to->bytes += postbag__col_i64(&s, 1);
-    }
-    postbag__finish(&s);
-    return err < 0 ? err : POSTBAG_OK;
-}
-
-int postbag__inbox_fill_prepare(struct db *db, struct stmt *s)
-{
-    return postbag__prepare(db, s,
-        "SELECT open_rows, open_bytes, max_rows, max_bytes, forgotten, "
-        "done_rows"
-        " FROM main.inbox_sum");
-}
-
-int postbag__inbox_fill_read(struct stmt *s, struct inbox_fill *out)
-{
-    int err = postbag__row(s);
-
-    if (err == 0)
-        return postbag__fail(
-            &s->db->fault, POSTBAG_ECORRUPT, "inbox_sum has no row");
-    if (err != 1)
-        return err;
-    out->rows = postbag__col_i64(s, 0);
-    out->bytes = postbag__col_i64(s, 1);
-    out->max_rows = postbag__col_i64(s, 2);
-    out->max_bytes = postbag__col_i64(s, 3);
-    out->forgotten = postbag__col_i64(s, 4);
-    out->done_rows = postbag__col_i64(s, 5);
-    postbag__reset(s);
-    return postbag__add_kept_replies(s->db, out);
+        " AND z.n = (SELECT max(n) FROM main.inbox_reply)",
+        SQL_TO(&rows), SQL_TO(&bytes));
+    to->rows += rows;
+    to->bytes += bytes;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
 {
-    struct stmt s;
-    int err = postbag__inbox_fill_prepare(db, &s);
+    int found = SQL_FIND(db,
+        "SELECT open_rows, open_bytes, max_rows, max_bytes, forgotten,"
+        " done_rows FROM main.inbox_sum",
+        SQL_TO(&out->rows), SQL_TO(&out->bytes), SQL_TO(&out->max_rows),
+        SQL_TO(&out->max_bytes), SQL_TO(&out->forgotten),
+        SQL_TO(&out->done_rows));
 
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__inbox_fill_read(&s, out);
-    postbag__finish(&s);
-    return err;
+    if (found == 0)
+        return postbag__fail(
+            &db->fault, POSTBAG_ECORRUPT, "inbox_sum has no row");
+    return found < 0 ? found : postbag__add_kept_replies(db, out);
 }
 
 static int store(struct db *db, const struct inbox_fill *f)

@@ -24,12 +24,6 @@ int postbag__has_kept_table(struct db *db);
 POSTBAG_CHECK int postbag__add_kept_replies(
     struct db *db, struct inbox_fill *to);
 
-/* The query for postbag__inbox_fill_read; finalize it. */
-POSTBAG_CHECK int postbag__inbox_fill_prepare(struct db *db, struct stmt *s);
-POSTBAG_CHECK int postbag__inbox_fill_read(
-    struct stmt *s, struct inbox_fill *out);
-
-/* Both for once. */
 POSTBAG_CHECK int postbag__inbox_fill(struct db *db, struct inbox_fill *out);
 
 /* What options inbox_max_rows and inbox_max_bytes say is stored: 0 stays as it

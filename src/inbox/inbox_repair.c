@@ -6,10 +6,11 @@
  */
 #include "inbox/inbox_repair.h"
 
+#include "db/query.h"
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
-/* Named ones need not be dead yet; ?1 to ?4 as bind() says. */
+/* Named ones need not be dead yet; ?1 to ?4 are CHOICE_ARGS. */
 #define CHOSEN(named) \
     " WHERE (?1 = 0 OR arrival = ?1) AND (?2 IS NULL OR consumer = ?2)" \
     " AND (?3 IS NULL OR CAST(id AS BLOB) = ?3)" \
@@ -26,21 +27,15 @@ static int is_named(const struct postbag_inbox_choice *which)
     return which->arrival != 0 || which->id != NULL;
 }
 
-static void bind(struct stmt *s, const struct postbag_inbox_choice *which)
-{
-    postbag__bind_i64(s, 1, which->arrival);
-    postbag__bind_text(s, 2, which->consumer);
-    if (which->id != NULL)
-        postbag__bind_blob(s, 3, which->id, which->id_len);
-    postbag__bind_i64(s, 4, is_named(which));
-}
+#define CHOICE_ARGS(which) \
+    SQL_INT((which)->arrival), SQL_TEXT((which)->consumer), \
+        SQL_BLOB_IF((which)->id != NULL, (which)->id, (which)->id_len), \
+        SQL_INT(is_named(which))
 
-static int run(struct db *db, struct stmt *s, int64_t *count_out)
+/* After an update with the result `err`. */
+static int count_changes(struct db *db, int err, int64_t *count_out)
 {
-    int err = postbag__run(s);
-
     *count_out = err == POSTBAG_OK ? postbag__changes(db) : 0;
-    postbag__finish(s);
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
@@ -49,8 +44,7 @@ static int run(struct db *db, struct stmt *s, int64_t *count_out)
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
+    return SQL_RUN(db,
         "INSERT INTO main.inbox_key(consumer, key, last_version, arrival)"
         " SELECT consumer, key, max(key_version), arrival"
         " FROM main.inbox" CHOSEN_DEAD
@@ -59,14 +53,8 @@ static int take_versions(
         " GROUP BY consumer, key ON CONFLICT(consumer, key)"
         " DO UPDATE SET last_version = excluded.last_version,"
         "  arrival = excluded.arrival"
-        " WHERE excluded.last_version > last_version");
-
-    if (err != POSTBAG_OK)
-        return err;
-    bind(&s, which);
-    err = postbag__run(&s);
-    postbag__finish(&s);
-    return err;
+        " WHERE excluded.last_version > last_version",
+        CHOICE_ARGS(which));
 }
 
 /* Without its payload (it was too large) a command cannot be handled, nor what
@@ -74,37 +62,28 @@ static int take_versions(
 int postbag__inbox_requeue(
     struct db *db, const struct postbag_inbox_choice *which, int64_t *count_out)
 {
-    struct stmt s;
     int err = take_versions(db, which);
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__prepare(db, &s,
+    err = SQL_RUN(db,
         "UPDATE main.inbox SET attempts = iif(state = 'dead', 0, attempts),"
         " state = 'due', due_boot = NULL, due_ms = NULL,"
-        " processed_ms = NULL" CHOSEN(IS_RETRY) IS_WHOLE);
-
-    if (err != POSTBAG_OK)
-        return err;
-    bind(&s, which);
-    return run(db, &s, count_out);
+        " processed_ms = NULL" CHOSEN(IS_RETRY) IS_WHOLE,
+        CHOICE_ARGS(which));
+    return count_changes(db, err, count_out);
 }
 
 int postbag__inbox_discard(struct db *db,
     const struct postbag_inbox_choice *which, const struct moment *now,
     int64_t *count_out)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
+    int err = SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
         ", error = 'discarded', processed_ms = ?5, boot = ?6,"
-        " mono_ms = ?7" CHOSEN("state IN ('due', 'deferred')"));
+        " mono_ms = ?7" CHOSEN("state IN ('due', 'deferred')"),
+        CHOICE_ARGS(which), SQL_INT(now->wall_ms),
+        SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms));
 
-    if (err != POSTBAG_OK)
-        return err;
-    bind(&s, which);
-    postbag__bind_i64(&s, 5, now->wall_ms);
-    postbag__bind_blob(&s, 6, now->boot, sizeof(now->boot));
-    postbag__bind_i64(&s, 7, now->mono_ms);
-    return run(db, &s, count_out);
+    return count_changes(db, err, count_out);
 }

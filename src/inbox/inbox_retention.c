@@ -9,7 +9,6 @@
 #include "db/write_turn.h"
 #include "inbox/inbox_store.h"
 #include "inbox/retained.h"
-#include "schema/sql_parts.h"
 
 enum {
     BATCH_ROWS = 64,
@@ -27,25 +26,21 @@ struct range {
     int64_t to;
 };
 
-/* Parameters of the fragments below: ?1 and ?2 the range, ?3 the boot id, ?4
- * CLOCK_BOOTTIME, ?5 the wall clock or 0 if it is not set, ?6 a limit, ?7 the
- * earliest time of a clock that is set. */
-#define RANGE_ARGS(r, now, limit) \
-    SQL_INT((r)->from), SQL_INT((r)->to), \
-        SQL_BLOB((now).boot, sizeof((now).boot)), SQL_INT((now).mono_ms), \
+/* The arguments of the fragments below: ?1 the boot id, ?2 CLOCK_BOOTTIME, ?3
+ * the wall clock or 0 if it is not set, ?4 the earliest time of a clock that is
+ * set, ?5 and ?6 the range. */
+#define RANGE_ARGS(r, now) \
+    SQL_BLOB((now).boot, sizeof((now).boot)), SQL_INT((now).mono_ms), \
         SQL_INT((now).wall_ms < POSTBAG_CLOCK_IS_SET_MS ? 0 : (now).wall_ms), \
-        SQL_INT(limit), SQL_INT(POSTBAG_CLOCK_IS_SET_MS)
-static const struct sql_part parts[] = {
-    {"{done_in_range}",
-        "main.inbox WHERE arrival > ?1 AND arrival <= ?2 AND state = 'done'"},
-    /* the least time since a row was done: postbag__moment_age_ms in SQL */
-    {"{age}", "iif(boot IS ?3, ?4 - mono_ms, max(iif(boot IS NULL, 0, ?4),"
-              " iif({done_ms} >= ?7 AND ?5 > 0, ?5 - {done_ms}, 0)))"},
-    /* done before the clock was set, and the clock is set now */
-    {"{undated}", "(?5 > 0 AND {done_ms} < ?7)"},
-    {"{done_ms}", "coalesce(processed_ms, received_ms)"},
-    {0},
-};
+        SQL_INT(POSTBAG_CLOCK_IS_SET_MS), SQL_INT((r)->from), SQL_INT((r)->to)
+#define DONE_IN_RANGE "arrival > ?5 AND arrival <= ?6 AND state = 'done'"
+#define DONE_MS "coalesce(processed_ms, received_ms)"
+/* The least time since a row was done: postbag__moment_age_ms in SQL. */
+#define AGE \
+    "iif(boot IS ?1, ?2 - mono_ms, max(iif(boot IS NULL, 0, ?2)," \
+    " iif(" DONE_MS " >= ?4 AND ?3 > 0, ?3 - " DONE_MS ", 0)))"
+/* It was done before the clock was set, and the clock is set now. */
+#define UNDATED "(?3 > 0 AND " DONE_MS " < ?4)"
 
 /* Each query that uses this may return no row, which leaves its result 0. */
 static int error_of(int found)
@@ -70,9 +65,9 @@ static int delete_old(struct db *db, const struct range *r,
 {
     struct stmt s;
     int err = SQL_SELECT(db, &s,
-        SQL_WITH(parts, "DELETE FROM {done_in_range} AND {age} > ?6"
-                        " RETURNING " POSTBAG__RETAINED_COLUMNS),
-        RANGE_ARGS(r, p->now, p->keep_ms));
+        "DELETE FROM main.inbox WHERE " DONE_IN_RANGE " AND " AGE " > ?7"
+        " RETURNING " POSTBAG__RETAINED_COLUMNS,
+        RANGE_ARGS(r, p->now), SQL_INT(p->keep_ms));
 
     for (; err == 1; err = postbag__row(&s)) {
         ++*deleted_out;
@@ -89,11 +84,10 @@ static int delete_excess(struct db *db, const struct range *r,
 {
     struct stmt s;
     int err = SQL_SELECT(db, &s,
-        SQL_WITH(parts,
-            "DELETE FROM main.inbox WHERE arrival IN (SELECT arrival "
-            "FROM {done_in_range} ORDER BY arrival LIMIT ?6)"
-            " RETURNING " POSTBAG__RETAINED_COLUMNS ", {age}"),
-        RANGE_ARGS(r, p->now, sweep->excess));
+        "DELETE FROM main.inbox WHERE arrival IN (SELECT arrival"
+        " FROM main.inbox WHERE " DONE_IN_RANGE " ORDER BY arrival LIMIT ?7)"
+        " RETURNING " POSTBAG__RETAINED_COLUMNS ", " AGE,
+        RANGE_ARGS(r, p->now), SQL_INT(sweep->excess));
 
     for (; err == 1; err = postbag__row(&s)) {
         int64_t age_ms = postbag__col_i64(&s, RETAINED_COLUMN_COUNT);
@@ -122,11 +116,11 @@ static int purge_range(struct db *db, const struct range *r,
     if (err != POSTBAG_OK)
         return err;
     err = SQL_RUN(db,
-        SQL_WITH(parts, "UPDATE main.inbox SET processed_ms ="
-                        " ?5 - iif(boot IS ?3, ?4 - mono_ms, 0)"
-                        " WHERE arrival IN (SELECT arrival FROM "
-                        "{done_in_range} AND {undated})"),
-        RANGE_ARGS(r, p->now, p->keep_ms));
+        "UPDATE main.inbox"
+        " SET processed_ms = ?3 - iif(boot IS ?1, ?2 - mono_ms, 0)"
+        " WHERE arrival IN (SELECT arrival FROM main.inbox"
+        "  WHERE " DONE_IN_RANGE " AND " UNDATED ")",
+        RANGE_ARGS(r, p->now));
     if (err == POSTBAG_OK)
         err = delete_old(db, r, p, &deleted);
     sweep->excess -= deleted;
@@ -158,9 +152,9 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
         err = find_range(db, p->rows, &r);
     if (err == POSTBAG_OK && r.to > r.from)
         err = SQL_GET(db,
-            SQL_WITH(parts, "SELECT EXISTS (SELECT 1 FROM {done_in_range}"
-                            " AND (?8 > 0 OR {undated} OR {age} > ?6))"),
-            RANGE_ARGS(&r, p->now, p->keep_ms), SQL_INT(next.excess),
+            "SELECT EXISTS (SELECT 1 FROM main.inbox WHERE " DONE_IN_RANGE
+            " AND (?8 > 0 OR " UNDATED " OR " AGE " > ?7))",
+            RANGE_ARGS(&r, p->now), SQL_INT(p->keep_ms), SQL_INT(next.excess),
             SQL_TO(&has_work));
     if (err == POSTBAG_OK && has_work)
         err = purge_range(db, &r, p, &next, deleted_out);
@@ -174,17 +168,16 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
 
 /* Stored replies only answer repeats, but the result of a claim is the
  * application's data until its id may go. */
-#define YIELDS "length(result) > 256 AND (reply NOT NULL OR {age} > ?6)"
-
 int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
     int64_t after, int64_t *arrival_out)
 {
     const struct range r = {after, after + p->rows};
 
     return SQL_FIND(db,
-        SQL_WITH(parts, "SELECT arrival FROM {done_in_range} AND " YIELDS
-                        " ORDER BY arrival"),
-        RANGE_ARGS(&r, p->now, p->keep_ms), SQL_TO(arrival_out));
+        "SELECT arrival FROM main.inbox WHERE " DONE_IN_RANGE
+        " AND length(result) > 256 AND (reply NOT NULL OR " AGE " > ?7)"
+        " ORDER BY arrival",
+        RANGE_ARGS(&r, p->now), SQL_INT(p->keep_ms), SQL_TO(arrival_out));
 }
 
 /* ---- dead commands ----------------------------------------------------- */
@@ -237,7 +230,6 @@ static int cap_dead_if_needed(struct inbox_retention *r,
     const struct inbox_purge *p, int64_t *discarded_out)
 {
     int64_t ended = 0;
-    struct stmt s;
     int err = SQL_GET(r->db, "SELECT " ENDED, SQL_TO(&ended));
 
     if (err != POSTBAG_OK ||
@@ -246,15 +238,10 @@ static int cap_dead_if_needed(struct inbox_retention *r,
     err = postbag__inbox_cap_dead(r->db, p, discarded_out);
     if (err != POSTBAG_OK)
         return err;
-    err = SQL_SELECT(r->db, &s,
-        "SELECT (SELECT count(*) FROM main.inbox WHERE state = "
-        "'dead'), " ENDED);
-    if (err == 1) {
-        r->dead = postbag__col_i64(&s, 0);
-        r->ended = postbag__col_i64(&s, 1);
-    }
-    postbag__finish(&s);
-    return error_of(err);
+    return error_of(SQL_FIND(r->db,
+        "SELECT (SELECT count(*) FROM main.inbox WHERE state = 'dead'),"
+        " " ENDED,
+        SQL_TO(&r->dead), SQL_TO(&r->ended)));
 }
 
 /* ---- scheduling and logging -------------------------------------------- */

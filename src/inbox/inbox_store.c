@@ -11,7 +11,7 @@
 #include "base/rfc3339.h"
 #include "base/shared.h"
 #include "db/db.h"
-#include "inbox/order.h"
+#include "inbox/versions/versions.h"
 
 /* Must match the WHERE clause of the indexes inbox_due and inbox_order. */
 #define UNFINISHED "state IN ('due', 'deferred')"
@@ -36,79 +36,6 @@
     " key, response_topic, correlation_data, headers, received_ms," TRACE \
     ", key_version, previous_version, expires_ms, boot, " \
     "mono_ms," SENT "," POSTBAG__INBOX_DAMAGE "," EXPIRY
-
-#define DONE(repack) \
-    "UPDATE main.inbox SET" repack POSTBAG__INBOX_SHRINK \
-    ", processed_ms = ?2, boot = ?4, mono_ms = ?5," \
-    " attempts = attempts + ?3, error = NULL" \
-    " WHERE arrival = ?1 AND state = 'due'"
-
-static const char *const texts[INBOX_STATEMENTS] = {
-    [INBOX_NEXT] =
-        "SELECT " COLUMNS
-        " FROM main.inbox AS i WHERE consumer = ?1 AND " UNFINISHED
-        " AND state = 'due' AND arrival >= ?5"
-        " AND (due_ms IS NULL OR due_ms <= ?3 OR due_ms > ?4"
-        "  OR due_boot IS NOT ?2)" IS_FIRST " ORDER BY arrival LIMIT 1",
-    [INBOX_RELOAD] =
-        "SELECT " COLUMNS " FROM main.inbox AS i"
-        " WHERE consumer = ?1 AND arrival = ?2"
-        " AND state = 'due' AND received_ms = ?3 AND (?4 OR 1" IS_FIRST ")",
-    [INBOX_EARLIEST] = "SELECT min(due_ms) FROM main.inbox WHERE consumer = ?1"
-                       " AND " UNFINISHED " AND due_boot = ?2 AND due_ms > ?3"
-                       " AND due_ms <= ?4",
-    /* the next arrival fills the page of the newest row */
-    [INBOX_DONE] =
-        DONE("") " AND (?1 = (SELECT max(arrival) FROM main.inbox)"
-                 " OR length(payload) + ifnull(length(headers), 0) <= 512)",
-    [INBOX_DONE_REPACKED] = DONE(POSTBAG__INBOX_REPACK),
-    [INBOX_RETRY] =
-        "UPDATE main.inbox SET attempts = max(attempts + ?5, 0), due_boot = ?2,"
-        " due_ms = ?3, error = ?4 WHERE arrival = ?1 AND state = 'due'",
-    [INBOX_DEAD] = "UPDATE main.inbox SET state = 'dead', processed_ms = ?2,"
-                   " attempts = attempts + ?4, due_boot = NULL, due_ms = NULL,"
-                   " error = ?3 WHERE arrival = ?1 AND state = 'due'",
-};
-
-void postbag__inbox_open(struct inbox_store *s, struct db *db)
-{
-    memset(s, 0, sizeof(*s));
-    s->db = db;
-    s->from = INT64_MIN;
-    s->feedback.db = db;
-}
-
-void postbag__inbox_close(struct inbox_store *s)
-{
-    for (size_t i = 0; i < INBOX_STATEMENTS; i++)
-        postbag__finish(&s->stmts[i]);
-    postbag__feedback_close(&s->feedback);
-}
-
-int postbag__inbox_statement(struct inbox_store *s, enum inbox_statement which,
-    const char *sql, struct stmt **out)
-{
-    *out = &s->stmts[which];
-    if ((*out)->handle != NULL)
-        return POSTBAG_OK;
-    return postbag__prepare(s->db, *out, sql);
-}
-
-static int use(
-    struct inbox_store *s, enum inbox_statement which, struct stmt **out)
-{
-    return postbag__inbox_statement(s, which, texts[which], out);
-}
-
-void postbag__inbox_bind_name(struct stmt *s, const struct inbox_arrival *a)
-{
-    postbag__bind_text(s, 1, a->consumer);
-    postbag__bind_text(s, 2, a->source);
-    if (a->id_is_text)
-        postbag__bind_text_n(s, 3, a->id, a->id_len);
-    else
-        postbag__bind_blob(s, 3, a->id, a->id_len);
-}
 
 /* ---- reading ----------------------------------------------------------- */
 
@@ -179,67 +106,43 @@ static void load(struct stmt *s, const char *consumer, struct inbox_row *row)
     load_order(s, c);
 }
 
-int postbag__inbox_next(struct inbox_store *s, const char *consumer,
-    const struct inbox_now *now, struct inbox_row *row, int *found)
+int postbag__inbox_next(struct db *db, struct stmt *s, const char *consumer,
+    int64_t from, const struct inbox_now *now, struct inbox_row *row)
 {
-    struct stmt *next;
-    int err = use(s, INBOX_NEXT, &next);
+    int found = SQL_SELECT(db, s,
+        "SELECT " COLUMNS
+        " FROM main.inbox AS i WHERE consumer = ?1 AND " UNFINISHED
+        " AND state = 'due' AND arrival >= ?5"
+        " AND (due_ms IS NULL OR due_ms <= ?3 OR due_ms > ?4"
+        "  OR due_boot IS NOT ?2)" IS_FIRST " ORDER BY arrival LIMIT 1",
+        SQL_TEXT(consumer), SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms),
+        SQL_INT(now->furthest_ms), SQL_INT(from));
 
-    *found = 0;
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(POSTBAG__BIND(next, SQL_TEXT(consumer),
-        SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms),
-        SQL_INT(now->furthest_ms), SQL_INT(s->from)));
-    if (err != 1)
-        return err;
-    *found = 1;
-    load(next, consumer, row);
-    return POSTBAG_OK;
+    if (found == 1)
+        load(s, consumer, row);
+    return found;
 }
 
-int postbag__inbox_count_attempt(struct inbox_store *s, struct inbox_row *row,
-    const struct inbox_now *now, int64_t delay_ms, const char *error)
-{
-    int err = postbag__inbox_retry(s, row->arrival, now, delay_ms, 1, error);
-
-    if (err == POSTBAG_OK) {
-        postbag__inbox_release(s);
-        row->is_counted = 1;
-    }
-    return err;
-}
-
-int postbag__inbox_reload(
-    struct inbox_store *s, struct inbox_row *row, int *found)
+int postbag__inbox_reload(struct db *db, struct stmt *s, struct inbox_row *row)
 {
     int is_counted = row->is_counted;
     int has_acted = row->has_acted;
-    struct stmt *reload;
-    int err = use(s, INBOX_RELOAD, &reload);
+    int found = SQL_SELECT(db, s,
+        "SELECT " COLUMNS " FROM main.inbox AS i"
+        " WHERE consumer = ?1 AND arrival = ?2"
+        " AND state = 'due' AND received_ms = ?3 AND (?4 OR 1" IS_FIRST ")",
+        SQL_TEXT(row->command.consumer), SQL_INT(row->arrival),
+        SQL_INT(row->received.wall_ms), SQL_INT(has_acted));
 
-    *found = 0;
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(POSTBAG__BIND(reload, SQL_TEXT(row->command.consumer),
-        SQL_INT(row->arrival), SQL_INT(row->received.wall_ms),
-        SQL_INT(has_acted)));
-    if (err != 1)
-        return err;
-    load(reload, row->command.consumer, row);
-    /* If it is damaged now, it is dead-lettered when it is next selected. */
-    *found = row->damage.text[0] == '\0';
+    if (found != 1)
+        return found;
+    load(s, row->command.consumer, row);
     row->attempts -= is_counted;
     row->command.attempt = (unsigned)row->attempts + 1;
     row->is_counted = is_counted;
     row->has_acted = has_acted;
-    return POSTBAG_OK;
-}
-
-void postbag__inbox_release(struct inbox_store *s)
-{
-    postbag__reset(&s->stmts[INBOX_NEXT]);
-    postbag__reset(&s->stmts[INBOX_RELOAD]);
+    /* If it is damaged now, it is dead-lettered when it is next selected. */
+    return row->damage.text[0] == '\0';
 }
 
 static ptrdiff_t add_text(struct arena *a, const char *text)
@@ -331,82 +234,88 @@ void postbag__inbox_count_stale(struct shared *shared, int is_loop)
     port->wake(port->ctx, shared->wake);
 }
 
-int postbag__inbox_earliest(struct inbox_store *s, const char *consumer,
+int postbag__inbox_earliest(struct db *db, const char *consumer,
     const struct inbox_now *now, int64_t *mono_ms_out)
 {
-    struct stmt *earliest;
-    int err = use(s, INBOX_EARLIEST, &earliest);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = postbag__row(POSTBAG__BIND(earliest, SQL_TEXT(consumer),
-        SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms),
+    struct stmt s;
+    int err = SQL_GET_ROW(db, &s,
+        "SELECT min(due_ms) FROM main.inbox WHERE consumer = ?1"
+        " AND " UNFINISHED " AND due_boot = ?2 AND due_ms > ?3"
+        " AND due_ms <= ?4",
+        SQL_TEXT(consumer), SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms),
         SQL_INT(
-            postbag__moment_furthest(now->mono_ms, POSTBAG__INBOX_DELAY_MS))));
-    if (err != 1)
-        return err;
-    err = postbag__col_is_null(earliest, 0) ? POSTBAG_ENOTFOUND : POSTBAG_OK;
-    *mono_ms_out = postbag__col_i64(earliest, 0);
-    postbag__reset(earliest);
+            postbag__moment_furthest(now->mono_ms, POSTBAG__INBOX_DELAY_MS)));
+
+    if (err == POSTBAG_OK) {
+        *mono_ms_out = postbag__col_i64(&s, 0);
+        if (postbag__col_is_null(&s, 0))
+            err = POSTBAG_ENOTFOUND;
+    }
+    postbag__finish(&s);
     return err;
 }
 
 /* ---- outcomes ---------------------------------------------------------- */
 
-static int change_one(struct inbox_store *s, struct stmt *change)
+/* Passes on the result of an update, or ENOTFOUND if it has changed no row. */
+static int require_change(struct db *db, int err)
 {
-    int err = postbag__run(change);
-
-    if (err == POSTBAG_OK && postbag__changes(s->db) == 0)
-        err = postbag__fail(
-            &s->db->fault, POSTBAG_ENOTFOUND, "the command is not due");
+    if (err == POSTBAG_OK && postbag__changes(db) == 0)
+        return postbag__fail(
+            &db->fault, POSTBAG_ENOTFOUND, "the command is not due");
     return err;
 }
 
-int postbag__inbox_done(struct inbox_store *s, int64_t arrival,
+#define MARK_DONE \
+    POSTBAG__INBOX_SHRINK \
+    ", processed_ms = ?2, boot = ?4, mono_ms = ?5, attempts = attempts + ?3," \
+    " error = NULL WHERE arrival = ?1 AND state = 'due'"
+
+/* A small row is not worth repacking.  Nor is the newest, because the next
+ * arrival fills its page. */
+int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {
-    int err = POSTBAG_ENOTFOUND;
+    int err = SQL_RUN(db,
+        "UPDATE main.inbox SET" MARK_DONE
+        " AND (?1 = (SELECT max(arrival) FROM main.inbox)"
+        " OR length(payload) + ifnull(length(headers), 0) <= 512)",
+        SQL_INT(arrival), SQL_INT(now->wall_ms), SQL_INT(add_attempts),
+        SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms));
 
-    for (int i = 0; i < 2 && err == POSTBAG_ENOTFOUND; i++) {
-        struct stmt *done;
-
-        err = use(s, i == 0 ? INBOX_DONE : INBOX_DONE_REPACKED, &done);
-        if (err == POSTBAG_OK)
-            err = change_one(
-                s, POSTBAG__BIND(done, SQL_INT(arrival), SQL_INT(now->wall_ms),
-                       SQL_INT(add_attempts), SQL_BLOB(now->boot, 16),
-                       SQL_INT(now->mono_ms)));
-    }
-    return err;
+    if (err == POSTBAG_OK && postbag__changes(db) == 0)
+        err =
+            SQL_RUN(db, "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK MARK_DONE,
+                SQL_INT(arrival), SQL_INT(now->wall_ms), SQL_INT(add_attempts),
+                SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms));
+    return require_change(db, err);
 }
 
-int postbag__inbox_retry(struct inbox_store *s, int64_t arrival,
+int postbag__inbox_retry(struct db *db, int64_t arrival,
     const struct inbox_now *now, int64_t delay_ms, int add_attempts,
     const char *error)
 {
-    struct stmt *retry;
-    int err = use(s, INBOX_RETRY, &retry);
+    int err = SQL_RUN(db,
+        "UPDATE main.inbox SET attempts = max(attempts + ?5, 0), due_boot = ?2,"
+        " due_ms = ?3, error = ?4 WHERE arrival = ?1 AND state = 'due'",
+        SQL_INT(arrival), SQL_BLOB(now->boot, 16),
+        SQL_INT(now->mono_ms + delay_ms), SQL_TEXT(error),
+        SQL_INT(add_attempts));
 
-    if (err != POSTBAG_OK)
-        return err;
-    return change_one(
-        s, POSTBAG__BIND(retry, SQL_INT(arrival), SQL_BLOB(now->boot, 16),
-               SQL_INT(now->mono_ms + delay_ms), SQL_TEXT(error),
-               SQL_INT(add_attempts)));
+    return require_change(db, err);
 }
 
-int postbag__inbox_dead(struct inbox_store *s, int64_t arrival,
+int postbag__inbox_dead(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts, const char *error)
 {
-    struct stmt *dead;
-    int err = use(s, INBOX_DEAD, &dead);
+    int err = SQL_RUN(db,
+        "UPDATE main.inbox SET state = 'dead', processed_ms = ?2,"
+        " attempts = attempts + ?4, due_boot = NULL, due_ms = NULL,"
+        " error = ?3 WHERE arrival = ?1 AND state = 'due'",
+        SQL_INT(arrival), SQL_INT(now->wall_ms), SQL_TEXT(error),
+        SQL_INT(add_attempts));
 
-    if (err != POSTBAG_OK)
-        return err;
-    return change_one(
-        s, POSTBAG__BIND(dead, SQL_INT(arrival), SQL_INT(now->wall_ms),
-               SQL_TEXT(error), SQL_INT(add_attempts)));
+    return require_change(db, err);
 }
 
 /* ---- damaged rows ------------------------------------------------------ */

@@ -6,7 +6,7 @@
  *        |                       |
  *        +--------------------> dead           (until requeued or discarded)
  *
- * duplicates.h inserts the rows, and deferral.h owns the deferred ones.  Calls
+ * duplicates.h inserts the rows, and versions/ owns the deferred ones.  Calls
  * that write are part of the caller's transaction.  One thread at a time.
  */
 #ifndef POSTBAG_SRC_INBOX_STORE_H
@@ -18,7 +18,7 @@
 #include "base/arena.h"
 #include "base/moment.h"
 #include "db/db.h"
-#include "inbox/feedback.h"
+#include "db/query.h"
 #include "postbag/port.h"
 
 /* The SET clause for a row that becomes done.  It frees the payload's pages
@@ -83,28 +83,6 @@ struct inbox_damage {
     char text[64]; /* "" if the row is intact */
 };
 
-enum inbox_statement {
-    INBOX_INSERT, /* these three are in duplicates.c */
-    INBOX_STORED,
-    INBOX_REPEAT,
-    INBOX_BOOKMARK, /* in bookmark.c */
-    INBOX_NEXT,
-    INBOX_RELOAD,
-    INBOX_EARLIEST,
-    INBOX_DONE,
-    INBOX_DONE_REPACKED,
-    INBOX_RETRY,
-    INBOX_DEAD,
-    INBOX_STATEMENTS
-};
-
-struct inbox_store {
-    struct db *db;
-    struct stmt stmts[INBOX_STATEMENTS];
-    struct feedback feedback;
-    int64_t from; /* postbag__inbox_next skips earlier arrivals */
-};
-
 /* The current time.  Deadlines are stored as a boot id and time since boot. */
 struct inbox_now {
     const uint8_t *boot; /* 16 bytes */
@@ -139,7 +117,7 @@ struct inbox_arrival {
     const char *key;
     int has_key_version;
     int64_t key_version;
-    int has_previous_version; /* as order_store.h found it */
+    int has_previous_version; /* set by postbag__versions_check */
     int64_t previous_version;
     enum postbag_order order;
     const char *response_topic;
@@ -151,7 +129,8 @@ struct inbox_arrival {
     struct inbox_now now;
 };
 
-/* A row to handle.  Its pointers are valid until postbag__inbox_release. */
+/* A row to handle.  Its pointers are valid until the statement that selected it
+ * is finished. */
 struct inbox_row {
     int64_t arrival;
     int64_t attempts; /* before the current one */
@@ -165,30 +144,25 @@ struct inbox_row {
     struct postbag_command command;
 };
 
-void postbag__inbox_open(struct inbox_store *s, struct db *db);
-void postbag__inbox_close(struct inbox_store *s);
-/* Prepares `sql` on first use, so that the receiver does not pay for the
- * workers' statements. */
-POSTBAG_CHECK int postbag__inbox_statement(struct inbox_store *s,
-    enum inbox_statement which, const char *sql, struct stmt **out);
-/* Binds consumer, source and id to ?1, ?2 and ?3. */
-void postbag__inbox_bind_name(struct stmt *s, const struct inbox_arrival *a);
+/* The three SQL arguments that name an incoming command: consumer, source,
+ * id. */
+#define POSTBAG__INBOX_NAME(a) \
+    SQL_TEXT((a)->consumer), SQL_TEXT((a)->source), \
+        SQL_TEXT_OR_BLOB((a)->id_is_text, (a)->id, (a)->id_len)
 
-/* The consumer's oldest row that may run now: it is due, its retry time has
- * passed or is from another boot, and no due row of its key precedes it. */
-POSTBAG_CHECK int postbag__inbox_next(struct inbox_store *s,
-    const char *consumer, const struct inbox_now *now, struct inbox_row *row,
-    int *found);
-/* Record the coming attempt as failed, in case the process does not survive it.
- * Releases the row on success. */
-POSTBAG_CHECK int postbag__inbox_count_attempt(struct inbox_store *s,
-    struct inbox_row *row, const struct inbox_now *now, int64_t delay_ms,
-    const char *error);
-/* Read the row again in a later transaction, if it is still due.  Unless it has
- * acted, it must also be the first of its key. */
+/*
+ * Select the consumer's oldest row that may run now: it is due, its retry time
+ * has passed or is from another boot, and no due row of its key precedes it.
+ * Arrivals before `from` are skipped.  Returns 1, 0 if there is none, or an
+ * error.  *row borrows its strings from `s`; finish `s` in every case.
+ */
+POSTBAG_CHECK int postbag__inbox_next(struct db *db, struct stmt *s,
+    const char *consumer, int64_t from, const struct inbox_now *now,
+    struct inbox_row *row);
+/* Select the row again in a later transaction, if it is still due.  Unless it
+ * has acted, it must also be the first of its key.  Result and `s` as above. */
 POSTBAG_CHECK int postbag__inbox_reload(
-    struct inbox_store *s, struct inbox_row *row, int *found);
-void postbag__inbox_release(struct inbox_store *s);
+    struct db *db, struct stmt *s, struct inbox_row *row);
 /* Reset the arena and move what *c points to into it, so that the command can
  * outlive the row's read snapshot.  OK, or ENOMEM with *c unchanged. */
 POSTBAG_CHECK int postbag__command_copy(
@@ -205,17 +179,17 @@ int postbag__inbox_is_expired(
 struct shared;
 void postbag__inbox_count_stale(struct shared *shared, int is_loop);
 /* The consumer's earliest future retry time in this boot, or ENOTFOUND. */
-POSTBAG_CHECK int postbag__inbox_earliest(struct inbox_store *s,
-    const char *consumer, const struct inbox_now *now, int64_t *mono_ms_out);
+POSTBAG_CHECK int postbag__inbox_earliest(struct db *db, const char *consumer,
+    const struct inbox_now *now, int64_t *mono_ms_out);
 
 /* Record the outcome of a due row; ENOTFOUND for any other.  add_attempts is 1,
  * 0 if the attempt does not count or is already counted, or -1 to undo it. */
-POSTBAG_CHECK int postbag__inbox_done(struct inbox_store *s, int64_t arrival,
+POSTBAG_CHECK int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts);
-POSTBAG_CHECK int postbag__inbox_retry(struct inbox_store *s, int64_t arrival,
+POSTBAG_CHECK int postbag__inbox_retry(struct db *db, int64_t arrival,
     const struct inbox_now *now, int64_t delay_ms, int add_attempts,
     const char *error);
-POSTBAG_CHECK int postbag__inbox_dead(struct inbox_store *s, int64_t arrival,
+POSTBAG_CHECK int postbag__inbox_dead(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts, const char *error);
 
 /* Column `col` of the statement is POSTBAG__INBOX_DAMAGE. */

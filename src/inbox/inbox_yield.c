@@ -23,8 +23,8 @@ static int delete_result(const struct inbox_retention *with, int64_t arrival)
         SQL_INT(arrival));
     if (err == POSTBAG_OK)
         err = SQL_RUN(db,
-            "DELETE FROM main.inbox WHERE arrival = ?1 AND reply IS NULL AND "
-            "topic IS NULL"
+            "DELETE FROM main.inbox WHERE arrival = ?1 AND reply IS NULL"
+            " AND topic IS NULL"
             " AND ?1 < (SELECT max(arrival) FROM main.inbox)",
             SQL_INT(arrival));
     return postbag__turn_end(db, with->shared, err);
@@ -73,10 +73,9 @@ static int find_excess(struct inbox_yield *y, struct db *db, int64_t share)
     if (err != POSTBAG_OK || mark == y->dead_mark)
         return err;
     err = SQL_FIND(db,
-        "SELECT arrival FROM (SELECT arrival, sum(?2 + ifnull(length(payload), "
-        "0)"
-        " + ifnull(length(headers), 0)) OVER (ORDER BY arrival DESC ROWS "
-        "UNBOUNDED PRECEDING) AS bytes"
+        "SELECT arrival FROM (SELECT arrival,"
+        " sum(?2 + ifnull(length(payload), 0) + ifnull(length(headers), 0))"
+        " OVER (ORDER BY arrival DESC ROWS UNBOUNDED PRECEDING) AS bytes"
         " FROM main.inbox WHERE state = 'dead') WHERE bytes > ?1",
         SQL_INT(share), SQL_INT(INBOX_ROW_BYTES), SQL_TO(&y->dead_upto));
     if (err < 0)

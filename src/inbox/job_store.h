@@ -19,7 +19,7 @@ POSTBAG_CHECK int postbag__jobs_withdraw_others(
  * Add executionNumber to a report on a job, or it would apply to the latest
  * execution.  The number is taken from the command's id, which outlives its
  * payload.  Any other message stays as it is.  `s` must be zeroed, and holds
- * the new payload until the caller finalizes it.
+ * the new payload until the caller finishes it.
  */
 POSTBAG_CHECK int postbag__job_name_execution(struct db *db, struct stmt *s,
     const struct postbag_command *cmd, struct postbag_message *m);

@@ -7,7 +7,7 @@
 
 #include "base/backoff.h"
 #include "base/topicfilter.h"
-#include "inbox/session_store.h"
+#include "db/query.h"
 #include "inbox/template.h"
 
 enum { PUT_AGAIN_US = 1000 * 1000, ANSWER_MS = 30000, ANSWER_CAP_MS = 3600000 };
@@ -84,6 +84,21 @@ int postbag__polling_take(struct polling *p, const char *topic)
 
 /* ---- the engine's thread ---- */
 
+/* Queue an urgent message `{}`.  It replaces one to the same topic that is
+ * still waiting. */
+static int put_request(struct lease *lease, const char *topic)
+{
+    int err = postbag__lease_begin(lease, DB_NORMAL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_RUN(lease->db,
+        "INSERT INTO outbox(topic, payload, dest, priority, coalesce)"
+        " VALUES (?1, '{}', ?2, 3, printf('%.255s', ?1))",
+        SQL_TEXT(topic), SQL_TEXT(lease->dest));
+    return postbag__lease_end(lease, err);
+}
+
 /* A full outbox or disk only delays the requests. */
 static void put_requests(struct polling *p, int64_t now_us)
 {
@@ -97,7 +112,7 @@ static void put_requests(struct polling *p, int64_t now_us)
         if (!find_topic(p, c->list[i].filter, topic) ||
             find_filter(c, c->list[i].filter) != i)
             continue;
-        if (postbag__session_put_poll(p->lease, topic) == POSTBAG_OK)
+        if (put_request(p->lease, topic) == POSTBAG_OK)
             count++;
         else
             p->put_us = now_us + PUT_AGAIN_US;

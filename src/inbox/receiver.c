@@ -1,8 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A frame becomes one row for each consumer that it matches, all in one FULL
- * transaction.  Only then may it be acknowledged.  duplicates.c decides whether
- * a row is new.
+ * transaction.  Only then may it be acknowledged.  The steps:
+ *
+ *     BEGIN IMMEDIATE
+ *     for each consumer: decode the frame (decoder.h), check the key's version,
+ *                        insert the row unless it is a duplicate (duplicates.h)
+ *     COMMIT, log any warnings, wake the workers
+ *
+ * postbag__receiver_accept, near the end, is the entry point.
  *
  * A command that can never be handled (no id, too large) is stored as dead and
  * acknowledged, because the broker would otherwise redeliver it for ever.
@@ -11,29 +17,27 @@
  */
 #include "inbox/receiver.h"
 
-#include <errno.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "base/sha256.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
 #include "db/db.h"
 #include "db/wal.h"
 #include "db/write_turn.h"
-#include "inbox/deferral.h"
+#include "inbox/decoder.h"
 #include "inbox/duplicates.h"
-#include "inbox/headers.h"
 #include "inbox/inbox_room.h"
 #include "inbox/job_store.h"
-#include "inbox/refusal.h"
+#include "inbox/loops/loops.h"
 #include "inbox/reply.h"
 #include "inbox/retained.h"
-#include "inbox/rpc.h"
+#include "inbox/versions/versions.h"
 
-/* Of one frame, until its commit. */
+/* The results of one frame.  They are counted and logged after its commit. */
 struct tally {
     uint32_t accepted;
     uint32_t duplicates;
@@ -41,40 +45,45 @@ struct tally {
     uint32_t conflicts;
     uint32_t dead;
     uint32_t unanswerable; /* accepted, but its template could not be filled */
-    char
-        forbidden[128]; /* the reply topic of an accepted one, if not allowed */
-    uint32_t withdrawn; /* jobs that the service no longer lists */
+    char forbidden[128];   /* a reply topic that is not allowed */
+    uint32_t withdrawn;    /* jobs that the service no longer lists */
     struct inbox_fill before; /* the inbox without this frame */
+};
+
+/* The oldest command that was not acknowledged.  MQTT has the broker resend it
+ * first on the next connection, but some brokers resend on a timer and deliver
+ * newer commands meanwhile. */
+struct refusal {
+    int is_expected; /* 0: there is none */
+    uint8_t hash[SHA256_BYTES];
+    char topic[80]; /* printable */
 };
 
 struct receiver {
     struct inbox_config config;
     struct db db;
-    struct inbox_store inbox;
-    struct identifier identifier;
-    struct postbag_writer *writer; /* of replies */
-    struct deferral deferral;
-    struct arena rpc_topic; /* the response topic by rpc.h, or ... */
-    char reply_topic[TEMPLATE_RESULT_SIZE]; /* ... by a template */
-    const char *forbidden; /* one of those, if reply_topics forbids it */
-    char bad_expiry[HEADERS_EXPIRY_SIZE]; /* of the last frame */
     uint8_t boot[16];
-    struct stmt fill;
+    struct command_decoder decoder;
+    struct postbag_writer *writer; /* of replies */
+    struct echo_counter echoes;
     int has_warned_of_health;
-    uint32_t own_count; /* our own messages that came back ... */
-    int64_t own_end_us; /* ... in the period that ends then */
+    int has_warned_of_repeat;
+
     int has_refused;
     uint32_t refused_generation;
     struct refusal refusal;
+
+    /* Any thread may read these. */
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
     _Atomic(const char *) conflict_place; /* of the last conflict's id */
-    int has_warned_of_repeat;
     atomic_uint dead;
     atomic_uint nacks;
     atomic_uint unmatched;
-    uint32_t logged_conflicts; /* these three: the engine's thread */
+
+    /* Owned by the engine's thread. */
+    uint32_t logged_conflicts;
     uint32_t logged_dead;
     struct log_limit log_limit;
 };
@@ -113,16 +122,8 @@ static int start(struct receiver *r)
         r->config.accept_ms);
     if (err == POSTBAG_OK)
         err = postbag__guard_open(&r->db, port);
-    if (err != POSTBAG_OK)
-        return err;
-    r->identifier.max_payload = r->config.max_payload;
-    postbag__inbox_open(&r->inbox, &r->db);
-    err = postbag__inbox_fill_prepare(&r->db, &r->fill);
     if (err == POSTBAG_OK)
-        err = postbag__deferral_open(&r->deferral, &r->db);
-    if (err == POSTBAG_OK)
-        err = postbag__identifier_open(&r->identifier, &r->db, port,
-            r->config.identity, r->config.no_identity);
+        err = postbag__decoder_open(&r->decoder, &r->config, &r->db, r->boot);
     return err == POSTBAG_OK ? open_writer(r) : err;
 }
 
@@ -154,176 +155,16 @@ void postbag__receiver_close(struct receiver *r)
     r->log_limit.next_us = 0; /* log what the rate limit has held back */
     (void)postbag__receiver_log(r, 0);
     postbag_writer_close(r->writer);
-    postbag__identifier_close(&r->identifier);
-    postbag__deferral_close(&r->deferral);
-    postbag__finish(&r->fill);
-    postbag__inbox_close(&r->inbox);
+    postbag__decoder_close(&r->decoder);
     postbag__db_close(&r->db);
-    postbag__arena_free(&r->rpc_topic);
     postbag__free(r);
-}
-
-/* ---- from frame to rows ------------------------------------------------ */
-
-/* 1 if text is a whole number that fits. */
-static int read_number(const char *text, int64_t *out)
-{
-    char *end;
-    long long n;
-
-    if (text == NULL || text[0] == '\0')
-        return 0;
-    errno = 0;
-    n = strtoll(text, &end, 10);
-    *out = n;
-    return errno == 0 && *end == '\0';
-}
-
-static void fill_payload(const struct receiver *r, struct inbox_arrival *a,
-    const struct postbag_frame *f)
-{
-    if (r->config.max_payload != 0 && f->payload_len > r->config.max_payload) {
-        a->dead = "payload is larger than max_payload";
-        return;
-    }
-    a->payload = f->payload == NULL ? "" : f->payload;
-    a->payload_len = f->payload_len;
-    a->payload_is_text =
-        f->is_text && postbag__utf8_is_valid(a->payload, a->payload_len);
-}
-
-static int may_reply(const struct receiver *r, const char *topic)
-{
-    return topic != NULL &&
-           postbag__filters_match(r->writer->reply_topics, topic);
-}
-
-static const char *reply_template(
-    const struct receiver *r, const struct consumer *who)
-{
-    return who->reply_topic != NULL ? who->reply_topic
-                                    : r->identifier.rule->reply_topic;
-}
-
-/* A template overrides what the command says.  The topic of a service or an RPC
- * is used only if reply_topics allows it, because nobody asked for it. */
-static int find_response_topic(
-    struct receiver *r, const struct consumer *who, const char **out)
-{
-    const struct postbag_frame *f = &r->identifier.event.frame;
-    const char *text = reply_template(r, who);
-    const char *rpc = postbag__rpc_response_topic(&r->rpc_topic, f->topic);
-    int err;
-
-    *out = f->response_topic;
-    r->forbidden = NULL;
-    if (r->rpc_topic.err != POSTBAG_OK)
-        return postbag__fail(
-            &r->db.fault, POSTBAG_ENOMEM, "no memory for the response topic");
-    if (text == NULL) {
-        if (*out == NULL && may_reply(r, rpc))
-            *out = rpc;
-        else if (*out == NULL)
-            r->forbidden = rpc;
-        return POSTBAG_OK;
-    }
-    err = postbag__identifier_expand(&r->identifier, text, r->reply_topic);
-    if (r->reply_topic[0] == '\0')
-        *out = NULL;
-    else if (who->reply_topic != NULL || may_reply(r, r->reply_topic))
-        *out = r->reply_topic;
-    else if (*out == NULL)
-        r->forbidden = r->reply_topic;
-    return err;
-}
-
-static int has_nul(const char *text)
-{
-    return text != NULL && strstr(text, POSTBAG_ENCODED_NUL) != NULL;
-}
-
-static int frame_has_nul(const struct postbag_frame *f)
-{
-    for (size_t i = 0; i < f->property_count; i++)
-        if (has_nul(f->properties[i].name) || has_nul(f->properties[i].value))
-            return 1;
-    return has_nul(f->topic) || has_nul(f->content_type) ||
-           has_nul(f->response_topic);
-}
-
-static void fill_arrival(struct receiver *r, struct inbox_arrival *a,
-    const struct postbag_frame *f, const struct identity *identity)
-{
-    memset(a, 0, sizeof(*a));
-    a->source = identity->source;
-    a->id = identity->id;
-    a->id_len = identity->id_len;
-    a->id_is_text = identity->id_is_text;
-    a->content_hash = identity->stable;
-    if (!identity->found)
-        a->dead = identity->missing;
-    if (frame_has_nul(f))
-        a->dead = "the topic or a property contains a NUL character";
-    fill_payload(r, a, f);
-    a->topic = f->topic;
-    a->content_type = f->content_type;
-    a->key = postbag__frame_property(f, "partitionkey");
-    a->has_key_version =
-        read_number(postbag__frame_property(f, "keyversion"), &a->key_version);
-    a->is_retained = f->retain != 0;
-    a->correlation = f->correlation;
-    a->correlation_len = f->correlation_len;
-    a->expires_ms = (int64_t)f->expiry_s * 1000;
-    if (f->expiry_s == 0)
-        a->expires_ms = (int64_t)r->identifier.rule->ttl_s * 1000;
-    a->now = postbag__inbox_now(r->config.port, r->boot);
-}
-
-/* A frame as one consumer sees it. */
-struct view {
-    const struct consumer *who;
-    struct identity identity;
-    struct inbox_arrival arrival;
-    char *headers;
-};
-
-static int has_options(const struct consumer *who)
-{
-    return who->identity != NULL || who->no_identity != NULL ||
-           who->reply_topic != NULL;
-}
-
-/* Consumers without options of their own share a view. */
-static int make_view(struct receiver *r, const struct postbag_frame *f,
-    const struct consumer *who, struct view *v)
-{
-    struct identifier *i = &r->identifier;
-    int err;
-
-    if (v->who == who ||
-        (v->who != NULL && !has_options(v->who) && !has_options(who)))
-        return POSTBAG_OK;
-    v->who = who;
-    i->rule = postbag__request_rule(r->config.consumers->profile, f->topic);
-    i->own_identity = who->identity;
-    i->own_no_identity = who->no_identity;
-    err = postbag__identify(i, f, &v->identity);
-    if (err != POSTBAG_OK)
-        return err;
-    fill_arrival(r, &v->arrival, &i->event.frame, &v->identity);
-    if (v->headers == NULL && postbag__headers_make(&i->event.frame, i->rule,
-                                  &v->headers, r->bad_expiry) != POSTBAG_OK)
-        return postbag__fail(
-            &r->db.fault, POSTBAG_ENOMEM, "no memory for the headers");
-    v->arrival.headers = v->headers;
-    return find_response_topic(r, who, &v->arrival.response_topic);
 }
 
 /* ---- one transaction --------------------------------------------------- */
 
-/* A reply that cannot be put (as when its topic is not allowed) is
- * missed by its sender only, who may ask once more.  The command is accepted
- * all the same, unless SQLite has rolled back what was accepted with it. */
+/* Answer a duplicate with the stored reply.  If that cannot be put, as when its
+ * topic is not allowed, the sender may ask again.  The frame is still accepted,
+ * unless SQLite has rolled back the transaction. */
 static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 {
     int err;
@@ -344,8 +185,10 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 }
 
 static int store_row(struct receiver *r, const struct consumer *who,
-    struct inbox_arrival *a, const struct identity *identity, struct tally *t)
+    struct inbox_arrival *a, struct tally *t)
 {
+    const struct command_decoder *d = &r->decoder;
+    const struct identity *identity = &d->identity;
     enum inbox_accepted what;
     size_t bytes =
         a->payload_len + (a->headers == NULL ? 0 : strlen(a->headers));
@@ -355,22 +198,21 @@ static int store_row(struct receiver *r, const struct consumer *who,
 
     if (err != POSTBAG_OK)
         return postbag__pass(&r->db.fault, &r->writer->db.fault);
-    err = postbag__deferral_check(&r->deferral, who, a);
+    err = postbag__versions_check(&r->db, who, a);
     if (err == POSTBAG_OK)
         err = postbag__store_unless_duplicate(
-            &r->inbox, a, &r->identifier, identity, &what);
+            &r->db, a, d->identifier, identity, &what);
     if (err != POSTBAG_OK)
         return err;
     switch (what) {
     case INBOX_NEW:
         if (a->dead == NULL) {
             t->accepted++;
-            t->unanswerable +=
-                r->reply_topic[0] == '\0' && reply_template(r, who) != NULL;
-            if (r->forbidden != NULL)
+            t->unanswerable += d->is_unanswerable != 0;
+            if (d->forbidden_topic != NULL)
                 postbag__printable(
-                    t->forbidden, sizeof(t->forbidden), r->forbidden);
-            return postbag__deferral_stored(&r->deferral, who, a);
+                    t->forbidden, sizeof(t->forbidden), d->forbidden_topic);
+            return postbag__versions_note_stored(&r->db, who, a);
         }
         t->dead++;
         break;
@@ -390,16 +232,18 @@ static int store_row(struct receiver *r, const struct consumer *who,
     return POSTBAG_OK;
 }
 
-/* A retained command that cannot be handled is not recorded: with other
- * options it may be. */
-static int store_for(struct receiver *r, const struct consumer *who,
-    struct inbox_arrival a, const struct identity *identity, struct tally *t)
+/* Store the decoded command for one consumer. */
+static int store_for(
+    struct receiver *r, const struct consumer *who, struct tally *t)
 {
+    const struct command_decoder *d = &r->decoder;
+    const struct identity *identity = &d->identity;
+    struct inbox_arrival a = d->arrival;
     int is_known = 0;
     int err = POSTBAG_OK;
 
     a.consumer = who->name;
-    if (r->identifier.rule->names_next) {
+    if (d->rule->names_next) { /* an AWS job */
         int count = postbag__jobs_withdraw_others(&r->db, &a, identity->found);
 
         if (count < 0)
@@ -409,23 +253,24 @@ static int store_for(struct receiver *r, const struct consumer *who,
             return POSTBAG_OK;
     }
     /* The message that clears a retained command is no command. */
-    if (!identity->found && r->identifier.event.frame.payload_len == 0) {
+    if (!identity->found && d->frame->payload_len == 0) {
         int found = postbag__retained_has_topic(&r->db, who->name, a.topic);
 
         if (found != 0)
             return found < 0 ? found : POSTBAG_OK;
     }
+    /* A dead one is not recorded: with other options it may be handled. */
     if (a.is_retained && a.dead == NULL)
-        err = postbag__retained_note(&r->db, r->config.port, who->name,
-            &r->identifier.event.frame, identity, &is_known);
+        err = postbag__retained_note(
+            &r->db, r->config.port, who->name, d->frame, identity, &is_known);
     if (err != POSTBAG_OK || is_known) {
         t->duplicates++;
         return err;
     }
-    err = store_row(r, who, &a, identity, t);
-    return err == POSTBAG_OK ? postbag__feedback_register(&r->inbox.feedback,
-                                   who, r->config.loop_limit)
-                             : err;
+    err = store_row(r, who, &a, t);
+    return err == POSTBAG_OK
+               ? postbag__loops_register(&r->db, who, r->config.loop_limit)
+               : err;
 }
 
 /* Our own health message and last will are no commands, except for a consumer
@@ -444,9 +289,9 @@ static int is_for(
                : postbag__filter_matches(who->filter, topic);
 }
 
-/* A frame gets in whole while there is room, be it larger than the limit: it
- * would else be delivered for ever. */
-static int check_room(
+/* While the inbox is below its limits, a frame of any size is stored.
+ * Otherwise a large one would be redelivered for ever. */
+static int check_limits(
     struct receiver *r, const struct inbox_fill *before, const struct tally *t)
 {
     if (t->accepted == 0)
@@ -464,20 +309,20 @@ static int check_room(
     return POSTBAG_OK;
 }
 
-static int store_all(struct receiver *r, const struct postbag_frame *f,
-    struct view *v, struct tally *t)
+static int store_all(
+    struct receiver *r, const struct postbag_frame *f, struct tally *t)
 {
     const struct consumers *c = r->config.consumers;
-    int err = postbag__inbox_fill_read(&r->fill, &t->before);
+    int err = postbag__inbox_fill(&r->db, &t->before);
 
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         if (!is_for(r, &c->list[i], f->topic))
             continue;
-        err = make_view(r, f, &c->list[i], v);
+        err = postbag__decode(&r->decoder, f, &c->list[i]);
         if (err == POSTBAG_OK)
-            err = store_for(r, &c->list[i], v->arrival, &v->identity, t);
+            err = store_for(r, &c->list[i], t);
     }
-    return err == POSTBAG_OK ? check_room(r, &t->before, t) : err;
+    return err == POSTBAG_OK ? check_limits(r, &t->before, t) : err;
 }
 
 static int end(struct receiver *r, int err)
@@ -490,40 +335,29 @@ static int end(struct receiver *r, int err)
     return err;
 }
 
-/* The first view is made before the write lock is taken. */
+/* The frame is decoded for its first consumer before the write lock is
+ * taken. */
 static int store(struct receiver *r, const struct postbag_frame *f,
     const struct consumer *first, uint32_t wait_ms, struct tally *t)
 {
-    struct view v = {0};
-    int err = make_view(r, f, first, &v);
+    int err = postbag__decode(&r->decoder, f, first);
 
     if (err == POSTBAG_OK)
         err = postbag__turn_begin_within(
             &r->db, r->config.shared, DB_FULL, wait_ms);
     if (err == POSTBAG_OK) {
-        err = store_all(r, f, &v, t);
+        err = store_all(r, f, t);
         hook(r, "accept.stored");
         err = end(r, err);
         hook(r, "accept.committed");
     }
     if (err == POSTBAG_ENOSPC)
         postbag__note_full(r->config.shared);
-    postbag__free(v.headers);
+    postbag__decoder_end_frame(&r->decoder);
     return err;
 }
 
-/* ---- accept ------------------------------------------------------------ */
-
-static const struct consumer *first_consumer(
-    const struct receiver *r, const struct postbag_frame *f)
-{
-    const struct consumers *c = r->config.consumers;
-
-    for (size_t i = 0; i < c->count; i++)
-        if (is_for(r, &c->list[i], f->topic))
-            return &c->list[i];
-    return NULL;
-}
+/* ---- warnings about a frame --------------------------------------------- */
 
 static void warn_of_health(struct receiver *r, const char *topic)
 {
@@ -536,40 +370,12 @@ static void warn_of_health(struct receiver *r, const char *topic)
         r->config.health_topic);
 }
 
-/* A loop that passes through another thread or program cannot be told from
- * commands that are meant, so it is only reported. */
-static void warn_of_own_output(struct receiver *r)
-{
-    enum { MANY = 256, PERIOD_S = 600 };
-    const struct postbag_port *port = r->config.port;
-    const struct postbag_frame *f = &r->identifier.event.frame;
-    const char *sequence = postbag__frame_property(f, "sequence");
-    char topic[128];
-    int64_t now_us;
-
-    if (sequence == NULL ||
-        postbag__feedback_is_own(&r->inbox.feedback, sequence) != 1)
-        return;
-    now_us = port->mono_us(port->ctx);
-    if (now_us >= r->own_end_us) {
-        r->own_end_us = now_us + (int64_t)PERIOD_S * 1000000;
-        r->own_count = 0;
-    }
-    if (++r->own_count != MANY)
-        return;
-    postbag__printable(topic, sizeof(topic), f->topic);
-    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "%d of our own messages came back as commands within %d s, the last"
-        " on %s: unless that is intended, it is a feedback loop",
-        MANY, PERIOD_S, topic);
-}
-
 static void warn_of_expirytime(struct receiver *r)
 {
     postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
         "a command's expirytime \"%s\" is ignored: it is not a time such as"
         " 2030-01-31T12:00:00Z",
-        r->bad_expiry);
+        r->decoder.bad_expiry);
 }
 
 static void warn_of_reply_topic(struct receiver *r, const char *topic)
@@ -589,7 +395,7 @@ static void warn_of_repeat(struct receiver *r, const struct postbag_frame *f)
     char topic[128];
 
     if (f->dup || f->retain || r->has_warned_of_repeat ||
-        !r->identifier.is_default)
+        !postbag__identifier_is_default(r->decoder.identifier))
         return;
     r->has_warned_of_repeat = 1;
     postbag__printable(topic, sizeof(topic), f->topic);
@@ -599,24 +405,114 @@ static void warn_of_repeat(struct receiver *r, const struct postbag_frame *f)
         topic);
 }
 
-static void count(struct receiver *r, const struct tally *t)
+static void log_warnings(
+    struct receiver *r, const struct postbag_frame *f, const struct tally *t)
 {
-    atomic_fetch_add(&r->accepted, t->accepted);
-    atomic_fetch_add(&r->duplicates, t->duplicates);
-    atomic_fetch_add(&r->conflicts, t->conflicts);
-    atomic_fetch_add(&r->dead, t->dead);
+    if (t->accepted > 0 && r->decoder.bad_expiry[0] != '\0')
+        warn_of_expirytime(r);
+    if (t->json_repeats > 0)
+        warn_of_repeat(r, f);
+    if (t->unanswerable > 0)
+        warn_of_reply_topic(r, f->topic);
+    if (t->forbidden[0] != '\0')
+        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "a command gets no reply: option reply_topics does not allow %s",
+            t->forbidden);
+    if (t->withdrawn > 0)
+        postbag__log(&r->config.log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the service no longer lists a stored job, as after a cancel: it"
+            " expires unless its current run succeeds");
+}
+
+/* ---- refused frames ----------------------------------------------------- */
+
+static void hash_frame(const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
+{
+    const char *id = postbag__frame_property(f, "id");
+    struct sha256 h;
+
+    postbag__sha256_begin(&h);
+    postbag__sha256_field(&h, f->topic, strlen(f->topic));
+    postbag__sha256_field(&h, f->payload, f->payload_len);
+    postbag__sha256_field(&h, f->correlation, f->correlation_len);
+    postbag__sha256_field(&h, id, id == NULL ? 0 : strlen(id));
+    postbag__sha256_end(&h, out);
+}
+
+/* A retained copy has no place in the order. */
+static void note_refusal(struct refusal *r, const struct postbag_frame *f)
+{
+    if (r->is_expected || f->retain)
+        return;
+    r->is_expected = 1;
+    hash_frame(f, r->hash);
+    postbag__printable(r->topic, sizeof(r->topic), f->topic);
+}
+
+/* A QoS 1 command was stored.  Is it the first new one to arrive before the
+ * refused one?  Duplicates rightly come first if their PUBACKs were lost. */
+static int overtakes_refusal(
+    struct refusal *r, const struct postbag_frame *f, int is_new)
+{
+    uint8_t hash[SHA256_BYTES];
+
+    if (!r->is_expected)
+        return 0;
+    hash_frame(f, hash);
+    if (memcmp(hash, r->hash, sizeof(hash)) == 0) {
+        r->is_expected = 0;
+        return 0;
+    }
+    if (!is_new || f->retain)
+        return 0;
+    r->is_expected = 0;
+    return 1;
+}
+
+static void report_overtaken(struct receiver *r)
+{
+    const struct postbag_port *port = r->config.port;
+
+    if (r->config.shared != NULL)
+        (void)postbag__meter_count(&r->config.shared->meter.commands_overtaken,
+            port->mono_us(port->ctx));
+    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "a new command arrived before the refused one on %s: the broker has"
+        " dropped that, or will resend it out of order",
+        r->refusal.topic);
 }
 
 int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
     const struct postbag_frame *f, int err)
 {
-    postbag__refusal_note(&r->refusal, f);
+    note_refusal(&r->refusal, f);
     r->has_refused = 1;
     r->refused_generation = generation;
     atomic_fetch_add(&r->nacks, 1);
     postbag__log_fault(&r->config.log, POSTBAG_LOG_WARNING,
         "a command could not be stored and is not acknowledged", &r->db.fault);
     return err;
+}
+
+/* ---- accepting a frame -------------------------------------------------- */
+
+static const struct consumer *first_consumer(
+    const struct receiver *r, const struct postbag_frame *f)
+{
+    const struct consumers *c = r->config.consumers;
+
+    for (size_t i = 0; i < c->count; i++)
+        if (is_for(r, &c->list[i], f->topic))
+            return &c->list[i];
+    return NULL;
+}
+
+static void count(struct receiver *r, const struct tally *t)
+{
+    atomic_fetch_add(&r->accepted, t->accepted);
+    atomic_fetch_add(&r->duplicates, t->duplicates);
+    atomic_fetch_add(&r->conflicts, t->conflicts);
+    atomic_fetch_add(&r->dead, t->dead);
 }
 
 int postbag__receiver_store(
@@ -636,37 +532,12 @@ int postbag__receiver_store(
     if (err != POSTBAG_OK)
         return err;
     count(r, &tally);
-    warn_of_own_output(r);
-    if (tally.accepted > 0 && r->bad_expiry[0] != '\0')
-        warn_of_expirytime(r);
-    if (tally.json_repeats > 0)
-        warn_of_repeat(r, f);
-    if (tally.unanswerable > 0)
-        warn_of_reply_topic(r, f->topic);
-    if (tally.forbidden[0] != '\0')
-        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "a command gets no reply: option reply_topics does not allow %s",
-            tally.forbidden);
-    if (tally.withdrawn > 0)
-        postbag__log(&r->config.log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "the service no longer lists a stored job, as after a cancel: it"
-            " expires unless its current run succeeds");
+    postbag__loops_note_received(
+        &r->echoes, &r->db, &r->config, r->decoder.frame);
+    log_warnings(r, f, &tally);
     for (size_t i = 0; tally.accepted > 0 && i < r->config.wake_count; i++)
         port->wake(port->ctx, r->config.wakes[i]);
     return POSTBAG_OK;
-}
-
-static void report_overtaken(struct receiver *r)
-{
-    const struct postbag_port *port = r->config.port;
-
-    if (r->config.shared != NULL)
-        (void)postbag__meter_count(&r->config.shared->meter.commands_overtaken,
-            port->mono_us(port->ctx));
-    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "a new command arrived before the refused one on %s: the broker has"
-        " dropped that, or will resend it out of order",
-        r->refusal.topic);
 }
 
 int postbag__receiver_accept(
@@ -680,10 +551,12 @@ int postbag__receiver_accept(
     err = postbag__receiver_store(r, f, r->config.accept_ms);
     if (err != POSTBAG_OK)
         return postbag__receiver_refuse(r, generation, f, err);
-    if (postbag__refusal_is_overtaken(&r->refusal, f, r->accepted != accepted))
+    if (overtakes_refusal(&r->refusal, f, r->accepted != accepted))
         report_overtaken(r);
     return POSTBAG_OK;
 }
+
+/* ---- for the engine ----------------------------------------------------- */
 
 static void log_conflicts(struct receiver *r, uint32_t conflicts)
 {
@@ -691,9 +564,8 @@ static void log_conflicts(struct receiver *r, uint32_t conflicts)
 
     postbag__identity_origin(origin, r->conflict_place);
     postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-        "commands stored as dead, since they arrived under the same id with "
-        "other"
-        " content: %lu (last %s)",
+        "commands stored as dead, since they arrived under the same id"
+        " with other content: %lu (last %s)",
         (unsigned long)conflicts, origin);
 }
 

@@ -9,9 +9,9 @@
 #include "base/error.h"
 #include "base/topicfilter.h"
 #include "db/db.h"
-#include "inbox/identity.h"
 #include "inbox/inbox_limit.h"
 #include "inbox/job_store.h"
+#include "inbox/template.h"
 #include "mqtt/service.h"
 #include "outbox/message.h"
 #include "postbag/inbox.h"
@@ -31,50 +31,47 @@ struct putting {
 #define CORRELATION_ID INHERITED("correlationid")
 #define TRACE INHERITED("traceparent") ", " INHERITED("tracestate")
 
-/*
- * The headers of a reply; NULL if ?4 is not JSON.  ?1 is the correlation data
- * and ?2 the command's id, each as text if valid in a header, else as blob.  ?3
- * are the command's headers and ?4 the reply's own.  The merge (RFC 7396) drops
- * null members and prefers the reply's own.  Column 1 is its header `status`.
- */
-static const char merge_sql[] =
-    "SELECT iif(?4 IS NULL OR json_valid(?4), json_patch(json_patch('{}',"
-    " json_object("
-    " 'correlation_data', iif(typeof(?1) = 'text', ?1, NULL),"
-    " 'correlation_data_hex', iif(typeof(?1) = 'blob', lower(hex(?1)), NULL),"
-    " 'causationid', iif(typeof(?2) = 'blob', lower(hex(?2)), ?2),"
-    " " CORRELATION_ID ", " TRACE ")), ifnull(?4, '{}')), NULL),"
-    " iif(json_valid(?4), json_extract(?4, '$.status'), NULL)";
-
 /* ---- putting a reply --------------------------------------------------- */
 
-static void bind_bytes(struct stmt *s, int index, const void *bytes, size_t len)
+static int is_header_text(const void *bytes, size_t len)
 {
-    if (len == 0)
-        postbag__bind_null(s, index);
-    else if (postbag_is_mqtt_text(bytes, len))
-        postbag__bind_text_n(s, index, bytes, len);
-    else
-        postbag__bind_blob(s, index, bytes, len);
+    return len > 0 && postbag_is_mqtt_text(bytes, len);
 }
 
-/* *out is valid until `merge` is finalized. */
-static int merge_headers(struct stmt *merge, const struct postbag_command *cmd,
-    const char *own, const char **out)
+/*
+ * Merge the reply's own headers with those that it inherits from the command.
+ * The merge (RFC 7396) drops null members and prefers the reply's own.  The
+ * correlation data and the command's id are text if valid in a header, else
+ * hex.
+ *
+ * *out is valid until `merge` is finished.  Its column 1 is the header
+ * `status`.
+ */
+static int merge_headers(struct db *db, struct stmt *merge,
+    const struct postbag_command *cmd, const char *own, const char **out)
 {
-    int err;
+    int err = SQL_GET_ROW(db, merge,
+        "SELECT iif(?4 IS NULL OR json_valid(?4), json_patch(json_patch('{}',"
+        " json_object("
+        " 'correlation_data', iif(typeof(?1) = 'text', ?1, NULL),"
+        " 'correlation_data_hex',"
+        "  iif(typeof(?1) = 'blob', nullif(lower(hex(?1)), ''), NULL),"
+        " 'causationid',"
+        "  iif(typeof(?2) = 'blob', nullif(lower(hex(?2)), ''), ?2),"
+        " " CORRELATION_ID ", " TRACE ")), ifnull(?4, '{}')), NULL),"
+        " iif(json_valid(?4), json_extract(?4, '$.status'), NULL)",
+        SQL_TEXT_OR_BLOB(is_header_text(cmd->correlation, cmd->correlation_len),
+            cmd->correlation, cmd->correlation_len),
+        SQL_TEXT_OR_BLOB(
+            is_header_text(cmd->id, cmd->id_len), cmd->id, cmd->id_len),
+        SQL_TEXT(cmd->headers), SQL_TEXT(own));
 
-    bind_bytes(merge, 1, cmd->correlation, cmd->correlation_len);
-    bind_bytes(merge, 2, cmd->id, cmd->id_len);
-    postbag__bind_text(merge, 3, cmd->headers);
-    postbag__bind_text(merge, 4, own);
-    err = postbag__row(merge);
-    if (err != 1)
+    if (err != POSTBAG_OK)
         return err;
     *out = postbag__col_text(merge, 0);
     if (*out == NULL)
         return postbag__fail(
-            &merge->db->fault, POSTBAG_EINVAL, "headers must be a JSON object");
+            &db->fault, POSTBAG_EINVAL, "headers must be a JSON object");
     return POSTBAG_OK;
 }
 
@@ -165,12 +162,10 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
         err = check_topic(w, &how, cmd->response_topic);
     if (err == POSTBAG_OK)
         err = postbag__reply_priority(&w->db, cmd->consumer, &reply);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(&w->db, &merge, merge_sql);
     if (err != POSTBAG_OK)
         return err;
     reply.topic = cmd->response_topic;
-    err = merge_headers(&merge, cmd, m->headers, &reply.headers);
+    err = merge_headers(&w->db, &merge, cmd, m->headers, &reply.headers);
     if (err == POSTBAG_OK) {
         adapt(&reply, postbag__col_string(&merge, 1), topic);
         err = check_topic(w, &how, reply.topic);

@@ -9,7 +9,16 @@
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
 
-/* From the parameters of bind_fields.  json_patch drops the NULL members. */
+/* ?3 to ?13 of a statement that uses REPLY_JSON. */
+#define REPLY_ARGS(m, id_text) \
+    SQL_TEXT(id_text), SQL_TEXT((m)->type), SQL_TEXT((m)->content_type), \
+        SQL_TEXT((m)->headers), SQL_TEXT((m)->key), \
+        SQL_INT_IF((m)->key_version != 0, (m)->key_version), \
+        SQL_TEXT((m)->dest), SQL_TEXT((m)->coalesce), \
+        SQL_INT_IF((m)->ttl_ms != 0, (m)->ttl_ms), \
+        SQL_INT_IF((m)->priority != 0, (m)->priority), \
+        SQL_INT_IF((m)->retain != 0, 1)
+/* json_patch drops the NULL members. */
 #define REPLY_JSON \
     " json_patch('{}', json_object('id', ?3, 'type', ?4, 'content_type', ?5," \
     " 'headers', ?6, 'key', ?7, 'key_version', ?8, 'dest', ?9, 'coalesce'," \
@@ -36,66 +45,21 @@ static const char create_sql[] =
     " reply TEXT NOT NULL,\n"
     " payload ANY NOT NULL) STRICT";
 
-static const char add_sql[] =
-    "INSERT INTO main.inbox_reply(total, arrival, payload, reply, consumer, id,"
-    " response_topic, correlation_data, headers, kept_ms, boot, mono_ms,"
-    " is_allowed) VALUES (ifnull((SELECT total FROM main.inbox_reply"
-    " ORDER BY n DESC LIMIT 1), 0) + length(CAST(?2 AS BLOB))"
-    " + ifnull(length(CAST(?18 AS BLOB)), 0), ?1, ?2," REPLY_JSON
-    ", ifnull(?14, ''), ?15, ?16, nullif(?17, x''), ?18, ?19, ?20, ?21, 1)";
-
 /* ---- writing ----------------------------------------------------------- */
-
-static void bind_nonzero(struct stmt *s, int index, int64_t value)
-{
-    if (value != 0)
-        postbag__bind_i64(s, index, value);
-}
-
-static void bind_bytes(
-    struct stmt *s, int index, const void *bytes, size_t len, int is_text)
-{
-    if (is_text)
-        postbag__bind_text_n(s, index, bytes, len);
-    else
-        postbag__bind_blob(s, index, bytes, len);
-}
-
-static void bind_fields(
-    struct stmt *s, const struct postbag_message *m, const char *id)
-{
-    postbag__bind_text(s, 3, id);
-    postbag__bind_text(s, 4, m->type);
-    postbag__bind_text(s, 5, m->content_type);
-    postbag__bind_text(s, 6, m->headers);
-    postbag__bind_text(s, 7, m->key);
-    bind_nonzero(s, 8, m->key_version);
-    postbag__bind_text(s, 9, m->dest);
-    postbag__bind_text(s, 10, m->coalesce);
-    bind_nonzero(s, 11, m->ttl_ms);
-    bind_nonzero(s, 12, m->priority);
-    bind_nonzero(s, 13, m->retain != 0);
-}
 
 int postbag__reply_store(struct db *db, int64_t arrival,
     const struct postbag_message *m, const struct postbag_id *id)
 {
+    int fits = m->payload_len <= POSTBAG_RESULT_MAX;
     char id_text[37];
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
-        "UPDATE main.inbox SET result = ?2,"
-        " reply = iif(?2 IS NULL, NULL," REPLY_JSON ") WHERE arrival = ?1");
 
-    if (err != POSTBAG_OK)
-        return err;
     postbag_id_format(id, id_text);
-    postbag__bind_i64(&s, 1, arrival);
-    if (m->payload_len <= POSTBAG_RESULT_MAX)
-        bind_bytes(&s, 2, m->payload, m->payload_len, m->is_text != 0);
-    bind_fields(&s, m, id_text);
-    err = postbag__run(&s);
-    postbag__finish(&s);
-    return err;
+    return SQL_RUN(db,
+        "UPDATE main.inbox SET result = iif(?14, ?2, NULL),"
+        " reply = iif(?14," REPLY_JSON ", NULL) WHERE arrival = ?1",
+        SQL_INT(arrival),
+        SQL_TEXT_OR_BLOB(m->is_text, m->payload, fits ? m->payload_len : 0),
+        REPLY_ARGS(m, id_text), SQL_INT(fits));
 }
 
 static int check_size(struct db *db, size_t len)
@@ -117,31 +81,30 @@ int postbag__kept_add(struct postbag_writer *w,
 {
     struct moment now = postbag__moment_now(w->port, w->boot);
     char id_text[37];
-    struct stmt s;
     int err = check_size(&w->db, m->payload_len);
 
     if (err == POSTBAG_OK)
         err = postbag__exec(&w->db, create_sql);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(&w->db, &s, add_sql);
     if (err != POSTBAG_OK)
         return err;
     postbag_id_format(m->id, id_text);
-    postbag__bind_i64(&s, 1, cmd->arrival);
-    bind_bytes(&s, 2, m->payload, m->payload_len, m->is_text != 0);
-    bind_fields(&s, m, id_text);
-    postbag__bind_text(&s, 14, cmd->consumer);
-    bind_bytes(&s, 15, cmd->id, cmd->id_len,
-        postbag_is_mqtt_text(cmd->id, cmd->id_len));
-    postbag__bind_text(&s, 16, cmd->response_topic);
-    postbag__bind_blob(&s, 17, cmd->correlation, cmd->correlation_len);
-    postbag__bind_text(&s, 18, cmd->headers);
-    postbag__bind_i64(&s, 19, now.wall_ms);
-    postbag__bind_blob(&s, 20, now.boot, sizeof(now.boot));
-    postbag__bind_i64(&s, 21, now.mono_ms);
-    err = postbag__run(&s);
-    postbag__finish(&s);
-    return err;
+    return SQL_RUN(&w->db,
+        "INSERT INTO main.inbox_reply(total, arrival, payload, reply, "
+        "consumer, id,"
+        " response_topic, correlation_data, headers, kept_ms, boot, mono_ms,"
+        " is_allowed) VALUES (ifnull((SELECT total FROM main.inbox_reply"
+        " ORDER BY n DESC LIMIT 1), 0) + length(CAST(?2 AS BLOB))"
+        " + ifnull(length(CAST(?18 AS BLOB)), 0), ?1, ?2," REPLY_JSON
+        ", ifnull(?14, ''), ?15, ?16, nullif(?17, x''), ?18, ?19, ?20, ?21, 1)",
+        SQL_INT(cmd->arrival),
+        SQL_TEXT_OR_BLOB(m->is_text, m->payload, m->payload_len),
+        REPLY_ARGS(m, id_text), SQL_TEXT(cmd->consumer),
+        SQL_TEXT_OR_BLOB(
+            postbag_is_mqtt_text(cmd->id, cmd->id_len), cmd->id, cmd->id_len),
+        SQL_TEXT(cmd->response_topic),
+        SQL_BLOB(cmd->correlation, cmd->correlation_len),
+        SQL_TEXT(cmd->headers), SQL_INT(now.wall_ms),
+        SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
 }
 
 int postbag__kept_delete(struct db *db, int64_t n)
@@ -180,15 +143,12 @@ int postbag__reply_find(
     int err;
 
     memset(out, 0, sizeof(*out));
-    err = postbag__prepare(db, &out->row,
+    err = SQL_SELECT(db, &out->row,
         "SELECT result" FIELDS
         " FROM main.inbox WHERE consumer = ?1 AND source = ?2 AND id = ?3"
         " AND state = 'done' AND (result IS NOT NULL AND typeof(reply) = 'text'"
-        " AND json_valid(reply) OR error = " POSTBAG__REPLY_DELETED ")");
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__inbox_bind_name(&out->row, a);
-    err = postbag__row(&out->row);
+        " AND json_valid(reply) OR error = " POSTBAG__REPLY_DELETED ")",
+        POSTBAG__INBOX_NAME(a));
     if (err == 1 && postbag__col_is_null(&out->row, 0))
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "the stored reply was deleted when the disk was full");

@@ -21,7 +21,7 @@
 POSTBAG_CHECK int postbag__reply_store(struct db *db, int64_t arrival,
     const struct postbag_message *m, const struct postbag_id *id);
 
-/* A reply as it was read.  Its pointers are valid until `row` is finalized. */
+/* A reply as it was read.  Its pointers are valid until `row` is finished. */
 struct reply_row {
     struct stmt row;
     struct postbag_message message;
@@ -34,7 +34,7 @@ struct reply_row {
     struct moment kept;
 };
 
-/* These two return 1, 0 if there is none, or an error.  Finalize out->row. */
+/* These two return 1, 0 if there is none, or an error.  Finish out->row. */
 
 /* The stored reply of a done command. */
 POSTBAG_CHECK int postbag__reply_find(

@@ -116,18 +116,17 @@ static int was_purged(struct db *db, const char *consumer,
     uint8_t exact[SLOT_BYTES];
     struct stmt s;
     int is_match = 0;
-    int err = postbag__prepare(db, &s,
-        "SELECT value, iif(key = " BLOCK_KEY ", ?2, 0) FROM main.outbox_meta"
-        " WHERE key >= " BLOCK_KEY " AND key < 'purged;'");
+    int err;
 
-    if (err != POSTBAG_OK)
-        return err;
     hash_pair(identity->source, identity->id, identity->id_len, name);
     fill_slot(stable, consumer, identity->stable, name);
     fill_slot(exact, consumer, identity->content, name);
-    postbag__bind_i64(&s, 1, since + 1 - (since + 1) % BLOCK_SLOTS);
-    postbag__bind_i64(&s, 2, (since + 1) % BLOCK_SLOTS);
-    while (!is_match && (err = postbag__row(&s)) == 1) {
+    err = SQL_SELECT(db, &s,
+        "SELECT value, iif(key = " BLOCK_KEY ", ?2, 0) FROM main.outbox_meta"
+        " WHERE key >= " BLOCK_KEY " AND key < 'purged;'",
+        SQL_INT(since + 1 - (since + 1) % BLOCK_SLOTS),
+        SQL_INT((since + 1) % BLOCK_SLOTS));
+    for (; err == 1; err = postbag__row(&s)) {
         size_t len;
         const uint8_t *block = postbag__col_bytes(&s, 0, &len);
 
@@ -135,6 +134,8 @@ static int was_purged(struct db *db, const char *consumer,
              at + SLOT_BYTES <= len; at += SLOT_BYTES)
             is_match |= memcmp(block + at, stable, compared) == 0 ||
                         memcmp(block + at, exact, compared) == 0;
+        if (is_match)
+            break;
     }
     postbag__finish(&s);
     return err;

@@ -17,7 +17,10 @@
 #ifndef POSTBAG_SRC_RETAINED_H
 #define POSTBAG_SRC_RETAINED_H
 
-#include "inbox/identity.h"
+#include "db/db.h"
+#include "inbox/command_id.h"
+#include "postbag/port.h"
+#include "postbag/transport.h"
 
 enum { RETAINED_TOPICS_MAX = 4096, RETAINED_PURGED_MAX = 32768 };
 

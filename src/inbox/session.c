@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
+#include "db/query.h"
 #include "inbox/consumer_store.h"
 
 enum { SAVE_AGAIN_US = 1000 * 1000, REDELIVERY_US = 60 * 1000 * 1000 };
@@ -24,12 +25,61 @@ static void log_filter(const struct session *s, int level,
 
 /* ---- the list in the database ---- */
 
+/* MQTT cannot list a session's filters, so outbox_meta has a filter_list for
+ * each destination and server.  The row also says that there was a session. */
+#define KEY "'session/' || ?1 || '/' || ?2"
+
+/* With one more NUL, in case the value is damaged. */
+static int copy_list(struct stmt *s, struct filter_list *out)
+{
+    size_t len = 0;
+    const void *bytes = postbag__col_bytes(s, 0, &len);
+
+    out->bytes = postbag__alloc(len + 1);
+    if (out->bytes == NULL)
+        return POSTBAG_ENOMEM;
+    if (len > 0)
+        memcpy(out->bytes, bytes, len);
+    out->len = len;
+    return POSTBAG_OK;
+}
+
+/* out->bytes is NULL if there is no row, and after an error. */
+static int read_list(
+    const struct lease *lease, uint32_t server, struct filter_list *out)
+{
+    struct stmt s;
+    int err = SQL_SELECT(lease->db, &s,
+        "SELECT value FROM outbox_meta WHERE key = " KEY, SQL_TEXT(lease->dest),
+        SQL_INT(server));
+
+    *out = (struct filter_list){0};
+    if (err == 1)
+        err = copy_list(&s, out);
+    postbag__finish(&s);
+    return err;
+}
+
+static int write_list(
+    struct lease *lease, uint32_t server, const struct filter_list *list)
+{
+    int err = postbag__lease_begin(lease, DB_NORMAL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_RUN(lease->db,
+        "REPLACE INTO outbox_meta(key, value) VALUES (" KEY ", ?3)",
+        SQL_TEXT(lease->dest), SQL_INT(server),
+        SQL_BLOB(list->bytes, list->len));
+    return postbag__lease_end(lease, err);
+}
+
 static int load(struct session *s)
 {
     int err;
 
     postbag__free(s->stored.bytes);
-    err = postbag__session_load(s->lease, s->server, &s->stored);
+    err = read_list(s->lease, s->server, &s->stored);
     for (size_t at = 0; at < s->stored.len && err == POSTBAG_OK;) {
         const char *text = s->stored.bytes + at;
 
@@ -72,7 +122,7 @@ static void save(struct session *s, int64_t now_us)
     int err = s->is_loaded ? make_list(s, &list) : POSTBAG_OK;
 
     if (list.bytes != NULL && !is_stored(s, &list))
-        err = postbag__session_save(s->lease, s->server, &list);
+        err = write_list(s->lease, s->server, &list);
     s->save_us = err == POSTBAG_OK ? 0 : now_us + SAVE_AGAIN_US;
     if (err != POSTBAG_OK || list.bytes == NULL) {
         postbag__free(list.bytes);

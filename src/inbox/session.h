@@ -12,7 +12,13 @@
 
 #include "inbox/consumers.h"
 #include "inbox/session_filters.h"
-#include "inbox/session_store.h"
+#include "outbox/lease.h"
+
+/* Topic filters, each followed by a NUL. */
+struct filter_list {
+    char *bytes; /* free with postbag__free; NULL: no list */
+    size_t len;
+};
 
 /* Set the first four, all borrowed, and zero the rest. */
 struct session {

@@ -47,6 +47,21 @@ int postbag__template_expand(char out[TEMPLATE_RESULT_SIZE], const char *text,
     return err;
 }
 
+const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len)
+{
+    *len = strcspn(topic, "/");
+    for (; n > 1; n--) {
+        topic += *len;
+        if (*topic == '\0') {
+            *len = 0;
+            break;
+        }
+        topic++;
+        *len = strcspn(topic, "/");
+    }
+    return topic;
+}
+
 /* Decodes up to the first of `stops`, and moves *text there.  A % without two
  * hex digits stays as it is. */
 static size_t decode(char *out, const char **text, const char *stops)

@@ -10,6 +10,7 @@
 #define POSTBAG_SRC_TEMPLATE_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "postbag/postbag.h"
 
@@ -26,6 +27,9 @@ typedef int template_lookup(
  */
 POSTBAG_CHECK int postbag__template_expand(char out[TEMPLATE_RESULT_SIZE],
     const char *text, size_t len, template_lookup *lookup, void *ctx);
+
+/* The n-th level of a topic, from 1.  *len is 0 if there is none. */
+const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len);
 
 /*
  * The last level of a topic as a URL query, with or without a leading `?`:

@@ -129,16 +129,17 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
     return &w->handling.db.fault;
 }
 
-/* Takes no lock. */
-static int has_due_command(struct worker *w, size_t index, int *found_out)
+/* 1, 0 or an error.  Takes no lock. */
+static int has_due_command(struct worker *w, size_t index, int64_t *from_out)
 {
     struct inbox_now at = postbag__handling_now(&w->handling);
 
-    return postbag__bookmark_find(&w->progress[index].bookmark,
-        &w->handling.inbox, w->consumers->list[index].name, &at, found_out);
+    return postbag__bookmark_find(&w->progress[index].bookmark, &w->handling.db,
+        w->consumers->list[index].name, &at, from_out);
 }
 
-static int run_locked(struct worker *w, size_t index, int *did_out)
+static int run_locked(
+    struct worker *w, size_t index, int64_t from, int *did_out)
 {
     const struct consumer *consumer = &w->consumers->list[index];
     int err;
@@ -148,7 +149,7 @@ static int run_locked(struct worker *w, size_t index, int *did_out)
         return POSTBAG_OK;
     }
     err = postbag__handling_run(
-        &w->handling, consumer, &w->progress[index].is_proven, did_out);
+        &w->handling, consumer, from, &w->progress[index].is_proven, did_out);
     unlock(w, consumer);
     return err;
 }
@@ -162,13 +163,13 @@ static int run_next(struct worker *w, int *did_out)
     w->is_locked_out = 0;
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         size_t index = (w->turn + i) % c->count;
-        int found = 0;
+        int64_t from = 0;
 
         err = postbag__handling_release_overdue(&w->handling, &c->list[index]);
         if (err == POSTBAG_OK && c->list[index].handler != NULL)
-            err = has_due_command(w, index, &found);
-        if (err == POSTBAG_OK && found)
-            err = run_locked(w, index, did_out);
+            err = has_due_command(w, index, &from);
+        if (err == 1)
+            err = run_locked(w, index, from, did_out);
         if (*did_out) {
             w->turn = (index + 1) % c->count;
             break;
@@ -189,7 +190,7 @@ static int find_wakeup(struct worker *w, int64_t *next_us)
         int64_t due_ms = next_ms;
 
         err = postbag__inbox_earliest(
-            &w->handling.inbox, c->list[i].name, &at, &due_ms);
+            &w->handling.db, c->list[i].name, &at, &due_ms);
         if (err == POSTBAG_ENOTFOUND)
             err = POSTBAG_OK;
         else if (due_ms < next_ms)

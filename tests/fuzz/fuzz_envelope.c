@@ -7,7 +7,7 @@
 
 #include "base/utf8.h"
 #include "frames.h"
-#include "inbox/identity.h"
+#include "inbox/identity/identity.h"
 #include "outbox/wire_form.h"
 #include "postbag/linux.h"
 #include "sender/envelope.h"
@@ -79,25 +79,24 @@ static void check_json(const struct postbag_frame *f, const struct row *r)
 /* The id that a receiver of ours would find. */
 static void check_id(const struct postbag_frame *f, enum envelope_kind kind)
 {
-    static struct identifier by_property;
-    static struct identifier by_member;
+    static struct identifier *by_property;
+    static struct identifier *by_member;
     static int is_open;
-    struct identifier *r =
-        kind == ENVELOPE_CLOUDEVENTS && f->property_count == 0 ? &by_member
-                                                               : &by_property;
+    int is_structured = kind == ENVELOPE_CLOUDEVENTS && f->property_count == 0;
     struct identity i;
 
     if (!is_open) {
         MUST(postbag__identifier_open(&by_property, fuzz_db(),
-                 postbag_linux_port(), "id", "dead") == POSTBAG_OK);
+                 postbag_linux_port(), "id", "dead", 0) == POSTBAG_OK);
         MUST(postbag__identifier_open(&by_member, fuzz_db(),
-                 postbag_linux_port(), "json:$.id", "dead") == POSTBAG_OK);
+                 postbag_linux_port(), "json:$.id", "dead", 0) == POSTBAG_OK);
         is_open = 1;
     }
     if (kind == ENVELOPE_RAW ||
         (kind != ENVELOPE_CLOUDEVENTS && f->property_count == 0))
         return;
-    MUST(postbag__identify(r, f, &i) == POSTBAG_OK);
+    MUST(postbag__identify(is_structured ? by_member : by_property, f, &i) ==
+         POSTBAG_OK);
     MUST(i.found && i.id_is_text && i.id_len == 36);
     MUST(memcmp(i.id, "5a5a5a5a-5a5a", 13) == 0);
 }

@@ -4,7 +4,7 @@
 
 #include "base/utf8.h"
 #include "frames.h"
-#include "inbox/identity.h"
+#include "inbox/identity/identity.h"
 #include "postbag/linux.h"
 
 static void check_identity(const struct identity *i, int is_by_chance)
@@ -56,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const char *const usual[] = {"cloudevents,id,correlation,json:$.id",
         "json:$[0].a,topic:2", "topic:1", "correlation", "json:$.\"a b\".c"};
     static const char *const nameless[] = {"dead", "hash", "unprotected"};
-    struct identifier r = {0};
+    struct identifier *r = NULL;
     struct feed f;
     uint32_t which;
     uint32_t rule;
@@ -66,11 +66,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     which = feed_below(&f, 6);
     rule = feed_below(&f, 3);
     err = postbag__identifier_open(&r, fuzz_db(), postbag_linux_port(),
-        which < 5 ? usual[which] : feed_text(&f), nameless[rule]);
+        which < 5 ? usual[which] : feed_text(&f), nameless[rule], 0);
     MUST(err == POSTBAG_OK || (err == POSTBAG_EINVAL && which == 5));
     if (err == POSTBAG_OK)
-        identify(&r, &f, rule == 2);
-    postbag__identifier_close(&r);
+        identify(r, &f, rule == 2);
+    postbag__identifier_close(r);
     feed_end(&f);
     return 0;
 }

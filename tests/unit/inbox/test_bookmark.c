@@ -5,7 +5,6 @@
 #include "inbox_world.h"
 
 static struct inbox_world *w;
-static struct inbox_store store;
 static struct bookmark bookmark;
 static const uint8_t boot[16] = {1};
 static struct inbox_now now;
@@ -14,7 +13,6 @@ static int set_up(void **state)
 {
     (void)state;
     w = world_new();
-    postbag__inbox_open(&store, &w->t.db);
     bookmark = (struct bookmark){0};
     return 0;
 }
@@ -22,7 +20,6 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    postbag__inbox_close(&store);
     world_free(w);
     return 0;
 }
@@ -39,14 +36,17 @@ static void add(unsigned key)
 static int64_t next(struct bookmark *with)
 {
     struct inbox_row row;
+    struct stmt s;
+    int64_t from = INT64_MIN;
     int found;
 
     now = postbag__inbox_now(&w->port, boot);
-    store.from = INT64_MIN;
     if (with != NULL)
-        assert_ok(postbag__bookmark_find(with, &store, "a", &now, &found));
-    assert_ok(postbag__inbox_next(&store, "a", &now, &row, &found));
-    postbag__inbox_release(&store);
+        assert_true(
+            postbag__bookmark_find(with, &w->t.db, "a", &now, &from) >= 0);
+    found = postbag__inbox_next(&w->t.db, &s, "a", from, &now, &row);
+    postbag__finish(&s);
+    assert_true(found >= 0);
     return found ? row.arrival : 0;
 }
 
@@ -55,7 +55,7 @@ static void block_a_key(void)
     for (int i = 0; i < 100; i++)
         add(99);
     assert_int_equal(next(&bookmark), 1);
-    assert_ok(postbag__inbox_retry(&store, 1, &now, 3600000, 1, "later"));
+    assert_ok(postbag__inbox_retry(&w->t.db, 1, &now, 3600000, 1, "later"));
     assert_int_equal(next(&bookmark), 0);
     assert_int_equal(bookmark.after, 100);
 }
@@ -88,12 +88,12 @@ static void test_bookmark_changes_no_result(void **state)
 
         assert_int_equal(arrival, next(NULL));
         if (arrival != 0 && below(2) == 0)
-            assert_ok(
-                postbag__inbox_retry(&store, arrival, &now, below(20), 1, "e"));
+            assert_ok(postbag__inbox_retry(
+                &w->t.db, arrival, &now, below(20), 1, "e"));
         else if (arrival != 0)
-            assert_ok(below(3)
-                          ? postbag__inbox_done(&store, arrival, &now, 1)
-                          : postbag__inbox_dead(&store, arrival, &now, 1, "e"));
+            assert_ok(below(3) ? postbag__inbox_done(&w->t.db, arrival, &now, 1)
+                               : postbag__inbox_dead(
+                                     &w->t.db, arrival, &now, 1, "e"));
         if (below(4) == 0)
             add(below(4));
         if (below(20) == 0)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Commands wait for missing versions; not for ever, and not any number. */
-#include "inbox/deferral.h"
+#include "inbox/versions/versions.h"
 
 #include "inbox_versions.h"
 

@@ -4,19 +4,19 @@
 
 #include <string.h>
 
-#include "inbox/identity.h"
+#include "inbox/identity/identity.h"
 #include "postbag/linux.h"
 
 struct world {
     struct temp_db t;
-    struct identifier identifier;
+    struct identifier *identifier;
 };
 
 static void open_with(struct world *w, const char *places, const char *nameless)
 {
-    postbag__identifier_close(&w->identifier);
+    postbag__identifier_close(w->identifier);
     assert_int_equal(postbag__identifier_open(&w->identifier, &w->t.db,
-                         postbag_linux_port(), places, nameless),
+                         postbag_linux_port(), places, nameless, 0),
         POSTBAG_OK);
 }
 
@@ -34,7 +34,7 @@ static int tear_down(void **state)
 {
     struct world *w = *state;
 
-    postbag__identifier_close(&w->identifier);
+    postbag__identifier_close(w->identifier);
     temp_db_close(&w->t);
     free(w);
     return 0;
@@ -45,7 +45,7 @@ static struct identity identify(void **state, const struct postbag_frame *f)
     struct world *w = *state;
     struct identity out;
 
-    assert_int_equal(postbag__identify(&w->identifier, f, &out), POSTBAG_OK);
+    assert_int_equal(postbag__identify(w->identifier, f, &out), POSTBAG_OK);
     return out;
 }
 
@@ -383,9 +383,11 @@ static void test_identity_without_random_bytes_is_an_error(void **state)
     struct identity i;
 
     port.random = no_random;
-    open_with(w, "id", "unprotected");
-    w->identifier.port = &port;
-    assert_int_equal(postbag__identify(&w->identifier, &f, &i), POSTBAG_EIO);
+    postbag__identifier_close(w->identifier);
+    assert_int_equal(postbag__identifier_open(&w->identifier, &w->t.db, &port,
+                         "id", "unprotected", 0),
+        POSTBAG_OK);
+    assert_int_equal(postbag__identify(w->identifier, &f, &i), POSTBAG_EIO);
 }
 
 /* Two requesters that both begin to count at 1 are not each other's

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "unit.h"
 
-#include "inbox/identity.h"
+#include "inbox/identity/identity_options.h"
 
 static void test_locations_stand_in_the_order_of_the_option(void **state)
 {

@@ -24,11 +24,8 @@ static int tear_down(void **state)
 static struct inbox_fill fill(struct temp_db *t)
 {
     struct inbox_fill out;
-    struct stmt s;
 
-    assert_ok(postbag__inbox_fill_prepare(&t->db, &s));
-    assert_ok(postbag__inbox_fill_read(&s, &out));
-    postbag__finish(&s);
+    assert_ok(postbag__inbox_fill(&t->db, &out));
     return out;
 }
 

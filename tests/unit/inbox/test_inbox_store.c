@@ -14,7 +14,7 @@ static const uint8_t content_b[32] = {0xb};
 
 struct world {
     struct temp_db t;
-    struct inbox_store s;
+    struct stmt selected;
     struct inbox_now now;
 };
 
@@ -23,7 +23,6 @@ static int set_up(void **state)
     struct world *w = calloc(1, sizeof(*w));
 
     temp_db_open(&w->t);
-    postbag__inbox_open(&w->s, &w->t.db);
     w->now.boot = this_boot;
     w->now.mono_ms = 5000;
     w->now.wall_ms = INT64_C(1800000000000);
@@ -36,7 +35,7 @@ static int tear_down(void **state)
 {
     struct world *w = *state;
 
-    postbag__inbox_close(&w->s);
+    postbag__finish(&w->selected);
     temp_db_close(&w->t);
     free(w);
     return 0;
@@ -62,7 +61,7 @@ static enum inbox_accepted put(struct world *w, const struct inbox_arrival *a)
 {
     enum inbox_accepted what;
 
-    assert_int_equal(postbag__inbox_accept(&w->s, a, &what), POSTBAG_OK);
+    assert_int_equal(postbag__inbox_accept(&w->t.db, a, &what), POSTBAG_OK);
     return what;
 }
 
@@ -74,6 +73,13 @@ static void put_keyed(struct world *w, const char *id, const char *key)
     assert_int_equal(put(w, &a), INBOX_NEW);
 }
 
+static int select_next(
+    struct world *w, const char *consumer, struct inbox_row *row)
+{
+    return postbag__inbox_next(
+        &w->t.db, &w->selected, consumer, INT64_MIN, &w->now, row);
+}
+
 /* The arrival of the next row, 0 for none. */
 static int64_t next(struct world *w, const char *consumer)
 {
@@ -81,12 +87,11 @@ static int64_t next(struct world *w, const char *consumer)
     int64_t number = 0;
     int found;
 
-    assert_int_equal(
-        postbag__inbox_next(&w->s, consumer, &w->now, &row, &found),
-        POSTBAG_OK);
+    found = select_next(w, consumer, &row);
+    assert_true(found >= 0);
     if (found)
         number = row.arrival;
-    postbag__inbox_release(&w->s);
+    postbag__finish(&w->selected);
     return number;
 }
 
@@ -105,22 +110,19 @@ static void test_inbox_store_trace_is_handed_over(void **state)
     struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
     struct inbox_row row;
-    int found;
 
     a.headers = "{\"traceparent\":\"00-1-2-01\",\"tracestate\":\"a=b\","
                 "\"correlationid\":\"order 7\"}";
     assert_int_equal(put(w, &a), INBOX_NEW);
-    assert_int_equal(
-        postbag__inbox_next(&w->s, "c", &w->now, &row, &found), POSTBAG_OK);
+    assert_int_equal(select_next(w, "c", &row), 1);
     assert_string_equal(row.command.traceparent, "00-1-2-01");
     assert_string_equal(row.command.tracestate, "a=b");
     assert_string_equal(row.command.correlation_id, "order 7");
-    postbag__inbox_release(&w->s);
+    postbag__finish(&w->selected);
     temp_db_run(&w->t, "UPDATE inbox SET headers = 'odd'");
-    assert_int_equal(
-        postbag__inbox_next(&w->s, "c", &w->now, &row, &found), POSTBAG_OK);
+    assert_int_equal(select_next(w, "c", &row), 1);
     assert_null(row.command.traceparent);
-    postbag__inbox_release(&w->s);
+    postbag__finish(&w->selected);
 }
 
 static void test_inbox_store_same_content_is_counted_in_its_row(void **state)
@@ -204,7 +206,6 @@ static void test_inbox_store_row_comes_back_as_a_command(void **state)
     struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
     struct inbox_row row;
-    int found;
 
     a.id = "\0\1";
     a.id_len = 2;
@@ -213,9 +214,7 @@ static void test_inbox_store_row_comes_back_as_a_command(void **state)
     a.correlation = "xy";
     a.correlation_len = 2;
     assert_int_equal(put(w, &a), INBOX_NEW);
-    assert_int_equal(
-        postbag__inbox_next(&w->s, "c", &w->now, &row, &found), POSTBAG_OK);
-    assert_int_equal(found, 1);
+    assert_int_equal(select_next(w, "c", &row), 1);
     assert_int_equal(row.command.struct_size, sizeof(row.command));
     assert_string_equal(row.command.consumer, "c");
     assert_string_equal(row.command.source, "/s");
@@ -232,7 +231,7 @@ static void test_inbox_store_row_comes_back_as_a_command(void **state)
     assert_int_equal(row.command.attempt, 1);
     assert_int_equal(row.command.arrival, 1);
     assert_true(row.command.received_ms == w->now.wall_ms);
-    postbag__inbox_release(&w->s);
+    postbag__finish(&w->selected);
 }
 
 static void test_inbox_store_done_forgets_payload_not_identity(void **state)
@@ -242,7 +241,7 @@ static void test_inbox_store_done_forgets_payload_not_identity(void **state)
 
     assert_int_equal(put(w, &a), INBOX_NEW);
     w->now.mono_ms = 6000;
-    assert_int_equal(postbag__inbox_done(&w->s, 1, &w->now, 1), POSTBAG_OK);
+    assert_int_equal(postbag__inbox_done(&w->t.db, 1, &w->now, 1), POSTBAG_OK);
     assert_int_equal(next(w, "c"), 0);
     assert_int_equal(temp_db_get(&w->t,
                          "SELECT count(*) FROM inbox WHERE state = 'done'"
@@ -262,13 +261,13 @@ static void test_inbox_store_outcome_of_finished_row_is_refused(void **state)
     struct world *w = *state;
 
     put_keyed(w, "1", NULL);
-    assert_int_equal(postbag__inbox_done(&w->s, 1, &w->now, 1), POSTBAG_OK);
+    assert_int_equal(postbag__inbox_done(&w->t.db, 1, &w->now, 1), POSTBAG_OK);
     assert_int_equal(
-        postbag__inbox_done(&w->s, 1, &w->now, 1), POSTBAG_ENOTFOUND);
+        postbag__inbox_done(&w->t.db, 1, &w->now, 1), POSTBAG_ENOTFOUND);
     assert_int_equal(
-        postbag__inbox_dead(&w->s, 1, &w->now, 1, "e"), POSTBAG_ENOTFOUND);
-    assert_int_equal(
-        postbag__inbox_retry(&w->s, 1, &w->now, 1, 1, "e"), POSTBAG_ENOTFOUND);
+        postbag__inbox_dead(&w->t.db, 1, &w->now, 1, "e"), POSTBAG_ENOTFOUND);
+    assert_int_equal(postbag__inbox_retry(&w->t.db, 1, &w->now, 1, 1, "e"),
+        POSTBAG_ENOTFOUND);
     assert_int_equal(
         temp_db_get(&w->t,
             "SELECT state = 'done' AND attempts = 1 AND error IS NULL"
@@ -283,17 +282,17 @@ static void test_inbox_store_retry_waits_for_its_time(void **state)
 
     put_keyed(w, "1", NULL);
     assert_int_equal(
-        postbag__inbox_retry(&w->s, 1, &w->now, 700, 1, "why"), POSTBAG_OK);
+        postbag__inbox_retry(&w->t.db, 1, &w->now, 700, 1, "why"), POSTBAG_OK);
     assert_int_equal(next(w, "c"), 0);
     assert_int_equal(
-        postbag__inbox_earliest(&w->s, "c", &w->now, &at), POSTBAG_OK);
+        postbag__inbox_earliest(&w->t.db, "c", &w->now, &at), POSTBAG_OK);
     assert_int_equal(at, 5700);
     w->now.mono_ms = 5699;
     assert_int_equal(next(w, "c"), 0);
     w->now.mono_ms = 5700;
     assert_int_equal(next(w, "c"), 1);
-    assert_int_equal(
-        postbag__inbox_earliest(&w->s, "c", &w->now, &at), POSTBAG_ENOTFOUND);
+    assert_int_equal(postbag__inbox_earliest(&w->t.db, "c", &w->now, &at),
+        POSTBAG_ENOTFOUND);
 }
 
 /* Its deadline counts from a boot that is over. */
@@ -304,12 +303,12 @@ static void test_inbox_store_retry_of_other_boot_is_due(void **state)
 
     put_keyed(w, "1", NULL);
     assert_int_equal(
-        postbag__inbox_retry(&w->s, 1, &w->now, 700, 1, "why"), POSTBAG_OK);
+        postbag__inbox_retry(&w->t.db, 1, &w->now, 700, 1, "why"), POSTBAG_OK);
     w->now.boot = other_boot;
     w->now.mono_ms = 10;
     assert_int_equal(next(w, "c"), 1);
-    assert_int_equal(
-        postbag__inbox_earliest(&w->s, "c", &w->now, &at), POSTBAG_ENOTFOUND);
+    assert_int_equal(postbag__inbox_earliest(&w->t.db, "c", &w->now, &at),
+        POSTBAG_ENOTFOUND);
 }
 
 static void test_inbox_store_key_waits_for_its_elder_only(void **state)
@@ -321,14 +320,14 @@ static void test_inbox_store_key_waits_for_its_elder_only(void **state)
     put_keyed(w, "3", "other");
     put_keyed(w, "4", NULL);
     assert_int_equal(
-        postbag__inbox_retry(&w->s, 1, &w->now, 700, 1, "why"), POSTBAG_OK);
+        postbag__inbox_retry(&w->t.db, 1, &w->now, 700, 1, "why"), POSTBAG_OK);
     assert_int_equal(next(w, "c"), 3);
-    assert_int_equal(postbag__inbox_done(&w->s, 3, &w->now, 1), POSTBAG_OK);
+    assert_int_equal(postbag__inbox_done(&w->t.db, 3, &w->now, 1), POSTBAG_OK);
     assert_int_equal(next(w, "c"), 4);
-    assert_int_equal(postbag__inbox_done(&w->s, 4, &w->now, 1), POSTBAG_OK);
+    assert_int_equal(postbag__inbox_done(&w->t.db, 4, &w->now, 1), POSTBAG_OK);
     assert_int_equal(next(w, "c"), 0);
     assert_int_equal(
-        postbag__inbox_dead(&w->s, 1, &w->now, 1, "why"), POSTBAG_OK);
+        postbag__inbox_dead(&w->t.db, 1, &w->now, 1, "why"), POSTBAG_OK);
     assert_int_equal(next(w, "c"), 2);
 }
 
@@ -347,11 +346,15 @@ static void test_inbox_store_key_of_other_consumer_does_not_hold(void **state)
 /* Work of the statement for the next row: steps of SQLite's machine. */
 static int64_t steps_of_next(struct world *w, int64_t expected)
 {
-    sqlite3_stmt *next_row;
+    struct inbox_row row;
+    int64_t steps;
 
-    assert_int_equal(next(w, "c"), expected);
-    next_row = w->s.stmts[INBOX_NEXT].handle;
-    return sqlite3_stmt_status(next_row, SQLITE_STMTSTATUS_VM_STEP, 1);
+    assert_int_equal(select_next(w, "c", &row), 1);
+    assert_int_equal(row.arrival, expected);
+    steps =
+        sqlite3_stmt_status(w->selected.handle, SQLITE_STMTSTATUS_VM_STEP, 1);
+    postbag__finish(&w->selected);
+    return steps;
 }
 
 /* A retrying row of each key and one behind it: one look at each, no more. */

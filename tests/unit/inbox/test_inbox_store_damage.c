@@ -4,7 +4,7 @@
 
 #include "inbox/inbox_repair.h"
 #include "inbox/inbox_store.h"
-#include "inbox/order.h"
+#include "inbox/versions/versions.h"
 #include "inbox_script.h"
 #include "postbag/pull.h"
 #include "query/inspect_store.h"

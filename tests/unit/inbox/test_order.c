@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "inbox/order.h"
+#include "inbox/versions/order.h"
 #include "unit.h"
 
 static void test_order_is_what_the_numbers_say(void **state)

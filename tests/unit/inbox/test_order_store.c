@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Versions of keys, from their arrival to their handler. */
-#include "inbox/order_store.h"
+#include "inbox/versions/versions.h"
 
 #include "inbox_versions.h"
 

@@ -4,6 +4,7 @@
 #include "inbox_world.h"
 
 #include "base/config.h"
+#include "db/query.h"
 
 struct fixture {
     struct inbox_world *w;
@@ -87,8 +88,7 @@ static void expect(struct fixture *f, const char *query, const char *values)
 
     (void)snprintf(sql, sizeof(sql),
         "SELECT ifnull(group_concat(x, ' '), '') FROM (%s)", query);
-    assert_int_equal(postbag__prepare(&f->w->t.db, &s, sql), POSTBAG_OK);
-    assert_int_equal(postbag__row(&s), 1);
+    assert_int_equal(SQL_SELECT(&f->w->t.db, &s, sql), 1);
     assert_string_equal(postbag__col_string(&s, 0), values);
     postbag__finish(&s);
 }

@@ -2,6 +2,10 @@
 /*
  * Identifies a command: its source, its id and a hash of its content.
  *
+ *   search.c            searches a frame for the id, and hashes the content
+ *   event.c             reads the attributes of a structured CloudEvent
+ *   identity_options.c  parses the options; pure, and linked by every engine
+ *
  * Option identity lists the locations to search for the id, in order:
  *   cloudevents  both user properties `id` and `source`; or these members of
  *                the payload if its type is application/cloudevents+json
@@ -10,7 +14,7 @@
  *   json:PATH    a string or integer in a JSON payload
  *   topic:N      the N-th level of the topic
  *   query:NAME   a parameter of the URL query that ends the topic
- *   {...}/{...}  several of these, as a template (template.h)
+ *   {...}/{...}  several of these, as a template (inbox/template.h)
  * An empty value is no id.  The source is the payload's member `source` if the
  * id is in the payload too, else user property `source`, else "".  If no
  * location has an id, all are tried again with the attributes of a structured
@@ -36,78 +40,76 @@
  *
  * One thread at a time.
  */
-#ifndef POSTBAG_SRC_IDENTITY_H
-#define POSTBAG_SRC_IDENTITY_H
+#ifndef POSTBAG_SRC_INBOX_IDENTITY_H
+#define POSTBAG_SRC_INBOX_IDENTITY_H
 
-#include <stddef.h>
-#include <stdint.h>
-
-#include "base/sha256.h"
 #include "db/db.h"
-#include "inbox/event.h"
-#include "inbox/identity_options.h"
+#include "inbox/command_id.h"
 #include "inbox/template.h"
 #include "mqtt/service.h"
 #include "postbag/port.h"
 #include "postbag/transport.h"
 
-/* Longer ids and sources are replaced by their hash. */
-enum { IDENTITY_MAX = 255, IDENTITY_ORIGIN_SIZE = 160 };
+enum { IDENTITY_ORIGIN_SIZE = 160 };
 
-struct identity {
-    char source[IDENTITY_MAX + 1];
-    uint8_t id[IDENTITY_MAX];
-    size_t id_len;
-    int id_is_text;      /* else a blob */
-    int found;           /* 0: the frame has no id */
-    int is_random;       /* a new id for each delivery */
-    const char *missing; /* why none was found; static */
-    const char
-        *place; /* for postbag__identity_origin; lives like the options */
-    uint8_t content[SHA256_BYTES];
-    uint8_t stable[SHA256_BYTES];
-};
+/* ---- options; both return OK or EINVAL ---- */
 
-struct identifier {
-    struct stmt json;
-    struct event event;    /* the frame last identified */
-    uint32_t max_payload;  /* larger events are not parsed; 0: no limit */
-    const char *requester; /* its response topic, if the hashes cover it */
-    struct id_locations locations;
-    int is_default; /* locations are those of the option's default */
-    enum no_id_policy no_id;
-    const struct postbag_port *port;
-    /* For the next frame; the caller sets them.  NULL: none. */
-    const struct request_rule *rule;
-    const char *own_identity, *own_no_identity; /* a consumer's, validated */
-};
+POSTBAG_CHECK int postbag__identity_check_options(
+    const char *identity, const char *no_identity, struct postbag_fault *why);
+/* Is this a template for a topic name? */
+POSTBAG_CHECK int postbag__reply_topic_check(
+    const char *text, struct postbag_fault *why);
 
-/* The options and the port are borrowed until close.  Returns OK, EINVAL or an
- * SQLite error. */
-POSTBAG_CHECK int postbag__identifier_open(struct identifier *i, struct db *db,
-    const struct postbag_port *port, const char *identity,
-    const char *no_identity);
+/* ---- identifying frames ---- */
+
+struct identifier;
+
+/* The arguments are borrowed until close.  Events of more than max_payload
+ * bytes (0: no limit) are not parsed.  OK, EINVAL or ENOMEM, described in
+ * db->fault. */
+POSTBAG_CHECK int postbag__identifier_open(struct identifier **out,
+    struct db *db, const struct postbag_port *port, const char *identity,
+    const char *no_identity, uint32_t max_payload);
+/* Accepts NULL. */
 void postbag__identifier_close(struct identifier *i);
+/* Does option identity have its default value? */
+int postbag__identifier_is_default(const struct identifier *i);
+/* For the next frames: a service's rule, and a consumer's own options, which
+ * must be valid.  NULL: none. */
+void postbag__identifier_set_rules(struct identifier *i,
+    const struct request_rule *rule, const char *identity,
+    const char *no_identity);
 /* Returns OK, or an error of SQLite or the port.  *out borrows nothing. */
 POSTBAG_CHECK int postbag__identify(
     struct identifier *i, const struct postbag_frame *f, struct identity *out);
-/* Fill a template from the frame last identified, as template.h says. */
+
+/* ---- the frame last identified ---- */
+
+/* It has the attributes of a structured event as user properties. */
+const struct postbag_frame *postbag__identified_frame(
+    const struct identifier *i);
+/* Fill a template from it, as template.h says. */
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
-/* Would the frame last identified have this hash, had it come on that topic? */
+/* Would it have this hash, had it come on that topic? */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
+
+/* ---- pure helpers ---- */
+
+/* The value of the first user property of that name; NULL if there is none. */
+const char *postbag__frame_property(
+    const struct postbag_frame *f, const char *name);
 /* Set the id, or its hash if it is too long.  It is text if is_text is set and
  * it is UTF-8 without NUL; otherwise a blob. */
 void postbag__identity_set_id(
     struct identity *to, const void *bytes, size_t len, int is_text);
-/* Tell the user where an id came from, and which option changes that. */
+/* Describe an identity's `place` for the user, and the option that changes
+ * it. */
 void postbag__identity_origin(
     char out[IDENTITY_ORIGIN_SIZE], const char *place);
 /* The id under which a conflict is stored: the same for the same content. */
 void postbag__identity_derive(
     const struct identity *from, struct identity *out);
-/* The n-th level of a topic, from 1.  *len is 0 if there is none. */
-const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len);
 
 #endif

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#include "inbox/identity_options.h"
+#include "inbox/identity/identity_options.h"
 
 #include <string.h>
 
+#include "base/error.h"
 #include "inbox/template.h"
 #include "postbag/transport.h"
 

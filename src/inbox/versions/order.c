@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* One more than before is as it should be. */
-#include "inbox/order.h"
+#include "inbox/versions/order.h"
 
 #include <stddef.h>
 #include <string.h>

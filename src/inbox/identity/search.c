@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-#include "inbox/identity.h"
+/* Searches a frame for its id and hashes its content, as identity.h
+ * describes. */
+#include "inbox/identity/identity.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,66 +11,78 @@
 #include "base/hex.h"
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "db/query.h"
+#include "inbox/identity/event.h"
+#include "inbox/identity/identity_options.h"
 
-/* SQLite cuts a text at a NUL, so two ids might become one.  Extracting the
- * path twice yields a JSON array, in which a \u0000 escape is still visible. */
-#define HAS_NO_NUL(path) \
-    "instr(replace(json_extract(?1, " path ", " path "), '\\\\', '')," \
-    " '\\u0000') = 0"
+struct identifier {
+    struct db *db;
+    const struct postbag_port *port;
+    struct id_locations locations;
+    int is_default; /* locations are those of the option's default */
+    enum no_id_policy no_id;
+    uint32_t max_payload; /* larger events are not parsed; 0: no limit */
+    /* From postbag__identifier_set_rules. */
+    const struct request_rule *rule;
+    const char *own_identity, *own_no_identity;
 
-#define ID_HAS_NO_NUL HAS_NO_NUL("?2")
-#define SOURCE_HAS_NO_NUL HAS_NO_NUL("'$.source'")
-
-/* SQLite rounds an integer beyond 64 bits, but not inside such an array. */
-#define ID_TWICE "json_extract(?1, ?2, ?2)"
-#define ID_DIGITS "substr(" ID_TWICE ", 2, instr(" ID_TWICE ", ',') - 2)"
-
-/* The id, the source, and the id's JSON type.  No row if it is not JSON. */
-static const char json_sql[] =
-    "SELECT CASE json_type(?1, ?2)"
-    "  WHEN 'text' THEN iif(" ID_HAS_NO_NUL ", json_extract(?1, ?2), NULL)"
-    "  WHEN 'integer' THEN iif(typeof(json_extract(?1, ?2)) = 'real',"
-    "   " ID_DIGITS ", CAST(json_extract(?1, ?2) AS TEXT)) END,"
-    " CASE WHEN json_type(?1, '$.source') = 'text' AND " SOURCE_HAS_NO_NUL
-    "  THEN json_extract(?1, '$.source') END,"
-    " json_type(?1, ?2) WHERE json_valid(?1)";
-
-const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len)
-{
-    *len = strcspn(topic, "/");
-    for (; n > 1; n--) {
-        topic += *len;
-        if (*topic == '\0') {
-            *len = 0;
-            break;
-        }
-        topic++;
-        *len = strcspn(topic, "/");
-    }
-    return topic;
-}
+    struct event event;    /* the frame last identified */
+    const char *requester; /* its response topic, if the hashes cover it */
+};
 
 /* ---- open and close ---------------------------------------------------- */
 
-int postbag__identifier_open(struct identifier *i, struct db *db,
+int postbag__identifier_open(struct identifier **out, struct db *db,
     const struct postbag_port *port, const char *identity,
-    const char *no_identity)
+    const char *no_identity, uint32_t max_payload)
 {
-    int err = postbag__id_locations_parse(&i->locations, identity, &db->fault);
+    struct identifier *i = postbag__alloc(sizeof(*i));
+    int err;
 
+    *out = NULL;
+    if (i == NULL)
+        return postbag__fail(
+            &db->fault, POSTBAG_ENOMEM, "no memory for a receiver");
+    i->db = i->event.db = db;
     i->port = port;
+    i->max_payload = max_payload;
     i->is_default = strcmp(identity, postbag__config_default("identity")) == 0;
+    err = postbag__id_locations_parse(&i->locations, identity, &db->fault);
     if (err == POSTBAG_OK)
         err = postbag__no_id_parse(&i->no_id, no_identity, &db->fault);
     if (err == POSTBAG_OK)
-        err = postbag__event_open(&i->event, db);
-    return err == POSTBAG_OK ? postbag__prepare(db, &i->json, json_sql) : err;
+        *out = i;
+    else
+        postbag__free(i);
+    return err;
 }
 
 void postbag__identifier_close(struct identifier *i)
 {
-    postbag__finish(&i->json);
-    postbag__event_close(&i->event);
+    if (i == NULL)
+        return;
+    postbag__event_clear(&i->event);
+    postbag__free(i);
+}
+
+int postbag__identifier_is_default(const struct identifier *i)
+{
+    return i->is_default;
+}
+
+void postbag__identifier_set_rules(struct identifier *i,
+    const struct request_rule *rule, const char *identity,
+    const char *no_identity)
+{
+    i->rule = rule;
+    i->own_identity = identity;
+    i->own_no_identity = no_identity;
+}
+
+const struct postbag_frame *postbag__identified_frame(
+    const struct identifier *i)
+{
+    return &i->event.frame;
 }
 
 static size_t length(const char *text)
@@ -134,7 +148,7 @@ static int search_query(struct identifier *i, const struct postbag_frame *f,
 
     if (id == NULL)
         return postbag__fail(
-            &i->json.db->fault, POSTBAG_ENOMEM, "no memory for a command id");
+            &i->db->fault, POSTBAG_ENOMEM, "no memory for a command id");
     len = postbag__topic_query(id, f->topic, at->path, at->path_len);
     if (len > 0)
         postbag__identity_set_id(out, id, len, 1);
@@ -162,6 +176,35 @@ static int is_quoted_json(const struct postbag_frame *f)
     const char *p = f->payload;
 
     return f->payload_len >= 2 && (p[0] == '"' || p[0] == '\'') && p[1] == '{';
+}
+
+/* SQLite cuts a text at a NUL, so two ids might become one.  Extracting the
+ * path twice yields a JSON array, in which a \u0000 escape is still visible. */
+#define HAS_NO_NUL(path) \
+    "instr(replace(json_extract(?1, " path ", " path "), '\\\\', '')," \
+    " '\\u0000') = 0"
+
+#define ID_HAS_NO_NUL HAS_NO_NUL("?2")
+#define SOURCE_HAS_NO_NUL HAS_NO_NUL("'$.source'")
+
+/* SQLite rounds an integer beyond 64 bits, but not inside such an array. */
+#define ID_TWICE "json_extract(?1, ?2, ?2)"
+#define ID_DIGITS "substr(" ID_TWICE ", 2, instr(" ID_TWICE ", ',') - 2)"
+
+/* Selects the id at `path`, the source, and the id's JSON type.  1, 0 if the
+ * text is not JSON, or an error. */
+static int select_member(struct db *db, struct stmt *s, const char *json,
+    size_t len, const char *path, size_t path_len)
+{
+    return SQL_SELECT(db, s,
+        "SELECT CASE json_type(?1, ?2)"
+        "  WHEN 'text' THEN iif(" ID_HAS_NO_NUL ", json_extract(?1, ?2), NULL)"
+        "  WHEN 'integer' THEN iif(typeof(json_extract(?1, ?2)) = 'real',"
+        "   " ID_DIGITS ", CAST(json_extract(?1, ?2) AS TEXT)) END,"
+        " CASE WHEN json_type(?1, '$.source') = 'text' AND " SOURCE_HAS_NO_NUL
+        "  THEN json_extract(?1, '$.source') END,"
+        " json_type(?1, ?2) WHERE json_valid(?1)",
+        SQL_TEXT_N(json, len), SQL_TEXT_N(path, path_len));
 }
 
 /* An event must have a source; in other payloads it is optional. */
@@ -194,6 +237,7 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
     int is_event = at->kind == ID_IN_CLOUDEVENT;
     size_t len;
     const char *json = postbag__frame_json(f, &len);
+    struct stmt s;
     int err;
 
     if (is_utf16(f)) {
@@ -205,21 +249,16 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
             out->missing = "no id: the payload is JSON within quotes";
         return POSTBAG_OK;
     }
-    postbag__bind_text_n(&i->json, 1, json, len);
-    if (is_event)
-        postbag__bind_text(&i->json, 2, "$.id");
-    else
-        postbag__bind_text_n(&i->json, 2, at->path, at->path_len);
-    err = postbag__row(&i->json);
+    err = is_event
+              ? select_member(i->db, &s, json, len, "$.id", strlen("$.id"))
+              : select_member(i->db, &s, json, len, at->path, at->path_len);
     if (err == 1) {
-        take_member(&i->json, is_event, out);
+        take_member(&s, is_event, out);
         err = POSTBAG_OK;
     } else {
         out->missing = "no id: the payload is not JSON";
     }
-    postbag__reset(&i->json);
-    /* forget the pointer to the caller's payload */
-    postbag__bind_null(&i->json, 1);
+    postbag__finish(&s);
     return err;
 }
 
@@ -357,7 +396,7 @@ static int random_id(struct identifier *i, struct identity *out)
 
     if (err != POSTBAG_OK)
         return postbag__fail(
-            &i->json.db->fault, err, "no random bytes for a command id");
+            &i->db->fault, err, "no random bytes for a command id");
     out->id_len = RANDOM_BYTES;
     out->is_random = 1;
     out->place = "random bytes";

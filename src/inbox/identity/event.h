@@ -16,30 +16,28 @@
 #include "db/db.h"
 #include "postbag/transport.h"
 
+/* Set db, and zero the rest. */
 struct event {
+    struct db *db;
     /* Valid until the next read, and no longer than the frame that was read. */
     struct postbag_frame frame;
     /* A structured event without the attributes that may change from one
      * delivery to the next; NULL for any other message. */
     const char *stable;
 
-    struct stmt find, members;
     struct arena text;
     struct postbag_property *properties;
     uint8_t *correlation;
 };
 
-POSTBAG_CHECK int postbag__event_open(struct event *e, struct db *db);
-void postbag__event_close(struct event *e);
+/* Free what the last read has allocated. */
+void postbag__event_clear(struct event *e);
 /* A payload of more than max_payload bytes (0: no limit) is not looked into. */
 POSTBAG_CHECK int postbag__event_read(
     struct event *e, const struct postbag_frame *f, size_t max_payload);
 
 /* Does the content type say that the payload is a structured event? */
 int postbag__frame_is_structured(const struct postbag_frame *f);
-/* The value of the first user property of that name; NULL if there is none. */
-const char *postbag__frame_property(
-    const struct postbag_frame *f, const char *name);
 /*
  * The part of the payload that may be a JSON object or array, without what
  * tools put around it: byte order marks, white space, control characters, and

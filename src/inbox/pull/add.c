@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* postbag_inbox_add: a row for a consumer that pulls, on the caller's own
  * connection and in the caller's transaction. */
-#include "postbag/inbox.h"
+#include "inbox/pull/pull.h"
 
 #include <string.h>
 
@@ -12,14 +12,6 @@
 #include "inbox/inbox_room.h"
 #include "outbox/pressure_store.h"
 #include "outbox/writer.h"
-
-/* The id starts with the time, so that new rows share a page of its index. */
-static const char insert_sql[] =
-    "INSERT INTO main.inbox(consumer, id, topic, payload, content_type,"
-    " response_topic, correlation_data, headers, expires_ms, received_ms, boot,"
-    " mono_ms, content_hash) VALUES (?1,"
-    " printf('%012x-%s', ?9, lower(hex(randomblob(8)))), ?2, ?3, ?4, ?5,"
-    " nullif(?6, x''), ?7, nullif(?8, 0), ?9, ?10, ?11, zeroblob(32))";
 
 static int check_arguments(
     const struct postbag_command *c, int64_t ttl_ms, struct postbag_fault *why)
@@ -71,14 +63,22 @@ static int check_limits(
                              : err;
 }
 
+/* The id starts with the time, so that new rows share a page of its index. */
 static int insert(
     struct postbag_writer *w, const struct postbag_command *c, int64_t ttl_ms)
 {
     const struct postbag_port *port = w->port;
 
-    return SQL_RUN(&w->db, insert_sql, SQL_TEXT(c->consumer),
-        SQL_TEXT(c->topic), SQL_BLOB(c->payload, c->payload_len),
-        SQL_TEXT(c->content_type), SQL_TEXT(c->response_topic),
+    return SQL_RUN(&w->db,
+        "INSERT INTO main.inbox(consumer, id, topic, payload, content_type,"
+        " response_topic, correlation_data, headers, expires_ms, received_ms, "
+        "boot,"
+        " mono_ms, content_hash) VALUES (?1,"
+        " printf('%012x-%s', ?9, lower(hex(randomblob(8)))), ?2, ?3, ?4, ?5,"
+        " nullif(?6, x''), ?7, nullif(?8, 0), ?9, ?10, ?11, zeroblob(32))",
+        SQL_TEXT(c->consumer), SQL_TEXT(c->topic),
+        SQL_BLOB(c->payload, c->payload_len), SQL_TEXT(c->content_type),
+        SQL_TEXT(c->response_topic),
         SQL_BLOB(c->correlation, c->correlation_len), SQL_TEXT(c->headers),
         SQL_INT(ttl_ms), SQL_INT(port->wall_ms(port->ctx)),
         SQL_BLOB(w->boot, sizeof(w->boot)),

@@ -1,32 +1,146 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Commands that the application pulls: what the worker does
- * (handling.c), on the caller's own connection and thread, and as far as it
- * can be in the caller's own transaction.
+ * Does for a pulled command what handling.c does for a worker.
  *
- * A row is chosen by a look and marked by a later statement, with or without
- * the write lock in between: what decides is that the mark changes a row that
- * is still due, in the transaction of the effect.
+ * One statement selects a row and a later one marks it, with or without the
+ * write lock in between.  That is safe because the mark changes only a row that
+ * is still due, and commits together with the command's effect.
  */
-#include "postbag/inbox.h"
+#include "inbox/pull/pull.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/abi.h"
 #include "base/config.h"
 #include "base/error.h"
+#include "base/lesser.h"
+#include "base/mem.h"
 #include "base/utf8.h"
 #include "db/db.h"
 #include "db/wal.h"
 #include "inbox/consumer_store.h"
 #include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"
-#include "inbox/pull_bookmark.h"
+#include "inbox/loops/loops.h"
 #include "outbox/writer.h"
 
 static struct inbox_now now_of(const struct postbag_writer *w)
 {
     return postbag__inbox_now(w->port, w->boot);
+}
+
+/* ---- bookmarks --------------------------------------------------------- */
+
+/*
+ * A mark says where a writer continues its search for a consumer's next
+ * command.  Unlike a worker (bookmark.h), a writer shares the consumer with
+ * other processes, and its transactions are the application's.  So it starts
+ * again whenever a retry falls due, after an operator's requeue or discard, and
+ * once a minute.
+ */
+enum { VALID_MS = 60 * 1000, CONSUMERS = 8 };
+
+struct mark {
+    char consumer[65];
+    int64_t from; /* earlier commands wait for a retry, or behind one */
+    int64_t repairs, since_ms, until_ms;
+    unsigned version; /* of the file, at the last find or change */
+};
+
+struct pull_bookmarks {
+    struct mark marks[CONSUMERS];
+};
+
+/* Further consumers share the last mark. */
+static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
+{
+    struct mark *m = b->marks;
+
+    for (; strcmp(m->consumer, consumer) != 0; m++)
+        if (m->consumer[0] == '\0' || m == &b->marks[CONSUMERS - 1]) {
+            (void)snprintf(m->consumer, sizeof(m->consumer), "%s", consumer);
+            m->until_ms = 0;
+            break;
+        }
+    return m;
+}
+
+/* Returns 1 if the mark is still valid, 0 if it starts again, or an error.  A
+ * short queue needs no mark.  Deferred commands rule one out, because they may
+ * become due unnoticed. */
+static int check_mark(struct mark *m, struct db *db,
+    const struct inbox_now *now, int64_t *newest_out)
+{
+    struct stmt s;
+    int result = SQL_SELECT(db, &s,
+        "SELECT (SELECT value FROM main.outbox_meta"
+        "  WHERE key = 'inbox_repairs'),"
+        " (SELECT max(arrival) FROM main.inbox WHERE consumer = ?1"
+        " AND state IN ('due', 'deferred')),"
+        " (SELECT min(due_ms) FROM main.inbox WHERE consumer = ?1"
+        " AND due_boot = ?2 AND due_ms > ?3 AND state IN ('due', 'deferred'))"
+        " FROM main.inbox_sum WHERE open_rows > 64 AND NOT EXISTS"
+        " (SELECT 1 FROM main.inbox WHERE consumer = ?1"
+        "  AND state = 'deferred')",
+        SQL_TEXT(m->consumer), SQL_BLOB(now->boot, 16), SQL_INT(m->since_ms));
+
+    if (result == 1) {
+        if (!postbag__col_is_null(&s, 2))
+            m->until_ms = lesser(m->until_ms, postbag__col_i64(&s, 2));
+        result =
+            now->mono_ms < m->until_ms && m->repairs == postbag__col_i64(&s, 0);
+        m->repairs = postbag__col_i64(&s, 0);
+        *newest_out = postbag__col_i64(&s, 1);
+    }
+    postbag__finish(&s);
+    if (result != 1) {
+        m->from = INT64_MIN;
+        m->since_ms = now->mono_ms;
+        m->until_ms = now->mono_ms + VALID_MS;
+    }
+    return result;
+}
+
+/* Like postbag__inbox_next, from the consumer's mark on. */
+static int select_next(struct postbag_writer *w, struct stmt *s,
+    const char *consumer, const struct inbox_now *now, struct inbox_row *row)
+{
+    struct mark *m;
+    int64_t newest = 0;
+    int is_valid;
+    int found;
+
+    if (w->bookmarks == NULL)
+        w->bookmarks = postbag__alloc(sizeof(*w->bookmarks));
+    if (w->bookmarks == NULL)
+        return postbag__inbox_next(&w->db, s, consumer, INT64_MIN, now, row);
+    m = mark_of(w->bookmarks, consumer);
+    is_valid = check_mark(m, &w->db, now, &newest);
+    if (is_valid < 0)
+        return is_valid;
+    found = postbag__inbox_next(
+        &w->db, s, consumer, lesser(m->from, newest), now, row);
+    if (found < 0)
+        return found;
+    /* never pass a change that may still be rolled back */
+    if (is_valid && (!postbag__in_transaction(&w->db) ||
+                        m->version != postbag__db_data_version(&w->db)))
+        m->from = found ? row->arrival : newest;
+    if (found)
+        m->version = postbag__db_data_version(&w->db);
+    return found;
+}
+
+/* Call it in the transaction that changes a command. */
+static void rewind_marks(struct postbag_writer *w, int64_t arrival)
+{
+    for (int i = 0; w->bookmarks != NULL && i < CONSUMERS; i++) {
+        struct mark *m = &w->bookmarks->marks[i];
+
+        m->from = lesser(m->from, arrival);
+        m->version = postbag__db_data_version(&w->db);
+    }
 }
 
 /* ---- next -------------------------------------------------------------- */
@@ -50,10 +164,11 @@ static int end_own(struct postbag_writer *w, int is_own, int err)
     return err;
 }
 
-static int bury(struct postbag_writer *w, struct inbox_store *s,
-    const struct inbox_row *row, const struct echo *echo)
+static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
+    const struct echo *echo)
 {
     struct inbox_now at = now_of(w);
+    int is_loop = postbag__loops_is_over_budget(echo);
     int is_own;
     int err = begin_own(w, &is_own);
 
@@ -63,35 +178,37 @@ static int bury(struct postbag_writer *w, struct inbox_store *s,
         err = postbag__inbox_dead_damaged(
             &w->db, row->arrival, &row->damage, at.wall_ms);
     else
-        err = postbag__inbox_dead(s, row->arrival, &at, 0,
-            echo->is_loop ? POSTBAG__FEEDBACK_LOOP : POSTBAG__EXPIRED);
+        err = postbag__inbox_dead(&w->db, row->arrival, &at, 0,
+            is_loop ? POSTBAG__FEEDBACK_LOOP : POSTBAG__EXPIRED);
     if (err == POSTBAG_OK)
-        err = postbag__feedback_note(&s->feedback, echo, 0);
+        err = postbag__loops_note_finished(&w->db, echo, 0);
     err = end_own(w, is_own, err);
     if (err == POSTBAG_OK && row->damage.text[0] == '\0')
-        postbag__inbox_count_stale(w->shared, echo->is_loop);
+        postbag__inbox_count_stale(w->shared, is_loop);
     /* somebody else finished it meanwhile */
     return err == POSTBAG_ENOTFOUND ? POSTBAG_OK : err;
 }
 
-/* The next one; those that are damaged, expired or in a loop are dead then. */
-static int find(struct postbag_writer *w, struct inbox_store *s,
-    const char *consumer, struct postbag_command *out)
+/* Find the next command.  Dead-letters those before it that are damaged,
+ * expired or part of a feedback loop.  Finish `s` in every case. */
+static int find(struct postbag_writer *w, struct stmt *s, const char *consumer,
+    struct postbag_command *out)
 {
     struct inbox_row row;
     struct echo echo;
-    int found = 0;
     int err = POSTBAG_OK;
 
     while (err == POSTBAG_OK) {
         struct inbox_now at = now_of(w);
 
-        err = postbag__pull_next(w, s, consumer, &at, &row, &found);
-        if (err == POSTBAG_OK && found)
-            err = postbag__feedback_trace(&s->feedback, row.arrival, &echo);
-        if (err != POSTBAG_OK || !found)
+        err = select_next(w, s, consumer, &at, &row);
+        if (err != 1)
             break;
-        if (row.damage.text[0] == '\0' && !echo.is_loop &&
+        err = postbag__loops_trace(&w->db, row.arrival, &echo);
+        if (err != POSTBAG_OK)
+            break;
+        if (row.damage.text[0] == '\0' &&
+            !postbag__loops_is_over_budget(&echo) &&
             !postbag__inbox_is_expired(&row, &at)) {
             *out = row.command;
             err = postbag__command_copy(&w->pulled, out);
@@ -100,8 +217,8 @@ static int find(struct postbag_writer *w, struct inbox_store *s,
                        : postbag__fail(
                              &w->db.fault, err, "no memory for a command");
         }
-        postbag__inbox_release(s);
-        err = bury(w, s, &row, &echo);
+        postbag__finish(s);
+        err = dead_letter(w, &row, &echo);
     }
     if (err == POSTBAG_OK)
         err = postbag__consumer_check_known(&w->db, consumer);
@@ -115,7 +232,7 @@ int postbag_inbox_next(
     struct postbag_writer *w, const char *consumer, struct postbag_command *out)
 {
     struct postbag_command found;
-    struct inbox_store store;
+    struct stmt selected = {0};
     size_t size;
     int err;
 
@@ -126,14 +243,13 @@ int postbag_inbox_next(
         return postbag__fail(
             &w->db.fault, err, "next: unsupported struct_size");
     size = out->struct_size;
-    postbag__inbox_open(&store, &w->db);
-    err = find(w, &store, consumer, &found);
+    err = find(w, &selected, consumer, &found);
+    postbag__finish(&selected);
     /* Under the write lock, all that is put from now on is the command's
      * effect, also by plain SQL; without it, only what this writer puts. */
     w->first_put = 0;
     if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
-        err = postbag__feedback_next_seq(&store.feedback, &w->first_put);
-    postbag__inbox_close(&store);
+        err = postbag__loops_next_seq(&w->db, &w->first_put);
     if (err != POSTBAG_OK)
         return err;
     found.struct_size = size;
@@ -145,7 +261,6 @@ int postbag_inbox_next(
 
 int postbag_inbox_done(struct postbag_writer *w, int64_t arrival)
 {
-    struct inbox_store store;
     struct inbox_now at;
     struct echo echo;
     int err;
@@ -156,15 +271,13 @@ int postbag_inbox_done(struct postbag_writer *w, int64_t arrival)
     if (err != POSTBAG_OK)
         return err;
     at = now_of(w);
-    postbag__inbox_open(&store, &w->db);
-    err = postbag__feedback_trace(&store.feedback, arrival, &echo);
+    err = postbag__loops_trace(&w->db, arrival, &echo);
     if (err == POSTBAG_OK)
-        err = postbag__inbox_done(&store, arrival, &at, 1);
+        err = postbag__inbox_done(&w->db, arrival, &at, 1);
     if (err == POSTBAG_OK)
-        err = postbag__feedback_note(&store.feedback, &echo, w->first_put);
+        err = postbag__loops_note_finished(&w->db, &echo, w->first_put);
     w->first_put = 0;
-    postbag__pull_note_change(w, arrival);
-    postbag__inbox_close(&store);
+    rewind_marks(w, arrival);
     return err;
 }
 
@@ -201,7 +314,6 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
     const struct postbag_put_off *how, int *is_dead)
 {
     struct inbox_now at = now_of(w);
-    struct inbox_store store;
     int64_t attempts = 0;
     char why[200];
     int err = count_attempts(w, arrival, &attempts);
@@ -209,19 +321,17 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
     if (err != POSTBAG_OK)
         return err;
     attempts++;
-    postbag__pull_note_change(w, arrival);
+    rewind_marks(w, arrival);
     *is_dead = how->for_good || attempts >= how->max_attempts;
     postbag__printable(why, sizeof(why),
         how->why != NULL ? how->why : "the application put the command off");
-    postbag__inbox_open(&store, &w->db);
     if (*is_dead)
-        err = postbag__inbox_dead(&store, arrival, &at, 1, why);
+        err = postbag__inbox_dead(&w->db, arrival, &at, 1, why);
     else
-        err = postbag__inbox_retry(&store, arrival, &at,
+        err = postbag__inbox_retry(&w->db, arrival, &at,
             postbag__inbox_backoff_ms(
                 w->port, attempts, how->retry_base_ms, how->retry_cap_ms),
             1, why);
-    postbag__inbox_close(&store);
     return err;
 }
 

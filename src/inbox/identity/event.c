@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See event.h. */
-#include "inbox/event.h"
+#include "inbox/identity/event.h"
 
 #include <string.h>
 #include <strings.h>
@@ -8,37 +8,10 @@
 #include "base/error.h"
 #include "base/hex.h"
 #include "base/mem.h"
+#include "db/query.h"
+#include "inbox/identity/identity.h"
 
-/* ?2: the content type says that it is an event.  The CASE keeps invalid JSON
- * away from the functions that would raise an error. */
-static const char find_sql[] =
-    "SELECT json_remove(?1, '$.time', '$.timequality', '$.expirytime',"
-    " '$.sequence', '$.replay', '$.traceparent', '$.tracestate',"
-    " '$.correlationid', '$.causationid', '$.responsetopic',"
-    " '$.correlationdata', '$.correlationdatahex')"
-    " WHERE CASE WHEN (?2 OR instr(?1, 'specversion')) AND json_valid(?1)"
-    " THEN json_type(?1) = 'object'"
-    "  AND (?2 OR json_type(?1, '$.specversion') IN ('text', 'real')) END";
-
-/* SQLite would cut a text at an escaped NUL; as another control character it
- * is seen and left out.  An id that SQLite would round is left out too. */
-static const char members_sql[] =
-    "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
-    " FROM json_each("
-    "  replace(replace(?1, '\\\\', '\\u005c'), '\\u0000', '\\u0001'))"
-    " WHERE type NOT IN ('null', 'object', 'array')"
-    " AND key NOT IN ('data', 'data_base64')"
-    " AND (key <> 'id' OR type = typeof(value) AND type <> 'real')";
-
-int postbag__event_open(struct event *e, struct db *db)
-{
-    int err = postbag__prepare(db, &e->find, find_sql);
-
-    return err == POSTBAG_OK ? postbag__prepare(db, &e->members, members_sql)
-                             : err;
-}
-
-static void clear(struct event *e)
+void postbag__event_clear(struct event *e)
 {
     postbag__free(e->properties);
     postbag__free(e->correlation);
@@ -47,13 +20,6 @@ static void clear(struct event *e)
     e->properties = NULL;
     e->correlation = NULL;
     e->stable = NULL;
-}
-
-void postbag__event_close(struct event *e)
-{
-    clear(e);
-    postbag__finish(&e->find);
-    postbag__finish(&e->members);
 }
 
 int postbag__frame_is_structured(const struct postbag_frame *f)
@@ -99,7 +65,7 @@ const char *postbag__frame_json(const struct postbag_frame *f, size_t *len)
 
 static int no_memory(struct event *e)
 {
-    return postbag__fail(&e->find.db->fault, POSTBAG_ENOMEM,
+    return postbag__fail(&e->db->fault, POSTBAG_ENOMEM,
         "no memory for the attributes of a command");
 }
 
@@ -119,29 +85,58 @@ static void add_column(struct event *e, struct stmt *s, int col)
     (void)postbag__arena_add(&e->text, text, strlen(text));
 }
 
+/* Adds the event without its changing attributes to e->text.  1, 0 if the JSON
+ * is not an event, or an error.  The CASE keeps invalid JSON away from the
+ * functions that would raise an error. */
+static int copy_stable_form(struct event *e, const char *json, size_t len)
+{
+    struct stmt s;
+    int found = SQL_SELECT(e->db, &s,
+        "SELECT json_remove(?1, '$.time', '$.timequality', '$.expirytime',"
+        " '$.sequence', '$.replay', '$.traceparent', '$.tracestate',"
+        " '$.correlationid', '$.causationid', '$.responsetopic',"
+        " '$.correlationdata', '$.correlationdatahex')"
+        " WHERE CASE WHEN (?2 OR instr(?1, 'specversion')) AND json_valid(?1)"
+        " THEN json_type(?1) = 'object'"
+        "  AND (?2 OR json_type(?1, '$.specversion') IN ('text', 'real')) END",
+        SQL_TEXT_N(json, len),
+        SQL_INT(postbag__frame_is_structured(&e->frame)));
+
+    if (found == 1)
+        add_column(e, &s, 0);
+    postbag__finish(&s);
+    return found;
+}
+
 /* Fills e->text with consecutive strings: the stable form, then the name and
  * value of each member.  It stays empty if the JSON is not an event. */
 static int copy_members(
     struct event *e, const char *json, size_t len, size_t *count)
 {
-    int err;
+    struct stmt s;
+    int err = copy_stable_form(e, json, len);
 
-    postbag__bind_text_n(&e->find, 1, json, len);
-    postbag__bind_i64(&e->find, 2, postbag__frame_is_structured(&e->frame));
-    err = postbag__row(&e->find);
     if (err != 1)
         return err;
-    add_column(e, &e->find, 0);
-    postbag__reset(&e->find);
-    postbag__bind_text_n(&e->members, 1, json, len);
-    while ((err = postbag__row(&e->members)) == 1) {
-        if (!is_property_text(&e->members, 0) ||
-            !is_property_text(&e->members, 1))
+    /* SQLite would cut a text at an escaped NUL; as another control character
+     * it is seen and left out.  An id that SQLite would round is left out
+     * too. */
+    err = SQL_SELECT(e->db, &s,
+        "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
+        " FROM json_each("
+        "  replace(replace(?1, '\\\\', '\\u005c'), '\\u0000', '\\u0001'))"
+        " WHERE type NOT IN ('null', 'object', 'array')"
+        " AND key NOT IN ('data', 'data_base64')"
+        " AND (key <> 'id' OR type = typeof(value) AND type <> 'real')",
+        SQL_TEXT_N(json, len));
+    for (; err == 1; err = postbag__row(&s)) {
+        if (!is_property_text(&s, 0) || !is_property_text(&s, 1))
             continue;
-        add_column(e, &e->members, 0);
-        add_column(e, &e->members, 1);
+        add_column(e, &s, 0);
+        add_column(e, &s, 1);
         ++*count;
     }
+    postbag__finish(&s);
     return err == POSTBAG_OK && e->text.err != POSTBAG_OK ? no_memory(e) : err;
 }
 
@@ -219,7 +214,7 @@ int postbag__event_read(
     int fits = max_payload == 0 || f->payload_len <= max_payload;
     int err = POSTBAG_OK;
 
-    clear(e);
+    postbag__event_clear(e);
     e->frame = *f;
     if (fits && may_be_structured(f))
         err = read_members(e, f);

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* The source, id and content hashes by which the inbox recognises a command.
+ * identity/identity.h computes them. */
+#ifndef POSTBAG_SRC_INBOX_COMMAND_ID_H
+#define POSTBAG_SRC_INBOX_COMMAND_ID_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/sha256.h"
+
+/* Longer ids and sources are replaced by their hash. */
+enum { IDENTITY_MAX = 255 };
+
+struct identity {
+    char source[IDENTITY_MAX + 1];
+    uint8_t id[IDENTITY_MAX];
+    size_t id_len;
+    int id_is_text;      /* else a blob */
+    int found;           /* 0: the frame has no id */
+    int is_random;       /* a new id for each delivery */
+    const char *missing; /* why none was found; static */
+    const char *place;   /* where the id was found; lives like the options */
+    uint8_t content[SHA256_BYTES];
+    uint8_t stable[SHA256_BYTES];
+};
+
+#endif

@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: MIT */
+#include "inbox/decoder.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/jsonobject.h"
+#include "base/mem.h"
+#include "base/rfc3339.h"
+#include "base/topicfilter.h"
+#include "base/utf8.h"
+#include "inbox/rpc.h"
+
+int postbag__decoder_open(struct command_decoder *d,
+    const struct inbox_config *config, struct db *db, const uint8_t *boot)
+{
+    d->config = config;
+    d->db = db;
+    d->boot = boot;
+    return postbag__identifier_open(&d->identifier, db, config->port,
+        config->identity, config->no_identity, config->max_payload);
+}
+
+void postbag__decoder_close(struct command_decoder *d)
+{
+    postbag__identifier_close(d->identifier);
+    postbag__arena_free(&d->rpc_topic);
+}
+
+/* ---- headers ------------------------------------------------------------ */
+
+static const char expirytime[] = "expirytime";
+
+/* A service sends 0 or a time before 1970 for none.  Its invalid time is used
+ * if there is no other, so that it is reported. */
+static int replaces(const char *text, const char *own)
+{
+    int64_t ms;
+    int64_t own_ms;
+
+    if (!postbag__iso8601_read(text, &ms))
+        return own == NULL && text[0] != '\0' && strcmp(text, "0") != 0;
+    return ms > 0 && (!postbag__iso8601_read(own, &own_ms) || ms < own_ms);
+}
+
+/* `expiry`, if set, replaces the frame's own. */
+static int write_json(
+    const struct postbag_frame *f, const char *expiry, char **out)
+{
+    struct jsonobject j = {0};
+
+    if (f->property_count == 0 && expiry == NULL)
+        return POSTBAG_OK;
+    for (size_t i = 0; i < f->property_count; i++) {
+        const struct postbag_property *p = &f->properties[i];
+
+        if (expiry == NULL || strcmp(p->name, expirytime) != 0)
+            postbag__jsonobject_add(&j, p->name, p->value);
+    }
+    if (expiry != NULL)
+        postbag__jsonobject_add(&j, expirytime, expiry);
+    *out = postbag__jsonobject_end(&j);
+    return *out == NULL ? POSTBAG_ENOMEM : POSTBAG_OK;
+}
+
+/* The user properties as a JSON object.  An expiry time that a service sends in
+ * the topic becomes expirytime, unless the command's own is earlier.  OK or
+ * ENOMEM. */
+static int make_headers(struct command_decoder *d)
+{
+    const struct postbag_frame *f = d->frame;
+    const char *name = d->rule->expiry;
+    const char *expiry = postbag__frame_property(f, expirytime);
+    char *text = NULL;
+    int64_t ms;
+    int err;
+
+    d->bad_expiry[0] = '\0';
+    if (name != NULL) {
+        text = postbag__alloc(strlen(f->topic) + 1);
+        if (text == NULL)
+            return POSTBAG_ENOMEM;
+        text[postbag__topic_query(text, f->topic, name, strlen(name))] = '\0';
+        if (replaces(text, expiry))
+            expiry = text;
+    }
+    if (expiry != NULL && !postbag__iso8601_read(expiry, &ms))
+        postbag__printable(d->bad_expiry, sizeof(d->bad_expiry), expiry);
+    err = write_json(f, expiry == text ? text : NULL, &d->headers);
+    postbag__free(text);
+    return err;
+}
+
+/* ---- the response topic ------------------------------------------------- */
+
+static int may_reply(const struct command_decoder *d, const char *topic)
+{
+    const char *allowed = d->config->reply_topics;
+
+    return topic != NULL &&
+           postbag__filters_match(allowed == NULL ? "" : allowed, topic);
+}
+
+/* A template overrides what the command says.  The topic of a service or an RPC
+ * is used only if reply_topics allows it, because nobody asked for it. */
+static int find_response_topic(
+    struct command_decoder *d, const struct consumer *who)
+{
+    const char **out = &d->arrival.response_topic;
+    const char *text =
+        who->reply_topic != NULL ? who->reply_topic : d->rule->reply_topic;
+    const char *rpc =
+        postbag__rpc_response_topic(&d->rpc_topic, d->frame->topic);
+    int err;
+
+    *out = d->frame->response_topic;
+    d->forbidden_topic = NULL;
+    d->is_unanswerable = 0;
+    if (d->rpc_topic.err != POSTBAG_OK)
+        return postbag__fail(
+            &d->db->fault, POSTBAG_ENOMEM, "no memory for the response topic");
+    if (text == NULL) {
+        if (*out == NULL && may_reply(d, rpc))
+            *out = rpc;
+        else if (*out == NULL)
+            d->forbidden_topic = rpc;
+        return POSTBAG_OK;
+    }
+    err = postbag__identifier_expand(d->identifier, text, d->reply_topic);
+    d->is_unanswerable = d->reply_topic[0] == '\0';
+    if (d->is_unanswerable)
+        *out = NULL;
+    else if (who->reply_topic != NULL || may_reply(d, d->reply_topic))
+        *out = d->reply_topic;
+    else if (*out == NULL)
+        d->forbidden_topic = d->reply_topic;
+    return err;
+}
+
+/* ---- the command -------------------------------------------------------- */
+
+/* 1 if text is a whole number that fits. */
+static int read_number(const char *text, int64_t *out)
+{
+    char *end;
+    long long n;
+
+    if (text == NULL || text[0] == '\0')
+        return 0;
+    errno = 0;
+    n = strtoll(text, &end, 10);
+    *out = n;
+    return errno == 0 && *end == '\0';
+}
+
+static int has_nul(const char *text)
+{
+    return text != NULL && strstr(text, POSTBAG_ENCODED_NUL) != NULL;
+}
+
+static int frame_has_nul(const struct postbag_frame *f)
+{
+    for (size_t i = 0; i < f->property_count; i++)
+        if (has_nul(f->properties[i].name) || has_nul(f->properties[i].value))
+            return 1;
+    return has_nul(f->topic) || has_nul(f->content_type) ||
+           has_nul(f->response_topic);
+}
+
+static void fill_payload(struct command_decoder *d)
+{
+    const struct postbag_frame *f = d->frame;
+    struct inbox_arrival *a = &d->arrival;
+
+    if (d->config->max_payload != 0 &&
+        f->payload_len > d->config->max_payload) {
+        a->dead = "payload is larger than max_payload";
+        return;
+    }
+    a->payload = f->payload == NULL ? "" : f->payload;
+    a->payload_len = f->payload_len;
+    a->payload_is_text =
+        f->is_text && postbag__utf8_is_valid(a->payload, a->payload_len);
+}
+
+static void fill_arrival(struct command_decoder *d)
+{
+    const struct postbag_frame *f = d->frame;
+    const struct identity *identity = &d->identity;
+    struct inbox_arrival *a = &d->arrival;
+
+    memset(a, 0, sizeof(*a));
+    a->source = identity->source;
+    a->id = identity->id;
+    a->id_len = identity->id_len;
+    a->id_is_text = identity->id_is_text;
+    a->content_hash = identity->stable;
+    if (!identity->found)
+        a->dead = identity->missing;
+    if (frame_has_nul(f))
+        a->dead = "the topic or a property contains a NUL character";
+    fill_payload(d);
+    a->topic = f->topic;
+    a->content_type = f->content_type;
+    a->key = postbag__frame_property(f, "partitionkey");
+    a->has_key_version =
+        read_number(postbag__frame_property(f, "keyversion"), &a->key_version);
+    a->is_retained = f->retain != 0;
+    a->correlation = f->correlation;
+    a->correlation_len = f->correlation_len;
+    a->expires_ms = (int64_t)f->expiry_s * 1000;
+    if (f->expiry_s == 0)
+        a->expires_ms = (int64_t)d->rule->ttl_s * 1000;
+    a->now = postbag__inbox_now(d->config->port, d->boot);
+}
+
+static int has_options(const struct consumer *who)
+{
+    return who->identity != NULL || who->no_identity != NULL ||
+           who->reply_topic != NULL;
+}
+
+/* Consumers without options of their own share one result, and all consumers
+ * share the headers. */
+int postbag__decode(struct command_decoder *d, const struct postbag_frame *f,
+    const struct consumer *who)
+{
+    const struct consumer *last = d->decoded_for;
+    int err;
+
+    if (last == who ||
+        (last != NULL && !has_options(last) && !has_options(who)))
+        return POSTBAG_OK;
+    d->decoded_for = who;
+    d->rule = postbag__request_rule(d->config->consumers->profile, f->topic);
+    postbag__identifier_set_rules(
+        d->identifier, d->rule, who->identity, who->no_identity);
+    err = postbag__identify(d->identifier, f, &d->identity);
+    if (err != POSTBAG_OK)
+        return err;
+    d->frame = postbag__identified_frame(d->identifier);
+    fill_arrival(d);
+    if (d->headers == NULL && make_headers(d) != POSTBAG_OK)
+        return postbag__fail(
+            &d->db->fault, POSTBAG_ENOMEM, "no memory for the headers");
+    d->arrival.headers = d->headers;
+    return find_response_topic(d, who);
+}
+
+void postbag__decoder_end_frame(struct command_decoder *d)
+{
+    postbag__free(d->headers);
+    d->headers = NULL;
+    d->decoded_for = NULL;
+}

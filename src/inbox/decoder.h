@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Turns an incoming frame into the command that one consumer gets: its id,
+ * headers, key, lifetime and response topic.  Writes nothing to the database.
+ * One thread at a time.
+ */
+#ifndef POSTBAG_SRC_INBOX_DECODER_H
+#define POSTBAG_SRC_INBOX_DECODER_H
+
+#include "base/arena.h"
+#include "inbox/identity/identity.h"
+#include "inbox/inbox_config.h"
+#include "inbox/inbox_store.h"
+
+/* Start with all zeros. */
+struct command_decoder {
+    const struct inbox_config *config;
+    struct db *db;
+    const uint8_t *boot;
+    struct identifier *identifier;
+
+    /* The result of the last postbag__decode. */
+    struct inbox_arrival arrival; /* without its consumer */
+    struct identity identity;
+    const struct postbag_frame *frame; /* see postbag__identified_frame */
+    const struct request_rule *rule;   /* of the broker's service; never NULL */
+    int is_unanswerable;         /* its reply template could not be filled */
+    const char *forbidden_topic; /* for its reply, by reply_topics; or NULL */
+    char bad_expiry[64]; /* its expirytime if that is invalid, else "" */
+
+    /* What `arrival` points to. */
+    char *headers;
+    struct arena rpc_topic;
+    char reply_topic[TEMPLATE_RESULT_SIZE];
+    const struct consumer *decoded_for; /* NULL: the next frame is a new one */
+};
+
+/* The arguments are borrowed until close.  All errors are described in
+ * db->fault. */
+POSTBAG_CHECK int postbag__decoder_open(struct command_decoder *d,
+    const struct inbox_config *config, struct db *db, const uint8_t *boot);
+void postbag__decoder_close(struct command_decoder *d);
+
+/* Call it for each consumer of a frame.  A command that can never be handled is
+ * no error: arrival.dead says why. */
+POSTBAG_CHECK int postbag__decode(struct command_decoder *d,
+    const struct postbag_frame *f, const struct consumer *who);
+/* After the frame's last consumer, also after an error.  Invalidates
+ * `arrival`. */
+void postbag__decoder_end_frame(struct command_decoder *d);
+
+#endif

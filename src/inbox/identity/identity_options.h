@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+/* Parses the options that identity.h describes.  Every engine checks them, also
+ * one that links no inbox.  Pure. */
+#ifndef POSTBAG_SRC_IDENTITY_OPTIONS_H
+#define POSTBAG_SRC_IDENTITY_OPTIONS_H
+
+#include "inbox/identity/identity.h"
+
+struct id_location {
+    enum {
+        ID_IN_CLOUDEVENT,
+        ID_IN_PROPERTY,
+        ID_IN_CORRELATION,
+        ID_IN_JSON,
+        ID_IN_TOPIC,
+        ID_IN_QUERY,
+        ID_IN_TEMPLATE
+    } kind;
+    const char *path; /* or the name, or the template; in the option's text */
+    size_t path_len;
+    uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
+    const char *word; /* in the option's text, up to a comma or its end */
+};
+
+enum { ID_LOCATIONS_MAX = 8 };
+
+struct id_locations {
+    struct id_location list[ID_LOCATIONS_MAX];
+    size_t count;
+};
+
+enum no_id_policy { NO_ID_DEAD, NO_ID_HASH, NO_ID_UNPROTECTED };
+
+/* Parse option identity or option no_identity.  OK or EINVAL.
+ * A JSON path is $ followed by one or more of .member, ."member" and [number].
+ * It is checked here because SQLite would report a mistake only for a command
+ * that has the preceding members, and then refuse that command for ever. */
+POSTBAG_CHECK int postbag__id_locations_parse(
+    struct id_locations *out, const char *text, struct postbag_fault *why);
+POSTBAG_CHECK int postbag__no_id_parse(
+    enum no_id_policy *out, const char *text, struct postbag_fault *why);
+
+/* One location that is not a template.  Returns 1 if it is valid, else 0. */
+int postbag__id_field_parse(
+    struct id_location *p, const char *word, size_t len);
+
+#endif

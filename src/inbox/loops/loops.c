@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: MIT */
+#include "inbox/loops/loops.h"
+
+#include <string.h>
+
+#include "base/topicfilter.h"
+#include "base/utf8.h"
+#include "db/query.h"
+#include "inbox/identity/identity.h"
+
+enum {
+    REPEAT_COST = 8, /* of a step that only repeats its command */
+    ECHOES_MAX = 16384,
+    TRIM_EVERY = 256
+};
+
+/* ?1 is the route, ?2 the serial number. */
+#define ROUTE_KEY "'echo:' || hex(substr(?1, 1, 8))"
+#define ECHO_KEY ROUTE_KEY " || printf('%012d', ?2)"
+/* An echo is a blob of fixed fields: the message's id, the hash of its payload,
+ * and as digits the loop flag and the chain. */
+#define ECHO_ID "lower(hex(substr(value, 1, 16)))"
+#define ECHO_PAYLOAD "substr(value, 17, 32)"
+#define ECHO_IS_LOOP "CAST(substr(value, 49, 1) AS INTEGER)"
+#define ECHO_CHAIN "CAST(substr(value, 50) AS INTEGER)"
+#define SERIAL "CAST(substr(key, -12) AS INTEGER)"
+/* Of a command: its id attribute in the form of ECHO_ID, or NULL. */
+#define COMMAND_ID \
+    "CASE WHEN typeof(headers) = 'text' AND json_valid(headers)" \
+    " THEN replace(json_extract(headers, '$.id'), '-', '') END"
+
+static void hash_route(
+    const char *consumer, const char *topic, uint8_t out[SHA256_BYTES])
+{
+    struct sha256 h;
+
+    postbag__sha256_begin(&h);
+    postbag__sha256_field(&h, consumer, strlen(consumer));
+    postbag__sha256_field(&h, topic, strlen(topic));
+    postbag__sha256_end(&h, out);
+}
+
+static void hash_column(struct stmt *s, int col, uint8_t out[SHA256_BYTES])
+{
+    struct sha256 h;
+    size_t len;
+    const void *bytes = postbag__col_bytes(s, col, &len);
+
+    postbag__sha256_begin(&h);
+    postbag__sha256_field(&h, bytes, len);
+    postbag__sha256_end(&h, out);
+}
+
+/* ---- a command is received --------------------------------------------- */
+
+/* The value is the budget (10 digits) and the filter.  A change also removes
+ * the consumers that have no commands. */
+int postbag__loops_register(
+    struct db *db, const struct consumer *who, uint32_t budget)
+{
+    int err = SQL_RUN(db,
+        "INSERT INTO main.outbox_meta"
+        " VALUES ('consumer:' || ?1, printf('%010d', ?3) || ?2)"
+        " ON CONFLICT(key) DO UPDATE SET value = excluded.value"
+        " WHERE value IS NOT excluded.value",
+        SQL_TEXT(who->name), SQL_TEXT(who->filter),
+        SQL_INT(budget == 0 ? UINT32_MAX : budget));
+
+    if (err != POSTBAG_OK || postbag__changes(db) == 0)
+        return err;
+    return SQL_RUN(db, "DELETE FROM main.outbox_meta AS m"
+                       " WHERE key > 'consumer:' AND key < 'consumer;'"
+                       " AND NOT EXISTS (SELECT 1 FROM main.inbox"
+                       "  WHERE consumer = substr(m.key, 10))");
+}
+
+/* Is this `sequence` attribute one of our own stream?  1, 0 or an error. */
+static int is_own_sequence(struct db *db, const char *sequence)
+{
+    return SQL_FIND(db,
+        "SELECT 1 FROM main.outbox_meta WHERE key = 'stream'"
+        " AND lower(substr(hex(value), 1, 12)) = substr(?1, 1, 12)",
+        SQL_TEXT(sequence));
+}
+
+/* A loop that passes through another thread or program cannot be told from
+ * intended commands, so it is only reported. */
+void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
+    const struct inbox_config *config, const struct postbag_frame *f)
+{
+    enum { MANY = 256, PERIOD_S = 600 };
+    const char *sequence = postbag__frame_property(f, "sequence");
+    char topic[128];
+    int64_t now_us;
+
+    if (sequence == NULL || is_own_sequence(db, sequence) != 1)
+        return;
+    now_us = config->port->mono_us(config->port->ctx);
+    if (now_us >= counter->end_us) {
+        counter->end_us = now_us + (int64_t)PERIOD_S * 1000000;
+        counter->count = 0;
+    }
+    if (++counter->count != MANY)
+        return;
+    postbag__printable(topic, sizeof(topic), f->topic);
+    postbag__log(&config->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+        "%d of our own messages came back as commands within %d s, the last"
+        " on %s: unless that is intended, it is a feedback loop",
+        MANY, PERIOD_S, topic);
+}
+
+/* ---- finding a command's origin ---------------------------------------- */
+
+/* `command` stands on the row that postbag__loops_trace selects. */
+static int find_echo(struct db *db, struct stmt *command, struct echo *out)
+{
+    /* The raw envelope sends no id, but its payload may be an event with one.
+     * Otherwise a command with another id is not ours. */
+    int may_match_payload =
+        postbag__col_is_null(command, 3) || postbag__col_i64(command, 4);
+    uint8_t payload[SHA256_BYTES];
+    struct stmt s;
+    int err;
+
+    hash_route(postbag__col_string(command, 0), postbag__col_string(command, 1),
+        out->route);
+    hash_column(command, 2, payload);
+    err = SQL_SELECT(db, &s,
+        "SELECT " SERIAL ", " ECHO_CHAIN ", " ECHO_IS_LOOP ", " ECHO_PAYLOAD
+        " FROM main.outbox_meta"
+        " WHERE key > " ROUTE_KEY " AND key < " ROUTE_KEY " || ':'"
+        " AND (" ECHO_ID " = ?2 OR " ECHO_PAYLOAD " = ?3)"
+        " ORDER BY key LIMIT 1",
+        SQL_BLOB(out->route, SHA256_BYTES), SQL_COLUMNS(command, 3, 1),
+        SQL_BLOB_IF(may_match_payload, payload, SHA256_BYTES));
+    if (err == 1) {
+        size_t len;
+        const void *hash = postbag__col_bytes(&s, 3, &len);
+
+        out->serial = postbag__col_i64(&s, 0);
+        out->chain = postbag__col_i64(&s, 1);
+        out->is_over_budget = postbag__col_i64(&s, 2) != 0;
+        if (len == SHA256_BYTES)
+            memcpy(out->payload, hash, len);
+        err = POSTBAG_OK;
+    }
+    postbag__finish(&s);
+    return err;
+}
+
+/* The query returns no row while no echo is expected, which is the usual
+ * case. */
+int postbag__loops_trace(struct db *db, int64_t arrival, struct echo *out)
+{
+    struct stmt command;
+    int err = SQL_SELECT(db, &command,
+        "SELECT consumer, topic, payload, id, instr(payload,"
+        " 'specversion') FROM (SELECT consumer, topic, payload,"
+        "  " COMMAND_ID " AS id FROM main.inbox WHERE arrival = ?1"
+        "  AND EXISTS (SELECT 1 FROM main.outbox_meta"
+        "   WHERE key > 'echo:' AND key < 'echo;'))",
+        SQL_INT(arrival));
+
+    memset(out, 0, sizeof(*out));
+    if (err == 1)
+        err = find_echo(db, &command, out);
+    postbag__finish(&command);
+    return err;
+}
+
+int postbag__loops_is_echo(const struct echo *e)
+{
+    return e->serial != 0;
+}
+
+int postbag__loops_is_over_budget(const struct echo *e)
+{
+    return e->is_over_budget;
+}
+
+/* ---- recording the messages that a command causes ---------------------- */
+
+int postbag__loops_next_seq(struct db *db, int64_t *out)
+{
+    return SQL_GET(
+        db, "SELECT ifnull(max(seq), 0) + 1 FROM main.outbox", SQL_TO(out));
+}
+
+/* Now and then it also deletes old echoes, and the chains that have none
+ * left. */
+static int next_serial(struct db *db, int64_t *out)
+{
+    int err = SQL_RUN(db,
+        "INSERT INTO main.outbox_meta VALUES ('echo', 1)"
+        " ON CONFLICT(key) DO UPDATE SET value = value + 1"
+        " RETURNING value",
+        SQL_TO(out));
+
+    if (err != POSTBAG_OK || *out % TRIM_EVERY != 0)
+        return err;
+    return SQL_RUN(db,
+        "DELETE FROM main.outbox_meta WHERE key > 'echo#'"
+        " AND key < 'echo;' AND " SERIAL " <= ?1"
+        " AND (key > 'echo:' OR " SERIAL " NOT IN (SELECT " ECHO_CHAIN
+        "  FROM main.outbox_meta WHERE key > 'echo:' AND key < 'echo;'))",
+        SQL_INT(*out - ECHOES_MAX));
+}
+
+/* *spent: the budget that the chain has used, including this step. */
+static int spend_budget(struct db *db, const struct echo *cause,
+    const struct echo *effect, int64_t *spent)
+{
+    int is_repeat = memcmp(cause->route, effect->route, SHA256_BYTES) == 0 &&
+                    memcmp(cause->payload, effect->payload, SHA256_BYTES) == 0;
+
+    return SQL_RUN(db,
+        "INSERT INTO main.outbox_meta"
+        " VALUES (printf('echo#%012d', ?1), ?2)"
+        " ON CONFLICT(key) DO UPDATE SET value = value + ?2"
+        " RETURNING value",
+        SQL_INT(cause->chain), SQL_INT(is_repeat ? REPEAT_COST : 1),
+        SQL_TO(spent));
+}
+
+/* The columns that record_echoes selects: a consumer and a message. */
+enum { CONSUMER, FILTER, BUDGET, TOPIC, MESSAGE_ID, PAYLOAD };
+
+/* A command uses up budget only once, however many messages it puts. */
+static int record_echo(
+    struct db *db, struct stmt *pair, const struct echo *cause, int64_t *spent)
+{
+    struct echo e = {0};
+    int err = next_serial(db, &e.serial);
+
+    hash_route(postbag__col_string(pair, CONSUMER),
+        postbag__col_string(pair, TOPIC), e.route);
+    hash_column(pair, PAYLOAD, e.payload);
+    if (err == POSTBAG_OK && cause->serial != 0 && *spent == 0)
+        err = spend_budget(db, cause, &e, spent);
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(db,
+        "REPLACE INTO main.outbox_meta VALUES (" ECHO_KEY ","
+        " CAST(?3 || ?4 || ?5 || ?6 AS BLOB))",
+        SQL_BLOB(e.route, SHA256_BYTES), SQL_INT(e.serial),
+        SQL_COLUMNS(pair, MESSAGE_ID, 1), SQL_BLOB(e.payload, SHA256_BYTES),
+        SQL_INT(*spent > postbag__col_i64(pair, BUDGET)),
+        SQL_INT(cause->serial != 0 ? cause->chain : e.serial));
+}
+
+/* One echo for each new message and each consumer whose filter matches it. */
+static int record_echoes(
+    struct db *db, const struct echo *cause, int64_t first_seq)
+{
+    int64_t spent = 0;
+    struct stmt pair;
+    int err = SQL_SELECT(db, &pair,
+        "SELECT substr(m.key, 10), substr(m.value, 11),"
+        " CAST(substr(m.value, 1, 10) AS INTEGER), o.topic, o.id,"
+        " o.payload FROM main.outbox AS o CROSS JOIN main.outbox_meta m"
+        " WHERE o.seq >= ?1"
+        " AND m.key > 'consumer:' AND m.key < 'consumer;'",
+        SQL_INT(first_seq));
+
+    for (; err == 1; err = postbag__row(&pair)) {
+        const char *filter = postbag__col_string(&pair, FILTER);
+
+        if (!postbag__filter_is_valid(filter) ||
+            !postbag__filter_matches(filter, postbag__col_string(&pair, TOPIC)))
+            continue;
+        err = record_echo(db, &pair, cause, &spent);
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finish(&pair);
+    return err;
+}
+
+int postbag__loops_note_finished(
+    struct db *db, const struct echo *cause, int64_t first_seq)
+{
+    int err = first_seq == 0 ? POSTBAG_OK : record_echoes(db, cause, first_seq);
+
+    if (err != POSTBAG_OK || cause->serial == 0)
+        return err;
+    return SQL_RUN(db, "DELETE FROM main.outbox_meta WHERE key = " ECHO_KEY,
+        SQL_BLOB(cause->route, SHA256_BYTES), SQL_INT(cause->serial));
+}

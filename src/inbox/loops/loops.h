@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Ends feedback loops: a handler publishes to a topic that a consumer
+ * subscribes to, the message comes back as a command, and so on.
+ *
+ * Programs may send commands to themselves on purpose, so such a message is
+ * handled like any other, but it is traced.  What a handler puts for one of
+ * our own filters is recorded in outbox_meta, in the handler's transaction,
+ * and found again by its id or payload, whatever the envelope.  The commands
+ * that descend from one such message are a chain.  Each of them that feeds the
+ * chain again uses up some of its budget; what is put beyond the budget is
+ * published, but is dead when it comes back.
+ *
+ * Nothing is written for handlers that publish to other topics, and messages
+ * that are put outside handlers are never limited.  Keys, all bounded:
+ *
+ *   consumer:*  the filter of each consumer, for workers in any process
+ *   echo:*      the messages that are expected back
+ *   echo#*      how much of its budget each chain has used
+ *
+ * loops.c has all of the code.  Calls that write are part of the caller's
+ * transaction.
+ */
+#ifndef POSTBAG_SRC_INBOX_LOOPS_H
+#define POSTBAG_SRC_INBOX_LOOPS_H
+
+#include "base/sha256.h"
+#include "db/db.h"
+#include "inbox/inbox_config.h"
+#include "postbag/transport.h"
+
+/* The stored error of a command whose chain is over budget. */
+#define POSTBAG__FEEDBACK_LOOP \
+    "feedback loop: handlers keep publishing to a topic that comes back as a" \
+    " command; narrow the filter, or raise inbox_loop_limit"
+
+/* ---- when a command is received ---- */
+
+/* Counts our own messages that come back.  Start with all zeros. */
+struct echo_counter {
+    uint32_t count;
+    int64_t end_us; /* of the current period */
+};
+
+/* Record the consumer's filter and budget (0: no limit).  Writes only if they
+ * changed. */
+POSTBAG_CHECK int postbag__loops_register(
+    struct db *db, const struct consumer *who, uint32_t budget);
+/* After the commit: log a warning if many of our own messages come back. */
+void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
+    const struct inbox_config *config, const struct postbag_frame *f);
+
+/* ---- when it is handled ---- */
+
+/* The record of the message that came back as a command.  All zeros: the
+ * command is not from one of our handlers. */
+struct echo {
+    int64_t serial; /* of the record */
+    int64_t chain;
+    int is_over_budget;
+    uint8_t route[SHA256_BYTES];   /* hash of consumer and topic */
+    uint8_t payload[SHA256_BYTES]; /* hash of the payload that was put */
+};
+
+/* Find the origin of an unfinished command.  Only reads. */
+POSTBAG_CHECK int postbag__loops_trace(
+    struct db *db, int64_t arrival, struct echo *out);
+/* Did one of our handlers publish the command? */
+int postbag__loops_is_echo(const struct echo *e);
+/* If this is true, dead-letter the command instead of handling it. */
+int postbag__loops_is_over_budget(const struct echo *e);
+/* Before the handler: the lowest seq that its messages can have. */
+POSTBAG_CHECK int postbag__loops_next_seq(struct db *db, int64_t *out);
+/* The command is finished, and has caused the messages from first_seq on
+ * (0: none). */
+POSTBAG_CHECK int postbag__loops_note_finished(
+    struct db *db, const struct echo *cause, int64_t first_seq);
+
+#endif

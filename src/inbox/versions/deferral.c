@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Table inbox_key holds the last accepted version of each key.  Triggers
+ * (schema/ddl.c) delete its row together with that command, or with the last
+ * deferred one, so there are never more keys than commands.
+ *
+ * Deferral is limited in time and in rows, since a version may never arrive.
+ */
+#include "inbox/versions/versions.h"
+
+#include "base/error.h"
+#include "base/mem.h"
+#include "db/query.h"
+#include "inbox/inbox_store.h"
+#include "inbox/versions/order.h"
+
+/* ---- the last version of a key ----------------------------------------- */
+
+/* Selects the version to compare `version` with; ?1 is the consumer and ?2 the
+ * key.  That is the last accepted one.  If discarded versions follow it without
+ * a gap, it is the last of those below `version`. */
+#define SELECT_PREVIOUS(version) \
+    "WITH RECURSIVE come(v) AS (SELECT last_version FROM main.inbox_key" \
+    "  WHERE consumer = ?1 AND key = ?2" \
+    " UNION ALL SELECT v + 1 FROM come WHERE v + 1 < " version \
+    "  AND EXISTS (SELECT 1 FROM main.inbox WHERE consumer = ?1 AND key = ?2" \
+    "   AND key_version = v + 1 AND state = 'done' AND error = 'discarded'))" \
+    " SELECT v FROM come ORDER BY v DESC LIMIT 1"
+
+int postbag__versions_check(
+    struct db *db, const struct consumer *who, struct inbox_arrival *a)
+{
+    int found;
+
+    a->order = POSTBAG_ORDER_NONE;
+    if (a->key == NULL || !a->has_key_version || a->dead != NULL)
+        return POSTBAG_OK;
+    found = SQL_FIND(db, SELECT_PREVIOUS("?3"), SQL_TEXT(a->consumer),
+        SQL_TEXT(a->key), SQL_INT(a->key_version),
+        SQL_TO(&a->previous_version));
+    if (found < 0)
+        return found;
+    a->has_previous_version = found;
+    a->order =
+        postbag__order_of(&a->key_version, found ? &a->previous_version : NULL);
+    a->dead = postbag__order_refusal(&who->versions, a->order);
+    return POSTBAG_OK;
+}
+
+/* arrival 0: the row that was inserted last. */
+static int record_version(struct db *db, const char *consumer, const char *key,
+    int64_t version, int64_t arrival)
+{
+    return SQL_RUN(db,
+        "INSERT INTO main.inbox_key(consumer, key, last_version, arrival)"
+        " VALUES (?1, ?2, ?3, coalesce(nullif(?4, 0), last_insert_rowid()))"
+        " ON CONFLICT(consumer, key) DO UPDATE SET"
+        " last_version = excluded.last_version, arrival = excluded.arrival",
+        SQL_TEXT(consumer), SQL_TEXT(key), SQL_INT(version), SQL_INT(arrival));
+}
+
+/* ---- releasing deferred rows ------------------------------------------- */
+
+struct deferred_row {
+    int64_t arrival, version, previous;
+    int has_previous;
+    struct inbox_damage damage;
+};
+
+#define PREVIOUS_OF_I SELECT_PREVIOUS("i.key_version")
+
+/* The key's deferred row with the lowest version.  1, 0 or an error. */
+static int find_lowest(struct db *db, const char *consumer, const char *key,
+    struct deferred_row *out)
+{
+    struct stmt s;
+    int found = SQL_SELECT(db, &s,
+        "SELECT arrival, key_version, (" PREVIOUS_OF_I
+        ")," POSTBAG__INBOX_DAMAGE " FROM main.inbox i"
+        " WHERE consumer = ?1 AND key = ?2 AND state = 'deferred'"
+        " ORDER BY key_version, arrival LIMIT 1",
+        SQL_TEXT(consumer), SQL_TEXT(key));
+
+    if (found == 1) {
+        out->arrival = postbag__col_i64(&s, 0);
+        out->version = postbag__col_i64(&s, 1);
+        out->has_previous = !postbag__col_is_null(&s, 2);
+        out->previous = postbag__col_i64(&s, 2);
+        postbag__inbox_damage_read(&s, 3, &out->damage);
+    }
+    postbag__finish(&s);
+    return found;
+}
+
+/* The row becomes due, or dead if `dead` gives a reason. */
+static int release_row(struct db *db, const char *consumer, const char *key,
+    const struct deferred_row *row, const char *dead, int64_t wall_ms)
+{
+    int64_t arrival = 0;
+    int err = SQL_RUN(db,
+        "UPDATE main.inbox SET state = iif(?2 IS NULL, 'due', 'dead'),"
+        " error = ?2, processed_ms = iif(?2 IS NULL, NULL, ?3),"
+        " previous_version = ?4, due_boot = NULL, due_ms = NULL,"
+        " arrival = (SELECT max(arrival) + 1 FROM main.inbox)"
+        " WHERE arrival = ?1 RETURNING arrival",
+        SQL_INT(row->arrival), SQL_TEXT(dead), SQL_INT(wall_ms),
+        SQL_INT_IF(row->has_previous, row->previous), SQL_TO(&arrival));
+
+    if (err != POSTBAG_OK || dead != NULL)
+        return err;
+    return record_version(db, consumer, key, row->version, arrival);
+}
+
+/* Release the key's rows, lowest version first, across at most `gaps` gaps.
+ * Those gaps are accepted, whatever the rule is now. */
+static int release_key(struct db *db, const struct consumer *who,
+    const char *key, int64_t wall_ms, int64_t gaps)
+{
+    struct deferred_row row;
+    int err;
+
+    while ((err = find_lowest(db, who->name, key, &row)) == 1) {
+        enum postbag_order order = postbag__order_of(
+            &row.version, row.has_previous ? &row.previous : NULL);
+
+        if (row.damage.text[0] != '\0')
+            err = postbag__inbox_dead_damaged(
+                db, row.arrival, &row.damage, wall_ms);
+        else if (order != POSTBAG_ORDER_GAP)
+            err = release_row(db, who->name, key, &row,
+                postbag__order_refusal(&who->versions, order), wall_ms);
+        else if (gaps-- > 0)
+            err = release_row(db, who->name, key, &row, NULL, wall_ms);
+        else
+            return POSTBAG_OK;
+        if (err != POSTBAG_OK)
+            break;
+    }
+    return err;
+}
+
+/* ---- a new row --------------------------------------------------------- */
+
+static int defer(
+    struct db *db, const struct consumer *who, const struct inbox_arrival *a)
+{
+    return SQL_RUN(db,
+        "UPDATE main.inbox SET state = 'deferred', due_boot = ?1, due_ms = ?2"
+        " WHERE arrival = last_insert_rowid()",
+        SQL_BLOB(a->now.boot, 16),
+        SQL_INT(a->now.mono_ms + who->versions.defer_ms));
+}
+
+/* Gaps are accepted now, but lower versions may have been deferred under an
+ * earlier rule.  The new row must not overtake them, so it gets their
+ * deadline. */
+static int defer_behind_lower(struct db *db, const struct consumer *who,
+    const struct inbox_arrival *a, int64_t *is_deferred)
+{
+    *is_deferred = 0;
+    return SQL_RUN(db,
+        "UPDATE main.inbox AS i SET state = 'deferred', due_boot = w.due_boot,"
+        " due_ms = w.due_ms FROM (SELECT due_boot, due_ms FROM main.inbox"
+        "  WHERE consumer = ?1 AND key = ?2 AND state = 'deferred'"
+        "  AND key_version <= ?3 ORDER BY key_version DESC LIMIT 1) AS w"
+        " WHERE i.arrival = last_insert_rowid() RETURNING 1",
+        SQL_TEXT(who->name), SQL_TEXT(a->key), SQL_INT(a->key_version),
+        SQL_TO(is_deferred));
+}
+
+/* Release the new row's key if too many rows are deferred.  In a full inbox any
+ * number is too many, because the missing version could not be stored. */
+static int enforce_row_limit(
+    struct db *db, const struct consumer *who, const struct inbox_arrival *a)
+{
+    int64_t deferred = 0;
+    int err = SQL_GET(db,
+        "SELECT iif((SELECT max_rows > 0 AND open_rows >= max_rows"
+        "  OR max_bytes > 0 AND open_bytes >= max_bytes FROM main.inbox_sum),"
+        "  1000000000, count(*)) FROM main.inbox"
+        " WHERE consumer = ?1 AND state = 'deferred'",
+        SQL_TEXT(who->name), SQL_TO(&deferred));
+
+    if (err != POSTBAG_OK || deferred <= who->versions.defer_rows)
+        return err;
+    return release_key(db, who, a->key, a->now.wall_ms, deferred);
+}
+
+int postbag__versions_note_stored(
+    struct db *db, const struct consumer *who, const struct inbox_arrival *a)
+{
+    int64_t is_deferred = a->order == POSTBAG_ORDER_GAP;
+    int err = POSTBAG_OK;
+
+    if (a->order == POSTBAG_ORDER_NONE)
+        return err;
+    if (is_deferred)
+        err = who->versions.gap == ORDER_DEFER
+                  ? defer(db, who, a)
+                  : defer_behind_lower(db, who, a, &is_deferred);
+    if (err == POSTBAG_OK && is_deferred)
+        return enforce_row_limit(db, who, a);
+    if (err == POSTBAG_OK)
+        err = record_version(db, who->name, a->key, a->key_version, 0);
+    return err == POSTBAG_OK ? release_key(db, who, a->key, a->now.wall_ms, 0)
+                             : err;
+}
+
+/* ---- timeouts ---------------------------------------------------------- */
+
+/* 1, 0 or an error.  Finish `s` in every case. */
+static int select_overdue(struct db *db, struct stmt *s,
+    const struct consumer *who, const struct inbox_now *now)
+{
+    /* rows may have been deferred under an earlier rule */
+    int64_t most_ms = who->versions.gap == ORDER_DEFER
+                          ? (int64_t)who->versions.defer_ms
+                          : POSTBAG__INBOX_DELAY_MS;
+
+    return SQL_SELECT(db, s,
+        "SELECT key, arrival," POSTBAG__INBOX_DAMAGE " FROM main.inbox"
+        " WHERE consumer = ?1 AND state = 'deferred'"
+        " AND (due_boot IS NOT ?2 OR due_ms <= ?3 OR due_ms > ?4) LIMIT 1",
+        SQL_TEXT(who->name), SQL_BLOB(now->boot, 16), SQL_INT(now->mono_ms),
+        SQL_INT(postbag__moment_furthest(now->mono_ms, most_ms)));
+}
+
+int postbag__versions_has_overdue(
+    struct db *db, const struct consumer *who, const struct inbox_now *now)
+{
+    struct stmt s;
+    int found = select_overdue(db, &s, who, now);
+
+    postbag__finish(&s);
+    return found;
+}
+
+int postbag__versions_release_overdue(
+    struct db *db, const struct consumer *who, const struct inbox_now *now)
+{
+    struct inbox_damage damage;
+    int64_t arrival = 0;
+    char *key = NULL;
+    struct stmt s;
+    int err = select_overdue(db, &s, who, now);
+
+    if (err == 1) {
+        arrival = postbag__col_i64(&s, 1);
+        postbag__inbox_damage_read(&s, 2, &damage);
+        if (damage.text[0] == '\0')
+            key = postbag__copy(postbag__col_text(&s, 0));
+    }
+    postbag__finish(&s);
+    if (err != 1)
+        return err;
+    if (damage.text[0] != '\0')
+        return postbag__inbox_dead_damaged(db, arrival, &damage, now->wall_ms);
+    if (key == NULL)
+        return postbag__fail(
+            &db->fault, POSTBAG_ENOMEM, "no memory for a command's key");
+    err = release_key(db, who, key, now->wall_ms, 1);
+    postbag__free(key);
+    return err;
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Checks the order of commands that have a key and a version.  On arrival, the
+ * version is compared with the last one that the consumer accepted for that
+ * key.  The consumer's rules say whether a gap, a repeat or a step back is
+ * accepted or refused.  After a gap, the command may also be deferred:
+ *
+ *     gap --> deferred --> due     the missing version has arrived, too many
+ *                |                 commands wait, or the wait has timed out
+ *                +-------> dead    by then it is a repeat or a step back, and
+ *                                  the rules refuse that
+ *
+ * A released row gets a new arrival number, so that the commands of a key are
+ * handled in the order of their versions.  Deferred rows are released like this
+ * even if the rule for gaps has changed meanwhile.
+ *
+ *   order.c     compares two versions and parses the rules; pure
+ *   deferral.c  records each key's last version; defers and releases rows
+ *
+ * Calls that write are part of the caller's transaction.
+ */
+#ifndef POSTBAG_SRC_INBOX_VERSIONS_H
+#define POSTBAG_SRC_INBOX_VERSIONS_H
+
+#include "inbox/consumers.h"
+
+struct db;
+struct inbox_arrival;
+struct inbox_now;
+
+/* Parse the values of version_gap, version_repeat and version_back.  OK, or
+ * EINVAL with the option's name in *why. */
+POSTBAG_CHECK int postbag__order_rules_read(struct order_rules *out,
+    const char *gap, const char *repeat, const char *back,
+    struct postbag_fault *why);
+/* Compare a version with the previous one.  NULL: there is none. */
+enum postbag_order postbag__order_of(
+    const int64_t *version, const int64_t *previous);
+
+/* Before the insert: set a->order and a->previous_version, and a->dead if the
+ * rules refuse it.  A command without key or version, or a dead one, has no
+ * order. */
+POSTBAG_CHECK int postbag__versions_check(
+    struct db *db, const struct consumer *who, struct inbox_arrival *a);
+/* Directly after the insert of a new, due row: defer it, or record its version
+ * and release the commands that waited for it. */
+POSTBAG_CHECK int postbag__versions_note_stored(
+    struct db *db, const struct consumer *who, const struct inbox_arrival *a);
+
+/* Has the wait of a deferred command timed out?  A wait from another boot has.
+ * 1, 0 or an error.  Only reads. */
+POSTBAG_CHECK int postbag__versions_has_overdue(
+    struct db *db, const struct consumer *who, const struct inbox_now *now);
+/* If so, release the lowest version of its key despite the gap, and the
+ * versions that follow it. */
+POSTBAG_CHECK int postbag__versions_release_overdue(
+    struct db *db, const struct consumer *who, const struct inbox_now *now);
+
+#endif
