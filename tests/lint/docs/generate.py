@@ -14,22 +14,18 @@ import collections
 import fnmatch
 import os
 import re
-import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.append(os.path.join(os.path.dirname(__file__), "../../support"))
+import option_rows  # noqa: E402
 import pages  # noqa: E402
+from option_rows import output  # noqa: E402
 
 PART = re.compile(
     r"^(<!-- (include|options|commands) (.*?)-->\n).*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
 SHARED_FROM = 4  # a flag that so many commands have is described once
-
-
-def output(*command):
-    return subprocess.run(command, check=True, capture_output=True,
-                          text=True).stdout
 
 
 def table(*rows):
@@ -43,21 +39,6 @@ def include(path):
     return f"```{path.rpartition('.')[2]}\n{code}```\n"
 
 
-def read_options(postbag):
-    """{name: table row}; names outside [postbag] get their section."""
-    options, prefix = {}, ""
-    for line in output(postbag, "relay", "--options").splitlines():
-        if line.startswith("`["):
-            prefix = "" if line == "`[postbag]`" else line.strip("`[]") + "."
-        elif line.startswith("| `"):
-            name, default, limits, meaning = (
-                cell.strip() for cell in line[1:-1].split("|", 3))
-            name = prefix + name.strip("`")
-            options[name] = (f"`{name}`", default, limits.replace("`", ""),
-                             meaning)
-    return options
-
-
 def take_options(unplaced, patterns):
     rows = []
     for pattern in patterns:
@@ -65,7 +46,7 @@ def take_options(unplaced, patterns):
         if not names:
             raise ValueError(f"no remaining option matches {pattern}")
         rows += [unplaced.pop(name) for name in names]
-    return table(("Option", "Default", "Range", "Meaning"), *rows)
+    return table(("Option", "Default", "Values", "Meaning"), *rows)
 
 
 def read_help(postbag, command):
@@ -120,7 +101,7 @@ def commands(postbag):
 
 def generated(postbag):
     """{path: new text} of all pages."""
-    unplaced = read_options(postbag)
+    unplaced = option_rows.rows(postbag)
     makers = {"include": lambda words: include(*words),
               "options": lambda words: take_options(unplaced, words),
               "commands": lambda words: commands(postbag)}

@@ -11,6 +11,7 @@ import unittest
 
 import generate
 import harness
+import option_rows
 import pages
 
 PAGES = {path: pages.read(path) for path in pages.files(".md")}
@@ -76,6 +77,22 @@ class Pages(harness.CliTest):
                  if text != PAGES[path]]
         self.assertEqual(
             stale, [], f"run tests/lint/docs/generate.py {harness.POSTBAG}")
+
+    def test_defaults_and_values_of_options_are_accepted(self):
+        """As the page spells them, with their units."""
+        cells = re.findall(r"(?m)^\| `([\w.]+)` \| (.*?) \| (.*?) \| ",
+                           PAGES["docs/configuration.md"])
+        self.assertEqual(len(cells), len(list(
+            option_rows.listed_options(harness.POSTBAG))))
+        refused = {}
+        for name, default, values in cells:
+            words = re.findall("^`(.*)`$", default) + pages.quoted(values)
+            for word in set(words):
+                done = option_rows.check(harness.POSTBAG, self.folder, name,
+                                         word)
+                if done.returncode != harness.OK:
+                    refused[name, word] = done.stderr
+        self.assertEqual(refused, {})
 
     def test_examples_run(self):
         """Each page gets a new database."""
