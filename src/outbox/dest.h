@@ -23,6 +23,7 @@ struct dest {
         const char *dest;
     };
     struct stmt parked;
+    struct stmt scan_urgent; /* only test_dispatch.c reads it */
     struct scan scan;
 };
 

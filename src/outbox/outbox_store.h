@@ -58,6 +58,8 @@ static inline void postbag__outbox_scan(
     struct dest *d, int lane, int64_t after, uint32_t limit)
 {
     postbag__scan_begin(&d->scan, d, lane, after, limit);
+    if (lane != 0)
+        d->scan_urgent = d->scan.rows;
 }
 #define postbag__outbox_scan_next(d, lane, out) \
     postbag__scan_next(&(d)->scan, out)
