@@ -2,13 +2,18 @@
 /* See attempt.h. */
 #include "sender/attempt.h"
 
+#include "outbox/held_store.h"
+#include "outbox/outbox_store.h"
 #include "outbox/oversize.h"
-#include "outbox/receipt_store.h"
 #include "sender/key_order.h"
 #include "sender/retain_order.h"
+#include "sender/suspicion.h"
+#include "sender/trial.h"
 
-/* Commit the row's crash mark, if it needs one. */
-static int mark(struct attempt *a, int which, int64_t seq, int deaths)
+/* After a crash, a row is marked on disk before it is sent, so that a message
+ * that kills the process can be found (poison.h). */
+static int save_crash_mark(
+    struct attempt *a, int which, int64_t seq, int deaths)
 {
     int err;
 
@@ -26,7 +31,7 @@ static int restart_lane(struct attempt *a, int err)
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
 
-/* ---- a row of the log ---- */
+/* ---- a row of the log: coalescing and key order ---- */
 
 static int drop_older_held(struct attempt *a, int lane, const struct entry *e)
 {
@@ -88,6 +93,15 @@ static int keep_key_order(struct attempt *a, int lane, struct entry *e)
     return restart_lane(a, postbag__held_queue_add_behind(a->held, lane, e));
 }
 
+/* With key_order pipelined, dispatch leaves this check to the attempt. */
+static int waits_for_key(struct attempt *a, int lane, const struct entry *e)
+{
+    return a->ctx->is_pipelined &&
+           !postbag__key_may_follow(&a->cursor->lanes[lane], e, 1);
+}
+
+/* ---- a row of the log that cannot be sent ---- */
+
 static int drop(struct attempt *a, int lane, struct entry *e, enum outcome why)
 {
     int err = postbag__cursor_drop(a->cursor, lane, e, why);
@@ -104,77 +118,6 @@ static int dead_letter(struct attempt *a, int lane, struct entry *e)
                                a->held, lane, e, a->ctx->db->fault.text, 0));
 }
 
-static int must_wait(struct attempt *a, int lane, const struct entry *e)
-{
-    return a->ctx->is_pipelined &&
-           !postbag__key_may_follow(&a->cursor->lanes[lane], e, 1);
-}
-
-static int send_batch(struct attempt *a, const struct turn *t, int more)
-{
-    int err =
-        postbag__cursor_sync(a->cursor, t->lane, a->batch->members[more]->seq);
-
-    if (err == POSTBAG_OK)
-        err = postbag__batch_send(a->batch, t);
-    if (err == POSTBAG_OK)
-        return ATTEMPT_SENT;
-    if (postbag__flow_defers(a->flow, t, err))
-        return ATTEMPT_END_STEP;
-    return err == POSTBAG_EINVAL ? restart_lane(a, POSTBAG_OK) : err;
-}
-
-static int fetch_and_send(
-    struct attempt *a, const struct turn *t, struct entry *e)
-{
-    struct row row;
-    int err = postbag__fetch_unless_oversize(
-        &a->ctx->outbox, e->seq, &a->ctx->arena, &row);
-
-    if (err == POSTBAG_EINVAL)
-        return dead_letter(a, t->lane, e);
-    if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
-        postbag__cursor_settle(a->cursor, t->lane, e, OUTCOME_GONE);
-        return ATTEMPT_SETTLED;
-    }
-    if (row.is_damaged)
-        return drop(a, t->lane, e, OUTCOME_DAMAGED);
-    if (err != POSTBAG_OK)
-        return err;
-    if (postbag__expiry_left_ms(a->expiry, &row, t->now_us) == 0)
-        return drop(a, t->lane, e, OUTCOME_EXPIRED);
-    if (a->ctx->is_pipelined)
-        postbag__key_note_topic(e, &row);
-    if (must_wait(a, t->lane, e) ||
-        postbag__retain_must_wait(&a->flow->window, &row))
-        return ATTEMPT_SKIPPED;
-    if (!postbag__receipts_admit(a->receipts, t->lane, &row))
-        return ATTEMPT_END_LANE;
-    err = mark(a, t->lane, e->seq,
-        postbag__trial_deaths(&a->poison->crashes, t->lane, e->seq));
-    if (err == POSTBAG_OK && a->batch->members != NULL) {
-        err = postbag__batch_gather(a->batch, t, e, &row);
-        if (err > 0)
-            return send_batch(a, t, err);
-    }
-    if (err == POSTBAG_OK)
-        err = postbag__cursor_sync(a->cursor, t->lane, e->seq);
-    row.retain = row.retain && !e->is_outdated;
-    if (err == POSTBAG_OK)
-        err = postbag__outbox_clear_stale_retain(
-            &a->ctx->outbox, &row, e->turned_down != 0);
-    if (err == POSTBAG_OK)
-        err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
-    if (err == POSTBAG_OK) {
-        e->batch = 0;
-        e->state = ENTRY_FLYING;
-        return ATTEMPT_SENT;
-    }
-    if (postbag__flow_defers(a->flow, t, err))
-        return ATTEMPT_END_STEP;
-    return err == POSTBAG_EINVAL ? dead_letter(a, t->lane, e) : err;
-}
-
 /* outbox_held has refused a copy of the row, which nobody has read yet. */
 static int drop_if_damaged(struct attempt *a, int lane, struct entry *e)
 {
@@ -187,19 +130,80 @@ static int drop_if_damaged(struct attempt *a, int lane, struct entry *e)
     return err == POSTBAG_OK ? POSTBAG_EINVAL : err;
 }
 
+/* ---- sending a row of the log ---- */
+
+/* The row has passed all checks, and leaves in a message of its own. */
+static int send_log_row(
+    struct attempt *a, const struct turn *t, struct entry *e, struct row *row)
+{
+    int err = postbag__cursor_sync(a->cursor, t->lane, e->seq);
+
+    row->retain = row->retain && !e->is_outdated;
+    if (err == POSTBAG_OK)
+        err = postbag__outbox_clear_stale_retain(
+            &a->ctx->outbox, row, e->turned_down != 0);
+    if (err == POSTBAG_OK)
+        err = postbag__transmit_row(a->transmit, t, row, 0, 0);
+    if (err == POSTBAG_OK) {
+        e->batch = 0;
+        e->state = ENTRY_FLYING;
+        return ATTEMPT_SENT;
+    }
+    return err;
+}
+
+/* Reads the row, and makes the checks that need its content. */
+static int fetch_and_send(
+    struct attempt *a, const struct turn *t, struct entry *e)
+{
+    struct row row;
+    int result = postbag__fetch_unless_oversize(
+        &a->ctx->outbox, e->seq, &a->ctx->arena, &row);
+
+    if (result == POSTBAG_EINVAL)
+        return dead_letter(a, t->lane, e);
+    if (result == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
+        postbag__cursor_settle(a->cursor, t->lane, e, OUTCOME_GONE);
+        return ATTEMPT_SETTLED;
+    }
+    if (row.is_damaged)
+        return drop(a, t->lane, e, OUTCOME_DAMAGED);
+    if (result != POSTBAG_OK)
+        return result;
+    if (postbag__expiry_left_ms(a->expiry, &row, t->now_us) == 0)
+        return drop(a, t->lane, e, OUTCOME_EXPIRED);
+    if (a->ctx->is_pipelined)
+        postbag__key_note_topic(e, &row);
+    if (waits_for_key(a, t->lane, e) ||
+        postbag__retain_must_wait(&a->flow->window, &row))
+        return ATTEMPT_SKIPPED;
+    if (!postbag__receipts_admit(a->receipts, t->lane, &row))
+        return ATTEMPT_END_LANE;
+    result = save_crash_mark(a, t->lane, e->seq,
+        postbag__trial_deaths(&a->poison->crashes, t->lane, e->seq));
+    if (result == ATTEMPT_PROCEED)
+        result = postbag__batch_send(a->batch, t, e, &row);
+    if (result == ATTEMPT_PROCEED)
+        result = send_log_row(a, t, e, &row);
+    if (result >= 0)
+        return result;
+    if (postbag__flow_defers(a->flow, t, result))
+        return ATTEMPT_END_STEP;
+    return result == POSTBAG_EINVAL ? dead_letter(a, t->lane, e) : result;
+}
+
+/* First the checks that need only the row's entry in the look-ahead. */
 int postbag__attempt_log_row(
     struct attempt *a, const struct turn *t, struct entry *e)
 {
     int result;
 
-    if (must_wait(a, t->lane, e))
+    if (waits_for_key(a, t->lane, e))
         return ATTEMPT_SKIPPED;
     if (!postbag__held_queue_has_room(a->held, t->lane, e))
         return ATTEMPT_END_LANE;
-    result = postbag__flow_admit(a->flow, t,
-        a->batch->members == NULL ? e->bytes
-                                  : postbag__batch_bytes(a->batch, t->lane, e),
-        0);
+    result = postbag__flow_admit(
+        a->flow, t, postbag__batch_bytes(a->batch, t->lane, e), 0);
     if (result == ATTEMPT_PROCEED)
         result = postbag__cursor_reserve(a->cursor, t->lane, e->seq);
     if (result == ATTEMPT_PROCEED && e->coalesces)
@@ -237,7 +241,7 @@ static int send_held(struct attempt *a, const struct turn *t, struct row *row)
     err = postbag__flow_admit(a->flow, t, postbag__row_bytes(row), is_alone);
     if (err != ATTEMPT_PROCEED)
         return err;
-    err = mark(a, TRIAL_HELD, row->seq, against.deaths);
+    err = save_crash_mark(a, TRIAL_HELD, row->seq, against.deaths);
     if (err == POSTBAG_OK)
         err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, row, 1);
     if (err == POSTBAG_OK)
@@ -273,61 +277,4 @@ int postbag__attempt_held_row(
         return is_replaced;
     return is_replaced ? drop_held(a, row->seq, "coalesced")
                        : send_held(a, t, row);
-}
-
-/* ---- a row that the consumer lacks ---- */
-
-/* Fetches the row.  Returns RECEIPT_LOST if it should be sent again, the state
- * that it ends in, or an error. */
-static int fetch_lost(
-    struct attempt *a, const struct turn *t, int64_t seq, struct row *row)
-{
-    struct sender_context *ctx = a->ctx;
-    int found = postbag__receipt_fetch(
-        ctx->db, ctx->config->dest, seq, &ctx->arena, row);
-
-    if (row->is_damaged)
-        return RECEIPT_DAMAGED;
-    if (found <= 0) /* the rebuild of its table has recorded it */
-        return found < 0 ? found : RECEIPT_DONE;
-    found = row->coalesces
-                ? postbag__receipt_is_replaced(ctx->db, ctx->config->dest, seq)
-                : 0;
-    if (found != 0)
-        return found < 0 ? found : RECEIPT_REPLACED;
-    return postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0
-               ? RECEIPT_EXPIRED
-               : RECEIPT_LOST;
-}
-
-int postbag__attempt_lost_row(
-    struct attempt *a, const struct turn *t, struct receipt *lost)
-{
-    struct row row = {0};
-    int err = fetch_lost(a, t, lost->seq, &row);
-
-    if (err > RECEIPT_LOST) {
-        postbag__receipts_lapse(a->receipts, lost, (enum receipt_state)err);
-        return ATTEMPT_SETTLED;
-    }
-    if (err == RECEIPT_LOST)
-        err = postbag__receipts_give_up(a->receipts, lost);
-    if (err != 0)
-        return err < 0 ? err : ATTEMPT_SETTLED;
-    err = postbag__flow_admit(a->flow, t, postbag__row_bytes(&row), 0);
-    if (err != ATTEMPT_PROCEED)
-        return err;
-    row.is_replay = 1;
-    /* it must not replace a newer retained value */
-    row.retain = 0;
-    err = postbag__transmit_row(a->transmit, t, &row, 0, 0);
-    if (postbag__flow_defers(a->flow, t, err))
-        return ATTEMPT_END_STEP;
-    if (err != POSTBAG_OK && err != POSTBAG_EINVAL)
-        return err;
-    postbag__receipts_resending(a->receipts, lost);
-    if (err == POSTBAG_OK)
-        return ATTEMPT_SENT;
-    postbag__receipts_resent(a->receipts, row.seq); /* as if refused */
-    return ATTEMPT_SETTLED;
 }

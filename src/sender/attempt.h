@@ -1,16 +1,33 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One attempt to send one row: the checks in their order (room, reservation,
- * coalescing, held rows of its key, poison, expiry), what must be on disk
- * first, and then the send.
+ * One attempt to send one row.  A row of the log passes these steps in order,
+ * and each can end the attempt:
+ *
+ *   1. There is room in the window, and in the held queue in case of a refusal.
+ *   2. The row is reserved (cursor.h), so that no trigger drops it any more.
+ *   3. No newer row replaces it (coalescing), and no row of its key is held.
+ *   4. It is not suspected of breaking the connection or the process.
+ *   5. It is read, and is neither damaged nor expired.
+ *   6. Retained values stay in order, and the window of receipts has room.
+ *   7. It is on disk, and is transmitted: in a batch, or alone.
  */
 #ifndef POSTBAG_SRC_SENDER_ATTEMPT_H
 #define POSTBAG_SRC_SENDER_ATTEMPT_H
 
 #include "outbox/coalesce_store.h"
-#include "sender/batch.h"
+#include "outbox/lane.h"
+#include "outbox/row.h"
+#include "sender/batch/batch.h"
+#include "sender/context.h"
+#include "sender/cursor.h"
+#include "sender/expiry/expiry.h"
+#include "sender/flow.h"
 #include "sender/grouping.h"
+#include "sender/held_queue.h"
+#include "sender/poison.h"
 #include "sender/quarantine.h"
+#include "sender/receipts/receipts.h"
+#include "sender/transmit.h"
 
 struct attempt {
     struct sender_context *ctx;
@@ -28,12 +45,10 @@ struct attempt {
     struct coalesce_store coalesce;
 };
 
-/* These return an attempt_result or an error. */
+/* These return an attempt_result (flow.h) or an error. */
 POSTBAG_CHECK int postbag__attempt_log_row(
     struct attempt *a, const struct turn *t, struct entry *e);
 POSTBAG_CHECK int postbag__attempt_held_row(
     struct attempt *a, const struct turn *t, struct row *row);
-POSTBAG_CHECK int postbag__attempt_lost_row(
-    struct attempt *a, const struct turn *t, struct receipt *lost);
 
 #endif

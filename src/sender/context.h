@@ -3,12 +3,17 @@
 #ifndef POSTBAG_SRC_SENDER_CONTEXT_H
 #define POSTBAG_SRC_SENDER_CONTEXT_H
 
+#include "base/arena.h"
+#include "base/log.h"
+#include "base/shared.h"
+#include "db/db.h"
 #include "mqtt/link.h"
-#include "mqtt/profile.h"
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
+#include "outbox/lost_store.h"
 #include "outbox/outbox_store.h"
 #include "outbox/room.h"
+#include "outbox/row.h"
 #include "outbox/wire_form.h"
 
 struct sender_context {
@@ -47,6 +52,23 @@ static inline struct wire_rules sender_rules(
         .source = ctx->config->source,
         .profile = ctx->profile,
         .mqtt_version = mqtt_version};
+}
+
+static inline int sender_uses_receipts(const struct sender_context *ctx)
+{
+    return ctx->config->receipt_topic[0] != '\0';
+}
+
+/* Will the consumer be asked to confirm this row? */
+static inline int sender_needs_receipt(
+    const struct sender_context *ctx, const struct row *row)
+{
+    struct wire_rules rules;
+
+    if (!sender_uses_receipts(ctx))
+        return 0;
+    rules = sender_rules(ctx, ctx->link->info.mqtt_version);
+    return postbag__needs_receipt(&rules, row);
 }
 
 /* The monotonic time `ms` from now. */

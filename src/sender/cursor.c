@@ -5,6 +5,16 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/moment.h"
+#include "base/shared.h"
+#include "db/db.h"
+#include "outbox/anchor.h"
+#include "outbox/held_store.h"
+#include "outbox/lease.h"
+#include "outbox/lost_store.h"
+#include "outbox/outbox_store.h"
+#include "sender/trial.h"
+#include "sender/trial_store.h"
 
 enum { LOOK_AHEAD_WINDOWS = 4, LOOK_AHEAD_BATCHES = 8, NO_LANE = -1 };
 /* Urgent and replaced rows leave small gaps in the bulk lane all the time. */
@@ -227,8 +237,8 @@ int postbag__cursor_reserve(struct cursor *c, int lane, int64_t seq)
 int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq)
 {
     struct sender_context *ctx = c->ctx;
-    int needs_reservation = ctx->config->receipt_topic[0] != '\0' &&
-                            lane == 0 && seq > c->synced_hi;
+    int needs_reservation =
+        sender_uses_receipts(ctx) && lane == 0 && seq > c->synced_hi;
     int err;
 
     if (!needs_reservation && (ctx->config->skip_sync_before_send ||

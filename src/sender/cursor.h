@@ -14,9 +14,12 @@
 #ifndef POSTBAG_SRC_SENDER_CURSOR_H
 #define POSTBAG_SRC_SENDER_CURSOR_H
 
+#include "outbox/lane.h"
+#include "sender/context.h"
 #include "sender/delivery_log.h"
 #include "sender/flow.h"
 #include "sender/pauses.h"
+#include "sender/poison.h"
 
 struct cursor {
     struct sender_context *ctx;

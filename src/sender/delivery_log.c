@@ -5,11 +5,97 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/meter.h"
+#include "base/utf8.h"
+#include "db/db.h"
+#include "db/db_json5.h"
 #include "mqtt/verdict.h"
-#include "sender/trace_store.h"
 
 enum { NOT_AUTHORIZED = 0x87, SUMMARY_US = 10 * 1000000 };
 enum { TOPIC_US = 1000000, REFUSAL_US = 60 * 1000000 };
+
+/* ---- reading the row, which is held or in the log ---- */
+
+/* Texts are "-" where there is none. */
+struct trace {
+    char id[37];
+    char parent[56]; /* header traceparent, if it is valid */
+    long attempts;   /* counted so far */
+};
+
+static int is_hex(const char *text, size_t digits, char behind)
+{
+    return strspn(text, "0123456789abcdef") == digits && text[digits] == behind;
+}
+
+static int is_id(const char *text, size_t digits)
+{
+    return is_hex(text, digits, '-') && strspn(text, "0") < digits;
+}
+
+/* Version 00 of W3C Trace Context, 3.2.2.  Anything else stays out of the log:
+ * a reply has it from whoever sent the command. */
+static int is_traceparent(const char *text)
+{
+    return strncmp(text, "00-", 3) == 0 && is_id(text + 3, 32) &&
+           is_id(text + 36, 16) && is_hex(text + 53, 2, '\0');
+}
+
+static void take_trace(struct stmt *s, struct trace *out)
+{
+    const char *parent = postbag__col_string(s, 2);
+    size_t len;
+    const struct postbag_id *id = postbag__col_bytes(s, 0, &len);
+
+    if (id != NULL && len == sizeof(*id))
+        postbag_id_format(id, out->id);
+    out->attempts = (long)postbag__col_i64(s, 1);
+    if (is_traceparent(parent))
+        memcpy(out->parent, parent, sizeof(out->parent));
+}
+
+/* Fills *out even after an error.  ENOTFOUND: the row is gone. */
+static int read_trace(
+    struct sender_context *ctx, int64_t seq, struct trace *out)
+{
+    struct stmt s;
+    int err = postbag__json5_register(ctx->db);
+
+    *out = (struct trace){.id = "-", .parent = "-"};
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_GET_ROW(ctx->db, &s,
+        "SELECT id, min(attempts, 1000000),"
+        " iif(json_valid(postbag_json(headers)),"
+        "  json_extract(postbag_json(headers), '$.traceparent'), NULL)"
+        " FROM (SELECT id, attempts, headers FROM outbox_held"
+        "  WHERE dest = ?1 AND seq = ?2"
+        "  UNION ALL SELECT id, 0, headers FROM outbox WHERE seq = ?2)"
+        " ORDER BY 2 DESC LIMIT 1",
+        SQL_TEXT(ctx->config->dest), SQL_INT(seq));
+    if (err == POSTBAG_OK)
+        take_trace(&s, out);
+    postbag__finish(&s);
+    return err;
+}
+
+/* Printable and cut to fit; "?" after an error. */
+static int read_topic(
+    struct sender_context *ctx, int64_t seq, char *out, size_t size)
+{
+    struct stmt s;
+    int err = SQL_GET_ROW(ctx->db, &s,
+        "SELECT topic FROM outbox_held WHERE dest = ?1 AND seq = ?2"
+        " UNION ALL SELECT topic FROM outbox WHERE seq = ?2 LIMIT 1",
+        SQL_TEXT(ctx->config->dest), SQL_INT(seq));
+
+    postbag__printable(
+        out, size, err == POSTBAG_OK ? postbag__col_string(&s, 0) : "?");
+    postbag__finish(&s);
+    return err;
+}
+
+/* ---- attempts ---- */
 
 static atomic_uint *counter_of(struct meter *m, const struct settled *result)
 {
@@ -45,8 +131,7 @@ static void note_refusal(struct delivery_log *d, int64_t seq,
 
     if (!postbag__log_allow(&d->topic_limit, now_us, TOPIC_US))
         return;
-    err = postbag__trace_topic(
-        ctx->db, ctx->config->dest, seq, topic, sizeof(topic));
+    err = read_topic(ctx, seq, topic, sizeof(topic));
     (void)snprintf(d->refusal, sizeof(d->refusal), "%s: %.40s (0x%02x)%s",
         topic, postbag_reason_text(result->reason, 0),
         (unsigned)result->reason & 0xffu,
@@ -70,20 +155,22 @@ void postbag__delivery_log_attempt(struct delivery_log *d,
     if (result->err == POSTBAG_OK)
         postbag__meter_observe(&m->put_to_puback, slot->waited_ms + took_ms);
     if (result->err == POSTBAG_OK && !slot->needs_receipt &&
-        ctx->config->receipt_topic[0] != '\0')
+        sender_uses_receipts(ctx))
         (void)postbag__meter_count(&m->receipts_exempt, now_us);
     if (result->err == POSTBAG_EREFUSED)
         note_refusal(d, slot->seq, result, now_us);
     if (!ctx->config->log_attempts)
         return;
     /* an unreadable row is logged too, with the error as the line's code */
-    err = postbag__trace_read(ctx->db, ctx->config->dest, slot->seq, &t);
+    err = read_trace(ctx, slot->seq, &t);
     postbag__log(ctx->log, POSTBAG_LOG_DEBUG, err,
         "event=attempt seq=%lld id=%s attempt=%ld outcome=%s reason=0x%02x"
         " took_ms=%lld traceparent=%s",
         (long long)slot->seq, t.id, t.attempts + 1, outcome_of(result),
         (unsigned)result->reason & 0xffu, (long long)took_ms, t.parent);
 }
+
+/* ---- dead and dropped messages ---- */
 
 void postbag__delivery_log_dead(struct delivery_log *d, const char *error)
 {

@@ -3,7 +3,9 @@
 #ifndef POSTBAG_SRC_SENDER_DELIVERY_LOG_H
 #define POSTBAG_SRC_SENDER_DELIVERY_LOG_H
 
+#include "base/log.h"
 #include "mqtt/mailbox.h"
+#include "outbox/held_store.h"
 #include "sender/context.h"
 #include "sender/window.h"
 

@@ -5,6 +5,9 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "outbox/lane.h"
+#include "outbox/lease.h"
+#include "outbox/row.h"
 
 enum { KEY_BUCKETS = 1024 };
 
@@ -100,7 +103,7 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
             r->has_deferred = 1;
             continue;
         }
-        if (lane == 0 && e->seq > d->wait->released)
+        if (lane == 0 && postbag__batch_holds_back(d->batch, e->seq))
             break;
         p->next = e;
         return;
@@ -144,11 +147,9 @@ static int try_parked(struct dispatch *d, const struct turn *t, struct pass *p)
 
 static int try_lost(struct dispatch *d, const struct turn *t, struct pass *p)
 {
-    struct receipt *lost = postbag__receipts_next_lost(d->receipts, t->lane);
-    int result = lost == NULL ? ATTEMPT_SKIPPED
-                              : postbag__attempt_lost_row(d->attempt, t, lost);
+    int result = postbag__receipts_resend(d->receipts, t);
 
-    p->has_lost = lost != NULL && !ends_lane(result);
+    p->has_lost = result != ATTEMPT_SKIPPED && !ends_lane(result);
     return result;
 }
 
@@ -217,6 +218,7 @@ static int take_turn(struct dispatch *d, struct round *r, unsigned waiting)
 /* An error in one lane, such as a damaged page, does not stop the others. */
 static void run_passes(struct dispatch *d, struct round *r)
 {
+    int lost_lanes = postbag__receipts_lost_lanes(d->receipts);
     int result = ATTEMPT_SKIPPED;
     unsigned waiting;
 
@@ -228,7 +230,7 @@ static void run_passes(struct dispatch *d, struct round *r)
         r->passes[i].has_held = r->has_held && !r->passes[i].is_over;
         r->passes[i].has_parked =
             d->probe->rounds[i].due_ms <= r->now_us / 1000;
-        r->passes[i].has_lost = d->receipts->list.lanes[i].lost > 0;
+        r->passes[i].has_lost = lost_lanes >> i & 1;
     }
     while (result != ATTEMPT_END_STEP && r->worst.err != POSTBAG_EFENCED &&
            (waiting = waiting_lanes(d, r)) != 0) {

@@ -5,15 +5,21 @@
  * The lanes take turns (lane_scheduler.h).  A pass walks a lane's look-ahead
  * from the oldest unsettled row, alternating with its held rows that are due.
  * It remembers the keys that it has met: a row whose key was met has an older
- * row unsettled, and waits.  Rows that the consumer lacks go first.
+ * row unsettled, and waits.  Resends for receipts go first.
  */
 #ifndef POSTBAG_SRC_SENDER_DISPATCH_H
 #define POSTBAG_SRC_SENDER_DISPATCH_H
 
 #include "sender/attempt.h"
-#include "sender/batch_wait.h"
+#include "sender/batch/batch.h"
+#include "sender/context.h"
+#include "sender/cursor.h"
+#include "sender/flow.h"
+#include "sender/held_queue.h"
 #include "sender/lane_scheduler.h"
+#include "sender/pauses.h"
 #include "sender/probe.h"
+#include "sender/receipts/receipts.h"
 
 struct dispatch {
     struct sender_context *ctx;
@@ -24,7 +30,7 @@ struct dispatch {
     struct receipts *receipts;
     struct attempt *attempt;
     struct probe *probe;
-    const struct batch_wait *wait;
+    const struct batch *batch;
 
     struct lane_scheduler scheduler;
     unsigned held_last; /* bit i: lane i last sent a held row */

@@ -3,6 +3,7 @@
 #include "sender/flow.h"
 
 #include "base/abi.h"
+#include "mqtt/link.h"
 #include "mqtt/verdict.h"
 
 enum {

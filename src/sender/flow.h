@@ -10,7 +10,9 @@
 #include "sender/ack_timeout.h"
 #include "sender/bucket.h"
 #include "sender/bulk_limit.h"
+#include "sender/context.h"
 #include "sender/poison.h"
+#include "sender/transfer.h"
 #include "sender/window.h"
 
 /* A lane's turn to send. */

@@ -2,6 +2,10 @@
 /* See pauses.h. */
 #include "sender/pauses.h"
 
+#include "base/log.h"
+#include "base/meter.h"
+#include "outbox/outbox_store.h"
+
 int postbag__pauses_refresh(struct pauses *p)
 {
     int is_paused = postbag__outbox_is_paused(&p->ctx->outbox);

@@ -158,19 +158,20 @@ static int begin_round(struct probe *p, int lane)
 static int find_next(struct probe *p, int lane, int64_t *seq)
 {
     struct probe_round *r = &p->rounds[lane];
-    struct stmt *s;
+    struct stmt s;
     int found;
 
     if (r->state == ROUND_PROBING &&
         (r->tries >= ROUND_TRIES || r->skips >= ROUND_SKIPS))
         return 0;
-    s = POSTBAG__BIND(&p->ctx->held.parked, SQL_TEXT(p->ctx->held.dest),
-        SQL_INT(lane), SQL_INT(r->after));
-    while ((found = postbag__row(s)) == 1) {
-        *seq = postbag__col_i64(s, 0);
+    found = SQL_SELECT(p->ctx->db, &s,
+        "SELECT seq, topic" HELD_PARKED_ROWS " AND seq > ?3 ORDER BY seq",
+        SQL_TEXT(p->ctx->held.dest), SQL_INT(lane), SQL_INT(r->after));
+    for (; found == 1; found = postbag__row(&s)) {
+        *seq = postbag__col_i64(&s, 0);
         if (!may_park(p) ||
             !postbag__refusals_is_denied(&p->refusals,
-                postbag__outbox_hash(postbag__col_string(s, 1)), lane))
+                postbag__outbox_hash(postbag__col_string(&s, 1)), lane))
             break;
         r->after = *seq;
         if (++r->skips % STEP_SKIPS == 0) {
@@ -178,7 +179,7 @@ static int find_next(struct probe *p, int lane, int64_t *seq)
             break;
         }
     }
-    postbag__reset(s);
+    postbag__finish(&s);
     return found;
 }
 

@@ -2,8 +2,14 @@
 /* See puback.h. */
 #include "sender/puback.h"
 
+#include "db/db.h"
 #include "mqtt/verdict.h"
+#include "outbox/held_store.h"
+#include "outbox/lane.h"
+#include "outbox/row.h"
 #include "sender/retain_order.h"
+#include "sender/suspicion.h"
+#include "sender/window.h"
 
 /* EIO may come from a COMMIT that succeeded; the retry then changes nothing. */
 int postbag__puback_is_retryable(int err)
@@ -22,6 +28,7 @@ static int is_judged(const struct settled *result)
     return verdict != VERDICT_THROTTLE && verdict != VERDICT_RECONNECT;
 }
 
+/* Refused because of the rate or the connection, not because of the message. */
 static int is_turned_down(const struct settled *result)
 {
     return result->err == POSTBAG_EREFUSED && !is_judged(result);
@@ -40,7 +47,8 @@ static int is_final(
     return !may_succeed_later(result) || attempts >= max_attempts;
 }
 
-/* Notes the refusal once, however often the write has to be retried. */
+/* Is the retry left to the probe (probe.h)?  Notes the refusal once, however
+ * often the write has to be retried. */
 static int must_park(const struct puback *p, struct slot *slot,
     const struct settled *result, int is_new)
 {
@@ -62,6 +70,8 @@ static int is_the_cause(const struct flow *f, struct entry *e)
 
 /* ---- a row of the log ---- */
 
+/* An accepted row is settled, and one without a verdict is sent again.  A
+ * refused row moves to the held queue: parked, dead or waiting for a retry. */
 static int apply_to_log(
     const struct puback *p, struct slot *slot, const struct settled *result)
 {
@@ -74,8 +84,7 @@ static int apply_to_log(
         return POSTBAG_OK;
     if (result->err == POSTBAG_OK) {
         postbag__cursor_settle(p->cursor, slot->lane, e, OUTCOME_DELIVERED);
-        if (slot->needs_receipt)
-            postbag__receipts_delivered(p->receipts, slot);
+        postbag__receipts_delivered(p->receipts, slot);
         return POSTBAG_OK;
     }
     if (!is_judged(result) &&
@@ -116,7 +125,7 @@ static int settle_held(
         return err; /* 0: an operator removed it */
     /* a receipt is awaited only for a row that has left the table */
     if (result->err == POSTBAG_OK)
-        return !p->receipts->is_on &&
+        return !postbag__receipts_are_on(p->receipts) &&
                        postbag__grouping_deliver(p->grouping, seq)
                    ? POSTBAG_OK
                    : postbag__held_queue_deliver(p->held, seq);
@@ -177,10 +186,9 @@ static void note_result(const struct puback *p, struct slot *slot,
     const struct settled *result, int64_t now_us)
 {
     slot->is_answered = 1;
-    if (p->batch->members == NULL)
+    if (slot->more == 0) /* a batch logs each of its rows */
         postbag__delivery_log_attempt(p->log, slot, result, now_us);
-    else
-        postbag__batch_note_result(p->batch, slot, result, now_us);
+    postbag__batch_note_result(p->batch, slot, result, now_us);
     if (!slot->is_resend) /* max_attempts bounds those */
         postbag__poison_note_result(
             p->poison, slot, result->err, is_judged(result));
@@ -192,11 +200,11 @@ static void note_result(const struct puback *p, struct slot *slot,
     }
 }
 
+/* Records the result for a message with a single row. */
 static int apply(
     const struct puback *p, struct slot *slot, const struct settled *result)
 {
-    int err = p->receipts->is_on ? postbag__receipts_reserve(p->receipts)
-                                 : POSTBAG_OK;
+    int err = postbag__receipts_reserve(p->receipts);
 
     if (slot->is_resend) {
         postbag__receipts_resent(p->receipts, slot->seq);
@@ -211,7 +219,7 @@ static int apply(
     if (!slot->is_held)
         return apply_to_log(p, slot, result);
     err = apply_to_held(p, slot, result);
-    if (err == POSTBAG_OK && result->err == POSTBAG_OK && p->receipts->is_on)
+    if (err == POSTBAG_OK && result->err == POSTBAG_OK)
         postbag__receipts_delivered(p->receipts, slot);
     return err;
 }

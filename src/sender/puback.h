@@ -7,9 +7,17 @@
 #ifndef POSTBAG_SRC_SENDER_PUBACK_H
 #define POSTBAG_SRC_SENDER_PUBACK_H
 
-#include "sender/batch.h"
+#include "mqtt/mailbox.h"
+#include "sender/batch/batch.h"
+#include "sender/context.h"
+#include "sender/cursor.h"
+#include "sender/delivery_log.h"
+#include "sender/flow.h"
 #include "sender/grouping.h"
+#include "sender/held_queue.h"
+#include "sender/poison.h"
 #include "sender/probe.h"
+#include "sender/receipts/receipts.h"
 
 struct puback {
     struct sender_context *ctx;

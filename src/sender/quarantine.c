@@ -125,7 +125,7 @@ static int restart_attempts(
 {
     int err = SQL_RUN(h->db,
         "UPDATE outbox_held SET attempts = 0"
-        " WHERE dest = ? AND seq = ? AND state = 'retry'",
+        " WHERE dest = ?1 AND seq = ?2 AND state = 'retry'",
         SQL_TEXT(h->dest), SQL_INT(seq));
 
     if (err != POSTBAG_OK || postbag__changes(h->db) == 0)
@@ -139,7 +139,8 @@ static int read_suspect(struct held_store *h, int64_t seq, struct disconnect *d)
     if (d->is_suspect != 1)
         return d->is_suspect;
     d->has_met_outage = SQL_FIND(h->db,
-        "SELECT 1 FROM outbox_held WHERE dest = ? AND seq = ? AND error = ?",
+        "SELECT 1 FROM outbox_held"
+        " WHERE dest = ?1 AND seq = ?2 AND error = ?3",
         SQL_TEXT(h->dest), SQL_INT(seq), SQL_TEXT(outage_error));
     return d->has_met_outage;
 }

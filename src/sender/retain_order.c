@@ -2,6 +2,9 @@
 #include "sender/retain_order.h"
 
 #include "db/db.h"
+#include "outbox/lease.h"
+#include "outbox/outbox_store.h"
+#include "sender/context.h"
 
 #define OLDER \
     " AND seq < ?2 AND retain AND topic = (SELECT topic FROM outbox" \

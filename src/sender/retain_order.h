@@ -7,7 +7,10 @@
 #ifndef POSTBAG_SRC_SENDER_RETAIN_ORDER_H
 #define POSTBAG_SRC_SENDER_RETAIN_ORDER_H
 
+#include "outbox/lane.h"
+#include "outbox/row.h"
 #include "sender/held_queue.h"
+#include "sender/window.h"
 
 int postbag__retain_must_wait(const struct window *w, const struct row *row);
 /* The broker has accepted this retained row.  Call before it is settled. */

@@ -2,71 +2,36 @@
 /* See sender.h. */
 #include "sender/sender.h"
 
-#include <stdio.h>
 #include <string.h>
 
+#include "base/arena.h"
 #include "base/error.h"
 #include "base/lesser.h"
-#include "base/topicfilter.h"
+#include "outbox/coalesce_store.h"
+#include "outbox/held_store.h"
+#include "outbox/lane.h"
+#include "outbox/lost_store.h"
+#include "outbox/outbox_store.h"
+#include "outbox/room.h"
+#include "sender/schedule.h"
+#include "sender/trial.h"
+#include "sender/trial_store.h"
 
-static int configure_receipts(struct sender *s, struct postbag_fault *why)
-{
-    const struct postbag_config *config = s->ctx.config;
-    const char *topic = config->receipt_topic;
-
-    if (s->transmit.kind != ENVELOPE_CLOUDEVENTS)
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option receipt_topic needs envelope cloudevents");
-    if (strpbrk(topic, "+#") != NULL || strncmp(topic, "$share/", 7) == 0 ||
-        !postbag_is_mqtt_text(topic, strlen(topic)))
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option receipt_topic must be a topic, without wildcards");
-    if (!postbag__filters_are_valid(config->receipt_topics))
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option receipt_topics must be comma-separated topic filters");
-    return POSTBAG_OK;
-}
-
-static int configure_batches(struct sender *s, struct postbag_fault *why)
-{
-    const struct postbag_config *config = s->ctx.config;
-    int deflates = strcmp(config->compress, "deflate") == 0;
-
-    if (!deflates && strcmp(config->compress, "none") != 0)
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option compress is %s; it must be none or deflate",
-            config->compress);
-    if ((deflates || config->batch_wait_ms != 0) && config->batch_max == 1)
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option %s needs batch_max above 1",
-            deflates ? "compress" : "batch_wait_ms");
-    if (config->batch_max > 1 && s->transmit.kind == ENVELOPE_MINIMAL)
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option batch_max needs envelope cloudevents or raw");
-    s->transmit.pack = (struct pack){.ctx = &s->ctx,
-        .envelope = &s->transmit.envelope,
-        .deflates = deflates};
-    return POSTBAG_OK;
-}
+/* ---- setup ---- */
 
 int postbag__sender_configure(struct sender *s,
     const struct postbag_config *config, struct postbag_fault *why)
 {
-    s->ctx.config = s->own_config = config;
-    if (postbag__envelope_kind(config->envelope, &s->transmit.kind) !=
-        POSTBAG_OK)
-        return postbag__fail(why, POSTBAG_EINVAL,
-            "option envelope is %s; it must be cloudevents, minimal or raw",
-            config->envelope);
+    s->ctx.config = config;
+    if (postbag__envelope_check_options(config, why) != POSTBAG_OK)
+        return POSTBAG_EINVAL;
     s->ctx.is_pipelined = strcmp(config->key_order, "pipelined") == 0;
     if (!s->ctx.is_pipelined && strcmp(config->key_order, "strict") != 0)
         return postbag__fail(why, POSTBAG_EINVAL,
             "option key_order is %s; it must be strict or pipelined",
             config->key_order);
-    if (configure_batches(s, why) != POSTBAG_OK)
-        return POSTBAG_EINVAL;
-    if (config->receipt_topic[0] != '\0' &&
-        configure_receipts(s, why) != POSTBAG_OK)
+    if (postbag__batch_check_options(config, why) != POSTBAG_OK ||
+        postbag__receipts_check_options(config, why) != POSTBAG_OK)
         return POSTBAG_EINVAL;
     return postbag__schedule_read(&s->pauses.schedule, config->bulk_hours, why);
 }
@@ -75,8 +40,9 @@ static void connect_state(struct sender *s)
 {
     struct sender_context *ctx = &s->ctx;
 
-    s->log.ctx = s->pauses.ctx = s->poison.ctx = s->transmit.ctx = ctx;
-    s->transmit.flow = &s->flow;
+    s->log.ctx = s->pauses.ctx = s->poison.ctx = ctx;
+    s->poison.store =
+        (struct trial_store){.db = ctx->db, .dest = ctx->config->dest};
     s->flow = (struct flow){.ctx = ctx, .poison = &s->poison};
     s->cursor = (struct cursor){.ctx = ctx,
         .log = &s->log,
@@ -95,34 +61,19 @@ static void connect_state(struct sender *s)
         .cursor = &s->cursor,
         .held = &s->held};
     s->probe = (struct probe){.ctx = ctx, .held = &s->held, .flow = &s->flow};
-    s->expiry =
-        (struct expiry){.ctx = ctx, .cursor = &s->cursor, .held = &s->held};
-    s->receipts = (struct receipts){.ctx = ctx,
-        .pauses = &s->pauses,
-        .flow = &s->flow,
-        .cursor = &s->cursor,
-        .held = &s->held,
-        .question = {.ctx = ctx,
-            .transmit = &s->transmit,
-            .list = &s->receipts.list,
-            .streams = &s->receipts.streams}};
 }
 
 static void connect_send_path(struct sender *s)
 {
     struct sender_context *ctx = &s->ctx;
 
-    s->batch = (struct batch){.ctx = ctx,
-        .log = &s->log,
-        .poison = &s->poison,
-        .flow = &s->flow,
-        .cursor = &s->cursor,
-        .held = &s->held,
-        .expiry = &s->expiry,
-        .transmit = &s->transmit,
-        .receipts = &s->receipts};
-    s->wait.expiry = &s->expiry;
-    postbag__batch_wait_end(&s->wait);
+    s->transmit = (struct transmit){
+        .ctx = ctx, .flow = &s->flow, .envelope = &s->envelope};
+    postbag__expiry_init(&s->expiry, ctx, &s->cursor, &s->held);
+    postbag__receipts_init(
+        &s->receipts, &s->cursor, &s->held, &s->expiry, &s->transmit);
+    postbag__batch_init(&s->batch, &s->cursor, &s->held, &s->expiry,
+        &s->transmit, &s->receipts);
     s->puback = (struct puback){ctx, &s->log, &s->poison, &s->flow, &s->cursor,
         &s->held, &s->receipts, &s->batch, &s->probe, &s->grouping};
     s->quarantine =
@@ -146,7 +97,7 @@ static void connect_send_path(struct sender *s)
         .receipts = &s->receipts,
         .attempt = &s->attempt,
         .probe = &s->probe,
-        .wait = &s->wait,
+        .batch = &s->batch,
         .scheduler.share = ctx->config->lane_share};
 }
 
@@ -163,43 +114,17 @@ static int open_stores(struct sender *s)
     if (err == POSTBAG_OK)
         err = postbag__room_open(&ctx->room, ctx->db, ctx->port);
     if (err == POSTBAG_OK)
-        err = postbag__trial_store_open(&s->poison.store, ctx->db, dest);
-    if (err == POSTBAG_OK)
         err = postbag__coalesce_open(&s->attempt.coalesce, ctx->db, dest);
-    if (err == POSTBAG_OK)
-        err = postbag__ttl_open(&s->expiry.store, ctx->db, dest);
-    if (err == POSTBAG_OK)
-        err = postbag__envelope_open(&s->transmit.envelope, ctx->db,
-            s->transmit.kind, ctx->config->source);
-    s->transmit.envelope.profile = ctx->profile;
     return err;
 }
 
-/* Chooses between the relay's own receipt options and those in the database.
- * The stored ones apply if receipt_topic is not set, and either receipt_inherit
- * is set or this relay has been a standby. */
+/* A relay may continue with the receipt options of the last one. */
 static int choose_config(struct sender *s)
 {
-    const struct postbag_config *config = s->own_config;
-    struct envelope *envelope = &s->transmit.envelope;
-    int inherits = 0;
+    int err = postbag__receipts_choose_config(&s->receipts);
 
-    if (config->receipt_topic[0] == '\0' &&
-        (config->receipt_inherit || s->ctx.lease->has_stood_by))
-        inherits =
-            postbag__receipt_setup_inherit(s->ctx.db, config, &s->inherited);
-    if (inherits == POSTBAG_ENOTFOUND && !config->receipt_inherit)
-        inherits = 0; /* a standby must take over */
-    if (inherits == 1)
-        config = &s->inherited.config;
-    s->ctx.config = config;
-    envelope->kind = inherits == 1 ? ENVELOPE_CLOUDEVENTS : s->transmit.kind;
-    envelope->source = config->source;
-    envelope->raw_topics =
-        config->raw_topics[0] == '\0' ? NULL : config->raw_topics;
-    (void)snprintf(s->answer_topic, sizeof(s->answer_topic), "%s/answer",
-        config->receipt_topic);
-    return inherits < 0 ? inherits : POSTBAG_OK;
+    postbag__envelope_use_options(&s->envelope, &s->ctx);
+    return err;
 }
 
 int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
@@ -219,6 +144,8 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     postbag__held_queue_init(&s->held);
     err = open_stores(s);
     if (err == POSTBAG_OK)
+        err = postbag__envelope_open(&s->envelope, ctx->db);
+    if (err == POSTBAG_OK)
         err = choose_config(s);
     if (err != POSTBAG_OK)
         return err;
@@ -237,16 +164,12 @@ void postbag__sender_close(struct sender *s)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
         postbag__lane_free(&s->cursor.lanes[i]);
-    postbag__receipts_abandon(&s->receipts);
+    postbag__receipts_close(&s->receipts);
     postbag__window_free(&s->flow.window);
     postbag__arena_free(&s->ctx.arena);
-    postbag__arena_free(&s->inherited.texts);
     postbag__batch_close(&s->batch);
-    postbag__pack_close(&s->transmit.pack);
-    postbag__envelope_close(&s->transmit.envelope);
-    postbag__trial_store_close(&s->poison.store);
+    postbag__envelope_close(&s->envelope);
     postbag__coalesce_close(&s->attempt.coalesce);
-    postbag__ttl_close(&s->expiry.store);
     postbag__room_close(&s->ctx.room);
     postbag__held_close(&s->ctx.held);
     postbag__lost_close(&s->ctx.lost);
@@ -259,24 +182,21 @@ void postbag__sender_close(struct sender *s)
 int postbag__sender_store_source(void *sender)
 {
     struct sender *s = sender;
-    struct envelope *e = &s->transmit.envelope;
     int err = choose_config(s);
 
     if (err == POSTBAG_OK)
-        err = postbag__sources_load(&e->sources, s->ctx.lease, e->source);
+        err = postbag__envelope_load_sources(&s->envelope, s->ctx.lease);
     return postbag__in_transaction(s->ctx.db) ? POSTBAG_OK : err;
 }
 
 int postbag__sender_load(struct sender *s)
 {
-    struct envelope *envelope = &s->transmit.envelope;
     int err = choose_config(s);
 
     if (err == POSTBAG_OK)
         err = postbag__cursor_load(&s->cursor);
     if (err == POSTBAG_OK)
-        err = postbag__sources_load(
-            &envelope->sources, s->ctx.lease, envelope->source);
+        err = postbag__envelope_load_sources(&s->envelope, s->ctx.lease);
     if (err == POSTBAG_OK)
         err = postbag__receipts_load(&s->receipts);
     if (err == POSTBAG_OK)
@@ -290,14 +210,9 @@ int postbag__sender_load(struct sender *s)
     if (err != POSTBAG_OK)
         return err;
     postbag__cursor_begin(&s->cursor);
-    (void)snprintf(envelope->stream, sizeof(envelope->stream), "%s",
-        s->ctx.lease->anchor.stream);
-    envelope->streams = s->receipts.is_on ? &s->receipts.streams : NULL;
-    if (s->ctx.config != s->own_config)
-        postbag__log(s->ctx.log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "receipts stay on, with the last relay's receipt_topic %s and"
-            " source %s",
-            s->ctx.config->receipt_topic, s->ctx.config->source);
+    postbag__envelope_use_streams(&s->envelope, s->ctx.lease->anchor.stream,
+        postbag__receipts_streams(&s->receipts));
+    postbag__receipts_log_inherited(&s->receipts);
     return postbag__poison_load(&s->poison, s->cursor.lanes);
 }
 
@@ -318,7 +233,7 @@ int postbag__sender_release(struct sender *s)
 
     if (held == POSTBAG_OK)
         held = postbag__held_queue_add_overtaken(&s->held);
-    if (held == POSTBAG_OK && s->receipts.is_on)
+    if (held == POSTBAG_OK && postbag__receipts_are_on(&s->receipts))
         held = postbag__sender_save(s, sender_now_us(&s->ctx), 1);
     err = postbag__cursor_release(&s->cursor);
     return err == POSTBAG_OK ? held : err;
@@ -353,8 +268,8 @@ void postbag__sender_link_up(struct sender *s, int64_t now_us)
     s->poison.lost_batch = 0;
     postbag__suspicion_link_up(&s->poison.disconnects);
     postbag__flow_link_up(&s->flow, now_us);
-    postbag__batch_wait_end(&s->wait);
-    postbag__question_link_up(&s->receipts.question);
+    postbag__batch_end_wait(&s->batch);
+    postbag__receipts_link_up(&s->receipts);
 }
 
 int postbag__sender_settle(
@@ -363,7 +278,7 @@ int postbag__sender_settle(
     int err = postbag__puback_apply(&s->puback, result, now_us);
 
     if (result->token == SENDER_ASIDE_TOKEN)
-        postbag__question_settle(&s->receipts.question, result);
+        postbag__receipts_settle_aside(&s->receipts, result);
     postbag__expiry_plan(&s->expiry);
     return err;
 }
@@ -375,16 +290,16 @@ int postbag__sender_may_settle_later(int err)
 
 const char *postbag__sender_gives_up(struct sender *s, int64_t now_us)
 {
-    if (now_us >= postbag__question_timeout(&s->receipts.question))
-        return "no PUBACK in time for the question for receipts";
-    return postbag__flow_gives_up(&s->flow, now_us);
+    const char *why = postbag__receipts_gives_up(&s->receipts, now_us);
+
+    return why != NULL ? why : postbag__flow_gives_up(&s->flow, now_us);
 }
 
 int postbag__sender_judge(struct sender *s, enum suspicion_end end)
 {
     int err;
 
-    if (s->receipts.question.was_cut || s->poison.lost_batch)
+    if (postbag__receipts_was_cut(&s->receipts) || s->poison.lost_batch)
         end = SUSPICION_NO_ROWS; /* the question or a batch may be the cause */
     err = postbag__quarantine_disconnect(&s->quarantine, end);
     return err == POSTBAG_OK ? postbag__grouping_commit(&s->grouping, 0, 1)
@@ -417,8 +332,7 @@ int postbag__sender_step(struct sender *s, int64_t now_us)
 
     postbag__worst_note(&worst, postbag__expiry_step(&s->expiry, now_us));
     postbag__worst_note(&worst, postbag__receipts_step(&s->receipts, now_us));
-    if (s->ctx.config->batch_wait_ms != 0)
-        postbag__batch_wait_step(&s->wait, now_us);
+    postbag__batch_step(&s->batch, now_us);
     postbag__worst_note(&worst, postbag__dispatch_step(&s->dispatch, now_us));
     postbag__expiry_plan(&s->expiry);
     return postbag__worst(&worst);
@@ -427,12 +341,12 @@ int postbag__sender_step(struct sender *s, int64_t now_us)
 void postbag__sender_hurry(struct sender *s)
 {
     postbag__receipts_hurry(&s->receipts);
-    postbag__batch_wait_end(&s->wait);
+    postbag__batch_end_wait(&s->batch);
 }
 
 int postbag__sender_hurry_owner(struct sender *s)
 {
-    return postbag__batch_wait_ask_owner(&s->ctx);
+    return postbag__batch_end_owners_wait(&s->ctx);
 }
 
 int postbag__sender_save(struct sender *s, int64_t now_us, int force)
@@ -469,7 +383,6 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
 {
     int64_t at = lesser(postbag__cursor_deadline(&s->cursor),
         postbag__grouping_deadline(&s->grouping));
-    int64_t receipts_us = postbag__receipts_deadline(&s->receipts);
     int64_t send_us =
         postbag__flow_deadline(&s->flow, now_us, s->pauses.may_be_paused,
             lesser(postbag__held_queue_deadline(&s->held),
@@ -477,11 +390,10 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
 
     if (postbag__held_queue_must_trim(&s->held))
         return now_us;
-    if (receipts_us < at)
-        at = receipts_us;
-    if (s->expiry.due_us < at)
-        at = s->expiry.due_us;
-    return lesser(lesser(send_us, s->wait.due_us), at);
+    at = lesser(at, postbag__receipts_deadline(&s->receipts));
+    at = lesser(at, postbag__expiry_deadline(&s->expiry));
+    at = lesser(at, postbag__batch_deadline(&s->batch));
+    return lesser(at, send_us);
 }
 
 int64_t postbag__sender_log_deadline(const struct sender *s)
@@ -493,16 +405,10 @@ int64_t postbag__sender_log_deadline(const struct sender *s)
 
 struct sender_waits postbag__sender_waits(const struct sender *s)
 {
-    const struct question *q = &s->receipts.question;
-    struct sender_waits w = {.refusal = s->log.refusal,
-        .refusal_us = s->log.refusal_us,
-        .unanswered_us = q->is_open && q->copies > 1 ? q->opened_us : 0,
-        .asked_us = postbag__receipts_asked_us(&s->receipts),
-        .question = q->round_trip_us > 0 ? "answered" : "none",
-        .needs_receipts = postbag__receipts_is_full(&s->receipts)};
+    struct sender_waits w = {
+        .refusal = s->log.refusal, .refusal_us = s->log.refusal_us};
 
-    if (q->is_open)
-        w.question = "open";
+    postbag__receipts_report(&s->receipts, &w);
     for (int i = 0; i < POSTBAG__LANES; i++)
         w.unsaved += s->cursor.lanes[i].gain.delivered;
     if (s->cursor.unsaved_us != 0)
@@ -516,7 +422,7 @@ struct sender_status postbag__sender_status(const struct sender *s)
         .in_flight = s->flow.window.used + s->flow.window.more,
         .delivered = s->flow.delivered,
         .sends = s->flow.window.sends,
-        .questions = s->receipts.question.copies,
+        .questions = postbag__receipts_questions(&s->receipts),
         .newest = s->cursor.newest,
         .last_puback_ms = s->flow.last_puback_ms,
         .held = s->held.stats.live,
@@ -555,12 +461,12 @@ void postbag__sender_allow_bulk(
 
 const char *postbag__sender_answer_topic(const struct sender *s)
 {
-    return s->ctx.config->receipt_topic[0] == '\0' ? NULL : s->answer_topic;
+    return postbag__receipts_answer_topic(&s->receipts);
 }
 
 void postbag__sender_take_answer(void *sender, const struct postbag_frame *f)
 {
-    postbag__question_arrived(&((struct sender *)sender)->receipts.question, f);
+    postbag__receipts_take_answer(&((struct sender *)sender)->receipts, f);
 }
 
 int postbag__sender_can_send_aside(const struct sender *s)

@@ -8,6 +8,14 @@
  *     |  +--- held_queue <--+                          |
  *     +---------------------+-- puback <---------------+
  *
+ * flow limits what is in flight.  Each subfolder is a feature, which this path
+ * calls only through the header of the folder's name:
+ *
+ *   envelope/   encodes a row as an MQTT message
+ *   expiry/     drops messages whose TTL is over
+ *   batch/      sends several rows in one message
+ *   receipts/   keeps a message until the consumer confirms it
+ *
  * Invariants: nothing above the reservation is sent; no transaction is open
  * while the transport is called; a cursor is the settled prefix of its lane; a
  * key has one packet in flight unless it is pipelined (key_order.h), and sends
@@ -16,8 +24,33 @@
 #ifndef POSTBAG_SRC_SENDER_H
 #define POSTBAG_SRC_SENDER_H
 
+#include "base/log.h"
+#include "base/shared.h"
+#include "db/db.h"
+#include "mqtt/link.h"
+#include "mqtt/mailbox.h"
+#include "outbox/lease.h"
+#include "sender/attempt.h"
+#include "sender/batch/batch.h"
+#include "sender/context.h"
+#include "sender/cursor.h"
+#include "sender/delivery_log.h"
 #include "sender/dispatch.h"
+#include "sender/envelope/envelope.h"
+#include "sender/expiry/expiry.h"
+#include "sender/flow.h"
+#include "sender/grouping.h"
+#include "sender/held_queue.h"
+#include "sender/pauses.h"
+#include "sender/poison.h"
+#include "sender/probe.h"
 #include "sender/puback.h"
+#include "sender/quarantine.h"
+#include "sender/receipts/receipts.h"
+#include "sender/status.h"
+#include "sender/suspicion.h"
+#include "sender/transmit.h"
+#include "sender/window.h"
 
 /* Each part points to the parts that it uses, all of them earlier in this list,
  * and changes them only through functions.  The exception is a row's own
@@ -28,22 +61,19 @@ struct sender {
     struct pauses pauses;
     struct poison poison;
     struct flow flow;
+    struct cursor cursor;
     struct held_queue held;
     struct grouping grouping;
-    struct batch batch;
-    struct batch_wait wait;
-    struct puback puback;
+    struct probe probe;
     struct quarantine quarantine;
+    struct envelope envelope;
+    struct transmit transmit;
+    struct expiry expiry;
+    struct receipts receipts;
+    struct batch batch;
     struct attempt attempt;
     struct dispatch dispatch;
-    struct receipts receipts;
-    struct transmit transmit;
-    const struct postbag_config *own_config;
-    struct inherited_config inherited; /* ctx.config is one of these two */
-    char answer_topic[QUESTION_TOPIC_SIZE];
-    struct probe probe;
-    struct cursor cursor;
-    struct expiry expiry;
+    struct puback puback;
 };
 
 /* What the sender borrows from the engine. */
@@ -54,35 +84,6 @@ struct sender_setup {
     struct lease *lease;
     struct link *link;
     const struct postbag_profile *profile;
-};
-
-/* A snapshot; the engine reads no field of struct sender. */
-struct sender_status {
-    uint32_t in_flight;      /* messages that wait for their PUBACK */
-    uint32_t delivered;      /* PUBACKs since the start */
-    uint64_t sends;          /* on this connection */
-    uint32_t questions;      /* copies of the open one */
-    int64_t newest;          /* highest seq of the log at the last refresh */
-    int64_t last_puback_ms;  /* wall clock */
-    int64_t held, dead;      /* rows of outbox_held */
-    int is_held_full;        /* new bulk messages wait in the log */
-    int is_paused;           /* by an operator */
-    int bulk_waits;          /* the bulk window is closed */
-    int has_unsaved;         /* a cursor has moved since it was saved */
-    int has_dropped_damaged; /* since postbag__sender_log_losses */
-    int has_id_conflict;     /* the broker says that a packet id is in use */
-};
-
-/* What explains a backlog to an operator.  Times are monotonic; 0: none. */
-struct sender_waits {
-    const char *refusal; /* the latest: topic and reason; borrowed */
-    int64_t refusal_us;
-    int64_t unanswered_us; /* since when a question for receipts is repeated */
-    int64_t asked_us;      /* see postbag__receipts_asked_us */
-    const char *question;  /* the last one: "none", "open" or "answered" */
-    int needs_receipts;    /* a lane's receipt window is full */
-    int64_t unsaved;       /* delivered, but pending in the database */
-    int64_t save_us;       /* when that is saved at the latest */
 };
 
 /* Check and borrow the options; touches no file.  *s must be all zeros. */

@@ -3,6 +3,9 @@
 #include "sender/transmit.h"
 
 #include "base/error.h"
+#include "db/db.h"
+#include "mqtt/profile.h"
+#include "outbox/outbox_store.h"
 
 /* A row that was put before the profile applied may break its rules, and the
  * broker would disconnect. */
@@ -36,16 +39,6 @@ static int publish(struct sender_context *ctx,
             : "malformed: MQTT cannot carry it");
 }
 
-int postbag__transmit_needs_receipt(
-    const struct transmit *x, const struct row *row)
-{
-    const struct wire_rules rules =
-        sender_rules(x->ctx, x->ctx->link->info.mqtt_version);
-
-    return x->ctx->config->receipt_topic[0] != '\0' &&
-           postbag__needs_receipt(&rules, row);
-}
-
 struct slot postbag__transmit_slot(
     const struct transmit *x, const struct row *row, const struct moment *now)
 {
@@ -54,7 +47,7 @@ struct slot postbag__transmit_slot(
         .bytes = postbag__row_bytes(row),
         .topic = postbag__outbox_hash(row->topic),
         .is_retained = row->retain != 0,
-        .needs_receipt = (uint8_t)postbag__transmit_needs_receipt(x, row)};
+        .needs_receipt = (uint8_t)sender_needs_receipt(x->ctx, row)};
 }
 
 int postbag__transmit_frame(struct transmit *x, const struct turn *t,
@@ -94,10 +87,10 @@ int postbag__transmit_row(struct transmit *x, const struct turn *t,
     struct postbag_frame frame;
     uint32_t token;
     int err = postbag__envelope_build(
-        &x->envelope, row, ctx->link->info.mqtt_version, &now, &frame);
+        x->envelope, row, ctx->link->info.mqtt_version, &now, &frame);
 
-    if (err == POSTBAG_OK && ctx->config->batch_max > 1)
-        err = postbag__pack_escape(&x->pack, row, &frame);
+    if (err == POSTBAG_OK)
+        err = postbag__envelope_escape(x->envelope, row, &frame);
     if (err != POSTBAG_OK)
         return err;
     message.is_held = (uint8_t)is_held;

@@ -1,23 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* Turns a row into a PUBLISH and hands it to the transport. */
+/* Hands a row to the transport: encodes it as a PUBLISH, checks that against the
+ * broker's limits, takes a slot of the window, and sends. */
 #ifndef POSTBAG_SRC_SENDER_TRANSMIT_H
 #define POSTBAG_SRC_SENDER_TRANSMIT_H
 
+#include "base/moment.h"
+#include "outbox/row.h"
+#include "sender/context.h"
+#include "sender/envelope/envelope.h"
 #include "sender/flow.h"
-#include "sender/pack.h"
+#include "sender/window.h"
 
 struct transmit {
     struct sender_context *ctx;
     struct flow *flow;
-
-    enum envelope_kind kind;
-    struct pack pack;
-    struct envelope envelope;
+    struct envelope *envelope;
 };
 
-/* Will the consumer be asked about this row? */
-int postbag__transmit_needs_receipt(
-    const struct transmit *x, const struct row *row);
 /* No transaction may be open.  EAGAIN, ELINK, EFULL: not now.  EINVAL: never;
  * db->fault says why. */
 POSTBAG_CHECK int postbag__transmit_row(struct transmit *x,

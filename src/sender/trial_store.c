@@ -5,44 +5,7 @@
  */
 #include "sender/trial_store.h"
 
-#include <stddef.h>
-#include <string.h>
-
 #include "db/db.h"
-
-static const struct stmt_plan plan[] = {
-    {offsetof(struct trial_store, mark_lane),
-        "UPDATE outbox_cursor SET tried = ?3, deaths = ?4"
-        " WHERE dest = ?1 AND lane = ?2"},
-    {offsetof(struct trial_store, mark_held),
-        "UPDATE outbox_held SET deaths = ?3, due_boot = ifnull(?4, due_boot),"
-        " due_ms = ifnull(?5, due_ms), error = ifnull(?6, error)"
-        " WHERE dest = ?1 AND seq = ?2"},
-    {offsetof(struct trial_store, deaths),
-        "SELECT deaths FROM outbox_held WHERE dest = ?1 AND seq = ?2"},
-    {offsetof(struct trial_store, end_lane),
-        "UPDATE outbox_cursor SET sent_hi = max(acked, ?3), tried = 0,"
-        " deaths = 0"
-        " WHERE dest = ?1 AND lane = ?2"},
-    {offsetof(struct trial_store, end_held),
-        "UPDATE outbox_held SET deaths = 0"
-        " WHERE dest = ?1 AND deaths > 0 AND deaths < ?2"},
-};
-enum { STATEMENTS = sizeof(plan) / sizeof(plan[0]) };
-
-int postbag__trial_store_open(
-    struct trial_store *s, struct db *db, const char *dest)
-{
-    memset(s, 0, sizeof(*s));
-    s->db = db;
-    s->dest = dest;
-    return postbag__prepare_all(db, s, plan, STATEMENTS);
-}
-
-void postbag__trial_store_close(struct trial_store *s)
-{
-    postbag__finalize_all(s, plan, STATEMENTS);
-}
 
 /* ---- at the start ---- */
 
@@ -72,35 +35,32 @@ static int load_lanes(
 int postbag__trial_store_load(
     struct trial_store *s, const struct lane lanes[TRIAL_HELD], struct trial *t)
 {
-    struct stmt read;
+    int64_t newest = 0;
+    int64_t deaths = 0;
     int err = load_lanes(s, lanes, t);
 
     if (err != POSTBAG_OK)
         return err;
-    err = SQL_SELECT(s->db, &read,
+    err = SQL_FIND(s->db,
         "SELECT (SELECT ifnull(max(seq), 0) FROM outbox_held"
         "  WHERE dest = ?1), (SELECT ifnull(max(deaths), 0)"
         "  FROM outbox_held WHERE dest = ?1 AND state = 'retry'"
         "  AND deaths > 0 AND deaths < ?2)",
-        SQL_TEXT(s->dest), SQL_INT(TRIAL_SUSPECT));
+        SQL_TEXT(s->dest), SQL_INT(TRIAL_SUSPECT), SQL_TO(&newest),
+        SQL_TO(&deaths));
     if (err == 1)
-        postbag__trial_open(t, TRIAL_HELD, postbag__col_i64(&read, 0), 0,
-            (int)postbag__col_i64(&read, 1));
-    postbag__finish(&read);
+        postbag__trial_open(t, TRIAL_HELD, newest, 0, (int)deaths);
     return err < 0 ? err : POSTBAG_OK;
 }
 
 int postbag__trial_store_deaths(struct trial_store *s, int64_t seq)
 {
-    int deaths;
-    int err = postbag__row(
-        POSTBAG__BIND(&s->deaths, SQL_TEXT(s->dest), SQL_INT(seq)));
+    int64_t deaths = 0;
+    int found = SQL_FIND(s->db,
+        "SELECT deaths FROM outbox_held WHERE dest = ?1 AND seq = ?2",
+        SQL_TEXT(s->dest), SQL_INT(seq), SQL_TO(&deaths));
 
-    if (err != 1)
-        return err;
-    deaths = (int)postbag__col_i64(&s->deaths, 0);
-    postbag__reset(&s->deaths);
-    return deaths;
+    return found == 1 ? (int)deaths : found;
 }
 
 /* ---- writing ---- */
@@ -108,25 +68,26 @@ int postbag__trial_store_deaths(struct trial_store *s, int64_t seq)
 static int mark_lane(
     struct trial_store *s, int lane, const struct trial_mark *m)
 {
-    return postbag__run(POSTBAG__BIND(&s->mark_lane, SQL_TEXT(s->dest),
-        SQL_INT(lane), SQL_INT(m->seq), SQL_INT(m->deaths)));
+    return SQL_RUN(s->db,
+        "UPDATE outbox_cursor SET tried = ?3, deaths = ?4"
+        " WHERE dest = ?1 AND lane = ?2",
+        SQL_TEXT(s->dest), SQL_INT(lane), SQL_INT(m->seq), SQL_INT(m->deaths));
 }
 
 static int mark_held(
     struct trial_store *s, const struct trial_mark *m, const struct due *later)
 {
-    struct stmt *w = &s->mark_held;
-
-    postbag__bind_text(w, 1, s->dest);
-    postbag__bind_i64(w, 2, m->seq);
-    postbag__bind_i64(w, 3, m->deaths);
     /* with the fifth in flight nothing is known yet */
-    if (postbag__trial_is_suspect(m->deaths - m->is_flying)) {
-        postbag__bind_blob(w, 4, later->boot, 16);
-        postbag__bind_i64(w, 5, later->ms);
-        postbag__bind_text(w, 6, TRIAL_TEXT);
-    }
-    return postbag__run(w);
+    int is_suspect = postbag__trial_is_suspect(m->deaths - m->is_flying);
+
+    return SQL_RUN(s->db,
+        "UPDATE outbox_held SET deaths = ?3, due_boot = ifnull(?4, due_boot),"
+        " due_ms = ifnull(?5, due_ms), error = ifnull(?6, error)"
+        " WHERE dest = ?1 AND seq = ?2",
+        SQL_TEXT(s->dest), SQL_INT(m->seq), SQL_INT(m->deaths),
+        SQL_BLOB_IF(is_suspect, later->boot, 16),
+        SQL_INT_IF(is_suspect, later->ms),
+        SQL_TEXT(is_suspect ? TRIAL_TEXT : NULL));
 }
 
 int postbag__trial_store_save(
@@ -150,10 +111,14 @@ int postbag__trial_store_end(
     int err = POSTBAG_OK;
 
     for (int i = 0; i < TRIAL_HELD && err == POSTBAG_OK; i++)
-        err = postbag__run(POSTBAG__BIND(&s->end_lane, SQL_TEXT(s->dest),
-            SQL_INT(i), SQL_INT(lanes[i].begun)));
+        err = SQL_RUN(s->db,
+            "UPDATE outbox_cursor SET sent_hi = max(acked, ?3), tried = 0,"
+            " deaths = 0 WHERE dest = ?1 AND lane = ?2",
+            SQL_TEXT(s->dest), SQL_INT(i), SQL_INT(lanes[i].begun));
     if (err != POSTBAG_OK)
         return err;
-    return postbag__run(
-        POSTBAG__BIND(&s->end_held, SQL_TEXT(s->dest), SQL_INT(TRIAL_SUSPECT)));
+    return SQL_RUN(s->db,
+        "UPDATE outbox_held SET deaths = 0"
+        " WHERE dest = ?1 AND deaths > 0 AND deaths < ?2",
+        SQL_TEXT(s->dest), SQL_INT(TRIAL_SUSPECT));
 }

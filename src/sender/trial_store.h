@@ -14,12 +14,7 @@
 struct trial_store {
     struct db *db;
     const char *dest; /* borrowed */
-    struct stmt mark_lane, mark_held, deaths, end_lane, end_held;
 };
-
-POSTBAG_CHECK int postbag__trial_store_open(
-    struct trial_store *s, struct db *db, const char *dest);
-void postbag__trial_store_close(struct trial_store *s);
 
 /* Open the marks after an end that was not orderly.  lanes: as loaded. */
 POSTBAG_CHECK int postbag__trial_store_load(struct trial_store *s,

@@ -10,7 +10,7 @@
 #include "inbox/identity/identity.h"
 #include "outbox/wire_form.h"
 #include "postbag/linux.h"
-#include "sender/envelope.h"
+#include "sender/envelope/envelope.h"
 
 static void feed_row(struct feed *f, struct row *r)
 {
@@ -148,9 +148,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct feed f;
     struct row r;
 
-    for (int i = 0; !is_open && i < 3; i++)
-        MUST(postbag__envelope_open(&all[i], fuzz_db(), (enum envelope_kind)i,
-                 "/gw/7") == POSTBAG_OK);
+    for (int i = 0; !is_open && i < 3; i++) {
+        MUST(postbag__envelope_open(&all[i], fuzz_db()) == POSTBAG_OK);
+        all[i].kind = (enum envelope_kind)i;
+        all[i].source = "/gw/7";
+    }
     is_open = 1;
     feed_begin(&f, data, size);
     feed_row(&f, &r);

@@ -409,18 +409,34 @@ static void test_envelope_text_that_is_not_utf8_is_not_marked_as_text(
     assert_int_equal(p->f.payload_len, 1);
 }
 
+/* Checks the option envelope, and applies it if it is valid. */
+static int use_kind(struct envelope *e, const char *name)
+{
+    static struct postbag_config config = {
+        .raw_topics = "", .compress = "none"};
+    static const struct sender_context ctx = {.config = &config};
+    struct postbag_fault why = {0};
+    int err;
+
+    config.envelope = name;
+    err = postbag__envelope_check_options(&config, &why);
+    if (err == POSTBAG_OK)
+        postbag__envelope_use_options(e, &ctx);
+    return err;
+}
+
 static void test_envelope_kind_knows_its_names(void **state)
 {
-    enum envelope_kind kind = ENVELOPE_RAW;
+    struct envelope e = {.kind = ENVELOPE_RAW};
 
     (void)state;
-    assert_ok(postbag__envelope_kind("cloudevents", &kind));
-    assert_int_equal(kind, ENVELOPE_CLOUDEVENTS);
-    assert_ok(postbag__envelope_kind("minimal", &kind));
-    assert_int_equal(kind, ENVELOPE_MINIMAL);
-    assert_ok(postbag__envelope_kind("raw", &kind));
-    assert_int_equal(kind, ENVELOPE_RAW);
-    assert_int_equal(postbag__envelope_kind("RAW", &kind), POSTBAG_EINVAL);
+    assert_ok(use_kind(&e, "cloudevents"));
+    assert_int_equal(e.kind, ENVELOPE_CLOUDEVENTS);
+    assert_ok(use_kind(&e, "minimal"));
+    assert_int_equal(e.kind, ENVELOPE_MINIMAL);
+    assert_ok(use_kind(&e, "raw"));
+    assert_int_equal(e.kind, ENVELOPE_RAW);
+    assert_int_equal(use_kind(&e, "RAW"), POSTBAG_EINVAL);
 }
 
 static void test_envelope_without_a_stream_id_is_corrupt(void **state)
@@ -428,8 +444,7 @@ static void test_envelope_without_a_stream_id_is_corrupt(void **state)
     struct press *p = *state;
 
     sql_run(p->t.app, "DELETE FROM outbox_meta WHERE key = 'stream'");
-    assert_int_equal(postbag__envelope_open(&p->e, &p->db, ENVELOPE_RAW, "/"),
-        POSTBAG_ECORRUPT);
+    assert_int_equal(postbag__envelope_open(&p->e, &p->db), POSTBAG_ECORRUPT);
 }
 
 static void test_envelope_frame_size_is_an_upper_bound(void **state)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What a few marks tell of the age of many rows, and in another boot. */
-#include "sender/first_seen.h"
+#include "sender/expiry/first_seen.h"
 
 #include "unit.h"
 

@@ -32,7 +32,7 @@ static int set_up(void **state)
                       " 't', '', 0, 0, 0), ('main', 5, 'retry', 'e',"
                       " zeroblob(16), 't', '', 0, 0, 0)");
     assert_ok(postbag__db_open(&s->db, s->t.path, DB_WRITE, DB_NORMAL, 0));
-    assert_ok(postbag__trial_store_open(&s->s, &s->db, "main"));
+    s->s = (struct trial_store){.db = &s->db, .dest = "main"};
     *state = s;
     return 0;
 }
@@ -41,7 +41,6 @@ static int tear_down(void **state)
 {
     struct shelf *s = *state;
 
-    postbag__trial_store_close(&s->s);
     postbag__db_close(&s->db);
     tempdb_remove(&s->t);
     free(s);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What is asked of rows that may become too old, found by seeks. */
-#include "sender/ttl_store.h"
+#include "sender/expiry/ttl_store.h"
 
 #include "tempdb.h"
 #include "unit.h"
@@ -18,7 +18,7 @@ static int set_up(void **state)
     memset(&w, 0, sizeof(w));
     tempdb_make_outbox(&w.t);
     assert_ok(postbag__db_open(&w.db, w.t.path, DB_WRITE, DB_NORMAL, 0));
-    assert_ok(postbag__ttl_open(&w.ttl, &w.db, "main"));
+    w.ttl = (struct ttl_store){.db = &w.db, .dest = "main"};
     *state = &w;
     return 0;
 }
@@ -27,7 +27,6 @@ static int tear_down(void **state)
 {
     struct world *w = *state;
 
-    postbag__ttl_close(&w->ttl);
     postbag__db_close(&w->db);
     tempdb_remove(&w->t);
     return 0;
@@ -38,16 +37,18 @@ static void check_ahead(struct world *w, int lane, int64_t after, uint32_t most,
 {
     char seqs[64] = "";
     struct ageing found;
-    int err;
+    struct stmt s;
+    int err = postbag__ttl_select_ahead(&w->ttl, &s, lane, after, most);
 
-    postbag__ttl_ahead(&w->ttl, lane, after, most);
-    while ((err = postbag__ttl_ahead_next(&w->ttl, lane, &found)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         size_t len = strlen(seqs);
 
+        postbag__ttl_read(&s, &found);
         assert_int_equal(found.row.priority, lane);
         (void)snprintf(seqs + len, sizeof(seqs) - len, " %lld%s",
             (long long)found.row.seq, found.is_ours ? "" : "!");
     }
+    postbag__finish(&s);
     assert_ok(err);
     assert_string_equal(seqs, expected);
 }
@@ -72,22 +73,24 @@ static void test_ttl_row_ahead_says_what_its_age_is_told_by(void **state)
 {
     struct world *w = *state;
     struct ageing found;
+    struct stmt s;
 
     sql_run(w->t.app,
         "INSERT INTO outbox(topic, payload, ttl_ms, created_ms, boot, mono_ms)"
         " VALUES ('t', '', 7, 8, x'01020304050607080910111213141516', 9),"
         " ('t', '', NULL, 8, NULL, NULL)");
-    postbag__ttl_ahead(&w->ttl, 0, 0, 2);
-    assert_int_equal(postbag__ttl_ahead_next(&w->ttl, 0, &found), 1);
+    assert_int_equal(postbag__ttl_select_ahead(&w->ttl, &s, 0, 0, 2), 1);
+    postbag__ttl_read(&s, &found);
     assert_int_equal(found.row.ttl_ms, 7);
     assert_int_equal(found.row.created_ms, 8);
     assert_int_equal(found.row.boot[7], 0x08);
     assert_int_equal(found.row.mono_ms, 9);
-    assert_int_equal(postbag__ttl_ahead_next(&w->ttl, 0, &found), 1);
+    assert_int_equal(postbag__row(&s), 1);
+    postbag__ttl_read(&s, &found);
     assert_int_equal(found.row.ttl_ms, 0);
     assert_int_equal(found.row.boot[7], 0);
     assert_int_equal(found.row.mono_ms, 0);
-    postbag__ttl_ahead_end(&w->ttl, 0);
+    postbag__finish(&s);
 }
 
 static void test_ttl_held_rows_that_wait_come_in_order(void **state)

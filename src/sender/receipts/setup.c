@@ -1,36 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* See receipt_setup.h. */
-#include "sender/receipt_setup.h"
+/* See setup.h. */
+#include "sender/receipts/setup.h"
 
 #include "base/error.h"
-#include "db/wal.h"
+#include "base/log.h"
+#include "db/db.h"
+#include "outbox/lease.h"
 #include "outbox/receipt_options.h"
-
-int postbag__receipt_setup_inherit(struct db *db,
-    const struct postbag_config *own, struct inherited_config *out)
-{
-    struct receipt_options stored;
-    int result = postbag__receipt_is_used(db, own->dest);
-
-    if (result != 1)
-        return result;
-    result = postbag__receipt_options_read(db, own->dest, &out->texts, &stored);
-    if (result < 0)
-        return result;
-    if (result == RECEIPT_OPTIONS_NONE || stored.topic[0] == '\0')
-        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
-            "destination %s uses receipts, and this relay cannot continue them:"
-            " give it the option receipt_topic",
-            own->dest);
-    out->config = *own;
-    out->config.receipt_topic = stored.topic;
-    out->config.receipt_topics = stored.rules.receipt_topics;
-    out->config.receipt_s = stored.receipt_s;
-    out->config.receipt_window = stored.window;
-    out->config.raw_topics = stored.rules.raw_topics;
-    out->config.source = stored.rules.source;
-    return 1;
-}
 
 static struct receipt_options own_options(
     const struct sender_context *ctx, unsigned mqtt_version)
@@ -75,9 +51,9 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
 int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES])
 {
-    int is_wanted = ctx->config->receipt_topic[0] != '\0';
-    int err =
-        is_wanted ? 1 : postbag__receipt_is_on(ctx->db, ctx->config->dest);
+    int err = sender_uses_receipts(ctx)
+                  ? 1
+                  : postbag__receipt_is_on(ctx->db, ctx->config->dest);
 
     if (err != 1)
         return err;

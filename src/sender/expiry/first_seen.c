@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See first_seen.h. */
-#include "sender/first_seen.h"
+#include "sender/expiry/first_seen.h"
 
 #include <string.h>
 

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* See pack.h. */
-#include "sender/pack.h"
+/* The wire format of a batch (docs/wire-format.md): a JSON array of events, or
+ * raw payloads with their lengths; compressed if that makes it smaller. */
+#include "sender/envelope/envelope.h"
 
 #include <string.h>
 
 #include "base/error.h"
+#include "base/topicfilter.h"
+#include "mqtt/profile.h"
+#include "outbox/wire_form.h"
 
 enum {
     UNPACKED_MAX = 1024 * 1024, /* what every consumer must accept */
@@ -15,9 +19,22 @@ enum {
 
 static const char raw_header[HEADER_SIZE] = {'\xff', 'P', 'B', 0};
 
-static int is_raw(const struct pack *p)
+/* May this topic carry batches? */
+static int has_batches(const struct envelope *e, const char *topic)
 {
-    return p->envelope->kind == ENVELOPE_RAW;
+    return !postbag__profile_rule(e->profile, topic)->is_fixed_format &&
+           !postbag__filters_match(e->raw_topics, topic);
+}
+
+/* Requests, replies and forwarded messages have peers that expect them bare. */
+static int may_batch(const struct envelope *e, const struct row *row)
+{
+    if (row->headers != NULL &&
+        (postbag__is_forwarded(row) ||
+            strstr(row->headers, "response_topic") != NULL ||
+            strstr(row->headers, "correlation_data") != NULL))
+        return 0;
+    return has_batches(e, row->topic);
 }
 
 static void begin(struct pack *p, const struct postbag_frame *first)
@@ -30,7 +47,7 @@ static void begin(struct pack *p, const struct postbag_frame *first)
     p->frame = (struct postbag_frame){.topic = first->topic,
         .content_type = "application/cloudevents-batch+json",
         .properties = property};
-    if (is_raw(p)) {
+    if (p->is_raw) {
         postbag__arena_append(&p->body, raw_header, HEADER_SIZE);
         p->frame.content_type = "application/vnd.postbag.batch";
         *property =
@@ -48,7 +65,7 @@ static void append(struct pack *p, const struct postbag_frame *f)
     const uint8_t length[LENGTH_SIZE] = {(uint8_t)(len >> 24),
         (uint8_t)(len >> 16), (uint8_t)(len >> 8), (uint8_t)len};
 
-    if (is_raw(p))
+    if (p->is_raw)
         postbag__arena_append(&p->body, length, LENGTH_SIZE);
     else
         postbag__arena_append(&p->body, p->count == 0 ? "[" : ",", 1);
@@ -74,7 +91,7 @@ static int shares_properties(
     if (f->expiry_s < p->first_expiry_s ||
         f->expiry_s - p->first_expiry_s > p->first_expiry_s / 8)
         return 0;
-    return !is_raw(p) || (f->property_count == 0 &&
+    return !p->is_raw || (f->property_count == 0 &&
                              is_same_text(f->content_type, p->content_type));
 }
 
@@ -94,17 +111,22 @@ static int fits(const struct pack *p, const struct postbag_frame *f)
            is_within(size, p->ctx->profile->max_packet);
 }
 
-int postbag__pack_add(
-    struct pack *p, const struct row *row, const struct moment *now)
+void postbag__envelope_pack_begin(struct envelope *e)
 {
+    e->pack.count = 0;
+    e->pack.is_raw = e->kind == ENVELOPE_RAW;
+}
+
+int postbag__envelope_pack_add(
+    struct envelope *e, const struct row *row, const struct moment *now)
+{
+    struct pack *p = &e->pack;
     /* as for MQTT 3.1.1, an event is one JSON object */
-    unsigned version = is_raw(p) ? p->ctx->link->info.mqtt_version : 4;
+    unsigned version = p->is_raw ? p->ctx->link->info.mqtt_version : 4;
     struct postbag_frame f;
 
-    if (row->payload_len > UNPACKED_MAX ||
-        !postbag__envelope_may_batch(p->envelope, row) ||
-        postbag__envelope_build(p->envelope, row, version, now, &f) !=
-            POSTBAG_OK)
+    if (row->payload_len > UNPACKED_MAX || !may_batch(e, row) ||
+        postbag__envelope_build(e, row, version, now, &f) != POSTBAG_OK)
         return 0;
     if (p->count == 0)
         begin(p, &f);
@@ -119,7 +141,7 @@ int postbag__pack_add(
 static int deflate_body(struct pack *p)
 {
     const struct postbag_port *port = p->ctx->port;
-    size_t header = is_raw(p) ? HEADER_SIZE : 0;
+    size_t header = p->is_raw ? HEADER_SIZE : 0;
     size_t len = p->frame.payload_len - header;
     size_t room = len - 1;
     char *out;
@@ -130,7 +152,7 @@ static int deflate_body(struct pack *p)
     if (out == NULL || port->deflate(port->ctx, p->body.bytes + header, len,
                            out + header, &room) != POSTBAG_OK)
         return 0;
-    if (is_raw(p)) {
+    if (p->is_raw) {
         memcpy(out, raw_header, MAGIC_SIZE);
         out[MAGIC_SIZE] = 1;
     }
@@ -139,41 +161,42 @@ static int deflate_body(struct pack *p)
     return 1;
 }
 
-int postbag__pack_finish(struct pack *p)
+int postbag__envelope_pack_finish(struct envelope *e, struct postbag_frame *out)
 {
-    if (!is_raw(p))
+    struct pack *p = &e->pack;
+
+    if (!p->is_raw)
         postbag__arena_append(&p->body, "]", 1);
     if (p->body.err != POSTBAG_OK)
         return postbag__fail(
             &p->ctx->db->fault, POSTBAG_ENOMEM, "no memory for a batch");
     p->frame.payload = p->body.bytes;
     p->frame.payload_len = p->body.used - 1; /* less the arena's NUL */
-    if (!(p->deflates && deflate_body(p)) && !is_raw(p))
+    if (!(p->deflates && deflate_body(p)) && !p->is_raw)
         p->frame.property_count = 0;
+    *out = p->frame;
     return POSTBAG_OK;
 }
 
-int postbag__pack_escape(
-    struct pack *p, const struct row *row, struct postbag_frame *frame)
+int postbag__envelope_escape(
+    struct envelope *e, const struct row *row, struct postbag_frame *frame)
 {
+    struct pack *p = &e->pack;
+    struct postbag_frame packed;
     int err;
 
-    if (!is_raw(p) || frame->payload_len < MAGIC_SIZE ||
+    if (e->kind != ENVELOPE_RAW || p->ctx->config->batch_max == 1 ||
+        frame->payload_len < MAGIC_SIZE ||
         memcmp(frame->payload, raw_header, MAGIC_SIZE) != 0 ||
-        p->ctx->link->info.mqtt_version >= 5 ||
-        !postbag__envelope_has_batches(p->envelope, row->topic))
+        p->ctx->link->info.mqtt_version >= 5 || !has_batches(e, row->topic))
         return POSTBAG_OK;
-    p->count = 0;
+    postbag__envelope_pack_begin(e);
     begin(p, frame);
     append(p, frame);
-    err = postbag__pack_finish(p);
-    frame->payload = p->frame.payload;
-    frame->payload_len = p->frame.payload_len;
-    return err;
-}
-
-void postbag__pack_close(struct pack *p)
-{
-    postbag__arena_free(&p->body);
-    postbag__arena_free(&p->deflated);
+    err = postbag__envelope_pack_finish(e, &packed);
+    if (err != POSTBAG_OK)
+        return err;
+    frame->payload = packed.payload;
+    frame->payload_len = packed.payload_len;
+    return POSTBAG_OK;
 }

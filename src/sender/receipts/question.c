@@ -1,15 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /* See question.h. */
-#include "sender/question.h"
+#include "sender/receipts/question.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "base/arena.h"
 #include "base/backoff.h"
 #include "base/error.h"
 #include "base/jsonobject.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "base/meter.h"
+#include "base/shared.h"
 #include "db/db.h"
+#include "sender/ack_timeout.h"
+#include "sender/envelope/envelope.h"
+#include "sender/flow.h"
 
 /* Limits of the wire format. */
 enum { MAX_RANGES = 128, MAX_NUMBERS = 1024, MAX_ANSWER_BYTES = 65536 };
@@ -71,7 +78,7 @@ int postbag__question_open(struct question *q, int64_t now_us)
         return postbag__fail(&q->ctx->db->fault, err, "no random nonce");
     atomic_store(&q->nonce[0], bits[0]);
     atomic_store(&q->nonce[1], bits[1]);
-    q->source = postbag__envelope_source(&q->transmit->envelope, first);
+    q->source = postbag__envelope_source(q->transmit->envelope, first);
     for (; i < u->count; i++) {
         struct receipt *row = &u->rows[i];
 
@@ -79,7 +86,7 @@ int postbag__question_open(struct question *q, int64_t now_us)
             continue;
         if (++numbers > MAX_NUMBERS ||
             postbag__streams_find(q->streams, row->seq) != stream ||
-            postbag__envelope_source(&q->transmit->envelope, row->seq) !=
+            postbag__envelope_source(q->transmit->envelope, row->seq) !=
                 q->source)
             break;
         row->is_asked = 1;

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* See expiry.h. */
-#include "sender/expiry.h"
+#include "sender/expiry/expiry.h"
 
+#include "base/moment.h"
+#include "db/db.h"
+#include "outbox/lane.h"
+#include "outbox/lease.h"
 #include "outbox/oversize.h"
 
 enum {
@@ -12,6 +16,15 @@ enum {
     MARK_US = 5 * 1000 * 1000 /* one first-seen mark covers this long */
 };
 
+void postbag__expiry_init(struct expiry *x, struct sender_context *ctx,
+    struct cursor *cursor, struct held_queue *held)
+{
+    *x = (struct expiry){.ctx = ctx,
+        .cursor = cursor,
+        .held = held,
+        .store = {.db = ctx->db, .dest = ctx->config->dest}};
+}
+
 int postbag__expiry_load(struct expiry *x)
 {
     x->is_seen_unsaved = 0;
@@ -20,6 +33,10 @@ int postbag__expiry_load(struct expiry *x)
     return postbag__ttl_load(&x->store, &x->seen);
 }
 
+/* ---- the rule: how long a row may still wait ---- */
+
+/* Its ttl_ms less its age.  The age comes from the row's timestamps or, if those
+ * are unusable, from the time when it was first seen. */
 int64_t postbag__expiry_left_ms(
     const struct expiry *x, const struct row *row, int64_t now_us)
 {
@@ -28,6 +45,8 @@ int64_t postbag__expiry_left_ms(
     return postbag__row_over_in_ms(
         row, &now, postbag__first_seen_age_ms(&x->seen, row->seq, &now));
 }
+
+/* ---- when the next pass runs ---- */
 
 static void plan_in(struct expiry *x, int64_t now_us, int64_t ms)
 {
@@ -46,6 +65,11 @@ void postbag__expiry_plan(struct expiry *x)
     x->changes = changes;
 }
 
+int64_t postbag__expiry_deadline(const struct expiry *x)
+{
+    return x->due_us;
+}
+
 /* ---- the head of a lane ---- */
 
 /* Find the last row of the expired prefix; 0: none.  A long run of rows for
@@ -53,6 +77,7 @@ void postbag__expiry_plan(struct expiry *x)
 static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
 {
     struct ageing found;
+    struct stmt s;
     int64_t after = x->cursor->lanes[lane].acked;
     int64_t left_ms = 0;
     int rows = 0;
@@ -63,10 +88,11 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         after = x->bulk_after;
         rows = x->bulk_others;
     }
-    postbag__ttl_ahead(&x->store, lane, after, LANE_ROWS);
-    /* the next refresh plans a pass for newer rows */
-    while ((err = postbag__ttl_ahead_next(&x->store, lane, &found)) == 1 &&
-           found.row.seq <= x->cursor->newest) {
+    err = postbag__ttl_select_ahead(&x->store, &s, lane, after, LANE_ROWS);
+    for (; err == 1; err = postbag__row(&s)) {
+        postbag__ttl_read(&s, &found);
+        if (found.row.seq > x->cursor->newest)
+            break; /* the next refresh plans a pass for newer rows */
         if (found.is_ours)
             left_ms = postbag__expiry_left_ms(x, &found.row, now_us);
         if (left_ms > 0)
@@ -74,7 +100,7 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         if (found.is_ours || ++rows == LANE_ROWS)
             *last = found.row.seq;
     }
-    postbag__ttl_ahead_end(&x->store, lane);
+    postbag__finish(&s);
     if (lane == 0 && *last == 0 && err >= 0) {
         x->bulk_after = err == 1 ? found.row.seq - 1 : x->cursor->newest;
         x->bulk_others = rows;
@@ -199,7 +225,7 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
  * The store knows of such rows only up to the saved cursor. */
 static int64_t find_settled(const struct expiry *x)
 {
-    int has_receipts = x->ctx->config->receipt_topic[0] != '\0';
+    int has_receipts = sender_uses_receipts(x->ctx);
     int64_t settled = INT64_MAX;
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
@@ -232,6 +258,8 @@ static int update_seen(struct expiry *x, int64_t now_us)
         add_mark(x, newest, now_us);
     return err;
 }
+
+/* ---- a pass ---- */
 
 int postbag__expiry_step(struct expiry *x, int64_t now_us)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See unconfirmed.h. */
-#include "sender/unconfirmed.h"
+#include "sender/receipts/unconfirmed.h"
 
 #include <string.h>
 

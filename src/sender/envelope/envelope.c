@@ -1,41 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /* See envelope.h.  Engine thread. */
-#include "sender/envelope.h"
+#include "sender/envelope/envelope.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "base/base64.h"
 #include "base/error.h"
 #include "base/hex.h"
+#include "base/rfc3339.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
-#include "db/db.h"
 #include "db/db_json5.h"
-#include "outbox/message.h"
+#include "mqtt/profile.h"
 #include "outbox/wire_form.h"
-#include "schema/sql_parts.h"
-#include "sender/envelope_names.h"
-
-/* For the rows of json_each: which headers are sent, and in what form. */
-static const struct sql_part header_parts[] = {
-    {"{is_sent}", "type NOT IN ('null', 'object', 'array')"},
-    /* the only numbers of CloudEvents are 32-bit integers */
-    {"{as_json}",
-        "iif(type IN ('true', 'false')"
-        " OR type = 'integer' AND value BETWEEN -2147483648 AND 2147483647,"
-        " {as_text}, json_quote(CAST(value AS TEXT) || ''))"},
-    {"{as_text}", "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"},
-    {"{reserved}", POSTBAG__RESERVED_HEADERS},
-    {0},
-};
-
-/* The event attributes that Postbag sets.  NULL: omitted. */
-struct attributes {
-    char id[37], when[RFC3339_SIZE], sequence[64], version[24];
-    const char *type, *key_version, *replay, *time, *time_quality;
-};
+#include "schema/fragments.h"
+#include "sender/envelope/json_event.h"
 
 static const char default_type[] = "postbag.message";
 
@@ -69,12 +49,19 @@ static void set_time(
         out->time_quality = "unsynced";
 }
 
+const char *postbag__envelope_source(const struct envelope *e, int64_t seq)
+{
+    return e->sources.len == 0 ? e->source
+                               : postbag__sources_find(&e->sources, seq);
+}
+
 static void get_attributes(const struct envelope *e, const struct row *row,
     const struct moment *now, struct attributes *out)
 {
     char stream[33];
 
     postbag_id_format(&row->id, out->id);
+    out->source = postbag__envelope_source(e, row->seq);
     set_time(row, now, out);
     (void)snprintf(out->sequence, sizeof(out->sequence), "%s-%020lld",
         e->streams == NULL
@@ -199,28 +186,26 @@ static int add_header(struct envelope *e, const char *name, const char *value)
 
 static int add_headers(struct envelope *e, const char *headers)
 {
+    struct stmt s;
     int err = check_headers(e, headers);
 
     if (err != POSTBAG_OK || headers == NULL)
         return err;
-    postbag__bind_text(&e->each_header, 1, headers);
-    while ((err = postbag__row(&e->each_header)) == 1) {
+    err = SQL_SELECT(e->db, &s,
+        "SELECT key, " HEADER_AS_TEXT ", key IN (" POSTBAG__RESERVED_HEADERS ")"
+        " FROM json_each(postbag_json(?1)) WHERE " HEADER_IS_SENT,
+        SQL_TEXT(headers));
+    for (; err == 1; err = postbag__row(&s)) {
         /* only a damaged row has one; it would shadow our attribute */
-        err = postbag__col_i64(&e->each_header, 2) != 0
+        err = postbag__col_i64(&s, 2) != 0
                   ? refuse(e, "a header has the name of one of our attributes")
-                  : add_header(e, postbag__col_string(&e->each_header, 0),
-                        postbag__col_string(&e->each_header, 1));
+                  : add_header(e, postbag__col_string(&s, 0),
+                        postbag__col_string(&s, 1));
         if (err != POSTBAG_OK)
             break;
     }
-    postbag__reset(&e->each_header);
+    postbag__finish(&s);
     return err;
-}
-
-const char *postbag__envelope_source(const struct envelope *e, int64_t seq)
-{
-    return e->sources.len == 0 ? e->source
-                               : postbag__sources_find(&e->sources, seq);
 }
 
 /* Runs after the headers, which may set the event's time. */
@@ -239,7 +224,7 @@ static int add_attributes(
     if (err == POSTBAG_OK)
         err = add(e, "id", a.id);
     if (err == POSTBAG_OK)
-        err = add(e, "source", postbag__envelope_source(e, row->seq));
+        err = add(e, "source", a.source);
     if (err == POSTBAG_OK)
         err = add(e, "type", a.type);
     if (err == POSTBAG_OK)
@@ -303,267 +288,20 @@ static int build_properties(struct envelope *e, const struct row *row,
 
 /* ---- MQTT 3.1.1: one JSON object ---- */
 
-/* How the payload is stored in the object: JSON as JSON (without whitespace),
- * text as text, anything else as base64. */
-enum data_form { DATA_NONE, DATA_JSON, DATA_TEXT, DATA_BASE64 };
-
-/* Parameters of the statement. */
-enum {
-    P_ID = 1,
-    P_SOURCE,
-    P_TYPE,
-    P_TIME,
-    P_SEQUENCE,
-    P_KEY,
-    P_KEY_VERSION,
-    P_CONTENT_TYPE,
-    P_EXPIRY,
-    P_HEADERS,
-    P_FORM,
-    P_DATA,
-    P_REPLAY,
-    P_TIME_QUALITY
-};
-
-/* Patching an empty object omits the null members.  Attribute names have only
- * letters and digits.  Headers are read with json_each: a JSON path finds only
- * the first member of a name, and none with an escape in its name. */
-static const char structured_sql[] =
-    "SELECT CASE ?11 WHEN 0 THEN event"
-    " WHEN 1 THEN json_set(event, '$.data', json(?12))"
-    " WHEN 2 THEN json_set(event, '$.data', ?12)"
-    " ELSE json_set(event, '$.data_base64', ?12) END"
-    " FROM (SELECT json_patch("
-    "  json_group_object(key, json(iif(key = 'subject', json_quote(text),"
-    "   {as_json})))"
-    "   FILTER (WHERE key NOT IN ('baggage', 'response_topic',"
-    "    'correlation_data', 'correlation_data_hex')),"
-    "  json_patch('{}', json_object('specversion', '1.0', 'id', ?1,"
-    "   'source', ?2, 'type', ?3,"
-    "   'time', ifnull(max(iif(key = 'time', text, NULL)), ?4),"
-    "   'timequality', iif(max(key IN ('time', 'timequality')),"
-    "    NULL, ?14),"
-    "   'sequence', ?5, 'partitionkey', ?6, 'keyversion', ?7,"
-    "   'datacontenttype', ?8, 'replay', json(?13),"
-    "   'expirytime', ifnull(max(iif(key = 'expirytime', text, NULL)), ?9),"
-    "   'responsetopic', max(iif(key = 'response_topic', text, NULL)),"
-    "   'correlationdata', max(iif(key = 'correlation_data', text, NULL)),"
-    "   'correlationdatahex',"
-    "   max(iif(key = 'correlation_data_hex', text, NULL))))) AS event"
-    "  FROM (SELECT key, type, value, {as_text} AS text"
-    "   FROM json_each(postbag_json(ifnull(?10, '{}')))"
-    "   WHERE {is_sent}))";
-
-/* "application/json; charset=utf-8", "text/json", "application/x+json" */
-static int names_json(const char *content_type)
-{
-    size_t len = strcspn(content_type, ";");
-    const char *end;
-
-    while (len > 0 && content_type[len - 1] == ' ')
-        len--;
-    if (len < 5)
-        return 0;
-    end = content_type + len - 5;
-    return strncasecmp(end, "/json", 5) == 0 ||
-           strncasecmp(end, "+json", 5) == 0;
-}
-
-/* 1, 0 or an error. */
-static int is_json(struct envelope *e, const struct row *row)
-{
-    int valid = 0;
-    int err;
-
-    postbag__bind_text_n(&e->is_json, 1, row->payload, row->payload_len);
-    err = postbag__row(&e->is_json);
-    if (err == 1) {
-        valid = postbag__col_i64(&e->is_json, 0) != 0;
-        postbag__reset(&e->is_json);
-    }
-    return err < 0 ? err : valid;
-}
-
-static int is_json_space(char c)
-{
-    return c == ' ' || c == '\t' || c == '\n' || c == '\r';
-}
-
-/* Does it begin or end with whitespace, and is no object or array?  Bytes such
- * as 0a 31 are valid JSON only by chance, and would lose the whitespace. */
-static int is_padded_scalar(const char *text, size_t len)
-{
-    size_t i = 0;
-
-    while (i + 1 < len && is_json_space(text[i]))
-        i++;
-    return (i > 0 || is_json_space(text[len - 1])) && text[i] != '{' &&
-           text[i] != '[';
-}
-
-/* An enum data_form or an error.  Without a content type, JSON is implied
- * (CloudEvents, JSON format, 3.1). */
-static int find_form(struct envelope *e, const struct row *row)
-{
-    int valid;
-
-    if (row->payload_len == 0)
-        return DATA_NONE;
-    if (!postbag__utf8_is_valid(row->payload, row->payload_len))
-        return DATA_BASE64;
-    if (row->content_type == NULL
-            ? is_padded_scalar(row->payload, row->payload_len)
-            : !names_json(row->content_type))
-        return DATA_TEXT;
-    valid = is_json(e, row);
-    if (valid != 0)
-        return valid < 0 ? valid : DATA_JSON;
-    /* invalid JSON with a JSON content type must arrive unchanged */
-    return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
-}
-
-/* Data that is not JSON needs a content type.  An empty one is invalid. */
-static const char *content_type_of(const struct row *row, int form)
-{
-    if (row->content_type != NULL && row->content_type[0] != '\0')
-        return row->content_type;
-    if (form == DATA_TEXT)
-        return "text/plain";
-    return form == DATA_BASE64 ? "application/octet-stream" : NULL;
-}
-
-/* A lower bound on the payload's size in the event.  JSON may shrink. */
-static size_t least_size(const struct row *row, int form)
-{
-    const unsigned char *text = row->payload;
-    size_t size = row->payload_len;
-
-    if (form == DATA_BASE64)
-        return postbag__base64_length(size);
-    if (form != DATA_TEXT)
-        return 0;
-    for (size_t i = 0; i < row->payload_len; i++) {
-        if (text[i] < 0x20 || text[i] == '"' || text[i] == '\\')
-            size += strchr("\b\f\n\r\t\"\\", text[i]) != NULL ? 1 : 5;
-    }
-    return size;
-}
-
-/* The encoding can be six times as large as the payload: refuse before it is
- * made.  The sender checks the finished packet. */
-static int check_size(struct envelope *e, const struct row *row, int form)
-{
-    uint32_t limit = e->profile->max_packet;
-    size_t size = limit == 0 ? 0 : least_size(row, form);
-
-    if (size <= limit)
-        return POSTBAG_OK;
-    return postbag__fail(&e->db->fault, POSTBAG_EINVAL,
-        "profile %s: message of more than %zu bytes, max_packet is %lu",
-        e->profile->name, size, (unsigned long)limit);
-}
-
-static int bind_base64(struct envelope *e, const struct row *row)
-{
-    ptrdiff_t at = postbag__arena_reserve(
-        &e->text, postbag__base64_length(row->payload_len));
-    char *encoded = postbag__arena_at(&e->text, at);
-
-    if (encoded == NULL)
-        return POSTBAG_ENOMEM;
-    postbag__base64(encoded, row->payload, row->payload_len);
-    postbag__bind_text(&e->structured, P_DATA, encoded);
-    return POSTBAG_OK;
-}
-
-static int bind_data(struct envelope *e, const struct row *row)
-{
-    int form = find_form(e, row);
-    int err = form < 0 ? form : check_size(e, row, form);
-
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_i64(&e->structured, P_FORM, form);
-    postbag__bind_text(
-        &e->structured, P_CONTENT_TYPE, content_type_of(row, form));
-    if (form == DATA_BASE64)
-        return bind_base64(e, row);
-    postbag__bind_text_n(
-        &e->structured, P_DATA, row->payload, row->payload_len);
-    return POSTBAG_OK;
-}
-
-/* MQTT 3.1.1 has no expiry property, so an attribute carries the time.  A row
- * put before the clock was set has no date to count from. */
-static const char *expiry_of(
-    const struct row *row, const struct moment *now, char out[RFC3339_SIZE])
-{
-    int64_t put_ms = postbag__row_put_ms(row, now);
-
-    if (row->ttl_ms <= 0 || put_ms == 0 || row->ttl_ms > INT64_MAX - put_ms)
-        return NULL;
-    postbag__rfc3339(put_ms + row->ttl_ms, out);
-    return out;
-}
-
-static void bind_attributes(
-    struct envelope *e, const struct row *row, const struct attributes *a)
-{
-    struct stmt *s = &e->structured;
-
-    postbag__bind_text(s, P_ID, a->id);
-    postbag__bind_text(s, P_SOURCE, postbag__envelope_source(e, row->seq));
-    postbag__bind_text(s, P_TYPE, a->type);
-    postbag__bind_text(s, P_TIME, a->time);
-    postbag__bind_text(s, P_TIME_QUALITY, a->time_quality);
-    postbag__bind_text(s, P_SEQUENCE, a->sequence);
-    postbag__bind_text(s, P_KEY, row->key);
-    postbag__bind_text(s, P_KEY_VERSION, a->key_version);
-    postbag__bind_text(s, P_REPLAY, a->replay);
-}
-
-static int read_structured(struct envelope *e, struct postbag_frame *out)
-{
-    size_t len = 0;
-    const void *json;
-    ptrdiff_t at;
-    int err = postbag__only_row(&e->structured);
-
-    if (err != POSTBAG_OK)
-        return err;
-    json = postbag__col_bytes(&e->structured, 0, &len);
-    postbag__arena_reset(&e->text); /* the base64 is in the result now */
-    at = postbag__arena_add(&e->text, json, len);
-    postbag__reset(&e->structured);
-    if (at == ARENA_NONE)
-        return POSTBAG_ENOMEM;
-    out->payload = postbag__arena_at(&e->text, at);
-    out->payload_len = len;
-    /* one check for all texts, including escaped lone surrogates */
-    if (!postbag__utf8_is_valid(out->payload, len))
-        return refuse(e, "key, type or headers are not UTF-8");
-    return POSTBAG_OK;
-}
-
 static int build_json(struct envelope *e, const struct row *row,
     const struct moment *now, struct postbag_frame *out)
 {
+    const struct json_event j = {.db = e->db,
+        .profile = e->profile,
+        .text = &e->text,
+        .renamed = &e->renamed};
     struct attributes a;
-    char expiry[RFC3339_SIZE];
-    const char *headers = NULL;
     int err = check_headers(e, row->headers);
 
-    if (err == POSTBAG_OK)
-        err = postbag__envelope_rename(
-            &e->each_header, row->headers, &e->renamed, &headers);
     if (err != POSTBAG_OK)
         return err;
-    postbag__bind_text(&e->structured, P_HEADERS, headers);
     get_attributes(e, row, now, &a);
-    bind_attributes(e, row, &a);
-    postbag__bind_text(&e->structured, P_EXPIRY, expiry_of(row, now, expiry));
-    err = bind_data(e, row);
-    return err == POSTBAG_OK ? read_structured(e, out) : err;
+    return postbag__json_event_build(&j, row, &a, now, out);
 }
 
 /* ---- checks for both versions ---- */
@@ -668,23 +406,6 @@ static int is_sent_as_event(
     return e->kind == ENVELOPE_CLOUDEVENTS && postbag__is_event(&rules, row);
 }
 
-int postbag__envelope_has_batches(const struct envelope *e, const char *topic)
-{
-    return !postbag__profile_rule(e->profile, topic)->is_fixed_format &&
-           !postbag__filters_match(e->raw_topics, topic);
-}
-
-/* Requests, replies and forwarded messages have peers that expect them bare. */
-int postbag__envelope_may_batch(const struct envelope *e, const struct row *row)
-{
-    if (row->headers != NULL &&
-        (postbag__is_forwarded(row) ||
-            strstr(row->headers, "response_topic") != NULL ||
-            strstr(row->headers, "correlation_data") != NULL))
-        return 0;
-    return postbag__envelope_has_batches(e, row->topic);
-}
-
 static int build(struct envelope *e, const struct row *row,
     unsigned mqtt_version, const struct moment *now, struct postbag_frame *out)
 {
@@ -765,9 +486,10 @@ size_t postbag__frame_size(const struct postbag_frame *f)
     return size;
 }
 
-/* ---- open and close ---- */
+/* ---- options and lifecycle ---- */
 
-int postbag__envelope_kind(const char *name, enum envelope_kind *out)
+/* Returns 0 if the name is unknown. */
+static int find_kind(const char *name, enum envelope_kind *out)
 {
     static const char *const names[] = {
         [ENVELOPE_CLOUDEVENTS] = "cloudevents",
@@ -779,9 +501,21 @@ int postbag__envelope_kind(const char *name, enum envelope_kind *out)
         if (strcmp(name, names[i]) != 0)
             continue;
         *out = (enum envelope_kind)i;
-        return POSTBAG_OK;
+        return 1;
     }
-    return POSTBAG_EINVAL;
+    return 0;
+}
+
+int postbag__envelope_check_options(
+    const struct postbag_config *config, struct postbag_fault *why)
+{
+    enum envelope_kind kind;
+
+    if (find_kind(config->envelope, &kind))
+        return POSTBAG_OK;
+    return postbag__fail(why, POSTBAG_EINVAL,
+        "option envelope is %s; it must be cloudevents, minimal or raw",
+        config->envelope);
 }
 
 static int read_stream(struct envelope *e)
@@ -801,39 +535,47 @@ static int read_stream(struct envelope *e)
     return err == 1 ? POSTBAG_OK : err;
 }
 
-int postbag__envelope_open(struct envelope *e, struct db *db,
-    enum envelope_kind kind, const char *source)
+int postbag__envelope_open(struct envelope *e, struct db *db)
 {
     int err;
 
     memset(e, 0, sizeof(*e));
     e->db = db;
-    e->kind = kind;
-    e->source = source;
     e->profile = postbag_profile_find("any");
     err = read_stream(e);
-    if (err == POSTBAG_OK)
-        err = postbag__json5_register(db);
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(db, &e->each_header,
-            SQL_WITH(header_parts,
-                "SELECT key, {as_text}, key IN ({reserved}),"
-                " iif(?2, {as_json}, NULL)"
-                " FROM json_each(postbag_json(?1)) WHERE {is_sent}"));
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(
-            db, &e->structured, SQL_WITH(header_parts, structured_sql));
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(db, &e->is_json, "SELECT json_valid(?1)");
-    return err;
+    return err == POSTBAG_OK ? postbag__json5_register(db) : err;
+}
+
+void postbag__envelope_use_options(
+    struct envelope *e, const struct sender_context *ctx)
+{
+    const struct postbag_config *config = ctx->config;
+
+    (void)find_kind(config->envelope, &e->kind);
+    e->source = config->source;
+    e->raw_topics = config->raw_topics[0] == '\0' ? NULL : config->raw_topics;
+    e->profile = ctx->profile;
+    e->pack.ctx = ctx;
+    e->pack.deflates = strcmp(config->compress, "deflate") == 0;
+}
+
+int postbag__envelope_load_sources(struct envelope *e, struct lease *lease)
+{
+    return postbag__sources_load(&e->sources, lease, e->source);
+}
+
+void postbag__envelope_use_streams(
+    struct envelope *e, const char *stream, const struct streams *streams)
+{
+    (void)snprintf(e->stream, sizeof(e->stream), "%s", stream);
+    e->streams = streams;
 }
 
 void postbag__envelope_close(struct envelope *e)
 {
-    postbag__finish(&e->each_header);
-    postbag__finish(&e->structured);
-    postbag__finish(&e->is_json);
     postbag__arena_free(&e->text);
     postbag__arena_free(&e->renamed);
     postbag__arena_free(&e->topic);
+    postbag__arena_free(&e->pack.body);
+    postbag__arena_free(&e->pack.deflated);
 }

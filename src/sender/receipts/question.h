@@ -12,8 +12,10 @@
 #define POSTBAG_SRC_SENDER_QUESTION_H
 
 #include "mqtt/mailbox.h"
+#include "outbox/streams.h"
+#include "sender/context.h"
+#include "sender/receipts/unconfirmed.h"
 #include "sender/transmit.h"
-#include "sender/unconfirmed.h"
 
 /* receipt_topic and the longest suffix. */
 enum { QUESTION_TOPIC_SIZE = 255 + sizeof("/answer"), QUESTION_ARRIVALS = 4 };

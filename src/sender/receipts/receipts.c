@@ -1,20 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /* See receipts.h. */
-#include "sender/receipts.h"
+#include "sender/receipts/receipts.h"
 
 #include <string.h>
 
 #include "base/error.h"
 #include "base/lesser.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "base/meter.h"
+#include "base/moment.h"
+#include "db/db.h"
+#include "mqtt/link.h"
+#include "outbox/lease.h"
 #include "outbox/limit_store.h"
-#include "outbox/receipt_store.h"
+#include "sender/receipts/setup.h"
 
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* A question can overtake a message that another worker has queued. */
-    GRACE_US = 1000 * 1000,
     /* When no answer prompts a save: rows that need no receipt have passed. */
     SAVE_US = 5 * 1000 * 1000,
     /* For the answer to the first question after a start. */
@@ -26,6 +30,29 @@ enum {
 static int64_t interval_us(const struct receipts *r)
 {
     return (int64_t)r->ctx->config->receipt_s * 1000000;
+}
+
+void postbag__receipts_init(struct receipts *r, struct cursor *cursor,
+    struct held_queue *held, const struct expiry *expiry,
+    struct transmit *transmit)
+{
+    *r = (struct receipts){.ctx = cursor->ctx,
+        .pauses = cursor->pauses,
+        .flow = cursor->flow,
+        .cursor = cursor,
+        .held = held,
+        .expiry = expiry,
+        .transmit = transmit,
+        .own_config = cursor->ctx->config,
+        .question = {.ctx = cursor->ctx,
+            .transmit = transmit,
+            .list = &r->list,
+            .streams = &r->streams}};
+}
+
+int postbag__receipts_are_on(const struct receipts *r)
+{
+    return r->is_on;
 }
 
 /* ---- the window ---- */
@@ -71,8 +98,7 @@ int postbag__receipts_admit(
 {
     if (r->is_ending || (r->is_on && !r->is_adopted))
         return 0;
-    return !postbag__transmit_needs_receipt(r->question.transmit, row) ||
-           has_room(r, lane, 0);
+    return !sender_needs_receipt(r->ctx, row) || has_room(r, lane, 0);
 }
 
 int postbag__receipts_admit_batch(
@@ -82,15 +108,15 @@ int postbag__receipts_admit_batch(
            has_room(r, lane, weight_of(r, batch->bytes) + batch->more);
 }
 
-int postbag__receipts_is_full(const struct receipts *r)
-{
-    for (int i = 0; r->is_on && i < POSTBAG__LANES; i++)
-        if (r->list.lanes[i].all > 0 && !has_room(r, i, 0))
-            return 1;
-    return 0;
-}
-
 /* ---- loading ---- */
+
+static int reserve_row(struct receipts *r)
+{
+    if (postbag__unconfirmed_reserve(&r->list) == POSTBAG_OK)
+        return POSTBAG_OK;
+    return postbag__fail(
+        &r->ctx->db->fault, POSTBAG_ENOMEM, "no memory for receipts");
+}
 
 /* The time of a question is not stored.  So that restarts cannot hide a missing
  * receipt, assume that an earlier relay asked as late as the options allow. */
@@ -113,7 +139,7 @@ static int add_stored(struct receipts *r, const struct row *row, int is_owed)
         .weight = weight_of(r, postbag__row_bytes(row)),
         .lane = (uint8_t)row->priority,
         .is_owed = is_owed != 0};
-    int err = postbag__receipts_reserve(r);
+    int err = reserve_row(r);
 
     if (err == POSTBAG_OK)
         postbag__unconfirmed_add(&r->list, &entry);
@@ -201,7 +227,7 @@ int postbag__receipts_load(struct receipts *r)
     err = postbag__receipt_setup_begin(r->ctx, &r->streams, confirmed);
     if (err != 1)
         return err;
-    if (r->ctx->config->receipt_topic[0] == '\0')
+    if (!sender_uses_receipts(r->ctx))
         return switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
     /* the windows of all lanes together hold no more than max_bytes */
@@ -246,18 +272,25 @@ void postbag__receipts_abandon(struct receipts *r)
     r->first_ask_us = 0;
 }
 
-/* ---- single rows ---- */
+void postbag__receipts_close(struct receipts *r)
+{
+    postbag__receipts_abandon(r);
+    postbag__arena_free(&r->inherited_texts);
+}
+
+const struct streams *postbag__receipts_streams(const struct receipts *r)
+{
+    return r->is_on ? &r->streams : NULL;
+}
+
+/* ---- rows that the broker has accepted ---- */
 
 int postbag__receipts_reserve(struct receipts *r)
 {
-    if (postbag__unconfirmed_reserve(&r->list) == POSTBAG_OK)
-        return POSTBAG_OK;
-    return postbag__fail(
-        &r->ctx->db->fault, POSTBAG_ENOMEM, "no memory for receipts");
+    return r->is_on ? reserve_row(r) : POSTBAG_OK;
 }
 
-/* A trigger makes every held row owed, also one that needs no receipt. */
-void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
+static void add_delivered(struct receipts *r, const struct slot *slot)
 {
     int64_t now_us = sender_now_us(r->ctx);
     const struct receipt entry = {.seq = slot->seq,
@@ -272,86 +305,11 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
     postbag__unconfirmed_add(&r->list, &entry);
 }
 
-struct receipt *postbag__receipts_next_lost(struct receipts *r, int lane)
+/* A trigger makes every held row owed, also one that needs no receipt. */
+void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 {
-    const struct lane_receipts *sums = &r->list.lanes[lane];
-
-    if (sums->lost == 0 ||
-        sums->all - sums->lost - sums->resting >= r->lanes[lane].window)
-        return NULL;
-    for (size_t i = 0; i < r->list.count; i++)
-        if (r->list.rows[i].state == RECEIPT_LOST &&
-            r->list.rows[i].lane == lane)
-            return &r->list.rows[i];
-    return NULL;
-}
-
-/* A row ahead of the saved cursor must wait: after a crash it would be found
- * among the held rows, and not be counted as delivered. */
-int postbag__receipts_give_up(struct receipts *r, struct receipt *lost)
-{
-    struct sender_context *ctx = r->ctx;
-    int err;
-
-    if (lost->resends < ctx->config->max_attempts ||
-        lost->seq > r->cursor->lanes[lost->lane].saved)
-        return 0;
-    err = postbag__lease_begin(ctx->lease, DB_FULL);
-    if (err == POSTBAG_OK)
-        err = postbag__lease_end(
-            ctx->lease, postbag__receipt_requeue(ctx->db, ctx->config->dest,
-                            lost->seq, 1, sender_wall_ms(ctx)));
-    if (err != POSTBAG_OK)
-        return err;
-    lost->state = RECEIPT_DONE;
-    postbag__unconfirmed_update(&r->list);
-    postbag__held_queue_note_dead(r->held, "no receipt");
-    return 1;
-}
-
-void postbag__receipts_lapse(
-    struct receipts *r, struct receipt *lost, enum receipt_state state)
-{
-    struct meter *m = &r->ctx->shared->meter;
-    int64_t now_us = sender_now_us(r->ctx);
-
-    (void)postbag__meter_count(&m->receipts_lapsed, now_us);
-    if (state == RECEIPT_EXPIRED &&
-        postbag__meter_count(&m->receipts_expired, now_us))
-        postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "messages expired before the consumer had them: see postbag lost "
-            "ls");
-    if (state == RECEIPT_DAMAGED)
-        postbag__delivery_log_count(r->cursor->log, LOSS_DAMAGED, 1);
-    lost->state = state & 7u;
-    lost->is_asked = 0;
-    postbag__unconfirmed_update(&r->list);
-}
-
-void postbag__receipts_resending(struct receipts *r, struct receipt *lost)
-{
-    if (postbag__meter_count(
-            &r->ctx->shared->meter.receipts_resent, sender_now_us(r->ctx)))
-        postbag__log(r->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "the consumer lacks messages that the broker accepted;"
-            " sending them again");
-    lost->state = RECEIPT_RESENDING;
-    lost->is_asked = 0;
-    if (lost->resends < UINT16_MAX)
-        lost->resends++;
-    postbag__unconfirmed_update(&r->list);
-}
-
-void postbag__receipts_resent(struct receipts *r, int64_t seq)
-{
-    size_t at = postbag__unconfirmed_seek(&r->list, seq);
-
-    if (at == r->list.count || r->list.rows[at].seq != seq ||
-        r->list.rows[at].state != RECEIPT_RESENDING)
-        return;
-    r->list.rows[at].state = RECEIPT_SENT;
-    r->list.rows[at].due_us = sender_now_us(r->ctx) + GRACE_US;
-    postbag__unconfirmed_update(&r->list);
+    if (slot->is_held ? r->is_on : slot->needs_receipt)
+        add_delivered(r, slot);
 }
 
 /* ---- questions and answers ---- */
@@ -361,7 +319,7 @@ void postbag__receipts_resent(struct receipts *r, int64_t seq)
 static void note_missing(
     const struct receipts *r, struct receipt *row, int64_t now_us)
 {
-    int64_t wait_us = (int64_t)GRACE_US << lesser(row->resends, 20);
+    int64_t wait_us = (int64_t)RECEIPT_GRACE_US << lesser(row->resends, 20);
 
     row->state = RECEIPT_MISSING;
     row->due_us = now_us + lesser(wait_us, interval_us(r));
@@ -407,7 +365,7 @@ static void apply_answer(struct receipts *r, int64_t now_us)
             note_missing(r, row, now_us);
         } else if (row->state == RECEIPT_MISSING && is_due) {
             row->state = is_catching_up ? RECEIPT_MISSING : RECEIPT_LOST;
-            row->due_us = now_us + GRACE_US;
+            row->due_us = now_us + RECEIPT_GRACE_US;
             lost[row->lane] += is_catching_up ? 0 : row->weight;
         }
     }
@@ -453,7 +411,7 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
  * of a backlog. */
 static int64_t ask_deadline(const struct receipts *r)
 {
-    int64_t pause_us = r->delivered_us + GRACE_US;
+    int64_t pause_us = r->delivered_us + RECEIPT_GRACE_US;
 
     if (!r->is_adopted || !postbag__link_may_send(r->ctx->link) ||
         r->pauses->may_be_paused || !postbag__flow_has_room_aside(r->flow))
@@ -495,14 +453,6 @@ static int ask(struct receipts *r, int64_t now_us)
     return POSTBAG_OK;
 }
 
-int64_t postbag__receipts_asked_us(const struct receipts *r)
-{
-    if (r->first_ask_us == 0 ||
-        sender_now_us(r->ctx) - r->first_ask_us < FIRST_ANSWER_US)
-        return 0;
-    return r->list.asked_us;
-}
-
 static void report_silence(struct receipts *r, int64_t now_us)
 {
     const struct question *q = &r->question;
@@ -542,6 +492,37 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         postbag__cursor_set_stalled(
             r->cursor, i, r->question.copies > 1 && !has_room(r, i, 0));
     return err;
+}
+
+/* ---- events of the connection ---- */
+
+void postbag__receipts_link_up(struct receipts *r)
+{
+    postbag__question_link_up(&r->question);
+}
+
+void postbag__receipts_take_answer(
+    struct receipts *r, const struct postbag_frame *frame)
+{
+    postbag__question_arrived(&r->question, frame);
+}
+
+void postbag__receipts_settle_aside(
+    struct receipts *r, const struct settled *result)
+{
+    postbag__question_settle(&r->question, result);
+}
+
+const char *postbag__receipts_gives_up(const struct receipts *r, int64_t now_us)
+{
+    return now_us >= postbag__question_timeout(&r->question)
+               ? "no PUBACK in time for the question for receipts"
+               : NULL;
+}
+
+int postbag__receipts_was_cut(const struct receipts *r)
+{
+    return r->question.was_cut;
 }
 
 /* ---- saving ---- */
@@ -706,4 +687,41 @@ int64_t postbag__receipts_deadline(const struct receipts *r)
         return INT64_MAX;
     return lesser(lesser(r->save_us, ask_deadline(r)),
         postbag__question_timeout(&r->question));
+}
+
+/* ---- status ---- */
+
+/* Does the window of some lane allow no first send? */
+static int is_full(const struct receipts *r)
+{
+    for (int i = 0; r->is_on && i < POSTBAG__LANES; i++)
+        if (r->list.lanes[i].all > 0 && !has_room(r, i, 0))
+            return 1;
+    return 0;
+}
+
+static int64_t unconfirmed_since_us(const struct receipts *r)
+{
+    if (r->first_ask_us == 0 ||
+        sender_now_us(r->ctx) - r->first_ask_us < FIRST_ANSWER_US)
+        return 0;
+    return r->list.asked_us;
+}
+
+void postbag__receipts_report(
+    const struct receipts *r, struct sender_waits *out)
+{
+    const struct question *q = &r->question;
+
+    out->unanswered_us = q->is_open && q->copies > 1 ? q->opened_us : 0;
+    out->asked_us = unconfirmed_since_us(r);
+    out->question = q->round_trip_us > 0 ? "answered" : "none";
+    if (q->is_open)
+        out->question = "open";
+    out->needs_receipts = is_full(r);
+}
+
+uint32_t postbag__receipts_questions(const struct receipts *r)
+{
+    return r->question.copies;
 }

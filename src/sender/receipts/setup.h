@@ -10,20 +10,10 @@
 #ifndef POSTBAG_SRC_SENDER_RECEIPT_SETUP_H
 #define POSTBAG_SRC_SENDER_RECEIPT_SETUP_H
 
+#include "outbox/lane.h"
 #include "outbox/receipt_store.h"
 #include "outbox/streams.h"
 #include "sender/context.h"
-
-/* An engine's configuration with the receipt options that are stored. */
-struct inherited_config {
-    struct postbag_config config;
-    struct arena texts; /* free it */
-};
-
-/* Returns 1 and fills *out, 0 if the destination has no receipts, ENOTFOUND if
- * their options are unknown or do not suit `own`, or another error. */
-POSTBAG_CHECK int postbag__receipt_setup_inherit(struct db *db,
-    const struct postbag_config *own, struct inherited_config *out);
 
 /* After each takeover.  Returns 1 if receipts are on or must still be switched
  * off, and then fills the arguments; 0 or an error. */

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /* See batch.h. */
-#include "sender/batch.h"
+#include "sender/batch/batch.h"
+
+#include <string.h>
 
 #include "base/error.h"
 #include "base/lesser.h"
 #include "base/mem.h"
+#include "base/moment.h"
+#include "outbox/held_store.h"
 #include "outbox/oversize.h"
+#include "sender/bulk_limit.h"
+#include "sender/envelope/envelope.h"
 #include "sender/key_order.h"
 
 enum {
@@ -19,6 +25,47 @@ enum {
 static uint32_t full_bytes(const struct batch *b)
 {
     return b->ctx->config->window_bytes / 4;
+}
+
+/* ---- setup ---- */
+
+static int deflates(const struct postbag_config *config)
+{
+    return strcmp(config->compress, "deflate") == 0;
+}
+
+int postbag__batch_check_options(
+    const struct postbag_config *config, struct postbag_fault *why)
+{
+    if (!deflates(config) && strcmp(config->compress, "none") != 0)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option compress is %s; it must be none or deflate",
+            config->compress);
+    if ((deflates(config) || config->batch_wait_ms != 0) &&
+        config->batch_max == 1)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option %s needs batch_max above 1",
+            deflates(config) ? "compress" : "batch_wait_ms");
+    if (config->batch_max > 1 && strcmp(config->envelope, "minimal") == 0)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option batch_max needs envelope cloudevents or raw");
+    return POSTBAG_OK;
+}
+
+void postbag__batch_init(struct batch *b, struct cursor *cursor,
+    const struct held_queue *held, const struct expiry *expiry,
+    struct transmit *transmit, struct receipts *receipts)
+{
+    *b = (struct batch){.ctx = cursor->ctx,
+        .log = cursor->log,
+        .poison = cursor->poison,
+        .flow = cursor->flow,
+        .cursor = cursor,
+        .held = held,
+        .expiry = expiry,
+        .transmit = transmit,
+        .receipts = receipts,
+        .wait.due_us = INT64_MAX};
 }
 
 int postbag__batch_open(struct batch *b)
@@ -56,9 +103,12 @@ static uint32_t max_rows(const struct batch *b, unsigned splits)
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e)
 {
-    int64_t rows = b->cursor->lanes[lane].scanned - e->seq + 1;
+    int64_t rows;
     int64_t bytes;
 
+    if (b->members == NULL)
+        return e->bytes;
+    rows = b->cursor->lanes[lane].scanned - e->seq + 1;
     if (rows > max_rows(b, e->splits))
         rows = max_rows(b, e->splits);
     bytes = rows * e->bytes < b->max_bytes ? rows * e->bytes : b->max_bytes;
@@ -117,7 +167,7 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     grown.bytes += e->bytes;
     grown.more++;
     /* only a batch can show how well large rows compress */
-    if (grown.bytes > (grown.more == 1 && b->transmit->pack.deflates
+    if (grown.bytes > (grown.more == 1 && deflates(b->ctx->config)
                               ? b->max_bytes
                               : b->room) ||
         !postbag__flow_has_bytes(b->flow, t, grown.bytes) ||
@@ -129,7 +179,7 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     if (err != POSTBAG_OK)
         return err == POSTBAG_EFENCED ? err : 0;
     if (postbag__expiry_left_ms(b->expiry, &row, t->now_us) == 0 ||
-        !postbag__pack_add(&b->transmit->pack, &row, now))
+        !postbag__envelope_pack_add(b->transmit->envelope, &row, now))
         return 0;
     b->message = grown;
     b->members[grown.more] = e;
@@ -137,12 +187,13 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     return 1;
 }
 
-int postbag__batch_gather(struct batch *b, const struct turn *t,
-    struct entry *first, const struct row *row)
+/* Finds the rows that may leave with `first`.  Returns how many, or EFENCED. */
+static int gather(struct batch *b, const struct turn *t, struct entry *first,
+    const struct row *row)
 {
     struct sender_context *ctx = b->ctx;
     struct lane *l = &b->cursor->lanes[t->lane];
-    struct pack *pack = &b->transmit->pack;
+    struct envelope *envelope = b->transmit->envelope;
     struct moment now = postbag__moment_at(ctx->port, ctx->boot, t->now_us);
     uint32_t limit = max_rows(b, first->splits);
     int result = 1;
@@ -156,14 +207,16 @@ int postbag__batch_gather(struct batch *b, const struct turn *t,
     b->room = room_for(b, t->lane, first);
     b->members[0] = first;
     first->batch = ENTRY_NEXT_BATCH;
-    pack->count = 0;
+    postbag__envelope_pack_begin(envelope);
     for (uint32_t k = 0;
          k < l->count && result == 1 && b->message.more + 1u < limit; k++) {
         struct entry *e = postbag__lane_at(l, k);
 
         if (e->seq <= first->seq || !may_join(b, l, e))
             continue;
-        if (pack->count == 0 && !postbag__pack_add(pack, row, &now))
+        /* the first row is encoded only once a second one is found */
+        if (b->message.more == 0 &&
+            !postbag__envelope_pack_add(envelope, row, &now))
             break;
         result = join(b, t, e, &now);
     }
@@ -185,15 +238,16 @@ static unsigned number_of(const struct batch *b, const struct slot *slot)
     return (unsigned)(slot - b->flow->window.slots) + 1;
 }
 
-int postbag__batch_send(struct batch *b, const struct turn *t)
+/* After EINVAL and ENOMEM the batch is split. */
+static int transmit_members(struct batch *b, const struct turn *t)
 {
-    struct pack *pack = &b->transmit->pack;
+    struct postbag_frame frame;
     uint32_t token = 0;
-    int err = postbag__pack_finish(pack);
+    int err = postbag__envelope_pack_finish(b->transmit->envelope, &frame);
 
     if (err == POSTBAG_OK)
         err = postbag__transmit_frame(
-            b->transmit, t, &pack->frame, &b->message, 0, &token);
+            b->transmit, t, &frame, &b->message, 0, &token);
     if (err == POSTBAG_OK && t->lane == 0)
         b->bytes_per_kib =
             (uint32_t)((int64_t)b->message.bytes * 1024 / b->message.packet);
@@ -210,6 +264,23 @@ int postbag__batch_send(struct batch *b, const struct turn *t)
         }
     }
     return err;
+}
+
+int postbag__batch_send(struct batch *b, const struct turn *t,
+    struct entry *first, const struct row *row)
+{
+    int more = b->members == NULL ? 0 : gather(b, t, first, row);
+    int err;
+
+    if (more <= 0)
+        return more < 0 ? more : ATTEMPT_PROCEED;
+    err = postbag__cursor_sync(b->cursor, t->lane, b->members[more]->seq);
+    if (err == POSTBAG_OK)
+        err = transmit_members(b, t);
+    if (err != POSTBAG_EINVAL)
+        return err == POSTBAG_OK ? ATTEMPT_SENT : err;
+    postbag__flow_note_more(b->flow); /* the next step sends smaller ones */
+    return ATTEMPT_END_LANE;
 }
 
 /* ---- results ---- */
@@ -266,10 +337,8 @@ void postbag__batch_note_result(struct batch *b, const struct slot *slot,
 
     if (result->err == POSTBAG_OK)
         note_accepted(b, slot);
-    if (slot->more == 0) {
-        postbag__delivery_log_attempt(b->log, slot, result, now_us);
+    if (slot->more == 0)
         return;
-    }
     if (result->err != POSTBAG_OK)
         note_failed(b, slot);
     while ((e = next_row(b, slot, &at, &alone)) != NULL) {
@@ -295,8 +364,7 @@ int postbag__batch_deliver(struct batch *b, const struct slot *slot)
             postbag__receipts_reserve(b->receipts) != POSTBAG_OK)
             return POSTBAG_ENOMEM;
         postbag__cursor_settle(b->cursor, slot->lane, e, OUTCOME_DELIVERED);
-        if (slot->needs_receipt)
-            postbag__receipts_delivered(b->receipts, &alone);
+        postbag__receipts_delivered(b->receipts, &alone);
         if (l->count != count) /* it has left the look-ahead */
             at = 0;
     }

@@ -15,6 +15,10 @@
 
 #include "outbox/lane.h"
 
+/* A question can overtake a message that another worker of the consumer has
+ * queued, so a missing row is asked about again after at least this time. */
+enum { RECEIPT_GRACE_US = 1000 * 1000 };
+
 enum receipt_state {
     RECEIPT_SENT,
     RECEIPT_MISSING, /* in one answer */

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Option batch_wait_ms: new bulk rows wait for a fuller batch, and are then
+ * released together.  docs/concepts.md lists what ends the wait.
+ *
+ * Only rows that are put while the link is up wait.  So the state needs neither
+ * storage nor the wall clock, and a restart cannot extend a wait.
+ */
+#include "sender/batch/batch.h"
+
+#include "base/lesser.h"
+#include "db/db.h"
+#include "db/write_turn.h"
+#include "mqtt/link.h"
+#include "outbox/pressure_store.h"
+#include "outbox/room.h"
+#include "sender/pauses.h"
+#include "sender/schedule.h"
+
+enum {
+    FULL_PER_MILLE = 500, /* leaves room for puts while the rows are sent */
+    DELIVERY_MS = 5 * 60 * 1000,
+    CLOSING_MS = 60 * 1000
+};
+
+int postbag__batch_holds_back(const struct batch *b, int64_t seq)
+{
+    return b->ctx->config->batch_wait_ms != 0 && seq > b->wait.released;
+}
+
+int64_t postbag__batch_deadline(const struct batch *b)
+{
+    return b->wait.due_us;
+}
+
+void postbag__batch_end_wait(struct batch *b)
+{
+    b->wait.released = b->wait.seen = b->cursor->newest;
+    b->wait.due_us = INT64_MAX;
+    b->wait.rows = b->wait.bytes = 0;
+}
+
+/* Half of a TTL is left for the delivery, and at least DELIVERY_MS.  Likewise,
+ * another destination's relay must not detach this one for lagging. */
+static int64_t longest_wait_ms(
+    const struct batch *b, const struct row *row, int64_t now_us)
+{
+    const struct postbag_config *c = b->ctx->config;
+    int64_t left_ms = postbag__expiry_left_ms(b->expiry, row, now_us);
+    int64_t most_ms = lesser(c->batch_wait_ms, left_ms - DELIVERY_MS);
+
+    if (c->detach_after_s != 0)
+        left_ms = lesser(left_ms, c->detach_after_s * INT64_C(1000));
+    return lesser(most_ms, left_ms / 2);
+}
+
+/* Counts a row of read_new_rows().  Returns 0 if it ends the wait. */
+static int add_row(struct batch *b, struct stmt *s, int64_t now_us)
+{
+    const struct sender_context *ctx = b->ctx;
+    const struct postbag_config *c = ctx->config;
+    struct row row = {.seq = b->wait.seen};
+    int64_t wait_ms;
+
+    postbag__row_read_age(s, 0, &row);
+    wait_ms = longest_wait_ms(b, &row, now_us);
+    b->wait.due_us = lesser(b->wait.due_us, now_us + wait_ms * 1000);
+    b->wait.bytes += (uint32_t)postbag__col_i64(s, 4);
+    wait_ms += CLOSING_MS;
+    return b->wait.due_us > now_us && !postbag__col_i64(s, 5) &&
+           ++b->wait.rows < c->batch_max &&
+           b->wait.bytes < c->window_bytes / 4 &&
+           (c->detach_after_bytes == 0 ||
+               b->wait.bytes < c->detach_after_bytes / 2) &&
+           postbag__schedule_allows(&b->cursor->pauses->schedule,
+               now_us + wait_ms * 1000, sender_wall_ms(ctx) + wait_ms);
+}
+
+/* Returns 0 if the rows may wait.  A caller waits for a request or a reply. */
+static int read_new_rows(struct batch *b, int64_t now_us)
+{
+    struct stmt s;
+    int found = SQL_SELECT(b->ctx->db, &s,
+        "SELECT ttl_ms, created_ms, boot, mono_ms,"
+        " length(CAST(topic || payload AS BLOB)),"
+        " instr(headers, 'causationid') OR instr(headers, 'response_topic')"
+        " OR instr(headers, 'correlation_data') FROM outbox"
+        " WHERE seq > ?1 AND seq <= ?2 AND priority = 0"
+        " AND ifnull(dest = ?3, 1)",
+        SQL_INT(b->wait.seen), SQL_INT(b->cursor->newest),
+        SQL_TEXT(b->ctx->config->dest));
+
+    b->wait.seen = b->cursor->newest;
+    while (found == 1 && add_row(b, &s, now_us))
+        found = postbag__row(&s);
+    postbag__finish(&s);
+    return found;
+}
+
+static int is_filling_up(struct sender_context *ctx)
+{
+    struct postbag_pressure p;
+    struct stmt s;
+    int err = postbag__pressure_prepare(ctx->db, &s);
+
+    if (err == POSTBAG_OK)
+        err = postbag__pressure_read(&s, &p);
+    postbag__finish(&s);
+    return err != POSTBAG_OK || p.rows_fill >= FULL_PER_MILLE ||
+           p.bytes_fill >= FULL_PER_MILLE ||
+           postbag__room_fill(&ctx->room, &p) != POSTBAG_OK ||
+           p.free_fill >= FULL_PER_MILLE;
+}
+
+static int must_end(struct batch *b, int64_t now_us)
+{
+    struct sender_context *ctx = b->ctx;
+
+    if (now_us >= b->wait.due_us || ctx->link->state != LINK_UP ||
+        b->cursor->pauses->bulk_waits)
+        return 1;
+    if (b->wait.refreshes == b->held->refreshes)
+        return 0;
+    b->wait.refreshes = b->held->refreshes;
+    if (read_new_rows(b, now_us) != 0)
+        return 1;
+    return b->wait.rows == 0 || is_filling_up(ctx) ||
+           SQL_FIND(ctx->db,
+               "SELECT 1 FROM outbox_meta WHERE key = 'drain' AND value > ?1"
+               " AND value <= ?2",
+               SQL_INT(b->wait.released), SQL_INT(b->wait.seen)) != 0;
+}
+
+void postbag__batch_step(struct batch *b, int64_t now_us)
+{
+    if (b->ctx->config->batch_wait_ms != 0 && must_end(b, now_us))
+        postbag__batch_end_wait(b);
+}
+
+/* SQLite writes no page if the value is unchanged. */
+int postbag__batch_end_owners_wait(struct sender_context *ctx)
+{
+    int err = postbag__turn_begin(ctx->db, ctx->shared, DB_NORMAL, 0);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__turn_end(ctx->db, ctx->shared,
+        SQL_RUN(ctx->db,
+            "INSERT INTO outbox_meta SELECT 'drain', ifnull(max(seq), 0)"
+            " FROM outbox WHERE 1"
+            " ON CONFLICT(key) DO UPDATE SET value = excluded.value"));
+}

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The envelope turns a row into the bytes of an MQTT message, as CloudEvents
+ * 1.0 (option envelope; docs/wire-format.md).  Every attempt carries the same
+ * bytes, except for the remaining TTL and the time of a row that was put before
+ * the clock was set.
+ *
+ *   envelope.c    checks the row, chooses its form, and builds the user
+ *                 properties for MQTT 5 (binary mode)
+ *   json_event.c  builds the JSON object for MQTT 3.1.1 (structured mode)
+ *   pack.c        encodes several rows as one batch
+ */
+#ifndef POSTBAG_SRC_SENDER_ENVELOPE_H
+#define POSTBAG_SRC_SENDER_ENVELOPE_H
+
+#include "base/arena.h"
+#include "base/moment.h"
+#include "db/db.h"
+#include "outbox/lease.h"
+#include "outbox/row.h"
+#include "outbox/sources.h"
+#include "outbox/streams.h"
+#include "postbag/transport.h"
+#include "sender/context.h"
+
+enum envelope_kind { ENVELOPE_CLOUDEVENTS, ENVELOPE_MINIMAL, ENVELOPE_RAW };
+enum { ENVELOPE_PROPERTIES_MAX = 64 };
+
+/* The batch that is being encoded. */
+struct pack {
+    const struct sender_context *ctx;
+    int deflates;   /* option compress */
+    int is_raw;     /* payloads with their lengths, not a JSON array */
+    uint32_t count; /* messages so far */
+    uint32_t first_expiry_s;
+    const char *content_type; /* of every raw payload; NULL: none */
+    struct postbag_frame frame;
+    struct postbag_property properties[2];
+    struct arena body, deflated;
+};
+
+struct envelope {
+    struct db *db;
+    enum envelope_kind kind;
+    const char *raw_topics; /* exceptions to kind; borrowed, or NULL */
+    const char *source;     /* borrowed */
+    const struct postbag_profile *profile; /* "any" until _use_options */
+    char stream[33];                       /* hex id of this log */
+    const struct streams *streams;         /* with receipts, these replace it */
+    struct arena text;
+    struct arena renamed; /* the headers, if some needed a new name */
+    struct arena topic;   /* if it differs from the row's */
+    size_t count;
+    size_t header_count;       /* the first of count, which came from headers */
+    int is_forwarded;          /* see the header postbag.forwarded */
+    int has_time, has_quality; /* a header sets time, timequality */
+    ptrdiff_t response_topic, correlation;
+    size_t correlation_len;
+    struct {
+        ptrdiff_t name, value;
+    } pending[ENVELOPE_PROPERTIES_MAX];
+    struct postbag_property properties[ENVELOPE_PROPERTIES_MAX];
+    struct sources sources; /* once loaded, these replace `source` */
+    struct pack pack;
+};
+
+/* ---- one message ---- */
+
+/*
+ * Build *out from *row; its pointers live until the next build.
+ * @return OK; EINVAL: this row can never be sent, db->fault says why (not
+ *         UTF-8, not JSON, too many headers); ENOMEM; an error of SQLite that
+ *         the row is not to blame for
+ */
+POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
+    const struct row *row, unsigned mqtt_version, const struct moment *now,
+    struct postbag_frame *out);
+/* If a consumer would take this raw payload for a batch, wrap it in one. */
+POSTBAG_CHECK int postbag__envelope_escape(
+    struct envelope *e, const struct row *row, struct postbag_frame *frame);
+/* Bytes that the frame takes on the wire, at most. */
+size_t postbag__frame_size(const struct postbag_frame *f);
+/* The attribute `source` of the row with this seq. */
+const char *postbag__envelope_source(const struct envelope *e, int64_t seq);
+
+/* ---- several messages in one frame ---- */
+
+void postbag__envelope_pack_begin(struct envelope *e);
+/* Returns 0 if the row does not fit, or cannot be part of this batch.  All rows
+ * have one topic, and the first must stay valid until the batch is sent. */
+int postbag__envelope_pack_add(
+    struct envelope *e, const struct row *row, const struct moment *now);
+/* OK or ENOMEM. */
+POSTBAG_CHECK int postbag__envelope_pack_finish(
+    struct envelope *e, struct postbag_frame *out);
+
+/* ---- lifecycle, in the order of the calls ---- */
+
+POSTBAG_CHECK int postbag__envelope_check_options(
+    const struct postbag_config *config, struct postbag_fault *why);
+POSTBAG_CHECK int postbag__envelope_open(struct envelope *e, struct db *db);
+/* Borrows the context.  Call it again whenever ctx->config is replaced. */
+void postbag__envelope_use_options(
+    struct envelope *e, const struct sender_context *ctx);
+/* With the lease: store the option source, and read those of older rows. */
+POSTBAG_CHECK int postbag__envelope_load_sources(
+    struct envelope *e, struct lease *lease);
+/* For the attribute `sequence`: the log's id, and the borrowed streams of
+ * receipts, which replace it unless they are NULL. */
+void postbag__envelope_use_streams(
+    struct envelope *e, const char *stream, const struct streams *streams);
+void postbag__envelope_close(struct envelope *e);
+
+#endif

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT */
+/* Encodes a row as one JSON object (CloudEvents structured mode).  This header
+ * also has the definitions that binary mode, in envelope.c, shares with it. */
+#ifndef POSTBAG_SRC_SENDER_JSON_EVENT_H
+#define POSTBAG_SRC_SENDER_JSON_EVENT_H
+
+#include "base/arena.h"
+#include "base/moment.h"
+#include "base/rfc3339.h"
+#include "db/db.h"
+#include "outbox/row.h"
+#include "postbag/transport.h"
+
+/* SQL on a row of json_each: is this header sent, and its value as text. */
+#define HEADER_IS_SENT "type NOT IN ('null', 'object', 'array')"
+#define HEADER_AS_TEXT \
+    "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
+
+/* The event attributes that Postbag sets.  NULL: omitted. */
+struct attributes {
+    char id[37], when[RFC3339_SIZE], sequence[64], version[24];
+    const char *source, *type, *key_version, *replay, *time, *time_quality;
+};
+
+/* All borrowed from the envelope. */
+struct json_event {
+    struct db *db;
+    const struct postbag_profile *profile;
+    struct arena *text;    /* receives the object */
+    struct arena *renamed; /* receives the headers, if some need a new name */
+};
+
+/* Replaces the payload of *out.  The row's headers must be NULL or begin like
+ * an object.  EINVAL: the row can never be sent; db->fault says why. */
+POSTBAG_CHECK int postbag__json_event_build(const struct json_event *j,
+    const struct row *row, const struct attributes *a, const struct moment *now,
+    struct postbag_frame *out);
+
+#endif

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Expiry drops messages whose ttl_ms is over, also while the link is down, so
+ * that they make room for new ones.
+ *
+ *   expiry.c      the rule, and the passes that apply it to waiting rows
+ *   ttl_store.c   the queries that find those rows
+ *   first_seen.c  the age of rows that have no usable timestamp (pure)
+ *
+ * To add a rule, change postbag__expiry_left_ms in expiry.c.  The sender makes
+ * every decision to expire a row with that function:
+ *
+ *   - before each send, with the whole row (attempt.c, batch/, receipts/);
+ *   - in postbag__expiry_step, for held rows and the head of each lane.  The
+ *     cursor is a prefix, so other rows of the log expire when their turn comes;
+ *   - when room runs out (eviction.c), and to limit a wait (batch/wait.c).
+ *
+ * The last two read only seq, ttl_ms and the timestamps, and the queries for
+ * held rows and for eviction skip rows without a ttl_ms.  Extend those queries
+ * if the rule needs more.  The expiry that the broker and the consumer see is
+ * separate: envelope/ computes it from ttl_ms.
+ */
+#ifndef POSTBAG_SRC_SENDER_EXPIRY_H
+#define POSTBAG_SRC_SENDER_EXPIRY_H
+
+#include "outbox/row.h"
+#include "sender/context.h"
+#include "sender/cursor.h"
+#include "sender/expiry/first_seen.h"
+#include "sender/expiry/ttl_store.h"
+#include "sender/held_queue.h"
+
+struct expiry {
+    struct sender_context *ctx;
+    struct cursor *cursor;
+    struct held_queue *held;
+
+    struct ttl_store store;
+    int64_t due_us;     /* the next pass; INT64_MAX: none */
+    uint32_t changes;   /* saves and refreshes at the last _plan */
+    int64_t held_after; /* the next pass continues after this held row */
+    /* After the bulk cursor, up to here, there are only urgent rows and this
+       many for other destinations. */
+    int64_t bulk_after;
+    int bulk_others;
+    struct first_seen seen;
+    int is_seen_unsaved;
+    int64_t mark_us; /* no new first-seen mark before */
+};
+
+/* How long the row may still wait; 0: it has expired; INT64_MAX: for ever. */
+int64_t postbag__expiry_left_ms(
+    const struct expiry *x, const struct row *row, int64_t now_us);
+
+void postbag__expiry_init(struct expiry *x, struct sender_context *ctx,
+    struct cursor *cursor, struct held_queue *held);
+/* After the lease is acquired. */
+POSTBAG_CHECK int postbag__expiry_load(struct expiry *x);
+/* Schedule a pass if the queue has changed and is not empty. */
+void postbag__expiry_plan(struct expiry *x);
+/* If a pass is due, drop the rows that have expired. */
+POSTBAG_CHECK int postbag__expiry_step(struct expiry *x, int64_t now_us);
+int64_t postbag__expiry_deadline(const struct expiry *x);
+
+#endif

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT */
+/* The SQL of expiry: the rows that may expire, and the first-seen times. */
+#ifndef POSTBAG_SRC_TTL_STORE_H
+#define POSTBAG_SRC_TTL_STORE_H
+
+#include "db/db.h"
+#include "outbox/row.h"
+#include "sender/expiry/first_seen.h"
+
+struct ttl_store {
+    struct db *db;
+    const char *dest; /* borrowed */
+};
+
+/* The columns that give the age of a row of the log, or of a held row. */
+struct ageing {
+    struct row row; /* seq, ttl_ms, created_ms, boot, mono_ms, priority */
+    int is_ours;    /* addressed to this destination, or to all */
+};
+
+/* Like SQL_SELECT, for at most `limit` rows of a lane after seq `after`, in
+ * order.  postbag__ttl_read reads the current row. */
+POSTBAG_CHECK int postbag__ttl_select_ahead(const struct ttl_store *t,
+    struct stmt *s, int lane, int64_t after, uint32_t limit);
+void postbag__ttl_read(struct stmt *s, struct ageing *out);
+
+/* The next held row after seq `after` that has a ttl_ms and is not dead: 1, 0
+ * or an error. */
+POSTBAG_CHECK int postbag__ttl_held(
+    const struct ttl_store *t, int64_t after, struct ageing *out);
+
+/* Finds the rows that need a first-seen time: they have a ttl_ms, and their
+ * timestamps may not give their age in this boot or the next.  *newest is the
+ * last of them in the log; 0: none.  *live gets the first and last held ones,
+ * also dead or owed ones, which may be sent again.  Lowers live->settled below
+ * the unconfirmed rows. */
+POSTBAG_CHECK int postbag__ttl_unstamped(
+    const struct ttl_store *t, int64_t *newest, struct live_rows *live);
+/* Read the first-seen times, and replace them in a fenced transaction. */
+POSTBAG_CHECK int postbag__ttl_load(
+    const struct ttl_store *t, struct first_seen *out);
+POSTBAG_CHECK int postbag__ttl_save(
+    const struct ttl_store *t, const struct first_seen *seen);
+
+#endif

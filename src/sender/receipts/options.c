@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: MIT */
+/* Checks the receipt options, and chooses between the relay's own and those in
+ * the database.  See receipts.h. */
+#include "sender/receipts/receipts.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "base/log.h"
+#include "base/topicfilter.h"
+#include "db/db.h"
+#include "outbox/receipt_options.h"
+
+int postbag__receipts_check_options(
+    const struct postbag_config *config, struct postbag_fault *why)
+{
+    const char *topic = config->receipt_topic;
+
+    if (topic[0] == '\0')
+        return POSTBAG_OK;
+    if (strcmp(config->envelope, "cloudevents") != 0)
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option receipt_topic needs envelope cloudevents");
+    if (strpbrk(topic, "+#") != NULL || strncmp(topic, "$share/", 7) == 0 ||
+        !postbag_is_mqtt_text(topic, strlen(topic)))
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option receipt_topic must be a topic, without wildcards");
+    if (!postbag__filters_are_valid(config->receipt_topics))
+        return postbag__fail(why, POSTBAG_EINVAL,
+            "option receipt_topics must be comma-separated topic filters");
+    return POSTBAG_OK;
+}
+
+/* Returns 1 and fills r->inherited, 0 if the destination has no receipts,
+ * ENOTFOUND if their options are unknown, or another error. */
+static int inherit(struct receipts *r)
+{
+    struct db *db = r->ctx->db;
+    const struct postbag_config *own = r->own_config;
+    struct receipt_options stored;
+    int result = postbag__receipt_is_used(db, own->dest);
+
+    if (result != 1)
+        return result;
+    result = postbag__receipt_options_read(
+        db, own->dest, &r->inherited_texts, &stored);
+    if (result < 0)
+        return result;
+    if (result == RECEIPT_OPTIONS_NONE || stored.topic[0] == '\0')
+        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+            "destination %s uses receipts, and this relay cannot continue them:"
+            " give it the option receipt_topic",
+            own->dest);
+    r->inherited = *own;
+    r->inherited.envelope = "cloudevents";
+    r->inherited.receipt_topic = stored.topic;
+    r->inherited.receipt_topics = stored.rules.receipt_topics;
+    r->inherited.receipt_s = stored.receipt_s;
+    r->inherited.receipt_window = stored.window;
+    r->inherited.raw_topics = stored.rules.raw_topics;
+    r->inherited.source = stored.rules.source;
+    return 1;
+}
+
+/* The stored options apply if receipt_topic is not set, and either
+ * receipt_inherit is set or this relay has been a standby. */
+int postbag__receipts_choose_config(struct receipts *r)
+{
+    const struct postbag_config *own = r->own_config;
+    int inherits = 0;
+
+    if (own->receipt_topic[0] == '\0' &&
+        (own->receipt_inherit || r->ctx->lease->has_stood_by))
+        inherits = inherit(r);
+    if (inherits == POSTBAG_ENOTFOUND && !own->receipt_inherit)
+        inherits = 0; /* a standby must take over */
+    r->ctx->config = inherits == 1 ? &r->inherited : own;
+    (void)snprintf(r->answer_topic, sizeof(r->answer_topic), "%s/answer",
+        r->ctx->config->receipt_topic);
+    return inherits < 0 ? inherits : POSTBAG_OK;
+}
+
+void postbag__receipts_log_inherited(const struct receipts *r)
+{
+    const struct postbag_config *config = r->ctx->config;
+
+    if (config != r->own_config)
+        postbag__log(r->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "receipts stay on, with the last relay's receipt_topic %s and"
+            " source %s",
+            config->receipt_topic, config->source);
+}
+
+const char *postbag__receipts_answer_topic(const struct receipts *r)
+{
+    return sender_uses_receipts(r->ctx) ? r->answer_topic : NULL;
+}

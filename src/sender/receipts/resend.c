@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: MIT */
+/* Sends a row again that the consumer's answers have shown to be lost, or ends
+ * it if it is too old or was resent too often.  See receipts.h. */
+#include "sender/receipts/receipts.h"
+
+#include "base/log.h"
+#include "base/meter.h"
+#include "db/db.h"
+#include "outbox/lease.h"
+#include "sender/delivery_log.h"
+
+int postbag__receipts_lost_lanes(const struct receipts *r)
+{
+    int lanes = 0;
+
+    for (int i = 0; r->list.count > 0 && i < POSTBAG__LANES; i++)
+        if (r->list.lanes[i].lost > 0)
+            lanes |= 1 << i;
+    return lanes;
+}
+
+/* The lane's oldest lost row, if the window allows a resend; else NULL. */
+static struct receipt *next_lost(struct receipts *r, int lane)
+{
+    const struct lane_receipts *sums = &r->list.lanes[lane];
+
+    if (sums->lost == 0 ||
+        sums->all - sums->lost - sums->resting >= r->lanes[lane].window)
+        return NULL;
+    for (size_t i = 0; i < r->list.count; i++)
+        if (r->list.rows[i].state == RECEIPT_LOST &&
+            r->list.rows[i].lane == lane)
+            return &r->list.rows[i];
+    return NULL;
+}
+
+/* Returns 1 if the row was resent too often and is now a dead letter, 0 if it
+ * may be resent, or an error.
+ * A row ahead of the saved cursor must wait: after a crash it would be found
+ * among the held rows, and not be counted as delivered. */
+static int give_up(struct receipts *r, struct receipt *lost)
+{
+    struct sender_context *ctx = r->ctx;
+    int err;
+
+    if (lost->resends < ctx->config->max_attempts ||
+        lost->seq > r->cursor->lanes[lost->lane].saved)
+        return 0;
+    err = postbag__lease_begin(ctx->lease, DB_FULL);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(
+            ctx->lease, postbag__receipt_requeue(ctx->db, ctx->config->dest,
+                            lost->seq, 1, sender_wall_ms(ctx)));
+    if (err != POSTBAG_OK)
+        return err;
+    lost->state = RECEIPT_DONE;
+    postbag__unconfirmed_update(&r->list);
+    postbag__held_queue_note_dead(r->held, "no receipt");
+    return 1;
+}
+
+/* The row will not be sent again.  state: RECEIPT_DONE or a later one. */
+static void lapse(
+    struct receipts *r, struct receipt *lost, enum receipt_state state)
+{
+    struct meter *m = &r->ctx->shared->meter;
+    int64_t now_us = sender_now_us(r->ctx);
+
+    (void)postbag__meter_count(&m->receipts_lapsed, now_us);
+    if (state == RECEIPT_EXPIRED &&
+        postbag__meter_count(&m->receipts_expired, now_us))
+        postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "messages expired before the consumer had them: see postbag lost "
+            "ls");
+    if (state == RECEIPT_DAMAGED)
+        postbag__delivery_log_count(r->cursor->log, LOSS_DAMAGED, 1);
+    lost->state = state & 7u;
+    lost->is_asked = 0;
+    postbag__unconfirmed_update(&r->list);
+}
+
+static void note_resending(struct receipts *r, struct receipt *lost)
+{
+    if (postbag__meter_count(
+            &r->ctx->shared->meter.receipts_resent, sender_now_us(r->ctx)))
+        postbag__log(r->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the consumer lacks messages that the broker accepted;"
+            " sending them again");
+    lost->state = RECEIPT_RESENDING;
+    lost->is_asked = 0;
+    if (lost->resends < UINT16_MAX)
+        lost->resends++;
+    postbag__unconfirmed_update(&r->list);
+}
+
+void postbag__receipts_resent(struct receipts *r, int64_t seq)
+{
+    size_t at = postbag__unconfirmed_seek(&r->list, seq);
+
+    if (at == r->list.count || r->list.rows[at].seq != seq ||
+        r->list.rows[at].state != RECEIPT_RESENDING)
+        return;
+    r->list.rows[at].state = RECEIPT_SENT;
+    r->list.rows[at].due_us = sender_now_us(r->ctx) + RECEIPT_GRACE_US;
+    postbag__unconfirmed_update(&r->list);
+}
+
+/* Fetches the row.  Returns RECEIPT_LOST if it should be sent again, the state
+ * that it ends in, or an error. */
+static int fetch_lost(const struct receipts *r, const struct turn *t,
+    int64_t seq, struct row *row)
+{
+    struct sender_context *ctx = r->ctx;
+    int found = postbag__receipt_fetch(
+        ctx->db, ctx->config->dest, seq, &ctx->arena, row);
+
+    if (row->is_damaged)
+        return RECEIPT_DAMAGED;
+    if (found <= 0) /* the rebuild of its table has recorded it */
+        return found < 0 ? found : RECEIPT_DONE;
+    found = row->coalesces
+                ? postbag__receipt_is_replaced(ctx->db, ctx->config->dest, seq)
+                : 0;
+    if (found != 0)
+        return found < 0 ? found : RECEIPT_REPLACED;
+    return postbag__expiry_left_ms(r->expiry, row, t->now_us) == 0
+               ? RECEIPT_EXPIRED
+               : RECEIPT_LOST;
+}
+
+int postbag__receipts_resend(struct receipts *r, const struct turn *t)
+{
+    struct receipt *lost = next_lost(r, t->lane);
+    struct row row = {0};
+    int err;
+
+    if (lost == NULL)
+        return ATTEMPT_SKIPPED;
+    err = fetch_lost(r, t, lost->seq, &row);
+    if (err > RECEIPT_LOST) {
+        lapse(r, lost, (enum receipt_state)err);
+        return ATTEMPT_SETTLED;
+    }
+    if (err == RECEIPT_LOST)
+        err = give_up(r, lost);
+    if (err != 0)
+        return err < 0 ? err : ATTEMPT_SETTLED;
+    err = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
+    if (err != ATTEMPT_PROCEED)
+        return err;
+    row.is_replay = 1;
+    /* it must not replace a newer retained value */
+    row.retain = 0;
+    err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
+    if (postbag__flow_defers(r->flow, t, err))
+        return ATTEMPT_END_STEP;
+    if (err != POSTBAG_OK && err != POSTBAG_EINVAL)
+        return err;
+    note_resending(r, lost);
+    if (err == POSTBAG_OK)
+        return ATTEMPT_SENT;
+    postbag__receipts_resent(r, row.seq); /* as if refused */
+    return ATTEMPT_SETTLED;
+}

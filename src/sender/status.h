@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT */
+/* The sender's state, as it is reported to the engine. */
+#ifndef POSTBAG_SRC_SENDER_STATUS_H
+#define POSTBAG_SRC_SENDER_STATUS_H
+
+#include <stdint.h>
+
+/* A snapshot; the engine reads no field of struct sender. */
+struct sender_status {
+    uint32_t in_flight;      /* messages that wait for their PUBACK */
+    uint32_t delivered;      /* PUBACKs since the start */
+    uint64_t sends;          /* on this connection */
+    uint32_t questions;      /* copies of the open one */
+    int64_t newest;          /* highest seq of the log at the last refresh */
+    int64_t last_puback_ms;  /* wall clock */
+    int64_t held, dead;      /* rows of outbox_held */
+    int is_held_full;        /* new bulk messages wait in the log */
+    int is_paused;           /* by an operator */
+    int bulk_waits;          /* the bulk window is closed */
+    int has_unsaved;         /* a cursor has moved since it was saved */
+    int has_dropped_damaged; /* since postbag__sender_log_losses */
+    int has_id_conflict;     /* the broker says that a packet id is in use */
+};
+
+/* What explains a backlog to an operator.  Times are monotonic; 0: none. */
+struct sender_waits {
+    const char *refusal; /* the latest: topic and reason; borrowed */
+    int64_t refusal_us;
+    int64_t unanswered_us; /* since when a question for receipts is repeated */
+    /* Since when the consumer has failed to confirm a row that it was asked
+       about.  Negative for a time before this boot. */
+    int64_t asked_us;
+    const char *question; /* the last one: "none", "open" or "answered" */
+    int needs_receipts;   /* a lane's receipt window is full */
+    int64_t unsaved;      /* delivered, but pending in the database */
+    int64_t save_us;      /* when that is saved at the latest */
+};
+
+#endif
