@@ -22,16 +22,18 @@ static int tell_dropped(
 {
     struct stmt s;
     int result = 0;
-    int err = postbag__prepare(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT ifnull(reason, ''), sum(n), sum(bytes)"
         " FROM outbox_lost WHERE dest = ?1"
-        " GROUP BY reason ORDER BY reason");
+        " GROUP BY reason ORDER BY reason",
+        SQL_TEXT(dest));
 
-    if (err == POSTBAG_OK)
-        postbag__bind_text(&s, 1, dest);
-    while (err >= 0 && result == 0 && (err = postbag__row(&s)) == 1)
+    for (; err == 1; err = postbag__row(&s)) {
         result = v->dropped(v->ctx, dest, postbag__col_string(&s, 0),
             postbag__col_i64(&s, 1), postbag__col_i64(&s, 2));
+        if (result != 0)
+            break;
+    }
     postbag__finish(&s);
     return err < 0 ? postbag__verify_unreadable(db, v, "ledger", dest, err)
                    : result;
@@ -57,11 +59,14 @@ static int tell_ledgers(struct postbag_admin *a, const struct postbag_verify *v)
 {
     struct stmt s;
     int result = 0;
-    int err = postbag__prepare(
-        &a->db, &s, "SELECT name FROM outbox_dest ORDER BY name");
+    int err =
+        SQL_SELECT(&a->db, &s, "SELECT name FROM outbox_dest ORDER BY name");
 
-    while (err >= 0 && result == 0 && (err = postbag__row(&s)) == 1)
+    for (; err == 1; err = postbag__row(&s)) {
         result = tell_ledger(a, postbag__col_string(&s, 0), v);
+        if (result != 0)
+            break;
+    }
     postbag__finish(&s);
     return err < 0 ? postbag__verify_unreadable(&a->db, v, "ledger", NULL, err)
                    : result;

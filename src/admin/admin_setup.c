@@ -133,24 +133,33 @@ struct layout {
     int is_begun;
 };
 
-/* ?1: rows; ?2, of fill_sql alone: bytes of each. */
-static const char fill_sql[] =
-    "INSERT INTO outbox_filler WITH RECURSIVE n(i) AS"
-    " (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < ?1)"
-    " SELECT zeroblob(?2) FROM n";
-static const char empty_sql[] = "DELETE FROM outbox_filler WHERE rowid IN"
-                                " (SELECT rowid FROM outbox_filler LIMIT ?1)";
-
-static int run_batch(struct layout *l, const char *sql, int64_t rows)
+static int checkpoint(struct layout *l)
 {
     int frames;
     int done;
-    int err = sql == fill_sql ? SQL_RUN(&l->db, sql, SQL_INT(rows),
-                                    SQL_INT(OVERFLOW_PAGES * l->page_size))
-                              : SQL_RUN(&l->db, sql, SQL_INT(rows));
 
-    return err == POSTBAG_OK ? postbag__checkpoint(&l->db, &frames, &done)
-                             : err;
+    return postbag__checkpoint(&l->db, &frames, &done);
+}
+
+static int insert_batch(struct layout *l)
+{
+    int err = SQL_RUN(&l->db,
+        "INSERT INTO outbox_filler WITH RECURSIVE n(i) AS"
+        " (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < ?1)"
+        " SELECT zeroblob(?2) FROM n",
+        SQL_INT(l->rows), SQL_INT(OVERFLOW_PAGES * l->page_size));
+
+    return err == POSTBAG_OK ? checkpoint(l) : err;
+}
+
+static int delete_batch(struct layout *l)
+{
+    int err = SQL_RUN(&l->db,
+        "DELETE FROM outbox_filler WHERE rowid IN"
+        " (SELECT rowid FROM outbox_filler LIMIT ?1)",
+        SQL_INT(l->batch));
+
+    return err == POSTBAG_OK ? checkpoint(l) : err;
 }
 
 /* Counts the pages that the file still needs, and its free pages. */
@@ -212,7 +221,7 @@ static int fill(
         postbag__exec(&l->db, "CREATE TABLE IF NOT EXISTS outbox_filler(x)");
 
     while (err == POSTBAG_OK) {
-        err = run_batch(l, fill_sql, l->rows);
+        err = insert_batch(l);
         if (err == POSTBAG_OK)
             err = count_pages(l, db_bytes);
         if (err != POSTBAG_OK || l->missing <= 0)
@@ -231,7 +240,7 @@ static int drop_filler(struct layout *l)
     int err = POSTBAG_OK;
 
     while (err == POSTBAG_OK && left != 0) {
-        err = run_batch(l, empty_sql, l->batch);
+        err = delete_batch(l);
         if (err == POSTBAG_OK)
             err = SQL_GET(&l->db, "SELECT EXISTS (SELECT 1 FROM outbox_filler)",
                 SQL_TO(&left));
@@ -244,12 +253,10 @@ static int drop_filler(struct layout *l)
 static int plan_layout(struct layout *l, const struct postbag_admin_config *c,
     int64_t db_bytes, int64_t wal_bytes)
 {
-    int frames;
-    int done;
     int err = SQL_GET(&l->db, "PRAGMA page_size", SQL_TO(&l->page_size));
 
     if (err == POSTBAG_OK)
-        err = postbag__checkpoint(&l->db, &frames, &done);
+        err = checkpoint(l);
     if (err == POSTBAG_OK)
         err = count_pages(l, db_bytes);
     if (err != POSTBAG_OK)
@@ -355,21 +362,7 @@ int postbag_admin_schema(struct postbag_admin *a, struct postbag_schema *out)
     return postbag__admin_hand_out(a, out, &full, sizeof(full));
 }
 
-static int contract(struct db *db)
-{
-    struct postbag_schema found;
-    int err = postbag__schema_check(db);
-
-    if (err == POSTBAG_OK)
-        err = postbag__schema_read(db, &found);
-    if (err != POSTBAG_OK || found.oldest == found.known)
-        return err;
-    if (found.filled < found.known)
-        return postbag__fail(&db->fault, POSTBAG_ESTATE,
-            "the backfill is not finished: let a relay of this version run");
-    return postbag__schema_contract(db, found.oldest, found.known);
-}
-
+/* No version so far has anything to remove, so this only makes the checks. */
 int postbag_admin_contract(
     const struct postbag_admin_config *config, struct postbag_fault *why)
 {
@@ -382,7 +375,7 @@ int postbag_admin_contract(
     err = postbag__db_open(
         &db, c.db_path, DB_ALONE | POSTBAG__TRAITS(&c), DB_FULL, c.busy_ms);
     if (err == POSTBAG_OK)
-        err = contract(&db);
+        err = postbag__schema_check(&db);
     if (err == POSTBAG_EBUSY)
         (void)postbag__fail(&db.fault, err,
             "the database is in use, perhaps by an older version");

@@ -55,12 +55,12 @@ int postbag_admin_init_sql(uint32_t max_payload,
     err = postbag__db_open(&model, ":memory:", DB_SCRATCH, DB_NORMAL, 0);
     if (err == POSTBAG_OK)
         err = postbag__schema_ensure(&model, max_payload);
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
+    for (size_t i = 0; i < count && err == POSTBAG_OK && stop == 0; i++) {
         struct stmt s;
 
-        err = postbag__prepare(&model, &s, queries[i]);
-        while (err >= 0 && stop == 0 && (err = postbag__row(&s)) == 1)
-            stop = each(ctx, postbag__col_string(&s, 0));
+        err = SQL_SELECT(&model, &s, queries[i]);
+        while (err == 1 && (stop = each(ctx, postbag__col_string(&s, 0))) == 0)
+            err = postbag__row(&s);
         postbag__finish(&s);
     }
     postbag__db_close(&model);

@@ -21,8 +21,7 @@ struct range {
  * of urgent rows. */
 static int find_range(struct db *db, struct range *out)
 {
-    struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    int found = SQL_FIND(db,
         "SELECT max(archived, first_seq - 1),"
         " ifnull((SELECT min(seq) FROM outbox), 1),"
         " ifnull((SELECT min(iif(c.lane = 0,"
@@ -33,15 +32,12 @@ static int find_range(struct db *db, struct range *out)
         "  FROM outbox_cursor c WHERE c.dest = d.name),"
         "  ifnull((SELECT max(seq) FROM outbox), 0))"
         " FROM outbox_dest d WHERE d.name = ?1",
-        SQL_TEXT(out->dest));
+        SQL_TEXT(out->dest), SQL_TO(&out->archived), SQL_TO(&out->lowest),
+        SQL_TO(&out->settled));
 
-    if (err == 1) {
-        out->archived = postbag__col_i64(&s, 0);
-        out->lowest = postbag__col_i64(&s, 1);
-        out->settled = postbag__col_i64(&s, 2);
-    }
-    postbag__finish(&s);
-    return err == 1 ? POSTBAG_OK : err < 0 ? err : POSTBAG_ENOTFOUND;
+    if (found == 0)
+        return POSTBAG_ENOTFOUND;
+    return found == 1 ? POSTBAG_OK : found;
 }
 
 static int hand_out(struct db *db, const struct range *r, int64_t most,
@@ -50,23 +46,21 @@ static int hand_out(struct db *db, const struct range *r, int64_t most,
 {
     struct stmt s;
     int result = POSTBAG_OK;
-    int err = postbag__prepare(db, &s,
+    int err = SQL_SELECT(db, &s,
         "SELECT seq FROM outbox o WHERE seq > ?2 AND seq <= ?3"
         " AND (dest IS NULL OR dest = ?1)"
         " AND NOT EXISTS (SELECT 1 FROM outbox_lost l WHERE l.dest = ?1"
         "  AND " POSTBAG__LOST_NAMES_ROW ")"
-        " ORDER BY seq LIMIT ?4");
+        " ORDER BY seq LIMIT ?4",
+        SQL_TEXT(r->dest), SQL_INT(r->archived), SQL_INT(r->settled),
+        SQL_INT(most));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, r->dest);
-    postbag__bind_i64(&s, 2, r->archived);
-    postbag__bind_i64(&s, 3, r->settled);
-    postbag__bind_i64(&s, 4, most);
-    while (result == POSTBAG_OK && (err = postbag__row(&s)) == 1) {
+    for (; err == 1; err = postbag__row(&s)) {
         out->upto = postbag__col_i64(&s, 0);
         result = postbag__show_row(db, r->dest, out->upto, NULL, row, ctx);
         out->rows++;
+        if (result != POSTBAG_OK)
+            break;
     }
     postbag__finish(&s);
     return err < 0 ? err : result;

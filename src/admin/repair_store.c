@@ -15,26 +15,20 @@
 int postbag__requeue(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t *count_out)
 {
-    struct stmt s;
     /* due_boot NULL means due at once.  A retry row keeps its attempts. */
-    int err = postbag__prepare(db, &s,
+    int err = SQL_RUN(db,
         "UPDATE outbox_held SET state = 'retry',"
         " attempts = iif(state = 'dead', 0, attempts),"
         " deaths = iif(state = 'dead', 0, deaths),"
         " due_boot = NULL, due_ms = NULL, dead_ms = NULL"
         " WHERE dest = ?1 AND (?2 = 0 OR seq = ?2) AND (?3 IS NULL OR id = ?3)"
         " AND (state = 'dead'"
-        "  OR (state = 'retry' AND (?2 <> 0 OR ?3 IS NOT NULL)))");
+        "  OR (state = 'retry' AND (?2 <> 0 OR ?3 IS NOT NULL)))",
+        SQL_TEXT(dest), SQL_INT(id == NULL ? seq : 0),
+        SQL_BLOB_IF(id != NULL, id->b, sizeof(id->b)));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_i64(&s, 2, id == NULL ? seq : 0);
-    if (id != NULL)
-        postbag__bind_blob(&s, 3, id->b, sizeof(id->b));
-    err = postbag__run(&s);
-    *count_out = postbag__changes(db);
-    postbag__finish(&s);
+    if (err == POSTBAG_OK)
+        *count_out = postbag__changes(db);
     return err;
 }
 
@@ -45,33 +39,25 @@ int postbag__requeue(struct db *db, const char *dest, int64_t seq,
 static int find_discardable(
     struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
 {
-    struct stmt s;
-    int64_t is_passed;
-    int err = postbag__prepare(db, &s,
+    int64_t is_passed = 0;
+    int found = SQL_FIND(db,
         "SELECT h.seq, h.seq <= c.acked FROM outbox_held h"
         " JOIN outbox_cursor c ON c.dest = h.dest AND c.lane = h.priority"
         " WHERE h.dest = ?1 AND (?3 IS NOT NULL OR h.seq = ?2)"
-        " AND (?3 IS NULL OR h.id = ?3)");
+        " AND (?3 IS NULL OR h.id = ?3)",
+        SQL_TEXT(dest), SQL_INT(*seq),
+        SQL_BLOB_IF(id != NULL, id->b, sizeof(id->b)), SQL_TO(seq),
+        SQL_TO(&is_passed));
 
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__bind_text(&s, 1, dest);
-    postbag__bind_i64(&s, 2, *seq);
-    if (id != NULL)
-        postbag__bind_blob(&s, 3, id->b, sizeof(id->b));
-    err = postbag__row(&s);
-    if (err == 1) {
-        *seq = postbag__col_i64(&s, 0);
-        is_passed = postbag__col_i64(&s, 1);
-        err = is_passed ? POSTBAG_OK
-                        : postbag__fail(&db->fault, POSTBAG_EAGAIN,
-                              "an older message is not settled yet");
-    } else if (err == POSTBAG_OK) {
-        err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+    if (found < 0)
+        return found;
+    if (!found)
+        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "there is no such held or dead message");
-    }
-    postbag__finish(&s);
-    return err;
+    if (!is_passed)
+        return postbag__fail(
+            &db->fault, POSTBAG_EAGAIN, "an older message is not settled yet");
+    return POSTBAG_OK;
 }
 
 static int drop_held(
@@ -137,17 +123,6 @@ static int find_end(struct db *db, const struct postbag_replay *which,
     return err;
 }
 
-static const char count[] =
-    "UPDATE outbox_cursor AS c SET replayed = replayed"
-    " + (SELECT count(*) FROM outbox o WHERE o.priority = c.lane AND" IS_WANTED
-    ") WHERE dest = ?1";
-
-/* due_boot stays NULL, which means due at once. */
-static const char copy[] =
-    "INSERT INTO outbox_held(dest, seq, state, held_ms, replay, " ROW_COLUMNS
-    ") SELECT ?1, seq, 'retry', ?6, 1, " ROW_COLUMNS
-    " FROM outbox o WHERE" IS_WANTED;
-
 /* Copies settled rows to outbox_held, marked as replays, so that all rules for
  * held rows apply: order per key, attempts, dead letters.  The ledger has
  * counted each once already, so each also counts as replayed. */
@@ -160,9 +135,17 @@ int postbag__replay(struct db *db, const struct postbag_replay *which,
     *count_out = 0;
     if (err != POSTBAG_OK || part.to_seq == 0)
         return err;
-    err = SQL_RUN(db, count, WANTED(&part));
-    if (err == POSTBAG_OK)
-        err = SQL_RUN(db, copy, WANTED(&part), SQL_INT(wall_ms));
+    err = SQL_RUN(db,
+        "UPDATE outbox_cursor AS c SET replayed = replayed"
+        " + (SELECT count(*) FROM outbox o WHERE o.priority = c.lane"
+        " AND" IS_WANTED ") WHERE dest = ?1",
+        WANTED(&part));
+    if (err == POSTBAG_OK) /* due_boot stays NULL, which means due at once */
+        err = SQL_RUN(db,
+            "INSERT INTO outbox_held(dest, seq, state, held_ms, replay,"
+            " " ROW_COLUMNS ") SELECT ?1, seq, 'retry', ?6, 1, " ROW_COLUMNS
+            " FROM outbox o WHERE" IS_WANTED,
+            WANTED(&part), SQL_INT(wall_ms));
     if (err != POSTBAG_OK)
         return err;
     *count_out = postbag__changes(db);

@@ -52,7 +52,7 @@ static int add_missing_function(struct db *reader)
                NULL) == SQLITE_OK;
 }
 
-int postbag__prepare_with_stand_ins(
+int postbag__open_with_stand_ins(
     struct db *reader, struct stmt *out, const char *sql)
 {
     int added = 0;
@@ -60,9 +60,19 @@ int postbag__prepare_with_stand_ins(
 
     postbag__stand_in_collations(reader);
     do {
-        err = postbag__prepare(reader, out, sql);
+        err = postbag__stmt_open(reader, out, sql);
     } while (err == POSTBAG_ESCHEMA && added++ < MAX_FUNCTIONS &&
              add_missing_function(reader));
+    return err;
+}
+
+int postbag__check_compiles(struct db *db, const char *sql)
+{
+    sqlite3_stmt *never_run = NULL;
+    int err = postbag__db_fault(
+        db, sqlite3_prepare_v2(db->handle, sql, -1, &never_run, NULL));
+
+    (void)sqlite3_finalize(never_run);
     return err;
 }
 
@@ -87,14 +97,11 @@ int postbag__add_append_collations(struct db *db)
 
 int postbag__define_imposter(struct db *db, int64_t root, const char *create)
 {
-    sqlite3_stmt *never_run = NULL;
     int err;
 
     (void)sqlite3_test_control(
         SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 1, (int)root);
-    err = postbag__db_fault(
-        db, sqlite3_prepare_v2(db->handle, create, -1, &never_run, NULL));
-    (void)sqlite3_finalize(never_run);
+    err = postbag__check_compiles(db, create); /* this defines the table */
     (void)sqlite3_test_control(
         SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 0, 0);
     return err;

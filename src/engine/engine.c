@@ -10,7 +10,6 @@
 #include "base/side_file.h"
 #include "db/write_turn.h"
 #include "recovery/recreate.h"
-#include "schema/backfill.h"
 #include "schema/schema.h"
 
 enum { OPEN_BUSY_MS = 5000, RELEASE_TRIES = 25 };
@@ -491,8 +490,6 @@ static int maintain(
         postbag__repair_step(&e->repair, now_us));
     postbag__sender_log_losses(&e->sender, now_us, 0);
     postbag__inbound_flush(&e->inbound, now_us);
-    handle_error(e, now_us, "backfill new columns",
-        postbag__backfill_step(&e->db, &e->shared, now_us, &e->backfill_us));
     if (changed)
         postbag__housekeeper_note_commit(
             &e->housekeeper, now_us, postbag__sender_status(&e->sender).newest);
@@ -525,7 +522,6 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     at = earlier(at, postbag__housekeeper_deadline(&e->housekeeper));
     at = earlier(at, postbag__live_deadline(&e->live, now_us));
     at = earlier(at, postbag__alarm_deadline(&e->alarm));
-    at = earlier(at, e->backfill_us);
     at = earlier(at, postbag__repair_deadline(&e->repair));
     at = earlier(at, postbag__sender_log_deadline(&e->sender));
     at = earlier(at, postbag__inbound_deadline(&e->inbound));

@@ -46,7 +46,6 @@ struct engine {
     struct detach detach;
     struct file_witness witness;
     struct alarm alarm;
-    int64_t backfill_us; /* the next batch of a migration */
 
     uint32_t commits;      /* db.commits at the last step */
     int was_locked_out;    /* the last step could not get the write lock */

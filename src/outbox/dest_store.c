@@ -12,7 +12,6 @@
 #include "outbox/profile_store.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
-#include "schema/sql_parts.h"
 
 enum { NAME_MAX_BYTES = 64 };
 
@@ -38,19 +37,6 @@ int postbag__dest_from(const char *word, enum postbag_from *out)
                : POSTBAG_EINVAL;
 }
 
-static int run_all_for(
-    struct db *db, const char *const *sql, size_t count, const char *name)
-{
-    int err = POSTBAG_OK;
-
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = SQL_RUN(db, SQL_WITH(NULL, sql[i]), SQL_TEXT(name));
-    return err;
-}
-
-#define RUN_ALL_FOR(db, list, name) \
-    run_all_for(db, list, sizeof(list) / sizeof((list)[0]), name)
-
 /* ---- adding ---- */
 
 /*
@@ -58,18 +44,28 @@ static int run_all_for(
  * the rows ever put.  They are counted in the bulk lane; the sum over lanes
  * counts.
  */
-static const char *const from_now[] = {
-    "INSERT INTO outbox_dest(name, first_seq)"
-    " VALUES (?1, ifnull((SELECT max(seq) FROM outbox), 0) + 1)",
+static int add_from_now(struct db *db, const char *name)
+{
+    int err = SQL_RUN(db,
+        "INSERT INTO outbox_dest(name, first_seq)"
+        " VALUES (?1, ifnull((SELECT max(seq) FROM outbox), 0) + 1)",
+        SQL_TEXT(name));
 
-    "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi)"
-    " SELECT name, lane, first_seq - 1, first_seq - 1 FROM outbox_dest"
-    " JOIN (SELECT 0 AS lane UNION ALL SELECT 1 UNION ALL SELECT 2"
-    "  UNION ALL SELECT 3) WHERE name = ?1",
-
-    "UPDATE outbox_cursor SET settled_rows = acked, passed = acked,"
-    " settled_bytes = {bytes_put} WHERE dest = ?1 AND lane = 0",
-};
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(db,
+            "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi)"
+            " SELECT name, lane, first_seq - 1, first_seq - 1 FROM outbox_dest"
+            " JOIN (SELECT 0 AS lane UNION ALL SELECT 1 UNION ALL SELECT 2"
+            "  UNION ALL SELECT 3) WHERE name = ?1",
+            SQL_TEXT(name));
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(db,
+        "UPDATE outbox_cursor SET settled_rows = acked, passed = acked,"
+        " settled_bytes = " POSTBAG__BYTES_PUT(
+            "") " WHERE dest = ?1 AND lane = 0",
+        SQL_TEXT(name));
+}
 
 static int add(struct db *db, const char *name, enum postbag_from from)
 {
@@ -78,7 +74,7 @@ static int add(struct db *db, const char *name, enum postbag_from from)
     if (err != POSTBAG_ENOTFOUND)
         return err;
     return from == POSTBAG_FROM_OLDEST ? postbag__schema_add_dest(db, name)
-                                       : RUN_ALL_FOR(db, from_now, name);
+                                       : add_from_now(db, name);
 }
 
 /* ---- removing ---- */
@@ -98,6 +94,16 @@ static const char *const removal[] = {
     "DELETE FROM outbox_dest WHERE name = ?1",
 };
 
+static int delete_rows(struct db *db, const char *name)
+{
+    const size_t count = sizeof(removal) / sizeof(removal[0]);
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
+        err = SQL_RUN(db, removal[i], SQL_TEXT(name));
+    return err;
+}
+
 static int drop(struct db *db, const char *name)
 {
     int64_t count = 0;
@@ -110,7 +116,7 @@ static int drop(struct db *db, const char *name)
             "it is the last destination and cannot be removed");
     if (err == POSTBAG_OK)
         err = postbag__profile_forget(db, name);
-    return err == POSTBAG_OK ? RUN_ALL_FOR(db, removal, name) : err;
+    return err == POSTBAG_OK ? delete_rows(db, name) : err;
 }
 
 /* ---- transactions ---- */
@@ -133,14 +139,13 @@ int postbag__dest_remove(struct db *db, const char *name)
 
 int postbag__dest_pause(struct db *db, const char *name, int is_paused)
 {
-    const char *sql = is_paused
-                          ? "UPDATE outbox_dest SET paused = 1 WHERE name = ?1"
-                          : "UPDATE outbox_dest SET paused = 0 WHERE name = ?1";
     int err = postbag__begin(db, DB_FULL);
 
     if (err != POSTBAG_OK)
         return err;
     err = postbag__schema_find_dest(db, name);
-    return postbag__db_end(
-        db, err == POSTBAG_OK ? run_all_for(db, &sql, 1, name) : err);
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(db, "UPDATE outbox_dest SET paused = ?2 WHERE name = ?1",
+            SQL_TEXT(name), SQL_INT(is_paused != 0));
+    return postbag__db_end(db, err);
 }

@@ -3,28 +3,30 @@
 
 #include "db/db.h"
 #include "schema/drop_sql.h"
-#include "schema/sql_parts.h"
+
+#define THE_ROW "o.seq = ?1 AND " POSTBAG__MAY_DROP
+
+static int drop_row(struct db *db, int64_t seq, const char *reason)
+{
+    int err = SQL_RUN(db,
+        DROP_COUNT(THE_ROW, "(SELECT priority FROM outbox WHERE seq = ?1)"),
+        SQL_INT(seq));
+
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(
+            db, DROP_SUM_UP(THE_ROW, "?2"), SQL_INT(seq), SQL_TEXT(reason));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(db, DROP_DELETE(THE_ROW), SQL_INT(seq));
+    return err;
+}
 
 /* Row by row, since a larger statement would need a temporary file. */
 int postbag__drop_rows(
     struct db *db, const int64_t seqs[], int count, const char *reason)
 {
-    static const char *const steps[] = {
-        "{count}", DROP_SUM_UP("{reason}"), "{delete}"};
-    const struct sql_part parts[] = {{"{reason}", reason}, {0}};
     int err = POSTBAG_OK;
 
-    for (int i = 0; i < 3 && err == POSTBAG_OK; i++) {
-        struct sql_text text = postbag__sql_text(parts, steps[i]);
-        struct stmt s;
-
-        postbag__drop_expand(text.sql, sizeof(text.sql),
-            "o.seq = ?1 AND " POSTBAG__MAY_DROP,
-            "(SELECT priority FROM outbox WHERE seq = ?1)");
-        err = postbag__prepare(db, &s, text.sql);
-        for (int k = 0; k < count && err == POSTBAG_OK; k++)
-            err = postbag__run(POSTBAG__BIND(&s, SQL_INT(seqs[k])));
-        postbag__finish(&s);
-    }
+    for (int i = 0; i < count && err == POSTBAG_OK; i++)
+        err = drop_row(db, seqs[i], reason);
     return err;
 }

@@ -5,11 +5,12 @@
 #define POSTBAG_SRC_OUTBOX_DROP_STORE_H
 
 #include "db/db.h"
+#include "schema/fragments.h"
 
 /* No relay has reserved row o, and it does not mark the end of the log. */
 #define POSTBAG__MAY_DROP \
-    "o.seq < {put} AND o.seq > (SELECT max(c.sent_hi) FROM outbox_cursor c" \
-    " WHERE c.lane = o.priority)"
+    "o.seq < " POSTBAG__LAST_SEQ " AND o.seq > (SELECT max(c.sent_hi)" \
+    " FROM outbox_cursor c WHERE c.lane = o.priority)"
 
 /* In the caller's transaction.  Skips rows that may not be dropped.  reason: a
  * word of POSTBAG__LOST_REASONS. */

@@ -7,7 +7,6 @@
 #define POSTBAG_SRC_LIMIT_STORE_H
 
 #include "db/db.h"
-#include "schema/sql_parts.h"
 
 /* A third trigger for drop_oldest.  It only saves time, and stays after a
  * rollback.  0.3.0 would report it in `verify` if its name began with outbox_. */
@@ -40,10 +39,17 @@ POSTBAG_CHECK int postbag__limits_take(struct db *db,
 /* Set these and no others, likewise. */
 POSTBAG_CHECK int postbag__limits_set(struct db *db, const struct limits *l);
 
-/* Writes the limits and their triggers, in the caller's transaction.  search:
- * the parts {cut_rows}, {cut_bytes}, {may_drop} and {skip} of drop_oldest. */
+enum limit_trigger { LIMIT_ROWS, LIMIT_BYTES, LIMIT_SKIP, LIMIT_TRIGGERS };
+enum { LIMIT_TRIGGER_SIZE = 12000 };
+
+/* Writes the statement that creates one of the triggers of drop_oldest.  Leaves
+ * `sql` unchanged if these limits do not need that trigger. */
+typedef void drop_trigger_fn(char sql[LIMIT_TRIGGER_SIZE],
+    enum limit_trigger which, const struct limits *l);
+
+/* Stores the limits and their triggers, in the caller's transaction. */
 POSTBAG_CHECK int postbag__limits_write(
-    struct db *db, const struct limits *l, const struct sql_part *search);
+    struct db *db, const struct limits *l, drop_trigger_fn *drop_trigger);
 
 /* As the database has them; 0 where it has none. */
 POSTBAG_CHECK int postbag__limits_read(struct db *db, struct limits *out);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Rules become a trigger with literals, as max_payload does (schema.c): a
+ * Rules become a trigger with literals, as max_payload does (ddl.c): a
  * lookup for every put would cost more than the check.  One trigger for each
  * destination, so that a row is held to the rules of where it goes.
  */
@@ -122,32 +122,31 @@ static const char *payload_bytes(const struct postbag_profile *p)
 static void write_trigger(
     struct sql *s, const char *dest, const struct postbag_profile *p)
 {
-    s->len = 0;
-    s->text[0] = '\0';
-    if (p->max_topic == 0 && p->max_slashes == 0 && p->topic_prefixes == NULL &&
-        p->max_packet == 0 && p->max_retained == 0)
-        return;
-    add(s, "CREATE TRIGGER ");
-    add_name(s, dest);
-    add(s,
-        " BEFORE INSERT ON outbox"
-        " WHEN NEW.dest IS NULL OR NEW.dest = '%s' BEGIN"
-        " SELECT CASE",
-        dest);
-    add_topic_rules(s, p);
-    add_size_rule(s, p, "message", p->max_packet, "");
+    struct sql name = {.len = 0};
+    struct sql rules = {.len = 0};
+    struct sql part = {.len = 0};
+
+    *s = (struct sql){.len = 0};
+    add_topic_rules(&rules, p);
+    add_size_rule(&rules, p, "message", p->max_packet, "");
     add_size_rule(
-        s, p, "retained message", p->max_retained, " AND NEW.retain <> 0");
-    add(s, "  END FROM (SELECT ");
-    add_part(s, p);
+        &rules, p, "retained message", p->max_retained, " AND NEW.retain <> 0");
+    if (rules.len == 0)
+        return;
+    add_name(&name, dest);
+    add_part(&part, p);
     add(s,
-        ", length(CAST(NEW.topic AS BLOB)) + %s"
+        "CREATE TRIGGER %s BEFORE INSERT ON outbox"
+        " WHEN NEW.dest IS NULL OR NEW.dest = '%s' BEGIN"
+        " SELECT CASE%s  END"
+        " FROM (SELECT %s,"
+        " length(CAST(NEW.topic AS BLOB)) + %s"
         " + ifnull(length(CAST(NEW.key AS BLOB)), 0)"
         " + ifnull(length(CAST(NEW.type AS BLOB)), 0)"
         " + ifnull(length(CAST(NEW.content_type AS BLOB)), 0)"
         " + ifnull(length(CAST(NEW.headers AS BLOB)), 0) AS bytes);"
         " END",
-        payload_bytes(p));
+        name.text, dest, rules.text, part.text, payload_bytes(p));
 }
 
 /* ---- the name ---- */
@@ -187,21 +186,19 @@ int postbag__profile_read(
 static int is_set(struct db *db, const char *dest, const char *name,
     const struct sql *trigger)
 {
-    struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    int64_t is_same = 0;
+    int found = SQL_FIND(db,
         "SELECT profile IS ?2 AND ifnull((SELECT sql FROM sqlite_schema"
         "  WHERE type = 'trigger'"
         "   AND name = '" TRIGGER_PREFIX "' || hex(?1)), '')"
         " = ?3 FROM outbox_dest WHERE name = ?1",
-        SQL_TEXT(dest), SQL_TEXT(name), SQL_TEXT(trigger->text));
+        SQL_TEXT(dest), SQL_TEXT(name), SQL_TEXT(trigger->text),
+        SQL_TO(&is_same));
 
-    if (err == 1)
-        err = postbag__col_i64(&s, 0) != 0;
-    else if (err == 0)
-        err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+    if (found == 0)
+        return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
             "there is no destination of that name");
-    postbag__finish(&s);
-    return err;
+    return found == 1 ? is_same != 0 : found;
 }
 
 static int store_name(struct db *db, const char *dest, const char *name)

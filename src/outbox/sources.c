@@ -7,18 +7,7 @@
 
 #include "db/db.h"
 #include "outbox/receipt_store.h"
-#include "schema/sql_parts.h"
-
-/* The list, the highest seq that may have been sent, the end of the log, and
- * the source of release 0.3.0 if that ran last with receipts (?3).  After a
- * crash (?2), sent_hi may be too low, because it is not synced. */
-static const char read_sql[] =
-    "SELECT (SELECT value FROM outbox_meta WHERE key = 'sources/' || ?1),"
-    " iif(?2 AND max(sent_hi), {put}, max(sent_hi)), {put},"
-    " (SELECT json_extract(value, '$.source') FROM outbox_meta"
-    " WHERE ?3 AND key = 'receipts/' || ?1 AND json_valid(value)"
-    " AND json_extract(value, '$.has_sources') IS NULL)"
-    " FROM outbox_cursor WHERE dest = ?1";
+#include "schema/fragments.h"
 
 static const char *parse(const char *entry, int64_t *seq_out)
 {
@@ -74,6 +63,23 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
     return len == 0 || out->len != len || memcmp(out->list, old, len) != 0;
 }
 
+/* Selects the list, the highest seq that may have been sent, the end of the log,
+ * and the source of release 0.3.0 if that ran last with receipts.  After a
+ * crash, sent_hi may be too low, because it is not synced. */
+static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
+{
+    return SQL_SELECT(lease->db, s,
+        "SELECT (SELECT value FROM outbox_meta WHERE key = 'sources/' || ?1),"
+        " iif(?2 AND max(sent_hi), " POSTBAG__LAST_SEQ ", max(sent_hi)),"
+        " " POSTBAG__LAST_SEQ ","
+        " (SELECT json_extract(value, '$.source') FROM outbox_meta"
+        " WHERE ?3 AND key = 'receipts/' || ?1 AND json_valid(value)"
+        " AND json_extract(value, '$.has_sources') IS NULL)"
+        " FROM outbox_cursor WHERE dest = ?1",
+        SQL_TEXT(lease->dest), SQL_INT(lease->follows_crash),
+        SQL_INT(has_receipts));
+}
+
 static int store(const struct sources *s, struct lease *lease)
 {
     return SQL_RUN(lease->db,
@@ -90,9 +96,7 @@ int postbag__sources_load(
     out->len = 0;
     if (has_receipts < 0)
         return has_receipts;
-    int result = SQL_SELECT(lease->db, &s, SQL_WITH(NULL, read_sql),
-        SQL_TEXT(lease->dest), SQL_INT(lease->follows_crash),
-        SQL_INT(has_receipts));
+    int result = select_state(lease, &s, has_receipts);
 
     if (result == 1)
         result = compose(out, &s, source);

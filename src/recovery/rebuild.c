@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/mem.h"
 #include "db/db.h"
 #include "db/page_check.h"
+#include "db/stand_in.h"
 
 #define BLANK "postbag_rebuild_7c1e94" /* no name of an application */
 
@@ -27,17 +29,18 @@ static int unless_read_failed(struct db *reader, int result)
         "cannot read the database from storage: trying again later");
 }
 
+#define CHECK_TABLE "SELECT integrity_check FROM pragma_integrity_check(?1)"
+
 int postbag__table_is_damaged(struct db *reader, const char *table)
 {
     struct stmt s;
-    int result = postbag__prepare(
-        reader, &s, "SELECT integrity_check FROM pragma_integrity_check(?1)");
+    /* loads the schema, whose damage is not that of the table */
+    int result = postbag__check_compiles(reader, CHECK_TABLE);
 
     if (result != POSTBAG_OK)
         return result;
-    postbag__bind_text(&s, 1, table);
     errno = 0;
-    result = postbag__only_row(&s);
+    result = SQL_GET_ROW(reader, &s, CHECK_TABLE, SQL_TEXT(table));
     if (result == POSTBAG_OK)
         result = strcmp(postbag__col_string(&s, 0), "ok") != 0;
     else if (result == POSTBAG_ECORRUPT)
@@ -69,21 +72,27 @@ int postbag__freelist_is_damaged(struct db *reader)
 
 /* ---- copying the rows ---- */
 
+enum { READ_SQL_SIZE = 96 };
+
 struct copy {
     struct db *db, *reader;
-    struct stmt seek, below, fetch, insert;
+    /* For the reader: the first rowid from ?1 on, the last one below ?1, and the
+       row at ?1. */
+    char seek[READ_SQL_SIZE], below[READ_SQL_SIZE], fetch[READ_SQL_SIZE];
+    char *insert; /* has a parameter for each column */
     int columns;
     struct rebuilt *out;
 };
 
-/* 1: s stands on a row; 0: there is none; ECORRUPT; or a reason to give up. */
-static int read_at(struct copy *c, struct stmt *s, int64_t rowid)
+/* 1: s stands on a row; 0: there is none; ECORRUPT; or a reason to give up.
+ * Finish s in every case. */
+static int read_at(
+    struct copy *c, struct stmt *s, const char *sql, int64_t rowid)
 {
     int found;
 
-    postbag__bind_i64(s, 1, rowid);
     errno = 0;
-    found = postbag__row(s);
+    found = SQL_SELECT(c->reader, s, sql, SQL_INT(rowid));
     if (found == POSTBAG_ECORRUPT)
         found = unless_read_failed(c->reader, found);
     if (found < 0)
@@ -93,13 +102,14 @@ static int read_at(struct copy *c, struct stmt *s, int64_t rowid)
 
 /* OK with the rowid, which is `none` if there is no row; or an error. */
 static int read_rowid(
-    struct copy *c, struct stmt *s, int64_t from, int64_t none, int64_t *out)
+    struct copy *c, const char *sql, int64_t from, int64_t none, int64_t *out)
 {
-    int found = read_at(c, s, from);
+    struct stmt s;
+    int found = read_at(c, &s, sql, from);
 
     if (found >= 0)
-        *out = found == 1 ? postbag__col_i64(s, 0) : none;
-    postbag__reset(s);
+        *out = found == 1 ? postbag__col_i64(&s, 0) : none;
+    postbag__finish(&s);
     return found == 1 ? POSTBAG_OK : found;
 }
 
@@ -109,11 +119,11 @@ static int read_rowid(
 static int find_next(struct copy *c, int64_t from, int64_t *next)
 {
     int64_t before = 0;
-    int err = read_rowid(c, &c->seek, from, INT64_MAX, next);
+    int err = read_rowid(c, c->seek, from, INT64_MAX, next);
 
     if (err != POSTBAG_OK || *next == from)
         return err;
-    err = read_rowid(c, &c->below, *next, 0, &before);
+    err = read_rowid(c, c->below, *next, 0, &before);
     if (err == POSTBAG_OK && (*next < from || before != c->out->last))
         return POSTBAG_ECORRUPT;
     return err;
@@ -122,14 +132,15 @@ static int find_next(struct copy *c, int64_t from, int64_t *next)
 /* 1: copied; 0: there is no such row, or it is damaged; or an error. */
 static int copy_row(struct copy *c, int64_t rowid)
 {
-    int err = read_at(c, &c->fetch, rowid);
+    struct stmt row;
+    int found = read_at(c, &row, c->fetch, rowid);
+    int err = POSTBAG_OK;
 
-    if (err != 1)
-        return err == POSTBAG_ECORRUPT ? 0 : err;
-    for (int i = 0; i < c->columns; i++)
-        postbag__bind_column(&c->insert, i + 1, &c->fetch, i);
-    err = postbag__run(&c->insert);
-    postbag__reset(&c->fetch);
+    if (found == 1)
+        err = SQL_RUN(c->db, c->insert, SQL_COLUMNS(&row, 0, c->columns));
+    postbag__finish(&row);
+    if (found != 1)
+        return found == POSTBAG_ECORRUPT ? 0 : found;
     /* a constraint or the expression of an index refuses it */
     if (err == POSTBAG_EINVAL || err == POSTBAG_ESCHEMA)
         return 0;
@@ -148,7 +159,7 @@ static int step_over(struct copy *c, int64_t failed, int64_t *next)
     *next = failed + 1;
     if (gap < EACH_ROWID)
         return POSTBAG_OK;
-    err = read_rowid(c, &c->below, far + 1, 0, &before);
+    err = read_rowid(c, c->below, far + 1, 0, &before);
     if (err == POSTBAG_ECORRUPT || (err == POSTBAG_OK && before <= failed))
         *next = far + 1;
     return err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;
@@ -187,35 +198,52 @@ static int copy_rows(struct copy *c)
     return err;
 }
 
-static int prepare_read(struct copy *c, struct stmt *s, const char *what,
-    const char *table, const char *where)
+static int compose_read(struct copy *c, char sql[READ_SQL_SIZE],
+    const char *what, const char *table, const char *where)
 {
-    char sql[160];
-
-    (void)snprintf(sql, sizeof(sql), "SELECT %s FROM %s WHERE rowid %s LIMIT 1",
-        what, table, where);
-    if (postbag__prepare(c->reader, s, sql) == POSTBAG_OK)
+    (void)snprintf(sql, READ_SQL_SIZE,
+        "SELECT %s FROM %s WHERE rowid %s LIMIT 1", what, table, where);
+    if (postbag__check_compiles(c->reader, sql) == POSTBAG_OK)
         return POSTBAG_OK;
     return postbag__pass(&c->db->fault, &c->reader->fault);
 }
 
+/* Fails if an index of the application needs a function that we lack.  Otherwise
+ * every row would be refused, and counted as lost. */
+static int compose_insert(struct copy *c, const char *table)
+{
+    struct stmt s;
+    int err = SQL_GET_ROW(c->db, &s,
+        "SELECT 'INSERT INTO ' || ?1 || ' VALUES (' || group_concat('?')"
+        " || ')', count(*) FROM pragma_table_info(?1)",
+        SQL_TEXT(table));
+
+    if (err == POSTBAG_OK) {
+        const char *sql = postbag__col_text(&s, 0);
+
+        c->columns = (int)postbag__col_i64(&s, 1);
+        c->insert = sql == NULL ? NULL : postbag__copy(sql);
+        if (c->insert == NULL)
+            err = postbag__fail(&c->db->fault, POSTBAG_ENOMEM, "out of memory");
+    }
+    postbag__finish(&s);
+    return err == POSTBAG_OK ? postbag__check_compiles(c->db, c->insert) : err;
+}
+
 static int copy_table(struct copy *c, const char *table)
 {
-    int err = prepare_read(c, &c->seek, "rowid", table, ">= ?1 ORDER BY rowid");
+    int err = compose_read(c, c->seek, "rowid", table, ">= ?1 ORDER BY rowid");
 
     if (err == POSTBAG_OK)
-        err = prepare_read(
-            c, &c->below, "rowid", table, "< ?1 ORDER BY rowid DESC");
+        err = compose_read(
+            c, c->below, "rowid", table, "< ?1 ORDER BY rowid DESC");
     if (err == POSTBAG_OK)
-        err = prepare_read(c, &c->fetch, "*", table, "= ?1");
+        err = compose_read(c, c->fetch, "*", table, "= ?1");
     if (err == POSTBAG_OK)
-        err = postbag__prepare_insert(c->db, &c->insert, table, &c->columns);
+        err = compose_insert(c, table);
     if (err == POSTBAG_OK)
         err = copy_rows(c);
-    postbag__finish(&c->seek);
-    postbag__finish(&c->below);
-    postbag__finish(&c->fetch);
-    postbag__finish(&c->insert);
+    postbag__free(c->insert);
     return err;
 }
 

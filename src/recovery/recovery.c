@@ -148,18 +148,22 @@ static int count_unconfirmed_in_gaps(
     return err;
 }
 
+static int count_owed(struct db *db, const char *dest, int64_t *out)
+{
+    return SQL_GET(db, "SELECT count(*) FROM outbox_owed WHERE dest = ?1",
+        SQL_TEXT(dest), SQL_TO(out));
+}
+
 /* The reader still sees the old table, and counts its rows in the index. */
 static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
 {
-    static const char sql[] =
-        "SELECT count(*) FROM outbox_owed WHERE dest = ?1";
     int64_t before = 0;
     int64_t after = 0;
-    int err = SQL_GET(&j->reader, sql, SQL_TEXT(dest), SQL_TO(&before));
+    int err = count_owed(&j->reader, dest, &before);
 
     if (err != POSTBAG_OK && err != POSTBAG_ECORRUPT)
         return postbag__pass(&j->db->fault, &j->reader.fault);
-    err = SQL_GET(j->db, sql, SQL_TEXT(dest), SQL_TO(&after));
+    err = count_owed(j->db, dest, &after);
     *n += before > after ? before - after : 0;
     return err;
 }
@@ -193,11 +197,14 @@ static int record_unconfirmed(
 static int record_all_unconfirmed(struct job *j, struct ledger_fix *fix)
 {
     struct stmt s;
-    int err = postbag__prepare(
-        j->db, &s, "SELECT dest FROM outbox_receipt WHERE lane = 0");
+    int err =
+        SQL_SELECT(j->db, &s, "SELECT dest FROM outbox_receipt WHERE lane = 0");
 
-    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
+    for (; err == 1; err = postbag__row(&s)) {
         err = record_unconfirmed(j, postbag__col_string(&s, 0), fix);
+        if (err != POSTBAG_OK)
+            break;
+    }
     postbag__finish(&s);
     return err;
 }

@@ -12,7 +12,6 @@
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
-#include "recovery/recreate_rows.h"
 #include "schema/names.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
@@ -25,7 +24,7 @@ struct job {
     const struct postbag_port *port;
     const char *dest;
     struct schema_names names;
-    char tables[256]; /* that were created, as recreate_rows.h lists them */
+    char tables[256]; /* that were created, each between " " and "," */
     int table_count, other_count;
     char report[200]; /* "": nothing was lost */
 };
@@ -143,18 +142,29 @@ static int create_others(struct job *j)
     return err == POSTBAG_OK ? create_missing(j, 0) : err;
 }
 
-/* Copies the text in the first row, so that the statement is over before the
- * caller changes the schema.  ?1 is the previous text.  1, 0 or an error. */
-static int next_text(struct db *db, const char *sql, char *text, size_t size)
+/* Copies the text in the first row and finishes the statement, so that the caller
+ * can change the schema.  found: the result of SQL_SELECT.  1, 0 or an error. */
+static int take_text(struct stmt *s, int found, char *text, size_t size)
+{
+    if (found == 1)
+        found = (size_t)snprintf(text, size, "%s", postbag__col_string(s, 0)) <
+                size;
+    postbag__finish(s);
+    return found;
+}
+
+/* Replaces `sql` by the next DROP of a profile that has no destination. */
+static int next_stray_profile(struct db *db, char *sql, size_t size)
 {
     struct stmt s;
-    int found = SQL_SELECT(db, &s, sql, SQL_TEXT(text));
+    int found = SQL_SELECT(db, &s,
+        "SELECT printf('DROP TRIGGER \"%w\"', name) AS t FROM sqlite_schema"
+        " WHERE name GLOB 'outbox_profile_*' AND instr(sql, 'postbag: profile')"
+        " AND substr(name, 16) NOT IN (SELECT hex(name) FROM outbox_dest)"
+        " AND t <> ?1",
+        SQL_TEXT(sql));
 
-    if (found == 1)
-        found = (size_t)snprintf(text, size, "%s", postbag__col_string(&s, 0)) <
-                size;
-    postbag__finish(&s);
-    return found;
+    return take_text(&s, found, sql, size);
 }
 
 static int drop_profiles_of_lost_dests(struct db *db)
@@ -162,18 +172,22 @@ static int drop_profiles_of_lost_dests(struct db *db)
     char sql[200] = "";
     int err = POSTBAG_OK;
 
-    while (
-        err == POSTBAG_OK &&
-        (err = next_text(db,
-             "SELECT printf('DROP TRIGGER \"%w\"', name) AS t FROM "
-             "sqlite_schema"
-             " WHERE name GLOB 'outbox_profile_*' AND instr(sql, 'postbag: "
-             "profile')"
-             " AND substr(name, 16) NOT IN (SELECT hex(name) FROM outbox_dest)"
-             " AND t <> ?1",
-             sql, sizeof(sql))) == 1)
+    while (err == POSTBAG_OK &&
+           (err = next_stray_profile(db, sql, sizeof(sql))) == 1)
         err = postbag__exec(db, sql);
     return err;
+}
+
+/* Replaces `dest` by the next destination that has a profile. */
+static int next_dest(struct db *db, char *dest, size_t size)
+{
+    struct stmt s;
+    int found = SQL_SELECT(db, &s,
+        "SELECT name FROM outbox_dest WHERE profile NOT NULL AND name > ?1"
+        " ORDER BY name",
+        SQL_TEXT(dest));
+
+    return take_text(&s, found, dest, size);
 }
 
 /* Each trigger that is missing takes a transaction of its own. */
@@ -187,11 +201,7 @@ static int restore_options(struct db *db)
     if (err == POSTBAG_OK)
         err = postbag__limits_set(db, &limits);
     while (
-        err == POSTBAG_OK &&
-        (err = next_text(db,
-             "SELECT name FROM outbox_dest WHERE profile NOT NULL AND name > ?1"
-             " ORDER BY name",
-             dest, sizeof(dest))) == 1) {
+        err == POSTBAG_OK && (err = next_dest(db, dest, sizeof(dest))) == 1) {
         err = postbag__profile_read(db, dest, &profile);
         if (err == POSTBAG_OK)
             err = postbag__profile_set(db, dest, profile);
@@ -199,6 +209,173 @@ static int restore_options(struct db *db)
             err = POSTBAG_OK;
     }
     return err;
+}
+
+/* ---- rows ---- */
+
+/* clang-format off */
+
+/* The sequence numbers that other tables mention.  `lane` was settled up to
+ * there; -1: all lanes; NULL: unknown. */
+#define MARKS \
+    "SELECT dest, lane, seq FROM outbox_late" \
+    " UNION ALL SELECT dest, lane, upto FROM outbox_acks" \
+    " UNION ALL SELECT name, -1, max(first_seq - 1, archived)" \
+    " FROM outbox_dest" \
+    " UNION ALL SELECT dest," \
+    " iif(replay OR seq NOT IN (SELECT seq FROM outbox), priority, NULL), seq" \
+    " FROM outbox_held" \
+    " UNION ALL SELECT dest, NULL, hi FROM outbox_lost" \
+    " UNION ALL SELECT dest, NULL, seq FROM outbox_seen"
+#define RECEIPT_MARKS \
+    " UNION ALL SELECT dest, lane, confirmed FROM outbox_receipt" \
+    " UNION ALL SELECT dest, NULL, seq FROM outbox_owed"
+
+#define ADD_DESTS(marks) \
+    "INSERT INTO outbox_dest(name) SELECT dest FROM outbox_cursor" \
+    " UNION SELECT dest FROM (SELECT dest FROM (" marks ") UNION SELECT ?1" \
+    " UNION SELECT dest FROM outbox)" \
+    " WHERE dest <> '' AND NOT EXISTS (SELECT 1 FROM outbox_cursor)"
+
+/* As after a rebuild, a row for no destination marks the end of the log, so
+ * that new messages are above every cursor. */
+#define MARK_END(marks) \
+    "INSERT INTO outbox(seq, topic, payload, dest)" \
+    " SELECT n, 'postbag/end/' || n, '{\"postbag_end\":' || n || '}', ''" \
+    " FROM (SELECT max(seq) + 1 AS n FROM (SELECT seq FROM (" marks ")" \
+    " UNION ALL SELECT seq FROM outbox_sum UNION ALL SELECT" \
+    " max(max(acked), max(tried), max(sent_hi) - 2000, sum(settled_rows))" \
+    " FROM outbox_cursor GROUP BY dest)) WHERE n > " POSTBAG__LAST_SEQ " + 1"
+
+/* A lost cursor starts after the last row that is known to be settled. */
+#define ADD_CURSORS(marks) \
+    "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi)" \
+    " SELECT name, column1, max(ifnull((SELECT min(seq) - 1 FROM outbox), 0)," \
+    " (SELECT max(seq) FROM (" marks ") WHERE dest = name" \
+    " AND lane IN (column1, -1))), " POSTBAG__LAST_SEQ \
+    " FROM outbox_dest, (VALUES (0), (1), (2), (3))"
+
+static const struct step {
+    const char *table; /* the step runs if this was recreated; "": always */
+    const char *sql;   /* ?1: the destination to add if all are lost */
+    const char *sql_with_receipts; /* NULL: the same */
+} steps[] = {
+    /* The remaining triggers tell the options. */
+    {" outbox_meta,", POSTBAG__INSERT_META, NULL},
+    {" outbox_meta,",
+        "REPLACE INTO outbox_meta SELECT column1, ifnull(column4, CAST("
+        " substr(sql, instr(sql, column3) + length(column3)) AS INTEGER))"
+        " FROM sqlite_schema, (VALUES"
+        " ('max_payload', 'outbox_check', 'payload AS BLOB)) > ', NULL),"
+        " ('max_rows', 'outbox_limit_rows', 'max_rows (', NULL),"
+        " ('max_bytes', 'outbox_limit_bytes', 'max_bytes (', NULL),"
+        " ('overflow', 'outbox_limit_*', 'AFTER INSERT', 'drop_oldest'))"
+        " WHERE name GLOB column2 AND instr(sql, column3)", NULL},
+    {" outbox,", "DELETE FROM outbox_meta WHERE key = 'no_bulk'", NULL},
+    {" outbox_dest,", ADD_DESTS(MARKS), ADD_DESTS(MARKS RECEIPT_MARKS)},
+    {" outbox_dest,",
+        "UPDATE outbox_dest AS d SET profile = (SELECT"
+        " substr(t, 1, instr(t, ':') - 1) FROM (SELECT"
+        " substr(sql, instr(sql, ': profile ') + 10) AS t FROM sqlite_schema"
+        " WHERE name = 'outbox_profile_' || hex(d.name)))", NULL},
+
+    {"", MARK_END(MARKS), MARK_END(MARKS RECEIPT_MARKS)},
+    /* A running relay also takes a new stream as the sign to reload. */
+    {",",
+        "UPDATE outbox_meta SET value = randomblob(16) WHERE key = 'stream'",
+        NULL},
+    {" outbox,",
+        "DELETE FROM outbox_meta WHERE key GLOB 'streams/*'"
+        " OR key GLOB 'retain/*' OR key GLOB 'forward-retained/*'", NULL},
+    {" inbox,", "DELETE FROM outbox_meta WHERE key GLOB 'retain-in/*'", NULL},
+
+    {" outbox_cursor,", ADD_CURSORS(MARKS), ADD_CURSORS(MARKS RECEIPT_MARKS)},
+    {" outbox,",
+        "UPDATE outbox_cursor SET acked = max(" POSTBAG__LAST_SEQ " - 1, 0),"
+        " sent_hi = " POSTBAG__LAST_SEQ ", tried = 0, deaths = 0", NULL},
+    {" outbox_cursor,",
+        "UPDATE outbox_cursor AS c SET dropped ="
+        " (SELECT total(n) FROM outbox_lost WHERE dest = c.dest),"
+        " settled_rows = " POSTBAG__LAST_SEQ
+        " - (SELECT count(*) FROM outbox CROSS JOIN outbox_cursor k"
+        " ON k.dest = c.dest AND lane = priority AND seq > acked)"
+        " WHERE lane = 0", NULL},
+    {" outbox_cursor,",
+        "UPDATE outbox_cursor AS c SET passed = max(0, settled_rows - dropped"
+        " - (SELECT count(*) FROM outbox_held JOIN outbox_cursor USING (dest)"
+        " WHERE dest = c.dest AND lane = priority AND seq <= acked))", NULL},
+    /* Stored rows wait for their receipts again. */
+    {" outbox_receipt,",
+        "INSERT INTO outbox_receipt(dest, lane, confirmed)"
+        " SELECT dest, lane, first_seq - 1 FROM outbox_cursor JOIN outbox_dest"
+        " ON name = dest WHERE dest IN (SELECT dest FROM outbox_owed)"
+        " OR 'receipts/' || dest IN (SELECT key FROM outbox_meta)", NULL},
+
+    /* The rest is normally kept up to date by triggers and a unique index. */
+    {"",
+        "REPLACE INTO outbox_sum SELECT " POSTBAG__LAST_SEQ ", max(bytes)"
+        " FROM (SELECT bytes FROM outbox_sum"
+        " UNION ALL SELECT sum(settled_bytes) + (SELECT"
+        " ifnull(sum(" DROP_BYTES "), 0) FROM outbox o)"
+        " FROM outbox_cursor GROUP BY dest)", NULL},
+    {"", "DELETE FROM outbox_sum WHERE seq < " POSTBAG__LAST_SEQ, NULL},
+    {" outbox_lost,",
+        "INSERT INTO outbox_lost SELECT dest, 1, " POSTBAG__LAST_SEQ ","
+        " sum(dropped) AS n, 0, 'discarded', 0, " DROP_NOW
+        " FROM outbox_cursor GROUP BY dest HAVING n > 0", NULL},
+    {"",
+        "REPLACE INTO outbox_lost SELECT dest, min(lo), max(hi), sum(n),"
+        " sum(bytes), reason, 0, max(at_ms) FROM outbox_lost WHERE NOT exact"
+        " GROUP BY dest, reason", NULL},
+    {"",
+        "DELETE FROM outbox_lost WHERE NOT exact AND (dest, reason, n) NOT IN"
+        " (SELECT dest, reason, max(n) FROM outbox_lost WHERE NOT exact"
+        " GROUP BY dest, reason)", NULL},
+    {"",
+        "UPDATE outbox_cursor AS c SET losses = (SELECT count(*)"
+        " FROM outbox_lost WHERE dest = c.dest AND exact) WHERE lane = 0",
+        NULL},
+    {"",
+        "UPDATE outbox_held SET state = 'behind', due_boot = NULL,"
+        " due_ms = NULL WHERE state = 'retry' AND key NOT NULL"
+        " AND (dest, seq) NOT IN (SELECT dest, min(seq) FROM outbox_held"
+        " WHERE state <> 'dead' GROUP BY dest, key, priority)", NULL},
+    {"",
+        "DELETE FROM inbox_key WHERE arrival NOT IN (SELECT arrival FROM inbox)"
+        " AND (consumer, key) NOT IN (SELECT consumer, key FROM inbox"
+        " WHERE state = 'deferred')", NULL},
+    {" inbox_sum,", "INSERT INTO inbox_sum(only) VALUES (1)", NULL},
+    {"",
+        "UPDATE inbox_sum SET (open_rows, open_bytes) = (SELECT count(*),"
+        " total(length(CAST(payload AS BLOB)))"
+        " + total(length(CAST(headers AS BLOB))) FROM inbox"
+        " WHERE state NOT IN ('done', 'dead')),"
+        " done_rows = (SELECT count(*) FROM inbox WHERE state = 'done')", NULL},
+};
+
+/* clang-format on */
+
+/* Makes the rows of the recreated and the remaining tables agree. */
+static int reconcile_rows(struct job *j)
+{
+    const size_t count = sizeof(steps) / sizeof(steps[0]);
+    const char *dest = j->dest == NULL ? "main" : j->dest;
+    int has_receipts = postbag__has_receipts(j->db);
+    int err = POSTBAG_OK;
+
+    postbag__db_run_triggers(j->db, 0);
+    for (size_t i = 0; i < count && err == POSTBAG_OK; i++) {
+        const char *sql = steps[i].sql;
+
+        if (!is_recreated(j, steps[i].table))
+            continue;
+        if (has_receipts && steps[i].sql_with_receipts != NULL)
+            sql = steps[i].sql_with_receipts;
+        err = strstr(sql, "?1") != NULL ? SQL_RUN(j->db, sql, SQL_TEXT(dest))
+                                        : postbag__exec(j->db, sql);
+    }
+    postbag__db_run_triggers(j->db, 1);
+    return err == POSTBAG_OK ? postbag__rollback_prepare(j->db) : err;
 }
 
 /* ---- the loss ---- */
@@ -252,8 +429,7 @@ static int rebuild(struct job *j)
     int err = create_missing(j, 1);
 
     if (err == POSTBAG_OK)
-        err = postbag__recreate_rows(
-            j->db, j->tables, j->dest == NULL ? "main" : j->dest);
+        err = reconcile_rows(j);
     if (err == POSTBAG_OK)
         err = create_others(j);
     if (err == POSTBAG_OK)

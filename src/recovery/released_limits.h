@@ -1,30 +1,49 @@
 /* SPDX-License-Identifier: MIT */
-/* How the triggers of releases 0.1.0 to 0.3.0 search for rows to drop, for
+/* The triggers of drop_oldest as releases 0.1.0 to 0.3.0 write them, for
  * postbag__limits_write.  A database has them until a newer relay starts. */
 #ifndef POSTBAG_SRC_RELEASED_LIMITS_H
 #define POSTBAG_SRC_RELEASED_LIMITS_H
 
-#include "schema/sql_parts.h"
+#include <stdio.h>
 
-#define RELEASED_CUT(rows) \
+#include "outbox/limit_sql.h"
+#include "outbox/limit_store.h"
+
+/* clang-format off */
+#define RELEASED_MAY_DROP \
+    "o.priority = 0 AND o.seq > " RESERVED \
+    " AND (NEW.coalesce IS NULL OR o.coalesce IS NOT NEW.coalesce)"
+
+#define RELEASED_CUT_BY_ROWS \
+    "(SELECT seq FROM (SELECT o.seq," \
+    " " RELEASED_MAY_DROP " AND o.seq < NEW.seq AS may" \
+    " FROM outbox o WHERE o.seq > " RESERVED " ORDER BY o.seq LIMIT 10000)" \
+    " WHERE may LIMIT 1)"
+
+#define RELEASED_CUT_WITHIN(rows) \
     "(SELECT seq FROM (SELECT seq, sum(b) OVER (ORDER BY seq" \
     "  ROWS UNBOUNDED PRECEDING) AS upto FROM (SELECT o.seq," \
-    "   iif({may_drop} AND o.seq < NEW.seq, {bytes}, 0) AS b" \
-    "   FROM outbox o WHERE o.seq > {reserved} ORDER BY o.seq LIMIT " rows \
-    ")) WHERE upto >= {needed} LIMIT 1)"
+    "   iif(" RELEASED_MAY_DROP " AND o.seq < NEW.seq," \
+    " " DROP_BYTES ", 0) AS b" \
+    "   FROM outbox o WHERE o.seq > " RESERVED " ORDER BY o.seq LIMIT " rows \
+    ")) WHERE upto >= " NEEDED_BYTES " LIMIT 1)"
+#define RELEASED_CUT_BY_BYTES \
+    "ifnull(" RELEASED_CUT_WITHIN("16") ", " RELEASED_CUT_WITHIN("10000") ")"
+/* clang-format on */
 
-static const struct sql_part released_search[] = {
-    {"{cut_rows}",
-        "(SELECT seq FROM (SELECT o.seq, {may_drop} AND o.seq < NEW.seq AS may"
-        " FROM outbox o WHERE o.seq > {reserved} ORDER BY o.seq LIMIT 10000)"
-        " WHERE may LIMIT 1)"},
-    {"{cut_bytes}",
-        "ifnull(" RELEASED_CUT("16") ", " RELEASED_CUT("10000") ")"},
-    {"{may_drop}",
-        "o.priority = 0 AND o.seq > {reserved}"
-        " AND (NEW.coalesce IS NULL OR o.coalesce IS NOT NEW.coalesce)"},
-    {"{skip}", ""},
-    {0},
-};
+static inline void released_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
+    enum limit_trigger which, const struct limits *l)
+{
+    if (which == LIMIT_ROWS && l->max_rows != 0)
+        (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
+            DROP_BY_ROWS("", RELEASED_MAY_DROP, RELEASED_CUT_BY_ROWS),
+            LIMIT_VALUES(l->max_rows));
+    if (which == LIMIT_BYTES && l->max_bytes != 0)
+        (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
+            DROP_BY_BYTES("", RELEASED_MAY_DROP, RELEASED_CUT_BY_BYTES),
+            LIMIT_VALUES(l->max_bytes));
+}
+
+#define released_search released_drop_trigger /* TEMPORARY */
 
 #endif

@@ -33,27 +33,34 @@ static int step_aside(struct salvage *s)
     return POSTBAG__EXEC_ALL(s->to, statements);
 }
 
-/* Run what each row of a query says, the first column. */
-static int run_each(struct db *to, const char *query)
+/* Runs the text in each row as a script, and finishes the statement.  err: the
+ * result of SQL_SELECT. */
+static int run_each(struct db *to, struct stmt *scripts, int err)
 {
-    struct stmt s;
-    int err = postbag__prepare(to, &s, query);
-
-    while (err == POSTBAG_OK && (err = postbag__row(&s)) == 1)
-        err = postbag__exec(to, postbag__col_text(&s, 0));
-    postbag__finish(&s);
+    for (; err == 1; err = postbag__row(scripts)) {
+        err = postbag__exec(to, postbag__col_text(scripts, 0));
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finish(scripts);
     return err;
 }
 
 static int drop_triggers(struct salvage *s)
 {
-    return run_each(s->to,
+    struct stmt x;
+    int found = SQL_SELECT(s->to, &x,
         "SELECT printf('DROP TRIGGER main.\"%w\"', name) FROM temp.aside");
+
+    return run_each(s->to, &x, found);
 }
 
 static int restore_triggers(struct salvage *s)
 {
-    return run_each(s->to, "SELECT sql FROM temp.aside");
+    struct stmt x;
+    int found = SQL_SELECT(s->to, &x, "SELECT sql FROM temp.aside");
+
+    return run_each(s->to, &x, found);
 }
 
 /* ---- our tables ---- */
@@ -147,18 +154,24 @@ static int set_limits(struct salvage *s)
                : POSTBAG_OK;
 }
 
-static int set_profiles(struct salvage *s)
+static int set_profile(struct salvage *s, const char *dest)
 {
     const struct postbag_profile *profile;
+
+    return postbag__profile_read(s->from, dest, &profile) == POSTBAG_OK
+               ? postbag__profile_set(s->to, dest, profile)
+               : POSTBAG_OK;
+}
+
+static int set_profiles(struct salvage *s)
+{
     struct stmt x;
-    int err = postbag__prepare(s->to, &x, "SELECT name FROM outbox_dest");
+    int err = SQL_SELECT(s->to, &x, "SELECT name FROM outbox_dest");
 
-    while (err == POSTBAG_OK && (err = postbag__row(&x)) == 1) {
-        const char *dest = postbag__col_string(&x, 0);
-
-        err = POSTBAG_OK;
-        if (postbag__profile_read(s->from, dest, &profile) == POSTBAG_OK)
-            err = postbag__profile_set(s->to, dest, profile);
+    for (; err == 1; err = postbag__row(&x)) {
+        err = set_profile(s, postbag__col_string(&x, 0));
+        if (err != POSTBAG_OK)
+            break;
     }
     postbag__finish(&x);
     return err;
@@ -167,28 +180,19 @@ static int set_profiles(struct salvage *s)
 /* A log that lost its end gives numbers anew, and so it is another stream. */
 static int keep_stream(struct salvage *s)
 {
-    struct stmt from;
-    struct stmt to = {0};
-    int err;
+    struct stmt old;
+    int err = POSTBAG_OK;
 
     if (!s->log_is_whole || !s->cursors_are_whole || s->out->without_wal)
         return POSTBAG_OK;
-    err = postbag__prepare(s->from, &from,
-        "SELECT value FROM outbox_meta WHERE key = 'stream'"
-        " AND typeof(value) = 'blob' AND length(value) = 16");
-    if (err == POSTBAG_OK)
-        err = postbag__row(&from);
-    if (err == 1)
-        err = postbag__prepare(s->to, &to,
-            "UPDATE outbox_meta SET value = ?1 WHERE key = 'stream'");
-    else
-        err = POSTBAG_OK; /* unread: the new one */
-    if (err == POSTBAG_OK && to.handle != NULL) {
-        postbag__bind_column(&to, 1, &from, 0);
-        err = postbag__run(&to);
-    }
-    postbag__finish(&from);
-    postbag__finish(&to);
+    /* if it cannot be read, the new one stays */
+    if (SQL_SELECT(s->from, &old,
+            "SELECT value FROM outbox_meta WHERE key = 'stream'"
+            " AND typeof(value) = 'blob' AND length(value) = 16") == 1)
+        err = SQL_RUN(s->to,
+            "UPDATE outbox_meta SET value = ?1 WHERE key = 'stream'",
+            SQL_COLUMNS(&old, 0, 1));
+    postbag__finish(&old);
     return err;
 }
 

@@ -17,13 +17,13 @@
 #include "outbox/lost_store.h"
 #include "outbox/row.h"
 #include "recovery/verify_values.h"
+#include "schema/fragments.h"
 
-#define PUT VERIFY_PUT
+#define PUT POSTBAG__LAST_SEQ
 #define BYTES(t) \
     "length(CAST(" t ".topic AS BLOB)) + length(CAST(" t ".payload AS BLOB))"
-#define SUM_BYTES(t, when) \
-    "ifnull((SELECT sum(" BYTES(t) ") FROM outbox_held " t " WHERE " when \
-                                   "), 0)"
+#define HELD_BYTES(when) \
+    "(SELECT ifnull(sum(" BYTES("t") "), 0) FROM outbox_held t WHERE " when ")"
 #define OF_LANE "t.dest = outbox_cursor.dest AND t.priority = lane"
 #define OTHER_MESSAGE \
     "o.id <> h.id OR o.priority <> h.priority OR o.key IS NOT h.key" \
@@ -106,34 +106,31 @@ static const char *const rows[] = {
 
 /* ---- the counters ---- */
 
+/* clang-format off */
 static const char *const counters[] = {
-    "INSERT INTO outbox_sum SELECT " PUT
-    ", ifnull(sum(" BYTES("o") "), 0) FROM outbox o",
+    "INSERT INTO outbox_sum"
+    " SELECT " PUT ", ifnull(sum(" BYTES("o") "), 0) FROM outbox o",
+
     "UPDATE outbox_cursor SET"
     " sent_hi = max(sent_hi, ifnull((SELECT max(t.seq) FROM outbox_held t"
     "  WHERE " OF_LANE "), 0)),"
     " held_rows = (SELECT count(*) FROM outbox_held t WHERE " OF_LANE
     "  AND t.state <> 'dead'),"
-    " held_bytes = " SUM_BYTES("t",
-        OF_LANE " AND t.state <> 'dead'") ","
-                                          " dead_rows = (SELECT count(*) FROM "
-                                          "outbox_held t WHERE " OF_LANE
-                                          "  AND t.state = 'dead'),"
-                                          " dead_bytes = " SUM_BYTES("t",
-                                              OF_LANE " AND t.state = 'dead'"),
-    /* a counter that is there for the whole of a destination */
+    " held_bytes = " HELD_BYTES(OF_LANE " AND t.state <> 'dead'") ","
+    " dead_rows = (SELECT count(*) FROM outbox_held t WHERE " OF_LANE
+    "  AND t.state = 'dead'),"
+    " dead_bytes = " HELD_BYTES(OF_LANE " AND t.state = 'dead'"),
+
+    /* lane 0 takes the counters of the whole destination */
     "UPDATE outbox_cursor SET"
-    " settled_rows = " PUT " - " ABOVE(
-        "1") ","
-             " settled_bytes = (SELECT bytes FROM outbox_sum) - " ABOVE(BYTES(
-                 "o")) ","
-                       " replayed = " HELD(
-                           "t.replay <> 0") ","
-                                            " passed = " PUT
-                                            " - " ABOVE("1") " - " HELD(
-                                                "t.seq <= c.acked AND t.replay "
-                                                "= 0") " WHERE lane = 0",
+    " settled_rows = " PUT " - " ABOVE("1") ","
+    " settled_bytes = (SELECT bytes FROM outbox_sum) - " ABOVE(BYTES("o")) ","
+    " replayed = " HELD("t.replay <> 0") ","
+    " passed = " PUT " - " ABOVE("1")
+    " - " HELD("t.seq <= c.acked AND t.replay = 0")
+    " WHERE lane = 0",
 };
+/* clang-format on */
 
 /* ---- the inbox ---- */
 
@@ -220,51 +217,45 @@ int postbag__salvage_ledger(struct salvage *s)
 /* Rows that were dropped before are named by the damaged database. */
 static int read_known(struct salvage *s)
 {
-    struct stmt from;
-    struct stmt to = {0};
+    struct stmt old;
+    int found;
     int err =
         postbag__exec(s->to, "CREATE TEMP TABLE known(lo INTEGER, hi INTEGER)");
 
-    if (err == POSTBAG_OK)
-        err = postbag__prepare(
-            s->to, &to, "INSERT INTO temp.known VALUES (?1, ?2)");
     if (err != POSTBAG_OK)
         return err;
-    if (postbag__prepare(s->from, &from,
-            "SELECT lo, hi FROM main.outbox_lost WHERE lo <= hi") == POSTBAG_OK)
-        while (err == POSTBAG_OK && postbag__row(&from) == 1) {
-            postbag__bind_column(&to, 1, &from, 0);
-            postbag__bind_column(&to, 2, &from, 1);
-            err = postbag__run(&to);
-        }
-    postbag__finish(&from);
-    postbag__finish(&to);
+    found = SQL_SELECT(
+        s->from, &old, "SELECT lo, hi FROM main.outbox_lost WHERE lo <= hi");
+    for (; found == 1; found = postbag__row(&old)) {
+        err = SQL_RUN(s->to, "INSERT INTO temp.known VALUES (?1, ?2)",
+            SQL_COLUMNS(&old, 0, 2));
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finish(&old);
     return err;
 }
 
-/* The log is dense, and so is what waits for a destination: a number that is
- * not there is lost, whatever became of its row.  FLOOR: up to it all may be
- * settled; of a cursor that is lost, up to the first row. */
-#define FLOOR \
-    "SELECT max((SELECT min(n) FROM (SELECT max(acked) AS n" \
-    "  FROM outbox_cursor GROUP BY dest)), iif(%d, 0," \
-    "  ifnull((SELECT min(seq) FROM outbox), 0)))"
-static const char gaps[] =
-    "WITH floor(at) AS (" FLOOR "), there(lo, hi) AS ("
-    "  SELECT seq, seq FROM outbox UNION ALL SELECT lo, hi FROM temp.known"
-    "  UNION ALL SELECT at, at FROM floor)"
-    " INSERT INTO temp.gone SELECT below + 1, lo - 1 FROM (SELECT lo,"
-    "  max(hi) OVER (ORDER BY lo, hi ROWS BETWEEN UNBOUNDED PRECEDING"
-    "   AND 1 PRECEDING) AS below FROM there), floor"
-    " WHERE below >= at AND below < lo - 1";
-
+/* The log has no gaps, so a seq that is missing was lost.  Rows up to `floor` may
+ * have been settled; if a cursor is lost, those up to the first row. */
 static int find_gaps(struct salvage *s)
 {
-    char sql[1024];
     int err = read_known(s);
 
-    (void)snprintf(sql, sizeof(sql), gaps, s->cursors_are_whole);
-    return err == POSTBAG_OK ? postbag__exec(s->to, sql) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(s->to,
+        "WITH floor(at) AS (SELECT max((SELECT min(n) FROM"
+        "  (SELECT max(acked) AS n FROM outbox_cursor GROUP BY dest)),"
+        "  iif(?1, 0, ifnull((SELECT min(seq) FROM outbox), 0)))),"
+        " there(lo, hi) AS ("
+        "  SELECT seq, seq FROM outbox UNION ALL SELECT lo, hi FROM temp.known"
+        "  UNION ALL SELECT at, at FROM floor)"
+        " INSERT INTO temp.gone SELECT below + 1, lo - 1 FROM (SELECT lo,"
+        "  max(hi) OVER (ORDER BY lo, hi ROWS BETWEEN UNBOUNDED PRECEDING"
+        "   AND 1 PRECEDING) AS below FROM there), floor"
+        " WHERE below >= at AND below < lo - 1",
+        SQL_INT(s->cursors_are_whole));
 }
 
 /* A row may be found missing in more than one way. */
@@ -276,26 +267,6 @@ static const char merge[] =
     "    UNBOUNDED PRECEDING AND 1 PRECEDING), 1) AS first FROM temp.gone))"
     " GROUP BY island";
 
-/* Of each range that part that the destination may not have got: what is not
- * in the log, and not held. */
-static const char lost_of_dest[] =
-    "SELECT lo, hi, hi - lo + 1"
-    "  - (SELECT count(*) FROM outbox o WHERE o.seq BETWEEN lo AND hi)"
-    "  - (SELECT count(*) FROM outbox_held h WHERE h.dest = ?1"
-    "   AND h.seq BETWEEN lo AND hi"
-    "   AND NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)), 0"
-    " FROM (SELECT max(g.lo, 1 + (SELECT min(acked) FROM outbox_cursor"
-    "   WHERE dest = ?1)) AS lo, min(g.hi, " PUT ") AS hi"
-    "  FROM temp.merged g) WHERE lo <= hi ORDER BY lo";
-
-/* How many are held and dead the cursor knew; which ones, nobody: they are
- * summed up. */
-static const char lost_of_held[] =
-    "SELECT 1, (SELECT max(acked) FROM outbox_cursor WHERE dest = ?1),"
-    " min((SELECT sum(held) FROM temp.lanes WHERE name = ?1)"
-    "  - (SELECT count(*) FROM outbox_held WHERE dest = ?1),"
-    "  (SELECT passed FROM outbox_cursor WHERE dest = ?1 AND lane = 0)), 1";
-
 static int count_lost(struct db *to, const char *dest, const struct lost *lost)
 {
     return SQL_RUN(to,
@@ -304,29 +275,61 @@ static int count_lost(struct db *to, const char *dest, const struct lost *lost)
         SQL_TEXT(dest), SQL_INT(lost->n));
 }
 
-static int note_lost_as(
-    struct salvage *s, struct lost_store *store, const char *query)
+/* Records each row (lo, hi, n, is_replay) as a loss, and finishes the statement.
+ * err: the result of SQL_SELECT. */
+static int note_each(
+    struct salvage *s, struct lost_store *store, struct stmt *x, int err)
 {
-    struct stmt x;
-    int err = postbag__prepare(s->to, &x, query);
+    for (; err == 1; err = postbag__row(x)) {
+        const struct lost lost = {.lo = postbag__col_i64(x, 0),
+            .hi = postbag__col_i64(x, 1),
+            .n = postbag__col_i64(x, 2),
+            .is_replay = postbag__col_i64(x, 3) != 0};
 
-    if (err == POSTBAG_OK)
-        postbag__bind_text(&x, 1, store->dest);
-    while (err == POSTBAG_OK && (err = postbag__row(&x)) == 1) {
-        const struct lost lost = {.lo = postbag__col_i64(&x, 0),
-            .hi = postbag__col_i64(&x, 1),
-            .n = postbag__col_i64(&x, 2),
-            .is_replay = postbag__col_i64(&x, 3) != 0};
-
-        err = POSTBAG_OK;
         if (lost.n <= 0)
             continue;
         err = count_lost(s->to, store->dest, &lost);
         if (err == POSTBAG_OK)
             err = postbag__lost_note(store, &lost, "damaged", s->now_ms);
+        if (err != POSTBAG_OK)
+            break;
     }
-    postbag__finish(&x);
+    postbag__finish(x);
     return err;
+}
+
+/* The part of each lost range that the destination may not have received, without
+ * the rows that are in the log or held. */
+static int note_lost_log_rows(struct salvage *s, struct lost_store *store)
+{
+    struct stmt x;
+    int found = SQL_SELECT(s->to, &x,
+        "SELECT lo, hi, hi - lo + 1"
+        "  - (SELECT count(*) FROM outbox o WHERE o.seq BETWEEN lo AND hi)"
+        "  - (SELECT count(*) FROM outbox_held h WHERE h.dest = ?1"
+        "   AND h.seq BETWEEN lo AND hi"
+        "   AND NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)), 0"
+        " FROM (SELECT max(g.lo, 1 + (SELECT min(acked) FROM outbox_cursor"
+        "   WHERE dest = ?1)) AS lo, min(g.hi, " PUT ") AS hi"
+        "  FROM temp.merged g) WHERE lo <= hi ORDER BY lo",
+        SQL_TEXT(store->dest));
+
+    return note_each(s, store, &x, found);
+}
+
+/* The old cursor has only the number of held and dead rows, so these go into a
+ * summary entry. */
+static int note_lost_held_rows(struct salvage *s, struct lost_store *store)
+{
+    struct stmt x;
+    int found = SQL_SELECT(s->to, &x,
+        "SELECT 1, (SELECT max(acked) FROM outbox_cursor WHERE dest = ?1),"
+        " min((SELECT sum(held) FROM temp.lanes WHERE name = ?1)"
+        "  - (SELECT count(*) FROM outbox_held WHERE dest = ?1),"
+        "  (SELECT passed FROM outbox_cursor WHERE dest = ?1 AND lane = 0)), 1",
+        SQL_TEXT(store->dest));
+
+    return note_each(s, store, &x, found);
 }
 
 static int note_lost_of(struct salvage *s, const char *dest)
@@ -335,9 +338,9 @@ static int note_lost_of(struct salvage *s, const char *dest)
     int err = postbag__lost_open(&store, s->to, dest);
 
     if (err == POSTBAG_OK)
-        err = note_lost_as(s, &store, lost_of_dest);
+        err = note_lost_log_rows(s, &store);
     if (err == POSTBAG_OK && !s->held_is_whole)
-        err = note_lost_as(s, &store, lost_of_held);
+        err = note_lost_held_rows(s, &store);
     postbag__lost_close(&store);
     return err;
 }
@@ -359,9 +362,12 @@ int postbag__salvage_note_lost(struct salvage *s)
         err = postbag__exec(s->to, merge);
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__prepare(s->to, &x, "SELECT name FROM outbox_dest");
-    while (err == POSTBAG_OK && (err = postbag__row(&x)) == 1)
+    err = SQL_SELECT(s->to, &x, "SELECT name FROM outbox_dest");
+    for (; err == 1; err = postbag__row(&x)) {
         err = note_lost_of(s, postbag__col_string(&x, 0));
+        if (err != POSTBAG_OK)
+            break;
+    }
     postbag__finish(&x);
     return err == POSTBAG_OK ? postbag__exec(s->to, delivered) : err;
 }

@@ -14,7 +14,8 @@
 
 /* ---- the statements ---- */
 
-/* A plan is a row of statements, generated from the old schema. */
+/* A plan is a row of statements, generated from the old schema.  The functions
+ * that select one return as SQL_SELECT does. */
 enum {
     CREATE,
     COLUMNS,
@@ -42,56 +43,78 @@ enum {
     "   group_concat(c), group_concat('?')) AS write FROM x)"
 
 /* A table whose key we can compare needs CREATE alone. */
-static const char plan_of_table[] =
-    "SELECT printf('CREATE TABLE \"%w\"(%s%s', ?1, names, ifnull("
-    " ', PRIMARY KEY(' || (SELECT group_concat(printf('\"%w\" COLLATE %s %s',"
-    "  name, coll, iif(desc, 'DESC', ''))) FROM pragma_index_xinfo(?1)"
-    "  WHERE key) || ')) WITHOUT ROWID', ')')), 0"
-    " FROM (SELECT group_concat(printf('\"%w\"%s', name, iif(pk AND NOT EXISTS"
-    "  (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'),"
-    "  ' INTEGER PRIMARY KEY', ''))) AS names"
-    "  FROM pragma_table_xinfo(?1) WHERE hidden <> 2) WHERE names NOT NULL";
+static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
+{
+    return SQL_SELECT(from, plan,
+        "SELECT printf('CREATE TABLE \"%w\"(%s%s', ?1, names, ifnull("
+        " ', PRIMARY KEY(' || (SELECT group_concat("
+        "  printf('\"%w\" COLLATE %s %s', name, coll, iif(desc, 'DESC', '')))"
+        "  FROM pragma_index_xinfo(?1) WHERE key)"
+        " || ')) WITHOUT ROWID', ')')), 0"
+        " FROM (SELECT group_concat(printf('\"%w\"%s', name,"
+        "  iif(pk AND NOT EXISTS"
+        "  (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'),"
+        "  ' INTEGER PRIMARY KEY', ''))) AS names"
+        "  FROM pragma_table_xinfo(?1) WHERE hidden <> 2) WHERE names NOT NULL",
+        SQL_TEXT(name));
+}
 
 /* A misplaced page repeats keys, which the stand-in would not notice. */
-static const char plan_of_ordered_table[] = FIELDS
-    " SELECT printf('CREATE TABLE \"%w\"(%s, PRIMARY KEY(%s)) WITHOUT ROWID',"
-    "  ?1, cs, (SELECT group_concat(appended || up) FROM x WHERE key)),"
-    " n, stage, scan || up, scan || iif(desc, '', ' DESC'), write,"
-    " printf('INSERT OR IGNORE INTO \"%w\" SELECT * FROM " STAGE
-    " WHERE rowid IN (SELECT min(rowid) FROM " STAGE " GROUP BY %s)"
-    " ORDER BY rowid', ?1, (SELECT group_concat(c) FROM x WHERE key))"
-    " FROM f, (SELECT up, desc, printf('SELECT %s FROM \"%w\" INDEXED BY \"%w\""
-    " ORDER BY \"%w\" COLLATE \"%w\"',"
-    "  (SELECT group_concat(printf('\"%w\"', name)) FROM x), ?1,"
-    "  (SELECT name FROM pragma_index_list(?1) WHERE origin = 'pk'),"
-    "  name, coll) AS scan FROM x WHERE seqno = 0)"
-    " WHERE EXISTS (SELECT 1 FROM x WHERE key"
-    "  AND upper(coll) NOT IN ('BINARY', 'NOCASE', 'RTRIM'))";
+static int plan_of_ordered_table(
+    struct db *from, struct stmt *plan, const char *name)
+{
+    return SQL_SELECT(from, plan,
+        FIELDS
+        " SELECT printf('CREATE TABLE \"%w\"(%s, PRIMARY KEY(%s))"
+        " WITHOUT ROWID',"
+        "  ?1, cs, (SELECT group_concat(appended || up) FROM x WHERE key)),"
+        " n, stage, scan || up, scan || iif(desc, '', ' DESC'), write,"
+        " printf('INSERT OR IGNORE INTO \"%w\" SELECT * FROM " STAGE
+        " WHERE rowid IN (SELECT min(rowid) FROM " STAGE " GROUP BY %s)"
+        " ORDER BY rowid', ?1, (SELECT group_concat(c) FROM x WHERE key))"
+        " FROM f, (SELECT up, desc, printf('SELECT %s FROM \"%w\""
+        " INDEXED BY \"%w\" ORDER BY \"%w\" COLLATE \"%w\"',"
+        "  (SELECT group_concat(printf('\"%w\"', name)) FROM x), ?1,"
+        "  (SELECT name FROM pragma_index_list(?1) WHERE origin = 'pk'),"
+        "  name, coll) AS scan FROM x WHERE seqno = 0)"
+        " WHERE EXISTS (SELECT 1 FROM x WHERE key"
+        "  AND upper(coll) NOT IN ('BINARY', 'NOCASE', 'RTRIM'))",
+        SQL_TEXT(name));
+}
 
 /* ?2: its table.  ks: the table's key, NULL for a rowid.  refs: the fields of
  * the index that hold it. */
-static const char plan_of_index[] = FIELDS
-    ", k AS (SELECT group_concat('c' || seqno) AS ks, ifnull(group_concat("
-    "  (SELECT c FROM x WHERE x.cid = p.cid)),"
-    "  (SELECT 'c' || (n - 1) FROM f)) AS refs"
-    "  FROM pragma_index_xinfo(?2) p WHERE key),"
-    " t AS (SELECT printf('\"postbag old %w\"', ?1) AS old,"
-    "  'CREATE TABLE %s(%s, PRIMARY KEY(%s)) WITHOUT ROWID' AS tree,"
-    "  printf('FROM " STAGE " WHERE (%s) IN (SELECT %s FROM " KEYS ")', refs,"
-    "   ifnull(replace(ks, 'c', '+c'), 'rowid')) AS kept FROM k)"
-    " SELECT printf(tree, '`" TREE "`', 'c', 'c'), n, stage,"
-    " 'SELECT * FROM ' || old, 'SELECT * FROM ' || old || ' ORDER BY c0 DESC',"
-    " write, 'INSERT OR IGNORE INTO " ENTRIES " SELECT * ' || kept"
-    "  || ' ORDER BY rowid',"
-    " printf(tree, old, cs, cs),"
-    " printf(tree, '" ENTRIES "', cs,"
-    "  (SELECT group_concat(appended || up) FROM x)),"
-    " printf(iif(ks IS NULL, 'CREATE TABLE %s(c)', tree), '" KEYS "', ks, ks),"
-    " printf('SELECT 1 WHERE ?1 = (SELECT count(*) FROM (SELECT DISTINCT %s"
-    " %s)) AND (%d AND ?2 OR ?1 = (SELECT count(*) FROM " KEYS "))',"
-    "  refs, kept, partial),"
-    " printf('REINDEX main.\"%w\"', ?1)"
-    " FROM f, k, t, pragma_index_list(?2) WHERE name = ?1";
+static int plan_of_index(
+    struct db *from, struct stmt *plan, const char *name, const char *table)
+{
+    return SQL_SELECT(from, plan,
+        FIELDS
+        ", k AS (SELECT group_concat('c' || seqno) AS ks, ifnull(group_concat("
+        "  (SELECT c FROM x WHERE x.cid = p.cid)),"
+        "  (SELECT 'c' || (n - 1) FROM f)) AS refs"
+        "  FROM pragma_index_xinfo(?2) p WHERE key),"
+        " t AS (SELECT printf('\"postbag old %w\"', ?1) AS old,"
+        "  'CREATE TABLE %s(%s, PRIMARY KEY(%s)) WITHOUT ROWID' AS tree,"
+        "  printf('FROM " STAGE " WHERE (%s) IN"
+        " (SELECT %s FROM " KEYS ")', refs,"
+        "   ifnull(replace(ks, 'c', '+c'), 'rowid')) AS kept FROM k)"
+        " SELECT printf(tree, '`" TREE "`', 'c', 'c'), n, stage,"
+        " 'SELECT * FROM ' || old,"
+        " 'SELECT * FROM ' || old || ' ORDER BY c0 DESC',"
+        " write, 'INSERT OR IGNORE INTO " ENTRIES " SELECT * ' || kept"
+        "  || ' ORDER BY rowid',"
+        " printf(tree, old, cs, cs),"
+        " printf(tree, '" ENTRIES "', cs,"
+        "  (SELECT group_concat(appended || up) FROM x)),"
+        " printf(iif(ks IS NULL, 'CREATE TABLE %s(c)', tree),"
+        "  '" KEYS "', ks, ks),"
+        " printf('SELECT 1 WHERE ?1 = (SELECT count(*) FROM (SELECT DISTINCT %s"
+        " %s)) AND (%d AND ?2 OR ?1 = (SELECT count(*) FROM " KEYS "))',"
+        "  refs, kept, partial),"
+        " printf('REINDEX main.\"%w\"', ?1)"
+        " FROM f, k, t, pragma_index_list(?2) WHERE name = ?1",
+        SQL_TEXT(name), SQL_TEXT(table));
+}
 
 struct job {
     struct salvage *s;
@@ -156,22 +179,22 @@ int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 /* ---- copying a B-tree in its order ---- */
 
 /* The upward scan gets rowids from INT64_MIN up, the other from -1 down. */
-static int scan(struct job *j, int which, struct stmt *write)
+static int scan(struct job *j, int which)
 {
     struct db *from = j->s->from;
     int columns = (int)postbag__col_i64(&j->plan, COLUMNS);
     struct stmt read;
     int err = POSTBAG_OK;
-    int got = postbag__prepare(from, &read, step(j, which));
+    int got = SQL_SELECT(from, &read, step(j, which));
 
-    while (got >= 0 && err == POSTBAG_OK && (got = postbag__row(&read)) == 1) {
+    for (; got == 1; got = postbag__row(&read)) {
         int64_t n = ++j->copied.rows;
 
-        for (int i = 0; i < columns; i++)
-            postbag__bind_column(write, i + 1, &read, i);
-        postbag__bind_i64(
-            write, columns + 1, which == READ_UP ? INT64_MIN + n : -n);
-        err = postbag__run(write);
+        err = SQL_RUN(j->s->to, step(j, WRITE_STAGE),
+            SQL_COLUMNS(&read, 0, columns),
+            SQL_INT(which == READ_UP ? INT64_MIN + n : -n));
+        if (err != POSTBAG_OK)
+            break;
     }
     postbag__finish(&read);
     if (got == POSTBAG_ENOMEM)
@@ -186,16 +209,12 @@ static int scan(struct job *j, int which, struct stmt *write)
 static int copy_in_order(struct job *j)
 {
     struct db *to = j->s->to;
-    struct stmt write = {0};
     int err = postbag__exec(to, step(j, CREATE_STAGE));
 
     if (err == POSTBAG_OK)
-        err = postbag__prepare(to, &write, step(j, WRITE_STAGE));
-    if (err == POSTBAG_OK)
-        err = scan(j, READ_UP, &write);
+        err = scan(j, READ_UP);
     if (err == POSTBAG_OK && j->copied.holes > 0)
-        err = scan(j, READ_DOWN, &write);
-    postbag__finish(&write);
+        err = scan(j, READ_DOWN);
     if (err == POSTBAG_OK)
         err = postbag__exec(to, step(j, FILL));
     j->copied.damaged = j->copied.rows - postbag__changes(to);
@@ -300,8 +319,8 @@ int postbag__salvage_opaque_index(struct salvage *s, const char *name)
 
     if (err == POSTBAG_OK)
         err = require(&j, s->from,
-            SQL_SELECT(s->from, &j.plan, plan_of_index, SQL_TEXT(name),
-                SQL_TEXT(postbag__col_text(&j.line, 2))));
+            plan_of_index(
+                s->from, &j.plan, name, postbag__col_text(&j.line, 2)));
     if (err == POSTBAG_OK)
         err = copy_index(&j);
     postbag__finish(&j.plan);
@@ -367,12 +386,11 @@ static int copy_constraints(struct job *j)
 static int plan_table(struct job *j)
 {
     struct db *from = j->s->from;
-    int found =
-        SQL_SELECT(from, &j->plan, plan_of_ordered_table, SQL_TEXT(j->name));
+    int found = plan_of_ordered_table(from, &j->plan, j->name);
 
     if (found == 0) {
         postbag__finish(&j->plan);
-        found = SQL_SELECT(from, &j->plan, plan_of_table, SQL_TEXT(j->name));
+        found = plan_of_table(from, &j->plan, j->name);
     }
     return require(j, from, found);
 }

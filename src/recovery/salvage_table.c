@@ -15,12 +15,28 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "db/db.h"
-#include "schema/sql_parts.h"
+#include "db/stand_in.h"
 
 /* ---- the statements ---- */
 
 /* How rows are addressed.  NOTHING: columns hide all three rowid names. */
 enum salvage_by { SALVAGE_BY_ROWID, SALVAGE_BY_KEY, SALVAGE_BY_NOTHING };
+
+/* The columns of a plan, which is one row of generated statements.  One that
+ * does not apply is NULL. */
+enum {
+    COLUMNS, /* their number; by rowid, the first one is the rowid */
+    /* on the damaged table: */
+    SCAN_UP,   /* by rowid: from ?1 */
+    SCAN_DOWN, /* likewise */
+    SEEK,      /* by rowid: the row ?1 */
+    /* on the new table: */
+    INSERT,
+    DELETE,  /* by rowid: the row ?1 */
+    EXISTS,  /* likewise */
+    IS_LAST, /* by key: does the row with these columns sort last? */
+    PLAN_COLUMNS
+};
 
 struct salvage_sql {
     /* input: both databases, and the table's name in each */
@@ -29,162 +45,131 @@ struct salvage_sql {
     /* output: */
     int is_unread; /* the table cannot be read; see from->fault */
     enum salvage_by by;
-    int columns; /* by rowid, the first one is the rowid */
-    /* on the damaged table: scan up, scan down (by rowid: from ?1), seek */
-    struct stmt up, down, one;
-    /* on the new table: insert; by rowid: delete, exists; by key: does this row
-     * sort last? */
-    struct stmt write, take_back, is_there, is_last;
+    int columns;
+    struct stmt plan;               /* runs until the copy ends */
+    const char *text[PLAN_COLUMNS]; /* of the plan's row */
 };
 
 /* ?1: the damaged table, ?2: the new one.  x: its columns with their parameter
  * numbers.  k: its primary key.  names, marks: column and parameter lists.  id:
  * a usable name for the rowid, possibly the INTEGER PRIMARY KEY (which has no
  * index).  up, down: the key order.  same: key equality. */
-static const struct sql_part parts[] = {
-    {"{with}",
-        "WITH x AS (SELECT *, sum(hidden = 0) OVER (ORDER BY cid) AS place"
-        "  FROM pragma_table_xinfo(?2)),"
-        " k AS (SELECT printf('\"%w\" COLLATE \"%w\"', i.name, i.coll) AS name,"
-        "  i.desc AS is_down, printf('\"%w\" IS ?%d', i.name, x.place) AS same"
-        "  FROM pragma_index_list(?2) l, pragma_index_xinfo(l.name) i"
-        "  JOIN x ON x.cid = i.cid WHERE l.origin = 'pk' AND i.key"
-        "  ORDER BY i.seqno),"
-        " c AS (SELECT group_concat(printf('\"%w\"', name)) AS names,"
-        "  group_concat('?') AS marks, count(*) AS n,"
-        "  ifnull((SELECT column1 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))"
-        "    WHERE column1 COLLATE NOCASE NOT IN (SELECT name FROM x)),"
-        "   (SELECT printf('\"%w\"', name) FROM x WHERE pk = 1"
-        "    AND NOT EXISTS (SELECT 1 FROM k))) AS id,"
-        "  (SELECT group_concat(name || iif(is_down, ' DESC', '')) FROM k)"
-        "   AS up,"
-        "  (SELECT group_concat(name || iif(is_down, '', ' DESC')) FROM k)"
-        "   AS down, (SELECT group_concat(same, ' AND ') FROM k) AS same"
-        "  FROM x WHERE hidden = 0) "},
-    {0}};
+#define WITH_COLUMNS \
+    "WITH x AS (SELECT *, sum(hidden = 0) OVER (ORDER BY cid) AS place" \
+    "  FROM pragma_table_xinfo(?2))," \
+    " k AS (SELECT printf('\"%w\" COLLATE \"%w\"', i.name, i.coll) AS name," \
+    "  i.desc AS is_down, printf('\"%w\" IS ?%d', i.name, x.place) AS same" \
+    "  FROM pragma_index_list(?2) l, pragma_index_xinfo(l.name) i" \
+    "  JOIN x ON x.cid = i.cid WHERE l.origin = 'pk' AND i.key" \
+    "  ORDER BY i.seqno)," \
+    " c AS (SELECT group_concat(printf('\"%w\"', name)) AS names," \
+    "  group_concat('?') AS marks, count(*) AS n," \
+    "  ifnull((SELECT column1 FROM (VALUES ('_rowid_'), ('rowid'), ('oid'))" \
+    "    WHERE column1 COLLATE NOCASE NOT IN (SELECT name FROM x))," \
+    "   (SELECT printf('\"%w\"', name) FROM x WHERE pk = 1" \
+    "    AND NOT EXISTS (SELECT 1 FROM k))) AS id," \
+    "  (SELECT group_concat(name || iif(is_down, ' DESC', '')) FROM k)" \
+    "   AS up," \
+    "  (SELECT group_concat(name || iif(is_down, '', ' DESC')) FROM k)" \
+    "   AS down, (SELECT group_concat(same, ' AND ') FROM k) AS same" \
+    "  FROM x WHERE hidden = 0) "
 
-/* Each selects: columns, up, down, one, write, take_back, is_there, is_last. */
-static const char *const plans[] = {
-    [SALVAGE_BY_ROWID] =
-        "{with}"
+/* These three return as SQL_SELECT does.  0: the rows cannot be addressed this
+ * way. */
+
+static int plan_by_rowid(struct salvage_sql *q)
+{
+    q->by = SALVAGE_BY_ROWID;
+    return SQL_SELECT(q->to, &q->plan,
+        WITH_COLUMNS
         "SELECT n + 1,"
         " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s >= ?1 ORDER BY %s',"
         "  id, names, ?1, id, id),"
-        " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s <= ?1 ORDER BY"
-        " %s DESC',"
-        "  id, names, ?1, id, id),"
-        " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s = ?1', id, names, ?1,"
-        "  id),"
-        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s, %s) VALUES (?, %s)', "
-        "?2,"
-        "  id, names, marks),"
+        " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s <= ?1"
+        " ORDER BY %s DESC', id, names, ?1, id, id),"
+        " printf('SELECT %s, %s FROM main.\"%w\" WHERE %s = ?1',"
+        "  id, names, ?1, id),"
+        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s, %s) VALUES (?, %s)',"
+        "  ?2, id, names, marks),"
         " printf('DELETE FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
         " printf('SELECT 1 FROM main.\"%w\" WHERE %s = ?1', ?2, id),"
-        " 'SELECT 1' FROM c WHERE id NOT NULL",
+        " NULL FROM c WHERE id NOT NULL",
+        SQL_TEXT(q->name), SQL_TEXT(q->into));
+}
 
-    [SALVAGE_BY_KEY] =
-        "{with}"
-        "SELECT n, printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, "
-        "up),"
+static int plan_by_key(struct salvage_sql *q)
+{
+    q->by = SALVAGE_BY_KEY;
+    return SQL_SELECT(q->to, &q->plan,
+        WITH_COLUMNS
+        "SELECT n,"
+        " printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, up),"
         " printf('SELECT %s FROM main.\"%w\" ORDER BY %s', names, ?1, down),"
-        " 'SELECT 1',"
-        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, "
-        "names,"
-        "  marks), 'SELECT 1', 'SELECT 1',"
+        " NULL,"
+        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)',"
+        "  ?2, names, marks),"
+        " NULL, NULL,"
         " printf('SELECT 1 FROM (SELECT * FROM main.\"%w\" ORDER BY %s LIMIT 1)"
         "  WHERE iif(?%d IS NULL, 1, 1) AND %s', ?2, down, n, same) FROM c",
-
-    /* NOT INDEXED: an index would return the rows in another order */
-    [SALVAGE_BY_NOTHING] =
-        "{with}"
-        "SELECT n, printf('SELECT %s FROM main.\"%w\" NOT INDEXED', names, ?1),"
-        " printf('SELECT %s FROM main.\"%w\" LIMIT 0', names, ?1), 'SELECT 1',"
-        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)', ?2, "
-        "names,"
-        "  marks), 'SELECT 1', 'SELECT 1', 'SELECT 1' FROM c",
-};
-
-/* The damaged table is read with the column list of the new one. */
-static int prepare_from(struct salvage_sql *q, struct stmt *plan)
-{
-    struct stmt *const list[] = {&q->up, &q->down, &q->one};
-    int err = POSTBAG_OK;
-
-    for (int i = 0; i < 3 && err == POSTBAG_OK; i++)
-        err =
-            postbag__prepare(q->from, list[i], postbag__col_text(plan, 1 + i));
-    if (err == POSTBAG_OK || err == POSTBAG_ENOMEM)
-        return err;
-    q->is_unread = 1;
-    return POSTBAG_OK;
+        SQL_TEXT(q->name), SQL_TEXT(q->into));
 }
 
-static int prepare_to(struct salvage_sql *q, struct stmt *plan)
+/* NOT INDEXED: an index would return the rows in another order. */
+static int plan_by_nothing(struct salvage_sql *q)
 {
-    struct stmt *const list[] = {
-        &q->write, &q->take_back, &q->is_there, &q->is_last};
-    int err = POSTBAG_OK;
-
-    for (int i = 0; i < 4 && err == POSTBAG_OK; i++)
-        err = postbag__prepare(q->to, list[i], postbag__col_text(plan, 4 + i));
-    return err;
+    q->by = SALVAGE_BY_NOTHING;
+    return SQL_SELECT(q->to, &q->plan,
+        WITH_COLUMNS
+        "SELECT n,"
+        " printf('SELECT %s FROM main.\"%w\" NOT INDEXED', names, ?1),"
+        " printf('SELECT %s FROM main.\"%w\" LIMIT 0', names, ?1),"
+        " NULL,"
+        " printf('INSERT OR IGNORE INTO main.\"%w\"(%s) VALUES (%s)',"
+        "  ?2, names, marks),"
+        " NULL, NULL, NULL FROM c",
+        SQL_TEXT(q->name), SQL_TEXT(q->into));
 }
 
-/* 1: prepared; 0: the rows cannot be addressed this way; or an error. */
-static int prepare_by(struct salvage_sql *q, enum salvage_by by)
+/* Compiles the statements from `first` to `last`, so that a later error concerns
+ * only a row. */
+static int compile(struct salvage_sql *q, struct db *db, int first, int last)
 {
-    struct stmt plan;
-    int err = postbag__prepare(q->to, &plan, SQL_WITH(parts, plans[by]));
+    int err = POSTBAG_OK;
 
-    if (err != POSTBAG_OK)
-        return err;
-    q->by = by;
-    postbag__bind_text(&plan, 1, q->name);
-    postbag__bind_text(&plan, 2, q->into);
-    err = postbag__row(&plan);
-    if (err == 1) {
-        q->columns = (int)postbag__col_i64(&plan, 0);
-        err = prepare_from(q, &plan);
-        if (err == POSTBAG_OK)
-            err = prepare_to(q, &plan);
-        err = err == POSTBAG_OK ? 1 : err;
+    for (int i = first; i <= last && err == POSTBAG_OK; i++) {
+        if (postbag__col_is_null(&q->plan, i))
+            continue;
+        q->text[i] = postbag__col_text(&q->plan, i);
+        err = q->text[i] == NULL
+                  ? postbag__fail(&db->fault, POSTBAG_ENOMEM, "out of memory")
+                  : postbag__check_compiles(db, q->text[i]);
     }
-    postbag__finish(&plan);
     return err;
 }
 
-static int has_rowids(struct salvage_sql *q, int *out)
+/* Also OK if it sets is_unread.  Finish q->plan in any case. */
+static int make_plan(struct salvage_sql *q)
 {
-    int64_t n = 0;
+    int64_t has_rowids = 0;
     int err = SQL_FIND(q->to,
         "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema = 'main'",
-        SQL_TEXT(q->into), SQL_TO(&n));
+        SQL_TEXT(q->into), SQL_TO(&has_rowids));
 
-    *out = n != 0;
-    return err < 0 ? err : POSTBAG_OK;
-}
-
-/* Also OK if it sets is_unread.  Call sql_close in any case. */
-static int sql_open(struct salvage_sql *q)
-{
-    int is_by_rowid = 0;
-    int err = has_rowids(q, &is_by_rowid);
-
-    if (err != POSTBAG_OK)
+    if (err >= 0)
+        err = has_rowids ? plan_by_rowid(q) : plan_by_key(q);
+    if (err == 0) {
+        postbag__finish(&q->plan);
+        err = plan_by_nothing(q);
+    }
+    if (err < 0)
         return err;
-    err = prepare_by(q, is_by_rowid ? SALVAGE_BY_ROWID : SALVAGE_BY_KEY);
-    if (err == 0)
-        err = prepare_by(q, SALVAGE_BY_NOTHING);
-    return err < 0 ? err : POSTBAG_OK;
-}
-
-static void sql_close(struct salvage_sql *q)
-{
-    struct stmt *const list[] = {&q->up, &q->down, &q->one, &q->write,
-        &q->take_back, &q->is_there, &q->is_last};
-
-    for (size_t i = 0; i < sizeof(list) / sizeof(list[0]); i++)
-        postbag__finish(list[i]);
+    q->columns = (int)postbag__col_i64(&q->plan, COLUMNS);
+    /* the damaged table is read with the column list of the new one */
+    err = compile(q, q->from, SCAN_UP, SEEK);
+    if (err == POSTBAG_ENOMEM)
+        return err;
+    q->is_unread = err != POSTBAG_OK;
+    return compile(q, q->to, INSERT, IS_LAST);
 }
 
 /* ---- the state of a copy ---- */
@@ -233,11 +218,9 @@ static int note_read_error(struct salvage_table *t, int err)
 static int write_row(struct walk *w, struct stmt *from)
 {
     struct salvage_table *t = w->t;
-    int err;
+    int err = SQL_RUN(
+        t->to, w->sql.text[INSERT], SQL_COLUMNS(from, 0, w->sql.columns));
 
-    for (int i = 0; i < w->sql.columns; i++)
-        postbag__bind_column(&w->sql.write, i + 1, from, i);
-    err = postbag__run(&w->sql.write);
     if (err == POSTBAG_OK && postbag__changes(t->to) == 1) {
         t->rows++;
         return 1;
@@ -252,10 +235,8 @@ static int write_row(struct walk *w, struct stmt *from)
 
 static int take_back(struct walk *w, int64_t key)
 {
-    int err;
+    int err = SQL_RUN(w->t->to, w->sql.text[DELETE], SQL_INT(key));
 
-    postbag__bind_i64(&w->sql.take_back, 1, key);
-    err = postbag__run(&w->sql.take_back);
     if (err == POSTBAG_OK && postbag__changes(w->t->to) == 1) {
         w->t->rows--;
         w->t->damaged++;
@@ -286,18 +267,19 @@ static int lose_row(struct walk *w, int64_t key)
 static int resolve_duplicate(struct walk *w, int64_t key)
 {
     int64_t damaged = w->t->damaged;
-    int err;
+    struct stmt row;
+    int err = SQL_SELECT(w->t->from, &row, w->sql.text[SEEK], SQL_INT(key));
 
-    postbag__bind_i64(&w->sql.one, 1, key);
-    err = postbag__row(&w->sql.one);
-    if (err != 1)
+    if (err != 1) {
+        postbag__finish(&row);
         return err < 0 && !is_damage(err) ? note_read_error(w->t, err)
                                           : POSTBAG_OK;
+    }
     err = take_back(w, key);
     w->t->damaged = damaged;
     if (err == POSTBAG_OK)
-        err = write_row(w, &w->sql.one);
-    postbag__reset(&w->sql.one);
+        err = write_row(w, &row);
+    postbag__finish(&row);
     if (err == 0)
         return lose_row(w, key);
     return err < 0 ? err : POSTBAG_OK;
@@ -320,8 +302,7 @@ static int take_row(struct walk *w, struct stmt *s, int down, struct stretch *x)
     err = write_row(w, s);
     if (err != 0)
         return err < 0 ? err : POSTBAG_OK;
-    postbag__bind_i64(&w->sql.is_there, 1, key);
-    err = postbag__has_row(&w->sql.is_there);
+    err = SQL_FIND(w->t->to, w->sql.text[EXISTS], SQL_INT(key));
     if (err != 1)
         return err < 0 ? err : lose_row(w, key);
     w->t->damaged = damaged;
@@ -341,23 +322,23 @@ static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
 static int walk(
     struct walk *w, int down, int64_t at, int64_t end, struct stretch *x)
 {
-    struct stmt *s = down ? &w->sql.down : &w->sql.up;
+    struct stmt s;
     int err = POSTBAG_OK;
-    int got;
+    int got = SQL_SELECT(
+        w->t->from, &s, w->sql.text[down ? SCAN_DOWN : SCAN_UP], SQL_INT(at));
 
     memset(x, 0, sizeof(*x));
-    postbag__bind_i64(s, 1, at);
-    while ((got = postbag__row(s)) == 1) {
-        int beyond = is_over(s, down, end, x);
+    for (; got == 1; got = postbag__row(&s)) {
+        int beyond = is_over(&s, down, end, x);
 
         if (beyond == 0)
-            err = take_row(w, s, down, x);
+            err = take_row(w, &s, down, x);
         if (err != POSTBAG_OK || beyond > 1)
             break;
     }
     if (got < 0)
         err = note_read_error(w->t, got);
-    postbag__reset(s);
+    postbag__finish(&s);
     return err;
 }
 
@@ -365,14 +346,11 @@ static int walk(
  * and does not locate the damage. */
 static void confirm_stop(struct walk *w, int down, const struct stretch *x)
 {
-    struct stmt *s = down ? &w->sql.down : &w->sql.up;
-
     if (x->taken == 0 || x->last == (down ? INT64_MIN : INT64_MAX))
         return;
-    postbag__bind_i64(s, 1, down ? x->last - 1 : x->last + 1);
-    if (postbag__row(s) >= 0)
+    if (SQL_FIND(w->t->from, w->sql.text[down ? SCAN_DOWN : SCAN_UP],
+            SQL_INT(down ? x->last - 1 : x->last + 1)) >= 0)
         w->is_doubtful = 1;
-    postbag__reset(s);
 }
 
 /* ---- the gap between the scans ---- */
@@ -521,11 +499,9 @@ static int copy_by_rowid(struct walk *w)
 /* The row just inserted must sort last. */
 static int check_order(struct walk *w, struct stmt *from)
 {
-    int err;
+    int err = SQL_FIND(
+        w->t->to, w->sql.text[IS_LAST], SQL_COLUMNS(from, 0, w->sql.columns));
 
-    for (int i = 0; i < w->sql.columns; i++)
-        postbag__bind_column(&w->sql.is_last, i + 1, from, i);
-    err = postbag__has_row(&w->sql.is_last);
     if (err == 0)
         w->is_out_of_order = 1;
     return err < 0 ? err : POSTBAG_OK;
@@ -533,19 +509,20 @@ static int check_order(struct walk *w, struct stmt *from)
 
 static int walk_up(struct walk *w)
 {
+    struct stmt s;
     int err = POSTBAG_OK;
-    int got;
+    int got = SQL_SELECT(w->t->from, &s, w->sql.text[SCAN_UP]);
 
-    while ((got = postbag__row(&w->sql.up)) == 1) {
-        err = write_row(w, &w->sql.up);
+    for (; got == 1; got = postbag__row(&s)) {
+        err = write_row(w, &s);
         if (err == 1 && w->sql.by == SALVAGE_BY_KEY)
-            err = check_order(w, &w->sql.up);
+            err = check_order(w, &s);
         if (err < 0)
             break;
     }
     if (got < 0)
         err = note_read_error(w->t, got);
-    postbag__reset(&w->sql.up);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -553,18 +530,19 @@ static int walk_up(struct walk *w)
 static int walk_down(struct walk *w)
 {
     int64_t damaged = w->t->damaged;
+    struct stmt s;
     int err = POSTBAG_OK;
-    int got;
+    int got = SQL_SELECT(w->t->from, &s, w->sql.text[SCAN_DOWN]);
 
-    while ((got = postbag__row(&w->sql.down)) == 1) {
-        err = write_row(w, &w->sql.down);
+    for (; got == 1; got = postbag__row(&s)) {
+        err = write_row(w, &s);
         if (err != 1)
             break;
     }
     w->t->damaged = damaged;
     if (got < 0)
         err = note_read_error(w->t, got);
-    postbag__reset(&w->sql.down);
+    postbag__finish(&s);
     return err < 0 ? err : POSTBAG_OK;
 }
 
@@ -627,7 +605,7 @@ int postbag__salvage_table(struct salvage_table *t)
     int err;
 
     memset(&t->to->fault, 0, sizeof(t->to->fault));
-    err = sql_open(&w.sql);
+    err = make_plan(&w.sql);
     if (err == POSTBAG_OK && w.sql.is_unread)
         err = report_unreadable(t);
     else if (err == POSTBAG_OK)
@@ -637,7 +615,7 @@ int postbag__salvage_table(struct salvage_table *t)
         err = run_quick_check(&w);
     if (err == POSTBAG_OK)
         err = report_order(&w);
-    sql_close(&w.sql);
+    postbag__finish(&w.sql.plan);
     postbag__free(w.list);
     return err;
 }

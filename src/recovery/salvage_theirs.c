@@ -39,15 +39,6 @@ static const char no_lines[] =
     "typeof(name) = 'text' AND type IN ('table', 'index', 'trigger', 'view')"
     " AND (sql LIKE 'CREATE %' OR sql IS NULL AND type = 'index'), 0)";
 
-/* Of what a statement with one name says, the first number; 0: nothing. */
-static int ask(struct db *db, const char *sql, const char *name)
-{
-    int64_t n = 0;
-    int found = SQL_FIND(db, sql, SQL_TEXT(name), SQL_TO(&n));
-
-    return found == 1 ? n != 0 : found;
-}
-
 /* Triggers have a namespace of their own. */
 static int is_ours(struct salvage *s, const char *kind, const char *name)
 {
@@ -109,7 +100,8 @@ static int take_plain(struct salvage *s, const struct line *l)
         err = create(s, l, &is_whole);
     if (err != POSTBAG_OK || is_whole)
         return err;
-    err = ask(&s->lines, "INSERT INTO spoilt VALUES (?1)", l->name);
+    err =
+        SQL_RUN(&s->lines, "INSERT INTO spoilt VALUES (?1)", SQL_TEXT(l->name));
     return err < 0 ? postbag__pass(&s->to->fault, &s->lines.fault) : err;
 }
 
@@ -128,10 +120,10 @@ static int take_internal(struct salvage *s, const struct line *l)
 /* What is no definition would keep the whole database from being opened. */
 static int is_understood(struct db *to, const char *name)
 {
-    int err = ask(to,
+    int err = SQL_FIND(to,
         "SELECT 1 FROM pragma_table_list(?1)"
         " WHERE schema = 'main' AND type = 'virtual'",
-        name);
+        SQL_TEXT(name));
 
     if (err == 0)
         err = postbag__fail(&to->fault, POSTBAG_EINVAL,
@@ -194,10 +186,10 @@ static int take_each(struct salvage *s, const char *query,
     int (*take)(struct salvage *s, const struct line *l))
 {
     struct stmt x;
-    int err = postbag__prepare(&s->lines, &x, query);
-    int got = err;
+    int err = POSTBAG_OK;
+    int got = SQL_SELECT(&s->lines, &x, query);
 
-    while (err == POSTBAG_OK && (got = postbag__row(&x)) == 1) {
+    for (; got == 1; got = postbag__row(&x)) {
         const struct line l = {postbag__col_text(&x, 0),
             postbag__col_text(&x, 1), postbag__col_text(&x, 2)};
 
@@ -206,6 +198,8 @@ static int take_each(struct salvage *s, const char *query,
             err = take(s, &l);
         else if (err == 1)
             err = POSTBAG_OK;
+        if (err != POSTBAG_OK)
+            break;
     }
     if (got < 0)
         err = postbag__pass(&s->to->fault, &s->lines.fault);
@@ -213,49 +207,41 @@ static int take_each(struct salvage *s, const char *query,
     return err;
 }
 
-/* The numbers that AUTOINCREMENT gave, though their rows be gone. */
-static const char *const put_number[] = {
-    "INSERT INTO main.sqlite_sequence SELECT ?1, ?2 WHERE NOT EXISTS"
-    " (SELECT 1 FROM main.sqlite_sequence WHERE name = ?1) AND EXISTS"
-    " (SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = ?1)",
-    "UPDATE main.sqlite_sequence SET seq = max(seq, ?2) WHERE name = ?1",
-};
-
+/* `number` is on a row of a table name and its last AUTOINCREMENT number. */
 static int set_number(struct db *to, struct stmt *number)
 {
-    int err = POSTBAG_OK;
+    int err = SQL_RUN(to,
+        "INSERT INTO main.sqlite_sequence SELECT ?1, ?2 WHERE NOT EXISTS"
+        " (SELECT 1 FROM main.sqlite_sequence WHERE name = ?1) AND EXISTS"
+        " (SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = "
+        "?1)",
+        SQL_COLUMNS(number, 0, 2));
 
-    for (int i = 0; i < 2 && err == POSTBAG_OK; i++) {
-        struct stmt x;
-
-        err = postbag__prepare(to, &x, put_number[i]);
-        if (err != POSTBAG_OK)
-            return err;
-        postbag__bind_column(&x, 1, number, 0);
-        postbag__bind_column(&x, 2, number, 1);
-        err = postbag__run(&x);
-        postbag__finish(&x);
-    }
-    return err;
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(to,
+        "UPDATE main.sqlite_sequence SET seq = max(seq, ?2) WHERE name = ?1",
+        SQL_COLUMNS(number, 0, 2));
 }
 
+/* AUTOINCREMENT must not reuse a number, even if its row is lost. */
 static int copy_numbers(struct salvage *s)
 {
     struct stmt x;
-    int got = 0;
-    int err = ask(s->to, "SELECT 1 FROM main.sqlite_schema WHERE name = ?1",
-        "sqlite_sequence");
+    int got;
+    int err = SQL_FIND(s->to,
+        "SELECT 1 FROM main.sqlite_schema WHERE name = 'sqlite_sequence'");
 
     if (err != 1)
         return err;
     err = postbag__salvage_aside(s, "sqlite_sequence", "numbers");
     if (err != POSTBAG_OK)
         return err;
-    got = postbag__prepare(&s->lines, &x,
+    got = SQL_SELECT(&s->lines, &x,
         "SELECT name, max(seq) FROM numbers WHERE typeof(name) = 'text'"
         " AND typeof(seq) = 'integer' GROUP BY name");
-    while (got >= 0 && err == POSTBAG_OK && (got = postbag__row(&x)) == 1)
-        err = set_number(s->to, &x);
+    while (got == 1 && (err = set_number(s->to, &x)) == POSTBAG_OK)
+        got = postbag__row(&x);
     if (got < 0)
         err = postbag__pass(&s->to->fault, &s->lines.fault);
     postbag__finish(&x);

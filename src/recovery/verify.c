@@ -1,17 +1,192 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * What tables say of each other.  Rules count what they compare, and name no
- * reason of outbox_lost: a new reason needs no new rule here.
- */
+/* Checks, in this order: the definitions, the values of each row
+ * (verify_values.c), the rules between tables, and the file's pages. */
 #include "recovery/verify.h"
 
-#include "recovery/verify_file.h"
-#include "recovery/verify_schema.h"
+#include <stdio.h>
+
+#include "base/error.h"
+#include "db/page_check.h"
+#include "outbox/limit_store.h"
+#include "outbox/profile_store.h"
+#include "recovery/released_limits.h"
 #include "recovery/verify_values.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
-#define PUT VERIFY_PUT
+/* ---- definitions ---- */
+
+/* They are compared with a model: a database in memory, which this library
+ * creates with the same options. */
+
+/* Returns an error of the model as one of the database. */
+static int of_model(struct db *model, struct db *db, int err)
+{
+    return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &model->fault);
+}
+
+/* What setting the options of db would write. */
+static int set_options(struct db *model, struct db *db)
+{
+    struct limits limits;
+    int64_t max_payload = 0;
+    int64_t is_released = 0;
+    int err = SQL_GET(db,
+        "SELECT ifnull((SELECT value FROM outbox_meta"
+        " WHERE key = 'max_payload'), 0)",
+        SQL_TO(&max_payload));
+
+    if (err == POSTBAG_OK)
+        err = postbag__limits_read(db, &limits);
+    if (err == POSTBAG_OK)
+        err = SQL_GET(db,
+            "SELECT count(*) FROM main.sqlite_schema"
+            " WHERE name GLOB 'outbox_limit_*' AND instr(sql, 'LIMIT 10000')",
+            SQL_TO(&is_released));
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__schema_ensure(model, (uint32_t)max_payload);
+    if (err == POSTBAG_OK)
+        err = is_released
+                  ? postbag__limits_write(model, &limits, released_drop_trigger)
+                  : postbag__limits_set(model, &limits);
+    return of_model(model, db, err);
+}
+
+/* Adds receipts if db has them.  Of newer tables only the names can be judged. */
+static int set_version(struct db *model, struct db *db, int *is_newer_out)
+{
+    struct postbag_schema found;
+    int err = postbag__schema_read(db, &found);
+
+    if (err != POSTBAG_OK)
+        return err;
+    if (found.version == POSTBAG__SCHEMA_RECEIPTS && postbag__has_receipts(db))
+        return of_model(model, db, postbag__receipt_schema_add(model));
+    *is_newer_out = found.version > found.known;
+    return POSTBAG_OK;
+}
+
+static int copy_dest(struct db *model, struct db *db, const char *dest)
+{
+    const struct postbag_profile *profile;
+    int err = postbag__profile_read(db, dest, &profile);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__schema_add_dest(model, dest);
+    if (err == POSTBAG_OK)
+        err = postbag__profile_set(model, dest, profile);
+    return of_model(model, db, err);
+}
+
+static int copy_dests(
+    struct db *model, struct db *db, const struct postbag_verify *v)
+{
+    struct stmt s;
+    int err = SQL_SELECT(db, &s, "SELECT name FROM outbox_dest");
+
+    for (; err == 1; err = postbag__row(&s)) {
+        err = copy_dest(model, db, postbag__col_string(&s, 0));
+        if (err == POSTBAG_EINVAL)
+            err = postbag__verify_report(
+                v, "schema", postbag__col_string(&s, 0), db->fault.text);
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finish(&s);
+    return err < 0 ? postbag__verify_unreadable(db, v, "schema", NULL, err)
+                   : err;
+}
+
+/* `wanted` stands on a row of type, name and sql.  Reports it unless `other` has
+ * the same definition, or with names_only the same name. */
+static int compare(const struct postbag_verify *v, struct stmt *wanted,
+    struct db *other, int names_only, const char *missing)
+{
+    const char *kind = postbag__col_string(wanted, 0);
+    const char *name = postbag__col_string(wanted, 1);
+    int64_t is_same = 0;
+    char text[160];
+    int found = SQL_FIND(other,
+        "SELECT iif(?4, ?3 NOT NULL, sql = ?3) FROM main.sqlite_schema"
+        " WHERE type = ?1 AND name = ?2",
+        SQL_TEXT(kind), SQL_TEXT(name), SQL_TEXT(postbag__col_text(wanted, 2)),
+        SQL_INT(names_only), SQL_TO(&is_same));
+
+    if (found < 0 || is_same)
+        return found < 0 ? found : POSTBAG_OK;
+    (void)snprintf(text, sizeof(text), "%s %s %s", kind, name,
+        found ? "is not as this library writes it" : missing);
+    return postbag__verify_report(v, "schema", NULL, text);
+}
+
+static int find_missing(struct db *model, struct db *db,
+    const struct postbag_verify *v, int names_only)
+{
+    struct stmt s;
+    int err = SQL_SELECT(model, &s,
+        "SELECT type, name, sql FROM sqlite_schema WHERE sql NOT NULL"
+        " AND name NOT IN (" POSTBAG__ADDED_INDEXES ")");
+
+    for (; err == 1; err = postbag__row(&s)) {
+        err = compare(v, &s, db, names_only, "is missing");
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finish(&s);
+    return err;
+}
+
+/* A trigger of ours that ought to be gone refuses messages. */
+static int find_leftovers(
+    struct db *model, struct db *db, const struct postbag_verify *v)
+{
+    struct stmt s;
+    int err = SQL_SELECT(db, &s,
+        "SELECT type, name, sql FROM main.sqlite_schema"
+        " WHERE type = 'trigger' AND tbl_name = 'outbox'"
+        "  AND (name IN ('outbox_limit_rows', 'outbox_limit_bytes',"
+        "  'outbox_receipt_keep') OR name GLOB 'outbox_profile_[0-9]*')");
+
+    for (; err == 1; err = postbag__row(&s)) {
+        err = compare(v, &s, model, 1, "ought to be gone");
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finish(&s);
+    return err;
+}
+
+static int check_definitions(struct db *db, const struct postbag_verify *v)
+{
+    struct db model;
+    int is_newer = 0;
+    int err = postbag__db_open(&model, ":memory:", DB_SCRATCH, DB_NORMAL, 0);
+
+    err = of_model(&model, db, err);
+    if (err == POSTBAG_OK)
+        err = set_options(&model, db);
+    if (err == POSTBAG_OK)
+        err = set_version(&model, db, &is_newer);
+    if (err == POSTBAG_OK)
+        err = copy_dests(&model, db, v);
+    model.fault.code = POSTBAG_OK;
+    if (err == POSTBAG_OK)
+        err = find_missing(&model, db, v, is_newer);
+    if (err == POSTBAG_OK && !is_newer)
+        err = find_leftovers(&model, db, v);
+    if (err != POSTBAG_OK && model.fault.code == err)
+        err = of_model(&model, db, err);
+    postbag__db_close(&model);
+    return err;
+}
+
+/* ---- rules between tables ---- */
+
+/* They name no reason of outbox_lost, so a new reason needs no new rule. */
+
+#define PUT POSTBAG__LAST_SEQ
 #define ROW_BYTES "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
 /* As the relay counts; 0 if the totals are gone. */
 #define PUT_BYTES "ifnull(" POSTBAG__BYTES_PUT("") ", 0)"
@@ -243,9 +418,58 @@ static const struct verify_rule receipt_rule = {"receipt",
     " AND NOT ifnull(confirmed BETWEEN 0 AND acked, 0)"
     " UNION ALL " STRAY("outbox_receipt") " UNION ALL " STRAY("outbox_owed")};
 
+/* ---- SQLite's checks of the pages, and of our tables and indexes ---- */
+
+static const char *const tables[] = {"outbox_meta", "outbox_dest",
+    "outbox_cursor", "outbox", "outbox_sum", "outbox_acks", "outbox_late",
+    "outbox_held", "outbox_lost", "outbox_seen", "outbox_receipt",
+    "outbox_owed", "inbox", "inbox_key", "inbox_sum"};
+
+static int report_pages(void *v, const char *text)
+{
+    return postbag__verify_report(v, "file", NULL, text);
+}
+
+/* Findings on pages start with asterisks, and have been reported. */
+static int check_table(
+    struct db *db, const struct postbag_verify *v, const char *table)
+{
+    struct stmt s;
+    int result = 0;
+    int got = SQL_SELECT(db, &s,
+        "SELECT iif(t LIKE '% index %', 'index', 'file'), t FROM (SELECT"
+        " integrity_check AS t FROM pragma_integrity_check(?1))"
+        " WHERE t <> 'ok' AND t NOT LIKE '*%' LIMIT ?2",
+        SQL_TEXT(table), SQL_INT(VERIFY_MOST));
+
+    while (got == 1 &&
+           (result = postbag__verify_report(v, postbag__col_string(&s, 0), NULL,
+                postbag__col_string(&s, 1))) == 0)
+        got = postbag__row(&s);
+    postbag__finish(&s);
+    /* ESCHEMA: the table is absent, or the application has indexed it with a
+       collation or function of its own */
+    return got >= 0 || got == POSTBAG_ESCHEMA
+               ? result
+               : postbag__verify_unreadable(db, v, "index", NULL, got);
+}
+
+static int check_file(struct db *db, const struct postbag_verify *v)
+{
+    struct postbag_verify listener = *v;
+    struct page_check check = {.finding = report_pages, .ctx = &listener};
+    int err = postbag__check_pages(db, &check);
+
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && err == 0; i++)
+        err = check_table(db, v, tables[i]);
+    return err;
+}
+
+/* ---- all checks ---- */
+
 int postbag__verify(struct db *db, const struct postbag_verify *v)
 {
-    int err = postbag__verify_schema(db, v);
+    int err = check_definitions(db, v);
 
     if (err < 0)
         err = postbag__verify_unreadable(db, v, "schema", NULL, err);
@@ -254,7 +478,7 @@ int postbag__verify(struct db *db, const struct postbag_verify *v)
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]) && err == 0; i++)
         err = postbag__verify_run(db, v, &rules[i]);
     if (err == 0)
-        err = postbag__verify_file(db, v);
+        err = check_file(db, v);
     if (err == 0 && postbag__has_receipts(db))
         err = postbag__verify_run(db, v, &receipt_rule);
     return err;

@@ -27,18 +27,16 @@ int postbag__verify_run(struct db *db, const struct postbag_verify *v,
 {
     struct stmt s;
     int result = 0;
-    int err = postbag__prepare(db, &s, rule->sql);
+    int count = 0;
+    int err = SQL_SELECT(db, &s, rule->sql);
 
-    for (int i = 0; err == POSTBAG_OK && i < VERIFY_MOST && result == 0; i++) {
-        err = postbag__row(&s);
-        if (err != 1)
-            break;
-        err = POSTBAG_OK;
+    for (; err == 1; err = postbag__row(&s)) {
         result = postbag__verify_report(v, rule->check,
             postbag__col_text(&s, 0), postbag__col_string(&s, 1));
+        if (result != 0 || ++count == VERIFY_MOST)
+            break;
     }
     postbag__finish(&s);
-    return err == POSTBAG_OK
-               ? result
-               : postbag__verify_unreadable(db, v, rule->check, NULL, err);
+    return err < 0 ? postbag__verify_unreadable(db, v, rule->check, NULL, err)
+                   : result;
 }

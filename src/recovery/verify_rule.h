@@ -12,9 +12,6 @@
 /* Most findings that are reported for one rule. */
 enum { VERIFY_MOST = 10 };
 
-/* The number of rows ever put: the newest row is never deleted. */
-#define VERIFY_PUT "(SELECT ifnull(max(seq), 0) FROM outbox)"
-
 struct verify_rule {
     const char *check;
     const char *sql; /* one row per finding: destination or NULL, and a text */

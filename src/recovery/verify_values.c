@@ -37,15 +37,15 @@ static const struct never dest[] = {
     {"boot",
         NO_MOMENT("boot", "lease_until") " OR owner NOT NULL AND boot IS NULL"},
     {"lease_until", "lease_until < 0"},
-    {"first_seq", "first_seq NOT BETWEEN 1 AND 1 + " VERIFY_PUT},
-    {"archived", "archived NOT BETWEEN 0 AND " VERIFY_PUT},
+    {"first_seq", "first_seq NOT BETWEEN 1 AND 1 + " POSTBAG__LAST_SEQ},
+    {"archived", "archived NOT BETWEEN 0 AND " POSTBAG__LAST_SEQ},
     {"paused", "paused NOT IN (0, 1)"},
 };
 
 static const struct never cursor[] = {
     /* reserved ahead are two windows, of at most 1000 messages each */
-    {"sent_hi", "sent_hi > 2000 + " VERIFY_PUT},
-    {"tried", "tried NOT BETWEEN 0 AND " VERIFY_PUT},
+    {"sent_hi", "sent_hi > 2000 + " POSTBAG__LAST_SEQ},
+    {"tried", "tried NOT BETWEEN 0 AND " POSTBAG__LAST_SEQ},
     {"deaths", "deaths < 0"},
 };
 
@@ -69,7 +69,7 @@ static const struct never headers[] = {
 };
 
 static const struct never total[] = {
-    {"seq", "seq NOT BETWEEN 0 AND " VERIFY_PUT},
+    {"seq", "seq NOT BETWEEN 0 AND " POSTBAG__LAST_SEQ},
     {"bytes", "bytes < 0"},
 };
 
@@ -100,7 +100,7 @@ static const struct never lost[] = {
 
 static const struct never seen[] = {
     {"n", "n NOT BETWEEN 0 AND 63"},
-    {"seq", "seq NOT BETWEEN 1 AND " VERIFY_PUT},
+    {"seq", "seq NOT BETWEEN 1 AND " POSTBAG__LAST_SEQ},
     {"boot", NOT_16("boot")},
     {"mono_ms", "mono_ms < 0"},
 };

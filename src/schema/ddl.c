@@ -1,50 +1,61 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * These texts are stored in users' databases, and `postbag verify` compares
- * them byte for byte, so they never change: add a step to migrations.c instead.
- * The triggers for limits and profiles are composed at run time in outbox/.
- * docs/schema.sql shows all of them.  A name in braces is an entry of `parts`
- * below, of drop_sql.h or of sql_parts.c.
+ * them byte for byte, so they never change, not even by a space.  The triggers
+ * for limits and profiles are in outbox/.  docs/schema.sql shows all of them.
  */
 #include "schema/ddl.h"
 
 #include <stdio.h>
 
-#include "db/db.h"
 #include "postbag/port.h"
 #include "schema/drop_sql.h"
 #include "schema/fragments.h"
-#include "schema/sql_parts.h"
 
-/* ---- outbox ---- */
+/* clang-format off */
 
-static const char *const outbox_tables[] = {
+/* ---- the log and its destinations ---- */
+
+static const char outbox_tables[] =
     "CREATE TABLE outbox_meta("
-    " key TEXT PRIMARY KEY NOT NULL, value ANY) STRICT, WITHOUT ROWID",
+    " key TEXT PRIMARY KEY NOT NULL,"
+    " value ANY"
+    ") STRICT, WITHOUT ROWID;"
 
-    POSTBAG__INSERT_META,
+    POSTBAG__INSERT_META ";"
 
     "CREATE TABLE outbox_dest("
     " name TEXT PRIMARY KEY NOT NULL,"
-    " epoch {int_or_0},"
+    " epoch INTEGER NOT NULL DEFAULT 0,"
     " owner BLOB, boot BLOB, lease_until INTEGER,"
     " first_seq INTEGER NOT NULL DEFAULT 1,"
-    " archived {int_or_0},"
-    " profile TEXT, paused {int_or_0}"
-    ") STRICT, WITHOUT ROWID",
+    " archived INTEGER NOT NULL DEFAULT 0,"
+    " profile TEXT,"
+    " paused INTEGER NOT NULL DEFAULT 0"
+    ") STRICT, WITHOUT ROWID;"
 
     /* one row per lane; the counters are beside the cursor, so that settling a
        batch dirties one page */
     "CREATE TABLE outbox_cursor("
-    " dest TEXT NOT NULL, lane INTEGER NOT NULL,"
-    " acked {int_or_0}, sent_hi {int_or_0},"
-    " tried {int_or_0}, deaths {int_or_0},"
-    " settled_rows {int_or_0}, settled_bytes {int_or_0},"
-    " delivered {int_or_0}, dropped {int_or_0}, passed {int_or_0},"
-    " held_rows {int_or_0}, held_bytes {int_or_0},"
-    " dead_rows {int_or_0}, dead_bytes {int_or_0},"
-    " replayed {int_or_0}, losses {int_or_0},"
-    " PRIMARY KEY(dest, lane)) STRICT, WITHOUT ROWID",
+    " dest TEXT NOT NULL,"
+    " lane INTEGER NOT NULL,"
+    " acked INTEGER NOT NULL DEFAULT 0,"
+    " sent_hi INTEGER NOT NULL DEFAULT 0,"
+    " tried INTEGER NOT NULL DEFAULT 0,"
+    " deaths INTEGER NOT NULL DEFAULT 0,"
+    " settled_rows INTEGER NOT NULL DEFAULT 0,"
+    " settled_bytes INTEGER NOT NULL DEFAULT 0,"
+    " delivered INTEGER NOT NULL DEFAULT 0,"
+    " dropped INTEGER NOT NULL DEFAULT 0,"
+    " passed INTEGER NOT NULL DEFAULT 0,"
+    " held_rows INTEGER NOT NULL DEFAULT 0,"
+    " held_bytes INTEGER NOT NULL DEFAULT 0,"
+    " dead_rows INTEGER NOT NULL DEFAULT 0,"
+    " dead_bytes INTEGER NOT NULL DEFAULT 0,"
+    " replayed INTEGER NOT NULL DEFAULT 0,"
+    " losses INTEGER NOT NULL DEFAULT 0,"
+    " PRIMARY KEY(dest, lane)"
+    ") STRICT, WITHOUT ROWID;"
 
     "CREATE TABLE outbox("
     " seq INTEGER PRIMARY KEY,"
@@ -54,30 +65,34 @@ static const char *const outbox_tables[] = {
     " payload ANY NOT NULL,"
     " key TEXT, key_version INTEGER, type TEXT, content_type TEXT,"
     " headers TEXT,"
-    " priority {int_or_0},"
-    " retain {int_or_0},"
+    " priority INTEGER NOT NULL DEFAULT 0,"
+    " retain INTEGER NOT NULL DEFAULT 0,"
     " dest TEXT, ttl_ms INTEGER, coalesce TEXT,"
-    " created_ms INTEGER NOT NULL DEFAULT  ({now}),"
-    " boot BLOB, mono_ms INTEGER) STRICT",
+    " created_ms INTEGER NOT NULL DEFAULT  (" DROP_NOW "),"
+    " boot BLOB, mono_ms INTEGER"
+    ") STRICT;"
 
-    "CREATE INDEX outbox_urgent ON outbox(priority, seq) WHERE priority > 0",
+    "CREATE INDEX outbox_urgent ON outbox(priority, seq) WHERE priority > 0;"
 
     "CREATE TABLE outbox_sum("
-    " seq INTEGER PRIMARY KEY, bytes INTEGER NOT NULL) STRICT",
-    "INSERT INTO outbox_sum VALUES (0, 0)",
+    " seq INTEGER PRIMARY KEY, bytes INTEGER NOT NULL"
+    ") STRICT;"
+
+    "INSERT INTO outbox_sum VALUES (0, 0);"
 
     "CREATE TABLE outbox_acks("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, upto INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
-    " PRIMARY KEY(dest, lane, upto)) STRICT, WITHOUT ROWID",
+    " PRIMARY KEY(dest, lane, upto)"
+    ") STRICT, WITHOUT ROWID;"
 
     "CREATE TABLE outbox_late("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, seq INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, attempts INTEGER NOT NULL,"
-    " PRIMARY KEY(dest, lane, seq)) STRICT, WITHOUT ROWID",
-};
+    " PRIMARY KEY(dest, lane, seq)"
+    ") STRICT, WITHOUT ROWID";
 
-static const char *const outbox_triggers[] = {
+static const char outbox_triggers[] =
     /* Frequent totals keep the rows after the last one cheap to count.  An
        explicit seq of -1 is caught here: to outbox_check it looks like none. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
@@ -85,55 +100,53 @@ static const char *const outbox_triggers[] = {
     "  OR NEW.seq < 1 BEGIN"
     " SELECT RAISE(ABORT, 'postbag: seq is given by the log')"
     "  WHERE NEW.seq < 1;"
-    " INSERT INTO outbox_sum SELECT NEW.seq, {bytes_put};"
-    " END",
+    " INSERT INTO outbox_sum SELECT NEW.seq, " POSTBAG__BYTES_PUT("") ";"
+    " END;"
 
     "CREATE TRIGGER outbox_frozen BEFORE UPDATE ON outbox BEGIN"
     " SELECT RAISE(ABORT, 'postbag: a queued message is not changed');"
-    " END",
+    " END;"
 
     "CREATE TRIGGER outbox_newest BEFORE DELETE ON outbox"
     " WHEN OLD.seq = (SELECT max(seq) FROM outbox) BEGIN"
     " SELECT RAISE(ABORT,"
     "  'postbag: the newest row marks the end of the log');"
-    " END",
-};
+    " END";
+
+#define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW_IN_VIEW)
 
 /* The columns of a conventional outbox table, per destination and row. */
 static const char status_view[] =
     "CREATE VIEW outbox_status AS"
     " SELECT o.seq, d.name AS dest, o.id, o.topic, o.key, o.priority,"
     "  o.created_ms,"
-    "  {state} AS state,"
-    "  " POSTBAG__ROW_PUBLISHED_AT(
-        "{state}") " AS published_at,"
-                   "  " POSTBAG__ROW_ATTEMPTS " AS attempts,"
-                   "  h.due_ms AS next_attempt_at, h.error AS last_error,"
-                   "  h.dead_ms AS dead_lettered_at,"
-                   "  CASE WHEN o.seq > c.acked THEN d.owner END AS lock_id,"
-                   "  CASE WHEN o.seq > c.acked THEN d.lease_until END AS "
-                   "locked_until"
-                   " FROM outbox o JOIN outbox_dest d"
-                   " JOIN outbox_cursor c ON c.dest = d.name AND c.lane = "
-                   "o.priority"
-                   " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = "
-                   "o.seq"
-                   " UNION ALL"
-                   " SELECT h.seq, h.dest, h.id, h.topic, h.key, h.priority, "
-                   "h.created_ms,"
-                   "  h.state, NULL, h.attempts, h.due_ms, h.error, "
-                   "h.dead_ms, NULL, NULL"
-                   " FROM outbox_held h"
-                   " WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = "
-                   "h.seq)";
+    "  " STATE " AS state,"
+    "  " POSTBAG__ROW_PUBLISHED_AT(STATE) " AS published_at,"
+    "  " POSTBAG__ROW_ATTEMPTS " AS attempts,"
+    "  h.due_ms AS next_attempt_at, h.error AS last_error,"
+    "  h.dead_ms AS dead_lettered_at,"
+    "  CASE WHEN o.seq > c.acked THEN d.owner END AS lock_id,"
+    "  CASE WHEN o.seq > c.acked THEN d.lease_until END AS locked_until"
+    " FROM outbox o JOIN outbox_dest d"
+    " JOIN outbox_cursor c ON c.dest = d.name AND c.lane = o.priority"
+    " LEFT JOIN outbox_held h ON h.dest = d.name AND h.seq = o.seq"
+    " UNION ALL"
+    " SELECT h.seq, h.dest, h.id, h.topic, h.key, h.priority, h.created_ms,"
+    "  h.state, NULL, h.attempts, h.due_ms, h.error, h.dead_ms, NULL, NULL"
+    " FROM outbox_held h"
+    " WHERE NOT EXISTS (SELECT 1 FROM outbox o WHERE o.seq = h.seq)";
+
+#define NEW_LABELS \
+    "ifnull(NEW.key, '') || ifnull(NEW.type, '')" \
+    "    || ifnull(NEW.content_type, '')"
 
 /* Validation is a trigger, because under INSERT OR IGNORE a CHECK would drop
  * the row silently while the caller's state change commits; RAISE(ABORT) always
  * fails the statement.  json_each refuses invalid JSON and, unlike json_valid,
  * is allowed in a trigger under trusted_schema=OFF.  It ends a text at \u0000,
  * so that escape is searched for in the raw JSON, after removing escaped
- * backslashes.  The payload limit is a literal: a lookup at every put would
- * cost more than the check. */
+ * backslashes.  The payload limit (%lu) is a literal: a lookup at every put
+ * would cost more than the check. */
 static const char check_trigger[] =
     "CREATE TRIGGER outbox_check BEFORE INSERT ON outbox BEGIN"
     " SELECT CASE"
@@ -144,11 +157,11 @@ static const char check_trigger[] =
     "   THEN RAISE(ABORT, 'postbag: topic must have 1..65535 bytes')"
     "  WHEN NEW.topic GLOB '*[+#]*' OR instr(NEW.topic, char(0))"
     "   THEN RAISE(ABORT, 'postbag: topic must not contain + # or NUL')"
-    "  WHEN NEW.topic GLOB {control}"
+    "  WHEN NEW.topic GLOB " POSTBAG__CONTROL_PATTERN
     "   THEN RAISE(ABORT, 'postbag: topic has a control character')"
     "  WHEN coalesce(NEW.key, NEW.type, NEW.content_type) IS NOT NULL"
-    "   AND ({labels} GLOB {control}"
-    "   OR instr({labels}, char(0)))"
+    "   AND (" NEW_LABELS " GLOB " POSTBAG__CONTROL_PATTERN
+    "   OR instr(" NEW_LABELS ", char(0)))"
     "   THEN RAISE(ABORT,"
     "    'postbag: key, type or content_type has a control character')"
     "  WHEN typeof(NEW.payload) NOT IN ('text', 'blob')"
@@ -176,7 +189,7 @@ static const char check_trigger[] =
     "  WHEN NEW.headers IS NOT NULL"
     "   AND (instr(replace(NEW.headers, '\\\\', ''), '\\u0000')"
     "   OR EXISTS (SELECT 1 FROM json_each(NEW.headers)"
-    "    WHERE key || ifnull(value, '') GLOB {control}))"
+    "    WHERE key || ifnull(value, '') GLOB " POSTBAG__CONTROL_PATTERN "))"
     "   THEN RAISE(ABORT, 'postbag: a header has a control character')"
     "  WHEN NEW.headers IS NOT NULL"
     "   AND (SELECT count(*) <> count(DISTINCT key)"
@@ -184,7 +197,7 @@ static const char check_trigger[] =
     "   THEN RAISE(ABORT, 'postbag: two headers have the same name')"
     "  WHEN NEW.headers IS NOT NULL"
     "   AND EXISTS (SELECT 1 FROM json_each(NEW.headers)"
-    "    WHERE key IN ({reserved}))"
+    "    WHERE key IN (" POSTBAG__RESERVED_HEADERS "))"
     "   THEN RAISE(ABORT, 'postbag: no header may be named specversion, id,"
     " source, type, sequence, partitionkey, keyversion, replay,"
     " datacontenttype, data or data_base64')"
@@ -193,25 +206,59 @@ static const char check_trigger[] =
 
 /* ---- held messages ---- */
 
+static const char held_table[] =
+    "CREATE TABLE outbox_held("
+    " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
+    " state TEXT NOT NULL"
+    "  CHECK (state IN ('retry', 'behind', 'suspect', 'dead')),"
+    " attempts INTEGER NOT NULL DEFAULT 0,"
+    " due_boot BLOB, due_ms INTEGER,"
+    " error TEXT, held_ms INTEGER, dead_ms INTEGER, revived INTEGER,"
+    " deaths INTEGER NOT NULL DEFAULT 0,"
+    " " POSTBAG__COPY_COLUMNS ","
+    " replay INTEGER NOT NULL DEFAULT 0,"
+    " PRIMARY KEY(dest, seq)"
+    ") STRICT;"
+
+    "CREATE INDEX outbox_held_due"
+    " ON outbox_held( dest, priority, due_boot, due_ms, seq)"
+    " WHERE state = 'retry';"
+
+    /* includes state, so that counting waiting rows reads only the index */
+    "CREATE INDEX outbox_held_key"
+    " ON outbox_held(dest, key, priority, seq, state)"
+    " WHERE key IS NOT NULL AND state <> 'dead';"
+
+    "CREATE INDEX outbox_held_dead ON outbox_held(dest, seq)"
+    " WHERE state = 'dead';"
+
+    "CREATE INDEX outbox_held_ttl ON outbox_held(dest, seq)"
+    " WHERE ttl_ms IS NOT NULL AND state <> 'dead';"
+
+    "CREATE INDEX outbox_held_deaths ON outbox_held(dest, deaths)"
+    " WHERE deaths > 0;"
+
+    "CREATE INDEX outbox_held_revive ON outbox_held(dest, due_ms)"
+    " WHERE state = 'dead' AND due_ms IS NOT NULL";
+
 /* Triggers keep the held and dead totals in outbox_cursor, so that no reader
  * has to scan. */
-#define NEW_BYTES \
-    "(length(CAST(NEW.topic AS BLOB)) + length(CAST(NEW.payload AS BLOB)))"
 #define OLD_BYTES \
     "(length(CAST(OLD.topic AS BLOB)) + length(CAST(OLD.payload AS BLOB)))"
-#define COUNT_NEW \
+#define HELD_ADD_NEW \
     " UPDATE outbox_cursor SET" \
     "  held_rows = held_rows + (NEW.state <> 'dead')," \
-    "  held_bytes = held_bytes + (NEW.state <> 'dead') * {new_bytes}," \
+    "  held_bytes = held_bytes + (NEW.state <> 'dead') * " POSTBAG__NEW_BYTES \
+    "," \
     "  dead_rows = dead_rows + (NEW.state = 'dead')," \
-    "  dead_bytes = dead_bytes + (NEW.state = 'dead') * {new_bytes}" \
+    "  dead_bytes = dead_bytes + (NEW.state = 'dead') * " POSTBAG__NEW_BYTES \
     " WHERE dest = NEW.dest AND lane = NEW.priority;"
-#define DISCOUNT_OLD \
+#define HELD_SUBTRACT_OLD \
     " UPDATE outbox_cursor SET" \
     "  held_rows = held_rows - (OLD.state <> 'dead')," \
-    "  held_bytes = held_bytes - (OLD.state <> 'dead') * {old_bytes}," \
+    "  held_bytes = held_bytes - (OLD.state <> 'dead') * " OLD_BYTES "," \
     "  dead_rows = dead_rows - (OLD.state = 'dead')," \
-    "  dead_bytes = dead_bytes - (OLD.state = 'dead') * {old_bytes}" \
+    "  dead_bytes = dead_bytes - (OLD.state = 'dead') * " OLD_BYTES \
     " WHERE dest = OLD.dest AND lane = OLD.priority;"
 
 /* Only the oldest live row of a key may be in state 'retry', in whatever order
@@ -219,143 +266,114 @@ static const char check_trigger[] =
  * again after a crash, and may be rejected while a later row is already held.)
  * If NEW is now the oldest, the next row becomes 'behind'; otherwise NEW
  * does. */
-#define LIVE_OF_KEY \
-    "(SELECT min(seq) FROM outbox_held WHERE dest = NEW.dest" \
+#define OLDEST_OF_KEY \
+    "SELECT min(seq) FROM outbox_held WHERE dest = NEW.dest" \
     "  AND key = NEW.key AND key IS NOT NULL AND priority = NEW.priority" \
     "  AND state <> 'dead'"
-#define LINE_UP \
+#define KEEP_KEY_ORDER \
     " UPDATE outbox_held SET state = 'behind', due_boot = NULL, due_ms = NULL" \
     " WHERE dest = NEW.dest AND +state = 'retry'" \
-    "  AND seq IN (NEW.seq, {live_of_key} AND seq > NEW.seq))" \
-    "  AND seq <> {live_of_key});"
+    "  AND seq IN (NEW.seq, (" OLDEST_OF_KEY " AND seq > NEW.seq))" \
+    "  AND seq <> (" OLDEST_OF_KEY ");"
 
-static const char *const held_table[] = {
-    "CREATE TABLE outbox_held("
-    " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
-    " state TEXT NOT NULL"
-    "  CHECK (state IN ('retry', 'behind', 'suspect', 'dead')),"
-    " attempts {int_or_0},"
-    " due_boot BLOB, due_ms INTEGER,"
-    " error TEXT, held_ms INTEGER, dead_ms INTEGER, revived INTEGER,"
-    " deaths {int_or_0},"
-    " {copy_columns}, replay {int_or_0},"
-    " PRIMARY KEY(dest, seq)) STRICT",
-    "CREATE INDEX outbox_held_due ON outbox_held("
-    " dest, priority, due_boot, due_ms, seq)"
-    " WHERE state = 'retry'",
-    /* includes state, so that counting waiting rows reads only the index */
-    "CREATE INDEX outbox_held_key ON outbox_held(dest, key, priority, seq,"
-    " state) WHERE key IS NOT NULL AND state <> 'dead'",
-    "CREATE INDEX outbox_held_dead ON outbox_held(dest, seq)"
-    " WHERE state = 'dead'",
-    "CREATE INDEX outbox_held_ttl ON outbox_held(dest, seq)"
-    " WHERE ttl_ms IS NOT NULL AND state <> 'dead'",
-    "CREATE INDEX outbox_held_deaths ON outbox_held(dest, deaths)"
-    " WHERE deaths > 0",
-    "CREATE INDEX outbox_held_revive ON outbox_held(dest, due_ms)"
-    " WHERE state = 'dead' AND due_ms IS NOT NULL",
-
+static const char held_triggers[] =
     "CREATE TRIGGER outbox_held_in AFTER INSERT ON outbox_held"
-    " BEGIN{count_new} END",
+    " BEGIN" HELD_ADD_NEW " END;"
 
     "CREATE TRIGGER outbox_held_out AFTER DELETE ON outbox_held"
-    " BEGIN{discount_old} END",
+    " BEGIN" HELD_SUBTRACT_OLD " END;"
 
     "CREATE TRIGGER outbox_held_turn AFTER UPDATE OF state ON outbox_held"
     " WHEN (OLD.state = 'dead') <> (NEW.state = 'dead')"
-    " BEGIN{discount_old}{count_new} END",
+    " BEGIN" HELD_SUBTRACT_OLD HELD_ADD_NEW " END;"
 
     "CREATE TRIGGER outbox_held_line AFTER INSERT ON outbox_held"
     " WHEN NEW.state = 'retry' AND NEW.key IS NOT NULL"
-    " BEGIN{line_up} END",
+    " BEGIN" KEEP_KEY_ORDER " END;"
 
     "CREATE TRIGGER outbox_held_back AFTER UPDATE OF state ON outbox_held"
     " WHEN OLD.state = 'dead' AND NEW.state = 'retry' AND NEW.key IS NOT NULL"
-    " BEGIN{line_up} END",
-};
+    " BEGIN" KEEP_KEY_ORDER " END";
 
 /* ---- dropped messages ---- */
 
-/* The number of exact entries.  It is kept in outbox_cursor, whose page is
- * written anyway when an entry is added. */
-#define LOSSES \
-    "(SELECT losses FROM outbox_cursor WHERE dest = NEW.dest AND lane = 0)"
-#define COUNT_LOST(entry, change) \
-    " UPDATE outbox_cursor SET losses = losses " change " WHERE dest = " entry \
-    ".dest AND lane = 0;"
-/* The oldest exact entry, if there are too many. */
-#define SURPLUS \
+/* The oldest exact entry, if there are too many.  Their number is kept in
+ * outbox_cursor, whose page is written anyway when an entry is added. */
+#define FROM_SURPLUS \
     " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
-    " AND " LOSSES " > 1000 ORDER BY hi, lo, reason LIMIT 1"
-#define SUM_UP_SURPLUS \
-    " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)" \
-    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms{surplus}{merge};" \
-    " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)" \
-    "  = (SELECT dest, hi, lo, reason, exact{surplus});"
+    " AND (SELECT losses FROM outbox_cursor" \
+    " WHERE dest = NEW.dest AND lane = 0) > 1000" \
+    " ORDER BY hi, lo, reason LIMIT 1"
 
-_Static_assert(POSTBAG__LOST_MOST == 1000, "as in SURPLUS");
+_Static_assert(POSTBAG__LOST_MOST == 1000, "as in FROM_SURPLUS");
 
-static const char *const lost_table[] = {
+static const char lost_table[] =
     /* quick_check in SQLite 3.40 takes the last column here for the last of the
        record, and the columns stored after it for NULL */
     "CREATE TABLE outbox_lost("
     " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
     " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"
     " exact INTEGER NOT NULL DEFAULT 1, at_ms INTEGER NOT NULL,"
-    " PRIMARY KEY(dest, hi, lo, reason, exact)) STRICT, WITHOUT ROWID",
+    " PRIMARY KEY(dest, hi, lo, reason, exact)"
+    ") STRICT, WITHOUT ROWID;"
+
     "CREATE UNIQUE INDEX outbox_lost_sum ON outbox_lost(dest, reason)"
-    " WHERE NOT exact",
+    " WHERE NOT exact;"
 
-    "CREATE TRIGGER outbox_lost_in AFTER INSERT ON outbox_lost WHEN NEW.exact"
-    " BEGIN" COUNT_LOST("NEW", "+ 1") SUM_UP_SURPLUS " END",
+    /* moves a surplus entry into the summary entry of its reason */
+    "CREATE TRIGGER outbox_lost_in AFTER INSERT ON outbox_lost"
+    " WHEN NEW.exact BEGIN"
+    " UPDATE outbox_cursor SET losses = losses + 1"
+    " WHERE dest = NEW.dest AND lane = 0;"
+    " INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, exact, at_ms)"
+    "  SELECT dest, lo, hi, n, bytes, reason, 0, at_ms" FROM_SURPLUS
+    DROP_MERGE ";"
+    " DELETE FROM outbox_lost WHERE (dest, hi, lo, reason, exact)"
+    "  = (SELECT dest, hi, lo, reason, exact" FROM_SURPLUS ");"
+    " END;"
 
-    "CREATE TRIGGER outbox_lost_out AFTER DELETE ON outbox_lost WHEN OLD.exact"
-    " BEGIN" COUNT_LOST("OLD", "- 1") " END",
-};
+    "CREATE TRIGGER outbox_lost_out AFTER DELETE ON outbox_lost"
+    " WHEN OLD.exact BEGIN"
+    " UPDATE outbox_cursor SET losses = losses - 1"
+    " WHERE dest = OLD.dest AND lane = 0;"
+    " END";
 
-static const char *const coalescing[] = {
+/* ---- coalescing and expiry ---- */
+
+static const char coalescing[] =
     "CREATE INDEX outbox_coalesce ON outbox(coalesce, seq)"
-    " WHERE coalesce IS NOT NULL",
-    "CREATE INDEX outbox_held_coalesce"
-    " ON outbox_held(dest, coalesce, seq) WHERE coalesce IS NOT NULL",
+    " WHERE coalesce IS NOT NULL;"
+
+    "CREATE INDEX outbox_held_coalesce ON outbox_held(dest, coalesce, seq)"
+    " WHERE coalesce IS NOT NULL;"
 
     "CREATE TRIGGER outbox_replace AFTER INSERT ON outbox"
-    " WHEN NEW.coalesce IS NOT NULL AND EXISTS"
-    " (SELECT 1 FROM outbox o WHERE {rows})"
-    " BEGIN {count}" DROP_SUM_UP("coalesced") "{delete} END",
-};
+    " WHEN NEW.coalesce IS NOT NULL"
+    " AND EXISTS (SELECT 1 FROM outbox o WHERE " POSTBAG__REPLACED ")"
+    " BEGIN "
+    DROP_COUNT(POSTBAG__REPLACED, "NEW.priority")
+    DROP_SUM_UP(POSTBAG__REPLACED, "'coalesced'")
+    DROP_DELETE(POSTBAG__REPLACED)
+    " END";
 
 _Static_assert(
     POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in POSTBAG__UNSTAMPED");
 
-static const char *const expiry[] = {
+static const char expiry[] =
     "CREATE TABLE outbox_seen("
     " dest TEXT NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL,"
-    " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL,"
-    " wall_ms INTEGER NOT NULL, PRIMARY KEY(dest, n))"
-    " STRICT, WITHOUT ROWID",
+    " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL, wall_ms INTEGER NOT NULL,"
+    " PRIMARY KEY(dest, n)"
+    ") STRICT, WITHOUT ROWID;"
+
     "CREATE INDEX outbox_unstamped ON outbox(seq)"
-    " WHERE {unstamped}",
+    " WHERE " POSTBAG__UNSTAMPED ";"
+
     "CREATE INDEX outbox_held_unstamped ON outbox_held(dest, seq)"
-    " WHERE {unstamped}",
-};
+    " WHERE " POSTBAG__UNSTAMPED;
 
 /* ---- inbox ---- */
 
-/* Open means due, deferred or claimed.  The other two states are listed
- * instead, because SQLite builds a table for a longer list at each call. */
-#define IS_OPEN(row) "(" row ".state NOT IN ('done', 'dead'))"
-#define OPEN_BYTES(row) \
-    "iif(" IS_OPEN(row) ", ifnull(length(CAST(" row ".payload AS BLOB)), 0)" \
-                        " + ifnull(length(CAST(" row \
-                        ".headers AS BLOB)), 0), 0)"
-#define IS_DONE(row) "(" row ".state = 'done')"
-#define COUNT_INBOX(sign, row) \
-    " UPDATE inbox_sum SET" \
-    "  open_rows = open_rows " sign \
-    IS_OPEN(row) ", open_bytes = open_bytes " sign \
-    OPEN_BYTES(row) ", done_rows = done_rows " sign \
-    IS_DONE(row) ";"
 /* Deletes a key's version once its last command is gone and none is
  * deferred. */
 #define FORGET_KEY \
@@ -364,14 +382,8 @@ static const char *const expiry[] = {
     "   WHERE i.arrival = inbox_key.arrival)" \
     "  AND NOT EXISTS (SELECT 1 FROM inbox i WHERE i.consumer = old.consumer" \
     "   AND i.key = old.key AND i.state = 'deferred');"
-/* The receiver applies the limits to commands, a batch at a time.  Claims can
- * be written by plain SQL, so a trigger checks them. */
-#define REFUSE_CLAIM \
-    " SELECT RAISE(ABORT, 'postbag: inbox is full: as many commands and" \
-    " claims as inbox_max_rows allows are not done') FROM inbox_sum" \
-    "  WHERE NEW.state = 'claimed' AND max_rows > 0 AND open_rows > max_rows;"
 
-static const char *const inbox_tables[] = {
+static const char inbox_tables[] =
     "CREATE TABLE inbox("
     " arrival INTEGER PRIMARY KEY,"
     " consumer TEXT NOT NULL, source TEXT NOT NULL DEFAULT '',"
@@ -381,80 +393,106 @@ static const char *const inbox_tables[] = {
     " topic TEXT, payload ANY, content_type TEXT, key TEXT,"
     " key_version INTEGER, response_topic TEXT, correlation_data BLOB,"
     " headers TEXT, expires_ms INTEGER,"
-    " attempts {int_or_0}, due_boot BLOB, due_ms INTEGER,"
+    " attempts INTEGER NOT NULL DEFAULT 0, due_boot BLOB, due_ms INTEGER,"
     " error TEXT, result ANY, received_ms INTEGER NOT NULL,"
     " boot BLOB, mono_ms INTEGER, processed_ms INTEGER, reply TEXT,"
     " previous_version INTEGER,"
-    " UNIQUE(consumer, source, id)) STRICT",
+    " UNIQUE(consumer, source, id)"
+    ") STRICT;"
+
     "CREATE INDEX inbox_due ON inbox(consumer, arrival)"
-    " WHERE state IN ('due', 'deferred')",
+    " WHERE state IN ('due', 'deferred');"
+
     /* finds an older open command of the same key */
     "CREATE INDEX inbox_order ON inbox(consumer, key, arrival)"
-    " WHERE state IN ('due', 'deferred') AND key IS NOT NULL",
-    "CREATE INDEX inbox_dead ON inbox(arrival) WHERE state = 'dead'",
+    " WHERE state IN ('due', 'deferred') AND key IS NOT NULL;"
+
+    "CREATE INDEX inbox_dead ON inbox(arrival) WHERE state = 'dead';"
+
     "CREATE INDEX inbox_deferred ON inbox(consumer, key, key_version)"
-    " WHERE state = 'deferred'",
+    " WHERE state = 'deferred';"
+
     "CREATE INDEX inbox_discarded ON inbox(consumer, key, key_version)"
-    " WHERE state = 'done' AND error = 'discarded'",
+    " WHERE state = 'done' AND error = 'discarded';"
+
     "CREATE TABLE inbox_key("
     " consumer TEXT NOT NULL, key TEXT NOT NULL,"
     " last_version INTEGER NOT NULL, arrival INTEGER NOT NULL,"
-    " PRIMARY KEY(consumer, key)) STRICT, WITHOUT ROWID",
-    "CREATE TRIGGER inbox_forget_key AFTER DELETE ON inbox"
-    " WHEN old.key IS NOT NULL BEGIN{forget_key} END",
-    "CREATE TRIGGER inbox_forget_waiting AFTER UPDATE OF state ON inbox"
-    " WHEN old.state = 'deferred' BEGIN{forget_key} END",
+    " PRIMARY KEY(consumer, key)"
+    ") STRICT, WITHOUT ROWID;"
 
-    /* totals that would otherwise need a scan, with the limits in the same
-       row */
+    "CREATE TRIGGER inbox_forget_key AFTER DELETE ON inbox"
+    " WHEN old.key IS NOT NULL"
+    " BEGIN" FORGET_KEY " END;"
+
+    "CREATE TRIGGER inbox_forget_waiting AFTER UPDATE OF state ON inbox"
+    " WHEN old.state = 'deferred'"
+    " BEGIN" FORGET_KEY " END";
+
+/* Open means due, deferred or claimed.  The other two states are listed
+ * instead, because SQLite builds a table for a longer list at each call. */
+#define INBOX_ADD_NEW \
+    " UPDATE inbox_sum SET" \
+    "  open_rows = open_rows +(NEW.state NOT IN ('done', 'dead'))," \
+    " open_bytes = open_bytes +iif((NEW.state NOT IN ('done', 'dead'))," \
+    " ifnull(length(CAST(NEW.payload AS BLOB)), 0)" \
+    " + ifnull(length(CAST(NEW.headers AS BLOB)), 0), 0)," \
+    " done_rows = done_rows +(NEW.state = 'done');"
+#define INBOX_SUBTRACT_OLD \
+    " UPDATE inbox_sum SET" \
+    "  open_rows = open_rows -(OLD.state NOT IN ('done', 'dead'))," \
+    " open_bytes = open_bytes -iif((OLD.state NOT IN ('done', 'dead'))," \
+    " ifnull(length(CAST(OLD.payload AS BLOB)), 0)" \
+    " + ifnull(length(CAST(OLD.headers AS BLOB)), 0), 0)," \
+    " done_rows = done_rows -(OLD.state = 'done');"
+
+/* Totals that would otherwise need a scan, with the limits in the same row. */
+static const char inbox_totals[] =
     "CREATE TABLE inbox_sum("
     " only INTEGER PRIMARY KEY CHECK (only = 1),"
-    " open_rows {int_or_0},"
-    " open_bytes {int_or_0}, done_rows {int_or_0}, forgotten {int_or_0},"
+    " open_rows INTEGER NOT NULL DEFAULT 0,"
+    " open_bytes INTEGER NOT NULL DEFAULT 0,"
+    " done_rows INTEGER NOT NULL DEFAULT 0,"
+    " forgotten INTEGER NOT NULL DEFAULT 0,"
     " max_rows INTEGER NOT NULL DEFAULT 100000,"
-    " max_bytes INTEGER NOT NULL DEFAULT 67108864) STRICT",
-    "INSERT INTO inbox_sum(only) VALUES (1)",
+    " max_bytes INTEGER NOT NULL DEFAULT 67108864"
+    ") STRICT;"
+
+    "INSERT INTO inbox_sum(only) VALUES (1);"
+
+    /* The receiver applies the limits to commands, a batch at a time.  Claims
+       can be written by plain SQL, so this trigger checks them. */
     "CREATE TRIGGER inbox_count_new AFTER INSERT ON inbox"
-    " WHEN NEW.state <> 'dead' BEGIN{inbox_add}" REFUSE_CLAIM " END",
+    " WHEN NEW.state <> 'dead' BEGIN" INBOX_ADD_NEW
+    " SELECT RAISE(ABORT, 'postbag: inbox is full: as many commands and"
+    " claims as inbox_max_rows allows are not done') FROM inbox_sum"
+    "  WHERE NEW.state = 'claimed' AND max_rows > 0 AND open_rows > max_rows;"
+    " END;"
+
     "CREATE TRIGGER inbox_count_change"
     " AFTER UPDATE OF state, payload, headers ON inbox"
-    " BEGIN{inbox_subtract}{inbox_add} END",
+    " BEGIN" INBOX_SUBTRACT_OLD INBOX_ADD_NEW " END;"
+
     "CREATE TRIGGER inbox_count_gone AFTER DELETE ON inbox"
-    " WHEN OLD.state <> 'dead' BEGIN{inbox_subtract} END",
-};
+    " WHEN OLD.state <> 'dead'"
+    " BEGIN" INBOX_SUBTRACT_OLD " END";
 
-/* ---- applying them ---- */
+/* ---- optional indexes ---- */
 
-static const struct sql_part parts[] = {
-    {"{state}", POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW_IN_VIEW)},
-    {"{count_new}", COUNT_NEW},
-    {"{discount_old}", DISCOUNT_OLD},
-    {"{new_bytes}", NEW_BYTES},
-    {"{old_bytes}", OLD_BYTES},
-    {"{line_up}", LINE_UP},
-    {"{live_of_key}", LIVE_OF_KEY},
-    {"{control}", POSTBAG__CONTROL_PATTERN},
-    {"{labels}", "ifnull(NEW.key, '') || ifnull(NEW.type, '')"
-                 "    || ifnull(NEW.content_type, '')"},
-    {"{unstamped}", POSTBAG__UNSTAMPED},
-    {"{reserved}", POSTBAG__RESERVED_HEADERS},
-    {"{surplus}", SURPLUS},
-    {"{forget_key}", FORGET_KEY},
-    {"{inbox_add}", COUNT_INBOX("+", "NEW")},
-    {"{inbox_subtract}", COUNT_INBOX("-", "OLD")},
-    {0},
-};
+static const char optional_indexes[] =
+    "CREATE INDEX IF NOT EXISTS outbox_alike"
+    " ON outbox(coalesce, key, priority, seq) WHERE coalesce IS NOT NULL;"
 
-static int create(struct db *db, const char *text)
-{
-    char sql[4096];
+    "CREATE INDEX IF NOT EXISTS outbox_held_alike"
+    " ON outbox_held(dest, coalesce, key, priority, seq)"
+    " WHERE coalesce IS NOT NULL AND state <> 'dead';"
 
-    (void)snprintf(sql, sizeof(sql), "%s", text);
-    postbag__sql_expand(sql, sizeof(sql), parts);
-    /* the rows are those of outbox_replace, the only trigger here that drops any */
-    postbag__drop_expand(sql, sizeof(sql), POSTBAG__REPLACED, "NEW.priority");
-    return postbag__exec(db, sql);
-}
+    "CREATE INDEX IF NOT EXISTS inbox_retry"
+    " ON inbox(consumer, due_boot, due_ms) WHERE due_ms IS NOT NULL";
+
+/* clang-format on */
+
+/* ---- creating them ---- */
 
 static int write_check_trigger(struct db *db, uint32_t max_payload)
 {
@@ -463,42 +501,26 @@ static int write_check_trigger(struct db *db, uint32_t max_payload)
 
     (void)snprintf(sql, sizeof(sql), check_trigger, (unsigned long)max_payload);
     err = postbag__exec(db, "DROP TRIGGER IF EXISTS outbox_check");
-    return err == POSTBAG_OK ? create(db, sql) : err;
+    return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
 }
-
-static int create_all(struct db *db, const char *const *list, size_t count)
-{
-    int err = POSTBAG_OK;
-
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = create(db, list[i]);
-    return err;
-}
-
-#define CREATE_ALL(db, list) \
-    create_all(db, list, sizeof(list) / sizeof((list)[0]))
 
 int postbag__schema_create(struct db *db)
 {
-    int err = CREATE_ALL(db, outbox_tables);
+    static const char *const outbox[] = {outbox_tables, held_table,
+        held_triggers, outbox_triggers, lost_table, coalescing, expiry};
+    static const char *const rest[] = {inbox_tables, inbox_totals, status_view};
+    int err = POSTBAG__EXEC_ALL(db, outbox);
 
-    if (err == POSTBAG_OK)
-        err = CREATE_ALL(db, held_table);
-    if (err == POSTBAG_OK)
-        err = CREATE_ALL(db, outbox_triggers);
-    if (err == POSTBAG_OK)
-        err = CREATE_ALL(db, lost_table);
-    if (err == POSTBAG_OK)
-        err = CREATE_ALL(db, coalescing);
-    if (err == POSTBAG_OK)
-        err = CREATE_ALL(db, expiry);
     if (err == POSTBAG_OK)
         err = write_check_trigger(db, POSTBAG__MAX_PAYLOAD_DEFAULT);
     if (err == POSTBAG_OK)
-        err = CREATE_ALL(db, inbox_tables);
-    if (err == POSTBAG_OK)
-        err = create(db, status_view);
+        err = POSTBAG__EXEC_ALL(db, rest);
     return err == POSTBAG_OK ? postbag__schema_add_dest(db, "main") : err;
+}
+
+int postbag__schema_add_indexes(struct db *db)
+{
+    return postbag__exec(db, optional_indexes);
 }
 
 int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)

@@ -10,6 +10,14 @@ enum { POSTBAG__MAX_PAYLOAD_DEFAULT = 65536 };
 /* Creates all tables, indexes and triggers, and the destination "main". */
 POSTBAG_CHECK int postbag__schema_create(struct db *db);
 
+/* Indexes that were added after release 0.3.0.  They only save time: every query
+ * works without them, and older releases keep them up to date. */
+#define POSTBAG__ADDED_INDEXES \
+    "'outbox_alike', 'outbox_held_alike', 'inbox_retry'"
+enum { POSTBAG__ADDED_INDEX_COUNT = 3 };
+/* Creates those that are missing. */
+POSTBAG_CHECK int postbag__schema_add_indexes(struct db *db);
+
 /* Stores max_payload and rewrites the trigger that enforces it. */
 POSTBAG_CHECK int postbag__schema_set_max_payload(
     struct db *db, uint32_t max_payload);

@@ -1,45 +1,58 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Texts of triggers that drop rows of the log which no relay has
- * begun with: count them for every destination, record them, delete them.
+ * The statements that drop unsent rows from the log, in their order: count the
+ * rows for every destination, record them in outbox_lost, delete them.  Stored
+ * triggers contain these texts, so they must not change.
  *
- * `rows` is a condition on o, a row of the log.  It must say the same in each
- * of the statements, whatever those before it have changed, and select only
- * rows above every reservation of their lane (and so above every cursor), and
- * never the newest row.  CROSS JOIN: the few rows first, or SQLite makes an
- * index of the whole log for this one statement.
+ * `rows` is a condition on o, a row of the log.  It must select the same rows
+ * in each statement, whatever the earlier ones have changed.  It may select
+ * only rows above every reservation of their lane (and so above every cursor),
+ * and never the newest row.
+ *
+ * CROSS JOIN makes SQLite find the few rows first.  Otherwise it builds an
+ * index of the whole log for one statement.
  */
 #ifndef POSTBAG_SRC_DROP_SQL_H
 #define POSTBAG_SRC_DROP_SQL_H
 
-#include <stddef.h>
-
 #include "schema/fragments.h"
 
-/* Into the entry of outbox_lost that `entry` selects, if there is one, ... */
-#define DROP_EXTEND(entry) \
-    "UPDATE outbox_lost SET lo = min(outbox_lost.lo, l.lo)," \
-    " hi = max(outbox_lost.hi, l.hi), n = outbox_lost.n + l.n," \
-    " bytes = outbox_lost.bytes + l.bytes, at_ms = {now}" \
-    " FROM {losses} WHERE dest = l.name AND " entry ";"
+/* clang-format off */
 
-/* ... else into a new one; `entry` selects the extended one. */
-#define DROP_RECORD(why, entry) \
-    "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms)" \
-    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, '" why "', {now}" \
-    " FROM {losses} WHERE NOT EXISTS (SELECT 1" \
-    "  FROM outbox_lost WHERE dest = l.name AND " entry ");"
+/* Counts the rows in each destination's cursor of `lane`.  Bytes above the
+ * newest running total were never counted as put. */
+#define DROP_COUNT(rows, lane) \
+    "UPDATE outbox_cursor SET" \
+    " settled_rows = settled_rows + l.n," \
+    " settled_bytes = settled_bytes + l.bytes," \
+    " dropped = dropped + l.ours," \
+    " passed = passed + l.n - l.ours" \
+    " FROM (SELECT d.name, count(*) AS n," \
+    "  sum(o.dest IS NULL OR o.dest = d.name) AS ours," \
+    "  sum(iif(o.seq <= (SELECT max(seq) FROM outbox_sum)," \
+    " " DROP_BYTES ", 0)) AS bytes" \
+    " FROM outbox o CROSS JOIN outbox_dest d WHERE " rows \
+    "  GROUP BY d.name) l" \
+    " WHERE dest = l.name AND lane = " lane ";"
 
-/* Into the entry that sums up its reason: what is deleted needs no name. */
-#define DROP_SUM_UP(why) \
+/* A subquery l of each destination's loss: name, lo, hi, n and bytes. */
+#define DROP_LOSSES(rows) \
+    "(SELECT d.name, min(o.seq) AS lo, max(o.seq) AS hi, count(*) AS n," \
+    "  sum(" DROP_BYTES ") AS bytes" \
+    " FROM outbox o CROSS JOIN outbox_dest d" \
+    "  WHERE " rows " AND (o.dest IS NULL OR o.dest = d.name)" \
+    "  GROUP BY d.name) l"
+
+/* Adds the rows to the summary entry of `reason`, an SQL expression. */
+#define DROP_SUM_UP(rows, reason) \
     "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)" \
-    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, '" why "', {now}, 0" \
-    " FROM {losses} WHERE true{merge};"
+    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, " reason ", " DROP_NOW ", 0" \
+    " FROM " DROP_LOSSES(rows) " WHERE true" DROP_MERGE ";"
 
-/* Expands these parts (sql_parts.h) in place: {count}, the statement that counts
- * the rows in the cursors of `lane`; {losses}, a subquery for the macros above;
- * and {delete}, the statement that deletes the rows.  Then the common parts. */
-void postbag__drop_expand(
-    char *sql, size_t size, const char *rows, const char *lane);
+#define DROP_DELETE(rows) \
+    "DELETE FROM outbox WHERE seq IN" \
+    " (SELECT o.seq FROM outbox o WHERE " rows ");"
+
+/* clang-format on */
 
 #endif

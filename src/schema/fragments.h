@@ -17,6 +17,18 @@ enum { POSTBAG__LOST_MOST = 1000 };
     " ('max_payload', 65536), ('max_rows', 0), ('max_bytes', 0)," \
     " ('overflow', 'reject'), ('min_free_bytes', 262144)"
 
+/* The columns of a table that keeps copies of messages. */
+#define POSTBAG__COPY_COLUMNS \
+    "id BLOB NOT NULL, topic TEXT NOT NULL, payload ANY NOT NULL," \
+    " key TEXT, key_version INTEGER, type TEXT, content_type TEXT," \
+    " headers TEXT, priority INTEGER NOT NULL, retain INTEGER NOT NULL," \
+    " ttl_ms INTEGER, coalesce TEXT, created_ms INTEGER NOT NULL," \
+    " boot BLOB, mono_ms INTEGER"
+
+/* In a trigger: the size of the message NEW. */
+#define POSTBAG__NEW_BYTES \
+    "(length(CAST(NEW.topic AS BLOB)) + length(CAST(NEW.payload AS BLOB)))"
+
 /* Event attributes that come from a column or from Postbag, as an SQL list.  A
  * header of the same name would duplicate one. */
 #define POSTBAG__RESERVED_HEADERS \
@@ -36,6 +48,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * SQL, or before the clock was set (POSTBAG_CLOCK_IS_SET_MS). */
 #define POSTBAG__UNSTAMPED \
     "ttl_ms IS NOT NULL AND (mono_ms IS NULL OR created_ms < 1704067200000)"
+
+/* The newest seq, which is also the number of rows ever put. */
+#define POSTBAG__LAST_SEQ "(SELECT ifnull(max(seq), 0) FROM outbox)"
 
 /* Total bytes ever put: the newest running total plus the few rows after it.
  * The length of a blob is known without reading it; a text must be read.  `in`

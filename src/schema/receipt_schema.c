@@ -2,26 +2,27 @@
 /* See receipt_schema.h.  The texts are part of the database format. */
 #include "schema/receipt_schema.h"
 
-#include <string.h>
-
-#include "schema/sql_parts.h"
-
-#define MESSAGE(t) \
-    t "id, " t "topic, " t "payload, " t "key, " t "key_version, " t \
-      "type, " t "content_type, " t "headers, " t "priority, " t "retain, " t \
-      "ttl_ms, " t "coalesce, " t "created_ms, " t "boot, " t "mono_ms"
+#include "schema/fragments.h"
 
 /* clang-format off */
 static const char add[] =
-    "CREATE TABLE outbox_receipt( dest TEXT NOT NULL, lane INTEGER NOT NULL,"
-    " confirmed INTEGER NOT NULL, epoch {int_or_0}, purge_upto {int_or_0},"
-    " extra_rows {int_or_0},"
-    " extra_bytes {int_or_0}, paused {int_or_0},"
-    " PRIMARY KEY(dest, lane)) STRICT, WITHOUT ROWID;"
+    "CREATE TABLE outbox_receipt("
+    " dest TEXT NOT NULL,"
+    " lane INTEGER NOT NULL,"
+    " confirmed INTEGER NOT NULL,"
+    " epoch INTEGER NOT NULL DEFAULT 0,"
+    " purge_upto INTEGER NOT NULL DEFAULT 0,"
+    " extra_rows INTEGER NOT NULL DEFAULT 0,"
+    " extra_bytes INTEGER NOT NULL DEFAULT 0,"
+    " paused INTEGER NOT NULL DEFAULT 0,"
+    " PRIMARY KEY(dest, lane)"
+    ") STRICT, WITHOUT ROWID;"
 
-    "CREATE TABLE outbox_owed( dest TEXT NOT NULL, seq INTEGER NOT NULL,"
-    " attempts INTEGER NOT NULL, {copy_columns},"
-    " PRIMARY KEY(dest, seq)) STRICT;"
+    "CREATE TABLE outbox_owed("
+    " dest TEXT NOT NULL, seq INTEGER NOT NULL, attempts INTEGER NOT NULL,"
+    " " POSTBAG__COPY_COLUMNS ","
+    " PRIMARY KEY(dest, seq)"
+    ") STRICT;"
 
     /* The row is skipped silently, because after an error an older purge would
        retry at every step.  That purge never comes back to the row, so
@@ -37,8 +38,11 @@ static const char add[] =
 
     "CREATE TRIGGER outbox_receipt_owe AFTER DELETE ON outbox_held"
     " WHEN OLD.state <> 'dead' BEGIN"
-    " REPLACE INTO outbox_owed SELECT dest, OLD.seq, OLD.attempts + 1, "
-    MESSAGE("OLD.") " FROM outbox_receipt WHERE dest = OLD.dest AND lane = 0;"
+    " REPLACE INTO outbox_owed SELECT dest, OLD.seq, OLD.attempts + 1,"
+    " OLD.id, OLD.topic, OLD.payload, OLD.key, OLD.key_version, OLD.type,"
+    " OLD.content_type, OLD.headers, OLD.priority, OLD.retain, OLD.ttl_ms,"
+    " OLD.coalesce, OLD.created_ms, OLD.boot, OLD.mono_ms"
+    " FROM outbox_receipt WHERE dest = OLD.dest AND lane = 0;"
     " END;"
 
     /* A relay without receipts has no window, and the limits do not count what
@@ -86,11 +90,7 @@ int postbag__has_receipts(struct db *db)
 
 int postbag__receipt_schema_add(struct db *db)
 {
-    char sql[4096];
-
-    memcpy(sql, add, sizeof(add));
-    postbag__sql_expand(sql, sizeof(sql), postbag__common_parts);
-    return postbag__exec(db, sql);
+    return postbag__exec(db, add);
 }
 
 int postbag__receipt_schema_remove(struct db *db)

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The version is kept in outbox_meta, because user_version belongs to the
- * application.  Creating the tables is the migration from version 0 to 1.
+ * application.  A database without an outbox has version 0.
  */
 #include "schema/schema.h"
 
 #include "base/error.h"
 #include "db/db.h"
-#include "schema/indexes.h"
-#include "schema/migrations.h"
 #include "schema/names.h"
+
+_Static_assert(POSTBAG_SCHEMA_VERSION == 1, "a new version needs a migration");
 
 static int check_names_free(struct db *db)
 {
@@ -27,37 +27,28 @@ int postbag__schema_note(struct db *db, const char *key, int64_t value)
         SQL_TEXT(key), SQL_INT(value));
 }
 
-/* Expanding changes neither the oldest usable version nor the backfill
- * state. */
-static int expand(struct db *db, int64_t to)
+static int create_tables(struct db *db)
 {
-    int err;
+    int err = check_names_free(db);
 
-    postbag__skip_table_checks(db, 1);
-    err = postbag__migration(to)->expand(db);
-    if (err == POSTBAG_OK && to == 1)
-        err = postbag__exec(db, POSTBAG__ADD_INDEXES);
-    postbag__skip_table_checks(db, 0);
     if (err == POSTBAG_OK)
-        err = postbag__rollback_prepare(db);
-    if (err != POSTBAG_OK || to == 1)
-        return err;
-    err = postbag__exec(db, "INSERT OR IGNORE INTO outbox_meta VALUES"
-                            " ('schema_oldest', 1), ('schema_filled', 1)");
-    return err == POSTBAG_OK ? postbag__schema_note(db, "schema_version", to)
-                             : err;
+        err = postbag__schema_create(db);
+    if (err == POSTBAG_OK)
+        err = postbag__schema_add_indexes(db);
+    return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;
 }
 
-static int migrate(struct db *db)
+/* Reads the version under the write lock, since another process may just have
+ * created the tables. */
+static int create_or_check(struct db *db)
 {
     int64_t version;
     int err = postbag__version_read(db, &version);
 
-    if (err == POSTBAG_OK && version == 0)
-        err = check_names_free(db);
-    while (err == POSTBAG_OK && version < postbag__migration_count())
-        err = expand(db, ++version);
-    return err == POSTBAG_OK ? postbag__version_check(db, version) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    return version == 0 ? create_tables(db)
+                        : postbag__version_check(db, version);
 }
 
 /* For a new database, whose pages are still only in the WAL. */
@@ -78,7 +69,7 @@ int postbag__schema_begin(struct db *db)
 
     if (err != POSTBAG_OK)
         return err;
-    err = migrate(db);
+    err = create_or_check(db);
     if (err == POSTBAG_OK)
         err = postbag__exec(db,
             "UPDATE outbox_meta SET value = " SCHEMA_UNFINISHED
@@ -93,8 +84,8 @@ int postbag__schema_finish(struct db *db)
 
     if (err != POSTBAG_OK)
         return err;
-    return postbag__db_end(db,
-        postbag__schema_note(db, "schema_version", postbag__migration_count()));
+    return postbag__db_end(
+        db, postbag__schema_note(db, "schema_version", POSTBAG_SCHEMA_VERSION));
 }
 
 /* A database that is full, busy or damaged must still open, so a failure to
@@ -111,7 +102,7 @@ static int add_missing_indexes(struct db *db)
         return err;
     err = postbag__begin(db, DB_FULL);
     if (err == POSTBAG_OK)
-        err = postbag__db_end(db, postbag__exec(db, POSTBAG__ADD_INDEXES));
+        err = postbag__db_end(db, postbag__schema_add_indexes(db));
     return err == POSTBAG_ENOMEM ? err : POSTBAG_OK;
 }
 
@@ -120,41 +111,28 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
     int64_t limit = 0;
     int64_t version = 0;
     int err = postbag__version_read(db, &version);
-    int is_up = version >= postbag__migration_count();
+    int exists = version > 0;
 
-    if (err == POSTBAG_OK && is_up)
+    if (err == POSTBAG_OK && exists)
         err = postbag__version_check(db, version);
     /* the usual open writes nothing */
-    if (err == POSTBAG_OK && is_up)
+    if (err == POSTBAG_OK && exists)
         err = add_missing_indexes(db);
-    if (err == POSTBAG_OK && is_up)
+    if (err == POSTBAG_OK && exists)
         err = SQL_GET(db,
             "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
             SQL_TO(&limit));
     if (err != POSTBAG_OK ||
-        (is_up && (max_payload == 0 || limit == (int64_t)max_payload)))
+        (exists && (max_payload == 0 || limit == (int64_t)max_payload)))
         return err;
     err = postbag__begin(db, DB_FULL);
     if (err != POSTBAG_OK)
         return err;
-    err = migrate(db);
+    err = create_or_check(db);
     if (err == POSTBAG_OK && max_payload != 0)
         err = postbag__schema_set_max_payload(db, max_payload);
     err = postbag__db_end(db, err);
     return err == POSTBAG_OK && version == 0 ? grow_ahead(db) : err;
-}
-
-int postbag__schema_contract(struct db *db, int64_t from, int64_t to)
-{
-    int err = postbag__begin(db, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    while (err == POSTBAG_OK && from < to)
-        err = postbag__exec(db, postbag__migration(++from)->contract);
-    if (err == POSTBAG_OK)
-        err = postbag__schema_note(db, "schema_oldest", to);
-    return postbag__db_end(db, err);
 }
 
 int postbag__schema_find_dest(struct db *db, const char *dest)

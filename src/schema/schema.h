@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Creates or migrates the tables.  See docs/database-format.md. */
+/* Creates the tables, or checks their version.  See docs/database-format.md. */
 #ifndef POSTBAG_SRC_SCHEMA_H
 #define POSTBAG_SRC_SCHEMA_H
 
@@ -9,9 +9,8 @@
 #include "schema/fragments.h"
 #include "schema/version.h"
 
-/* Creates or expands the tables to POSTBAG_SCHEMA_VERSION in one transaction.
- * The application's tables are not touched.  max_payload 0 keeps the stored
- * value. */
+/* Creates the tables in one transaction, unless they exist.  The application's
+ * tables are not touched.  max_payload 0 keeps the stored value. */
 POSTBAG_CHECK int postbag__schema_ensure(struct db *db, uint32_t max_payload);
 
 /* The same for the empty target of a salvage.  Until postbag__schema_finish it
@@ -22,10 +21,6 @@ POSTBAG_CHECK int postbag__schema_finish(struct db *db);
 /* Sets a key of outbox_meta, in the caller's transaction. */
 POSTBAG_CHECK int postbag__schema_note(
     struct db *db, const char *key, int64_t value);
-/* Runs the contract step of the migrations after `from` up to `to`, in one
- * transaction.  `to` becomes the oldest version that may use the tables. */
-POSTBAG_CHECK int postbag__schema_contract(
-    struct db *db, int64_t from, int64_t to);
 
 /* ENOTFOUND if the destination does not exist. */
 POSTBAG_CHECK int postbag__schema_find_dest(struct db *db, const char *dest);

@@ -3,7 +3,6 @@
 
 #include "base/error.h"
 #include "db/db.h"
-#include "schema/migration_count.h"
 
 int postbag__schema_check_finished(struct db *db)
 {
@@ -50,40 +49,26 @@ int postbag__version_read(struct db *db, int64_t *version)
 
 int postbag__schema_read(struct db *db, struct postbag_schema *out)
 {
-    struct stmt s;
-    int err = postbag__prepare(db, &s,
+    out->known = POSTBAG_SCHEMA_VERSION;
+    return SQL_GET(db,
         "SELECT v.value, ifnull(o.value, v.value), ifnull(f.value, v.value)"
         " FROM main.outbox_meta v"
         " LEFT JOIN main.outbox_meta o ON o.key = 'schema_oldest'"
         "  AND o.value BETWEEN 1 AND v.value"
         " LEFT JOIN main.outbox_meta f ON f.key = 'schema_filled'"
         "  AND f.value BETWEEN 1 AND v.value"
-        " WHERE v.key = 'schema_version'");
-
-    if (err == POSTBAG_OK)
-        err = postbag__only_row(&s);
-    if (err == POSTBAG_OK) {
-        out->known = postbag__migration_count();
-        out->version = postbag__col_i64(&s, 0);
-        out->oldest = postbag__col_i64(&s, 1);
-        out->filled = postbag__col_i64(&s, 2);
-    }
-    postbag__finish(&s);
-    return err;
+        " WHERE v.key = 'schema_version'",
+        SQL_TO(&out->version), SQL_TO(&out->oldest), SQL_TO(&out->filled));
 }
 
 int postbag__version_check(struct db *db, int64_t version)
 {
-    int known = postbag__migration_count();
+    const int known = POSTBAG_SCHEMA_VERSION;
     struct postbag_schema found;
     int err;
 
     if (version == known)
         return POSTBAG_OK;
-    if (version < known)
-        return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
-            "the outbox has schema version %lld, not %d: see postbag migrate",
-            (long long)version, known);
     err = postbag__schema_read(db, &found);
     if (err != POSTBAG_OK || found.oldest <= known)
         return err;

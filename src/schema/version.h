@@ -28,7 +28,8 @@ POSTBAG_CHECK int postbag__schema_read(
 
 /* *version is 0 if there is no outbox. */
 POSTBAG_CHECK int postbag__version_read(struct db *db, int64_t *version);
-/* ESCHEMA unless this library can use tables of that version. */
+/* ESCHEMA unless this library can use tables of that version, which is not 0.
+ * It can use newer ones until their schema_oldest excludes it. */
 POSTBAG_CHECK int postbag__version_check(struct db *db, int64_t version);
 
 #endif

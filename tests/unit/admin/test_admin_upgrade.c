@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The first and the last step of an update, by the next version. */
+/* The public calls for upgrades, on tables of this version and a later one. */
 #include <sqlite3.h>
 
 #include "failing_sql.h"
-#include "old_tables.h"
+#include "relay.h"
+#include "schema/schema.h"
 #include "sound.h"
 
 static struct postbag_admin_config config_of(struct bench *b)
@@ -27,57 +28,100 @@ static int contract(struct bench *b)
     return err;
 }
 
-static int expand(struct bench *b)
+/* Replaces the bench's database by one without an outbox. */
+static void start_empty(struct bench *b)
 {
-    const struct postbag_admin_config c = config_of(b);
+    struct tempdb *t = &b->w.t;
 
-    return postbag_admin_init(&c, 0, NULL);
+    tempdb_remove(t);
+    tempdb_make(t);
+    t->app = tempdb_connect(t);
+    sql_run(t->app, "PRAGMA journal_mode = WAL; CREATE TABLE theirs(x)");
 }
 
-/* Each of its statements fails in turn, then none. */
-static void all_or_nothing(struct bench *b, int (*step)(struct bench *b))
+static int64_t fingerprint(struct bench *b)
 {
-    static const char sum[] =
+    return sql_get(b->w.t.app,
         "SELECT (SELECT sum(length(sql)) FROM sqlite_schema)"
-        " + sum(value) FROM outbox_meta WHERE key GLOB 'schema_*'";
-    int64_t before = sql_get(b->w.t.app, sum);
+        " + sum(value) FROM outbox_meta WHERE key GLOB 'schema_*'");
+}
 
+/* Each statement fails in turn, then none. */
+static void test_tables_are_created_all_or_not_at_all(void **state)
+{
+    static const char count[] = "SELECT count(*) FROM sqlite_schema";
+    struct bench *b = *state;
+    int64_t all = sql_get(b->w.t.app, count) + 1;
+    struct postbag_admin_config c;
+    int64_t found = 1;
+
+    start_empty(b);
+    c = config_of(b);
     fail_with = POSTBAG_EIO;
-    for (unsigned n = 1; n < 200; n++) {
+    for (unsigned n = 1; n < 200 && found == 1; n++) {
         fail_at = n;
-        if (step(b) == POSTBAG_OK)
-            break;
-        assert_int_equal(sql_get(b->w.t.app, sum), before);
+        int err = postbag_admin_init(&c, 0, NULL);
+
+        found = sql_get(b->w.t.app, count);
+        assert_true(found == all || (found == 1 && err != POSTBAG_OK));
     }
     fail_at = 0;
-    assert_int_not_equal(sql_get(b->w.t.app, sum), before);
+    assert_int_equal(found, all);
     assert_sound(&b->w.t);
 }
 
-static void test_upgrade_takes_its_steps_whole_and_in_order(void **state)
+/* DDL expires the connection's prepared ROLLBACK. */
+static void test_the_creating_connection_rolls_back_without_memory(void **state)
+{
+    struct bench *b = *state;
+    struct db db;
+
+    start_empty(b);
+    assert_ok(postbag__db_open(&db, b->w.t.path, DB_CREATE, DB_NORMAL, 0));
+    assert_ok(postbag__schema_ensure(&db, 0));
+    assert_ok(postbag__begin(&db, DB_NORMAL));
+    (void)sqlite3_hard_heap_limit64(1);
+    postbag__rollback(&db);
+    (void)sqlite3_hard_heap_limit64(0);
+    assert_false(postbag__in_transaction(&db));
+    postbag__db_close(&db);
+}
+
+static void test_contract_checks_and_changes_nothing(void **state)
 {
     struct bench *b = *state;
     const struct postbag_admin_config c = config_of(b);
-    struct db db;
+    int64_t before = fingerprint(b);
 
-    old_tables(b, &db, 3, 1);
-    postbag__db_close(&db);
-    assert_int_equal(contract(b), POSTBAG_ESCHEMA);
-    all_or_nothing(b, expand);
-    assert_int_equal(contract(b), POSTBAG_ESTATE);
-    relay_run_ms(bench_up(b), 100);
-    relay_close(&b->r);
-    assert_int_equal(filled(b), 3);
     assert_int_equal(postbag_admin_contract(&c, NULL), POSTBAG_EBUSY);
-    all_or_nothing(b, contract);
     assert_ok(contract(b));
+    assert_int_equal(fingerprint(b), before);
     assert_int_equal(postbag_admin_contract(NULL, NULL), POSTBAG_EINVAL);
+    start_empty(b);
+    assert_int_equal(contract(b), POSTBAG_ESCHEMA);
+}
+
+static void test_contract_leaves_newer_tables_to_their_version(void **state)
+{
+    struct bench *b = *state;
+    int64_t before;
+
+    sql_run(b->w.t.app, "REPLACE INTO outbox_meta VALUES ('schema_version', 3),"
+                        " ('schema_oldest', 1), ('schema_filled', 1)");
+    before = fingerprint(b);
+    assert_ok(contract(b));
+    assert_int_equal(fingerprint(b), before);
+    sql_run(b->w.t.app, "REPLACE INTO outbox_meta VALUES ('schema_oldest', 3)");
+    assert_int_equal(contract(b), POSTBAG_ESCHEMA);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_upgrade_takes_its_steps_whole_and_in_order),
+        BENCH(test_tables_are_created_all_or_not_at_all),
+        BENCH(test_the_creating_connection_rolls_back_without_memory),
+        BENCH(test_contract_checks_and_changes_nothing),
+        BENCH(test_contract_leaves_newer_tables_to_their_version),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

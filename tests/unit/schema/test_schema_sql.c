@@ -131,13 +131,12 @@ static int print_stored(struct db *db, const char *glob, int abbreviate)
 {
     struct stmt s;
     int count = 0;
+    int found = SQL_SELECT(db, &s,
+        "SELECT sql FROM sqlite_schema WHERE name GLOB ?1 AND sql NOT NULL"
+        " ORDER BY rowid",
+        SQL_TEXT(glob));
 
-    assert_int_equal(postbag__prepare(db, &s,
-                         "SELECT sql FROM sqlite_schema WHERE name GLOB ?1 AND "
-                         "sql NOT NULL ORDER BY rowid"),
-        POSTBAG_OK);
-    postbag__bind_text(&s, 1, glob);
-    for (; postbag__row(&s) == 1; count++) {
+    for (; found == 1; found = postbag__row(&s), count++) {
         sqlite3_str_appendall(page, "\n");
         if (abbreviate)
             print_abbreviated(postbag__col_text(&s, 0), 0);
@@ -145,6 +144,7 @@ static int print_stored(struct db *db, const char *glob, int abbreviate)
             print_wrapped(postbag__col_text(&s, 0));
     }
     postbag__finish(&s);
+    assert_ok(found);
     return count;
 }
 

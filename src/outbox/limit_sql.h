@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The triggers that enforce max_rows and max_bytes, as printf formats.  These
+ * texts are stored in users' databases, so they must not change.
+ *
+ * The backlog is what was put, less what the slowest destination has settled.
+ * Both are known without a scan.  A refused put undoes only its own statement,
+ * not the application's transaction.
+ */
+#ifndef POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
+#define POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
+
+#include "outbox/pressure_store.h"
+#include "schema/drop_sql.h"
+
+/* Some triggers are longer than the 4095 bytes that ISO C guarantees. */
+#if defined(__GNUC__)
+#pragma GCC diagnostic ignored "-Woverlength-strings"
+#endif
+
+/* The values for the format of a trigger: two for IS_REACHED, two for
+ * RAISE_FULL. */
+#define LIMIT_VALUES(limit) \
+    (unsigned long)(limit), (unsigned long)postbag__bulk_part(limit), \
+        (unsigned long)(limit), (unsigned long)(limit)
+
+/* clang-format off */
+
+/* The backlog without the rows that NEW replaces by coalescing, whichever
+ * trigger runs first. */
+#define BACKLOG_ROWS \
+    ROWS_WAIT("") " - iif(NEW.coalesce IS NULL, 0," \
+    " (SELECT count(*) FROM outbox o WHERE " POSTBAG__REPLACED "))"
+#define BACKLOG_BYTES \
+    BYTES_WAIT("") " - iif(NEW.coalesce IS NULL, 0," \
+    " (SELECT ifnull(sum(" DROP_BYTES "), 0)" \
+    " FROM outbox o WHERE " POSTBAG__REPLACED "))"
+
+#define IS_REACHED " >= iif(NEW.priority > 0, %lu, %lu)"
+
+/* db/fault.c recognizes these errors by their beginning. */
+#define RAISE_FULL(option, unit) \
+    "SELECT iif(NEW.priority > 0," \
+    " RAISE(ABORT, 'postbag: outbox is full: " option " (%lu) " unit " wait')," \
+    " RAISE(ABORT, 'postbag: outbox is full: " option " (%lu) " unit " wait," \
+    " less an eighth that is kept for priority 1 to 3'))"
+
+/* ---- overflow = reject ---- */
+
+#define REJECT_BY_ROWS \
+    "CREATE TRIGGER outbox_limit_rows BEFORE INSERT ON outbox" \
+    " WHEN " BACKLOG_ROWS IS_REACHED \
+    " BEGIN " RAISE_FULL("max_rows", "messages") "; END"
+
+#define REJECT_BY_BYTES \
+    "CREATE TRIGGER outbox_limit_bytes BEFORE INSERT ON outbox" \
+    " WHEN " BACKLOG_BYTES IS_REACHED \
+    " BEGIN " RAISE_FULL("max_bytes", "bytes") "; END"
+
+/* ---- overflow = drop_oldest ---- */
+
+/* The highest bulk seq that a relay has reserved for sending. */
+#define RESERVED "(SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0)"
+
+/* A put frees only its own size.  A message larger than the limit is accepted
+ * when nothing else waits.  The inner term is postbag__bulk_part in SQL. */
+#define NEEDED_BYTES \
+    "min(" POSTBAG__NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
+    "  value - max(value / 8, value > 1)) FROM outbox_meta" \
+    " WHERE key = 'max_bytes'))"
+
+/* Drops `rows` (see drop_sql.h).  They extend the newest entry of outbox_lost
+ * if nothing above that entry was sent: the rows in between were then dropped,
+ * or belong to other lanes or destinations.  Otherwise they get a new entry. */
+#define DROP_FOR_LIMIT(rows) \
+    DROP_COUNT(rows, "0") \
+    \
+    "UPDATE outbox_lost SET" \
+    " lo = min(outbox_lost.lo, l.lo), hi = max(outbox_lost.hi, l.hi)," \
+    " n = outbox_lost.n + l.n, bytes = outbox_lost.bytes + l.bytes," \
+    " at_ms = " DROP_NOW \
+    " FROM " DROP_LOSSES(rows) \
+    " WHERE dest = l.name AND reason = 'limit'" \
+    " AND outbox_lost.hi = (SELECT max(hi) FROM outbox_lost x" \
+    " WHERE x.dest = l.name AND x.reason = 'limit'  AND x.exact)" \
+    " AND outbox_lost.hi < l.lo AND outbox_lost.hi > " RESERVED ";" \
+    \
+    "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms)" \
+    " SELECT l.name, l.lo, l.hi, l.n, l.bytes, 'limit', " DROP_NOW \
+    " FROM " DROP_LOSSES(rows) \
+    " WHERE NOT EXISTS (SELECT 1  FROM outbox_lost" \
+    " WHERE dest = l.name AND reason = 'limit' AND hi = l.hi);" \
+    \
+    DROP_DELETE(rows)
+
+/*
+ * These run after the insert, since the newest row must not be dropped.  The
+ * search for rows differs between releases:
+ *   first     statements to run before the search
+ *   may_drop  the condition that row o may be dropped
+ *   cut       the last seq to drop; NULL if too few rows may be dropped
+ */
+#define DROP_BY_ROWS(first, may_drop, cut) \
+    "CREATE TRIGGER outbox_limit_rows AFTER INSERT ON outbox" \
+    " WHEN " BACKLOG_ROWS " - 1" IS_REACHED \
+    " BEGIN " first \
+    RAISE_FULL("max_rows", "messages") " WHERE " cut " IS NULL; " \
+    DROP_FOR_LIMIT(may_drop " AND o.seq <= " cut) \
+    " END"
+
+#define DROP_BY_BYTES(first, may_drop, cut) \
+    "CREATE TRIGGER outbox_limit_bytes AFTER INSERT ON outbox" \
+    " WHEN " BACKLOG_BYTES " - " POSTBAG__NEW_BYTES IS_REACHED \
+    " BEGIN " first \
+    RAISE_FULL("max_bytes", "bytes") " WHERE " cut " IS NULL; " \
+    DROP_FOR_LIMIT(may_drop " AND o.seq <= " cut) \
+    " END"
+
+/* ---- the current search ---- */
+
+/*
+ * Urgent rows are never dropped, so they gather at the head of the log, and bulk
+ * rows have no index.  The key no_bulk of outbox_meta skips them.  Its value
+ * "HI LO" says that no bulk row has LO < seq <= HI, which stays true whoever
+ * writes next.  It moves only over 32 rows or more, so it is rarely written.
+ */
+#define SEARCH_START \
+    "(SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta" \
+    " WHERE key = 'no_bulk' AND CAST(substr(value, 21) AS INTEGER) <= r" \
+    " AND CAST(value AS INTEGER) <= NEW.seq), 0))" \
+    " FROM (SELECT max(sent_hi) AS r FROM outbox_cursor WHERE lane = 0))"
+#define SKIP_URGENT \
+    "INSERT INTO outbox_meta SELECT 'no_bulk', printf('%%-20d%%d'," \
+    " ifnull((SELECT seq - 1 FROM outbox WHERE seq > " SEARCH_START \
+    " AND priority = 0 ORDER BY seq LIMIT 1), NEW.seq), " RESERVED ")" \
+    " WHERE (SELECT sum(priority > 0) FROM (SELECT priority FROM outbox" \
+    " WHERE seq > " SEARCH_START " ORDER BY seq LIMIT 32)) = 32" \
+    " ON CONFLICT DO UPDATE SET value = excluded.value; "
+
+/* A bulk row that no relay has reserved, and that NEW does not replace anyway.
+ * Its seq gets only one bound on each side, or SQLite may scan to the wrong
+ * one. */
+#define MAY_DROP \
+    "o.priority = 0 AND o.seq > " SEARCH_START \
+    " AND (o.coalesce = NEW.coalesce AND NEW.priority = 0" \
+    " AND o.key IS NEW.key" \
+    " AND (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1"
+
+/* These need no sort, so the search ends at the first result. */
+#define CUT_BY_ROWS \
+    "(SELECT o.seq FROM outbox o WHERE " MAY_DROP " AND o.seq < NEW.seq" \
+    " ORDER BY o.seq LIMIT 1)"
+#define CUT_BY_BYTES \
+    "(SELECT seq FROM (SELECT o.seq, sum(" DROP_BYTES ")" \
+    " OVER (ORDER BY o.seq ROWS UNBOUNDED PRECEDING) AS upto" \
+    " FROM outbox o WHERE " MAY_DROP " AND o.seq < NEW.seq)" \
+    " WHERE upto >= " NEEDED_BYTES " LIMIT 1)"
+
+/* clang-format on */
+
+#endif
