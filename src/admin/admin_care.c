@@ -8,7 +8,7 @@
 #include "admin/repair_store.h"
 #include "base/abi.h"
 #include "base/error.h"
-#include "outbox/spare.h"
+#include "disk/disk.h"
 #include "postbag/admin.h"
 #include "query/status_store.h"
 #include "recovery/vacuum.h"

@@ -16,7 +16,7 @@
 #include "base/side_file.h"
 #include "db/db.h"
 #include "db/padding.h"
-#include "outbox/spare.h"
+#include "disk/disk.h"
 #include "postbag/admin.h"
 #include "recovery/recovery.h"
 #include "recovery/recreate.h"

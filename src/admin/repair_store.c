@@ -60,30 +60,16 @@ static int find_discardable(
     return POSTBAG_OK;
 }
 
-static int drop_held(
-    struct db *db, const char *dest, int64_t seq, int64_t wall_ms)
-{
-    struct lost_store lost;
-    struct held_store held = {0};
-    int err = postbag__lost_open(&lost, db, dest);
-
-    if (err == POSTBAG_OK)
-        err = postbag__held_open(&held, db, &lost);
-    if (err == POSTBAG_OK)
-        err = postbag__held_drop(&held, seq, "discarded", wall_ms);
-    postbag__held_close(&held);
-    postbag__lost_close(&lost);
-    return err;
-}
-
 /* Records the row in outbox_lost, counts it as dropped and releases the next
  * row of its key. */
 int postbag__discard(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t wall_ms)
 {
+    const struct dest d = {.db = db, .name = dest};
     int err = find_discardable(db, dest, id, &seq);
 
-    return err == POSTBAG_OK ? drop_held(db, dest, seq, wall_ms) : err;
+    return err == POSTBAG_OK ? postbag__held_drop(&d, seq, "discarded", wall_ms)
+                             : err;
 }
 
 /* ---- replay ---- */

@@ -151,7 +151,7 @@ static int open_background_jobs(struct engine *e)
         err = postbag__housekeeper_open(
             &e->housekeeper, &e->db, &e->shared, &e->log, &house);
     if (err == POSTBAG_OK)
-        err = postbag__alarm_open(&e->alarm, &e->db, c);
+        err = postbag__alarm_init(&e->alarm, &e->db, c);
     if (err == POSTBAG_OK)
         err = postbag__watch_open(&e->watch, &e->db, c->poll_ms);
     if (err != POSTBAG_OK)
@@ -236,7 +236,6 @@ void postbag__engine_close(struct engine *e)
     postbag__inbound_close(&e->inbound);
     postbag__housekeeper_close(&e->housekeeper);
     postbag__lease_close(&e->lease);
-    postbag__alarm_close(&e->alarm);
     postbag__watch_close(&e->watch);
     postbag__witness_close(&e->witness);
     postbag__sender_close(&e->sender);

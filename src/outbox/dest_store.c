@@ -81,26 +81,36 @@ static int add(struct db *db, const char *name, enum postbag_from from)
 
 /* "seq" in outbox stays as it is: rows for this destination alone pass the
  * others, and so leave in their turn. */
-static const char *const removal[] = {
-    "DELETE FROM outbox_cursor WHERE dest = ?1",
-    "DELETE FROM outbox_held WHERE dest = ?1",
-    "DELETE FROM outbox_acks WHERE dest = ?1",
-    "DELETE FROM outbox_late WHERE dest = ?1",
-    "DELETE FROM outbox_lost WHERE dest = ?1",
-    "DELETE FROM outbox_seen WHERE dest = ?1",
-    "DELETE FROM outbox_meta WHERE key = 'losses/' || ?1",
-    "DELETE FROM outbox_meta WHERE key = 'sources/' || ?1",
-    (RECEIPT_FORGET_META),
-    "DELETE FROM outbox_dest WHERE name = ?1",
-};
-
 static int delete_rows(struct db *db, const char *name)
 {
-    const size_t count = sizeof(removal) / sizeof(removal[0]);
-    int err = POSTBAG_OK;
+    int err = SQL_RUN(
+        db, "DELETE FROM outbox_cursor WHERE dest = ?1", SQL_TEXT(name));
 
-    for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
-        err = SQL_RUN(db, removal[i], SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_held WHERE dest = ?1", SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_acks WHERE dest = ?1", SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_late WHERE dest = ?1", SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_lost WHERE dest = ?1", SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_seen WHERE dest = ?1", SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(db,
+            "DELETE FROM outbox_meta"
+            " WHERE key IN ('losses/' || ?1, 'sources/' || ?1)",
+            SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(db, RECEIPT_FORGET_META, SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_dest WHERE name = ?1", SQL_TEXT(name));
     return err;
 }
 

@@ -10,7 +10,7 @@
 #ifndef POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
 #define POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
 
-#include "outbox/pressure_store.h"
+#include "outbox/gauge.h"
 #include "schema/drop_sql.h"
 
 /* Some triggers are longer than the 4095 bytes that ISO C guarantees. */

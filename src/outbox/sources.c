@@ -91,7 +91,8 @@ int postbag__sources_load(
     struct sources *out, struct lease *lease, const char *source)
 {
     struct stmt s;
-    int has_receipts = postbag__receipt_is_used(lease->db, lease->dest);
+    const struct dest d = {.db = lease->db, .name = lease->dest};
+    int has_receipts = postbag__receipt_is_used(&d);
 
     out->len = 0;
     if (has_receipts < 0)

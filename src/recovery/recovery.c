@@ -173,7 +173,7 @@ static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {
     struct lost lost = {.lo = 1, .is_replay = 1};
-    struct lost_store store;
+    const struct dest d = {.db = j->db, .name = dest};
     int err = count_unconfirmed_in_gaps(j, dest, &lost.n);
 
     if (err == POSTBAG_OK && j->is_owed_damaged)
@@ -181,16 +181,13 @@ static int record_unconfirmed(
     if (err != POSTBAG_OK || lost.n == 0)
         return err;
     fix->lost += lost.n;
-    err = postbag__lost_open(&store, j->db, dest);
+    err = SQL_GET(j->db,
+        "UPDATE outbox_cursor SET dropped = dropped + ?2,"
+        " replayed = replayed + ?2 WHERE dest = ?1 AND lane = 0"
+        " RETURNING (SELECT max(seq) FROM outbox)",
+        SQL_TEXT(dest), SQL_INT(lost.n), SQL_TO(&lost.hi));
     if (err == POSTBAG_OK)
-        err = SQL_GET(j->db,
-            "UPDATE outbox_cursor SET dropped = dropped + ?2,"
-            " replayed = replayed + ?2 WHERE dest = ?1 AND lane = 0"
-            " RETURNING (SELECT max(seq) FROM outbox)",
-            SQL_TEXT(dest), SQL_INT(lost.n), SQL_TO(&lost.hi));
-    if (err == POSTBAG_OK)
-        err = postbag__lost_note(&store, &lost, fix->reason, fix->wall_ms);
-    postbag__lost_close(&store);
+        err = postbag__lost_note(&d, &lost, fix->reason, fix->wall_ms);
     return err;
 }
 

@@ -278,7 +278,7 @@ static int count_lost(struct db *to, const char *dest, const struct lost *lost)
 /* Records each row (lo, hi, n, is_replay) as a loss, and finishes the statement.
  * err: the result of SQL_SELECT. */
 static int note_each(
-    struct salvage *s, struct lost_store *store, struct stmt *x, int err)
+    struct salvage *s, const struct dest *d, struct stmt *x, int err)
 {
     for (; err == 1; err = postbag__row(x)) {
         const struct lost lost = {.lo = postbag__col_i64(x, 0),
@@ -288,9 +288,9 @@ static int note_each(
 
         if (lost.n <= 0)
             continue;
-        err = count_lost(s->to, store->dest, &lost);
+        err = count_lost(s->to, d->name, &lost);
         if (err == POSTBAG_OK)
-            err = postbag__lost_note(store, &lost, "damaged", s->now_ms);
+            err = postbag__lost_note(d, &lost, "damaged", s->now_ms);
         if (err != POSTBAG_OK)
             break;
     }
@@ -300,7 +300,7 @@ static int note_each(
 
 /* The part of each lost range that the destination may not have received, without
  * the rows that are in the log or held. */
-static int note_lost_log_rows(struct salvage *s, struct lost_store *store)
+static int note_lost_log_rows(struct salvage *s, const struct dest *d)
 {
     struct stmt x;
     int found = SQL_SELECT(s->to, &x,
@@ -312,14 +312,14 @@ static int note_lost_log_rows(struct salvage *s, struct lost_store *store)
         " FROM (SELECT max(g.lo, 1 + (SELECT min(acked) FROM outbox_cursor"
         "   WHERE dest = ?1)) AS lo, min(g.hi, " PUT ") AS hi"
         "  FROM temp.merged g) WHERE lo <= hi ORDER BY lo",
-        SQL_TEXT(store->dest));
+        SQL_TEXT(d->name));
 
-    return note_each(s, store, &x, found);
+    return note_each(s, d, &x, found);
 }
 
 /* The old cursor has only the number of held and dead rows, so these go into a
  * summary entry. */
-static int note_lost_held_rows(struct salvage *s, struct lost_store *store)
+static int note_lost_held_rows(struct salvage *s, const struct dest *d)
 {
     struct stmt x;
     int found = SQL_SELECT(s->to, &x,
@@ -327,21 +327,18 @@ static int note_lost_held_rows(struct salvage *s, struct lost_store *store)
         " min((SELECT sum(held) FROM temp.lanes WHERE name = ?1)"
         "  - (SELECT count(*) FROM outbox_held WHERE dest = ?1),"
         "  (SELECT passed FROM outbox_cursor WHERE dest = ?1 AND lane = 0)), 1",
-        SQL_TEXT(store->dest));
+        SQL_TEXT(d->name));
 
-    return note_each(s, store, &x, found);
+    return note_each(s, d, &x, found);
 }
 
 static int note_lost_of(struct salvage *s, const char *dest)
 {
-    struct lost_store store;
-    int err = postbag__lost_open(&store, s->to, dest);
+    const struct dest d = {.db = s->to, .name = dest};
+    int err = note_lost_log_rows(s, &d);
 
-    if (err == POSTBAG_OK)
-        err = note_lost_log_rows(s, &store);
     if (err == POSTBAG_OK && !s->held_is_whole)
-        err = note_lost_held_rows(s, &store);
-    postbag__lost_close(&store);
+        err = note_lost_held_rows(s, &d);
     return err;
 }
 

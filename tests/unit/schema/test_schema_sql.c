@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "maintenance/sql_guard.h"
+#include "disk/disk.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/room.h"
@@ -166,18 +166,14 @@ static void print_guard(struct db *db, int64_t free_bytes, const char *when)
     struct sim_port sim;
     struct shared engine = {.port = &sim.port};
     struct disk_space space;
-    struct sql_guard guard;
 
     sim_port_init(&sim);
     sim.room.free_bytes = free_bytes;
     assert_int_equal(postbag__room_set(db, 10000000), POSTBAG_OK);
-    assert_int_equal(postbag__disk_space_open(&space, db, &engine), POSTBAG_OK);
+    assert_int_equal(postbag__disk_space_init(&space, db, &engine), POSTBAG_OK);
     assert_int_equal(postbag__disk_space_measure(&space, sim.mono_us), 1);
-    postbag__sql_guard_init(&guard, &space);
     assert_int_equal(
-        postbag__sql_guard_step(&guard, sim.mono_us, 1), POSTBAG_OK);
-    postbag__sql_guard_close(&guard);
-    postbag__disk_space_close(&space);
+        postbag__sql_guard_step(&space, sim.mono_us, 1), POSTBAG_OK);
     sqlite3_str_appendf(page, "\n-- While free space is %s\n", when);
     assert_int_equal(print_stored(db, "outbox_limit_room", 1), 1);
 }
