@@ -2,6 +2,7 @@
 /* See attempt.h. */
 #include "sender/attempt.h"
 
+#include "outbox/coalesce_store.h"
 #include "outbox/held_store.h"
 #include "outbox/outbox_store.h"
 #include "outbox/oversize.h"

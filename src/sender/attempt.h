@@ -14,7 +14,7 @@
 #ifndef POSTBAG_SRC_SENDER_ATTEMPT_H
 #define POSTBAG_SRC_SENDER_ATTEMPT_H
 
-#include "outbox/coalesce_store.h"
+#include "outbox/dest.h"
 #include "outbox/lane.h"
 #include "outbox/row.h"
 #include "sender/batch/batch.h"
@@ -42,7 +42,7 @@ struct attempt {
     struct batch *batch;
     struct grouping *grouping;
 
-    struct coalesce_store coalesce;
+    struct dest coalesce;
 };
 
 /* These return an attempt_result (flow.h) or an error. */

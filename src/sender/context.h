@@ -7,12 +7,11 @@
 #include "base/log.h"
 #include "base/shared.h"
 #include "db/db.h"
+#include "disk/disk.h"
 #include "mqtt/link.h"
+#include "outbox/dest.h"
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
-#include "outbox/lost_store.h"
-#include "outbox/outbox_store.h"
-#include "outbox/room.h"
 #include "outbox/row.h"
 #include "outbox/wire_form.h"
 
@@ -28,9 +27,9 @@ struct sender_context {
     int is_pipelined; /* option key_order */
     uint8_t boot[16];
     struct arena arena; /* the row that was fetched last */
-    struct outbox_store outbox;
-    struct lost_store lost;
-    struct held_store held;
+    struct dest outbox;
+    struct dest lost;
+    struct dest held;
     struct room room;
 };
 

@@ -9,6 +9,7 @@
 #include "base/shared.h"
 #include "db/db.h"
 #include "outbox/anchor.h"
+#include "outbox/dest.h"
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
 #include "outbox/lost_store.h"
@@ -404,18 +405,19 @@ static int awaits_room(const struct cursor *c, struct lane *l)
 
 int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
 {
-    struct outbox_store *outbox = &c->ctx->outbox;
+    const struct dest *outbox = &c->ctx->outbox;
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
     int64_t unreserved = 0; /* a row of another destination */
+    struct scan scan;
     struct scanned row;
     int err;
 
     if (l->scanned >= c->newest || limit == 0 || awaits_room(c, l))
         return POSTBAG_OK;
-    postbag__outbox_scan(outbox, lane, l->scanned, limit);
-    while ((err = postbag__outbox_scan_next(outbox, lane, &row)) == 1) {
+    postbag__scan_begin(&scan, outbox, lane, l->scanned, limit);
+    while ((err = postbag__scan_next(&scan, &row)) == 1) {
         rows++;
         /* with a damaged key, going on would skip rows or send them twice */
         if (row.seq <= l->scanned)
@@ -433,7 +435,7 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
         if (err != POSTBAG_OK)
             break;
     }
-    postbag__outbox_scan_end(outbox, lane);
+    postbag__scan_end(&scan);
     start_save_timer(c);
     if (unreserved != 0 || (rows == limit && !postbag__lane_is_full(l)))
         postbag__flow_note_more(c->flow);

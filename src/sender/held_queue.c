@@ -561,7 +561,7 @@ int postbag__held_queue_trim(struct held_queue *h)
 /* Returns how many it has dropped, or an error. */
 static int shed(struct held_queue *h, int most)
 {
-    struct held_store *store = &h->ctx->held;
+    struct dest *store = &h->ctx->held;
     int64_t wall_ms = sender_wall_ms(h->ctx);
     int64_t keep = h->stats.dead > most ? h->stats.dead - most : 0;
     int64_t seq = 0;

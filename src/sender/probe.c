@@ -166,7 +166,7 @@ static int find_next(struct probe *p, int lane, int64_t *seq)
         return 0;
     found = SQL_SELECT(p->ctx->db, &s,
         "SELECT seq, topic" HELD_PARKED_ROWS " AND seq > ?3 ORDER BY seq",
-        SQL_TEXT(p->ctx->held.dest), SQL_INT(lane), SQL_INT(r->after));
+        SQL_TEXT(p->ctx->held.name), SQL_INT(lane), SQL_INT(r->after));
     for (; found == 1; found = postbag__row(&s)) {
         *seq = postbag__col_i64(&s, 0);
         if (!may_park(p) ||

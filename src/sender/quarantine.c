@@ -121,19 +121,19 @@ static int blocks_others(const struct quarantine *q, int64_t seq)
 }
 
 static int restart_attempts(
-    struct held_store *h, int64_t seq, const struct due *due, const char *error)
+    struct dest *h, int64_t seq, const struct due *due, const char *error)
 {
     int err = SQL_RUN(h->db,
         "UPDATE outbox_held SET attempts = 0"
         " WHERE dest = ?1 AND seq = ?2 AND state = 'retry'",
-        SQL_TEXT(h->dest), SQL_INT(seq));
+        SQL_TEXT(h->name), SQL_INT(seq));
 
     if (err != POSTBAG_OK || postbag__changes(h->db) == 0)
         return err;
     return postbag__held_postpone(h, seq, due, error);
 }
 
-static int read_suspect(struct held_store *h, int64_t seq, struct disconnect *d)
+static int read_suspect(struct dest *h, int64_t seq, struct disconnect *d)
 {
     d->is_suspect = postbag__held_is_suspect(h, seq);
     if (d->is_suspect != 1)
@@ -141,7 +141,7 @@ static int read_suspect(struct held_store *h, int64_t seq, struct disconnect *d)
     d->has_met_outage = SQL_FIND(h->db,
         "SELECT 1 FROM outbox_held"
         " WHERE dest = ?1 AND seq = ?2 AND error = ?3",
-        SQL_TEXT(h->dest), SQL_INT(seq), SQL_TEXT(outage_error));
+        SQL_TEXT(h->name), SQL_INT(seq), SQL_TEXT(outage_error));
     return d->has_met_outage;
 }
 

@@ -11,9 +11,9 @@
 #include "base/lesser.h"
 #include "db/db.h"
 #include "db/write_turn.h"
+#include "disk/disk.h"
 #include "mqtt/link.h"
-#include "outbox/pressure_store.h"
-#include "outbox/room.h"
+#include "outbox/gauge.h"
 #include "sender/pauses.h"
 #include "sender/schedule.h"
 
@@ -100,12 +100,8 @@ static int read_new_rows(struct batch *b, int64_t now_us)
 static int is_filling_up(struct sender_context *ctx)
 {
     struct postbag_pressure p;
-    struct stmt s;
-    int err = postbag__pressure_prepare(ctx->db, &s);
+    int err = postbag__pressure_read(ctx->db, &p);
 
-    if (err == POSTBAG_OK)
-        err = postbag__pressure_read(&s, &p);
-    postbag__finish(&s);
     return err != POSTBAG_OK || p.rows_fill >= FULL_PER_MILLE ||
            p.bytes_fill >= FULL_PER_MILLE ||
            postbag__room_fill(&ctx->room, &p) != POSTBAG_OK ||

@@ -7,6 +7,7 @@
 #include "outbox/lane.h"
 #include "outbox/lease.h"
 #include "outbox/oversize.h"
+#include "sender/expiry/ttl_store.h"
 
 enum {
     LANE_ROWS = 256, /* per pass */
@@ -19,10 +20,7 @@ enum {
 void postbag__expiry_init(struct expiry *x, struct sender_context *ctx,
     struct cursor *cursor, struct held_queue *held)
 {
-    *x = (struct expiry){.ctx = ctx,
-        .cursor = cursor,
-        .held = held,
-        .store = {.db = ctx->db, .dest = ctx->config->dest}};
+    *x = (struct expiry){.ctx = ctx, .cursor = cursor, .held = held};
 }
 
 int postbag__expiry_load(struct expiry *x)
@@ -30,7 +28,7 @@ int postbag__expiry_load(struct expiry *x)
     x->is_seen_unsaved = 0;
     x->due_us = 0;
     x->bulk_after = 0;
-    return postbag__ttl_load(&x->store, &x->seen);
+    return postbag__ttl_load(&x->ctx->outbox, &x->seen);
 }
 
 /* ---- the rule: how long a row may still wait ---- */
@@ -88,7 +86,8 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         after = x->bulk_after;
         rows = x->bulk_others;
     }
-    err = postbag__ttl_select_ahead(&x->store, &s, lane, after, LANE_ROWS);
+    err =
+        postbag__ttl_select_ahead(&x->ctx->outbox, &s, lane, after, LANE_ROWS);
     for (; err == 1; err = postbag__row(&s)) {
         postbag__ttl_read(&s, &found);
         if (found.row.seq > x->cursor->newest)
@@ -170,7 +169,7 @@ static int expire_held(struct expiry *x, int64_t now_us)
         const struct row *row = &found.row;
         int64_t left_ms;
 
-        err = postbag__ttl_held(&x->store, x->held_after, &found);
+        err = postbag__ttl_held(&x->ctx->outbox, x->held_after, &found);
         if (err != 1)
             break;
         x->held_after = row->seq;
@@ -198,7 +197,7 @@ static int save_seen(struct expiry *x)
 
     if (err == POSTBAG_OK)
         err = postbag__lease_end(
-            x->ctx->lease, postbag__ttl_save(&x->store, &x->seen));
+            x->ctx->lease, postbag__ttl_save(&x->ctx->outbox, &x->seen));
     if (err == POSTBAG_OK)
         x->is_seen_unsaved = 0;
     return err;
@@ -244,7 +243,7 @@ static int update_seen(struct expiry *x, int64_t now_us)
 {
     struct live_rows live = {.settled = find_settled(x)};
     int64_t newest = 0;
-    int err = postbag__ttl_unstamped(&x->store, &newest, &live);
+    int err = postbag__ttl_unstamped(&x->ctx->outbox, &newest, &live);
 
     if (err != POSTBAG_OK)
         return err;

@@ -27,7 +27,6 @@
 #include "sender/context.h"
 #include "sender/cursor.h"
 #include "sender/expiry/first_seen.h"
-#include "sender/expiry/ttl_store.h"
 #include "sender/held_queue.h"
 
 struct expiry {
@@ -35,7 +34,6 @@ struct expiry {
     struct cursor *cursor;
     struct held_queue *held;
 
-    struct ttl_store store;
     int64_t due_us;     /* the next pass; INT64_MAX: none */
     uint32_t changes;   /* saves and refreshes at the last _plan */
     int64_t held_after; /* the next pass continues after this held row */

@@ -19,20 +19,20 @@
 
 /* ---- rows that may expire ---- */
 
-int postbag__ttl_select_ahead(const struct ttl_store *t, struct stmt *s,
-    int lane, int64_t after, uint32_t limit)
+int postbag__ttl_select_ahead(const struct dest *d, struct stmt *s, int lane,
+    int64_t after, uint32_t limit)
 {
     if (lane == 0)
-        return SQL_SELECT(t->db, s,
+        return SQL_SELECT(d->db, s,
             "SELECT " AGE_COLUMNS ", dest IS NULL OR dest = ?3 FROM outbox"
             " WHERE seq > ?1 AND priority = 0 ORDER BY seq LIMIT ?2",
-            SQL_INT(after), SQL_INT(limit), SQL_TEXT(t->dest));
+            SQL_INT(after), SQL_INT(limit), SQL_TEXT(d->name));
     /* without the literal "priority > 0" SQLite does not use the partial index */
-    return SQL_SELECT(t->db, s,
+    return SQL_SELECT(d->db, s,
         "SELECT " AGE_COLUMNS ", dest IS NULL OR dest = ?3 FROM outbox"
         " WHERE priority = ?4 AND priority > 0 AND seq > ?1"
         " ORDER BY seq LIMIT ?2",
-        SQL_INT(after), SQL_INT(limit), SQL_TEXT(t->dest), SQL_INT(lane));
+        SQL_INT(after), SQL_INT(limit), SQL_TEXT(d->name), SQL_INT(lane));
 }
 
 void postbag__ttl_read(struct stmt *s, struct ageing *out)
@@ -44,15 +44,14 @@ void postbag__ttl_read(struct stmt *s, struct ageing *out)
     out->is_ours = postbag__col_i64(s, 6) != 0;
 }
 
-int postbag__ttl_held(
-    const struct ttl_store *t, int64_t after, struct ageing *out)
+int postbag__ttl_held(const struct dest *d, int64_t after, struct ageing *out)
 {
     struct stmt s;
-    int found = SQL_SELECT(t->db, &s,
+    int found = SQL_SELECT(d->db, &s,
         "SELECT " AGE_COLUMNS ", 1 FROM outbox_held"
         " WHERE dest = ?1 AND seq > ?2 AND ttl_ms IS NOT NULL"
         " AND state <> 'dead' ORDER BY seq LIMIT 1",
-        SQL_TEXT(t->dest), SQL_INT(after));
+        SQL_TEXT(d->name), SQL_INT(after));
 
     if (found == 1)
         postbag__ttl_read(&s, out);
@@ -63,16 +62,16 @@ int postbag__ttl_held(
 /* ---- first-seen times ---- */
 
 /* Unconfirmed rows count as not settled, and owed ones as held. */
-static int add_unconfirmed(const struct ttl_store *t, struct live_rows *live)
+static int add_unconfirmed(const struct dest *d, struct live_rows *live)
 {
-    int err = SQL_FIND(t->db,
+    int err = SQL_FIND(d->db,
         "SELECT (SELECT min(ifnull(min(confirmed), ?2), ?2) FROM outbox_receipt"
         "  JOIN outbox_cursor USING (dest, lane)"
         "  WHERE dest = ?1 AND confirmed < acked), min(seq), max(seq)"
         " FROM (SELECT seq FROM outbox_owed"
         "  WHERE dest = ?1 AND " POSTBAG__UNSTAMPED
         "  UNION ALL VALUES (nullif(?3, 0)), (nullif(?4, 0)))",
-        SQL_TEXT(t->dest), SQL_INT(live->settled), SQL_INT(live->first_held),
+        SQL_TEXT(d->name), SQL_INT(live->settled), SQL_INT(live->first_held),
         SQL_INT(live->last_held), SQL_TO(&live->settled),
         SQL_TO(&live->first_held), SQL_TO(&live->last_held));
 
@@ -80,19 +79,19 @@ static int add_unconfirmed(const struct ttl_store *t, struct live_rows *live)
 }
 
 int postbag__ttl_unstamped(
-    const struct ttl_store *t, int64_t *newest, struct live_rows *live)
+    const struct dest *d, int64_t *newest, struct live_rows *live)
 {
-    int err = SQL_GET(t->db,
+    int err = SQL_GET(d->db,
         "SELECT (SELECT max(seq) FROM outbox INDEXED BY outbox_unstamped"
         "  WHERE " POSTBAG__UNSTAMPED "),"
         " (SELECT min(seq)" UNSTAMPED_HELD "),"
         " (SELECT max(seq)" UNSTAMPED_HELD ")",
-        SQL_TEXT(t->dest), SQL_TO(newest), SQL_TO(&live->first_held),
+        SQL_TEXT(d->name), SQL_TO(newest), SQL_TO(&live->first_held),
         SQL_TO(&live->last_held));
 
     if (err != POSTBAG_OK)
         return err;
-    return postbag__has_receipts(t->db) ? add_unconfirmed(t, live) : POSTBAG_OK;
+    return postbag__has_receipts(d->db) ? add_unconfirmed(d, live) : POSTBAG_OK;
 }
 
 static void read_mark(struct stmt *s, struct first_seen *out)
@@ -108,13 +107,13 @@ static void read_mark(struct stmt *s, struct first_seen *out)
     postbag__first_seen_add(out, postbag__col_i64(s, 0), &at);
 }
 
-int postbag__ttl_load(const struct ttl_store *t, struct first_seen *out)
+int postbag__ttl_load(const struct dest *d, struct first_seen *out)
 {
     struct stmt s;
-    int err = SQL_SELECT(t->db, &s,
+    int err = SQL_SELECT(d->db, &s,
         "SELECT seq, boot, mono_ms, wall_ms FROM outbox_seen"
         " WHERE dest = ?1 ORDER BY n",
-        SQL_TEXT(t->dest));
+        SQL_TEXT(d->name));
 
     memset(out, 0, sizeof(*out));
     for (; err == 1; err = postbag__row(&s))
@@ -123,18 +122,18 @@ int postbag__ttl_load(const struct ttl_store *t, struct first_seen *out)
     return err;
 }
 
-int postbag__ttl_save(const struct ttl_store *t, const struct first_seen *seen)
+int postbag__ttl_save(const struct dest *d, const struct first_seen *seen)
 {
     int err = SQL_RUN(
-        t->db, "DELETE FROM outbox_seen WHERE dest = ?1", SQL_TEXT(t->dest));
+        d->db, "DELETE FROM outbox_seen WHERE dest = ?1", SQL_TEXT(d->name));
 
     for (int i = 0; i < seen->count && err == POSTBAG_OK; i++) {
         const struct seen_mark *one = &seen->list[i];
 
-        err = SQL_RUN(t->db,
+        err = SQL_RUN(d->db,
             "INSERT INTO outbox_seen(dest, n, seq, boot, mono_ms, wall_ms)"
             " VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
-            SQL_TEXT(t->dest), SQL_INT(i), SQL_INT(one->seq),
+            SQL_TEXT(d->name), SQL_INT(i), SQL_INT(one->seq),
             SQL_BLOB(one->at.boot, sizeof(one->at.boot)),
             SQL_INT(one->at.mono_ms), SQL_INT(one->at.wall_ms));
     }

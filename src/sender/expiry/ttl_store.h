@@ -4,13 +4,9 @@
 #define POSTBAG_SRC_TTL_STORE_H
 
 #include "db/db.h"
+#include "outbox/dest.h"
 #include "outbox/row.h"
 #include "sender/expiry/first_seen.h"
-
-struct ttl_store {
-    struct db *db;
-    const char *dest; /* borrowed */
-};
 
 /* The columns that give the age of a row of the log, or of a held row. */
 struct ageing {
@@ -20,14 +16,14 @@ struct ageing {
 
 /* Like SQL_SELECT, for at most `limit` rows of a lane after seq `after`, in
  * order.  postbag__ttl_read reads the current row. */
-POSTBAG_CHECK int postbag__ttl_select_ahead(const struct ttl_store *t,
+POSTBAG_CHECK int postbag__ttl_select_ahead(const struct dest *d,
     struct stmt *s, int lane, int64_t after, uint32_t limit);
 void postbag__ttl_read(struct stmt *s, struct ageing *out);
 
 /* The next held row after seq `after` that has a ttl_ms and is not dead: 1, 0
  * or an error. */
 POSTBAG_CHECK int postbag__ttl_held(
-    const struct ttl_store *t, int64_t after, struct ageing *out);
+    const struct dest *d, int64_t after, struct ageing *out);
 
 /* Finds the rows that need a first-seen time: they have a ttl_ms, and their
  * timestamps may not give their age in this boot or the next.  *newest is the
@@ -35,11 +31,11 @@ POSTBAG_CHECK int postbag__ttl_held(
  * also dead or owed ones, which may be sent again.  Lowers live->settled below
  * the unconfirmed rows. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
-    const struct ttl_store *t, int64_t *newest, struct live_rows *live);
+    const struct dest *d, int64_t *newest, struct live_rows *live);
 /* Read the first-seen times, and replace them in a fenced transaction. */
 POSTBAG_CHECK int postbag__ttl_load(
-    const struct ttl_store *t, struct first_seen *out);
+    const struct dest *d, struct first_seen *out);
 POSTBAG_CHECK int postbag__ttl_save(
-    const struct ttl_store *t, const struct first_seen *seen);
+    const struct dest *d, const struct first_seen *seen);
 
 #endif

@@ -26,7 +26,7 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
     struct receipt_options options = own_options(ctx, 0);
     struct receipt_options stored;
     uint8_t random[STREAM_RANDOM_BYTES];
-    int was_used = postbag__receipt_is_used(ctx->db, dest);
+    int was_used = postbag__receipt_is_used(&ctx->outbox);
     int found = was_used < 0 ? was_used
                              : postbag__receipt_options_read(
                                    ctx->db, dest, &ctx->arena, &stored);
@@ -41,7 +41,7 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
     err = postbag__streams_renew(
         ctx->db, dest, found == RECEIPT_OPTIONS_CURRENT, random, streams);
     if (err == POSTBAG_OK)
-        err = postbag__receipt_on(ctx->db, dest, confirmed);
+        err = postbag__receipt_on(&ctx->outbox, confirmed);
     return err == POSTBAG_OK
                ? postbag__receipt_options_write(ctx->db, dest, &options,
                      !was_used || found == RECEIPT_OPTIONS_CURRENT)
@@ -51,9 +51,8 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
 int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES])
 {
-    int err = sender_uses_receipts(ctx)
-                  ? 1
-                  : postbag__receipt_is_on(ctx->db, ctx->config->dest);
+    int err =
+        sender_uses_receipts(ctx) ? 1 : postbag__receipt_is_on(&ctx->outbox);
 
     if (err != 1)
         return err;
@@ -72,14 +71,14 @@ static int write_change(struct sender_context *ctx, struct receipt_change *c,
     int err = postbag__receipt_change(&ctx->lost, c);
 
     if (err == POSTBAG_OK)
-        err = postbag__receipt_load(ctx->db, dest, confirmed);
+        err = postbag__receipt_load(&ctx->outbox, confirmed);
     if (err != POSTBAG_OK)
         return err;
     if (!c->is_done)
         return c->has_copied
                    ? postbag__db_check_room_to_drain(ctx->db, ctx->port, 0)
                    : POSTBAG_OK;
-    return to == NULL ? postbag__receipt_off(ctx->db, dest)
+    return to == NULL ? postbag__receipt_off(&ctx->outbox)
                       : postbag__receipt_options_write(ctx->db, dest, to, 1);
 }
 

@@ -8,7 +8,7 @@
 struct world {
     struct tempdb t;
     struct db db;
-    struct ttl_store ttl;
+    struct dest ttl;
 };
 
 static int set_up(void **state)
@@ -18,7 +18,7 @@ static int set_up(void **state)
     memset(&w, 0, sizeof(w));
     tempdb_make_outbox(&w.t);
     assert_ok(postbag__db_open(&w.db, w.t.path, DB_WRITE, DB_NORMAL, 0));
-    w.ttl = (struct ttl_store){.db = &w.db, .dest = "main"};
+    w.ttl = (struct dest){.db = &w.db, .name = "main"};
     *state = &w;
     return 0;
 }
