@@ -25,7 +25,8 @@ static int save_crash_mark(
     return err == POSTBAG_OK ? postbag__held_queue_trim(a->held) : err;
 }
 
-/* The row was moved with result err, so the walk of its lane starts anew. */
+/* After an attempt to move a row to the held queue, whose result is err: end
+ * this pass over the lane, and ask for another step at once. */
 static int restart_lane(struct attempt *a, int err)
 {
     postbag__flow_note_more(a->flow);

@@ -5,7 +5,7 @@
 #include "db/db.h"
 #include "outbox/drop_store.h"
 #include "outbox/parked_store.h"
-#include "schema/sql_parts.h"
+#include "schema/fragments.h"
 
 /* A step loses about this much at most. */
 enum { STEP_BYTES = 64 * 1024 };
@@ -58,9 +58,9 @@ int postbag__evict_expired(struct eviction *e, struct sender *s, int most)
     if (now_us < e->expired.next_us)
         return 0;
     more = SQL_SELECT(s->ctx.db, &rows,
-        SQL_WITH(NULL, "SELECT seq, ttl_ms, created_ms, boot, mono_ms, "
-                       "iif(ttl_ms, " POSTBAG__MAY_DROP
-                       ", 0) FROM outbox o WHERE seq > ?1 ORDER BY seq"),
+        "SELECT seq, ttl_ms, created_ms, boot, mono_ms,"
+        " iif(ttl_ms, " POSTBAG__MAY_DROP ", 0)"
+        " FROM outbox o WHERE seq > ?1 ORDER BY seq",
         SQL_INT(e->expired.after));
     for (int i = 0; more == 1 && i < SWEEP_ROWS && count < most; i++) {
         if (visit(&next, s, &rows, now_us))
@@ -121,12 +121,11 @@ int postbag__evict_oldest(struct eviction *e, struct sender *s, int most)
     struct stmt rows;
     int count = 0;
     int err = SQL_SELECT(s->ctx.db, &rows,
-        SQL_WITH(NULL,
-            "SELECT seq, priority, {bytes} FROM outbox o WHERE seq < {put} AND "
-            "seq >"
-            " (SELECT max(max(sent_hi), ?1) FROM outbox_cursor WHERE lane = 0)"
-            " ORDER BY seq LIMIT ?2 * EXISTS (SELECT 1 FROM outbox_meta"
-            " WHERE key = 'overflow' AND value = 'drop_oldest')"),
+        "SELECT seq, priority, " DROP_BYTES " FROM outbox o"
+        " WHERE seq < " POSTBAG__LAST_SEQ " AND seq >"
+        " (SELECT max(max(sent_hi), ?1) FROM outbox_cursor WHERE lane = 0)"
+        " ORDER BY seq LIMIT ?2 * EXISTS (SELECT 1 FROM outbox_meta"
+        " WHERE key = 'overflow' AND value = 'drop_oldest')",
         SQL_INT(after), SQL_INT(SWEEP_ROWS));
 
     for (; err == 1 && count < most && bytes < STEP_BYTES;
