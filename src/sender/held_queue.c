@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "outbox/outbox_store.h"
 #include "outbox/parked_store.h"
 #include "sender/held_share.h"
 

@@ -3,6 +3,7 @@
 
 #include "base/lesser.h"
 #include "db/db.h"
+#include "outbox/outbox_store.h"
 #include "outbox/parked_store.h"
 
 enum {
