@@ -9,7 +9,6 @@
 #include "db/connection.h"
 #include "db/fault.h"
 #include "db/guard.h"
-#include "db/old_sql.h"
 #include "db/query.h"
 #include "db/statement.h"
 #include "db/transaction.h"

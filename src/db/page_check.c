@@ -106,7 +106,7 @@ static int casts_doubt_on_freelist(const char *text)
 static int quick_check(struct scan *s, const char *pragma)
 {
     struct stmt x;
-    int err = postbag__prepare_with_stand_ins(&s->reader, &x, pragma);
+    int err = postbag__open_with_stand_ins(&s->reader, &x, pragma);
 
     if (err != POSTBAG_OK)
         return err;

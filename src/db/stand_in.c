@@ -66,16 +66,6 @@ int postbag__open_with_stand_ins(
     return err;
 }
 
-int postbag__check_compiles(struct db *db, const char *sql)
-{
-    sqlite3_stmt *never_run = NULL;
-    int err = postbag__db_fault(
-        db, sqlite3_prepare_v2(db->handle, sql, -1, &never_run, NULL));
-
-    (void)sqlite3_finalize(never_run);
-    return err;
-}
-
 void postbag__accept_quoted_strings(struct db *db)
 {
     (void)sqlite3_db_config(

@@ -14,13 +14,6 @@ void postbag__stand_in_collations(struct db *reader);
 POSTBAG_CHECK int postbag__open_with_stand_ins(
     struct db *reader, struct stmt *out, const char *sql);
 
-/* TEMPORARY */
-#define postbag__prepare_with_stand_ins postbag__open_with_stand_ins
-
-/* Compiles a statement anew, without running it.  For callers that take an error
- * of the statement for a damaged row, and must rule out the other causes. */
-POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);
-
 /* Accepts double-quoted strings, which a build of SQLite may refuse. */
 void postbag__accept_quoted_strings(struct db *db);
 

@@ -37,14 +37,8 @@ void postbag__finish(struct stmt *s)
 {
     struct db_cache *c;
 
-    s->shelved = NULL; /* TEMPORARY */
     if (s->handle == NULL)
         return;
-    if (s->db->handle == NULL) { /* TEMPORARY */
-        (void)sqlite3_finalize(s->handle);
-        s->handle = NULL;
-        return;
-    }
     /* a step's error comes again here; it is already recorded */
     (void)sqlite3_reset(s->handle);
     (void)sqlite3_clear_bindings(s->handle);
@@ -80,40 +74,13 @@ static int step(struct stmt *s)
     return rc;
 }
 
-/* TEMPORARY */
-int postbag__is_ready(struct stmt *s)
-{
-    const char *shelved = s->shelved;
-    void (*expand)(char *, size_t) = s->expand;
-    char sql[4096] = "";
-
-    if (s->err != POSTBAG_OK || shelved == NULL)
-        return s->err == POSTBAG_OK;
-    strncat(sql, shelved, sizeof(sql) - 1);
-    if (expand != NULL)
-        expand(sql, sizeof(sql));
-    s->err = postbag__stmt_open(s->db, s, sql);
-    s->expand = expand;
-    if (s->err != POSTBAG_OK)
-        s->shelved = shelved;
-    return s->err == POSTBAG_OK;
-}
-
 int postbag__row(struct stmt *s)
 {
-    int rc;
+    int rc = step(s);
 
-    if (!postbag__is_ready(s)) { /* TEMPORARY */
-        rc = s->err;
-        s->err = POSTBAG_OK;
-        return rc;
-    }
-    rc = step(s);
     if (rc == SQLITE_ROW)
         return 1;
-    rc = rc == SQLITE_DONE ? POSTBAG_OK : postbag__db_fault(s->db, rc);
-    (void)sqlite3_reset(s->handle); /* TEMPORARY */
-    return rc;
+    return rc == SQLITE_DONE ? POSTBAG_OK : postbag__db_fault(s->db, rc);
 }
 
 int64_t postbag__col_i64(struct stmt *s, int col)
@@ -190,6 +157,16 @@ int postbag__exec_all(struct db *db, const char *const *sql, size_t count)
 
     for (size_t i = 0; i < count && err == POSTBAG_OK; i++)
         err = postbag__exec(db, sql[i]);
+    return err;
+}
+
+int postbag__check_compiles(struct db *db, const char *sql)
+{
+    sqlite3_stmt *never_run = NULL;
+    int err = postbag__db_fault(
+        db, sqlite3_prepare_v2(db->handle, sql, -1, &never_run, NULL));
+
+    (void)sqlite3_finalize(never_run);
     return err;
 }
 

@@ -17,9 +17,6 @@
 struct stmt {
     struct db *db;
     struct sqlite3_stmt *handle;
-    const char *shelved;                    /* TEMPORARY */
-    int err;                                /* TEMPORARY */
-    void (*expand)(char *sql, size_t size); /* TEMPORARY */
 };
 
 /* Steps to the next row: 1, 0 at the end, or an error. */
@@ -50,6 +47,9 @@ POSTBAG_CHECK int postbag__exec_all(
     struct db *db, const char *const *sql, size_t count);
 #define POSTBAG__EXEC_ALL(db, list) \
     postbag__exec_all(db, list, sizeof(list) / sizeof((list)[0]))
+/* Compiles a statement anew, without running it.  For callers that take an error
+ * of the statement for a damaged row, and must rule out the other causes. */
+POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);
 /* By the schema of "main" as the last statement saw it. */
 int postbag__has_column(struct db *db, const char *table, const char *column);
 int64_t postbag__changes(struct db *db);
@@ -61,7 +61,6 @@ int postbag__reset_all(struct db *db);
 
 /* ---- for src/db ---- */
 
-int postbag__is_ready(struct stmt *s); /* TEMPORARY */
 /* Takes the statement from the cache, or compiles it. */
 POSTBAG_CHECK int postbag__stmt_open(
     struct db *db, struct stmt *out, const char *sql);

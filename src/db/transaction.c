@@ -153,20 +153,3 @@ void postbag__deny_transactions(struct db *db, const int *denied)
     (void)sqlite3_set_authorizer(db->handle, authorize, arg.out);
     (void)sqlite3_commit_hook(db->handle, veto_commit, arg.out);
 }
-
-static int ignore_check(void *arg, int action, const char *a, const char *b,
-    const char *c, const char *d)
-{
-    (void)arg;
-    (void)b;
-    (void)c;
-    (void)d;
-    return action == SQLITE_PRAGMA && sqlite3_stricmp(a, "quick_check") == 0
-               ? SQLITE_IGNORE
-               : SQLITE_OK;
-}
-
-void postbag__skip_table_checks(struct db *db, int is_on)
-{
-    (void)sqlite3_set_authorizer(db->handle, is_on ? ignore_check : NULL, NULL);
-}

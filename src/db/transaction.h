@@ -22,9 +22,5 @@ int postbag__in_transaction(const struct db *db);
  * and lasting PRAGMAs, and lets nothing commit.  `denied` is borrowed until
  * close. */
 void postbag__deny_transactions(struct db *db, const int *denied);
-/* Newer SQLite versions run quick_check over a whole STRICT table, under the
- * write lock, when a column is added.  That is pointless for a nullable column
- * without a default.  Replaces the authorizer of the function above. */
-void postbag__skip_table_checks(struct db *db, int is_on);
 
 #endif

@@ -8,18 +8,12 @@
 
 enum { FIRST_STEP_US = 200, LAST_STEP_US = 100 * 1000, SEARCH_US = 1000000 };
 
-int postbag__watch_open(struct watch *w, struct db *db, uint32_t poll_ms)
+void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
 {
     memset(w, 0, sizeof(*w));
     w->poll_us = (int64_t)poll_ms * 1000;
     w->version = -1;
     w->db = db;
-    return POSTBAG_OK; /* TEMPORARY */
-}
-
-void postbag__watch_close(struct watch *w)
-{
-    postbag__finish(&w->version_pragma);
 }
 
 /* A move ends the search, but not the one that an event of this very step

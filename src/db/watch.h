@@ -23,9 +23,7 @@ struct watch {
     int64_t step_us;
 };
 
-POSTBAG_CHECK int postbag__watch_open(
-    struct watch *w, struct db *db, uint32_t poll_ms);
-void postbag__watch_close(struct watch *w);
+void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms);
 /* reasons: what ended the last wait (port.h).  *changed_out: 1 if another
  * connection committed since the last call.  The snapshot that told it stands
  * until let_go, so that what is read meanwhile takes no locks of its own; write

@@ -181,8 +181,4 @@ void postbag__sql_guard_forget(struct disk_space *space);
  * what a checkpoint can still store. */
 POSTBAG_CHECK int postbag__sql_guard_stop(struct disk_space *space);
 
-/* TEMPORARY, up to the #endif */
-#define postbag__room_open postbag__room_init
-#define postbag__room_close(r) ((void)(r))
-
 #endif

@@ -152,10 +152,9 @@ static int open_background_jobs(struct engine *e)
             &e->housekeeper, &e->db, &e->shared, &e->log, &house);
     if (err == POSTBAG_OK)
         err = postbag__alarm_init(&e->alarm, &e->db, c);
-    if (err == POSTBAG_OK)
-        err = postbag__watch_open(&e->watch, &e->db, c->poll_ms);
     if (err != POSTBAG_OK)
         return err;
+    postbag__watch_init(&e->watch, &e->db, c->poll_ms);
     err = postbag__live_open(&e->live, e->ctx.port, c->run_dir, path, c->dest);
     e->live.poll_ms = c->poll_ms;
     return err == POSTBAG_OK
@@ -236,7 +235,6 @@ void postbag__engine_close(struct engine *e)
     postbag__inbound_close(&e->inbound);
     postbag__housekeeper_close(&e->housekeeper);
     postbag__lease_close(&e->lease);
-    postbag__watch_close(&e->watch);
     postbag__witness_close(&e->witness);
     postbag__sender_close(&e->sender);
     postbag__outbound_close(&e->outbound);

@@ -6,7 +6,7 @@
 
 #include "base/lesser.h"
 #include "db/db.h"
-#include "outbox/pressure_store.h"
+#include "outbox/gauge.h"
 #include "outbox/row.h"
 #include "query/finding_store.h"
 #include "query/report_store.h"
@@ -108,12 +108,8 @@ static int read_file(struct findings *f, const struct engine_context *ctx,
     struct postbag_database d = {0};
     struct postbag_pressure p = {0};
     int64_t frames = 0;
-    struct stmt s;
-    int err = postbag__pressure_prepare(db, &s);
+    int err = postbag__pressure_read(db, &p);
 
-    if (err == POSTBAG_OK)
-        err = postbag__pressure_read(&s, &p);
-    postbag__finish(&s);
     if (err == POSTBAG_OK)
         err = postbag__disk_read(db, ctx->port, &d);
     if (err == POSTBAG_OK)

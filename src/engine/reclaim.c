@@ -3,7 +3,7 @@
 
 #include "base/lesser.h"
 #include "db/db.h"
-#include "outbox/pressure_store.h"
+#include "outbox/gauge.h"
 
 enum {
     BETWEEN_US = 2 * 1000, /* lets other writers in */
@@ -17,7 +17,6 @@ static int check_limits(struct reclaim *r, int64_t now_us)
 {
     struct db *db = r->housekeeper->db;
     struct postbag_pressure p = {0};
-    struct stmt s = {0};
     int err = 0;
 
     if (now_us < r->limit_us)
@@ -27,12 +26,8 @@ static int check_limits(struct reclaim *r, int64_t now_us)
         err = SQL_FIND(db,
             "SELECT 1 FROM outbox_meta WHERE key IN ('max_rows', 'max_bytes') "
             "AND value");
-    if (err == 1) {
-        err = postbag__pressure_prepare(db, &s);
-        if (err == POSTBAG_OK)
-            err = postbag__pressure_read(&s, &p);
-        postbag__finish(&s);
-    }
+    if (err == 1)
+        err = postbag__pressure_read(db, &p);
     r->is_near_limit = greater(p.rows_fill, p.bytes_fill) >= NEAR_LIMIT;
     return err;
 }

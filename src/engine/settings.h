@@ -8,7 +8,7 @@
 #define POSTBAG_SRC_SETTINGS_H
 
 #include "engine/context.h"
-#include "inbox/order.h"
+#include "inbox/versions/versions.h"
 #include "mqtt/profile.h"
 
 struct settings {

@@ -4,8 +4,8 @@
 #ifndef POSTBAG_SRC_INBOX_INBOX_ROOM_H
 #define POSTBAG_SRC_INBOX_INBOX_ROOM_H
 
+#include "disk/disk.h"
 #include "inbox/inbox_limit.h"
-#include "outbox/room.h"
 
 /* What a row takes besides its payload, headers and result. */
 enum { INBOX_ROW_BYTES = 300 };

@@ -28,8 +28,4 @@ int64_t postbag__alarm_deadline(const struct alarm *a);
  * rises at a mark and falls only well below it, so it does not flap. */
 int postbag__alarm_level(int level, int64_t fill);
 
-/* TEMPORARY, up to the #endif */
-#define postbag__alarm_open postbag__alarm_init
-#define postbag__alarm_close(a) ((void)(a))
-
 #endif

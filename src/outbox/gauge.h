@@ -48,8 +48,4 @@ POSTBAG_CHECK int postbag__gauge_init(
 POSTBAG_CHECK int postbag__gauge_read(
     struct gauge *g, struct postbag_pressure *out);
 
-/* TEMPORARY, up to the #endif */
-#define postbag__gauge_open postbag__gauge_init
-#define postbag__gauge_close(g) ((void)(g))
-
 #endif

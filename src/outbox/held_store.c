@@ -135,7 +135,7 @@ int postbag__held_hold(
 }
 
 int postbag__held_again(
-    struct dest *d, int64_t seq, const struct due *due, const char *error)
+    const struct dest *d, int64_t seq, const struct due *due, const char *error)
 {
     char text[HELD_ERROR_MAX + 1];
 
@@ -147,7 +147,7 @@ int postbag__held_again(
 }
 
 int postbag__held_postpone(
-    struct dest *d, int64_t seq, const struct due *due, const char *error)
+    const struct dest *d, int64_t seq, const struct due *due, const char *error)
 {
     char text[HELD_ERROR_MAX + 1];
 

@@ -74,9 +74,8 @@ struct hold {
 /* Copy a row of the log. */
 POSTBAG_CHECK int postbag__held_hold(const struct dest *d, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
-/* TEMPORARY: d is to be const, here and in the two definitions. */
-typedef int held_planner(
-    struct dest *d, int64_t seq, const struct due *due, const char *error);
+typedef int held_planner(const struct dest *d, int64_t seq,
+    const struct due *due, const char *error);
 /* Counts another attempt, and clears `deaths`: the broker answered. */
 POSTBAG_CHECK held_planner postbag__held_again;
 /* Sets the due time without counting an attempt.  error NULL: keep the text. */
@@ -121,18 +120,5 @@ POSTBAG_CHECK int postbag__held_next_due(
 /* A held row by seq: attempts and key.  1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_fetch(const struct dest *d, int64_t seq,
     struct arena *arena, struct row *out, int *attempts_out);
-
-/* TEMPORARY, up to the #endif */
-static inline int postbag__held_open(
-    struct dest *d, struct db *db, const struct dest *lost)
-{
-    *d = (struct dest){.db = db,
-        .name = lost->name,
-        .parked = {.db = db,
-            .shelved = "SELECT seq, topic" HELD_PARKED_ROWS
-                       " AND seq > ?3 ORDER BY seq"}};
-    return POSTBAG_OK;
-}
-#define postbag__held_close(d) postbag__finish(&(d)->parked)
 
 #endif

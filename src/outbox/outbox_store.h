@@ -16,6 +16,13 @@ struct scanned {
     int coalesces;
 };
 
+/* A running scan of a lane. */
+struct scan {
+    struct stmt rows;
+    int result;      /* of the last step: 1, 0 or an error */
+    int has_started; /* postbag__scan_next was called */
+};
+
 /* Has an operator paused the destination?  1, 0, or an error. */
 POSTBAG_CHECK int postbag__outbox_is_paused(const struct dest *d);
 /* Scans up to `limit` rows of a lane after seq `after`, in order.  Call _next
@@ -52,17 +59,5 @@ POSTBAG_CHECK int postbag__outbox_note_ack(
 
 /* Of a key or a topic; never 0.  Keys of one hash only wait for each other. */
 uint32_t postbag__outbox_hash(const char *key);
-
-/* TEMPORARY, up to the #endif */
-static inline void postbag__outbox_scan(
-    struct dest *d, int lane, int64_t after, uint32_t limit)
-{
-    postbag__scan_begin(&d->scan, d, lane, after, limit);
-    if (lane != 0)
-        d->scan_urgent = d->scan.rows;
-}
-#define postbag__outbox_scan_next(d, lane, out) \
-    postbag__scan_next(&(d)->scan, out)
-#define postbag__outbox_scan_end(d, lane) postbag__scan_end(&(d)->scan)
 
 #endif

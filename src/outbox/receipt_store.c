@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 /* See receipt_store.h. */
-#define RECEIPT_STORE_C /* TEMPORARY */
 #include "outbox/receipt_store.h"
 
 #include <string.h>

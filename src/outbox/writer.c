@@ -32,7 +32,7 @@ static int set_up(struct postbag_writer *w)
         return w->lacks_padding;
     err = postbag__rollback_prepare(&w->db);
     if (err == POSTBAG_OK)
-        err = postbag__gauge_open(&w->gauge, &w->db, w->port);
+        err = postbag__gauge_init(&w->gauge, &w->db, w->port);
     return err;
 }
 
@@ -78,7 +78,6 @@ void postbag_writer_close(struct postbag_writer *w)
         return;
     if (w->holds_gate)
         postbag__gate_leave(w->shared);
-    postbag__gauge_close(&w->gauge);
     postbag__free(w->result);
     postbag__free(w->bookmarks);
     postbag__arena_free(&w->pulled);

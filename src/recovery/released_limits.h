@@ -44,6 +44,4 @@ static inline void released_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
             LIMIT_VALUES(l->max_bytes));
 }
 
-#define released_search released_drop_trigger /* TEMPORARY */
-
 #endif

@@ -42,12 +42,12 @@ static int drop_older_held(struct attempt *a, int lane, const struct entry *e)
     int attempts;
     int err;
 
-    while (
-        (err = postbag__coalesce_older_held(&a->coalesce, e->seq, &seq)) == 1) {
+    while ((err = postbag__coalesce_older_held(&a->ctx->dest, e->seq, &seq)) ==
+           1) {
         if (postbag__held_queue_is_pinned(a->held, lane, seq))
             return ATTEMPT_SKIPPED;
         err = postbag__held_fetch(
-            &a->ctx->held, seq, &a->ctx->arena, &row, &attempts);
+            &a->ctx->dest, seq, &a->ctx->arena, &row, &attempts);
         if (err == 1)
             err = postbag__held_queue_drop(a->held, &seq, 1, "coalesced");
         if (err != POSTBAG_OK)
@@ -61,7 +61,7 @@ static int drop_older_held(struct attempt *a, int lane, const struct entry *e)
  * older value never arrives after a newer one. */
 static int coalesce(struct attempt *a, int lane, struct entry *e)
 {
-    int err = postbag__coalesce_newer(&a->coalesce, e->seq);
+    int err = postbag__coalesce_newer(&a->ctx->dest, e->seq);
 
     if (err == 1) {
         postbag__cursor_settle(a->cursor, lane, e, OUTCOME_REPLACED);
@@ -85,7 +85,7 @@ static int keep_key_order(struct attempt *a, int lane, struct entry *e)
     if ((uint32_t)before >= limit)
         return ATTEMPT_SKIPPED;
     if ((uint32_t)before <= a->cursor->lanes[lane].size) {
-        int is_refused = postbag__held_is_refused(&a->ctx->held, e->seq);
+        int is_refused = postbag__held_is_refused(&a->ctx->dest, e->seq);
 
         if (is_refused <= 0)
             return is_refused < 0 ? is_refused : ATTEMPT_SKIPPED;
@@ -125,7 +125,7 @@ static int drop_if_damaged(struct attempt *a, int lane, struct entry *e)
 {
     struct row row = {0};
     int err = postbag__fetch_unless_oversize(
-        &a->ctx->outbox, e->seq, &a->ctx->arena, &row);
+        &a->ctx->dest, e->seq, &a->ctx->arena, &row);
 
     if (row.is_damaged)
         return drop(a, lane, e, OUTCOME_DAMAGED);
@@ -143,7 +143,7 @@ static int send_log_row(
     row->retain = row->retain && !e->is_outdated;
     if (err == POSTBAG_OK)
         err = postbag__outbox_clear_stale_retain(
-            &a->ctx->outbox, row, e->turned_down != 0);
+            &a->ctx->dest, row, e->turned_down != 0);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 0, 0);
     if (err == POSTBAG_OK) {
@@ -160,7 +160,7 @@ static int fetch_and_send(
 {
     struct row row;
     int result = postbag__fetch_unless_oversize(
-        &a->ctx->outbox, e->seq, &a->ctx->arena, &row);
+        &a->ctx->dest, e->seq, &a->ctx->arena, &row);
 
     if (result == POSTBAG_EINVAL)
         return dead_letter(a, t->lane, e);
@@ -245,7 +245,7 @@ static int send_held(struct attempt *a, const struct turn *t, struct row *row)
         return err;
     err = save_crash_mark(a, TRIAL_HELD, row->seq, against.deaths);
     if (err == POSTBAG_OK)
-        err = postbag__outbox_clear_stale_retain(&a->ctx->outbox, row, 1);
+        err = postbag__outbox_clear_stale_retain(&a->ctx->dest, row, 1);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK) {
@@ -274,7 +274,8 @@ int postbag__attempt_held_row(
     if (postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0)
         return drop_held(a, row->seq, "ttl");
     if (row->coalesces)
-        is_replaced = postbag__coalesce_newer_than_held(&a->coalesce, row->seq);
+        is_replaced =
+            postbag__coalesce_newer_than_held(&a->ctx->dest, row->seq);
     if (is_replaced < 0)
         return is_replaced;
     return is_replaced ? drop_held(a, row->seq, "coalesced")

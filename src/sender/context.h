@@ -27,9 +27,7 @@ struct sender_context {
     int is_pipelined; /* option key_order */
     uint8_t boot[16];
     struct arena arena; /* the row that was fetched last */
-    struct dest outbox;
-    struct dest lost;
-    struct dest held;
+    struct dest dest;
     struct room room;
 };
 

@@ -37,20 +37,20 @@ int postbag__cursor_init(struct cursor *c)
 /* For the ranges that a relay of release 0.2.0 or earlier has passed. */
 static int correct_lost(struct sender_context *ctx, int64_t acked)
 {
-    int err = postbag__lost_is_too_wide(&ctx->lost, 0, acked);
+    int err = postbag__lost_is_too_wide(&ctx->dest, 0, acked);
 
     if (err != 1)
         return err;
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     return err == POSTBAG_OK ? postbag__lease_end(ctx->lease,
-                                   postbag__lost_correct(&ctx->lost))
+                                   postbag__lost_correct(&ctx->dest))
                              : err;
 }
 
 int postbag__cursor_load(struct cursor *c)
 {
     int64_t acked = 0;
-    int err = postbag__outbox_load(&c->ctx->outbox, c->lanes);
+    int err = postbag__outbox_load(&c->ctx->dest, c->lanes);
 
     c->unsaved_us = c->synced_hi = 0;
     if (err != POSTBAG_OK)
@@ -136,12 +136,12 @@ static int write_lost(struct sender_context *ctx, const struct lane_gain *gain)
     int err = POSTBAG_OK;
 
     if (gain->expired.n != 0)
-        err = postbag__lost_note(&ctx->lost, &gain->expired,
+        err = postbag__lost_note(&ctx->dest, &gain->expired,
             gain->is_damage ? "damaged" : "ttl", wall_ms);
     for (int k = 0; k < POSTBAG__LANE_RANGES && err == POSTBAG_OK; k++)
         if (gain->replaced[k].n != 0)
             err = postbag__lost_note(
-                &ctx->lost, &gain->replaced[k], "coalesced", wall_ms);
+                &ctx->dest, &gain->replaced[k], "coalesced", wall_ms);
     return err;
 }
 
@@ -151,19 +151,19 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
     const struct lane *l = &c->lanes[lane];
     int keeps_rows = ctx->config->keep_s != 0 || ctx->config->keep_rows != 0;
     struct moment now;
-    int err = postbag__outbox_save(
-        &ctx->outbox, lane, l, reservation(c, lane, wanted));
+    int err =
+        postbag__outbox_save(&ctx->dest, lane, l, reservation(c, lane, wanted));
 
     if (err == POSTBAG_OK && l->gain.dropped != 0)
         err = write_lost(ctx, &l->gain);
     if (err == POSTBAG_OK && lane == 0)
-        err = postbag__lost_is_too_wide(&ctx->lost, l->saved, l->acked);
+        err = postbag__lost_is_too_wide(&ctx->dest, l->saved, l->acked);
     if (err == 1)
-        err = postbag__lost_correct(&ctx->lost);
+        err = postbag__lost_correct(&ctx->dest);
     if (err != POSTBAG_OK || !keeps_rows || l->gain.rows == 0)
         return err;
     now = postbag__moment_now(ctx->port, ctx->boot);
-    return postbag__outbox_note_ack(&ctx->outbox, lane, l->acked, &now);
+    return postbag__outbox_note_ack(&ctx->dest, lane, l->acked, &now);
 }
 
 /* The bulk cursor also follows a long run of urgent rows, because readers have
@@ -275,8 +275,7 @@ static int unreserve(struct cursor *c)
         return err;
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         if (has_spare(c, i))
-            err =
-                postbag__outbox_release(&c->ctx->outbox, i, c->lanes[i].begun);
+            err = postbag__outbox_release(&c->ctx->dest, i, c->lanes[i].begun);
     err = postbag__lease_end(c->ctx->lease, err);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         if (has_spare(c, i))
@@ -390,7 +389,7 @@ static int add_scanned(struct cursor *c, struct lane *l,
     if (row->seq > newest_held)
         return POSTBAG_OK;
     /* a crash may have come between holding a row and saving the cursor */
-    is_held = postbag__held_exists(&c->ctx->held, row->seq);
+    is_held = postbag__held_exists(&c->ctx->dest, row->seq);
     if (is_held == 1)
         postbag__lane_settle(l, e, OUTCOME_HELD);
     return is_held < 0 ? is_held : POSTBAG_OK;
@@ -405,18 +404,18 @@ static int awaits_room(const struct cursor *c, struct lane *l)
 
 int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
 {
-    const struct dest *outbox = &c->ctx->outbox;
+    const struct dest *dest = &c->ctx->dest;
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
     int64_t unreserved = 0; /* a row of another destination */
-    struct scan scan;
     struct scanned row;
+    struct scan scan;
     int err;
 
     if (l->scanned >= c->newest || limit == 0 || awaits_room(c, l))
         return POSTBAG_OK;
-    postbag__scan_begin(&scan, outbox, lane, l->scanned, limit);
+    postbag__scan_begin(&scan, dest, lane, l->scanned, limit);
     while ((err = postbag__scan_next(&scan, &row)) == 1) {
         rows++;
         /* with a damaged key, going on would skip rows or send them twice */
@@ -424,7 +423,7 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
             err = postbag__fail(&c->ctx->db->fault, POSTBAG_ECORRUPT,
                 "the log is not in order at row %lld", (long long)row.seq);
         else if (lane == 0 && row.seq - l->scanned > SMALL_JUMP)
-            err = postbag__outbox_check_jump(outbox, l->scanned, row.seq);
+            err = postbag__outbox_check_jump(dest, l->scanned, row.seq);
         if (err < 0)
             break;
         if (!row.is_ours && row.seq > l->sent_hi) {

@@ -93,7 +93,7 @@ int postbag__evict_dead(struct sender *s, int64_t share, int most)
 
     if (dead <= 0)
         return 0;
-    err = postbag__held_row_overhead(&ctx->held, ctx->room.page_size, &each);
+    err = postbag__held_row_overhead(&ctx->dest, ctx->room.page_size, &each);
     each = greater(each + s->held.stats.dead_bytes / dead, 1);
     rows = lesser(dead - share / each - 1, lesser(most, STEP_BYTES / each + 1));
     if (err == POSTBAG_OK && rows > 0)
@@ -101,7 +101,7 @@ int postbag__evict_dead(struct sender *s, int64_t share, int most)
     if (err != POSTBAG_OK || rows <= 0)
         return err;
     dropped = postbag__held_trim_dead(
-        &ctx->held, (uint32_t)(dead - rows), UINT32_MAX, sender_wall_ms(ctx));
+        &ctx->dest, (uint32_t)(dead - rows), UINT32_MAX, sender_wall_ms(ctx));
     if (dropped <= 0) {
         postbag__lease_rollback(ctx->lease);
         return dropped;

@@ -90,12 +90,12 @@ static int copy_row(struct grouping *g, int lane, uint32_t k)
         err = 1;
     } else if (e->state == ENTRY_READY && e->key != 0 && !e->coalesces &&
                !has_older(l, k)) {
-        err = postbag__held_before(&ctx->held, e->seq, 1);
+        err = postbag__held_before(&ctx->dest, e->seq, 1);
     }
     if (err != 1)
         return err;
     hold.is_outdated = e->is_outdated;
-    err = postbag__held_hold(&ctx->held, e->seq, &hold, sender_wall_ms(ctx));
+    err = postbag__held_hold(&ctx->dest, e->seq, &hold, sender_wall_ms(ctx));
     return err == POSTBAG_OK ? 1 : err;
 }
 

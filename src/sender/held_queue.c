@@ -112,14 +112,14 @@ int postbag__held_queue_load(struct held_queue *h)
     h->may_trim = 1; /* the limit may be lower than it was */
     if (requeue_time(ctx, 1, &due) == NULL)
         return POSTBAG_OK;
-    err = postbag__held_has_old_plans(&ctx->held, &due);
+    err = postbag__held_has_old_plans(&ctx->dest, &due);
     if (err != 1)
         return err;
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
     return postbag__lease_end(
-        ctx->lease, postbag__held_plan_anew(&ctx->held, &due));
+        ctx->lease, postbag__held_plan_anew(&ctx->dest, &due));
 }
 
 static void watch_bound(struct held_queue *h)
@@ -148,16 +148,16 @@ int postbag__held_queue_refresh(struct held_queue *h)
     if (err == POSTBAG_OK)
         err = postbag__pauses_refresh(h->pauses);
     if (err == POSTBAG_OK)
-        err = postbag__held_stats(&ctx->held, &h->stats);
+        err = postbag__held_stats(&ctx->dest, &h->stats);
     if (err == POSTBAG_OK)
         err = measure_share(h);
     if (err == POSTBAG_OK)
         watch_bound(h);
     h->requeue_ms = INT64_MAX;
     if (err == POSTBAG_OK && ctx->config->dead_requeue_s != 0)
-        err = postbag__held_next_revival(&ctx->held, &h->requeue_ms);
+        err = postbag__held_next_revival(&ctx->dest, &h->requeue_ms);
     if (err == POSTBAG_OK && h->stats.live > 0)
-        err = postbag__held_next_due(&ctx->held, &now, &h->retry_ms);
+        err = postbag__held_next_due(&ctx->dest, &now, &h->retry_ms);
     else
         h->retry_ms = INT64_MAX;
     if (err == POSTBAG_OK)
@@ -196,7 +196,7 @@ static int finish(struct held_queue *h, int err)
 
 int postbag__held_queue_before(struct held_queue *h, int64_t seq)
 {
-    return postbag__held_before(&h->ctx->held, seq,
+    return postbag__held_before(&h->ctx->dest, seq,
         h->max_per_key == UINT32_MAX ? h->cursor->lanes[0].size + 1
                                      : h->max_per_key);
 }
@@ -249,7 +249,7 @@ static int add(struct held_queue *h, int lane, struct entry *e,
             ctx->lease, is_dead || is_suspect ? DB_FULL : DB_NORMAL);
     if (err == POSTBAG_OK)
         err = finish(h,
-            postbag__held_hold(&ctx->held, e->seq, &hold, sender_wall_ms(ctx)));
+            postbag__held_hold(&ctx->dest, e->seq, &hold, sender_wall_ms(ctx)));
     if (err == POSTBAG_OK)
         postbag__cursor_settle(h->cursor, lane, e, OUTCOME_HELD);
     return err;
@@ -294,7 +294,7 @@ static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
     uint32_t limit = h->max_per_key;
     struct row row;
     int before;
-    int err = postbag__outbox_fetch(&ctx->outbox, e->seq, &ctx->arena, &row);
+    int err = postbag__outbox_fetch(&ctx->dest, e->seq, &ctx->arena, &row);
 
     if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
         postbag__cursor_settle(h->cursor, lane, e, OUTCOME_GONE);
@@ -354,13 +354,13 @@ int postbag__held_queue_next(
     const struct due now = due_now(h, t->now_us);
 
     return postbag__held_due(
-        &h->ctx->held, t->lane, skip, &now, &h->ctx->arena, out);
+        &h->ctx->dest, t->lane, skip, &now, &h->ctx->arena, out);
 }
 
 int postbag__held_queue_plan(struct held_queue *h, int64_t now_us)
 {
     const struct due now = due_now(h, now_us);
-    int err = postbag__held_next_due(&h->ctx->held, &now, &h->retry_ms);
+    int err = postbag__held_next_due(&h->ctx->dest, &now, &h->retry_ms);
 
     if (err == POSTBAG_OK && h->retry_ms < now.ms + POLL_MS)
         h->retry_ms = now.ms + POLL_MS;
@@ -374,7 +374,7 @@ int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
     if (err != POSTBAG_OK)
         return err;
     return finish(
-        h, postbag__held_deliver(&h->ctx->held, seq, sender_wall_ms(h->ctx)));
+        h, postbag__held_deliver(&h->ctx->dest, seq, sender_wall_ms(h->ctx)));
 }
 
 void postbag__held_queue_note_delivered(struct held_queue *h, int64_t seq)
@@ -391,7 +391,7 @@ int postbag__held_queue_remove_delivered(struct held_queue *h)
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < h->delivered_count && err == POSTBAG_OK; i++)
-        err = postbag__held_deliver(&h->ctx->held, h->delivered[i], wall_ms);
+        err = postbag__held_deliver(&h->ctx->dest, h->delivered[i], wall_ms);
     err = finish(h, err);
     if (err == POSTBAG_OK)
         h->delivered_count = 0;
@@ -416,7 +416,7 @@ int postbag__held_queue_park(
     if (err != POSTBAG_OK)
         return err;
     return finish(
-        h, postbag__held_again(&h->ctx->held, seq, &postbag__parked, error));
+        h, postbag__held_again(&h->ctx->dest, seq, &postbag__parked, error));
 }
 
 int postbag__held_queue_retry(
@@ -427,7 +427,7 @@ int postbag__held_queue_retry(
 
     if (err != POSTBAG_OK)
         return err;
-    return finish(h, postbag__held_again(&h->ctx->held, seq, &due, error));
+    return finish(h, postbag__held_again(&h->ctx->dest, seq, &due, error));
 }
 
 int postbag__held_queue_postpone(struct held_queue *h, int64_t seq,
@@ -438,7 +438,7 @@ int postbag__held_queue_postpone(struct held_queue *h, int64_t seq,
 
     if (err != POSTBAG_OK)
         return err;
-    return finish(h, plan(&h->ctx->held, seq, &due, error));
+    return finish(h, plan(&h->ctx->dest, seq, &due, error));
 }
 
 int postbag__held_queue_dead_letter(
@@ -452,7 +452,7 @@ int postbag__held_queue_dead_letter(
         return err;
     postbag__held_queue_unwatch(h, seq);
     err = finish(
-        h, postbag__held_bury(&ctx->held, seq, error, sender_wall_ms(ctx),
+        h, postbag__held_bury(&ctx->dest, seq, error, sender_wall_ms(ctx),
                requeue_time(ctx, is_retryable, &due)));
     if (err != POSTBAG_OK)
         return err;
@@ -470,7 +470,7 @@ int postbag__held_queue_drop(
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < count && err == POSTBAG_OK; i++)
-        err = postbag__held_drop(&h->ctx->held, seqs[i], reason, wall_ms);
+        err = postbag__held_drop(&h->ctx->dest, seqs[i], reason, wall_ms);
     err = finish(h, err);
     if (err == POSTBAG_OK && strcmp(reason, "ttl") == 0)
         postbag__delivery_log_count(h->log, LOSS_EXPIRED, count);
@@ -484,7 +484,7 @@ int postbag__held_queue_watch(struct held_queue *h, int64_t seq)
     int is_taken = h->watched.seq != 0 && h->watched.seq != seq;
 
     if (is_taken)
-        is_taken = postbag__held_exists(&h->ctx->held, h->watched.seq);
+        is_taken = postbag__held_exists(&h->ctx->dest, h->watched.seq);
     if (is_taken != 0)
         return is_taken < 0 ? is_taken : 0;
     if (h->watched.seq != seq)
@@ -520,7 +520,7 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
         room = REQUEUE_ROWS;
     err = postbag__lease_begin(ctx->lease, DB_FULL);
     if (err == POSTBAG_OK)
-        err = finish(h, postbag__held_revive(&ctx->held, now_us / 1000,
+        err = finish(h, postbag__held_revive(&ctx->dest, now_us / 1000,
                             room > 0 ? room : 1, &count));
     if (err == POSTBAG_OK)
         postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
@@ -548,7 +548,7 @@ int postbag__held_queue_trim(struct held_queue *h)
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    dropped = postbag__held_trim_dead(&ctx->held, ctx->config->dead_max_rows,
+    dropped = postbag__held_trim_dead(&ctx->dest, ctx->config->dead_max_rows,
         ctx->config->dead_max_bytes, sender_wall_ms(ctx));
     err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
     if (err != POSTBAG_OK)
@@ -562,7 +562,7 @@ int postbag__held_queue_trim(struct held_queue *h)
 /* Returns how many it has dropped, or an error. */
 static int shed(struct held_queue *h, int most)
 {
-    struct dest *store = &h->ctx->held;
+    const struct dest *store = &h->ctx->dest;
     int64_t wall_ms = sender_wall_ms(h->ctx);
     int64_t keep = h->stats.dead > most ? h->stats.dead - most : 0;
     int64_t seq = 0;

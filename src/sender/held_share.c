@@ -24,7 +24,7 @@ int postbag__held_excess(struct sender_context *ctx,
 
     if (err == POSTBAG_OK)
         err =
-            postbag__held_row_overhead(&ctx->held, room->page_size, &overhead);
+            postbag__held_row_overhead(&ctx->dest, room->page_size, &overhead);
     if (err != POSTBAG_OK)
         return err;
     *rows_out = room->bytes < 0 ? -1 : 0;

@@ -8,7 +8,7 @@
 
 int postbag__pauses_refresh(struct pauses *p)
 {
-    int is_paused = postbag__outbox_is_paused(&p->ctx->outbox);
+    int is_paused = postbag__outbox_is_paused(&p->ctx->dest);
 
     p->may_be_paused = is_paused != 0;
     if (is_paused < 0)

@@ -24,7 +24,7 @@ int postbag__probe_load(struct probe *p)
     const struct held_stats *held = &p->held->stats;
     int count = held->live + held->dead == 0
                     ? 0
-                    : postbag__count_refused(&p->ctx->held, REFUSALS_FEW + 1,
+                    : postbag__count_refused(&p->ctx->dest, REFUSALS_FEW + 1,
                           sender_wall_ms(p->ctx) - EPISODE_MS);
 
     if (count < 0)
@@ -136,7 +136,7 @@ static int begin_round(struct probe *p, int lane)
     uint32_t bits = 0;
     int64_t first = 0;
     int64_t last = 0;
-    int err = postbag__parked_range(&p->ctx->held, lane, &first, &last);
+    int err = postbag__parked_range(&p->ctx->dest, lane, &first, &last);
 
     if (err != POSTBAG_OK)
         return err;
@@ -167,7 +167,7 @@ static int find_next(struct probe *p, int lane, int64_t *seq)
         return 0;
     found = SQL_SELECT(p->ctx->db, &s,
         "SELECT seq, topic" HELD_PARKED_ROWS " AND seq > ?3 ORDER BY seq",
-        SQL_TEXT(p->ctx->held.name), SQL_INT(lane), SQL_INT(r->after));
+        SQL_TEXT(p->ctx->dest.name), SQL_INT(lane), SQL_INT(r->after));
     for (; found == 1; found = postbag__row(&s)) {
         *seq = postbag__col_i64(&s, 0);
         if (!may_park(p) ||
@@ -199,7 +199,7 @@ int postbag__probe_next(struct probe *p, const struct turn *t, struct row *out)
     result = find_next(p, t->lane, &seq);
     if (result == 1)
         return postbag__held_fetch(
-            &p->ctx->held, seq, &p->ctx->arena, out, &attempts);
+            &p->ctx->dest, seq, &p->ctx->arena, out, &attempts);
     if (result != POSTBAG_EAGAIN) {
         end_round(p, r);
         return result;

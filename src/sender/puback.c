@@ -119,7 +119,7 @@ static int settle_held(
     int attempts = 0;
     int is_parked;
     int err = postbag__held_fetch(
-        &p->ctx->held, seq, &p->ctx->arena, &row, &attempts);
+        &p->ctx->dest, seq, &p->ctx->arena, &row, &attempts);
 
     if (err != 1)
         return err; /* 0: an operator removed it */
@@ -129,7 +129,7 @@ static int settle_held(
                        postbag__grouping_deliver(p->grouping, seq)
                    ? POSTBAG_OK
                    : postbag__held_queue_deliver(p->held, seq);
-    is_parked = postbag__held_is_parked(&p->ctx->held, seq);
+    is_parked = postbag__held_is_parked(&p->ctx->dest, seq);
     if (is_parked < 0)
         return is_parked;
     postbag__describe_refusal(error, result->reason, result->text);
@@ -148,7 +148,7 @@ static int turn_down_held(
     const struct puback *p, struct slot *slot, const struct settled *result)
 {
     int64_t seq = slot->seq;
-    int counts = postbag__held_was_turned_down(&p->ctx->held, seq);
+    int counts = postbag__held_was_turned_down(&p->ctx->dest, seq);
     int err;
 
     if (counts == 0) {

@@ -93,7 +93,7 @@ static int count_attempt(const struct quarantine *q, int64_t seq,
     struct row row;
     int attempts;
     int err = postbag__held_fetch(
-        &q->ctx->held, seq, &q->ctx->arena, &row, &attempts);
+        &q->ctx->dest, seq, &q->ctx->arena, &row, &attempts);
 
     if (err != 1)
         return err; /* 0: an operator removed it */
@@ -121,7 +121,7 @@ static int blocks_others(const struct quarantine *q, int64_t seq)
 }
 
 static int restart_attempts(
-    struct dest *h, int64_t seq, const struct due *due, const char *error)
+    const struct dest *h, int64_t seq, const struct due *due, const char *error)
 {
     int err = SQL_RUN(h->db,
         "UPDATE outbox_held SET attempts = 0"
@@ -133,7 +133,7 @@ static int restart_attempts(
     return postbag__held_postpone(h, seq, due, error);
 }
 
-static int read_suspect(struct dest *h, int64_t seq, struct disconnect *d)
+static int read_suspect(const struct dest *h, int64_t seq, struct disconnect *d)
 {
     d->is_suspect = postbag__held_is_suspect(h, seq);
     if (d->is_suspect != 1)
@@ -155,7 +155,7 @@ int postbag__quarantine_disconnect(
         .transfer = q->flow->transfer.state,
         .is_slow = q->flow->transfer.packet > q->flow->bulk.bytes,
         .blocks_others = blocks_others(q, seq)};
-    int err = s->lost == 1 ? read_suspect(&q->ctx->held, seq, &d) : POSTBAG_OK;
+    int err = s->lost == 1 ? read_suspect(&q->ctx->dest, seq, &d) : POSTBAG_OK;
 
     postbag__trial_lost(&q->poison->crashes);
     if (err < 0)
@@ -238,7 +238,7 @@ int postbag__quarantine_check_held(const struct quarantine *q, int64_t seq,
     const struct postbag_config *config = q->ctx->config;
     int64_t age_us = now_us - q->ctx->link->up_us;
 
-    out->is_suspect = postbag__held_is_suspect(&q->ctx->held, seq);
+    out->is_suspect = postbag__held_is_suspect(&q->ctx->dest, seq);
     if (out->is_suspect < 0)
         return out->is_suspect;
     out->deaths = postbag__poison_held_deaths(q->poison, seq);

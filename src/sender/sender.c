@@ -99,23 +99,6 @@ static void connect_send_path(struct sender *s)
         .scheduler.share = ctx->config->lane_share};
 }
 
-static int open_stores(struct sender *s)
-{
-    struct sender_context *ctx = &s->ctx;
-    const char *dest = ctx->config->dest;
-    int err = postbag__outbox_open(&ctx->outbox, ctx->db, dest);
-
-    if (err == POSTBAG_OK)
-        err = postbag__lost_open(&ctx->lost, ctx->db, dest);
-    if (err == POSTBAG_OK)
-        err = postbag__held_open(&ctx->held, ctx->db, &ctx->lost);
-    if (err == POSTBAG_OK)
-        err = postbag__room_open(&ctx->room, ctx->db, ctx->port);
-    if (err == POSTBAG_OK)
-        err = postbag__coalesce_open(&s->attempt.coalesce, ctx->db, dest);
-    return err;
-}
-
 /* A relay may continue with the receipt options of the last one. */
 static int choose_config(struct sender *s)
 {
@@ -131,6 +114,7 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     int err;
 
     ctx->db = setup->db;
+    ctx->dest = (struct dest){.db = setup->db, .name = ctx->config->dest};
     ctx->shared = setup->shared;
     ctx->port = setup->shared->port;
     ctx->log = setup->log;
@@ -140,7 +124,7 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     connect_state(s);
     connect_send_path(s);
     postbag__held_queue_init(&s->held);
-    err = open_stores(s);
+    err = postbag__room_init(&ctx->room, ctx->db, ctx->port);
     if (err == POSTBAG_OK)
         err = postbag__envelope_open(&s->envelope, ctx->db);
     if (err == POSTBAG_OK)
@@ -167,11 +151,6 @@ void postbag__sender_close(struct sender *s)
     postbag__arena_free(&s->ctx.arena);
     postbag__batch_close(&s->batch);
     postbag__envelope_close(&s->envelope);
-    postbag__coalesce_close(&s->attempt.coalesce);
-    postbag__room_close(&s->ctx.room);
-    postbag__held_close(&s->ctx.held);
-    postbag__lost_close(&s->ctx.lost);
-    postbag__outbox_close(&s->ctx.outbox);
 }
 
 /* ---- the lease and the database ---- */

@@ -64,23 +64,11 @@ if(token_key IN_LIST tests)
   set_property(TEST integration_token_key APPEND PROPERTY ENVIRONMENT
     "POSTBAG_MOCK_PROVIDER=$<TARGET_FILE:test_mock_provider>")
 endif()
-# Firmware and command of the version after this one: the same objects, but for
-# one, which only a static library lets another stand in for.
 if(TARGET postbag_cli AND NOT BUILD_SHARED_LIBS AND NOT POSTBAG_SANITIZE)
-  foreach(program test_gateway postbag_cli)
-    add_executable(${program}_next ${support}/next_migrations.c
-      $<TARGET_OBJECTS:${program}>)
-    target_include_directories(${program}_next PRIVATE ${PROJECT_SOURCE_DIR}/src)
-    get_target_property(libraries ${program} LINK_LIBRARIES)
-    target_link_libraries(${program}_next PRIVATE ${libraries})
-  endforeach()
   foreach(name days upgrade)
     postbag_add_process_test(integration_${name}
       ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
   endforeach()
-  set_property(TEST integration_upgrade APPEND PROPERTY ENVIRONMENT
-    "POSTBAG_NEXT_GATEWAY=$<TARGET_FILE:test_gateway_next>"
-    "POSTBAG_NEXT_COMMAND=$<TARGET_FILE:postbag_cli_next>")
 endif()
 # boards/host/examples
 if(TARGET postbag_example_commands AND TARGET postbag_cli

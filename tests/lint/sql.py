@@ -74,6 +74,8 @@ def make_database(root, sources):
     db = sqlite3.connect(":memory:")
     schema = (root / "docs/schema.sql").read_text("utf-8")
     db.executescript(schema.split("\n-- max_rows")[0])
+    db.create_function("postbag_json", 1, str)
+    db.execute("CREATE TABLE app(id INTEGER PRIMARY KEY AUTOINCREMENT)")
     db.execute("PRAGMA writable_schema=ON")  # for the rebuild
     for code in sources.values():
         for text in map(value, re.findall(LITERALS, code)):

@@ -35,6 +35,7 @@ USES = {
     "cli": [],
 }
 CORE = r"src/(?!cli/)"
+FEATURE = re.compile(r"src/((sender|inbox)/\w+|disk)/")
 # (files that the rule covers, pattern in code or #include, reason)
 FORBIDDEN = [
     (r"(include/|src/(?!db/|cli/))", r"#include <sqlite3|\bSQLITE_\w+",
@@ -99,6 +100,29 @@ def dependencies(sources):
     return graph
 
 
+def bypassed_features(sources):
+    """Code outside a feature's folder uses only the header of the same name."""
+    by_path = {source.path: source for source in sources}
+    for folder in {m[0] for path in by_path if (m := FEATURE.match(path))}:
+        header = f"{folder}{posixpath.basename(folder[:-1])}.h"
+        if header not in by_path:
+            yield f"{folder}: {header} is missing"
+            continue
+        private = {function.name for source in sources
+                   if source.path.startswith(folder)
+                   for function in source.functions()
+                   if function.name.startswith("postbag__")}
+        private -= {function.name for function in by_path[header].functions()}
+        for source in sources:
+            if source.path.startswith(folder):
+                continue
+            used = private & set(re.findall(r"\w+", source.code))
+            used |= {name for _, _, name in source.includes()
+                     if f"src/{name}".startswith(folder)} - {header[4:]}
+            yield from (f"{source.path}: {name}: use only {header}"
+                        for name in used)
+
+
 def may_use(folder, other):
     return folder == other or any(may_use(f, other) for f in USES[folder])
 
@@ -127,6 +151,7 @@ def violations(root):
     for source in sources:
         yield from forbidden_uses(source)
     yield from several_senders(sources)
+    yield from bypassed_features(sources)
     for part in (CORE, "src/cli/", "port/app/", "port/linux/", "port/paho/"):
         yield from wrong_dependencies(dependencies(
             [source for source in sources if re.match(part, source.path)]))

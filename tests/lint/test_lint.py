@@ -38,6 +38,12 @@ class Checks(unittest.TestCase):
             "known folder": {"src/a.c": ""},
             "db/ may not use": {"src/db/a.c": '#include "inbox/b.h"\n',
                                 "src/inbox/b.h": ""},
+            "is missing": {"src/sender/x/a.c": ""},
+            "x/b.h: use only": {"src/inbox/a.c": '#include "inbox/x/b.h"\n',
+                                "src/inbox/x/x.h": ""},
+            "postbag__b: use only": {"src/inbox/a.c": "int a = postbag__b;\n",
+                                     "src/inbox/x/b.h": "int postbag__b();\n",
+                                     "src/inbox/x/x.h": ""},
             "cycle": {"src/db/a.c": "void a(void) { b(); }\n",
                       "src/db/b.c": "void b(void) { a(); }\n"},
         }.items():

@@ -13,12 +13,12 @@ import sys
 
 # Every engine checks the inbox's options, stores its limits and purges its old
 # rows, since another process may be the one that receives or pulls commands.
-FOR_ANY_ENGINE = ("identity_options|template|order|inbox_limit"
-                  "|inbox_retention|inbox_yield|retained")
+FOR_ANY_ENGINE = ("identity/identity_options|versions/order|template"
+                  "|inbox_limit|inbox_retention|inbox_yield|retained")
 INBOX = (rf"inbox/(?!({FOR_ANY_ENGINE})$)"
          "|engine/(reception|redelivery|registration)")
 ENGINE = ("engine/(?!writer_open$)|sender/|inbox/|maintenance/|recovery/"
-          "|query/|schema/ddl")
+          "|query/|schema/ddl|disk/(?!room$)")
 READER = "ini/|app/app_file"
 
 
@@ -26,7 +26,7 @@ def main(nm, receiver, sender, writer, app, file, *objects):
     text = subprocess.check_output([nm, "-Ag", "--defined-only", *objects],
                                    text=True)
     module_of = {symbol: module for module, symbol in re.findall(
-        r"(?m)/(\w+/\w+)\.c\.o:\w+ \w (postbag_\w+)$", text)}
+        r"(?m)\.dir/([\w/]+)\.c\.o:\w+ \w (postbag_\w+)$", text)}
     # Any other name could collide with one of the firmware.
     unprefixed = re.findall(
         rf"(?m)/(?:{READER})\w*\.c\.o:\w+ [TDRB] (?!postbag_|_)(\w+)$", text)

@@ -31,11 +31,6 @@ static int sql_call(struct db *db, const char *sql, const void *caller);
 
 #define SQL_CALL(db, sql) sql_call((db), (sql), __builtin_return_address(0))
 
-static const char *sql_of(const struct stmt *s)
-{
-    return s->shelved != NULL ? s->shelved : sqlite3_sql(s->handle);
-}
-
 int __wrap_postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 {
     int err = SQL_CALL(db, sql);
@@ -48,12 +43,9 @@ int __wrap_postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 
 int __wrap_postbag__row(struct stmt *s)
 {
-    int err = SQL_CALL(s->db, sql_of(s));
+    int err = SQL_CALL(s->db, sqlite3_sql(s->handle));
 
-    if (err == POSTBAG_OK)
-        return __real_postbag__row(s);
-    postbag__reset(s);
-    return err;
+    return err == POSTBAG_OK ? __real_postbag__row(s) : err;
 }
 
 /* The wrappers below have counted these, with their real caller. */

@@ -70,19 +70,13 @@ if(TARGET unit_test_year)
     endif()
   endforeach()
 endif()
-# They are of the version after this one.
-foreach(program admin_upgrade backfill migrations)
-  if(TARGET unit_test_${program})
-    target_sources(unit_test_${program} PRIVATE ../support/next_migrations.c)
-  endif()
-endforeach()
 if(TARGET unit_test_schema_sql)
   target_compile_definitions(unit_test_schema_sql PRIVATE
     SCHEMA_SQL="${PROJECT_SOURCE_DIR}/docs/schema.sql")
 endif()
 # They make any statement fail.
 foreach(program no_statement no_statement_inbox no_statement_repair
-    no_statement_salvage one_failure held_queue_refresh admin_upgrade backfill)
+    no_statement_salvage one_failure held_queue_refresh admin_upgrade)
   if(TARGET unit_test_${program})
     postbag_wrap_sql(unit_test_${program})
   endif()

@@ -10,7 +10,7 @@
 #include "db/db.h"
 #include "db/wal.h"
 #include "inbox/inbox_room.h"
-#include "outbox/pressure_store.h"
+#include "outbox/gauge.h"
 #include "outbox/writer.h"
 
 static int check_arguments(

@@ -132,7 +132,7 @@ static uint32_t room_for(const struct batch *b, int lane, const struct entry *e)
 static int fetch(struct batch *b, struct entry *e, struct row *row)
 {
     int err =
-        postbag__fetch_unless_oversize(&b->ctx->outbox, e->seq, &b->arena, row);
+        postbag__fetch_unless_oversize(&b->ctx->dest, e->seq, &b->arena, row);
 
     if (err == POSTBAG_OK)
         postbag__key_note_topic(e, row);
@@ -153,7 +153,7 @@ static int may_join(struct batch *b, struct lane *l, struct entry *e)
     return postbag__key_topic(e) == postbag__key_topic(first) &&
            postbag__key_may_follow(l, e, b->ctx->is_pipelined) &&
            (e->key == 0 || b->held->stats.live == 0 ||
-               postbag__held_before(&b->ctx->held, e->seq, 1) == 0);
+               postbag__held_before(&b->ctx->dest, e->seq, 1) == 0);
 }
 
 /* Returns 1, 0 if the batch ends before this row, or EFENCED. */

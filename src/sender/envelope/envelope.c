@@ -543,7 +543,13 @@ int postbag__envelope_open(struct envelope *e, struct db *db)
     e->db = db;
     e->profile = postbag_profile_find("any");
     err = read_stream(e);
-    return err == POSTBAG_OK ? postbag__json5_register(db) : err;
+    if (err == POSTBAG_OK)
+        err = postbag__json5_register(db);
+    /* later, a statement that does not compile would pass for a malformed row */
+    if (err == POSTBAG_OK)
+        err = postbag__check_compiles(
+            db, "SELECT key, value FROM json_each(postbag_json('{}'))");
+    return err;
 }
 
 void postbag__envelope_use_options(

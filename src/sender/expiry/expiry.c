@@ -28,7 +28,7 @@ int postbag__expiry_load(struct expiry *x)
     x->is_seen_unsaved = 0;
     x->due_us = 0;
     x->bulk_after = 0;
-    return postbag__ttl_load(&x->ctx->outbox, &x->seen);
+    return postbag__ttl_load(&x->ctx->dest, &x->seen);
 }
 
 /* ---- the rule: how long a row may still wait ---- */
@@ -86,8 +86,7 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         after = x->bulk_after;
         rows = x->bulk_others;
     }
-    err =
-        postbag__ttl_select_ahead(&x->ctx->outbox, &s, lane, after, LANE_ROWS);
+    err = postbag__ttl_select_ahead(&x->ctx->dest, &s, lane, after, LANE_ROWS);
     for (; err == 1; err = postbag__row(&s)) {
         postbag__ttl_read(&s, &found);
         if (found.row.seq > x->cursor->newest)
@@ -115,7 +114,7 @@ static int drop_entry(struct expiry *x, int lane, struct entry *e)
 {
     struct row row;
     int err = postbag__fetch_unless_oversize(
-        &x->ctx->outbox, e->seq, &x->ctx->arena, &row);
+        &x->ctx->dest, e->seq, &x->ctx->arena, &row);
 
     if (err == POSTBAG_OK || err == POSTBAG_EINVAL)
         return postbag__cursor_drop(x->cursor, lane, e, OUTCOME_EXPIRED);
@@ -169,7 +168,7 @@ static int expire_held(struct expiry *x, int64_t now_us)
         const struct row *row = &found.row;
         int64_t left_ms;
 
-        err = postbag__ttl_held(&x->ctx->outbox, x->held_after, &found);
+        err = postbag__ttl_held(&x->ctx->dest, x->held_after, &found);
         if (err != 1)
             break;
         x->held_after = row->seq;
@@ -197,7 +196,7 @@ static int save_seen(struct expiry *x)
 
     if (err == POSTBAG_OK)
         err = postbag__lease_end(
-            x->ctx->lease, postbag__ttl_save(&x->ctx->outbox, &x->seen));
+            x->ctx->lease, postbag__ttl_save(&x->ctx->dest, &x->seen));
     if (err == POSTBAG_OK)
         x->is_seen_unsaved = 0;
     return err;
@@ -243,7 +242,7 @@ static int update_seen(struct expiry *x, int64_t now_us)
 {
     struct live_rows live = {.settled = find_settled(x)};
     int64_t newest = 0;
-    int err = postbag__ttl_unstamped(&x->ctx->outbox, &newest, &live);
+    int err = postbag__ttl_unstamped(&x->ctx->dest, &newest, &live);
 
     if (err != POSTBAG_OK)
         return err;

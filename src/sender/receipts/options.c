@@ -39,7 +39,7 @@ static int inherit(struct receipts *r)
     struct db *db = r->ctx->db;
     const struct postbag_config *own = r->own_config;
     struct receipt_options stored;
-    int result = postbag__receipt_is_used(&r->ctx->outbox);
+    int result = postbag__receipt_is_used(&r->ctx->dest);
 
     if (result != 1)
         return result;

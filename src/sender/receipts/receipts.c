@@ -173,7 +173,7 @@ static int read_log(struct receipts *r)
 
         if (!has_unread(r, i))
             continue;
-        err = postbag__receipt_list(&r->ctx->outbox,
+        err = postbag__receipt_list(&r->ctx->dest,
             (struct lane_range){i, r->lanes[i].read, r->lanes[i].read_end},
             add_from_log, r);
         if (err < 0)
@@ -202,7 +202,7 @@ static int load_list(struct receipts *r, const int64_t *confirmed)
         r->lanes[i].read_end = r->cursor->lanes[i].saved;
         r->lanes[i].window = r->ctx->config->receipt_window;
     }
-    return postbag__receipt_list(&r->ctx->outbox, owed, add_owed, r);
+    return postbag__receipt_list(&r->ctx->dest, owed, add_owed, r);
 }
 
 static int switch_off(struct receipts *r)
@@ -572,9 +572,9 @@ static int write_rows(const struct receipts *r)
 
         if (may_record(r, row))
             err = postbag__receipt_drop(
-                &ctx->lost, row->seq, reasons[row->state], wall_ms);
+                &ctx->dest, row->seq, reasons[row->state], wall_ms);
         else if (row->state == RECEIPT_DONE)
-            err = postbag__receipt_forget(&ctx->outbox, row->seq);
+            err = postbag__receipt_forget(&ctx->dest, row->seq);
     }
     return err;
 }
@@ -591,7 +591,7 @@ static int copy_rows(const struct receipts *r, int64_t *last)
         if (may_record(r, row) || row->state == RECEIPT_DONE ||
             !must_leave_log(r, row))
             continue;
-        bytes = postbag__receipt_owe(&r->ctx->outbox, row->seq);
+        bytes = postbag__receipt_owe(&r->ctx->dest, row->seq);
         if (bytes < 0)
             return bytes;
         copied += bytes;
@@ -608,8 +608,7 @@ static int write_all(const struct receipts *r, int64_t *last_copied)
         err = copy_rows(r, last_copied);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         if (new_confirmed(r, i) > r->lanes[i].confirmed)
-            err =
-                postbag__receipt_save(&r->ctx->outbox, i, new_confirmed(r, i));
+            err = postbag__receipt_save(&r->ctx->dest, i, new_confirmed(r, i));
     return err;
 }
 

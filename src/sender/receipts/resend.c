@@ -50,7 +50,7 @@ static int give_up(struct receipts *r, struct receipt *lost)
     if (err == POSTBAG_OK)
         err = postbag__lease_end(
             ctx->lease, postbag__receipt_requeue(
-                            &ctx->outbox, lost->seq, 1, sender_wall_ms(ctx)));
+                            &ctx->dest, lost->seq, 1, sender_wall_ms(ctx)));
     if (err != POSTBAG_OK)
         return err;
     lost->state = RECEIPT_DONE;
@@ -111,14 +111,13 @@ static int fetch_lost(const struct receipts *r, const struct turn *t,
     int64_t seq, struct row *row)
 {
     struct sender_context *ctx = r->ctx;
-    int found = postbag__receipt_fetch(&ctx->outbox, seq, &ctx->arena, row);
+    int found = postbag__receipt_fetch(&ctx->dest, seq, &ctx->arena, row);
 
     if (row->is_damaged)
         return RECEIPT_DAMAGED;
     if (found <= 0) /* the rebuild of its table has recorded it */
         return found < 0 ? found : RECEIPT_DONE;
-    found =
-        row->coalesces ? postbag__receipt_is_replaced(&ctx->outbox, seq) : 0;
+    found = row->coalesces ? postbag__receipt_is_replaced(&ctx->dest, seq) : 0;
     if (found != 0)
         return found < 0 ? found : RECEIPT_REPLACED;
     return postbag__expiry_left_ms(r->expiry, row, t->now_us) == 0

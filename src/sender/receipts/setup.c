@@ -26,7 +26,7 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
     struct receipt_options options = own_options(ctx, 0);
     struct receipt_options stored;
     uint8_t random[STREAM_RANDOM_BYTES];
-    int was_used = postbag__receipt_is_used(&ctx->outbox);
+    int was_used = postbag__receipt_is_used(&ctx->dest);
     int found = was_used < 0 ? was_used
                              : postbag__receipt_options_read(
                                    ctx->db, dest, &ctx->arena, &stored);
@@ -41,7 +41,7 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
     err = postbag__streams_renew(
         ctx->db, dest, found == RECEIPT_OPTIONS_CURRENT, random, streams);
     if (err == POSTBAG_OK)
-        err = postbag__receipt_on(&ctx->outbox, confirmed);
+        err = postbag__receipt_on(&ctx->dest, confirmed);
     return err == POSTBAG_OK
                ? postbag__receipt_options_write(ctx->db, dest, &options,
                      !was_used || found == RECEIPT_OPTIONS_CURRENT)
@@ -52,7 +52,7 @@ int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES])
 {
     int err =
-        sender_uses_receipts(ctx) ? 1 : postbag__receipt_is_on(&ctx->outbox);
+        sender_uses_receipts(ctx) ? 1 : postbag__receipt_is_on(&ctx->dest);
 
     if (err != 1)
         return err;
@@ -68,17 +68,17 @@ static int write_change(struct sender_context *ctx, struct receipt_change *c,
     const struct receipt_options *to, int64_t confirmed[POSTBAG__LANES])
 {
     const char *dest = ctx->config->dest;
-    int err = postbag__receipt_change(&ctx->lost, c);
+    int err = postbag__receipt_change(&ctx->dest, c);
 
     if (err == POSTBAG_OK)
-        err = postbag__receipt_load(&ctx->outbox, confirmed);
+        err = postbag__receipt_load(&ctx->dest, confirmed);
     if (err != POSTBAG_OK)
         return err;
     if (!c->is_done)
         return c->has_copied
                    ? postbag__db_check_room_to_drain(ctx->db, ctx->port, 0)
                    : POSTBAG_OK;
-    return to == NULL ? postbag__receipt_off(&ctx->outbox)
+    return to == NULL ? postbag__receipt_off(&ctx->dest)
                       : postbag__receipt_options_write(ctx->db, dest, to, 1);
 }
 

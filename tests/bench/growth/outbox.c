@@ -237,7 +237,7 @@ static void measure_checks(void)
     struct gauge gauge = {0};
 
     assert_ok(postbag_admin_open(&admin, &config, NULL));
-    assert_ok(postbag__gauge_open(&gauge, &db, &world.sim.port));
+    assert_ok(postbag__gauge_init(&gauge, &db, &world.sim.port));
     meter_start();
     assert_ok(postbag__gauge_read(&gauge, &pressure));
     meter_flat("pressure", 1);
@@ -254,7 +254,6 @@ static void measure_checks(void)
         meter_once("lanes", world.t.app);
     else
         meter_flat("lanes", 1);
-    postbag__gauge_close(&gauge);
     postbag_admin_close(admin);
 }
 

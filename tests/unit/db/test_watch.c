@@ -33,7 +33,7 @@ static int set_up(void **state)
     assert_non_null(p);
     tempdb_make_outbox(&p->t);
     assert_ok(postbag__db_open(&p->db, p->t.path, DB_WRITE, DB_NORMAL, 0));
-    assert_ok(postbag__watch_open(&p->w, &p->db, POLL_MS));
+    postbag__watch_init(&p->w, &p->db, POLL_MS);
     p->now_us = NOW;
     assert_int_equal(step(p, 0), 1); /* the first look is news */
     assert_int_equal(step(p, 0), 0);
@@ -45,7 +45,6 @@ static int tear_down(void **state)
 {
     struct post *p = *state;
 
-    postbag__watch_close(&p->w);
     postbag__db_close(&p->db);
     tempdb_remove(&p->t);
     free(p);

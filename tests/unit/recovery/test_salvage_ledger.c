@@ -244,8 +244,8 @@ static void await_receipts(struct world *w)
     assert_ok(postbag__db_open(&db, w->t.path, DB_WRITE, DB_NORMAL, 0));
     receipts_on(&db, "main");
     deliver(&db, "main", 0, 60);
-    assert_true(postbag__receipt_owe(&db, "main", 7) > 0);
-    assert_ok(postbag__receipt_save(&db, "main", 0, 40));
+    assert_true(postbag__receipt_owe(&(struct dest){&db, "main"}, 7) > 0);
+    assert_ok(postbag__receipt_save(&(struct dest){&db, "main"}, 0, 40));
     postbag__db_close(&db);
 }
 

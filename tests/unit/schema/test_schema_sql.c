@@ -11,7 +11,6 @@
 #include "disk/disk.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
-#include "outbox/room.h"
 #include "schema/receipt_schema.h"
 #include "sim_port.h"
 #include "tempdb.h"

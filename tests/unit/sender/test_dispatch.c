@@ -264,6 +264,16 @@ static void test_fill_random_keys_keep_their_order(void **state)
 
 /* ---- what is read before a send ---- */
 
+static int has_scanned_urgent(struct relay *r)
+{
+    sqlite3 *db = r->e.db.handle;
+    sqlite3_stmt *s = sqlite3_next_stmt(db, NULL);
+
+    while (s != NULL && strstr(sqlite3_sql(s), "priority > 0 AND seq") == NULL)
+        s = sqlite3_next_stmt(db, s);
+    return s != NULL;
+}
+
 static void test_fill_urgent_lanes_look_only_where_bulk_has_a_gap(void **state)
 {
     struct bench *b = *state;
@@ -271,11 +281,12 @@ static void test_fill_urgent_lanes_look_only_where_bulk_has_a_gap(void **state)
 
     relay_put(r, "t", 2);
     relay_step(r);
-    assert_null(r->sender->ctx.outbox.scan_urgent.handle); /* never used */
+    assert_false(has_scanned_urgent(r));
     put_sql(b, "topic, payload, priority",
         "('a', '', 0), ('u', '', 2), ('b', '', 0)");
     relay_step(r);
     assert_string_equal(fake_topics(r->out, 0), "t1 t2 u a b");
+    assert_true(has_scanned_urgent(r));
     assert_int_equal(sqlite3_txn_state(r->e.db.handle, NULL), SQLITE_TXN_NONE);
 }
 

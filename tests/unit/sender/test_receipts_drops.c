@@ -146,7 +146,7 @@ static void test_drop_oldest_with_coalescing_cancels_no_receipt(void **state)
     r->options.max_rows = 80;
     r->options.overflow = "drop_oldest";
     relay_open(r);
-    assert_ok(postbag__limits_write(&r->e.db, &limits, released_search));
+    assert_ok(postbag__limits_write(&r->e.db, &limits, released_drop_trigger));
     for (int i = 1; i <= 65; i++) {
         if (i <= 35)
             relay_put(r, "t", 1);

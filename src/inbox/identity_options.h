@@ -1,3 +1,0 @@
-/* SPDX-License-Identifier: MIT */
-/* TEMPORARY */
-#include "inbox/identity/identity.h"
