@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "bridge/incoming.h"
+#include "inbox/inbox_errors.h"
 
 enum {
     WINDOW = DELIVERY_SLOTS / 2,
@@ -82,7 +83,7 @@ static int record_delivered(struct delivery *d)
 static int describe(const struct delivery_slot *slot, char *out, size_t size)
 {
     const char *text =
-        slot->result == EXPIRED ? "expired"
+        slot->result == EXPIRED ? INBOX_EXPIRED
         : slot->result == BREAKS_LINK
             ? "the local broker closes the connection after it"
             : "the local broker takes no such message: it is too "

@@ -531,7 +531,7 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
     } else if (row->attempts >= (int64_t)h->max_attempts) {
         text = CRASHED ", and it was the last attempt";
     } else if (postbag__inbox_is_expired(row, at)) {
-        text = POSTBAG__EXPIRED;
+        text = INBOX_COMMAND_EXPIRED;
         o->status = "expired";
     } else {
         return 0;

@@ -19,7 +19,7 @@
 #define CHOSEN_DEAD CHOSEN("0")
 #define IS_WHOLE \
     " AND payload NOT NULL" \
-    " AND ifnull(error, '') NOT GLOB '" POSTBAG__INBOX_DAMAGED "*'"
+    " AND " INBOX_IS_UNDAMAGED
 #define IS_RETRY "state = 'due' AND due_ms NOT NULL"
 
 static int is_named(const struct postbag_inbox_choice *which)
@@ -80,7 +80,7 @@ int postbag__inbox_discard(struct db *db,
 {
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
-        ", error = 'discarded', processed_ms = ?5, boot = ?6,"
+        ", error = '" INBOX_DISCARDED "', processed_ms = ?5, boot = ?6,"
         " mono_ms = ?7" CHOSEN("state IN ('due', 'deferred')"),
         CHOICE_ARGS(which), SQL_INT(now->wall_ms),
         SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms));

@@ -188,7 +188,7 @@ int postbag__inbox_discard_dead(
     return SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK POSTBAG__INBOX_SHRINK
         ", processed_ms = ?3, boot = ?4, mono_ms = ?5,"
-        " error = 'dropped: ' || ifnull(error, 'dead')"
+        " error = '" INBOX_DROPPED "' || ifnull(error, 'dead')"
         " WHERE arrival IN (SELECT arrival FROM main.inbox WHERE state = 'dead'"
         "  AND arrival <= ?1 ORDER BY arrival LIMIT ?2)",
         SQL_INT(upto), SQL_INT(rows), SQL_INT(now->wall_ms),

@@ -326,8 +326,7 @@ void postbag__inbox_damage_read(
     out->text[0] = '\0';
     if (!postbag__col_is_null(s, col))
         (void)snprintf(out->text, sizeof(out->text),
-            POSTBAG__INBOX_DAMAGED " its %s cannot be",
-            postbag__col_text(s, col));
+            INBOX_DAMAGED " its %s cannot be", postbag__col_text(s, col));
 }
 
 #define REPAIRED(column, is_valid, replacement) \

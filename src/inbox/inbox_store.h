@@ -19,6 +19,7 @@
 #include "base/moment.h"
 #include "db/db.h"
 #include "db/query.h"
+#include "inbox/inbox_errors.h"
 #include "postbag/port.h"
 
 /* The SET clause for a row that becomes done.  It frees the payload's pages
@@ -33,17 +34,13 @@
  * Otherwise a row that shrinks keeps its page.  It costs a write to the index. */
 #define POSTBAG__INBOX_REPACK " arrival = arrival,"
 
-/* The error of a done command whose stored reply has yielded to a full disk. */
-#define POSTBAG__REPLY_DELETED "'reply deleted'"
-
 /*
  * Damaged rows.  The table is STRICT, but SQLite checks types only on writes,
  * so a value of the wrong type means corruption.  Such a row is dead-lettered
  * without a handler.  Its wrong values are replaced, because SQLite would
- * otherwise refuse to update the row.  Its error begins with this text, and it
- * cannot be requeued.
+ * otherwise refuse to update the row.  Its error begins with INBOX_DAMAGED,
+ * and it cannot be requeued.
  */
-#define POSTBAG__INBOX_DAMAGED "damaged in the database:"
 
 /* X(column, condition for a valid value, replacement).  due_boot, due_ms and
  * error are omitted: every update sets them, and a wrong time means "now". */
@@ -169,11 +166,9 @@ POSTBAG_CHECK int postbag__command_copy(
     struct arena *a, struct postbag_command *c);
 
 /* Has its Message Expiry Interval passed, or its expirytime by a clock that is
- * set?  POSTBAG__EXPIRED is the stored error. */
+ * set?  INBOX_COMMAND_EXPIRED is the stored error. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
-#define POSTBAG__EXPIRED \
-    "expired: it was valid for a shorter time than it waited"
 /* Count a command that is dead because it expired, or to end a feedback loop.
  * shared may be NULL. */
 struct shared;

@@ -18,7 +18,7 @@ static int delete_result(const struct inbox_retention *with, int64_t arrival)
         return err;
     err = SQL_RUN(db,
         "UPDATE main.inbox SET" POSTBAG__INBOX_REPACK
-        " result = NULL, reply = NULL, error = " POSTBAG__REPLY_DELETED
+        " result = NULL, reply = NULL, error = '" INBOX_REPLY_DELETED "'"
         " WHERE arrival = ?1 AND reply NOT NULL",
         SQL_INT(arrival));
     if (err == POSTBAG_OK)

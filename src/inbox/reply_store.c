@@ -147,7 +147,7 @@ int postbag__reply_find(
         "SELECT result" FIELDS
         " FROM main.inbox WHERE consumer = ?1 AND source = ?2 AND id = ?3"
         " AND state = 'done' AND (result IS NOT NULL AND typeof(reply) = 'text'"
-        " AND json_valid(reply) OR error = " POSTBAG__REPLY_DELETED ")",
+        " AND json_valid(reply) OR " INBOX_HAS_LOST_REPLY ")",
         POSTBAG__INBOX_NAME(a));
     if (err == 1 && postbag__col_is_null(&out->row, 0))
         return postbag__fail(&db->fault, POSTBAG_ENOTFOUND,

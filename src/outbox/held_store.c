@@ -49,7 +49,7 @@ int postbag__held_is_parked(const struct dest *d, int64_t seq)
 {
     return SQL_FIND(d->db,
         "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND deaths = 0 AND due_boot = " HELD_PARKED,
+        " AND deaths = 0 AND " HELD_IS_PARKED,
         SQL_TEXT(d->name), SQL_INT(seq));
 }
 
@@ -57,7 +57,7 @@ int postbag__held_is_suspect(const struct dest *d, int64_t seq)
 {
     return SQL_FIND(d->db,
         "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND state = 'retry' AND error LIKE '" HELD_SUSPECT " the link%'",
+        " AND " HELD_IS_LINK_SUSPECT,
         SQL_TEXT(d->name), SQL_INT(seq));
 }
 
@@ -65,7 +65,7 @@ int postbag__held_was_turned_down(const struct dest *d, int64_t seq)
 {
     return SQL_FIND(d->db,
         "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND error GLOB 'refused: *(0x9[17])*'",
+        " AND " HELD_WAS_TURNED_DOWN,
         SQL_TEXT(d->name), SQL_INT(seq));
 }
 
@@ -407,7 +407,7 @@ int postbag__held_due(const struct dest *d, int lane, int64_t skip,
         SELECT_HELD " WHERE dest = ?1 AND seq = (SELECT seq FROM ("
         "SELECT seq" RETRIES " AND due_boot IS NULL UNION ALL"
         " SELECT seq" RETRIES " AND due_boot < ?3"
-        "  AND due_boot > " HELD_PARKED " UNION ALL"
+        "  AND " HELD_HAS_REAL_BOOT " UNION ALL"
         " SELECT seq" RETRIES " AND due_boot > ?3 UNION ALL"
         " SELECT seq" RETRIES " AND due_boot = ?3 AND due_ms > ?5 UNION ALL"
         " SELECT seq" RETRIES " AND due_boot = ?3 AND due_ms <= ?4)"
@@ -428,7 +428,7 @@ static int next_due(
     int err = SQL_GET(d->db,
         "SELECT CASE WHEN EXISTS (SELECT 1" RETRIES " AND due_boot IS NULL)"
         " OR EXISTS (SELECT 1" RETRIES " AND due_boot < ?3"
-        "  AND due_boot > " HELD_PARKED ")"
+        "  AND " HELD_HAS_REAL_BOOT ")"
         " OR EXISTS (SELECT 1" RETRIES " AND due_boot > ?3)"
         " OR EXISTS (SELECT 1" RETRIES " AND due_boot = ?3 AND due_ms > ?5)"
         " THEN ?4 ELSE ifnull((SELECT min(due_ms)" RETRIES

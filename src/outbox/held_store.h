@@ -3,6 +3,7 @@
 #ifndef POSTBAG_SRC_HELD_STORE_H
 #define POSTBAG_SRC_HELD_STORE_H
 
+#include "outbox/held_state.h"
 #include "outbox/lost_store.h"
 #include "outbox/row.h"
 
@@ -16,12 +17,7 @@ struct due {
     int first_lane;      /* lower lanes are skipped */
 };
 
-/* A parked row is a retry that is due at time 0 of this impossible boot.  To
- * release 0.3.0 it is therefore due at once. */
-#define HELD_PARKED "x'00000000000000000000000000000000'"
-#define HELD_PARKED_ROWS \
-    " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2" \
-    " AND due_boot = " HELD_PARKED " AND due_ms = 0"
+/* The due time of a parked row; see held_state.h. */
 extern const struct due postbag__parked;
 
 struct held_stats {
@@ -44,9 +40,7 @@ POSTBAG_CHECK int postbag__held_before(
 /* Does one of those rows have an error text?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_is_refused(const struct dest *d, int64_t seq);
 
-/* Prefix of a suspect's error text.  is_suspect: did the link drop while this
- * row was in flight? */
-#define HELD_SUSPECT "suspect:"
+/* Did the link drop while this row was in flight? */
 POSTBAG_CHECK int postbag__held_is_suspect(const struct dest *d, int64_t seq);
 
 /* Is it parked, with no crash counted against it? */

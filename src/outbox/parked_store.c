@@ -29,8 +29,7 @@ int postbag__count_refused(const struct dest *d, int most, int64_t since_ms)
         " FROM outbox_held WHERE dest = ?1 AND state = 'retry' LIMIT ?2)"
         " UNION ALL SELECT error FROM (SELECT error, dead_ms FROM outbox_held"
         " WHERE dest = ?1 AND state = 'dead' ORDER BY seq DESC LIMIT ?2)"
-        " WHERE dead_ms >= ?3) WHERE error GLOB 'refused: *'"
-        " AND error NOT GLOB '*(0x9[059])*'",
+        " WHERE dead_ms >= ?3) WHERE " HELD_WAS_REFUSED_THOUGH_VALID,
         SQL_TEXT(d->name), SQL_INT(most), SQL_INT(since_ms), SQL_TO(&count));
     return err == POSTBAG_OK ? (int)count : err;
 }

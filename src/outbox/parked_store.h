@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SQL for a refused backlog in outbox_held.  See HELD_PARKED. */
+/* SQL for a refused backlog in outbox_held.  See held_state.h. */
 #ifndef POSTBAG_SRC_OUTBOX_PARKED_STORE_H
 #define POSTBAG_SRC_OUTBOX_PARKED_STORE_H
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "outbox/coalesce_store.h"
+#include "outbox/held_state.h"
 #include "outbox/receipt_options.h"
 #include "schema/fragments.h"
 
@@ -276,8 +277,8 @@ int postbag__receipt_requeue(
             "INSERT OR IGNORE INTO outbox_held(dest, seq, attempts, replay,"
             " revived, state, error, held_ms, dead_ms, " ROW_COLUMNS ")"
             " SELECT dest, seq, ?3 * attempts, 1, 1, iif(?3, 'dead', 'retry'),"
-            " iif(?3, 'no receipt', NULL), ?4, iif(?3, ?4, NULL), " ROW_COLUMNS
-            " FROM outbox_owed" OF_ROW,
+            " iif(?3, '" HELD_NO_RECEIPT "', NULL), ?4,"
+            " iif(?3, ?4, NULL), " ROW_COLUMNS " FROM outbox_owed" OF_ROW,
             SQL_TEXT(d->name), SQL_INT(seq), SQL_INT(is_dead),
             SQL_INT(wall_ms));
     if (err == POSTBAG_OK && postbag__changes(d->db) > 0)

@@ -108,7 +108,7 @@ POSTBAG_CHECK int postbag__receipt_forget(const struct dest *d, int64_t seq);
 POSTBAG_CHECK int postbag__receipt_drop(
     const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms);
 /* Moves an owed row, or copies a log row, to outbox_held as a replay without
- * RETAIN.  is_dead: as a dead letter with the error "no receipt". */
+ * RETAIN.  is_dead: as a dead letter with the error HELD_NO_RECEIPT. */
 POSTBAG_CHECK int postbag__receipt_requeue(
     const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms);
 

@@ -82,8 +82,7 @@ int postbag__dropped_tables_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* A requeued dead letter keeps its error, but not its attempts.  The order of
- * the index of retries would read a page many times. */
+/* The order of the index of retries would read a page many times. */
 int postbag__refused_read(
     struct db *db, const char *dest, int64_t most, struct postbag_status *out)
 {
@@ -91,7 +90,6 @@ int postbag__refused_read(
         return POSTBAG_OK;
     return SQL_GET(db,
         "SELECT count(*) FROM (SELECT 1 FROM outbox_held WHERE dest = ?1"
-        " AND +state = 'retry' AND (due_boot = " HELD_PARKED
-        " OR attempts AND error GLOB 'refused*') LIMIT ?2)",
+        " AND +state = 'retry' AND " HELD_WAITS_AFTER_REFUSAL " LIMIT ?2)",
         SQL_TEXT(dest), SQL_INT(most), SQL_TO(&out->held_refused));
 }

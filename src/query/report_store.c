@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "db/db.h"
+#include "inbox/inbox_errors.h"
 #include "inbox/inbox_limit.h"
 #include "outbox/gauge.h"
 #include "outbox/row.h"
@@ -23,7 +24,7 @@ static int read_inbox(struct db *db, struct postbag_database *out)
         "SELECT u - w, w, done_rows, dead, open_rows - u, expired"
         " FROM (SELECT count(*) AS u" UNFINISHED "),"
         " (SELECT count(*) AS w" DEFERRED "), (SELECT count(*) AS dead,"
-        "  sum(error GLOB 'expired*') AS expired" DEAD "), inbox_sum",
+        "  sum(" INBOX_HAS_EXPIRED ") AS expired" DEAD "), inbox_sum",
         SQL_TO(&out->inbox_due), SQL_TO(&out->inbox_deferred),
         SQL_TO(&out->inbox_done), SQL_TO(&out->inbox_dead),
         SQL_TO(&out->inbox_claimed), SQL_TO(&out->inbox_expired));

@@ -174,7 +174,7 @@ void postbag__delivery_log_attempt(struct delivery_log *d,
 
 void postbag__delivery_log_dead(struct delivery_log *d, const char *error)
 {
-    if (strncmp(error, SENDER_REFUSED, strlen(SENDER_REFUSED)) == 0)
+    if (held_error_is_refusal(error))
         d->ctx->shared->meter.dead_refused++;
     else
         d->ctx->shared->meter.dead_unsendable++;
@@ -252,7 +252,7 @@ int64_t postbag__delivery_log_deadline(const struct delivery_log *d)
 void postbag__describe_refusal(
     char out[HELD_ERROR_MAX + 1], int reason, const char *text)
 {
-    (void)snprintf(out, HELD_ERROR_MAX + 1, SENDER_REFUSED "%s (0x%02x)%s%s",
+    (void)snprintf(out, HELD_ERROR_MAX + 1, HELD_REFUSED_FORMAT,
         postbag_reason_text(reason, 0), (unsigned)reason & 0xffu,
         text[0] == '\0' ? "" : ": ", text);
 }

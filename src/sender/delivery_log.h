@@ -9,9 +9,6 @@
 #include "sender/context.h"
 #include "sender/window.h"
 
-/* Prefix of the stored error of a message that the broker refused. */
-#define SENDER_REFUSED "refused: "
-
 enum loss { LOSS_DEAD, LOSS_TRIMMED, LOSS_EXPIRED, LOSS_DAMAGED, LOSS_KINDS };
 
 struct delivery_log {

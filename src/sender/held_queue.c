@@ -231,8 +231,7 @@ static int add(struct held_queue *h, int lane, struct entry *e,
 {
     struct sender_context *ctx = h->ctx;
     int is_dead = strcmp(state, "dead") == 0;
-    int is_suspect = error != NULL &&
-                     strncmp(error, HELD_SUSPECT, strlen(HELD_SUSPECT)) == 0;
+    int is_suspect = error != NULL && held_error_is_suspect(error);
     const struct hold hold = {
         .state = state,
         .attempts = error != NULL && !is_suspect,

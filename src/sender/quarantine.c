@@ -9,27 +9,13 @@
 /* For this long, a new connection may still get messages that prove it. */
 enum { YOUNG_US = 5 * 1000000 };
 
-/* Stored errors: part of the database format. */
 static const struct errors {
     const char *suspect, *dead;
 } errors_by_end[] = {
-    [SUSPICION_HANG_UP] = {HELD_SUSPECT
-        " the link died 3 times while it alone was in flight",
-        "the link died while it alone was in flight: 3 times, and again after"
-        " the broker had taken another message"},
-    [SUSPICION_QUOTA] = {HELD_SUSPECT
-        " the link ended with quota exceeded 3 times while it alone was in"
-        " flight",
-        "the link ended with quota exceeded while it alone was in flight: 3"
-        " times, and 3 times after the broker had taken other messages"},
-    [SUSPICION_SILENCE] = {HELD_SUSPECT
-        " the link was up and brought no PUBACK for it, 3 times",
-        "no PUBACK came for it: 3 times, and again while it alone was in"
-        " flight, after the broker had taken another message"},
+    [SUSPICION_HANG_UP] = {HELD_HANG_UP_SUSPECT, HELD_HANG_UP_DEAD},
+    [SUSPICION_QUOTA] = {HELD_QUOTA_SUSPECT, HELD_QUOTA_DEAD},
+    [SUSPICION_SILENCE] = {HELD_SILENCE_SUSPECT, HELD_SILENCE_DEAD},
 };
-
-static const char outage_error[] =
-    HELD_SUSPECT " the link had outages while it was in flight";
 
 static const struct errors *errors_of(enum suspicion_end end)
 {
@@ -99,7 +85,8 @@ static int count_attempt(const struct quarantine *q, int64_t seq,
         return err; /* 0: an operator removed it */
     if (attempts < allowed)
         return postbag__held_queue_postpone(q->held, seq, DB_FULL,
-            end == SUSPICION_QUOTA ? errors_of(end)->suspect : outage_error,
+            end == SUSPICION_QUOTA ? errors_of(end)->suspect
+                                   : HELD_OUTAGE_SUSPECT,
             postbag__held_again);
     err =
         postbag__held_queue_dead_letter(q->held, seq, errors_of(end)->dead, 0);
@@ -140,8 +127,8 @@ static int read_suspect(const struct dest *h, int64_t seq, struct disconnect *d)
         return d->is_suspect;
     d->has_met_outage = SQL_FIND(h->db,
         "SELECT 1 FROM outbox_held"
-        " WHERE dest = ?1 AND seq = ?2 AND error = ?3",
-        SQL_TEXT(h->name), SQL_INT(seq), SQL_TEXT(outage_error));
+        " WHERE dest = ?1 AND seq = ?2 AND " HELD_HAS_MET_OUTAGE,
+        SQL_TEXT(h->name), SQL_INT(seq));
     return d->has_met_outage;
 }
 
@@ -163,14 +150,14 @@ int postbag__quarantine_disconnect(
     switch (postbag__suspicion_disconnect(s, end, &d)) {
     case SUSPICION_SET_ASIDE:
         return set_aside(q, seq,
-            d.now_us < s->unreliable_until_us ? outage_error
+            d.now_us < s->unreliable_until_us ? HELD_OUTAGE_SUSPECT
                                               : errors_of(end)->suspect);
     case SUSPICION_RETRY:
         return postbag__held_queue_postpone(
             q->held, seq, DB_FULL, NULL, postbag__held_postpone);
     case SUSPICION_OUTAGE:
         return postbag__held_queue_postpone(
-            q->held, seq, DB_FULL, outage_error, restart_attempts);
+            q->held, seq, DB_FULL, HELD_OUTAGE_SUSPECT, restart_attempts);
     case SUSPICION_COUNT:
         if (s->is_provisional) /* before an outage would be over */
             ease_link(q);
@@ -195,11 +182,11 @@ int postbag__quarantine_check(
     if (!postbag__trial_is_suspect(
             postbag__trial_deaths(&q->poison->crashes, lane, seq)))
         return ATTEMPT_PROCEED;
-    err = postbag__held_queue_add_retry(q->held, lane, e, TRIAL_TEXT);
+    err = postbag__held_queue_add_retry(q->held, lane, e, HELD_CRASH_SUSPECT);
     if (err != POSTBAG_OK)
         return err;
     postbag__flow_note_more(q->flow);
-    log_set_aside(q, seq, TRIAL_TEXT);
+    log_set_aside(q, seq, HELD_CRASH_SUSPECT);
     return ATTEMPT_END_LANE;
 }
 
@@ -223,10 +210,8 @@ static int dead_letter_crasher(
     char error[120];
     int err;
 
-    (void)snprintf(error, sizeof(error),
-        "the relay died with it in flight: 5 times, and %d times more while"
-        " all others went well",
-        deaths - TRIAL_SUSPECT);
+    (void)snprintf(
+        error, sizeof(error), HELD_CRASH_DEAD_FORMAT, deaths - TRIAL_SUSPECT);
     err = postbag__held_queue_dead_letter(q->held, seq, error, 0);
     postbag__flow_note_more(q->flow);
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;

@@ -11,6 +11,9 @@
  *    another message on that connection, and no outage can explain it.  If the
  *    suspect may ever have met an outage, it must fail that way several times
  *    in a row.
+ *
+ * With the default options, a message that is never acknowledged delays the
+ * others by 3 to 7 times ack_timeout_ms.
  */
 #ifndef POSTBAG_SRC_SUSPICION_H
 #define POSTBAG_SRC_SUSPICION_H

@@ -87,7 +87,7 @@ static int mark_held(
         SQL_TEXT(s->dest), SQL_INT(m->seq), SQL_INT(m->deaths),
         SQL_BLOB_IF(is_suspect, later->boot, 16),
         SQL_INT_IF(is_suspect, later->ms),
-        SQL_TEXT(is_suspect ? TRIAL_TEXT : NULL));
+        SQL_TEXT(is_suspect ? HELD_CRASH_SUSPECT : NULL));
 }
 
 int postbag__trial_store_save(

@@ -7,10 +7,6 @@
 #include "outbox/lane.h"
 #include "sender/trial.h"
 
-/* In the error of a suspect. */
-#define TRIAL_TEXT \
-    HELD_SUSPECT " the relay died 5 times with it in flight, 3 times alone"
-
 struct trial_store {
     struct db *db;
     const char *dest; /* borrowed */

@@ -6,6 +6,7 @@
 #include "cmd/cmd.h"
 #include "common/terminal.h"
 #include "common/when.h"
+#include "inbox/inbox_errors.h"
 #include "state/problems.h"
 #include "state/report.h"
 
@@ -114,7 +115,7 @@ static void failed_plain(const struct survey *s)
     out_plain(text.to, s->failed_consumer, strlen(s->failed_consumer));
     (void)fputs(") was not handled: ", text.to);
     out_plain(text.to, s->failed_error, strlen(s->failed_error));
-    if (strncmp(s->failed_error, "no id", 5) == 0)
+    if (inbox_error_is_no_id(s->failed_error))
         (void)fputs(" (see option identity)", text.to);
     (void)fputc('\n', text.to);
 }

@@ -14,6 +14,7 @@
 #include "db/query.h"
 #include "inbox/identity/event.h"
 #include "inbox/identity/identity_options.h"
+#include "inbox/inbox_errors.h"
 
 struct identifier {
     struct db *db;
@@ -156,7 +157,7 @@ static int search_query(struct identifier *i, const struct postbag_frame *f,
     return POSTBAG_OK;
 }
 
-static const char no_source[] = "no id: the event has no source";
+static const char no_source[] = INBOX_NO_ID ": the event has no source";
 
 /* With a byte order mark, or beginning with a brace; in either byte order. */
 static int is_utf16(const struct postbag_frame *f)
@@ -217,9 +218,10 @@ static void take_member(struct stmt *s, int is_event, struct identity *out)
 
     if (id_len == 0) {
         if (strcmp(postbag__col_string(s, 2), "text") == 0)
-            out->missing = "no id: it is empty, or has a NUL character";
+            out->missing = INBOX_NO_ID ": it is empty, or has a NUL character";
         else if (!postbag__col_is_null(s, 2))
-            out->missing = "no id: it is neither a string nor an integer";
+            out->missing =
+                INBOX_NO_ID ": it is neither a string nor an integer";
         return;
     }
     if (is_event && source_len == 0) {
@@ -241,12 +243,12 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
     int err;
 
     if (is_utf16(f)) {
-        out->missing = "no id: the payload is UTF-16, not UTF-8";
+        out->missing = INBOX_NO_ID ": the payload is UTF-16, not UTF-8";
         return POSTBAG_OK;
     }
     if (json == NULL) {
         if (is_quoted_json(f))
-            out->missing = "no id: the payload is JSON within quotes";
+            out->missing = INBOX_NO_ID ": the payload is JSON within quotes";
         return POSTBAG_OK;
     }
     err = is_event
@@ -256,7 +258,7 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
         take_member(&s, is_event, out);
         err = POSTBAG_OK;
     } else {
-        out->missing = "no id: the payload is not JSON";
+        out->missing = INBOX_NO_ID ": the payload is not JSON";
     }
     postbag__finish(&s);
     return err;
@@ -501,7 +503,7 @@ int postbag__identify(
     int err = postbag__event_read(&i->event, f, i->max_payload);
 
     memset(out, 0, sizeof(*out));
-    out->missing = "no id";
+    out->missing = INBOX_NO_ID;
     i->requester = NULL;
     if (err == POSTBAG_OK)
         err = search_all(i, f, out);

@@ -179,7 +179,7 @@ static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
             &w->db, row->arrival, &row->damage, at.wall_ms);
     else
         err = postbag__inbox_dead(&w->db, row->arrival, &at, 0,
-            is_loop ? POSTBAG__FEEDBACK_LOOP : POSTBAG__EXPIRED);
+            is_loop ? POSTBAG__FEEDBACK_LOOP : INBOX_COMMAND_EXPIRED);
     if (err == POSTBAG_OK)
         err = postbag__loops_note_finished(&w->db, echo, 0);
     err = end_own(w, is_own, err);

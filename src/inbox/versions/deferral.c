@@ -24,7 +24,7 @@
     "  WHERE consumer = ?1 AND key = ?2" \
     " UNION ALL SELECT v + 1 FROM come WHERE v + 1 < " version \
     "  AND EXISTS (SELECT 1 FROM main.inbox WHERE consumer = ?1 AND key = ?2" \
-    "   AND key_version = v + 1 AND state = 'done' AND error = 'discarded'))" \
+    "   AND key_version = v + 1 AND " INBOX_IS_DISCARDED "))" \
     " SELECT v FROM come ORDER BY v DESC LIMIT 1"
 
 int postbag__versions_check(

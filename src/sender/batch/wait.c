@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Option batch_wait_ms: new bulk rows wait for a fuller batch, and are then
- * released together.  docs/concepts.md lists what ends the wait.
+ * released together.
+ *
+ * The wait ends early at batch_max rows, at a quarter of window_bytes, at half
+ * of a size limit, TTL or detach_after_* limit, and five minutes before a row
+ * expires.  A request or reply, the end of bulk_hours, a connect and a drain
+ * also end it.
  *
  * Only rows that are put while the link is up wait.  So the state needs neither
  * storage nor the wall clock, and a restart cannot extend a wait.

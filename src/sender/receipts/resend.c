@@ -55,7 +55,7 @@ static int give_up(struct receipts *r, struct receipt *lost)
         return err;
     lost->state = RECEIPT_DONE;
     postbag__unconfirmed_update(&r->list);
-    postbag__held_queue_note_dead(r->held, "no receipt");
+    postbag__held_queue_note_dead(r->held, HELD_NO_RECEIPT);
     return 1;
 }
 

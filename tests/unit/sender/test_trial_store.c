@@ -122,8 +122,8 @@ static void test_trial_store_suspect_is_put_off_and_says_why(void **state)
     save(s, TRIAL_HELD, 4, 5);
     assert_string_equal(held(s, 4), "5|NULL||e");
     save(s, TRIAL_HELD, 4, 6);
-    assert_string_equal(
-        held(s, 4), "6|77|01000000000000000000000000000000|" TRIAL_TEXT);
+    assert_string_equal(held(s, 4),
+        "6|77|01000000000000000000000000000000|" HELD_CRASH_SUSPECT);
 }
 
 static void test_trial_store_writes_what_is_owed_alone(void **state)

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The texts in the column `error` of the inbox that code matches.
+ *
+ *   The command                        state  error
+ *   had an impossible value            dead   INBOX_DAMAGED...
+ *   waited beyond its Message Expiry   dead   INBOX_EXPIRED...
+ *   arrived without a usable id        dead   INBOX_NO_ID...
+ *   was discarded by an operator       done   INBOX_DISCARDED
+ *   was one dead command too many      done   INBOX_DROPPED and its old error
+ *   lost its reply to a full disk      done   INBOX_REPLY_DELETED
+ *
+ * Other releases read these rows, so the texts are part of the database format.
+ */
+#ifndef POSTBAG_SRC_INBOX_INBOX_ERRORS_H
+#define POSTBAG_SRC_INBOX_INBOX_ERRORS_H
+
+#include <string.h>
+
+#define INBOX_DAMAGED "damaged in the database:"
+#define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"
+
+/* A forwarded message has only this word; a command also has the reason. */
+#define INBOX_EXPIRED "expired"
+#define INBOX_COMMAND_EXPIRED \
+    INBOX_EXPIRED ": it was valid for a shorter time than it waited"
+#define INBOX_HAS_EXPIRED "error GLOB '" INBOX_EXPIRED "*'"
+
+/* A colon and the reason may follow. */
+#define INBOX_NO_ID "no id"
+
+static inline int inbox_error_is_no_id(const char *error)
+{
+    return strncmp(error, INBOX_NO_ID, strlen(INBOX_NO_ID)) == 0;
+}
+
+#define INBOX_DISCARDED "discarded"
+/* Also the condition of the stored index inbox_discarded. */
+#define INBOX_IS_DISCARDED "state = 'done' AND error = '" INBOX_DISCARDED "'"
+
+#define INBOX_DROPPED "dropped: "
+
+#define INBOX_REPLY_DELETED "reply deleted"
+#define INBOX_HAS_LOST_REPLY "error = '" INBOX_REPLY_DELETED "'"
+
+#endif

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The states of a row of outbox_held, and how each is stored.
+ *
+ *   The row is                state   due_boot, due_ms   error
+ *   overtaken at a stop       retry   NULL               NULL
+ *   behind a row of its key   behind  ignored            any
+ *   refused, to be retried    retry   next attempt       HELD_REFUSED...
+ *   parked                    retry   HELD_PARKED, 0     HELD_REFUSED...
+ *   suspected of disconnects  retry   next attempt       HELD_LINK_SUSPECT...
+ *   suspected of crashes      retry   next attempt       HELD_CRASH_SUSPECT
+ *   dead                      dead    requeue, or NULL   the reason
+ *
+ * The schema also allows the state 'suspect', which is never written.  Other
+ * releases read these rows, so the texts below are part of the database format.
+ * Texts that no code matches, such as "malformed: ...", are only for people.
+ */
+#ifndef POSTBAG_SRC_OUTBOX_HELD_STATE_H
+#define POSTBAG_SRC_OUTBOX_HELD_STATE_H
+
+#include <string.h>
+
+/* ---- parked rows ---- */
+
+/* A parked row is a retry that is due at time 0 of this impossible boot.  To
+ * release 0.3.0 it is therefore due at once. */
+#define HELD_PARKED "x'00000000000000000000000000000000'"
+#define HELD_IS_PARKED "due_boot = " HELD_PARKED
+/* The boot id is a real one.  Written as a range, for the index. */
+#define HELD_HAS_REAL_BOOT "due_boot > " HELD_PARKED
+/* The parked rows of destination ?1 and lane ?2. */
+#define HELD_PARKED_ROWS \
+    " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2" \
+    " AND " HELD_IS_PARKED " AND due_ms = 0"
+
+/* ---- refusals ---- */
+
+#define HELD_REFUSED "refused: "
+/* For printf: the name of the reason code, the code, a separator and the
+ * broker's Reason String. */
+#define HELD_REFUSED_FORMAT HELD_REFUSED "%s (0x%02x)%s%s"
+
+/* The last refusal was temporary: quota exceeded, or packet id in use. */
+#define HELD_WAS_TURNED_DOWN "error GLOB '" HELD_REFUSED "*(0x9[17])*'"
+/* It was refused, and not for its topic name, size or payload format. */
+#define HELD_WAS_REFUSED_THOUGH_VALID \
+    "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[059])*'"
+/* A retry waits because of a refusal.  A requeued dead letter does not: it keeps
+ * its error, but not its attempts. */
+#define HELD_WAITS_AFTER_REFUSAL \
+    "(" HELD_IS_PARKED " OR attempts AND error GLOB 'refused*')"
+
+static inline int held_error_is_refusal(const char *error)
+{
+    return strncmp(error, HELD_REFUSED, strlen(HELD_REFUSED)) == 0;
+}
+
+/* ---- suspects ---- */
+
+#define HELD_SUSPECT "suspect:"
+#define HELD_LINK_SUSPECT HELD_SUSPECT " the link"
+
+#define HELD_HANG_UP_SUSPECT \
+    HELD_LINK_SUSPECT " died 3 times while it alone was in flight"
+#define HELD_QUOTA_SUSPECT \
+    HELD_LINK_SUSPECT \
+    " ended with quota exceeded 3 times while it alone was in flight"
+#define HELD_SILENCE_SUSPECT \
+    HELD_LINK_SUSPECT " was up and brought no PUBACK for it, 3 times"
+/* An outage may explain its failures, so it gets more attempts. */
+#define HELD_OUTAGE_SUSPECT \
+    HELD_LINK_SUSPECT " had outages while it was in flight"
+#define HELD_CRASH_SUSPECT \
+    HELD_SUSPECT " the relay died 5 times with it in flight, 3 times alone"
+
+#define HELD_IS_LINK_SUSPECT \
+    "state = 'retry' AND error LIKE '" HELD_LINK_SUSPECT "%'"
+#define HELD_HAS_MET_OUTAGE "error = '" HELD_OUTAGE_SUSPECT "'"
+
+/* Of either kind. */
+static inline int held_error_is_suspect(const char *error)
+{
+    return strncmp(error, HELD_SUSPECT, strlen(HELD_SUSPECT)) == 0;
+}
+
+/* ---- dead letters that the broker did not refuse ---- */
+
+#define HELD_HANG_UP_DEAD \
+    "the link died while it alone was in flight: 3 times, and again after" \
+    " the broker had taken another message"
+#define HELD_QUOTA_DEAD \
+    "the link ended with quota exceeded while it alone was in flight: 3" \
+    " times, and 3 times after the broker had taken other messages"
+#define HELD_SILENCE_DEAD \
+    "no PUBACK came for it: 3 times, and again while it alone was in" \
+    " flight, after the broker had taken another message"
+/* For printf: the number of crashes since it became a suspect. */
+#define HELD_CRASH_DEAD_FORMAT \
+    "the relay died with it in flight: 5 times, and %d times more while" \
+    " all others went well"
+#define HELD_NO_RECEIPT "no receipt"
+
+#endif
