@@ -12,6 +12,7 @@
 #include "base/side_file.h"
 #include "postbag/admin.h"
 #include "recovery/salvage.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
@@ -73,7 +74,8 @@ static int refuse_other_version(struct db *db)
             postbag__has_receipts(db)))
         return POSTBAG_OK;
     if (found.version > found.known &&
-        SQL_GET(db, "SELECT 1 FROM outbox_meta WHERE key = 'schema_oldest'",
+        SQL_GET(db,
+            "SELECT 1 FROM outbox_meta WHERE key = '" META_SCHEMA_OLDEST "'",
             SQL_TO(&was_updated)) != POSTBAG_OK)
         return POSTBAG_OK;
     return postbag__fail(&db->fault, POSTBAG_ESCHEMA,
@@ -125,9 +127,9 @@ static int copy_page_format(struct db *to, struct db *from)
     char sql[96];
     int64_t size = 0;
     int64_t mode = 0;
-    int err =
-        SQL_GET(from, "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'",
-            SQL_TO(&mode));
+    int err = SQL_GET(from,
+        "SELECT value FROM outbox_meta WHERE key = '" META_AUTO_VACUUM "'",
+        SQL_TO(&mode));
 
     if (err != POSTBAG_OK && err != POSTBAG_ENOMEM)
         err = postbag__db_pragma(from, "auto_vacuum", &mode);

@@ -3,6 +3,7 @@
  * so it cannot differ from what postbag_admin_init creates. */
 #include "base/error.h"
 #include "postbag/admin.h"
+#include "schema/meta_keys.h"
 #include "schema/schema.h"
 
 /* SQLite stores a definition without its IF NOT EXISTS. */
@@ -71,7 +72,7 @@ static int emit_first_rows(struct output *out)
         " ('outbox_cursor(dest, lane)', (SELECT group_concat("
         "  printf('(%Q, %d)', dest, lane), ', ') FROM outbox_cursor)),"
         " ('outbox_meta', (SELECT group_concat(printf('(%Q, %s)', key,"
-        "  iif(key = 'stream', 'randomblob(16)', quote(value))), ', ')"
+        "  iif(key = '" META_STREAM "', 'randomblob(16)', quote(value))), ', ')"
         "  FROM outbox_meta)))");
 
     return emit(out, &s, found);

@@ -7,7 +7,9 @@
 #include "bridge/context.h"
 
 /* Does r's message on this local topic need frame_mark?  Local programs see the
- * mark, so it is left out where No Local should suffice. */
+ * mark, so it is left out where No Local should suffice.
+ * A rule that is added while an unmarked message is on its way can echo it
+ * once. */
 int echo_needs_mark(
     const struct bridge_context *ctx, const struct route *r, const char *topic);
 /* Is this message from the local broker one that we sent to the remote one? */

@@ -69,7 +69,8 @@ struct loop_watch {
 };
 
 /* A broker may send one copy per matching filter, directly after each other.  A
- * message that is published twice comes through the same filter twice. */
+ * message that is published twice comes through the same filter twice.
+ * A disconnect between two such copies repeats the message. */
 struct copy_watch {
     uint64_t hash;
     unsigned filters[COPIES_MAX], count;

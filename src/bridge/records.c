@@ -6,15 +6,18 @@
 
 #include "base/arena.h"
 #include "base/hash.h"
+#include "outbox/retain_sql.h"
+#include "schema/meta_keys.h"
 
-#define PREFIX "forward-retained/"
 #define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || 'g'"
 #define CARRIER "CAST(substr(value, 18) AS INTEGER)"
 #define IS_IN_INBOX \
     "EXISTS (SELECT 1 FROM inbox WHERE arrival = -" CARRIER \
     " AND state IN ('due', 'dead'))"
-#define OUT_KEY "printf('retain/%016x', ?1)"
-#define IN_KEY "printf('retain-in/%016x%016x', ?1, ?2)"
+#define IN_KEY "printf('" META_RETAIN_IN "%016x%016x', ?1, ?2)"
+#define AFTER_ALL_ROWS \
+    RETAIN_VALUE( \
+        "(SELECT ifnull(max(seq), 0) + 1 FROM outbox)", RETAIN_PRIORITY)
 #define UPSERT(key, value) \
     "INSERT INTO outbox_meta VALUES (" key ", " value \
     ") ON CONFLICT DO UPDATE SET value = excluded.value"
@@ -22,7 +25,7 @@
 
 enum {
     HASH_DIGITS = 16,
-    TOPIC_AT = sizeof(PREFIX) - 1 + HASH_DIGITS,
+    TOPIC_AT = sizeof(META_FORWARD_RETAINED) - 1 + HASH_DIGITS,
     RECORDS_MAX = 100000,
     SWEEP_GROUP = 500,
     SWEEP_AFTER_US = 5000000
@@ -52,8 +55,8 @@ static struct key key_of(const struct bridge_context *ctx,
         broker != NULL ? broker->consumer : NULL);
     struct key key;
 
-    (void)snprintf(key.text, sizeof(key.text), PREFIX "%016llx%016llx",
-        (unsigned long long)hash,
+    (void)snprintf(key.text, sizeof(key.text),
+        META_FORWARD_RETAINED "%016llx%016llx", (unsigned long long)hash,
         (unsigned long long)hash_text(HASH_START, topic));
     if (topic == NULL)
         key.text[TOPIC_AT] = '\0';
@@ -377,9 +380,9 @@ static int note_sent(
 
 /* Such a record is useless once no row that old is left. */
 #define OUT_ENDED \
-    " AND value / 4 < (SELECT min(seq) FROM outbox) AND NOT EXISTS (SELECT 1 " \
-    "FROM outbox_dest d" \
-    " CROSS JOIN outbox_held h WHERE h.dest = d.name AND h.seq <= value / 4)"
+    " AND " RETAIN_SEQ " < (SELECT min(seq) FROM outbox)" \
+    " AND NOT EXISTS (SELECT 1 FROM outbox_dest d CROSS JOIN outbox_held h" \
+    " WHERE h.dest = d.name AND h.seq <= " RETAIN_SEQ ")"
 #define IN_ENDED \
     " AND NOT EXISTS (SELECT 1 FROM inbox WHERE consumer = ?3" \
     " AND state IN ('due', 'deferred') AND arrival <= value) AND NOT EXISTS " \
@@ -392,13 +395,15 @@ static int note_sent(
 
 /* Each also outdates the rows that are retried the other way. */
 static int note_newest_out(
-    struct store *s, const struct crossing *c, int64_t carrier)
+    struct store *s, const struct crossing *c, int64_t seq)
 {
-    int err = SQL_RUN(&s->db, UPSERT(OUT_KEY, "?2"), HASH(c->topic[REMOTE]),
-        SQL_INT(carrier));
+    int err = SQL_RUN(&s->db, UPSERT(RETAIN_KEY, RETAIN_VALUE("?2", "?3")),
+        HASH(c->topic[REMOTE]), SQL_INT(seq),
+        SQL_INT(c->route->options.priority));
 
     if (err == POSTBAG_OK)
-        err = SQL_RUN(&s->db, DELETE_AFTER(OUT_KEY, "'retain/g'") OUT_ENDED,
+        err = SQL_RUN(&s->db,
+            DELETE_AFTER(RETAIN_KEY, "'" META_RETAIN_OUT "g'") OUT_ENDED,
             HASH(c->topic[REMOTE]));
     if (err != POSTBAG_OK)
         return err;
@@ -419,14 +424,14 @@ static int note_newest_in(
 
     if (err == POSTBAG_OK)
         err = SQL_RUN(&s->db,
-            DELETE_AFTER(IN_KEY, "printf('retain-in/%016xg', ?1)") IN_ENDED,
+            DELETE_AFTER(IN_KEY, "printf('" META_RETAIN_IN "%016xg', ?1)")
+                IN_ENDED,
             HASH(consumer), HASH(c->topic[LOCAL]), SQL_TEXT(consumer));
     if (err != POSTBAG_OK)
         return err;
     return SQL_RUN(&s->db,
-        "UPDATE outbox_meta SET value = value % 4"
-        " + 4 * (SELECT ifnull(max(seq), 0) + 1 FROM outbox)"
-        " WHERE key = " OUT_KEY,
+        "UPDATE outbox_meta SET value = " AFTER_ALL_ROWS
+        " WHERE key = " RETAIN_KEY,
         HASH(c->topic[REMOTE]));
 }
 
@@ -451,7 +456,7 @@ int records_note_stored(struct bridge_context *ctx, const struct crossing *c)
     if (err != POSTBAG_OK || !c->route->options.retain)
         return err;
     err = note_sent(ctx, c, r.carrier);
-    return err == POSTBAG_OK ? note_newest_out(s, c, r.carrier) : err;
+    return err == POSTBAG_OK ? note_newest_out(s, c, row) : err;
 }
 
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
@@ -627,7 +632,7 @@ int records_sweep(
     return result;
 }
 
-#define LIST_KEY "'forward-brokers/' || ?1"
+#define LIST_KEY "'" META_FORWARD_BROKERS "' || ?1"
 
 static int save_list(struct store *s, const char *list)
 {
@@ -654,11 +659,13 @@ static int list_brokers(struct bridge_context *ctx)
     const struct key remote = key_of(ctx, NULL, NULL);
 
     if (routes_count(&ctx->routes, NULL, REMOTE, RULE_ANY, NULL) > 0)
-        postbag__arena_append(&list, remote.text + strlen(PREFIX), HASH_DIGITS);
+        postbag__arena_append(
+            &list, remote.text + strlen(META_FORWARD_RETAINED), HASH_DIGITS);
     for (const struct route *r = ctx->routes.first; r != NULL; r = r->next) {
         const struct key local = key_of(ctx, r, NULL);
 
-        postbag__arena_append(&list, local.text + strlen(PREFIX), HASH_DIGITS);
+        postbag__arena_append(
+            &list, local.text + strlen(META_FORWARD_RETAINED), HASH_DIGITS);
     }
     int err = list.err != POSTBAG_OK
                   ? store_no_memory(s)
@@ -688,27 +695,28 @@ int records_sweep_orphans(struct bridge_context *ctx)
             WITH_PREFIX
             " AND NOT instr((SELECT ifnull(group_concat(m.value), '')"
             " FROM outbox_dest d, outbox_meta m"
-            " WHERE m.key = 'forward-brokers/' || d.name), substr(key, 18, 16))"
+            " WHERE m.key = '" META_FORWARD_BROKERS "' || d.name),"
+            " substr(key, 18, 16))"
             " AND NOT " IS_IN_INBOX,
-            PREFIX);
+            META_FORWARD_RETAINED);
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
-            "retain/");
+            META_RETAIN_OUT);
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta",
             WITH_PREFIX
             " AND value < (SELECT ifnull(min(+arrival), 1e18) FROM inbox"
             " WHERE consumer GLOB 'forward/*' AND state <> 'done')",
-            "retain-in/");
+            META_RETAIN_IN);
     if (result >= 0)
-        result = enforce_limit(s, "retain/");
-    return result < 0 ? result : enforce_limit(s, "retain-in/");
+        result = enforce_limit(s, META_RETAIN_OUT);
+    return result < 0 ? result : enforce_limit(s, META_RETAIN_IN);
 }
 
 int records_exist(struct db *db)
 {
     return SQL_FIND(db,
-        "SELECT 1 FROM outbox_meta" WITH_PREFIX
-        " OR key GLOB 'retain/*' OR key GLOB 'retain-in/*'",
-        SQL_TEXT(PREFIX));
+        "SELECT 1 FROM outbox_meta" WITH_PREFIX " OR key GLOB"
+        " '" META_RETAIN_OUT "*' OR key GLOB '" META_RETAIN_IN "*'",
+        SQL_TEXT(META_FORWARD_RETAINED));
 }

@@ -2,7 +2,7 @@
 /*
  * Keeps the records of retained values in outbox_meta, from which retained.h
  * decides whether a value that a broker replays must cross.
- * docs/database-format.md lists their keys.  These invariants hold:
+ * schema/meta_keys.h lists their keys.  These invariants hold:
  *
  * 1. A broker's record of a topic has a hash of the value that the broker is
  *    last known to have, or will have once the record's carrier (a row of the
@@ -22,9 +22,15 @@
  * A missing record of a value costs a resend.  A wrong one hides a change or
  * lets an old value replace a newer one.  It is wrong from the time a broker
  * changes or loses a value unseen until a replay shows that; docs/forwarding.md
- * lists what no replay shows.  Beyond 100,000 records of one broker, or order
- * records of one direction, all of those are deleted, which breaks invariant 4
- * for the rows that wait.  Calls need the store's lock, except records_exist.
+ * lists what no replay shows.
+ *
+ * A value that we restored at the local broker counts as one that came in, so a
+ * new rule does not send it to another topic.  A local value that no rule
+ * retains remotely, as with retain = no, stays until the remote one changes.
+ *
+ * Beyond 100,000 records of one broker, or order records of one direction, all
+ * of those are deleted, which breaks invariant 4 for the rows that wait.  Calls
+ * need the store's lock, except records_exist.
  *
  * Tests: sim_bridge, sim_bridge_failures, cli_forward_retained.
  */

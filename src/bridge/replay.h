@@ -6,6 +6,12 @@
  * MQTT marks neither a replay nor its end.  The transport marks it by a
  * Subscription Identifier, but some brokers omit or replace that.  What holds on
  * all: a replay comes soon after the SUBACK, once per topic and filter.
+ *
+ * Two cases stay ambiguous.  A late or redelivered part of a replay can pass for
+ * a new message.  A new message that the broker takes between our two SUBSCRIBE
+ * packets gets the mark; we notice only if its topic was in the replay.
+ * An MQTT 5 broker without Subscription Identifiers replays only to a new
+ * subscription, and may send one copy for each overlapping filter.
  */
 #ifndef POSTBAG_SRC_BRIDGE_REPLAY_H
 #define POSTBAG_SRC_BRIDGE_REPLAY_H

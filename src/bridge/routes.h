@@ -16,7 +16,8 @@ struct route_options {
     struct rules rules;
     char *state_topic[2]; /* by side; NULL: none */
     int has_prefix;    /* the first rule is from the keys filter and prefix */
-    int keeps_session; /* at the remote broker, even without a way in */
+    int keeps_session; /* at the remote broker, even without a way in, because
+                          a lost session shows that values were lost */
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce, drop_qos0;
     uint32_t mark_incoming;
     char name[ROUTE_NAME_MAX + 1];

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "db/write_turn.h"
 #include "engine/postbag.h"
+#include "schema/meta_keys.h"
 
 /* For the write lock.  Paho may serve no other connection meanwhile, but giving
  * up costs a reconnect, or a QoS 0 message. */
@@ -77,7 +78,7 @@ int store_read_stream(struct store *s)
     struct stmt row;
     int found = SQL_SELECT(&s->db, &row,
         "SELECT lower(hex(value)) FROM outbox_meta WHERE key = ?1",
-        SQL_TEXT("stream"));
+        SQL_TEXT(META_STREAM));
 
     if (found == 1 && strlen(postbag__col_string(&row, 0)) == STREAM_DIGITS)
         memcpy(s->stream, postbag__col_string(&row, 0), STREAM_DIGITS);

@@ -11,9 +11,11 @@
 
 #include "base/arena.h"
 #include "bridge/filters.h"
+#include "schema/meta_keys.h"
 
-#define KEY "'forward-filters/' || ?1 || '/' || ?2"
-#define LEGACY_KEY "iif(?1 = 'local', 'forward/' || ?2, NULL)"
+#define KEY "'" META_FORWARD_FILTERS "' || ?1 || '/' || ?2"
+#define LEGACY_KEY \
+    "iif(?1 = 'local', '" META_FORWARD_FIRST_FILTER "' || ?2, NULL)"
 
 enum { OLD_FILTERS_MAX = 64, RETRY_MS = 30000, REMOTE_RETRY_MAX_MS = 300000 };
 
@@ -179,7 +181,7 @@ static void report_moved_filter(
 
         if (SQL_FIND(&s->ctx->store.db,
                 "SELECT 1 FROM (SELECT key FROM outbox_meta"
-                " WHERE key GLOB 'forward-filters/local/*'"
+                " WHERE key GLOB '" META_FORWARD_FILTERS "local/*'"
                 " AND instr(value, char(10) || ?3 || char(10))) GROUP BY ''"
                 " HAVING count(*) >= ?4 AND NOT max(key = " KEY ")",
                 SQL_TEXT("local"), SQL_TEXT(session), SQL_TEXT(filter),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "db/padding.h"
 
+#include "db/db_meta_keys.h"
 #include "db/query.h"
 
 static int is_stored(struct db *db)
@@ -10,8 +11,8 @@ static int is_stored(struct db *db)
 
     if (postbag__has_column(db, "outbox_meta", "key"))
         err = SQL_GET(db,
-            "SELECT count(*) FROM main.outbox_meta WHERE key = "
-            "'sector_padding'",
+            "SELECT count(*) FROM main.outbox_meta"
+            " WHERE key = '" META_SECTOR_PADDING "'",
             SQL_TO(&count));
     return err == POSTBAG_OK || err == POSTBAG_ECORRUPT ? count > 0 : err;
 }
@@ -23,7 +24,7 @@ int postbag__padding_store(struct db *db)
     if (found != 0)
         return found < 0 ? found : POSTBAG_OK;
     return postbag__exec(
-        db, "REPLACE INTO outbox_meta VALUES ('sector_padding', 1)");
+        db, "REPLACE INTO outbox_meta VALUES ('" META_SECTOR_PADDING "', 1)");
 }
 
 int postbag__padding_is_missing(struct db *db)
@@ -33,8 +34,9 @@ int postbag__padding_is_missing(struct db *db)
 
 void postbag__padding_commit(struct db *db)
 {
-    int ignored = postbag__exec(db,
-        "REPLACE INTO main.outbox_meta VALUES ('padding', randomblob(4096))");
+    int ignored =
+        postbag__exec(db, "REPLACE INTO main.outbox_meta"
+                          " VALUES ('" META_PADDING "', randomblob(4096))");
 
     (void)ignored;
 }

@@ -9,6 +9,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "db/db_meta_keys.h"
 #include "db/fault.h"
 #include "db/query.h"
 #include "db/transaction.h"
@@ -90,7 +91,8 @@ int postbag__wal_cut(struct db *db, int64_t bytes)
         err = postbag__begin(db, DB_NORMAL);
     if (err == POSTBAG_OK)
         err = postbag__exec(db,
-            "INSERT INTO main.outbox_meta(key, value) VALUES ('wal_cuts', 1)"
+            "INSERT INTO main.outbox_meta(key, value)"
+            " VALUES ('" META_WAL_CUTS "', 1)"
             " ON CONFLICT(key) DO UPDATE SET value = value + 1");
     if (err == POSTBAG_OK)
         err = postbag__commit(db);
@@ -107,7 +109,8 @@ int postbag__wal_prepared(struct db *db, int64_t *bytes_out)
 {
     return SQL_GET(db,
         "SELECT ifnull((SELECT value FROM main.outbox_meta"
-        " WHERE key = 'wal_prepared_bytes' AND value BETWEEN 1 AND 1e15), 0)",
+        " WHERE key = '" META_WAL_PREPARED_BYTES "' AND value BETWEEN 1"
+        " AND 1e15), 0)",
         SQL_TO(bytes_out));
 }
 
@@ -117,7 +120,7 @@ int postbag__wal_set_prepared(struct db *db, int64_t bytes)
 
     (void)snprintf(sql, sizeof(sql),
         "REPLACE INTO main.outbox_meta(key, value)"
-        " VALUES ('wal_prepared_bytes', %lld)",
+        " VALUES ('" META_WAL_PREPARED_BYTES "', %lld)",
         (long long)bytes);
     return postbag__exec(db, sql);
 }

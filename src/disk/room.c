@@ -5,6 +5,7 @@
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/lesser.h"
+#include "schema/meta_keys.h"
 
 enum {
     MARGIN_BYTES = 128 * 1024,
@@ -24,7 +25,7 @@ int postbag__room_set(struct db *db, uint32_t min_free_bytes)
     int64_t now = 0;
     int err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = 'min_free_bytes'), 0)",
+        " WHERE key = '" META_MIN_FREE_BYTES "'), 0)",
         SQL_TO(&now));
 
     if (err != POSTBAG_OK || now == (int64_t)min_free_bytes)
@@ -32,7 +33,8 @@ int postbag__room_set(struct db *db, uint32_t min_free_bytes)
     err = postbag__begin(db, DB_FULL);
     if (err == POSTBAG_OK)
         err = SQL_RUN(db,
-            "INSERT OR REPLACE INTO outbox_meta VALUES ('min_free_bytes', ?1)",
+            "INSERT OR REPLACE INTO outbox_meta"
+            " VALUES ('" META_MIN_FREE_BYTES "', ?1)",
             SQL_INT(min_free_bytes));
     return postbag__db_end(db, err);
 }
@@ -128,8 +130,9 @@ int postbag__room_measure(struct room *r)
     int64_t free_pages = 0;
     int err = SQL_GET(r->db,
         "SELECT (SELECT value FROM main.outbox_meta"
-        "  WHERE key = 'min_free_bytes'),"
-        " (SELECT value FROM main.outbox_meta WHERE key = 'max_payload')",
+        "  WHERE key = '" META_MIN_FREE_BYTES "'),"
+        " (SELECT value FROM main.outbox_meta"
+        " WHERE key = '" META_MAX_PAYLOAD "')",
         SQL_TO(&min_free_bytes), SQL_TO(&max_payload));
 
     if (err != POSTBAG_OK)

@@ -8,6 +8,7 @@
 #include "disk/room.h"
 #include "disk/spare.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 /* For the pages of other tables, and the rest of the last row's page. */
 enum { SLACK_BYTES = 16 * 1024 };
@@ -23,9 +24,9 @@ enum { SLACK_BYTES = 16 * 1024 };
     " (SELECT ifnull(max(seq), 0) FROM outbox) AS n LIMIT 1))"
 
 #define ALLOWANCE_LEFT \
-    "(SELECT max(value - iif(key = 'room_small', small, large))" \
+    "(SELECT max(value - iif(key = '" META_ROOM_SMALL "', small, large))" \
     " FROM " PAGE_BOUNDS " CROSS JOIN outbox_meta" \
-    " WHERE key IN ('room_small', 'room_large'))"
+    " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
 /* The running total has only topics and payloads, so these bytes are taken from
  * the allowance.  That costs a write, and the fixed part of a row's bound covers
@@ -38,13 +39,15 @@ enum { SLACK_BYTES = 16 * 1024 };
 /* Urgent rows get half of the slack, so bulk cannot shut them out. */
 #define CHECK_ALLOWANCE \
     " UPDATE outbox_meta" \
-    " SET value = value - iif(key = 'room_small', 2, 1) * " EXTRA_BYTES \
-    " WHERE " EXTRA_BYTES " > 64 AND key IN ('room_small', 'room_large');" \
+    " SET value = value - iif(key = '" META_ROOM_SMALL "', 2, 1) *" \
+    " " EXTRA_BYTES \
+    " WHERE " EXTRA_BYTES " > 64 AND key IN ('" META_ROOM_SMALL "'," \
+    " '" META_ROOM_LARGE "');" \
     " SELECT RAISE(ABORT, 'postbag: outbox is full: the file system" \
     " has no room for this much at once')" \
     " WHERE length(CAST(NEW.payload AS BLOB))" \
     " BETWEEN iif(NEW.priority > 0, 8192, 1) + " ALLOWANCE_LEFT \
-    " AND (SELECT value FROM outbox_meta WHERE key = 'max_payload');"
+    " AND (SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "');"
 
 /* The Python and Node clients mark their rows in the ninth byte. */
 #define CREATE_GUARD \
@@ -106,7 +109,7 @@ static int needs_renewal(const struct disk_space *space)
     int64_t small = 0;
     int err = SQL_GET(space->db,
         "SELECT " ALLOWANCE_LEFT ", value - small FROM " PAGE_BOUNDS
-        " LEFT JOIN outbox_meta ON key = 'room_small'",
+        " LEFT JOIN outbox_meta ON key = '" META_ROOM_SMALL "'",
         SQL_TO(&left), SQL_TO(&small));
 
     if (err != POSTBAG_OK)
@@ -125,18 +128,19 @@ static int write_state(
     int err = POSTBAG_OK;
 
     if (state != space->guard)
-        err =
-            postbag__exec(db, "DROP TRIGGER IF EXISTS " POSTBAG__ROOM_GUARD ";"
-                              "DELETE FROM outbox_meta"
-                              " WHERE key IN ('room_small', 'room_large')");
+        err = postbag__exec(db,
+            "DROP TRIGGER IF EXISTS " POSTBAG__ROOM_GUARD ";"
+            "DELETE FROM outbox_meta"
+            " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "')");
     if (err == POSTBAG_OK && state != space->guard)
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
-        " ?1 + iif(column1 = 'room_small', small, large)"
-        " FROM " PAGE_BOUNDS ", (VALUES ('room_small'), ('room_large'))",
+        " ?1 + iif(column1 = '" META_ROOM_SMALL "', small, large)"
+        " FROM " PAGE_BOUNDS ", (VALUES ('" META_ROOM_SMALL "'),"
+        " ('" META_ROOM_LARGE "'))",
         SQL_INT(allowed_bytes));
 }
 

@@ -4,6 +4,7 @@
 #include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/gauge.h"
+#include "schema/meta_keys.h"
 
 enum {
     BETWEEN_US = 2 * 1000, /* lets other writers in */
@@ -24,7 +25,8 @@ static int check_limits(struct reclaim *r, int64_t now_us)
     r->limit_us = now_us + PAUSE_US;
     if (postbag__sender_has_work(r->sender))
         err = SQL_FIND(db,
-            "SELECT 1 FROM outbox_meta WHERE key IN ('max_rows', 'max_bytes') "
+            "SELECT 1 FROM outbox_meta"
+            " WHERE key IN ('" META_MAX_ROWS "', '" META_MAX_BYTES "') "
             "AND value");
     if (err == 1)
         err = postbag__pressure_read(db, &p);

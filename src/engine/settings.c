@@ -15,6 +15,7 @@
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "postbag/transport.h"
+#include "schema/meta_keys.h"
 #include "schema/schema.h"
 
 /* ---- checking ---- */
@@ -238,7 +239,7 @@ static int store_min_free(const struct engine_context *ctx)
     int64_t was = 0;
     int err = SQL_GET(ctx->db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = 'min_free_bytes'), 0)",
+        " WHERE key = '" META_MIN_FREE_BYTES "'), 0)",
         SQL_TO(&was));
 
     if (err == POSTBAG_OK)
@@ -376,7 +377,7 @@ int postbag__settings_store(struct settings *s)
 {
     int64_t max_payload = 0;
     int err = SQL_GET(s->ctx->db,
-        "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
+        "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'",
         SQL_TO(&max_payload));
 
     s->max_payload = (uint32_t)max_payload;

@@ -3,6 +3,7 @@
 
 #include "base/lesser.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 
 enum { VALID_MS = 60 * 1000 };
 
@@ -16,7 +17,7 @@ static int find_start(struct bookmark *b, struct db *db, const char *consumer,
     int64_t first_retry = 0;
     int found = SQL_FIND(db,
         "SELECT (SELECT value FROM main.outbox_meta"
-        "  WHERE key = 'inbox_repairs'),"
+        "  WHERE key = '" META_INBOX_REPAIRS "'),"
         " (SELECT max(arrival) FROM main.inbox WHERE consumer = ?1"
         "  AND state IN ('due', 'deferred')),"
         " (SELECT state = 'due' FROM main.inbox WHERE ?4 AND arrival = ?4),"
@@ -72,6 +73,6 @@ int postbag__bookmark_find(struct bookmark *b, struct db *db,
 int postbag__bookmarks_reset(struct db *db)
 {
     return SQL_RUN(db,
-        "INSERT INTO main.outbox_meta VALUES ('inbox_repairs', 1)"
+        "INSERT INTO main.outbox_meta VALUES ('" META_INBOX_REPAIRS "', 1)"
         " ON CONFLICT DO UPDATE SET value = value + 1");
 }

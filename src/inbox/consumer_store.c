@@ -7,11 +7,9 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 
-#define SAVED_NAMES \
-    "SELECT j.key AS name FROM main.outbox_meta AS m," \
-    " json_each(iif(json_valid(m.value), m.value, NULL)) AS j" \
-    " WHERE m.key > 'consumers/' AND m.key < 'consumers0'"
+#define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 
 /* Frees the object.  An empty one needs no row. */
 static int save_if_changed(
@@ -54,12 +52,12 @@ int postbag__consumers_save(struct lease *lease, const struct consumers *c)
         if (digit[0] != '0')
             postbag__jsonobject_add(&priorities, c->list[i].name, digit);
     }
-    err = save_if_changed(lease, "reply-priority/", &priorities);
+    err = save_if_changed(lease, META_REPLY_PRIORITY, &priorities);
     if (err != POSTBAG_OK)
         return err;
     for (size_t i = 0; i < c->count; i++)
         postbag__jsonobject_add(&kinds, c->list[i].name, kind_of(&c->list[i]));
-    return save_if_changed(lease, "consumers/", &kinds);
+    return save_if_changed(lease, META_CONSUMERS, &kinds);
 }
 
 /* The query returns no row for a known name.  `stored` takes one index lookup

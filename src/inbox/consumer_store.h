@@ -1,16 +1,31 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The names of the consumers, so that another process can tell a mistyped name
- * from a consumer that has no command yet.  One row of outbox_meta for each
- * destination whose engine has consumers, with the key "consumers/DEST": a JSON
- * object that maps each name to "pull", "handler" or "exec".  Likewise,
- * "reply-priority/DEST" has those with a reply_priority, for reply.c.
+ * from a consumer that has no command yet.  They are saved in outbox_meta,
+ * with each consumer's kind and reply_priority.
  */
 #ifndef POSTBAG_SRC_CONSUMER_STORE_H
 #define POSTBAG_SRC_CONSUMER_STORE_H
 
 #include "inbox/consumers.h"
 #include "outbox/lease.h"
+#include "schema/meta_keys.h"
+
+/* The saved consumers of all destinations: j.key is the name, and j.value the
+ * kind or the priority. */
+#define CONSUMER_MEMBERS(prefix, end) \
+    " FROM main.outbox_meta AS m," \
+    " json_each(iif(json_valid(m.value), m.value, NULL)) AS j" \
+    " WHERE m.key > '" prefix "' AND m.key < '" end "'"
+#define CONSUMER_KINDS CONSUMER_MEMBERS(META_CONSUMERS, META_CONSUMERS_END)
+#define CONSUMER_PRIORITIES \
+    CONSUMER_MEMBERS(META_REPLY_PRIORITY, META_REPLY_PRIORITY_END)
+
+/* Queries about consumer ?1, for programs that do not link consumer_store.c. */
+#define CONSUMER_SELECT_HAS_EXEC \
+    "SELECT min(j.value = 'exec')" CONSUMER_KINDS " AND j.key = ?1"
+#define CONSUMER_SELECT_REPLY_PRIORITY \
+    "SELECT j.value & 3" CONSUMER_PRIORITIES " AND j.key = ?1"
 
 /* In a transaction of its own, and only if they have changed. */
 POSTBAG_CHECK int postbag__consumers_save(

@@ -5,9 +5,11 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "inbox/consumer_store.h"
 #include "inbox/inbox_limit.h"
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
+#include "schema/meta_keys.h"
 
 /* ?3 to ?13 of a statement that uses REPLY_JSON. */
 #define REPLY_ARGS(m, id_text) \
@@ -67,7 +69,7 @@ static int check_size(struct db *db, size_t len)
     int64_t most = 0;
     int found = SQL_FIND(db,
         "SELECT value FROM main.outbox_meta"
-        " WHERE key = 'max_payload' AND value < ?1",
+        " WHERE key = '" META_MAX_PAYLOAD "' AND value < ?1",
         SQL_INT((int64_t)len), SQL_TO(&most));
 
     if (found != 1)
@@ -188,12 +190,8 @@ int postbag__reply_priority(
     int err = POSTBAG_OK;
 
     if (priority == 0)
-        err = SQL_FIND(db,
-            "SELECT j.value & 3 FROM main.outbox_meta m,"
-            " json_each(iif(json_valid(m.value), m.value, NULL)) j"
-            " WHERE m.key > 'reply-priority/' AND m.key < 'reply-priority0'"
-            " AND j.key = ?1",
-            SQL_TEXT(consumer), SQL_TO(&priority));
+        err = SQL_FIND(db, CONSUMER_SELECT_REPLY_PRIORITY, SQL_TEXT(consumer),
+            SQL_TO(&priority));
     m->priority = (unsigned)priority;
     return err < 0 ? err : POSTBAG_OK;
 }

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "schema/meta_keys.h"
+
 /* A purged command is a slot in a block, both chosen by its arrival number.  A
  * block fits into a cell of a 1 KiB page. */
 enum {
@@ -18,10 +20,11 @@ enum {
 };
 
 /* ?1 is the arrival number of the block's first slot. */
-#define BLOCK_KEY "printf('purged:%016x', ?1)"
-#define TOPIC_KEY "'retained:' || hex(substr(?1, 1, 12))"
+#define BLOCK_KEY "printf('" META_PURGED "%016x', ?1)"
+#define TOPIC_KEY "'" META_RETAINED "' || hex(substr(?1, 1, 12))"
 #define ALL_TOPICS \
-    "main.outbox_meta WHERE key > 'retained:' AND key < 'retained;'"
+    "main.outbox_meta" \
+    " WHERE key > '" META_RETAINED "' AND key < '" META_RETAINED_END "'"
 /* The value of a topic is text: the newest arrival number at the time (16
  * digits), the hash of the message (32), and a random part. */
 #define MESSAGE_HASH "hex(substr(?2, 1, 16))"
@@ -101,7 +104,7 @@ int postbag__retained_note_purged(struct stmt *row)
     if (err != POSTBAG_OK || found || first <= RETAINED_PURGED_MAX)
         return err;
     return SQL_RUN(row->db,
-        "DELETE FROM main.outbox_meta WHERE key > 'purged:'"
+        "DELETE FROM main.outbox_meta WHERE key > '" META_PURGED "'"
         " AND key < " BLOCK_KEY,
         SQL_INT(first - RETAINED_PURGED_MAX));
 }
@@ -123,7 +126,7 @@ static int was_purged(struct db *db, const char *consumer,
     fill_slot(exact, consumer, identity->content, name);
     err = SQL_SELECT(db, &s,
         "SELECT value, iif(key = " BLOCK_KEY ", ?2, 0) FROM main.outbox_meta"
-        " WHERE key >= " BLOCK_KEY " AND key < 'purged;'",
+        " WHERE key >= " BLOCK_KEY " AND key < '" META_PURGED_END "'",
         SQL_INT(since + 1 - (since + 1) % BLOCK_SLOTS),
         SQL_INT((since + 1) % BLOCK_SLOTS));
     for (; err == 1; err = postbag__row(&s)) {

@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "db/query.h"
 #include "inbox/consumer_store.h"
+#include "schema/meta_keys.h"
 
 enum { SAVE_AGAIN_US = 1000 * 1000, REDELIVERY_US = 60 * 1000 * 1000 };
 
@@ -27,7 +28,7 @@ static void log_filter(const struct session *s, int level,
 
 /* MQTT cannot list a session's filters, so outbox_meta has a filter_list for
  * each destination and server.  The row also says that there was a session. */
-#define KEY "'session/' || ?1 || '/' || ?2"
+#define KEY "'" META_SESSION "' || ?1 || '/' || ?2"
 
 /* With one more NUL, in case the value is damaged. */
 static int copy_list(struct stmt *s, struct filter_list *out)

@@ -10,6 +10,10 @@
  * frames were left to copy, it keeps the WAL from restarting; otherwise it
  * keeps checkpoints from writing to the database file.  The pin is moved only
  * under the write lock.
+ *
+ * The protection begins with the first pin, a few milliseconds after the start.
+ * checkpoint_frames defaults to less than SQLite's 1000, so that other
+ * connections rarely checkpoint at all.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
 #define POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H

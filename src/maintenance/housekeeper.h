@@ -6,6 +6,7 @@
  *
  * One engine per database does this, chosen by a lock on <db>-housekeeper.  (A
  * lease in a table would need renewals, which would write to an idle database.)
+ * So no engine replaces a housekeeper whose process is frozen.
  * Engine thread.
  */
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H

@@ -12,6 +12,7 @@
 #include "base/sha256.h"
 #include "base/side_file.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 
 static const int64_t every_us = INT64_C(600) * 1000 * 1000;
 
@@ -147,8 +148,8 @@ static void read_id(struct stmt *s, uint8_t out[16])
 static int read_stream(struct file_witness *w)
 {
     struct stmt s;
-    int found = SQL_SELECT(
-        w->db, &s, "SELECT value FROM outbox_meta WHERE key = 'stream'");
+    int found = SQL_SELECT(w->db, &s,
+        "SELECT value FROM outbox_meta WHERE key = '" META_STREAM "'");
 
     if (found == 1)
         read_id(&s, w->current.stream);
@@ -181,7 +182,7 @@ static int read_record(struct file_witness *w, struct witness_note *out)
     struct stmt s;
     int found = SQL_SELECT(w->db, &s,
         "SELECT m.value, f.value FROM outbox_meta m JOIN outbox_meta f"
-        " WHERE m.key = 'machine' AND f.key = 'file'"
+        " WHERE m.key = '" META_MACHINE "' AND f.key = '" META_FILE "'"
         "  AND m.value IS NOT NULL");
 
     memset(out, 0, sizeof(*out));
@@ -251,14 +252,15 @@ static int commit_record(struct file_witness *w, int is_new_stream)
     if (err != POSTBAG_OK)
         return err;
     err = SQL_RUN(w->db,
-        "INSERT INTO outbox_meta(key, value) VALUES ('machine', ?1),"
-        " ('file', ?2) ON CONFLICT(key) DO UPDATE SET value = excluded.value",
+        "INSERT INTO outbox_meta(key, value) VALUES ('" META_MACHINE "', ?1),"
+        " ('" META_FILE "', ?2)"
+        " ON CONFLICT(key) DO UPDATE SET value = excluded.value",
         SQL_BLOB(w->current.machine, sizeof(w->current.machine)),
         SQL_INT((int64_t)w->current.file));
     if (err == POSTBAG_OK && is_new_stream)
         err =
             postbag__exec(w->db, "UPDATE outbox_meta SET value = randomblob(16)"
-                                 " WHERE key = 'stream'");
+                                 " WHERE key = '" META_STREAM "'");
     return postbag__db_end(w->db, err);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "base/hex.h"
+#include "schema/meta_keys.h"
 
 /* Of the full check's statement. */
 enum column { EPOCH, STREAM, NEWEST, NEWEST_ID, KNOWN_ID, ACKED, SETTLED };
@@ -127,7 +128,7 @@ static int read_and_compare(struct anchor *a, int64_t epoch)
     struct stmt s;
     int err = SQL_GET_ROW(a->db, &s,
         "SELECT ifnull((SELECT epoch FROM outbox_dest WHERE name = ?1), -1),"
-        " (SELECT value FROM outbox_meta WHERE key = 'stream'),"
+        " (SELECT value FROM outbox_meta WHERE key = '" META_STREAM "'),"
         " (SELECT max(seq) FROM outbox),"
         " (SELECT id FROM outbox ORDER BY seq DESC LIMIT 1),"
         " (SELECT id FROM outbox WHERE seq = ?2),"

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "db/db.h"
 #include "outbox/profile_store.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
@@ -104,7 +105,7 @@ static int delete_rows(struct db *db, const char *name)
     if (err == POSTBAG_OK)
         err = SQL_RUN(db,
             "DELETE FROM outbox_meta"
-            " WHERE key IN ('losses/' || ?1, 'sources/' || ?1)",
+            " WHERE key IN ('" META_LOSSES "' || ?1, '" META_SOURCES "' || ?1)",
             SQL_TEXT(name));
     if (err == POSTBAG_OK)
         err = SQL_RUN(db, RECEIPT_FORGET_META, SQL_TEXT(name));

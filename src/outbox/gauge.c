@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "outbox/row.h"
+#include "schema/meta_keys.h"
 
 int64_t postbag__bulk_part(int64_t limit)
 {
@@ -25,8 +26,9 @@ int postbag__pressure_read(struct db *db, struct postbag_pressure *out)
     /* clang-format off */
     int err = SQL_GET(db,
         "SELECT " ROWS_WAIT("main.") ", " BYTES_WAIT("main.") ","
-        " (SELECT value FROM main.outbox_meta WHERE key = 'max_rows'),"
-        " (SELECT value FROM main.outbox_meta WHERE key = 'max_bytes')",
+        " (SELECT value FROM main.outbox_meta WHERE key = '" META_MAX_ROWS "'),"
+        " (SELECT value FROM main.outbox_meta"
+        " WHERE key = '" META_MAX_BYTES "')",
         SQL_TO(&out->rows), SQL_TO(&out->bytes),
         SQL_TO(&out->max_rows), SQL_TO(&out->max_bytes));
     /* clang-format on */

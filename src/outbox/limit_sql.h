@@ -12,6 +12,7 @@
 
 #include "outbox/gauge.h"
 #include "schema/drop_sql.h"
+#include "schema/meta_keys.h"
 
 /* Some triggers are longer than the 4095 bytes that ISO C guarantees. */
 #if defined(__GNUC__)
@@ -67,7 +68,7 @@
 #define NEEDED_BYTES \
     "min(" POSTBAG__NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
     "  value - max(value / 8, value > 1)) FROM outbox_meta" \
-    " WHERE key = 'max_bytes'))"
+    " WHERE key = '" META_MAX_BYTES "'))"
 
 /* Drops `rows` (see drop_sql.h).  They extend the newest entry of outbox_lost
  * if nothing above that entry was sent: the rows in between were then dropped,
@@ -126,11 +127,12 @@
  */
 #define SEARCH_START \
     "(SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta" \
-    " WHERE key = 'no_bulk' AND CAST(substr(value, 21) AS INTEGER) <= r" \
+    " WHERE key = '" META_NO_BULK "' AND CAST(substr(value, 21)" \
+    " AS INTEGER) <= r" \
     " AND CAST(value AS INTEGER) <= NEW.seq), 0))" \
     " FROM (SELECT max(sent_hi) AS r FROM outbox_cursor WHERE lane = 0))"
 #define SKIP_URGENT \
-    "INSERT INTO outbox_meta SELECT 'no_bulk', printf('%%-20d%%d'," \
+    "INSERT INTO outbox_meta SELECT '" META_NO_BULK "', printf('%%-20d%%d'," \
     " ifnull((SELECT seq - 1 FROM outbox WHERE seq > " SEARCH_START \
     " AND priority = 0 ORDER BY seq LIMIT 1), NEW.seq), " RESERVED ")" \
     " WHERE (SELECT sum(priority > 0) FROM (SELECT priority FROM outbox" \

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "outbox/limit_sql.h"
+#include "schema/meta_keys.h"
 
 /* ---- the triggers ---- */
 
@@ -98,7 +99,8 @@ static int is_set(struct db *db, const struct limits *l)
     int found = SQL_FIND(db,
         "SELECT 1 WHERE 3 = (SELECT count(*) FROM outbox_meta"
         " WHERE (key, value) IN (VALUES"
-        " ('max_rows', ?1), ('max_bytes', ?2), ('overflow', ?3)))",
+        " ('" META_MAX_ROWS "', ?1), ('" META_MAX_BYTES "', ?2),"
+        " ('" META_OVERFLOW "', ?3)))",
         SQL_INT(l->max_rows), SQL_INT(l->max_bytes), SQL_TEXT(overflow_of(l)));
 
     for (int i = 0; i < LIMIT_TRIGGERS && found == 1; i++) {
@@ -114,7 +116,8 @@ int postbag__limits_write(
     char sql[LIMIT_TRIGGER_SIZE];
     int err = SQL_RUN(db,
         "REPLACE INTO outbox_meta(key, value) VALUES"
-        " ('max_rows', ?1), ('max_bytes', ?2), ('overflow', ?3)",
+        " ('" META_MAX_ROWS "', ?1), ('" META_MAX_BYTES "', ?2),"
+        " ('" META_OVERFLOW "', ?3)",
         SQL_INT(l->max_rows), SQL_INT(l->max_bytes), SQL_TEXT(overflow_of(l)));
 
     for (int i = LIMIT_TRIGGERS; i-- > 0 && err == POSTBAG_OK;) {
@@ -131,18 +134,18 @@ int postbag__limits_read(struct db *db, struct limits *out)
     int64_t drops = 0;
     int err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = 'max_rows'), 0)",
+        " WHERE key = '" META_MAX_ROWS "'), 0)",
         SQL_TO(&max_rows));
 
     if (err == POSTBAG_OK)
         err = SQL_GET(db,
             "SELECT ifnull((SELECT value FROM outbox_meta"
-            " WHERE key = 'max_bytes'), 0)",
+            " WHERE key = '" META_MAX_BYTES "'), 0)",
             SQL_TO(&max_bytes));
     if (err == POSTBAG_OK)
         err = SQL_GET(db,
             "SELECT EXISTS (SELECT 1 FROM outbox_meta"
-            " WHERE key = 'overflow' AND value = 'drop_oldest')",
+            " WHERE key = '" META_OVERFLOW "' AND value = 'drop_oldest')",
             SQL_TO(&drops));
     out->max_rows = (uint32_t)max_rows;
     out->max_bytes = (uint32_t)max_bytes;

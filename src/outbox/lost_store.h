@@ -3,6 +3,10 @@
  * SQL of outbox_lost: which rows were dropped, and why.  An entry
  * names each of them; of a destination so many do, and beyond that the oldest
  * are summed up, one entry a reason, whoever records more.
+ *
+ * Some drops go straight into the summary: rows coalesced by the trigger, rows
+ * that yielded to make room, coalesced ranges beyond 15 per lane and cursor
+ * save, and replays.
  */
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H

@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/hash.h"
+#include "outbox/retain_sql.h"
 
 #define SCAN_COLUMNS \
     "SELECT seq, length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))," \
@@ -107,8 +108,8 @@ int postbag__outbox_clear_stale_retain(
     if (!row->retain)
         return POSTBAG_OK;
     found = SQL_FIND(d->db,
-        "SELECT 1 FROM outbox_meta WHERE key = printf('retain/%016x', ?1)"
-        " AND value / 4 > ?2 AND value % 4 <> ?3",
+        "SELECT 1 FROM outbox_meta WHERE key = " RETAIN_KEY " AND " RETAIN_SEQ
+        " > ?2 AND " RETAIN_PRIORITY " <> ?3",
         SQL_INT(
             (int64_t)hash_bytes(HASH_START, row->topic, row->topic_len + 1)),
         SQL_INT(row->seq), SQL_INT(is_retry ? -1 : row->priority));

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 
 enum { TOPIC, RECEIPT_TOPICS, RAW_TOPICS, SOURCE, TEXTS };
@@ -58,7 +59,8 @@ int postbag__receipt_options_read(struct db *db, const char *dest,
         MEMBER("mqtt_version") MEMBER("receipt_s") MEMBER("receipt_window")
         "min(epoch IS json_extract(value, '$.epoch') AND extra_rows = 0)"
         " FROM outbox_meta JOIN outbox_receipt ON dest = ?1"
-        " WHERE key = 'receipts/' || ?1 AND json_valid(value) GROUP BY dest",
+        " WHERE key = '" META_RECEIPTS "' || ?1 AND json_valid(value)"
+        " GROUP BY dest",
         SQL_TEXT(dest));
     /* clang-format on */
     if (result == 1)
@@ -71,7 +73,7 @@ int postbag__receipt_options_write(struct db *db, const char *dest,
     const struct receipt_options *o, int is_current)
 {
     return SQL_RUN(db,
-        "INSERT INTO outbox_meta SELECT 'receipts/' || ?1, json_object("
+        "INSERT INTO outbox_meta SELECT '" META_RECEIPTS "' || ?1, json_object("
         " 'receipt_topic', ?2, 'receipt_topics', ?3, 'raw_topics', ?4,"
         " 'source', ?5, 'profile', ?6, 'mqtt_version', ?7, 'receipt_s', ?8,"
         " 'receipt_window', ?9, 'epoch', iif(?10, epoch, NULL),"

@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "db/db.h"
+#include "outbox/receipt_options.h"
 #include "outbox/receipt_store.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 static const char *parse(const char *entry, int64_t *seq_out)
 {
@@ -69,12 +71,11 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
 static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
 {
     return SQL_SELECT(lease->db, s,
-        "SELECT (SELECT value FROM outbox_meta WHERE key = 'sources/' || ?1),"
+        "SELECT (SELECT value FROM outbox_meta"
+        " WHERE key = '" META_SOURCES "' || ?1),"
         " iif(?2 AND max(sent_hi), " POSTBAG__LAST_SEQ ", max(sent_hi)),"
         " " POSTBAG__LAST_SEQ ","
-        " (SELECT json_extract(value, '$.source') FROM outbox_meta"
-        " WHERE ?3 AND key = 'receipts/' || ?1 AND json_valid(value)"
-        " AND json_extract(value, '$.has_sources') IS NULL)"
+        " (" RECEIPT_OPTIONS_OLD_SOURCE ")"
         " FROM outbox_cursor WHERE dest = ?1",
         SQL_TEXT(lease->dest), SQL_INT(lease->follows_crash),
         SQL_INT(has_receipts));
@@ -83,7 +84,7 @@ static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
 static int store(const struct sources *s, struct lease *lease)
 {
     return SQL_RUN(lease->db,
-        "REPLACE INTO outbox_meta VALUES ('sources/' || ?1, ?2)",
+        "REPLACE INTO outbox_meta VALUES ('" META_SOURCES "' || ?1, ?2)",
         SQL_TEXT(lease->dest), SQL_BLOB(s->list, s->len));
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 
 /* Every stream begins like the database's id.  The relay recognizes its own
  * messages by these bytes. */
@@ -48,8 +49,8 @@ static int load(struct db *db, const char *dest, struct streams *out,
     const void *bytes;
     size_t len = 0;
     int err = SQL_SELECT(db, &s,
-        "SELECT (SELECT value FROM outbox_meta WHERE key = 'stream'),"
-        " (SELECT value FROM outbox_meta WHERE key = 'streams/' || ?1),"
+        "SELECT (SELECT value FROM outbox_meta WHERE key = '" META_STREAM "'),"
+        " (SELECT value FROM outbox_meta WHERE key = '" META_STREAMS "' || ?1),"
         " max(acked) FROM outbox_cursor WHERE dest = ?1",
         SQL_TEXT(dest));
 
@@ -96,7 +97,8 @@ int postbag__streams_renew(struct db *db, const char *dest, int is_unbroken,
     add_random(next.id, random);
     set_end(&next, INT64_MAX);
     out->list[out->count++] = next;
-    return SQL_RUN(db, "REPLACE INTO outbox_meta VALUES ('streams/' || ?1, ?2)",
+    return SQL_RUN(db,
+        "REPLACE INTO outbox_meta VALUES ('" META_STREAMS "' || ?1, ?2)",
         SQL_TEXT(dest), SQL_BLOB(out->list, out->count * sizeof(next)));
 }
 

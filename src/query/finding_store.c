@@ -8,6 +8,7 @@
 #include "disk/disk.h"
 #include "outbox/held_store.h"
 #include "schema/names.h"
+#include "schema/recreated_sql.h"
 
 /* A WAL up to this size gives its space back as the disk fills.  A larger one
  * is not being checkpointed. */
@@ -66,13 +67,7 @@ int postbag__dropped_tables_read(
     if (err != POSTBAG_OK)
         return err;
     (void)snprintf(out->missing, sizeof(out->missing), "%s", names.missing);
-    err = SQL_SELECT(db, &s,
-        "SELECT json_extract(value, '$.text') FROM outbox_meta"
-        " WHERE key = 'recreated' AND json_valid(value) AND abs(CASE"
-        " WHEN json_extract(value, '$.boot') = hex(?1)"
-        " THEN json_extract(value, '$.mono_ms') - ?2"
-        " WHEN ?3 >= ?4 THEN json_extract(value, '$.at_ms') - ?3"
-        " END) < 86400000",
+    err = SQL_SELECT(db, &s, RECREATED_SELECT_RECENT,
         SQL_BLOB(now->boot, sizeof(now->boot)), SQL_INT(now->mono_ms),
         SQL_INT(now->wall_ms), SQL_INT(POSTBAG_CLOCK_IS_SET_MS));
     if (err == 1)

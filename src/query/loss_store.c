@@ -6,6 +6,7 @@
 
 #include "base/lesser.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 
 #define ID(name) POSTBAG_PROBLEM_##name,
 const uint8_t postbag__loss_ids[] = {POSTBAG_LOSS_MAP(ID)};
@@ -20,7 +21,7 @@ static int read_numbers(struct db *db, const char *dest, int64_t n[NUMBERS])
     struct stmt s;
     int err = SQL_SELECT(db, &s,
         "SELECT value FROM json_each((SELECT value FROM outbox_meta"
-        " WHERE key = 'losses/' || ?1 AND json_valid(value)))",
+        " WHERE key = '" META_LOSSES "' || ?1 AND json_valid(value)))",
         SQL_TEXT(dest));
 
     for (int i = 0; err == 1 && i < NUMBERS; err = postbag__row(&s))
@@ -86,6 +87,6 @@ int postbag__losses_write(struct db *db, const char *dest,
             (unsigned long)totals[i].count, age_s < 0 ? 0 : (long)age_s);
     }
     return SQL_RUN(db,
-        "REPLACE INTO outbox_meta VALUES ('losses/' || ?1, ?2 || ']')",
+        "REPLACE INTO outbox_meta VALUES ('" META_LOSSES "' || ?1, ?2 || ']')",
         SQL_TEXT(dest), SQL_TEXT(text));
 }

@@ -9,6 +9,7 @@
 #include "outbox/gauge.h"
 #include "outbox/row.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 /* ---- the file ---- */
 
@@ -153,14 +154,14 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
 {
     int64_t pages = 0;
     int64_t free_pages = 0;
-    int err = read_meta(db, "schema_version", &out->schema_version);
+    int err = read_meta(db, META_SCHEMA_VERSION, &out->schema_version);
 
     if (err == POSTBAG_OK)
-        err = read_meta(db, "max_payload", &out->max_payload);
+        err = read_meta(db, META_MAX_PAYLOAD, &out->max_payload);
     if (err == POSTBAG_OK)
-        err = read_meta(db, "max_rows", &out->max_rows);
+        err = read_meta(db, META_MAX_ROWS, &out->max_rows);
     if (err == POSTBAG_OK)
-        err = read_meta(db, "max_bytes", &out->max_bytes);
+        err = read_meta(db, META_MAX_BYTES, &out->max_bytes);
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(db, "main.page_size", &out->page_bytes);
     if (err == POSTBAG_OK)
@@ -170,7 +171,7 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(db, "main.auto_vacuum", &out->auto_vacuum);
     if (err == POSTBAG_OK)
-        err = read_meta(db, "damage_found", &out->repairs);
+        err = read_meta(db, META_DAMAGE_FOUND, &out->repairs);
     if (err == POSTBAG_OK)
         err = read_wal(db, out);
     if (err == POSTBAG_OK)

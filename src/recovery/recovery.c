@@ -10,6 +10,7 @@
 #include "db/write_turn.h"
 #include "outbox/lost_store.h"
 #include "recovery/rebuild.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 
 enum { BUSY_US = 500 * 1000, FIRST_US = 3 * 1000 * 1000 };
@@ -44,14 +45,14 @@ int postbag__damage_count(struct db *db, int64_t *out)
 {
     return SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = 'damage_found'), 0)",
+        " WHERE key = '" META_DAMAGE_FOUND "'), 0)",
         SQL_TO(out));
 }
 
 static int note_damage(struct db *db)
 {
     return postbag__exec(db,
-        "INSERT INTO outbox_meta VALUES ('damage_found', 1)"
+        "INSERT INTO outbox_meta VALUES ('" META_DAMAGE_FOUND "', 1)"
         " ON CONFLICT DO UPDATE SET value = value + 1");
 }
 
@@ -90,8 +91,8 @@ static int mark_end(struct job *j)
     postbag__gaps_add(
         &j->log.gaps, j->log.last + 1, postbag__last_rowid(j->db) - 1);
     j->log.gaps.is_open_ended = 1;
-    return postbag__exec(j->db,
-        "UPDATE outbox_meta SET value = randomblob(16) WHERE key = 'stream'");
+    return postbag__exec(j->db, "UPDATE outbox_meta SET value = randomblob(16) "
+                                "WHERE key = '" META_STREAM "'");
 }
 
 /* Fails if the header is not masked, as under a VFS that encrypts it. */
@@ -108,7 +109,7 @@ static int note_auto_vacuum(struct job *j)
     if (err != POSTBAG_OK)
         return err;
     return SQL_RUN(j->db,
-        "REPLACE INTO outbox_meta SELECT 'auto_vacuum', ?1 WHERE ?1",
+        "REPLACE INTO outbox_meta SELECT '" META_AUTO_VACUUM "', ?1 WHERE ?1",
         SQL_INT(j->auto_vacuum));
 }
 

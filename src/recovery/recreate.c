@@ -12,8 +12,10 @@
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
+#include "schema/meta_keys.h"
 #include "schema/names.h"
 #include "schema/receipt_schema.h"
+#include "schema/recreated_sql.h"
 #include "schema/schema.h"
 
 /* Creating an outbox changes the schema more often than this. */
@@ -133,7 +135,7 @@ static int create_others(struct job *j)
 {
     int64_t max_payload = 0;
     int err = SQL_GET(j->db,
-        "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
+        "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'",
         SQL_TO(&max_payload));
 
     if (err == POSTBAG_OK)
@@ -266,12 +268,15 @@ static const struct step {
         "REPLACE INTO outbox_meta SELECT column1, ifnull(column4, CAST("
         " substr(sql, instr(sql, column3) + length(column3)) AS INTEGER))"
         " FROM sqlite_schema, (VALUES"
-        " ('max_payload', 'outbox_check', 'payload AS BLOB)) > ', NULL),"
-        " ('max_rows', 'outbox_limit_rows', 'max_rows (', NULL),"
-        " ('max_bytes', 'outbox_limit_bytes', 'max_bytes (', NULL),"
-        " ('overflow', 'outbox_limit_*', 'AFTER INSERT', 'drop_oldest'))"
+        " ('" META_MAX_PAYLOAD "', 'outbox_check', 'payload"
+        " AS BLOB)) > ', NULL),"
+        " ('" META_MAX_ROWS "', 'outbox_limit_rows', 'max_rows (', NULL),"
+        " ('" META_MAX_BYTES "', 'outbox_limit_bytes', 'max_bytes (', NULL),"
+        " ('" META_OVERFLOW "', 'outbox_limit_*', 'AFTER INSERT',"
+        " 'drop_oldest'))"
         " WHERE name GLOB column2 AND instr(sql, column3)", NULL},
-    {" outbox,", "DELETE FROM outbox_meta WHERE key = 'no_bulk'", NULL},
+    {" outbox,",
+        "DELETE FROM outbox_meta WHERE key = '" META_NO_BULK "'", NULL},
     {" outbox_dest,", ADD_DESTS(MARKS), ADD_DESTS(MARKS RECEIPT_MARKS)},
     {" outbox_dest,",
         "UPDATE outbox_dest AS d SET profile = (SELECT"
@@ -282,12 +287,15 @@ static const struct step {
     {"", MARK_END(MARKS), MARK_END(MARKS RECEIPT_MARKS)},
     /* A running relay also takes a new stream as the sign to reload. */
     {",",
-        "UPDATE outbox_meta SET value = randomblob(16) WHERE key = 'stream'",
+        "UPDATE outbox_meta SET value = randomblob(16)"
+        " WHERE key = '" META_STREAM "'",
         NULL},
     {" outbox,",
-        "DELETE FROM outbox_meta WHERE key GLOB 'streams/*'"
-        " OR key GLOB 'retain/*' OR key GLOB 'forward-retained/*'", NULL},
-    {" inbox,", "DELETE FROM outbox_meta WHERE key GLOB 'retain-in/*'", NULL},
+        "DELETE FROM outbox_meta WHERE key GLOB '" META_STREAMS "*'"
+        " OR key GLOB '" META_RETAIN_OUT "*'"
+        " OR key GLOB '" META_FORWARD_RETAINED "*'", NULL},
+    {" inbox,",
+        "DELETE FROM outbox_meta WHERE key GLOB '" META_RETAIN_IN "*'", NULL},
 
     {" outbox_cursor,", ADD_CURSORS(MARKS), ADD_CURSORS(MARKS RECEIPT_MARKS)},
     {" outbox,",
@@ -309,7 +317,8 @@ static const struct step {
         "INSERT INTO outbox_receipt(dest, lane, confirmed)"
         " SELECT dest, lane, first_seq - 1 FROM outbox_cursor JOIN outbox_dest"
         " ON name = dest WHERE dest IN (SELECT dest FROM outbox_owed)"
-        " OR 'receipts/' || dest IN (SELECT key FROM outbox_meta)", NULL},
+        " OR '" META_RECEIPTS "' || dest"
+        " IN (SELECT key FROM outbox_meta)", NULL},
 
     /* The rest is normally kept up to date by triggers and a unique index. */
     {"",
@@ -403,10 +412,8 @@ static int record_loss(struct job *j)
             ? "; undelivered messages in them are lost"
             : "",
         is_recreated(j, " inbox,") ? "; stored commands are lost" : "");
-    return SQL_RUN(j->db,
-        "REPLACE INTO outbox_meta VALUES ('recreated', json_object('text', ?1,"
-        " 'at_ms', ?2, 'boot', hex(?3), 'mono_ms', ?4))",
-        SQL_TEXT(j->report), SQL_INT(now.wall_ms), SQL_BLOB(boot, sizeof(boot)),
+    return SQL_RUN(j->db, RECREATED_SAVE, SQL_TEXT(j->report),
+        SQL_INT(now.wall_ms), SQL_BLOB(boot, sizeof(boot)),
         SQL_INT(now.mono_ms));
 }
 
@@ -436,9 +443,9 @@ static int rebuild(struct job *j)
         err = drop_profiles_of_lost_dests(j->db);
     if (err == POSTBAG_OK)
         err = postbag__schema_note(
-            j->db, "schema_version", 1 + j->names.has_receipts);
+            j->db, META_SCHEMA_VERSION, 1 + j->names.has_receipts);
     if (err == POSTBAG_OK && j->names.has_receipts)
-        err = postbag__schema_note(j->db, "schema_oldest", 1);
+        err = postbag__schema_note(j->db, META_SCHEMA_OLDEST, 1);
     return err == POSTBAG_OK ? record_loss(j) : err;
 }
 

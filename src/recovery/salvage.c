@@ -13,6 +13,7 @@
 #include "outbox/row.h"
 #include "recovery/salvage_ledger.h"
 #include "recovery/salvage_theirs.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
@@ -138,7 +139,7 @@ static int set_max_payload(struct salvage *s)
     int64_t max_payload = 0;
 
     if (SQL_GET(s->from,
-            "SELECT value FROM outbox_meta WHERE key = 'max_payload'"
+            "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'"
             " AND typeof(value) = 'integer' AND value BETWEEN 1 AND 268435455",
             SQL_TO(&max_payload)) != POSTBAG_OK)
         return POSTBAG_OK;
@@ -187,10 +188,10 @@ static int keep_stream(struct salvage *s)
         return POSTBAG_OK;
     /* if it cannot be read, the new one stays */
     if (SQL_SELECT(s->from, &old,
-            "SELECT value FROM outbox_meta WHERE key = 'stream'"
+            "SELECT value FROM outbox_meta WHERE key = '" META_STREAM "'"
             " AND typeof(value) = 'blob' AND length(value) = 16") == 1)
         err = SQL_RUN(s->to,
-            "UPDATE outbox_meta SET value = ?1 WHERE key = 'stream'",
+            "UPDATE outbox_meta SET value = ?1 WHERE key = '" META_STREAM "'",
             SQL_COLUMNS(&old, 0, 1));
     postbag__finish(&old);
     return err;

@@ -12,6 +12,7 @@
 #include "db/db.h"
 #include "db/page_check.h"
 #include "db/stand_in.h"
+#include "schema/meta_keys.h"
 
 #define PREFIX "postbag keeps rowids of "
 
@@ -101,9 +102,9 @@ static int check_collations(struct db *db)
 static int restore_auto_vacuum(struct db *db)
 {
     int64_t mode = 0;
-    int err =
-        SQL_FIND(db, "SELECT value FROM outbox_meta WHERE key = 'auto_vacuum'",
-            SQL_TO(&mode));
+    int err = SQL_FIND(db,
+        "SELECT value FROM outbox_meta WHERE key = '" META_AUTO_VACUUM "'",
+        SQL_TO(&mode));
 
     if (err != 1)
         return err;
@@ -128,8 +129,9 @@ static int rewrite(struct db *db)
     if (err != POSTBAG_OK)
         return err;
     /* VACUUM has read every page that is in use, so no damage is left */
-    return postbag__exec(db, "VACUUM; DELETE FROM outbox_meta"
-                             " WHERE key IN ('damage_found', 'auto_vacuum')");
+    return postbag__exec(db,
+        "VACUUM; DELETE FROM outbox_meta"
+        " WHERE key IN ('" META_DAMAGE_FOUND "', '" META_AUTO_VACUUM "')");
 }
 
 int postbag__vacuum(struct db *db)

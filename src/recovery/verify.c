@@ -11,6 +11,7 @@
 #include "outbox/profile_store.h"
 #include "recovery/released_limits.h"
 #include "recovery/verify_values.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
@@ -33,7 +34,7 @@ static int set_options(struct db *model, struct db *db)
     int64_t is_released = 0;
     int err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM outbox_meta"
-        " WHERE key = 'max_payload'), 0)",
+        " WHERE key = '" META_MAX_PAYLOAD "'), 0)",
         SQL_TO(&max_payload));
 
     if (err == POSTBAG_OK)
@@ -403,11 +404,14 @@ static const struct verify_rule rules[] = {
         "  OR NOT EXISTS (SELECT 1 FROM inbox i WHERE i.consumer = k.consumer"
         "   AND i.key = k.key AND i.state = 'deferred'))"},
     {"meta", "SELECT NULL, printf('there is no %s', column1)"
-             " FROM (VALUES ('stream'), ('machine'), ('file'),"
-             "  ('max_payload'), ('max_rows'), ('max_bytes'), ('overflow'),"
-             "  ('min_free_bytes'))"
+             " FROM (VALUES ('" META_STREAM "'), ('" META_MACHINE "'),"
+             " ('" META_FILE "'),"
+             "  ('" META_MAX_PAYLOAD "'), ('" META_MAX_ROWS "'),"
+             " ('" META_MAX_BYTES "'), ('" META_OVERFLOW "'),"
+             "  ('" META_MIN_FREE_BYTES "'))"
              " WHERE column1 NOT IN (SELECT key FROM outbox_meta"
-             "  WHERE value NOT NULL OR key IN ('machine', 'file'))"},
+             "  WHERE value NOT NULL OR key IN ('" META_MACHINE "',"
+             " '" META_FILE "'))"},
 };
 
 static const struct verify_rule receipt_rule = {"receipt",

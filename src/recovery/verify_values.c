@@ -12,6 +12,7 @@
 
 #include "db/db_json5.h"
 #include "outbox/lost_store.h"
+#include "schema/meta_keys.h"
 #include "schema/schema.h"
 
 struct never {
@@ -107,14 +108,15 @@ static const struct never seen[] = {
 
 /* Rows become columns. */
 #define META \
-    "(SELECT max(value) FILTER (WHERE key = 'stream') AS stream," \
-    " max(value) FILTER (WHERE key = 'machine') AS machine," \
-    " max(value) FILTER (WHERE key = 'file') AS file," \
-    " max(value) FILTER (WHERE key = 'max_payload') AS max_payload," \
-    " max(value) FILTER (WHERE key = 'max_rows') AS max_rows," \
-    " max(value) FILTER (WHERE key = 'max_bytes') AS max_bytes," \
-    " max(value) FILTER (WHERE key = 'min_free_bytes') AS min_free_bytes," \
-    " max(value) FILTER (WHERE key = 'overflow') AS overflow" \
+    "(SELECT max(value) FILTER (WHERE key = '" META_STREAM "') AS stream," \
+    " max(value) FILTER (WHERE key = '" META_MACHINE "') AS machine," \
+    " max(value) FILTER (WHERE key = '" META_FILE "') AS file," \
+    " max(value) FILTER (WHERE key = '" META_MAX_PAYLOAD "') AS max_payload," \
+    " max(value) FILTER (WHERE key = '" META_MAX_ROWS "') AS max_rows," \
+    " max(value) FILTER (WHERE key = '" META_MAX_BYTES "') AS max_bytes," \
+    " max(value) FILTER (WHERE key = '" META_MIN_FREE_BYTES "')" \
+    " AS min_free_bytes," \
+    " max(value) FILTER (WHERE key = '" META_OVERFLOW "') AS overflow" \
     " FROM outbox_meta)"
 
 static const struct never meta[] = {

@@ -11,6 +11,7 @@
 #include "postbag/port.h"
 #include "schema/drop_sql.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 /* clang-format off */
 
@@ -526,14 +527,14 @@ int postbag__schema_add_indexes(struct db *db)
 int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)
 {
     int64_t now;
-    int err =
-        SQL_GET(db, "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
-            SQL_TO(&now));
+    int err = SQL_GET(db,
+        "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'",
+        SQL_TO(&now));
 
     if (err != POSTBAG_OK || now == (int64_t)max_payload)
         return err;
     err = SQL_RUN(db,
-        "UPDATE outbox_meta SET value = ?1 WHERE key = 'max_payload'",
+        "UPDATE outbox_meta SET value = ?1 WHERE key = '" META_MAX_PAYLOAD "'",
         SQL_INT(max_payload));
     return err == POSTBAG_OK ? write_check_trigger(db, max_payload) : err;
 }

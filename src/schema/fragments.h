@@ -6,16 +6,19 @@
 #ifndef POSTBAG_SRC_FRAGMENTS_H
 #define POSTBAG_SRC_FRAGMENTS_H
 
+#include "schema/meta_keys.h"
+
 /* The most entries of outbox_lost per destination that name exact ranges. */
 enum { POSTBAG__LOST_MOST = 1000 };
 
 /* The rows of a new outbox_meta. */
 #define POSTBAG__INSERT_META \
     "INSERT INTO outbox_meta VALUES" \
-    " ('schema_version', 1), ('stream', randomblob(16))," \
-    " ('machine', NULL), ('file', NULL)," \
-    " ('max_payload', 65536), ('max_rows', 0), ('max_bytes', 0)," \
-    " ('overflow', 'reject'), ('min_free_bytes', 262144)"
+    " ('" META_SCHEMA_VERSION "', 1), ('" META_STREAM "', randomblob(16))," \
+    " ('" META_MACHINE "', NULL), ('" META_FILE "', NULL)," \
+    " ('" META_MAX_PAYLOAD "', 65536), ('" META_MAX_ROWS "', 0)," \
+    " ('" META_MAX_BYTES "', 0)," \
+    " ('" META_OVERFLOW "', 'reject'), ('" META_MIN_FREE_BYTES "', 262144)"
 
 /* The columns of a table that keeps copies of messages. */
 #define POSTBAG__COPY_COLUMNS \

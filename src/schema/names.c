@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "db/db.h"
+#include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 
 #define SCHEMA_1 \
@@ -33,9 +34,9 @@ static int read_versions(struct db *db, struct schema_names *out)
     out->has_receipts = found || postbag__has_receipts(db) ||
                         postbag__has_column(db, "outbox_owed", "mono_ms");
     found = SQL_FIND(db,
-        "SELECT 1 FROM main.outbox_meta WHERE key = 'schema_filled'"
-        " OR key = 'schema_version' AND value > 2"
-        " OR key = 'schema_oldest' AND value > 1");
+        "SELECT 1 FROM main.outbox_meta WHERE key = '" META_SCHEMA_FILLED "'"
+        " OR key = '" META_SCHEMA_VERSION "' AND value > 2"
+        " OR key = '" META_SCHEMA_OLDEST "' AND value > 1");
     out->is_newer = found == 1;
     return found < 0 && found != POSTBAG_ESCHEMA ? found : POSTBAG_OK;
 }

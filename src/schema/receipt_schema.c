@@ -3,6 +3,7 @@
 #include "schema/receipt_schema.h"
 
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 /* clang-format off */
 static const char add[] =
@@ -58,8 +59,9 @@ static const char add[] =
     " ON outbox_receipt WHEN NEW.extra_rows > OLD.extra_rows"
     " AND NOT (SELECT paused FROM outbox_dest WHERE name = NEW.dest)"
     " AND EXISTS (SELECT 1 FROM outbox_meta"
-    " WHERE key IN ('max_rows', 'max_bytes') AND value BETWEEN 1 AND"
-    " (SELECT sum(iif(key = 'max_rows', extra_rows, extra_bytes))"
+    " WHERE key IN ('" META_MAX_ROWS "', '" META_MAX_BYTES "')"
+    " AND value BETWEEN 1 AND"
+    " (SELECT sum(iif(key = '" META_MAX_ROWS "', extra_rows, extra_bytes))"
     " FROM outbox_receipt WHERE dest = NEW.dest)) BEGIN"
     " UPDATE outbox_receipt SET paused = 1 WHERE dest = NEW.dest;"
     " UPDATE outbox_dest SET paused = 1 WHERE name = NEW.dest; END;"
@@ -68,9 +70,9 @@ static const char add[] =
     " DELETE FROM outbox_receipt WHERE dest = OLD.name;"
     " DELETE FROM outbox_owed WHERE dest = OLD.name; END;"
 
-    "INSERT OR IGNORE INTO outbox_meta VALUES ('schema_oldest', 1);"
+    "INSERT OR IGNORE INTO outbox_meta VALUES ('" META_SCHEMA_OLDEST "', 1);"
     "UPDATE outbox_meta SET value = 2"
-    " WHERE key = 'schema_version' AND value = 1";
+    " WHERE key = '" META_SCHEMA_VERSION "' AND value = 1";
 /* clang-format on */
 
 static const char drop[] =
@@ -78,9 +80,10 @@ static const char drop[] =
     "DROP TRIGGER outbox_receipt_extra; DROP TRIGGER outbox_receipt_gone;"
     "DROP TABLE outbox_receipt; DROP TABLE outbox_owed;"
     "UPDATE outbox_meta SET value = 1"
-    " WHERE key = 'schema_version' AND value = 2;"
-    "DELETE FROM outbox_meta WHERE key = 'schema_oldest' AND NOT EXISTS"
-    " (SELECT 1 FROM outbox_meta WHERE key = 'schema_filled')";
+    " WHERE key = '" META_SCHEMA_VERSION "' AND value = 2;"
+    "DELETE FROM outbox_meta"
+    " WHERE key = '" META_SCHEMA_OLDEST "' AND NOT EXISTS"
+    " (SELECT 1 FROM outbox_meta WHERE key = '" META_SCHEMA_FILLED "')";
 
 /* By a column, since an application may have a table of this name. */
 int postbag__has_receipts(struct db *db)

@@ -3,19 +3,26 @@
  * Schema 2 is schema 1 plus the tables and triggers for receipts.  A database
  * has it only while a destination uses receipts.  Programs that know only
  * schema 1 may go on using it: the triggers protect the rows from them.
+ *
+ *   outbox_receipt_keep   makes a DELETE skip rows between confirmed and acked
+ *   outbox_receipt_owe    copies a delivered held row to outbox_owed
+ *   outbox_receipt_extra  counts the rows that a relay without receipts settles
+ *   outbox_receipt_pause  pauses the destination when those reach a limit
+ *   outbox_receipt_gone   deletes the rows of a removed destination
  */
 #ifndef POSTBAG_SRC_RECEIPT_SCHEMA_H
 #define POSTBAG_SRC_RECEIPT_SCHEMA_H
 
 #include "db/db.h"
+#include "schema/meta_keys.h"
 
 /* Marks an owed row that a newer message has replaced.  Owed rows are resent
  * without RETAIN, so release 0.2.0 ignores the value. */
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */
 #define RECEIPT_FORGET_META \
-    "DELETE FROM outbox_meta WHERE key IN ('receipts/' || ?1, 'streams/' || " \
-    "?1)"
+    "DELETE FROM outbox_meta" \
+    " WHERE key IN ('" META_RECEIPTS "' || ?1, '" META_STREAMS "' || ?1)"
 
 enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
 

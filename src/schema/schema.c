@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 #include "schema/names.h"
 
 _Static_assert(POSTBAG_SCHEMA_VERSION == 1, "a new version needs a migration");
@@ -73,7 +74,7 @@ int postbag__schema_begin(struct db *db)
     if (err == POSTBAG_OK)
         err = postbag__exec(db,
             "UPDATE outbox_meta SET value = " SCHEMA_UNFINISHED
-            " WHERE key = 'schema_version'");
+            " WHERE key = '" META_SCHEMA_VERSION "'");
     err = postbag__db_end(db, err);
     return err == POSTBAG_OK ? grow_ahead(db) : err;
 }
@@ -84,8 +85,8 @@ int postbag__schema_finish(struct db *db)
 
     if (err != POSTBAG_OK)
         return err;
-    return postbag__db_end(
-        db, postbag__schema_note(db, "schema_version", POSTBAG_SCHEMA_VERSION));
+    return postbag__db_end(db,
+        postbag__schema_note(db, META_SCHEMA_VERSION, POSTBAG_SCHEMA_VERSION));
 }
 
 /* A database that is full, busy or damaged must still open, so a failure to
@@ -120,7 +121,7 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
         err = add_missing_indexes(db);
     if (err == POSTBAG_OK && exists)
         err = SQL_GET(db,
-            "SELECT value FROM outbox_meta WHERE key = 'max_payload'",
+            "SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "'",
             SQL_TO(&limit));
     if (err != POSTBAG_OK ||
         (exists && (max_payload == 0 || limit == (int64_t)max_payload)))

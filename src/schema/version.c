@@ -3,13 +3,14 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "schema/meta_keys.h"
 
 int postbag__schema_check_finished(struct db *db)
 {
     int64_t n;
     int err = SQL_GET(db,
         "SELECT count(*) FROM main.outbox_meta"
-        " WHERE key = 'schema_version' AND value = " SCHEMA_UNFINISHED,
+        " WHERE key = '" META_SCHEMA_VERSION "' AND value = " SCHEMA_UNFINISHED,
         SQL_TO(&n));
 
     if (err == POSTBAG_OK && n > 0)
@@ -42,7 +43,8 @@ int postbag__version_read(struct db *db, int64_t *version)
         return err;
     err = SQL_GET(db,
         "SELECT ifnull((SELECT value FROM main.outbox_meta"
-        "  WHERE key = 'schema_version' AND typeof(value) = 'integer'), 0)",
+        "  WHERE key = '" META_SCHEMA_VERSION "'"
+        " AND typeof(value) = 'integer'), 0)",
         SQL_TO(version));
     return err == POSTBAG_OK && *version < 1 ? missing_version(db) : err;
 }
@@ -53,11 +55,11 @@ int postbag__schema_read(struct db *db, struct postbag_schema *out)
     return SQL_GET(db,
         "SELECT v.value, ifnull(o.value, v.value), ifnull(f.value, v.value)"
         " FROM main.outbox_meta v"
-        " LEFT JOIN main.outbox_meta o ON o.key = 'schema_oldest'"
+        " LEFT JOIN main.outbox_meta o ON o.key = '" META_SCHEMA_OLDEST "'"
         "  AND o.value BETWEEN 1 AND v.value"
-        " LEFT JOIN main.outbox_meta f ON f.key = 'schema_filled'"
+        " LEFT JOIN main.outbox_meta f ON f.key = '" META_SCHEMA_FILLED "'"
         "  AND f.value BETWEEN 1 AND v.value"
-        " WHERE v.key = 'schema_version'",
+        " WHERE v.key = '" META_SCHEMA_VERSION "'",
         SQL_TO(&out->version), SQL_TO(&out->oldest), SQL_TO(&out->filled));
 }
 

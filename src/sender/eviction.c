@@ -6,6 +6,7 @@
 #include "outbox/drop_store.h"
 #include "outbox/parked_store.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 
 /* A step loses about this much at most. */
 enum { STEP_BYTES = 64 * 1024 };
@@ -125,7 +126,7 @@ int postbag__evict_oldest(struct eviction *e, struct sender *s, int most)
         " WHERE seq < " POSTBAG__LAST_SEQ " AND seq >"
         " (SELECT max(max(sent_hi), ?1) FROM outbox_cursor WHERE lane = 0)"
         " ORDER BY seq LIMIT ?2 * EXISTS (SELECT 1 FROM outbox_meta"
-        " WHERE key = 'overflow' AND value = 'drop_oldest')",
+        " WHERE key = '" META_OVERFLOW "' AND value = 'drop_oldest')",
         SQL_INT(after), SQL_INT(SWEEP_ROWS));
 
     for (; err == 1 && count < most && bytes < STEP_BYTES;

@@ -8,6 +8,7 @@
 
 #include "cmd/cmd.h"
 #include "common/when.h"
+#include "inbox/consumer_store.h"
 #include "ini/quantity.h"
 #include "postbag/inbox.h"
 #include "postbag/linux.h"
@@ -133,11 +134,7 @@ static void warn_of_exec(sqlite3 *db, const char *consumer)
 {
     sqlite3_stmt *s = NULL;
 
-    (void)sqlite3_prepare_v2(db,
-        "SELECT min(j.value = 'exec') FROM outbox_meta AS m,"
-        " json_each(iif(json_valid(m.value), m.value, NULL)) AS j"
-        " WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = ?1",
-        -1, &s, NULL);
+    (void)sqlite3_prepare_v2(db, CONSUMER_SELECT_HAS_EXEC, -1, &s, NULL);
     if (s != NULL &&
         sqlite3_bind_text(s, 1, consumer, -1, SQLITE_STATIC) == SQLITE_OK &&
         sqlite3_step(s) == SQLITE_ROW && sqlite3_column_int(s, 0) != 0)

@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "db/query.h"
 #include "inbox/identity/identity.h"
+#include "schema/meta_keys.h"
 
 enum {
     REPEAT_COST = 8, /* of a step that only repeats its command */
@@ -15,7 +16,7 @@ enum {
 };
 
 /* ?1 is the route, ?2 the serial number. */
-#define ROUTE_KEY "'echo:' || hex(substr(?1, 1, 8))"
+#define ROUTE_KEY "'" META_ECHO "' || hex(substr(?1, 1, 8))"
 #define ECHO_KEY ROUTE_KEY " || printf('%012d', ?2)"
 /* An echo is a blob of fixed fields: the message's id, the hash of its payload,
  * and as digits the loop flag and the chain. */
@@ -60,7 +61,7 @@ int postbag__loops_register(
 {
     int err = SQL_RUN(db,
         "INSERT INTO main.outbox_meta"
-        " VALUES ('consumer:' || ?1, printf('%010d', ?3) || ?2)"
+        " VALUES ('" META_LOOP_CONSUMER "' || ?1, printf('%010d', ?3) || ?2)"
         " ON CONFLICT(key) DO UPDATE SET value = excluded.value"
         " WHERE value IS NOT excluded.value",
         SQL_TEXT(who->name), SQL_TEXT(who->filter),
@@ -69,7 +70,8 @@ int postbag__loops_register(
     if (err != POSTBAG_OK || postbag__changes(db) == 0)
         return err;
     return SQL_RUN(db, "DELETE FROM main.outbox_meta AS m"
-                       " WHERE key > 'consumer:' AND key < 'consumer;'"
+                       " WHERE key > '" META_LOOP_CONSUMER "'"
+                       " AND key < '" META_LOOP_CONSUMER_END "'"
                        " AND NOT EXISTS (SELECT 1 FROM main.inbox"
                        "  WHERE consumer = substr(m.key, 10))");
 }
@@ -78,7 +80,7 @@ int postbag__loops_register(
 static int is_own_sequence(struct db *db, const char *sequence)
 {
     return SQL_FIND(db,
-        "SELECT 1 FROM main.outbox_meta WHERE key = 'stream'"
+        "SELECT 1 FROM main.outbox_meta WHERE key = '" META_STREAM "'"
         " AND lower(substr(hex(value), 1, 12)) = substr(?1, 1, 12)",
         SQL_TEXT(sequence));
 }
@@ -158,7 +160,7 @@ int postbag__loops_trace(struct db *db, int64_t arrival, struct echo *out)
         " 'specversion') FROM (SELECT consumer, topic, payload,"
         "  " COMMAND_ID " AS id FROM main.inbox WHERE arrival = ?1"
         "  AND EXISTS (SELECT 1 FROM main.outbox_meta"
-        "   WHERE key > 'echo:' AND key < 'echo;'))",
+        "   WHERE key > '" META_ECHO "' AND key < '" META_ECHO_END "'))",
         SQL_INT(arrival));
 
     memset(out, 0, sizeof(*out));
@@ -191,7 +193,7 @@ int postbag__loops_next_seq(struct db *db, int64_t *out)
 static int next_serial(struct db *db, int64_t *out)
 {
     int err = SQL_RUN(db,
-        "INSERT INTO main.outbox_meta VALUES ('echo', 1)"
+        "INSERT INTO main.outbox_meta VALUES ('" META_ECHO_SERIAL "', 1)"
         " ON CONFLICT(key) DO UPDATE SET value = value + 1"
         " RETURNING value",
         SQL_TO(out));
@@ -199,10 +201,11 @@ static int next_serial(struct db *db, int64_t *out)
     if (err != POSTBAG_OK || *out % TRIM_EVERY != 0)
         return err;
     return SQL_RUN(db,
-        "DELETE FROM main.outbox_meta WHERE key > 'echo#'"
-        " AND key < 'echo;' AND " SERIAL " <= ?1"
-        " AND (key > 'echo:' OR " SERIAL " NOT IN (SELECT " ECHO_CHAIN
-        "  FROM main.outbox_meta WHERE key > 'echo:' AND key < 'echo;'))",
+        "DELETE FROM main.outbox_meta WHERE key > '" META_ECHO_CHAIN "'"
+        " AND key < '" META_ECHO_END "' AND " SERIAL " <= ?1"
+        " AND (key > '" META_ECHO "' OR " SERIAL " NOT IN (SELECT " ECHO_CHAIN
+        "  FROM main.outbox_meta"
+        " WHERE key > '" META_ECHO "' AND key < '" META_ECHO_END "'))",
         SQL_INT(*out - ECHOES_MAX));
 }
 
@@ -215,7 +218,7 @@ static int spend_budget(struct db *db, const struct echo *cause,
 
     return SQL_RUN(db,
         "INSERT INTO main.outbox_meta"
-        " VALUES (printf('echo#%012d', ?1), ?2)"
+        " VALUES (printf('" META_ECHO_CHAIN "%012d', ?1), ?2)"
         " ON CONFLICT(key) DO UPDATE SET value = value + ?2"
         " RETURNING value",
         SQL_INT(cause->chain), SQL_INT(is_repeat ? REPEAT_COST : 1),
@@ -259,7 +262,8 @@ static int record_echoes(
         " CAST(substr(m.value, 1, 10) AS INTEGER), o.topic, o.id,"
         " o.payload FROM main.outbox AS o CROSS JOIN main.outbox_meta m"
         " WHERE o.seq >= ?1"
-        " AND m.key > 'consumer:' AND m.key < 'consumer;'",
+        " AND m.key > '" META_LOOP_CONSUMER "'"
+        " AND m.key < '" META_LOOP_CONSUMER_END "'",
         SQL_INT(first_seq));
 
     for (; err == 1; err = postbag__row(&pair)) {

@@ -12,6 +12,7 @@
 #include "inbox/inbox_room.h"
 #include "outbox/gauge.h"
 #include "outbox/writer.h"
+#include "schema/meta_keys.h"
 
 static int check_arguments(
     const struct postbag_command *c, int64_t ttl_ms, struct postbag_fault *why)
@@ -38,7 +39,7 @@ static int check_limits(
     struct inbox_fill fill = {0};
     int64_t max_payload = 0;
     int err = SQL_GET(db, "SELECT value FROM main.outbox_meta WHERE key = ?1",
-        SQL_TEXT("max_payload"), SQL_TO(&max_payload));
+        SQL_TEXT(META_MAX_PAYLOAD), SQL_TO(&max_payload));
 
     if (err == POSTBAG_OK && c->payload_len > (uint64_t)max_payload)
         return postbag__fail(

@@ -24,6 +24,7 @@
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 #include "outbox/writer.h"
+#include "schema/meta_keys.h"
 
 static struct inbox_now now_of(const struct postbag_writer *w)
 {
@@ -75,7 +76,7 @@ static int check_mark(struct mark *m, struct db *db,
     struct stmt s;
     int result = SQL_SELECT(db, &s,
         "SELECT (SELECT value FROM main.outbox_meta"
-        "  WHERE key = 'inbox_repairs'),"
+        "  WHERE key = '" META_INBOX_REPAIRS "'),"
         " (SELECT max(arrival) FROM main.inbox WHERE consumer = ?1"
         " AND state IN ('due', 'deferred')),"
         " (SELECT min(due_ms) FROM main.inbox WHERE consumer = ?1"

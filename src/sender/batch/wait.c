@@ -19,6 +19,7 @@
 #include "disk/disk.h"
 #include "mqtt/link.h"
 #include "outbox/gauge.h"
+#include "schema/meta_keys.h"
 #include "sender/pauses.h"
 #include "sender/schedule.h"
 
@@ -127,7 +128,8 @@ static int must_end(struct batch *b, int64_t now_us)
         return 1;
     return b->wait.rows == 0 || is_filling_up(ctx) ||
            SQL_FIND(ctx->db,
-               "SELECT 1 FROM outbox_meta WHERE key = 'drain' AND value > ?1"
+               "SELECT 1 FROM outbox_meta"
+               " WHERE key = '" META_DRAIN "' AND value > ?1"
                " AND value <= ?2",
                SQL_INT(b->wait.released), SQL_INT(b->wait.seen)) != 0;
 }
@@ -147,7 +149,8 @@ int postbag__batch_end_owners_wait(struct sender_context *ctx)
         return err;
     return postbag__turn_end(ctx->db, ctx->shared,
         SQL_RUN(ctx->db,
-            "INSERT INTO outbox_meta SELECT 'drain', ifnull(max(seq), 0)"
+            "INSERT INTO outbox_meta"
+            " SELECT '" META_DRAIN "', ifnull(max(seq), 0)"
             " FROM outbox WHERE 1"
             " ON CONFLICT(key) DO UPDATE SET value = excluded.value"));
 }

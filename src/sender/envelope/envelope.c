@@ -15,6 +15,7 @@
 #include "mqtt/profile.h"
 #include "outbox/wire_form.h"
 #include "schema/fragments.h"
+#include "schema/meta_keys.h"
 #include "sender/envelope/json_event.h"
 
 static const char default_type[] = "postbag.message";
@@ -523,7 +524,8 @@ static int read_stream(struct envelope *e)
     struct stmt s;
     const char *hex;
     int err = SQL_SELECT(e->db, &s,
-        "SELECT lower(hex(value)) FROM outbox_meta WHERE key = 'stream'");
+        "SELECT lower(hex(value)) FROM outbox_meta"
+        " WHERE key = '" META_STREAM "'");
 
     hex = err == 1 ? postbag__col_text(&s, 0) : NULL;
     if (hex != NULL)

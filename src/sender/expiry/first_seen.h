@@ -5,7 +5,8 @@
  *
  * When the list is full, the mark that matters least is removed.  Marks thus
  * thin out with age, and a row may seem slightly younger than it is, but never
- * older.  Pure.
+ * older.  With 64 marks, a drop after a day can be late by a quarter of the
+ * row's age.  The marks are stored in outbox_seen.  Pure.
  */
 #ifndef POSTBAG_SRC_FIRST_SEEN_H
 #define POSTBAG_SRC_FIRST_SEEN_H
