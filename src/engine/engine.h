@@ -4,9 +4,9 @@
  * no thread, clock, randomness or socket of its own: those come from the port
  * and the transports.
  *
- * transport events --> flags, results --+   in-process commits --> wake
- * ----------+--> step: refresh, lease, poll links,   other processes --> watch
- * on -wal ----+    send, save, maintain, report
+ * A commit, a transport's event or a deadline wakes it.  A step then reads what
+ * has changed, checks the lease, takes the transports' results, sends, saves,
+ * does housekeeping and reports.
  *
  * An error in one part of a step does not keep the others from running.  No
  * transaction is open while a transport is called: its callbacks write to the

@@ -70,6 +70,7 @@ static int receive(
         renamed.topic = topic;
         f = &renamed;
     }
+    /* any QoS: this calls the receiver, after the QoS 0 commands that wait */
     err = postbag__qos0_accept(&in->qos0, in->receiver, generation, f, qos);
     if (qos == 0)
         return err;

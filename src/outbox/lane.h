@@ -106,9 +106,9 @@ struct entry *postbag__lane_overtaken(struct lane *l);
 /* Settle an entry; moves acked over the settled prefix. */
 void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
-/* May this row be dropped now, by what can be recorded?  It is the oldest that
- * is not settled, and the last dropped one since the save stands right before
- * it, for the same reason.  0: later.  -1: after a save. */
+/* 1: the row can be dropped now.  0: not before the older rows are settled.  -1:
+ * save first, because a lane records only one range of dropped rows, with one
+ * reason, between two saves. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, int is_damage);
 /* ENTRY_REFUSED becomes READY, as a row that was turned down. */

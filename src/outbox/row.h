@@ -55,10 +55,9 @@ int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now);
 int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now);
 
 /*
- * The same, beyond doubt: when it may be dropped.  A row without a stamp of
- * CLOCK_BOOTTIME (put by plain SQL: its clock may have been set since), or of
- * another boot and from before the clock was set, is as old as the relay has
- * seen it, seen_ms.
+ * Milliseconds until the row may be dropped.  Its timestamps are not trusted if
+ * it was put by plain SQL, or in another boot before the clock was set.  Its age
+ * is then seen_ms, the time since the relay first saw it.
  */
 int64_t postbag__row_over_in_ms(
     const struct row *r, const struct moment *now, int64_t seen_ms);

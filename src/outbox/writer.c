@@ -31,6 +31,9 @@ static int set_up(struct postbag_writer *w)
     if (w->lacks_padding < 0)
         return w->lacks_padding;
     err = postbag__rollback_prepare(&w->db);
+    if (err == POSTBAG_OK) /* a missing table should not wait for a put */
+        err = postbag__check_compiles(
+            &w->db, "INSERT INTO main.outbox(topic, payload) VALUES ('', '')");
     if (err == POSTBAG_OK)
         err = postbag__gauge_init(&w->gauge, &w->db, w->port);
     return err;

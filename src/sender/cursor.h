@@ -4,8 +4,9 @@
  *
  * A cursor is the settled prefix of its lane.  It moves in RAM, in
  * postbag__cursor_settle, and is saved after ack_batch rows or ack_delay_ms:
- * that bounds both the flash writes and the duplicates after a crash.  Cursors
- * and crash marks commit together.
+ * that bounds both the flash writes and the duplicates after the process dies.
+ * A save is not synced, so a power cut can undo several.  Cursors and crash
+ * marks commit together.
  *
  * The reservation (sent_hi) is committed before any row above it is sent,
  * dropped or passed.  Triggers drop and count rows only above it, so no row is

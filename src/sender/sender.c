@@ -99,6 +99,28 @@ static void connect_send_path(struct sender *s)
         .scheduler.share = ctx->config->lane_share};
 }
 
+/* A missing table, or a trigger of the application that cannot run here, must
+ * stop the start and not the first refusal. */
+static int check_tables(struct db *db)
+{
+    static const char *const writes[] = {
+        "UPDATE outbox_dest SET epoch = 0",
+        "UPDATE outbox_cursor SET acked = 0",
+        "INSERT INTO outbox_held(seq) VALUES (0)",
+        "UPDATE outbox_held SET state = ''",
+        "DELETE FROM outbox_held",
+        "INSERT INTO outbox_lost(lo) VALUES (0)",
+        "INSERT INTO outbox_acks(upto) VALUES (0)",
+        "INSERT INTO outbox_late(seq) VALUES (0)",
+        "INSERT INTO outbox_seen(dest) VALUES ('')",
+    };
+    int err = POSTBAG_OK;
+
+    for (size_t i = 0; i < sizeof(writes) / sizeof(*writes) && err == 0; i++)
+        err = postbag__check_compiles(db, writes[i]);
+    return err;
+}
+
 /* A relay may continue with the receipt options of the last one. */
 static int choose_config(struct sender *s)
 {
@@ -124,7 +146,9 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     connect_state(s);
     connect_send_path(s);
     postbag__held_queue_init(&s->held);
-    err = postbag__room_init(&ctx->room, ctx->db, ctx->port);
+    err = check_tables(ctx->db);
+    if (err == POSTBAG_OK)
+        err = postbag__room_init(&ctx->room, ctx->db, ctx->port);
     if (err == POSTBAG_OK)
         err = postbag__envelope_open(&s->envelope, ctx->db);
     if (err == POSTBAG_OK)

@@ -15,10 +15,18 @@
  *     cursor is a prefix, so other rows of the log expire when their turn comes;
  *   - when room runs out (eviction.c), and to limit a wait (batch/wait.c).
  *
- * The last two read only seq, ttl_ms and the timestamps, and the queries for
- * held rows and for eviction skip rows without a ttl_ms.  Extend those queries
- * if the rule needs more.  The expiry that the broker and the consumer see is
- * separate: envelope/ computes it from ttl_ms.
+ * Only before a send is the row complete.  The other callers fill in seq, ttl_ms
+ * and the timestamps, and leave the rest zero, so row->topic is NULL there.  A
+ * rule that needs more must add its columns to the queries in ttl_store.c,
+ * eviction.c and batch/wait.c.
+ *
+ * A rule for rows without a ttl_ms needs more again: the queries for held rows
+ * and eviction skip them, and so do the first-seen times (POSTBAG__UNSTAMPED).
+ * Their partial indexes are part of the stored schema and cannot change.  It is
+ * simpler to give such rows a ttl_ms when they are put.
+ *
+ * The expiry that the broker and the consumer see is separate: envelope/
+ * computes it from ttl_ms.
  */
 #ifndef POSTBAG_SRC_SENDER_EXPIRY_H
 #define POSTBAG_SRC_SENDER_EXPIRY_H

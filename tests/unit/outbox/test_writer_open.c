@@ -167,6 +167,16 @@ static void test_writer_open_on_an_attached_outbox_is_refused(void **state)
     tempdb_remove(&other);
 }
 
+static void test_writer_open_without_the_table_outbox_is_refused(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_fault why;
+
+    sql_run(d->t.app, "DROP TABLE outbox");
+    assert_int_equal(try_open(d, d->t.app, 0, &why), POSTBAG_ESCHEMA);
+    assert_has(why.text, "no such table");
+}
+
 static void test_writer_open_without_boot_id_fails(void **state)
 {
     struct desk *d = *state;
@@ -317,6 +327,7 @@ int main(void)
         TEST_IN(test_writer_open_without_busy_timeout_is_refused),
         TEST_IN(test_writer_open_on_an_unfit_database_is_refused),
         TEST_IN(test_writer_open_on_an_attached_outbox_is_refused),
+        TEST_IN(test_writer_open_without_the_table_outbox_is_refused),
         TEST_IN(test_writer_open_without_boot_id_fails),
         TEST_IN(test_writer_holds_the_gate_from_begin_to_commit),
         TEST_IN(test_writer_without_a_turn_begins_nothing),

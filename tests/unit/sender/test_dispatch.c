@@ -269,7 +269,8 @@ static int has_scanned_urgent(struct relay *r)
     sqlite3 *db = r->e.db.handle;
     sqlite3_stmt *s = sqlite3_next_stmt(db, NULL);
 
-    while (s != NULL && strstr(sqlite3_sql(s), "priority > 0 AND seq") == NULL)
+    while (s != NULL &&
+           strstr(sqlite3_sql(s), "NULL FROM outbox WHERE priority =") == NULL)
         s = sqlite3_next_stmt(db, s);
     return s != NULL;
 }

@@ -268,10 +268,32 @@ static void test_sender_has_work_until_the_cursor_is_saved(void **state)
     assert_int_equal(postbag__sender_has_work(r->sender), 0);
 }
 
+/* As with a trigger of the application that calls one of its functions. */
+static void test_sender_does_not_open_on_a_table_it_cannot_write(void **state)
+{
+    static const char *const writes[] = {"UPDATE ON outbox_cursor",
+        "UPDATE ON outbox_dest", "INSERT ON outbox_held",
+        "UPDATE ON outbox_held", "DELETE ON outbox_held",
+        "INSERT ON outbox_lost", "INSERT ON outbox_acks",
+        "INSERT ON outbox_late", "INSERT ON outbox_seen"};
+    struct bench *b = *state;
+    struct postbag_fault why;
+
+    for (size_t i = 0; i < COUNT(writes); i++) {
+        sql_run(b->w.t.app,
+            "DROP TRIGGER IF EXISTS app;"
+            "CREATE TRIGGER app AFTER %s BEGIN SELECT app_fn(); END",
+            writes[i]);
+        assert_int_equal(relay_cannot_open(&b->r, &why), POSTBAG_ESCHEMA);
+        assert_has(why.text, "app_fn");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_sender_saves_after_a_batch_of_pubacks),
+        BENCH(test_sender_does_not_open_on_a_table_it_cannot_write),
         BENCH(test_sender_saves_when_the_oldest_puback_waited),
         BENCH(test_sender_saves_all_lanes_in_one_transaction),
         BENCH(test_sender_without_news_writes_nothing),
