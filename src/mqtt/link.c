@@ -557,6 +557,8 @@ static const char *take_news(struct link *l, int64_t now_us)
     if (POSTBAG__TRANSPORT_HAS(ops, is_stranded) &&
         ops->is_stranded(l->transport))
         return "the network has changed";
+    if (l->state == LINK_UP) /* a later loss has another cause */
+        l->early.left = 0;
     postbag__link_inspect(l, now_us);
     /* an unanswered attempt may have left by the old route */
     if (l->state == LINK_CONNECTING && l->path.round_trip_ms == 0 &&

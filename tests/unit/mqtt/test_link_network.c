@@ -254,6 +254,33 @@ static void test_only_a_stranded_connection_ends(void **state)
     assert_true(w->l.is_outage);
 }
 
+/* Otherwise a fleet reconnects together when the broker restarts. */
+static void test_new_route_while_up_keeps_a_later_backoff(void **state)
+{
+    struct wire *w = *state;
+
+    connect_up(w);
+    tell(w, POSTBAG_ROUTE_ADDED);
+    pass(w, HOUR_MS);
+    fake_lose(w->t, POSTBAG_ELINK, 0);
+    pass(w, w->l.options.reconnect_base_ms - 1);
+    assert_int_equal(w->t->connects, 1);
+    pass(w, 1);
+    assert_int_equal(w->t->connects, 2);
+}
+
+static void test_new_route_that_strands_the_link_is_tried_at_once(void **state)
+{
+    struct wire *w = *state;
+
+    w->l.options.reconnect_base_ms = CAP_MS;
+    connect_up(w);
+    net.is_stranded = 1;
+    tell(w, POSTBAG_ROUTE_ADDED);
+    pass(w, 1500);
+    assert_int_equal(w->t->connects, 2);
+}
+
 static void test_suspend_ends_the_connection(void **state)
 {
     struct wire *w = *state;
@@ -301,6 +328,8 @@ int main(void)
         CASE(test_new_route_keeps_the_start_jitter),
         CASE(test_new_route_restarts_only_an_unanswered_attempt),
         CASE(test_only_a_stranded_connection_ends),
+        CASE(test_new_route_while_up_keeps_a_later_backoff),
+        CASE(test_new_route_that_strands_the_link_is_tried_at_once),
         CASE(test_suspend_ends_the_connection),
         CASE(test_only_unanswered_attempts_are_repeated_early),
     };
