@@ -244,50 +244,73 @@ static void log_new_stream(
             : "");
 }
 
-/* A new stream id must be durable before any message is sent with it. */
-static int commit_record(struct file_witness *w, int is_new_stream)
+/* Needs a DB_FULL transaction: a new stream id must be durable before any
+ * message is sent with it. */
+static int write_record(struct file_witness *w, int is_new_stream)
 {
-    int err = postbag__begin(w->db, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = SQL_RUN(w->db,
+    int err = SQL_RUN(w->db,
         "INSERT INTO outbox_meta(key, value) VALUES ('" META_MACHINE "', ?1),"
         " ('" META_FILE "', ?2)"
         " ON CONFLICT(key) DO UPDATE SET value = excluded.value",
         SQL_BLOB(w->current.machine, sizeof(w->current.machine)),
         SQL_INT((int64_t)w->current.file));
-    if (err == POSTBAG_OK && is_new_stream)
-        err =
-            postbag__exec(w->db, "UPDATE outbox_meta SET value = randomblob(16)"
-                                 " WHERE key = '" META_STREAM "'");
-    return postbag__db_end(w->db, err);
+
+    if (err != POSTBAG_OK || !is_new_stream)
+        return err;
+    return postbag__exec(w->db, "UPDATE outbox_meta SET value = randomblob(16)"
+                                " WHERE key = '" META_STREAM "'");
+}
+
+/* Returns 1 if the record must be written, 0, or an error. */
+static int judge_database(struct file_witness *w,
+    const struct witness_note *note, enum witness_verdict *verdict)
+{
+    struct witness_note record;
+    int is_known = read_record(w, &record);
+    int err = is_known < 0 ? is_known : read_stream(w);
+
+    if (err != POSTBAG_OK)
+        return err;
+    *verdict =
+        postbag__witness_judge(&w->current, is_known ? &record : NULL, note);
+    return *verdict != WITNESS_SAME || record.file != w->current.file ||
+           memcmp(record.machine, w->current.machine, 16) != 0;
+}
+
+/* Judges again under the write lock, since another relay may be starting. */
+static int update_record(struct file_witness *w,
+    const struct witness_note *note, enum witness_verdict *verdict)
+{
+    int err = postbag__begin(w->db, DB_FULL);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = judge_database(w, note, verdict);
+    if (err == 1)
+        err = write_record(w, *verdict != WITNESS_SAME);
+    err = postbag__db_end(w->db, err);
+    return err == POSTBAG_OK ? read_stream(w) : err;
 }
 
 static int compare(struct file_witness *w)
 {
-    struct witness_note record;
-    struct witness_note note;
-    enum witness_verdict verdict;
-    /* in this order: another relay writes the record first */
-    int has_note = read_note(w, &note);
-    int is_known = read_record(w, &record);
-    int err = POSTBAG_OK;
+    struct witness_note file;
+    /* read it first: another relay writes the database first */
+    const struct witness_note *note = read_note(w, &file) ? &file : NULL;
+    enum witness_verdict verdict = WITNESS_SAME;
+    int err = read_current(w);
 
-    if (is_known < 0)
-        return is_known;
-    verdict = postbag__witness_judge(
-        &w->current, is_known ? &record : NULL, has_note ? &note : NULL);
+    if (err == POSTBAG_OK)
+        err = judge_database(w, note, &verdict);
+    if (err == 1)
+        err = update_record(w, note, &verdict);
     if (verdict > WITNESS_NEW)
         log_new_stream(w, verdict);
     w->has_lost_rows = has_lost_rows(verdict);
-    w->noted = has_note && verdict == WITNESS_SAME ? note.newest : 0;
-    if (verdict != WITNESS_SAME || record.file != w->current.file ||
-        memcmp(record.machine, w->current.machine, 16) != 0)
-        err = commit_record(w, verdict != WITNESS_SAME);
+    w->noted = note != NULL && verdict == WITNESS_SAME ? note->newest : 0;
     /* the witness file may be ahead of the database: force a rewrite */
     w->current.newest = -1;
-    return err == POSTBAG_OK ? read_stream(w) : err;
+    return err;
 }
 
 int postbag__witness_open(struct file_witness *w, struct db *db,
@@ -295,7 +318,6 @@ int postbag__witness_open(struct file_witness *w, struct db *db,
 {
     const char *path = postbag__db_path(db);
     size_t size = strlen(path) + sizeof("-witness");
-    int err;
 
     memset(w, 0, sizeof(*w));
     w->db = db;
@@ -308,10 +330,7 @@ int postbag__witness_open(struct file_witness *w, struct db *db,
     if (w->path == NULL)
         return postbag__fail(&db->fault, POSTBAG_ENOMEM, "no memory");
     (void)snprintf(w->path, size, "%s-witness", path);
-    err = read_stream(w);
-    if (err == POSTBAG_OK)
-        err = read_current(w);
-    return err == POSTBAG_OK ? compare(w) : err;
+    return compare(w);
 }
 
 int postbag__witness_take_loss(struct file_witness *w)
@@ -376,15 +395,15 @@ int postbag__witness_recheck(struct file_witness *w, int is_older)
 
     if (err == POSTBAG_OK && is_older) {
         w->noted = 0;
-        err = commit_record(w, 1);
+        err = postbag__begin(w->db, DB_FULL);
+        if (err == POSTBAG_OK)
+            err = postbag__db_end(w->db, write_record(w, 1));
         if (err == POSTBAG_OK)
             log_new_stream(w, WITNESS_OLDER);
     }
     if (err != POSTBAG_OK || w->path == NULL)
         return err;
-    err = read_stream(w);
-    if (err == POSTBAG_OK && !is_older)
-        err = compare(w);
+    err = is_older ? read_stream(w) : compare(w);
     w->has_lost_rows = 0; /* the caller knows */
     /* write now, so that other relays accept the new stream id */
     w->current.newest = -1;

@@ -2,6 +2,7 @@
 /* A relay meets the database it left, or another one. */
 #include "maintenance/witness.h"
 
+#include <sqlite3.h>
 #include <unistd.h>
 
 #include "relay.h"
@@ -136,6 +137,58 @@ static void test_witness_first_relay_begins_a_stream_of_its_own(void **state)
         sql_text(b->w.t.app, "SELECT key, typeof(value) FROM outbox_meta"
                              " WHERE key IN ('file', 'machine') ORDER BY key"),
         "file|integer machine|blob");
+}
+
+/* ---- two relays that start together ---- */
+
+static struct {
+    struct relay relay;
+    int countdown; /* it starts before this statement of the other one */
+} rival;
+
+/* Counts the statements outside transactions. */
+static int start_rival(unsigned event, void *bench, void *stmt, void *sql)
+{
+    struct bench *b = bench;
+
+    (void)event;
+    (void)sql;
+    if (!sqlite3_get_autocommit(sqlite3_db_handle(stmt)) ||
+        --rival.countdown != 0)
+        return 0;
+    relay_init(&rival.relay, &b->w);
+    rival.relay.out->auto_settle = 1;
+    relay_open(&rival.relay);
+    relay_put(&rival.relay, "t", 3);
+    relay_run_ms(&rival.relay, 3000);
+    relay_close(&rival.relay);
+    remember(b);
+    return 0;
+}
+
+static void test_witness_relays_that_start_together_agree(void **state)
+{
+    struct bench *b = *state;
+    const struct log quiet = {0};
+
+    for (int n = 1; rival.countdown <= 0; n++) {
+        struct file_witness w;
+        struct db db;
+
+        (void)unlink(witness_path(b));
+        sql_run(b->w.t.app,
+            "DELETE FROM outbox_meta WHERE key IN ('file', 'machine')");
+        assert_ok(postbag__db_open(&db, b->w.t.path, DB_WRITE, DB_NORMAL, 0));
+        rival.countdown = n;
+        (void)sqlite3_trace_v2(db.handle, SQLITE_TRACE_STMT, start_rival, b);
+        assert_ok(postbag__witness_open(&w, &db, &b->w.sim.port, &quiet));
+        (void)sqlite3_trace_v2(db.handle, 0, NULL, NULL);
+        assert_false(postbag__witness_take_loss(&w));
+        if (rival.countdown <= 0)
+            assert_string_equal(stream(b), was);
+        postbag__witness_close(&w);
+        postbag__db_close(&db);
+    }
 }
 
 /* ---- not the same ---- */
@@ -286,6 +339,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_witness_same_database_keeps_its_stream),
         BENCH(test_witness_first_relay_begins_a_stream_of_its_own),
+        BENCH(test_witness_relays_that_start_together_agree),
         BENCH(test_witness_older_copy_is_seen_and_nothing_is_skipped),
         BENCH(test_witness_copies_of_files_are_seen),
         BENCH(test_witness_another_machine_is_seen),
