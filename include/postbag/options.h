@@ -133,15 +133,15 @@
         "keeps the log from being purged") \
     X(U32, detach_after_bytes, 0, 0, 4000000000, "bytes", \
         "like detach_after_s, once it lacks this many bytes; set it below " \
-        "max_bytes, or puts are refused first") \
+        "max_bytes, or the limit applies first; 0: never") \
     X(U32, niceness, 10, 1, 19, "", "nice value of the engine's thread") \
     X(STR, run_dir, "/run/postbag", 1, 200, "", \
         "directory for the live state file, on tmpfs; \"none\" disables it") \
     X(U32, session_expiry_s, 604800, 1, 2147483647, "s", \
         "how long the broker keeps commands while the device is offline") \
-    X(U32, inbox_keep_s, 604800, 60, 315360000, "s", \
-        "how long done commands are remembered to detect duplicates; set it " \
-        "above the broker's longest redelivery delay") \
+    X(U32, inbox_keep_s, 0, 60, 315360000, "s", \
+        "how long done commands are remembered to detect duplicates; unset: " \
+        "as long as session_expiry_s, and at least 7 days") \
     X(U32, inbox_done_max_rows, 100000, 1000, 100000000, "rows", \
         "approximate maximum of remembered done commands (about 300 bytes " \
         "each, plus results); beyond it the oldest are forgotten before " \
@@ -183,7 +183,8 @@
         "for a command with a lower version than the last: accept (and " \
         "compare later ones with it) or refuse") \
     X(STR, reply_topics, "", 0, 1000, "", \
-        "comma-separated topic filters that replies may go to") \
+        "comma-separated topic filters that replies may go to; unset: no " \
+        "replies") \
     X(U32, reply_dead, 0, 0, 1, "", \
         "1: answer dead commands with an empty reply whose user property " \
         "status is rejected, failed (out of attempts) or expired") \

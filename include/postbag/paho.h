@@ -56,8 +56,8 @@ extern "C" {
         "wss://host:443/mqtt, or a comma-separated list, all with TLS or " \
         "none, preferred broker first") \
     X(STR, client_id, "", 1, 255, "", \
-        "MQTT client ID, unique per device and direction; if not given, an " \
-        "MQTT 5 broker assigns one for the life of the process") \
+        "MQTT client ID, unique per device and direction; unset: one that " \
+        "an MQTT 5 broker assigns for the life of the process") \
     X(STR, username, "", 1, 1023, "", "MQTT user name") \
     X(STR, password, "", 1, 65535, "", "MQTT password") \
     X(STR, password_file, "", 1, 4095, "", \

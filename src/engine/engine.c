@@ -136,7 +136,7 @@ static int open_background_jobs(struct engine *e)
         .checkpoint_frames = c->checkpoint_frames,
         .keep_s = c->keep_s,
         .keep_rows = c->keep_rows,
-        .inbox = {c->inbox_keep_s, c->inbox_done_max_rows,
+        .inbox = {postbag__settings_inbox_keep_s(c), c->inbox_done_max_rows,
             c->inbox_dead_max_rows},
     };
     struct detach_options detach = {

@@ -18,6 +18,16 @@
 #include "schema/meta_keys.h"
 #include "schema/schema.h"
 
+enum { WEEK_S = 7 * 86400 };
+
+/* However long the session lasts, inbox_done_max_rows bounds the space. */
+uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c)
+{
+    if (c->inbox_keep_s != 0)
+        return c->inbox_keep_s;
+    return c->session_expiry_s > WEEK_S ? c->session_expiry_s : WEEK_S;
+}
+
 /* ---- checking ---- */
 
 static int check_dest(const struct engine_context *ctx)
@@ -42,7 +52,7 @@ static int check_inbox(
         c->identity, c->no_identity, &ctx->db->fault);
 
     if ((c->inbound != NULL || c->single_connection) &&
-        c->inbox_keep_s < c->session_expiry_s)
+        postbag__settings_inbox_keep_s(c) < c->session_expiry_s)
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "inbox_keep_s (%lu) is less than session_expiry_s (%lu): a command"
             " that is redelivered after a longer outage is handled twice",

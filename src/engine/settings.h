@@ -19,6 +19,9 @@ struct settings {
     int is_single;            /* config.transport also receives commands */
 };
 
+/* Option inbox_keep_s, or its default, which follows session_expiry_s. */
+uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c);
+
 /* Check what a range cannot express.  Touches no storage. */
 POSTBAG_CHECK int postbag__settings_check(
     struct settings *s, const struct engine_context *ctx);

@@ -79,8 +79,8 @@ static const struct option_row forward_rows[] = {
         "", "",
         "the same at the remote broker; it uses that connection's last will"),
     KEY(forward, "drop_qos0", drop_qos0, 0, 1, "0", "",
-        "1: rules with QoS 0 store nothing, and drop messages during an "
-        "outage"),
+        "1: rules with QoS 0 store only retained values, and drop other "
+        "messages during an outage"),
     KEY(forward, "mark_incoming", mark_incoming, 0, 1, "0", "",
         "1: add a property to incoming messages that a rule would send back, "
         "to recognize echoes and outdated values"),

@@ -24,7 +24,7 @@ from .sqlite import Sqlite
 from .topics import Topics
 from .worker import Worker
 
-GATEWAY_KEEPS_IDS_S = 7 * 86400  # the default of inbox_keep_s
+GATEWAY_KEEPS_IDS_S = 7 * 86400  # the least default of inbox_keep_s
 log = logging.getLogger("postbag_backend")
 
 

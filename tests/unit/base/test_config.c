@@ -154,6 +154,9 @@ static void test_config_defaults_are_within_their_ranges(void **state)
         /* an unset timeout follows the link */
         if (strstr(o->name, "_timeout_ms") != NULL && o->number == 0)
             continue;
+        /* unset, it follows session_expiry_s */
+        if (strcmp(o->name, "inbox_keep_s") == 0 && o->number == 0)
+            continue;
         assert_in_range(
             o->kind == U32 ? o->number : strlen(o->text), o->min, o->max);
     }

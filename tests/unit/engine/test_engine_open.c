@@ -76,6 +76,7 @@ static void test_engine_open_warns_of_a_window_below_the_session(void **state)
     relay_close(&b->r);
     relay_init(&b->r, &b->w);
     b->r.options.inbound = &fake_transport_new()->base;
+    b->r.options.session_expiry_s = 30 * 86400;
     relay_open(&b->r);
     assert_null(strstr(b->r.log, "inbox_keep_s")); /* by default it is enough */
     relay_close(&b->r);

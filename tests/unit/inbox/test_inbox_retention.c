@@ -93,6 +93,60 @@ static void test_inbox_keep_forgets_done_commands(void **state)
     assert_int_equal(in_state(b, "done"), 1000);
 }
 
+static void pass_days(struct bench *b, int days)
+{
+    sim_pass_ms(&b->w.sim, days * INT64_C(86400000));
+    run_with_changes(&b->r, 4);
+}
+
+static void assert_kept_for_days(struct bench *b, int days)
+{
+    (void)bench_up(b);
+    put_done(b);
+    pass_days(b, days - 1);
+    assert_int_equal(in_state(b, "done"), 1100);
+    pass_days(b, 1);
+    assert_int_equal(in_state(b, "done"), 1000);
+}
+
+static void test_inbox_keep_unset_follows_a_long_session(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.session_expiry_s = 30 * 86400;
+    assert_kept_for_days(b, 30);
+}
+
+static void test_inbox_keep_unset_is_at_least_a_week(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.session_expiry_s = 3600;
+    assert_kept_for_days(b, 7);
+}
+
+static void test_inbox_keep_that_is_set_ignores_the_session(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.session_expiry_s = 30 * 86400;
+    b->r.options.inbox_keep_s = 7 * 86400;
+    assert_kept_for_days(b, 7);
+}
+
+static void test_inbox_keep_of_an_endless_session_is_limited_by_rows(
+    void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.session_expiry_s = INT32_MAX;
+    b->r.options.inbox_done_max_rows = 1050;
+    (void)bench_up(b);
+    put_done(b);
+    pass_days(b, 20 * 365);
+    assert_int_equal(in_state(b, "done"), 1050);
+}
+
 /* What was done in this boot does not age with the wall clock. */
 static void test_inbox_keep_is_not_misled_by_a_clock_that_leaps(void **state)
 {
@@ -190,6 +244,10 @@ int main(void)
         BENCH(test_inbox_keep_caps_dead_commands),
         BENCH(test_inbox_keep_tells_of_the_dead_given_up_once_a_minute),
         BENCH(test_inbox_keep_forgets_done_commands),
+        BENCH(test_inbox_keep_unset_follows_a_long_session),
+        BENCH(test_inbox_keep_unset_is_at_least_a_week),
+        BENCH(test_inbox_keep_that_is_set_ignores_the_session),
+        BENCH(test_inbox_keep_of_an_endless_session_is_limited_by_rows),
         BENCH(test_inbox_keep_is_not_misled_by_a_clock_that_leaps),
         BENCH(test_inbox_keep_forgets_too_many_done_and_says_so_once),
         BENCH(test_inbox_keep_idle_comes_within_the_bounds),
