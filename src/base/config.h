@@ -15,6 +15,11 @@ void postbag__config_free(struct postbag_config *c);
  * EINVAL (the fault names it): out of its range. */
 POSTBAG_CHECK int postbag__config_u32(
     const char *name, uint32_t *value, struct postbag_fault *why);
+/* The value of option max_attempts, which stays 0 if it is unset. */
+static inline uint32_t max_attempts_of(uint32_t option)
+{
+    return option != 0 ? option : 12;
+}
 /* The default of a text option, which must exist. */
 const char *postbag__config_default(const char *name);
 

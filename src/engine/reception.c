@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/abi.h"
+#include "base/config.h"
 #include "base/error.h"
 #include "base/utf8.h"
 #include "inbox/template.h"
@@ -106,7 +107,7 @@ static int prepare(struct inbound *in, uint32_t max_payload)
         .loop_limit = config->inbox_loop_limit,
         .retry_base_ms = config->retry_base_ms,
         .retry_cap_ms = config->retry_cap_ms,
-        .max_attempts = config->max_attempts,
+        .max_attempts = max_attempts_of(config->max_attempts),
         .reply_dead = config->reply_dead,
     };
     struct postbag_fault why;

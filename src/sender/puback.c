@@ -2,6 +2,7 @@
 /* See puback.h. */
 #include "sender/puback.h"
 
+#include "base/config.h"
 #include "db/db.h"
 #include "mqtt/verdict.h"
 #include "outbox/held_store.h"
@@ -42,7 +43,7 @@ static int may_succeed_later(const struct settled *result)
 static int is_final(
     const struct puback *p, const struct settled *result, int attempts)
 {
-    int max_attempts = (int)p->ctx->config->max_attempts;
+    int max_attempts = (int)max_attempts_of(p->ctx->config->max_attempts);
 
     return !may_succeed_later(result) || attempts >= max_attempts;
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/config.h"
 #include "db/db.h"
 
 /* For this long, a new connection may still get messages that prove it. */
@@ -229,7 +230,8 @@ int postbag__quarantine_check_held(const struct quarantine *q, int64_t seq,
     out->deaths = postbag__poison_held_deaths(q->poison, seq);
     if (out->deaths < 0)
         return out->deaths;
-    if (postbag__trial_is_guilty(out->deaths, config->max_attempts))
+    if (postbag__trial_is_guilty(
+            out->deaths, max_attempts_of(config->max_attempts)))
         return dead_letter_crasher(q, seq, out->deaths);
     if (out->is_suspect && !may_try_suspect(q, age_us)) {
         suspicion_defer(&q->poison->disconnects);

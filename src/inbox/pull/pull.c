@@ -293,6 +293,7 @@ static int take_options(
         err = postbag__config_u32("retry_cap_ms", &how->retry_cap_ms, fault);
     if (err == POSTBAG_OK)
         err = postbag__config_u32("max_attempts", &how->max_attempts, fault);
+    how->max_attempts = max_attempts_of(how->max_attempts);
     return err;
 }
 

@@ -3,6 +3,7 @@
  * it if it is too old or was resent too often.  See receipts.h. */
 #include "sender/receipts/receipts.h"
 
+#include "base/config.h"
 #include "base/log.h"
 #include "base/meter.h"
 #include "db/db.h"
@@ -43,7 +44,7 @@ static int give_up(struct receipts *r, struct receipt *lost)
     struct sender_context *ctx = r->ctx;
     int err;
 
-    if (lost->resends < ctx->config->max_attempts ||
+    if (lost->resends < max_attempts_of(ctx->config->max_attempts) ||
         lost->seq > r->cursor->lanes[lost->lane].saved)
         return 0;
     err = postbag__lease_begin(ctx->lease, DB_FULL);
