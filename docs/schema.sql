@@ -503,6 +503,15 @@ CREATE INDEX outbox_held_alike ON outbox_held(dest, coalesce, key, priority,
 CREATE INDEX inbox_retry ON inbox(consumer, due_boot, due_ms) WHERE due_ms IS
    NOT NULL;
 
+-- Only after dead discard --topic
+
+CREATE TABLE outbox_discard(
+   dest TEXT NOT NULL,
+   topic TEXT NOT NULL,
+   upto INTEGER NOT NULL,
+   stream BLOB NOT NULL,
+   PRIMARY KEY(dest, topic)) STRICT, WITHOUT ROWID;
+
 -- Schema 2: only while receipts are on
 
 CREATE TABLE outbox_owed(

@@ -123,16 +123,18 @@ const struct command command_table[] = {
     {"dead show", "DB ID-or-SEQ", 2, 2, READS PRINT "dest payload ", "34",
         "postbag dead show gw.db 42 --payload hex",
         "Show one message (the same as show).", cli_show},
-    {"dead requeue", "DB", 1, 1, " dest id seq all" OPEN, "347",
+    {"dead requeue", "DB", 1, 1, " dest id seq topic all" OPEN, "347",
         "postbag dead requeue gw.db --all",
-        "Send dead messages again: --id, --seq or --all.\n"
+        "Send dead messages again: --id, --seq, --topic or --all.\n"
         "--id and --seq also retry a held message immediately.\n"
         "A message whose TTL has expired is dropped instead; see lost ls.",
         cli_dead_requeue},
-    {"dead discard", "DB", 1, 1, " dest id seq all yes" OPEN, "347",
+    {"dead discard", "DB", 1, 1, " dest id seq topic all yes" OPEN, "347",
         "postbag dead discard gw.db --seq 42 --yes",
         "Drop a held or dead message: --id or --seq.\n"
-        "--all drops every dead one.\n"
+        "--all drops every dead one, and --topic those with that prefix.\n"
+        "If a topic is being refused, --topic also drops its held and pending\n"
+        "messages; the pending ones leave when the relay reaches them.\n"
         "This cannot be undone. Later messages with its key are sent in order.",
         cli_dead_discard},
     {"lost ls", "DB", 1, 1, READS LIST "dest reason limit after ", "34",

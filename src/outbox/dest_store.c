@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "outbox/discard_store.h"
 #include "outbox/profile_store.h"
 #include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
@@ -102,6 +103,8 @@ static int delete_rows(struct db *db, const char *name)
     if (err == POSTBAG_OK)
         err = SQL_RUN(
             db, "DELETE FROM outbox_seen WHERE dest = ?1", SQL_TEXT(name));
+    if (err == POSTBAG_OK)
+        err = postbag__discard_forget(&(struct dest){db, name});
     if (err == POSTBAG_OK)
         err = SQL_RUN(db,
             "DELETE FROM outbox_meta"

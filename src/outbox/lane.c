@@ -136,7 +136,8 @@ static void count_replaced(struct lane *l, const struct entry *e)
 
 static int is_dropped(const struct entry *e)
 {
-    return e->outcome == OUTCOME_EXPIRED || e->outcome == OUTCOME_DAMAGED;
+    return e->outcome == OUTCOME_EXPIRED || e->outcome == OUTCOME_DAMAGED ||
+           e->outcome == OUTCOME_DISCARDED;
 }
 
 static void count_gain(struct lane *l, const struct entry *e)
@@ -149,8 +150,8 @@ static void count_gain(struct lane *l, const struct entry *e)
     l->gain.passed += e->outcome == OUTCOME_PASSED;
     l->gain.dropped += is_dropped(e) || e->outcome == OUTCOME_REPLACED;
     if (is_dropped(e)) {
-        l->gain.is_damage = e->outcome == OUTCOME_DAMAGED;
-        count_lost(&l->gain.expired, e);
+        l->gain.lost_as = (enum outcome)e->outcome;
+        count_lost(&l->gain.lost, e);
     }
     if (e->outcome == OUTCOME_REPLACED)
         count_replaced(l, e);
@@ -180,15 +181,16 @@ void postbag__lane_settle(struct lane *l, struct entry *e, enum outcome outcome)
     advance(l);
 }
 
-int postbag__lane_can_drop(struct lane *l, const struct entry *e, int is_damage)
+int postbag__lane_can_drop(
+    struct lane *l, const struct entry *e, enum outcome why)
 {
-    const struct lost *last = &l->gain.expired;
+    const struct lost *last = &l->gain.lost;
 
     if (e != postbag__lane_at(l, 0))
         return 0;
     if (last->n == 0)
         return 1;
-    return last->hi + 1 == e->seq && l->gain.is_damage == is_damage ? 1 : -1;
+    return last->hi + 1 == e->seq && l->gain.lost_as == why ? 1 : -1;
 }
 
 void postbag__entry_reset(struct entry *e)

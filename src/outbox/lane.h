@@ -33,9 +33,10 @@ enum outcome {
     OUTCOME_PASSED,
     OUTCOME_HELD,
     OUTCOME_EXPIRED,
-    OUTCOME_DAMAGED,  /* it cannot be sent, and not be kept either */
-    OUTCOME_REPLACED, /* by a newer one of its coalesce */
-    OUTCOME_GONE      /* from the log: whoever deleted it has counted it */
+    OUTCOME_DAMAGED,   /* it cannot be sent, and not be kept either */
+    OUTCOME_DISCARDED, /* at the request of an operator */
+    OUTCOME_REPLACED,  /* by a newer one of its coalesce */
+    OUTCOME_GONE       /* from the log: whoever deleted it has counted it */
 };
 
 /* Instead of a slot, while a batch is put together. */
@@ -68,8 +69,8 @@ struct lost {
 /* What passed the cursor since the last save. */
 struct lane_gain {
     int64_t rows, bytes, delivered, passed, dropped;
-    struct lost expired; /* or damaged: one of both between two saves */
-    int is_damage;
+    struct lost lost; /* expired, damaged or discarded: one range per save */
+    enum outcome lost_as;
     /* in the last all that come after, with others between them */
     struct lost replaced[POSTBAG__LANE_RANGES];
 };
@@ -110,7 +111,7 @@ void postbag__lane_settle(
  * save first, because a lane records only one range of dropped rows, with one
  * reason, between two saves. */
 int postbag__lane_can_drop(
-    struct lane *l, const struct entry *e, int is_damage);
+    struct lane *l, const struct entry *e, enum outcome why);
 /* ENTRY_REFUSED becomes READY, as a row that was turned down. */
 void postbag__entry_reset(struct entry *e);
 /* Nothing is in flight any more: FLYING and REFUSED become READY. */

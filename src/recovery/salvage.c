@@ -84,6 +84,18 @@ static int copy_ours(struct salvage *s)
                              : err;
 }
 
+/* If the stream id is not kept, the requests are void, and their rows stay. */
+static int copy_discards(struct salvage *s)
+{
+    int err;
+
+    if (!postbag__has_discards(s->from))
+        return POSTBAG_OK;
+    err = postbag__schema_add_discards(s->to);
+    return err == POSTBAG_OK ? postbag__salvage_copy(s, "outbox_discard", NULL)
+                             : err;
+}
+
 /* ---- receipts ---- */
 
 /* The new database has schema 1, until a relay switches receipts on again.  So
@@ -230,9 +242,10 @@ static int sweep(struct salvage *s)
 }
 
 static int (*const steps[])(struct salvage *s) = {open_lines, step_aside,
-    drop_triggers, copy_ours, copy_receipts, postbag__salvage_ledger,
-    restore_triggers, postbag__salvage_note_lost, keep_stream, sweep,
-    postbag__salvage_theirs, remove_receipts, look_at_options, set_max_payload};
+    drop_triggers, copy_ours, copy_discards, copy_receipts,
+    postbag__salvage_ledger, restore_triggers, postbag__salvage_note_lost,
+    keep_stream, sweep, postbag__salvage_theirs, remove_receipts,
+    look_at_options, set_max_payload};
 
 static int copy_all(struct salvage *s)
 {

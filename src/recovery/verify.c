@@ -170,6 +170,8 @@ static int check_definitions(struct db *db, const struct postbag_verify *v)
         err = set_options(&model, db);
     if (err == POSTBAG_OK)
         err = set_version(&model, db, &is_newer);
+    if (err == POSTBAG_OK && postbag__has_discards(db))
+        err = of_model(&model, db, postbag__schema_add_discards(&model));
     if (err == POSTBAG_OK)
         err = copy_dests(&model, db, v);
     model.fault.code = POSTBAG_OK;
@@ -427,7 +429,7 @@ static const struct verify_rule receipt_rule = {"receipt",
 static const char *const tables[] = {"outbox_meta", "outbox_dest",
     "outbox_cursor", "outbox", "outbox_sum", "outbox_acks", "outbox_late",
     "outbox_held", "outbox_lost", "outbox_seen", "outbox_receipt",
-    "outbox_owed", "inbox", "inbox_key", "inbox_sum"};
+    "outbox_owed", "outbox_discard", "inbox", "inbox_key", "inbox_sum"};
 
 static int report_pages(void *v, const char *text)
 {

@@ -491,6 +491,15 @@ static const char optional_indexes[] =
     "CREATE INDEX IF NOT EXISTS inbox_retry"
     " ON inbox(consumer, due_boot, due_ms) WHERE due_ms IS NOT NULL";
 
+/* ---- requests to discard a topic ---- */
+
+static const char discard_table[] =
+    "CREATE TABLE IF NOT EXISTS outbox_discard("
+    " dest TEXT NOT NULL, topic TEXT NOT NULL,"
+    " upto INTEGER NOT NULL, stream BLOB NOT NULL,"
+    " PRIMARY KEY(dest, topic)"
+    ") STRICT, WITHOUT ROWID";
+
 /* clang-format on */
 
 /* ---- creating them ---- */
@@ -522,6 +531,16 @@ int postbag__schema_create(struct db *db)
 int postbag__schema_add_indexes(struct db *db)
 {
     return postbag__exec(db, optional_indexes);
+}
+
+int postbag__has_discards(struct db *db)
+{
+    return postbag__has_column(db, "outbox_discard", "upto");
+}
+
+int postbag__schema_add_discards(struct db *db)
+{
+    return postbag__exec(db, discard_table);
 }
 
 int postbag__schema_set_max_payload(struct db *db, uint32_t max_payload)

@@ -18,6 +18,12 @@ enum { POSTBAG__ADDED_INDEX_COUNT = 3 };
 /* Creates those that are missing. */
 POSTBAG_CHECK int postbag__schema_add_indexes(struct db *db);
 
+/* The table outbox_discard exists only once a topic was discarded.  Release
+ * 0.4.0 ignores it. */
+int postbag__has_discards(struct db *db);
+/* Creates it, unless it exists. */
+POSTBAG_CHECK int postbag__schema_add_discards(struct db *db);
+
 /* Stores max_payload and rewrites the trigger that enforces it. */
 POSTBAG_CHECK int postbag__schema_set_max_payload(
     struct db *db, uint32_t max_payload);

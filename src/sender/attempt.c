@@ -172,6 +172,9 @@ static int fetch_and_send(
         return drop(a, t->lane, e, OUTCOME_DAMAGED);
     if (result != POSTBAG_OK)
         return result;
+    result = expiry_is_discarded(a->expiry, e->seq);
+    if (result != 0)
+        return result < 0 ? result : drop(a, t->lane, e, OUTCOME_DISCARDED);
     if (postbag__expiry_left_ms(a->expiry, &row, t->now_us) == 0)
         return drop(a, t->lane, e, OUTCOME_EXPIRED);
     if (a->ctx->is_pipelined)
@@ -265,12 +268,17 @@ int postbag__attempt_held_row(
     struct attempt *a, const struct turn *t, struct row *row)
 {
     int is_replaced = 0;
+    int is_discarded;
 
     if (row->is_damaged)
         return drop_held(a, row->seq, "damaged");
     if (postbag__held_queue_is_pinned(a->held, t->lane, row->seq) ||
         postbag__retain_must_wait(&a->flow->window, row))
         return ATTEMPT_SKIPPED;
+    is_discarded = expiry_is_discarded(a->expiry, row->seq);
+    if (is_discarded != 0)
+        return is_discarded < 0 ? is_discarded
+                                : drop_held(a, row->seq, "discarded");
     if (postbag__expiry_left_ms(a->expiry, row, t->now_us) == 0)
         return drop_held(a, row->seq, "ttl");
     if (row->coalesces)

@@ -132,12 +132,15 @@ static int64_t reservation(const struct cursor *c, int lane, int64_t wanted)
 
 static int write_lost(struct sender_context *ctx, const struct lane_gain *gain)
 {
+    static const char *const reasons[] = {[OUTCOME_EXPIRED] = "ttl",
+        [OUTCOME_DAMAGED] = "damaged",
+        [OUTCOME_DISCARDED] = "discarded"};
     int64_t wall_ms = sender_wall_ms(ctx);
     int err = POSTBAG_OK;
 
-    if (gain->expired.n != 0)
-        err = postbag__lost_note(&ctx->dest, &gain->expired,
-            gain->is_damage ? "damaged" : "ttl", wall_ms);
+    if (gain->lost.n != 0)
+        err = postbag__lost_note(
+            &ctx->dest, &gain->lost, reasons[gain->lost_as], wall_ms);
     for (int k = 0; k < POSTBAG__LANE_RANGES && err == POSTBAG_OK; k++)
         if (gain->replaced[k].n != 0)
             err = postbag__lost_note(
@@ -354,15 +357,15 @@ void postbag__cursor_settle(
 int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why)
 {
-    int is_damage = why == OUTCOME_DAMAGED;
-    int can = postbag__lane_can_drop(&c->lanes[lane], e, is_damage);
+    int can = postbag__lane_can_drop(&c->lanes[lane], e, why);
     int err = can < 0 ? save_all(c, NO_LANE, 0) : POSTBAG_OK;
 
     if (can == 0 || err != POSTBAG_OK)
         return err;
     postbag__cursor_settle(c, lane, e, why);
-    postbag__delivery_log_count(
-        c->log, is_damage ? LOSS_DAMAGED : LOSS_EXPIRED, 1);
+    if (why != OUTCOME_DISCARDED)
+        postbag__delivery_log_count(
+            c->log, why == OUTCOME_DAMAGED ? LOSS_DAMAGED : LOSS_EXPIRED, 1);
     postbag__flow_note_more(c->flow);
     return POSTBAG_OK;
 }

@@ -62,7 +62,7 @@ POSTBAG_CHECK int postbag__cursor_reserve(
 /* Settle a row, and move the cursor over the settled prefix. */
 void postbag__cursor_settle(
     struct cursor *c, int lane, struct entry *e, enum outcome outcome);
-/* Settle a row as OUTCOME_EXPIRED or OUTCOME_DAMAGED.  It stays unsettled, and
+/* Settle a row as expired, damaged or discarded.  It stays unsettled, and
  * unsent, until all older rows of its lane are settled. */
 POSTBAG_CHECK int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why);

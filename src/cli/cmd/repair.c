@@ -6,29 +6,21 @@
 #include "cmd/cmd.h"
 #include "common/progress.h"
 
-int cli_dead_requeue(const struct args *args)
+/* Checks the flags that select messages, and parses --id. */
+static int check_selection(const struct args *args, struct postbag_id *id)
 {
-    int choices = (args->id != NULL) + (args->seq != 0) + (args->all != 0);
-    struct postbag_admin *a;
-    struct postbag_id id;
-    int64_t count = 0;
-    int code;
+    int choices = (args->id != NULL) + (args->seq != 0) +
+                  (args->topic != NULL) + (args->all != 0);
 
     if (choices != 1)
+        return cli_complain(CLI_USAGE,
+            "choose one of --id ID, --seq N, --topic PREFIX or --all");
+    if (args->topic != NULL &&
+        (args->topic[0] == '\0' || strpbrk(args->topic, "+#") != NULL))
         return cli_complain(
-            CLI_USAGE, "choose one of --id ID, --seq N or --all");
-    if (args->id != NULL && cli_parse_id(&id, args->id) != CLI_OK)
-        return CLI_USAGE;
-    code = cli_open(&a, args, 1);
-    if (code != CLI_OK)
-        return code;
-    progress_begin("requeue");
-    int err = postbag_admin_requeue(
-        a, args->dest, args->seq, args->id == NULL ? NULL : &id, &count);
-    progress_end();
-    if (err == POSTBAG_OK)
-        (void)printf("%lld requeued\n", (long long)count);
-    return cli_finish(a, err, "nothing requeued", "check with postbag dead ls");
+            CLI_USAGE, "--topic needs the start of a topic, without + or #");
+    return args->id != NULL && cli_parse_id(id, args->id) != CLI_OK ? CLI_USAGE
+                                                                    : CLI_OK;
 }
 
 static int take_seq(void *ctx, const struct postbag_row *row)
@@ -37,21 +29,25 @@ static int take_seq(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* One at a time, oldest first.  Those that die meanwhile may be included. */
-static int discard_all(
-    struct postbag_admin *a, const char *dest, int64_t *count)
+/* Discards or requeues dead messages one at a time, oldest first.  Those that
+ * die meanwhile may be included. */
+static int repair_each(struct postbag_admin *a, const struct args *args,
+    int discards, int64_t *count)
 {
     struct postbag_row_filter filter = {.struct_size = sizeof(filter),
-        .dest = dest,
+        .dest = args->dest,
         .state = POSTBAG_ROW_DEAD,
-        .limit = 1};
+        .limit = 1,
+        .topic_prefix = args->topic};
 
     for (;; ++*count) {
         int64_t seq = 0;
         int err = postbag_admin_list(a, &filter, take_seq, &seq);
 
         if (err == POSTBAG_OK && seq != 0)
-            err = postbag_admin_discard(a, dest, seq, NULL);
+            err = discards
+                      ? postbag_admin_discard(a, args->dest, seq, NULL)
+                      : postbag_admin_requeue(a, args->dest, seq, NULL, NULL);
         if (err != POSTBAG_OK || seq == 0)
             return err;
         filter.after_seq = seq;
@@ -59,32 +55,72 @@ static int discard_all(
     }
 }
 
+int cli_dead_requeue(const struct args *args)
+{
+    struct postbag_admin *a;
+    struct postbag_id id;
+    int64_t count = 0;
+    int code = check_selection(args, &id);
+
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 1);
+    if (code != CLI_OK)
+        return code;
+    progress_begin("requeue");
+    int err = args->topic != NULL
+                  ? repair_each(a, args, 0, &count)
+                  : postbag_admin_requeue(a, args->dest, args->seq,
+                        args->id == NULL ? NULL : &id, &count);
+    progress_end();
+    if (err == POSTBAG_OK || count > 0)
+        (void)printf("%lld requeued\n", (long long)count);
+    return cli_finish(a, err,
+        count > 0 ? "no more requeued" : "nothing requeued",
+        "check with postbag dead ls");
+}
+
+static const char *discard_warning(const struct args *args)
+{
+    if (args->topic != NULL)
+        return "this permanently drops the dead messages of these topics,"
+               " and all waiting ones of those that are refused";
+    return args->all ? "this drops all dead messages permanently"
+                     : "this drops a message permanently";
+}
+
+static int discard(struct postbag_admin *a, const struct args *args,
+    const struct postbag_id *id, int64_t *count)
+{
+    int err;
+
+    if (args->topic != NULL)
+        return postbag_admin_discard_topic(a, args->dest, args->topic, count);
+    if (args->all)
+        return repair_each(a, args, 1, count);
+    err = postbag_admin_discard(
+        a, args->dest, args->seq, args->id == NULL ? NULL : id);
+    *count = err == POSTBAG_OK;
+    return err;
+}
+
 int cli_dead_discard(const struct args *args)
 {
     struct postbag_admin *a;
     struct postbag_id id;
     int64_t count = 0;
-    int code;
+    int code = check_selection(args, &id);
 
-    if ((args->id != NULL) + (args->seq != 0) + (args->all != 0) != 1)
-        return cli_complain(
-            CLI_USAGE, "choose one of --id ID, --seq N or --all");
-    if (args->id != NULL && cli_parse_id(&id, args->id) != CLI_OK)
-        return CLI_USAGE;
-    code =
-        cli_agree(args, args->all ? "this drops all dead messages permanently"
-                                  : "this drops a message permanently");
+    if (code == CLI_OK)
+        code = cli_agree(args, discard_warning(args));
     if (code == CLI_OK)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
     progress_begin("discard");
-    int err = args->all ? discard_all(a, args->dest, &count)
-                        : postbag_admin_discard(a, args->dest, args->seq,
-                              args->id == NULL ? NULL : &id);
+    int err = discard(a, args, &id, &count);
     progress_end();
     if (err == POSTBAG_OK || count > 0)
-        (void)printf("%lld discarded\n", args->all ? (long long)count : 1);
+        (void)printf("%lld discarded\n", (long long)count);
     return cli_finish(a, err,
         count > 0 ? "no more discarded" : "nothing discarded",
         "check with postbag show");

@@ -28,6 +28,8 @@ int postbag__expiry_load(struct expiry *x)
     x->is_seen_unsaved = 0;
     x->due_us = 0;
     x->bulk_after = 0;
+    x->discards =
+        (struct discards){.may_change = 1, .refreshes = x->held->refreshes - 1};
     return postbag__ttl_load(&x->ctx->dest, &x->seen);
 }
 
@@ -58,9 +60,12 @@ void postbag__expiry_plan(struct expiry *x)
 {
     uint32_t changes = x->cursor->saves + x->held->refreshes;
 
-    if (changes != x->changes && postbag__held_queue_has_work(x->held))
-        plan_in(x, sender_now_us(x->ctx), SOON_MS);
+    if (changes == x->changes)
+        return;
     x->changes = changes;
+    x->discards.may_change |= x->held->stats.live > 0;
+    if (postbag__held_queue_has_work(x->held) || x->discards.requests.upto != 0)
+        plan_in(x, sender_now_us(x->ctx), SOON_MS);
 }
 
 int64_t postbag__expiry_deadline(const struct expiry *x)
@@ -70,8 +75,8 @@ int64_t postbag__expiry_deadline(const struct expiry *x)
 
 /* ---- the head of a lane ---- */
 
-/* Find the last row of the expired prefix; 0: none.  A long run of rows for
- * other destinations counts too, to get at what is behind it. */
+/* Find the last row of the expired or discarded prefix; 0: none.  A long run of
+ * rows for other destinations counts too, to get at what is behind it. */
 static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
 {
     struct ageing found;
@@ -93,8 +98,15 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
             break; /* the next refresh plans a pass for newer rows */
         if (found.is_ours)
             left_ms = postbag__expiry_left_ms(x, &found.row, now_us);
-        if (left_ms > 0)
-            break;
+        if (left_ms > 0) {
+            int is_discarded = expiry_is_discarded(x, found.row.seq);
+
+            if (is_discarded < 0)
+                err = is_discarded;
+            if (is_discarded != 1)
+                break;
+            left_ms = 0;
+        }
         if (found.is_ours || ++rows == LANE_ROWS)
             *last = found.row.seq;
     }
@@ -116,8 +128,14 @@ static int drop_entry(struct expiry *x, int lane, struct entry *e)
     int err = postbag__fetch_unless_oversize(
         &x->ctx->dest, e->seq, &x->ctx->arena, &row);
 
-    if (err == POSTBAG_OK || err == POSTBAG_EINVAL)
-        return postbag__cursor_drop(x->cursor, lane, e, OUTCOME_EXPIRED);
+    if (err == POSTBAG_OK || err == POSTBAG_EINVAL) {
+        int is_discarded = expiry_is_discarded(x, e->seq);
+
+        if (is_discarded < 0)
+            return is_discarded;
+        return postbag__cursor_drop(x->cursor, lane, e,
+            is_discarded ? OUTCOME_DISCARDED : OUTCOME_EXPIRED);
+    }
     if (row.is_damaged)
         return postbag__cursor_drop(x->cursor, lane, e, OUTCOME_DAMAGED);
     if (err != POSTBAG_ENOTFOUND)
@@ -132,7 +150,7 @@ static struct entry *head_of(struct lane *l)
 {
     struct entry *e = l->count > 0 ? postbag__lane_at(l, 0) : NULL;
 
-    return e != NULL && e->state == ENTRY_READY ? e : NULL;
+    return e != NULL && e->state != ENTRY_FLYING ? e : NULL;
 }
 
 static int expire_lane(struct expiry *x, int lane, int64_t now_us)
@@ -259,20 +277,42 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
 /* ---- a pass ---- */
 
-int postbag__expiry_step(struct expiry *x, int64_t now_us)
+static int discard_held(struct expiry *x, int64_t now_us)
+{
+    int more = postbag__discards_step(&x->discards, x->held);
+
+    if (more == 1)
+        plan_in(x, now_us, SOON_MS);
+    return more < 0 ? more : POSTBAG_OK;
+}
+
+static int run_pass(struct expiry *x, int64_t now_us)
 {
     int64_t due_us = x->due_us;
     int err;
 
-    if (now_us < due_us)
-        return POSTBAG_OK;
     x->due_us = INT64_MAX;
     err = update_seen(x, now_us);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = expire_lane(x, i, now_us);
+    if (err == POSTBAG_OK && x->discards.requests.upto != 0)
+        err = discard_held(x, now_us);
     if (err == POSTBAG_OK && x->held->stats.live > 0)
         err = expire_held(x, now_us);
     if (err != POSTBAG_OK)
         x->due_us = due_us;
     return err;
+}
+
+int postbag__expiry_step(struct expiry *x, int64_t now_us)
+{
+    if (x->discards.may_change && x->discards.refreshes != x->held->refreshes) {
+        int has_changed = postbag__discards_load(&x->discards, x->held);
+
+        if (has_changed < 0)
+            return has_changed;
+        if (has_changed)
+            plan_in(x, now_us, 0);
+    }
+    return now_us < x->due_us ? POSTBAG_OK : run_pass(x, now_us);
 }

@@ -6,6 +6,7 @@
  *   expiry.c      the rule, and the passes that apply it to waiting rows
  *   ttl_store.c   the queries that find those rows
  *   first_seen.c  the age of rows that have no usable timestamp (pure)
+ *   discards.c    the requests of an operator to discard a topic
  *
  * To add a rule, change postbag__expiry_left_ms in expiry.c.  The sender makes
  * every decision to expire a row with that function:
@@ -27,6 +28,9 @@
  *
  * The expiry that the broker and the consumer see is separate: envelope/
  * computes it from ttl_ms.
+ *
+ * Discarded rows leave at the first two of those places.  Only attempt.c checks
+ * them before a send: the later rows of a batch have the topic of its first.
  */
 #ifndef POSTBAG_SRC_SENDER_EXPIRY_H
 #define POSTBAG_SRC_SENDER_EXPIRY_H
@@ -34,6 +38,7 @@
 #include "outbox/row.h"
 #include "sender/context.h"
 #include "sender/cursor.h"
+#include "sender/expiry/discards.h"
 #include "sender/expiry/first_seen.h"
 #include "sender/held_queue.h"
 
@@ -52,11 +57,20 @@ struct expiry {
     struct first_seen seen;
     int is_seen_unsaved;
     int64_t mark_us; /* no new first-seen mark before */
+    struct discards discards;
 };
 
 /* How long the row may still wait; 0: it has expired; INT64_MAX: for ever. */
 int64_t postbag__expiry_left_ms(
     const struct expiry *x, const struct row *row, int64_t now_us);
+
+/* Has an operator discarded this row?  1, 0 or an error. */
+static inline int expiry_is_discarded(const struct expiry *x, int64_t seq)
+{
+    return seq > x->discards.requests.upto
+               ? 0
+               : postbag__discard_covers(&x->ctx->dest, seq);
+}
 
 void postbag__expiry_init(struct expiry *x, struct sender_context *ctx,
     struct cursor *cursor, struct held_queue *held);
@@ -64,7 +78,7 @@ void postbag__expiry_init(struct expiry *x, struct sender_context *ctx,
 POSTBAG_CHECK int postbag__expiry_load(struct expiry *x);
 /* Schedule a pass if the queue has changed and is not empty. */
 void postbag__expiry_plan(struct expiry *x);
-/* If a pass is due, drop the rows that have expired. */
+/* If a pass is due, drop the rows that have expired or are discarded. */
 POSTBAG_CHECK int postbag__expiry_step(struct expiry *x, int64_t now_us);
 int64_t postbag__expiry_deadline(const struct expiry *x);
 

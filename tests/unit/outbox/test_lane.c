@@ -382,15 +382,19 @@ static void test_lane_damage_and_age_are_two_ranges(void **state)
 
     for (int64_t seq = 101; seq <= 103; seq++)
         (void)postbag__lane_push(l, seq, 10, 0);
-    assert_int_equal(postbag__lane_can_drop(l, postbag__lane_at(l, 1), 1), 0);
-    assert_int_equal(postbag__lane_can_drop(l, postbag__lane_at(l, 0), 1), 1);
+    assert_int_equal(
+        postbag__lane_can_drop(l, postbag__lane_at(l, 1), OUTCOME_DAMAGED), 0);
+    assert_int_equal(
+        postbag__lane_can_drop(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED), 1);
     postbag__lane_settle(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED);
-    assert_int_equal(postbag__lane_can_drop(l, postbag__lane_at(l, 0), 0), -1);
-    assert_int_equal(postbag__lane_can_drop(l, postbag__lane_at(l, 0), 1), 1);
+    assert_int_equal(
+        postbag__lane_can_drop(l, postbag__lane_at(l, 0), OUTCOME_EXPIRED), -1);
+    assert_int_equal(
+        postbag__lane_can_drop(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED), 1);
     postbag__lane_settle(l, postbag__lane_at(l, 0), OUTCOME_DAMAGED);
-    assert_int_equal(l->gain.expired.n, 2);
+    assert_int_equal(l->gain.lost.n, 2);
     assert_int_equal(l->gain.dropped, 2);
-    assert_true(l->gain.is_damage);
+    assert_int_equal(l->gain.lost_as, OUTCOME_DAMAGED);
 }
 
 int main(void)

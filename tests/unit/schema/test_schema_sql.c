@@ -11,6 +11,7 @@
 #include "disk/disk.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
+#include "schema/ddl.h"
 #include "schema/receipt_schema.h"
 #include "sim_port.h"
 #include "tempdb.h"
@@ -204,6 +205,9 @@ static void print_page(void)
         postbag__db_open(&db, t.path, DB_WRITE, DB_FULL, 0), POSTBAG_OK);
     sqlite3_str_appendall(page, preamble);
     assert_true(print_stored(&db, "*", 0) > 0);
+    sqlite3_str_appendall(page, "\n-- Only after dead discard --topic\n");
+    assert_int_equal(postbag__schema_add_discards(&db), POSTBAG_OK);
+    assert_int_equal(print_stored(&db, "outbox_discard", 0), 1);
     sqlite3_str_appendall(page, "\n-- Schema 2: only while receipts are on\n");
     assert_int_equal(postbag__receipt_schema_add(&db), POSTBAG_OK);
     assert_int_equal(print_stored(&db, "outbox_owed", 0), 1);

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: MIT */
+/* Discarding by topic.  The waiting rows of a refused topic are left to the
+ * relay: see outbox/discard_store.h. */
+#include <string.h>
+
+#include "admin/admin.h"
+#include "admin/repair_store.h"
+#include "base/error.h"
+#include "outbox/discard_store.h"
+#include "schema/schema.h"
+
+enum { STEP_ROWS = 64, STEP_BYTES = 256 * 1024 }; /* per transaction */
+
+struct job {
+    struct dest dest;
+    struct discard_plan plan;
+    int64_t after; /* held rows up to here are done */
+    int64_t count;
+    int is_blocked; /* a dead row stays, because the cursor is before it */
+};
+
+static int store_requests(struct job *j)
+{
+    struct db *db = j->dest.db;
+    int err = postbag__pin(db);
+
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__schema_find_dest(db, j->dest.name);
+    if (err == POSTBAG_OK)
+        err = postbag__discard_count(&j->dest, &j->plan);
+    postbag__rollback(db);
+    if (err != POSTBAG_OK || j->plan.rows == 0)
+        return err;
+    err = postbag__begin(db, DB_FULL);
+    if (err == POSTBAG_OK)
+        err = postbag__db_end(db, postbag__discard_request(&j->dest, &j->plan));
+    if (err == POSTBAG_OK)
+        j->count = j->plan.rows;
+    return err;
+}
+
+/* Drops the held row j->after if it is dead or requested.  A requested row is
+ * counted already, and the relay drops it if that is not possible yet. */
+static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
+{
+    int is_requested = postbag__discard_is_requested(&j->dest, j->after);
+    int err;
+
+    if (is_requested < 0 || (!is_requested && !is_dead))
+        return is_requested;
+    err = postbag__discard(j->dest.db, j->dest.name, j->after, NULL, wall_ms);
+    if (!is_requested) {
+        j->count += err == POSTBAG_OK;
+        j->is_blocked |= err == POSTBAG_EAGAIN;
+    }
+    return err == POSTBAG_EAGAIN ? POSTBAG_OK : err;
+}
+
+/* Returns 1 if there may be more, 0 or an error. */
+static int drop_some(struct job *j, int64_t wall_ms)
+{
+    int64_t bytes = 0;
+
+    for (int i = 0; i < STEP_ROWS && bytes < STEP_BYTES; i++) {
+        int64_t is_dead = 0;
+        int64_t size = 0;
+        int err = SQL_FIND(j->dest.db,
+            "SELECT seq, state = 'dead', length(payload) FROM outbox_held"
+            " WHERE dest = ?1 AND seq > ?2 AND seq <= ?3"
+            " AND substr(topic, 1, length(?4)) = ?4 ORDER BY seq",
+            SQL_TEXT(j->dest.name), SQL_INT(j->after), SQL_INT(j->plan.upto),
+            SQL_TEXT(j->plan.prefix), SQL_TO(&j->after), SQL_TO(&is_dead),
+            SQL_TO(&size));
+
+        if (err != 1)
+            return err;
+        err = drop_row(j, is_dead != 0, wall_ms);
+        if (err != POSTBAG_OK)
+            return err;
+        bytes += size;
+    }
+    return 1;
+}
+
+static int drop_held(struct postbag_admin *a, struct job *j)
+{
+    int more = 1;
+
+    while (more == 1) {
+        int64_t committed = j->count;
+        int err = postbag__begin(&a->db, DB_FULL);
+
+        if (err != POSTBAG_OK)
+            return err;
+        more = drop_some(j, a->port->wall_ms(a->port->ctx));
+        err = postbag__db_end(&a->db, more < 0 ? more : POSTBAG_OK);
+        if (err != POSTBAG_OK) {
+            j->count = committed;
+            return err;
+        }
+    }
+    return j->is_blocked ? postbag__fail(&a->db.fault, POSTBAG_EAGAIN,
+                               "an older message is not settled yet")
+                         : POSTBAG_OK;
+}
+
+int postbag_admin_discard_topic(struct postbag_admin *a, const char *dest,
+    const char *topic_prefix, int64_t *count_out)
+{
+    struct job j = {.dest = {.db = &a->db, .name = postbag__admin_dest(dest)},
+        .plan.prefix = topic_prefix};
+    int err = postbag__admin_writable(a);
+
+    if (err == POSTBAG_OK && (topic_prefix == NULL || *topic_prefix == '\0' ||
+                                 strpbrk(topic_prefix, "+#") != NULL))
+        err = postbag__fail(&a->db.fault, POSTBAG_EINVAL,
+            "discard: the topic prefix is empty, or contains + or #");
+    if (err == POSTBAG_OK)
+        err = store_requests(&j);
+    if (err == POSTBAG_OK)
+        err = drop_held(a, &j);
+    if (count_out != NULL)
+        *count_out = j.count;
+    return err;
+}

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+/* See discards.h. */
+#include "sender/expiry/discards.h"
+
+#include "base/lesser.h"
+#include "outbox/lease.h"
+
+enum { HELD_ROWS = 64 }; /* per step */
+
+int postbag__discards_load(struct discards *d, const struct held_queue *held)
+{
+    struct discard_summary found;
+    int err = postbag__discard_load(&held->ctx->dest, &found);
+
+    if (err != POSTBAG_OK)
+        return err;
+    d->refreshes = held->refreshes;
+    d->may_change = found.upto != 0 || held->stats.live > 0;
+    if (found.sum == d->requests.sum)
+        return 0;
+    d->requests = found;
+    d->held_after = 0;
+    return 1;
+}
+
+/* The saved cursors have passed every row up to this one. */
+static int64_t find_passed(const struct cursor *c)
+{
+    int64_t passed = INT64_MAX;
+
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        const struct lane *l = &c->lanes[i];
+
+        passed = lesser(passed, l->gain.rows > 0 ? l->saved : l->acked);
+    }
+    return passed;
+}
+
+/* Returns 1 if it has found any, 0 or an error. */
+static int drop_held(struct discards *d, struct held_queue *held)
+{
+    int64_t seqs[HELD_ROWS];
+    int64_t seq = d->held_after;
+    int64_t lane = 0;
+    int count = 0;
+    int err = 1;
+
+    while (count < HELD_ROWS && err == 1) {
+        err = postbag__discard_next_held(
+            &held->ctx->dest, d->requests.upto, &seq, &lane);
+        if (err == 1 && !postbag__held_queue_is_pinned(held, (int)lane, seq))
+            seqs[count++] = seq;
+    }
+    if (err >= 0 && count > 0)
+        err = postbag__held_queue_drop(held, seqs, count, "discarded");
+    return err < 0 ? err : seq != d->held_after;
+}
+
+int postbag__discards_step(struct discards *d, struct held_queue *held)
+{
+    struct sender_context *ctx = held->ctx;
+    int err = drop_held(d, held);
+
+    if (err != 0)
+        return err;
+    d->held_after = find_passed(held->cursor);
+    err = postbag__discard_is_passed(&ctx->dest, d->requests.upto);
+    if (err != 1)
+        return err;
+    err = postbag__lease_begin(ctx->lease, DB_NORMAL);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(
+            ctx->lease, postbag__discard_finish(&ctx->dest, &d->requests));
+    return err == POSTBAG_OK ? postbag__discards_load(d, held) : err;
+}

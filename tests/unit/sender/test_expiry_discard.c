@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: MIT */
+/* An operator discards a refused topic, and the relay drops its backlog. */
+#include "bench_admin.h"
+
+enum { DENIED = 0x87, INVALID = 0x90 };
+
+static const char *lost(struct bench *b)
+{
+    return sql_text(b->w.t.app, "SELECT dest, reason, sum(n) FROM outbox_lost"
+                                " GROUP BY 1, 2");
+}
+
+static int64_t requests(struct bench *b)
+{
+    return sql_get(b->w.t.app, "SELECT count(*) FROM outbox_discard");
+}
+
+static int64_t discard(struct bench *b, const char *prefix)
+{
+    struct postbag_admin *a = open_admin(b);
+    int64_t count = -1;
+
+    assert_ok(postbag_admin_discard_topic(a, NULL, prefix, &count));
+    postbag_admin_close(a);
+    return count;
+}
+
+static void put(struct bench *b, const char *topic, int count)
+{
+    for (int i = 0; i < count; i++)
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload, key) VALUES ('%s', 'x', 'k')",
+            topic);
+}
+
+static void pause_relay(struct bench *b, int is_paused)
+{
+    sql_run(b->w.t.app, "UPDATE outbox_dest SET paused = %d", is_paused);
+}
+
+/* The broker refuses one message on "no/a".  Then the relay is paused, so that
+ * later ones wait in the log. */
+static struct relay *refuse(struct bench *b, int reason)
+{
+    struct relay *r = bench_up(b);
+
+    put(b, "no/a", 1);
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 0, reason);
+    pause_relay(b, 1);
+    relay_run_ms(r, 30000);
+    r->out->auto_settle = 1;
+    return r;
+}
+
+static const char *resume(struct bench *b)
+{
+    size_t before = b->r.out->count;
+
+    pause_relay(b, 0);
+    relay_run_ms(&b->r, 20000);
+    return fake_topics(b->r.out, before);
+}
+
+static void test_other_topics_and_later_puts_are_sent(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = refuse(b, DENIED);
+
+    put(b, "no/a", 2);
+    put(b, "no/b", 1);
+    put(b, "no/a", 2);
+    put(b, "yes", 1);
+    assert_int_equal(discard(b, "no/"), 5);
+    put(b, "no/a", 1);
+    assert_string_equal(resume(b), "no/b yes no/a");
+    assert_string_equal(lost(b), "main|discarded|5");
+    assert_null(strstr(r->log, "expired"));
+    assert_int_equal(requests(b), 0);
+}
+
+static void test_backlog_goes_offline_and_after_a_restart(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = refuse(b, DENIED);
+
+    relay_close(r);
+    pause_relay(b, 0);
+    put(b, "no/a", 600);
+    assert_int_equal(discard(b, "no/a"), 601);
+    relay_init(r, &b->w);
+    r->out->auto_up = 0;
+    relay_open(r);
+    relay_run_ms(r, 10000);
+    assert_int_equal(r->out->count, 0);
+    assert_string_equal(lost(b), "main|discarded|601");
+    assert_int_equal(requests(b), 0);
+}
+
+static void test_topic_that_is_not_refused_loses_only_dead_rows(void **state)
+{
+    struct bench *b = *state;
+
+    refuse(b, INVALID);
+    put(b, "no/a", 2);
+    assert_int_equal(discard(b, "other"), 0);
+    assert_int_equal(discard(b, "no/a"), 1);
+    assert_string_equal(resume(b), "no/a no/a");
+    assert_string_equal(lost(b), "main|discarded|1");
+}
+
+static void test_requeued_row_is_no_refusal(void **state)
+{
+    struct bench *b = *state;
+    struct postbag_admin *a;
+
+    refuse(b, INVALID);
+    a = open_admin(b);
+    assert_ok(postbag_admin_requeue(a, NULL, 0, NULL, NULL));
+    postbag_admin_close(a);
+    put(b, "no/a", 1);
+    assert_int_equal(discard(b, "no/a"), 0);
+    assert_string_equal(resume(b), "no/a no/a");
+}
+
+/* An older row in flight keeps the cursor before the held one. */
+static void test_relay_drops_a_row_that_the_tool_cannot(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    relay_put(r, "yes", 1);
+    put(b, "no/a", 1);
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 1, DENIED);
+    relay_run_ms(r, 1500);
+    assert_int_equal(discard(b, "no/a"), 1);
+    assert_string_equal(lost(b), "");
+    fake_settle(r->out, 0, 0);
+    relay_run_ms(r, 10000);
+    assert_int_equal(fake_count(r->out, "no/a"), 1);
+    assert_string_equal(lost(b), "main|discarded|1");
+    assert_int_equal(requests(b), 0);
+}
+
+static void test_refused_entry_at_the_head_is_dropped(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = refuse(b, DENIED);
+    struct cursor *c = &r->sender->cursor;
+
+    put(b, "no/a", 1);
+    relay_run_ms(r, 10);
+    assert_ok(postbag__cursor_scan(c, 0, 0));
+    postbag__lane_at(&c->lanes[0], 0)->state = ENTRY_REFUSED;
+    assert_int_equal(discard(b, "no/a"), 2);
+    relay_run_ms(r, 5000);
+    assert_string_equal(lost(b), "main|discarded|2");
+}
+
+static void test_request_of_another_stream_is_void(void **state)
+{
+    struct bench *b = *state;
+
+    refuse(b, DENIED);
+    put(b, "no/a", 1);
+    assert_int_equal(discard(b, "no/a"), 2);
+    sql_run(b->w.t.app, "UPDATE outbox_discard SET stream = zeroblob(16)");
+    assert_string_equal(resume(b), "no/a");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_other_topics_and_later_puts_are_sent),
+        BENCH(test_backlog_goes_offline_and_after_a_restart),
+        BENCH(test_topic_that_is_not_refused_loses_only_dead_rows),
+        BENCH(test_requeued_row_is_no_refusal),
+        BENCH(test_relay_drops_a_row_that_the_tool_cannot),
+        BENCH(test_refused_entry_at_the_head_is_dropped),
+        BENCH(test_request_of_another_stream_is_void),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
