@@ -34,8 +34,16 @@ static int64_t at_most_after(const struct detach *d, int64_t wait_us)
     return after_us != 0 && after_us < wait_us ? after_us : wait_us;
 }
 
+/* A failure does not stop a detach, which may have to free a full disk. */
+static void store_options(struct detach *d)
+{
+    d->are_options_stored =
+        postbag__detach_store_save(d->db, d->lease, &d->options) == POSTBAG_OK;
+}
+
 void postbag__detach_begin(struct detach *d, int64_t now_us)
 {
+    store_options(d);
     d->is_running = 0;
     d->rows = 0;
     d->bytes = 0;
@@ -328,6 +336,8 @@ int postbag__detach_step(struct detach *d, int64_t now_us)
 
     if (!is_on(d) || now_us < d->next_us)
         return POSTBAG_OK;
+    if (!d->are_options_stored)
+        store_options(d);
     err = d->is_running ? 1 : find(d, now_us);
     if (err == 1)
         return detach_some(d, now_us);

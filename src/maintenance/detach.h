@@ -12,18 +12,16 @@
 #ifndef POSTBAG_SRC_DETACH_H
 #define POSTBAG_SRC_DETACH_H
 
+#include "outbox/detach_store.h"
 #include "outbox/lease.h"
 #include "outbox/outbox_store.h"
-
-struct detach_options {
-    uint32_t after_s, after_bytes; /* 0: never */
-};
 
 struct detach {
     struct db *db;
     struct lease *lease;
     const struct log *log;
     struct detach_options options;
+    int are_options_stored;
     int64_t next_us;
     /* one that is under way: whom, and up to where; it takes several steps */
     int is_running;

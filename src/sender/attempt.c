@@ -141,9 +141,8 @@ static int send_log_row(
     int err = postbag__cursor_sync(a->cursor, t->lane, e->seq);
 
     row->retain = row->retain && !e->is_outdated;
-    if (err == POSTBAG_OK)
-        err = postbag__outbox_clear_stale_retain(
-            &a->ctx->dest, row, e->turned_down != 0);
+    if (err == POSTBAG_OK && row->retain)
+        err = postbag__retain_check(a->cursor, row, e->turned_down != 0);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 0, 0);
     if (err == POSTBAG_OK) {
@@ -247,8 +246,8 @@ static int send_held(struct attempt *a, const struct turn *t, struct row *row)
     if (err != ATTEMPT_PROCEED)
         return err;
     err = save_crash_mark(a, TRIAL_HELD, row->seq, against.deaths);
-    if (err == POSTBAG_OK)
-        err = postbag__outbox_clear_stale_retain(&a->ctx->dest, row, 1);
+    if (err == POSTBAG_OK && row->retain)
+        err = postbag__retain_check(a->cursor, row, 1);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
     if (err == POSTBAG_OK) {

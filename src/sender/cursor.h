@@ -36,6 +36,8 @@ struct cursor {
     int is_offline;
     int is_stalled[POSTBAG__LANES]; /* for want of receipts */
     struct lane lanes[POSTBAG__LANES];
+    int64_t
+        overtaken_to; /* the newest seq in outbox_overtaken: retain_order.h */
 };
 
 POSTBAG_CHECK int postbag__cursor_init(struct cursor *c);

@@ -1,15 +1,57 @@
 /* SPDX-License-Identifier: MIT */
 #include "sender/retain_order.h"
 
+#include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/lease.h"
 #include "outbox/outbox_store.h"
 #include "sender/context.h"
 
-#define OLDER \
-    " AND seq < ?2 AND retain AND topic = (SELECT topic FROM outbox" \
-    " WHERE seq = ?2 UNION ALL SELECT topic FROM outbox_held" \
-    " WHERE dest = ?1 AND seq = ?2)"
+/* More rows than this are not searched for an older value. */
+enum { SEARCH_ROWS = 256 };
+
+#define TOPIC \
+    "(SELECT topic FROM outbox WHERE seq = ?2 UNION ALL" \
+    " SELECT topic FROM outbox_held WHERE dest = ?1 AND seq = ?2)"
+#define OLDER " AND seq < ?2 AND retain AND topic = " TOPIC
+
+/* A damaged or dropped outbox_overtaken must not stop the sending. */
+static int transient_error(int err)
+{
+    return err == POSTBAG_EBUSY || err == POSTBAG_EIO || err == POSTBAG_ENOMEM
+               ? err
+               : POSTBAG_OK;
+}
+
+int postbag__retain_load(struct cursor *c)
+{
+    int found = SQL_FIND(c->ctx->db,
+        "SELECT 1 FROM sqlite_schema WHERE name = 'outbox_overtaken'");
+
+    c->overtaken_to = 0;
+    if (found == 1)
+        found = SQL_FIND(c->ctx->db,
+            "SELECT max(seq) FROM outbox_overtaken WHERE dest = ?1",
+            SQL_TEXT(c->ctx->config->dest), SQL_TO(&c->overtaken_to));
+    return transient_error(found);
+}
+
+int postbag__retain_check(const struct cursor *c, struct row *row, int is_retry)
+{
+    int found = 0;
+
+    if (row->seq < c->overtaken_to)
+        found = SQL_FIND(c->ctx->db,
+            "SELECT 1 FROM outbox_overtaken"
+            " WHERE dest = ?1 AND topic = ?2 AND seq > ?3",
+            SQL_TEXT(c->ctx->config->dest), SQL_TEXT(row->topic),
+            SQL_INT(row->seq));
+    if (found == 1)
+        row->retain = 0;
+    if (transient_error(found) != POSTBAG_OK)
+        return found;
+    return postbag__outbox_clear_stale_retain(&c->ctx->dest, row, is_retry);
+}
 
 int postbag__retain_must_wait(const struct window *w, const struct row *row)
 {
@@ -62,13 +104,92 @@ static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
     return postbag__lease_end(ctx->lease, err);
 }
 
+/* ---- rows of other lanes ---- */
+
+/* No row of the lane up to this seq will be sent from the log any more. */
+static int64_t settled_to(struct lane *l, int even_after_crash)
+{
+    if (even_after_crash && l->gain.rows != 0)
+        return l->saved;
+    return l->count > 0 ? postbag__lane_at(l, 0)->seq - 1 : l->acked;
+}
+
+/* 1 if an older value may wait in another lane, 0, or an error.  After a crash a
+ * row of the log is sent again together with the older ones, but no held row. */
+static int may_have_overtaken(struct cursor *c, const struct slot *slot)
+{
+    int64_t from = slot->seq;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (i != slot->lane)
+            from = lesser(from, settled_to(&c->lanes[i], slot->is_held));
+    if (from >= slot->seq - 1)
+        return 0;
+    if (slot->seq - from > SEARCH_ROWS)
+        return 1;
+    return SQL_FIND(c->ctx->db,
+        "SELECT 1 FROM outbox WHERE seq > ?3 AND priority <> ?4" OLDER,
+        SQL_TEXT(c->ctx->config->dest), SQL_INT(slot->seq), SQL_INT(from),
+        SQL_INT(slot->lane));
+}
+
+/* A row that was overtaken in the log may have become a held row since. */
+static int are_records_obsolete(const struct held_queue *held)
+{
+    struct cursor *c = held->cursor;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        if (settled_to(&c->lanes[i], 1) < c->overtaken_to)
+            return 0;
+    return held->stats.live + held->stats.dead == 0;
+}
+
+static int write_record(const struct held_queue *held, int64_t seq)
+{
+    struct db *db = held->ctx->db;
+    const char *dest = held->ctx->config->dest;
+    int err = postbag__exec(db,
+        "CREATE TABLE IF NOT EXISTS outbox_overtaken(dest TEXT, topic TEXT,"
+        " seq INTEGER NOT NULL, PRIMARY KEY(dest, topic))"
+        " STRICT, WITHOUT ROWID");
+
+    if (err == POSTBAG_OK && are_records_obsolete(held))
+        err = SQL_RUN(
+            db, "DELETE FROM outbox_overtaken WHERE dest = ?1", SQL_TEXT(dest));
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(db,
+        "INSERT INTO outbox_overtaken SELECT ?1, topic, ?2 FROM " TOPIC
+        " WHERE true LIMIT 1"
+        " ON CONFLICT DO UPDATE SET seq = max(seq, excluded.seq)",
+        SQL_TEXT(dest), SQL_INT(seq));
+}
+
+/* Without room for the record, the row is settled anyway: that frees room. */
+static int note_overtaking(
+    const struct held_queue *held, const struct slot *slot)
+{
+    struct cursor *c = held->cursor;
+    int err = may_have_overtaken(c, slot);
+
+    if (err != 1)
+        return err;
+    err = postbag__lease_begin(c->ctx->lease, DB_NORMAL);
+    if (err == POSTBAG_OK)
+        err = postbag__lease_end(c->ctx->lease, write_record(held, slot->seq));
+    if (err == POSTBAG_OK)
+        c->overtaken_to = greater(c->overtaken_to, slot->seq);
+    return err == POSTBAG_EFENCED ? err : transient_error(err);
+}
+
 int postbag__retain_supersede(
     const struct held_queue *held, struct lane *l, const struct slot *slot)
 {
     int64_t rows = held->stats.live + held->stats.dead;
-    int err = POSTBAG_OK;
+    int err = note_overtaking(held, slot);
 
-    if (l->count > 0 && postbag__lane_at(l, 0)->seq < slot->seq)
+    if (err == POSTBAG_OK && l->count > 0 &&
+        postbag__lane_at(l, 0)->seq < slot->seq)
         err = mark_log(held->ctx, l, slot);
     if (err != POSTBAG_OK || rows == 0)
         return err;

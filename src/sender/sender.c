@@ -11,6 +11,7 @@
 #include "outbox/dest.h"
 #include "outbox/held_store.h"
 #include "outbox/lane.h"
+#include "sender/retain_order.h"
 #include "sender/schedule.h"
 #include "sender/trial.h"
 #include "sender/trial_store.h"
@@ -196,6 +197,8 @@ int postbag__sender_load(struct sender *s)
 
     if (err == POSTBAG_OK)
         err = postbag__cursor_load(&s->cursor);
+    if (err == POSTBAG_OK)
+        err = postbag__retain_load(&s->cursor);
     if (err == POSTBAG_OK)
         err = postbag__envelope_load_sources(&s->envelope, s->ctx.lease);
     if (err == POSTBAG_OK)

@@ -69,7 +69,8 @@ MIGRATE = "changed DDL needs a new schema version and a migration"
 # These only save time, and a release works beside them.
 ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # A relay adds these when it first needs them.
-ON_DEMAND = {"outbox_held_retained", "inbox_content"}
+ON_DEMAND = {"outbox_held_retained", "inbox_content", "outbox_overtaken",
+             "outbox_detach"}
 # For drop_oldest, a relay replaces the text that these had before 0.4.0.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
 # Likewise this one, which now also applies to the clients' rows.

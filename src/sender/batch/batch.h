@@ -17,6 +17,7 @@
 
 #include "base/arena.h"
 #include "mqtt/mailbox.h"
+#include "outbox/detach_store.h"
 #include "outbox/lane.h"
 #include "outbox/row.h"
 #include "sender/context.h"
@@ -60,6 +61,7 @@ struct batch {
         int64_t due_us;       /* the next release; INT64_MAX: no row waits */
         uint32_t rows, bytes; /* that wait */
         uint32_t refreshes;   /* of the held queue, at the last check */
+        struct detach_options detach; /* the strictest of all relays */
     } wait;
 };
 

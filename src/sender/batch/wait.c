@@ -3,10 +3,10 @@
  * Option batch_wait_ms: new bulk rows wait for a fuller batch, and are then
  * released together.
  *
- * The wait ends early at batch_max rows, at a quarter of window_bytes, at half
- * of a size limit, TTL or detach_after_* limit, and five minutes before a row
- * expires.  A request or reply, the end of bulk_hours, a connect and a drain
- * also end it.
+ * The wait ends early at batch_max rows, at a quarter of window_bytes, at two
+ * fifths of a size limit, at half of a TTL or of any relay's detach_after_*
+ * limit, and five minutes before a row expires.  A request, a reply, a retained
+ * or forwarded row, the end of bulk_hours, a connect and a drain also end it.
  *
  * Only rows that are put while the link is up wait.  So the state needs neither
  * storage nor the wall clock, and a restart cannot extend a wait.
@@ -24,7 +24,9 @@
 #include "sender/schedule.h"
 
 enum {
-    FULL_PER_MILLE = 500, /* leaves room for puts while the rows are sent */
+    /* Both leave room for puts while the rows are sent. */
+    FULL_PER_MILLE = 400, /* below the first level of on_pressure */
+    DISK_FULL_PER_MILLE = 500,
     DELIVERY_MS = 5 * 60 * 1000,
     CLOSING_MS = 60 * 1000
 };
@@ -55,8 +57,8 @@ static int64_t longest_wait_ms(
     int64_t left_ms = postbag__expiry_left_ms(b->expiry, row, now_us);
     int64_t most_ms = lesser(c->batch_wait_ms, left_ms - DELIVERY_MS);
 
-    if (c->detach_after_s != 0)
-        left_ms = lesser(left_ms, c->detach_after_s * INT64_C(1000));
+    if (b->wait.detach.after_s != 0)
+        left_ms = lesser(left_ms, b->wait.detach.after_s * INT64_C(1000));
     return lesser(most_ms, left_ms / 2);
 }
 
@@ -76,13 +78,12 @@ static int add_row(struct batch *b, struct stmt *s, int64_t now_us)
     return b->wait.due_us > now_us && !postbag__col_i64(s, 5) &&
            ++b->wait.rows < c->batch_max &&
            b->wait.bytes < c->window_bytes / 4 &&
-           (c->detach_after_bytes == 0 ||
-               b->wait.bytes < c->detach_after_bytes / 2) &&
            postbag__schedule_allows(&b->cursor->pauses->schedule,
                now_us + wait_ms * 1000, sender_wall_ms(ctx) + wait_ms);
 }
 
-/* Returns 0 if the rows may wait.  A caller waits for a request or a reply. */
+/* Returns 0 if the rows may wait.  A caller waits for a request or a reply, and
+ * retained and forwarded rows never join a batch. */
 static int read_new_rows(struct batch *b, int64_t now_us)
 {
     struct stmt s;
@@ -90,7 +91,8 @@ static int read_new_rows(struct batch *b, int64_t now_us)
         "SELECT ttl_ms, created_ms, boot, mono_ms,"
         " length(CAST(topic || payload AS BLOB)),"
         " instr(headers, 'causationid') OR instr(headers, 'response_topic')"
-        " OR instr(headers, 'correlation_data') FROM outbox"
+        " OR instr(headers, 'correlation_data') OR retain"
+        " OR instr(headers, 'postbag.forwarded') FROM outbox"
         " WHERE seq > ?1 AND seq <= ?2 AND priority = 0"
         " AND ifnull(dest = ?3, 1)",
         SQL_INT(b->wait.seen), SQL_INT(b->cursor->newest),
@@ -111,7 +113,34 @@ static int is_filling_up(struct sender_context *ctx)
     return err != POSTBAG_OK || p.rows_fill >= FULL_PER_MILLE ||
            p.bytes_fill >= FULL_PER_MILLE ||
            postbag__room_fill(&ctx->room, &p) != POSTBAG_OK ||
-           p.free_fill >= FULL_PER_MILLE;
+           p.free_fill >= DISK_FULL_PER_MILLE;
+}
+
+/* Returns 0 if the rows may wait.  Their time was set by the previous limits. */
+static int read_detach_limits(struct batch *b)
+{
+    const struct postbag_config *c = b->ctx->config;
+    uint32_t before_s = b->wait.detach.after_s;
+
+    b->wait.detach = (struct detach_options){
+        .after_s = c->detach_after_s, .after_bytes = c->detach_after_bytes};
+    return postbag__detach_store_tighten(&b->ctx->dest, &b->wait.detach) !=
+               POSTBAG_OK ||
+           (b->wait.rows != 0 && b->wait.detach.after_s != before_s);
+}
+
+/* The cursor stays behind the waiting rows, so later rows of other destinations
+ * count as lag too. */
+static int nears_detach_bytes(const struct batch *b)
+{
+    /* clang-format off */
+    return b->wait.detach.after_bytes != 0 &&
+           SQL_FIND(b->ctx->db,
+               "SELECT 1 WHERE " POSTBAG__BYTES_PUT("") " - (SELECT"
+               " sum(settled_bytes) FROM outbox_cursor WHERE dest = ?1) >= ?2",
+               SQL_TEXT(b->ctx->config->dest),
+               SQL_INT(b->wait.detach.after_bytes / 2)) != 0;
+    /* clang-format on */
 }
 
 static int must_end(struct batch *b, int64_t now_us)
@@ -124,9 +153,9 @@ static int must_end(struct batch *b, int64_t now_us)
     if (b->wait.refreshes == b->held->refreshes)
         return 0;
     b->wait.refreshes = b->held->refreshes;
-    if (read_new_rows(b, now_us) != 0)
+    if (read_detach_limits(b) != 0 || read_new_rows(b, now_us) != 0)
         return 1;
-    return b->wait.rows == 0 || is_filling_up(ctx) ||
+    return b->wait.rows == 0 || is_filling_up(ctx) || nears_detach_bytes(b) ||
            SQL_FIND(ctx->db,
                "SELECT 1 FROM outbox_meta"
                " WHERE key = '" META_DRAIN "' AND value > ?1"

@@ -473,6 +473,87 @@ static void test_detach_keeps_unconfirmed_rows_as_dead_letters(void **state)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 256);
 }
 
+/* ---- a destination that waits for a fuller batch does not lag ---- */
+
+static void open_waiting_b(struct pair *p)
+{
+    p->b.options.batch_max = 100;
+    p->b.options.batch_wait_ms = HOUR_S * 1000;
+    p->b.out->auto_settle = 1;
+    relay_open(&p->b);
+    relay_run_ms(&p->b, 100);
+}
+
+static void run_both_s(struct pair *p, int seconds)
+{
+    for (int i = 0; i < seconds; i += 2) {
+        relay_run_ms(&p->b, 1000);
+        relay_run_ms(&p->a, 1000);
+    }
+}
+
+static void assert_waits_then_arrives(struct pair *p, int wait_s, int more_s)
+{
+    run_both_s(p, wait_s);
+    assert_int_equal(p->b.out->count, 0);
+    run_both_s(p, more_s);
+    assert_detached(p, 0);
+    assert_int_equal(status(p, "cloud").delivered, 1);
+}
+
+static void test_detach_by_age_spares_a_batch(void **state)
+{
+    struct pair *p = *state;
+
+    open_a(p, 120, 0);
+    open_waiting_b(p);
+    put(p, 1, 0, "");
+    assert_waits_then_arrives(p, 50, 100);
+}
+
+static void test_detach_that_starts_later_spares_a_batch(void **state)
+{
+    struct pair *p = *state;
+
+    open_waiting_b(p);
+    put(p, 1, 0, "");
+    relay_run_ms(&p->b, 10 * MINUTE_MS);
+    p->a.options.detach_after_s = 120;
+    relay_open(&p->a);
+    assert_waits_then_arrives(p, 0, 80);
+}
+
+/* The cursor stays behind the waiting row, so main's rows count as lag. */
+static void test_detach_by_bytes_spares_a_batch(void **state)
+{
+    struct pair *p = *state;
+
+    open_a(p, 0, 1000);
+    p->b.options.detach_after_bytes = 1000;
+    open_waiting_b(p);
+    put(p, 1, 0, "");
+    for (int i = 0; i < 6; i++) {
+        put(p, 20, 0, "main");
+        run_both_s(p, 12);
+        assert_int_equal(p->b.out->count, i >= 2);
+    }
+    assert_detached(p, 0);
+}
+
+static void test_detach_that_is_turned_off_shortens_no_wait(void **state)
+{
+    struct pair *p = *state;
+
+    open_a(p, 60, 0);
+    relay_close(&p->a);
+    relay_init(&p->a, &p->w);
+    open_a(p, 0, 0);
+    open_waiting_b(p);
+    put(p, 1, 0, "");
+    relay_run_ms(&p->b, 10 * MINUTE_MS);
+    assert_int_equal(p->b.out->count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +577,10 @@ int main(void)
         TEST_IN(test_detach_of_one_that_is_removed_meanwhile_ends),
         TEST_IN(test_detach_fences_an_owner_with_rows_in_flight),
         TEST_IN(test_detach_owner_that_keeps_up_is_left_alone),
+        TEST_IN(test_detach_by_age_spares_a_batch),
+        TEST_IN(test_detach_that_starts_later_spares_a_batch),
+        TEST_IN(test_detach_by_bytes_spares_a_batch),
+        TEST_IN(test_detach_that_is_turned_off_shortens_no_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -80,12 +80,21 @@ static void test_a_full_batch_leaves(void **state)
     assert_leaves_with(start(*state), 16);
 }
 
-static void test_a_half_full_outbox_ends_it(void **state)
+static void fail_on_pressure(
+    void *ctx, int level, const struct postbag_pressure *p)
+{
+    (void)ctx;
+    (void)p;
+    assert_int_equal(level, 0);
+}
+
+static void test_it_ends_before_the_outbox_is_half_full(void **state)
 {
     struct bench *b = *state;
 
     b->r.options.max_rows = 16;
-    assert_leaves_with(start(b), 7);
+    b->r.options.on_pressure = fail_on_pressure;
+    assert_leaves_with(start(b), 6);
 }
 
 static void test_a_filling_disk_ends_it(void **state)
@@ -127,6 +136,14 @@ static void test_replies_and_requests_end_it(void **state)
     put(start(*state), "headers", "'{\"causationid\":\"c\"}'");
     assert_int_equal(sent(*state), 2);
     put(*state, "headers", "'{\"response_topic\":\"r\"}'");
+    assert_int_equal(sent(*state), 3);
+}
+
+static void test_retained_and_forwarded_messages_end_it(void **state)
+{
+    put(start(*state), "retain", "1");
+    assert_int_equal(sent(*state), 2);
+    put(*state, "headers", "'{\"postbag.forwarded\":\"\"}'");
     assert_int_equal(sent(*state), 3);
 }
 
@@ -190,6 +207,22 @@ static void test_a_drain_on_a_standby_ends_it(void **state)
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
+static void test_a_standby_does_not_take_over(void **state)
+{
+    static struct relay standby;
+    struct bench *b = start(*state);
+
+    relay_init(&standby, &b->w);
+    relay_open(&standby);
+    for (int i = 0; i < 60; i++) {
+        relay_idle_ms(&b->r, 10 * 1000);
+        relay_step(&standby);
+    }
+    assert_int_equal(standby.out->connects, 0);
+    relay_close(&standby);
+    assert_leaves_in(b, WAIT_MS - 10 * MINUTE_MS, 1);
+}
+
 static void test_health_reports_no_delay(void **state)
 {
     struct bench *b = *state;
@@ -205,17 +238,19 @@ int main(void)
         BENCH(test_the_oldest_sets_the_time_whatever_the_clock),
         BENCH(test_waiting_neither_polls_nor_writes),
         BENCH(test_a_full_batch_leaves),
-        BENCH(test_a_half_full_outbox_ends_it),
+        BENCH(test_it_ends_before_the_outbox_is_half_full),
         BENCH(test_a_filling_disk_ends_it),
         BENCH(test_urgent_messages_do_not_wait),
         BENCH(test_a_ttl_shortens_it),
         BENCH(test_it_ends_before_a_detach),
         BENCH(test_replies_and_requests_end_it),
+        BENCH(test_retained_and_forwarded_messages_end_it),
         BENCH(test_a_value_that_is_always_replaced_leaves),
         BENCH(test_it_does_not_miss_the_bulk_window),
         BENCH(test_a_new_connection_ends_it),
         BENCH(test_a_drain_ends_it),
         BENCH(test_a_drain_on_a_standby_ends_it),
+        BENCH(test_a_standby_does_not_take_over),
         BENCH(test_health_reports_no_delay),
     };
 
