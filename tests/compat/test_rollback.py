@@ -450,6 +450,21 @@ class Parked(Case):
             self.take_over(second, self.put)
 
 
+class TablesOnDemand(Case):
+    options = {"detach_after_s": 3600}
+
+    def test_the_release_works_beside_them(self):
+        self.begin()
+        self.start_consumer(self.mosquitto)
+        for build in (rig.COMMAND, self.old, rig.COMMAND):
+            self.db.run("INSERT INTO outbox(topic, payload, retain, priority)"
+                        " VALUES ('v', 'old', 1, 0), ('v', 'new', 1, 3)")
+            self.take_over(build, self.put)
+            for table in ("outbox_overtaken", "outbox_detach"):
+                self.assertEqual(
+                    self.db.value(f"SELECT count(*) FROM {table}"), 1)
+
+
 class BackEnd(Case):
     options = {**RECEIPTS, "receipt_topic": "gw/t/receipts"}
 
