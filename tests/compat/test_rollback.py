@@ -92,6 +92,28 @@ class DroppedTables(Case):
         self.take_over(rig.COMMAND, self.put)
 
 
+class DiscardedTopic(Case):
+    def test_release_ignores_the_request_and_sends_the_backlog(self):
+        self.begin()
+        self.start_consumer(self.mosquitto)
+        acl = Path(self.folder, "acl")
+        acl.write_text("topic read #\n", "utf-8")
+        refusing = self.broker(name="refusing", lines=[f"acl_file {acl}"])
+        dropped = self.put()
+        relay = self.start(rig.COMMAND, refusing.uri())
+        rig.wait_for(lambda: self.db.rows("SELECT 1 FROM outbox_held"),
+                     "the message is held")
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.put()
+        self.assertEqual(self.ok("dead discard", "--topic", "gw/", "--yes"),
+                         "2 discarded\n")
+        self.expected.remove(dropped)
+        self.take_over(self.old, self.put)
+        self.take_over(rig.COMMAND, self.put)
+        self.assertNotIn(dropped, self.received())
+        self.assertEqual(self.db.rows("SELECT * FROM outbox_discard"), [])
+
+
 class SmallDisk(Case):
     frees_spare_file = True
 

@@ -31,10 +31,10 @@ extern const struct life life_init, life_init_bare, life_admin_open,
     life_init_dropped;
 /* lives_repair.c */
 extern const struct life life_set_profile, life_resume, life_dest_add,
-    life_dest_remove, life_admin_put, life_requeue, life_discard, life_replay,
-    life_archive, life_purge, life_purge_short, life_inbox_requeue,
-    life_inbox_discard, life_vacuum, life_schema, life_contract, life_prepare,
-    life_prepare_new;
+    life_dest_remove, life_admin_put, life_requeue, life_discard,
+    life_discard_topic, life_replay, life_archive, life_purge, life_purge_short,
+    life_inbox_requeue, life_inbox_discard, life_vacuum, life_schema,
+    life_contract, life_prepare, life_prepare_new;
 /* lives_salvage.c */
 extern const struct life life_salvage;
 /* lives_texts.c */

@@ -150,6 +150,17 @@ CHANGE(discard,
     " (SELECT count(*) FROM outbox_lost WHERE reason = 'discarded')",
     10, 1);
 
+/* The request, and then the held row. */
+static int discard_topic(struct torture *t)
+{
+    int64_t count = -1;
+
+    return CALL(t, postbag_admin_discard_topic, t->a, NULL, "held", &count);
+}
+
+CHANGE(discard_topic,
+    "SELECT count(*) FROM outbox_lost WHERE reason = 'discarded'", 0, 1);
+
 static int replay(struct torture *t)
 {
     const struct postbag_replay r = {.struct_size = sizeof(r)};

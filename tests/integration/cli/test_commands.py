@@ -922,6 +922,81 @@ class Repair(CliTest):
         self.assertEqual(len(self.json("dead", "ls", self.db)), 3)
 
 
+class RepairByTopic(CliTest):
+    """Messages 1 to 4 are dead or held, and 5 to 8 are pending."""
+
+    def setUp(self):
+        super().setUp()
+        self.init()
+        for topic in ["a/dead", "a/refused", "a/suspect", "b"] * 2:
+            self.put(topic, "x")
+        live = ("UPDATE outbox_held SET state = 'retry', dead_ms = NULL,"
+                " error = '{}' WHERE seq = {}")
+        self.sql(KILL.format(4), SETTLE.format(4),
+                 "UPDATE outbox_cursor SET settled_bytes = 29 WHERE lane = 0",
+                 live.format("refused: not authorized (0x87)", 2),
+                 live.format("suspect: the link died", 3))
+
+    def discard(self, prefix):
+        return self.ok("dead", "discard", self.db, "--topic", prefix, "--yes")
+
+    def held(self):
+        return self.sql("SELECT seq, state FROM outbox_held ORDER BY seq")
+
+    def requests(self):
+        return self.sql("SELECT topic, upto FROM outbox_discard")
+
+    def test_requeue_takes_the_dead_with_the_prefix(self):
+        self.assertEqual(self.ok("dead", "requeue", self.db, "--topic", "a/"),
+                         "1 requeued\n")
+        self.assertEqual(self.held(), [(1, "retry"), (2, "retry"),
+                                       (3, "retry"), (4, "dead")])
+
+    def test_discard_takes_the_backlog_only_of_refused_topics(self):
+        self.assertEqual(self.discard("a/"), "5 discarded\n")
+        self.assertEqual(self.held(), [(4, "dead")])
+        self.assertEqual(self.requests(), [("a/refused", 8), ("a/suspect", 8)])
+        self.assertEqual(self.sql("SELECT lo, hi, reason FROM outbox_lost"),
+                         [(1, 3, "discarded")])
+        self.assertEqual(self.discard("a/"), "0 discarded\n")
+        self.ok("verify", self.db)
+
+    def test_mistakes_change_nothing(self):
+        before = self.held()
+        for args in (("dead", "requeue", self.db),
+                     ("dead", "discard", self.db, "--yes")):
+            self.refused(USAGE, "choose one", *args, "--topic", "a", "--all")
+            self.refused(USAGE, "--topic", *args, "--topic", "")
+            self.refused(USAGE, "--topic", *args, "--topic", "a/#")
+            self.refused(NOT_FOUND, "no destination", *args, "--topic", "a",
+                         "--dest", "moon")
+        self.refused(USAGE, "--yes", "dead", "discard", self.db, "--topic",
+                     "a")
+        self.assertEqual(self.held(), before)
+
+    def test_salvage_keeps_the_requests(self):
+        self.discard("a/r")
+        self.ok("doctor", self.db, "--salvage", self.db + ".new")
+        self.db += ".new"
+        self.assertEqual(self.sql(
+            "SELECT topic, upto FROM outbox_discard JOIN outbox_meta"
+            " ON key = 'stream' AND value = stream"), [("a/refused", 8)])
+        self.ok("verify", self.db)
+
+    def test_verify_knows_the_table(self):
+        self.discard("a/r")
+        self.sql("ALTER TABLE outbox_discard ADD COLUMN more INTEGER")
+        result = self.run_cli("verify", self.db)
+        self.assertEqual(result.returncode, UNSOUND)
+        self.assertIn("outbox_discard is not as", result.out)
+
+    def test_removed_destination_leaves_no_request(self):
+        self.discard("a/r")
+        self.ok("dest", "add", self.db, "cloud")
+        self.ok("dest", "remove", self.db, "main", "--yes")
+        self.assertEqual(self.requests(), [])
+
+
 class Lost(CliTest):
     def test_lost_ls_tells_what_was_dropped_and_why(self):
         self.init()

@@ -169,6 +169,57 @@ static void test_request_of_another_stream_is_void(void **state)
     assert_string_equal(resume(b), "no/a");
 }
 
+static void test_other_destination_gets_the_rows(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = refuse(b, DENIED);
+    struct postbag_admin *a = open_admin(b);
+
+    assert_ok(postbag_admin_dest_add(a, "cloud", POSTBAG_FROM_NOW));
+    postbag_admin_close(a);
+    put(b, "no/a", 2);
+    sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, dest) VALUES "
+                        "('no/a', 'x', 'cloud')");
+    assert_int_equal(discard(b, "no/a"), 3);
+    assert_string_equal(resume(b), "");
+    relay_close(r);
+    relay_init(r, &b->w);
+    r->options.dest = "cloud";
+    r->out->auto_settle = 1;
+    relay_run_ms(bench_up(b), 5000);
+    assert_string_equal(fake_topics(r->out, 0), "no/a no/a no/a");
+    assert_string_equal(lost(b), "main|discarded|3");
+}
+
+/* A row that cannot go yet keeps the request alive. */
+static void test_later_replay_is_not_discarded(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r;
+    struct postbag_admin *a;
+    const struct postbag_replay which = {
+        .struct_size = sizeof(which), .to_seq = 1};
+
+    b->r.options.keep_s = 3600;
+    r = bench_up(b);
+    put(b, "no/a", 2);
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 0, 0);
+    relay_run_ms(r, 10);
+    fake_settle(r->out, 1, DENIED);
+    pause_relay(b, 1);
+    relay_run_ms(r, 30000);
+    put(b, "yes", 1);
+    assert_int_equal(discard(b, "no/a"), 1);
+    a = open_admin(b);
+    assert_ok(postbag_admin_replay(a, &which, NULL, NULL));
+    postbag_admin_close(a);
+    relay_run_ms(r, 5000);
+    assert_int_equal(requests(b), 1);
+    r->out->auto_settle = 1;
+    assert_string_equal(resume(b), "no/a yes");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +230,8 @@ int main(void)
         BENCH(test_relay_drops_a_row_that_the_tool_cannot),
         BENCH(test_refused_entry_at_the_head_is_dropped),
         BENCH(test_request_of_another_stream_is_void),
+        BENCH(test_other_destination_gets_the_rows),
+        BENCH(test_later_replay_is_not_discarded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
