@@ -220,6 +220,23 @@ static void test_later_replay_is_not_discarded(void **state)
     assert_string_equal(resume(b), "no/a yes");
 }
 
+static void test_row_behind_one_in_flight_waits_unsent(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = refuse(b, DENIED);
+
+    relay_put(r, "yes", 1);
+    put(b, "no/a", 1);
+    assert_int_equal(discard(b, "no/a"), 2);
+    r->out->auto_settle = 0;
+    pause_relay(b, 0);
+    relay_run_ms(r, 2000);
+    fake_settle_all(r->out, 0);
+    relay_run_ms(r, 5000);
+    assert_string_equal(fake_topics(r->out, 1), "yes1");
+    assert_string_equal(lost(b), "main|discarded|2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +247,7 @@ int main(void)
         BENCH(test_relay_drops_a_row_that_the_tool_cannot),
         BENCH(test_refused_entry_at_the_head_is_dropped),
         BENCH(test_request_of_another_stream_is_void),
+        BENCH(test_row_behind_one_in_flight_waits_unsent),
         BENCH(test_other_destination_gets_the_rows),
         BENCH(test_later_replay_is_not_discarded),
     };
