@@ -4,8 +4,11 @@
 
 #include <stdio.h>
 
+#include "base/backoff.h"
+#include "base/hash.h"
 #include "bridge/incoming.h"
 #include "inbox/inbox_errors.h"
+#include "mqtt/verdict.h"
 
 enum {
     WINDOW = DELIVERY_SLOTS / 2,
@@ -14,13 +17,21 @@ enum {
     BUFFER_FULL_MS = 10,
     STORAGE_RETRY_MS = 500,
     /* A broker may refuse a message by closing the connection. */
-    BREAKS_MAX = 3
+    BREAKS_MAX = 3,
+    HANG_UP_MS = 2000, /* or by closing it this soon after the PUBACK */
+    SKIP_MAX = 256,    /* rows per turn of the store's lock */
+    LEAST_RETRY_MS = 10
 };
 
 /* Results, beside those of the transport. */
-enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK };
+enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK, GIVES_WAY };
 
-enum { UNSPECIFIED_ERROR = 0x80, IMPLEMENTATION_ERROR = 0x83, QUOTA = 0x97 };
+enum {
+    UNSPECIFIED_ERROR = 0x80,
+    IMPLEMENTATION_ERROR = 0x83,
+    NOT_AUTHORIZED = 0x87,
+    QUOTA = 0x97
+};
 
 static struct delivery_slot *slot_at(struct delivery *d, size_t n)
 {
@@ -43,6 +54,19 @@ static size_t count_settled(struct delivery *d)
     while (n < d->count && slot_at(d, n)->result != IN_FLIGHT)
         n++;
     return n;
+}
+
+static int is_not_authorized(const struct delivery_slot *slot)
+{
+    return slot->result == POSTBAG_EREFUSED && slot->reason == NOT_AUTHORIZED;
+}
+
+/* Once the ring is empty, scan again from this row. */
+static void rewind_to(struct delivery *d, int64_t arrival)
+{
+    d->scanned = lesser(d->scanned, arrival - 1);
+    d->must_empty = 1;
+    d->look_ms = 0;
 }
 
 void delivery_settled(struct delivery *d, uint32_t token, int err, int reason)
@@ -72,7 +96,15 @@ static int record_delivered(struct delivery *d)
         d->kept = kept;
         d->record_max += d->record_max == n;
         d->full_retries = 0;
-        pop(d, n);
+        for (; n > 0; n--) {
+            const struct delivery_slot *slot = slot_at(d, 0);
+            int64_t oldest =
+                blocked_note_accepted(&d->blocked, slot->topic, slot->arrival);
+
+            if (oldest != 0)
+                rewind_to(d, oldest);
+            pop(d, 1);
+        }
     } else if (err != POSTBAG_EBUSY) {
         d->record_max = n > 1 ? n / 2 : 1;
     }
@@ -84,6 +116,8 @@ static int describe(const struct delivery_slot *slot, char *out, size_t size)
 {
     const char *text =
         slot->result == EXPIRED ? INBOX_EXPIRED
+        : slot->result == GIVES_WAY
+            ? "the local broker refuses its topic, and the inbox is full"
         : slot->result == BREAKS_LINK
             ? "the local broker closes the connection after it"
             : "the local broker takes no such message: it is too "
@@ -99,7 +133,8 @@ static int describe(const struct delivery_slot *slot, char *out, size_t size)
            slot->reason == IMPLEMENTATION_ERROR || slot->reason == QUOTA;
 }
 
-static int record_failure(struct delivery *d, const struct delivery_slot *slot)
+static int count_attempt(
+    struct delivery *d, const struct delivery_slot *slot, int is_blocked)
 {
     struct store *s = &d->ctx->store;
     struct postbag_put_off how = s->options.retries;
@@ -108,6 +143,10 @@ static int record_failure(struct delivery *d, const struct delivery_slot *slot)
 
     how.for_good = !describe(slot, why, sizeof(why));
     how.why = why;
+    if (is_blocked) { /* the probes set the pace, and other topics go on */
+        how.for_good = 0;
+        how.retry_base_ms = how.retry_cap_ms = LEAST_RETRY_MS;
+    }
     int err = store_explain(
         s, postbag_inbox_put_off(s->writer, slot->arrival, &how, &is_dead));
     if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* or discarded */
@@ -116,8 +155,44 @@ static int record_failure(struct delivery *d, const struct delivery_slot *slot)
         host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
             "incoming message %lld is dead: %s; see postbag inbox ls",
             (long long)slot->arrival, why);
-    pop(d, 1);
+    if (!is_dead && !is_blocked)
+        rewind_to(d, slot->arrival);
     return POSTBAG_OK;
+}
+
+static int block_topic(struct delivery *d, const struct delivery_slot *slot)
+{
+    struct host *host = &d->ctx->host;
+    struct store *s = &d->ctx->store;
+
+    if (blocked_note_refused(&d->blocked, slot->topic, slot->arrival,
+            host_ms(host)) != POSTBAG_OK)
+        return store_no_memory(s);
+    if (throttle_allows(host, &d->refusals, ""))
+        host_log(host, POSTBAG_LOG_WARNING, d->who,
+            "the local broker refused incoming message %lld: not authorized; "
+            "the messages of its topic wait; see postbag inbox ls",
+            (long long)slot->arrival);
+    return s->options.is_max_attempts_set ? count_attempt(d, slot, 1)
+                                          : POSTBAG_OK;
+}
+
+static int record_failure(struct delivery *d, const struct delivery_slot *slot)
+{
+    int err = POSTBAG_OK;
+
+    if (slot->result == POSTBAG_EREFUSED)
+        d->hang_up_until_ms = host_ms(&d->ctx->host) + HANG_UP_MS;
+    if (slot->result == POSTBAG_ELINK)
+        rewind_to(d, slot->arrival);
+    else if (is_not_authorized(slot) &&
+             !blocked_is_overtaken(&d->blocked, slot->topic, slot->arrival))
+        err = block_topic(d, slot);
+    else
+        err = count_attempt(d, slot, 0);
+    if (err == POSTBAG_OK)
+        pop(d, 1);
+    return err;
 }
 
 /* What cannot be recorded stays in the ring, so that it is not sent again. */
@@ -132,8 +207,6 @@ static int record(struct delivery *d)
 
         if (slot->result == POSTBAG_OK)
             err = record_delivered(d);
-        else if (slot->result == POSTBAG_ELINK)
-            pop(d, 1);
         else
             err = record_failure(d, slot);
     }
@@ -147,19 +220,56 @@ static int record(struct delivery *d)
 
 /* ---- sending ----------------------------------------------------------- */
 
-static struct incoming *load_next(struct delivery *d)
+static enum blocked_action action_for(
+    const struct delivery *d, const char *topic, int64_t arrival)
+{
+    return blocked_action(&d->blocked, hash_text(HASH_START, topic), arrival,
+        host_ms(&d->ctx->host), d->is_inbox_full);
+}
+
+/* Passes over waiting rows without reading their payloads.  Returns 1 if more
+ * may follow, 0 or an error. */
+static int skip_blocked(struct delivery *d)
+{
+    struct stmt row;
+    int count = 0;
+    int found = SQL_SELECT(&d->ctx->store.db, &row,
+        "SELECT arrival, topic FROM inbox WHERE consumer = ?1"
+        " AND state IN ('due', 'deferred') AND state = 'due' AND arrival > ?2"
+        " ORDER BY arrival",
+        SQL_TEXT(d->route->consumer), SQL_INT(d->scanned));
+
+    for (; found == 1 && count < SKIP_MAX;
+         found = postbag__row(&row), count++) {
+        int64_t arrival = postbag__col_i64(&row, 0);
+
+        if (action_for(d, postbag__col_text(&row, 1), arrival) != BLOCKED_WAIT)
+            break;
+        d->scanned = arrival;
+    }
+    postbag__finish(&row);
+    return found < 0 ? found : count == SKIP_MAX;
+}
+
+/* Returns 1 to be called again, 0 or an error.  After 0, NULL in *out means that
+ * no row is left. */
+static int load_next(struct delivery *d, struct incoming **out)
 {
     struct store *s = &d->ctx->store;
-    int64_t after = d->count > 0 ? slot_at(d, d->count - 1)->arrival : 0;
-    struct incoming *m;
 
+    *out = NULL;
+    if (d->count == 0 && d->blocked.count == 0)
+        d->scanned = 0; /* finds requeued rows */
     store_lock(s);
-    if (incoming_load(d->ctx, d->route, after, &m) < 0 &&
+    int result = d->blocked.count > 0 ? skip_blocked(d) : 0;
+    if (result == 0)
+        result = incoming_load(d->ctx, d->route, d->scanned, out);
+    if (result < 0 &&
         throttle_allows(&d->ctx->host, &d->failures, s->db.fault.text))
         host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
             "cannot read the inbox: %s", s->db.fault.text);
     store_unlock(s);
-    return m;
+    return result;
 }
 
 /* Returns how long to wait before the next row. */
@@ -167,26 +277,90 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
 {
     struct delivery_slot *slot = slot_at(d, d->count);
     uint32_t token = (uint32_t)(slot - d->slots);
-    int err = m->is_expired ? EXPIRED : POSTBAG_EINVAL;
+    enum blocked_action action = action_for(d, m->frame.topic, m->arrival);
+    /* A retry goes alone, so that nothing overtakes it or shares its blame. */
+    int is_alone = m->is_retry || action == BLOCKED_SEND_ALONE ||
+                   m->arrival <= d->alone_upto;
+    int result = m->is_expired                ? EXPIRED
+                 : action == BLOCKED_GIVE_WAY ? GIVES_WAY
+                 : m->frame.topic == NULL     ? POSTBAG_EINVAL
+                                              : POSTBAG_OK;
 
+    if (action == BLOCKED_WAIT) /* the time for a second probe has just ended */
+        return 0;
     if (m->wait_ms > 0)
         return m->wait_ms < POLL_MS ? m->wait_ms : POLL_MS;
-    /* A retry goes alone, so that nothing overtakes it or shares its blame. */
-    d->must_empty |= m->is_retry;
-    if (m->is_retry && d->count > 0)
+    d->must_empty |= is_alone;
+    if (is_alone && d->count > 0)
         return 0;
     slot->arrival = m->arrival;
+    slot->topic = hash_text(HASH_START, m->frame.topic);
     slot->bytes = m->frame.payload_len;
     slot->result = IN_FLIGHT;
-    if (!m->is_expired && m->frame.topic != NULL)
-        err = d->transport->ops->send(d->transport, &m->frame, token);
-    if (err != POSTBAG_OK && err != EXPIRED && err != POSTBAG_EINVAL)
+    if (result == POSTBAG_OK)
+        result = d->transport->ops->send(d->transport, &m->frame, token);
+    if (result < 0 && result != POSTBAG_EINVAL)
         return BUFFER_FULL_MS;
-    if (err != POSTBAG_OK)
-        slot->result = err;
+    if (result != POSTBAG_OK)
+        slot->result = result;
+    d->scanned = m->arrival;
     d->count++;
     d->bytes += slot->bytes;
     return 0;
+}
+
+/* Returns how long to wait before the next row. */
+static int64_t send_next(struct delivery *d)
+{
+    struct incoming *m;
+    int result = load_next(d, &m);
+    int64_t wait_ms = m != NULL ? send_one(d, m) : result == 1 ? 0 : POLL_MS;
+
+    if (result == 0 && m == NULL)
+        blocked_end_scan(&d->blocked);
+    postbag__free(m);
+    return wait_ms;
+}
+
+static int64_t backoff_ms(struct delivery *d, int is_longest)
+{
+    const struct postbag_port *port = d->ctx->host.port;
+    uint32_t bits = UINT32_MAX;
+
+    store_lock(&d->ctx->store);
+    const struct postbag_put_off o = d->ctx->store.options.retries;
+    store_unlock(&d->ctx->store);
+    if (is_longest)
+        return o.retry_cap_ms;
+    (void)port->random(port->ctx, &bits, sizeof(bits));
+    return postbag__backoff_ms(
+        d->blocked.rounds + 1, o.retry_base_ms, o.retry_cap_ms, bits);
+}
+
+/* Scans the waiting rows again when probes are due, or when the inbox has become
+ * full.  That needs an empty ring, since a result there may block a topic. */
+static void step_blocked(struct delivery *d)
+{
+    int64_t now_ms = host_ms(&d->ctx->host);
+    int is_inbox_full = d->ctx->remote.is_store_full;
+
+    if (d->blocked.count == 0)
+        d->probe_ms = 0;
+    else if (is_inbox_full && !d->is_inbox_full)
+        rewind_to(d, 1);
+    d->is_inbox_full = is_inbox_full;
+    d->route->local.has_blocked_topics = d->blocked.count > 0;
+    if (d->blocked.count == 0 || d->blocked.is_probing)
+        return;
+    if (d->probe_ms == 0)
+        d->probe_ms = now_ms + backoff_ms(d, 0);
+    if (now_ms < d->probe_ms)
+        return;
+    rewind_to(d, 1);
+    if (d->count > 0)
+        return;
+    d->probe_ms = 0;
+    blocked_begin_probes(&d->blocked);
 }
 
 static int may_send(struct delivery *d)
@@ -208,17 +382,19 @@ int64_t delivery_step(struct delivery *d, int has_new_rows)
         return host_ms(&d->ctx->host) + (d->full_retries++ < FULL_RETRIES_MAX
                                                 ? CHECKPOINT_WAIT_MS
                                                 : STORAGE_RETRY_MS);
+    step_blocked(d);
     while (host_ms(&d->ctx->host) >= d->look_ms && may_send(d)) {
-        struct incoming *m = load_next(d);
-        int64_t wait_ms = m != NULL ? send_one(d, m) : POLL_MS;
+        int64_t wait_ms = send_next(d);
 
-        postbag__free(m);
         if (wait_ms > 0)
             d->look_ms = host_ms(&d->ctx->host) + wait_ms;
     }
+    step_blocked(d); /* the scan may have ended a round */
     if (d->count > 0 && count_settled(d) == d->count)
         return 0;
-    return may_send(d) ? d->look_ms : INT64_MAX;
+    if (!may_send(d))
+        return INT64_MAX;
+    return d->probe_ms != 0 ? lesser(d->look_ms, d->probe_ms) : d->look_ms;
 }
 
 /* ---- connections ------------------------------------------------------- */
@@ -230,7 +406,7 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
     d->window = link->receive_max > 0 && link->receive_max < WINDOW
                     ? link->receive_max
                     : WINDOW;
-    d->look_ms = 0;
+    d->look_ms = d->hang_up_until_ms = 0;
 }
 
 static void note_break(struct delivery *d)
@@ -248,10 +424,54 @@ static void note_break(struct delivery *d)
     }
 }
 
-void delivery_disconnected(struct delivery *d, int is_broken)
+/* Returns 1 if the broker has hung up over a message.  A DISCONNECT does not name
+ * it, so of several unanswered rows none is blamed, and each is sent alone. */
+static int note_hang_up(struct delivery *d, int reason)
 {
-    if (is_broken && d->transport != NULL)
+    int has_puback = host_ms(&d->ctx->host) < d->hang_up_until_ms;
+    struct delivery_slot *last = NULL;
+    size_t unanswered = 0;
+
+    for (size_t n = 0; n < d->count; n++) {
+        struct delivery_slot *slot = slot_at(d, n);
+
+        has_puback |= slot->result == POSTBAG_EREFUSED;
+        if (slot->result == POSTBAG_ELINK) {
+            last = slot;
+            unanswered++;
+        }
+    }
+    if (has_puback)
+        return 1;
+    if (last == NULL ||
+        (reason != NOT_AUTHORIZED && postbag__verdict(reason) != VERDICT_DEAD))
+        return 0;
+    if (unanswered > 1) {
+        d->alone_upto = last->arrival;
+    } else {
+        last->reason = reason;
+        last->result = POSTBAG_EREFUSED;
+    }
+    return 1;
+}
+
+int delivery_disconnected(struct delivery *d, int is_broken, int reason)
+{
+    int was_cut = is_broken && d->transport != NULL;
+    int has_hung_up = was_cut && note_hang_up(d, reason);
+
+    if (was_cut && !has_hung_up)
         note_break(d);
     d->transport = NULL;
     (void)record(d);
+    if (has_hung_up) {
+        d->blocked.is_probing = 0;
+        d->probe_ms = host_ms(&d->ctx->host) + backoff_ms(d, 1);
+    }
+    return has_hung_up;
+}
+
+void delivery_close(struct delivery *d)
+{
+    blocked_free(&d->blocked);
 }

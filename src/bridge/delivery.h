@@ -3,12 +3,14 @@
  * Publishes a section's inbox rows at the local broker, in order, and removes
  * each after its PUBACK.  Runs on the section's thread.
  *
- * A lost connection counts no attempt.  A refusal that may pass is retried, and
- * later rows wait for it.  Any other makes the row a dead letter at once.
+ * A lost connection counts no attempt.  "Not authorized" blocks the row's topic
+ * (blocked.h).  Another refusal that may pass is retried, and all later rows
+ * wait for it.  Any other makes the row a dead letter at once.
  */
 #ifndef POSTBAG_SRC_BRIDGE_DELIVERY_H
 #define POSTBAG_SRC_BRIDGE_DELIVERY_H
 
+#include "bridge/blocked.h"
 #include "bridge/context.h"
 #include "postbag/transport.h"
 
@@ -17,6 +19,7 @@ enum { DELIVERY_SLOTS = 128 };
 
 struct delivery_slot {
     int64_t arrival;
+    uint64_t topic; /* its hash */
     size_t bytes;
     atomic_int result; /* 1 while in flight */
     int reason;        /* of a refusal */
@@ -40,7 +43,14 @@ struct delivery {
     int64_t full_retries;  /* since the last commit */
     int64_t suspect;       /* the first row in flight when the link broke ... */
     int breaks;            /* ... so many times in a row */
-    struct throttle failures;
+    struct throttle failures, refusals;
+
+    struct blocked blocked;
+    int64_t scanned;    /* rows up to this one are in the ring, or wait */
+    int64_t alone_upto; /* one of these rows made the broker disconnect */
+    int64_t probe_ms;   /* when the next round begins; 0: not yet chosen */
+    int64_t hang_up_until_ms; /* a break before then is due to a refusal */
+    int is_inbox_full;
 };
 
 void delivery_connected(struct delivery *d, struct postbag_transport *t,
@@ -49,7 +59,10 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
 void delivery_settled(struct delivery *d, uint32_t token, int err, int reason);
 /* Returns when to call again, in ms since boot. */
 int64_t delivery_step(struct delivery *d, int has_new_rows);
-/* After disconnect.  is_broken: we did not end the connection ourselves. */
-void delivery_disconnected(struct delivery *d, int is_broken);
+/* After disconnect.  is_broken: we did not end the connection ourselves.
+ * reason: of the broker's DISCONNECT, or 0.  Returns 1 if the broker hung up
+ * over a message, so that the next connection is likely to last. */
+int delivery_disconnected(struct delivery *d, int is_broken, int reason);
+void delivery_close(struct delivery *d);
 
 #endif

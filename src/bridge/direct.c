@@ -55,13 +55,16 @@ static void drop_first(struct direct *d)
     postbag__free(m);
 }
 
-void direct_set_open(struct direct *d, int is_open)
+int direct_set_open(struct direct *d, int is_open)
 {
+    int dropped = 0;
+
     lock_take(&d->lock);
     d->is_open = is_open;
-    while (!is_open && d->first != NULL)
-        drop_first(d);
+    for (; !is_open && d->first != NULL; drop_first(d))
+        dropped += !d->first->frame.retain;
     lock_give(&d->lock);
+    return dropped;
 }
 
 void direct_settled(struct direct *d, uint32_t token)

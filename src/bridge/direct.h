@@ -29,8 +29,9 @@ int direct_add(struct direct *d, const struct postbag_frame *f,
     const struct postbag_property *extra);
 void direct_settled(struct direct *d, uint32_t token);
 
-/* On the link's thread.  Closing drops queued messages. */
-void direct_set_open(struct direct *d, int is_open);
+/* On the link's thread.  Closing drops queued messages, and returns how many of
+ * them were not a state. */
+int direct_set_open(struct direct *d, int is_open);
 /* Returns the transport's error.  After EINVAL one message was dropped. */
 int direct_send(struct direct *d, struct postbag_transport *t, unsigned window);
 

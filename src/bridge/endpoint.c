@@ -113,8 +113,10 @@ void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer)
     struct subscriptions *s = &e->subscriptions;
     struct peer *peer = peer_of(s->ctx, s->broker);
     struct link *l = s->filters.link;
+    int dropped = direct_set_open(&peer->direct, phase == LINK_OPENED);
 
-    direct_set_open(&peer->direct, phase == LINK_OPENED);
+    if (peer->is_refetching)
+        host_count(&s->ctx->host, POSTBAG_PROBLEM_forward_lost, dropped);
     peer->is_up = phase == LINK_OPENED;
     if (phase == LINK_OPENING) {
         /* While a full store drains, replays would pile up in the session. */

@@ -13,8 +13,11 @@ struct peer {
     struct postbag_wake *wake; /* of the thread that stores its messages */
     struct direct direct;
     atomic_int is_up;
-    atomic_int must_subscribe; /* again, for a replay */
-    atomic_int has_new_rows;   /* in the inbox */
+    atomic_int is_store_full; /* its messages wait for room under a limit */
+    atomic_int is_refetching; /* the relay reconnects to fetch those */
+    atomic_int has_blocked_topics; /* see blocked.h */
+    atomic_int must_subscribe;     /* again, for a replay */
+    atomic_int has_new_rows;       /* in the inbox */
 
     /* Guarded by the store's lock. */
     struct replay replay;

@@ -58,12 +58,16 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
     static const int64_t most_us[] = {[LOCAL] = 1000000, [REMOTE] = 30000000};
     const struct intake_setup *s = &r->intake.setup;
     enum side side = side_of(s->broker);
+    struct peer *peer = peer_of(s->ctx, s->broker);
 
-    if (!r->intake.is_refusing || r->has_room)
+    if (!r->intake.is_refusing || r->has_room) {
+        peer->is_store_full = 0;
         return INT64_MAX;
+    }
     if (!atomic_exchange(&r->is_waiting, 1)) {
         const struct postbag_fault why = intake_refusal(&r->intake);
 
+        peer->is_store_full = why.code == POSTBAG_EFULL;
         if (throttle_allows(&s->ctx->host, &r->refusals, why.text))
             host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
                 "leaving messages at the %s broker: %s",
@@ -78,6 +82,7 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
         r->room_check_us = now_us + lesser(r->pause_us, SECOND_US);
         r->has_room = intake_has_room(&r->intake);
         if (r->has_room) {
+            peer->is_store_full = 0;
             r->pause_us =
                 lesser(least_us[side] + 2 * r->pause_us, most_us[side]);
             wake_link(s->ctx, s->broker);

@@ -393,7 +393,8 @@ static int note_sent(
     "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
-/* Each also outdates the rows that are retried the other way. */
+/* Each also outdates the rows that are retried the other way.  A row of a blocked
+ * topic has no attempts, so while there is such a topic, all rows count. */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
 {
@@ -411,8 +412,9 @@ static int note_newest_out(
         "UPDATE outbox_meta SET value ="
         " (SELECT ifnull(max(arrival), 0) + 1 FROM inbox)"
         " WHERE key = " IN_KEY " AND NOT EXISTS (SELECT 1 FROM inbox"
-        " WHERE arrival = value AND state = 'due' AND attempts = 0)",
-        HASH(c->route->consumer), HASH(c->topic[LOCAL]));
+        " WHERE arrival = value AND state = 'due' AND attempts = 0 AND NOT ?3)",
+        HASH(c->route->consumer), HASH(c->topic[LOCAL]),
+        SQL_INT(c->route->local.has_blocked_topics));
 }
 
 static int note_newest_in(

@@ -41,7 +41,8 @@ struct site {
     struct postbag_subscription last_request; /* see step_close */
     int64_t close_us;                         /* its deadline; 0: not closing */
     int64_t lease_pause_us;
-    int is_broken; /* we are not ending the connection ourselves */
+    int is_broken;   /* we are not ending the connection ourselves */
+    int has_hung_up; /* the broker ended it over a refused message */
     int is_down;
     int published_state; /* -1: none */
     struct throttle failures;
@@ -114,7 +115,8 @@ static void observe(void *arg, enum link_phase phase)
     if (phase == LINK_OPENED)
         delivery_connected(&s->delivery, l->transport, &l->info);
     if (phase == LINK_CLOSED)
-        delivery_disconnected(&s->delivery, s->is_broken);
+        s->has_hung_up = delivery_disconnected(&s->delivery, s->is_broken,
+            l->error_code == POSTBAG_EREFUSED ? l->lost.reason : 0);
 }
 
 /* The link itself would log each attempt, once a second. */
@@ -123,16 +125,19 @@ static void step_link(struct site *s, int64_t now_us)
     struct link *l = &s->link;
     uint32_t ends = l->ends;
 
+    s->has_hung_up = 0;
     (void)postbag__link_step(l, now_us);
     s->is_down &= l->state != LINK_UP;
     if (l->ends == ends || s->endpoint.reader.intake.is_refusing)
         return;
     s->is_down = 1;
     l->options.reconnect_cap_ms =
-        l->error_code != POSTBAG_EREFUSED
+        l->error_code != POSTBAG_EREFUSED || s->has_hung_up
             ? PAUSE_MAX_MS
             : (uint32_t)lesser(
                   INT64_C(2) * l->options.reconnect_cap_ms, REFUSED_PAUSE_MS);
+    if (s->has_hung_up)
+        postbag__link_ease(l, now_us, 1, "a message was refused");
     if (!throttle_allows(&s->ctx->host, &s->failures, l->error))
         return;
     host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who, "%s", l->error);
@@ -175,7 +180,8 @@ static int64_t serve(struct site *s, int64_t now_us)
     if (topic != NULL && state != s->published_state &&
         endpoint_send_state(&s->endpoint, topic, state) == POSTBAG_OK)
         s->published_state = state;
-    int64_t at_us = endpoint_step(&s->endpoint, now_us, s->is_down);
+    int64_t at_us = endpoint_step(
+        &s->endpoint, now_us, s->is_down || s->route->local.has_blocked_topics);
     /* not before the SUBACK, so that it is clear what ends a connection */
     if (postbag__link_may_send(&s->link))
         at_ms = delivery_step(
@@ -268,5 +274,6 @@ void site_stop(struct site *s)
     postbag__link_stop(&s->link);
     s->link.transport->ops->destroy(s->link.transport);
     endpoint_close(&s->endpoint);
+    delivery_close(&s->delivery);
     postbag__free(s);
 }

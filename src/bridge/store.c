@@ -51,6 +51,7 @@ int store_attach(struct store *s, struct postbag *engine)
     int err = s->db.handle == NULL ? open_database(s, c) : POSTBAG_OK;
 
     o->is_raw = strcmp(c->envelope, "raw") == 0;
+    o->is_max_attempts_set = c->max_attempts != 0;
     o->retries = (struct postbag_put_off){.struct_size = sizeof(o->retries),
         .retry_base_ms = c->retry_base_ms,
         .retry_cap_ms = c->retry_cap_ms,

@@ -18,7 +18,7 @@ enum { STREAM_DIGITS = 32 };
 /* Copies of the engine's options. */
 struct store_options {
     char dest[65], health_topic[256], receipt_topic[256];
-    int is_raw;
+    int is_raw, is_max_attempts_set;
     struct postbag_put_off retries;
 };
 

@@ -57,6 +57,7 @@ static void pass(struct bridge_context *ctx, struct route *r, enum side from,
 {
     struct postbag_frame renamed = *f;
     char *topic = mapping_topic(to);
+    int is_refetching = from == LOCAL && ctx->remote.is_refetching;
     int result = POSTBAG_ENOMEM;
 
     renamed.topic = topic;
@@ -70,13 +71,14 @@ static void pass(struct bridge_context *ctx, struct route *r, enum side from,
                           : POSTBAG_PROBLEM_forwarded_in,
             1);
         wake_link(ctx, from == LOCAL ? NULL : r);
-    } else if (result != 0 && result != POSTBAG_ELINK) {
+    } else if (result != 0 && (result != POSTBAG_ELINK || is_refetching)) {
         host_count(&ctx->host, POSTBAG_PROBLEM_forward_lost, 1);
         if (throttle_allows(&ctx->host, &r->overflows, ""))
             host_log(&ctx->host, POSTBAG_LOG_WARNING, r->consumer,
-                "dropped a message on %.200s: the link does not keep up "
-                "(drop_qos0)",
-                f->topic);
+                "dropped a message on %.200s: %s (drop_qos0)", f->topic,
+                result == POSTBAG_ELINK
+                    ? "the relay reconnects after a full inbox"
+                    : "the link does not keep up");
     }
 }
 

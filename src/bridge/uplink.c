@@ -85,6 +85,7 @@ static void observe(void *arg, enum link_phase phase)
     /* or the link would log our SUBACKs as those of commands */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
+    ctx->remote.is_refetching &= phase != LINK_OPENED;
     lock_take(&ctx->routes.lock);
     for (struct route *r = ctx->routes.first; r != NULL; r = r->next)
         wake_link(ctx, r);
@@ -124,6 +125,8 @@ static int64_t step(void *arg, int64_t now_us)
     const struct reader *r = &u->endpoint.reader;
     int is_up = l->state == LINK_UP && !l->is_leaving;
 
+    if (l->ends != u->refetch_ends) /* it has become an outage */
+        u->ctx->remote.is_refetching = 0;
     if ((atomic_exchange(&u->may_differ, 0) ||
             u->engine->out.change == LINK_CAME_UP) &&
         l->state != LINK_WAITING &&
@@ -132,6 +135,8 @@ static int64_t step(void *arg, int64_t now_us)
         return now_us;
     }
     if (is_up && r->has_room && r->intake.is_refusing) {
+        u->ctx->remote.is_refetching = 1;
+        u->refetch_ends = l->ends;
         postbag__link_note_renewal(l);
         return now_us;
     }

@@ -23,6 +23,7 @@ struct uplink {
     atomic_int may_differ; /* the sections have changed */
 
     struct uplink_needs current;
+    uint32_t refetch_ends; /* the link's ends when is_refetching was set */
     char state_topic[4096];
 };
 

@@ -12,3 +12,7 @@ target_link_options(sim_bridge PRIVATE LINKER:--wrap=postbag__alloc
 add_test(NAME sim_bridge_failures COMMAND sim_bridge test_failing_*)
 postbag_label(prove sim_bridge_failures)
 set_tests_properties(sim_bridge sim_bridge_failures PROPERTIES TIMEOUT 3600)
+
+postbag_add_test(sim_bridge_way_in test_way_in.c postbag_bridge)
+target_sources(sim_bridge_way_in PRIVATE mock_broker.c ${support}/sim_port.c
+  ${support}/tempdb.c)

@@ -98,11 +98,22 @@ static void take_send(struct mock_broker *b)
     const struct message m = l->sends[0];
     int reason = b->judge(b, &m);
 
-    memmove(l->sends, l->sends + 1, --l->send_count * sizeof(m));
     if (reason == 0)
         mock_publish(b, m, b->ignores_no_local);
-    l->events->settled(l->events->ctx, m.token,
-        reason == 0 ? POSTBAG_OK : POSTBAG_EREFUSED, reason, NULL);
+    if (reason == 0 || b->manner != DISCONNECT) {
+        memmove(l->sends, l->sends + 1, --l->send_count * sizeof(m));
+        l->events->settled(l->events->ctx, m.token,
+            reason == 0 ? POSTBAG_OK : POSTBAG_EREFUSED, reason, NULL);
+    }
+    if (reason == 0 || b->manner == PUBACK)
+        return;
+    if (b->manner == PUBACK_AND_CLOSE) {
+        mock_cut(b);
+        return;
+    }
+    l->state = BROKEN;
+    l->events->lost(
+        l->events->ctx, l->generation, POSTBAG_EREFUSED, reason, "DISCONNECT");
 }
 
 int mock_step(struct mock_broker *b, unsigned budget)
@@ -124,6 +135,8 @@ int mock_step(struct mock_broker *b, unsigned budget)
     for (; l->state == OPEN && budget > 0; budget--) {
         if (l->send_count > 0)
             take_send(b);
+        if (l->state != OPEN)
+            break;
         if (l->handed < b->queued)
             hand_over(b);
         else if (l->request_count > 0 && l->send_count == 0)
@@ -205,7 +218,8 @@ static int acknowledge(struct postbag_transport *t, size_t count)
 {
     struct mock_broker *b = broker_of(t);
 
-    b->before_puback();
+    if (b->before_puback != NULL)
+        b->before_puback();
     if (b->link.state != OPEN)
         return POSTBAG_OK;
     assert_true(count <= b->link.handed);

@@ -12,6 +12,9 @@ extern const char *const topic_names[TOPICS];
 /* What it does with the Subscription Identifier of a replay. */
 enum habit { KEEPS_ID, OMITS_ID, REPLACES_ID, HAS_NO_IDS, SENDS_NONE, HABITS };
 
+/* How it refuses a message. */
+enum manner { PUBACK, PUBACK_AND_DISCONNECT, PUBACK_AND_CLOSE, DISCONNECT };
+
 struct message {
     int serial; /* a user property; 0: no message */
     int topic;
@@ -26,6 +29,7 @@ struct message {
 struct mock_broker {
     struct postbag_transport transport;
     enum habit habit;
+    enum manner manner;
     int ignores_no_local, is_unreachable;
     /* For each message of the relay.  Returns the PUBACK's reason code. */
     int (*judge)(struct mock_broker *b, const struct message *m);

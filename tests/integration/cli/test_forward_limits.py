@@ -135,9 +135,9 @@ class WayIn(Case):
         wait_for(lambda: self.waiting("dead") == 4, "all have died")
         self.assert_crossed(back=on("cmd", "e"))
         self.assertEqual([row[:2] for row in self.dead()],
-                         [("a", 3), ("b", 3), ("c", 3), ("d", 1)])
+                         [("a", 3), ("b", 3), ("c", 3), ("d", 2)])
         self.assertEqual([near.published.count(one) for one in "abcd"],
-                         [3, 3, 3, 1])
+                         [3, 3, 3, 2])
 
     def refuse_the_first(self):
         self.begin()

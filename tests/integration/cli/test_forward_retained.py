@@ -10,6 +10,7 @@ import faultproxy
 
 RULES = ("up/# out", "down/# in", 'set/# both 1 "" gw/')
 UNSPECIFIED, NOT_AUTHORIZED, QUOTA_EXCEEDED = 0x80, 0x87, 0x97
+PAYLOAD_INVALID = 0x99
 
 
 class Retained(TwoWayCase):
@@ -394,8 +395,20 @@ class Retained(TwoWayCase):
         self.assert_newest_values_are_local()
 
     @LONG
+    def test_nor_does_a_value_that_waited_for_the_local_acl(self):
+        self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50")
+        self.near.refusals = {"old": NOT_AUTHORIZED, "new": NOT_AUTHORIZED}
+        for payload in ("old", "new"):
+            self.cloud.send("down/a", payload, retain=1)
+        wait_for(lambda: self.waiting() == 2, "both are stored")
+        self.wait_counters(forwards_blocked=1)
+        self.near.refusals = {}
+        wait_for(lambda: not self.waiting(), "the inbox is empty")
+        self.assertEqual(self.retained(self.local)["down/a"], "new")
+
+    @LONG
     def test_nor_does_a_requeued_value_on_the_way_in(self):
-        self.overtake_on_the_way_in(NOT_AUTHORIZED)
+        self.overtake_on_the_way_in(PAYLOAD_INVALID)
         wait_for(lambda: not self.waiting(), "two are dead")
         self.restart_relay()
         self.near.refusals = {}
@@ -444,13 +457,24 @@ class Retained(TwoWayCase):
 
     def test_a_requeued_value_does_not_replace_a_newer_local_one(self):
         self.begin_with_values()
-        self.near.refusals = {"2": NOT_AUTHORIZED}
+        self.near.refusals = {"2": PAYLOAD_INVALID}
         self.cloud.send("gw/set/r", "2", retain=1)
         wait_for(lambda: self.waiting("dead"), "a dead letter")
         self.site.send("set/r", "3", retain=1)
         self.cloud.until("3")
         self.near.refusals = {}
         self.ok("inbox", "requeue", self.db, "--all")
+        self.site.until("2")
+        self.assertEqual(self.retained(self.local)["set/r"], "3")
+
+    def test_nor_does_one_of_a_topic_that_was_forbidden(self):
+        self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50")
+        self.near.refusals = {"2": NOT_AUTHORIZED}
+        self.cloud.send("gw/set/r", "2", retain=1)
+        self.wait_counters(forwards_blocked=1)
+        self.site.send("set/r", "3", retain=1)
+        self.cloud.until("3")
+        self.near.refusals = {}
         self.site.until("2")
         self.assertEqual(self.retained(self.local)["set/r"], "3")
 

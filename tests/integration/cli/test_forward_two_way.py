@@ -92,11 +92,26 @@ class WayIn(TwoWayCase):
         self.assert_crossed(back=on("cmd", ["lasting"]))
         self.assertEqual(self.waiting("dead"), 1)
 
+    def test_a_message_waits_until_the_local_acl_is_right(self):
+        self.write("acl", "topic readwrite mark/#\ntopic read cmd\n")
+        self.begin(local=[f"acl_file {self.path('acl')}"])
+        relay = self.bridge("cmd in",
+                            postbag="retry_base_ms = 10\nretry_cap_ms = 50")
+        self.cloud.send("cmd", "open")
+        self.wait_log(relay, "the messages of its topic wait")
+        self.assert_crossed()
+        self.wait_counters(forwards_blocked=1)
+        self.write("acl", "topic readwrite #\n")
+        self.local.signal(signal.SIGHUP)
+        self.site.until("open")
+        self.assert_crossed(back=on("cmd", ["open"]))
+        self.wait_counters(forwards_blocked=0)
+
     @LONG
     def test_a_refused_message_is_dead_and_can_be_requeued(self):
         self.write("acl", "topic readwrite mark/#\ntopic read cmd\n")
         self.begin(local=[f"acl_file {self.path('acl')}"])
-        relay = self.bridge("cmd in")
+        relay = self.bridge("cmd in", postbag="max_attempts = 1")
         self.cloud.send("cmd", "open")
         self.assert_crossed()
         self.wait_log(relay, "is dead: the local broker refused it")
