@@ -101,7 +101,7 @@ def dependencies(sources):
 
 
 def bypassed_features(sources):
-    """Code outside a feature's folder uses only the header of the same name."""
+    """Code outside a feature's folder uses only its one header."""
     by_path = {source.path: source for source in sources}
     for folder in {m[0] for path in by_path if (m := FEATURE.match(path))}:
         header = f"{folder}{posixpath.basename(folder[:-1])}.h"
