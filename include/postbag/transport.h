@@ -185,7 +185,8 @@ struct postbag_transport_ops {
         struct postbag_fault *why);
     /** Return 1 while bytes wait to be sent, and set taken to the bytes that
         the peer has accepted on this connection; 0 if none wait or unknown.
-        This tells a slow link from a silent broker.  Must not block. */
+        This tells a slow link from a silent broker.  A download that delays
+        the PUBACKs may count likewise.  Must not block. */
     int (*transfers)(struct postbag_transport *t, uint64_t *taken);
     /** Return 1 if the broker sees t and other, which has the same ops, as one
         client, so that each would disconnect the other (MQTT 5, 3.1.4-3).

@@ -301,12 +301,32 @@ static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
     failed(ctx, postbag__paho_connack_code(d), d->message);
 }
 
+/* Returns 1 if the keep alive has cut off a download, and reports that. */
+static unsigned report_cut_download(struct paho *t)
+{
+    char text[TEXT_BYTES * 2];
+    if (!postbag__paho_path_is_download_cut(t))
+        return 0;
+    t->needs_keepalive = postbag__paho_keepalive_can_grow(t);
+    (void)snprintf(text, sizeof(text),
+        "the connection was lost: a slow download needs a longer keep alive "
+        "than %lu s%s",
+        (unsigned long)t->keepalive_s,
+        t->needs_keepalive ? ""
+                           : "; raise keepalive_s if the broker allows it, or "
+                             "send smaller messages");
+    report_lost(t, POSTBAG_ELINK, 0, text);
+    return 1;
+}
+
 static void on_connection_lost(void *ctx, char *cause)
 {
     struct paho *t = ctx;
     char text[TEXT_BYTES * 2];
     char why[TEXT_BYTES] = "";
     (void)cause; /* always NULL */
+    if (report_cut_download(t))
+        return;
     unsigned is_known = t->tunnel != NULL &&
                         postbag__paho_tunnel_why(t->tunnel, why, sizeof(why));
     (void)snprintf(text, sizeof(text), "the connection was lost%s%s",
@@ -336,6 +356,8 @@ static void on_disconnected(
     void *ctx, MQTTProperties *props, enum MQTTReasonCodes reason)
 {
     char text[TEXT_BYTES * 2];
+    if (reason == MQTTREASONCODE_KEEP_ALIVE_TIMEOUT && report_cut_download(ctx))
+        return;
     (void)snprintf(text, sizeof(text),
         "the broker disconnected us: 0x%02x (%s)", (unsigned)reason,
         postbag_reason_text((int)reason, 0));

@@ -63,7 +63,8 @@ static int start_attempt(struct paho *t)
         client_id(t));
     if (s->is_tunneled)
         err = postbag__paho_tunnel_start(t);
-    else
+    else if (s->segment_step == 0 ||
+             postbag__paho_tunnel_start(t) != POSTBAG_OK)
         postbag__paho_tls_expect(t);
     postbag__paho_handles_lock(&sigpipe);
     if (err == POSTBAG_OK)
@@ -239,11 +240,15 @@ static void disconnect_link(struct postbag_transport *base, unsigned abort)
 {
     struct paho *t = postbag__paho_of(base);
     postbag__paho_resolver_lock(t->resolver);
+    enum ending ending = postbag__paho_path_ending(t);
+    unsigned was_started = t->up != NULL;
     /* An abort must not send DISCONNECT, which would cancel the will.  Else
        keep the socket open: an arriving message can still be acknowledged. */
     if (abort)
         postbag__paho_socket_shut(t);
     end_connection(t);
+    if (was_started)
+        postbag__paho_segments_plan(t, ending);
     postbag__paho_resolver_unlock(t->resolver);
 }
 
@@ -272,7 +277,9 @@ static void destroy_transport(struct postbag_transport *base)
 
 static const char *warning(struct postbag_transport *base)
 {
-    const char *text = postbag__paho_mixture_warning();
+    const char *text = postbag__paho_segments_warning(postbag__paho_of(base));
+    if (text == NULL)
+        text = postbag__paho_mixture_warning();
     return text != NULL ? text : postbag__paho_write_guard_warning(base);
 }
 

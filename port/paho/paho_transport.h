@@ -58,6 +58,9 @@ struct server {
     unsigned keepalive_shift;    /* workarounds/keepalive.c */
     unsigned is_tunneled;        /* see tunnel.c */
     unsigned is_proxied;
+    unsigned segment_step; /* segments.c; 0: full size */
+    unsigned
+        may_be_outage; /* the last step followed a stall of unknown cause */
 };
 
 struct servers {
@@ -106,6 +109,23 @@ struct at_exit {
     unsigned has_thread;
 };
 
+/* The message that is arriving; see path.c. */
+struct download {
+    int64_t base;      /* bytes received minus bytes sent, before it */
+    uint32_t since_ms; /* it began no earlier */
+    unsigned was_late; /* an earlier one outlasted the keep alive, */
+    uint32_t late_ms;  /* and arrived at this time */
+};
+
+/* How an attempt or a connection ended. */
+enum ending {
+    ENDED_OTHERWISE,
+    ENDED_UNREACHABLE,     /* TCP did not connect */
+    ENDED_UNANSWERED,      /* TCP did, but the handshake got no answer */
+    ENDED_HANDSHAKE_STALL, /* likewise, and segments were lost */
+    ENDED_STALL,           /* data stopped moving after the CONNACK */
+};
+
 enum link_state {
     LINK_NONE,       /* no attempt, no handle */
     LINK_CONNECTING, /* neither up nor lost was reported */
@@ -141,7 +161,7 @@ struct paho {
     uint32_t generation;
     uint32_t address_round;         /* see struct postbag_path */
     uint32_t keepalive_s;           /* in its CONNECT */
-    unsigned needs_keepalive;       /* we ended it to get a longer one */
+    unsigned needs_keepalive;       /* it ended for want of a longer one */
     _Atomic uint32_t first_trip_ms; /* round trip at CONNECT, then at CONNACK */
     _Atomic uint32_t answered_ms;   /* when that was, or DNS or TCP began */
     _Atomic int
@@ -176,6 +196,7 @@ struct paho {
     size_t ungranted;   /* filters that wait for their SUBACK */
     unsigned is_shut;   /* fd was shut down: deliver no more messages */
     unsigned is_traced; /* workarounds/socket_trace.c */
+    struct download download;
     struct cork cork;
     size_t used_slots;
     struct slot *free_slots;
@@ -335,11 +356,23 @@ void postbag__paho_socket_close(struct paho *t);
 /* path.c.  Call end after destroying the handle, and before closing sockets. */
 uint32_t postbag__paho_now_ms(void); /* wraps */
 void postbag__paho_path_note_answer(struct paho *t, int fd);
+/* In the callback of the CONNACK and of each incoming message. */
+void postbag__paho_path_note_packet(struct paho *t);
+/* In the callback of a loss: did a download outlast the keep alive? */
+unsigned postbag__paho_path_is_download_cut(struct paho *t);
+/* Call before shutting the socket down. */
+enum ending postbag__paho_path_ending(struct paho *t);
 void postbag__paho_path_end(struct paho *t);
 void postbag__paho_inspect(
     struct postbag_transport *base, struct postbag_path *out);
 int postbag__paho_is_stranded(struct postbag_transport *base);
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);
+
+/* segments.c.  plan chooses the next connection's segment size, and limit sets it
+   on a socket before connect.  warning is NULL at full size. */
+void postbag__paho_segments_plan(struct paho *t, enum ending ending);
+void postbag__paho_segments_limit(const struct paho *t, int fd);
+const char *postbag__paho_segments_warning(const struct paho *t);
 
 /* tcp.c */
 void postbag__paho_socket_no_delay(int fd);

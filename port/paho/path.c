@@ -22,7 +22,9 @@ enum {
     OUTAGE_MS = 10000,    /* of unanswered retransmissions */
     LONG_BACKOFF = 4,     /* TCP then waits 16 times its usual timeout */
     BACKLOG_BYTES = 1024, /* more than a few PUBACKs and a DISCONNECT */
-    SLOW_TRIP_US = 1000000
+    SLOW_TRIP_US = 1000000,
+    STALL_MS = 1000,  /* the least silence that counts as a stall */
+    SMALL_BYTES = 536 /* every path carries such a segment */
 };
 
 struct sample {
@@ -31,6 +33,8 @@ struct sample {
     int fd;         /* -1: unknown; stays open only if is_up */
     unsigned is_up; /* the CONNACK has come */
     unsigned is_lost;
+    unsigned is_awaiting; /* an answer that may be queued behind a command */
+    int64_t incoming;     /* bytes of a message that is still arriving */
     union {
         struct sockaddr any;
         struct sockaddr_in6 in6;
@@ -57,7 +61,21 @@ static void read_socket(int fd, struct sample *s)
     (void)getsockname(fd, &s->local.any, &len);
 }
 
-/* Needs the resolver's lock. */
+static int64_t surplus(const struct sample *s)
+{
+    return (int64_t)(s->tcp.tcpi_bytes_received - s->tcp.tcpi_bytes_acked);
+}
+
+static void restart_download(struct paho *t, const struct sample *s)
+{
+    t->download.base = surplus(s);
+    t->download.since_ms = postbag__paho_now_ms();
+}
+
+/* Needs the resolver's lock, or a callback of Paho.
+
+   Paho does not show a partly read message.  But no answer is much larger than
+   its request, so only such a message makes us receive more than we send. */
 static void take_sample(struct paho *t, struct sample *s)
 {
     pthread_mutex_lock(&t->lock);
@@ -66,6 +84,11 @@ static void take_sample(struct paho *t, struct sample *s)
         t->tunnel != NULL ? postbag__paho_tunnel_socket(t->tunnel) : fd, s);
     s->is_up = t->fd >= 0;
     s->is_lost = t->state == LINK_LOST;
+    s->is_awaiting = t->ungranted > 0 ||
+                     (t->used_slots > 0 && t->request.session_expiry_s > 0);
+    if (s->is_up && surplus(s) < t->download.base)
+        restart_download(t, s);
+    s->incoming = s->is_up ? surplus(s) - t->download.base : 0;
     pthread_mutex_unlock(&t->lock);
 }
 
@@ -117,6 +140,77 @@ static unsigned is_retrying(const struct sample *s)
 static unsigned missed_ping(const struct paho *t, const struct sample *s)
 {
     return s->is_up && s->tcp.tcpi_last_data_recv >= t->keepalive_s * 1400;
+}
+
+static unsigned is_downloading(const struct paho *t, const struct sample *s)
+{
+    return s->incoming > BACKLOG_BYTES &&
+           s->tcp.tcpi_last_data_recv < t->keepalive_s * 1000;
+}
+
+/* Paho sends no second ping while the answer to the first waits behind a
+   download, so the broker gives up.  Its kernel may still deliver the rest of the
+   message, but the PUBACK is then too late. */
+void postbag__paho_path_note_packet(struct paho *t)
+{
+    struct sample s;
+    take_sample(t, &s);
+    pthread_mutex_lock(&t->lock);
+    if (is_downloading(t, &s) &&
+        s.tcp.tcpi_last_data_sent >= t->keepalive_s * 1400) {
+        t->download.was_late = 1;
+        t->download.late_ms = postbag__paho_now_ms();
+    }
+    restart_download(t, &s);
+    pthread_mutex_unlock(&t->lock);
+}
+
+unsigned postbag__paho_path_is_download_cut(struct paho *t)
+{
+    struct sample s;
+    take_sample(t, &s);
+    pthread_mutex_lock(&t->lock);
+    const struct download d = t->download;
+    pthread_mutex_unlock(&t->lock);
+    uint32_t now_ms = postbag__paho_now_ms();
+    if (d.was_late && now_ms - d.late_ms < t->keepalive_s * 1000)
+        return 1;
+    return is_downloading(t, &s) &&
+           now_ms - d.since_ms >= t->keepalive_s * 1400;
+}
+
+static unsigned has_seen_gap(const struct sample *s)
+{
+#if LINUX_VERSION_CODE >= KERNEL_VERSION(5, 4, 0)
+    return s->tcp.tcpi_rcv_ooopack > 0;
+#else
+    (void)s;
+    return 0;
+#endif
+}
+
+/* A stall on the way out is a large segment that TCP repeats in vain.  On the way
+   in, the peer's TCP acknowledges our packets, but no answer arrives. */
+enum ending postbag__paho_path_ending(struct paho *t)
+{
+    struct sample s;
+    take_sample(t, &s);
+    unsigned is_known = s.tcp.tcpi_bytes_acked != 0 || s.tcp.tcpi_rtt != 0;
+    if (!is_known && t->first_trip_ms == 0)
+        return ENDED_UNREACHABLE;
+    if (s.tcp.tcpi_retransmits >= 2 && s.waiting > SMALL_BYTES)
+        return s.is_up ? ENDED_STALL : ENDED_HANDSHAKE_STALL;
+    if (is_retrying(&s))
+        return ENDED_OTHERWISE;
+    if (missed_ping(t, &s))
+        return ENDED_STALL;
+    uint32_t quiet_ms = is_known ? s.tcp.tcpi_last_data_recv
+                                 : postbag__paho_now_ms() - t->answered_ms;
+    if (s.is_lost || quiet_ms < STALL_MS)
+        return ENDED_OTHERWISE;
+    if (s.is_up)
+        return s.is_awaiting ? ENDED_STALL : ENDED_OTHERWISE;
+    return has_seen_gap(&s) ? ENDED_HANDSHAKE_STALL : ENDED_UNANSWERED;
 }
 
 static void describe(struct paho *t, struct postbag_path *out)
@@ -173,7 +267,8 @@ int postbag__paho_is_stranded(struct postbag_transport *base)
     return is_gone || (is_retrying(&s) && s.tcp.tcpi_backoff >= LONG_BACKOFF);
 }
 
-/* Segments that arrive behind a lost one are progress too. */
+/* Segments that arrive behind a lost one are progress too.  So is a download,
+   since the PUBACKs wait behind it. */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct paho *t = postbag__paho_of(base);
@@ -184,7 +279,10 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
     if (!s.is_up || s.tcp.tcpi_bytes_acked == 0)
         return 0;
     *taken = s.tcp.tcpi_bytes_acked + s.tcp.tcpi_sacked;
-    return s.waiting > 0;
+    if (!is_downloading(t, &s))
+        return s.waiting > 0;
+    *taken += (uint64_t)s.incoming;
+    return 1;
 }
 
 /* After an ordinary close, the kernel would go on sending the backlog beside the
@@ -200,7 +298,8 @@ void postbag__paho_path_end(struct paho *t)
         (has_backlog && (t->is_shut || s.tcp.tcpi_rtt >= SLOW_TRIP_US)))
         (void)setsockopt(s.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
     if (s.is_up)
-        postbag__paho_keepalive_plan(t, has_backlog,
+        postbag__paho_keepalive_plan(t,
+            has_backlog || s.incoming > BACKLOG_BYTES,
             has_backlog && missed_ping(t, &s) &&
                 s.tcp.tcpi_last_ack_recv < t->keepalive_s * 1000);
 }

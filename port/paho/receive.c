@@ -177,6 +177,7 @@ int postbag__paho_on_message(
     /* Paho may give 0 for the length of a topic without a NUL. */
     const MQTTLenString name = {
         topic_len > 0 ? topic_len : (int)strlen(topic), topic};
+    postbag__paho_path_note_packet(t);
     if (!is_shut(t) && hand_up(t, &name, m) < 0)
         postbag__paho_link_drop(t, POSTBAG_ELINK, 0,
             "could not store an incoming message; the broker will resend it");

@@ -62,7 +62,9 @@ int postbag__paho_socket_adopt(struct paho *t, int fd)
     postbag__paho_write_guard_mark(fd);
     pthread_mutex_lock(&t->lock);
     set_socket(t, fd);
+    t->download = (struct download){0};
     pthread_mutex_unlock(&t->lock);
+    postbag__paho_path_note_packet(t);
     return POSTBAG_OK;
 }
 

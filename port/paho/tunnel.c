@@ -14,6 +14,8 @@
  * the stream to Paho, whose callbacks report the loss as usual.  It discards
  * what Paho still writes, so no write of Paho fails (workarounds/write_guard.c).
  * It has no timeouts, because the core has them.
+ *
+ * A direct connection uses a tunnel too if it needs small segments (segments.c).
  */
 #include <poll.h>
 #include <stdlib.h>

@@ -80,6 +80,7 @@ static int connect_to(struct tunnel *n, const struct addrinfo *a)
     n->remote.fd = fd;
     pthread_mutex_unlock(&n->lock);
     postbag__paho_socket_no_delay(fd);
+    postbag__paho_segments_limit(n->owner, fd);
     if (connect(fd, a->ai_addr, a->ai_addrlen) != 0 && errno != EINPROGRESS)
         return errno;
     n->remote.events = POLLOUT;

@@ -33,7 +33,7 @@ endfunction()
 # Every test_NAME.py here is the test integration_NAME; these need more, below.
 file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.py)
 list(TRANSFORM tests REPLACE "^test_(.*)\\.py$" "\\1")
-list(REMOVE_ITEM tests days upgrade examples mainloop others pasted)
+list(REMOVE_ITEM tests days upgrade examples mainloop others pasted paths)
 # A sanitizer's runtime works neither with LD_PRELOAD (faketime) nor under
 # strace, and its memory keeps growing.
 if(POSTBAG_SANITIZE)
@@ -54,6 +54,14 @@ foreach(name ${tests})
   postbag_add_process_test(integration_${name}
     ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
 endforeach()
+if(POSTBAG_WITH_TLS AND TARGET postbag_cli)
+  postbag_add_process_test(integration_large_packets
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_paths.py LargePackets)
+  if(NOT POSTBAG_SANITIZE)
+    postbag_add_process_test(integration_slow_downloads
+      ${CMAKE_CURRENT_SOURCE_DIR}/test_paths.py SlowDownloads)
+  endif()
+endif()
 postbag_add_process_test(integration_others
   ${CMAKE_CURRENT_SOURCE_DIR}/test_others.py Others)
 postbag_add_process_test(integration_busy_cpu
@@ -111,6 +119,7 @@ postbag_label(threads integration_commands integration_commands_slow
   integration_links integration_takeover)
 postbag_label(prove integration_session_hangups integration_ends
   integration_single_process integration_examples_c integration_examples_python)
+postbag_label(prove integration_large_packets integration_slow_downloads)
 postbag_label(prove integration_routes_long integration_busy_cpu)
 postbag_label(prove integration_clock integration_cloudevents
   integration_commands_rabbitmq integration_examples_go integration_examples_rust

@@ -3,8 +3,9 @@
  * Workarounds for Paho's keep alive, which is fixed for a connection.
  *
  * A PINGREQ waits behind a large PUBLISH, and Paho 1.3.12 to 1.3.16 ends the
- * connection although the bytes move.  So may the broker.  Unless the user or
- * the broker has chosen the keep alive, the next connection gets a longer one.
+ * connection although the bytes move.  So may the broker, also while a PINGRESP
+ * waits behind a download.  Unless the user or the broker has chosen the keep
+ * alive, the next connection gets a longer one.
  */
 #include "workarounds.h"
 
@@ -16,8 +17,9 @@ enum {
     BYTES_PER_SECOND = 375 /* 2 kbit/s, for 1.5 times the keep alive */
 };
 
-static unsigned can_lengthen(const struct server *s)
+unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
 {
+    const struct server *s = &t->servers.list[t->server];
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
@@ -28,7 +30,7 @@ void postbag__paho_keepalive_plan(
     struct server *s = &t->servers.list[t->server];
     if (!has_backlog && !t->needs_keepalive)
         s->keepalive_shift = 0;
-    if (can_lengthen(s) &&
+    if (postbag__paho_keepalive_can_grow(t) &&
         (was_short || t->needs_keepalive ||
             (s->keepalive_shift == 0 && t->first_trip_ms >= SLOW_TRIP_MS)))
         s->keepalive_shift += SHIFT_STEP;
@@ -38,7 +40,7 @@ unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes)
 {
     return bytes + AHEAD_BYTES > (size_t)t->keepalive_s * BYTES_PER_SECOND &&
            t->first_trip_ms >= SLOW_TRIP_MS &&
-           can_lengthen(&t->servers.list[t->server]);
+           postbag__paho_keepalive_can_grow(t);
 }
 
 /* Up to 1.3.13 Paho ignores Server Keep Alive, so the broker would drop an idle

@@ -60,7 +60,7 @@ void postbag__paho_idle_handle_release(struct paho *t);
 /* keepalive.c.  is_short: should we reconnect before sending so many bytes?
    adopt returns 1 if we must reconnect to comply with the broker's limit. */
 unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes);
-
+unsigned postbag__paho_keepalive_can_grow(const struct paho *t);
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
 /* At the end of a connection.  was_short: it cut off a moving transfer. */
 void postbag__paho_keepalive_plan(

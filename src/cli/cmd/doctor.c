@@ -110,6 +110,9 @@ static void ask_relay(const struct report *r, struct login *out)
             .own_certificate_end_s = r->live.own_certificate_end_s,
             .server_certificate_end_s = r->live.server_certificate_end_s};
     (void)snprintf(out->error, sizeof(out->error), "%s", why);
+    out->path_warning = steps_path_warning(why);
+    if (out->path_warning == NULL && r->relay != RELAY_STOPPED)
+        out->path_warning = steps_path_warning(r->live.inbound_error);
 }
 
 /* Never probe while a relay may be running: the broker would disconnect it. */
@@ -272,6 +275,10 @@ static void broker_plain(const char *dest, const struct login *b)
     limit_plain("Maximum Packet Size", b->link.max_packet);
     limit_plain("Server Keep Alive", b->link.keepalive_s);
     (void)fputc('\n', stdout);
+    if (b->path_warning != NULL) {
+        mark_line(MARK_WARN);
+        (void)printf("path: %s\n", b->path_warning);
+    }
     certificate_marked("ours", b->link.own_certificate_end_s);
     certificate_marked("the broker's", b->link.server_certificate_end_s);
 }
@@ -370,6 +377,7 @@ static void broker_json(struct json *j, const char *dest, const struct login *b)
     json_open(j, NULL, '{');
     json_text(j, "dest", dest);
     json_text(j, "error", l->mqtt_version == 0 ? b->error : NULL);
+    json_text(j, "path_warning", b->path_warning);
     json_maybe(j, "mqtt_version", l->mqtt_version, l->mqtt_version != 0);
     json_maybe(j, "receive_max", l->receive_max, l->receive_max != 0);
     json_maybe(j, "max_packet", l->max_packet, l->max_packet != 0);

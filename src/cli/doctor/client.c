@@ -159,12 +159,26 @@ static int try_connect(struct client *c, const struct postbag_connect *options)
     return result;
 }
 
+/* Ends an attempt that has timed out.  Returns whether the transport suspects the
+ * path, and will try in another way. */
+static int has_stalled(struct client *c)
+{
+    struct postbag_transport *t = c->transport;
+    const char *before = t->ops->warning(t);
+
+    disconnect(c);
+    if (t->ops->warning(t) == before)
+        return 0;
+    c->stall = t->ops->warning(t);
+    return 1;
+}
+
 int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
     struct postbag_connect options)
 {
     const struct postbag_port *port = postbag_linux_port();
     struct postbag_fault why = {0};
-    int result;
+    int result, may_retry;
 
     c->events = (struct postbag_transport_events){.ctx = c,
         .up = on_up,
@@ -183,8 +197,14 @@ int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
     do {
         options.generation++;
         result = try_connect(c, &options);
-    } while (result == CLIENT_FAILED && c->lost_err != POSTBAG_EREFUSED &&
-             options.generation < CONNECT_TRIES);
+        may_retry = result == 0 ? has_stalled(c)
+                                : result == CLIENT_FAILED &&
+                                      c->lost_err != POSTBAG_EREFUSED;
+    } while (may_retry && options.generation < CONNECT_TRIES);
+    if (result == 0 && c->stall != NULL)
+        (void)fail(c, "the host answers, but the handshake stalls; either "
+                      "the broker hangs or the path drops large packets: "
+                      "check the interface's MTU");
     return result == 1 ? 0 : CLIENT_FAILED;
 }
 

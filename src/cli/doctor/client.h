@@ -21,6 +21,7 @@ struct client {
     const char *awaited;
     struct postbag_link link; /* valid once connected */
     char error[280];          /* why the last call failed */
+    const char *stall;        /* why an attempt stalled, or NULL */
 
     struct postbag_transport *transport;
     struct postbag_transport_events events;

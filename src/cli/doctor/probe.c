@@ -58,7 +58,8 @@ void probe_login(const struct config *c, struct login *out)
     *out = (struct login){0};
     no_proxy_apply(c->mqtt.uri);
     if (client_connect(&client, &c->mqtt, options) == 0)
-        out->link = client.link;
+        *out =
+            (struct login){.link = client.link, .path_warning = client.stall};
     (void)snprintf(out->error, sizeof(out->error), "%s", client.error);
     client_close(&client);
 }
@@ -280,7 +281,7 @@ void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
     struct postbag_id id = {0};
 
     if (login->link.mqtt_version == 0) {
-        steps_set_connection(s, login->error);
+        steps_set_connection(s, login->error, NULL);
         return;
     }
     /* The zero id would serve too, but could match an earlier test's answer. */
@@ -288,7 +289,8 @@ void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
         id = (struct postbag_id){0};
     (void)hex_of(p.nonce, sizeof(p.nonce), &id, sizeof(id));
     int is_up = connect_outbound(&p) == 0;
-    steps_set_connection(s, is_up ? NULL : p.client.error);
+    steps_set_connection(
+        s, is_up ? NULL : p.client.error, is_up ? p.client.stall : NULL);
     if (is_up && test_publish(&p) && test_subscription(&p) &&
         is_set(p.config->engine.receipt_topic))
         test_receipt(&p, needs_back_end);

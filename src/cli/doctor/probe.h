@@ -15,6 +15,7 @@
 struct login {
     struct postbag_link link; /* mqtt_version 0: there was no connection */
     char error[280];
+    const char *path_warning; /* NULL: none */
 };
 
 /* Connects to the first server as the relay would, and disconnects. */

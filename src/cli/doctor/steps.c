@@ -84,6 +84,18 @@ struct cause {
     const char *remedy; /* "": the text has one */
 };
 
+#define MTU_ADVICE \
+    "if this repeats, the path probably drops large packets: check the " \
+    "interface's MTU"
+
+const char *steps_path_warning(const char *error)
+{
+    return strstr(error, "no PUBACK in time") != NULL ||
+                   strstr(error, "no SUBACK within") != NULL
+               ? MTU_ADVICE
+               : NULL;
+}
+
 static struct cause cause_of(const char *error)
 {
     static const char dns[] = "; check the host name and this device's DNS";
@@ -95,6 +107,8 @@ static struct cause cause_of(const char *error)
     static const char network[] =
         "; check the host and port, that the broker runs, and the firewall";
     const struct cause causes[] = {
+        {"the handshake stalls", STEP_CONNECT, 1, ""},
+        {"no PUBACK in time", STEP_CONNECT, 0, "; " MTU_ADVICE},
         {"refused the connection", STEP_LOGIN, 1, ""},
         {"see server_name", STEP_TLS, 1, ", or connect to one of its names"},
         {"TLS: ", STEP_TLS, 1, ""},
@@ -134,7 +148,8 @@ static int has_tls(const char *uri)
            strncasecmp(uri, "mqtt:", 5) != 0 && strncasecmp(uri, "ws:", 3) != 0;
 }
 
-static void pass_connection_steps(struct steps *s, enum step end)
+static void pass_connection_steps(
+    struct steps *s, enum step end, const char *path_warning)
 {
     const struct postbag_paho_config *mqtt = &s->config->mqtt;
     const char *scheme_end = strstr(mqtt->uri, "://");
@@ -145,7 +160,9 @@ static void pass_connection_steps(struct steps *s, enum step end)
     if (end > STEP_LOOKUP && host[0] != '[' &&
         strspn(host, "0123456789.") != (size_t)host_len)
         steps_set(s, STEP_LOOKUP, MARK_OK, "%.*s", host_len, host);
-    if (end > STEP_CONNECT)
+    if (path_warning != NULL)
+        steps_set(s, STEP_CONNECT, MARK_WARN, "%s", path_warning);
+    else if (end > STEP_CONNECT)
         steps_set(
             s, STEP_CONNECT, MARK_OK, "%.*s", (int)strcspn(host, "/?, "), host);
     if (end > STEP_TLS && has_tls(mqtt->uri))
@@ -157,15 +174,16 @@ static void pass_connection_steps(struct steps *s, enum step end)
             identity(s->config, who, sizeof(who)));
 }
 
-void steps_set_connection(struct steps *s, const char *error)
+void steps_set_connection(
+    struct steps *s, const char *error, const char *path_warning)
 {
     if (error == NULL) {
-        pass_connection_steps(s, STEP_PUBLISH);
+        pass_connection_steps(s, STEP_PUBLISH, path_warning);
         return;
     }
     const struct cause cause = cause_of(error);
     if (cause.proves_earlier)
-        pass_connection_steps(s, cause.step);
+        pass_connection_steps(s, cause.step, NULL);
     /* The step's label says the same. */
     error += text_prefix(error, strlen(error), "TLS: ");
     error += text_prefix(error, strlen(error), "no connection: ");

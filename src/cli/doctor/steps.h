@@ -41,8 +41,12 @@ __attribute__((format(printf, 4, 5))) void steps_set(
 enum step steps_find_cause(const char *error, const char **remedy);
 
 /* Sets the steps up to the login.  error is the transport's text, or NULL if the
- * broker has accepted the connection. */
-void steps_set_connection(struct steps *s, const char *error);
+ * broker has accepted the connection.  path_warning may be NULL. */
+void steps_set_connection(
+    struct steps *s, const char *error, const char *path_warning);
+
+/* What a relay's error suggests about the path, or NULL. */
+const char *steps_path_warning(const char *error);
 
 /* Fails a step because the broker refused `what`, and names the ACL. */
 void steps_refuse(
