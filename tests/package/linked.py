@@ -26,7 +26,7 @@ def main(nm, receiver, sender, writer, app, file, *objects):
     text = subprocess.check_output([nm, "-Ag", "--defined-only", *objects],
                                    text=True)
     module_of = {symbol: module for module, symbol in re.findall(
-        r"(?m)\.dir/(?:__/)?([\w/]+)\.c\.o:\w+ \w (postbag_\w+)$", text)}
+        r"(?m)\.dir/(?:\./|__/)*([\w/]+)\.c\.o:\w+ \w (postbag_\w+)$", text)}
     # Any other name could collide with one of the firmware.
     unprefixed = re.findall(
         rf"(?m)/(?:{READER})\w*\.c\.o:\w+ [TDRB] (?!postbag_|_)(\w+)$", text)
