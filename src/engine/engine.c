@@ -617,6 +617,7 @@ void postbag__engine_shut(struct engine *e)
     postbag__set_lock_wait(&e->db, TURN_POLL_MS);
     stop_links(e, now_us, 1);
     postbag__sender_log_losses(&e->sender, now_us, 1);
+    postbag__repair_count_restore(&e->repair, now_us);
     if (!e->storage.has_moved)
         postbag__losses_step(&e->losses, now_us, 0, 1);
     postbag__live_hurry(&e->live);

@@ -185,6 +185,12 @@ static void after_rebuild(struct repair *r, const struct recovered *done)
     r->is_reload_logged = 1;
 }
 
+void postbag__repair_count_restore(struct repair *r, int64_t now_us)
+{
+    if (postbag__witness_take_loss(r->witness))
+        count_change(r, now_us);
+}
+
 int postbag__repair_step(struct repair *r, int64_t now_us)
 {
     struct recovery *check = &r->recovery;
@@ -192,8 +198,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
     int64_t newest = r->ctx->lease->anchor.newest;
     int err = POSTBAG_OK;
 
-    if (postbag__witness_take_loss(r->witness))
-        count_change(r, now_us);
+    postbag__repair_count_restore(r, now_us);
     postbag__recovery_note(check,
         postbag__sender_status(r->sender).has_dropped_damaged,
         look_for_gap(r) || is_unbalanced(r->ctx->lease), now_us);

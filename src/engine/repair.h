@@ -33,6 +33,9 @@ struct repair {
 POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
 /* Corruption was seen: schedule a check. */
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
+/* Counts a restore that was found at opening, once.  Each step does that, but an
+ * engine can stop before its first step. */
+void postbag__repair_count_restore(struct repair *r, int64_t now_us);
 /* Check for damage and missing rows if that is due, and rebuild. */
 POSTBAG_CHECK int postbag__repair_step(struct repair *r, int64_t now_us);
 /* Rows are missing and the check is still to come.  A purge would delete the

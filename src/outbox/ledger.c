@@ -25,6 +25,17 @@ static int limit_cursors(const struct dest *dest)
         SQL_TEXT(dest->name));
 }
 
+int postbag__ledger_limit_overtaken(struct db *db)
+{
+    int found = SQL_FIND(
+        db, "SELECT 1 FROM sqlite_schema WHERE name = 'outbox_overtaken'");
+
+    if (found != 1)
+        return found;
+    return SQL_RUN(db,
+        "UPDATE outbox_overtaken SET seq = " NEWEST " + 1 WHERE seq > " NEWEST);
+}
+
 static int recount_held(const struct dest *dest)
 {
     return SQL_RUN(dest->db,
@@ -152,9 +163,11 @@ static int record(const struct dest *dest, const struct deficit *d,
         .lo = 1, .hi = d->put, .n = d->held, .is_replay = 1};
     int err = d->rows > 0 ? record_log(dest, d, fix) : POSTBAG_OK;
 
-    if (err == POSTBAG_OK && d->held > 0)
-        err = postbag__lost_note(dest, &held, fix->reason, fix->wall_ms);
-    return err;
+    if (err != POSTBAG_OK || d->held <= 0)
+        return err;
+    err = postbag__lost_note(dest, &held, fix->reason, fix->wall_ms);
+    return err == POSTBAG_OK ? postbag__lost_cover(dest, fix->reason, d->held)
+                             : err;
 }
 
 int postbag__ledger_fix(struct db *db, const char *name, struct ledger_fix *fix)

@@ -34,7 +34,10 @@ struct ledger_fix {
 /* In a write transaction of the caller.  Reads every pending row. */
 POSTBAG_CHECK int postbag__ledger_fix(
     struct db *db, const char *name, struct ledger_fix *fix);
-/* The same for every destination. */
+/* After the end of the log was lost: new rows must not count as overtaken
+ * (sender/retain_order.h). */
+POSTBAG_CHECK int postbag__ledger_limit_overtaken(struct db *db);
+/* postbag__ledger_fix for every destination. */
 POSTBAG_CHECK int postbag__ledger_fix_all(
     struct db *db, struct ledger_fix *fix);
 

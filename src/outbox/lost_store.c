@@ -8,22 +8,98 @@
  */
 #include "outbox/lost_store.h"
 
+#include "base/lesser.h"
+
 #define TOO_WIDE \
     "FROM outbox_lost WHERE dest = ?1 AND " POSTBAG__LOST_IS_TOO_WIDE
 
-int postbag__lost_note(const struct dest *d, const struct lost *lost,
-    const char *reason, int64_t at_ms)
-{
-    int is_exact = !lost->is_replay && lost->n == lost->hi - lost->lo + 1;
-    int err = SQL_RUN(d->db,
-        "UPDATE outbox_lost SET hi = ?3, n = n + ?4, bytes = bytes + ?5,"
-        " at_ms = ?7 WHERE dest = ?1 AND hi = ?2 - 1 AND reason = ?6"
-        " AND exact AND ?8",
-        SQL_TEXT(d->name), SQL_INT(lost->lo), SQL_INT(lost->hi),
-        SQL_INT(lost->n), SQL_INT(lost->bytes), SQL_TEXT(reason),
-        SQL_INT(at_ms), SQL_INT(is_exact));
+/* ---- the bound on exact entries ---- */
 
-    if (err != POSTBAG_OK || postbag__changes(d->db) != 0)
+#define FROM_EXACT " FROM outbox_lost WHERE dest = ?1 AND exact"
+#define OLDEST " ORDER BY hi, lo, reason LIMIT 1"
+/* A limit has deleted its rows, and coalesced ones have a successor. */
+#define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
+#define KEY "dest, hi, lo, reason, exact"
+
+/* Would the trigger summarize an entry whose rows then count as published? */
+static int is_needed_entry_next(const struct dest *d)
+{
+    return SQL_FIND(d->db,
+        "SELECT 1 FROM outbox_cursor WHERE dest = ?1 AND lane = 0"
+        " AND losses >= ?2 AND (SELECT NOT " IS_EXPENDABLE " AND EXISTS"
+        " (SELECT 1 FROM outbox WHERE seq BETWEEN lo AND hi)" FROM_EXACT OLDEST
+        ")",
+        SQL_TEXT(d->name), SQL_INT(POSTBAG__LOST_MOST));
+}
+
+/* Returns 1, 0 if there is no such entry, or an error. */
+static int summarize_expendable(const struct dest *d)
+{
+    int err = SQL_RUN(d->db,
+        "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)"
+        " SELECT dest, lo, hi, n, bytes, reason, at_ms, 0" FROM_EXACT
+        " AND " IS_EXPENDABLE OLDEST DROP_MERGE,
+        SQL_TEXT(d->name));
+
+    if (err != POSTBAG_OK || postbag__changes(d->db) == 0)
+        return err;
+    err = SQL_RUN(d->db,
+        "DELETE FROM outbox_lost WHERE (" KEY ") = (SELECT " KEY FROM_EXACT
+        " AND " IS_EXPENDABLE OLDEST ")",
+        SQL_TEXT(d->name));
+    return err == POSTBAG_OK ? 1 : err;
+}
+
+/* Joins the oldest two entries that have the same reason into a cover. */
+static int join_oldest(const struct dest *d)
+{
+    int64_t older = 0;
+    int64_t newer = 0;
+    int err = SQL_FIND(d->db,
+        "SELECT a.hi, b.hi FROM outbox_lost a CROSS JOIN outbox_lost b"
+        " ON b.dest = ?1 AND b.hi > a.hi AND b.lo > a.hi AND b.exact"
+        " AND b.reason = a.reason WHERE a.dest = ?1 AND a.exact"
+        " ORDER BY a.hi, a.lo, a.reason, a.exact, b.hi LIMIT 1",
+        SQL_TEXT(d->name), SQL_TO(&older), SQL_TO(&newer));
+
+    if (err != 1)
+        return err;
+    err = SQL_RUN(d->db,
+        "UPDATE outbox_lost AS b SET lo = a.lo, n = b.n + a.n,"
+        " bytes = b.bytes + a.bytes, at_ms = max(b.at_ms, a.at_ms)"
+        " FROM (SELECT *" FROM_EXACT " AND hi = ?2" OLDEST ") a"
+        " WHERE b.dest = ?1 AND b.hi = ?3 AND b.lo > ?2 AND b.exact"
+        " AND b.reason = a.reason",
+        SQL_TEXT(d->name), SQL_INT(older), SQL_INT(newer));
+    if (err != POSTBAG_OK || postbag__changes(d->db) == 0)
+        return err;
+    return SQL_RUN(d->db,
+        "DELETE FROM outbox_lost WHERE (" KEY ") = (SELECT " KEY FROM_EXACT
+        " AND hi = ?2" OLDEST ")",
+        SQL_TEXT(d->name), SQL_INT(older));
+}
+
+/* Damage of the log must not keep a drop from being recorded. */
+static int make_room(const struct dest *d)
+{
+    int err = is_needed_entry_next(d);
+
+    if (err != 1)
+        return err == POSTBAG_ECORRUPT ? POSTBAG_OK : err;
+    err = summarize_expendable(d);
+    if (err == 0)
+        err = join_oldest(d);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
+/* ---- recording ---- */
+
+static int insert(const struct dest *d, const struct lost *lost,
+    const char *reason, int64_t at_ms, int is_exact)
+{
+    int err = is_exact ? make_room(d) : POSTBAG_OK;
+
+    if (err != POSTBAG_OK)
         return err;
     return SQL_RUN(d->db,
         "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)"
@@ -32,6 +108,69 @@ int postbag__lost_note(const struct dest *d, const struct lost *lost,
         SQL_INT(lost->n), SQL_INT(lost->bytes), SQL_TEXT(reason),
         SQL_INT(at_ms), SQL_INT(is_exact));
 }
+
+int postbag__lost_note(const struct dest *d, const struct lost *lost,
+    const char *reason, int64_t at_ms)
+{
+    int is_exact = !lost->is_replay && lost->n == lost->hi - lost->lo + 1;
+    int err = SQL_RUN(d->db,
+        "UPDATE outbox_lost SET hi = ?3, n = n + ?4, bytes = bytes + ?5,"
+        " at_ms = ?7 WHERE dest = ?1 AND hi = ?2 - 1 AND reason = ?6"
+        " AND exact AND n > hi - lo AND ?8",
+        SQL_TEXT(d->name), SQL_INT(lost->lo), SQL_INT(lost->hi),
+        SQL_INT(lost->n), SQL_INT(lost->bytes), SQL_TEXT(reason),
+        SQL_INT(at_ms), SQL_INT(is_exact));
+
+    if (err != POSTBAG_OK || postbag__changes(d->db) != 0)
+        return err;
+    return insert(d, lost, reason, at_ms, is_exact);
+}
+
+int postbag__lost_note_range(const struct dest *d, const struct lost *lost,
+    const char *reason, int64_t at_ms)
+{
+    return insert(d, lost, reason, at_ms, 1);
+}
+
+#define OF_SUMMARY " WHERE dest = ?1 AND reason = ?2 AND NOT exact"
+
+/* Takes cover->n rows from the summary, and its bytes if it has no more rows. */
+static int take_from_summary(const struct dest *d, const char *reason,
+    struct lost *cover, int64_t *at_ms)
+{
+    int err = SQL_GET(d->db,
+        "SELECT iif(n = ?3, bytes, 0), at_ms FROM outbox_lost" OF_SUMMARY,
+        SQL_TEXT(d->name), SQL_TEXT(reason), SQL_INT(cover->n),
+        SQL_TO(&cover->bytes), SQL_TO(at_ms));
+
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(d->db, "UPDATE outbox_lost SET n = n - ?3" OF_SUMMARY,
+            SQL_TEXT(d->name), SQL_TEXT(reason), SQL_INT(cover->n));
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(d->db, "DELETE FROM outbox_lost" OF_SUMMARY " AND n = 0",
+        SQL_TEXT(d->name), SQL_TEXT(reason));
+}
+
+int postbag__lost_cover(const struct dest *d, const char *reason, int64_t n)
+{
+    struct lost cover = {0};
+    int64_t at_ms = 0;
+    int err = SQL_GET(d->db,
+        "SELECT min(o.seq), max(o.seq)" POSTBAG__LOST_FROM_PUBLISHED,
+        SQL_TEXT(d->name), SQL_TO(&cover.lo), SQL_TO(&cover.hi));
+
+    if (err != POSTBAG_OK || cover.lo <= 0 || n <= 0)
+        return err;
+    /* it must count fewer rows than it spans, or it would name them */
+    if (cover.lo == cover.hi && cover.lo > 1)
+        cover.lo--;
+    cover.n = lesser(n, greater(cover.hi - cover.lo, 1));
+    err = take_from_summary(d, reason, &cover, &at_ms);
+    return err == POSTBAG_OK ? insert(d, &cover, reason, at_ms, 1) : err;
+}
+
+/* ---- entries of the released trigger for drop_oldest ---- */
 
 /* Damage must not keep the relay from starting, or from saving its cursor. */
 int postbag__lost_is_too_wide(const struct dest *d, int64_t after, int64_t upto)

@@ -120,7 +120,8 @@ int postbag__list_lost(struct db *db, const struct postbag_lost_filter *filter,
     struct stmt s;
     int err = SQL_SELECT(db, &s,
         "SELECT reason, lo, hi, n, bytes,"
-        " exact AND NOT " POSTBAG__LOST_IS_TOO_WIDE ", at_ms FROM outbox_lost"
+        " exact AND (n > hi - lo OR reason = 'limit')"
+        " AND NOT " POSTBAG__LOST_IS_TOO_WIDE ", at_ms FROM outbox_lost"
         " WHERE dest = ?1 AND hi > ?2 AND (?3 IS NULL OR reason = ?3)"
         " ORDER BY hi, lo, reason LIMIT ?4",
         SQL_TEXT(filter->dest), SQL_INT(filter->after_hi),

@@ -64,7 +64,7 @@ static int state_of(const char *name)
 /* ---- columns, the same from either table ---- */
 
 /* o is the message: a row of the log, a held row or an owed row. */
-#define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW)
+#define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_COVERS_ROW)
 /* clang-format off */
 #define SELECT_MESSAGE \
     "SELECT o.seq, o.id, o.topic, o.key, o.priority, o.created_ms," \
@@ -389,7 +389,7 @@ static int select_message(struct list *l, struct stmt *s, int64_t seq)
         SELECT_LOG DETAILS
         ", CASE " STATE " WHEN 'dropped'"
         " THEN (SELECT l.reason FROM outbox_lost l WHERE l.dest = d.name"
-        " AND " POSTBAG__LOST_NAMES_ROW " LIMIT 1) END" FROM_LOG
+        " AND " POSTBAG__LOST_COVERS_ROW " LIMIT 1) END" FROM_LOG
         " AND o.seq = ?2",
         SQL_TEXT(l->filter->dest), SQL_INT(seq));
     if (found != 0 || l->unconfirmed_count == 0)

@@ -57,7 +57,7 @@ int postbag__losses_read(struct db *db, const char *dest,
     }
     err = SQL_SELECT(db, &s,
         "SELECT total(n), max(at_ms) FROM outbox_lost"
-        " WHERE dest = ?1 AND reason IN ('limit', 'dead_overflow')",
+        " WHERE dest = ?1 AND reason IN ('limit', 'dead_overflow', 'detached')",
         SQL_TEXT(dest));
     if (err == 1 && drops->count != (uint32_t)postbag__col_i64(&s, 0)) {
         /* not saved yet, so only the wall clock tells their age */

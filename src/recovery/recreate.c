@@ -11,6 +11,7 @@
 #include "db/db.h"
 #include "outbox/ledger.h"
 #include "outbox/limit_store.h"
+#include "outbox/lost_store.h"
 #include "outbox/profile_store.h"
 #include "schema/meta_keys.h"
 #include "schema/names.h"
@@ -389,6 +390,24 @@ static int reconcile_rows(struct job *j)
 
 /* ---- the loss ---- */
 
+/* A recreated outbox_lost has only a summary of the earlier drops. */
+static int cover_earlier_drops(struct db *db)
+{
+    struct stmt s;
+    int err = SQL_SELECT(
+        db, &s, "SELECT dest, sum(dropped) FROM outbox_cursor GROUP BY dest");
+
+    for (; err == 1; err = postbag__row(&s)) {
+        const struct dest d = {.db = db, .name = postbag__col_string(&s, 0)};
+
+        err = postbag__lost_cover(&d, "discarded", postbag__col_i64(&s, 1));
+        if (err != POSTBAG_OK)
+            break;
+    }
+    postbag__finish(&s);
+    return err;
+}
+
 static int record_loss(struct job *j)
 {
     struct ledger_fix fix = {.reason = "discarded"};
@@ -399,7 +418,10 @@ static int record_loss(struct job *j)
     (void)j->port->boot_id(j->port->ctx, boot);
     now = postbag__moment_now(j->port, boot);
     fix.wall_ms = now.wall_ms;
-    err = postbag__ledger_fix_all(j->db, &fix);
+    err = is_recreated(j, " outbox_lost,") ? cover_earlier_drops(j->db)
+                                           : POSTBAG_OK;
+    if (err == POSTBAG_OK)
+        err = postbag__ledger_fix_all(j->db, &fix);
     if (err != POSTBAG_OK)
         return err;
     (void)snprintf(j->report, sizeof(j->report),
@@ -437,6 +459,8 @@ static int rebuild(struct job *j)
 
     if (err == POSTBAG_OK)
         err = reconcile_rows(j);
+    if (err == POSTBAG_OK)
+        err = postbag__ledger_limit_overtaken(j->db);
     if (err == POSTBAG_OK)
         err = create_others(j);
     if (err == POSTBAG_OK)

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "db/db.h"
+#include "outbox/ledger.h"
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/row.h"
@@ -241,11 +242,17 @@ static int sweep(struct salvage *s)
     return POSTBAG__EXEC_ALL(s->to, statements);
 }
 
+/* The table is copied like one of the application's. */
+static int limit_overtaken(struct salvage *s)
+{
+    return postbag__ledger_limit_overtaken(s->to);
+}
+
 static int (*const steps[])(struct salvage *s) = {open_lines, step_aside,
     drop_triggers, copy_ours, copy_discards, copy_receipts,
     postbag__salvage_ledger, restore_triggers, postbag__salvage_note_lost,
-    keep_stream, sweep, postbag__salvage_theirs, remove_receipts,
-    look_at_options, set_max_payload};
+    keep_stream, sweep, postbag__salvage_theirs, limit_overtaken,
+    remove_receipts, look_at_options, set_max_payload};
 
 static int copy_all(struct salvage *s)
 {

@@ -3,7 +3,7 @@
  * Our tables as they came out of a damaged database, made to fit each
  * other.  Of the numbers of before only how many were delivered is carried
  * over, as far as it can be; what else was settled and is not there counts as
- * passed, what was dropped too.  A cursor that is missing begins at the
+ * passed, also if it was dropped.  A cursor that is missing begins at the
  * beginning: what was sent may be sent again, with its id.
  */
 #include "recovery/salvage_ledger.h"
@@ -18,6 +18,7 @@
 #include "outbox/row.h"
 #include "recovery/verify_values.h"
 #include "schema/fragments.h"
+#include "schema/recreated_sql.h"
 
 #define PUT POSTBAG__LAST_SEQ
 #define BYTES(t) \
@@ -332,14 +333,82 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
     return note_each(s, d, &x, found);
 }
 
+/* `old` stands on an entry of the damaged database: lo, hi, n, reason, at_ms.
+ * Records its rows that are still stored and would count as published. */
+static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
+{
+    const char *reason = postbag__col_string(old, 3);
+    struct lost lost = {0};
+    int is_cover = postbag__col_i64(old, 2) <=
+                   postbag__col_i64(old, 1) - postbag__col_i64(old, 0);
+    int err = SQL_GET(s->to,
+        "SELECT min(o.seq), max(o.seq), min(count(*), ?4, (SELECT passed"
+        " FROM outbox_cursor WHERE dest = ?1 AND lane = "
+        "0))" POSTBAG__LOST_FROM_PUBLISHED " AND o.seq BETWEEN ?2 AND ?3",
+        SQL_TEXT(d->name), SQL_INT(postbag__col_i64(old, 0)),
+        SQL_INT(postbag__col_i64(old, 1)), SQL_INT(postbag__col_i64(old, 2)),
+        SQL_TO(&lost.lo), SQL_TO(&lost.hi), SQL_TO(&lost.n));
+
+    if (err != POSTBAG_OK || lost.n <= 0)
+        return err;
+    if (is_cover && lost.n > 1 && lost.n > lost.hi - lost.lo)
+        lost.n--;
+    err = count_lost(s->to, d->name, &lost);
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__lost_note_range(d, &lost, reason, postbag__col_i64(old, 4));
+}
+
+/* Entries that cannot be read are skipped. */
+static int keep_drops(struct salvage *s, const struct dest *d)
+{
+    struct stmt old;
+    int err = POSTBAG_OK;
+    int found = SQL_SELECT(s->from, &old,
+        "SELECT lo, hi, n, reason, at_ms FROM main.outbox_lost WHERE dest = ?1"
+        " AND exact AND lo BETWEEN 1 AND hi AND reason <> 'limit'"
+        " AND reason IN (" POSTBAG__LOST_REASONS ")",
+        SQL_TEXT(d->name));
+
+    for (; found == 1 && err == POSTBAG_OK; found = postbag__row(&old))
+        err = keep_drop(s, d, &old);
+    postbag__finish(&old);
+    return err;
+}
+
 static int note_lost_of(struct salvage *s, const char *dest)
 {
     const struct dest d = {.db = s->to, .name = dest};
+    int64_t unnamed = 0;
     int err = note_lost_log_rows(s, &d);
 
-    if (err == POSTBAG_OK && !s->held_is_whole)
-        err = note_lost_held_rows(s, &d);
-    return err;
+    if (err == POSTBAG_OK)
+        err = keep_drops(s, &d);
+    if (err != POSTBAG_OK || s->held_is_whole)
+        return err;
+    err = note_lost_held_rows(s, &d);
+    if (err == POSTBAG_OK)
+        err = SQL_GET(s->to,
+            "SELECT sum(n) FROM outbox_lost"
+            " WHERE dest = ?1 AND reason = 'damaged' AND NOT exact",
+            SQL_TEXT(dest), SQL_TO(&unnamed));
+    return err == POSTBAG_OK ? postbag__lost_cover(&d, "damaged", unnamed)
+                             : err;
+}
+
+/* So that `postbag check` warns for a day.  Only the wall clock dates it. */
+static int report_loss(struct salvage *s)
+{
+    int found = SQL_FIND(s->to,
+        "SELECT 1 FROM outbox_lost WHERE reason = 'damaged' AND at_ms = ?1",
+        SQL_INT(s->now_ms));
+
+    if (found != 1)
+        return found;
+    return SQL_RUN(s->to, RECREATED_SAVE,
+        SQL_TEXT("the database was salvaged, and unreadable messages are lost"
+                 " (see lost ls)"),
+        SQL_INT(s->now_ms), SQL_BLOB(NULL, 0), SQL_INT(0));
 }
 
 /* Of what is settled and neither held nor lost. */
@@ -366,5 +435,7 @@ int postbag__salvage_note_lost(struct salvage *s)
             break;
     }
     postbag__finish(&x);
+    if (err == POSTBAG_OK)
+        err = report_loss(s);
     return err == POSTBAG_OK ? postbag__exec(s->to, delivered) : err;
 }

@@ -88,12 +88,16 @@ enum { POSTBAG__LOST_MOST = 1000 };
 /* Entry l of outbox_lost covers row o.  Summary entries cover no row.  Neither
  * do entries for a limit, whose rows are deleted.  The stored view lacks that
  * rule; see postbag__lost_correct. */
-#define POSTBAG__LOST_NAMES_ROW \
+#define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
+/* The same, and row o was certainly dropped: the entry is not a cover, which
+ * spans more rows than it counts (lost_store.h). */
+#define POSTBAG__LOST_NAMES_ROW \
+    "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
 #define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"
-/* names_row: one of the two conditions above. */
+/* names_row: one of the conditions above. */
 #define POSTBAG__ROW_STATE(names_row) \
     "CASE WHEN h.seq IS NOT NULL THEN h.state" \
     " WHEN " POSTBAG__ROW_IS_PASSED " THEN 'passed'" \

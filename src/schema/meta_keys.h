@@ -76,7 +76,7 @@
 /* The mode, 1 or 2, that a rebuild suspended and a vacuum restores.
  * recovery/recovery.c */
 #define META_AUTO_VACUUM "auto_vacuum"
-/* A JSON object: the report on the last dropped tables, and its time.
+/* A JSON object: the report on the last dropped tables or salvage, and its time.
  * schema/recreated_sql.h */
 #define META_RECREATED "recreated"
 

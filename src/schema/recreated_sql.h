@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The report on the last dropped tables, in outbox_meta.  recovery/recreate.c
+/* The report on the last dropped tables or salvage, in outbox_meta.  recovery/
  * writes it, and query/finding_store.c reads it. */
 #ifndef POSTBAG_SRC_SCHEMA_RECREATED_SQL_H
 #define POSTBAG_SRC_SCHEMA_RECREATED_SQL_H
