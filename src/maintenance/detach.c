@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/lesser.h"
 #include "base/moment.h"
 #include "db/db.h"
 #include "outbox/held_store.h"
@@ -13,6 +14,7 @@
 enum {
     GRACE_US = 60 * 1000 * 1000,
     LOOK_US = 10 * 1000 * 1000,
+    LAG_LOOK_US = 200 * 1000, /* puts may soon be refused */
     BATCH_ROWS = 1024
 };
 
@@ -128,11 +130,27 @@ static int read_ours(struct detach *d)
     return found;
 }
 
+/* drop_oldest spares the urgent lanes. */
+static int find_lag(struct detach *d)
+{
+    int found = postbag__limit_find_lag(d->db, d->lease->dest, &d->lag);
+
+    if (found == 1)
+        found = read_ours(d);
+    memcpy(d->other, d->lag.dest, sizeof(d->other));
+    for (int i = 1; i < POSTBAG__LANES; i++)
+        d->upto[i] = 0;
+    return found;
+}
+
 /* 1: d says whom to detach, and up to where; 0: nobody */
 static int find(struct detach *d, int64_t now_us)
 {
-    int found = d->options.after_bytes != 0 ? find_over_bytes(d) : 0;
+    int found;
 
+    if (d->is_partial)
+        return find_lag(d);
+    found = d->options.after_bytes != 0 ? find_over_bytes(d) : 0;
     if (found == 0 && d->options.after_s != 0)
         found = find_over_age(d, now_us);
     return found == 1 ? read_ours(d) : found;
@@ -178,6 +196,15 @@ static int drop(struct jump *j, struct lane *l, const struct scanned *row)
     return err;
 }
 
+/* Ends a partial detach at this row if that frees enough. */
+static void reduce_lag(struct detach *d, const struct scanned *row)
+{
+    d->lag.rows--;
+    d->lag.bytes -= row->bytes;
+    if (d->lag.rows <= 0 && d->lag.bytes <= 0)
+        d->upto[0] = row->seq;
+}
+
 /* What is held was settled when it was, and stays. */
 static int pass(struct jump *j, struct lane *l, const struct scanned *row)
 {
@@ -187,6 +214,8 @@ static int pass(struct jump *j, struct lane *l, const struct scanned *row)
     l->gain.rows++;
     l->gain.bytes += row->bytes;
     j->rows++;
+    if (j->d->is_partial)
+        reduce_lag(j->d, row);
     if (!row->is_ours) {
         l->gain.passed++;
         return POSTBAG_OK;
@@ -195,17 +224,18 @@ static int pass(struct jump *j, struct lane *l, const struct scanned *row)
     return is_held == 0 ? drop(j, l, row) : is_held < 0 ? is_held : POSTBAG_OK;
 }
 
-static int pass_rows(struct jump *j, int lane, int64_t upto)
+static int pass_rows(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
     uint32_t limit = (uint32_t)(BATCH_ROWS - j->rows);
     uint32_t count = 0;
+    const int64_t *upto = &j->d->upto[lane]; /* pass() may lower it */
     struct scan scan;
     struct scanned row;
     int err;
 
     postbag__scan_begin(&scan, &j->other, lane, l->acked, limit);
-    while ((err = postbag__scan_next(&scan, &row)) == 1 && row.seq <= upto) {
+    while ((err = postbag__scan_next(&scan, &row)) == 1 && row.seq <= *upto) {
         err = pass(j, l, &row);
         if (err != POSTBAG_OK)
             break;
@@ -215,7 +245,7 @@ static int pass_rows(struct jump *j, int lane, int64_t upto)
     if (count == limit)
         j->is_cut = 1;
     else
-        l->acked = upto;
+        l->acked = *upto;
     return err < 0 ? err : record(j);
 }
 
@@ -238,7 +268,7 @@ static int jump_lane(struct jump *j, int lane)
         return POSTBAG_OK;
     }
     if (err == POSTBAG_OK)
-        err = pass_rows(j, lane, upto);
+        err = pass_rows(j, lane);
     if (err == POSTBAG_OK)
         err = postbag__outbox_save(&j->other, lane, l, l->acked);
     if (err == POSTBAG_OK && postbag__has_receipts(j->d->db))
@@ -310,6 +340,7 @@ static void finish(struct detach *d)
     d->is_running = 0;
 }
 
+/* Returns 1 if it has committed a batch, 0, or an error. */
 static int detach_some(struct detach *d, int64_t now_us)
 {
     struct jump j = {.d = d,
@@ -326,8 +357,35 @@ static int detach_some(struct detach *d, int64_t now_us)
     d->is_running = j.is_cut;
     if (!d->is_running)
         finish(d);
-    d->next_us = err == 1 ? now_us : now_us + at_most_after(d, LOOK_US);
-    return POSTBAG_OK;
+    return err;
+}
+
+/* Returns 1 after a batch, 0 if there is nothing to do, or an error. */
+static int look(struct detach *d, int is_partial, int64_t now_us)
+{
+    int err = 1;
+
+    if (!d->is_running) {
+        d->is_partial = is_partial;
+        err = find(d, now_us);
+    }
+    return err == 1 ? detach_some(d, now_us) : err;
+}
+
+/* The lag grows only when a step saves our cursors, so an idle relay needs no
+ * timer for it. */
+static int follow_limits(struct detach *d, int64_t now_us)
+{
+    int err;
+
+    d->is_lag_due = d->lag.can_occur;
+    if (now_us < d->lag_us)
+        return POSTBAG_OK;
+    err = look(d, 1, now_us);
+    d->is_lag_due = err != 0 && d->lag.can_occur;
+    if (err != 1)
+        d->lag_us = now_us + (d->lag.can_occur ? LAG_LOOK_US : LOOK_US);
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 int postbag__detach_step(struct detach *d, int64_t now_us)
@@ -335,18 +393,18 @@ int postbag__detach_step(struct detach *d, int64_t now_us)
     int err;
 
     if (!is_on(d) || now_us < d->next_us)
-        return POSTBAG_OK;
+        return follow_limits(d, now_us);
     if (!d->are_options_stored)
         store_options(d);
-    err = d->is_running ? 1 : find(d, now_us);
-    if (err == 1)
-        return detach_some(d, now_us);
-    if (err == 0)
-        d->next_us = now_us + at_most_after(d, LOOK_US);
-    return err;
+    err = look(d, 0, now_us);
+    if (err >= 0)
+        d->next_us = err == 1 ? now_us : now_us + at_most_after(d, LOOK_US);
+    d->is_lag_due = d->lag.can_occur;
+    return err < 0 ? err : POSTBAG_OK;
 }
 
 int64_t postbag__detach_deadline(const struct detach *d)
 {
-    return is_on(d) ? d->next_us : INT64_MAX;
+    return lesser(is_on(d) ? d->next_us : INT64_MAX,
+        d->is_lag_due ? d->lag_us : INT64_MAX);
 }

@@ -4,6 +4,9 @@
  * (options detach_after_s, detach_after_bytes) are detached: their cursors
  * jump to ours, and outbox_lost tells exactly what they missed.
  *
+ * With overflow = drop_oldest, one that nearly fills the outbox is detached in
+ * part: it loses only its oldest bulk rows (outbox/limit_lag.h).
+ *
  * Only what our destination has settled and the other has not is looked at:
  * what waits for us, too, is stored anyway.  So the owner of a destination
  * judges the others, never itself.  Whoever owns the other one is fenced, and
@@ -14,6 +17,7 @@
 
 #include "outbox/detach_store.h"
 #include "outbox/lease.h"
+#include "outbox/limit_lag.h"
 #include "outbox/outbox_store.h"
 
 struct detach {
@@ -23,8 +27,12 @@ struct detach {
     struct detach_options options;
     int are_options_stored;
     int64_t next_us;
+    struct limit_lag lag;
+    int64_t lag_us; /* the earliest time to look for it again */
+    int is_lag_due; /* a step came before that time */
     /* one that is under way: whom, and up to where; it takes several steps */
     int is_running;
+    int is_partial; /* it ends when `lag` is made up for */
     int64_t upto[POSTBAG__LANES];
     int64_t rows, bytes; /* dropped so far */
     char other[65];

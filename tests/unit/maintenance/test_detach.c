@@ -404,6 +404,96 @@ static void test_detach_of_one_that_is_removed_meanwhile_ends(void **state)
     assert_int_equal(p->a.err, POSTBAG_OK);
 }
 
+/* ---- overflow = drop_oldest ---- */
+
+static void open_dropping(struct pair *p, uint32_t rows, uint32_t bytes)
+{
+    p->a.options.max_rows = rows;
+    p->a.options.max_bytes = bytes;
+    p->a.options.overflow = "drop_oldest";
+    relay_open(&p->a);
+}
+
+/* Ten messages of ten bytes a second. */
+static void put_steadily(struct pair *p, int count, int priority)
+{
+    for (int i = 0; i < count; i += 10) {
+        put(p, 10, priority, "");
+        relay_run_ms(&p->a, 1000);
+    }
+    relay_run_ms(&p->a, 2000);
+}
+
+/* Bulk may take 350 messages.  Cloud keeps the newest, and the urgent ones. */
+static void assert_only_cloud_loses(struct pair *p)
+{
+    put_steadily(p, 10, 2);
+    put_steadily(p, 800, 0);
+    assert_int_equal(status(p, "main").delivered, 810);
+    assert_in_range(status(p, "cloud").pending, 284, 306);
+    assert_string_equal(sql_text(p->w.t.app,
+                            "SELECT dest, lo, hi - n, reason FROM outbox_lost"),
+        "cloud|11|10|detached");
+    assert_int_equal(
+        sql_get(p->w.t.app, "SELECT count(*) FROM outbox_status"
+                            " WHERE dest = 'cloud' AND state = 'published'"),
+        0);
+}
+
+static void test_drop_oldest_by_rows_spares_the_online_one(void **state)
+{
+    open_dropping(*state, 400, 0);
+    assert_only_cloud_loses(*state);
+}
+
+static void test_drop_oldest_by_bytes_spares_the_online_one(void **state)
+{
+    open_dropping(*state, 100000, 4000);
+    assert_only_cloud_loses(*state);
+}
+
+static void test_drop_oldest_lets_the_offline_relay_go_on(void **state)
+{
+    struct pair *p = *state;
+    int64_t dropped;
+
+    relay_open(&p->b);
+    put(p, 10, 0, "");
+    relay_run_ms(&p->b, 10);
+    open_dropping(p, 400, 0);
+    put_steadily(p, 500, 0);
+    dropped = status(p, "cloud").dropped;
+    p->b.out->auto_settle = 1;
+    (void)fake_settle_all(p->b.out, 0);
+    relay_run_ms(&p->b, 2 * MINUTE_MS);
+    assert_int_equal(status(p, "cloud").delivered, 510 - dropped);
+    assert_int_equal(status(p, "main").delivered, 510);
+}
+
+static void test_drop_oldest_keeps_an_urgent_backlog(void **state)
+{
+    struct pair *p = *state;
+
+    open_dropping(p, 400, 0);
+    put_steadily(p, 390, 1);
+    look(p);
+    assert_string_equal(lost(p), "");
+    assert_int_equal(sql_get(p->w.t.app,
+                         "SELECT epoch FROM outbox_dest WHERE name = 'cloud'"),
+        0);
+}
+
+static void test_reject_drops_nothing_for_the_offline_one(void **state)
+{
+    struct pair *p = *state;
+
+    p->a.options.max_rows = 400;
+    relay_open(&p->a);
+    put_steadily(p, 350, 0);
+    look(p);
+    assert_string_equal(lost(p), "");
+}
+
 /* ---- the other relay ---- */
 
 /* It lives, but its broker does not answer: what is in flight is lost to the
@@ -575,6 +665,11 @@ int main(void)
         TEST_IN(test_detach_makes_room_below_the_limit),
         TEST_IN(test_detach_with_a_failing_table_changes_nothing),
         TEST_IN(test_detach_of_one_that_is_removed_meanwhile_ends),
+        TEST_IN(test_drop_oldest_by_rows_spares_the_online_one),
+        TEST_IN(test_drop_oldest_by_bytes_spares_the_online_one),
+        TEST_IN(test_drop_oldest_lets_the_offline_relay_go_on),
+        TEST_IN(test_drop_oldest_keeps_an_urgent_backlog),
+        TEST_IN(test_reject_drops_nothing_for_the_offline_one),
         TEST_IN(test_detach_fences_an_owner_with_rows_in_flight),
         TEST_IN(test_detach_owner_that_keeps_up_is_left_alone),
         TEST_IN(test_detach_by_age_spares_a_batch),
