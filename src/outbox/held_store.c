@@ -45,6 +45,14 @@ int postbag__held_exists(const struct dest *d, int64_t seq)
         SQL_TEXT(d->name), SQL_INT(seq));
 }
 
+int postbag__held_is_live(const struct dest *d, int64_t seq)
+{
+    return SQL_FIND(d->db,
+        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
+        " AND state <> 'dead'",
+        SQL_TEXT(d->name), SQL_INT(seq));
+}
+
 int postbag__held_is_parked(const struct dest *d, int64_t seq)
 {
     return SQL_FIND(d->db,

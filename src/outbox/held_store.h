@@ -32,6 +32,7 @@ POSTBAG_CHECK int postbag__held_stats(
     const struct dest *d, struct held_stats *out);
 /* 1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_exists(const struct dest *d, int64_t seq);
+POSTBAG_CHECK int postbag__held_is_live(const struct dest *d, int64_t seq);
 /* How many retry and behind rows of this row's key and lane precede it in the
  * log?  No more than `most`, or an error. */
 POSTBAG_CHECK int postbag__held_before(
@@ -61,7 +62,7 @@ struct hold {
     int attempts;
     const struct due *due; /* NULL: not by the clock */
     const char *error;
-    int deaths;      /* of the process, with it in flight; see trial.h */
+    int deaths;      /* of the process, with it in flight; see crash_marks.h */
     int is_outdated; /* the copy gets no RETAIN */
 };
 

@@ -193,23 +193,24 @@ int postbag__lane_can_drop(
     return last->hi + 1 == e->seq && l->gain.lost_as == why ? 1 : -1;
 }
 
-void postbag__entry_reset(struct entry *e)
-{
-    e->state = ENTRY_READY;
-    e->turned_down = 1;
-    e->taken_then = 0;
-}
-
-void postbag__lane_release(struct lane *l)
+void postbag__lane_reconsider(struct lane *l)
 {
     for (uint32_t i = 0; i < l->count; i++) {
         struct entry *e = postbag__lane_at(l, i);
 
-        if (e->state == ENTRY_FLYING)
-            e->state = ENTRY_READY;
-        if (e->state == ENTRY_REFUSED)
-            postbag__entry_reset(e);
+        if (e->state != ENTRY_REFUSED)
+            continue;
+        e->state = ENTRY_READY;
+        e->topic = 0; /* it held the reason */
     }
+}
+
+void postbag__lane_release(struct lane *l)
+{
+    for (uint32_t i = 0; i < l->count; i++)
+        if (postbag__lane_at(l, i)->state == ENTRY_FLYING)
+            postbag__lane_at(l, i)->state = ENTRY_READY;
+    postbag__lane_reconsider(l);
 }
 
 void postbag__lane_scanned_to(struct lane *l, int64_t seq)

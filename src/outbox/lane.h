@@ -25,7 +25,7 @@ enum entry_state {
     ENTRY_READY,
     ENTRY_FLYING,
     ENTRY_SETTLED,
-    ENTRY_REFUSED /* it waits to be held: see sender/grouping.h */
+    ENTRY_REFUSED /* its topic is blocked: see sender/retry/probe.h */
 };
 /* How a row was settled. */
 enum outcome {
@@ -46,7 +46,8 @@ struct entry {
     int64_t seq;
     uint32_t bytes; /* topic and payload */
     uint32_t key;   /* hash of its key, not 0; 0: no key */
-    unsigned state : 7;
+    unsigned state : 6;
+    unsigned was_refused : 1; /* itself, and not only its topic */
     unsigned is_outdated : 1; /* see sender/retain_order.h */
     uint8_t turned_down;      /* so often, others being taken in between */
     unsigned outcome : 3;
@@ -112,8 +113,8 @@ void postbag__lane_settle(
  * reason, between two saves. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why);
-/* ENTRY_REFUSED becomes READY, as a row that was turned down. */
-void postbag__entry_reset(struct entry *e);
+/* ENTRY_REFUSED becomes READY, so that those rows are checked again. */
+void postbag__lane_reconsider(struct lane *l);
 /* Nothing is in flight any more: FLYING and REFUSED become READY. */
 void postbag__lane_release(struct lane *l);
 /* All rows up to seq were looked at; an empty lane's cursor moves there. */

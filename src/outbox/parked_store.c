@@ -34,13 +34,14 @@ int postbag__count_refused(const struct dest *d, int most, int64_t since_ms)
     return err == POSTBAG_OK ? (int)count : err;
 }
 
-int postbag__oldest_waiting(const struct dest *d, int64_t *seq)
+int postbag__oldest_waiting(const struct dest *d, int is_urgent, int64_t *seq)
 {
     return SQL_FIND(d->db,
         "SELECT seq FROM outbox_held h CROSS JOIN outbox_cursor c"
         " WHERE h.dest = ?1 AND seq > ?2 AND state <> 'dead' AND NOT replay"
-        " AND c.dest = ?1 AND lane = priority AND seq <= acked ORDER BY seq",
-        SQL_TEXT(d->name), SQL_INT(*seq), SQL_TO(seq));
+        " AND c.dest = ?1 AND lane = priority AND seq <= acked"
+        " AND (priority > 0) = ?3 ORDER BY seq",
+        SQL_TEXT(d->name), SQL_INT(*seq), SQL_INT(is_urgent), SQL_TO(seq));
 }
 
 /* 170 bytes are the other columns and the indexes.  The second term is the

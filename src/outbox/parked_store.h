@@ -12,9 +12,10 @@ POSTBAG_CHECK int postbag__parked_range(
  * Returns at most `most`, and that if one is parked; or an error. */
 POSTBAG_CHECK int postbag__count_refused(
     const struct dest *d, int most, int64_t since_ms);
-/* The oldest row after *seq that is neither dead nor a replay, and which the
+/* The oldest bulk or urgent row after *seq that is neither dead nor a replay, and which the
  * saved cursor has passed: 1, 0 or an error. */
-POSTBAG_CHECK int postbag__oldest_waiting(const struct dest *d, int64_t *seq);
+POSTBAG_CHECK int postbag__oldest_waiting(
+    const struct dest *d, int is_urgent, int64_t *seq);
 /* About how much of the file a held row takes beyond its topic and payload,
  * judged by the newest ones. */
 POSTBAG_CHECK int postbag__held_row_overhead(

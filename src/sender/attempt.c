@@ -8,22 +8,6 @@
 #include "outbox/oversize.h"
 #include "sender/key_order.h"
 #include "sender/retain_order.h"
-#include "sender/suspicion.h"
-#include "sender/trial.h"
-
-/* After a crash, a row is marked on disk before it is sent, so that a message
- * that kills the process can be found (poison.h). */
-static int save_crash_mark(
-    struct attempt *a, int which, int64_t seq, int deaths)
-{
-    int err;
-
-    if (!postbag__poison_mark(
-            a->poison, which, seq, deaths, a->flow->window.used == 0))
-        return POSTBAG_OK;
-    err = postbag__cursor_save(a->cursor, 0, 1);
-    return err == POSTBAG_OK ? postbag__held_queue_trim(a->held) : err;
-}
 
 /* After an attempt to move a row to the held queue, whose result is err: end
  * this pass over the lane, and ask for another step at once. */
@@ -72,29 +56,6 @@ static int coalesce(struct attempt *a, int lane, struct entry *e)
     return err;
 }
 
-/* If older rows of its key are held, the row joins them.  It waits in the log
- * instead if the key is full, or if they are few and none was refused: those
- * leave soon, and waiting costs neither a copy nor a sync. */
-static int keep_key_order(struct attempt *a, int lane, struct entry *e)
-{
-    uint32_t limit = a->held->max_per_key;
-    int before = postbag__held_queue_before(a->held, e->seq);
-
-    if (before <= 0)
-        return before;
-    if ((uint32_t)before >= limit)
-        return ATTEMPT_SKIPPED;
-    if ((uint32_t)before <= a->cursor->lanes[lane].size) {
-        int is_refused = postbag__held_is_refused(&a->ctx->dest, e->seq);
-
-        if (is_refused <= 0)
-            return is_refused < 0 ? is_refused : ATTEMPT_SKIPPED;
-    }
-    if (postbag__grouping_follow(a->grouping, lane, e))
-        return ATTEMPT_SKIPPED;
-    return restart_lane(a, postbag__held_queue_add_behind(a->held, lane, e));
-}
-
 /* With key_order pipelined, dispatch leaves this check to the attempt. */
 static int waits_for_key(struct attempt *a, int lane, const struct entry *e)
 {
@@ -116,8 +77,8 @@ static int drop(struct attempt *a, int lane, struct entry *e, enum outcome why)
 /* The row can never be sent; db->fault says why. */
 static int dead_letter(struct attempt *a, int lane, struct entry *e)
 {
-    return restart_lane(a, postbag__held_queue_add_dead(
-                               a->held, lane, e, a->ctx->db->fault.text, 0));
+    return restart_lane(a, postbag__held_queue_add(a->held, lane, e, HOLD_DEAD,
+                               a->ctx->db->fault.text));
 }
 
 /* outbox_held has refused a copy of the row, which nobody has read yet. */
@@ -158,6 +119,7 @@ static int fetch_and_send(
     struct attempt *a, const struct turn *t, struct entry *e)
 {
     struct row row;
+    int may_batch = 0;
     int result = postbag__fetch_unless_oversize(
         &a->ctx->dest, e->seq, &a->ctx->arena, &row);
 
@@ -183,9 +145,8 @@ static int fetch_and_send(
         return ATTEMPT_SKIPPED;
     if (!postbag__receipts_admit(a->receipts, t->lane, &row))
         return ATTEMPT_END_LANE;
-    result = save_crash_mark(a, t->lane, e->seq,
-        postbag__trial_deaths(&a->poison->crashes, t->lane, e->seq));
-    if (result == ATTEMPT_PROCEED)
+    result = postbag__retry_admit(a->retry, t->lane, e, &row, &may_batch);
+    if (result == ATTEMPT_PROCEED && may_batch)
         result = postbag__batch_send(a->batch, t, e, &row);
     if (result == ATTEMPT_PROCEED)
         result = send_log_row(a, t, e, &row);
@@ -212,10 +173,8 @@ int postbag__attempt_log_row(
         result = postbag__cursor_reserve(a->cursor, t->lane, e->seq);
     if (result == ATTEMPT_PROCEED && e->coalesces)
         result = coalesce(a, t->lane, e);
-    if (result == ATTEMPT_PROCEED && e->key != 0 && a->held->stats.live > 0)
-        result = keep_key_order(a, t->lane, e);
     if (result == ATTEMPT_PROCEED)
-        result = postbag__quarantine_check(a->quarantine, t->lane, e);
+        result = postbag__retry_check_entry(a->retry, t->lane, e);
     if (result == POSTBAG_EINVAL)
         return drop_if_damaged(a, t->lane, e);
     return result == ATTEMPT_PROCEED ? fetch_and_send(a, t, e) : result;
@@ -232,29 +191,20 @@ static int drop_held(struct attempt *a, int64_t seq, const char *reason)
 
 static int send_held(struct attempt *a, const struct turn *t, struct row *row)
 {
-    struct evidence against;
-    int is_alone;
-    int err = postbag__quarantine_check_held(
-        a->quarantine, row->seq, t->now_us, &against);
+    int is_alone = 0;
+    int err;
 
-    if (err != ATTEMPT_PROCEED)
-        return err;
     if (!postbag__receipts_admit(a->receipts, t->lane, row))
         return ATTEMPT_END_LANE;
-    is_alone = against.is_suspect || postbag__trial_is_alone(against.deaths);
-    err = postbag__flow_admit(a->flow, t, postbag__row_bytes(row), is_alone);
-    if (err != ATTEMPT_PROCEED)
+    err = postbag__retry_admit_held(a->retry, t, row, &is_alone);
+    if (err > 0)
         return err;
-    err = save_crash_mark(a, TRIAL_HELD, row->seq, against.deaths);
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(a->cursor, row, 1);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(a->transmit, t, row, 1, is_alone);
-    if (err == POSTBAG_OK) {
-        if (against.is_suspect)
-            suspicion_tried(&a->poison->disconnects);
+    if (err == POSTBAG_OK)
         return ATTEMPT_SENT;
-    }
     if (postbag__flow_defers(a->flow, t, err))
         return ATTEMPT_END_STEP;
     if (err != POSTBAG_EINVAL)

@@ -9,7 +9,8 @@
  *   4. It is not suspected of breaking the connection or the process.
  *   5. It is read, and is neither damaged nor expired.
  *   6. Retained values stay in order, and the window of receipts has room.
- *   7. It is on disk, and is transmitted: in a batch, or alone.
+ *   7. Its topic is not blocked (retry/retry.h).
+ *   8. It is on disk, and is transmitted: in a batch, or alone.
  */
 #ifndef POSTBAG_SRC_SENDER_ATTEMPT_H
 #define POSTBAG_SRC_SENDER_ATTEMPT_H
@@ -22,25 +23,21 @@
 #include "sender/cursor.h"
 #include "sender/expiry/expiry.h"
 #include "sender/flow.h"
-#include "sender/grouping.h"
 #include "sender/held_queue.h"
-#include "sender/poison.h"
-#include "sender/quarantine.h"
 #include "sender/receipts/receipts.h"
+#include "sender/retry/retry.h"
 #include "sender/transmit.h"
 
 struct attempt {
     struct sender_context *ctx;
-    struct poison *poison;
     struct flow *flow;
     struct cursor *cursor;
     struct held_queue *held;
     const struct expiry *expiry;
-    const struct quarantine *quarantine;
     struct transmit *transmit;
     struct receipts *receipts;
     struct batch *batch;
-    struct grouping *grouping;
+    struct retry *retry;
 
     struct dest coalesce;
 };

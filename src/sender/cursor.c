@@ -14,8 +14,6 @@
 #include "outbox/lease.h"
 #include "outbox/lost_store.h"
 #include "outbox/outbox_store.h"
-#include "sender/trial.h"
-#include "sender/trial_store.h"
 
 enum { LOOK_AHEAD_WINDOWS = 4, LOOK_AHEAD_BATCHES = 8, NO_LANE = -1 };
 /* Urgent and replaced rows leave small gaps in the bulk lane all the time. */
@@ -73,13 +71,32 @@ int postbag__cursor_refresh(struct cursor *c)
     return err;
 }
 
+static int load_marks(struct cursor *c)
+{
+    int err;
+
+    c->marks = (struct crash_marks){0};
+    if (!c->ctx->lease->follows_crash)
+        return POSTBAG_OK;
+    err = postbag__marks_load(&c->marks, &c->ctx->dest, c->lanes);
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__marks_begin(&c->marks, c->ctx->config->window);
+    if (c->marks.did_isolate)
+        postbag__log(c->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "the relay crashed twice with the same messages in flight; sending"
+            " one message at a time in case one of them is the cause");
+    return POSTBAG_OK;
+}
+
 /* The last relay cannot have sent reserved rows that did not exist yet. */
-void postbag__cursor_begin(struct cursor *c)
+int postbag__cursor_begin(struct cursor *c)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (c->lanes[i].begun > c->newest)
             c->lanes[i].begun = c->newest;
     c->is_offline = 1;
+    return load_marks(c);
 }
 
 void postbag__cursor_abandon(struct cursor *c)
@@ -88,11 +105,14 @@ void postbag__cursor_abandon(struct cursor *c)
         postbag__lane_restart(&c->lanes[i], c->lanes[i].saved, 0);
     c->unsaved_us = 0;
     c->is_offline = 0;
+    c->marks = (struct crash_marks){0};
 }
 
 void postbag__cursor_set_offline(struct cursor *c, int is_offline)
 {
     c->is_offline = is_offline;
+    if (is_offline)
+        postbag__marks_note_disconnect(&c->marks);
     for (int i = 0; i < POSTBAG__LANES && is_offline; i++)
         postbag__lane_release(&c->lanes[i]);
 }
@@ -183,12 +203,29 @@ static int has_moved(const struct cursor *c, int lane)
  * reserved up to `wanted`, and the crash marks. */
 static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
 {
+    const struct due retry =
+        sender_due_in(c->ctx, c->ctx->config->retry_cap_ms);
     int err = POSTBAG_OK;
 
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         if (has_moved(c, i) || i == wanted_lane)
             err = write_lane(c, i, i == wanted_lane ? wanted : 0);
-    return err == POSTBAG_OK ? postbag__poison_write(c->poison) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__marks_write(&c->marks, &c->ctx->dest, &retry);
+}
+
+static void note_marks_saved(struct cursor *c)
+{
+    int was_isolating = c->marks.syncs_cursor;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        postbag__marks_note_cursor(&c->marks, i, c->lanes[i].acked);
+    postbag__marks_note_saved(&c->marks);
+    if (was_isolating && !c->marks.syncs_cursor)
+        postbag__log(c->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the messages in flight at the crash are settled; back to the "
+            "window");
 }
 
 static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
@@ -207,15 +244,15 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
     }
     c->unsaved_us = 0;
     c->saves++;
-    postbag__poison_saved(c->poison, c->lanes);
+    note_marks_saved(c);
 }
 
-/* A crash mark, and a result while probing, must survive the next send. */
+/* A crash mark, and a result while isolating, must survive the next send. */
 static int save_all(struct cursor *c, int wanted_lane, int64_t wanted)
 {
     struct lease *lease = c->ctx->lease;
     int is_full =
-        postbag__trial_owes(&c->poison->crashes) || c->poison->is_probing;
+        postbag__marks_are_unsaved(&c->marks) || c->marks.syncs_cursor;
     int err = postbag__lease_begin(lease, is_full ? DB_FULL : DB_NORMAL);
 
     if (err == POSTBAG_OK)
@@ -304,7 +341,7 @@ int64_t postbag__cursor_deadline(const struct cursor *c)
 
 static int is_save_due(const struct cursor *c, int64_t now_us)
 {
-    return c->poison->is_probing || now_us >= postbag__cursor_deadline(c) ||
+    return c->marks.syncs_cursor || now_us >= postbag__cursor_deadline(c) ||
            unsaved_rows(c) >= (int64_t)c->ctx->config->ack_batch;
 }
 
@@ -312,7 +349,7 @@ int postbag__cursor_save(struct cursor *c, int64_t now_us, int force)
 {
     int err = POSTBAG_OK;
 
-    if (postbag__trial_owes(&c->poison->crashes) ||
+    if (postbag__marks_are_unsaved(&c->marks) ||
         (c->unsaved_us != 0 && (force || is_save_due(c, now_us))))
         err = save_all(c, NO_LANE, 0);
     return err == POSTBAG_OK ? unreserve(c) : err;
@@ -327,7 +364,7 @@ int postbag__cursor_release(struct cursor *c)
         return err;
     err = write_all(c, NO_LANE, 0);
     if (err == POSTBAG_OK)
-        err = postbag__trial_store_end(&c->poison->store, c->lanes);
+        err = postbag__marks_clear(&c->ctx->dest, c->lanes);
     if (err == POSTBAG_OK)
         err = postbag__lease_free(lease);
     err = postbag__lease_end(lease, err);

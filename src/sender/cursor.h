@@ -17,16 +17,15 @@
 
 #include "outbox/lane.h"
 #include "sender/context.h"
+#include "sender/crash_marks.h"
 #include "sender/delivery_log.h"
 #include "sender/flow.h"
 #include "sender/pauses.h"
-#include "sender/poison.h"
 
 struct cursor {
     struct sender_context *ctx;
     struct delivery_log *log;
     const struct pauses *pauses;
-    struct poison *poison;
     struct flow *flow;
 
     int64_t newest;     /* highest seq of the log at the last refresh */
@@ -36,6 +35,7 @@ struct cursor {
     int is_offline;
     int is_stalled[POSTBAG__LANES]; /* for want of receipts */
     struct lane lanes[POSTBAG__LANES];
+    struct crash_marks marks;
     int64_t
         overtaken_to; /* the newest seq in outbox_overtaken: retain_order.h */
 };
@@ -44,7 +44,7 @@ POSTBAG_CHECK int postbag__cursor_init(struct cursor *c);
 /* Continue at the saved cursors: load, refresh, then begin. */
 POSTBAG_CHECK int postbag__cursor_load(struct cursor *c);
 POSTBAG_CHECK int postbag__cursor_refresh(struct cursor *c);
-void postbag__cursor_begin(struct cursor *c);
+POSTBAG_CHECK int postbag__cursor_begin(struct cursor *c);
 void postbag__cursor_abandon(struct cursor *c);
 void postbag__cursor_set_offline(struct cursor *c, int is_offline);
 void postbag__cursor_set_stalled(struct cursor *c, int lane, int is_stalled);

@@ -16,7 +16,7 @@ struct pass {
     int has_lost;       /* rows may wait for a resend */
     int has_held;       /* held rows may be due ... */
     int64_t held_skip;  /* ... after this many that were tried */
-    int has_parked;     /* the probe may have rows to try */
+    int has_parked;     /* parked rows may be tried */
     uint32_t at;        /* the next entry of the look-ahead */
     struct entry *next; /* the row to try; NULL: not found yet */
     uint8_t met[KEY_BUCKETS / 8];
@@ -135,13 +135,13 @@ static int try_held(struct dispatch *d, const struct turn *t, struct pass *p)
 static int try_parked(struct dispatch *d, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
-    int result = postbag__probe_next(d->probe, t, &row);
+    int result = postbag__retry_next_parked(d->retry, t->lane, &row);
 
     if (result == 1 || row.is_damaged)
         result = postbag__attempt_held_row(d->attempt, t, &row);
     p->has_parked = result >= ATTEMPT_SKIPPED;
     if (p->has_parked)
-        postbag__probe_note_tried(d->probe, t->lane, row.seq);
+        postbag__retry_note_tried(d->retry, t->lane, row.seq);
     return result;
 }
 
@@ -219,17 +219,18 @@ static int take_turn(struct dispatch *d, struct round *r, unsigned waiting)
 static void run_passes(struct dispatch *d, struct round *r)
 {
     int lost_lanes = postbag__receipts_lost_lanes(d->receipts);
+    int parked_lanes = postbag__retry_begin_sends(d->retry, r->now_us);
     int result = ATTEMPT_SKIPPED;
     unsigned waiting;
 
+    postbag__worst_note(&r->worst, parked_lanes);
     r->has_held = d->held->retry_ms <= r->now_us / 1000 || d->is_held_back;
     for (int i = 0; i < POSTBAG__LANES; i++) {
         postbag__worst_note(&r->worst,
             postbag__cursor_scan(d->cursor, i, d->held->stats.newest));
         r->passes[i].is_over = i == 0 && d->pauses->bulk_waits;
         r->passes[i].has_held = r->has_held && !r->passes[i].is_over;
-        r->passes[i].has_parked =
-            d->probe->rounds[i].due_ms <= r->now_us / 1000;
+        r->passes[i].has_parked = parked_lanes > 0 && (parked_lanes >> i & 1);
         r->passes[i].has_lost = lost_lanes >> i & 1;
     }
     while (result != ATTEMPT_END_STEP && r->worst.err != POSTBAG_EFENCED &&
@@ -260,6 +261,9 @@ int postbag__dispatch_step(struct dispatch *d, int64_t now_us)
         memset(r.passes, 0, sizeof(r.passes));
         run_passes(d, &r);
     }
+    if (r.worst.err != POSTBAG_EFENCED)
+        postbag__worst_note(
+            &r.worst, postbag__retry_end_sends(d->retry, now_us));
     if (r.has_held) {
         postbag__worst_note(
             &r.worst, postbag__held_queue_plan(d->held, now_us));

@@ -18,8 +18,8 @@
 #include "sender/held_queue.h"
 #include "sender/lane_scheduler.h"
 #include "sender/pauses.h"
-#include "sender/probe.h"
 #include "sender/receipts/receipts.h"
+#include "sender/retry/retry.h"
 
 struct dispatch {
     struct sender_context *ctx;
@@ -29,7 +29,7 @@ struct dispatch {
     struct held_queue *held;
     struct receipts *receipts;
     struct attempt *attempt;
-    struct probe *probe;
+    struct retry *retry;
     const struct batch *batch;
 
     struct lane_scheduler scheduler;

@@ -41,13 +41,25 @@ int postbag__flow_init(struct flow *f)
     return postbag__window_init(&f->window, c->window);
 }
 
+int postbag__flow_isolates(const struct flow *f)
+{
+    return f->is_isolating || postbag__marks_isolate(f->marks);
+}
+
+void postbag__flow_note_suspicion(
+    struct flow *f, int isolates, uint64_t answered)
+{
+    f->is_isolating = isolates;
+    f->answered = answered;
+}
+
 /* Usable slots without throttling. */
 static uint32_t full_window(const struct flow *f)
 {
     uint32_t ours = f->ctx->config->window;
     uint32_t theirs = f->ctx->link->info.receive_max;
 
-    if (postbag__poison_isolates(f->poison))
+    if (postbag__flow_isolates(f))
         return 1;
     return theirs != 0 && theirs < ours ? theirs : ours;
 }
@@ -354,8 +366,7 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
     /* needs no deadline: the other PUBACKs wake the engine */
     if (postbag__overtaking_is_due(&f->overtaking, now_us) &&
         postbag__overtaking_check(&f->overtaking, now_us, wait_us,
-            postbag__window_oldest(&f->window),
-            f->poison->disconnects.answered))
+            postbag__window_oldest(&f->window), f->answered))
         return "no PUBACK in time for one message, although others got theirs";
     if (f->window.used > 0 &&
         now_us >= postbag__ack_timeout_deadline(&f->ack_timeout, wait_us) &&

@@ -11,7 +11,7 @@
 #include "sender/bucket.h"
 #include "sender/bulk_limit.h"
 #include "sender/context.h"
-#include "sender/poison.h"
+#include "sender/crash_marks.h"
 #include "sender/transfer.h"
 #include "sender/window.h"
 
@@ -34,13 +34,15 @@ enum attempt_result {
 
 struct flow {
     struct sender_context *ctx;
-    const struct poison *poison;
+    const struct crash_marks *marks;
 
     struct window window;
     struct bulk_limit bulk;
     uint32_t allowed;   /* usable slots now; throttling halves them */
     uint32_t aside;     /* frames in flight that are not rows */
     int is_alone;       /* a suspect is in flight or next: send nothing else */
+    int is_isolating;   /* after disconnects: one message at a time */
+    uint64_t answered;  /* the highest send of this connection with a verdict */
     int is_blocking;    /* a message found no room beside those in flight */
     uint32_t delivered; /* PUBACKs since the start */
     int64_t last_puback_ms; /* wall clock */
@@ -69,6 +71,10 @@ struct flow {
 POSTBAG_CHECK int postbag__flow_init(struct flow *f);
 void postbag__flow_link_up(struct flow *f, int64_t now_us);
 void postbag__flow_link_down(struct flow *f);
+/* Must messages be sent one at a time, to find a poison message? */
+int postbag__flow_isolates(const struct flow *f);
+void postbag__flow_note_suspicion(
+    struct flow *f, int isolates, uint64_t answered);
 int postbag__flow_is_throttled(const struct flow *f);
 
 /* Begin a step's sends.  Returns 0 if nothing may be sent now. */

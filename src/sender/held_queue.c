@@ -1,72 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* See held_queue.h. */
 #include "sender/held_queue.h"
 
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/lesser.h"
 #include "outbox/outbox_store.h"
 #include "outbox/parked_store.h"
-#include "sender/held_share.h"
 
 enum {
     STEP_MS = 60000, /* a step may set a due time this long after its start */
     POLL_MS = 200,
     REQUEUE_ROWS = 64,
-    SHED_ROWS = 64,
-    FEW_BYTES = 256 * 1024 /* with HELD_MANY: within the share of any disk */
+    SHED_ROWS = 64
 };
-
-static uint32_t limit_of(
-    const struct held_queue *h, uint32_t option, uint32_t fixed)
-{
-    if (option != 0)
-        return option;
-    return h->excess == 0 ? UINT32_MAX : fixed;
-}
-
-/* Within the share of the disk, no other default applies. */
-static void set_limits(struct held_queue *h)
-{
-    const struct postbag_config *c = h->ctx->config;
-
-    h->bound.max_rows = limit_of(h, c->held_max_rows, BOUND_ROWS);
-    h->bound.max_bytes = limit_of(h, c->held_max_bytes, BOUND_BYTES);
-    h->max_per_key = limit_of(h, c->held_max_per_key, BOUND_PER_KEY);
-}
-
-static int has_share(const struct postbag_config *c)
-{
-    return c->held_max_rows == 0 && c->held_max_bytes == 0;
-}
-
-/* Only growth can exceed the share: a full disk alone costs no message. */
-static int measure_share(struct held_queue *h)
-{
-    int64_t rows = h->stats.live + h->stats.dead;
-    int err = POSTBAG_OK;
-
-    if (!has_share(h->ctx->config))
-        return err;
-    if (h->stats.live <= HELD_MANY && h->stats.live_bytes < FEW_BYTES)
-        h->excess = 0;
-    else if (rows > h->measured_rows || h->excess > 0)
-        err = postbag__held_excess(h->ctx, &h->stats, &h->excess);
-    h->measured_rows = rows;
-    set_limits(h);
-    return err;
-}
-
-int postbag__held_queue_is_roomy(const struct held_queue *h)
-{
-    return h->excess == 0 && h->max_per_key == UINT32_MAX;
-}
 
 void postbag__held_queue_init(struct held_queue *h)
 {
-    h->excess = has_share(h->ctx->config) ? 0 : -1;
-    h->measured_rows = INT64_MAX;
-    set_limits(h);
+    postbag__held_limit_init(&h->limit, h->ctx->config);
     h->retry_ms = h->requeue_ms = INT64_MAX;
 }
 
@@ -122,11 +73,12 @@ int postbag__held_queue_load(struct held_queue *h)
         ctx->lease, postbag__held_plan_anew(&ctx->dest, &due));
 }
 
-static void watch_bound(struct held_queue *h)
+static void watch_limit(struct held_queue *h)
 {
-    if (!postbag__bound_watch(&h->bound, h->stats.live, h->stats.live_bytes))
+    if (!postbag__held_limit_watch(
+            &h->limit, h->stats.live, h->stats.live_bytes))
         return;
-    if (h->bound.is_reached)
+    if (h->limit.is_reached)
         postbag__log(h->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_EREFUSED,
             "%lld refused messages and those behind them are held (%lld bytes):"
             " new ones wait until there are fewer",
@@ -150,9 +102,10 @@ int postbag__held_queue_refresh(struct held_queue *h)
     if (err == POSTBAG_OK)
         err = postbag__held_stats(&ctx->dest, &h->stats);
     if (err == POSTBAG_OK)
-        err = measure_share(h);
+        err =
+            postbag__held_limit_update(&h->limit, ctx, &h->stats, h->gives_way);
     if (err == POSTBAG_OK)
-        watch_bound(h);
+        watch_limit(h);
     h->requeue_ms = INT64_MAX;
     if (err == POSTBAG_OK && ctx->config->dead_requeue_s != 0)
         err = postbag__held_next_revival(&ctx->dest, &h->requeue_ms);
@@ -168,6 +121,12 @@ int postbag__held_queue_refresh(struct held_queue *h)
 void postbag__held_queue_try_refresh(struct held_queue *h)
 {
     h->is_stale = postbag__held_queue_refresh(h) != POSTBAG_OK;
+}
+
+void postbag__held_queue_set_gives_way(struct held_queue *h, int gives_way)
+{
+    h->is_stale |= gives_way != h->gives_way && h->limit.excess > 0;
+    h->gives_way = gives_way;
 }
 
 void postbag__held_queue_invalidate(struct held_queue *h)
@@ -197,8 +156,8 @@ static int finish(struct held_queue *h, int err)
 int postbag__held_queue_before(struct held_queue *h, int64_t seq)
 {
     return postbag__held_before(&h->ctx->dest, seq,
-        h->max_per_key == UINT32_MAX ? h->cursor->lanes[0].size + 1
-                                     : h->max_per_key);
+        h->limit.max_per_key == UINT32_MAX ? h->cursor->lanes[0].size + 1
+                                           : h->limit.max_per_key);
 }
 
 /* Held rows that cannot be sent, because the cursor has not passed them. */
@@ -219,30 +178,37 @@ int postbag__held_queue_has_room(
 {
     struct lane *lanes = h->cursor->lanes;
 
-    if (postbag__bound_allows(&h->bound, h->stats.live + h->window->used,
+    if (postbag__held_limit_allows(&h->limit, h->stats.live + h->window->used,
             h->stats.live_bytes + (int64_t)h->window->bytes, lane == 0))
         return 1;
     return h->window->used == 0 && e == postbag__lane_at(&lanes[lane], 0) &&
            h->stats.live <= ahead_of_cursor(lanes);
 }
 
-static int add(struct held_queue *h, int lane, struct entry *e,
-    const char *state, const char *error, const struct due *due)
+int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
+    enum hold_kind kind, const char *error)
 {
     struct sender_context *ctx = h->ctx;
-    int is_dead = strcmp(state, "dead") == 0;
+    int is_dead = kind == HOLD_DEAD || kind == HOLD_DEAD_FOR_NOW;
     int is_suspect = error != NULL && held_error_is_suspect(error);
-    const struct hold hold = {
-        .state = state,
+    struct due due = postbag__parked;
+    struct hold hold = {
+        .state = is_dead               ? "dead"
+                 : kind == HOLD_BEHIND ? "behind"
+                                       : "retry",
         .attempts = error != NULL && !is_suspect,
-        .due = due,
+        .due = kind == HOLD_RETRY || kind == HOLD_PARKED ? &due : NULL,
         .error = error,
-        .deaths = postbag__trial_deaths(&h->poison->crashes, lane, e->seq),
+        .deaths = postbag__marks_crashes(&h->cursor->marks, lane, e->seq),
         .is_outdated = e->is_outdated,
     };
     /* each retry of a copy that fails halfway would wear the flash */
     int err = postbag__db_check_room_to_drain(ctx->db, ctx->port, e->bytes);
 
+    if (kind == HOLD_RETRY)
+        due = postbag__held_queue_backoff(h, 1);
+    if (is_dead)
+        hold.due = requeue_time(ctx, kind == HOLD_DEAD_FOR_NOW, &due);
     if (err == POSTBAG_OK)
         err = postbag__lease_begin(
             ctx->lease, is_dead || is_suspect ? DB_FULL : DB_NORMAL);
@@ -251,37 +217,7 @@ static int add(struct held_queue *h, int lane, struct entry *e,
             postbag__held_hold(&ctx->dest, e->seq, &hold, sender_wall_ms(ctx)));
     if (err == POSTBAG_OK)
         postbag__cursor_settle(h->cursor, lane, e, OUTCOME_HELD);
-    return err;
-}
-
-int postbag__held_queue_add_retry(
-    struct held_queue *h, int lane, struct entry *e, const char *error)
-{
-    const struct due due = postbag__held_queue_backoff(h, 1);
-
-    return add(h, lane, e, "retry", error, &due);
-}
-
-int postbag__held_queue_add_parked(
-    struct held_queue *h, int lane, struct entry *e, const char *error)
-{
-    return add(h, lane, e, "retry", error, &postbag__parked);
-}
-
-int postbag__held_queue_add_behind(
-    struct held_queue *h, int lane, struct entry *e)
-{
-    return add(h, lane, e, "behind", NULL, NULL);
-}
-
-int postbag__held_queue_add_dead(struct held_queue *h, int lane,
-    struct entry *e, const char *error, int is_retryable)
-{
-    struct due due;
-    int err = add(
-        h, lane, e, "dead", error, requeue_time(h->ctx, is_retryable, &due));
-
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK && is_dead)
         postbag__delivery_log_dead(h->log, error);
     return err;
 }
@@ -290,7 +226,7 @@ int postbag__held_queue_add_dead(struct held_queue *h, int lane,
 static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
 {
     struct sender_context *ctx = h->ctx;
-    uint32_t limit = h->max_per_key;
+    uint32_t limit = h->limit.max_per_key;
     struct row row;
     int before;
     int err = postbag__outbox_fetch(&ctx->dest, e->seq, &ctx->arena, &row);
@@ -311,7 +247,7 @@ static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
     if ((uint32_t)before >= limit ||
         (uint32_t)before >= h->cursor->lanes[lane].size)
         return 0;
-    err = add(h, lane, e, "retry", NULL, NULL);
+    err = postbag__held_queue_add(h, lane, e, HOLD_DUE, NULL);
     return err == POSTBAG_OK ? 1 : err;
 }
 
@@ -366,78 +302,91 @@ int postbag__held_queue_plan(struct held_queue *h, int64_t now_us)
     return err;
 }
 
-int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
-{
-    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    return finish(
-        h, postbag__held_deliver(&h->ctx->dest, seq, sender_wall_ms(h->ctx)));
-}
-
-void postbag__held_queue_note_delivered(struct held_queue *h, int64_t seq)
-{
-    h->delivered[h->delivered_count++] = seq;
-}
-
-/* After an error the rows stay noted: removing one twice does no harm. */
-int postbag__held_queue_remove_delivered(struct held_queue *h)
+static int deliver(struct held_queue *h, const int64_t seqs[], int count)
 {
     int64_t wall_ms = sender_wall_ms(h->ctx);
     int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
 
     if (err != POSTBAG_OK)
         return err;
-    for (int i = 0; i < h->delivered_count && err == POSTBAG_OK; i++)
-        err = postbag__held_deliver(&h->ctx->dest, h->delivered[i], wall_ms);
-    err = finish(h, err);
+    for (int i = 0; i < count && err == POSTBAG_OK; i++)
+        err = postbag__held_deliver(&h->ctx->dest, seqs[i], wall_ms);
+    return finish(h, err);
+}
+
+/* After an error the rows stay noted: removing one twice does no harm. */
+static int remove_delivered(struct held_queue *h)
+{
+    int err = deliver(h, h->delivered, h->delivered_count);
+
     if (err == POSTBAG_OK)
         h->delivered_count = 0;
     /* a small WAL may still take one row */
     if (err == POSTBAG_ENOSPC && h->delivered_count > 1 &&
-        postbag__held_queue_deliver(h, h->delivered[h->delivered_count - 1]) ==
-            POSTBAG_OK)
+        deliver(h, &h->delivered[h->delivered_count - 1], 1) == POSTBAG_OK)
         h->delivered_count--;
     return err;
 }
 
-void postbag__held_queue_forget_delivered(struct held_queue *h)
+/* A receipt is awaited only for a row that has left the table. */
+int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
+{
+    if (h->stats.live <= HELD_FEW || sender_uses_receipts(h->ctx) ||
+        postbag__flow_isolates(h->cursor->flow) ||
+        (h->delivered_count >= lesser(HELD_GROUP, h->ctx->config->ack_batch) &&
+            remove_delivered(h) != POSTBAG_OK))
+        return deliver(h, &seq, 1);
+    if (h->delivered_count == 0)
+        h->delivered_us = sender_now_us(h->ctx);
+    h->delivered[h->delivered_count++] = seq;
+    return POSTBAG_OK;
+}
+
+/* With nothing in flight, the next rows of their keys may be waiting. */
+int64_t postbag__held_queue_save_deadline(const struct held_queue *h)
+{
+    int64_t delay_ms = h->window->used == 0 ? 0 : h->ctx->config->ack_delay_ms;
+
+    return h->delivered_count == 0 ? INT64_MAX
+                                   : h->delivered_us + delay_ms * 1000;
+}
+
+int postbag__held_queue_save(struct held_queue *h, int64_t now_us, int force)
+{
+    if (h->delivered_count == 0 ||
+        (!force && now_us < postbag__held_queue_save_deadline(h)))
+        return POSTBAG_OK;
+    postbag__flow_note_more(h->cursor->flow);
+    return remove_delivered(h);
+}
+
+void postbag__held_queue_abandon(struct held_queue *h)
 {
     h->delivered_count = 0;
 }
 
-int postbag__held_queue_park(
-    struct held_queue *h, int64_t seq, const char *error)
+static int reschedule(struct held_queue *h, int64_t seq, enum db_sync sync,
+    const struct due *due, const char *error, held_planner *plan)
 {
-    int err = postbag__lease_begin(h->ctx->lease, DB_NORMAL);
+    int err = postbag__lease_begin(h->ctx->lease, sync);
 
     if (err != POSTBAG_OK)
         return err;
-    return finish(
-        h, postbag__held_again(&h->ctx->dest, seq, &postbag__parked, error));
+    return finish(h, plan(&h->ctx->dest, seq, due, error));
 }
 
-int postbag__held_queue_retry(
-    struct held_queue *h, int64_t seq, int nth, const char *error)
+int postbag__held_queue_reschedule(struct held_queue *h, int64_t seq,
+    const struct due *due, const char *error, held_planner *plan)
 {
-    const struct due due = postbag__held_queue_backoff(h, nth);
-    int err = postbag__lease_begin(h->ctx->lease, DB_NORMAL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    return finish(h, postbag__held_again(&h->ctx->dest, seq, &due, error));
+    return reschedule(h, seq, DB_NORMAL, due, error, plan);
 }
 
 int postbag__held_queue_postpone(struct held_queue *h, int64_t seq,
     enum db_sync sync, const char *error, held_planner *plan)
 {
     const struct due due = sender_due_in(h->ctx, h->ctx->config->retry_cap_ms);
-    int err = postbag__lease_begin(h->ctx->lease, sync);
 
-    if (err != POSTBAG_OK)
-        return err;
-    return finish(h, plan(&h->ctx->dest, seq, &due, error));
+    return reschedule(h, seq, sync, &due, error, plan);
 }
 
 int postbag__held_queue_dead_letter(
@@ -449,7 +398,6 @@ int postbag__held_queue_dead_letter(
 
     if (err != POSTBAG_OK)
         return err;
-    postbag__held_queue_unwatch(h, seq);
     err = finish(
         h, postbag__held_bury(&ctx->dest, seq, error, sender_wall_ms(ctx),
                requeue_time(ctx, is_retryable, &due)));
@@ -478,25 +426,6 @@ int postbag__held_queue_drop(
     return err;
 }
 
-int postbag__held_queue_watch(struct held_queue *h, int64_t seq)
-{
-    int is_taken = h->watched.seq != 0 && h->watched.seq != seq;
-
-    if (is_taken)
-        is_taken = postbag__held_exists(&h->ctx->dest, h->watched.seq);
-    if (is_taken != 0)
-        return is_taken < 0 ? is_taken : 0;
-    if (h->watched.seq != seq)
-        h->watched = (struct entry){.seq = seq};
-    return 1;
-}
-
-void postbag__held_queue_unwatch(struct held_queue *h, int64_t seq)
-{
-    if (h->watched.seq == seq)
-        h->watched.seq = 0;
-}
-
 /* ---- dead letters ---- */
 
 void postbag__held_queue_note_dead(struct held_queue *h, const char *error)
@@ -509,11 +438,11 @@ void postbag__held_queue_note_dead(struct held_queue *h, const char *error)
 int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
 {
     struct sender_context *ctx = h->ctx;
-    int64_t room = (int64_t)h->bound.max_rows / 8 * 7 - h->stats.live;
+    int64_t room = (int64_t)h->limit.max_rows / 8 * 7 - h->stats.live;
     int64_t count = 0;
     int err;
 
-    if (h->requeue_ms > now_us / 1000 || h->bound.is_reached)
+    if (h->requeue_ms > now_us / 1000 || h->limit.is_reached)
         return POSTBAG_OK;
     if (room > REQUEUE_ROWS)
         room = REQUEUE_ROWS;
@@ -568,11 +497,13 @@ static int shed(struct held_queue *h, int most)
     int count =
         postbag__held_trim_dead(store, (uint32_t)keep, UINT32_MAX, wall_ms);
 
-    while (count >= 0 && count < most) {
-        int err = postbag__oldest_waiting(store, &seq);
+    for (int is_urgent = 0; is_urgent <= 1 && count >= 0 && count < most;) {
+        int err = postbag__oldest_waiting(store, is_urgent, &seq);
 
-        if (err == 0)
-            break;
+        if (err == 0) {
+            is_urgent++;
+            seq = 0;
+        }
         if (err == 1 && !is_unsettled(h, seq)) {
             err = postbag__held_drop(store, seq, "dead_overflow", wall_ms);
             count++;
@@ -586,27 +517,23 @@ static int shed(struct held_queue *h, int most)
 int postbag__held_queue_shed(struct held_queue *h)
 {
     int dropped;
-    int err;
+    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
 
-    if (h->excess <= 0)
-        return POSTBAG_OK;
-    err = postbag__lease_begin(h->ctx->lease, DB_FULL);
     if (err != POSTBAG_OK)
         return err;
-    dropped = shed(h, h->excess < SHED_ROWS ? (int)h->excess : SHED_ROWS);
+    dropped = shed(h, (int)lesser(h->limit.excess, SHED_ROWS));
     err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
-    if (err == POSTBAG_OK && dropped > 0) {
-        postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
-        postbag__flow_note_more(h->cursor->flow);
-    }
-    return err;
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
+    return dropped;
 }
 
 int64_t postbag__held_queue_deadline(const struct held_queue *h)
 {
     int64_t ms = h->retry_ms;
 
-    if (!h->bound.is_reached && h->requeue_ms < ms)
+    if (!h->limit.is_reached && h->requeue_ms < ms)
         ms = h->requeue_ms;
     return ms == INT64_MAX ? INT64_MAX : ms * 1000;
 }

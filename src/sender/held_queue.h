@@ -10,34 +10,32 @@
 #ifndef POSTBAG_SRC_SENDER_HELD_QUEUE_H
 #define POSTBAG_SRC_SENDER_HELD_QUEUE_H
 
-#include "sender/bound.h"
 #include "sender/cursor.h"
+#include "sender/held_limit.h"
 
-/* With more live rows than HELD_MANY, they come and go in groups (grouping.h). */
-enum { HELD_MANY = 100, HELD_GROUP = 64 };
+/* A row that enters or leaves alone writes about five pages.  So beyond HELD_FEW,
+ * rows move in groups of about this size. */
+enum { HELD_GROUP = 64 };
 
 struct held_queue {
     struct sender_context *ctx;
     struct delivery_log *log;
     struct pauses *pauses;
     struct cursor *cursor;
-    const struct poison *poison;
     const struct window *window;
 
     struct held_stats stats;
-    struct bound bound;
-    uint32_t max_per_key; /* UINT32_MAX: none */
-    int64_t excess; /* rows beyond the share of the disk; -1: it has none */
-    int64_t measured_rows;         /* live and dead ones at that measurement */
+    struct held_limit limit;
+    int gives_way;                 /* see postbag__held_limit_update */
     int64_t delivered[HELD_GROUP]; /* acknowledged, but still in the table */
     int delivered_count;
+    int64_t delivered_us; /* of the first of those */
     int64_t retry_ms;     /* the next retry is due; INT64_MAX: none */
     int64_t requeue_ms;   /* the next dead letter is requeued; likewise */
     int is_stale;         /* a refresh is owed */
     uint32_t refreshes;   /* lets other parts notice a refresh */
     int may_trim;         /* the next trim may find dead letters to drop ... */
     uint32_t trim_saves;  /* ... as it may when cursor->saves has left this */
-    struct entry watched; /* see _watch; seq 0: none */
 };
 
 void postbag__held_queue_init(struct held_queue *h);
@@ -50,8 +48,7 @@ void postbag__held_queue_invalidate(struct held_queue *h);
 /* Is anything held, unsettled in the log, or settled but not saved? */
 int postbag__held_queue_has_work(const struct held_queue *h);
 
-/* Do the limits follow the disk, and is there room? */
-int postbag__held_queue_is_roomy(const struct held_queue *h);
+void postbag__held_queue_set_gives_way(struct held_queue *h, int gives_way);
 /* When to retry after so many failures. */
 struct due postbag__held_queue_backoff(
     const struct held_queue *h, int failures);
@@ -64,15 +61,17 @@ POSTBAG_CHECK int postbag__held_queue_before(struct held_queue *h, int64_t seq);
 /* Is there room for this row, should it have to be held? */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e);
-/* Each of these settles the row by copying it to the queue. */
-POSTBAG_CHECK int postbag__held_queue_add_retry(
-    struct held_queue *h, int lane, struct entry *e, const char *error);
-POSTBAG_CHECK int postbag__held_queue_add_parked(
-    struct held_queue *h, int lane, struct entry *e, const char *error);
-POSTBAG_CHECK int postbag__held_queue_add_behind(
-    struct held_queue *h, int lane, struct entry *e);
-POSTBAG_CHECK int postbag__held_queue_add_dead(struct held_queue *h, int lane,
-    struct entry *e, const char *error, int is_retryable);
+enum hold_kind {
+    HOLD_DUE,    /* at once */
+    HOLD_RETRY,  /* after a backoff */
+    HOLD_PARKED, /* until a probe succeeds */
+    HOLD_BEHIND, /* an older row of its key */
+    HOLD_DEAD,
+    HOLD_DEAD_FOR_NOW /* dead_requeue_s applies */
+};
+/* Settles the row by copying it to the queue. */
+POSTBAG_CHECK int postbag__held_queue_add(struct held_queue *h, int lane,
+    struct entry *e, enum hold_kind kind, const char *error);
 /* At a clean stop: hold the rows that delivered ones have overtaken, as far as
  * there is room, so that the cursor passes the delivered ones. */
 POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
@@ -89,18 +88,16 @@ POSTBAG_CHECK int postbag__held_queue_next(
 /* After a step has tried the due rows: find when to try again. */
 POSTBAG_CHECK int postbag__held_queue_plan(
     struct held_queue *h, int64_t now_us);
+/* Removes the row, or leaves it pinned until _save removes a group.  A crash in
+ * between repeats its send. */
 POSTBAG_CHECK int postbag__held_queue_deliver(
     struct held_queue *h, int64_t seq);
-/* The same in two steps, for up to HELD_GROUP rows.  They are pinned between. */
-void postbag__held_queue_note_delivered(struct held_queue *h, int64_t seq);
-POSTBAG_CHECK int postbag__held_queue_remove_delivered(struct held_queue *h);
-void postbag__held_queue_forget_delivered(struct held_queue *h);
-/* Count a failed attempt, and leave the retry to the probe. */
-POSTBAG_CHECK int postbag__held_queue_park(
-    struct held_queue *h, int64_t seq, const char *error);
-/* Count a failed attempt, the nth, and retry after a backoff. */
-POSTBAG_CHECK int postbag__held_queue_retry(
-    struct held_queue *h, int64_t seq, int nth, const char *error);
+POSTBAG_CHECK int postbag__held_queue_save(
+    struct held_queue *h, int64_t now_us, int force);
+int64_t postbag__held_queue_save_deadline(const struct held_queue *h);
+void postbag__held_queue_abandon(struct held_queue *h);
+POSTBAG_CHECK int postbag__held_queue_reschedule(struct held_queue *h,
+    int64_t seq, const struct due *due, const char *error, held_planner *plan);
 /* Retry after retry_cap_ms, when others have had a turn. */
 POSTBAG_CHECK int postbag__held_queue_postpone(struct held_queue *h,
     int64_t seq, enum db_sync sync, const char *error, held_planner *plan);
@@ -110,10 +107,6 @@ POSTBAG_CHECK int postbag__held_queue_dead_letter(
 /* reason: as in outbox_lost. */
 POSTBAG_CHECK int postbag__held_queue_drop(
     struct held_queue *h, const int64_t seqs[], int count, const char *reason);
-/* Held rows have no entry to count in how often they were turned down, so one
- * row at a time borrows `watched`.  Returns 1 if this one has it, 0 or an error. */
-POSTBAG_CHECK int postbag__held_queue_watch(struct held_queue *h, int64_t seq);
-void postbag__held_queue_unwatch(struct held_queue *h, int64_t seq);
 
 /* Dead letters. */
 
@@ -124,7 +117,8 @@ POSTBAG_CHECK int postbag__held_queue_requeue(
 /* Drop a batch of the oldest beyond dead_max_rows and dead_max_bytes. */
 POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);
 int postbag__held_queue_must_trim(const struct held_queue *h);
-/* Drop a batch of the rows beyond the share: dead letters, then the oldest. */
+/* Drops a batch of the rows beyond the share: dead letters, then the oldest bulk,
+ * then the oldest urgent rows.  Returns how many, or an error. */
 POSTBAG_CHECK int postbag__held_queue_shed(struct held_queue *h);
 /* The next retry or requeue. */
 int64_t postbag__held_queue_deadline(const struct held_queue *h);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Applies the result of a send to its row.  A PUBACK moves the cursor, or
- * removes a held row; a refusal holds the row or dead-letters it; a lost
- * connection or throttling puts it back without counting an attempt.
+ * Applies the result of a send to its row.  A PUBACK for a row of the log moves
+ * the cursor.  Every other result is left to retry/retry.h.
  */
 #ifndef POSTBAG_SRC_SENDER_PUBACK_H
 #define POSTBAG_SRC_SENDER_PUBACK_H
@@ -13,23 +12,19 @@
 #include "sender/cursor.h"
 #include "sender/delivery_log.h"
 #include "sender/flow.h"
-#include "sender/grouping.h"
 #include "sender/held_queue.h"
-#include "sender/poison.h"
-#include "sender/probe.h"
 #include "sender/receipts/receipts.h"
+#include "sender/retry/retry.h"
 
 struct puback {
     struct sender_context *ctx;
     struct delivery_log *log;
-    struct poison *poison;
     struct flow *flow;
     struct cursor *cursor;
     struct held_queue *held;
     struct receipts *receipts;
     struct batch *batch;
-    struct probe *probe;
-    struct grouping *grouping;
+    struct retry *retry;
 };
 
 /* After a retryable error the row is still in flight: call again with the same

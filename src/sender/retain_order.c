@@ -193,6 +193,6 @@ int postbag__retain_supersede(
         err = mark_log(held->ctx, l, slot);
     if (err != POSTBAG_OK || rows == 0)
         return err;
-    err = clear_held(held->ctx, slot->seq, rows > HELD_MANY);
+    err = clear_held(held->ctx, slot->seq, rows > HELD_FEW);
     return err == POSTBAG_ENOSPC ? clear_held(held->ctx, slot->seq, 0) : err;
 }

@@ -13,8 +13,6 @@
 #include "outbox/lane.h"
 #include "sender/retain_order.h"
 #include "sender/schedule.h"
-#include "sender/trial.h"
-#include "sender/trial_store.h"
 
 /* ---- setup ---- */
 
@@ -39,27 +37,15 @@ static void connect_state(struct sender *s)
 {
     struct sender_context *ctx = &s->ctx;
 
-    s->log.ctx = s->pauses.ctx = s->poison.ctx = ctx;
-    s->poison.store =
-        (struct trial_store){.db = ctx->db, .dest = ctx->config->dest};
-    s->flow = (struct flow){.ctx = ctx, .poison = &s->poison};
-    s->cursor = (struct cursor){.ctx = ctx,
-        .log = &s->log,
-        .pauses = &s->pauses,
-        .poison = &s->poison,
-        .flow = &s->flow};
+    s->log.ctx = s->pauses.ctx = ctx;
+    s->flow = (struct flow){.ctx = ctx, .marks = &s->cursor.marks};
+    s->cursor = (struct cursor){
+        .ctx = ctx, .log = &s->log, .pauses = &s->pauses, .flow = &s->flow};
     s->held = (struct held_queue){.ctx = ctx,
         .log = &s->log,
         .pauses = &s->pauses,
         .cursor = &s->cursor,
-        .poison = &s->poison,
         .window = &s->flow.window};
-    s->grouping = (struct grouping){.ctx = ctx,
-        .poison = &s->poison,
-        .flow = &s->flow,
-        .cursor = &s->cursor,
-        .held = &s->held};
-    s->probe = (struct probe){.ctx = ctx, .held = &s->held, .flow = &s->flow};
 }
 
 static void connect_send_path(struct sender *s)
@@ -73,21 +59,24 @@ static void connect_send_path(struct sender *s)
         &s->receipts, &s->cursor, &s->held, &s->expiry, &s->transmit);
     postbag__batch_init(&s->batch, &s->cursor, &s->held, &s->expiry,
         &s->transmit, &s->receipts);
-    s->puback = (struct puback){ctx, &s->log, &s->poison, &s->flow, &s->cursor,
-        &s->held, &s->receipts, &s->batch, &s->probe, &s->grouping};
-    s->quarantine =
-        (struct quarantine){ctx, &s->poison, &s->flow, &s->cursor, &s->held};
+    postbag__retry_init(&s->retry, &s->held, &s->expiry, &s->transmit);
+    s->puback = (struct puback){.ctx = ctx,
+        .log = &s->log,
+        .flow = &s->flow,
+        .cursor = &s->cursor,
+        .held = &s->held,
+        .receipts = &s->receipts,
+        .batch = &s->batch,
+        .retry = &s->retry};
     s->attempt = (struct attempt){.ctx = ctx,
-        .poison = &s->poison,
         .flow = &s->flow,
         .cursor = &s->cursor,
         .held = &s->held,
         .expiry = &s->expiry,
-        .quarantine = &s->quarantine,
         .transmit = &s->transmit,
         .receipts = &s->receipts,
         .batch = &s->batch,
-        .grouping = &s->grouping};
+        .retry = &s->retry};
     s->dispatch = (struct dispatch){.ctx = ctx,
         .pauses = &s->pauses,
         .flow = &s->flow,
@@ -95,7 +84,7 @@ static void connect_send_path(struct sender *s)
         .held = &s->held,
         .receipts = &s->receipts,
         .attempt = &s->attempt,
-        .probe = &s->probe,
+        .retry = &s->retry,
         .batch = &s->batch,
         .scheduler.share = ctx->config->lane_share};
 }
@@ -210,29 +199,28 @@ int postbag__sender_load(struct sender *s)
     if (err == POSTBAG_OK)
         err = postbag__sender_refresh(s, 1);
     if (err == POSTBAG_OK)
-        err = postbag__probe_load(&s->probe);
+        err = postbag__retry_load(&s->retry);
+    if (err == POSTBAG_OK)
+        err = postbag__cursor_begin(&s->cursor);
     if (err != POSTBAG_OK)
         return err;
-    postbag__cursor_begin(&s->cursor);
     postbag__envelope_use_streams(&s->envelope, s->ctx.lease->anchor.stream,
         postbag__receipts_streams(&s->receipts));
     postbag__receipts_log_inherited(&s->receipts);
-    return postbag__poison_load(&s->poison, s->cursor.lanes);
+    return POSTBAG_OK;
 }
 
 void postbag__sender_abandon(struct sender *s)
 {
     postbag__cursor_abandon(&s->cursor);
-    postbag__grouping_abandon(&s->grouping);
+    postbag__held_queue_abandon(&s->held);
     postbag__receipts_abandon(&s->receipts);
-    postbag__poison_forget_crashes(&s->poison);
-    postbag__held_queue_unwatch(&s->held, s->held.watched.seq);
 }
 
 /* Rows that could not be held are sent again: no reason to keep the lease. */
 int postbag__sender_release(struct sender *s)
 {
-    int held = postbag__grouping_commit(&s->grouping, 0, 1);
+    int held = postbag__held_queue_save(&s->held, 0, 1);
     int err;
 
     if (held == POSTBAG_OK)
@@ -269,8 +257,7 @@ void postbag__sender_invalidate(struct sender *s)
 void postbag__sender_link_up(struct sender *s, int64_t now_us)
 {
     postbag__cursor_set_offline(&s->cursor, 0);
-    s->poison.lost_batch = 0;
-    postbag__suspicion_link_up(&s->poison.disconnects);
+    postbag__retry_link_up(&s->retry);
     postbag__flow_link_up(&s->flow, now_us);
     postbag__batch_end_wait(&s->batch);
     postbag__receipts_link_up(&s->receipts);
@@ -303,16 +290,14 @@ int postbag__sender_judge(struct sender *s, enum suspicion_end end)
 {
     int err;
 
-    if (postbag__receipts_was_cut(&s->receipts) || s->poison.lost_batch)
-        end = SUSPICION_NO_ROWS; /* the question or a batch may be the cause */
-    err = postbag__quarantine_disconnect(&s->quarantine, end);
-    return err == POSTBAG_OK ? postbag__grouping_commit(&s->grouping, 0, 1)
-                             : err;
+    if (postbag__receipts_was_cut(&s->receipts))
+        end = SUSPICION_NO_ROWS; /* the question may be the cause */
+    err = postbag__retry_link_ended(&s->retry, end);
+    return err == POSTBAG_OK ? postbag__held_queue_save(&s->held, 0, 1) : err;
 }
 
 void postbag__sender_link_down(struct sender *s)
 {
-    postbag__trial_lost(&s->poison.crashes);
     postbag__flow_link_down(&s->flow);
     postbag__cursor_set_offline(&s->cursor, 1);
 }
@@ -359,11 +344,9 @@ int postbag__sender_save(struct sender *s, int64_t now_us, int force)
     int err;
 
     postbag__worst_note(
-        &worst, postbag__grouping_commit(&s->grouping, now_us, force));
+        &worst, postbag__held_queue_save(&s->held, now_us, force));
+    postbag__worst_note(&worst, postbag__retry_save(&s->retry, now_us, force));
     err = postbag__cursor_save(&s->cursor, now_us, force);
-    /* without refusals, new rows wait in the log until the queue drains */
-    if (err == POSTBAG_OK && postbag__probe_is_refused(&s->probe))
-        err = postbag__held_queue_shed(&s->held);
     if (err == POSTBAG_OK)
         err = postbag__held_queue_trim(&s->held);
     if (err == POSTBAG_OK)
@@ -385,15 +368,16 @@ int64_t postbag__sender_cork_deadline(const struct sender *s)
 
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
 {
+    int64_t probe_us;
     int64_t at = lesser(postbag__cursor_deadline(&s->cursor),
-        postbag__grouping_deadline(&s->grouping));
+        postbag__retry_deadline(&s->retry, now_us, &probe_us));
     int64_t send_us =
         postbag__flow_deadline(&s->flow, now_us, s->pauses.may_be_paused,
-            lesser(postbag__held_queue_deadline(&s->held),
-                postbag__probe_deadline(&s->probe, now_us)));
+            lesser(postbag__held_queue_deadline(&s->held), probe_us));
 
     if (postbag__held_queue_must_trim(&s->held))
         return now_us;
+    at = lesser(at, postbag__held_queue_save_deadline(&s->held));
     at = lesser(at, postbag__receipts_deadline(&s->receipts));
     at = lesser(at, postbag__expiry_deadline(&s->expiry));
     at = lesser(at, postbag__batch_deadline(&s->batch));
@@ -431,7 +415,7 @@ struct sender_status postbag__sender_status(const struct sender *s)
         .last_puback_ms = s->flow.last_puback_ms,
         .held = s->held.stats.live,
         .dead = s->held.stats.dead,
-        .is_held_full = s->held.bound.is_reached,
+        .is_held_full = s->held.limit.is_reached,
         .is_paused = s->pauses.is_paused,
         .bulk_waits = s->pauses.bulk_waits,
         .has_unsaved =

@@ -39,16 +39,11 @@
 #include "sender/envelope/envelope.h"
 #include "sender/expiry/expiry.h"
 #include "sender/flow.h"
-#include "sender/grouping.h"
 #include "sender/held_queue.h"
 #include "sender/pauses.h"
-#include "sender/poison.h"
-#include "sender/probe.h"
 #include "sender/puback.h"
-#include "sender/quarantine.h"
 #include "sender/receipts/receipts.h"
 #include "sender/status.h"
-#include "sender/suspicion.h"
 #include "sender/transmit.h"
 #include "sender/window.h"
 
@@ -59,18 +54,15 @@ struct sender {
     struct sender_context ctx;
     struct delivery_log log;
     struct pauses pauses;
-    struct poison poison;
     struct flow flow;
     struct cursor cursor;
     struct held_queue held;
-    struct grouping grouping;
-    struct probe probe;
-    struct quarantine quarantine;
     struct envelope envelope;
     struct transmit transmit;
     struct expiry expiry;
     struct receipts receipts;
     struct batch batch;
+    struct retry retry;
     struct attempt attempt;
     struct dispatch dispatch;
     struct puback puback;

@@ -1,9 +1,18 @@
 /* SPDX-License-Identifier: MIT */
-/* The sender's state, as it is reported to the engine. */
+/* What the sender and the engine report to each other. */
 #ifndef POSTBAG_SRC_SENDER_STATUS_H
 #define POSTBAG_SRC_SENDER_STATUS_H
 
 #include <stdint.h>
+
+/* How a connection ended. */
+enum suspicion_end {
+    SUSPICION_HANG_UP, /* it broke, with no reason that concerns messages */
+    SUSPICION_BLAME,   /* the broker named a message as the reason */
+    SUSPICION_QUOTA,   /* the broker named a quota */
+    SUSPICION_SILENCE, /* the ack timeout */
+    SUSPICION_NO_ROWS  /* a known cause other than messages */
+};
 
 /* A snapshot; the engine reads no field of struct sender. */
 struct sender_status {

@@ -58,7 +58,6 @@ void postbag__batch_init(struct batch *b, struct cursor *cursor,
 {
     *b = (struct batch){.ctx = cursor->ctx,
         .log = cursor->log,
-        .poison = cursor->poison,
         .flow = cursor->flow,
         .cursor = cursor,
         .held = held,
@@ -200,8 +199,7 @@ static int gather(struct batch *b, const struct turn *t, struct entry *first,
 
     postbag__key_note_topic(first, row);
     if (postbag__key_topic(first) == TOPIC_ALONE ||
-        first->bytes >= b->max_bytes ||
-        !postbag__poison_allows_batch(b->poison, t->lane, first->seq))
+        first->bytes >= b->max_bytes)
         return 0;
     b->message = postbag__transmit_slot(b->transmit, row, &now);
     b->room = room_for(b, t->lane, first);

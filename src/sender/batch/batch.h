@@ -26,7 +26,6 @@
 #include "sender/expiry/expiry.h"
 #include "sender/flow.h"
 #include "sender/held_queue.h"
-#include "sender/poison.h"
 #include "sender/receipts/receipts.h"
 #include "sender/transmit.h"
 #include "sender/window.h"
@@ -34,7 +33,6 @@
 struct batch {
     struct sender_context *ctx;
     struct delivery_log *log;
-    const struct poison *poison;
     struct flow *flow;
     struct cursor *cursor;
     const struct held_queue *held;
@@ -89,7 +87,7 @@ POSTBAG_CHECK int postbag__batch_deliver(
 
 POSTBAG_CHECK int postbag__batch_check_options(
     const struct postbag_config *config, struct postbag_fault *why);
-/* Also borrows the cursor's context, log, poison and flow. */
+/* Also borrows the cursor's context, log and flow. */
 void postbag__batch_init(struct batch *b, struct cursor *cursor,
     const struct held_queue *held, const struct expiry *expiry,
     struct transmit *transmit, struct receipts *receipts);

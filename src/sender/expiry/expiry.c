@@ -313,6 +313,8 @@ int postbag__expiry_step(struct expiry *x, int64_t now_us)
             return has_changed;
         if (has_changed)
             plan_in(x, now_us, 0);
+        for (int i = 0; i < POSTBAG__LANES && has_changed; i++)
+            postbag__lane_reconsider(&x->cursor->lanes[i]);
     }
     return now_us < x->due_us ? POSTBAG_OK : run_pass(x, now_us);
 }

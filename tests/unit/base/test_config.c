@@ -157,6 +157,9 @@ static void test_config_defaults_are_within_their_ranges(void **state)
         /* unset, it follows session_expiry_s */
         if (strcmp(o->name, "inbox_keep_s") == 0 && o->number == 0)
             continue;
+        /* unset, it is 12 except for a topic that is not authorized */
+        if (strcmp(o->name, "max_attempts") == 0 && o->number == 0)
+            continue;
         assert_in_range(
             o->kind == U32 ? o->number : strlen(o->text), o->min, o->max);
     }

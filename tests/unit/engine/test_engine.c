@@ -427,7 +427,7 @@ static void test_engine_without_randomness_goes_on(void **state)
     b->w.sim.fails[SIM_RANDOM] = POSTBAG_EIO;
     relay_put(r, "t", 2);
     relay_run_ms(r, 1);
-    fake_settle(r->out, 0, 0x87);
+    fake_settle(r->out, 0, 0x80);
     fake_lose(r->out, POSTBAG_ELINK, 0);
     r->out->auto_settle = 1;
     relay_run_ms(r, 10000);

@@ -13,7 +13,7 @@
 #include "sender/sender.h"
 #include "unit.h"
 
-enum { DENIED = 0x87 };
+enum { REFUSED = 0x80 };
 
 static void put(
     struct bench *b, const char *topic, const char *coalesce, const char *key)
@@ -154,7 +154,7 @@ static void test_coalesce_refused_value_gives_way_to_a_newer_one(void **state)
     put(b, "1", "c", "");
     relay_step(r);
     put(b, "2", "c", "");
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     r->out->auto_settle = 1;
     relay_run_ms(r, 5000);
     assert_string_equal(held(b), "");
@@ -169,7 +169,7 @@ static struct relay *up_and_refusing(struct bench *b)
     b->r.options.retry_base_ms = 60000;
     b->r.out->auto_settle = 1;
     b->r.out->refuse_topic = "1";
-    b->r.out->refuse_reason = DENIED;
+    b->r.out->refuse_reason = REFUSED;
     return bench_up(b);
 }
 
@@ -222,7 +222,7 @@ static struct relay *held_and_newer(struct bench *b)
 
     put(b, "1", "c", "");
     relay_run_ms(r, 10);
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     relay_run_ms(r, 10000);
     assert_string_equal(fake_topics(r->out, 0), "1 1");
     put(b, "2", "c", "");
@@ -267,7 +267,7 @@ static void test_coalesce_value_refused_again_gives_way(void **state)
     struct bench *b = *state;
     struct relay *r = held_and_newer(b);
 
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     r->out->auto_settle = 1;
     relay_run_ms(r, 5000);
     assert_string_equal(fake_topics(r->out, 0), "1 1 2");
@@ -386,7 +386,7 @@ static void answer(struct play *p, struct fake_transport *out)
         k++;
     k %= out->count;
     if (pick(p, 4) == 0) {
-        fake_settle(out, k, DENIED);
+        fake_settle(out, k, REFUSED);
         return;
     }
     if (out->sent[k].topic[0] == 'v') {

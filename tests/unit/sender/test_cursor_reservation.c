@@ -248,7 +248,7 @@ static struct relay *long_queue(struct bench *b, int rows)
     for (int i = 0; i < rows; i++)
         relay_put_key(r, "a", "a");
     relay_run_ms(r, 100);
-    fake_settle(r->out, 0, 0x87);
+    fake_settle(r->out, 0, 0x80);
     relay_run_ms(r, 3000);
     fake_settle(r->out, 1, 0); /* nobody refused the next */
     relay_run_ms(r, 100);

@@ -9,7 +9,7 @@
 #include "bench_admin.h"
 #include "sender/sender.h"
 
-enum { DENIED = 0x87, TOO_LARGE = 0x95 };
+enum { REFUSED = 0x80, TOO_LARGE = 0x95 };
 
 static const char *held(struct bench *b)
 {
@@ -45,7 +45,7 @@ static void test_keys_rows_behind_a_held_one_wait_and_leave_in_order(
     void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     assert_string_equal(fake_topics(r->out, 0), "a1 b1");
     assert_string_equal(held(b), "a1|retry a2|behind a3|behind");
@@ -65,7 +65,7 @@ static void test_keys_rows_behind_a_held_one_wait_and_leave_in_order(
 static void test_keys_one_held_row_of_a_key_is_in_flight(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     r->out->auto_settle = 0;
     relay_run_ms(r, 2000);
@@ -92,7 +92,7 @@ static void test_keys_message_that_dies_while_held_releases_the_next(
     void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     r->out->refuse_reason = TOO_LARGE;
     relay_run_ms(r, 5000);
@@ -103,7 +103,7 @@ static void test_keys_message_that_dies_while_held_releases_the_next(
 static void test_keys_next_of_a_released_key_may_be_refused_too(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     r->out->refuse_topic = "a2";
     relay_run_ms(r, 1500);
@@ -117,7 +117,7 @@ static void test_keys_next_of_a_released_key_may_be_refused_too(void **state)
 static void test_keys_of_urgent_lanes_are_their_own(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, key, priority)"
                         " VALUES ('alarm', '', 'a', 2)");
@@ -128,7 +128,7 @@ static void test_keys_of_urgent_lanes_are_their_own(void **state)
 static void test_keys_held_order_survives_a_restart(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     relay_kill(r);
     relay_init(r, &b->w);
@@ -154,14 +154,14 @@ static void test_keys_older_one_refused_after_a_crash_holds_the_later_back(
     relay_run_ms(r, 100);
     fake_settle(r->out, 1, 0);
     relay_run_ms(r, 100);
-    fake_settle(r->out, 2, DENIED);
+    fake_settle(r->out, 2, REFUSED);
     relay_run_ms(r, 100);
     assert_string_equal(held(b), "a2|retry");
     relay_kill(r);
     relay_init(r, &b->w);
     r = bench_up(b);
     relay_run_ms(r, 100);
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     relay_run_ms(r, 100);
     assert_string_equal(held(b), "a1|retry a2|behind");
     r->out->auto_settle = 1;
@@ -174,7 +174,7 @@ static void test_keys_older_one_refused_after_a_crash_holds_the_later_back(
 static void test_keys_held_row_of_an_earlier_boot_is_due_at_once(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     sql_run(b->w.t.app, "UPDATE outbox_held SET due_ms = due_ms + 60000");
     relay_close(r);
@@ -199,7 +199,7 @@ static void test_keys_held_row_of_a_clock_that_begins_anew_is_due(void **state)
     struct relay *r;
 
     b->w.sim.mono_us = INT64_C(1000000) * 86400;
-    r = holding(b, DENIED);
+    r = holding(b, REFUSED);
     relay_close(r);
     b->w.sim.mono_us = 1000000;
     relay_init(r, &b->w);
@@ -262,7 +262,7 @@ static void test_keys_refused_while_an_older_one_is_requeued_waits_for_it(
     relay_put_key(r, "a4", "a");
     relay_run_ms(r, 100);
     assert_ok(postbag_admin_requeue(a, NULL, 1, NULL, NULL));
-    fake_settle(r->out, 4, DENIED);
+    fake_settle(r->out, 4, REFUSED);
     relay_run_ms(r, 1000);
     assert_string_equal(held(b), "a1|retry a4|behind");
     assert_int_equal(sql_get(b->w.t.app, "SELECT attempts FROM outbox_held"
@@ -277,7 +277,7 @@ static void test_keys_refused_while_an_older_one_is_requeued_waits_for_it(
 static void test_keys_discarded_head_lets_the_next_go_in_order(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
     struct postbag_admin *a = open_admin(b);
 
     relay_run_ms(r, 1500); /* by then the cursor is saved */
@@ -293,13 +293,13 @@ static void test_keys_discarded_head_lets_the_next_go_in_order(void **state)
 static void test_keys_held_row_removed_in_flight_is_forgotten(void **state)
 {
     struct bench *b = *state;
-    struct relay *r = holding(b, DENIED);
+    struct relay *r = holding(b, REFUSED);
 
     r->out->auto_settle = 0;
     relay_run_ms(r, 1500);
     assert_string_equal(fake_topics(r->out, 2), "a1");
     sql_run(b->w.t.app, "DELETE FROM outbox_held WHERE topic = 'a1'");
-    fake_settle(r->out, 2, DENIED);
+    fake_settle(r->out, 2, REFUSED);
     relay_run_ms(r, 1000);
     assert_int_equal(r->errors, 0);
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
@@ -316,7 +316,7 @@ static unsigned draw(unsigned *random, unsigned below)
 /* Settle something at random, or lose the link. */
 static void fate(struct relay *r, unsigned *random)
 {
-    static const int reasons[] = {0, 0, 0, 0, DENIED, TOO_LARGE, 0x97, 0x10};
+    static const int reasons[] = {0, 0, 0, 0, REFUSED, TOO_LARGE, 0x97, 0x10};
 
     for (size_t i = 0; i < r->out->count; i++)
         if (!r->out->sent[i].is_settled && draw(random, 2))

@@ -10,7 +10,7 @@
 #include "relay.h"
 #include "unit.h"
 
-enum { DENIED = 0x87 };
+enum { REFUSED = 0x80 };
 
 /* So many messages of a lane, with that topic and size. */
 static void put_lane(
@@ -197,7 +197,7 @@ static void test_lanes_large_bulk_message_has_its_turn(void **state)
 static struct relay *refusing(struct bench *b, const char *topic)
 {
     b->r.out->refuse_topic = topic;
-    b->r.out->refuse_reason = DENIED;
+    b->r.out->refuse_reason = REFUSED;
     b->r.out->auto_settle = 1;
     return bench_up(b);
 }
@@ -232,7 +232,7 @@ static void test_lanes_held_bulk_waits_for_its_turn(void **state)
     b->r.out->link.receive_max = 1;
     b->w.sim.random_byte = 0;
     b->r.out->auto_settle = 1;
-    b->r.out->reason = DENIED;
+    b->r.out->reason = REFUSED;
     r = bench_up(b);
     put_lane(r, "held", 0, 10, 10);
     relay_run_ms(r, 50);
@@ -257,7 +257,7 @@ static void test_lanes_held_message_is_not_kept_out_by_a_backlog(void **state)
 
     b->r.out->link.receive_max = 1;
     b->w.sim.random_byte = 0;
-    b->r.out->reason = DENIED;
+    b->r.out->reason = REFUSED;
     b->r.out->auto_settle = 1;
     r = bench_up(b);
     put_lane(r, "held", 0, 1, 10);
@@ -296,7 +296,7 @@ static void test_lanes_held_messages_leave_every_other_send_to_the_log(
         relay_run_ms(r, 20);
         goods += count_topic(r, "good", i, i + 1);
         assert_true(goods < 2);
-        fake_settle(r->out, i, count_topic(r, "good", i, i + 1) ? 0 : DENIED);
+        fake_settle(r->out, i, count_topic(r, "good", i, i + 1) ? 0 : REFUSED);
     }
     assert_int_equal(fake_count(r->out, "good"), 100);
 }
@@ -311,7 +311,7 @@ static void test_lanes_held_messages_that_can_never_leave_die_at_once(
 
     b->r.options.ack_batch = 1;
     b->r.out->auto_settle = 1;
-    b->r.out->reason = DENIED;
+    b->r.out->reason = REFUSED;
     b->w.sim.random_byte = 0xff;
     r = bench_up(b);
     put_lane(r, "held", 0, 5, 1000);

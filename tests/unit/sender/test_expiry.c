@@ -11,7 +11,7 @@
 #include "sender/sender.h"
 #include "unit.h"
 
-enum { DENIED = 0x87 };
+enum { REFUSED = 0x80 };
 
 /* By a writer of ours: with a stamp of the boot clock.  ttl 0: none. */
 static void put_in(struct bench *b, int lane, const char *topic,
@@ -165,7 +165,7 @@ static void test_expire_held_row_frees_its_key(void **state)
 
     b->r.out->auto_settle = 1;
     b->r.out->refuse_topic = "a1";
-    b->r.out->refuse_reason = DENIED;
+    b->r.out->refuse_reason = REFUSED;
     b->w.sim.random_byte = 0xff;
     r = bench_up(b);
     put(b, "a1", "k", 500);
@@ -384,7 +384,7 @@ static void test_expire_offline_held_rows_go_and_free_their_key(void **state)
 
     b->r.out->auto_settle = 1;
     b->r.out->refuse_topic = "a1";
-    b->r.out->refuse_reason = DENIED;
+    b->r.out->refuse_reason = REFUSED;
     b->r.options.retry_base_ms = 300000;
     b->r.options.retry_cap_ms = 300000;
     b->w.sim.random_byte = 0xff;
@@ -411,7 +411,7 @@ static void test_expire_held_row_in_flight_is_not_dropped(void **state)
 
     put(b, "a", "", 5000);
     relay_run_ms(r, 10);
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     relay_run_ms(r, 4000);
     assert_string_equal(fake_topics(r->out, 0), "a a");
     relay_run_ms(r, 5000);
@@ -430,7 +430,7 @@ static void test_expire_held_row_waits_for_the_cursor(void **state)
     put(b, "a", "", 0);
     put(b, "b", "", 1500);
     relay_run_ms(r, 10);
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     relay_run_ms(r, 10000);
     assert_string_equal(fake_topics(r->out, 0), "a b");
     assert_string_equal(lost(b), "");
@@ -448,7 +448,7 @@ static void test_expire_many_held_rows_go_in_turn(void **state)
 
     b->r.out->auto_settle = 1;
     b->r.out->refuse_topic = "a";
-    b->r.out->refuse_reason = DENIED;
+    b->r.out->refuse_reason = REFUSED;
     b->r.options.retry_base_ms = 300000;
     b->r.options.retry_cap_ms = 300000;
     b->w.sim.random_byte = 0xff;

@@ -11,7 +11,7 @@
 #include "sender/sender.h"
 #include "unit.h"
 
-enum { DENIED = 0x87, TOO_LARGE = 0x95 };
+enum { REFUSED = 0x80, TOO_LARGE = 0x95 };
 
 static int64_t live(struct bench *b)
 {
@@ -49,7 +49,7 @@ static struct relay *revoked(struct bench *b)
 {
     b->r.options.held_max_rows = 16;
     b->r.out->auto_settle = 1;
-    b->r.out->reason = DENIED;
+    b->r.out->reason = REFUSED;
     b->w.sim.random_byte = 0xff;
     return bench_up(b);
 }
@@ -104,7 +104,7 @@ static void test_bound_in_bytes_is_passed_by_the_last_at_most(void **state)
 
     b->r.options.held_max_bytes = 1000;
     b->r.out->auto_settle = 1;
-    b->r.out->reason = DENIED;
+    b->r.out->reason = REFUSED;
     r = bench_up(b);
     for (int i = 0; i < 10; i++)
         sql_run(b->w.t.app,
@@ -124,7 +124,7 @@ static void test_bound_counts_what_is_in_flight(void **state)
     relay_put(r, "t", 100);
     relay_run_ms(r, 1000);
     assert_int_equal(r->out->in_flight, 14);
-    (void)fake_settle_all(r->out, DENIED);
+    (void)fake_settle_all(r->out, REFUSED);
     relay_run_ms(r, 10);
     assert_int_equal(live(b), 14);
 }
@@ -165,7 +165,7 @@ static struct relay *key_a_refused(struct bench *b)
 {
     b->r.options.held_max_per_key = 3;
     b->r.out->refuse_topic = "a1";
-    b->r.out->refuse_reason = DENIED;
+    b->r.out->refuse_reason = REFUSED;
     b->r.out->auto_settle = 1;
     b->w.sim.random_byte = 0xff;
     put_keyed(bench_up(b), "a", 8);
@@ -237,7 +237,7 @@ static void test_bound_never_keeps_the_oldest_row_back_for_ever(void **state)
     relay_put(r, "t", 30);
     relay_run_ms(r, 10);
     for (size_t i = 1; i < r->out->count; i++)
-        fake_settle(r->out, i, DENIED);
+        fake_settle(r->out, i, REFUSED);
     relay_run_ms(r, 10);
     assert_int_equal(live(b), 29);
     relay_kill(r);
@@ -259,7 +259,7 @@ static void test_bound_lets_no_other_go_for_the_oldest_row(void **state)
     relay_put(r, "t", 30);
     relay_run_ms(r, 10);
     for (size_t i = 1; i < r->out->count; i++)
-        fake_settle(r->out, i, DENIED);
+        fake_settle(r->out, i, REFUSED);
     relay_run_ms(r, 10);
     relay_put(r, "n", 20);
     relay_kill(r);
@@ -331,7 +331,7 @@ static void test_bound_ends_when_an_operator_discards(void **state)
 /* Dead at once, and dead after their attempts: both make room. */
 static void test_bound_of_the_dead_drops_the_oldest(void **state)
 {
-    static const int reasons[] = {DENIED, TOO_LARGE};
+    static const int reasons[] = {REFUSED, TOO_LARGE};
     struct bench *b = *state;
     struct relay *r;
 
@@ -397,7 +397,7 @@ static void test_bound_of_the_dead_holds_for_used_up_attempts(void **state)
     b->r.options.dead_max_rows = 10;
     b->r.options.max_attempts = 2;
     b->r.out->auto_settle = 1;
-    b->r.out->reason = DENIED;
+    b->r.out->reason = REFUSED;
     relay_put(&b->r, "t", 50);
     r = bench_up(b);
     relay_run_ms(r, 60000);

@@ -8,7 +8,7 @@
 #include "failing_sql.h"
 #include "relay.h"
 
-enum { DENIED = 0x87, HOUR_MS = 3600 * 1000 };
+enum { REFUSED = 0x80, HOUR_MS = 3600 * 1000 };
 
 static const char *held(struct bench *b)
 {
@@ -50,7 +50,7 @@ static struct relay *holding(struct bench *b, uint32_t retry_ms)
     r = bench_up(b);
     relay_put(r, "t", 1);
     relay_run_ms(r, 10);
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     step_blindly(r);
     assert_string_equal(held(b), "t1|retry|1");
     return r;
@@ -74,7 +74,7 @@ static void test_look_after_a_refusal_fails_and_it_is_charged_once(void **state)
     struct relay *r = holding(b, 1000);
 
     relay_idle_ms(r, 10000);
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     step_blindly(r);
     relay_idle_ms(r, 500);
     assert_int_equal(r->out->count, 2);
@@ -107,7 +107,7 @@ static void test_look_after_a_death_fails_and_it_is_told_once(void **state)
     b->r.options.max_attempts = 2;
     r = holding(b, 1000);
     relay_idle_ms(r, 10000);
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     step_blindly(r);
     relay_idle_ms(r, 60000);
     assert_string_equal(held(b), "t1|dead|2");
@@ -126,7 +126,7 @@ static void test_look_after_a_revival_fails_and_it_is_sent_once(void **state)
     r = bench_up(b);
     relay_put(r, "t", 1);
     relay_run_ms(r, 10);
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     relay_idle_ms(r, HOUR_MS - 10000);
     assert_string_equal(held(b), "t1|dead|1");
     r->out->auto_settle = 1;
@@ -152,7 +152,7 @@ static void test_look_after_an_expiry_fails_and_it_is_dropped_once(void **state)
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, ttl_ms)"
                         " VALUES ('t', 'x', 20000)");
     relay_run_ms(r, 10);
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     relay_idle_ms(r, 10000);
     assert_string_equal(held(b), "t|retry|1");
     arm();

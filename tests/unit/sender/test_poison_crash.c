@@ -47,7 +47,7 @@ static void test_trial_orderly_end_keeps_what_is_decided_reserved(void **state)
     relay_put_key(r, "no", "k");
     relay_put_key(r, "behind", "k");
     relay_run_ms(r, 10);
-    fake_settle(r->out, 1, 0x87);
+    fake_settle(r->out, 1, 0x80);
     relay_run_ms(r, 10);
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT max(seq) FROM outbox_held"), 3);

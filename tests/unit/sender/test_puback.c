@@ -11,7 +11,7 @@
 #include "relay.h"
 #include "unit.h"
 
-enum { DENIED = 0x87, QUOTA = 0x97, TOO_LARGE = 0x95 };
+enum { REFUSED = 0x80, QUOTA = 0x97, TOO_LARGE = 0x95 };
 
 static int64_t cursor(struct bench *b)
 {
@@ -153,18 +153,18 @@ static void test_settle_refusal_keeps_the_reason_string(void **state)
     b->r.options.max_attempts = 2;
     b->r.out->refuse_text = "ACL \x1b[31mdeny\n";
     r = sending(b, 1);
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     relay_run_ms(r, 10);
     assert_string_equal(sql_text(b->w.t.app, "SELECT error FROM outbox_held"),
-        "refused: not authorized (0x87): ACL ?[31mdeny?");
+        "refused: unspecified error (0x80): ACL ?[31mdeny?");
     r->out->refuse_text = "still";
     relay_run_ms(r, 5000);
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     relay_run_ms(r, 10);
     assert_string_equal(
         sql_text(b->w.t.app, "SELECT state, error FROM outbox_held"),
-        "dead|refused: not authorized (0x87): still");
-    assert_has(r->log, "refused: not authorized (0x87): still; see");
+        "dead|refused: unspecified error (0x80): still");
+    assert_has(r->log, "refused: unspecified error (0x80): still; see");
 }
 
 static void test_settle_refused_row_waits_and_comes_again(void **state)
@@ -175,12 +175,12 @@ static void test_settle_refused_row_waits_and_comes_again(void **state)
     b->r.options.ack_delay_ms = 1;
     r = sending(b, 2);
     b->w.sim.random_byte = 0xff; /* the whole of each backoff */
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     fake_settle(r->out, 1, 0);
     relay_run_ms(r, 900);
     assert_string_equal(held(b), "t1|retry|1");
     assert_string_equal(sql_text(b->w.t.app, "SELECT error FROM outbox_held"),
-        "refused: not authorized (0x87)");
+        "refused: unspecified error (0x80)");
     assert_int_equal(r->out->count, 2);
     relay_idle_ms(r, 200);
     assert_int_equal(r->out->count, 3);
@@ -209,7 +209,7 @@ static void test_settle_held_row_is_published_when_it_is_delivered(void **state)
     b->r.options.keep_s = 100;
     r = sending(b, 3);
     b->w.sim.random_byte = 0xff;
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     fake_settle(r->out, 1, 0);
     relay_run_ms(r, 900);
     held_ms = sql_get(b->w.t.app, "SELECT at_ms FROM outbox_acks");
@@ -243,8 +243,8 @@ static void test_settle_refused_row_backs_off_and_dies_at_the_limit(
     r = sending(b, 1);
     b->w.sim.random_byte = 0xff;
     r->out->auto_settle = 1;
-    r->out->reason = DENIED;
-    fake_settle(r->out, 0, DENIED);
+    r->out->reason = REFUSED;
+    fake_settle(r->out, 0, REFUSED);
     for (int n = 1; n < 5; n++) {
         static const int64_t ceiling_ms[] = {100, 200, 400, 500};
         int64_t now_ms = b->w.sim.mono_us / 1000;
@@ -389,7 +389,7 @@ static void test_settle_quota_beside_a_due_row_does_not_spin(void **state)
     struct relay *r = sending(b, 2);
 
     b->w.sim.random_byte = 0; /* a tenth of each backoff */
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     relay_run_ms(r, 1);
     fake_settle(r->out, 1, QUOTA);
     r->steps = 0;
@@ -406,7 +406,7 @@ static void test_settle_held_row_waits_for_the_cursor(void **state)
     struct bench *b = *state;
     struct relay *r = sending(b, 2);
 
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     relay_run_ms(r, 10000);
     assert_string_equal(held(b), "t2|retry|1");
     assert_int_equal(r->out->count, 2);

@@ -8,7 +8,7 @@
 #include "relay.h"
 #include "unit.h"
 
-enum { DENIED = 0x87, TOO_LARGE = 0x95 };
+enum { REFUSED = 0x80, TOO_LARGE = 0x95 };
 
 static int64_t cursor(struct bench *b)
 {
@@ -68,9 +68,9 @@ static void test_sender_busy_outcome_that_cannot_be_written_does_not_flood(
 
     sql_run(b->w.t.app, "CREATE TRIGGER no BEFORE INSERT ON outbox_held"
                         " BEGIN SELECT RAISE(ABORT, 'no'); END");
-    r->out->reason = DENIED;
+    r->out->reason = REFUSED;
     r->out->auto_settle = 1;
-    fake_settle(r->out, 0, DENIED);
+    fake_settle(r->out, 0, REFUSED);
     relay_run_ms(r, 3000);
     assert_in_range(r->out->count, 3, 30);
     sql_run(b->w.t.app, "DROP TRIGGER no");
@@ -89,7 +89,7 @@ static struct relay *sending_held(struct bench *b, size_t n)
     b->r.options.ack_timeout_ms = 2000;
     r = sending(b, (int)n);
     for (size_t i = 0; i < n; i++)
-        fake_settle(r->out, i, DENIED);
+        fake_settle(r->out, i, REFUSED);
     for (int i = 0; i < 100 && r->out->count < 2 * n; i++)
         relay_run_ms(r, 20);
     assert_int_equal(r->out->count, 2 * n);
@@ -100,7 +100,7 @@ static struct relay *sending_held(struct bench *b, size_t n)
 static void test_sender_busy_held_rows_are_sent_once_beside_a_writer(
     void **state)
 {
-    static const int reasons[] = {0, DENIED, TOO_LARGE};
+    static const int reasons[] = {0, REFUSED, TOO_LARGE};
     struct bench *b = *state;
     struct relay *r = sending_held(b, 3);
 
@@ -131,7 +131,7 @@ static void test_sender_busy_refused_row_is_sent_once_beside_a_writer(
     struct relay *r = sending(b, 3);
 
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
-    fake_settle(r->out, 1, DENIED);
+    fake_settle(r->out, 1, REFUSED);
     fake_settle(r->out, 0, 0);
     fake_settle(r->out, 2, 0);
     relay_run_ms(r, 2000);

@@ -45,7 +45,7 @@ static void test_suspect_one_that_kills_the_link_is_set_aside_then_dead(
     assert_int_equal(sql_get(b->w.t.app,
                          "SELECT delivered FROM outbox_cursor WHERE lane = 0"),
         8);
-    assert_int_equal(suspicion_isolates(&r->sender->poison.disconnects), 0);
+    assert_int_equal(suspicion_isolates(&r->sender->retry.poison.suspicion), 0);
 }
 
 static void test_suspect_followers_of_its_key_wait_behind_it(void **state)
@@ -156,7 +156,7 @@ static void test_suspect_our_own_hanging_up_suspects_nobody(void **state)
     relay_run_ms(r, 600 * 1000);
     assert_true(r->out->count > 10);
     assert_string_equal(held_now(b), "");
-    assert_int_equal(r->sender->poison.disconnects.records[0].failures, 0);
+    assert_int_equal(r->sender->retry.poison.suspicion.records[0].failures, 0);
 }
 
 /* Something is always in flight, until the suspect's turn comes. */

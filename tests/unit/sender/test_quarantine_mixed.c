@@ -30,7 +30,7 @@ static int answer(struct relay *r, size_t i)
         return 0;
     }
     if (!is_of(sent, "silent"))
-        fake_settle(r->out, i, is_of(sent, "bad") ? 0x87 : 0);
+        fake_settle(r->out, i, is_of(sent, "bad") ? 0x80 : 0);
     return 1;
 }
 
@@ -153,7 +153,7 @@ static void test_mixed_with_urgent_ones_keeps_no_bulk_waiting(void **state)
         serve_tenth(r);
     }
     assert_string_equal(held_now(b), "close dead 1");
-    assert_int_equal(suspicion_isolates(&r->sender->poison.disconnects), 0);
+    assert_int_equal(suspicion_isolates(&r->sender->retry.poison.suspicion), 0);
     assert_int_equal(fake_count(r->out, "close"), 3 + 3 + 1);
 }
 
@@ -196,7 +196,7 @@ static void test_mixed_refusal_clears_the_row_it_is_for(void **state)
         if (i % 2 == 0)
             fake_lose(r->out, POSTBAG_ELINK, 0);
         else
-            (void)fake_settle_all(r->out, 0x87);
+            (void)fake_settle_all(r->out, 0x80);
         relay_run_ms(r, 100);
     }
     assert_string_equal(held_now(b), "t1 retry 4");

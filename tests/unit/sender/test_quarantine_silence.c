@@ -273,7 +273,7 @@ static void test_silence_after_answers_suspects_nobody(void **state)
             relay_run_ms(r, 100);
         }
     }
-    assert_int_equal(r->sender->poison.disconnects.records[0].failures, 0);
+    assert_int_equal(r->sender->retry.poison.suspicion.records[0].failures, 0);
     assert_string_equal(held_now(b), "");
     assert_int_equal(delivered(b), 50);
 }

@@ -145,8 +145,8 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
     print_message("%d sends, %lld dead, %lld bytes each\n",
         broker.sends - allowed, (long long)total(b, "dead_rows"),
         (long long)refused_bytes);
-    assert_in_range(total(b, "dead_rows"), 0, 100);
-    /* the attempts of the first 100 cost the same for any backlog */
+    assert_int_equal(total(b, "dead_rows"), 0);
+    /* the commits of the first 100 cost the same for any backlog */
     assert_in_range(
         written, 0, rows == 60000 ? 8000 * rows : 8000 * rows + 15000000);
     assert_in_range(broker.sends - allowed, 0, rows + 1500 + 8 * minutes);
@@ -201,11 +201,12 @@ static void test_one_of_two_topics_is_allowed_again(void **state)
     assert_in_range(broker.sends - sends, 5, 100);
 }
 
-static void test_trickle_stops_dying_across_restarts(void **state)
+static void test_with_max_attempts_only_the_first_hundred_die(void **state)
 {
     struct bench *b = *state;
 
     for (int i = 0; i < 8; i++) {
+        b->r.options.max_attempts = 12;
         connect_broker(&b->r);
         put(b, 30, "'no/a', NULL, 0");
         run_minutes(b, 30);
@@ -213,6 +214,7 @@ static void test_trickle_stops_dying_across_restarts(void **state)
         relay_init(&b->r, &b->w);
     }
     assert_int_equal(total(b, "dead_rows"), 90);
+    b->r.options.max_attempts = 12;
     connect_broker(&b->r);
     assert_all_arrive(b);
     broker.denied = "no/*"; /* a new episode */
@@ -267,13 +269,13 @@ static void test_at_the_users_limit_they_die_in_turn(void **state)
     put(b, 140, "'no/a', NULL, 0");
     connect_broker(&b->r);
     run_minutes(b, 30);
-    assert_int_equal(total(b, "held_rows"), 140);
+    assert_int_equal(total(b, "dead_rows"), 0);
     put(b, 60, "iif(i = 60, 'ok', 'no/a'), NULL, 0");
     relay_run_ms(&b->r, 2000);
     assert_int_equal(total(b, "held_rows"), 175);
-    assert_int_equal(broker.accepted, 0);
     run_minutes(b, 30);
     assert_int_equal(broker.accepted, 1);
+    assert_true(total(b, "dead_rows") > 0);
     assert_all_arrive(b);
 }
 
@@ -344,7 +346,7 @@ int main(int argc, char **argv)
         TEST_IN(test_beside_an_allowed_topic),
         TEST_IN(test_one_key_beside_an_allowed_one),
         TEST_IN(test_one_of_two_topics_is_allowed_again),
-        TEST_IN(test_trickle_stops_dying_across_restarts),
+        TEST_IN(test_with_max_attempts_only_the_first_hundred_die),
         TEST_IN(test_bad_messages_on_an_accepted_topic_die),
         TEST_IN(test_kills_and_outages_lose_nothing),
         TEST_IN(test_at_the_users_limit_they_die_in_turn),

@@ -172,7 +172,7 @@ static void test_engine_tell_damaged_row_behind_a_held_one(void **state)
 
     r->out->auto_settle = 1;
     r->out->refuse_topic = "denied";
-    r->out->refuse_reason = 0x87;
+    r->out->refuse_reason = 0x80;
     relay_put_key(r, "denied", "k");
     relay_run_ms(r, 10);
     relay_put_key(r, "damaged", "k");

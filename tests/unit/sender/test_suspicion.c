@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Whose fault is it that connections die: all that can happen, in order. */
-#include "sender/suspicion.h"
+#include "sender/retry/suspicion.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* What is remembered of a row while others end connections, too. */
-#include "sender/suspicion.h"
+#include "sender/retry/suspicion.h"
 
 #include "ends.h"
 #include "unit.h"

@@ -15,9 +15,10 @@
  * With the default options, a message that is never acknowledged delays the
  * others by 3 to 7 times ack_timeout_ms.
  */
-#ifndef POSTBAG_SRC_SUSPICION_H
-#define POSTBAG_SRC_SUSPICION_H
+#ifndef POSTBAG_SRC_SENDER_RETRY_SUSPICION_H
+#define POSTBAG_SRC_SENDER_RETRY_SUSPICION_H
 
+#include "sender/status.h"
 #include "sender/transfer.h"
 
 enum {
@@ -25,15 +26,6 @@ enum {
     SUSPICION_FAILURES = 3,    /* of one message, before it is set aside */
     /* The first log row and the first held row of each lane. */
     SUSPICION_ROWS = 8
-};
-
-/* How a connection ended. */
-enum suspicion_end {
-    SUSPICION_HANG_UP, /* it broke, with no reason that concerns messages */
-    SUSPICION_BLAME,   /* the broker named a message as the reason */
-    SUSPICION_QUOTA,   /* the broker named a quota */
-    SUSPICION_SILENCE, /* the ack timeout */
-    SUSPICION_NO_ROWS  /* a known cause other than messages */
 };
 
 /* What to do with the message `oldest`. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* See suspicion.h. */
-#include "sender/suspicion.h"
+#include "sender/retry/suspicion.h"
 
 #include <string.h>
 

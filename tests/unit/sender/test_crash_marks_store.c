@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The SQL of marks: what is read at the start, written, forgotten. */
-#include "sender/trial_store.h"
+#include "sender/crash_marks.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,9 +11,9 @@
 struct shelf {
     struct tempdb t;
     struct db db;
-    struct trial_store s;
-    struct trial trial;
-    struct lane lanes[TRIAL_HELD];
+    struct dest s;
+    struct crash_marks trial;
+    struct lane lanes[MARK_HELD];
 };
 
 static const uint8_t boot[16] = {1};
@@ -32,7 +32,7 @@ static int set_up(void **state)
                       " 't', '', 0, 0, 0), ('main', 5, 'retry', 'e',"
                       " zeroblob(16), 't', '', 0, 0, 0)");
     assert_ok(postbag__db_open(&s->db, s->t.path, DB_WRITE, DB_NORMAL, 0));
-    s->s = (struct trial_store){.db = &s->db, .dest = "main"};
+    s->s = (struct dest){.db = &s->db, .name = "main"};
     *state = s;
     return 0;
 }
@@ -50,15 +50,15 @@ static int tear_down(void **state)
 static void load(struct shelf *s)
 {
     memset(&s->trial, 0, sizeof(s->trial));
-    assert_ok(postbag__trial_store_load(&s->s, s->lanes, &s->trial));
+    assert_ok(postbag__marks_load(&s->trial, &s->s, s->lanes));
 }
 
 static void save(struct shelf *s, int which, int64_t seq, int deaths)
 {
     memset(&s->trial, 0, sizeof(s->trial));
-    s->trial.marks[which] = (struct trial_mark){
-        .seq = seq, .deaths = deaths, .is_flying = 1, .is_owed = 1};
-    assert_ok(postbag__trial_store_save(&s->s, &s->trial, &later));
+    s->trial.marks[which] = (struct crash_mark){
+        .seq = seq, .crashes = deaths, .is_flying = 1, .is_unsaved = 1};
+    assert_ok(postbag__marks_write(&s->trial, &s->s, &later));
 }
 
 static const char *held(struct shelf *s, int64_t seq)
@@ -69,7 +69,7 @@ static const char *held(struct shelf *s, int64_t seq)
         (long long)seq);
 }
 
-static void test_trial_store_mark_of_a_lane_comes_back(void **state)
+static void test_crash_marks_store_mark_of_a_lane_comes_back(void **state)
 {
     struct shelf *s = *state;
 
@@ -79,12 +79,12 @@ static void test_trial_store_mark_of_a_lane_comes_back(void **state)
     load(s);
     assert_int_equal(s->trial.marks[2].upto, 8);
     assert_int_equal(s->trial.marks[2].seq, 5);
-    assert_int_equal(s->trial.marks[2].deaths, 2);
+    assert_int_equal(s->trial.marks[2].crashes, 2);
     assert_int_equal(s->trial.marks[0].upto, 0);
     assert_int_equal(s->trial.marks[0].is_open, 0);
 }
 
-static void test_trial_store_mark_of_a_settled_row_counts_for_nothing(
+static void test_crash_marks_store_mark_of_a_settled_row_counts_for_nothing(
     void **state)
 {
     struct shelf *s = *state;
@@ -95,49 +95,50 @@ static void test_trial_store_mark_of_a_settled_row_counts_for_nothing(
     load(s);
     assert_int_equal(s->trial.marks[2].upto, 8);
     assert_int_equal(s->trial.marks[2].seq, 0);
-    assert_int_equal(s->trial.marks[2].deaths, 0);
+    assert_int_equal(s->trial.marks[2].crashes, 0);
 }
 
-static void test_trial_store_held_rows_count_until_they_are_suspects(
+static void test_crash_marks_store_held_rows_count_until_they_are_suspects(
     void **state)
 {
     struct shelf *s = *state;
 
     load(s);
-    assert_int_equal(s->trial.marks[TRIAL_HELD].upto, 6);
-    assert_int_equal(s->trial.marks[TRIAL_HELD].deaths, 0);
-    save(s, TRIAL_HELD, 5, 5);
-    save(s, TRIAL_HELD, 4, 3);
+    assert_int_equal(s->trial.marks[MARK_HELD].upto, 6);
+    assert_int_equal(s->trial.marks[MARK_HELD].crashes, 0);
+    save(s, MARK_HELD, 5, 5);
+    save(s, MARK_HELD, 4, 3);
     load(s);
-    assert_int_equal(s->trial.marks[TRIAL_HELD].deaths, 3);
-    assert_int_equal(postbag__trial_store_deaths(&s->s, 4), 3);
-    assert_int_equal(postbag__trial_store_deaths(&s->s, 5), 5);
-    assert_int_equal(postbag__trial_store_deaths(&s->s, 99), 0);
+    assert_int_equal(s->trial.marks[MARK_HELD].crashes, 3);
+    assert_int_equal(postbag__marks_stored(&s->s, 4), 3);
+    assert_int_equal(postbag__marks_stored(&s->s, 5), 5);
+    assert_int_equal(postbag__marks_stored(&s->s, 99), 0);
 }
 
-static void test_trial_store_suspect_is_put_off_and_says_why(void **state)
+static void test_crash_marks_store_suspect_is_put_off_and_says_why(void **state)
 {
     struct shelf *s = *state;
 
-    save(s, TRIAL_HELD, 4, 5);
+    save(s, MARK_HELD, 4, 5);
     assert_string_equal(held(s, 4), "5|NULL||e");
-    save(s, TRIAL_HELD, 4, 6);
+    save(s, MARK_HELD, 4, 6);
     assert_string_equal(held(s, 4),
         "6|77|01000000000000000000000000000000|" HELD_CRASH_SUSPECT);
 }
 
-static void test_trial_store_writes_what_is_owed_alone(void **state)
+static void test_crash_marks_store_writes_what_is_owed_alone(void **state)
 {
     struct shelf *s = *state;
 
-    save(s, TRIAL_HELD, 4, 3);
+    save(s, MARK_HELD, 4, 3);
     memset(&s->trial, 0, sizeof(s->trial));
-    s->trial.marks[TRIAL_HELD] = (struct trial_mark){.seq = 4, .deaths = 9};
-    assert_ok(postbag__trial_store_save(&s->s, &s->trial, &later));
+    s->trial.marks[MARK_HELD] =
+        (struct crash_mark){.seq = 4, .crashes = 9};
+    assert_ok(postbag__marks_write(&s->trial, &s->s, &later));
     assert_string_equal(held(s, 4), "3|NULL||e");
 }
 
-static void test_trial_store_end_forgets_all_but_suspects(void **state)
+static void test_crash_marks_store_end_forgets_all_but_suspects(void **state)
 {
     struct shelf *s = *state;
 
@@ -146,26 +147,27 @@ static void test_trial_store_end_forgets_all_but_suspects(void **state)
     sql_run(s->t.app, "UPDATE outbox_cursor SET sent_hi = 128 WHERE lane = 0");
     s->lanes[0].begun = 6;
     save(s, 0, 5, 2);
-    save(s, TRIAL_HELD, 4, 4);
-    save(s, TRIAL_HELD, 5, 5);
-    assert_ok(postbag__trial_store_end(&s->s, s->lanes));
+    save(s, MARK_HELD, 4, 4);
+    save(s, MARK_HELD, 5, 5);
+    assert_ok(postbag__marks_clear(&s->s, s->lanes));
     assert_string_equal(
         sql_text(s->t.app, "SELECT sent_hi, tried, deaths FROM outbox_cursor"
                            " WHERE dest = 'main' AND lane < 2 ORDER BY lane"),
         "6|0|0 7|0|0");
-    assert_int_equal(postbag__trial_store_deaths(&s->s, 4), 0);
-    assert_int_equal(postbag__trial_store_deaths(&s->s, 5), 5);
+    assert_int_equal(postbag__marks_stored(&s->s, 4), 0);
+    assert_int_equal(postbag__marks_stored(&s->s, 5), 5);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_trial_store_mark_of_a_lane_comes_back),
-        TEST_IN(test_trial_store_mark_of_a_settled_row_counts_for_nothing),
-        TEST_IN(test_trial_store_held_rows_count_until_they_are_suspects),
-        TEST_IN(test_trial_store_suspect_is_put_off_and_says_why),
-        TEST_IN(test_trial_store_writes_what_is_owed_alone),
-        TEST_IN(test_trial_store_end_forgets_all_but_suspects),
+        TEST_IN(test_crash_marks_store_mark_of_a_lane_comes_back),
+        TEST_IN(
+            test_crash_marks_store_mark_of_a_settled_row_counts_for_nothing),
+        TEST_IN(test_crash_marks_store_held_rows_count_until_they_are_suspects),
+        TEST_IN(test_crash_marks_store_suspect_is_put_off_and_says_why),
+        TEST_IN(test_crash_marks_store_writes_what_is_owed_alone),
+        TEST_IN(test_crash_marks_store_end_forgets_all_but_suspects),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

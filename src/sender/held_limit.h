@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * How much the held queue may take.
+ *
+ * If the user has set held_max_rows or held_max_bytes, those are the limit, and
+ * new messages stay in the log when it is reached.
+ *
+ * Otherwise the queue has a share of the disk: three quarters of what it and the
+ * free room take together, and at least an eighth of the disk.  max_rows and
+ * max_bytes cap the share, but not below the default limits.  Beyond the share,
+ * refused messages give way (retry/pass.h), or else the default limits apply.
+ */
+#ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
+#define POSTBAG_SRC_SENDER_HELD_LIMIT_H
+
+#include "sender/context.h"
+
+/* Up to so many held rows get a commit each, and fit on any disk. */
+enum { HELD_FEW = 100 };
+
+struct held_limit {
+    uint32_t max_rows, max_bytes, max_per_key; /* UINT32_MAX: none */
+    int is_reached; /* bulk waits, until an eighth is free again */
+    int is_fixed;   /* there is no share */
+    int is_ample;   /* the queue is small beside its limit or the free room */
+    int64_t excess; /* rows beyond the share */
+    int64_t measured_rows; /* live and dead ones at the last update */
+};
+
+void postbag__held_limit_init(
+    struct held_limit *l, const struct postbag_config *config);
+/* gives_way: rows beyond the share are dropped, or the queue does not grow. */
+POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
+    struct sender_context *ctx, const struct held_stats *held, int gives_way);
+/* May one more row be held?  Bulk leaves an eighth to the urgent lanes. */
+int postbag__held_limit_allows(
+    const struct held_limit *l, int64_t rows, int64_t bytes, int is_bulk);
+/* Sets is_reached.  Returns 1 if that has changed. */
+int postbag__held_limit_watch(
+    struct held_limit *l, int64_t rows, int64_t bytes);
+
+#endif

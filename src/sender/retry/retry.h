@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Decides what becomes of a message that the broker does not accept.
+ * docs/concepts.md has the rules as users see them.
+ *
+ *   retry.c      a single refused message: its attempts, and its key's order
+ *   topics.c     tells a refused topic from a refused message (pure)
+ *   probe.c      keeps a blocked topic's messages back, and probes the topic
+ *   pass.c       lets other messages pass those that wait in the log
+ *   poison.c     a message that ends the connection or the process
+ *   suspicion.c  tells such a message from a bad link (pure)
+ *
+ * The rows that it sets aside are in the held queue (sender/held_queue.h).
+ */
+#ifndef POSTBAG_SRC_SENDER_RETRY_H
+#define POSTBAG_SRC_SENDER_RETRY_H
+
+#include "sender/retry/pass.h"
+#include "sender/retry/poison.h"
+
+struct retry {
+    struct sender_context *ctx;
+    struct flow *flow;
+    struct cursor *cursor;
+    struct held_queue *held;
+
+    struct probe probe;
+    struct passing passing;
+    struct poison poison;
+    struct entry watched; /* counts one held row's turn-downs; seq 0: none */
+};
+
+/* ---- before a send; these return an attempt_result or an error ---- */
+
+/* A reserved row of the log, before it is read: is an older row of its key held,
+ * or has it crashed the process? */
+POSTBAG_CHECK int postbag__retry_check_entry(
+    struct retry *r, int lane, struct entry *e);
+/* Then last of all: is its topic blocked?  *may_batch: others may join it. */
+POSTBAG_CHECK int postbag__retry_admit(struct retry *r, int lane,
+    struct entry *e, const struct row *row, int *may_batch);
+/* All of that for a held row, and its room in the window. */
+POSTBAG_CHECK int postbag__retry_admit_held(struct retry *r,
+    const struct turn *t, const struct row *row, int *is_alone);
+
+/* ---- a result ---- */
+
+/* Once for each result, also of a batch. */
+void postbag__retry_note_result(struct retry *r, const struct slot *slot,
+    const struct settled *result, int64_t now_us);
+/* Records any result of a held row, or a failure of a row of the log.  It may be
+ * called again after an error. */
+POSTBAG_CHECK int postbag__retry_record(
+    struct retry *r, struct slot *slot, const struct settled *result);
+
+/* ---- a step, in this order ---- */
+
+/* Returns the lanes, as bits, with parked rows to try, or an error. */
+POSTBAG_CHECK int postbag__retry_begin_sends(struct retry *r, int64_t now_us);
+/* The next of those: 1, 0 or an error.  It comes again until _note_tried. */
+POSTBAG_CHECK int postbag__retry_next_parked(
+    struct retry *r, int lane, struct row *out);
+void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq);
+POSTBAG_CHECK int postbag__retry_end_sends(struct retry *r, int64_t now_us);
+/* Moves waiting rows out of the way of others, if that is due or force is set. */
+POSTBAG_CHECK int postbag__retry_save(
+    struct retry *r, int64_t now_us, int force);
+/* *send_us: when to send next.  Returns when to save. */
+int64_t postbag__retry_deadline(
+    const struct retry *r, int64_t now_us, int64_t *send_us);
+
+/* ---- for sender.c ---- */
+
+/* Also borrows the held queue's context, cursor and flow. */
+void postbag__retry_init(struct retry *r, struct held_queue *held,
+    const struct expiry *expiry, struct transmit *transmit);
+/* After the held queue's refresh. */
+POSTBAG_CHECK int postbag__retry_load(struct retry *r);
+void postbag__retry_link_up(struct retry *r);
+/* The connection has ended, and every send on it has its result. */
+POSTBAG_CHECK int postbag__retry_link_ended(
+    struct retry *r, enum suspicion_end end);
+
+#endif

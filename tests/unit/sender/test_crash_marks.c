@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: MIT */
+/* Whose fault is it that the process ends: all that can happen, in order. */
+#include "sender/crash_marks.h"
+
+#include <string.h>
+
+#include "unit.h"
+
+enum { LANE = 1, WINDOW = 3 };
+
+/* What a process finds that follows one without an orderly end. */
+static struct crash_marks after(int64_t upto, int64_t seq, int deaths)
+{
+    struct crash_marks t;
+
+    memset(&t, 0, sizeof(t));
+    postbag__marks_restore(&t, LANE, upto, seq, deaths);
+    postbag__marks_begin(&t, WINDOW);
+    return t;
+}
+
+/* Sends a row of the lane; what the database must say of it then, 0: nothing.
+ */
+static int send_row(struct crash_marks *t, int64_t seq)
+{
+    int deaths = postbag__marks_crashes(t, LANE, seq);
+
+    postbag__marks_note_send(t, LANE, seq, deaths, 1);
+    if (!postbag__marks_are_unsaved(t))
+        return 0;
+    postbag__marks_note_saved(t);
+    assert_int_equal(t->marks[LANE].seq, seq);
+    return t->marks[LANE].crashes;
+}
+
+static void test_crash_marks_orderly_start_marks_nothing(void **state)
+{
+    struct crash_marks t;
+
+    (void)state;
+    memset(&t, 0, sizeof(t));
+    assert_int_equal(send_row(&t, 1), 0);
+    assert_int_equal(postbag__marks_isolate(&t), 0);
+}
+
+static void test_crash_marks_first_row_is_marked_and_no_other(void **state)
+{
+    struct crash_marks t = after(9, 0, 0);
+
+    (void)state;
+    assert_int_equal(postbag__marks_isolate(&t), 0);
+    assert_int_equal(send_row(&t, 5), 1);
+    assert_int_equal(send_row(&t, 6), 0);
+    postbag__marks_note_answer(&t, LANE, 5);
+    assert_int_equal(send_row(&t, 7), 0);
+}
+
+static void test_crash_marks_row_that_was_not_in_flight_is_not_marked(
+    void **state)
+{
+    struct crash_marks t = after(9, 0, 0);
+
+    (void)state;
+    assert_int_equal(send_row(&t, 10), 0);
+}
+
+static void test_crash_marks_second_end_is_counted_the_third_is_alone(
+    void **state)
+{
+    struct crash_marks t = after(9, 5, 1);
+
+    (void)state;
+    assert_int_equal(postbag__marks_isolate(&t), 0);
+    assert_int_equal(send_row(&t, 5), 2);
+    t = after(9, 5, 2);
+    assert_int_equal(postbag__marks_isolate(&t), 1);
+    assert_int_equal(send_row(&t, 5), 3);
+    t = after(9, 5, 3);
+    assert_int_equal(send_row(&t, 5), 4);
+}
+
+static void test_crash_marks_another_row_begins_at_one(void **state)
+{
+    struct crash_marks t = after(9, 5, 1);
+
+    (void)state;
+    assert_int_equal(send_row(&t, 6), 1);
+}
+
+static void test_crash_marks_marks_each_row_as_alone(void **state)
+{
+    struct crash_marks t = after(9, 5, 2);
+
+    (void)state;
+    assert_int_equal(send_row(&t, 5), 3);
+    postbag__marks_note_answer(&t, LANE, 5);
+    assert_int_equal(send_row(&t, 6), 3);
+    postbag__marks_note_answer(&t, LANE, 6);
+    assert_int_equal(send_row(&t, 20), 3);
+}
+
+static void test_crash_marks_ends_with_a_window_of_answers(void **state)
+{
+    struct crash_marks t = after(9, 5, 2);
+
+    (void)state;
+    for (int64_t seq = 5; seq < 5 + WINDOW; seq++) {
+        assert_int_equal(postbag__marks_isolate(&t), 1);
+        (void)send_row(&t, seq);
+        postbag__marks_note_answer(&t, LANE, seq);
+    }
+    assert_int_equal(postbag__marks_isolate(&t), 0);
+    assert_int_equal(send_row(&t, 8), 0);
+}
+
+static void test_crash_marks_ends_with_what_may_have_been_in_flight(
+    void **state)
+{
+    struct crash_marks t = after(6, 5, 2);
+
+    (void)state;
+    (void)send_row(&t, 5);
+    postbag__marks_note_answer(&t, LANE, 5);
+    postbag__marks_note_cursor(&t, LANE, 5);
+    assert_int_equal(postbag__marks_isolate(&t), 1);
+    postbag__marks_note_cursor(&t, LANE, 6);
+    assert_int_equal(postbag__marks_isolate(&t), 0);
+}
+
+/* Others may be answered in between: urgent ones. */
+static void test_crash_marks_does_not_end_before_the_row_it_is_about(
+    void **state)
+{
+    struct crash_marks t = after(9, 5, 2);
+
+    (void)state;
+    for (int64_t seq = 100; seq < 110; seq++) {
+        postbag__marks_note_send(&t, LANE + 1, seq, 0, 1);
+        postbag__marks_note_answer(&t, LANE + 1, seq);
+    }
+    assert_int_equal(postbag__marks_isolate(&t), 1);
+    postbag__marks_note_cursor(&t, LANE, 5); /* dropped, say */
+    assert_int_equal(postbag__marks_isolate(&t), 0);
+}
+
+static void test_crash_marks_by_a_held_row_is_not_over_with_the_lanes(
+    void **state)
+{
+    struct crash_marks t;
+
+    (void)state;
+    memset(&t, 0, sizeof(t));
+    postbag__marks_restore(&t, MARK_HELD, 9, 0, 2);
+    postbag__marks_begin(&t, WINDOW);
+    postbag__marks_note_cursor(&t, LANE, 100);
+    assert_int_equal(postbag__marks_isolate(&t), 1);
+}
+
+static void test_crash_marks_lost_connection_is_taken_back(void **state)
+{
+    struct crash_marks t = after(9, 5, 2);
+
+    (void)state;
+    assert_int_equal(send_row(&t, 5), 3);
+    postbag__marks_note_disconnect(&t);
+    assert_int_equal(postbag__marks_are_unsaved(&t), 1);
+    assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
+    postbag__marks_note_saved(&t);
+    postbag__marks_note_disconnect(&t); /* once */
+    assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
+    assert_int_equal(send_row(&t, 5), 3);
+}
+
+static void test_crash_marks_send_that_is_put_off_is_counted_once(void **state)
+{
+    struct crash_marks t = after(9, 5, 2);
+
+    (void)state;
+    assert_int_equal(send_row(&t, 5), 3);
+    assert_int_equal(send_row(&t, 5), 0);
+    assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
+    assert_int_equal(t.marks[LANE].crashes, 3);
+}
+
+static void test_crash_marks_another_is_sent_in_its_place(void **state)
+{
+    struct crash_marks t = after(9, 5, 2);
+
+    (void)state;
+    assert_int_equal(send_row(&t, 5), 3);
+    postbag__marks_note_alone(&t, LANE, 5); /* its turn once more */
+    assert_int_equal(t.marks[LANE].crashes, 3);
+    postbag__marks_note_alone(&t, LANE, 6);
+    assert_int_equal(t.marks[LANE].crashes, 2);
+    assert_int_equal(send_row(&t, 5), 3);
+    postbag__marks_note_alone(&t, MARK_HELD, 5);
+    assert_int_equal(t.marks[LANE].crashes, 2);
+    assert_int_equal(postbag__marks_are_unsaved(&t), 1);
+}
+
+static void test_crash_marks_that_proves_nothing_charges_nothing(void **state)
+{
+    struct crash_marks t;
+
+    (void)state;
+    memset(&t, 0, sizeof(t));
+    postbag__marks_note_send(&t, MARK_HELD, 5, 7, 0);
+    assert_int_equal(postbag__marks_are_unsaved(&t), 1);
+    assert_int_equal(postbag__marks_crashes(&t, MARK_HELD, 5), 7);
+    postbag__marks_note_disconnect(&t);
+    assert_int_equal(postbag__marks_crashes(&t, MARK_HELD, 5), 7);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_crash_marks_orderly_start_marks_nothing),
+        cmocka_unit_test(test_crash_marks_first_row_is_marked_and_no_other),
+        cmocka_unit_test(
+            test_crash_marks_row_that_was_not_in_flight_is_not_marked),
+        cmocka_unit_test(
+            test_crash_marks_second_end_is_counted_the_third_is_alone),
+        cmocka_unit_test(test_crash_marks_another_row_begins_at_one),
+        cmocka_unit_test(test_crash_marks_marks_each_row_as_alone),
+        cmocka_unit_test(test_crash_marks_ends_with_a_window_of_answers),
+        cmocka_unit_test(
+            test_crash_marks_ends_with_what_may_have_been_in_flight),
+        cmocka_unit_test(
+            test_crash_marks_does_not_end_before_the_row_it_is_about),
+        cmocka_unit_test(
+            test_crash_marks_by_a_held_row_is_not_over_with_the_lanes),
+        cmocka_unit_test(test_crash_marks_lost_connection_is_taken_back),
+        cmocka_unit_test(test_crash_marks_send_that_is_put_off_is_counted_once),
+        cmocka_unit_test(test_crash_marks_another_is_sent_in_its_place),
+        cmocka_unit_test(test_crash_marks_that_proves_nothing_charges_nothing),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: MIT */
+/* A broker's mistake costs no more than an outage.  Default options, a mock
+ * broker with an ACL, a mock disk, and simulated time. */
+#include <fnmatch.h>
+
+#include "limited_disk.h"
+#include "relay.h"
+#include "sound.h"
+
+enum { MAX_SEQ = 140000, MIB = 1 << 20, DAY_MINUTES = 24 * 60 };
+
+enum manner {
+    REFUSES,          /* with PUBACK 0x87 */
+    REFUSES_HANGS_UP, /* and then closes the connection */
+    DISCONNECTS,      /* with DISCONNECT 0x87, and no PUBACK */
+    HANGS_UP          /* without a word, as on MQTT 3.1.1 */
+};
+
+static struct broker {
+    const char *denied; /* pattern of topics; NULL: none */
+    enum manner manner;
+    int refusals, accepted, repeats;
+    char has[MAX_SEQ];
+} broker;
+
+/* Answers what is in flight, in order. */
+static void serve(struct fake_transport *t)
+{
+    for (size_t i = 0; i < t->count && t->is_up; i++) {
+        const struct fake_sent *s = &t->sent[i];
+
+        if (s->is_settled)
+            continue;
+        if (broker.denied == NULL || fnmatch(broker.denied, s->topic, 0) != 0) {
+            ++*(broker.has[s->seq] ? &broker.repeats : &broker.accepted);
+            broker.has[s->seq] = 1;
+            fake_settle(t, i, 0);
+            continue;
+        }
+        broker.refusals++;
+        if (broker.manner <= REFUSES_HANGS_UP)
+            fake_settle(t, i, 0x87);
+        if (broker.manner == DISCONNECTS)
+            fake_lose(t, POSTBAG_EREFUSED, 0x87);
+        else if (broker.manner != REFUSES)
+            fake_lose(t, POSTBAG_ELINK, 0);
+    }
+    if (t->in_flight == 0)
+        t->count = 0; /* or its record would overflow */
+}
+
+static void run_seconds(struct bench *b, int64_t seconds)
+{
+    struct sim_port *sim = &b->w.sim;
+    int64_t end_us = sim->mono_us + seconds * 1000000;
+    int steps = 0;
+
+    while (sim->mono_us < end_us) {
+        int64_t next_us;
+
+        sim->is_woken = 0;
+        relay_step(&b->r);
+        serve(b->r.out);
+        next_us = b->r.next_us < end_us ? b->r.next_us : end_us;
+        if (!sim->is_woken && next_us > sim->mono_us) {
+            sim->wall_ms += (next_us - sim->mono_us) / 1000;
+            sim->mono_us = next_us;
+        }
+        assert_true(++steps < 30000 + 3 * seconds); /* it does not spin */
+    }
+}
+
+/* values: SQL for topic, key and priority, of the number i. */
+static void put(struct bench *b, int count, const char *values)
+{
+    sql_run(b->w.t.app,
+        "INSERT INTO outbox(topic, key, priority, payload) WITH RECURSIVE n(i)"
+        " AS (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < %d)"
+        " SELECT %s, zeroblob(65) FROM n",
+        count, values);
+}
+
+static int64_t total(struct bench *b, const char *column)
+{
+    return sql_get(b->w.t.app, "SELECT sum(%s) FROM outbox_cursor", column);
+}
+
+static int64_t newest(struct bench *b)
+{
+    return sql_get(b->w.t.app, "SELECT max(seq) FROM outbox");
+}
+
+/* Puts rows until half of a disk of this size is used. */
+static void fill_half(struct bench *b, int mib, const char *values)
+{
+    while (4096 * sql_get(b->w.t.app, "PRAGMA page_count") < mib * MIB / 2)
+        put(b, 1000, values);
+    sql_run(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)");
+    limit_disk(&b->w.sim, b->w.t.path, (int64_t)mib * MIB);
+}
+
+static void assert_all_arrive(struct bench *b)
+{
+    broker.denied = NULL;
+    run_seconds(b, 1200);
+    assert_int_equal(total(b, "dropped + held_rows + dead_rows"), 0);
+    assert_int_equal(broker.accepted, newest(b));
+    assert_int_equal(total(b, "delivered"), broker.accepted);
+}
+
+static int set_up(void **state)
+{
+    memset(&broker, 0, sizeof(broker));
+    memset(&disk, 0, sizeof(disk));
+    broker.denied = "no/*";
+    return bench_set_up(state);
+}
+
+static int tear_down(void **state)
+{
+    struct bench *b = *state;
+
+    assert_int_equal(b->r.err, POSTBAG_OK);
+    disk.path = NULL;
+    assert_sound(&b->w.t);
+    return bench_tear_down(state);
+}
+
+/* ---- a wrong ACL for a day ---- */
+
+static void refuse_for_a_day(struct bench *b, const char *values)
+{
+    int64_t bytes;
+
+    relay_open(&b->r);
+    disk.written_bytes = 0;
+    run_seconds(b, 600);
+    bytes = disk.written_bytes;
+    for (int i = 0; i < DAY_MINUTES / 10; i++) {
+        put(b, 10, values);
+        disk.written_bytes = 0;
+        run_seconds(b, 600);
+        bytes += disk.written_bytes;
+    }
+    print_message("%d refusals, %lld of %lld held, %lld KiB written\n",
+        broker.refusals, (long long)total(b, "held_rows"), (long long)newest(b),
+        (long long)bytes / 1024);
+    assert_int_equal(total(b, "dropped + dead_rows"), 0);
+    assert_in_range(total(b, "held_rows"), 1, 200);
+    assert_in_range(broker.refusals, 1, 5000);
+    assert_all_arrive(b);
+    assert_int_equal(broker.repeats, 0);
+}
+
+static void test_backlog_on_a_half_full_disk(void **state)
+{
+    fill_half(*state, 16, "'no/' || (i % 5), NULL, 0");
+    refuse_for_a_day(*state, "'no/' || (i % 5), NULL, 0");
+}
+
+static void test_keyed_backlog_on_a_half_full_disk(void **state)
+{
+    fill_half(*state, 4, "'no/' || (i % 5), 'device', 0");
+    refuse_for_a_day(*state, "'no/' || (i % 5), 'device', 0");
+}
+
+static void test_gateway_that_is_up_to_date(void **state)
+{
+    refuse_for_a_day(*state, "'no/a', NULL, 0");
+}
+
+static void test_one_message_in_a_day(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, 1, "'no/a', NULL, 1");
+    relay_open(&b->r);
+    run_seconds(b, DAY_MINUTES * 60);
+    assert_all_arrive(b);
+}
+
+static void test_topic_that_was_accepted_until_now(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, 200, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    broker.denied = "*";
+    put(b, 1, "'ok', NULL, 0");
+    run_seconds(b, DAY_MINUTES * 60);
+    assert_all_arrive(b);
+}
+
+/* The relay cannot know them all, and still stops long before the disk is full. */
+static void test_a_topic_per_message_on_a_half_full_disk(void **state)
+{
+    struct bench *b = *state;
+
+    fill_half(b, 4, "'no/' || random(), NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 7200);
+    assert_int_equal(total(b, "dropped + dead_rows"), 0);
+    assert_in_range(total(b, "held_rows"), 1, newest(b) / 5);
+    assert_all_arrive(b);
+}
+
+/* ---- other topics go on ---- */
+
+static void test_message_behind_half_a_disk_costs_nothing(void **state)
+{
+    struct bench *b = *state;
+
+    fill_half(b, 4, "'no/a', NULL, 0");
+    put(b, 1, "'ok', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_int_equal(broker.accepted, 1);
+    assert_all_arrive(b);
+    assert_int_equal(broker.repeats, 1);
+}
+
+static void test_probe_overtakes_no_message_of_its_key(void **state)
+{
+    struct bench *b = *state;
+
+    fill_half(b, 4, "'no/a', NULL, 0");
+    put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_int_equal(broker.accepted, 0);
+    assert_all_arrive(b);
+}
+
+static void test_oldest_bulk_gives_way_to_an_accepted_topic(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, 5, "'no/alarm', NULL, 1");
+    fill_half(b, 4, "'no/a', NULL, 0");
+    put(b, 50, "'ok', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_int_equal(broker.accepted, 50);
+    assert_in_range(total(b, "dropped"), 1, newest(b) * 2 / 3);
+    assert_string_equal(
+        sql_text(b->w.t.app, "SELECT DISTINCT reason FROM outbox_lost"),
+        "dead_overflow");
+    assert_int_equal(sql_get(b->w.t.app, "SELECT min(lo) FROM outbox_lost"), 6);
+    assert_int_equal(sql_get(b->w.t.app, "SELECT max(hi) FROM outbox_lost"),
+        5 + total(b, "dropped"));
+}
+
+static void test_size_limit_does_not_refuse_other_topics(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.max_rows = 1000;
+    relay_open(&b->r);
+    for (int i = 0; i < 30; i++) {
+        put(b, 100, "'no/a', NULL, 0");
+        run_seconds(b, 60);
+    }
+    put(b, 1, "'ok', NULL, 0");
+    run_seconds(b, 60);
+    assert_int_equal(broker.accepted, 1);
+    assert_all_arrive(b);
+}
+
+/* ---- brokers that disconnect ---- */
+
+static void forbid_one_in_ten(struct bench *b, enum manner manner, int most)
+{
+    broker.manner = manner;
+    put(b, 3000, "iif(i % 10, 'ok/' || (i % 10), 'no/a'), NULL, 0");
+    relay_open(&b->r);
+    for (int i = 0; i < 1200 && broker.accepted < 2700; i++)
+        run_seconds(b, 1);
+    print_message("%u connections\n", b->r.out->connects);
+    assert_int_equal(broker.accepted, 2700);
+    assert_in_range(b->r.out->connects, 2, most);
+}
+
+static void keep_forbidding(struct bench *b)
+{
+    run_seconds(b, 3600);
+    assert_in_range(b->r.out->connects, 2, 40);
+    assert_all_arrive(b);
+}
+
+static void test_broker_that_refuses_and_hangs_up(void **state)
+{
+    forbid_one_in_ten(*state, REFUSES_HANGS_UP, 2);
+    keep_forbidding(*state);
+}
+
+static void test_broker_that_disconnects_with_the_reason(void **state)
+{
+    forbid_one_in_ten(*state, DISCONNECTS, 3);
+    keep_forbidding(*state);
+}
+
+/* At first, this looks like so many poison messages. */
+static void test_broker_that_hangs_up_without_a_word(void **state)
+{
+    struct bench *b = *state;
+
+    forbid_one_in_ten(b, HANGS_UP, 60);
+    run_seconds(b, 1800);
+    broker.denied = NULL;
+    run_seconds(b, 1200);
+    assert_in_range(total(b, "dead_rows"), 0, 12);
+    assert_int_equal(broker.accepted + total(b, "dead_rows"), 3000);
+}
+
+static void test_everything_is_forbidden_in_each_manner(void **state)
+{
+    struct bench *b = *state;
+
+    relay_open(&b->r);
+    for (broker.manner = REFUSES; broker.manner <= HANGS_UP; broker.manner++) {
+        broker.denied = "*";
+        put(b, 500, "'a/' || (i % 3), NULL, 0");
+        run_seconds(b, 6 * 3600);
+        assert_int_equal(total(b, "dead_rows"), 0);
+        if (broker.manner != HANGS_UP)
+            assert_all_arrive(b);
+    }
+    broker.denied = NULL;
+    run_seconds(b, 3600);
+    assert_all_arrive(b);
+}
+
+static void test_batches_are_split_and_then_wait(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.batch_max = 32;
+    put(b, 2000, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 3600);
+    assert_int_equal(total(b, "delivered"), 1000);
+    assert_in_range(broker.refusals, 1, 400);
+    broker.denied = NULL;
+    run_seconds(b, 1200);
+    assert_int_equal(total(b, "delivered"), 2000);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN(test_backlog_on_a_half_full_disk),
+        TEST_IN(test_keyed_backlog_on_a_half_full_disk),
+        TEST_IN(test_gateway_that_is_up_to_date),
+        TEST_IN(test_one_message_in_a_day),
+        TEST_IN(test_topic_that_was_accepted_until_now),
+        TEST_IN(test_a_topic_per_message_on_a_half_full_disk),
+        TEST_IN(test_message_behind_half_a_disk_costs_nothing),
+        TEST_IN(test_probe_overtakes_no_message_of_its_key),
+        TEST_IN(test_oldest_bulk_gives_way_to_an_accepted_topic),
+        TEST_IN(test_size_limit_does_not_refuse_other_topics),
+        TEST_IN(test_broker_that_refuses_and_hangs_up),
+        TEST_IN(test_broker_that_disconnects_with_the_reason),
+        TEST_IN(test_broker_that_hangs_up_without_a_word),
+        TEST_IN(test_everything_is_forbidden_in_each_manner),
+        TEST_IN(test_batches_are_split_and_then_wait),
+    };
+
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    install_limited_disk();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
