@@ -149,13 +149,16 @@ class Tests:
         self.assertEqual(self.rows("SELECT topic FROM postbag_dead"),
                          [("gw/gw2/malformed",)])
 
-    def test_tables_created_today_are_the_released_tables(self):
+    def test_new_and_upgraded_tables_include_the_released_tables(self):
         released = self.rows(self.DEFINITIONS)
         self.assertTrue(released)
+        self.output("init")
+        upgraded = self.rows(self.DEFINITIONS)
+        self.assertLessEqual(set(released), set(upgraded))
         self.empty()
         self.output("init")
         self.assertCountEqual(
-            self.rows(self.DEFINITIONS), released,
+            self.rows(self.DEFINITIONS), upgraded,
             "changed tables need a new version and a migration")
 
     def test_json_keys_and_metrics(self):

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Creates the tables and checks their version."""
+import re
+import secrets
 import time
 from importlib import resources
 
@@ -7,26 +9,56 @@ from .database import Database
 from .model import Error
 
 VERSION = 1
+RELEASED_NAME = "postbag-backend"
 
 
 def create(db: Database) -> None:
     with db.transaction():
         while not db.try_lock("schema"):
             time.sleep(0.05)
+        name = RELEASED_NAME
         if not db.has_table("postbag_version"):
-            script = resources.files("postbag_backend") / "schema.sql"
-            for statement in script.read_text("utf-8").split(";\n")[:-1]:
+            for statement in _statements("schema.sql"):
                 db.run(statement)
             db.run("INSERT INTO postbag_version VALUES (?)", VERSION)
-    check(db)
+            name += "-" + secrets.token_hex(3)
+        _check_version(db)
+        _add_missing(db)
+        if not db.run("SELECT 1 FROM postbag_name"):
+            db.run("INSERT INTO postbag_name VALUES (?)", name)
 
 
 def check(db: Database) -> None:
+    """The additions may be missing, as in a database of release 0.4.0."""
     with db.transaction(write=False):
         if not db.has_table("postbag_version"):
             raise Error("the database has no tables of postbag-backend;"
                         " check --db, or create them with `init` or `run`")
-        (version,), = db.run("SELECT max(version) FROM postbag_version")
+        _check_version(db)
+
+
+def default_name(db: Database) -> str:
+    with db.transaction(write=False):
+        return str(db.run("SELECT min(name) FROM postbag_name")[0][0])
+
+
+def _statements(file: str) -> list[str]:
+    script = resources.files("postbag_backend") / file
+    return script.read_text("utf-8").split(";\n")[:-1]
+
+
+def _add_missing(db: Database) -> None:
+    is_missing = False
+    for statement in _statements("additions.sql"):
+        # An index is created with the table before it.
+        if created := re.search(r"CREATE (?:TABLE|VIEW) (\w+)", statement):
+            is_missing = not db.has_table(created[1])
+        if is_missing:
+            db.run(statement)
+
+
+def _check_version(db: Database) -> None:
+    (version,), = db.run("SELECT max(version) FROM postbag_version")
     if version != VERSION:
         raise Error(f"the tables have version {version}, but this"
                     f" postbag-backend supports only version {VERSION}")

@@ -1,0 +1,119 @@
+-- SPDX-License-Identifier: MIT
+-- What release 0.4.0 lacks and ignores. Each is created if it is missing.
+
+-- One row: the default of --name.
+CREATE TABLE postbag_name(name text NOT NULL);
+
+-- A receipt waits for all of these.
+CREATE TABLE postbag_consumer(
+  name text PRIMARY KEY,
+  started_ms bigint NOT NULL DEFAULT ({now}));
+
+-- A worker deletes its row when it stops.
+CREATE TABLE postbag_worker(
+  id text PRIMARY KEY,
+  consumer text NOT NULL,
+  host text NOT NULL,
+  version text NOT NULL,
+  started_ms bigint NOT NULL,
+  heartbeat_ms bigint NOT NULL,
+  stalled_ms bigint,
+  stalled_reason text,
+  -- When it last saw a receipt from another back end.
+  foreign_answer_ms bigint,
+  -- Proves that a transaction of the application has committed.
+  commit_token bigint);
+
+CREATE VIEW postbag_worker_state AS
+SELECT id, consumer, host, version, started_ms, heartbeat_ms, stalled_ms,
+  stalled_reason, foreign_answer_ms,
+  CASE WHEN heartbeat_ms < {now} - 20000 THEN 'dead'
+    WHEN stalled_ms IS NOT NULL THEN 'stalled' ELSE 'running' END AS state
+FROM postbag_worker;
+
+-- As postbag_dead, for the named consumers.
+CREATE TABLE postbag_consumer_dead(
+  number {serial},
+  consumer text NOT NULL,
+  received_ms bigint NOT NULL DEFAULT ({now}),
+  gateway text NOT NULL,
+  topic text NOT NULL,
+  attributes {json} NOT NULL,
+  payload {bytes} NOT NULL,
+  error text NOT NULL,
+  malformed boolean NOT NULL,
+  retry boolean NOT NULL DEFAULT false);
+CREATE INDEX postbag_consumer_dead_retry ON postbag_consumer_dead(number)
+  WHERE retry;
+
+CREATE TABLE postbag_postponed(
+  number {serial},
+  consumer text NOT NULL,
+  gateway text NOT NULL,
+  topic text NOT NULL,
+  attributes {json} NOT NULL,
+  payload {bytes} NOT NULL,
+  error text NOT NULL,
+  malformed boolean NOT NULL,
+  attempts integer NOT NULL,
+  due_ms bigint NOT NULL);
+CREATE INDEX postbag_postponed_due ON postbag_postponed(consumer, due_ms);
+
+CREATE TABLE postbag_key(
+  consumer text NOT NULL,
+  gateway text NOT NULL,
+  key text NOT NULL,
+  version bigint NOT NULL,
+  previous bigint,
+  PRIMARY KEY (gateway, consumer, key)) {key_only};
+
+-- `command` is a number of postbag_command.
+CREATE TABLE postbag_command_extra(
+  command bigint PRIMARY KEY,
+  version bigint CHECK (version >= 0),
+  headers {json});
+
+-- The worker that committed a gateway's last health report.
+CREATE TABLE postbag_report(
+  gateway integer PRIMARY KEY,
+  worker text NOT NULL,
+  reported_ms bigint NOT NULL) {often_updated};
+
+-- The highest floor in the questions of a gateway's current stream.
+CREATE TABLE postbag_floor(
+  gateway integer NOT NULL,
+  consumer text NOT NULL,
+  stream bigint NOT NULL,
+  floor bigint NOT NULL,
+  PRIMARY KEY (gateway, consumer)) {often_updated};
+
+-- A floor has passed numbers that the database lacks. Unless `lost`, the
+-- gateway skips numbers in normal operation.
+CREATE TABLE postbag_gap(
+  gateway text PRIMARY KEY,
+  found_ms bigint NOT NULL DEFAULT ({now}),
+  first_missing bigint NOT NULL,
+  lost boolean NOT NULL);
+
+-- As postbag_fleet, with the problems from the tables above.
+CREATE VIEW postbag_status AS
+WITH more AS (
+  SELECT gateway, count(*) FILTER (WHERE kind = 'dead') AS dead,
+    count(*) FILTER (WHERE kind = 'postponed') AS postponed,
+    count(*) FILTER (WHERE kind = 'lost') AS lost
+  FROM (
+    SELECT gateway, 'dead' AS kind FROM postbag_consumer_dead UNION ALL
+    SELECT gateway, 'postponed' FROM postbag_postponed UNION ALL
+    SELECT gateway, 'lost' FROM postbag_gap WHERE lost) AS things
+  GROUP BY gateway)
+SELECT f.gateway,
+  CASE WHEN severity = 0 AND more.gateway IS NOT NULL THEN 1
+    ELSE severity END AS severity,
+  online, contact_ms, backlog, waiting_commands, unknown_commands,
+  dead_letters + coalesce(dead, 0) AS dead_letters, trim(problems ||
+    CASE WHEN dead > 0 AND dead_letters = 0 THEN ' dead_letters' ELSE '' END ||
+    CASE WHEN postponed > 0 THEN ' postponed' ELSE '' END ||
+    CASE WHEN lost > 0 THEN ' lost_confirmed' ELSE '' END) AS problems, health
+FROM postbag_fleet AS f LEFT JOIN more ON more.gateway = f.gateway
+ORDER BY 2 DESC, online, coalesce(backlog, 0) DESC, waiting_commands DESC,
+  coalesce(contact_ms, 0), f.gateway;
